@@ -93,6 +93,8 @@ export async function startKahuna(options: KahunaOptions): Promise<KahunaCluster
       String(clusterPort(index)),
       '--initial-cluster',
       initialCluster,
+      // The number of partitions is part of what a check or benchmark describes, so load must not change it.
+      ...['--split-load', '0'],
     ];
     return new KahunaNode({
       endpoint: { name, host: '127.0.0.1', port },

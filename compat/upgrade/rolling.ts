@@ -106,9 +106,11 @@ async function restart(node: UpgradableNode, server: string, isWiped: boolean): 
   if (isWiped) assert.ok(node.logged(/snapshot/).length > 0, `${node.name} was refilled without a snapshot`);
 }
 
+/** The cluster has the new version, but keeps the defaults with which it was created. */
 function expectNewestVersion(node: UpgradableNode): Promise<void> {
   return node.withClient(async (client) => {
     assert.match(await client.info('kahuna'), new RegExp(`^cluster_version:${newestOf(VERSIONS).number}\r$`, 'm'));
+    assert.deepEqual(await client.config('GET', 'split-*'), ['split-size', '0', 'split-load', '0']);
   });
 }
 

@@ -11,6 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { silentLogger } from '../base/log.ts';
 import type { Disk, Network } from '../base/platform.ts';
 import { MEMBERS_FILE } from '../cluster/members/members.ts';
+import { SPLITS_BY_DEFAULT_FILE } from '../cluster/rebalancing/split-defaults.ts';
 import { defaultValues, Settings } from '../config/live.ts';
 import { type RunningNode, startNode } from '../node/compose.ts';
 import { createLogger } from '../node/pino-log.ts';
@@ -71,13 +72,16 @@ export async function loadDirectory(entries: Entries, options: NewDirectory): Pr
 
 /**
  * The node that loads the entries starts in spite of the notice, and must not replace it. If it changes the list of
- * members, the next start finds that in the metadata group.
+ * members, the next start finds that in the metadata group. It does not mark the cluster as new either, because the
+ * application may never have run with more partitions.
  */
 function withoutNotice(directory: string): Disk {
   const list = async (path: string): Promise<string[]> =>
     (await nodeDisk.list(path)).filter((name) => path !== directory || name !== MEMBERS_FILE);
   const writeFileAtomically: Disk['writeFileAtomically'] = (path, content) =>
-    path === `${directory}/${MEMBERS_FILE}` ? Promise.resolve() : nodeDisk.writeFileAtomically(path, content);
+    [MEMBERS_FILE, SPLITS_BY_DEFAULT_FILE].some((name) => path === `${directory}/${name}`)
+      ? Promise.resolve()
+      : nodeDisk.writeFileAtomically(path, content);
   return { ...nodeDisk, list, writeFileAtomically };
 }
 

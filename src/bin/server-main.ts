@@ -56,7 +56,7 @@ function orRefuse<T>(prepare: () => T): T {
 }
 
 async function serve(request: StartRequest & { readonly kind: 'start' }): Promise<void> {
-  const settings = new Settings(request.values);
+  const settings = new Settings(request.values, request.given);
   const { values } = settings;
   const isForPeople = isatty(1);
   const { logger, internals, setLevel, reopen } = createLogger(values.loglevel, { isForPeople });

@@ -65,6 +65,8 @@ export interface MemberList {
   readonly pinned?: readonly GroupId[];
   /** The balancer takes no step. */
   readonly isPaused?: boolean;
+  /** See rebalancing/split-defaults.ts. */
+  readonly splitsByDefault?: boolean;
   /** In order. Absent: no partition was ever split. */
   readonly splits?: readonly ListedSplit[];
   /** The next split, until it has happened (rebalancing/splits.ts). */

@@ -4,19 +4,10 @@
  * CONFIG REWRITE.
  */
 import { quoteWord, splitQuotedWords } from '../base/quoted-words.ts';
-import {
-  defaultValues,
-  findSetting,
-  joinWords,
-  specOf,
-  SettingError,
-  SETTING_NAMES,
-  textOf,
-  withText,
-} from './live.ts';
+import { defaultValues, findSetting, joinWords, SettingError, SETTING_NAMES, textOf, withText } from './live.ts';
 import { isIgnored, refusalOf } from './foreign.ts';
 import type { Problems } from './problems.ts';
-import { SETTINGS, type SettingName, type SettingValues } from './settings.ts';
+import { type SettingName, type SettingValues } from './settings.ts';
 import { decodeUtf8, type ReadFile, readLines, trimBytes } from './text-file.ts';
 
 export interface FileLine {
@@ -123,7 +114,7 @@ function wordsOf(raw: string): string[] | null {
  * comments and includes stay, and settings that differ from the default and are missing in the file are added at the
  * end.
  */
-export function rewriteConfigFile(content: Uint8Array, values: SettingValues): Buffer {
+export function rewriteConfigFile(content: Uint8Array, values: SettingValues, defaults = defaultValues()): Buffer {
   const written = new Set<SettingName>();
   const lines: string[] = [];
   const given = readLines(content, 'the file');
@@ -139,7 +130,7 @@ export function rewriteConfigFile(content: Uint8Array, values: SettingValues): B
     written.add(name);
     lines.push(saysAll(name, words.slice(1).join(' '), values) ? raw : configLine(name, values));
   }
-  const added = SETTING_NAMES.filter((name) => !written.has(name) && mustBeWritten(name, values));
+  const added = SETTING_NAMES.filter((name) => !written.has(name) && mustBeWritten(name, values, defaults));
   if (added.length > 0 && !lines.includes(GENERATED)) lines.push(GENERATED);
   lines.push(...added.map((name) => configLine(name, values)));
   return Buffer.from(`${lines.join('\n')}\n`.replace(/^\n+/, ''), 'latin1');
@@ -158,10 +149,10 @@ function saysAll(name: SettingName, text: string, values: SettingValues): boolea
   }
 }
 
-function mustBeWritten(name: SettingName, values: SettingValues): boolean {
+function mustBeWritten(name: SettingName, values: SettingValues, defaults: SettingValues): boolean {
   // The secret came from a file of its own, and stays there.
   if (name === 'cluster-secret' && values['cluster-secret-file'] !== '') return false;
-  return textOf(values, name) !== specOf(name).kind.write(SETTINGS[name].default);
+  return textOf(values, name) !== textOf(defaults, name);
 }
 
 /** The setting as one line of latin1 text, without line ends for any value. */

@@ -133,10 +133,27 @@ export class Settings {
   /** `set` replaces the object, so a reference to it keeps the earlier values. */
   private current: SettingValues;
   private readonly listeners = new Map<SettingName, Listener[]>();
+  private currentDefaults = defaultValues();
+  /** The settings that the operator has chosen, which no change of a default affects. */
+  private readonly given: Set<SettingName>;
 
-  constructor(values: SettingValues = defaultValues()) {
+  /** Without `given`, the settings that differ from their defaults count as given. */
+  constructor(values: SettingValues = defaultValues(), given?: Iterable<SettingName>) {
     checkTogether(values);
     this.current = values;
+    this.given = new Set(given ?? SETTING_NAMES.filter((name) => values[name] !== this.currentDefaults[name]));
+  }
+
+  /** The values that the settings would have if none were given. */
+  get defaults(): SettingValues {
+    return this.currentDefaults;
+  }
+
+  /** For defaults that depend on the cluster. Listeners are not called. */
+  setDefaults(defaults: Partial<SettingValues>): void {
+    this.currentDefaults = { ...this.currentDefaults, ...defaults };
+    const adopted = Object.entries(defaults).filter(([name]) => isSettingName(name) && !this.given.has(name));
+    this.current = { ...this.current, ...Object.fromEntries(adopted) };
   }
 
   get values(): SettingValues {
@@ -182,6 +199,7 @@ export class Settings {
     this.current = values;
     for (const name of new Set(changes.map(([given]) => findSetting(given)))) {
       if (name === undefined) continue;
+      this.given.add(name);
       if (textOf(before, name) === textOf(values, name)) continue;
       for (const listener of this.listeners.get(name) ?? []) listener(values);
     }

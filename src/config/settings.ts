@@ -358,17 +358,19 @@ export const SETTINGS = {
   }),
   'split-size': ownLive('cluster', {
     kind: memory({ min: 0, max: 1024 * GB }),
-    default: 0,
+    default: 512 * MB,
     doc:
-      'The balancer splits a partition whose size on disk exceeds this value. 0 disables splitting by size. Use ' +
-      'the same value on all nodes.',
+      'The balancer splits a partition whose size on disk exceeds this value. 0 disables splitting by size, and is ' +
+      'the default for a single node and for a cluster that was restored, or created by 0.2.0 or earlier. Use the ' +
+      'same value on all nodes.',
   }),
   'split-load': ownLive('cluster', {
     kind: integer({ min: 0, max: 100_000_000 }),
-    default: 0,
+    default: 10_000,
     doc:
-      'The balancer splits a partition that receives more than this many requests per second. 0 disables ' +
-      'splitting by load. Use the same value on all nodes.',
+      'The balancer splits a partition that keeps receiving more than this many requests per second, if another ' +
+      'node can take the load and no request uses keys of both halves. 0 disables splitting by load, and is the ' +
+      'default wherever it is for `split-size`. Use the same value on all nodes.',
   }),
   'merge-size': ownLive('cluster', {
     kind: memory({ min: 0, max: 1024 * GB }),

@@ -268,6 +268,6 @@ function rewriterOf({ configPath, platform, settings }: ServerOptions): (() => P
   const path = mustExist(configPath, 'a configuration file has a path');
   return async () => {
     const content = await platform.disk.readFile(path);
-    await platform.disk.writeFileAtomically(path, rewriteConfigFile(content, settings.values));
+    await platform.disk.writeFileAtomically(path, rewriteConfigFile(content, settings.values, settings.defaults));
   };
 }

@@ -14,6 +14,7 @@ import { writeManifest } from '../../src/backup/manifest.ts';
 import { restorePointInTime } from '../../src/backup/restore.ts';
 import { silentLogger } from '../../src/base/log.ts';
 import { addBackupCommands } from '../../src/bin/tools/backup.ts';
+import { SPLITS_BY_DEFAULT_FILE } from '../../src/cluster/rebalancing/split-defaults.ts';
 import { defaultValues, Settings } from '../../src/config/live.ts';
 import { startNode } from '../../src/node/compose.ts';
 import { presentTopology } from '../../src/node/membership.ts';
@@ -273,6 +274,13 @@ describe('kahuna-cli backup and restore', () => {
       1,
       ['default', 'reader'],
     ]);
+  });
+
+  it('do not turn splitting on for the restored application', async () => {
+    const directory = newPath();
+    await cli('restore', FORMAT_1, directory);
+    await serve(directory);
+    assert.ok(!existsSync(join(directory, SPLITS_BY_DEFAULT_FILE)));
   });
 
   it('read format 1 of the archive', async () => {

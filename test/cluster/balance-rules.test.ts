@@ -21,7 +21,7 @@ function drawn(seed: number, { zones = [''], bytesMax = 2 ** 31 } = {}): Situati
     requestSlot: 0,
   });
   const loads = new Map(partitionsOf(list).map((id) => [id, load()]));
-  return { list, loads, isUp: () => true, isLost: () => false, isResting: () => false };
+  return { list, loads, isUp: () => true, isLost: () => false, isResting: () => false, isLongBusy: () => true };
 }
 
 /** Takes steps until there is none; fails if a placement comes again. */
@@ -35,7 +35,21 @@ function rested(start: Situation, rule = nextImprovement, seen = new Set<string>
   }
 }
 
+/** Three nodes lead one partition each, with these request rates. The first partition could be split by load. */
+function withRates(...rates: readonly number[]): Situation {
+  const list = firstMembers({ members: [1, 2, 3].map(member), partitions: 3, replicationFactor: 3 });
+  const loads = new Map(
+    rates.map((rate, i) => [i + 1, { bytes: 0, requestsPerSecond: rate, sizeSlot: 0, requestSlot: i === 0 ? 100 : 0 }]),
+  );
+  return { ...drawn(1), list, loads };
+}
+
 describe('the rules of the balancer', () => {
+  it('split by load only if another node can take the load', () => {
+    assert.equal(nextImprovement(withRates(20_000, 19_000, 4_000))?.kind, 'split');
+    assert.equal(nextImprovement(withRates(20_000, 19_000, 6_000)), null);
+  });
+
   it('come to rest with each partition on distinct nodes, in as many zones as there are @slow', () => {
     for (const seed of SEEDS) {
       const before = drawn(seed, { zones: ['a', 'b', 'c', 'd'] });

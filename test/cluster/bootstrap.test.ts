@@ -37,6 +37,7 @@ class Place {
       messenger: this.link.messenger,
       replicas: { values: () => [this.replica] },
       topology: { nameOf: (id) => `n${id}` },
+      clusterCreated: () => undefined,
     });
   }
 

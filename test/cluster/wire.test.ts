@@ -279,7 +279,10 @@ async function sideExamples(): Promise<void> {
   // The address has its example already; the TLS port follows it.
   link.sent.splice(-2, 1);
   await leaderships.handOver(0);
-  const requests = { sample: { takeCount: () => 40, samplesIn: ({ first, last }) => last - first + 1 } };
+  const requests = {
+    sample: { takeCount: () => 40, samplesIn: ({ first, last }) => last - first + 1 },
+    relatedKeys: { spanAcross: () => null },
+  };
   const replicas = new Map([[3, { group: 3, isServing: true, slots: { first: 0, last: 99 }, requests }]]);
   const limits = { settings: { values: { 'split-size': 0, 'split-load': 1 } } };
   const data = { sizeOf: async () => 5_000 };

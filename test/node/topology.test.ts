@@ -1,5 +1,8 @@
 /** Replicas that move by an operator's command or by the balancer, in complete nodes and virtual time. */
 import { strict as assert } from 'node:assert';
+import { slotOfKey } from '../../src/base/slots.ts';
+import { SplitDefaults } from '../../src/cluster/rebalancing/split-defaults.ts';
+import { rewriteConfigFile } from '../../src/config/file.ts';
 import type { SettingValues } from '../../src/config/settings.ts';
 import type { RunningNode } from '../../src/node/compose.ts';
 import { partitionRange } from '../../src/partition/records/ranges.ts';
@@ -402,6 +405,115 @@ describe('the topology of a cluster', () => {
       assert.equal(stepCount(), 0);
       await read(KEYS);
       assert.ok(first().partitions().length > 1);
+    });
+
+    describe('under load @slow', () => {
+      /** Each leader observes requests for itself, so the preferred one must lead first. */
+      async function beginBusy(): Promise<void> {
+        await begin(3, { ...BALANCED, 'split-load': 10 });
+        await world.time.until(() => first().partitions()[0].leader === 1);
+      }
+
+      /** Sends 300 requests a second. */
+      async function load(seconds: number, request: (i: number) => readonly string[]): Promise<void> {
+        for (let i = 0; i < seconds * 300; i++) {
+          client.send(...request(i));
+          if (i % 60 === 59) await world.time.pass(200);
+        }
+      }
+      const get = (i: number) => ['GET', KEYS[i % KEYS.length]];
+      const BY_SLOT = KEYS.toSorted((a, b) => slotOfKey(a) - slotOfKey(b));
+
+      it('splits no partition for a short burst', async () => {
+        await beginBusy();
+        await load(2, get);
+        await world.time.pass(5_000);
+        assert.equal(stepCount(), 0);
+        await load(5, get);
+        assert.equal(first().partitions().length, 2);
+      });
+
+      const computing = `redis.call('GET', '${BY_SLOT[0]}') return redis.call('GET', '${BY_SLOT.at(-1)}')`;
+      for (const [what, request] of Object.entries({
+        'one command': ['MGET', BY_SLOT[0], BY_SLOT.at(-1)],
+        'a script without declared keys': ['EVAL', computing, '0'],
+        'a script that lists all keys': ['EVAL', "return redis.call('DBSIZE')", '0'],
+      })) {
+        it(`does not separate the keys of ${what}, until that request is long past`, async () => {
+          await beginBusy();
+          await client.call(...request);
+          await load(12, get);
+          assert.equal(stepCount(), 0);
+          await world.time.pass(15_000);
+          await load(8, get);
+          assert.ok(first().partitions().length > 1);
+        });
+      }
+
+      it('splits beside the keys that are used together', async () => {
+        await beginBusy();
+        await load(10, (i) => (i % 100 === 0 ? ['MGET', BY_SLOT[0], BY_SLOT[24]] : get(i)));
+        assert.equal(first().partitions()[1]?.firstSlot, slotOfKey(BY_SLOT[24]) + 1);
+      });
+    });
+
+    describe('by default', () => {
+      const ON = ['split-size', '536870912', 'split-load', '10000'];
+      const OFF = ['split-size', '0', 'split-load', '0'];
+
+      async function expectEverywhere(expected: readonly string[]): Promise<void> {
+        await world.time.pass(3_000);
+        for (const name of nodes.keys())
+          assert.deepEqual(await (await world.client(name)).call('CONFIG', 'GET', 'split-*'), expected, name);
+      }
+
+      it('splits in a new cluster, also at a node that has lost its disk', async () => {
+        await begin(3);
+        await expectEverywhere(ON);
+        await stop('n2');
+        world.wipe('n2');
+        await start('n2');
+        await expectEverywhere(ON);
+      });
+
+      it('keeps a single node whole until another one joins', async () => {
+        await begin(1, { 'cluster-port': CLUSTER_PORT });
+        await expectEverywhere(OFF);
+        await stop('n1');
+        await start('n1');
+        await join('n2');
+        await expectEverywhere(ON);
+      });
+
+      it('does not split in a cluster that an earlier release has created, even on new disks', async () => {
+        // That release neither writes the file nor changes the list.
+        const { clusterCreated } = SplitDefaults.prototype;
+        SplitDefaults.prototype.clusterCreated = () => Promise.resolve();
+        await begin(3).finally(() => {
+          SplitDefaults.prototype.clusterCreated = clusterCreated;
+        });
+        for (const name of ['n1', 'n2', 'n3']) {
+          await stop(name);
+          world.wipe(name);
+          await start(name);
+          await expectEverywhere(OFF);
+        }
+      });
+
+      it('gives way to a value that the operator has set', async () => {
+        await begin(1, { 'cluster-port': CLUSTER_PORT });
+        await client.call('CONFIG', 'SET', 'split-load', '0');
+        await join('n2');
+        await world.time.pass(3_000);
+        assert.deepEqual(await client.call('CONFIG', 'GET', 'split-*'), ['split-size', '536870912', 'split-load', '0']);
+        const { values, defaults } = world.settings.get('n1');
+        assert.deepEqual(
+          rewriteConfigFile(Buffer.alloc(0), values, defaults)
+            .toString()
+            .match(/^split-.*/gm),
+          ['split-load 0'],
+        );
+      });
     });
   });
 });

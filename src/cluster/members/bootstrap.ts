@@ -9,7 +9,7 @@
  * vote. If even one of them is not blank, the replica waits until a leader has restored what was lost. So the very
  * first start of a cluster needs a link between every two members; after that a majority is enough.
  */
-import type { GroupId, NodeId } from '../../base/ids.ts';
+import { type GroupId, METADATA_GROUP, type NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Clock } from '../../base/platform.ts';
 import * as s from '../../base/schema.ts';
@@ -40,6 +40,8 @@ export interface BootstrapHost {
   readonly messenger: Messenger;
   readonly replicas: { values(): Iterable<BootstrapReplica> };
   readonly topology: Pick<LiveTopology, 'nameOf'>;
+  /** The metadata group is new, and so is the cluster. */
+  readonly clusterCreated: () => void;
 }
 
 export class Bootstrap {
@@ -67,7 +69,10 @@ export class Bootstrap {
     for (const replica of this.#host.replicas.values()) {
       if (!replica.core.isAmnesiac || !replica.core.confState.voters.includes(from)) continue;
       if (!blank.has(replica.group)) this.#noteLoss(replica, from);
-      else if (this.#noteBlank(replica, from)) bootstrappedCount++;
+      else if (this.#noteBlank(replica, from)) {
+        bootstrappedCount++;
+        if (replica.group === METADATA_GROUP) this.#host.clusterCreated();
+      }
     }
     if (bootstrappedCount > 0) this.#host.log.info('first start: all members are new', { groups: bootstrappedCount });
   }

@@ -283,7 +283,15 @@ export class NodeComponents {
     });
     this.clockCheck = new ClockCheck(log, durable.replicas);
     this.timeLag = new TimeLag({ disk: platform.disk, log, dataDirectory, topology, replicas: durable.replicas });
-    this.bootstrap = new Bootstrap({ node, clock, log, topology, messenger, replicas: durable.replicas });
+    this.bootstrap = new Bootstrap({
+      node,
+      clock,
+      log,
+      topology,
+      messenger,
+      replicas: durable.replicas,
+      clusterCreated: () => void this.rebalancing.splitDefaults.clusterCreated(),
+    });
     const electionTicks = electionTicksOf(values);
     this.quiescer = new Quiescer({
       platform,
@@ -417,6 +425,7 @@ export class NodeComponents {
     this.transport.setPeers(peersOf(topology));
     this.replicas.listChanged();
     this.leaderships.preferenceChanged();
+    this.rebalancing.splitDefaults.listChanged();
     if (repartitioned.length > 0) {
       this.router.partitionsRepartitioned(repartitioned);
       this.changes.subscriptions.groupsChanged(topology.groups);

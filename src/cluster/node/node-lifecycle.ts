@@ -19,6 +19,11 @@ export class NodeLifecycle {
     const { components } = this;
     await components.quarantine.load();
     await components.timeLag.load();
+    const { topology, raftLog } = this.#options;
+    const { splitDefaults } = components.rebalancing;
+    // A single node has nobody to ask whether its cluster is new.
+    const isCreated = topology.isFirst && topology.nodes.length === 1 && raftLog.recovered.size === 0;
+    await (isCreated ? splitDefaults.clusterCreated() : splitDefaults.load());
     await components.replicas.openAll();
     await components.transport.start();
     components.version.start();
@@ -46,6 +51,7 @@ export class NodeLifecycle {
     components.timeLag.update();
     components.holds.runDue();
     components.replicas.look();
+    rebalancing.splitDefaults.tick();
     rebalancing.balancer.tick();
     rebalancing.splits.look();
     const againMs = Math.min(PERIODIC_MS, rebalancing.reconciler.look(), rebalancing.merges.look(), ephemeral.look());
@@ -70,6 +76,7 @@ export class NodeLifecycle {
     await Promise.all([components.scrub.close(), components.engine.close()]);
     await components.quarantine.close();
     await components.timeLag.close();
+    await components.rebalancing.splitDefaults.close();
     await components.members.close();
     await components.version.close();
     await components.transport.close();

@@ -6,7 +6,7 @@ import type { Logger } from '../../base/log.ts';
 import type { Platform } from '../../base/platform.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import type { FunctionSource } from '../../commands/scripts/functions.ts';
-import type { CurrentSettings } from '../../config/live.ts';
+import type { CurrentSettings, Settings } from '../../config/live.ts';
 import type { MemoryBudget } from '../../partition/evaluate/resident.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
 import type { DataStore } from '../../storage/data/types.ts';
@@ -22,7 +22,7 @@ import type { SnapshotInstaller } from '../snapshots/snapshot-installer.ts';
 import type { LiveTopology } from '../topology.ts';
 
 export interface ClusterNodeOptions {
-  readonly settings: CurrentSettings;
+  readonly settings: CurrentSettings & Pick<Settings, 'setDefaults'>;
   readonly dataDirectory: string;
   readonly platform: Platform;
   readonly topology: LiveTopology;

@@ -17,6 +17,7 @@ import { MergeStages } from '../rebalancing/merge-stages.ts';
 import { Merges, type MergesHost } from '../rebalancing/merges.ts';
 import { Operations } from '../rebalancing/operations.ts';
 import { ReplicaReconciler } from '../rebalancing/replica-reconciler.ts';
+import { SplitDefaults } from '../rebalancing/split-defaults.ts';
 import { Splits } from '../rebalancing/splits.ts';
 import type { Feature } from '../versions.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
@@ -36,13 +37,14 @@ interface OtherComponents {
 export class RebalancingComponents {
   readonly reconciler: ReplicaReconciler;
   readonly splits: Splits;
+  readonly splitDefaults: SplitDefaults;
   readonly merges: Merges;
   readonly loadMetrics: LoadMetrics;
   readonly balancer: Balancer;
   readonly operations: Operations;
 
   constructor(
-    { platform, topology, log, data, settings }: ClusterNodeOptions,
+    { platform, topology, log, data, settings, dataDirectory }: ClusterNodeOptions,
     components: OtherComponents,
     stageOf: MergesHost['stageOf'],
   ) {
@@ -72,6 +74,7 @@ export class RebalancingComponents {
     });
     const areAllReadyFor = (feature: Feature) => (): boolean => version.has(feature) && topology.others.every(isUp);
     this.splits = new Splits({ ...host, areAllReady: areAllReadyFor('splits') });
+    this.splitDefaults = new SplitDefaults({ ...host, disk: platform.disk, dataDirectory, settings });
     this.merges = new Merges({
       ...host,
       stageOf,

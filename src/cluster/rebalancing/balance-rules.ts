@@ -46,6 +46,8 @@ export interface Situation {
   readonly loads: ReadonlyMap<GroupId, Load>;
   /** The partition was moved a short while ago. */
   readonly isResting: (partition: GroupId) => boolean;
+  /** The partition has been reported as too busy for several consecutive rounds. */
+  readonly isLongBusy: (partition: GroupId) => boolean;
   /** Two neighbours that have long been small and cold (cold-pairs.ts), the larger one first. */
   readonly coldPair?: readonly [GroupId, GroupId] | undefined;
 }
@@ -125,21 +127,29 @@ function spreadZones(situation: Situation): BalanceStep | null {
   return null;
 }
 
-function splitOne({ list, loads, isUp }: Situation): BalanceStep | null {
+function splitOne(situation: Situation): BalanceStep | null {
+  const { list, loads, isUp, isLongBusy } = situation;
   const { length: count } = partitionsOf(list);
   if (count >= PARTITIONS_MAX || !list.nodes.every(({ id }) => isUp(id))) return null;
-  const { length: nodeCount } = activeNodes(list);
-  const maySpread = nodeCount > 1 && count < nodeCount * BUSY_PARTITIONS_PER_NODE;
+  const maySpread = count < activeNodes(list).length * BUSY_PARTITIONS_PER_NODE;
   for (const [partition, { bytes, requestsPerSecond, sizeSlot, requestSlot }] of loads) {
     if (list.pinned?.includes(partition) === true) continue;
     if (sizeSlot !== 0)
       return { kind: 'split', partition, at: sizeSlot, reason: `${megabytes(bytes)} are more than split-size` };
-    if (requestSlot !== 0 && maySpread) {
+    if (requestSlot !== 0 && maySpread && isLongBusy(partition) && mayShed(situation, partition)) {
       const reason = `${requestsPerSecond} requests a second are more than split-load`;
       return { kind: 'split', partition, at: requestSlot, reason };
     }
   }
   return null;
+}
+
+/** True if another node has so few requests that it should get half of the partition's. */
+function mayShed(situation: Situation, partition: GroupId): boolean {
+  const burden = requestsOf(situation);
+  const [leader = 0] = burden.measure.bearersOf(partition);
+  const gapMin = (GAP_WEIGHTS * burden.measure.amountOf(partition)) / 2;
+  return activeNodes(situation.list).some((node) => burden.amountAt(leader) - burden.amountAt(node) > gapMin);
 }
 
 function mergeTwo({ list, coldPair, isUp }: Situation): BalanceStep | null {
@@ -162,12 +172,8 @@ function spreadData(situation: Situation): BalanceStep | null {
 }
 
 function spreadLeaders(situation: Situation): BalanceStep | null {
-  const { list, loads, isUp } = situation;
-  const burden = new Burden(list, {
-    least: LEADER_REQUESTS,
-    amountOf: (partition) => loads.get(partition)?.requestsPerSecond ?? 0,
-    bearersOf: (partition) => wantedOf(list, partition).slice(0, 1),
-  });
+  const { list, isUp } = situation;
+  const burden = requestsOf(situation);
   const move = bestMove(situation, burden, {
     targetsOf: (partition) => wantedOf(list, partition),
     isAllowed: ({ to }) => isUp(to),
@@ -226,6 +232,14 @@ function dataOf({ list, loads }: Situation): Burden {
     least: REPLICA_BYTES,
     amountOf: (partition) => loads.get(partition)?.bytes ?? 0,
     bearersOf: (partition) => wantedOf(list, partition),
+  });
+}
+
+function requestsOf({ list, loads }: Situation): Burden {
+  return new Burden(list, {
+    least: LEADER_REQUESTS,
+    amountOf: (partition) => loads.get(partition)?.requestsPerSecond ?? 0,
+    bearersOf: (partition) => wantedOf(list, partition).slice(0, 1),
   });
 }
 

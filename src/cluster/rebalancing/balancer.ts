@@ -21,6 +21,8 @@ import type { Splits } from './splits.ts';
 const STEPS_MAX = 16;
 /** Rounds for which a partition stays where a step has put it, however the load changes. */
 const RESTING_ROUNDS = 30;
+/** Rounds for which a partition must be too busy before it is split, so that a short burst does not split it. */
+const BUSY_ROUNDS = 6;
 
 export interface BalancerHost {
   readonly clock: Clock;
@@ -44,6 +46,8 @@ export class Balancer {
   #awaySinceMs: ReadonlyMap<NodeId, number> = new Map();
   /** Monotonic ms of the last step, by partition. */
   readonly #steppedMs = new Map<GroupId, number>();
+  /** By partition, the consecutive rounds in which its leader has proposed a split because of its requests. */
+  #busyRounds: ReadonlyMap<GroupId, number> = new Map();
   #roundMs: number;
   readonly #coldPairs: ColdPairs;
   readonly #task = new SingleBackgroundTask();
@@ -84,6 +88,8 @@ export class Balancer {
     const { loads, leaderOf, topology } = this.#host;
     await loads.report();
     this.#coldPairs.countRound();
+    const busy = topology.partitions.filter((partition) => (loads.of(partition)?.requestSlot ?? 0) !== 0);
+    this.#busyRounds = new Map(busy.map(({ id }) => [id, (this.#busyRounds.get(id) ?? 0) + 1]));
     if (leaderOf(METADATA_GROUP) !== topology.self.id || this.#stopped !== null) return;
     const repairs = this.#steps(nextRepair, STEPS_MAX);
     if (repairs.length > 0) await this.#take(repairs);
@@ -96,7 +102,11 @@ export class Balancer {
     let next = list;
     for (const step of steps) {
       log.info('the balancer takes a step', { action: actionOf(list, step), reason: step.reason });
-      if (step.kind === 'split') return splits.begin(step.partition, step.at);
+      if (step.kind === 'split') {
+        // A split changes the load of the nodes, so all partitions are observed again.
+        this.#busyRounds = new Map();
+        return splits.begin(step.partition, step.at);
+      }
       if (step.kind === 'merge') {
         this.#coldPairs.beginAgain(step.partition);
         return this.#host.merge([step.partition, step.other]);
@@ -133,7 +143,9 @@ export class Balancer {
     }
     const restedMs = clock.monotonicMs() - RESTING_ROUNDS * settings.values['balance-interval'];
     const isResting = (partition: GroupId): boolean => (this.#steppedMs.get(partition) ?? restedMs) > restedMs;
-    return { list, loads, isUp, isResting, coldPair: this.#coldPairs.due, isLost: (node) => this.#isLost(node) };
+    const isLongBusy = (partition: GroupId): boolean => (this.#busyRounds.get(partition) ?? 0) >= BUSY_ROUNDS;
+    const isLost = (node: NodeId): boolean => this.#isLost(node);
+    return { list, loads, isUp, isLost, isResting, isLongBusy, coldPair: this.#coldPairs.due };
   }
 
   #isLost(node: NodeId): boolean {

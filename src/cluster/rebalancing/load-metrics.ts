@@ -6,6 +6,7 @@ import { type GroupId, METADATA_GROUP, type Slot } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
 import * as s from '../../base/schema.ts';
 import type { CurrentSettings } from '../../config/live.ts';
+import type { RelatedKeys } from '../../partition/evaluate/related-keys.ts';
 import { partitionRange } from '../../partition/records/ranges.ts';
 import type { SlotSpan } from '../../partition/records/slot-spans.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
@@ -14,6 +15,7 @@ import { defineMessage } from '../message-table.ts';
 import type { Messenger } from '../messenger.ts';
 import type { PartitionLoad } from '../rebalancing-api.ts';
 import type { LiveTopology, TopologyPartition } from '../topology.ts';
+import { splitPointsOf } from './split-points.ts';
 
 const LOAD = s.struct({
   lastSlot: s.slot,
@@ -33,10 +35,8 @@ const LOADS = defineMessage({
 
 /** Weight of a new measurement in a moving average, so that a short burst moves nothing. */
 const NEW_SHARE = 0.25;
-/**
- * A split is useful only if each side gets at least this share. A single hot key, or one hash tag, cannot be divided.
- */
-const PART_SHARE_MIN = 0.2;
+/** Keys count as related for between one and two times so many rounds after a request has used them together. */
+const RELATED_ROUNDS = 30;
 
 export interface Load extends PartitionLoad {
   /** Tells whether the partition was split since. */
@@ -59,6 +59,7 @@ export class LoadMetrics {
   readonly #host: LoadsHost;
   readonly #loads = new Map<GroupId, Load>();
   #measuredMs: number;
+  #roundCount = 0;
 
   constructor(host: LoadsHost) {
     this.#host = host;
@@ -79,16 +80,19 @@ export class LoadMetrics {
     const seconds = Math.max(1, clock.monotonicMs() - this.#measuredMs) / 1_000;
     this.#measuredMs = clock.monotonicMs();
     const measured: { readonly group: GroupId; readonly load: Load }[] = [];
+    this.#roundCount++;
     for (const replica of [...replicas.values()]) {
-      const rate = replica.requests.sample.takeCount() / seconds;
-      if (replica.isServing && replica.group !== METADATA_GROUP)
-        measured.push({ group: replica.group, load: await this.#measure(replica, rate) });
+      const { sample, relatedKeys } = replica.requests;
+      const rate = sample.takeCount() / seconds;
+      if (relatedKeys === null || !replica.isServing || replica.group === METADATA_GROUP) continue;
+      measured.push({ group: replica.group, load: await this.#measure(replica, rate, relatedKeys) });
+      if (this.#roundCount % RELATED_ROUNDS === 0) relatedKeys.age();
     }
     for (const { group, load } of measured) this.#loads.set(group, load);
     if (measured.length > 0) for (const node of topology.others) messenger.send(node, LOADS, measured);
   }
 
-  async #measure(replica: Replica, rate: number): Promise<Load> {
+  async #measure(replica: Replica, rate: number, related: RelatedKeys): Promise<Load> {
     const { data, settings } = this.#host;
     const slots = { ...replica.slots };
     const before = this.of({ id: replica.group, lastSlot: slots.last })?.requestsPerSecond ?? 0;
@@ -96,29 +100,19 @@ export class LoadMetrics {
     const sizeOf = (span: SlotSpan): Promise<number> => data.sizeOf(partitionRange(span));
     const samplesIn = (span: SlotSpan): Promise<number> => Promise.resolve(replica.requests.sample.samplesIn(span));
     const bytes = await sizeOf(slots);
-    const sizeSlot = exceeds(bytes, settings.values['split-size']) ? await middleOf(slots, sizeOf) : 0;
-    const requestSlot = exceeds(requestsPerSecond, settings.values['split-load'])
-      ? await middleOf(slots, samplesIn)
-      : 0;
-    return { lastSlot: slots.last, bytes, requestsPerSecond, sizeSlot, requestSlot };
+    const bySize = exceeds(bytes, settings.values['split-size']) ? await splitPointsOf(slots, sizeOf, related) : null;
+    const isBusy = exceeds(Math.min(rate, requestsPerSecond), settings.values['split-load']);
+    return {
+      lastSlot: slots.last,
+      bytes,
+      requestsPerSecond,
+      // A partition that is too large must be split even if that makes some requests slower.
+      sizeSlot: bySize === null ? 0 : bySize.unrelated || bySize.middle,
+      requestSlot: isBusy ? (await splitPointsOf(slots, samplesIn, related)).unrelated : 0,
+    };
   }
 }
 
 function exceeds(amount: number, limit: number): boolean {
   return limit > 0 && amount > limit;
-}
-
-/** The slot before which a split divides an amount best; 0 if one side would get too little. */
-async function middleOf(slots: SlotSpan, amountIn: (span: SlotSpan) => Promise<number>): Promise<Slot> {
-  const total = await amountIn(slots);
-  let best = { at: 0, smaller: total * PART_SHARE_MIN };
-  for (let low = slots.first + 1, high = slots.last; low <= high; ) {
-    const at = (low + high) >> 1;
-    const before = await amountIn({ first: slots.first, last: at - 1 });
-    const smaller = Math.min(before, total - before);
-    if (smaller > best.smaller) best = { at, smaller };
-    if (before * 2 < total) low = at + 1;
-    else high = at - 1;
-  }
-  return best.at;
 }

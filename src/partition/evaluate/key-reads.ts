@@ -16,12 +16,14 @@ import type { EvaluationContext } from './evaluation-context.ts';
 import type { ChangedState } from './key-changes.ts';
 import type { LocalParticipants } from './local-participants.ts';
 import type { Namespaces } from './namespaces.ts';
+import { RelatedKeys } from './related-keys.ts';
 import type { ResidentTable } from './resident.ts';
 import type { ResidentKey } from './resident-key.ts';
 import type { NewestKey, StoredKeys } from './stored-keys.ts';
 
 export class KeyReads {
   observedIndex: LogIndex = 0;
+  readonly related = new RelatedKeys();
   readonly #context: EvaluationContext;
   readonly #batch: Batch;
   readonly #residents: ResidentTable;
@@ -48,6 +50,7 @@ export class KeyReads {
 
   /** The resident key if the partition has the key, expired or not. Loads it if necessary. */
   resident(namespace: Namespace, key: string): ResidentKey | undefined {
+    this.related.note(key);
     const resident = this.#residents.get(namespace, key);
     if (resident === undefined) {
       this.#participants.passToRead(namespace, key);

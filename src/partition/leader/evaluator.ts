@@ -89,16 +89,19 @@ export class Evaluator {
   /** Begins an evaluation that belongs to no request. It ends with `keepChanges` if it has changed anything. */
   beginInBackground(): void {
     this.#begin(null, false);
+    this.view.reads.related.begin(false);
   }
 
   /** Begins the evaluation of a read that has no job. */
   beginRead(call: JobCall): void {
     this.#begin(null, tellsTime(call));
+    this.view.reads.related.begin(true);
   }
 
   beginJob(job: Job): void {
     this.#begin(job, job.call === null || tellsTime(job.call));
     const { view } = this;
+    view.reads.related.begin(true);
     view.mayPause = true;
     view.mayWait = job.call !== null && !job.isUnblocked;
     view.isNoTouch = job.isNoTouch;

@@ -2,6 +2,7 @@
 import type { NodeId } from '../../base/ids.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { DirectCall, Job, JobCall, Unblocking } from '../evaluate/job.ts';
+import type { RelatedKeys } from '../evaluate/related-keys.ts';
 import type { Leadership } from '../leader/leadership.ts';
 import type { Quiescence } from './quiescence.ts';
 import { RequestSample } from './request-sample.ts';
@@ -14,6 +15,11 @@ export class ReplicaRequests {
   constructor(leadership: Leadership, quiescence: Quiescence) {
     this.#leadership = leadership;
     this.#quiescence = quiescence;
+  }
+
+  /** Null unless this replica leads. */
+  get relatedKeys(): RelatedKeys | null {
+    return this.#leadership.activeLeaderState()?.view.reads.related ?? null;
   }
 
   submit(job: Job): void {
