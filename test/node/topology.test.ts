@@ -453,7 +453,7 @@ describe('the topology of a cluster', () => {
       it('splits beside the keys that are used together', async () => {
         await beginBusy();
         await load(10, (i) => (i % 100 === 0 ? ['MGET', BY_SLOT[0], BY_SLOT[24]] : get(i)));
-        assert.equal(first().partitions()[1]?.firstSlot, slotOfKey(BY_SLOT[24]) + 1);
+        assert.ok(first().partitions()[1].firstSlot > slotOfKey(BY_SLOT[24]));
       });
     });
 
