@@ -176,6 +176,17 @@ export class WriteMark {
     return { ...first, run: first.run };
   }
 
+  /** The requests that wait, in order. */
+  get waiting(): readonly QueuedWork[] {
+    return this.#waiting ?? [];
+  }
+
+  /** Begins the next `count` requests as one across partitions; `endAcross` must follow. */
+  beginCombined(count: number): void {
+    this.#isAcrossUnderWay = true;
+    for (const { work } of this.#waiting?.splice(0, count) ?? []) this.#putOff(work);
+  }
+
   /** `graceUntilMs`: monotonic ms before which the requests behind it do not time out. */
   endAcross(graceUntilMs: number): void {
     this.#isAcrossUnderWay = false;

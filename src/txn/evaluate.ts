@@ -22,6 +22,8 @@ import type { TransactionView } from './transaction-view.ts';
 export interface Evaluated {
   readonly call: JobCall | null;
   readonly transaction: JobTransaction | null;
+  /** See Request. */
+  readonly isCombined?: boolean;
 }
 
 /** `missing`: keys to fetch; `remoteRequests`: to send to the partitions of large collections (remote-calls.ts). */

@@ -152,7 +152,7 @@ export class Evaluator implements Fetching {
   #begin(): ErrorReply | null {
     this.#hooks.begin();
     this.#start = { savepoint: this.#view.savepoint(), ms: this.#node.clock.monotonicMs() };
-    this.#transaction?.remote.begin(this.#request.transaction?.calls ?? []);
+    this.#transaction?.beginRequest(this.#request);
     this.#view.fetching = this;
     this.work = 0;
     this.#repetitions = 0;

@@ -126,6 +126,8 @@ export type EndOfWait = Unblocking | 'gone';
 export interface Request {
   readonly call: JobCall | null;
   readonly transaction: JobTransaction | null;
+  /** The transaction consists of pipelined requests (cluster/requests/pipelines.ts). */
+  readonly isCombined?: boolean;
   readonly protocol: Protocol;
   readonly isNoTouch: boolean;
   /** Monotonic ms. The discovery of keys may extend it (key-discovery.ts). */

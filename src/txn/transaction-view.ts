@@ -7,14 +7,24 @@ import type { Runnable } from '../commands/framework/view.ts';
 import { Overlay } from '../partition/evaluate/overlay/overlay.ts';
 import type { WriteSet } from '../partition/evaluate/overlay/write-set.ts';
 import type { KeyWrite } from '../partition/records/transaction-parts.ts';
+import { tryAgain } from '../resp/errors.ts';
 import type { Protocol, Reply } from '../resp/reply.ts';
 import { FetchedKeys } from './fetched-keys.ts';
-import type { Participants } from './participants.ts';
+import type { Participants, Request } from './participants.ts';
 import { RemoteCalls } from './remote-calls.ts';
 import { writeOf } from './write-encoding.ts';
 
+/** No client sees it: the requests then run one by one. */
+const NOT_COMBINED = tryAgain('a pipelined script needs a transaction of its own; nothing was applied');
+
+/** Kahuna's own commands show revisions, and the change of an earlier request in the same commit has none yet. */
+export function showsRevisions(command: Runnable): boolean {
+  return 'group' in command && command.group === 'kahuna';
+}
+
 export class TransactionView extends Overlay<FetchedKeys> {
   readonly remote: RemoteCalls;
+  #isCombined = false;
 
   constructor(node: Participants, source = new FetchedKeys(node), writes?: WriteSet) {
     super(source, writes);
@@ -26,7 +36,14 @@ export class TransactionView extends Overlay<FetchedKeys> {
     this.source.begin();
   }
 
+  /** The request is evaluated from its start. */
+  beginRequest({ transaction, isCombined = false }: Pick<Request, 'transaction' | 'isCombined'>): void {
+    this.remote.begin(transaction?.calls ?? []);
+    this.#isCombined = isCombined;
+  }
+
   override run(command: Runnable, args: Args): Reply {
+    if (this.#isCombined && showsRevisions(command)) this.abort(NOT_COMBINED);
     return this.source.hasHeads ? this.remote.run(this, command, args) : command.run(this, args);
   }
 

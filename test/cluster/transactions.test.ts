@@ -10,14 +10,17 @@ import type { LogFields } from '../../src/base/log.ts';
 import { silentLogger } from '../../src/base/log.ts';
 import { type Work, WriteMark } from '../../src/cluster/work.ts';
 import { DistributedTransactions } from '../../src/cluster/requests/distributed-transactions.ts';
+import { RouteTable } from '../../src/cluster/requests/route-table.ts';
 import type { Router } from '../../src/cluster/requests/router.ts';
+import { Args } from '../../src/commands/framework/args.ts';
 import type { View } from '../../src/commands/framework/view.ts';
 import { WrongPartition } from '../../src/partition/evaluate/evaluation-interrupts.ts';
 import type { Job, JobCall } from '../../src/partition/evaluate/job.ts';
 import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';
 import { KeyspaceStats } from '../../src/partition/evaluate/keyspace-stats.ts';
 import { LOCK_REQUEST, TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';
-import { EncodedReply, type Reply } from '../../src/resp/reply.ts';
+import { uncertain } from '../../src/resp/errors.ts';
+import { EncodedReply, ErrorReply, type Reply } from '../../src/resp/reply.ts';
 import { TransactionView } from '../../src/txn/transaction-view.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { drainPromises } from '../doubles/stepping.ts';
@@ -53,6 +56,7 @@ class World {
   /** Answers a job in place of the leader if it returns a reply. */
   answer: (job: Job) => Reply | undefined = () => undefined;
   readonly mark = new WriteMark();
+  keepsHistory = false;
 
   static async create(): Promise<World> {
     return new World(
@@ -101,7 +105,7 @@ class World {
       encodingLimits: () => DEFAULT_ENCODING_LIMITS,
       commandTimeoutMs: 5_000,
       topology: TOPOLOGY,
-      keepsHistory: () => false,
+      keepsHistory: () => this.keepsHistory,
       version: { has: () => true },
       replicas: new Map(),
       transport: { isUp: () => true, silenceMs: () => 0 },
@@ -111,6 +115,7 @@ class World {
       submit: (work) => {
         this.submit(work);
       },
+      isAcross: (work) => new RouteTable(TOPOLOGY).routeOf(work) === 'several',
       readEach: async (command, parts, deadlineMs, take) => {
         await Promise.all(
           parts.map(
@@ -196,6 +201,82 @@ function scriptOf(value: string, ...keys: readonly string[]): JobCall {
   };
   return { ...call, command: { ...call.command, flags: ['write'], run } };
 }
+
+describe('pipelined writes across partitions', () => {
+  const COUNTS = [
+    ['INCR', A],
+    ['INCR', B],
+  ] as const;
+
+  /** Counts the commits, and lets `answer` replace the outcome of each. */
+  function commitsOf(world: World, answer: (number: number) => Reply | undefined = () => undefined): () => number {
+    let count = 0;
+    world.answer = ({ call }) => (call?.command.name === '%TXCOMMIT' ? answer(++count) : undefined);
+    return () => count;
+  }
+
+  it('share one commit while they wait, and get their own replies in order', async () => {
+    const world = await World.create();
+    const commits = commitsOf(world);
+    world.send('first', ...COUNTS);
+    world.send('exec', ...COUNTS);
+    world.send('error', ['RENAME', C, D]);
+    world.send('command', ['MSETNX', C, 'x', D, 'y']);
+    world.send('last', ['INCR', C], ['INCR', B]);
+    await world.settle();
+    assert.deepEqual(world.replies, [
+      'first: *2 :1 :1',
+      'exec: *2 :2 :2',
+      'error: -ERR no such key',
+      'command: :1',
+      'last: *2 -ERR value is not an integer or out of range :3',
+    ]);
+    assert.equal(commits(), 2);
+  });
+
+  it('keep a version each while history is kept', async () => {
+    const world = await World.create();
+    world.keepsHistory = true;
+    const commits = commitsOf(world);
+    for (const name of ['a', 'b', 'c']) world.send(name, ...COUNTS);
+    await world.settle();
+    assert.equal(commits(), 3);
+  });
+
+  it('run one by one after an error, so that only the request at fault fails', async () => {
+    const world = await World.create();
+    commitsOf(world, (number) => (number === 2 || number === 4 ? new ErrorReply('OOM full') : undefined));
+    for (const name of ['a', 'b', 'c', 'd']) world.send(name, ...COUNTS);
+    world.send('read', ['GET', A]);
+    await world.settle();
+    assert.deepEqual(world.replies, ['a: *2 :1 :1', 'b: *2 :2 :2', 'c: -OOM full', 'd: *2 :3 :3', 'read: $1 3']);
+  });
+
+  it('are not repeated if the outcome is unknown, which a read behind them is not told', async () => {
+    const world = await World.create();
+    const commits = commitsOf(world, (number) => (number === 2 ? uncertain('lost') : undefined));
+    for (const name of ['a', 'b', 'c']) world.send(name, ...COUNTS);
+    world.send('read', ['MGET', A, B]);
+    await world.settle();
+    assert.deepEqual(world.replies, ['a: *2 :1 :1', 'b: -UNCERTAIN lost', 'c: -UNCERTAIN lost', 'read: *2 $1 1 $1 1']);
+    assert.equal(commits(), 2);
+  });
+
+  it('show a script the committed revision of a key that an earlier one has changed', async () => {
+    const world = await World.create();
+    const commits = commitsOf(world);
+    const { command, ...call } = callOf(['MSET', C, 'x', D, 'x']);
+    const inner = callOf(['KAHUNA.GET', A]);
+    const run = (view: View): Reply => view.run(inner.command, new Args().reset(inner.argv, 0));
+    world.send('a', ...COUNTS);
+    world.send('b', ...COUNTS);
+    world.send('script', { ...call, command: { ...command, run } });
+    world.send('plain', inner);
+    await world.settle();
+    assert.equal(world.replies[2]?.replace('script', 'plain'), world.replies[3]);
+    assert.equal(commits(), 2);
+  });
+});
 
 describe('work of a session across partitions', () => {
   it('begins when all earlier requests are done, and later ones wait for it', async () => {

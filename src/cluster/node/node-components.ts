@@ -244,6 +244,7 @@ export class NodeComponents {
       router,
       pubsub: this.pubsub,
       submit: (work) => this.requests.submit(work),
+      isAcross: (work) => routes.routeOf(work) === 'several',
       readEach: (...asked) => this.groupReads.read(...asked),
     });
     const appliedBarrier = new AppliedBarrier({ timers, messenger, replicas });

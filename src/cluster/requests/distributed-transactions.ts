@@ -39,6 +39,7 @@ import type { LiveTopology } from '../topology.ts';
 import type { Feature } from '../versions.ts';
 import { decodedReply, UNREADABLE } from './decoded-reply.ts';
 import { changesDatabases } from './fan-out.ts';
+import { combinable, combined, divided } from './pipelines.ts';
 import type { Router } from './router.ts';
 
 /** Time between two attempts to settle open transactions, in ms, while there are any. */
@@ -72,6 +73,8 @@ export interface DistributedTransactionsHost {
   readonly pubsub: { publishAll(publications: readonly Announcement[]): void };
   /** Submits the work as a session does, behind the session's running requests. */
   submit(work: Work): void;
+  /** True if the work names keys in several partitions. */
+  readonly isAcross: (work: Work) => boolean;
   /** See Participants.readEach. */
   readonly readEach: Participants['readEach'];
 }
@@ -150,6 +153,12 @@ export class DistributedTransactions implements Participants {
   /** Begins the session's next waiting request if no other is running. */
   mayBegin(mark: WriteMark): void {
     if (!mark.isNextDue) return;
+    // A combined request writes one version of each key, and history must show every value.
+    const [first, ...others] = this.keepsHistory ? [] : combinable(mark.waiting, this.#host.isAcross);
+    if (first !== undefined && others.length > 0) {
+      this.#runCombined(mark, [first, ...others]);
+      return;
+    }
     const next = mark.beginAcross();
     if (next === null) {
       // Submits requests up to the next one across partitions; later ones wait behind that again.
@@ -160,15 +169,35 @@ export class DistributedTransactions implements Participants {
       return;
     }
     const { work, run } = next;
+    this.#finish(work, run(), (reply) => {
+      work.complete(reply);
+    });
+  }
+
+  #runCombined(mark: WriteMark, works: readonly [Work, ...Work[]]): void {
+    mark.beginCombined(works.length);
+    this.#finish(works[0], this.#coordinator.run(combined(works, this.clock.monotonicMs())), (reply) => {
+      const replies = divided(works, reply);
+      for (const [i, work] of works.entries()) {
+        if (replies === null) mark.enqueue({ work, run: () => this.#coordinator.run(work), count: 0 });
+        else work.complete(replies[i] ?? null);
+      }
+      // The failed attempt has used up some of their time.
+      if (replies === null) mark.endAcross(0);
+    });
+  }
+
+  /** Passes on the reply of the session's running request, and begins the next one. */
+  #finish(work: Work, running: Promise<Reply>, complete: (reply: Reply) => void): void {
     const finish = (reply: Reply): void => {
       const nowMs = this.clock.monotonicMs();
       // A pipeline may take longer than one request. But once a request has run out of time, those behind it get no
       // extension.
-      mark.endAcross(nowMs < work.deadlineMs ? nowMs + this.commandTimeoutMs : 0);
-      work.complete(reply);
-      this.mayBegin(mark);
+      work.mark.endAcross(nowMs < work.deadlineMs ? nowMs + this.commandTimeoutMs : 0);
+      complete(reply);
+      this.mayBegin(work.mark);
     };
-    run().then(finish, (error: unknown) => {
+    running.then(finish, (error: unknown) => {
       this.log.error('a transaction failed with an internal error', { error });
       finish(uncertain('an internal error; the log of the node tells the cause'));
     });

@@ -17,7 +17,7 @@ import type { Result } from '../attempt-result.ts';
 import type { Evaluation, Lack } from '../evaluate.ts';
 import { Evaluator } from '../evaluator.ts';
 import type { Participants } from '../participants.ts';
-import { TransactionView } from '../transaction-view.ts';
+import { showsRevisions, TransactionView } from '../transaction-view.ts';
 import { CONFLICT, type TwoPhaseClient } from '../two-phase-client.ts';
 import { CallBatch } from './call-batch.ts';
 import {
@@ -54,7 +54,7 @@ export class GroupView extends TransactionView {
   hasRunOwnCommand = false;
 
   override run(command: Runnable, args: Args): Reply {
-    if ('group' in command && command.group === 'kahuna') this.hasRunOwnCommand = true;
+    if (showsRevisions(command)) this.hasRunOwnCommand = true;
     return super.run(command, args);
   }
 }

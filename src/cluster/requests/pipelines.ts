@@ -1,0 +1,83 @@
+/**
+ * Commits the pipelined cross-partition writes of a session together.
+ *
+ * A session has one cross-partition request under way at most, so each request of a pipeline would pay for a two-phase
+ * commit of its own. Consecutive ones that wait for their turn are therefore *combined* into one `EXEC`, whose reply is
+ * divided among them. No client can tell this from an order in which nothing came between them, because a command that
+ * fails within `EXEC` does not affect the others.
+ *
+ * An error of the whole `EXEC` may be the fault of one request. Unless the outcome is unknown, nothing was applied, and
+ * the requests then run one by one.
+ */
+import { keyNamesIfValid } from '../../commands/framework/key-indices.ts';
+import { ErrorReply, type Reply } from '../../resp/reply.ts';
+import { KeySet } from '../../txn/attempt.ts';
+import { callsOf, isReadOnly } from '../../txn/evaluate.ts';
+import { MEMBER_BYTES_MAX, MEMBER_KEYS_MAX } from '../../txn/group-commit/limits.ts';
+import type { Request } from '../../txn/participants.ts';
+import { isUncertain } from '../../txn/two-phase-client.ts';
+import { EPHEMERAL_DATABASE } from '../../values/value.ts';
+import type { QueuedWork, Work } from '../work.ts';
+import { decodedReply, UNREADABLE } from './decoded-reply.ts';
+
+/** Commands of the requests that are combined. */
+const CALLS_MAX = 128;
+/** The share of the remaining time that the combined request gets. The rest is for running the requests one by one. */
+const TIME_SHARE = 0.75;
+
+/** The requests at the front of a session's queue that can be combined, within the limits of a group's member. */
+export function combinable(waiting: readonly QueuedWork[], isAcross: (work: Work) => boolean): readonly Work[] {
+  const works: Work[] = [];
+  const keys = new KeySet([]);
+  let [callCount, bytes] = [0, 0];
+  for (const { work, run } of waiting) {
+    const { protocol, isNoTouch } = works[0] ?? work;
+    if (run !== null || work.protocol !== protocol || work.isNoTouch !== isNoTouch) break;
+    if (!isSameWithinExec(work) || !isAcross(work)) break;
+    for (const { command, argv, database } of callsOf(work)) {
+      keys.addAll(keyNamesIfValid(command, argv, database));
+      callCount++;
+      for (const word of argv) bytes += word.length;
+    }
+    if (callCount > CALLS_MAX || keys.names.length > MEMBER_KEYS_MAX || bytes > MEMBER_BYTES_MAX) break;
+    works.push(work);
+  }
+  return works;
+}
+
+/** Reads are left out: by themselves they take no locks, and never get `UNCERTAIN`. */
+function isSameWithinExec(work: Work): boolean {
+  if (isReadOnly(work) || (work.transaction?.watched.length ?? 0) > 0) return false;
+  return callsOf(work).every(
+    ({ command, database }) =>
+      !command.mayBlock && command.group !== 'kahuna' && command.allKeys === null && database !== EPHEMERAL_DATABASE,
+  );
+}
+
+export function combined(works: readonly [Work, ...Work[]], nowMs: number): Request {
+  const [{ protocol, isNoTouch, mark }] = works;
+  const leftMs = Math.min(...works.map(({ deadlineMs }) => deadlineMs)) - nowMs;
+  return {
+    call: null,
+    transaction: { calls: works.flatMap(callsOf), watched: [] },
+    isCombined: true,
+    protocol,
+    isNoTouch,
+    deadlineMs: nowMs + Math.floor(TIME_SHARE * leftMs),
+    mark,
+  };
+}
+
+/** The reply of each request; null if they must run one by one. */
+export function divided(works: readonly Work[], answer: Reply): readonly Reply[] | null {
+  const reply = decodedReply(answer);
+  if (reply instanceof ErrorReply) return isUncertain(reply) ? works.map(() => reply) : null;
+  if (!Array.isArray(reply)) return works.map(() => UNREADABLE);
+  const replies: readonly Reply[] = reply;
+  let end = 0;
+  return works.map((work) => {
+    const start = end;
+    end += callsOf(work).length;
+    return work.call === null ? replies.slice(start, end) : (replies[start] ?? null);
+  });
+}
