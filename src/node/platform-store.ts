@@ -128,8 +128,8 @@ class LevelStore implements KeyValueStore {
     return new LevelBatch(this.#database, this.#gate);
   }
 
-  snapshot(range: StoreRange): StoreSnapshot {
-    return new LevelSnapshot(this.#database, this.#gate, range);
+  snapshot(range: StoreRange, concurrency = 1): StoreSnapshot {
+    return new LevelSnapshot(this.#database, this.#gate, range, concurrency);
   }
 
   iterator(options: StoreIteratorOptions): StoreIterator {

@@ -573,8 +573,8 @@ function mortal(boot: SimBoot, store: KeyValueStore): KeyValueStore {
         },
       };
     },
-    snapshot: (range) => {
-      const snapshot = alive().snapshot(range);
+    snapshot: (range, concurrency) => {
+      const snapshot = alive().snapshot(range, concurrency);
       return {
         get: (key) => alive() && snapshot.get(key),
         iterator: (options) => alive() && snapshot.iterator(options),

@@ -33,6 +33,7 @@ import { ApplyPace } from '../../src/partition/replica/apply-pace.ts';
 import { WallTime } from '../../src/partition/wall-time.ts';
 import { encodeReply } from '../../src/resp/encode.ts';
 import type { Reply } from '../../src/resp/reply.ts';
+import type { KeyValueStore } from '../../src/storage/data/key-value-store.ts';
 import { openDataStore } from '../../src/storage/data/state.ts';
 import type { DataStore } from '../../src/storage/data/types.ts';
 import { MemoryProcess } from '../doubles/memory-process.ts';
@@ -91,6 +92,8 @@ export class TestLeader implements LeaderHost {
   readonly reader: RecordReader;
   readonly scanner: Scanner;
   readonly applier: Applier;
+  /** True: the pause of the applier does not end by itself. */
+  isApplierPaused = false;
   isSoleMember = false;
   isBackedUp = false;
   isBackedUpByShort = false;
@@ -154,7 +157,11 @@ export class TestLeader implements LeaderHost {
     },
   };
 
-  static async create(seed = 1): Promise<TestLeader> {
+  /** `openStore` replaces the store in memory. */
+  static async create(
+    seed = 1,
+    openStore = (device: MemoryDevice): KeyValueStore => device.open(),
+  ): Promise<TestLeader> {
     const random = new SeededRandom(seed);
     const device = new MemoryDevice({
       random: random.fork('device'),
@@ -162,7 +169,7 @@ export class TestLeader implements LeaderHost {
     });
     const process = new MemoryProcess();
     const data = await openDataStore({
-      store: device.open(),
+      store: openStore(device),
       identity: { clusterId: 'c', nodeId: 1 },
       machineBootId: 'boot',
       process,
@@ -192,7 +199,10 @@ export class TestLeader implements LeaderHost {
     const state = emptyPartitionState({ voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [] });
     this.applier = new Applier({
       group: GROUP,
-      pace: new ApplyPace(this.clock, timers),
+      pace: new ApplyPace(this.clock, {
+        ...timers,
+        after: (ms, work) => timers.after(ms, this.isApplierPaused ? () => undefined : work),
+      }),
       data,
       index: 0,
       term: 1,
@@ -224,6 +234,10 @@ export class TestLeader implements LeaderHost {
 
   get appliedIndex(): LogIndex {
     return this.applier.index;
+  }
+
+  prioritizeUpTo(index: LogIndex): void {
+    this.applier.prioritizeUpTo(index);
   }
 
   isQuorumWith(_node: number): boolean {

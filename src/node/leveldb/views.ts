@@ -2,8 +2,9 @@
  * Iterators and snapshots that register no snapshot in LevelDB; platform-store.ts says why they must not.
  *
  * An iterator is a pinned iterator of LevelDB (database.ts). A snapshot costs nothing until the next write: until then,
- * the database itself is the snapshot. Before that write starts, the snapshot opens one pinned iterator over its whole
- * range, the cursor, and from then on all its reads share the cursor, one at a time.
+ * the database itself is the snapshot. Before that write starts, the snapshot opens pinned iterators over its whole
+ * range, its cursors, and from then on all its reads share them. A cursor serves one read at a time, and each read takes
+ * at least two iterations of the event loop. No cursor can be opened later, so the caller says how many it needs.
  *
  * A cursor is positioned by `seek`, which classic-level runs on the calling thread, and which skips deleted keys
  * that have not been compacted yet. So a reader that needs only one range should use an iterator of its own.
@@ -56,17 +57,18 @@ export class LevelSnapshot implements StoreSnapshot {
   readonly #database: Database;
   readonly #gate: WriteGate;
   readonly #range: StoreRange;
-  readonly #cancelCursor: () => void;
-  /** Null until a write follows the snapshot. */
-  #cursor: Cursor | null = null;
+  readonly #cancelCursors: () => void;
+  /** Empty until a write follows the snapshot. */
+  #cursors: readonly Cursor[] = [];
   #isClosed = false;
 
-  constructor(database: Database, gate: WriteGate, range: StoreRange) {
+  constructor(database: Database, gate: WriteGate, range: StoreRange, concurrency: number) {
+    assert(concurrency > 0, 'a snapshot serves at least one read at a time');
     this.#database = database;
     this.#gate = gate;
     this.#range = range;
-    this.#cancelCursor = gate.beforeNextWrite(() => {
-      this.#cursor = new Cursor(database, range);
+    this.#cancelCursors = gate.beforeNextWrite(() => {
+      this.#cursors = Array.from({ length: concurrency }, () => new Cursor(database, range));
     });
   }
 
@@ -74,7 +76,7 @@ export class LevelSnapshot implements StoreSnapshot {
     this.#assertCovers({ start: wanted, end: wanted });
     const key = Buffer.from(wanted);
     try {
-      return await (this.#cursor?.get(key) ?? this.#gate.whenIdle(() => this.#database.getSync(key)));
+      return await (this.#leastUsedCursor()?.get(key) ?? this.#gate.whenIdle(() => this.#database.getSync(key)));
     } catch (error) {
       throw unreadableKey(key, error);
     }
@@ -82,14 +84,20 @@ export class LevelSnapshot implements StoreSnapshot {
 
   iterator(options: SnapshotIteratorOptions): StoreIterator {
     this.#assertCovers(options);
-    return this.#cursor?.iterator(options) ?? new LevelIterator(this.#database, this.#gate, options);
+    return this.#leastUsedCursor()?.iterator(options) ?? new LevelIterator(this.#database, this.#gate, options);
   }
 
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#cancelCursor();
-    this.#cursor?.release();
+    this.#cancelCursors();
+    for (const cursor of this.#cursors) cursor.release();
+  }
+
+  #leastUsedCursor(): Cursor | undefined {
+    let least = this.#cursors[0];
+    for (const cursor of this.#cursors) if (least !== undefined && cursor.userCount < least.userCount) least = cursor;
+    return least;
   }
 
   #assertCovers({ start, end }: StoreRange): void {
@@ -111,7 +119,7 @@ interface Reader {
 class Cursor {
   readonly #iterator: DatabaseIterator;
   readonly #end: Uint8Array;
-  /** The snapshot and its open iterators. */
+  /** The snapshot, its open iterators, and its point reads in progress. */
   #userCount = 1;
   /** The reader for which the iterator is positioned, just after that reader's last key. */
   #positionedFor: Reader | null = null;
@@ -123,13 +131,19 @@ class Cursor {
     this.#end = end;
   }
 
+  get userCount(): number {
+    return this.#userCount;
+  }
+
   get(key: Uint8Array): Promise<Uint8Array | undefined> {
-    return this.#enqueue(async () => {
+    this.#userCount++;
+    const reading = this.#enqueue(async () => {
       this.#seek(key);
       const [entry] = await this.#iterator.nextv(1);
       await this.#checkStatus();
       return entry !== undefined && equalBytes(entry[0], key) ? entry[1] : undefined;
     });
+    return reading.finally(() => this.release());
   }
 
   iterator({ start, end, keysOnly }: SnapshotIteratorOptions): StoreIterator {

@@ -24,7 +24,6 @@ import type { LogIndex, Slot, Timestamp } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
 import type { PastKey, PastView, ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import { fail, historyGone } from '../../resp/errors.ts';
-import type { ErrorReply } from '../../resp/reply.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import type { Namespace } from '../../values/value.ts';
@@ -34,8 +33,17 @@ import { namespaceAt } from '../records/databases.ts';
 import type { PartitionState } from '../records/partition-state.ts';
 import { CHANGES_BUDGET, type ChangesPage, type ChangesWanted, readPastChanges } from '../records/past-changes.ts';
 import type { KeyRevision, RevisionValues } from '../records/past-changes-codec.ts';
-import { fitting, liveAt, readHistory, readKeyAt, readRevision, readRevisionValues } from '../records/past-keys.ts';
-import { answerOf, type PastSource } from '../records/past-source.ts';
+import {
+  fitting,
+  liveAt,
+  REVISIONS_PER_READ,
+  readHistory,
+  readKeyAt,
+  readKeysAt,
+  readRevision,
+  readRevisionValues,
+} from '../records/past-keys.ts';
+import { answerOf, CONCURRENT_READS_MAX, type PastSource } from '../records/past-source.ts';
 import { nameOfScan, type Scanner } from '../records/scanner.ts';
 import type { SlotSpan } from '../records/slot-spans.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
@@ -56,6 +64,8 @@ export interface HistoryHost {
   readonly appliedIndex: LogIndex;
   /** As of `appliedIndex`. */
   readonly appliedState: PartitionState;
+  /** A request waits until LevelDB holds the entries up to `index`, so they are applied without a pause. */
+  prioritizeUpTo(index: LogIndex): void;
 }
 
 interface Waiter {
@@ -102,27 +112,30 @@ export class HistoryReads implements PastView {
     return this.#answer(name, at, (source) => readKeyAt(source, wanted, at));
   }
 
-  /** The same as `keyAt` for each key, but reads all missing ones together. */
+  /**
+   * The same as `keyAt` for each key, in one round of reads. The keys that are found in memory become part of its
+   * result, because they may have changed when the evaluation starts again. An evaluation may call this only once.
+   */
   keysAt(named: readonly KeyName[], at: Timestamp): readonly (PastKey | undefined)[] {
     this.#view.reads.promise(at);
     const found: (PastKey | undefined)[] = [];
-    const missing = new Map<string, KeyName>();
-    for (const { namespace, key } of named) {
-      const wanted = { namespace: this.#namespaceAt(namespace, at), key };
-      const name = nameOf('asOf', at, wanted);
-      const newest = this.#view.reads.newest(wanted.namespace, key);
-      if (this.#results.has(name)) found.push(this.#answer(name, at, (source) => readKeyAt(source, wanted, at)));
-      else if (isAnswer(newest) && newest.version <= at && !(newest.value instanceof LargeCollection))
-        found.push(liveAt(newest, at));
-      else missing.set(name, wanted);
+    const missing: (KeyName & { readonly position: number })[] = [];
+    if (!this.#results.has('keys')) {
+      for (const [position, { namespace, key }] of named.entries()) {
+        const wanted = { namespace: this.#namespaceAt(namespace, at), key, position };
+        const newest = this.#view.reads.newest(wanted.namespace, key);
+        const isInMemory = isAnswer(newest) && newest.version <= at && !(newest.value instanceof LargeCollection);
+        found.push(isInMemory ? liveAt(newest, at) : undefined);
+        if (!isInMemory) missing.push(wanted);
+      }
+      if (missing.length === 0) return found;
     }
-    if (missing.size === 0) return found;
-    const readAll = async (source: PastSource): Promise<ReadonlyMap<string, unknown>> => {
-      const results = new Map<string, unknown>();
-      for (const [name, wanted] of missing) results.set(name, await answerOf(readKeyAt(source, wanted, at)));
-      return results;
+    const complete = async (source: PastSource): Promise<readonly (PastKey | undefined)[]> => {
+      const read = await readKeysAt(source, missing, at);
+      for (const [i, { position }] of missing.entries()) found[position] = read[i];
+      return found;
     };
-    throw this.#results.missing(this.#fromSnapshot(at, readAll));
+    return this.#answer('keys', at, complete, Math.min(missing.length, CONCURRENT_READS_MAX));
   }
 
   revision(namespace: Namespace, key: string, revision: Timestamp): PastKey | undefined {
@@ -178,7 +191,9 @@ export class HistoryReads implements PastView {
     });
     if (inMemory.every((value) => value !== undefined)) return fitting(inMemory);
     const last = Math.max(...names.filter((_, i) => inMemory[i] === undefined).map(({ revision }) => revision));
-    return this.#answer('revisions', last, (source) => readRevisionValues(source, { namespace, names, inMemory }));
+    const read = (source: PastSource): Promise<RevisionValues> =>
+      readRevisionValues(source, { namespace, names, inMemory });
+    return this.#answer('revisions', last, read, Math.min(names.length, REVISIONS_PER_READ));
   }
 
   get floor(): Timestamp {
@@ -198,31 +213,29 @@ export class HistoryReads implements PastView {
     return namespaceAt(databases, namespace, at) ?? fail(historyGone(at, databases.earlierSwap));
   }
 
-  /** The result of `read`, which is kept under `name`. Throws Suspend until it has been read. */
-  #answer<T>(name: string, at: Timestamp, read: (source: PastSource) => Promise<T>): T {
-    const readOrRefuse = (source: PastSource): Promise<T | ErrorReply> => answerOf(read(source));
-    return this.#results.result<T>(name, this.#fromSnapshot(at, readOrRefuse));
-  }
-
-  /** A function that calls `read` with a snapshot of everything that has been evaluated up to `at` by now. */
-  #fromSnapshot<T>(at: Timestamp, read: (source: PastSource) => Promise<T>): () => Promise<T> {
+  /**
+   * The result of `read`, which is kept under `name`. Throws Suspend until it has been read. `read` gets a snapshot of
+   * everything that has been evaluated up to `at` by now, which serves `concurrency` reads at a time.
+   */
+  #answer<T>(name: string, at: Timestamp, read: (source: PastSource) => Promise<T>, concurrency = 1): T {
     const settledIndex = this.#view.reads.settledIndex(at);
-    return async () => {
+    return this.#results.result<T>(name, async () => {
       // `settledIndex` may include changes of the evaluation itself. They were undone, and no entry may come for them.
       await this.reached(Math.min(settledIndex, this.#view.reads.evaluatedIndex));
       const { data, appliedState: state, slots } = this.#host;
-      const snapshot = data.snapshot();
+      const snapshot = data.snapshot(concurrency);
       try {
-        return await read({ snapshot, state, slots: { ...slots }, slotOf: (key) => this.#host.slotOf(key) });
+        return await answerOf(read({ snapshot, state, slots: { ...slots }, slotOf: (key) => this.#host.slotOf(key) }));
       } finally {
         snapshot.release();
       }
-    };
+    });
   }
 
   /** Resolves when LevelDB holds everything up to `index`; never resolves if leadership ends first. */
   reached(index: LogIndex): Promise<void> {
     if (this.#host.appliedIndex >= index) return Promise.resolve();
+    this.#host.prioritizeUpTo(index);
     return new Promise<void>((resolve) => {
       this.#waiters.push({ index, reached: resolve });
     });

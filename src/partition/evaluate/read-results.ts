@@ -34,19 +34,15 @@ export class ReadResults {
 
   /** The result of `read`. Throws Suspend if it is missing, and ReplyError if it is a refusal. */
   result<T>(name: string, read: () => Promise<T | ErrorReply>): T {
-    if (!this.has(name)) throw this.missing(async () => [[name, await read()]]);
+    if (!this.has(name)) throw new Suspend({ kind: 'read', read: (job) => this.#load(job, name, read) });
     const result = this.#active?.get(name);
     return result instanceof ErrorReply ? fail(result) : (result as T);
   }
 
-  /** The exception that suspends the evaluation until `read` has delivered several results. */
-  missing(read: () => Promise<Iterable<readonly [name: string, result: unknown]>>): Suspend {
-    const load = async (job: Job): Promise<void> => {
-      const reads = this.#byJob.get(job) ?? { results: new Map<string, unknown>(), index: this.#host.appliedIndex };
-      this.#byJob.set(job, reads);
-      for (const [name, result] of await read()) reads.results.set(name, result);
-    };
-    return new Suspend({ kind: 'read', read: load });
+  async #load(job: Job, name: string, read: () => Promise<unknown>): Promise<void> {
+    const reads = this.#byJob.get(job) ?? { results: new Map<string, unknown>(), index: this.#host.appliedIndex };
+    this.#byJob.set(job, reads);
+    reads.results.set(name, await read());
   }
 
   /** No result that is kept or being read is older than this applied index; Infinity if there is none. */

@@ -47,6 +47,8 @@ export interface LeaderHost extends EvaluationHost {
   readonly readsNewFormat: boolean;
   /** True if the changes of the partition have a listener. */
   readonly isReported: boolean;
+  /** A request waits until LevelDB holds the entries up to `index`, so they are applied without a pause. */
+  prioritizeUpTo(index: LogIndex): void;
   /** Appends to the log; returns the index. Never refuses while the leader state is active. */
   propose(entry: Uint8Array): LogIndex;
   /** Sends messages of a committed entry to the subscribers. */

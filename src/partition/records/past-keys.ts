@@ -6,6 +6,7 @@
  */
 import { msOfTimestamp } from '../../base/hlc.ts';
 import type { Timestamp } from '../../base/ids.ts';
+import { allWhenSettled } from '../../base/when-settled.ts';
 import type { PastKey } from '../../commands/framework/view.ts';
 import { collectionTooLargeThen, fail, historyTooLong } from '../../resp/errors.ts';
 import { ErrorReply } from '../../resp/reply.ts';
@@ -23,12 +24,12 @@ import type { Namespace, Value } from '../../values/value.ts';
 import { HISTORY_BYTES_MAX } from '../limits.ts';
 import { flushesOf } from './partition-state.ts';
 import type { KeyRevision, RevisionValues } from './past-changes-codec.ts';
-import { answerOf, flushedAsOf, type PastSource } from './past-source.ts';
+import { answerOf, CONCURRENT_READS_MAX, flushedAsOf, type PastSource } from './past-source.ts';
 import { elementPayload, missingPage, pageIn, pageKeyOf } from './subrecords.ts';
 import type { KeyName } from './transaction-parts.ts';
 
 /** Number of values that are read concurrently, and the total size after which reading stops. */
-const REVISIONS_PER_READ = 16;
+export const REVISIONS_PER_READ = 16;
 const REVISIONS_BYTES = 4 * 1024 * 1024;
 
 /** The main record of a key, and a timestamp at which it was the newest version. */
@@ -60,6 +61,20 @@ export async function readKeyAt(source: PastSource, name: KeyName, at: Timestamp
     }
   }
   return value.count === 0 ? undefined : { ...live, value };
+}
+
+/** The same as `readKeyAt` for each key. */
+export async function readKeysAt(
+  source: PastSource,
+  names: readonly KeyName[],
+  at: Timestamp,
+): Promise<readonly (PastKey | undefined)[]> {
+  const found: (PastKey | undefined)[] = [];
+  while (found.length < names.length) {
+    const next = names.slice(found.length, found.length + CONCURRENT_READS_MAX);
+    found.push(...(await allWhenSettled(next.map((name) => readKeyAt(source, name, at)))));
+  }
+  return found;
 }
 
 /** The version without what had expired at that time; undefined if the key was deleted or expired. */

@@ -141,6 +141,8 @@ export class Applier {
   /** Requests wait until this entry is applied. */
   prioritizeUpTo(index: LogIndex): void {
     this.#urgentIndex = Math.max(this.#urgentIndex, index);
+    // The pause ends after this call, because a batch may report damage, which the caller does not expect.
+    if (index > this.#index && this.#queue.length > 0) void Promise.resolve().then(this.#pumpNow);
   }
 
   /** Entries that arrive during a suspension are dropped; the caller of `resume` hands them in again. */

@@ -131,6 +131,10 @@ export class LeaderContext implements LeadingReplica {
     return this.#parts.applier.state;
   }
 
+  prioritizeUpTo(index: LogIndex): void {
+    this.#parts.applier.prioritizeUpTo(index);
+  }
+
   get isBackedUp(): boolean {
     const { applier, window } = this.#parts;
     return (

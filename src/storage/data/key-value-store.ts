@@ -12,8 +12,11 @@ export interface KeyValueStore {
   /** The value, in bytes that belong to the caller; undefined if absent. Throws StoredDamage if it cannot be read. */
   getSync(key: Uint8Array): Uint8Array | undefined;
   batch(): StoreBatch;
-  /** A view of a range for several reads. For a single walk over a range, `iterator` is cheaper. */
-  snapshot(range: StoreRange): StoreSnapshot;
+  /**
+   * A view of a range for several reads. For a single walk over a range, `iterator` is cheaper. At least `concurrency`
+   * reads (default: 1) can be in progress at once; further ones may wait for their turn.
+   */
+  snapshot(range: StoreRange, concurrency?: number): StoreSnapshot;
   iterator(options: StoreIteratorOptions): StoreIterator;
   /**
    * Deletes every key of the range. Not atomic: after a crash a part may remain. Rejects with KahunaError

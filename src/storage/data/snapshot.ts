@@ -12,8 +12,8 @@ export class StoreView implements DataSnapshot {
   readonly #inner: StoreSnapshot;
   #isReleased = false;
 
-  constructor(store: KeyValueStore, historyFloor: Timestamp) {
-    this.#inner = store.snapshot(ALL_RECORDS);
+  constructor(store: KeyValueStore, historyFloor: Timestamp, concurrency: number) {
+    this.#inner = store.snapshot(ALL_RECORDS, concurrency);
     this.historyFloor = historyFloor;
   }
 

@@ -121,9 +121,9 @@ class KeyValueDataStore implements DataStore {
     return new RangeIterator(this.#store.iterator({ start, end, keysOnly, isReverse }));
   }
 
-  snapshot(): DataSnapshot {
+  snapshot(concurrency = 1): DataSnapshot {
     this.#assertOpen();
-    return new StoreView(this.#store, this.#history.floor);
+    return new StoreView(this.#store, this.#history.floor, concurrency);
   }
 
   sync(): Promise<void> {

@@ -117,8 +117,11 @@ export interface DataStore extends RecordSource {
    * Shows all calls of `apply` whose `done` has been called, perhaps those that are in progress, and no later one.
    */
   iterate(range: RecordRange, options?: IterateOptions): RecordIterator;
-  /** The same view, for several reads that must agree with each other. It costs more than `iterate`. */
-  snapshot(): DataSnapshot;
+  /**
+   * The same view, for several reads that must agree with each other. It costs more than `iterate`, and more with a
+   * greater `concurrency` (see KeyValueStore.snapshot).
+   */
+  snapshot(concurrency?: number): DataSnapshot;
 
   /** Makes everything applied so far durable, even if LevelDB has started new files meanwhile. */
   sync(): Promise<void>;

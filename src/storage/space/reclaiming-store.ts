@@ -39,8 +39,8 @@ export class ReclaimingStore implements KeyValueStore {
     return new CountingBatch(this.#options, this.#compactor);
   }
 
-  snapshot(range: StoreRange): StoreSnapshot {
-    return this.#store.snapshot(range);
+  snapshot(range: StoreRange, concurrency?: number): StoreSnapshot {
+    return this.#store.snapshot(range, concurrency);
   }
 
   iterator(options: StoreIteratorOptions): StoreIterator {
