@@ -59,6 +59,12 @@ export class Coverage {
     };
   }
 
+  /** From now on, all code counts as never run. */
+  forget(): void {
+    this.read();
+    this.#missing.clear();
+  }
+
   #compare(url: string, { ranges }: FunctionCoverage, changes: Map<string, readonly Interval[]>): void {
     const [whole] = ranges;
     if (whole === undefined || whole.count === 0) return;

@@ -15,7 +15,7 @@ import { freshSeed } from '../../compat/harness/random.ts';
 import { Judge } from './judge.ts';
 import { targets } from './targets.ts';
 import { DEFAULTS, type FuzzTarget } from './target.ts';
-import { runThread, type WorkOrder, type WorkResult } from './thread.ts';
+import { FuzzThread, type WorkOrder, type WorkResult } from './thread.ts';
 
 const FAILURES = fileURLToPath(new URL('./failures', import.meta.url));
 /** An input that takes longer than this many of its own bounds counts as endless. */
@@ -50,9 +50,9 @@ async function replay(target: FuzzTarget, path: string): Promise<void> {
   if (error !== null) process.exitCode = 1;
 }
 
-function runTarget(target: FuzzTarget, order: Omit<WorkOrder, 'target' | 'shared'>): Promise<WorkResult> {
+function runTarget(thread: FuzzThread, target: FuzzTarget, order: Omit<WorkOrder, 'target'>): Promise<WorkResult> {
   const stuckMs = Math.max(20_000, (target.msMax ?? DEFAULTS.msMax) * STUCK_FACTOR);
-  return runThread(WORKER, { ...order, target: target.name }, stuckMs);
+  return thread.run({ ...order, target: target.name }, stuckMs);
 }
 
 function tell(target: FuzzTarget, input: Uint8Array, stack: string): void {
@@ -85,8 +85,10 @@ async function main(): Promise<void> {
   console.log(
     `seed ${seed}, ${'ms' in limit ? `${(limit.ms / 1_000).toFixed(1)} s` : `up to ${limit.inputs} new inputs`} a target`,
   );
+  const thread = new FuzzThread(WORKER);
+  const order = { seed, limit, keepsFound: options.keep };
   for (const target of list) {
-    const { runs, found, functions, failure } = await runTarget(target, { seed, limit, keepsFound: options.keep });
+    const { runs, found, functions, failure } = await runTarget(thread, target, order);
     console.log(
       `${target.name.padEnd(18)} ${String(runs).padStart(8)} inputs, ${found} new, ${functions} functions reached`,
     );
@@ -94,6 +96,7 @@ async function main(): Promise<void> {
     process.exitCode = 1;
     tell(target, failure.input, failure.stack);
   }
+  await thread.close();
 }
 
 await main();

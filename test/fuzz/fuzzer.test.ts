@@ -8,7 +8,7 @@ import { Coverage } from './coverage.ts';
 import { fuzz, type FuzzReport } from './fuzzer.ts';
 import { Mutator } from './mutator.ts';
 import type { FuzzTarget } from './target.ts';
-import { runThread } from './thread.ts';
+import { FuzzThread } from './thread.ts';
 
 /** Four nested conditions: they are found one by one if each step is kept, and hardly ever otherwise. */
 function maze(input: Buffer): void {
@@ -110,7 +110,7 @@ describe('the fuzzer', () => {
         new Uint32Array(shared, 0, 2).set([7, 3]);
         ${end}`;
       const order = { target: 'toy', seed: 1, limit: { ms: 0 }, keepsFound: false };
-      const { runs, failure } = await runThread(program, order, stuckMs);
+      const { runs, failure } = await new FuzzThread(program).run(order, stuckMs);
       assert.deepEqual([runs, [...(failure?.input ?? [])]], [7, [1, 2, 3]]);
       assert.match(String(failure?.stack), text);
     }

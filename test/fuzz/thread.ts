@@ -1,6 +1,6 @@
 /**
- * A thread that fuzzes one target, and its supervisor. An endless input cannot be stopped from within, and an input
- * that ends the thread cannot be reported from there. So the present input lies in shared memory.
+ * A thread that fuzzes one target after the other, and its supervisor. An endless input cannot be stopped from within,
+ * and an input that ends the thread cannot be reported from there. So the present input lies in shared memory.
  */
 import { Worker } from 'node:worker_threads';
 
@@ -9,6 +9,9 @@ export interface WorkOrder {
   readonly seed: number;
   readonly limit: { readonly ms: number } | { readonly inputs: number };
   readonly keepsFound: boolean;
+}
+
+export interface ThreadData {
   /** u32 number of the run, u32 bytes of its input, the input. */
   readonly shared: SharedArrayBuffer;
 }
@@ -22,43 +25,63 @@ export interface WorkResult {
 
 const SHARED_INPUT_BYTES = 1024 * 1024;
 const LOOK_MS = 500;
+/** A reading of the coverage visits every function that the thread has run, so a large target slows all later ones. */
+const FUNCTIONS_MAX = 400;
 
-/**
- * Runs `program`, which is JavaScript and posts a WorkResult; ends it if one input takes longer than `stuckMs`. Rejects
- * if there was no result.
- */
-export function runThread(program: string, order: Omit<WorkOrder, 'shared'>, stuckMs: number): Promise<WorkResult> {
-  const shared = new SharedArrayBuffer(8 + SHARED_INPUT_BYTES);
-  const numbers = new Uint32Array(shared, 0, 2);
-  const worker = new Worker(program, { eval: true, workerData: { ...order, shared } satisfies WorkOrder });
-  return new Promise((resolve, reject) => {
-    let last = 0;
-    let lastChange = performance.now();
-    const fail = (stack: string): void => {
-      const [runs = 0, size = 0] = numbers;
-      if (runs === 0) reject(new Error(stack));
-      else resolve({ runs, found: 0, functions: 0, failure: { input: Buffer.from(shared.slice(8, 8 + size)), stack } });
-    };
-    const watch = setInterval(
-      () => {
-        if (numbers[0] !== last) {
-          last = numbers[0] ?? 0;
+/** Loading the code takes longer than most targets run, so a thread serves many of them. */
+export class FuzzThread {
+  readonly #program: string;
+  readonly #shared = new SharedArrayBuffer(8 + SHARED_INPUT_BYTES);
+  readonly #numbers = new Uint32Array(this.#shared, 0, 2);
+  #worker: Worker | null = null;
+
+  /** `program` is JavaScript that answers each WorkOrder with a WorkResult. */
+  constructor(program: string) {
+    this.#program = program;
+  }
+
+  /** Ends the thread if one input takes longer than `stuckMs`. Rejects if the thread ends before its first input. */
+  async run(order: WorkOrder, stuckMs: number): Promise<WorkResult> {
+    this.#numbers.fill(0);
+    const workerData: ThreadData = { shared: this.#shared };
+    this.#worker ??= new Worker(this.#program, { eval: true, workerData });
+    this.#worker.postMessage(order);
+    const outcome = await this.#outcomeOf(this.#worker, stuckMs);
+    if (typeof outcome !== 'string' && outcome.failure === null && outcome.functions <= FUNCTIONS_MAX) return outcome;
+    await this.close();
+    if (typeof outcome !== 'string') return outcome;
+    const [runs = 0, size = 0] = this.#numbers;
+    if (runs === 0) throw new Error(outcome);
+    const input = Buffer.from(this.#shared.slice(8, 8 + size));
+    return { runs, found: 0, functions: 0, failure: { input, stack: outcome } };
+  }
+
+  async close(): Promise<void> {
+    await this.#worker?.terminate();
+    this.#worker = null;
+  }
+
+  /** The result, or the reason why there is none. */
+  #outcomeOf(worker: Worker, stuckMs: number): Promise<WorkResult | string> {
+    return new Promise((resolve) => {
+      let last = 0;
+      let lastChange = performance.now();
+      const look = (): void => {
+        if (this.#numbers[0] !== last) {
+          last = this.#numbers[0] ?? 0;
           lastChange = performance.now();
-        } else if (last > 0 && performance.now() - lastChange > stuckMs) {
-          fail(`it did not end within ${stuckMs} ms`);
-          void worker.terminate();
-        }
-      },
-      Math.min(LOOK_MS, stuckMs),
-    );
-    worker.once('message', resolve);
-    worker.once('error', (error) => {
-      fail(`the thread died: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`);
+        } else if (last > 0 && performance.now() - lastChange > stuckMs) end(`it did not end within ${stuckMs} ms`);
+      };
+      const watch = setInterval(look, Math.min(LOOK_MS, stuckMs));
+      const died = (error: unknown): void =>
+        end(`the thread died: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`);
+      const exited = (code: number): void => end(`the thread ended with code ${code}`);
+      const end = (outcome: WorkResult | string): void => {
+        clearInterval(watch);
+        worker.off('message', end).off('error', died).off('exit', exited);
+        resolve(outcome);
+      };
+      worker.on('message', end).on('error', died).on('exit', exited);
     });
-    worker.once('exit', (code) => {
-      clearInterval(watch);
-      // If the thread has posted its result, this has no effect.
-      fail(`the thread ended with code ${code}`);
-    });
-  });
+  }
 }

@@ -1,4 +1,4 @@
-/** The thread that fuzzes one target for fuzz.ts, which watches it from outside: an input that never ends cannot be stopped from within. */
+/** The code of the thread that fuzzes targets for fuzz.ts; see thread.ts. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { keep, readCorpus } from './corpus.ts';
@@ -6,7 +6,7 @@ import { Coverage } from './coverage.ts';
 import { fuzz } from './fuzzer.ts';
 import { runCountOf } from './target.ts';
 import { targets } from './targets.ts';
-import type { WorkOrder, WorkResult } from './thread.ts';
+import type { ThreadData, WorkOrder, WorkResult } from './thread.ts';
 
 /** Inputs between two readings of the coverage, in a run that must not depend on time. */
 const BATCH_COUNT = 50;
@@ -15,12 +15,15 @@ function isOurs(url: string): boolean {
   return url.includes('/src/') && !url.includes('/node_modules/');
 }
 
+const { shared } = workerData as ThreadData;
+const coverage = new Coverage(isOurs);
+
 async function work(order: WorkOrder): Promise<WorkResult> {
   const target = targets.find(({ name }) => name === order.target);
   if (target === undefined) throw new Error(`there is no target ${order.target}`);
-  const coverage = new Coverage(isOurs);
-  const numbers = new Uint32Array(order.shared, 0, 2);
-  const current = new Uint8Array(order.shared, 8);
+  coverage.forget();
+  const numbers = new Uint32Array(shared, 0, 2);
+  const current = new Uint8Array(shared, 8);
   const { limit } = order;
   const corpus = readCorpus(target.name);
   const runCount = 'inputs' in limit ? runCountOf(target, corpus, limit.inputs) : 0;
@@ -48,4 +51,6 @@ function describe(error: Error): string {
   return `${error.stack ?? error.message}${cause}`;
 }
 
-parentPort?.postMessage(await work(workerData as WorkOrder));
+parentPort?.on('message', (order: WorkOrder) => {
+  void work(order).then((result) => parentPort?.postMessage(result));
+});
