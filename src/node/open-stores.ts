@@ -6,6 +6,7 @@ import { awaitUpgradedMajority, type BuildCheck } from '../cluster/members/build
 import type { StartingVersion } from '../cluster/members/cluster-version.ts';
 import { newestOf, versionNumbered } from '../cluster/versions.ts';
 import type { Settings } from '../config/live.ts';
+import { INDEXES } from '../partition/records/index-table.ts';
 import type { KeyValueStore } from '../storage/data/key-value-store.ts';
 import { storedFormat } from '../storage/data/recovery.ts';
 import { openDataStore } from '../storage/data/state.ts';
@@ -17,6 +18,9 @@ import { DiskSpace } from '../storage/space/disk-space.ts';
 import { ReclaimingStore } from '../storage/space/reclaiming-store.ts';
 import { listenAddressOf, listening } from './cluster-port.ts';
 
+/** The journal of an index is written as one batch, so it must be much smaller than the store's write buffer. */
+const JOURNALS_PER_WRITE_BUFFER = 8;
+
 export interface StoreOptions {
   readonly platform: Platform;
   readonly settings: Settings;
@@ -27,6 +31,8 @@ export interface StoreOptions {
     checkpoints: Checkpoints,
     writeBufferBytes: number,
   ) => Promise<{ readonly store: KeyValueStore; readonly isTailTorn: boolean }>;
+  /** See IndexOptions. Absent = a share of the write buffer. */
+  readonly indexJournalBytes?: number;
 }
 
 export async function openDirectory(
@@ -93,6 +99,12 @@ export async function openStores(
     // The storage class sets the history, because it knows the held timestamps (partition/replica/history-keeper.ts).
     history: null,
     checkpoints,
+    indexes: {
+      definitions: INDEXES,
+      timers: platform.timers,
+      journalBytesMax: options.indexJournalBytes ?? space.sizes.writeBufferBytes / JOURNALS_PER_WRITE_BUFFER,
+      hasSpace: () => space.level === 'ok',
+    },
   });
   return { raftLog, data };
 }

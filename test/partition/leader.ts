@@ -28,6 +28,7 @@ import { partitionRange } from '../../src/partition/records/ranges.ts';
 import { RecordReader } from '../../src/partition/records/record-reader.ts';
 import type { RequestLedger } from '../../src/partition/records/request-ledger.ts';
 import { Scanner } from '../../src/partition/records/scanner.ts';
+import { INDEXES } from '../../src/partition/records/index-table.ts';
 import { Applier } from '../../src/partition/replica/applier.ts';
 import { ApplyPace } from '../../src/partition/replica/apply-pace.ts';
 import { WallTime } from '../../src/partition/wall-time.ts';
@@ -40,6 +41,7 @@ import { MemoryProcess } from '../doubles/memory-process.ts';
 import { MemoryDevice } from '../doubles/memory-store.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { drainPromises } from '../doubles/stepping.ts';
+import { VirtualTime } from '../doubles/virtual-time.ts';
 
 export const GROUP = 1;
 const SLOTS = { first: 0, last: 16_383 };
@@ -176,6 +178,8 @@ export class TestLeader implements LeaderHost {
       disk: device.disk,
       directory: '/data',
       log: silentLogger,
+      // No background work runs, because the timers never fire.
+      indexes: { definitions: INDEXES, timers: new VirtualTime(), journalBytesMax: 16_384 },
     });
     return new TestLeader(data, random);
   }

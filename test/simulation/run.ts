@@ -6,6 +6,7 @@ import { ProcessEnded } from '../doubles/memory-process.ts';
 import type { SimMachine } from '../doubles/sim-platform.ts';
 import { hashRange } from '../storage/data/support.ts';
 import { drawProfile, planOf } from './draw-profile.ts';
+import { checkIndexes } from './indexes.ts';
 import { startNemesis } from './nemesis.ts';
 import { watchPoints } from './points.ts';
 import type { Plan, Profile } from './profile.ts';
@@ -166,6 +167,7 @@ class Run {
     world.mark('leaderships', world.ghost.leaderCount);
     world.recounts.checkAll();
     await this.#compareRecords();
+    checkIndexes(world);
     if (world.isGrowing)
       await this.#within('records that have moved away are deleted', () => areStoresClean(world), REBUILDING_MS);
   }

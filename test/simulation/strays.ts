@@ -43,6 +43,10 @@ export class Strays {
     return true;
   }
 
+  has(key: Uint8Array): boolean {
+    return this.#strays.some((stray) => Buffer.compare(stray.key, key) === 0);
+  }
+
   get count(): number {
     return this.#strays.length;
   }

@@ -25,6 +25,7 @@ import { Links } from './links.ts';
 import { PointWaits } from './points.ts';
 import type { Profile } from './profile.ts';
 import { rebuild } from './rebuild.ts';
+import { INDEX_JOURNAL_BYTES } from './indexes.ts';
 import { Recounts } from './recount.ts';
 import { balancerSettings, isAtRest, movesReplicas } from './topology.ts';
 import { SimNetwork } from './sim-network.ts';
@@ -243,6 +244,7 @@ export class World {
       facts: unknownProcess,
       configPath: '',
       openStore: async () => ({ store: boot.openStore(), isTailTorn }),
+      indexJournalBytes: INDEX_JOURNAL_BYTES,
       createScriptHost: () => Promise.resolve(this.options.scriptHost),
       onShutdown: () => undefined,
     };

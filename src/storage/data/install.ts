@@ -16,6 +16,7 @@ import type { GroupId, Timestamp } from '../../base/ids.ts';
 import type { BatchWriter } from './batch-writer.ts';
 import type { Garbage } from './garbage.ts';
 import type { History } from './history.ts';
+import type { NodeIndexes } from './indexes/node-indexes.ts';
 import { encodeVersionKey, isWithin, recordKeyLength } from './keys.ts';
 import type { KeyValueStore, StoreBatch } from './key-value-store.ts';
 import {
@@ -26,6 +27,7 @@ import {
   STORED_REPLACEMENT,
   type StoredReplacement,
 } from './metadata.ts';
+import { sealedTimestamp } from './records.ts';
 import type { GroupState, StoredGroups } from './stored-groups.ts';
 import type { AppliedState, InstallSource, RawRecord, RecordRange, SnapshotInstall } from './types.ts';
 import { checkRawRecord } from './versions.ts';
@@ -34,6 +36,7 @@ interface Parts {
   readonly store: KeyValueStore;
   readonly history: History;
   readonly garbage: Garbage;
+  readonly indexes: NodeIndexes;
   readonly writer: BatchWriter;
   readonly groups: StoredGroups;
   readonly sync: () => Promise<void>;
@@ -124,7 +127,13 @@ export class Replacements {
     const batch = this.#parts.store.batch();
     let count = 0;
     for (const record of records) if (addRecord(batch, record, install)) count++;
-    if (count > 0) await this.#parts.writer.writeAsync(batch);
+    if (count === 0) return;
+    const created = records
+      .filter(({ key }) => recordKeyLength(key) === key.length)
+      .map(({ key, sealed }) => ({ key, sealed, timestamp: sealedTimestamp(sealed), replaces: 0 }));
+    const indexed = this.#parts.indexes.add(batch, created);
+    await this.#parts.writer.writeAsync(batch);
+    indexed?.();
   }
 
   /** Makes the records durable, and then marks the group as valid. */
@@ -167,6 +176,7 @@ export class Replacements {
     state.isBusy = false;
     this.#inProgressCount--;
     this.#parts.garbage.reset(this.#parts.history);
+    this.#parts.indexes.cleared();
   }
 }
 

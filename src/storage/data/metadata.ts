@@ -8,6 +8,7 @@
  *     0x81 group (u64, big-endian) applied state of a group
  *     0x82 group (u64, big-endian) ranges of a group that are being replaced or removed
  *     0x83 group (u64, big-endian) index of a long entry of which only some chunks are in the store
+ *     0x90 …                       secondary indexes (indexes/format.ts)
  *
  * Each value begins with a CRC-32 (u32) over its key and the rest, so that damage is noticed at start.
  */

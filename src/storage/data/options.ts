@@ -3,6 +3,7 @@ import type { Logger } from '../../base/log.ts';
 import type { Clock, ProcessControl, Timers } from '../../base/platform.ts';
 import type { WriteAheadDisk } from './checkpoint.ts';
 import type { GarbageLimits } from './garbage.ts';
+import type { IndexOptions } from './indexes/node-indexes.ts';
 import type { KeyValueStore } from './key-value-store.ts';
 import type { HistoryPolicy } from './types.ts';
 
@@ -35,6 +36,8 @@ export interface DataStoreOptions {
   /** Default: no history. Null: the stored policy, until `setHistory` is called. */
   readonly history?: HistoryPolicy | null;
   readonly garbageLimits?: GarbageLimits;
+  /** Default: none. Indexes that the store has are then not maintained, so only a temporary store may omit them. */
+  readonly indexes?: IndexOptions;
   /** Lets long work pause between ticks of the event loop. Default: it does not pause. */
   readonly eventLoop?: { readonly clock: Clock; readonly timers: Timers };
   /** Size of the batches in which long entries are written. Default: 1 MiB. */

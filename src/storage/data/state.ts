@@ -1,7 +1,7 @@
 /**
  * The data store of a node: one ordered key-value store with the applied state of all its groups. It connects the
- * parts that apply entries (stored-groups.ts), replace ranges (install.ts), and keep and collect older versions
- * (history.ts, garbage.ts). On the hot path: `get` once per key that is not resident.
+ * parts that apply entries (stored-groups.ts), replace ranges (install.ts), keep and collect older versions
+ * (history.ts, garbage.ts), and maintain indexes (indexes/). On the hot path: `get` once per key that is not resident.
  *
  * Any failure here ends the process, because the outcome of a failed write is unknown.
  */
@@ -13,6 +13,8 @@ import { BatchWriter } from './batch-writer.ts';
 import { syncWriteAhead } from './checkpoint.ts';
 import { Garbage } from './garbage.ts';
 import { History } from './history.ts';
+import { INDEXES_FORMAT } from './indexes/format.ts';
+import { NodeIndexes } from './indexes/node-indexes.ts';
 import { Replacements } from './install.ts';
 import { JointBatch } from './joint-batch.ts';
 import type { KeyValueStore } from './key-value-store.ts';
@@ -49,7 +51,12 @@ import type {
  */
 export async function openDataStore(options: DataStoreOptions): Promise<DataStore> {
   try {
-    return new KeyValueDataStore(options, await recoverStore(options));
+    const data = new KeyValueDataStore(options, await recoverStore(options));
+    if ((storedFormat(options.store) ?? 0) >= INDEXES_FORMAT) {
+      await data.indexes.open();
+      await data.indexes.completeIfEmpty();
+    }
+    return data;
   } catch (error) {
     if (!(error instanceof KahunaError)) throw error;
     if (error.code === 'WRONG_DIRECTORY') return options.process.fatal('wrongDirectory', error.message, error);
@@ -64,6 +71,7 @@ export async function openDataStore(options: DataStoreOptions): Promise<DataStor
 class KeyValueDataStore implements DataStore {
   readonly recovered: Map<GroupId, RecoveredState>;
   readonly isSameBoot: boolean;
+  readonly indexes: NodeIndexes;
   readonly #options: DataStoreOptions;
   readonly #store: KeyValueStore;
   readonly #garbage: Garbage;
@@ -89,7 +97,16 @@ class KeyValueDataStore implements DataStore {
     this.#history = new History(options.store, recovered.history, this.#garbage);
     this.#writer = new BatchWriter(this.#history, options.process);
     this.#joint = new JointBatch(options.store, this.#writer);
-    const parts = { store: options.store, history: this.#history, writer: this.#writer, joint: this.#joint };
+    const { store, log } = options;
+    const indexes = new NodeIndexes(options.indexes, {
+      store,
+      log,
+      writer: this.#writer,
+      sync: () => this.#syncUnlessClosed(),
+      isExact: () => !this.#groups.isReplaying,
+    });
+    this.indexes = indexes;
+    const parts = { store, indexes, history: this.#history, writer: this.#writer, joint: this.#joint };
     this.#groups = new StoredGroups({ ...parts, sync: () => this.#syncUnlessClosed() }, recovered, options);
     this.#replacements = new Replacements({
       ...parts,
@@ -212,6 +229,7 @@ class KeyValueDataStore implements DataStore {
     batch.put(IDENTITY_KEY, sealMetadata(IDENTITY_KEY, STORED_IDENTITY, { ...this.#options.identity, format }));
     await this.#writer.writeAsync(batch);
     await this.sync();
+    if (format >= INDEXES_FORMAT && !this.#isClosed) await this.indexes.open();
   }
 
   async historySettled(): Promise<void> {
@@ -239,6 +257,7 @@ class KeyValueDataStore implements DataStore {
     this.#assertOpen();
     this.#isClosed = true;
     this.#groups.close();
+    await this.indexes.close();
     await this.#collectingEnded();
     await this.#saving;
     this.#joint.send();

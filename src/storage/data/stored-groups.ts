@@ -6,9 +6,9 @@
  * later one survives (checkpoint.ts). The Raft log can replay entries. So the store must know exactly which of its data
  * is complete, and replaying must be harmless.
  *
- * - One batch contains all changes of an entry: records, older versions, applied index, the partition's own state.
- *   Replaying entries over a state that already has some of their effects leads to the same state, because each change
- *   puts or deletes a whole record.
+ * - One batch contains all changes of an entry: records, older versions, index entries, applied index, the
+ *   partition's own state. Replaying entries over a state that already has some of their effects leads to the same
+ *   state, because each change puts or deletes a whole record.
  * - After a crash of the process alone, the store has everything that was written, and replay starts after the applied
  *   index. The store recognises this case by the machine's boot id, which is the same as at the last open. After a
  *   crash of the machine, replay starts after the log's checkpoint, and every group is *suspect* up to the stored
@@ -27,6 +27,7 @@ import type { GroupId, LogIndex, Timestamp } from '../../base/ids.ts';
 import { isPauseDue } from '../../base/pause.ts';
 import type { BatchWriter } from './batch-writer.ts';
 import type { History } from './history.ts';
+import type { NodeIndexes } from './indexes/node-indexes.ts';
 import type { JointBatch } from './joint-batch.ts';
 import type { KeyValueStore, StoreBatch } from './key-value-store.ts';
 import {
@@ -63,6 +64,7 @@ export interface GroupState {
 interface Parts {
   readonly store: KeyValueStore;
   readonly history: History;
+  readonly indexes: NodeIndexes;
   readonly writer: BatchWriter;
   readonly joint: JointBatch;
   readonly sync: () => Promise<void>;
@@ -88,7 +90,7 @@ export class StoredGroups {
   }
 
   apply(group: GroupId, changes: readonly RecordChange[], applied: AppliedState, done: () => void): void {
-    const { history, writer, joint, sync } = this.#parts;
+    const { history, indexes, writer, joint, sync } = this.#parts;
     const state = this.begin(group);
     assert(applied.index > 0, 'entries begin at index 1');
     this.#noteReplay(state, applied.index);
@@ -106,9 +108,11 @@ export class StoredGroups {
       addChange(batch, change);
       bytes += change.sealed?.length ?? 0;
     }
+    const indexed = indexes.add(batch, changes);
     history.observe(state.timestampMax);
     this.addState(batch, { group, state, applied });
     const written = (): void => {
+      indexed?.();
       state.isBusy = false;
       done();
     };
@@ -123,7 +127,7 @@ export class StoredGroups {
   }
 
   applyLong(group: GroupId, changes: LongChanges, applied: () => AppliedState, done: () => void): void {
-    const { store, history, writer } = this.#parts;
+    const { store, history, indexes, writer } = this.#parts;
     const { eventLoop, chunkBytes = CHUNK_BYTES } = this.#options;
     const { pieces, timestampMax, index } = changes;
     // Versions need coordination with syncs and with the collector, which could run between the ticks.
@@ -142,18 +146,27 @@ export class StoredGroups {
     let batch = store.batch();
     let bytes = 0;
     let chunkCount = 0;
+    const inBatch: RecordChange[] = [];
+    const write = (written: () => void): void => {
+      const indexed = indexes.add(batch, inBatch.splice(0));
+      writer.write(batch, () => {
+        indexed?.();
+        written();
+      });
+    };
     const goOn = (): void => {
       if (this.#isClosed) return;
       const sinceMs = eventLoop.clock.monotonicMs();
       for (let piece = pieces.next(); piece.done !== true; piece = pieces.next()) {
         for (const change of piece.value) {
           addChange(batch, change);
+          inBatch.push(change);
           bytes += change.key.length + (change.sealed?.length ?? 0);
         }
         if (bytes >= chunkBytes) {
           if (chunkCount++ === 0) batch.put(chunkKey(group), sealMetadata(chunkKey(group), STORED_CHUNK, index));
           state.suspectUpTo = Math.max(state.suspectUpTo, index);
-          writer.write(batch, goOn);
+          write(goOn);
           batch = store.batch();
           bytes = 0;
           return;
@@ -165,7 +178,7 @@ export class StoredGroups {
       }
       if (chunkCount > 0) batch.delete(chunkKey(group));
       this.addState(batch, { group, state, applied: applied() });
-      writer.write(batch, () => {
+      write(() => {
         state.isBusy = false;
         done();
       });

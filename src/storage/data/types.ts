@@ -4,6 +4,7 @@
  */
 import type { KahunaError } from '../../base/errors.ts';
 import type { GroupId, LogIndex, Term, Timestamp } from '../../base/ids.ts';
+import type { Indexes } from './indexes/types.ts';
 
 /** One change of one record. `key` is a record key without version suffix (see keys.ts). */
 export interface RecordChange {
@@ -90,6 +91,7 @@ export interface DataStore extends RecordSource {
    * over further restarts until every group has been replayed to its index before the crash of the machine.
    */
   readonly isSameBoot: boolean;
+  readonly indexes: Indexes;
 
   /** Newest version of a record. Throws KahunaError 'DATA_DAMAGED' if the checksum does not match key and value. */
   get(key: Uint8Array): OpenedRecord | undefined;

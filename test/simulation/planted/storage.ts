@@ -2,6 +2,7 @@
 import type { RunningNode } from '../../../src/node/compose.ts';
 import { Replica } from '../../../src/partition/replica/replica.ts';
 import { RaftState } from '../../../src/raft/state.ts';
+import { StoredIndex } from '../../../src/storage/data/indexes/stored-index.ts';
 import { SegmentedLog } from '../../../src/storage/log/segmented-log.ts';
 import { aimed, counting, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';
@@ -153,6 +154,17 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         };
       },
     },
+    firstSeed: 1,
+  },
+  {
+    name: 'the journal of an index is not stored',
+    plant: () =>
+      method(StoredIndex.prototype, 'addPiece', (addPiece) => {
+        return function (this: StoredIndex, batch, entries) {
+          return addPiece.call(this, { ...batch, put: () => undefined }, entries);
+        };
+      }),
+    options: aimed({ ...counting, faults: ['kill'] }),
     firstSeed: 1,
   },
   {

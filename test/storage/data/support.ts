@@ -63,7 +63,7 @@ export class Node {
 
   open(options: Partial<DataStoreOptions> = {}): Promise<DataStore> {
     return openDataStore({
-      store: this.device.open(),
+      store: options.store ?? this.device.open(),
       identity: { clusterId: 'c', nodeId: 1 },
       machineBootId: this.bootId,
       process: new MemoryProcess(),

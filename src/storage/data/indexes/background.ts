@@ -1,0 +1,17 @@
+/** What the background work on indexes needs from the data store. */
+import type { BatchWriter } from '../batch-writer.ts';
+import type { KeyValueStore } from '../key-value-store.ts';
+
+export interface Background {
+  readonly store: KeyValueStore;
+  readonly writer: BatchWriter;
+  /** True once the store is being closed. `sync` and `pause` then return without effect, and the work must end. */
+  isClosed(): boolean;
+  /** Makes all batches durable that were begun before. */
+  sync(): Promise<void>;
+  pause(ms: number): Promise<void>;
+  /** False while the store has effects of entries that are yet to be replayed. Its records prove nothing then. */
+  isExact(): boolean;
+  /** False while the disk is too full for anything that can wait. */
+  hasSpace(): boolean;
+}

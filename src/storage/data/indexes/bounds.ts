@@ -1,0 +1,34 @@
+/**
+ * The sort key of an index entry, and the bounds of queries.
+ *
+ *     position   u56, big-endian; absent in an index by key
+ *     record key without its slot (keys.ts)
+ *     slot       u16, big-endian
+ */
+import { keyPrefixRange, prefixRange } from '../keys.ts';
+import type { RecordRange } from '../types.ts';
+
+export const POSITION_BYTES = 7;
+export const SLOT_BYTES = 2;
+const TWO_32 = 0x1_0000_0000;
+
+/** In an index with positions: the bound before all entries at `position`. */
+export function boundAt(position: number): Uint8Array {
+  const bound = Buffer.allocUnsafe(POSITION_BYTES);
+  putPosition(bound, 0, position);
+  return bound;
+}
+
+/** In an index by key: the entries of the keys that begin with `prefix`. */
+export function boundsOfPrefix(namespace: number, prefix: string): RecordRange {
+  return prefixRange(keyPrefixRange(0, namespace, prefix).start.subarray(SLOT_BYTES));
+}
+
+export function putPosition(target: Buffer, at: number, position: number): void {
+  target.writeUIntBE(Math.floor(position / TWO_32), at, 3);
+  target.writeUInt32BE(position % TWO_32, at + 3);
+}
+
+export function getPosition(source: Buffer, at: number): number {
+  return source.readUIntBE(at, 3) * TWO_32 + source.readUInt32BE(at + 3);
+}

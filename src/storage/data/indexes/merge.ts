@@ -1,0 +1,146 @@
+/**
+ * Merges sorted sequences of index entries, and reduces the entries of each sort key to those that matter. Hot path
+ * (bench: compat/bench, SET of new keys): each entry passes here once for each run that it is written to.
+ *
+ * The entries of a sort key are ordered by their timestamps, so the order of the sequences does not matter. The newest
+ * one decides whether the key is in the index. A deletion is still needed if it is the oldest one, because it then
+ * cancels an entry of another sequence. Omitting a deletion can leave an obsolete entry, but never loses one.
+ *
+ * One transaction may delete a key and create it, in either order. Only the journal knows the order. Between
+ * sequences, the deletion counts as the older one.
+ */
+import { compareEntries, isDeletionAt, timestampAt } from './format.ts';
+import { sortedOffsets } from './sort.ts';
+
+/** A position in a sorted sequence of entries. The bytes that it has shown stay valid. */
+export interface EntryCursor {
+  readonly bytes: Buffer;
+  readonly at: number;
+  /** Moves to the next entry, or to the first one. False at the end. */
+  advance(): boolean;
+}
+
+/** Goes through unsorted entries in order. */
+export class SortingCursor implements EntryCursor {
+  readonly bytes: Buffer;
+  at = 0;
+  readonly #offsets: Uint32Array;
+  #next = 0;
+
+  constructor(bytes: Buffer) {
+    this.bytes = bytes;
+    this.#offsets = sortedOffsets(bytes);
+  }
+
+  advance(): boolean {
+    if (this.#next === this.#offsets.length) return false;
+    this.at = this.#offsets[this.#next++] ?? 0;
+    return true;
+  }
+}
+
+/** Shows for each sort key a deletion, or an entry, or a deletion and then an entry, or nothing. */
+export class MergingCursor implements EntryCursor {
+  bytes: Buffer = Buffer.alloc(0);
+  at = 0;
+  /** Entries that were taken from the sequences. */
+  visitCount = 0;
+  /** `advance` reports the end once this many entries were visited, after it has finished their sort key. */
+  visitsMax = Number.POSITIVE_INFINITY;
+  /** If set, `advance` reports the end at the sort key of this entry. */
+  end: Buffer | null = null;
+  /** The sequences that have not ended, as a binary heap. */
+  readonly #heap: EntryCursor[];
+  readonly #isJournal: boolean;
+  /** The entry that follows the deletion which is shown now. */
+  #followingBytes: Buffer | null = null;
+  #followingAt = 0;
+
+  /** `isJournal`: there is one sequence, and its equal keys are in the order of their changes. */
+  constructor(sequences: readonly EntryCursor[], { isJournal = false } = {}) {
+    // A sorted array is a heap.
+    this.#heap = sequences.filter((one) => one.advance()).sort((a, b) => compareEntries(a.bytes, a.at, b.bytes, b.at));
+    this.#isJournal = isJournal;
+  }
+
+  /** The first entry that was not visited; undefined if there is none before `end`. */
+  get unvisited(): EntryCursor | undefined {
+    const top = this.#heap[0];
+    return top === undefined || (this.end !== null && compareEntries(top.bytes, top.at, this.end, 0) >= 0)
+      ? undefined
+      : top;
+  }
+
+  advance(): boolean {
+    if (this.#followingBytes !== null) {
+      this.bytes = this.#followingBytes;
+      this.at = this.#followingAt;
+      this.#followingBytes = null;
+      return true;
+    }
+    for (let top = this.unvisited; top !== undefined && this.visitCount < this.visitsMax; top = this.unvisited) {
+      this.bytes = top.bytes;
+      this.at = top.at;
+      this.#pop(top);
+      if (this.#nextOfSameKey() === undefined || this.#reduce()) return true;
+    }
+    return false;
+  }
+
+  #nextOfSameKey(): EntryCursor | undefined {
+    const top = this.#heap[0];
+    return top !== undefined && compareEntries(top.bytes, top.at, this.bytes, this.at) === 0 ? top : undefined;
+  }
+
+  /** Takes the further entries of the present sort key. False if none of them is needed. */
+  #reduce(): boolean {
+    let { bytes: newestBytes, at: newestAt } = this;
+    for (let next = this.#nextOfSameKey(); next !== undefined; next = this.#nextOfSameKey()) {
+      const { bytes, at } = next;
+      const timestamp = timestampAt(bytes, at);
+      const isDeletion = isDeletionAt(bytes, at);
+      const sinceNewest = timestamp - timestampAt(newestBytes, newestAt);
+      if (sinceNewest > 0 || (sinceNewest === 0 && (this.#isJournal || !isDeletion))) {
+        newestBytes = bytes;
+        newestAt = at;
+      }
+      const sinceOldest = timestamp - timestampAt(this.bytes, this.at);
+      if (sinceOldest < 0 || (sinceOldest === 0 && !this.#isJournal && isDeletion)) {
+        this.bytes = bytes;
+        this.at = at;
+      }
+      this.#pop(next);
+    }
+    const beginsWithDeletion = isDeletionAt(this.bytes, this.at);
+    const endsWithDeletion = isDeletionAt(newestBytes, newestAt);
+    if (beginsWithDeletion && !endsWithDeletion) {
+      this.#followingBytes = newestBytes;
+      this.#followingAt = newestAt;
+      return true;
+    }
+    this.bytes = newestBytes;
+    this.at = newestAt;
+    return beginsWithDeletion || !endsWithDeletion;
+  }
+
+  /** Advances the first sequence of the heap. */
+  #pop(top: EntryCursor): void {
+    const heap = this.#heap;
+    this.visitCount++;
+    const sinking = top.advance() ? top : heap.pop();
+    if (sinking === undefined || heap.length === 0) return;
+    let hole = 0;
+    for (let child = 1; child < heap.length; child = 2 * hole + 1) {
+      let least = heap[child] ?? sinking;
+      const right = child + 1 < heap.length ? heap[child + 1] : undefined;
+      if (right !== undefined && compareEntries(right.bytes, right.at, least.bytes, least.at) < 0) {
+        least = right;
+        child++;
+      }
+      if (compareEntries(least.bytes, least.at, sinking.bytes, sinking.at) >= 0) break;
+      heap[hole] = least;
+      hole = child;
+    }
+    heap[hole] = sinking;
+  }
+}

@@ -1,0 +1,172 @@
+/**
+ * A run: sorted index entries in numbered blocks, each of which is one value of the store. Blocks never change, and
+ * are found by binary search with point reads. So reading a run is synchronous, and passes over no deleted values.
+ */
+import { KahunaError } from '../../../base/errors.ts';
+import * as s from '../../../base/schema.ts';
+import type { KeyValueStore, StoreBatch } from '../key-value-store.ts';
+import { openMetadata, sealMetadata } from '../metadata.ts';
+import {
+  blockKey,
+  compareEntries,
+  entryEnd,
+  entryOfBound,
+  EntryWriter,
+  isDeletionAt,
+  partKey,
+  sortKeyAt,
+  STORED_RUN,
+  type StoredRun,
+  timestampAt,
+} from './format.ts';
+import type { EntryCursor } from './merge.ts';
+
+/** All searches begin with the same blocks, so the first keys of this many steps stay in memory if they are short. */
+const CACHED_STEPS = 8;
+const CACHED_KEY_BYTES_MAX = 256;
+
+export interface RunName {
+  readonly index: number;
+  readonly id: number;
+}
+
+export class Run {
+  readonly name: RunName;
+  stored: StoredRun;
+  /** The entries of the first block before this offset are obsolete. */
+  firstOffset = 0;
+  readonly #store: KeyValueStore;
+  readonly #firstEntries = new Map<number, Buffer>();
+
+  constructor(store: KeyValueStore, name: RunName, stored: StoredRun) {
+    this.#store = store;
+    this.name = name;
+    this.stored = stored;
+  }
+
+  get key(): Uint8Array {
+    return partKey('run', this.name.index, this.name.id);
+  }
+
+  /** The number of blocks that are left. */
+  get size(): number {
+    return this.stored.blockCount - this.stored.firstBlock;
+  }
+
+  /** An estimate, if blocks were deleted. */
+  get entryCount(): number {
+    return (this.stored.entryCount * this.size) / this.stored.blockCount;
+  }
+
+  describeIn(batch: StoreBatch): void {
+    batch.put(this.key, sealMetadata(this.key, STORED_RUN, this.stored));
+  }
+
+  /** Throws KahunaError 'DATA_DAMAGED'. */
+  block(number: number): Buffer {
+    const key = blockKey(this.name.index, this.name.id, number);
+    const value = this.#store.getSync(key);
+    if (value === undefined) throw new KahunaError('DATA_DAMAGED', `block ${number} of run ${this.name.id} is missing`);
+    const { buffer, byteOffset, length } = openMetadata(key, s.rest, value);
+    return Buffer.from(buffer, byteOffset, length);
+  }
+
+  /** The entries from the sort key of the entry `start` on; by default, all. */
+  cursor(start?: Buffer): EntryCursor {
+    const { firstBlock } = this.stored;
+    const number = start === undefined ? firstBlock : this.#lastBlockBefore(start);
+    const bytes = this.block(number);
+    let at = number === firstBlock ? this.firstOffset : 0;
+    if (start !== undefined)
+      while (at < bytes.length && compareEntries(bytes, at, start, 0) < 0) at = entryEnd(bytes, at);
+    return new RunCursor(this, { number, bytes, at });
+  }
+
+  #lastBlockBefore(start: Buffer): number {
+    // The search ignores that the front is deleted, so that it always asks for the same blocks.
+    let [low, high] = [0, this.stored.blockCount];
+    for (let step = 0; high - low > 1; step++) {
+      const middle = (low + high) >>> 1;
+      const isBefore =
+        middle <= this.stored.firstBlock || compareEntries(this.#firstEntry(middle, step), 0, start, 0) < 0;
+      if (isBefore) low = middle;
+      else high = middle;
+    }
+    return low;
+  }
+
+  #firstEntry(number: number, step: number): Buffer {
+    const cached = this.#firstEntries.get(number);
+    if (cached !== undefined) return cached;
+    const bytes = this.block(number);
+    if (step < CACHED_STEPS && entryEnd(bytes, 0) <= CACHED_KEY_BYTES_MAX)
+      this.#firstEntries.set(number, Buffer.from(new Uint8Array(entryOfBound(sortKeyAt(bytes, 0))).buffer));
+    return bytes;
+  }
+}
+
+class RunCursor implements EntryCursor {
+  bytes: Buffer;
+  at = 0;
+  readonly #run: Run;
+  #number: number;
+  #nextAt: number;
+
+  constructor(
+    run: Run,
+    { number, bytes, at }: { readonly number: number; readonly bytes: Buffer; readonly at: number },
+  ) {
+    this.#run = run;
+    this.#number = number;
+    this.bytes = bytes;
+    this.#nextAt = at;
+  }
+
+  advance(): boolean {
+    if (this.#nextAt === this.bytes.length) {
+      if (this.#number + 1 === this.#run.stored.blockCount) return false;
+      this.bytes = this.#run.block(++this.#number);
+      this.#nextAt = 0;
+    }
+    this.at = this.#nextAt;
+    this.#nextAt = entryEnd(this.bytes, this.at);
+    return true;
+  }
+}
+
+/** Writes sorted entries as the blocks of a new run. */
+export class RunWriter {
+  readonly name: RunName;
+  readonly #blockBytes: number;
+  readonly #block = new EntryWriter();
+  readonly #stored = { firstBlock: 0, blockCount: 0, entryCount: 0, deletionCount: 0, timestampMax: 0 };
+
+  constructor(name: RunName, blockBytes: number) {
+    this.name = name;
+    this.#blockBytes = blockBytes;
+  }
+
+  get blockCount(): number {
+    return this.#stored.blockCount;
+  }
+
+  add(batch: StoreBatch, { bytes, at }: EntryCursor): void {
+    const stored = this.#stored;
+    stored.entryCount++;
+    if (isDeletionAt(bytes, at)) stored.deletionCount++;
+    stored.timestampMax = Math.max(stored.timestampMax, timestampAt(bytes, at));
+    this.#block.copy(bytes, at);
+    if (this.#block.length >= this.#blockBytes) this.#endBlock(batch);
+  }
+
+  /** Adds the last block, but not the description. Null if there were no entries. */
+  finish(batch: StoreBatch, store: KeyValueStore): Run | null {
+    if (this.#block.length > 0) this.#endBlock(batch);
+    return this.blockCount === 0 ? null : new Run(store, this.name, this.#stored);
+  }
+
+  #endBlock(batch: StoreBatch): void {
+    const key = blockKey(this.name.index, this.name.id, this.#stored.blockCount++);
+    batch.put(key, sealMetadata(key, s.rest, this.#block.take()));
+  }
+}

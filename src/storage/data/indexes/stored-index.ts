@@ -1,0 +1,207 @@
+/**
+ * One secondary index, stored as a small log-structured merge tree within the store.
+ *
+ * Problem. A value of the store costs several microseconds to write and to compact, however short it is. One value for
+ * each entry would make a SET of a new key much more expensive, and deleted entries would slow down later reads.
+ *
+ * Idea. Many entries share one value. The entries of a batch are written with its records, as one unsorted piece of
+ * the *journal*, which is also kept in memory. A full journal is sorted and becomes a *run* (run.ts), and runs are
+ * merged in the background (upkeep.ts). A read merges the journal and all runs (merge.ts).
+ *
+ * Invariants:
+ * - An entry is in a piece or in a run at all times. One batch writes a run and deletes its pieces, so a power cut that
+ *   removes that batch leaves the pieces. The log restores a piece that is removed, together with its records.
+ * - An entry becomes visible only when its record is in the store, so an entry that looks obsolete is obsolete.
+ * - The order of pieces and runs has no meaning, and an entry may be in several of them.
+ */
+import { copyBytes } from '../../../base/bytes.ts';
+import * as s from '../../../base/schema.ts';
+import type { BatchWriter } from '../batch-writer.ts';
+import { entriesIn, type KeyValueStore, readEntries, type StoreBatch } from '../key-value-store.ts';
+import { openMetadata, sealMetadata } from '../metadata.ts';
+import {
+  compareEntries,
+  decodeEntry,
+  entryEnd,
+  entryOfBound,
+  EntryWriter,
+  idOfKey,
+  isDeletionAt,
+  partKey,
+  partRange,
+  progressKey,
+  slotAt,
+  sortKeyAt,
+  STORED_RUN,
+  timestampAt,
+} from './format.ts';
+import { MergingCursor, SortingCursor } from './merge.ts';
+import { Run, RunWriter } from './run.ts';
+import type { IndexDefinition, IndexEntry, IndexPage, IndexQuery } from './types.ts';
+
+/** One batch deletes all pieces of a journal. */
+const PIECES_MAX = 4_096;
+const BLOCKS_PER_JOURNAL = 128;
+const BLOCK_BYTES_MIN = 64;
+/** Reads go through the whole journal. After they have read this many times its greatest size, it becomes a run. */
+const JOURNAL_READS_MAX = 8;
+/** Sorting an entry costs as much as looking at this many. */
+const SORT_COST = 8;
+
+export interface Piece {
+  readonly key: Uint8Array;
+  readonly entries: Buffer;
+}
+
+export interface IndexStorage {
+  readonly store: KeyValueStore;
+  readonly writer: BatchWriter;
+  readonly journalBytesMax: number;
+  /** A run was added. */
+  readonly flushed: () => void;
+}
+
+export class StoredIndex {
+  readonly definition: IndexDefinition;
+  runs: readonly Run[] = [];
+  /** All records before this stored key are indexed. */
+  indexedUpTo: Uint8Array = Buffer.alloc(0);
+  /** Entries of runs that reads have visited although they were cancelled. upkeep.ts resets it. */
+  cancelledCount = 0;
+  readonly #storage: IndexStorage;
+  #pieces: Piece[] = [];
+  #journalBytes = 0;
+  #journalReadBytes = 0;
+  #isFlushing = false;
+  #nextId = 0;
+
+  constructor(definition: IndexDefinition, storage: IndexStorage) {
+    this.definition = definition;
+    this.#storage = storage;
+  }
+
+  /** Rejects with KahunaError 'DATA_DAMAGED'. */
+  async load(): Promise<void> {
+    const { store } = this.#storage;
+    const index = this.definition.id;
+    const runs: Run[] = [];
+    for await (const [key, value] of entriesIn(store, partRange('run', index)))
+      runs.push(new Run(store, { index, id: this.#noteId(key) }, openMetadata(key, STORED_RUN, value)));
+    this.runs = runs;
+    for await (const [key, value] of entriesIn(store, partRange('piece', index))) {
+      this.#noteId(key);
+      const entries = Buffer.from(openMetadata(key, s.rest, value));
+      this.#pieces.push({ key, entries });
+      this.#journalBytes += entries.length;
+    }
+    // An interrupted merge leaves blocks without a description.
+    const [last] = await readEntries(store, { ...partRange('block', index), keysOnly: true, isReverse: true }, 1);
+    if (last !== undefined) this.#noteId(last[0]);
+    const progress = store.getSync(progressKey(index));
+    if (progress !== undefined) this.indexedUpTo = openMetadata(progressKey(index), s.rest, progress);
+  }
+
+  #noteId(key: Uint8Array): number {
+    const id = idOfKey(key);
+    this.#nextId = Math.max(this.#nextId, id + 1);
+    return id;
+  }
+
+  /** All runs and pieces that are begun from now on have this number or a greater one. */
+  get nextId(): number {
+    return this.#nextId;
+  }
+
+  get journalBytes(): number {
+    return this.#journalBytes;
+  }
+
+  get blockBytes(): number {
+    return Math.max(BLOCK_BYTES_MIN, this.#storage.journalBytesMax / BLOCKS_PER_JOURNAL);
+  }
+
+  beginRun(): RunWriter {
+    return new RunWriter({ index: this.definition.id, id: this.#nextId++ }, this.blockBytes);
+  }
+
+  saveProgress(batch: StoreBatch, indexedUpTo: Uint8Array): void {
+    const key = progressKey(this.definition.id);
+    batch.put(key, sealMetadata(key, s.rest, indexedUpTo));
+  }
+
+  /** Copies the entries into a batch. Pass the result to `written` when the batch is in the store. */
+  addPiece(batch: StoreBatch, entries: Uint8Array): Piece {
+    const key = partKey('piece', this.definition.id, this.#nextId++);
+    batch.put(key, sealMetadata(key, s.rest, entries));
+    return { key: copyBytes(key), entries: Buffer.from(copyBytes(entries).buffer) };
+  }
+
+  written(piece: Piece): void {
+    this.#pieces.push(piece);
+    this.#journalBytes += piece.entries.length;
+    if (this.#journalBytes >= this.#storage.journalBytesMax || this.#pieces.length >= PIECES_MAX) this.flush();
+  }
+
+  /** Turns the journal into a run. */
+  flush(): void {
+    if (this.#isFlushing || this.#pieces.length === 0) return;
+    const { store, writer, flushed } = this.#storage;
+    const pieceCount = this.#pieces.length;
+    const entries = Buffer.concat(this.#pieces.map((piece) => piece.entries));
+    const batch = store.batch();
+    const target = this.beginRun();
+    for (const cursor = sortedJournal(entries); cursor.advance(); ) target.add(batch, cursor);
+    const run = target.finish(batch, store);
+    run?.describeIn(batch);
+    for (const { key } of this.#pieces) batch.delete(key);
+    this.#isFlushing = true;
+    writer.write(batch, () => {
+      this.#isFlushing = false;
+      this.#pieces.splice(0, pieceCount);
+      this.#journalBytes -= entries.length;
+      this.#journalReadBytes = 0;
+      if (run !== null) this.runs = [...this.runs, run];
+      flushed();
+    });
+  }
+
+  /** Throws KahunaError 'DATA_DAMAGED'. */
+  read({ slots, deadUpTo = -1, visitsMax, ...bounds }: IndexQuery): IndexPage {
+    const [start, end] = [entryOfBound(bounds.start), entryOfBound(bounds.end)];
+    const runs = this.runs.filter(({ stored }) => stored.timestampMax > deadUpTo);
+    const journal = sortedJournal(this.#journalBetween(start, end, deadUpTo));
+    const cursor = new MergingCursor([journal, ...runs.map((run) => run.cursor(start))]);
+    cursor.end = end;
+    cursor.visitsMax = visitsMax;
+    const entries: IndexEntry[] = [];
+    let addedCount = 0;
+    while (cursor.advance()) {
+      const { bytes, at } = cursor;
+      if (isDeletionAt(bytes, at)) continue;
+      addedCount++;
+      const slot = slotAt(bytes, at);
+      if (timestampAt(bytes, at) > deadUpTo && (slots === undefined || (slot >= slots.first && slot <= slots.last)))
+        entries.push(decodeEntry(this.definition, bytes, at));
+    }
+    this.cancelledCount += cursor.visitCount - addedCount;
+    if (this.#journalReadBytes >= JOURNAL_READS_MAX * this.#storage.journalBytesMax) this.flush();
+    const { unvisited } = cursor;
+    return { entries, next: unvisited === undefined ? null : sortKeyAt(unvisited.bytes, unvisited.at) };
+  }
+
+  #journalBetween(start: Buffer, end: Buffer, deadUpTo: number): Buffer {
+    const found = new EntryWriter();
+    for (const { entries } of this.#pieces) {
+      for (let at = 0; at < entries.length; at = entryEnd(entries, at)) {
+        const isWithin = compareEntries(entries, at, start, 0) >= 0 && compareEntries(entries, at, end, 0) < 0;
+        if (isWithin && timestampAt(entries, at) > deadUpTo) found.copy(entries, at);
+      }
+    }
+    this.#journalReadBytes += this.#journalBytes + SORT_COST * found.length;
+    return found.take();
+  }
+}
+
+function sortedJournal(entries: Buffer): MergingCursor {
+  return new MergingCursor([new SortingCursor(entries)], { isJournal: true });
+}

@@ -1,0 +1,75 @@
+/**
+ * Secondary indexes: record keys in another order than by slot. The table of indexes is in
+ * partition/records/index-table.ts, and `DataStore.indexes` reads them.
+ *
+ * An index belongs to one node, and covers all its replicas. It is derived from the records, and is stored outside the
+ * slots. So it is in no log entry, Raft snapshot, scrub or backup, and a split or a merge does not change it.
+ *
+ * - Once `isComplete` is true for some slots, the index has an entry for each of their records that yields one. This
+ *   holds for every batch whose `done` has been called, and for installed snapshots.
+ * - An index may have obsolete entries, so a reader checks each entry against its record. The store removes them by
+ *   itself, on leaders and followers alike: those at the front of the index within about a second, and the others when
+ *   they are about half of the index.
+ */
+import type { Slot, Timestamp } from '../../../base/ids.ts';
+
+/** The position of a record that is not in an index. */
+export const NO_ENTRY = -1;
+
+export interface IndexDefinition {
+  /** From 0 to 255. On disk: an id is never used for anything else. */
+  readonly id: number;
+  /**
+   * True: a record yields position 0 or no entry, and its key alone decides which. Then overwriting it costs nothing,
+   * and deleting it cancels its entry.
+   */
+  readonly isByKey: boolean;
+  /**
+   * The position of a record's entry, which is a safe integer of 0 or more, or NO_ENTRY. It depends on nothing but the
+   * arguments. The seal is not checked, and the payload begins at SEAL_BYTES. Hot path: called for each written record.
+   */
+  positionOf(key: Uint8Array, sealed: Uint8Array): number;
+}
+
+export interface IndexEntry {
+  readonly position: number;
+  /** The record key. The caller owns the bytes. */
+  readonly key: Uint8Array;
+  /** Commit timestamp of the latest change that has added the entry. */
+  readonly timestamp: Timestamp;
+}
+
+/** Both slots are included. */
+export interface IndexedSlots {
+  readonly first: Slot;
+  readonly last: Slot;
+}
+
+/** Entries are ordered by position, then by namespace and name, then by slot. bounds.ts makes `start` and `end`. */
+export interface IndexQuery {
+  readonly start: Uint8Array;
+  /** Excluded. */
+  readonly end: Uint8Array;
+  /** Default: all slots. */
+  readonly slots?: IndexedSlots;
+  /** Entries with this timestamp or an earlier one are omitted. */
+  readonly deadUpTo?: Timestamp;
+  /** The page ends after this many entries were visited, whether or not they are returned. */
+  readonly visitsMax: number;
+}
+
+export interface IndexPage {
+  readonly entries: readonly IndexEntry[];
+  /** The `start` of the next page; null at the end of the range. */
+  readonly next: Uint8Array | null;
+}
+
+export interface Indexes {
+  /**
+   * False before the store has the format with indexes, and while the records of the slots are being indexed in the
+   * background. It becomes false again if the index turns out to be damaged.
+   */
+  isComplete(index: IndexDefinition, slots: IndexedSlots): boolean;
+  /** Reads synchronously. Null if the index is not complete for the slots of the query. */
+  read(index: IndexDefinition, query: IndexQuery): IndexPage | null;
+}

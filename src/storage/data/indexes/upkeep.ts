@@ -1,0 +1,255 @@
+/**
+ * Keeps the runs of an index few, and free of obsolete entries. The work is proportional to what was written or read:
+ *
+ * - Runs of similar size are merged when there are FAN_IN of them.
+ * - All runs are merged when many entries are deletions, or when reads have passed over as many cancelled entries as
+ *   the index has.
+ * - All runs are merged, and each entry is checked against its record, when a sample shows that half are obsolete. That
+ *   happens when positions change, and when a replica is removed.
+ * - The obsolete front of each run is cut off, because readers of an index with positions use it as a queue.
+ *
+ * A power cut may keep a later batch and lose an earlier one. So a merge syncs its blocks before one batch exchanges
+ * the descriptions, and syncs again before it deletes the old blocks. Blocks without a description are deleted after
+ * the next start.
+ */
+import { isDataDamage } from '../damage.ts';
+import type { StoreBatch } from '../key-value-store.ts';
+import { openRecord } from '../records.ts';
+import type { Background } from './background.ts';
+import { blockKey, decodeEntry, entryEnd, isDeletionAt, partKey, progressKey } from './format.ts';
+import { MergingCursor } from './merge.ts';
+import type { Run, RunName } from './run.ts';
+import type { StoredIndex } from './stored-index.ts';
+
+const FAN_IN = 8;
+/** The share of deletions from which all runs are merged. */
+const DELETED_SHARE = 1 / 4;
+/** A sample is taken when the number of changed records has reached this share of the entries. */
+const SAMPLED_SHARE = 1 / 4;
+const SAMPLE_ENTRIES = 32;
+/** The work between two turns of the event loop. */
+const MERGED_PER_STEP = 8_192;
+const CHECKED_PER_STEP = 512;
+const DELETED_PER_STEP = 512;
+/** The pause after a step of checks, in ms. Each check is a point read. */
+const CHECK_PAUSE_MS = 4;
+/** A merge needs space for its result. On a full disk it is abandoned after this many blocks. */
+const BLOCKS_WITHOUT_SPACE_MAX = 16;
+/** The journal of an index that has come to rest becomes a run if it has this many blocks. */
+const RESTING_BLOCKS_MIN = 4;
+
+export class Upkeep {
+  readonly #index: StoredIndex;
+  readonly #background: Background;
+  /** Blocks of runs below this number may lack a description. */
+  #orphansBelow: number;
+  /** Records that were changed since the last sample, and since the last round. */
+  #unsampledCount = Number.POSITIVE_INFINITY;
+  #recentCount = 0;
+  #sampleCount = 0;
+
+  constructor(index: StoredIndex, background: Background) {
+    this.#index = index;
+    this.#background = background;
+    this.#orphansBelow = index.nextId;
+  }
+
+  /** Records were changed; Infinity if whole ranges were emptied. */
+  changed(count: number): void {
+    this.#unsampledCount += count;
+    this.#recentCount += count;
+  }
+
+  /** Does all that is due. True if another round should follow. Rejects with 'DATA_DAMAGED' if a run is damaged. */
+  async round(): Promise<boolean> {
+    const index = this.#index;
+    const background = this.#background;
+    const isResting = this.#recentCount === 0;
+    this.#recentCount = 0;
+    const hasJournal = index.journalBytes >= RESTING_BLOCKS_MIN * index.blockBytes;
+    if (isResting && hasJournal) index.flush();
+    if (this.#orphansBelow > 0) await this.#deleteOrphans();
+    if (!index.definition.isByKey) for (const run of index.runs) await this.#cutFront(run);
+    while (!background.isClosed()) {
+      const isChecked = this.#isMostlyObsolete();
+      const runs = isChecked || this.#isMostlyCancelled() ? index.runs : similarRuns(index.runs);
+      if (runs.length === 0 || !(await this.#merge(runs, isChecked))) break;
+    }
+    return hasJournal && !isResting;
+  }
+
+  /** Gives up all runs, one of which is damaged. The records are then indexed again. */
+  async discard(): Promise<void> {
+    const index = this.#index;
+    const { store, writer } = this.#background;
+    const batch = store.batch();
+    batch.delete(progressKey(index.definition.id));
+    await writer.writeAsync(batch);
+    await this.#replace(index.runs, null);
+  }
+
+  #isMostlyCancelled(): boolean {
+    const { runs, cancelledCount } = this.#index;
+    const deletionCount = runs.reduce((sum, { stored }) => sum + stored.deletionCount, 0);
+    const entryCount = entryCountOf(runs);
+    return deletionCount > 0 && (deletionCount >= DELETED_SHARE * entryCount || cancelledCount >= entryCount);
+  }
+
+  #isMostlyObsolete(): boolean {
+    const { runs } = this.#index;
+    const isDue = runs.length > 0 && this.#unsampledCount >= SAMPLED_SHARE * entryCountOf(runs);
+    // Deletions cancel entries without any checks.
+    if (!isDue || !this.#background.isExact() || this.#isMostlyCancelled()) return false;
+    this.#unsampledCount = 0;
+    const size = runs.reduce((sum, run) => sum + run.size, 0);
+    const count = Math.min(SAMPLE_ENTRIES, Math.ceil(entryCountOf(runs)));
+    let obsoleteCount = 0;
+    for (let i = 0; i < count; i++) if (this.#isSampleObsolete(runs, (i * size) / count)) obsoleteCount++;
+    return 2 * obsoleteCount >= count;
+  }
+
+  /** `place` counts the blocks of all runs. */
+  #isSampleObsolete(runs: readonly Run[], place: number): boolean {
+    let number = Math.floor(place);
+    for (const run of runs) {
+      if (number < run.size) {
+        const bytes = run.block(run.stored.firstBlock + number);
+        const offsets: number[] = [];
+        for (let at = 0; at < bytes.length; at = entryEnd(bytes, at)) offsets.push(at);
+        // The golden ratio spreads consecutive samples evenly.
+        const share = (++this.#sampleCount * 0.618_034) % 1;
+        return this.#isObsolete(bytes, offsets[Math.floor(share * offsets.length)] ?? 0);
+      }
+      number -= run.size;
+    }
+    return false;
+  }
+
+  #isObsolete(bytes: Buffer, at: number): boolean {
+    const { definition } = this.#index;
+    if (isDeletionAt(bytes, at)) return true;
+    if (!this.#background.isExact()) return false;
+    const { key, position } = decodeEntry(definition, bytes, at);
+    try {
+      const sealed = this.#background.store.getSync(key);
+      if (sealed === undefined) return true;
+      if (definition.isByKey) return false;
+      openRecord(key, sealed);
+      return definition.positionOf(key, sealed) !== position;
+    } catch (error) {
+      // The record's replica notices the damage when it reads the record.
+      if (isDataDamage(error)) return false;
+      throw error;
+    }
+  }
+
+  async #cutFront(run: Run): Promise<void> {
+    const { store, writer } = this.#background;
+    while (!this.#background.isClosed()) {
+      const { firstBlock } = run.stored;
+      const bytes = run.block(firstBlock);
+      while (run.firstOffset < bytes.length && this.#isObsolete(bytes, run.firstOffset))
+        run.firstOffset = entryEnd(bytes, run.firstOffset);
+      if (run.firstOffset < bytes.length) return;
+      const batch = store.batch();
+      batch.delete(blockKey(run.name.index, run.name.id, firstBlock));
+      run.stored = { ...run.stored, firstBlock: firstBlock + 1 };
+      run.firstOffset = 0;
+      if (run.size > 0) run.describeIn(batch);
+      else {
+        batch.delete(run.key);
+        this.#index.runs = this.#index.runs.filter((other) => other !== run);
+      }
+      await writer.writeAsync(batch);
+      if (run.size === 0) return;
+    }
+  }
+
+  /** False if it was abandoned. */
+  async #merge(runs: readonly Run[], isChecked: boolean): Promise<boolean> {
+    const background = this.#background;
+    const { store, writer } = background;
+    const isAll = runs.length === this.#index.runs.length;
+    if (isAll) this.#index.cancelledCount = 0;
+    const cursor = new MergingCursor(runs.map((run) => run.cursor()));
+    const target = this.#index.beginRun();
+    const step = (batch: StoreBatch): void => {
+      cursor.visitsMax = cursor.visitCount + (isChecked ? CHECKED_PER_STEP : MERGED_PER_STEP);
+      while (cursor.advance()) {
+        const { bytes, at } = cursor;
+        if (isChecked ? !this.#isObsolete(bytes, at) : !(isAll && isDeletionAt(bytes, at))) target.add(batch, cursor);
+      }
+    };
+    for (;;) {
+      const batch = store.batch();
+      step(batch);
+      const merged = cursor.unvisited === undefined ? target.finish(batch, store) : undefined;
+      await writer.writeAsync(batch);
+      if (merged !== undefined) return this.#replace(runs, merged);
+      if (isChecked) await background.pause(CHECK_PAUSE_MS);
+      if (background.isClosed()) return false;
+      if (target.blockCount > BLOCKS_WITHOUT_SPACE_MAX && !background.hasSpace()) {
+        await this.#deleteBlocks(target.name, 0, target.blockCount);
+        return false;
+      }
+    }
+  }
+
+  /** False if the store was closed first. */
+  async #replace(runs: readonly Run[], merged: Run | null): Promise<boolean> {
+    const background = this.#background;
+    await background.sync();
+    if (background.isClosed()) return false;
+    const batch = background.store.batch();
+    merged?.describeIn(batch);
+    for (const run of runs) batch.delete(run.key);
+    await background.writer.writeAsync(batch);
+    const kept = this.#index.runs.filter((run) => !runs.includes(run));
+    this.#index.runs = merged === null ? kept : [...kept, merged];
+    await background.sync();
+    for (const { name, stored } of runs) await this.#deleteBlocks(name, stored.firstBlock, stored.blockCount);
+    return true;
+  }
+
+  async #deleteBlocks({ index, id }: RunName, first: number, end: number): Promise<void> {
+    const { store, writer } = this.#background;
+    for (let number = first; number < end && !this.#background.isClosed(); ) {
+      const batch = store.batch();
+      const stepEnd = Math.min(end, number + DELETED_PER_STEP);
+      while (number < stepEnd) batch.delete(blockKey(index, id, number++));
+      await writer.writeAsync(batch);
+    }
+  }
+
+  /** Empties the gaps between the runs that were found at the start. */
+  async #deleteOrphans(): Promise<void> {
+    const background = this.#background;
+    const index = this.#index.definition.id;
+    const runs = this.#index.runs.filter(({ name }) => name.id < this.#orphansBelow);
+    const last = partKey('block', index, this.#orphansBelow);
+    this.#orphansBelow = 0;
+    // The last process may have ended before the deletion of a description was durable.
+    await background.sync();
+    let start: Uint8Array = partKey('block', index, 0);
+    for (const { name, stored } of runs.sort((a, b) => a.name.id - b.name.id)) {
+      if (!background.isClosed())
+        await background.store.clear({ start, end: blockKey(index, name.id, stored.firstBlock) });
+      start = partKey('block', index, name.id + 1);
+    }
+    if (!background.isClosed()) await background.store.clear({ start, end: last });
+  }
+}
+
+function entryCountOf(runs: readonly Run[]): number {
+  return runs.reduce((sum, run) => sum + run.entryCount, 0);
+}
+
+/** The smallest runs of which at least FAN_IN have about the same size; none if there are no such runs. */
+function similarRuns(runs: readonly Run[]): readonly Run[] {
+  const tierOf = ({ size }: Run): number => Math.floor(Math.log2(size) / Math.log2(FAN_IN));
+  for (const tier of new Set(runs.map(tierOf).sort((a, b) => a - b))) {
+    const similar = runs.filter((run) => tierOf(run) === tier);
+    if (similar.length >= FAN_IN) return similar;
+  }
+  return [];
+}

@@ -1,0 +1,362 @@
+/** Secondary indexes lack no entry, whatever happens to the store, and their size follows that of the records. */
+import { strict as assert } from 'node:assert';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import fc from 'fast-check';
+import { nodeDisk } from '../../../src/node/platform-disk.ts';
+import { silentLogger } from '../../../src/base/log.ts';
+import { openPlatformStore } from '../../../src/node/platform-store.ts';
+import { boundAt, boundsOfPrefix } from '../../../src/storage/data/indexes/bounds.ts';
+import { EntryWriter, INDEX_RANGE, partRange, sortKeyAt } from '../../../src/storage/data/indexes/format.ts';
+import { sortedOffsets } from '../../../src/storage/data/indexes/sort.ts';
+import { type IndexDefinition, type IndexEntry, NO_ENTRY } from '../../../src/storage/data/indexes/types.ts';
+import { decodeRecordKey, isWithin, slotRange } from '../../../src/storage/data/keys.ts';
+import type { DataStoreOptions } from '../../../src/storage/data/options.ts';
+import { SEAL_BYTES } from '../../../src/storage/data/records.ts';
+import type { DataStore, RecordChange } from '../../../src/storage/data/types.ts';
+import { MemoryProcess } from '../../doubles/memory-process.ts';
+import { VirtualTime } from '../../doubles/virtual-time.ts';
+import { applied, apply, del, Node, put, SLOT, withSeeds } from './support.ts';
+
+const NAMES: IndexDefinition = { id: 0, isByKey: true, positionOf: () => 0 };
+/** The value of a record is its position, or empty. */
+const VALUES: IndexDefinition = {
+  id: 1,
+  isByKey: false,
+  positionOf: (_key, sealed) =>
+    sealed.length === SEAL_BYTES ? NO_ENTRY : Number(Buffer.from(sealed.subarray(SEAL_BYTES)).toString()),
+};
+const GROUP = 1;
+const SLOTS = { first: SLOT, last: SLOT };
+const OLD_FORMAT = { formats: { current: 6, newest: 7 } };
+
+function range(count: number, prefix = 'k'): string[] {
+  return Array.from({ length: count }, (_, i) => `${prefix}${i}`);
+}
+
+function nameOf({ key }: IndexEntry): string {
+  return decodeRecordKey(key).key;
+}
+
+/** One group, its log, and the records that it should have. */
+class Bench {
+  readonly node: Node;
+  readonly model = new Map<string, { readonly value: string; readonly timestamp: number }>();
+  readonly log: (readonly RecordChange[])[] = [];
+  time = new VirtualTime();
+  data!: DataStore;
+  checkpoint = 0;
+  hasSpace = true;
+  readCount = 0;
+  #timestamp = 0;
+
+  constructor(seed = 1) {
+    this.node = new Node(seed, { rotationBytes: 3_000 });
+  }
+
+  async open(options: Partial<DataStoreOptions> = {}): Promise<this> {
+    // The timers of an earlier process never fire.
+    this.time = new VirtualTime();
+    const store = options.store ?? this.node.device.open();
+    const getSync = store.getSync.bind(store);
+    store.getSync = (key) => {
+      this.readCount++;
+      return getSync(key);
+    };
+    const definitions = [NAMES, VALUES];
+    this.data = await this.node.open({
+      store,
+      indexes: { definitions, timers: this.time, journalBytesMax: 8_192, hasSpace: () => this.hasSpace },
+      eventLoop: { clock: this.time, timers: this.time },
+      chunkBytes: 60,
+      checkpoints: new Map([[GROUP, { index: this.checkpoint }]]),
+      ...options,
+    });
+    return this;
+  }
+
+  /** One transaction. Null deletes a key. */
+  changes(writes: readonly (readonly [name: string, value: string | null])[]): RecordChange[] {
+    const timestamp = ++this.#timestamp;
+    return writes.flatMap(([name, value]) => {
+      const replaces = this.model.get(name)?.timestamp ?? 0;
+      if (value === null) return this.model.delete(name) ? [del(name, timestamp, replaces)] : [];
+      this.model.set(name, { value, timestamp });
+      return [put(name, value, timestamp, replaces)];
+    });
+  }
+
+  async write(names: readonly string[], value: string | null = ''): Promise<void> {
+    for (let at = 0; at < names.length; at += 50) {
+      this.log.push(this.changes(names.slice(at, at + 50).map((name) => [name, value])));
+      await this.applyEntry(this.log.length);
+    }
+  }
+
+  applyEntry(index: number, isLong = false): Promise<void> {
+    const changes = this.log[index - 1] ?? [];
+    if (!isLong) return apply(this.data, GROUP, changes, index);
+    const long = { index, pieces: changes.map((one) => [one]).values(), timestampMax: this.#timestamp };
+    return new Promise((resolve) => this.data.applyLong(GROUP, long, () => applied(index), resolve));
+  }
+
+  async crash(kind: 'process' | 'machine' | 'machine-rotation'): Promise<void> {
+    if (kind === 'process') this.node.device.crash(kind);
+    else this.node.crashMachine(kind);
+    await this.open(OLD_FORMAT);
+    const from = this.data.isSameBoot ? (this.data.recovered.get(GROUP)?.index ?? 0) : this.checkpoint;
+    for (let index = from + 1; index <= this.log.length; index++) await this.applyEntry(index);
+  }
+
+  get isComplete(): boolean {
+    return [NAMES, VALUES].every((index) => this.data.indexes.isComplete(index, SLOTS));
+  }
+
+  entries(index: IndexDefinition, visitsMax = 1e9, prefix = ''): IndexEntry[] {
+    const { start, end } = index.isByKey ? boundsOfPrefix(0, prefix) : { start: boundAt(0), end: boundAt(2 ** 53) };
+    const entries: IndexEntry[] = [];
+    for (let next: Uint8Array | null = start; next !== null; ) {
+      const page = this.data.indexes.read(index, { start: next, end, visitsMax });
+      assert(page !== null, 'the index is complete');
+      entries.push(...page.entries);
+      ({ next } = page);
+    }
+    return entries;
+  }
+
+  names(prefix = ''): string[] {
+    return this.entries(NAMES, 1e9, prefix).map(nameOf);
+  }
+
+  assertComplete(visitsMax = 1e9): void {
+    const names = this.entries(NAMES, visitsMax).map(nameOf);
+    assert.deepEqual(names, [...new Set(names)].sort());
+    const positions = this.entries(VALUES, visitsMax).map((entry) => `${entry.position} ${nameOf(entry)}`);
+    const found = new Set([...names, ...positions]);
+    for (const [name, { value }] of this.model) {
+      assert(found.has(name), `${name} is in the index of names`);
+      assert(value === '' || found.has(`${value} ${name}`), `${name} is at position ${value}`);
+    }
+  }
+
+  get indexBytes(): number {
+    return this.node.device.volume(INDEX_RANGE).bytes;
+  }
+}
+
+describe('secondary indexes', () => {
+  it('lack no entry through writes, merges, an upgrade, crashes and replays', async () => {
+    await withSeeds(1, 15, async (seed) => {
+      const bench = await new Bench(seed).open(OLD_FORMAT);
+      const { random } = bench.node;
+      const names = range(random.pick([4, 40, 400]));
+      const upgradeAt = random.u32() % 40;
+      for (let step = 0; step < 150; step++) {
+        if (step === upgradeAt) await bench.data.markFormat(7);
+        const valueOf = (): string | null => random.pick([null, '', String(random.u32() % 50)]);
+        bench.log.push(bench.changes(range(random.u32() % 30).map(() => [random.pick(names), valueOf()])));
+        const applying = bench.applyEntry(bench.log.length, random.chance(0.2));
+        // Background work runs beside the batch, and a crash may interrupt both.
+        if (random.chance(0.3)) void bench.time.pass(1_000);
+        if (random.chance(0.06)) {
+          for (let turns = random.u32() % 200; turns > 0; turns--) await Promise.resolve();
+          await bench.crash(random.pick(['process', 'machine', 'machine-rotation'] as const));
+        } else await applying;
+        if (random.chance(0.2)) await bench.time.pass(1_000);
+        if (random.chance(0.1)) await bench.data.sync().then(() => (bench.checkpoint = bench.log.length));
+        if (bench.isComplete && random.chance(0.3)) bench.assertComplete(random.pick([40, 1e9]));
+      }
+      await bench.time.until(() => bench.isComplete);
+      bench.assertComplete();
+    });
+  });
+
+  it('are not written before the store has their format, and are then built in stages that survive a restart', async () => {
+    const bench = await new Bench().open(OLD_FORMAT);
+    await bench.write(range(3_000), '5');
+    await bench.time.pass(5_000);
+    assert.deepEqual([bench.indexBytes, bench.isComplete], [0, false]);
+    await bench.data.markFormat(7);
+    await bench.time.pass(1_025);
+    // A full disk ends the stage after three steps.
+    bench.hasSpace = false;
+    await bench.time.pass(5_000);
+    assert.equal(bench.isComplete, false);
+    bench.hasSpace = true;
+    await bench.crash('process');
+    await bench.time.pass(1_025);
+    bench.assertComplete();
+  });
+
+  it('write nothing for an overwritten record of an index by key, and one value for all new ones of a batch', async () => {
+    const bench = await new Bench().open();
+    const { records } = bench.node.device.volume(INDEX_RANGE);
+    await bench.write(range(50));
+    await bench.write(range(50));
+    assert.equal(bench.node.device.volume(INDEX_RANGE).records, records + 1);
+  });
+
+  it('find a prefix with a few reads, after a restart too', async () => {
+    const bench = await new Bench().open();
+    await bench.write(range(20_000));
+    await bench.time.pass(5_000);
+    await bench.crash('process');
+    bench.readCount = 0;
+    assert.deepEqual(bench.names('k1234'), ['k1234', ...range(10, 'k1234')]);
+    assert(bench.readCount < 150, `${bench.readCount} reads`);
+  });
+
+  it('omit other slots, and entries up to a timestamp', async () => {
+    const bench = await new Bench().open();
+    await bench.write(range(1_000));
+    await bench.write(['new']);
+    const query = { ...boundsOfPrefix(0, ''), visitsMax: 500 };
+    assert.deepEqual(bench.data.indexes.read(NAMES, { ...query, deadUpTo: 20 })?.entries.map(nameOf), ['new']);
+    assert.deepEqual(bench.data.indexes.read(NAMES, { ...query, slots: { first: 0, last: SLOT - 1 } })?.entries, []);
+  });
+
+  it('have the records of an installed snapshot', async () => {
+    const bench = await new Bench().open();
+    await bench.write(['old']);
+    bench.model.clear();
+    const install = await bench.data.beginInstall(GROUP, [slotRange(SLOT, SLOT)]);
+    const changes = bench.changes(range(500).map((name) => [name, '9']));
+    await install.write(changes.map(({ key, sealed }) => ({ key, sealed: sealed ?? Buffer.of() })));
+    await install.finish(applied(5));
+    bench.assertComplete();
+  });
+
+  const emptyings: Record<string, (bench: Bench) => Promise<void>> = {
+    'deleted records': (bench) => bench.write(range(3_000), null),
+    'a removed group': (bench) => bench.data.removeGroup(GROUP, [slotRange(SLOT, SLOT)]),
+  };
+  for (const [what, empty] of Object.entries(emptyings)) {
+    it(`give back the space of ${what}, and then come to rest`, async () => {
+      const bench = await new Bench().open();
+      await bench.write(range(3_000), '1');
+      await bench.time.pass(5_000);
+      await empty(bench);
+      await bench.time.pass(10_000);
+      assert(bench.indexBytes < 500, `${bench.indexBytes} bytes`);
+      assert.equal(bench.time.size, 0);
+    });
+  }
+
+  it('stay small while positions change behind an entry that stays', async () => {
+    const bench = await new Bench().open();
+    for (let round = 1; round <= 30; round++) {
+      await bench.write([`first${round}`], '0');
+      await bench.write(range(300), String(round));
+      await bench.time.pass(3_000);
+    }
+    assert(bench.entries(VALUES).length < 3 * 300, `${bench.entries(VALUES).length} entries`);
+  });
+
+  it('drop the obsolete front of an index with positions', async () => {
+    const bench = await new Bench().open();
+    await bench.write(range(2_000, 'late'), '2');
+    await bench.write(range(200, 'early'), '1');
+    await bench.time.pass(5_000);
+    await bench.write(range(200, 'early'), null);
+    await bench.time.pass(1_000);
+    assert.equal(bench.entries(VALUES).length, 2_000);
+  });
+
+  it('delete the blocks of an interrupted merge after a restart', async () => {
+    const bench = await new Bench().open();
+    await bench.write(range(1_000));
+    await bench.time.pass(5_000);
+    const orphan = Buffer.concat([partRange('block', NAMES.id).start, Buffer.alloc(10, 1)]);
+    bench.node.device.add(orphan, Buffer.of(1));
+    await bench.crash('process');
+    await bench.time.pass(1_000);
+    assert.equal(bench.node.device.has(orphan), false);
+    bench.assertComplete();
+  });
+
+  for (const part of ['block', 'run', 'piece', 'progress'] as const) {
+    it(`are built again if a ${part} is damaged`, async () => {
+      const bench = await new Bench().open();
+      await bench.write(range(1_000));
+      await bench.time.pass(5_000);
+      await bench.write(['last']);
+      const { device } = bench.node;
+      device.flipBit(device.keys().find((key) => isWithin(key, partRange(part, NAMES.id))) ?? Buffer.of(), 40);
+      await bench.crash('process');
+      assert.equal(bench.data.indexes.read(NAMES, { ...boundsOfPrefix(0, ''), visitsMax: 1e9 }), null);
+      await bench.time.until(() => bench.isComplete);
+      bench.assertComplete();
+    });
+  }
+
+  it('keep their stored bytes', async () => {
+    const bench = await new Bench().open();
+    await bench.write(['a\0'], '258');
+    await bench.write(['b'], '');
+    await bench.write(['b'], null);
+    const { device } = bench.node;
+    const stored = (): string[] =>
+      device
+        .keys()
+        .filter((key) => isWithin(key, INDEX_RANGE))
+        .map((key) => `${key.toString('hex')} ${Buffer.from(device.read(key) ?? []).toString('hex')}`);
+    assert.deepEqual(stored(), [
+      '900200000000000000 e9e4b764090000000100000000000000006100ff0001000007',
+      '900200000000000001 3043f27807000000020000000000000000620001000007',
+      '900200000000000002 8cd50aa207000000030000000000000100620001000007',
+      '900201000000000000 3530bf5e10000000010000000000000000000000000102006100ff0001000007',
+      '900300 7000ef824001',
+      '900301 476a2d834001',
+    ]);
+    await bench.write(range(20));
+    await bench.time.pass(5_000);
+    assert.deepEqual(
+      stored().filter((line) => /^9001|^900000\w{12}0{8} /.test(line)),
+      [
+        '90000000000000000400000000 60df289f090000000100000000000000006100ff0001000007080000000400000000000000006b3000010000' +
+          '07080000000400000000000000006b310001000007090000000400000000000000006b31300001000007',
+        '900100000000000004 84cb964a0006150004',
+      ],
+    );
+  });
+
+  it('sort entries as a comparison of their bytes does, and keep the order of equal ones', () => {
+    const name = fc.string({ unit: fc.constantFrom('a', 'b', '\0', '\xff'), maxLength: 6 });
+    fc.assert(
+      fc.property(fc.array(name, { maxLength: 300, size: 'max' }), (names) => {
+        const writer = new EntryWriter();
+        for (const one of names) writer.add(NAMES, put(`shared:${one}`, '', 1), 0);
+        const bytes = writer.take();
+        const sorted = [...sortedOffsets(bytes)];
+        const expected = sorted.toSorted((a, b) => Buffer.compare(sortKeyAt(bytes, a), sortKeyAt(bytes, b)) || a - b);
+        assert.deepEqual([sorted, new Set(sorted).size], [expected, names.length]);
+      }),
+    );
+  });
+
+  it('are built, merged and opened again in LevelDB', async () => {
+    const directory = await mkdtemp(join(tmpdir(), 'kahuna-indexes-'));
+    const bench = new Bench();
+    const open = async (): Promise<void> => {
+      const place = { directory, disk: nodeDisk };
+      const { store } = await openPlatformStore({ ...place, process: new MemoryProcess(), log: silentLogger });
+      await bench.open({ ...place, ...OLD_FORMAT, store });
+    };
+    try {
+      await open();
+      await bench.write(range(2_000), '3');
+      await bench.data.markFormat(7);
+      await bench.write(range(4_000, 'later'), '4');
+      await bench.write(range(1_000), null);
+      while (!bench.isComplete) await bench.time.pass(10);
+      await bench.data.close();
+      await open();
+      bench.assertComplete();
+      assert.deepEqual(bench.names('k199'), range(10, 'k199'));
+    } finally {
+      await bench.data.close();
+      await rm(directory, { recursive: true });
+    }
+  });
+});
