@@ -2,12 +2,13 @@
  * Finds out which members the cluster of this node has, before anything else is opened: those that it knew last, those
  * of the cluster that it joins now, or those in its settings.
  */
+import { isDeepStrictEqual } from 'node:util';
 import { KahunaError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import type { Platform } from '../base/platform.ts';
 import { join } from '../cluster/members/joining.ts';
 import { loadMembers, storeMembers } from '../cluster/members/members.ts';
-import { firstMembers, LiveTopology, type Member } from '../cluster/topology.ts';
+import { firstMembers, LiveTopology, type Member, type MemberList } from '../cluster/topology.ts';
 import type { KnownVersions } from '../cluster/versions.ts';
 import type { SettingValues } from '../config/settings.ts';
 
@@ -39,6 +40,14 @@ export function checkMembership(values: SettingValues): void {
     throw new KahunaError('JOIN', 'join: set cluster-port, where the others reach this node');
 }
 
+/** True if the list differs from the first one only in what the cluster adds to it by itself. */
+function hasFirstTopology(list: MemberList): boolean {
+  const { nodes: members, replicas, replicationFactor } = list;
+  const first = firstMembers({ members, partitions: replicas.length, replicationFactor });
+  const added = { epoch: 0, version: 0, splitsByDefault: true };
+  return isDeepStrictEqual({ ...list, ...added }, { ...first, ...added });
+}
+
 /** The data directory must be locked. */
 export async function presentTopology(
   values: SettingValues,
@@ -48,6 +57,11 @@ export async function presentTopology(
   const known = await loadMembers(platform.disk, dir);
   // A single node may be given its peer address only now.
   const initialMembers = known?.nodes.length === 1 ? [selfOf(values)] : values['initial-cluster'];
+  if (known !== null && known.nodes.length > 1 && hasFirstTopology(known) && contacts.length === 0) {
+    // Settings that describe another cluster are a mistake, for which the log refuses the node.
+    const described = topologyOfSettings(values);
+    if (described.clusterId !== known.clusterId) return described;
+  }
   if (known !== null) return new LiveTopology(known, values['node-id'], false, initialMembers);
   // A node with a log, but without a list, is one of the first members, and the list has never changed.
   const hasLog = (await platform.disk.list(`${dir}/log`)).length > 0;

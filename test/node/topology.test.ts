@@ -93,6 +93,19 @@ describe('the topology of a cluster', () => {
     for (const node of nodes.values()) await world.finished(node.close(0));
   });
 
+  it('refuses a node with other initial settings until the topology has changed', async () => {
+    await begin(3);
+    await world.time.pass(3_000);
+    await stop('n2');
+    await assert.rejects(start('n2', { partitions: 2 }), { reason: 'wrongDirectory' });
+    assert.equal(world.failures.splice(0).length, 1);
+    await must('BALANCE PAUSE');
+    await world.time.pass(1_000);
+    await stop('n3');
+    await start('n3', { partitions: 2 });
+    assert.equal(nodes.get('n3').cluster.partitions().length, 1);
+  });
+
   describe('MOVE', () => {
     it('takes the only replica to another node and back, with tokens, sequences and waiting clients', async () => {
       await begin(2, { 'replication-factor': 1 });
