@@ -200,7 +200,7 @@ export class DiskSpace implements DiskReport {
   mayCompact(liveBytes: number): boolean {
     this.beforeWrite();
     if (this.freeBytes + this.#ballast.bytes < this.#compactionBytes(liveBytes)) return false;
-    this.beforeCompaction(liveBytes);
+    this.#releaseBallastFor(liveBytes);
     return true;
   }
 
@@ -210,6 +210,10 @@ export class DiskSpace implements DiskReport {
    */
   beforeCompaction(liveBytes: number): void {
     this.beforeWrite();
+    this.#releaseBallastFor(liveBytes);
+  }
+
+  #releaseBallastFor(liveBytes: number): void {
     if (this.freeBytes < this.#compactionBytes(liveBytes)) this.#ballast.release('all');
   }
 
