@@ -2,10 +2,10 @@
 import { strict as assert } from 'node:assert';
 import { encode } from '../../src/base/schema.ts';
 import { partitionLockKey } from '../../src/partition/records/open-transactions.ts';
-import { AWAIT_REQUEST, type AwaitRequest } from '../../src/partition/records/transaction-messages.ts';
+import { AWAIT_REQUEST, type AwaitRequest, TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';
 import { LOCK_NAMESPACE, TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 import { TestLeader, told } from './leader.ts';
-import { A, World } from './transaction-world.ts';
+import { A, B, WAITING, World } from './transaction-world.ts';
 
 const FOR_EVER = { deadlineMs: Number.POSITIVE_INFINITY };
 const GROUPS = ['XGROUP CREATE k g0 $ MKSTREAM', 'XGROUP CREATE k g1 $', 'XGROUP CREATE k g2 $'];
@@ -191,6 +191,32 @@ describe('wake-ups', () => {
       assert.match(told(leader.replies.get('2') ?? null), /^-NOGROUP/);
     });
   }
+
+  it('evaluate only the transactions that can lock a released key', async () => {
+    const world = await World.create();
+    const idOf = (i: number) => ({ ...A, counter: 100 + i });
+    const modeOf = (i: number) => (i === 2 || i === 3 ? 'read' : 'write');
+    const answers = Array.from({ length: 300 }, (_, i) => world.lock(idOf(i), ['k'], { waits: true, mode: modeOf(i) }));
+    await world.leader.settle();
+    const counts = counted(world.leader);
+    const woken: number[] = [];
+    for (const i of [0, 1, 2, 3]) {
+      assert.notEqual(await answers[i](), WAITING);
+      await world.send('%TXRELEASE', encode(TRANSACTION_IDS, [idOf(i)]))();
+      woken.push(counts.woken);
+    }
+    assert.deepEqual(woken, [1, 3, 3, 4]);
+    assert.equal(await answers[5](), WAITING);
+  });
+
+  it('let a transaction that shares a key lock it exclusively when the other reader has left', async () => {
+    const world = await World.create();
+    for (const id of [A, B]) await world.lock(id, ['k'], { mode: 'read' })();
+    const answer = world.lock(A, ['k'], { waits: true });
+    assert.equal(await answer(), WAITING);
+    await world.send('%TXRELEASE', encode(TRANSACTION_IDS, [B]))();
+    assert.notEqual(await answer(), WAITING);
+  });
 
   it('wait for the end of a transaction that holds the key, and then serve the first', async () => {
     const leader = await waiting([HELD], 300, forLock);

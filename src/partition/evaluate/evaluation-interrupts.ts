@@ -25,7 +25,8 @@ export interface ChangeNeed {
 /** A cross-partition transaction must release a key. */
 export interface ReleaseNeed {
   readonly kind: 'release';
-  readonly name: KeyName;
+  /** With a condition, the request is woken only by a release after which the key meets it. */
+  readonly name: AwaitedKey;
   /** True if no participant may be prepared. Participants that begin later must not overtake the request. */
   readonly isForAll: boolean;
 }
@@ -68,8 +69,8 @@ export function untilChanged(
   return new Suspend({ kind: 'change', keys, deadlineMs, metAtMs, type, group });
 }
 
-export function untilReleased({ namespace, key }: KeyName, isForAll = false): Suspend {
-  return new Suspend({ kind: 'release', name: { namespace, key }, isForAll });
+export function untilReleased({ namespace, key, condition }: AwaitedKey, isForAll = false): Suspend {
+  return new Suspend({ kind: 'release', name: { namespace, key, condition }, isForAll });
 }
 
 /** The evaluation needs a key of another partition, so a coordinator must run it. */

@@ -9,6 +9,8 @@
  * Hot path (bench: compat/bench, GET and SET), where there are no locks.
  */
 import type { Slot, Term, Timestamp } from '../../base/ids.ts';
+import { nowOrNever } from '../../commands/framework/blocking.ts';
+import type { Condition } from '../../commands/framework/view.ts';
 import { newCollectionId } from '../../values/collections/large.ts';
 import type { Namespace } from '../../values/value.ts';
 import { PRIORITY_LEASE_MS } from '../limits.ts';
@@ -132,9 +134,19 @@ export class LocalParticipants {
   }
 
   /** The wait for a key that is not free: for its lock, or for all participants that may hold it. */
-  obstacleOf(name: KeyName): Suspend {
-    const isKey = this.locks.find(name.namespace, name.key)?.isHeld === true;
-    return isKey ? untilReleased(name) : untilReleased(ALL_PARTICIPANTS, isPartitionLock(name));
+  obstacleOf(name: KeyName & { readonly mode: LockMode }): Suspend {
+    const lock = this.locks.find(name.namespace, name.key);
+    if (lock?.isHeld !== true) return untilReleased(ALL_PARTICIPANTS, isPartitionLock(name));
+    // A participant that shares the lock must continue while it is still held.
+    const isHolder = this.own?.held.has(lock) === true;
+    return untilReleased(isHolder ? name : { ...name, condition: this.#isFreeFor(name.mode) });
+  }
+
+  /** Once one waiter has taken a released key, this condition keeps the others from being evaluated in vain. */
+  #isFreeFor(mode: LockMode): Condition {
+    const metAtMs: Condition['metAtMs'] = (_, { namespace, key }) =>
+      nowOrNever(this.locks.find(namespace, key)?.isFree(null, mode) ?? true);
+    return { name: `free to ${mode}`, takes: false, type: null, metAtMs };
   }
 
   // -------------------------------------------------------------------------------------------------------------
