@@ -1,10 +1,7 @@
 import type { GroupId } from '../base/ids.ts';
 import type { KeyName } from '../partition/records/transaction-parts.ts';
 
-/**
- * Sorts keys by partition, in order of first mention. `TwoPhaseClient` has its own faster version, which runs for each
- * request.
- */
+/** Sorts keys by partition, in order of first mention. */
 export function keysByGroup<T extends KeyName>(
   keys: readonly T[],
   groupOf: (key: string) => GroupId,

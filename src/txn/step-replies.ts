@@ -100,3 +100,7 @@ export function outcomeOf(reply: Reply): Outcome | ErrorReply {
   if (reply instanceof ErrorReply) return reply;
   return contentOf(OUTCOME, reply) ?? uncertain(UNREADABLE);
 }
+
+export function isUncertain({ text }: ErrorReply): boolean {
+  return text.startsWith('UNCERTAIN');
+}

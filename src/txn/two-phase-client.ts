@@ -6,57 +6,28 @@ import { assert, mustExist } from '../base/assert.ts';
 import type { GroupId, Timestamp } from '../base/ids.ts';
 import { encode } from '../base/schema.ts';
 import type { DataCommand } from '../commands/framework/spec.ts';
-import {
-  checkSpec,
-  commitSpec,
-  lockSpec,
-  prepareSpec,
-  readSpec,
-  releaseSpec,
-  renewSpec,
-  statusSpec,
-} from '../partition/evaluate/steps/participant.ts';
-import type { Step } from '../partition/evaluate/steps/transaction-steps.ts';
-import { CHECK_REQUEST, type Intent, KEY_NAMES, type Outcome } from '../partition/records/transaction-messages.ts';
-import type { KeyCheck, KeyName, KeyWrite, TransactionId } from '../partition/records/transaction-parts.ts';
-import { transactionTooLarge, tryAgain } from '../resp/errors.ts';
-import { isWrongPartition } from '../resp/wrong-partition.ts';
+import { checkSpec, lockSpec, readSpec, releaseSpec, renewSpec } from '../partition/evaluate/steps/participant.ts';
+import { CHECK_REQUEST, KEY_NAMES } from '../partition/records/transaction-messages.ts';
+import type { KeyCheck, KeyName, TransactionId } from '../partition/records/transaction-parts.ts';
 import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
-import { blobSize } from '../values/blob.ts';
 import { Attempt, byKey } from './attempt.ts';
 import { ClosedTimestamps } from './closed-timestamps.ts';
+import { type Changes, Committer } from './committer.ts';
 import { Decisions } from './decisions.ts';
-import { CONFLICT_PAUSE_MAX_MS, CONFLICT_PAUSE_STEP_MS, WRITTEN_BYTES_MAX } from './limits.ts';
-import { type Mark, type Participants, type PartitionStep, stepAlone } from './participants.ts';
-import { withStagedValue } from './staging.ts';
+import { keysByGroup } from './keys-by-group.ts';
+import { CONFLICT_PAUSE_MAX_MS, CONFLICT_PAUSE_STEP_MS } from './limits.ts';
+import type { Mark, Participants, PartitionStep } from './participants.ts';
 import { RemoteRequester } from './remote-requester.ts';
-import { fetchedOf, outcomeOf } from './step-replies.ts';
+import { fetchedOf } from './step-replies.ts';
 import type { TransactionView } from './transaction-view.ts';
-import { elementsSize } from '../partition/evaluate/overlay/write-set.ts';
-
-/** A write of more bytes than this determines which partition is the anchor. */
-const LONG_WRITE_BYTES = 64 * 1024;
 
 /** Another transaction interfered; nothing of the attempt remains. */
 export const CONFLICT = Symbol('conflict');
 
-/** Keys that lie in one partition. */
-interface NamesOfGroup<T extends KeyName> {
-  readonly group: GroupId;
-  readonly names: T[];
-}
-
-/** The share of one partition in what a transaction read and writes. */
-interface Share {
-  readonly checks: KeyCheck[];
-  readonly writes: KeyWrite[];
-}
-
 export class TwoPhaseClient {
   readonly #participants: Participants;
   #counter = 0;
-  /** The position at which `#byGroup` last put each group. */
-  readonly #positions: number[] = [];
+  readonly #committer: Committer;
   readonly #closed = new ClosedTimestamps();
 
   readonly decisions: Decisions;
@@ -65,6 +36,7 @@ export class TwoPhaseClient {
   constructor(participants: Participants) {
     this.#participants = participants;
     this.decisions = new Decisions(participants);
+    this.#committer = new Committer(participants, this.decisions, this);
     this.remoteRequester = new RemoteRequester(participants, {
       newId: () => this.#newId(),
       goesOn: (attempt) => {
@@ -110,11 +82,11 @@ export class TwoPhaseClient {
   /** Reads committed objects at the leaders of their partitions. */
   async read(attempt: Attempt, names: readonly KeyName[]): Promise<void> {
     assert(attempt.isConfirmed, 'what is read without locks has committed');
-    const shares = this.#byGroup(names);
-    if (attempt.participants.size === 0) for (const { group } of shares) this.#noteClosed(attempt, group);
-    const parts = shares.map(({ group, names: own }) => ({ group, payload: encode(KEY_NAMES, own) }));
+    const shares = this.#sharesOf(names);
+    if (attempt.participants.size === 0) for (const [group] of shares) this.#noteClosed(attempt, group);
+    const parts = shares.map(([group, own]) => ({ group, payload: encode(KEY_NAMES, own) }));
     await this.#readEach(readSpec, parts, attempt, (position, reply) => {
-      const { group, names: own } = shares[position] as NamesOfGroup<KeyName>;
+      const [group, own] = mustExist(shares[position], 'an answer belongs to a partition');
       const fetched = fetchedOf(reply, own.length, false);
       this.#closed.heard(group, fetched);
       attempt.participant(group).heardMs = this.#nowMs;
@@ -137,7 +109,7 @@ export class TwoPhaseClient {
   /** True if all values read are still current and committed: then all were current at one instant. */
   async confirm(attempt: Attempt, reads: readonly KeyCheck[]): Promise<boolean> {
     if (attempt.groups !== this.#participants.groups) return false;
-    const parts = this.#byGroup(reads).map(({ group, names: checks }) => ({
+    const parts = this.#sharesOf(reads).map(([group, checks]) => ({
       group,
       payload: encode(CHECK_REQUEST, { term: attempt.participant(group).term, checks }),
     }));
@@ -151,7 +123,7 @@ export class TwoPhaseClient {
   /** Locks keys without waiting. False if a key was taken; some of the others may be locked then. */
   async lockAtOnce(attempt: Attempt, names: readonly KeyName[]): Promise<boolean> {
     const granted = await Promise.allSettled(
-      this.#byGroup(names).map(({ group, names: own }) => this.#lock(attempt, group, { names: own, waits: false })),
+      this.#sharesOf(names).map(([group, own]) => this.#lock(attempt, group, { names: own, waits: false })),
     );
     // Wait for all answers first: a release must not overtake a lock request.
     for (const one of granted) if (one.status === 'rejected') throw one.reason;
@@ -163,9 +135,9 @@ export class TwoPhaseClient {
    * throws, the attempt holds no locks.
    */
   async lockInOrder(attempt: Attempt, keys: readonly KeyName[]): Promise<boolean> {
-    const groups = this.#byGroup(keys).sort((a, b) => a.group - b.group);
+    const groups = this.#sharesOf(keys).toSorted(([a], [b]) => a - b);
     try {
-      for (const { group, names } of groups) {
+      for (const [group, names] of groups) {
         if (!(await this.#lock(attempt, group, { names: [...names].sort(byKey), waits: true }))) return false;
       }
       return true;
@@ -238,112 +210,12 @@ export class TwoPhaseClient {
     }
   }
 
-  // -------------------------------------------------------------------------------------------------------------
-  // Committing
-
   /**
    * Prepares and decides; the participants carry out the decision after the answer. Returns the commit timestamp. After
    * CONFLICT and after an error nothing of the transaction remains, except that after UNCERTAIN the outcome is unknown.
    */
-  async commit(
-    attempt: Attempt,
-    { reads, writes: changes }: { readonly reads: readonly KeyCheck[]; readonly writes: readonly KeyWrite[] },
-  ): Promise<Timestamp | ErrorReply | typeof CONFLICT> {
-    const { id, mark } = attempt;
-    const writes = await withStagedValue(changes, {
-      participants: this.#participants,
-      attempt,
-      goesOn: () => {
-        this.prolong(attempt);
-      },
-    });
-    if (writes === null) {
-      this.release(attempt);
-      return CONFLICT;
-    }
-    if (writes.reduce((sum, write) => sum + sizeOf(write), 0) > WRITTEN_BYTES_MAX) {
-      this.release(attempt);
-      return transactionTooLarge(WRITTEN_BYTES_MAX);
-    }
-    const shares = this.#shares(reads, writes);
-    if (attempt.groups !== this.#participants.groups) {
-      this.release(attempt);
-      return CONFLICT;
-    }
-    const anchor = this.#participants.groupOf(decisive(writes).key);
-    const others = [...shares.keys()].filter((group) => group !== anchor);
-    const decideByMs = this.#decideBy(attempt, anchor);
-    const intentOf = (group: GroupId): Intent => {
-      const { checks, writes: own } = mustExist(shares.get(group), 'a participant has a share');
-      const term = checks.length === 0 ? 0 : attempt.participant(group).term;
-      return { id, anchor, term, decideByMs, checks, writes: own };
-    };
-    const prepared = await Promise.all(
-      others.map((group) => this.#stepOnce(group, prepareSpec, intentOf(group), attempt, mark)),
-    );
-    const refusal = prepared.find((outcome) => outcome instanceof ErrorReply || !outcome.isDone);
-    if (refusal !== undefined) return this.#abort(attempt, others, refusal);
-    const timestampMin = Math.max(0, ...prepared.map((outcome) => (outcome as Outcome).timestamp));
-    const commitMark = this.#participants.newMark();
-    const settled = this.decisions.takeSettled(anchor);
-    const request = { timestampMin, participants: others, settled, intent: intentOf(anchor) };
-    const decided = await this.#stepOnce(anchor, commitSpec, request, attempt, commitMark);
-    if (decided instanceof ErrorReply || !decided.isDone) {
-      this.decisions.addSettled(anchor, settled);
-      if (decided instanceof ErrorReply && isUncertain(decided)) {
-        this.#participants.stats.uncertain++;
-        this.#settleUnknown(attempt, anchor, { others, decideByMs }).catch((error: unknown) => {
-          this.#participants.log.error('settling a transaction failed', { error });
-        });
-        return decided;
-      }
-      return this.#abort(attempt, others, decided);
-    }
-    this.#participants.stats.committed++;
-    attempt.sessionMark.wrote(commitMark.group, commitMark.index);
-    this.release(attempt, [...others, anchor]);
-    this.decisions.commit(id, anchor, others, decided.timestamp);
-    return decided.timestamp;
-  }
-
-  /**
-   * The deadline for the decision, in the anchor's time. If the anchor has not answered yet, it uses the local clock; a
-   * wrong clock then only costs an attempt.
-   */
-  #decideBy(attempt: Attempt, anchor: GroupId): number {
-    const participant = attempt.participants.get(anchor);
-    const [thenMs, heardMs] =
-      participant === undefined || participant.nowMs === 0
-        ? [Math.floor(this.#participants.clock.wallMs()), this.#nowMs]
-        : [participant.nowMs, participant.heardMs];
-    return thenMs + Math.max(0, Math.ceil(attempt.deadlineMs - heardMs));
-  }
-
-  #abort(attempt: Attempt, others: readonly GroupId[], why: Outcome | ErrorReply): ErrorReply | typeof CONFLICT {
-    this.#participants.stats.conflicts++;
-    this.decisions.abort(attempt.id, others);
-    this.release(attempt, others);
-    if (!(why instanceof ErrorReply)) return CONFLICT;
-    if (isTransient(why) && this.#nowMs < attempt.deadlineMs) return CONFLICT;
-    return isUncertain(why) ? tryAgain('a partition did not answer in time; nothing was applied') : why;
-  }
-
-  /**
-   * Runs after the client was told that the outcome is unknown. Asks the anchor, which decides to abort if it has not
-   * decided. So the keys are free as soon as the anchor can be reached. If it cannot, the prepared participants ask it
-   * later.
-   */
-  async #settleUnknown(
-    attempt: Attempt,
-    anchor: GroupId,
-    { others, decideByMs }: { readonly others: readonly GroupId[]; readonly decideByMs: number },
-  ): Promise<void> {
-    const { id } = attempt;
-    const status = outcomeOf(await stepAlone(this.#participants, anchor, statusSpec, { id, decideByMs }));
-    this.release(attempt, others);
-    if (status instanceof ErrorReply) return;
-    if (status.isDone) this.decisions.commit(id, anchor, others, status.timestamp);
-    else this.decisions.abort(id, others);
+  async commit(attempt: Attempt, changes: Changes): Promise<Timestamp | ErrorReply | typeof CONFLICT> {
+    return (await this.#committer.commit(attempt, changes)) ?? CONFLICT;
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -359,37 +231,11 @@ export class TwoPhaseClient {
 
   /** Number of partitions in which the keys lie. */
   groupCount(names: readonly KeyName[]): number {
-    return this.#byGroup(names).length;
+    return this.#sharesOf(names).length;
   }
 
-  /** Groups keys by partition, in order of first mention. */
-  #byGroup<T extends KeyName>(names: readonly T[]): NamesOfGroup<T>[] {
-    const found: NamesOfGroup<T>[] = [];
-    for (const name of names) {
-      const group = this.#participants.groupOf(name.key);
-      // The position may be missing, or left by an earlier call.
-      const present = found[this.#positions[group] ?? 0];
-      if (present?.group === group) {
-        present.names.push(name);
-      } else {
-        this.#positions[group] = found.length;
-        found.push({ group, names: [name] });
-      }
-    }
-    return found;
-  }
-
-  #shares(reads: readonly KeyCheck[], writes: readonly KeyWrite[]): Map<GroupId, Share> {
-    const shares = new Map<GroupId, Share>();
-    const shareOf = (key: string): Share => {
-      const group = this.#participants.groupOf(key);
-      const share = shares.get(group) ?? { checks: [], writes: [] };
-      shares.set(group, share);
-      return share;
-    };
-    for (const check of reads) shareOf(check.key).checks.push(check);
-    for (const write of writes) shareOf(write.key).writes.push(write);
-    return shares;
+  #sharesOf<T extends KeyName>(names: readonly T[]): readonly (readonly [GroupId, readonly T[]])[] {
+    return [...keysByGroup(names, (key) => this.#participants.groupOf(key))];
   }
 
   /**
@@ -414,50 +260,4 @@ export class TwoPhaseClient {
     });
     if (failures[0] !== undefined) throw failures[0];
   }
-
-  async #stepOnce<T>(
-    group: GroupId,
-    step: Step<T>,
-    request: NoInfer<T>,
-    { deadlineMs }: Attempt,
-    mark: Mark,
-  ): Promise<Outcome | ErrorReply> {
-    return outcomeOf(await this.#participants.step(group, step, request, { deadlineMs, mark }));
-  }
-}
-
-/**
- * The anchor stores its writes once; the other participants store them in their prepare record as well. So the
- * partition with the longest write should be the anchor.
- */
-function decisive(writes: readonly KeyWrite[]): KeyWrite {
-  // The elements of a staged value are already in its partition.
-  const stagedValue = writes.find(({ isStaged }) => isStaged);
-  if (stagedValue !== undefined) return stagedValue;
-  let chosen = mustExist(writes[0], 'a commit writes something');
-  let most = LONG_WRITE_BYTES;
-  for (const write of writes) {
-    const bytes = sizeOf(write);
-    if (bytes > most) [chosen, most] = [write, bytes];
-  }
-  return chosen;
-}
-
-/** Names count too, because they may be long. */
-function sizeOf({ key, object, elements }: KeyWrite): number {
-  return key.length + (object === null ? 0 : blobSize(object)) + elementsSize(elements ?? []);
-}
-
-export function isUncertain({ text }: ErrorReply): boolean {
-  return text.startsWith('UNCERTAIN');
-}
-
-/** True if the same step may succeed when it is retried. */
-function isTransient(error: ErrorReply): boolean {
-  return (
-    isUncertain(error) ||
-    isWrongPartition(error) ||
-    error.text.startsWith('TRYAGAIN') ||
-    error.text.startsWith('CLUSTERDOWN')
-  );
 }
