@@ -20,6 +20,8 @@ export type Feature =
   | 'quiescence'
   /** `EXEC` and scripts lock all partitions for a command about all keys. */
   | 'globalLocks'
+  /** Cross-partition requests that contend for keys go to one coordinator, whose decision logs their answers. */
+  | 'forwardedTransactions'
   | 'ephemeral';
 
 export interface Version {
@@ -47,7 +49,7 @@ export const VERSIONS: KnownVersions = [
     number: 4,
     dataFormat: 7,
     layouts: 'e3b0c44298fc1c14',
-    features: [],
+    features: ['forwardedTransactions'],
   },
 ];
 

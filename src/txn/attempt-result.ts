@@ -1,13 +1,15 @@
 /** What an attempt leaves to the request that made it. */
+import type { ChangeNeed } from '../partition/evaluate/evaluation-interrupts.ts';
 import type { Reply } from '../resp/reply.ts';
+import type { TransactionView } from './transaction-view.ts';
 import type { CONFLICT } from './two-phase-client.ts';
-import type { Waiting } from './waiting.ts';
+import type { Awaited } from './waiting.ts';
 
 /**
  * The outcome of one attempt: an answer, a conflict with another transaction (the attempt is repeated), or a wait for a
  * key.
  */
-export type Result = { readonly reply: Reply } | typeof CONFLICT | { readonly waitsFor: Waiting };
+export type Result = { readonly reply: Reply } | typeof CONFLICT | { readonly waitsFor: Awaited };
 
 /** What later attempts of a blocking request know about the first attempt. */
 export interface FirstAttempt {
@@ -16,4 +18,11 @@ export interface FirstAttempt {
   /** Partition time at that instant. */
   ms: number;
   remembered: string;
+}
+
+/** Describes the wait of a request, right after the view has evaluated it. */
+export function waitAfter(view: TransactionView, first: FirstAttempt, { keys, type, group }: ChangeNeed): Result {
+  first.ms = view.firstRunMs;
+  first.remembered = view.remembered;
+  return { waitsFor: { keys: view.source.checksOf(keys), type, group } };
 }

@@ -1,9 +1,10 @@
 /** The steps of two-phase commit that follow the evaluation: prepare, decide, and settle (see coordinator.ts). */
 import { mustExist } from '../base/assert.ts';
-import type { GroupId, Timestamp } from '../base/ids.ts';
+import type { GroupId, Term, Timestamp } from '../base/ids.ts';
 import { elementsSize } from '../partition/evaluate/overlay/write-set.ts';
 import { commitSpec, prepareSpec, statusSpec } from '../partition/evaluate/steps/participant.ts';
 import type { Step } from '../partition/evaluate/steps/transaction-steps.ts';
+import type { RecordedAnswer } from '../partition/records/entry-format.ts';
 import type { Intent, Outcome } from '../partition/records/transaction-messages.ts';
 import type { KeyCheck, KeyWrite } from '../partition/records/transaction-parts.ts';
 import { transactionTooLarge, tryAgain } from '../resp/errors.ts';
@@ -23,7 +24,18 @@ const LONG_WRITE_BYTES = 64 * 1024;
 export interface Changes {
   readonly reads: readonly KeyCheck[];
   readonly writes: readonly KeyWrite[];
+  /** Set if the transaction has forwarded requests (group-commit/forwarding.ts). */
+  readonly forwarded?: Forwarded | undefined;
 }
+
+/** The anchor is this partition. It commits only in this term, and logs the answers with the decision. */
+export interface Forwarded {
+  readonly group: GroupId;
+  readonly term: Term;
+  readonly answers: readonly RecordedAnswer[];
+}
+
+const NO_SHARE: Share = { checks: [], writes: [] };
 
 /** The share of one partition in what a transaction read and writes. */
 interface Share {
@@ -49,15 +61,19 @@ export class Committer {
   }
 
   /** See TwoPhaseClient.commit. Null stands for a conflict. */
-  async commit(attempt: Attempt, { reads, writes: changes }: Changes): Promise<Timestamp | ErrorReply | null> {
+  async commit(
+    attempt: Attempt,
+    { reads, writes: changes, forwarded }: Changes,
+  ): Promise<Timestamp | ErrorReply | null> {
     const { id, mark } = attempt;
-    const writes = await withStagedValue(changes, {
-      participants: this.#participants,
-      attempt,
-      goesOn: () => {
-        this.#locks.prolong(attempt);
-      },
-    });
+    const goesOn = (): void => {
+      this.#locks.prolong(attempt);
+    };
+    // A staged value would choose the anchor.
+    const writes =
+      forwarded === undefined
+        ? await withStagedValue(changes, { participants: this.#participants, attempt, goesOn })
+        : changes;
     if (writes === null) {
       this.#locks.release(attempt);
       return null;
@@ -67,16 +83,17 @@ export class Committer {
       return transactionTooLarge(WRITTEN_BYTES_MAX);
     }
     const shares = this.#shares(reads, writes);
-    if (attempt.groups !== this.#participants.groups) {
+    if (attempt.groups !== this.#participants.groups || (forwarded !== undefined && hasOtherTerm(attempt, forwarded))) {
       this.#locks.release(attempt);
       return null;
     }
-    const anchor = this.#participants.groupOf(decisive(writes).key);
+    const anchor = forwarded?.group ?? this.#participants.groupOf(decisive(writes).key);
     const others = [...shares.keys()].filter((group) => group !== anchor);
     const decideByMs = this.#decideBy(attempt, anchor);
     const intentOf = (group: GroupId): Intent => {
-      const { checks, writes: own } = mustExist(shares.get(group), 'a participant has a share');
-      const term = checks.length === 0 ? 0 : attempt.participant(group).term;
+      const { checks, writes: own } = shares.get(group) ?? NO_SHARE;
+      const readTerm = checks.length === 0 ? 0 : attempt.participant(group).term;
+      const term = group === forwarded?.group ? forwarded.term : readTerm;
       return { id, anchor, term, decideByMs, checks, writes: own };
     };
     const prepared = await Promise.all(
@@ -87,7 +104,8 @@ export class Committer {
     const timestampMin = Math.max(0, ...prepared.map((outcome) => (outcome as Outcome).timestamp));
     const commitMark = this.#participants.newMark();
     const settled = this.#decisions.takeSettled(anchor);
-    const request = { timestampMin, participants: others, settled, intent: intentOf(anchor) };
+    const answers = forwarded === undefined ? null : { answers: forwarded.answers };
+    const request = { timestampMin, participants: others, settled, intent: intentOf(anchor), ...answers };
     const decided = await this.#stepOnce(anchor, commitSpec, request, attempt, commitMark);
     if (decided instanceof ErrorReply || !decided.isDone) {
       this.#decisions.addSettled(anchor, settled);
@@ -173,6 +191,12 @@ export class Committer {
   ): Promise<Outcome | ErrorReply> {
     return outcomeOf(await this.#participants.step(group, step, request, { deadlineMs, mark }));
   }
+}
+
+/** True if the attempt has read from another leader of the anchor than the one that took the requests. */
+function hasOtherTerm({ participants }: Attempt, { group, term }: Forwarded): boolean {
+  const readTerm = participants.get(group)?.term ?? 0;
+  return readTerm !== 0 && readTerm !== term;
 }
 
 /**

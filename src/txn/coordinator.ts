@@ -32,12 +32,12 @@
  * client is told so. If this node fails, the prepared participants resolve the transaction through the anchor
  * (recovery.ts).
  *
- * Requests that contend for keys at this node share these steps (group-commit/group-commit.ts).
+ * Requests that contend for keys go to one coordinator, and share these steps (group-commit/group-commit.ts).
  *
  * A request that turns out to concern all keys restarts under the global lock (all-keys/attempt.ts).
  */
+import { mustExist } from '../base/assert.ts';
 import { TAKES } from '../commands/framework/key-uses.ts';
-import type { ChangeNeed } from '../partition/evaluate/evaluation-interrupts.ts';
 import { partitionLockKey, type PartitionWideChange } from '../partition/records/open-transactions.ts';
 import type { KeyName } from '../partition/records/transaction-parts.ts';
 import { INTERNAL_ERROR, tryAgain } from '../resp/errors.ts';
@@ -47,17 +47,17 @@ import { TRANSACTION_NAMESPACE } from '../values/value.ts';
 import { AllKeysAttempt } from './all-keys/attempt.ts';
 import { AllKeysNeeded } from './all-keys/interrupts.ts';
 import { type Attempt, KeySet } from './attempt.ts';
-import type { FirstAttempt, Result } from './attempt-result.ts';
+import { type FirstAttempt, type Result, waitAfter } from './attempt-result.ts';
 import { FetchedKeys } from './fetched-keys.ts';
 import { GroupCommit } from './group-commit/group-commit.ts';
-import { ALONE, type Candidate, mayJoin } from './group-commit/member.ts';
+import { ALONE, type Candidate, mayJoin, type Origin } from './group-commit/member.ts';
 import { declaredKeys, evaluateAtOnce, isReadOnly } from './evaluate.ts';
 import { evaluateCompletely, type FetchingAttempt } from './key-discovery.ts';
 import { LOCK_FREE_READS_MS, READ_ROUNDS_MAX } from './limits.ts';
 import type { Participants, Request } from './participants.ts';
 import { CONFLICT, type TwoPhaseClient } from './two-phase-client.ts';
 import { TransactionView } from './transaction-view.ts';
-import { type EndOfWaiting, takeFromFirst, type Waiting, waitForGrant } from './waiting.ts';
+import { type Awaited, type EndOfWaiting, takeFromFirst, waitForGrant } from './waiting.ts';
 
 interface Try {
   /** The number of the attempt; it restarts at 0 after each wait. */
@@ -86,6 +86,11 @@ export class Coordinator {
     return this.#run(request).catch(replyOfError);
   }
 
+  /** Runs a request that another node has forwarded. Returns the answer for that node; null if the outcome is unknown. */
+  runForwarded(candidate: Omit<Candidate, 'origin'>, origin: Omit<Origin, 'isContended'>): Promise<Reply> {
+    return this.#groupCommit.runForwarded(candidate, origin);
+  }
+
   async #run(request: Request): Promise<Reply> {
     const keys = new KeySet(declaredKeys(request));
     const { clock } = this.#participants;
@@ -100,8 +105,7 @@ export class Coordinator {
       const attempt = grant ?? this.#begin(request, keys, { sinceMs, isConfirmed: isLockFree });
       return this.#attempt(request, { attempt, keys, first, isOrdered: !isLockFree && count > 0 });
     };
-    const waitAfter: Candidate['waitAfter'] = (view, need) => this.#waitAfter(request, { view, first }, need);
-    const candidate: Candidate = { request, keys, first, waitAfter };
+    const candidate: Candidate = { request, keys, first, origin: null };
     let isAlone = false;
     const byKeysOrInGroup = async ({ count, grant }: Try): Promise<Result> => {
       if (count === 0) isAlone = false;
@@ -113,9 +117,7 @@ export class Coordinator {
       return clock.monotonicMs() < request.deadlineMs ? byKeys({ count: made, grant: null }) : CONFLICT;
     };
     try {
-      return await (isReadOnly(request)
-        ? this.#again(request, byKeys)
-        : this.#again(request, byKeysOrInGroup, candidate));
+      return await this.#again(request, isReadOnly(request) ? byKeys : byKeysOrInGroup, candidate);
     } catch (thrown) {
       if (!(thrown instanceof AllKeysNeeded)) throw thrown;
     }
@@ -143,7 +145,7 @@ export class Coordinator {
 
   /**
    * Repeats the attempt until there is an answer or the deadline has passed. After a conflict, requests queue for their
-   * keys. `candidate` is the request as a group may serve it while it waits.
+   * keys. `candidate` is given for a request that may wait.
    */
   async #again(request: Request, attempt: (one: Try) => Promise<Result>, candidate?: Candidate): Promise<Reply> {
     let grant: Attempt | null = null;
@@ -155,7 +157,7 @@ export class Coordinator {
       let result: Result = await attempt({ count, grant }).catch(conflictAfterSplit);
       grant = null;
       while (result !== CONFLICT && 'waitsFor' in result) {
-        const end = await this.#wait(request, result.waitsFor, candidate);
+        const end = await this.#wait(mustExist(candidate, 'only a single command waits'), result.waitsFor);
         count = -1;
         if (end !== CONFLICT && 'grant' in end) {
           grant = end.grant;
@@ -168,8 +170,11 @@ export class Coordinator {
   }
 
   /** Waits for a grant. If a group recalls the request meanwhile, its attempt there gives the result. */
-  async #wait(request: Request, waiting: Waiting, candidate?: Candidate): Promise<EndOfWaiting | Result> {
-    if (candidate === undefined || !mayJoin(candidate)) return waitForGrant(this.#participants, request, waiting);
+  async #wait(candidate: Candidate, awaited: Awaited): Promise<EndOfWaiting | Result> {
+    const { request, first } = candidate;
+    const attempt = this.#begin(request, new KeySet(awaited.keys), first);
+    const waiting = { ...awaited, sinceMs: first.sinceMs, attempt };
+    if (isReadOnly(request) || !mayJoin(candidate)) return waitForGrant(this.#participants, request, waiting);
     const recalled: Promise<Result | typeof ALONE>[] = [];
     const whileQueued = (leave: () => void): (() => void) =>
       this.#groupCommit.blocks(candidate, (result) => {
@@ -227,7 +232,7 @@ export class Coordinator {
       const evaluation = await evaluateCompletely(this.#participants, this.#twoPhase, request, keyed);
       if (evaluation === CONFLICT || 'waitsFor' in evaluation) {
         this.#twoPhase.release(attempt);
-        return evaluation === CONFLICT ? CONFLICT : this.#waitAfter(request, { view, first }, evaluation.waitsFor);
+        return evaluation === CONFLICT ? CONFLICT : waitAfter(view, first, evaluation.waitsFor);
       }
       if (attempt.isConfirmed || !view.hasChanged) {
         const isCurrent = attempt.isOfOneSnapshot || (await this.#twoPhase.confirm(attempt, view.source.reads()));
@@ -264,17 +269,6 @@ export class Coordinator {
     const view = new TransactionView(this.#participants, new FetchedKeys(this.#participants, keys.names[0]));
     view.source.partitions = this.#participants;
     return this.#twoPhase.begin(view, { sessionMark: mark, sinceMs, deadlineMs, isConfirmed });
-  }
-
-  #waitAfter(
-    request: Request,
-    { view, first }: { readonly view: TransactionView; readonly first: FirstAttempt },
-    { keys, type, group }: ChangeNeed,
-  ): Result {
-    first.ms = view.firstRunMs;
-    first.remembered = view.remembered;
-    const attempt = this.#begin(request, new KeySet(keys), first);
-    return { waitsFor: { keys: view.source.checksOf(keys), type, group, sinceMs: first.sinceMs, attempt } };
   }
 }
 

@@ -57,6 +57,10 @@ export interface Participants {
   readonly lockablePartitions: readonly LockablePartition[];
   /** False while a node runs a build that does not support the global lock (all-keys/attempt.ts). */
   readonly mayLockGlobally: boolean;
+  /** False while a node runs a build that takes no forwarded requests (group-commit/forwarding.ts). */
+  readonly mayForward: boolean;
+  /** The node that leads the partition; 0 if none is known. */
+  leaderOf(group: GroupId): NodeId;
   /** True while this node keeps old versions, for `version-retention` or for a hold. */
   readonly keepsHistory: boolean;
   newMark(): Mark;

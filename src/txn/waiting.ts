@@ -28,13 +28,17 @@ import type { Attempt } from './attempt.ts';
 import { keysByGroup } from './keys-by-group.ts';
 import type { EndOfWait, Participants, Request } from './participants.ts';
 
-export interface Waiting {
+/** What a request waits for. */
+export interface Awaited {
   /** The keys, with the versions at which they had nothing for the request. */
   readonly keys: readonly KeyCheck[];
   /** Null: any change of a key may end the wait. */
   readonly type: CollectionType | null;
   /** See AwaitRequest. */
   readonly group: string;
+}
+
+export interface Waiting extends Awaited {
   /** Monotonic ms at which the request began. */
   readonly sinceMs: number;
   /** An attempt that has not begun; it gets the grant. */

@@ -79,6 +79,7 @@ class Bench {
       replicas: { get: () => replica as unknown as Replica },
       commands: { get: (name) => (this.unknownCommands.has(name) ? undefined : specs.get(name)) },
       clock: this.time,
+      transactions: { take: () => false },
       metadata: {
         mustFetch: ({ call }, then) => {
           const isUnknown = this.unknownScripts.has(call?.argv[1]?.toString() ?? '');

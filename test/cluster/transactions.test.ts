@@ -111,6 +111,7 @@ class World {
       transport: { isUp: () => true, silenceMs: () => 0 },
       peers: { bootEpochOf: () => 1 },
       router: this.router,
+      leaderOf: () => 1,
       pubsub: { publishAll: () => undefined },
       submit: (work) => {
         this.submit(work);

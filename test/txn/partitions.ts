@@ -7,7 +7,7 @@ import { decode, encode } from '../../src/base/schema.ts';
 import type { Step } from '../../src/partition/evaluate/steps/transaction-steps.ts';
 import type { LockablePartition } from '../../src/partition/records/open-transactions.ts';
 import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/framework/encoding-limits.ts';
-import type { GroupId, LogIndex } from '../../src/base/ids.ts';
+import type { GroupId, LogIndex, NodeId } from '../../src/base/ids.ts';
 import type { LogFields, Logger } from '../../src/base/log.ts';
 import { silentLogger } from '../../src/base/log.ts';
 import type { TimerHandle } from '../../src/base/platform.ts';
@@ -103,6 +103,7 @@ export class Partitions implements Participants {
   /** Each leader here has all slots, so their keys cannot be listed in order. */
   readonly mayLockGlobally = false;
   keepsHistory = false;
+  mayForward = false;
   readonly log: Logger;
   readonly clock = { monotonicMs: () => this.nowMs, wallMs: () => 1_700_000_000_000 + this.nowMs };
   nowMs = 0;
@@ -163,6 +164,10 @@ export class Partitions implements Participants {
     const group = Number(/^\{tag(\d)\}/.exec(key)?.[1] ?? key[0]);
     if (this.leaders.has(group)) return group;
     return ((key.charCodeAt(0) || 0) % this.leaders.size) + 1;
+  }
+
+  leaderOf(): NodeId {
+    return this.node;
   }
 
   newMark(): TestMark {

@@ -21,6 +21,8 @@ export interface ClusterMetadataHost {
   readonly appliedBarrier: { wait(group: GroupId, index: LogIndex): Promise<void>; applied(): void };
 }
 
+type Calls = Pick<Job, 'call' | 'transaction'>;
+
 export class ClusterMetadata {
   readonly reader: RecordReader;
   readonly scripts: ReplicatedScripts;
@@ -76,11 +78,11 @@ export class ClusterMetadata {
    * Fetches the scripts and functions that a request needs and this node lacks; false if it has them. Hot path: asked
    * for each request of another node.
    */
-  mustFetch(job: Job, then: () => void): boolean {
+  mustFetch(job: Calls, then: () => void): boolean {
     return hasScript(job) && this.#mustFetch(job, then);
   }
 
-  #mustFetch(job: Job, then: () => void): boolean {
+  #mustFetch(job: Calls, then: () => void): boolean {
     const fetchScripts = (): void => {
       if (!this.scripts.mustFetch(job, then)) then();
     };
@@ -92,7 +94,7 @@ export class ClusterMetadata {
   }
 }
 
-function hasScript({ call, transaction }: Job): boolean {
+function hasScript({ call, transaction }: Calls): boolean {
   if (call !== null) return call.command.group === 'scripting';
   return transaction?.calls.some(({ command }) => command.group === 'scripting') ?? false;
 }

@@ -40,6 +40,7 @@ import { SnapshotHolds } from '../metadata/snapshot-holds.ts';
 import { ClusterPubSub } from '../pubsub/pubsub.ts';
 import { DistributedTransactions } from '../requests/distributed-transactions.ts';
 import { ForwardedReads } from '../requests/forwarded-reads.ts';
+import { ForwardedTransactions } from '../requests/forwarded-transactions.ts';
 import { Forwarder } from '../requests/forwarder.ts';
 import { GroupCalls } from '../requests/group-calls.ts';
 import { GroupReads } from '../requests/group-reads.ts';
@@ -242,6 +243,7 @@ export class NodeComponents {
       transport,
       peers,
       router,
+      leaderOf: (group) => routes.route(group).leader,
       pubsub: this.pubsub,
       submit: (work) => this.requests.submit(work),
       isAcross: (work) => routes.routeOf(work) === 'several',
@@ -250,7 +252,8 @@ export class NodeComponents {
     const appliedBarrier = new AppliedBarrier({ timers, messenger, replicas });
     this.metadata = new ClusterMetadata({ platform, durable, calls, appliedBarrier });
     const { metadata } = this;
-    this.forwarder = new Forwarder({ clock, messenger, peers, replicas, commands, metadata });
+    const forwarded = new ForwardedTransactions({ commands, metadata, coordinator: this.transactions });
+    this.forwarder = new Forwarder({ clock, messenger, peers, replicas, commands, metadata, transactions: forwarded });
     this.groupReads = new GroupReads({
       node,
       bootEpoch,

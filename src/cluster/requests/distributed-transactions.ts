@@ -70,6 +70,7 @@ export interface DistributedTransactionsHost {
   readonly transport: Pick<Transport, 'isUp' | 'silenceMs'>;
   readonly peers: { bootEpochOf(node: NodeId): number };
   readonly router: Pick<Router, 'submitToGroup' | 'cancel'>;
+  readonly leaderOf: (group: GroupId) => NodeId;
   readonly pubsub: { publishAll(publications: readonly Announcement[]): void };
   /** Submits the work as a session does, behind the session's running requests. */
   submit(work: Work): void;
@@ -203,6 +204,9 @@ export class DistributedTransactions implements Participants {
     });
   }
 
+  /** See Coordinator.runForwarded. */
+  readonly runForwarded: Coordinator['runForwarded'] = (...request) => this.#coordinator.runForwarded(...request);
+
   /** Begins an interactive transaction of a session. */
   begin(options: TransactionOptions, mark: WriteMark): InteractiveTransaction {
     const tools = { participants: this, twoPhase: this.#twoPhase, asOfReads: this.asOfReads };
@@ -251,6 +255,14 @@ export class DistributedTransactions implements Participants {
 
   get mayLockGlobally(): boolean {
     return this.#host.version.has('globalLocks');
+  }
+
+  get mayForward(): boolean {
+    return this.#host.version.has('forwardedTransactions');
+  }
+
+  leaderOf(group: GroupId): NodeId {
+    return this.#host.leaderOf(group);
   }
 
   get keepsHistory(): boolean {

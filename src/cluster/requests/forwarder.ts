@@ -11,6 +11,7 @@ import type { Clock } from '../../base/platform.ts';
 import { NumberMap } from '../../base/number-map.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import { Job, type JobOwner, type Unblocking } from '../../partition/evaluate/job.ts';
+import { forwardSpec } from '../../partition/evaluate/steps/participant.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { encodeChunks } from '../../resp/encode.ts';
 import { tryAgain, uncertain } from '../../resp/errors.ts';
@@ -52,6 +53,8 @@ export interface ForwarderHost {
   readonly clock: Clock;
   /** Fetches a script that this node lacks; false if it has the script. */
   readonly metadata: { mustFetch(job: Job, then: () => void): boolean };
+  /** See ForwardedTransactions.take. */
+  readonly transactions: { take(job: Job, replica: Replica, submitAgain: () => void): boolean };
 }
 
 export class Forwarder implements JobOwner {
@@ -135,9 +138,17 @@ export class Forwarder implements JobOwner {
     if (job.isCancelled) return;
     const replica = this.#host.replicas.get(job.group);
     if (replica === undefined || replica.term !== job.term) this.retry(job);
-    else if (replica.isServing) replica.requests.submit(job);
+    else if (replica.isServing) this.#serve(job, replica);
     else if (replica.core.isTransferring && !replica.isQuarantined) this.#wait(job);
     else this.retry(job);
+  }
+
+  #serve(job: RemoteJob, replica: Replica): void {
+    if (job.call?.command !== forwardSpec || !this.#coordinates(job, replica)) replica.requests.submit(job);
+  }
+
+  #coordinates(job: RemoteJob, replica: Replica): boolean {
+    return this.#host.transactions.take(job, replica, () => this.#submit(job));
   }
 
   #wait(job: RemoteJob): void {

@@ -15,7 +15,7 @@ import { KeySet } from '../../txn/attempt.ts';
 import { callsOf, isReadOnly } from '../../txn/evaluate.ts';
 import { MEMBER_BYTES_MAX, MEMBER_KEYS_MAX } from '../../txn/group-commit/limits.ts';
 import type { Request } from '../../txn/participants.ts';
-import { isUncertain } from '../../txn/two-phase-client.ts';
+import { isUncertain } from '../../txn/step-replies.ts';
 import { EPHEMERAL_DATABASE } from '../../values/value.ts';
 import type { QueuedWork, Work } from '../work.ts';
 import { decodedReply, UNREADABLE } from './decoded-reply.ts';

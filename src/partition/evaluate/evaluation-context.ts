@@ -7,6 +7,7 @@ import type { ErrorReply } from '../../resp/reply.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { LargeCollection } from '../../values/collections/large.ts';
 import type { Namespace } from '../../values/value.ts';
+import type { RequestId } from '../records/entry-format.ts';
 import type { KeyLocks } from '../records/key-locks.ts';
 import type { OpenDecision } from '../records/open-transactions.ts';
 import type { PartitionState } from '../records/partition-state.ts';
@@ -65,6 +66,10 @@ export interface EvaluationContext {
   readonly decisions: Map<string, OpenDecision>;
   /** Reads earlier versions of keys for the present request. */
   readonly past: PastView;
+  readonly answers: {
+    /** Puts the answer to a request into the open batch. */
+    record(id: RequestId, reply: Uint8Array): void;
+  };
   readonly time: {
     /** By how much wall clocks are ahead of partition time, in ms. */
     readonly wallAheadMs: number;

@@ -14,6 +14,7 @@ import type { Condition } from '../../commands/framework/view.ts';
 import { newCollectionId } from '../../values/collections/large.ts';
 import type { Namespace } from '../../values/value.ts';
 import { PRIORITY_LEASE_MS } from '../limits.ts';
+import type { RecordedAnswer } from '../records/entry-format.ts';
 import {
   ALL_PARTICIPANTS,
   isPartitionLock,
@@ -228,6 +229,11 @@ export class LocalParticipants {
   decided(decision: Omit<OpenDecision, 'index'>): void {
     this.decisions.set(transactionName(decision.id), { ...decision, index: this.#context.batch.index });
     this.#context.host.transactionOpened();
+  }
+
+  /** Logs the answer to a request that the transaction commits, so that a repetition is not applied again. */
+  record(answer: RecordedAnswer): void {
+    this.#context.answers.record(answer, answer.reply);
   }
 
   aborted(id: TransactionId): void {

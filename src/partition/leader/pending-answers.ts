@@ -23,6 +23,7 @@ import {
   UNCOMMITTED_BYTES_MAX,
   UNCOUNTED_ENTRY_BYTES,
 } from '../limits.ts';
+import type { RequestId } from '../records/entry-format.ts';
 import { ReadRounds } from './read-rounds.ts';
 import { Repetitions } from './repetitions.ts';
 import type { LeaderHost } from './leader-host.ts';
@@ -83,12 +84,16 @@ export class PendingAnswers {
     job.reply = reply;
     this.#batch.jobs.push(job);
     if (!this.#host.isSoleMember || job.node !== this.#host.node) {
-      const encoded = reply === OK ? ENCODED_OK : encodeReply(reply, job.protocol);
-      this.#batch.answer(job, encoded);
-      this.#repetitions.add(job, encoded, this.#batch.index);
+      this.record(job, reply === OK ? ENCODED_OK : encodeReply(reply, job.protocol));
     }
     if (job.waits !== 0) job.deadlineMs = this.#host.clock.monotonicMs() + this.#host.commandTimeoutMs;
     this.#awaitDeadline(job);
+  }
+
+  /** Puts an answer into the open batch, where a repetition of the request finds it. */
+  record(id: RequestId, reply: Uint8Array): void {
+    this.#batch.answer(id, reply);
+    this.#repetitions.add(id, reply, this.#batch.index);
   }
 
   #awaitDeadline({ deadlineMs }: Job): void {

@@ -8,6 +8,7 @@ import * as s from '../../base/schema.ts';
 import { COLLECTION_TYPES } from '../../values/collections/types.ts';
 import { BLOB } from '../../values/blob.ts';
 import { PackedCollection } from '../../values/collections/packed.ts';
+import { RECORDED_ANSWERS } from './entry-format.ts';
 import { FETCHED_OBJECT, KEY_CHECK, KEY_NAME, KEY_WRITE, NAMESPACE, TRANSACTION_ID } from './transaction-parts.ts';
 
 export const TRANSACTION_IDS = s.list(TRANSACTION_ID);
@@ -55,12 +56,14 @@ export const CHECK_REQUEST = s.struct({ term: s.term, checks: KEY_CHECKS });
 
 export const RENEW_REQUEST = s.struct({ id: TRANSACTION_ID, leaseMs: s.u64 });
 
+/** Null: any change ends the wait. */
+const AWAITED_TYPE = s.enumeration([null, ...COLLECTION_TYPES]);
+
 export const AWAIT_REQUEST = s.struct({
   id: TRANSACTION_ID,
   /** The caller wants the grant of the key. */
   takes: s.bool,
-  /** Null: any change ends the wait. */
-  type: s.enumeration([null, ...COLLECTION_TYPES]),
+  type: AWAITED_TYPE,
   /** The total time that the client may wait; Infinity = no limit. */
   waitMs: s.map(
     s.u64,
@@ -195,6 +198,8 @@ export const COMMIT_REQUEST = s.struct({
   /** Earlier decisions of the same coordinator that every participant has carried out. */
   settled: TRANSACTION_IDS,
   intent: INTENT,
+  /** The answers to forwarded requests, which the anchor logs with the decision. Needs `forwardedTransactions`. */
+  answers: s.trailing(RECORDED_ANSWERS),
 });
 export type CommitRequest = s.Infer<typeof COMMIT_REQUEST>;
 
@@ -214,3 +219,35 @@ export const DECISION = s.struct({
   participants: s.list(s.groupId),
 });
 export type Decision = s.Infer<typeof DECISION>;
+
+// ---------------------------------------------------------------------------------------------------------------
+// Forwarding a request to the coordinator of its keys
+
+/** What the first evaluation of a blocking request has left for later ones: its partition time, and View.remembered. */
+const FIRST_EVALUATION = s.struct({ ms: s.u64, remembered: s.latin1 });
+
+export const FORWARD_REQUEST = s.merge(
+  s.flags({ isExec: 1, isNoTouch: 2, isCombined: 4 }),
+  s.struct({
+    protocol: s.enumeration([2, 3], 2),
+    calls: s.list(SENT_CALL),
+    watched: KEY_CHECKS,
+    /** The keys that it names, and those that its evaluations have asked for. */
+    keys: KEY_NAMES,
+    first: FIRST_EVALUATION,
+  }),
+);
+export type ForwardRequest = s.Infer<typeof FORWARD_REQUEST>;
+
+/** Nothing was applied unless the outcome is `reply`. */
+export const FORWARD_ANSWER = s.union('outcome', {
+  /** The reply is in RESP. `isContended`: another request was using one of its keys when it arrived. */
+  reply: [0, { isContended: s.bool, reply: s.buffer }],
+  /** The request must wait for keys, as in AWAIT_REQUEST. */
+  waits: [1, { keys: KEY_CHECKS, type: AWAITED_TYPE, group: s.latin1, first: FIRST_EVALUATION }],
+  /** The request needs a commit of its own. */
+  alone: [2, {}],
+  /** The leader that had taken the request was lost, or the link to it. */
+  lost: [3, {}],
+});
+export type ForwardAnswer = s.Infer<typeof FORWARD_ANSWER>;

@@ -1,7 +1,8 @@
 /**
  * One attempt of a group: it locks the keys of its members, evaluates them, and commits them in one two-phase commit.
  *
- * The group waits in the leaders' queues only for keys that several members need, and then takes the others without
+ * If the contenders of all nodes come here, the keys are usually free, so the group first asks for all of them at once.
+ * Otherwise it waits in the leaders' queues only for keys that several members need, and then takes the others without
  * waiting. So a key that one member needs rarely holds up the others. After a conflict it waits for all keys, but only
  * for a short time if its members differ.
  *
@@ -11,15 +12,18 @@
 import { allWhenSettled } from '../../base/when-settled.ts';
 import { KeyMap } from '../../partition/records/key-map.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
+import { transactionTooLarge } from '../../resp/errors.ts';
 import { ErrorReply, ReplyError } from '../../resp/reply.ts';
 import { isWrongPartition } from '../../resp/wrong-partition.ts';
 import { type Attempt, KeySet } from '../attempt.ts';
+import type { Forwarded } from '../committer.ts';
 import { FetchedKeys } from '../fetched-keys.ts';
 import { isUncertain } from '../step-replies.ts';
 import { CONFLICT } from '../two-phase-client.ts';
+import { recordedAnswers, withAnswer } from './forwarding.ts';
 import { type Evaluated, GroupEvaluation, type GroupTools, GroupView } from './group-evaluation.ts';
-import { FOREIGN_LOCK_TIMEOUTS, MEMBERS_MAX, TIME_LEFT_TIMEOUTS_MIN } from './limits.ts';
-import { ALONE, byAge, type Member } from './member.ts';
+import { FOREIGN_LOCK_TIMEOUTS, GROUP_BYTES_MAX, MEMBERS_MAX, TIME_LEFT_TIMEOUTS_MIN } from './limits.ts';
+import { ALONE, byAge, type Member, originOf, withOneAnchor } from './member.ts';
 
 /** Where a group finds more members once it has its first locks. Each function returns at most `countMax`. */
 export interface Joiners {
@@ -97,15 +101,16 @@ export class GroupAttempt {
 
   /** Locks the keys of all members, including those that join meanwhile. False after a conflict. */
   async #lock(joiners: Joiners): Promise<boolean> {
-    const { twoPhase } = this.#tools;
+    const { participants, twoPhase } = this.#tools;
     const { source } = this.#view;
     if (this.#conflictCount > 1) await twoPhase.pause(this.#conflictCount);
-    const shared = this.#conflictCount > 0 ? [] : sharedKeys(this.#members);
+    const isAtOnce = participants.mayForward && this.#conflictCount === 0 && !this.#hasGrant;
+    const shared = this.#conflictCount > 0 || isAtOnce ? [] : sharedKeys(this.#members);
     const awaited = shared.length > 0 ? shared : keysOf(this.#members);
     this.#limitWaitFor(awaited);
     this.#askedMs = this.#nowMs;
     // The holder of a grant must not wait for a lock (waiting.ts).
-    const isLocked = await (this.#hasGrant
+    const isLocked = await (this.#hasGrant || isAtOnce
       ? twoPhase.lockAtOnce(this.#attempt, awaited)
       : this.#queueFor(awaited, joiners));
     // Blocked requests join even after a conflict. Otherwise each would get the grant in turn and fail likewise.
@@ -155,8 +160,10 @@ export class GroupAttempt {
     if (this.#deadlineMs() - this.#nowMs < TIME_LEFT_TIMEOUTS_MIN * this.#tools.participants.commandTimeoutMs) return;
     const awaited = new KeySet(names);
     const isRetry = this.#conflictCount > 0;
-    const accepts = ({ keys, conflicts }: Member): boolean =>
-      (!isRetry && conflicts === 0) || keys.names.every((name) => awaited.has(name));
+    const hasSameAnchor = withOneAnchor(this.#members);
+    const accepts = (member: Member): boolean =>
+      ((!isRetry && member.conflicts === 0) || member.keys.names.every((name) => awaited.has(name))) &&
+      hasSameAnchor(member);
     this.#add(joiners.queued(accepts, MEMBERS_MAX - this.#members.length));
   }
 
@@ -184,13 +191,15 @@ export class GroupAttempt {
     const evaluation = new GroupEvaluation(this.#tools, attempt, view);
     const later = await evaluation.run(this.#members);
     if (later === CONFLICT) return CONFLICT;
-    const { evaluated, alone } = evaluation;
+    const { alone } = evaluation;
+    const evaluated = evaluation.evaluated.map(withAnswer);
     this.#members = this.#members.filter((member) => !alone.includes(member));
     for (const { resolve } of alone) resolve(ALONE);
     if (view.hasChanged) {
       // The first write determines the anchor, which releases its locks first. The next group asks for them first.
       const writes = view.keyWrites().toSorted((a, b) => participants.groupOf(a.key) - participants.groupOf(b.key));
-      const timestamp = await twoPhase.commit(attempt, { reads: view.source.reads(), writes });
+      const forwarded = this.#forwarded(evaluated);
+      const timestamp = await twoPhase.commit(attempt, { reads: view.source.reads(), writes, forwarded });
       if (timestamp === CONFLICT) return CONFLICT;
       if (timestamp instanceof ErrorReply && !isUncertain(timestamp)) throw new ReplyError(timestamp);
       // The commit has counted one transaction.
@@ -205,6 +214,16 @@ export class GroupAttempt {
     }
     for (const one of evaluated) this.#end(one);
     return later;
+  }
+
+  /** Throws ReplyError if the answers are too long for the entry of the decision. */
+  #forwarded(evaluated: readonly Evaluated[]): Forwarded | undefined {
+    const origin = originOf(evaluated.map(({ member }) => member));
+    if (origin === null) return undefined;
+    const answers = recordedAnswers(evaluated);
+    if (answers.reduce((sum, { reply }) => sum + reply.length, 0) > GROUP_BYTES_MAX)
+      throw new ReplyError(transactionTooLarge(GROUP_BYTES_MAX));
+    return { group: origin.group, term: origin.term, answers };
   }
 
   #end({ member, result, mayHaveWritten, publications, hits, misses }: Evaluated): void {

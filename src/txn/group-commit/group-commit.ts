@@ -4,7 +4,8 @@
  * A transaction holds its locks through a whole two-phase commit, so a key passes only one commit at a time. Requests
  * that name a key of an attempt which is running at this node therefore wait for it here. They then form a *group*,
  * which is evaluated in order of arrival on one overlay and committed as one transaction (group-attempt.ts). The
- * participants cannot tell a group from a single request. Groups of different nodes take turns at the leaders' locks.
+ * participants cannot tell a group from a single request. Once a node knows that keys are contended, it forwards their
+ * requests to one coordinator (forwarding.ts). Until then, groups of different nodes take turns at the leaders' locks.
  *
  * Why this is strictly serializable: no member is answered before the decision, and each had arrived before the
  * preparation compared the versions that the group has read. So all members take effect at the decision, in the order
@@ -16,14 +17,17 @@ import { mustExist } from '../../base/assert.ts';
 import type { TimerHandle } from '../../base/platform.ts';
 import { KeyMap } from '../../partition/records/key-map.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
+import type { Reply } from '../../resp/reply.ts';
 import type { Attempt } from '../attempt.ts';
 import type { Result } from '../attempt-result.ts';
 import { CONFLICT } from '../two-phase-client.ts';
 import { BlockedMoves } from './blocked-moves.ts';
+import { ContendedKeys } from './contended-keys.ts';
+import { answerAfter, forward, mayForward } from './forwarding.ts';
 import { GroupAttempt, keysOf } from './group-attempt.ts';
 import type { GroupTools } from './group-evaluation.ts';
 import { MEMBER_CONFLICTS_MAX, MEMBERS_MAX, QUEUE_WAIT_MS, TIME_LEFT_TIMEOUTS_MIN } from './limits.ts';
-import { ALONE, byAge, type Candidate, mayJoin, type Member } from './member.ts';
+import { ALONE, byAge, type Candidate, mayJoin, type Member, type Origin, withOneAnchor } from './member.ts';
 
 /** The requests that wait for a running attempt. */
 class Queue {
@@ -40,9 +44,11 @@ export class GroupCommit {
   readonly #tools: GroupTools;
   readonly #queues = new KeyMap<Queue>();
   readonly #blocked = new BlockedMoves();
+  readonly #contended: ContendedKeys;
 
   constructor(tools: GroupTools) {
     this.#tools = tools;
+    this.#contended = new ContendedKeys(tools.participants);
   }
 
   /**
@@ -62,6 +68,9 @@ export class GroupCommit {
         this.#runGroup(queue, new GroupAttempt(this.#tools, [member], grant), found === undefined);
       });
     }
+    if (found !== undefined) this.#contended.note(candidate.keys.names);
+    const forwarded = grant === null ? this.#forward(candidate) : null;
+    if (forwarded !== null) return forwarded;
     if (found !== undefined) {
       return this.#join(candidate, (member) => {
         this.#wait(found, [member]);
@@ -73,13 +82,38 @@ export class GroupCommit {
     try {
       const result = await byItself();
       if (result !== CONFLICT) return result;
-      retried = this.#join(candidate, (member) => {
-        this.#retry([member], queue.turn === turn ? queue : undefined);
-      });
+      this.#contended.note(candidate.keys.names);
+      retried =
+        this.#forward(candidate) ??
+        this.#join(candidate, (member) => {
+          this.#retry([member], queue.turn === turn ? queue : undefined);
+        });
     } finally {
       if (queue.turn === turn) this.#next(queue);
     }
     return retried;
+  }
+
+  /** Sends the request to the coordinator of its keys; null if they are not contended, or if that is this node. */
+  #forward(candidate: Candidate): Promise<Result | typeof ALONE> | null {
+    const { participants } = this.#tools;
+    const { names } = candidate.keys;
+    const group = this.#contended.anchorOf(names);
+    if (group === null || !mayForward(participants, candidate, group)) return null;
+    return forward(participants, candidate, group, () => {
+      this.#contended.note(names, group);
+    });
+  }
+
+  /** See Coordinator.runForwarded. */
+  async runForwarded(sent: Omit<Candidate, 'origin'>, origin: Omit<Origin, 'isContended'>): Promise<Reply> {
+    const found = this.#queueOf(sent.keys.names);
+    if (found !== undefined) this.#contended.note(sent.keys.names, origin.group);
+    const candidate = { ...sent, origin: { ...origin, isContended: found !== undefined } };
+    const result = this.#join(candidate, (member) => {
+      this.#retry([member], undefined);
+    });
+    return answerAfter(candidate, result);
   }
 
   /**
@@ -144,7 +178,7 @@ export class GroupCommit {
   /** Starts a group of the requests that wait. If there are none, the queue ends. */
   #next(queue: Queue): void {
     queue.turn++;
-    const members = this.#take(queue, () => true, MEMBERS_MAX);
+    const members = this.#take(queue, withOneAnchor([]), MEMBERS_MAX);
     this.#claim(queue, members.length === 0 ? [] : keysOf(members));
     if (members.length > 0) this.#runGroup(queue, new GroupAttempt(this.#tools, members, null), true);
   }
@@ -158,6 +192,7 @@ export class GroupCommit {
     const left: Member[] = [];
     for (const member of queue.waiting.sort(byAge)) {
       if (member.request.deadlineMs < deadlineMinMs || member.conflicts >= MEMBER_CONFLICTS_MAX) member.resolve(ALONE);
+      else if (member.origin?.isCurrent() === false) member.resolve(CONFLICT);
       else if (taken.length === countMax || !accepts(member)) left.push(member);
       else if (mayJoin(member)) taken.push(member);
       else member.resolve(ALONE);

@@ -13,7 +13,7 @@ import { type Reply, ReplyError } from '../../resp/reply.ts';
 import { isCollection } from '../../values/codec.ts';
 import { AllKeysNeeded } from '../all-keys/interrupts.ts';
 import type { Attempt } from '../attempt.ts';
-import type { Result } from '../attempt-result.ts';
+import { type Result, waitAfter } from '../attempt-result.ts';
 import type { Evaluation, Lack } from '../evaluate.ts';
 import { Evaluator } from '../evaluator.ts';
 import type { Participants } from '../participants.ts';
@@ -215,7 +215,7 @@ export class GroupEvaluation {
     }
     return {
       member,
-      result: 'reply' in evaluation ? evaluation : member.waitAfter(view, evaluation.waitsFor),
+      result: 'reply' in evaluation ? evaluation : waitAfter(view, member.first, evaluation.waitsFor),
       mayHaveWritten: writes.savepoint() > start,
       publications: view.outbox.takeAll(),
       hits: view.hits,

@@ -1,10 +1,10 @@
 /** A request that may be committed together with others (group-commit.ts), and the rules for which requests may. */
-import type { ChangeNeed } from '../../partition/evaluate/evaluation-interrupts.ts';
+import type { GroupId, Term } from '../../base/ids.ts';
+import type { RequestId } from '../../partition/records/entry-format.ts';
 import type { KeySet } from '../attempt.ts';
 import type { FirstAttempt, Result } from '../attempt-result.ts';
 import { callsOf } from '../evaluate.ts';
 import type { Request } from '../participants.ts';
-import type { TransactionView } from '../transaction-view.ts';
 import { MEMBER_BYTES_MAX, MEMBER_KEYS_MAX } from './limits.ts';
 
 /** Nothing of the request was applied, and it must continue with attempts of its own. */
@@ -15,8 +15,20 @@ export interface Candidate {
   /** The keys that it names, and those that its evaluations have asked for. */
   readonly keys: KeySet;
   readonly first: FirstAttempt;
-  /** Describes the wait of the request, right after the view has evaluated it. */
-  readonly waitAfter: (view: TransactionView, need: ChangeNeed) => Result;
+  /** Null for a request of this node's own clients. */
+  readonly origin: Origin | null;
+}
+
+/** Where a forwarded request came from (forwarding.ts). */
+export interface Origin {
+  readonly id: RequestId;
+  /** The partition to which it was sent, and the term in which this node led it then. */
+  readonly group: GroupId;
+  readonly term: Term;
+  /** False once that term is over. */
+  readonly isCurrent: () => boolean;
+  /** Another request was using one of its keys when it arrived. */
+  readonly isContended: boolean;
 }
 
 export interface Member extends Candidate {
@@ -39,6 +51,20 @@ export function mayJoin({ request, keys }: Candidate): boolean {
     for (const word of argv) bytes += word.length;
   }
   return bytes <= MEMBER_BYTES_MAX;
+}
+
+/** A commit has one anchor. Returns a filter for requests that agree on it with the members, and with each other. */
+export function withOneAnchor(members: readonly Candidate[]): (candidate: Candidate) => boolean {
+  let anchor = originOf(members);
+  return ({ origin }) => {
+    anchor ??= origin;
+    return origin === null || (origin.group === anchor?.group && origin.term === anchor.term);
+  };
+}
+
+/** The origin of the first forwarded member; null if there is none. */
+export function originOf(members: readonly Candidate[]): Origin | null {
+  return members.find(({ origin }) => origin !== null)?.origin ?? null;
 }
 
 export function byAge(a: Candidate, b: Candidate): number {

@@ -1,17 +1,22 @@
 /** Bugs in the group commit of transactions that contend for keys. */
+import { ForwardedTransactions } from '../../../src/cluster/requests/forwarded-transactions.ts';
+import { LocalParticipants } from '../../../src/partition/evaluate/local-participants.ts';
+import { Committer } from '../../../src/txn/committer.ts';
 import { CallBatch } from '../../../src/txn/group-commit/call-batch.ts';
 import { GroupView } from '../../../src/txn/group-commit/group-evaluation.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';
 
-const crowded = aimed({
-  workloads: ['jobs'],
+const jobs = {
+  workloads: ['jobs'] as const,
   partitions: 8,
   clientCount: 4,
   thinkMs: 20,
   faultTimeMs: 3_000,
-  faults: ['transfer'],
-});
+};
+const crowded = aimed({ ...jobs, faults: ['transfer'] });
+/** Links break while commits wait for slow disks, so forwarded requests are repeated. */
+const resets = aimed({ ...jobs, faults: ['reset'], faultGapMs: 300, diskMs: { min: 20, max: 60 } });
 
 export const GROUP_COMMIT_BUGS: readonly PlantedBug[] = [
   {
@@ -30,6 +35,36 @@ export const GROUP_COMMIT_BUGS: readonly PlantedBug[] = [
     name: 'the changes of remote calls that a group sends together are lost',
     plant: () => method(CallBatch.prototype, 'apply', () => () => undefined),
     options: crowded,
+    firstSeed: 1,
+  },
+  {
+    name: 'the answer to a forwarded request is not logged with the decision',
+    plant: () => method(LocalParticipants.prototype, 'record', () => () => undefined),
+    options: resets,
+    firstSeed: 1,
+  },
+  {
+    name: 'the anchor commits a forwarded request in a later term',
+    plant: () =>
+      method(Committer.prototype, 'commit', (commit) => {
+        return function (this: Committer, attempt, { forwarded, ...changes }) {
+          if (forwarded === undefined) return commit.call(this, attempt, changes);
+          attempt.participant(forwarded.group).term = 0;
+          return commit.call(this, attempt, { ...changes, forwarded: { ...forwarded, term: 0 } });
+        };
+      }),
+    options: aimed({ ...jobs, faults: ['transfer'], faultGapMs: 100 }),
+    firstSeed: 1,
+  },
+  {
+    name: 'the repetition of a forwarded request does not wait for the first copy',
+    plant: () =>
+      method(ForwardedTransactions.prototype, 'take', (take) => {
+        return function (this: ForwardedTransactions, job, ...rest) {
+          return !job.isRetry && take.call(this, job, ...rest);
+        };
+      }),
+    options: resets,
     firstSeed: 1,
   },
 ];

@@ -40,6 +40,8 @@ import {
   type CommitRequest,
   DECISION,
   FETCHED,
+  FORWARD_ANSWER,
+  FORWARD_REQUEST,
   type Intent,
   INTENT,
   KEY_NAMES,
@@ -198,6 +200,7 @@ function* commit(view: EvaluationView, request: CommitRequest, bytes: number): I
     parts.decided({ id: intent.id, participants, timestamp, sinceMs: view.nowMs });
   }
   for (const id of request.settled) forget(view, id);
+  for (const answer of request.answers ?? []) parts.record(answer);
   parts.close(participant);
   return encode(OUTCOME, { isDone: true, timestamp });
 }
@@ -244,6 +247,14 @@ export const forgetSpec = spec('%TXFORGET', 'write', TRANSACTION_IDS, (view, ids
   return 1;
 });
 
+/**
+ * A request that this leader's node is to coordinate (txn/group-commit/forwarding.ts). The leader itself evaluates only
+ * a repetition for which its log has no answer.
+ */
+export const forwardSpec = spec('%TXFORWARD', 'write', FORWARD_REQUEST, () =>
+  encode(FORWARD_ANSWER, { outcome: 'lost' }),
+);
+
 export const participantSpecs: readonly DataCommand[] = [
   lockSpec,
   readSpec,
@@ -261,6 +272,7 @@ export const participantSpecs: readonly DataCommand[] = [
   awaitSpec,
   findSpec,
   ...globalLockSpecs,
+  forwardSpec,
 ];
 
 // ---------------------------------------------------------------------------------------------------------------

@@ -1,0 +1,107 @@
+/**
+ * Takes the cross-partition requests that other nodes have forwarded to a leader here, and gives them to this node's
+ * coordinator (txn/group-commit/forwarding.ts).
+ *
+ * Only the first copy of a request is coordinated. A repetition, and a request whose outcome the coordinator does not
+ * know, go to the partition's leader, which answers from its log. That answer is final only if no attempt in the same
+ * term can still commit, so a repetition waits for the first copy.
+ */
+import { mustExist } from '../../base/assert.ts';
+import { KahunaError } from '../../base/errors.ts';
+import { decode } from '../../base/schema.ts';
+import { acceptsArguments, type DataCommand } from '../../commands/framework/spec.ts';
+import type { Job, JobCall } from '../../partition/evaluate/job.ts';
+import { transactionName } from '../../partition/records/key-locks.ts';
+import { FORWARD_REQUEST, type ForwardRequest } from '../../partition/records/transaction-messages.ts';
+import type { Replica } from '../../partition/replica/replica.ts';
+import type { Reply } from '../../resp/reply.ts';
+import { KeySet } from '../../txn/attempt.ts';
+import type { Coordinator } from '../../txn/coordinator.ts';
+import { ANSWER_MARGIN_TIMEOUTS } from '../../txn/group-commit/limits.ts';
+import type { Participants, Request } from '../../txn/participants.ts';
+
+type Calls = Pick<Request, 'call' | 'transaction'>;
+type Leader = Pick<Replica, 'group' | 'term' | 'isServing'>;
+
+export interface ForwardedTransactionsHost {
+  readonly commands: Pick<ReadonlyMap<string, DataCommand>, 'get'>;
+  /** Fetches a script that this node lacks; false if it has the script. */
+  readonly metadata: { mustFetch(calls: Calls, then: () => void): boolean };
+  readonly coordinator: Pick<Coordinator, 'runForwarded'> &
+    Pick<Participants, 'clock' | 'log' | 'commandTimeoutMs' | 'newMark'>;
+}
+
+export class ForwardedTransactions {
+  readonly #host: ForwardedTransactionsHost;
+  /** By term and id: the repetition that waits for the request, or null. Its predecessors have lost their link. */
+  readonly #running = new Map<string, (() => void) | null>();
+
+  constructor(host: ForwardedTransactionsHost) {
+    this.#host = host;
+  }
+
+  /** False if the leader must answer the job. Otherwise the job is completed later, or `submitAgain` is called. */
+  take(job: Job, leader: Leader, submitAgain: () => void): boolean {
+    const name = `${leader.term} ${transactionName(job)}`;
+    if (job.isRetry) {
+      if (this.#running.has(name)) this.#running.set(name, submitAgain);
+      return this.#running.has(name);
+    }
+    const sent = sentOf(job);
+    const calls = sent === null ? null : this.#callsOf(sent);
+    if (sent === null || calls === null) return false;
+    const { coordinator, metadata } = this.#host;
+    const { clock, commandTimeoutMs } = coordinator;
+    const { protocol, isNoTouch, isCombined } = sent;
+    const deadlineMs = job.deadlineMs - ANSWER_MARGIN_TIMEOUTS * commandTimeoutMs;
+    const request = { ...calls, protocol, isNoTouch, isCombined, deadlineMs, mark: coordinator.newMark() };
+    const first = { ...sent.first, sinceMs: clock.monotonicMs() - job.waitedMs };
+    const { group, term } = leader;
+    const origin = { id: job, group, term, isCurrent: () => leader.term === term && leader.isServing };
+    const end = (answer: Reply): void => {
+      const repeat = this.#running.get(name);
+      this.#running.delete(name);
+      if (answer === null) {
+        job.isRetry = true;
+        submitAgain();
+      } else job.owner.complete(job, answer, request.mark.index);
+      repeat?.();
+    };
+    const run = (): void => {
+      coordinator.runForwarded({ request, keys: new KeySet(sent.keys), first }, origin).then(end, (error: unknown) => {
+        coordinator.log.error('a transaction failed with an internal error', { error });
+        end(null);
+      });
+    };
+    this.#running.set(name, null);
+    if (!metadata.mustFetch(calls, run)) run();
+    return true;
+  }
+
+  /** Null if this build cannot run the commands. */
+  #callsOf({ isExec, calls: sent, watched }: ForwardRequest): Calls | null {
+    const calls: JobCall[] = [];
+    for (const { name, argv, database } of sent) {
+      const command = this.#host.commands.get(name);
+      if (command === undefined || !acceptsArguments(command, argv)) return null;
+      calls.push({ command, argv, database });
+    }
+    if (!isExec) return calls[0] === undefined ? null : { call: calls[0], transaction: null };
+    const watches = watched.map(({ namespace, key, version }) => ({
+      database: namespace,
+      key: Buffer.from(key, 'latin1'),
+      version,
+    }));
+    return { call: null, transaction: { calls, watched: watches } };
+  }
+}
+
+/** Null if it is malformed; the leader then answers with the error. */
+function sentOf({ call }: Job): ForwardRequest | null {
+  try {
+    return decode(FORWARD_REQUEST, mustExist(call?.argv[1], 'a step has a payload'));
+  } catch (error) {
+    if (error instanceof KahunaError) return null;
+    throw error;
+  }
+}
