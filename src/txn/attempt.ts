@@ -55,6 +55,9 @@ export class Attempt {
   isOfOneSnapshot = true;
   /** Memory for the elements of large collections that it has fetched in pages, in bytes. */
   elementBytes = 0;
+  /** The partitions that it has asked to prepare. */
+  preparing: readonly GroupId[] = [];
+  #fate: 'open' | 'concluding' | 'abandoned' = 'open';
 
   constructor(
     view: TransactionView,
@@ -75,6 +78,18 @@ export class Attempt {
 
   get name(): string {
     return transactionName(this.id);
+  }
+
+  /** The attempt is about to take effect, and cannot be abandoned any more. False if it has been. */
+  conclude(): boolean {
+    if (this.#fate === 'open') this.#fate = 'concluding';
+    return this.#fate === 'concluding';
+  }
+
+  /** The attempt must not take effect. False if it is too late. */
+  abandon(): boolean {
+    if (this.#fate === 'open') this.#fate = 'abandoned';
+    return this.#fate === 'abandoned';
   }
 
   /** The same attempt with another view, which receives the objects that leaders return. */

@@ -35,6 +35,7 @@ export interface Forwarded {
   readonly answers: readonly RecordedAnswer[];
 }
 
+const ABANDONED: Outcome = { isDone: false, timestamp: 0 };
 const NO_SHARE: Share = { checks: [], writes: [] };
 
 /** The share of one partition in what a transaction read and writes. */
@@ -96,11 +97,13 @@ export class Committer {
       const term = group === forwarded?.group ? forwarded.term : readTerm;
       return { id, anchor, term, decideByMs, checks, writes: own };
     };
+    attempt.preparing = others;
     const prepared = await Promise.all(
       others.map((group) => this.#stepOnce(group, prepareSpec, intentOf(group), attempt, mark)),
     );
     const refusal = prepared.find((outcome) => outcome instanceof ErrorReply || !outcome.isDone);
     if (refusal !== undefined) return this.#abort(attempt, others, refusal);
+    if (!attempt.conclude()) return this.#abort(attempt, others, ABANDONED);
     const timestampMin = Math.max(0, ...prepared.map((outcome) => (outcome as Outcome).timestamp));
     const commitMark = this.#participants.newMark();
     const settled = this.#decisions.takeSettled(anchor);

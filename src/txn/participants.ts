@@ -61,6 +61,7 @@ export interface Participants {
   readonly mayForward: boolean;
   /** The node that leads the partition; 0 if none is known. */
   leaderOf(group: GroupId): NodeId;
+  replicasOf(group: GroupId): readonly NodeId[];
   /** True while this node keeps old versions, for `version-retention` or for a hold. */
   readonly keepsHistory: boolean;
   newMark(): Mark;

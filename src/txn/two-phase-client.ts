@@ -218,6 +218,17 @@ export class TwoPhaseClient {
     return (await this.#committer.commit(attempt, changes)) ?? CONFLICT;
   }
 
+  /**
+   * Frees the keys of an attempt that still waits for a partition; it ends in a conflict when that has answered. False
+   * if it may take effect already.
+   */
+  abandon(attempt: Attempt): boolean {
+    if (!attempt.abandon()) return false;
+    this.decisions.abort(attempt.id, attempt.preparing);
+    this.release(attempt);
+    return true;
+  }
+
   // -------------------------------------------------------------------------------------------------------------
   // Pieces
 

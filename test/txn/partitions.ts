@@ -104,6 +104,8 @@ export class Partitions implements Participants {
   readonly mayLockGlobally = false;
   keepsHistory = false;
   mayForward = false;
+  leaderOf: (group: GroupId) => NodeId = () => this.node;
+  replicasOf: (group: GroupId) => readonly NodeId[] = () => [this.node];
   readonly log: Logger;
   readonly clock = { monotonicMs: () => this.nowMs, wallMs: () => 1_700_000_000_000 + this.nowMs };
   nowMs = 0;
@@ -164,10 +166,6 @@ export class Partitions implements Participants {
     const group = Number(/^\{tag(\d)\}/.exec(key)?.[1] ?? key[0]);
     if (this.leaders.has(group)) return group;
     return ((key.charCodeAt(0) || 0) % this.leaders.size) + 1;
-  }
-
-  leaderOf(): NodeId {
-    return this.node;
   }
 
   newMark(): TestMark {

@@ -265,6 +265,10 @@ export class DistributedTransactions implements Participants {
     return this.#host.leaderOf(group);
   }
 
+  replicasOf(group: GroupId): readonly NodeId[] {
+    return this.#host.topology.replicasOf(group);
+  }
+
   get keepsHistory(): boolean {
     return this.#host.keepsHistory();
   }

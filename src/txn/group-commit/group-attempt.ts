@@ -9,19 +9,21 @@
  * Most of an attempt on a contended key is spent waiting for the lock, so requests may join until it is granted. The
  * keys are then fetched again, because a TTL must not be measured from a time before its request arrived.
  */
+import type { GroupId } from '../../base/ids.ts';
 import { allWhenSettled } from '../../base/when-settled.ts';
 import { KeyMap } from '../../partition/records/key-map.ts';
-import type { KeyName } from '../../partition/records/transaction-parts.ts';
+import type { KeyName, KeyWrite } from '../../partition/records/transaction-parts.ts';
 import { transactionTooLarge } from '../../resp/errors.ts';
 import { ErrorReply, ReplyError } from '../../resp/reply.ts';
 import { isWrongPartition } from '../../resp/wrong-partition.ts';
 import { type Attempt, KeySet } from '../attempt.ts';
 import type { Forwarded } from '../committer.ts';
 import { FetchedKeys } from '../fetched-keys.ts';
+import type { Participants } from '../participants.ts';
 import { isUncertain } from '../step-replies.ts';
 import { CONFLICT } from '../two-phase-client.ts';
 import { recordedAnswers, withAnswer } from './forwarding.ts';
-import { type Evaluated, GroupEvaluation, type GroupTools, GroupView } from './group-evaluation.ts';
+import { type Evaluated, GroupEvaluation, type GroupTools, GroupView, type Lock } from './group-evaluation.ts';
 import { FOREIGN_LOCK_TIMEOUTS, GROUP_BYTES_MAX, MEMBERS_MAX, TIME_LEFT_TIMEOUTS_MIN } from './limits.ts';
 import { ALONE, byAge, type Member, originOf, withOneAnchor } from './member.ts';
 
@@ -59,10 +61,26 @@ export class GroupAttempt {
   }
 
   /** Gives members their results, and returns those that need another attempt. Never rejects. */
-  async run(joiners: Joiners): Promise<readonly Member[]> {
+  run(joiners: Joiners): Promise<readonly Member[]> {
+    return this.#run(async () => ((await this.#lock(joiners)) ? this.#evaluateAndCommit(null) : CONFLICT));
+  }
+
+  /** The same for members that have no key in common. If they only set keys, the group takes no locks. */
+  runIndependent(): Promise<readonly Member[]> {
+    return this.#run(() =>
+      this.#evaluateAndCommit(() => this.#tools.twoPhase.lockAtOnce(this.#attempt, keysOf(this.#members))),
+    );
+  }
+
+  /** See TwoPhaseClient.abandon. After true, the attempt applies nothing. */
+  abandon(): boolean {
+    return this.#tools.twoPhase.abandon(this.#attempt);
+  }
+
+  async #run(steps: () => Promise<readonly Member[] | typeof CONFLICT>): Promise<readonly Member[]> {
     const { twoPhase } = this.#tools;
     try {
-      const later = (await this.#lock(joiners)) ? await this.#evaluateAndCommit() : CONFLICT;
+      const later = await steps();
       if (later !== CONFLICT) return later;
       twoPhase.release(this.#attempt);
     } catch (thrown) {
@@ -184,20 +202,22 @@ export class GroupAttempt {
     if (members.length > 0) this.#members = [...this.#members, ...members].sort(byAge);
   }
 
-  /** Returns the members that are left to the next group. Throws ReplyError if nothing was applied. */
-  async #evaluateAndCommit(): Promise<readonly Member[] | typeof CONFLICT> {
+  /**
+   * Returns the members that are left to the next group. Throws ReplyError if nothing was applied. `lock` is given if
+   * their keys are not locked yet.
+   */
+  async #evaluateAndCommit(lock: Lock | null): Promise<readonly Member[] | typeof CONFLICT> {
     const { participants, twoPhase } = this.#tools;
     const [attempt, view] = [this.#attempt, this.#view];
     const evaluation = new GroupEvaluation(this.#tools, attempt, view);
-    const later = await evaluation.run(this.#members);
+    const later = await evaluation.run(this.#members, lock);
     if (later === CONFLICT) return CONFLICT;
     const { alone } = evaluation;
     const evaluated = evaluation.evaluated.map(withAnswer);
     this.#members = this.#members.filter((member) => !alone.includes(member));
     for (const { resolve } of alone) resolve(ALONE);
     if (view.hasChanged) {
-      // The first write determines the anchor, which releases its locks first. The next group asks for them first.
-      const writes = view.keyWrites().toSorted((a, b) => participants.groupOf(a.key) - participants.groupOf(b.key));
+      const writes = anchorFirst(participants, view.keyWrites(), lock === null);
       const forwarded = this.#forwarded(evaluated);
       const timestamp = await twoPhase.commit(attempt, { reads: view.source.reads(), writes, forwarded });
       if (timestamp === CONFLICT) return CONFLICT;
@@ -210,6 +230,7 @@ export class GroupAttempt {
       // A request that goes on to wait reveals nothing of what it has read.
       const reveals = evaluated.some(({ result }) => result !== CONFLICT && 'reply' in result);
       if (reveals && !(await twoPhase.confirm(attempt, view.source.reads()))) return CONFLICT;
+      if (!attempt.conclude()) return CONFLICT;
       twoPhase.release(attempt);
     }
     for (const one of evaluated) this.#end(one);
@@ -243,6 +264,21 @@ export class GroupAttempt {
     for (const { member, mayHaveWritten } of evaluated) if (mayHaveWritten) member.resolve({ reply });
     return evaluated.filter(({ mayHaveWritten }) => !mayHaveWritten).map(({ member }) => member);
   }
+}
+
+/**
+ * The first write determines the anchor. It releases its locks first, so contenders choose the partition in which the
+ * next group asks for locks first. Others choose one that is led here, which saves a round trip.
+ */
+function anchorFirst(
+  participants: Participants,
+  writes: readonly KeyWrite[],
+  isContended: boolean,
+): readonly KeyWrite[] {
+  const groupOf = ({ key }: KeyWrite): GroupId => participants.groupOf(key);
+  if (isContended) return writes.toSorted((a, b) => groupOf(a) - groupOf(b));
+  const local = writes.find((write) => participants.leaderOf(groupOf(write)) === participants.node);
+  return local === undefined ? writes : [local, ...writes.filter((write) => write !== local)];
 }
 
 export function keysOf(members: readonly Member[]): readonly KeyName[] {

@@ -11,9 +11,8 @@
  * preparation compared the versions that the group has read. So all members take effect at the decision, in the order
  * of their evaluation. A session has one cross-partition request under way at most, so any order is permitted.
  *
- * A request that meets no other makes its first attempt by itself, and pays only for noting its keys here.
+ * A request that meets no other makes its first attempt by itself, unless the node is busy (independent-requests.ts).
  */
-import { mustExist } from '../../base/assert.ts';
 import type { TimerHandle } from '../../base/platform.ts';
 import { KeyMap } from '../../partition/records/key-map.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
@@ -26,8 +25,9 @@ import { ContendedKeys } from './contended-keys.ts';
 import { answerAfter, forward, mayForward } from './forwarding.ts';
 import { GroupAttempt, keysOf } from './group-attempt.ts';
 import type { GroupTools } from './group-evaluation.ts';
+import { IndependentRequests } from './independent-requests.ts';
 import { MEMBER_CONFLICTS_MAX, MEMBERS_MAX, QUEUE_WAIT_MS, TIME_LEFT_TIMEOUTS_MIN } from './limits.ts';
-import { ALONE, byAge, type Candidate, mayJoin, type Member, type Origin, withOneAnchor } from './member.ts';
+import { ALONE, byAge, type Candidate, mayJoin, type Member, memberOf, type Origin, withOneAnchor } from './member.ts';
 
 /** The requests that wait for a running attempt. */
 class Queue {
@@ -45,10 +45,12 @@ export class GroupCommit {
   readonly #queues = new KeyMap<Queue>();
   readonly #blocked = new BlockedMoves();
   readonly #contended: ContendedKeys;
+  readonly #independent: IndependentRequests;
 
   constructor(tools: GroupTools) {
     this.#tools = tools;
     this.#contended = new ContendedKeys(tools.participants);
+    this.#independent = new IndependentRequests(tools);
   }
 
   /**
@@ -80,7 +82,7 @@ export class GroupCommit {
     const { turn } = queue;
     let retried: Promise<Result | typeof ALONE>;
     try {
-      const result = await byItself();
+      const result = await (grant === null ? this.#independent.run(candidate, byItself) : byItself());
       if (result !== CONFLICT) return result;
       this.#contended.note(candidate.keys.names);
       retried =
@@ -221,12 +223,4 @@ export class GroupCommit {
         this.#tools.participants.log.error('starting a group of transactions failed', { error });
       });
   }
-}
-
-function memberOf(candidate: Candidate): { readonly member: Member; readonly result: Promise<Result | typeof ALONE> } {
-  let member: Member | undefined;
-  const result = new Promise<Result | typeof ALONE>((resolve, reject) => {
-    member = { ...candidate, conflicts: 0, resolve, reject };
-  });
-  return { member: mustExist(member, 'the executor of a promise runs at once'), result };
 }

@@ -44,6 +44,9 @@ export interface Evaluated {
   readonly misses: number;
 }
 
+/** Locks the keys of the members. False after a conflict. */
+export type Lock = () => Promise<boolean>;
+
 export interface GroupTools {
   readonly participants: Participants;
   readonly twoPhase: TwoPhaseClient;
@@ -67,6 +70,8 @@ export class GroupEvaluation {
   readonly #tools: GroupTools;
   readonly #attempt: Attempt;
   readonly #view: GroupView;
+  /** Null once the keys of the members are locked. */
+  #lock: Lock | null = null;
 
   /** `view` is that of the attempt. */
   constructor(tools: GroupTools, attempt: Attempt, view: GroupView) {
@@ -75,8 +80,12 @@ export class GroupEvaluation {
     this.#view = view;
   }
 
-  /** Evaluates members, whose keys are locked, and returns those that are left to the next group. Throws ReplyError. */
-  async run(members: readonly Member[]): Promise<readonly Member[] | typeof CONFLICT> {
+  /**
+   * Evaluates members, and returns those that are left to the next group. Their keys are locked, or else `lock` locks
+   * them when the first one is needed. Throws ReplyError.
+   */
+  async run(members: readonly Member[], lock: Lock | null): Promise<readonly Member[] | typeof CONFLICT> {
+    this.#lock = lock;
     const { clock } = this.#tools.participants;
     const untilMs = clock.monotonicMs() + GROUP_EVALUATION_MS;
     let batchedMax = members.length;
@@ -166,6 +175,11 @@ export class GroupEvaluation {
     for (let rounds = 0; ; rounds++) {
       const outcome = await this.#evaluate(member);
       if (typeof outcome === 'symbol' || 'result' in outcome) return outcome;
+      if (this.#lock !== null) {
+        if (!(await this.#lock())) return CONFLICT;
+        this.#lock = null;
+        continue;
+      }
       if (rounds === MEMBER_ROUNDS_MAX) return ALONE;
       if ('missing' in outcome) {
         if (outcome.missing.length > MEMBER_KEYS_MAX) return ALONE;

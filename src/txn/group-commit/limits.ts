@@ -36,3 +36,11 @@ export const CONTENDED_MS = 500;
 export const CONTENDED_KEYS_MAX = 4_096;
 /** Longer keys are not noted, to bound the memory; in bytes. */
 export const CONTENDED_KEY_BYTES_MAX = 1_024;
+/** Requests without common keys that may be under way at a node before further ones wait to share a commit. */
+export const INDEPENDENT_RUNNING_MAX = 4;
+/** The longest time for which they wait, in ms. */
+export const INDEPENDENT_WAIT_MS = 20;
+/** Time within which their group must be prepared, in ms; at most a quarter of the command timeout. */
+export const INDEPENDENT_PREPARE_MS = 250;
+/** Time for which they form no groups after one has failed or was slow, in ms. */
+export const INDEPENDENT_PAUSE_MS = 1_000;

@@ -1,4 +1,5 @@
 /** A request that may be committed together with others (group-commit.ts), and the rules for which requests may. */
+import { mustExist } from '../../base/assert.ts';
 import type { GroupId, Term } from '../../base/ids.ts';
 import type { RequestId } from '../../partition/records/entry-format.ts';
 import type { KeySet } from '../attempt.ts';
@@ -69,4 +70,15 @@ export function originOf(members: readonly Candidate[]): Origin | null {
 
 export function byAge(a: Candidate, b: Candidate): number {
   return a.first.sinceMs - b.first.sinceMs;
+}
+
+export function memberOf(candidate: Candidate): {
+  readonly member: Member;
+  readonly result: Promise<Result | typeof ALONE>;
+} {
+  let member: Member | undefined;
+  const result = new Promise<Result | typeof ALONE>((resolve, reject) => {
+    member = { ...candidate, conflicts: 0, resolve, reject };
+  });
+  return { member: mustExist(member, 'the executor of a promise runs at once'), result };
 }

@@ -1,0 +1,133 @@
+/**
+ * Lets the requests of a busy node share two-phase commits although they have no key in common.
+ *
+ * A commit costs messages and log records in each of its partitions, and most of that cost does not depend on the
+ * number of keys. So while several requests are under way, further ones wait for them, and then make their first
+ * attempt as one group (group-attempt.ts). A node with few requests delays none.
+ *
+ * Such requests must not depend on each other's partitions for long:
+ * - They share a commit only if their partitions have their replicas on the same nodes. So none of them is left in
+ *   doubt by an anchor that has lost its majority while its own partitions have theirs.
+ * - A group that has a conflict, or is slow to prepare, is aborted. Each member then makes its attempt by itself, and
+ *   so do all requests for a while.
+ */
+import type { TimerHandle } from '../../base/platform.ts';
+import type { Result } from '../attempt-result.ts';
+import { callsOf } from '../evaluate.ts';
+import { GroupAttempt } from './group-attempt.ts';
+import type { GroupTools } from './group-evaluation.ts';
+import {
+  INDEPENDENT_PAUSE_MS,
+  INDEPENDENT_PREPARE_MS,
+  INDEPENDENT_RUNNING_MAX,
+  INDEPENDENT_WAIT_MS,
+  MEMBERS_MAX,
+  TIME_LEFT_TIMEOUTS_MIN,
+} from './limits.ts';
+import { ALONE, type Candidate, type Member, memberOf } from './member.ts';
+
+export class IndependentRequests {
+  readonly #tools: GroupTools;
+  /** The requests under way. It is replaced when they take too long, so that they count no more. */
+  #running = { count: 0 };
+  #waiting: Member[] = [];
+  /** Is set while requests wait. */
+  #timer: TimerHandle | null = null;
+  /** Monotonic ms before which no group is formed. */
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(tools: GroupTools) {
+    this.#tools = tools;
+  }
+
+  /** Makes the first attempt of a request that `mayJoin` admits, and whose keys no other request of this node uses. */
+  async run(candidate: Candidate, byItself: () => Promise<Result>): Promise<Result> {
+    if (!this.#admits(candidate)) return byItself();
+    if (this.#running.count < INDEPENDENT_RUNNING_MAX) return this.#counted(1, byItself);
+    const { member, result } = memberOf(candidate);
+    this.#waiting.push(member);
+    this.#timer ??= this.#tools.participants.after(INDEPENDENT_WAIT_MS, () => {
+      this.#running = { count: 0 };
+      this.#startWaiting();
+    });
+    const shared = await result;
+    return shared === ALONE ? byItself() : shared;
+  }
+
+  /** A script may need any key, and any time. */
+  #admits({ request }: Candidate): boolean {
+    const { clock, commandTimeoutMs } = this.#tools.participants;
+    const nowMs = clock.monotonicMs();
+    if (nowMs < this.#pausedUntilMs || request.deadlineMs - nowMs < TIME_LEFT_TIMEOUTS_MIN * commandTimeoutMs)
+      return false;
+    return callsOf(request).every(({ command }) => command.script === null && !command.mayBlock);
+  }
+
+  async #counted<T>(count: number, run: () => Promise<T>): Promise<T> {
+    const running = this.#running;
+    running.count += count;
+    try {
+      return await run();
+    } finally {
+      running.count -= count;
+      if (this.#waiting.length > 0 && this.#running.count < INDEPENDENT_RUNNING_MAX) this.#startWaiting();
+    }
+  }
+
+  #startWaiting(): void {
+    this.#timer?.cancel();
+    this.#timer = null;
+    const byNodes = new Map<string, Member[]>();
+    for (const member of this.#waiting.splice(0)) {
+      const nodes = this.#nodesOf(member);
+      const same = nodes === null ? undefined : byNodes.get(nodes);
+      if (nodes === null) member.resolve(ALONE);
+      else if (same === undefined) byNodes.set(nodes, [member]);
+      else same.push(member);
+    }
+    for (const members of byNodes.values()) {
+      for (let at = 0; at < members.length; at += MEMBERS_MAX) this.#start(members.slice(at, at + MEMBERS_MAX));
+    }
+  }
+
+  /** Names the sets of nodes that have the request's partitions; null if one of those has no leader. */
+  #nodesOf({ keys }: Member): string | null {
+    const { participants } = this.#tools;
+    const groups = keys.names.map(({ key }) => participants.groupOf(key));
+    if (groups.some((group) => participants.leaderOf(group) === 0)) return null;
+    const sets = new Set(
+      groups.map((group) =>
+        participants
+          .replicasOf(group)
+          .toSorted((a, b) => a - b)
+          .join(),
+      ),
+    );
+    return [...sets].sort().join(' ');
+  }
+
+  #start(members: readonly Member[]): void {
+    const { participants } = this.#tools;
+    if (members.length === 1) {
+      members[0]?.resolve(ALONE);
+      return;
+    }
+    const dissolve = (left: readonly Member[]): void => {
+      for (const { resolve } of left) resolve(ALONE);
+    };
+    const pause = (): void => {
+      this.#pausedUntilMs = participants.clock.monotonicMs() + INDEPENDENT_PAUSE_MS;
+    };
+    const attempt = new GroupAttempt(this.#tools, members, null);
+    const timer = participants.after(Math.min(INDEPENDENT_PREPARE_MS, participants.commandTimeoutMs / 4), () => {
+      pause();
+      if (attempt.abandon()) dissolve(members);
+    });
+    void this.#counted(members.length, async () => {
+      const left = await attempt.runIndependent();
+      timer.cancel();
+      if (left.some(({ conflicts }) => conflicts > 0)) pause();
+      dissolve(left);
+    });
+  }
+}
