@@ -72,6 +72,10 @@ export class GroupAttempt {
     );
   }
 
+  get memberCount(): number {
+    return this.#members.length;
+  }
+
   /** See TwoPhaseClient.abandon. After true, the attempt applies nothing. */
   abandon(): boolean {
     return this.#tools.twoPhase.abandon(this.#attempt);

@@ -21,6 +21,7 @@ import type { Attempt } from '../attempt.ts';
 import type { Result } from '../attempt-result.ts';
 import { CONFLICT } from '../two-phase-client.ts';
 import { BlockedMoves } from './blocked-moves.ts';
+import { commitDelay } from './commit-delay.ts';
 import { ContendedKeys } from './contended-keys.ts';
 import { answerAfter, forward, mayForward } from './forwarding.ts';
 import { GroupAttempt, keysOf } from './group-attempt.ts';
@@ -36,8 +37,10 @@ class Queue {
   waiting: Member[] = [];
   /** Counts the attempts that have started. Only the end of the latest starts the next. */
   turn = 0;
-  /** Is set while requests wait. */
+  /** Is set while requests wait, and during a commit delay. */
   timer: TimerHandle | null = null;
+  /** During a commit delay: the number of waiting requests that ends it. */
+  startCount = Number.POSITIVE_INFINITY;
 }
 
 export class GroupCommit {
@@ -162,8 +165,13 @@ export class GroupCommit {
 
   #wait(queue: Queue, members: readonly Member[]): void {
     queue.waiting.push(...members);
-    if (queue.waiting.length === 0) return;
-    queue.timer ??= this.#tools.participants.after(QUEUE_WAIT_MS, () => {
+    if (queue.waiting.length >= queue.startCount) this.#next(queue);
+    else if (queue.waiting.length > 0 && queue.timer === null) this.#nextAfter(queue, QUEUE_WAIT_MS);
+  }
+
+  #nextAfter(queue: Queue, ms: number): void {
+    queue.timer?.cancel();
+    queue.timer = this.#tools.participants.after(ms, () => {
       this.#next(queue);
     });
   }
@@ -180,6 +188,7 @@ export class GroupCommit {
   /** Starts a group of the requests that wait. If there are none, the queue ends. */
   #next(queue: Queue): void {
     queue.turn++;
+    queue.startCount = Number.POSITIVE_INFINITY;
     const members = this.#take(queue, withOneAnchor([]), MEMBERS_MAX);
     this.#claim(queue, members.length === 0 ? [] : keysOf(members));
     if (members.length > 0) this.#runGroup(queue, new GroupAttempt(this.#tools, members, null), true);
@@ -187,7 +196,6 @@ export class GroupCommit {
 
   /** Removes the oldest requests that are accepted. Those that no longer qualify for a group continue alone. */
   #take(queue: Queue, accepts: (member: Member) => boolean, countMax: number): readonly Member[] {
-    if (queue.waiting.length === 0) return [];
     const { clock, commandTimeoutMs } = this.#tools.participants;
     const deadlineMinMs = clock.monotonicMs() + TIME_LEFT_TIMEOUTS_MIN * commandTimeoutMs;
     const taken: Member[] = [];
@@ -199,16 +207,21 @@ export class GroupCommit {
       else if (mayJoin(member)) taken.push(member);
       else member.resolve(ALONE);
     }
-    queue.timer?.cancel();
-    queue.timer = null;
-    queue.waiting = [];
-    this.#wait(queue, left);
+    queue.waiting = left;
+    // A group with a grant may take requests during a commit delay, which goes on.
+    if (queue.startCount === Number.POSITIVE_INFINITY) {
+      queue.timer?.cancel();
+      queue.timer = null;
+      this.#wait(queue, []);
+    }
     return taken;
   }
 
   /** `isAwaited`: the queue starts its next attempt when this one ends. */
   #runGroup(queue: Queue, attempt: GroupAttempt, isAwaited: boolean): void {
+    const { clock } = this.#tools.participants;
     const { turn } = queue;
+    const startMs = clock.monotonicMs();
     attempt
       .run({
         blocked: (members, fetched, countMax) => this.#blocked.recall(members, fetched, countMax),
@@ -217,7 +230,14 @@ export class GroupCommit {
       .then((left) => {
         const isLatest = isAwaited && queue.turn === turn;
         this.#retry(left, isLatest ? queue : undefined);
-        if (isLatest) this.#next(queue);
+        if (!isLatest) return;
+        const last = { count: left.length === 0 ? attempt.memberCount : 0, ms: clock.monotonicMs() - startMs };
+        const delay = commitDelay(last, queue.waiting.length);
+        if (delay === null) this.#next(queue);
+        else {
+          queue.startCount = delay.untilCount;
+          this.#nextAfter(queue, delay.ms);
+        }
       })
       .catch((error: unknown) => {
         this.#tools.participants.log.error('starting a group of transactions failed', { error });

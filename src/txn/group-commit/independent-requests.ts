@@ -14,6 +14,7 @@
 import type { TimerHandle } from '../../base/platform.ts';
 import type { Result } from '../attempt-result.ts';
 import { callsOf } from '../evaluate.ts';
+import { commitDelay } from './commit-delay.ts';
 import { GroupAttempt } from './group-attempt.ts';
 import type { GroupTools } from './group-evaluation.ts';
 import {
@@ -31,8 +32,10 @@ export class IndependentRequests {
   /** The requests under way. It is replaced when they take too long, so that they count no more. */
   #running = { count: 0 };
   #waiting: Member[] = [];
-  /** Is set while requests wait. */
+  /** Is set while requests wait, and during a commit delay. */
   #timer: TimerHandle | null = null;
+  /** During a commit delay: the number of waiting requests that ends it. */
+  #startCount = Number.POSITIVE_INFINITY;
   /** Monotonic ms before which no group is formed. */
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
 
@@ -43,13 +46,11 @@ export class IndependentRequests {
   /** Makes the first attempt of a request that `mayJoin` admits, and whose keys no other request of this node uses. */
   async run(candidate: Candidate, byItself: () => Promise<Result>): Promise<Result> {
     if (!this.#admits(candidate)) return byItself();
-    if (this.#running.count < INDEPENDENT_RUNNING_MAX) return this.#counted(1, byItself);
+    if (this.#running.count < INDEPENDENT_RUNNING_MAX && this.#timer === null) return this.#counted(1, byItself);
     const { member, result } = memberOf(candidate);
     this.#waiting.push(member);
-    this.#timer ??= this.#tools.participants.after(INDEPENDENT_WAIT_MS, () => {
-      this.#running = { count: 0 };
-      this.#startWaiting();
-    });
+    if (this.#waiting.length >= this.#startCount) this.#startWaiting();
+    else if (this.#timer === null) this.#startAfter(INDEPENDENT_WAIT_MS);
     const shared = await result;
     return shared === ALONE ? byItself() : shared;
   }
@@ -64,19 +65,35 @@ export class IndependentRequests {
   }
 
   async #counted<T>(count: number, run: () => Promise<T>): Promise<T> {
-    const running = this.#running;
+    const { clock } = this.#tools.participants;
+    const [running, startMs] = [this.#running, clock.monotonicMs()];
     running.count += count;
     try {
       return await run();
     } finally {
       running.count -= count;
-      if (this.#waiting.length > 0 && this.#running.count < INDEPENDENT_RUNNING_MAX) this.#startWaiting();
+      if (this.#running.count < INDEPENDENT_RUNNING_MAX && this.#startCount === Number.POSITIVE_INFINITY) {
+        const delay = commitDelay({ count, ms: clock.monotonicMs() - startMs }, this.#waiting.length);
+        if (delay !== null) {
+          this.#startCount = delay.untilCount;
+          this.#startAfter(delay.ms);
+        } else if (this.#waiting.length > 0) this.#startWaiting();
+      }
     }
+  }
+
+  #startAfter(ms: number): void {
+    this.#timer?.cancel();
+    this.#timer = this.#tools.participants.after(ms, () => {
+      this.#running = { count: 0 };
+      this.#startWaiting();
+    });
   }
 
   #startWaiting(): void {
     this.#timer?.cancel();
     this.#timer = null;
+    this.#startCount = Number.POSITIVE_INFINITY;
     const byNodes = new Map<string, Member[]>();
     for (const member of this.#waiting.splice(0)) {
       const nodes = this.#nodesOf(member);

@@ -39,8 +39,11 @@ export const CONTENDED_KEY_BYTES_MAX = 1_024;
 /** Requests without common keys that may be under way at a node before further ones wait to share a commit. */
 export const INDEPENDENT_RUNNING_MAX = 4;
 /** The longest time for which they wait, in ms. */
-export const INDEPENDENT_WAIT_MS = 20;
+export const INDEPENDENT_WAIT_MS = 50;
 /** Time within which their group must be prepared, in ms; at most a quarter of the command timeout. */
 export const INDEPENDENT_PREPARE_MS = 250;
 /** Time for which they form no groups after one has failed or was slow, in ms. */
 export const INDEPENDENT_PAUSE_MS = 1_000;
+/** Members of a group after which the next one is delayed (commit-delay.ts), and the longest delay, in ms. */
+export const COMMIT_DELAY_MEMBERS_MIN = 4;
+export const COMMIT_DELAY_MS_MAX = 10;

@@ -1,0 +1,25 @@
+/**
+ * Delays the start of a group, so that it gets more members (as `commit_delay` does in PostgreSQL).
+ *
+ * Clients usually send their next request soon after a reply. If a group began as soon as the last one ended, they
+ * would just miss it: they would form two groups that take turns, and pay for two commits. So after a large group, the
+ * next one waits until as many requests have arrived as were answered, but no longer than that group took. Meanwhile
+ * the keys are free for commands in one partition.
+ */
+import { COMMIT_DELAY_MEMBERS_MIN, COMMIT_DELAY_MS_MAX, MEMBERS_MAX } from './limits.ts';
+
+export interface CommitDelay {
+  /** The group starts when this many requests wait, or after `ms`. */
+  readonly untilCount: number;
+  readonly ms: number;
+}
+
+/** Null if the next group starts at once. */
+export function commitDelay(
+  last: { readonly count: number; readonly ms: number },
+  waitingCount: number,
+): CommitDelay | null {
+  const untilCount = Math.min(MEMBERS_MAX, waitingCount + last.count);
+  const ms = Math.floor(Math.min(last.ms, COMMIT_DELAY_MS_MAX));
+  return last.count < COMMIT_DELAY_MEMBERS_MIN || untilCount <= waitingCount || ms === 0 ? null : { untilCount, ms };
+}
