@@ -18,6 +18,7 @@ import { presentTimestamp, readPages, type Source } from '../../src/backup/sourc
 import { msOfTimestamp } from '../../src/base/hlc.ts';
 import { decodeContent, type Head } from '../../src/partition/records/backup/entries.ts';
 import { hasFieldExpired } from '../../src/values/collections/field-ttl.ts';
+import { PAGE_BYTES } from '../../src/values/string.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { comparePagesAroundLateDecisions } from './late-decisions.ts';
 import { MemoryTarget } from './memory-target.ts';
@@ -299,6 +300,16 @@ describe('the archive of a running cluster @slow', () => {
     const part = segmentsIn(target).find((path) => path.endsWith('.part'));
     target.stored.delete(part);
     await assert.rejects(entriesAt(target, notes[0].at), new RegExp(`is damaged: ${part.split('/')[1]} is missing`));
+  });
+
+  it('has the changes of a chunk with which a page begins', async () => {
+    const { world, call, running, target } = await counted(0);
+    await call('SET', 'long', 'v'.repeat(40 * PAGE_BYTES));
+    // A page is full after 32 chunks.
+    await call('SETRANGE', 'long', 32 * PAGE_BYTES, 'changed');
+    const notes = [await note(world)];
+    await running.catchUp();
+    await mustGiveBack(target, notes);
   });
 
   it('forgets the subkeys that a key had before a flush, and keeps those of a key that the backup saw expired', async () => {

@@ -162,7 +162,9 @@ class ChangeWalk {
   /** Adds the changes of the subrecords within a run. Returns null if that was all. */
   async #subrecords(head: EntryName, run: Run, from: Rest): Promise<Pick<Rest, 'subkey' | 'subkeyAt'> | null> {
     const range = partsFrom(head, run.decoded, from);
-    const iterator = this.#page.iterate({ range, after: run.after, at: run.upTo, resumeAt: from.subkeyAt });
+    // The range after a finished page starts exactly at the key of the next one, of which all versions are wanted.
+    const resumeAt = from.subkeyAt === 0 ? run.upTo : from.subkeyAt;
+    const iterator = this.#page.iterate({ range, after: run.after, at: run.upTo, resumeAt });
     for await (const versions of iterator) {
       for (const version of versions) {
         const subkey = subkeyOf(version.key);
