@@ -1,9 +1,10 @@
 /**
  * The first words of requests, which repeat: requests with the same name share a buffer. (Hot path, bench:
- * compat/bench, pipelined GET.) So most requests need no new buffer for their name, and the command table recognises
- * the name by identity (command-table.ts).
+ * compat/bench, pipelined GET.) So most requests need no new buffer for their name, and no new text. The command table
+ * recognises a repeated name by identity (command-table.ts).
  */
 import { pieceOf } from '../base/buffer-piece.ts';
+import { withText } from '../base/latin1.ts';
 
 const BUCKETS = 64;
 const NAME_BYTES_MAX = 32;
@@ -26,7 +27,7 @@ export class RequestNames {
     }
     const name = Buffer.allocUnsafeSlow(size);
     bytes.copy(name, 0, start, last + 1);
-    this.#names[index] = name;
+    this.#names[index] = withText(name);
     return name;
   }
 }

@@ -15,6 +15,7 @@
  * Lua never moves an object, so an address is valid as long as the object is referenced.
  */
 import { assert } from '../base/assert.ts';
+import { sliceLatin1, writeLatin1 } from '../base/latin1.ts';
 import { SCRATCH_BYTES } from './limits.ts';
 import { LuaInstance, type LuaModule, type LuaState } from './wasm.ts';
 
@@ -60,8 +61,10 @@ const NODE_KEY = 16;
 const NODE_KEY_TYPE = 24;
 const NODE_NEXT = 28;
 
-/** Below this length a loop over characters is faster than a call into the engine. */
-const SHORT_TEXT_MAX = 24;
+/** Up to this length, joining characters is faster than a call into the engine. */
+const JOINED_TEXT_MAX = 4;
+/** Up to this length, a loop over bytes is faster than creating a view of them. */
+const SHORT_BYTES_MAX = 96;
 
 export class Lua extends LuaInstance {
   readonly main: LuaState;
@@ -152,6 +155,10 @@ export class Lua extends LuaInstance {
     return this.#word(string + STRING_LENGTH) >>> 0;
   }
 
+  stringHash(string: number): number {
+    return this.#word(string + STRING_HASH);
+  }
+
   /** Address of the first byte. */
   stringStart(string: number): number {
     return string + STRING_BYTES;
@@ -161,7 +168,7 @@ export class Lua extends LuaInstance {
   latin1(string: number): string {
     const length = this.stringLength(string);
     const start = string + STRING_BYTES;
-    if (length > SHORT_TEXT_MAX) return this.bytes.toString('latin1', start, start + length);
+    if (length > JOINED_TEXT_MAX) return sliceLatin1(this.u8, start, start + length);
     let text = '';
     for (let i = 0; i < length; i++) text += String.fromCharCode(this.u8[start + i] as number);
     return text;
@@ -172,8 +179,9 @@ export class Lua extends LuaInstance {
     const length = this.stringLength(string);
     const start = string + STRING_BYTES;
     const target = Buffer.allocUnsafe(length);
-    if (length > SHORT_TEXT_MAX) target.set(this.u8.subarray(start, start + length));
-    else for (let i = 0; i < length; i++) target[i] = this.u8[start + i] as number;
+    const { u8 } = this;
+    if (length > SHORT_BYTES_MAX) target.set(u8.subarray(start, start + length));
+    else for (let i = 0; i < length; i++) target[i] = u8[start + i] as number;
     return target;
   }
 
@@ -261,10 +269,8 @@ export class Lua extends LuaInstance {
       this.#pushLong(L, length, (start) => this.bytes.write(text, start, length, 'latin1'));
       return;
     }
-    const start = this.#scratch;
-    if (length > SHORT_TEXT_MAX) this.bytes.write(text, start, length, 'latin1');
-    else for (let i = 0; i < length; i++) this.u8[start + i] = text.charCodeAt(i);
-    this.api.lua_pushlstring(L, start, length);
+    writeLatin1(this.u8, this.#scratch, text);
+    this.api.lua_pushlstring(L, this.#scratch, length);
   }
 
   pushBytes(L: LuaState, value: Uint8Array): void {
@@ -273,10 +279,8 @@ export class Lua extends LuaInstance {
       this.#pushLong(L, length, (start) => this.u8.set(value, start));
       return;
     }
-    const start = this.#scratch;
-    if (length > SHORT_TEXT_MAX) this.u8.set(value, start);
-    else for (let i = 0; i < length; i++) this.u8[start + i] = value[i] as number;
-    this.api.lua_pushlstring(L, start, length);
+    this.u8.set(value, this.#scratch);
+    this.api.lua_pushlstring(L, this.#scratch, length);
   }
 
   #pushLong(L: LuaState, length: number, write: (start: number) => void): void {

@@ -1,12 +1,13 @@
 /**
  * All commands of the node, data and session, by name. (Hot path: `find` runs once per command. Requests with
- * the same name share its buffer, so it usually costs one comparison; else one latin1 slice and one map lookup, as any
+ * the same name share its buffer, so it usually costs one comparison; else one map lookup, as any
  * spelling that was seen before is a key of the map.)
  *
  * Specs of data commands and of session commands may meet in one container: MEMORY USAGE is evaluated at a partition,
  * MEMORY DOCTOR here. A spec named 'MEMORY|USAGE' therefore joins the container 'MEMORY' wherever it was declared.
  */
 import { assert } from '../base/assert.ts';
+import { latin1Of } from '../base/latin1.ts';
 import type { CommandSpec, DataCommand } from '../commands/framework/spec.ts';
 import { CommandEntry, type CommandRunner, type OwnCommand } from './command-entry.ts';
 import { SPELLINGS_MAX } from './limits.ts';
@@ -55,7 +56,7 @@ export class CommandTable {
   /** The top-level command of this name in any case. */
   find(name: Buffer): CommandEntry | undefined {
     if (name === this.#lastName) return this.#lastEntry;
-    const spelling = name.toString('latin1');
+    const spelling = latin1Of(name);
     const entry = this.#bySpelling.get(spelling) ?? this.#findSlowly(spelling);
     this.#lastName = name;
     this.#lastEntry = entry;

@@ -3,6 +3,7 @@
  * cluster-wide catalogue has the body before the command travels. For FCALL it makes sure that it knows the current
  * functions itself. (Hot path: `isScriptKnown` runs for each of them.)
  */
+import { latin1Of } from '../base/latin1.ts';
 import { scriptKeyCount } from '../commands/scripts/scripts.ts';
 import { ErrorReply, ReplyError } from '../resp/reply.ts';
 import { parseShebang } from '../scripting/shebang.ts';
@@ -25,7 +26,7 @@ export function isScriptKnown(
     return cluster.functions.isCurrent && cluster.functions.find(script.toString('latin1')) !== undefined;
   }
   if ((entry.bits & ENTRY.scriptDigest) !== 0) {
-    return script.length !== 40 || cluster.scripts.get(script.toString('latin1').toLowerCase()) !== undefined;
+    return script.length !== 40 || cluster.scripts.get(latin1Of(script).toLowerCase()) !== undefined;
   }
   return cluster.scripts.get(scriptDigests.of(script)) !== undefined;
 }

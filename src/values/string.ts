@@ -11,6 +11,7 @@
  * last has PAGE_BYTES bytes; a page in a value never changes. Pages of zeros may share one object.
  */
 import { assert } from '../base/assert.ts';
+import { latin1Of } from '../base/latin1.ts';
 
 export const STRING_INLINE_BYTES_MAX = 16_384;
 /**
@@ -186,7 +187,7 @@ export function byteAt(value: StringValue, index: number): number {
 
 /** One character per byte: the form of keys and short strings. */
 export function latin1(bytes: Uint8Array): string {
-  return asBuffer(bytes).toString('latin1');
+  return latin1Of(bytes);
 }
 
 /** A view of the same memory with Buffer's methods. */

@@ -10,6 +10,7 @@
  * Every change is logged, and undone if the evaluation fails, so a type needs no code for either.
  */
 import { mustExist } from '../../base/assert.ts';
+import { latin1Of } from '../../base/latin1.ts';
 import { fail, STRING_TOO_LONG, WRONG_TYPE } from '../../resp/errors.ts';
 import { isCollection } from '../../values/codec.ts';
 import { fieldExpiryOf, hasFieldExpired, valueOf, withFieldExpiry } from '../../values/collections/field-ttl.ts';
@@ -391,5 +392,5 @@ export function readKeyRef(args: Args): KeyRef {
 /** The next argument as a name or a payload. */
 export function readElement(args: Args): string {
   const bytes = args.bytes();
-  return bytes.length > TEXT_BYTES_MAX ? fail(STRING_TOO_LONG) : bytes.toString('latin1');
+  return bytes.length > TEXT_BYTES_MAX ? fail(STRING_TOO_LONG) : latin1Of(bytes);
 }

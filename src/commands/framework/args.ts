@@ -5,6 +5,7 @@
  * The dispatcher has checked the arity, so mandatory arguments are there; reading past the end is a syntax error. An
  * argument of the wrong form throws ReplyError with Redis's text.
  */
+import { latin1Of } from '../../base/latin1.ts';
 import { NOT_AN_INTEGER, NOT_A_FLOAT, SYNTAX_ERROR, fail } from '../../resp/errors.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
 import { type LongDouble, parseLongDouble } from '../../values/float.ts';
@@ -60,12 +61,12 @@ export class Args {
 
   /** One character per byte. */
   key(): string {
-    return this.bytes().toString('latin1');
+    return latin1Of(this.bytes());
   }
 
   /** One character per byte. */
   text(): string {
-    return this.bytes().toString('latin1');
+    return latin1Of(this.bytes());
   }
 
   /** A copy in the form that keys hold. */

@@ -1,6 +1,7 @@
 /**
  * Finds the command that a script names, and its rules for scripts. Hot path: `find`.
  */
+import { latin1Of } from '../../base/latin1.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { Arity, DataCommand } from '../framework/spec.ts';
 import type { View } from '../framework/view.ts';
@@ -134,7 +135,7 @@ export class CommandLookup {
   }
 
   find(argv: readonly Buffer[]): ScriptEntry | undefined {
-    const spelling = (argv[0] as Buffer).toString('latin1');
+    const spelling = latin1Of(argv[0] as Buffer);
     const entry = this.#bySpelling.get(spelling) ?? this.#findByName(spelling);
     if (entry?.hasSubcommands !== true || argv.length < 2) return entry;
     return this.#named(`${entry.name}|${(argv[1] as Buffer).toString('latin1').toUpperCase()}`);

@@ -2,6 +2,7 @@
  * EVAL and its variants. For a user with limited rights, the node of the client sends `%EVAL` and its variants: the
  * same requests, with the rights in place of the name.
  */
+import { latin1Of } from '../../base/latin1.ts';
 import { fail, NO_SCRIPT, NOT_AN_INTEGER, SCRIPT_NOT_ALLOWED } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { sha1Hex } from '../../scripting/sha1.ts';
@@ -130,7 +131,7 @@ class StoredScripts {
     const digest = argv[1] as Buffer;
     if (digest.length !== SHA_LENGTH) return NO_SCRIPT;
     const keyCount = scriptKeyCount(argv);
-    const name = digest.toString('latin1').toLowerCase();
+    const name = latin1Of(digest).toLowerCase();
     const body = this.#bodyOf(name);
     if (body === undefined) return NO_SCRIPT;
     return this.#runners.run(view, args.database, { name, body, library: null, argv, keyCount, readOnly, caller });
