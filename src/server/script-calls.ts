@@ -2,7 +2,6 @@
  * Counts the commands that scripts call, under the same names as those of clients, and shows them to MONITOR. A run
  * that is evaluated again from its start counts once. Hot path: `ended` runs once per command that a script calls.
  */
-import { mustExist } from '../base/assert.ts';
 import type { Clock } from '../base/platform.ts';
 import type { ScriptCallCounter } from '../commands/scripts/script-runner.ts';
 import type { CommandTable } from './command-table.ts';
@@ -16,15 +15,23 @@ interface Target {
   readonly monitors: Monitors;
 }
 
+/** The calls of one command in the present run. */
+interface Counter {
+  readonly name: string;
+  readonly ofRun: CommandStats;
+  /** The command's statistics in the table; undefined until they are first needed. */
+  total: CommandStats | undefined;
+}
+
 export class ScriptCalls implements ScriptCallCounter {
   readonly #clock: Clock;
   /**
    * Calls of the present run, by full upper-case name of the command. The counters are reused, since a new histogram is
    * expensive.
    */
-  readonly #counters = new Map<string, CommandStats>();
+  readonly #counters = new Map<string, Counter>();
   /** The commands that the present run has called. */
-  readonly #called: string[] = [];
+  readonly #called: Counter[] = [];
   #target: Target | null = null;
   /** Lines of the present run for MONITOR. */
   #lines: string[] = [];
@@ -35,7 +42,7 @@ export class ScriptCalls implements ScriptCallCounter {
     this.#clock = clock;
   }
 
-  /** Before this, nothing is counted. */
+  /** Called once. Before that, nothing is counted. */
   countInto(target: Target): void {
     this.#target = target;
   }
@@ -82,13 +89,13 @@ export class ScriptCalls implements ScriptCallCounter {
   endRun(isKept: boolean): void {
     if (this.#lines.length > 0) this.#endLines(isKept);
     const target = isKept ? this.#target : null;
-    for (let name = this.#called.pop(); name !== undefined; name = this.#called.pop()) {
-      const counted = mustExist(this.#counters.get(name), 'a called command has counters');
+    for (let counter = this.#called.pop(); counter !== undefined; counter = this.#called.pop()) {
       if (target !== null) {
-        target.stats.commandsProcessed += counted.calls;
-        target.table.findByFullName(name)?.stats.add(counted);
+        target.stats.commandsProcessed += counter.ofRun.calls;
+        counter.total ??= target.table.findByFullName(counter.name)?.stats;
       }
-      counted.reset();
+      if (target === null || counter.total === undefined) counter.ofRun.reset();
+      else counter.total.takeFrom(counter.ofRun);
     }
   }
 
@@ -105,12 +112,13 @@ export class ScriptCalls implements ScriptCallCounter {
   }
 
   #of(name: string): CommandStats {
-    let counted = this.#counters.get(name);
-    if (counted === undefined) {
-      counted = new CommandStats();
-      this.#counters.set(name, counted);
+    let counter = this.#counters.get(name);
+    if (counter === undefined) {
+      counter = { name, ofRun: new CommandStats(), total: undefined };
+      this.#counters.set(name, counter);
     }
-    if (counted.calls + counted.rejected === 0) this.#called.push(name);
-    return counted;
+    const { ofRun } = counter;
+    if (ofRun.calls + ofRun.rejected === 0) this.#called.push(counter);
+    return ofRun;
   }
 }

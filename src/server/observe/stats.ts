@@ -41,23 +41,36 @@ export class CommandStats {
     histogram[bucket] = (histogram[bucket] ?? 0) + 1;
   }
 
-  /** Adds the counts of `other`. */
-  add(other: CommandStats): void {
+  /** Adds the counts of `other`, all of whose calls have a time, and resets it. */
+  takeFrom(other: CommandStats): void {
     this.calls += other.calls;
     this.usec += other.usec;
     this.rejected += other.rejected;
     this.failed += other.failed;
-    if (other.histogram === null) return;
-    const histogram = (this.histogram ??= new Uint32Array(HISTOGRAM_BUCKETS));
-    for (let i = 0; i < HISTOGRAM_BUCKETS; i++) histogram[i] = (histogram[i] ?? 0) + (other.histogram[i] ?? 0);
+    const taken = other.histogram;
+    if (taken !== null) {
+      const histogram = (this.histogram ??= new Uint32Array(HISTOGRAM_BUCKETS));
+      // Most calls are in the first few buckets.
+      for (let i = 0, left = other.calls; left > 0 && i < HISTOGRAM_BUCKETS; i++) {
+        const count = taken[i] ?? 0;
+        histogram[i] = (histogram[i] ?? 0) + count;
+        taken[i] = 0;
+        left -= count;
+      }
+    }
+    other.#resetTotals();
   }
 
   reset(): void {
+    this.#resetTotals();
+    this.histogram?.fill(0);
+  }
+
+  #resetTotals(): void {
     this.calls = 0;
     this.usec = 0;
     this.rejected = 0;
     this.failed = 0;
-    this.histogram?.fill(0);
   }
 
   /** Upper bound in µs of the bucket in which the given share (0 … 1) of the calls is reached; 0 without calls. */
