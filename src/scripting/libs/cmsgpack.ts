@@ -192,49 +192,53 @@ const BAD_FORMAT = 'Bad data format in input.';
 const TOO_MANY = 'too many return values at once; use unpack_one or unpack_limit instead.';
 
 function unpack(lua: Lua, budget: Budget, L: LuaState, range: { limit: number; offset: number }): number {
-  const data = lua.copy(lua.checkString(L, 1));
+  const input = lua.checkString(L, 1);
+  const length = lua.stringLength(input);
   lua.api.lua_settop(L, 1);
-  budget.charge(L, data.length);
+  budget.charge(L, length);
   const { offset } = range;
   if (offset < 0 || range.limit < 0) {
-    return lua.raiseAt(L, `Invalid request to unpack with offset of ${offset | 0} and limit of ${data.length}.`);
+    return lua.raiseAt(L, `Invalid request to unpack with offset of ${offset | 0} and limit of ${length}.`);
   }
-  if (offset > data.length) {
-    return lua.raiseAt(L, `Start offset ${offset | 0} greater than input length ${data.length}.`);
+  if (offset > length) {
+    return lua.raiseAt(L, `Start offset ${offset | 0} greater than input length ${length}.`);
   }
   const isAll = range.limit === 0 && offset === 0;
   const limit = isAll ? INT32_MAX : range.limit;
-  const unpacker = new Unpacker(lua, budget, data, offset);
+  const unpacker = new Unpacker(lua, budget, input, offset);
   let count = 0;
-  for (; unpacker.position < data.length && count < limit; count++) unpacker.next(L);
+  for (; unpacker.position < length && count < limit; count++) unpacker.next(L);
   if (!isAll) {
     lua.api.luaL_checkstack(L, 1, lua.cText('in function mp_unpack_full'));
-    lua.api.lua_pushnumber(L, unpacker.position === data.length ? -1 : unpacker.position);
+    lua.api.lua_pushnumber(L, unpacker.position === length ? -1 : unpacker.position);
     lua.api.lua_insert(L, 2);
     count++;
   }
   return count;
 }
 
+/** Reads the input in Lua's memory. It stays on the stack meanwhile, so it is not collected. */
 class Unpacker {
   readonly #lua: Lua;
   readonly #budget: Budget;
-  readonly #data: Buffer;
+  readonly #start: number;
+  readonly #inputBytes: number;
   position: number;
   #depth = 0;
 
-  constructor(lua: Lua, budget: Budget, data: Buffer, position: number) {
+  constructor(lua: Lua, budget: Budget, input: number, position: number) {
     this.#lua = lua;
     this.#budget = budget;
-    this.#data = data;
+    this.#start = lua.stringStart(input);
+    this.#inputBytes = lua.stringLength(input);
     this.position = position;
   }
 
   /** Pushes the next value. */
   next(L: LuaState): void {
     const { api } = this.#lua;
-    const code = this.#data[this.#take(L, 1)] as number;
-    api.luaL_checkstack(L, 1, this.#lua.cText(TOO_MANY));
+    const code = this.#lua.u8[this.#take(L, 1)] as number;
+    if (api.lua_checkstack(L, 1) === 0) this.#lua.raiseAt(L, `stack overflow (${TOO_MANY})`);
     this.#budget.charge(L, 1);
     if (code < 0x80) api.lua_pushnumber(L, code);
     else if (code >= 0xe0) api.lua_pushnumber(L, code - 256);
@@ -245,8 +249,7 @@ class Unpacker {
   }
 
   #coded(L: LuaState, code: number): void {
-    const { api } = this.#lua;
-    const data = this.#data;
+    const { api, bytes: data } = this.#lua;
     switch (code) {
       case 0xc0:
         return api.lua_pushnil(L);
@@ -272,7 +275,7 @@ class Unpacker {
       case 0xcf:
       case 0xd3:
         // Both are pushed as signed integers.
-        return api.lua_pushnumber(L, Number(data.readBigInt64BE(this.#take(L, 8))));
+        return api.lua_pushnumber(L, data.readInt32BE(this.#take(L, 4)) * TWO_32 + this.#length(L, 4));
       case 0xd9:
         return this.#string(L, this.#length(L, 1));
       case 0xda:
@@ -293,8 +296,7 @@ class Unpacker {
   }
 
   #string(L: LuaState, length: number): void {
-    const start = this.#take(L, length);
-    this.#lua.pushBytes(L, this.#data.subarray(start, start + length));
+    this.#lua.api.lua_pushlstring(L, this.#take(L, length), length);
   }
 
   #array(L: LuaState, length: number): void {
@@ -327,14 +329,14 @@ class Unpacker {
 
   /** An unsigned big-endian number. */
   #length(L: LuaState, size: number): number {
-    return this.#data.readUIntBE(this.#take(L, size), size);
+    return this.#lua.bytes.readUIntBE(this.#take(L, size), size);
   }
 
-  /** Skips the next `count` bytes and returns their position. */
+  /** Skips the next `count` bytes and returns their address. */
   #take(L: LuaState, count: number): number {
     const start = this.position;
-    if (this.#data.length - start < count) this.#lua.raiseAt(L, MISSING);
+    if (this.#inputBytes - start < count) this.#lua.raiseAt(L, MISSING);
     this.position = start + count;
-    return start;
+    return this.#start + start;
   }
 }
