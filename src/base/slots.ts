@@ -12,7 +12,17 @@ for (let byte = 0; byte < 256; byte++) {
   TABLE[byte] = crc;
 }
 
+/** The last result is kept, because routing and each record of a key ask for its slot. */
+let lastKey = '';
+let lastSlot: Slot = 0;
+
 export function slotOfKey(key: string): Slot {
+  if (key !== lastKey) lastSlot = computeSlot(key);
+  lastKey = key;
+  return lastSlot;
+}
+
+function computeSlot(key: string): Slot {
   let start = 0;
   let end = key.length;
   const open = key.indexOf('{');

@@ -35,19 +35,23 @@ export class KeyTable {
   /** Where `next` continues: a key, or the next bucket. */
   #hand: ResidentKey | undefined = undefined;
   #handBucket = 0;
+  /** A command looks its key up several times. */
+  #hashedKey = '';
+  #hash: number;
 
   /** `seed`: any 32 bits, unknown to clients, who could otherwise choose keys that all fall into one bucket. */
   constructor(seed: number) {
     this.#seed = seed;
+    this.#hash = hashOfName('', seed);
   }
 
   get(key: string): ResidentKey | undefined {
-    return this.#find(key, hashOfName(key, this.#seed));
+    return this.#find(key, this.#hashOf(key));
   }
 
   /** The table must not contain a key of this name. */
   add(resident: ResidentKey): void {
-    resident.hash = hashOfName(resident.key, this.#seed);
+    resident.hash = this.#hashOf(resident.key);
     assert(this.#find(resident.key, resident.hash) === undefined, 'a key is in memory twice');
     if (this.size >= this.#bucketCount * DENSE) this.#split();
     this.#link(resident);
@@ -108,6 +112,13 @@ export class KeyTable {
       }
       if ((low & SEGMENT_MASK) === SEGMENT_MASK) yield;
     }
+  }
+
+  #hashOf(key: string): number {
+    if (key !== this.#hashedKey) this.#hash = hashOfName(key, this.#seed);
+    // Also for an equal text, because the same string is recognized without comparing characters.
+    this.#hashedKey = key;
+    return this.#hash;
   }
 
   #find(key: string, hash: number): ResidentKey | undefined {
