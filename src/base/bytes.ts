@@ -368,7 +368,7 @@ export function getU32(source: Uint8Array, at: number): number {
 }
 
 export function putU64(target: Uint8Array, at: number, value: number): void {
-  putU32(target, at, value % TWO_32);
+  putU32(target, at, value >>> 0);
   putU32(target, at + 4, Math.floor(value / TWO_32));
 }
 

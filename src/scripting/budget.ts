@@ -209,7 +209,7 @@ export class Budget {
   mustHaveTime(): void {
     const now = this.#clock.monotonicMs();
     if (this.#startedAtMs === -1) this.#startedAtMs = now;
-    if (now - this.#startedAtMs > this.#timeLimitMs) throw this.#timeError();
+    if (now - this.#startedAtMs > this.#timeLimitMs()) throw this.#timeError();
   }
 
   /** Monotonic ms, for os.clock. */
@@ -263,7 +263,7 @@ export class Budget {
       this.#checkedAtMs = now;
       return;
     }
-    if (now - this.#startedAtMs > this.#timeLimitMs) this.#end(L, { error: this.#timeError(), spoilsEngine: true });
+    if (now - this.#startedAtMs > this.#timeLimitMs()) this.#end(L, { error: this.#timeError(), spoilsEngine: true });
     this.#adapt(L, now - this.#checkedAtMs);
     this.#checkedAtMs = now;
   }
@@ -306,7 +306,7 @@ export class Budget {
   }
 
   /** Time limit of the present run; shorter if it cannot pause. */
-  get #timeLimitMs(): number {
+  #timeLimitMs(): number {
     const { timeLimitMs, unpausedMsMax } = this.#limits;
     const limitMs = this.#isPauseDue === null ? Math.min(timeLimitMs, unpausedMsMax) : timeLimitMs;
     return this.#ownLimit === null ? limitMs : Math.min(limitMs, this.#ownLimit.ms);
@@ -315,7 +315,7 @@ export class Budget {
   #timeError(): ReplyError {
     if (this.#ownLimit !== null) return this.#ownLimit.error;
     return failure(
-      `script exceeded the time limit of ${this.#timeLimitMs} milliseconds and was aborted, nothing was applied`,
+      `script exceeded the time limit of ${this.#timeLimitMs()} milliseconds and was aborted, nothing was applied`,
     );
   }
 

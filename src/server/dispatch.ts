@@ -67,13 +67,13 @@ export class Dispatcher {
     this.#attached = context;
   }
 
-  get #context(): DispatcherContext {
+  #context(): DispatcherContext {
     return mustExist(this.#attached, 'a command is dispatched before the server is built');
   }
 
   /** Call it when the first client starts MONITOR or the last one stops, and when a pause begins or ends. */
   updateGate(): void {
-    const { monitors, pause } = this.#context;
+    const { monitors, pause } = this.#context();
     this.#gate &= SERVER_GATE.loading;
     if (monitors.count > 0) this.#gate |= SERVER_GATE.monitored;
     if (pause.mode !== 'none') this.#gate |= SERVER_GATE.paused;
@@ -90,7 +90,7 @@ export class Dispatcher {
 
   /** The housekeeping calls this too: a node's first request may come long after its start, during an election. */
   maybeEndLoading(): void {
-    if ((this.#gate & SERVER_GATE.loading) !== 0 && this.#context.cluster.isReady) this.#gate &= ~SERVER_GATE.loading;
+    if ((this.#gate & SERVER_GATE.loading) !== 0 && this.#context().cluster.isReady) this.#gate &= ~SERVER_GATE.loading;
   }
 
   dispatch(session: Session, argv: readonly Buffer[]): void {
@@ -111,7 +111,7 @@ export class Dispatcher {
       return;
     }
     if (gate !== 0 && !this.#passes(session, entry, argv, gate)) return;
-    const moved = this.#context.cluster.isDrained ? redirection(session, entry, argv) : null;
+    const moved = this.#context().cluster.isDrained ? redirection(session, entry, argv) : null;
     if (moved !== null) {
       this.#reject(session, entry, moved);
       return;
@@ -125,7 +125,7 @@ export class Dispatcher {
       const work = new CommandWork(session, entry, entry.data, argv, 0);
       session.appendWork(work);
       if (gate !== 0) this.feedMonitors(session, entry, argv);
-      this.#context.cluster.submit(work);
+      this.#context().cluster.submit(work);
     } else {
       this.#submitSpecial(session, entry, argv);
     }
@@ -136,7 +136,7 @@ export class Dispatcher {
     const { protocol, isNoTouch, mark } = session;
     const command = mustExist(entry.data, 'a data command has a spec');
     const database = databaseOfCall(command, argv, session.database);
-    const reply = this.#context.cluster.answerAtOnce({ command, argv, database, protocol, isNoTouch, mark });
+    const reply = this.#context().cluster.answerAtOnce({ command, argv, database, protocol, isNoTouch, mark });
     if (reply === undefined) return false;
     this.#account(session, entry, argv, session.nowMs, reply);
     session.answerRead(reply);
@@ -151,11 +151,11 @@ export class Dispatcher {
   /** Counts a command that ran inside EXEC, without a time of its own. */
   recordInExec(entry: CommandEntry, reply: Reply): void {
     entry.stats.calls++;
-    this.#context.stats.commandsProcessed++;
+    this.#context().stats.commandsProcessed++;
     const error = errorOf(reply);
     if (error === null) return;
     entry.stats.failed++;
-    this.#context.stats.recordError(error);
+    this.#context().stats.recordError(error);
   }
 
   recordAllInExec(entries: readonly CommandEntry[], replies: readonly Reply[]): void {
@@ -174,7 +174,7 @@ export class Dispatcher {
       reply = error.reply;
     }
     const answer = typeof reply === 'symbol' ? null : reply;
-    if (answer instanceof ErrorReply) this.#context.audit?.failed(session, entry, answer);
+    if (answer instanceof ErrorReply) this.#context().audit?.failed(session, entry, answer);
     this.recordInExec(entry, answer);
     return answer;
   }
@@ -185,7 +185,7 @@ export class Dispatcher {
    * after it ran, as in Redis (SELECT shows the new database).
    */
   feedMonitors(session: Session, entry: CommandEntry, argv: readonly Buffer[], database = session.database): void {
-    const { monitors, platform } = this.#context;
+    const { monitors, platform } = this.#context();
     if (monitors.count === 0 || (entry.bits & ENTRY.unmonitored) !== 0) return;
     monitors.feed(session, entry, argv, { wallMs: platform.clock.wallMs(), database });
   }
@@ -196,7 +196,7 @@ export class Dispatcher {
   #find(session: Session, argv: readonly Buffer[]): CommandEntry | null {
     const name = argv[0];
     assert(name !== undefined, 'a request has a name');
-    const entry = this.#context.table.find(name);
+    const entry = this.#context().table.find(name);
     if (entry === undefined) {
       this.#reject(session, null, unknownCommand(argv));
       return null;
@@ -214,7 +214,7 @@ export class Dispatcher {
   /** An error before anything ran: it makes an open MULTI fail as a whole. */
   #reject(session: Session, entry: CommandEntry | null, error: ErrorReply): void {
     if (entry !== null) entry.stats.rejected++;
-    this.#context.stats.recordError(error);
+    this.#context().stats.recordError(error);
     session.beginReply();
     if (entry !== null && (entry.bits & ENTRY.exec) !== 0) {
       // An EXEC that is refused discards the transaction and says why (server.c rejectCommand).
@@ -296,7 +296,7 @@ export class Dispatcher {
     }
     if ((gate & GATE.tracking) !== 0) {
       session.tracking?.begin(entry, isInMulti);
-      this.#context.tracking.command(session, { entry, argv }, (gate & (GATE.open | GATE.asOf)) === 0);
+      this.#context().tracking.command(session, { entry, argv }, (gate & (GATE.open | GATE.asOf)) === 0);
     }
     if ((gate & GATE.open) !== 0 && entry.data !== null) {
       session.commandCount++;
@@ -309,30 +309,30 @@ export class Dispatcher {
   /** Inside KAHUNA.TX. */
   async #runInTransaction(session: Session, entry: CommandEntry, argv: readonly Buffer[]): Promise<Reply> {
     const { openTransaction, database, protocol, user } = session;
-    this.#context.audit?.command(session, { entry, argv });
-    if ((entry.bits & ANY_SCRIPT) !== 0 && !isScriptKnown(this.#context, entry, argv)) {
-      const refusal = scriptRefusal(this.#context, entry, argv);
+    this.#context().audit?.command(session, { entry, argv });
+    if ((entry.bits & ANY_SCRIPT) !== 0 && !isScriptKnown(this.#context(), entry, argv)) {
+      const refusal = scriptRefusal(this.#context(), entry, argv);
       if (refusal !== null) return refusal;
-      if (!(await ensureScript(this.#context, entry, argv))) return NO_SCRIPT;
+      if (!(await ensureScript(this.#context(), entry, argv))) return NO_SCRIPT;
     }
     return openTransaction?.run(callOf(session, { user, entry, argv }, database), protocol) ?? null;
   }
 
   #isPaused(session: Session, entry: CommandEntry, argv: readonly Buffer[]): boolean {
-    if (this.#context.pause.mode === 'all') return true;
+    if (this.#context().pause.mode === 'all') return true;
     if ((entry.bits & ENTRY.exec) !== 0) {
-      return session.transaction?.queued.some((call) => mayWrite(this.#context, call.entry, call.argv)) === true;
+      return session.transaction?.queued.some((call) => mayWrite(this.#context(), call.entry, call.argv)) === true;
     }
     if (entry.session?.commits === true) return (session.openTransaction?.status().writes ?? 0) > 0;
-    return mayWrite(this.#context, entry, argv);
+    return mayWrite(this.#context(), entry, argv);
   }
 
   #submitSpecial(session: Session, entry: CommandEntry, argv: readonly Buffer[]): void {
     const { data } = entry;
     assert(data !== null, `${entry.fullName} is no data command`);
-    this.#context.audit?.command(session, { entry, argv });
+    this.#context().audit?.command(session, { entry, argv });
     if ((entry.bits & ANY_SCRIPT) !== 0) {
-      if (!isScriptKnown(this.#context, entry, argv)) {
+      if (!isScriptKnown(this.#context(), entry, argv)) {
         this.#submitAfterScript(session, entry, argv);
         return;
       }
@@ -345,16 +345,16 @@ export class Dispatcher {
         : new CommandWork(session, entry, data, argv, waitMs);
     session.appendWork(work);
     this.feedMonitors(session, entry, argv);
-    this.#context.cluster.submit(work);
+    this.#context().cluster.submit(work);
   }
 
   /** The catalogue of scripts must hold the body first; the session's later commands wait meanwhile. */
   #submitAfterScript(session: Session, entry: CommandEntry, argv: readonly Buffer[]): void {
     const { user, database } = session;
     const run = async (): Promise<Reply> => {
-      const refusal = scriptRefusal(this.#context, entry, argv);
+      const refusal = scriptRefusal(this.#context(), entry, argv);
       if (refusal !== null) return refusal;
-      if (!(await ensureScript(this.#context, entry, argv))) return NO_SCRIPT;
+      if (!(await ensureScript(this.#context(), entry, argv))) return NO_SCRIPT;
       // The client may have left meanwhile; then the script need not run.
       return session.isClosed ? null : session.submitInBackground(callOf(session, { user, entry, argv }, database));
     };
@@ -362,7 +362,7 @@ export class Dispatcher {
   }
 
   #runSession(session: Session, entry: CommandEntry, argv: readonly Buffer[]): void {
-    const startedMs = this.#context.platform.clock.monotonicMs();
+    const startedMs = this.#context().platform.clock.monotonicMs();
     let outcome: SessionReply | Promise<Reply>;
     try {
       outcome = this.#runOwn(session, entry, argv);
@@ -382,14 +382,14 @@ export class Dispatcher {
 
   #runOwn(session: Session, entry: CommandEntry, argv: readonly Buffer[]): SessionReply | Promise<Reply> {
     assert(entry.session !== null, `${entry.fullName} has nothing that runs it`);
-    this.#context.audit?.command(session, { entry, argv });
+    this.#context().audit?.command(session, { entry, argv });
     if (argv.length > SESSION_ARGUMENTS_MAX && entry.session.hasOwnLimit !== true) return fail(TOO_MANY_ARGUMENTS);
     return this.#run(entry.session, session, argv);
   }
 
   /** Reserves the reply's slot and preserves the session order while a session command is in progress. */
   #await(session: Session, entry: CommandEntry, argv: readonly Buffer[], outcome: Promise<Reply>): void {
-    const startedMs = this.#context.platform.clock.monotonicMs();
+    const startedMs = this.#context().platform.clock.monotonicMs();
     const slot = new ReplySlot(session);
     session.append(slot);
     if (entry.data !== null) this.feedMonitors(session, entry, argv);
@@ -416,7 +416,7 @@ export class Dispatcher {
     startedMs: number,
     reply: Reply,
   ): number {
-    const { live, stats, platform } = this.#context;
+    const { live, stats, platform } = this.#context();
     const tookMs = platform.clock.monotonicMs() - startedMs;
     const usec = tookMs * 1000;
     const error = typeof reply === 'object' ? errorOf(reply) : null;
@@ -424,7 +424,7 @@ export class Dispatcher {
     entry.stats.recordCall(usec, error !== null);
     if (error !== null) {
       stats.recordError(error);
-      this.#context.audit?.failed(session, entry, error);
+      this.#context().audit?.failed(session, entry, error);
     }
     if (usec >= live.slowestOrdinaryUsec) this.#recordSlow(session, entry, argv, usec);
     return tookMs;
@@ -433,7 +433,7 @@ export class Dispatcher {
   #recordSlow(session: SessionState, entry: CommandEntry, argv: readonly Buffer[], usec: number): void {
     // The wait of a blocking command is no slowness, and the pages of one backup would fill the whole slow log.
     if ((entry.spec.waitMsOf?.(argv) ?? 0) > 0 || entry.session?.takesLong === 'working') return;
-    const { live, platform, slowLog, latency } = this.#context;
+    const { live, platform, slowLog, latency } = this.#context();
     const wallSeconds = Math.floor(platform.clock.wallMs() / 1000);
     const isLogged = live.slowLogUsec >= 0 && usec >= live.slowLogUsec;
     if (isLogged && slowLog.takes(wallSeconds)) {

@@ -329,7 +329,7 @@ export class List {
 }
 
 function isStray(position: number): boolean {
-  return position % SPACING !== 0;
+  return !Number.isInteger(position / SPACING);
 }
 
 function decodeShape(state: string): Shape {

@@ -167,7 +167,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     this.#entries = entries;
   }
 
-  get #view(): View {
+  #view(): View {
     return mustExist(this.#request, 'a script uses its view only while it runs');
   }
 
@@ -230,7 +230,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
 
   next(): IteratorResult<undefined, Reply> {
     const paused = mustExist(this.#paused, 'the script has paused');
-    const outcome = this.#view.fetching?.isSuspended === true ? PAUSED : this.#guarded(() => paused.goOn());
+    const outcome = this.#view().fetching?.isSuspended === true ? PAUSED : this.#guarded(() => paused.goOn());
     return outcome === PAUSED ? { done: false, value: undefined } : { done: true, value: outcome };
   }
 
@@ -318,7 +318,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
   }
 
   #callOrSuspend(entry: ScriptEntry, argv: Buffer[], mode: CallMode, maySuspend: boolean): Reply | typeof SUSPENDED {
-    const view = this.#view;
+    const view = this.#view();
     const { fetching } = view;
     if (fetching === undefined) return this.#callEntry(entry, argv, mode);
     fetching.countWork();
@@ -335,7 +335,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
   }
 
   #callEntry(entry: ScriptEntry, argv: Buffer[], mode: CallMode): Reply {
-    const view = this.#view;
+    const view = this.#view();
     const { protocol, mayWait, mayPause } = view;
     view.protocol = mode.protocol;
     view.mayWait = false;
@@ -375,21 +375,21 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
   }
 
   randomSeed(): number {
-    return this.#view.random.u32();
+    return this.#view().random.u32();
   }
 
   /** A command that replies with an error has changed nothing. */
   #callWrite(spec: DataCommand, argv: Buffer[]): Reply {
-    if (this.#hasWritten) mustHaveHeadroomToGoOn(this.#view, spec);
-    else mustHaveHeadroom(this.#view, spec);
+    if (this.#hasWritten) mustHaveHeadroomToGoOn(this.#view(), spec);
+    else mustHaveHeadroom(this.#view(), spec);
     this.#hasWritten = true;
-    const savepoint = this.#view.savepoint();
+    const savepoint = this.#view().savepoint();
     try {
-      const reply = this.#view.run(spec, this.#args.reset(argv, this.#view.namespaceOf(this.#database)));
-      if (reply instanceof ErrorReply) this.#view.rollback(savepoint);
+      const reply = this.#view().run(spec, this.#args.reset(argv, this.#view().namespaceOf(this.#database)));
+      if (reply instanceof ErrorReply) this.#view().rollback(savepoint);
       return reply;
     } catch (error) {
-      if (error instanceof ReplyError) this.#view.rollback(savepoint);
+      if (error instanceof ReplyError) this.#view().rollback(savepoint);
       throw error;
     }
   }
@@ -402,13 +402,13 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
       case 'ECHO':
         return argv[1] as Buffer;
       case 'TIME': {
-        const { wallMs } = this.#view;
+        const { wallMs } = this.#view();
         return [`${Math.floor(wallMs / 1_000)}`, `${(wallMs % 1_000) * 1_000}`];
       }
       default: {
         const database = parseInt64(argv[1] as Buffer);
         if (database === undefined) return NOT_AN_INTEGER;
-        if (this.#view.ephemeral !== undefined) return database === EPHEMERAL_DATABASE ? OK : CROSS_CLASS;
+        if (this.#view().ephemeral !== undefined) return database === EPHEMERAL_DATABASE ? OK : CROSS_CLASS;
         if (database === EPHEMERAL_DATABASE) return CROSS_CLASS;
         if (typeof database !== 'number' || database < 0 || database >= DATABASE_COUNT) return DB_OUT_OF_RANGE;
         this.#database = database;

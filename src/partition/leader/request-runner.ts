@@ -64,8 +64,8 @@ export class RequestRunner {
     assert(job.state === 'outside', 'a job is submitted only while no leader has it');
     if (evaluator.isOpen && this.#answerMeanwhile(job)) return;
     this.runReady();
-    if (this.#isOver) job.owner.retry(job);
-    else if (this.#isBusy) waitTable.defer(job);
+    if (this.#isOver()) job.owner.retry(job);
+    else if (this.#isBusy()) waitTable.defer(job);
     else this.#start(job);
     // If the answer is delayed, a new round must confirm it.
     job.supporter = 0;
@@ -78,7 +78,7 @@ export class RequestRunner {
    */
   answerAtOnce(call: JobCall, supporter: NodeId): Reply | undefined {
     const { evaluator, answers, scheduler } = this.#parts;
-    if (this.#isBusy || !answers.isConfirmed(supporter)) return undefined;
+    if (this.#isBusy() || !answers.isConfirmed(supporter)) return undefined;
     const startedMs = this.#host.clock.monotonicMs();
     evaluator.beginRead(call);
     const reply = evaluator.tryRead(call);
@@ -90,7 +90,7 @@ export class RequestRunner {
   readAtOnce(call: DirectCall): Reply | undefined {
     const { evaluator, answers } = this.#parts;
     const { view } = evaluator;
-    if (this.#isBusy || view.participants.locks.exclusiveHolder !== null || !answers.isConfirmed(0)) return undefined;
+    if (this.#isBusy() || view.participants.locks.exclusiveHolder !== null || !answers.isConfirmed(0)) return undefined;
     evaluator.beginRead(call);
     view.protocol = call.protocol;
     view.isNoTouch = call.isNoTouch;
@@ -99,11 +99,11 @@ export class RequestRunner {
   }
 
   /** True if new requests must wait for a later slice. */
-  get #isBusy(): boolean {
+  #isBusy(): boolean {
     return this.#parts.evaluator.isOpen || this.#parts.scheduler.isUsedUp;
   }
 
-  get #isOver(): boolean {
+  #isOver(): boolean {
     return this.#parts.evaluator.isOver;
   }
 

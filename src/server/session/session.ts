@@ -325,7 +325,7 @@ export class Session extends SessionState implements ConnectionHandler {
   appendWork(slot: ClusterSlot): void {
     this.append(slot);
     this.#pendingBytes += slot.bytes;
-    const countMax = (slot.entry.bits & ENTRY.longReply) === 0 ? PENDING_COMMANDS_MAX : this.#countMax;
+    const countMax = (slot.entry.bits & ENTRY.longReply) === 0 ? PENDING_COMMANDS_MAX : this.#countMax();
     if (++this.#pendingCount >= countMax || this.#pendingBytes >= PENDING_BYTES_MAX) this.#stall |= STALL.pending;
     if (slot.isBarrier) this.#stall |= STALL.barrier;
   }
@@ -359,20 +359,20 @@ export class Session extends SessionState implements ConnectionHandler {
       if (slot.isBarrier) this.unstall(STALL.barrier);
       this.settle(slot, reply);
       if (slot.isBarrier) for (const reached of this.#behindBlocked.splice(0)) this.afterReplies(reached);
-      if ((this.#stall & STALL.pending) !== 0 && this.#isHalfAnswered) this.unstall(STALL.pending);
+      if ((this.#stall & STALL.pending) !== 0 && this.#isHalfAnswered()) this.unstall(STALL.pending);
     } catch (error) {
       this.fail(error);
     }
   }
 
   /** Commands that may be under way whose replies may be long or late. */
-  get #countMax(): number {
+  #countMax(): number {
     return this.#window.commandsMax >> this.context.clientMemory.windowShift;
   }
 
-  get #isHalfAnswered(): boolean {
+  #isHalfAnswered(): boolean {
     const count = this.#pendingCount;
-    return count === 0 || (count * 2 < this.#countMax && this.#pendingBytes * 2 < PENDING_BYTES_MAX);
+    return count === 0 || (count * 2 < this.#countMax() && this.#pendingBytes * 2 < PENDING_BYTES_MAX);
   }
 
   /**

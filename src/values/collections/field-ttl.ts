@@ -16,17 +16,20 @@ const TWO_32 = 0x1_0000_0000;
 const TWO_48 = TWO_16 * TWO_32;
 export const FIELD_TTL_BYTES = 8;
 
+/** The length comes first, because V8 no longer inlines `charCodeAt` once it has read beyond the end of a text. */
+function isMarked(payload: string): boolean {
+  return payload.length >= MARKED && payload.charCodeAt(0) >= MARK;
+}
+
 /** Partition time in ms at which the element expires; 0 = never. */
 export function fieldExpiryOf(payload: string): number {
-  const first = payload.charCodeAt(0);
-  // The first character of an empty text is NaN.
-  if (!(first >= MARK)) return 0;
-  const high = (first - MARK) * TWO_16 + payload.charCodeAt(1);
+  if (!isMarked(payload)) return 0;
+  const high = (payload.charCodeAt(0) - MARK) * TWO_16 + payload.charCodeAt(1);
   return high * TWO_32 + payload.charCodeAt(2) * TWO_16 + payload.charCodeAt(3);
 }
 
 export function valueOf(payload: string): string {
-  return payload.charCodeAt(0) >= MARK ? payload.slice(MARKED) : payload;
+  return isMarked(payload) ? payload.slice(MARKED) : payload;
 }
 
 /** The payload of a value that expires at a time below 2^53; 0 = never. */
@@ -48,7 +51,7 @@ export function hasFieldExpired(fieldExpiresAtMs: number, nowMs: number): boolea
 
 /** Memory of a payload's characters, in bytes. */
 export function payloadBytes(payload: string): number {
-  return payload.charCodeAt(0) >= MARK ? 2 * payload.length : payload.length;
+  return isMarked(payload) ? 2 * payload.length : payload.length;
 }
 
 /** The payload of an element that expires, with one character per byte. */

@@ -157,40 +157,40 @@ export class LargeCollection implements CollectionHead {
 
   /** How many elements have lower names. Requires a fully loaded collection of a sorted type. */
   countBelow(name: string): number {
-    return this.#sortedTable.countBelow(name);
+    return this.#sortedTable().countBelow(name);
   }
 
   /** True if all that is wanted is in memory. Only for sorted types. */
   holds(wanted: WantedRange): boolean {
-    return this.isFullyLoaded || this.#partialTable.holds(wanted);
+    return this.isFullyLoaded || this.#partialTable().holds(wanted);
   }
 
   /** See PartialTable. */
   missing(wanted: WantedRange): WantedRange {
-    return this.#partialTable.missing(wanted);
+    return this.#partialTable().missing(wanted);
   }
 
   /** The indexes of the wanted elements, which must be in memory. */
   indexRangeOf(wanted: WantedRange): IndexRange {
-    return this.#partialTable.indexRangeOf(wanted);
+    return this.#partialTable().indexRangeOf(wanted);
   }
 
-  get #partialTable(): PartialTable {
-    this.#partial ??= new PartialTable(this.#nameTable);
+  #partialTable(): PartialTable {
+    this.#partial ??= new PartialTable(this.#nameTable());
     return this.#partial;
   }
 
   /** The payloads from one index up to, not including, another. Requires a fully loaded collection of a sorted type. */
   payloads(from: number, to: number): string[] {
-    return this.#sortedTable.payloads(from, to);
+    return this.#sortedTable().payloads(from, to);
   }
 
-  get #sortedTable(): SortedTable {
+  #sortedTable(): SortedTable {
     assert(this.isFullyLoaded, 'the indexes of the elements are known');
-    return this.#nameTable;
+    return this.#nameTable();
   }
 
-  get #nameTable(): SortedTable {
+  #nameTable(): SortedTable {
     const table = this.#table;
     assert(table instanceof SortedTable, 'the elements are in the order of their names');
     return table;
@@ -277,15 +277,15 @@ export class LargeCollection implements CollectionHead {
   /** Estimated memory of the loaded elements. */
   get memoryBytes(): number {
     const indexBytes = (this.#expiries?.held.size ?? 0) * INDEXED_BYTES + (this.index?.memoryBytes ?? 0);
-    return this.#heldBytes + this.#table.size * this.#elementBytes + indexBytes;
+    return this.#heldBytes + this.#table.size * this.#elementBytes() + indexBytes;
   }
 
   /** Estimated memory of the collection if it were fully loaded. */
   get fullyLoadedBytes(): number {
-    return this.bytes + this.count * this.#elementBytes + (this.#expiries?.bounds?.count ?? 0) * INDEXED_BYTES;
+    return this.bytes + this.count * this.#elementBytes() + (this.#expiries?.bounds?.count ?? 0) * INDEXED_BYTES;
   }
 
-  get #elementBytes(): number {
+  #elementBytes(): number {
     if (this.#table instanceof SortedTable) return SORTED_ELEMENT_BYTES;
     return this.index === null ? ELEMENT_BYTES : ELEMENT_BYTES + INDEXED_BYTES;
   }
@@ -392,7 +392,7 @@ export class LargeCollection implements CollectionHead {
 
   /** The same for a range of names. */
   completeNames(range: NameRange): void {
-    this.#partialTable.complete(range);
+    this.#partialTable().complete(range);
     if (this.#table.size === this.count) this.complete();
   }
 

@@ -87,7 +87,7 @@ function parseU64(text: string): Int64 | undefined {
 
 function u64Text(value: Int64): string {
   if (typeof value === 'bigint') return u32Text(Number(value / BigInt(U32))) + u32Text(Number(value % BigInt(U32)));
-  return u32Text(Math.floor(value / U32)) + u32Text(value % U32);
+  return u32Text(Math.floor(value / U32)) + u32Text(value >>> 0);
 }
 
 function u64At(text: string, at: number): Int64 {
