@@ -5,6 +5,7 @@
 import { fail, INVALID_FLOAT_TIMEOUT, NEGATIVE_TIMEOUT, TIMEOUT_OUT_OF_RANGE } from '../../resp/errors.ts';
 import { ReplyError } from '../../resp/reply.ts';
 import { parseLongDouble } from '../../values/float.ts';
+import { parseInt64 } from '../../values/integer.ts';
 
 /** The time in ms; Infinity for 0, which waits indefinitely, and 0 for a malformed timeout. `unitMs`: 1 or 1000. */
 export function timeoutMsOf(argument: Buffer | undefined, unitMs: number): number {
@@ -22,6 +23,9 @@ const TIMEOUT_MS_MAX = 2 ** 63;
  * (timeout.c getTimeoutFromObjectOrReply, Redis 7.2).
  */
 export function readTimeoutMs(argument: Buffer): number {
+  const whole = parseInt64(argument);
+  if (whole === 0) return Number.POSITIVE_INFINITY;
+  if (typeof whole === 'number' && whole > 0 && whole * 1000 < TIMEOUT_MS_MAX) return whole * 1000;
   const seconds = parseLongDouble(argument.toString('latin1')) ?? fail(INVALID_FLOAT_TIMEOUT);
   if (seconds === 'infinity') fail(TIMEOUT_OUT_OF_RANGE);
   if (seconds === '-infinity') fail(NEGATIVE_TIMEOUT);

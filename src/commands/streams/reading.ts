@@ -121,7 +121,8 @@ const xreadgroup = defineCommand({
       if (source.id === '$') fail(DOLLAR_IN_GROUP);
       return source.id === '>' ? null : exactId(source.id);
     });
-    return takeSteps(view, deliverySteps(view, { ...request, reader }, starts));
+    // A wait is an exception, which is much more expensive if it leaves a generator.
+    return takeSteps(view, deliverySteps(view, request, reader, starts)) ?? nothingToDeliver(view, request);
   },
   perKey: {
     requests: (_view, args) => {
@@ -164,14 +165,16 @@ function streamKeys(argv: readonly Uint8Array[], from: number): readonly number[
   let at = from;
   while (at < argv.length - 1 && !isToken(argv[at] ?? new Uint8Array(), 'STREAMS')) at++;
   const count = Math.max(0, Math.floor((argv.length - at - 1) / 2));
-  return Array.from({ length: count }, (_, i) => at + 1 + i);
+  const keys: number[] = [];
+  for (let i = 1; i <= count; i++) keys.push(at + i);
+  return keys;
 }
 
 // ---------------------------------------------------------------------------------------------------------------
 // Arguments
 
 function readRequest(args: Args, isGroup: boolean): Request {
-  let named: Reader | null = null;
+  let named: Omit<Reader, 'isTrusted'> | null = null;
   let isTrusted = false;
   let count = 0;
   let timeoutMs: number | null = null;
@@ -180,7 +183,7 @@ function readRequest(args: Args, isGroup: boolean): Request {
     else if (args.remaining > 1 && args.maybeToken('COUNT')) count = Math.max(0, clampToSafe(args.integer()));
     else if (args.remaining > 2 && args.maybeToken('GROUP')) {
       if (!isGroup) fail(onlyForGroups('GROUP'));
-      named = { group: args.text(), consumer: args.text(), isTrusted: false };
+      named = { group: args.text(), consumer: args.text() };
     } else if (args.maybeToken('NOACK')) {
       if (!isGroup) fail(onlyForGroups('NOACK'));
       isTrusted = true;
@@ -192,7 +195,7 @@ function readRequest(args: Args, isGroup: boolean): Request {
     sources,
     count: count === 0 ? Number.POSITIVE_INFINITY : count,
     timeoutMs,
-    reader: named === null ? null : { ...named, isTrusted },
+    reader: named === null ? null : { group: named.group, consumer: named.consumer, isTrusted },
   };
 }
 
@@ -200,7 +203,8 @@ function readSources(args: Args, isGroup: boolean): readonly Source[] {
   if (args.remaining % 2 !== 0) {
     fail(isGroup ? unbalancedStreams('xreadgroup', '>') : unbalancedStreams('xread', '$'));
   }
-  const keys = Array.from({ length: args.remaining / 2 }, () => args.key());
+  const keys: string[] = [];
+  while (keys.length < args.remaining) keys.push(args.key());
   return keys.map((name) => ({ namespace: args.database, key: name, id: args.text() }));
 }
 
@@ -285,28 +289,26 @@ function mustFind(view: View, source: Source, { group }: Reader): Membership {
   return findMembership(view, source, group) ?? fail(noGroup(source.key, group, ' in XREADGROUP with GROUP option'));
 }
 
-/** `starts`: what is pending after these ids is repeated; null: new entries are wanted. */
+/**
+ * `starts`: what is pending after these ids is repeated; null: new entries are wanted. Returns null if there is nothing
+ * to deliver, and never pauses then.
+ */
 function* deliverySteps(
   view: View,
-  request: Request & { readonly reader: Reader },
+  { sources, count }: Request,
+  reader: Reader,
   starts: readonly (StreamId | null)[],
 ): InSteps<Reply> {
-  const { sources, count, reader } = request;
   const found: Found[] = [];
   const size = new AnswerSize(view);
   for (const [i, source] of sources.entries()) {
-    const delivery: Delivery = {
-      ...mustFind(view, source, reader),
-      reader,
-      count,
-      size,
-      nowMs: view.nowOf(source.namespace, source.key),
-    };
+    const { stream, group } = mustFind(view, source, reader);
+    const delivery: Delivery = { stream, group, reader, count, size, nowMs: view.nowOf(source.namespace, source.key) };
     const start = starts[i] ?? null;
     const entries = start === null ? yield* newSteps(delivery) : yield* repeatSteps(delivery, start);
     if (entries !== null) found.push([source.key, entries]);
   }
-  return found.length > 0 ? shown(view, found) : nothingToDeliver(view, request);
+  return found.length > 0 ? shown(view, found) : null;
 }
 
 /** Waits, if the request says so. A waiting client must also learn that the stream or the group is gone. */
@@ -332,7 +334,8 @@ function* newSteps({ stream, group, reader, count, size, nowMs }: Delivery): InS
     return null;
   }
   const found = stream.entries({ from, to: ID_MAX, count });
-  const ids = Array.from({ length: found.count }, (_, i) => idOf(found.nameAt(i)));
+  const ids: StreamId[] = [];
+  for (let i = 0; i < found.count; i++) ids.push(idOf(found.nameAt(i)));
   const entries: Reply[] = [];
   for (const id of ids) {
     entries.push(showEntry(size, id, stream.entry(id) ?? ''));
