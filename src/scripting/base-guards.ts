@@ -2,10 +2,14 @@
  * Replacements for functions of the base library that must not behave like the standard ones: `load` and `loadstring`
  * refuse bytecode, `collectgarbage` cannot switch the collector off, `pcall` returns errors of commands as text
  * (script_lua.c luaRedisPcall), `tonumber` reads 64 bits and no empty number, and `os` has only a clock.
+ *
+ * `tonumber` and `tostring` also convert integers themselves, because the engine's C library does that with 128-bit
+ * floating-point numbers in software.
  */
 import { BALLAST_BYTES } from './limits.ts';
 import type { Budget } from './budget.ts';
 import { type Lua, STATUS, TYPE } from './lua.ts';
+import { formatG, LUA_DIGITS } from './numbers.ts';
 import type { GuardMaker, LibraryEntries } from './sandbox.ts';
 import { protectedCall, type ScriptThreads } from './threads.ts';
 import type { LuaState } from './wasm.ts';
@@ -19,6 +23,9 @@ const GC_COUNT_BYTES = 4;
 const COLLECTION_UNITS_PER_KIB = 10;
 const KIB = 1024;
 const DECIMAL = 10;
+const ZERO = 0x30;
+/** Integers with up to this many digits are exact as doubles. */
+const EXACT_DIGITS = 15;
 const TWO_64 = 2 ** 64;
 /** Array items that are moved for one unit of work. */
 const ITEMS_PER_UNIT = 4;
@@ -57,13 +64,25 @@ export function baseGuards(
     },
     // Scripts compare this text to recognise cjson.null; the engine's own C library would print null differently.
     tostring: (native) => (L) => {
-      if (lua.type(L, 1) !== TYPE.lightUserdata) return native(L);
+      const type = lua.type(L, 1);
+      if (type === TYPE.number) {
+        const value = lua.numberAt(lua.slot(L, 1));
+        if (!Number.isSafeInteger(value)) return native(L);
+        lua.pushLatin1(L, formatG(value, LUA_DIGITS));
+        return 1;
+      }
+      if (type !== TYPE.lightUserdata) return native(L);
       lua.pushLatin1(L, 'userdata: (nil)');
       return 1;
     },
     // Digits of another base: `long` has 32 bits in the engine's C code, but 64 in Redis.
     tonumber: (native) => (L) => {
       const hasBase = lua.top(L) > 1;
+      const whole = hasBase || lua.type(L, 1) !== TYPE.string ? -1 : shortInteger(lua, lua.pointerAt(lua.slot(L, 1)));
+      if (whole !== -1) {
+        api.lua_pushnumber(L, whole);
+        return 1;
+      }
       const results = native(L);
       if (isEmptyHexadecimal(lua, L)) {
         api.lua_pushnil(L);
@@ -140,6 +159,20 @@ export function baseGuards(
       }
     },
   };
+}
+
+/** The number in a string that has only digits, and few enough to be exact; otherwise -1. */
+function shortInteger(lua: Lua, string: number): number {
+  const length = lua.stringLength(string);
+  if (length === 0 || length > EXACT_DIGITS) return -1;
+  const start = lua.stringStart(string);
+  let value = 0;
+  for (let at = start; at < start + length; at++) {
+    const digit = (lua.u8[at] as number) - ZERO;
+    if (digit < 0 || digit >= DECIMAL) return -1;
+    value = value * DECIMAL + digit;
+  }
+  return value;
 }
 
 const EMPTY_HEXADECIMAL = /^[\t-\r ]*[-+]?0x[\t-\r ]*(?:\0|$)/i;
