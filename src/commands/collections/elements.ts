@@ -50,6 +50,7 @@ export class Elements {
   readonly #keyRef: KeyRef;
   #value: Collection;
   readonly #expiresAtMs: number;
+  #isDeferring = false;
 
   constructor(
     view: View,
@@ -140,6 +141,22 @@ export class Elements {
     this.put(name, payload);
   }
 
+  /**
+   * Makes several changes with `put` and `setState`. A small collection is stored once, at the end, so `change` must
+   * not read the key in any other way.
+   */
+  atOnce(change: () => void): void {
+    const before = this.#value;
+    this.#isDeferring = true;
+    try {
+      change();
+    } finally {
+      this.#isDeferring = false;
+    }
+    const value = this.#value;
+    if (value !== before && !(value instanceof LargeCollection)) this.#replace(value);
+  }
+
   /** Removes an element; false if there is none. Removing the last one deletes the key. */
   drop(name: string): boolean {
     if (this.#payload(name) === undefined) return false;
@@ -191,7 +208,7 @@ export class Elements {
   /** All elements, in the order in which they were added as long as there are few. */
   all(): ElementList {
     const value = this.#value;
-    if (!(value instanceof LargeCollection)) return new PackedList([...value.entries()]);
+    if (!(value instanceof LargeCollection)) return new PackedList(value);
     return value.nextFieldExpiryMs === 0 ? this.large() : new EndingList(this.large(), this.#endedUntil(value));
   }
 
@@ -202,7 +219,7 @@ export class Elements {
       return this.all();
     const large = this.#view.allElements(this.#keyRef.namespace, this.#keyRef.key, { drawCount });
     if (large.isFullyLoaded) return this.all();
-    return new PackedList(takeSample(large).map((at) => [large.nameAt(at), large.payloadAt(at)]));
+    return new SampleList(takeSample(large).map((at) => [large.nameAt(at), large.payloadAt(at)]));
   }
 
   /** A page of a scan, if the collection is not small; see LargeCollection.page. */
@@ -293,12 +310,37 @@ export class Elements {
 
   #replace(value: Exclude<Collection, LargeCollection>): void {
     const { namespace, key } = this.#keyRef;
-    this.#view.put(namespace, key, value, this.#expiresAtMs);
+    if (!(this.#isDeferring && value.isSmall)) this.#view.put(namespace, key, value, this.#expiresAtMs);
     this.#value = value.isSmall ? value : asCollection(this.#view.peek(namespace, key)?.value ?? value, value.type);
   }
 }
 
+/** Decodes only the elements that are read. */
 class PackedList implements ElementList {
+  readonly #collection: PackedCollection;
+  readonly #offsets: readonly number[];
+
+  constructor(collection: PackedCollection) {
+    this.#collection = collection;
+    this.#offsets = collection.offsets();
+  }
+
+  get count(): number {
+    return this.#offsets.length;
+  }
+
+  nameAt(at: number): string {
+    const offset = this.#offsets[at];
+    return offset === undefined ? '' : this.#collection.nameFrom(offset);
+  }
+
+  payloadAt(at: number): string {
+    const offset = this.#offsets[at];
+    return offset === undefined ? '' : valueOf(this.#collection.payloadFrom(offset));
+  }
+}
+
+class SampleList implements ElementList {
   readonly #entries: readonly (readonly [name: string, payload: string])[];
 
   constructor(entries: readonly (readonly [string, string])[]) {

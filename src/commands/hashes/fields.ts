@@ -16,6 +16,9 @@ import type { View } from '../framework/view.ts';
 import { dropNamed, answerNamed } from '../collections/named-elements.ts';
 import { findHash, openHash, setField } from './hash.ts';
 
+/** More fields are set in steps, between which the evaluation may pause. */
+const FIELDS_AT_ONCE_MAX = 32;
+
 const pairs = many(block('data', text('field'), text('value')));
 
 const hset = defineCommand({
@@ -56,6 +59,11 @@ function setFields(
     const field = readElement(args);
     if (setField(hash, field, readElement(args), given)) added++;
   };
+  if (given > 1 && given <= FIELDS_AT_ONCE_MAX) {
+    hash.atOnce(() => {
+      while (args.remaining > 0) take();
+    });
+  }
   return takeArguments(view, args, take, () => {
     hash.notify('hset');
     return reply(added);

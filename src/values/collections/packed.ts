@@ -127,6 +127,21 @@ export class PackedCollection {
     for (let at = 0; at < body.length; at = endAt(body, at)) yield [nameAt(body, at), payloadAt(body, at)];
   }
 
+  /** The offset of each element, for `nameFrom` and `payloadFrom`. */
+  offsets(): number[] {
+    const offsets: number[] = [];
+    for (let at = 0; at < this.body.length; at = endAt(this.body, at)) offsets.push(at);
+    return offsets;
+  }
+
+  nameFrom(offset: number): string {
+    return nameAt(this.body, offset);
+  }
+
+  payloadFrom(offset: number): string {
+    return payloadAt(this.body, offset);
+  }
+
   #changed(count: number, body: string, mayEnd: boolean): PackedCollection {
     return new PackedCollection(this.type, {
       state: this.state,
