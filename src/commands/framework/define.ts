@@ -83,9 +83,10 @@ export function defineCommand(
   const spec = deriveSpec(definition);
   const { byKey = null, runsAtElements = COLLECTION_GROUPS.includes(group) && spec.hiddenKeys.length === 0 } =
     definition;
+  // The spread is not first: V8 would give each spec a hidden class of its own, and every read of a field would be slow.
   return {
-    ...spec,
     mayRunLongFrom,
+    ...spec,
     isQuickRead,
     mayDetach: COLLECTION_GROUPS.includes(group) && !flags.includes('blocking') && !name.startsWith('%'),
     storesArgument: definition.storesArgument ?? false,

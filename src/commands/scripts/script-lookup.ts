@@ -159,9 +159,16 @@ export class CommandLookup {
     const spec = this.#commandOf(name);
     if (spec !== undefined) {
       const { arity, hasExtraWords, subcommands, flags } = spec;
+      const [isWrite, isForbidden] = [flags.includes('write'), flags.includes('noscript')];
       return {
-        ...{ name, arity, hasExtraWords, spec, node: null, hasSubcommands: subcommands.length > 0 },
-        ...{ isWrite: flags.includes('write'), isForbidden: flags.includes('noscript') },
+        name,
+        arity,
+        hasExtraWords,
+        spec,
+        node: null,
+        hasSubcommands: subcommands.length > 0,
+        isWrite,
+        isForbidden,
       };
     }
     const rest = { name, hasExtraWords: null, spec: null, node: null, hasSubcommands: false, isWrite: false };
