@@ -179,7 +179,7 @@ function spec(name: string, flag: 'readonly' | 'write', run: (view: View, args: 
 }
 
 function storedHolds(view: View): readonly Hold[] {
-  const value = view.peek(NAMESPACE, KEY)?.value;
+  const value = view.find(NAMESPACE, KEY)?.value;
   return value === undefined || !isStringValue(value) ? [] : s.decode(HOLDS, toBytes(value));
 }
 

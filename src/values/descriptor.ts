@@ -54,6 +54,8 @@ export interface PagedHeader<V> {
   readonly firstPage: number;
   readonly pageCount: number;
   assemble(): Assembly<V>;
+  /** The value without its pages, if the type can load them on demand. */
+  unread?(): V;
 }
 
 /** Puts a value together. `add` gets each page record in order, and then `value` is called. */

@@ -4,6 +4,8 @@
  */
 import { LargeCollection } from './collections/large.ts';
 import { stringBytes } from './descriptor.ts';
+import { PagedString } from './string.ts';
+import { missingBytes } from './string-descriptor.ts';
 import { descriptorOf, type Value } from './value.ts';
 
 /**
@@ -24,5 +26,6 @@ export function valueBytes(value: Value): number {
 
 /** Estimated bytes that the value would take in addition if it were fully loaded. */
 export function absentBytes(value: Value): number {
+  if (value instanceof PagedString) return missingBytes(value);
   return value instanceof LargeCollection ? value.fullyLoadedBytes - value.memoryBytes : 0;
 }

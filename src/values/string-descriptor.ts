@@ -6,6 +6,7 @@
  *
  * A page record holds the bytes of its page, and is empty for a page of zeros.
  */
+import { assert } from '../base/assert.ts';
 import { putU32 } from '../base/bytes.ts';
 import { writeLatin1 } from '../base/latin1.ts';
 import { COLLECTION_ID_BYTES } from './collections/large.ts';
@@ -27,15 +28,24 @@ const NO_BYTES = new Uint8Array(0);
 
 const paging: Paging<PagedString, Uint8Array> = {
   firstPage: () => 0,
-  pages: (value) => value.pages,
-  encodePage: (page) => (page === ZERO_PAGE ? NO_BYTES : page),
+  pages: (value) => value.heldPages,
+  encodePage(page) {
+    assert(page.length > 0, 'a page that is written is in memory');
+    return page === ZERO_PAGE ? NO_BYTES : page;
+  },
   readHeader(reader, flags) {
     const byteLength = reader.u32();
     const pageBytes = reader.u32();
     if (byteLength <= STRING_INLINE_BYTES_MAX || pageBytes !== PAGE_BYTES)
       throw malformed(`a paged string of ${byteLength} bytes in pages of ${pageBytes}`);
     const id = (flags & RECORD_FLAGS.subrecords) === 0 ? '' : latin1(reader.bytes(COLLECTION_ID_BYTES));
-    return { id, firstPage: 0, pageCount: pageCountOf(byteLength), assemble: () => assemble(byteLength, id) };
+    return {
+      id,
+      firstPage: 0,
+      pageCount: pageCountOf(byteLength),
+      assemble: () => assemble(byteLength, id),
+      unread: () => PagedString.unread(byteLength, id),
+    };
   },
 };
 
@@ -54,32 +64,53 @@ export const stringDescriptor: TypeDescriptor<'string', PagedString> = {
     throw malformed(`${reader.remaining} bytes in an unpaged string with the flags ${flags}`);
   },
   paging,
-  memoryBytes: ({ byteLength, pages }) =>
-    PAGED_STRING_BYTES + byteLength + pages.length * (PAGE_OVERHEAD_BYTES + WORD_BYTES),
+  memoryBytes: (value) =>
+    PAGED_STRING_BYTES +
+    value.byteLength +
+    value.heldPages.length * (PAGE_OVERHEAD_BYTES + WORD_BYTES) -
+    missingBytes(value),
   detached: (value) => value.under(''),
 };
 
-/**
- * Copies the pages next to each other: a reply needs them contiguous, and would otherwise have to copy all of them at
- * once (PagedString.joined).
- */
+/** Estimated memory of the pages that are not in memory. */
+export function missingBytes({ missingCount, byteLength }: PagedString): number {
+  return Math.min(byteLength, missingCount * PAGE_BYTES) + missingCount * PAGE_OVERHEAD_BYTES;
+}
+
+/** Makes pages from the payloads of their records. */
+export class PageDecoder {
+  readonly byteLength: number;
+  readonly #isWhole: boolean;
+  #memory: Buffer | null = null;
+
+  /**
+   * If the whole string is read, its pages are copied next to each other: a reply needs them contiguous, and would
+   * otherwise have to copy all of them at once (PagedString.joined).
+   */
+  constructor(byteLength: number, isWhole: boolean) {
+    this.byteLength = byteLength;
+    this.#isWhole = isWhole;
+  }
+
+  decode(index: number, payload: Uint8Array): Uint8Array {
+    const size = pageSizeOf(this.byteLength, index);
+    if (payload.length === 0 && size === PAGE_BYTES) return ZERO_PAGE;
+    if (payload.length !== size) throw malformed(`a page of ${payload.length} bytes where ${size} belong`);
+    // If the first page contains only zeros, others probably do too, and zero pages share their memory.
+    if (index === 0 && this.#isWhole) this.#memory = Buffer.allocUnsafeSlow(this.byteLength);
+    const start = index * PAGE_BYTES;
+    const page = this.#memory?.subarray(start, start + size) ?? Buffer.allocUnsafeSlow(size);
+    page.set(payload);
+    return page;
+  }
+}
+
 function assemble(byteLength: number, id: string): Assembly<PagedString> {
   const pages: Uint8Array[] = [];
-  // Stays null if the first page contains only zeros: then others probably do too, and zero pages share their memory.
-  let memory: Buffer | null = null;
+  const decoder = new PageDecoder(byteLength, true);
   return {
     add(payload) {
-      const size = pageSizeOf(byteLength, pages.length);
-      if (payload.length === 0 && size === PAGE_BYTES) {
-        pages.push(ZERO_PAGE);
-        return;
-      }
-      if (payload.length !== size) throw malformed(`a page of ${payload.length} bytes where ${size} belong`);
-      if (pages.length === 0) memory = Buffer.allocUnsafeSlow(byteLength);
-      const start = pages.length * PAGE_BYTES;
-      const page = memory?.subarray(start, start + size) ?? Buffer.allocUnsafeSlow(size);
-      page.set(payload);
-      pages.push(page);
+      pages.push(decoder.decode(pages.length, payload));
     },
     value: () => new PagedString(pages, byteLength, id),
   };

@@ -5,7 +5,8 @@
  * it with one byte per character, it can be used as a reply without conversion, and comparing two takes one call. A
  * longer one is a `PagedString`: immutable pages of PAGE_BYTES bytes, the last one shorter. Changing some bytes copies
  * only the affected pages and the list of pages. So a change of a long string costs one page, and comparing references
- * shows which pages must be written.
+ * shows which pages must be written. A leader may hold only some pages of a stored string in memory, and reads the
+ * others when a command needs them (partition/evaluate/stored-pages.ts).
  *
  * Invariants: a value is a `PagedString` if and only if it is longer than STRING_INLINE_BYTES_MAX; every page but the
  * last has PAGE_BYTES bytes; a page in a value never changes. Pages of zeros may share one object.
@@ -25,9 +26,24 @@ const SHARED_BYTES_MIN = 64 * 1024;
 
 export type StringValue = string | PagedString;
 
+/** Stands for a page that is only in the store. */
+const MISSING_PAGE: Uint8Array = new Uint8Array(0);
+
+/** From `start` up to, not including, `end`. It may reach beyond the end of a string. */
+export interface ByteRange {
+  readonly start: number;
+  readonly end: number;
+}
+
+export const ALL_BYTES: ByteRange = { start: 0, end: Number.POSITIVE_INFINITY };
+
 export class PagedString {
-  /** Only `joined` replaces them, by pages with the same bytes. */
-  pages: readonly Uint8Array[];
+  /**
+   * The pages with placeholders for the missing ones. A missing page has not changed since it was stored, so a change
+   * is still found by comparing references.
+   */
+  heldPages: readonly Uint8Array[];
+  missingCount: number;
   readonly byteLength: number;
   /**
    * The id under which its key stores the pages; '' if they are stored under the key itself. The partition sets it; it
@@ -36,12 +52,42 @@ export class PagedString {
   readonly id: string;
 
   /** Takes ownership of `pages`, which must match `byteLength` according to the invariants above. */
-  constructor(pages: readonly Uint8Array[], byteLength: number, id = '') {
+  constructor(pages: readonly Uint8Array[], byteLength: number, id = '', missingCount = 0) {
     assert(byteLength > STRING_INLINE_BYTES_MAX, `${byteLength} bytes are not enough for a paged string`);
     assert(pages.length === pageCountOf(byteLength), `${pages.length} pages do not hold ${byteLength} bytes`);
-    this.pages = pages;
+    this.heldPages = pages;
+    this.missingCount = missingCount;
     this.byteLength = byteLength;
     this.id = id;
+  }
+
+  /** A stored string of which no page is in memory. */
+  static unread(byteLength: number, id: string): PagedString {
+    const count = pageCountOf(byteLength);
+    return new PagedString(new Array<Uint8Array>(count).fill(MISSING_PAGE), byteLength, id, count);
+  }
+
+  /** Requires that no page is missing. */
+  get pages(): readonly Uint8Array[] {
+    assert(this.missingCount === 0, 'pages are missing');
+    return this.heldPages;
+  }
+
+  /** The numbers of the first missing pages in a range. */
+  missingIn({ start, end }: ByteRange, countMax: number): readonly number[] {
+    const missing: number[] = [];
+    const last = start >= Math.min(end, this.byteLength) ? 0 : pageCountOf(Math.min(end, this.byteLength));
+    for (let index = Math.floor(start / PAGE_BYTES); index < last && missing.length < countMax; index++)
+      if (this.heldPages[index] === MISSING_PAGE) missing.push(index);
+    return missing;
+  }
+
+  /** Takes missing pages from the store into memory, by their numbers. */
+  admit(pages: ReadonlyMap<number, Uint8Array>): void {
+    const held = this.heldPages.slice();
+    for (const [index, page] of pages) held[index] = page;
+    this.heldPages = held;
+    this.missingCount -= pages.size;
   }
 
   get type(): 'string' {
@@ -50,7 +96,7 @@ export class PagedString {
 
   /** The same value with its pages stored under `id`. */
   under(id: string): PagedString {
-    return id === this.id ? this : new PagedString(this.pages, this.byteLength, id);
+    return id === this.id ? this : new PagedString(this.heldPages, this.byteLength, id, this.missingCount);
   }
 
   /**
@@ -61,9 +107,14 @@ export class PagedString {
     const present = neighbours(this);
     if (present !== undefined) return present;
     const run = joinPages(this, 0, this.byteLength);
-    this.pages = pagesIn(run);
+    this.heldPages = pagesIn(run);
     return run;
   }
+}
+
+/** True for a string of which some pages are not in memory. */
+export function isPartialString(value: unknown): value is PagedString {
+  return value instanceof PagedString && value.missingCount > 0;
 }
 
 /** The id under which the pages of a value are stored; '' if it has none, or they are under its key. */
@@ -182,7 +233,8 @@ export function setRange(value: StringValue, offset: number, bytes: Uint8Array):
 /** The byte at `index`; 0 past the end, as bit commands need it. */
 export function byteAt(value: StringValue, index: number): number {
   if (typeof value === 'string') return index < value.length ? value.charCodeAt(index) : 0;
-  return value.pages[Math.floor(index / PAGE_BYTES)]?.[index % PAGE_BYTES] ?? 0;
+  if (index >= value.byteLength) return 0;
+  return heldPage(value.heldPages, Math.floor(index / PAGE_BYTES))[index % PAGE_BYTES] ?? 0;
 }
 
 /** One character per byte: the form of keys and short strings. */
@@ -199,15 +251,15 @@ export function asBuffer(bytes: Uint8Array): Buffer {
 function patch(value: StringValue, offset: number, bytes: Uint8Array): PagedString {
   const oldLength = byteLength(value);
   const length = Math.max(oldLength, offset + bytes.length);
-  const pages = pagesOf(value).slice();
-  const grownFrom = pages.length === 0 ? 0 : pages.length - 1;
+  const pages = (typeof value === 'string' ? pagesOf(value) : value.heldPages).slice();
+  const grownFrom = length === oldLength ? pages.length : Math.floor(oldLength / PAGE_BYTES);
   for (let index = grownFrom; index < pageCountOf(length); index++) growPage(pages, index, pageSizeOf(length, index));
 
   let taken = 0;
   while (taken < bytes.length) {
     const index = Math.floor((offset + taken) / PAGE_BYTES);
     const within = (offset + taken) % PAGE_BYTES;
-    const old = pages[index] ?? ZERO_PAGE;
+    const old = heldPage(pages, index);
     const count = Math.min(bytes.length - taken, old.length - within);
     const page = Buffer.allocUnsafeSlow(old.length);
     page.set(old);
@@ -215,7 +267,14 @@ function patch(value: StringValue, offset: number, bytes: Uint8Array): PagedStri
     pages[index] = page;
     taken += count;
   }
-  return new PagedString(pages, length, typeof value === 'string' ? '' : value.id);
+  if (typeof value === 'string') return new PagedString(pages, length);
+  return new PagedString(pages, length, value.id, value.missingCount);
+}
+
+function heldPage(pages: readonly Uint8Array[], index: number): Uint8Array {
+  const page = pages[index];
+  assert(page !== undefined && page !== MISSING_PAGE, 'a page that is used is in memory');
+  return page;
 }
 
 function growPage(pages: Uint8Array[], index: number, size: number): void {
@@ -226,7 +285,7 @@ function growPage(pages: Uint8Array[], index: number, size: number): void {
     return;
   }
   const page = Buffer.alloc(size);
-  page.set(old);
+  page.set(heldPage(pages, index));
   pages[index] = page;
 }
 
@@ -255,9 +314,7 @@ function joinPages(value: PagedString, start: number, end: number): Buffer {
     const index = Math.floor(at / PAGE_BYTES);
     const within = at % PAGE_BYTES;
     const count = Math.min(end - at, PAGE_BYTES - within);
-    const page = value.pages[index];
-    assert(page !== undefined, `page ${index} is missing`);
-    joined.set(page.subarray(within, within + count), at - start);
+    joined.set(heldPage(value.heldPages, index).subarray(within, within + count), at - start);
     at += count;
   }
   return joined;

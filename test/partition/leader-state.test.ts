@@ -178,11 +178,11 @@ describe('leader state', () => {
     assert.equal(await leader.ask('GET', 'short'), '$1 s');
     assert.equal(await leader.ask('STRLEN', 'long'), ':400000');
     leader.evictAll();
-    leader.submit('append', ['APPEND', 'long', 'y'], { sessionOrder: 7 });
-    leader.submit('behind', ['STRLEN', 'long'], { sessionOrder: 7 });
+    leader.submit('count', ['BITCOUNT', 'long'], { sessionOrder: 7 });
+    leader.submit('behind', ['APPEND', 'long', 'y'], { sessionOrder: 7 });
     leader.submit('other', ['GET', 'short'], { sessionOrder: 8 });
     await leader.settle();
-    assert.deepEqual(leader.answers, ['other: $1 s', 'append: :400001', 'behind: :400001']);
+    assert.deepEqual(leader.answers, ['other: $1 s', 'count: :4', 'behind: :400001']);
   });
 
   it('reads several long keys that do not fit into memory together', async () => {
@@ -190,22 +190,21 @@ describe('leader state', () => {
     for (const key of ['a', 'b', 'c']) await leader.ask('SETRANGE', key, '399999', 'x');
     leader.evictAll();
     leader.budget.limitBytes = 500_000;
-    const loadKey = leader.reader.readLongKey.bind(leader.reader);
+    const nextTick = leader.reader.nextTick.bind(leader.reader);
     let loads = 0;
-    leader.reader.readLongKey = async (namespace, key) => {
+    leader.reader.nextTick = async () => {
       loads++;
-      const loaded = await loadKey(namespace, key);
+      await nextTick();
       // Memory is checked while another key is being loaded.
       leader.leaderState.runDue();
       leader.leaderState.runDue();
-      return loaded;
     };
-    leader.submit('one', ['DEL', 'a', 'b', 'c']);
+    leader.submit('one', ['BITOP', 'OR', 'd', 'a', 'b', 'c']);
     leader.submit('two', ['BITOP', 'AND', 'd', 'c', 'b', 'a']);
     await leader.settle();
     await leader.settle();
-    assert.deepEqual([...leader.answers].sort(), ['one: :3', 'two: :0']);
-    assert.ok(loads < 20, `${loads} loads`);
+    assert.deepEqual([...leader.answers].sort(), ['one: :400000', 'two: :400000']);
+    assert.ok(loads > 0 && loads < 20, `${loads} loads`);
     leader.leaderState.runDue();
     leader.leaderState.runDue();
     assert.ok(leader.leaderState.residentBytes <= 500_000, 'nothing stays pinned');
@@ -215,17 +214,17 @@ describe('leader state', () => {
     const leader = await TestLeader.create();
     await leader.ask('SETRANGE', 'long', '399999', 'x');
     leader.evictAll();
-    leader.submit('strlen', ['STRLEN', 'long'], { deadlineMs: leader.nowMs, sessionOrder: 7 });
+    leader.submit('get', ['GET', 'long'], { deadlineMs: leader.nowMs, sessionOrder: 7 });
     leader.submit('behind', ['GET', 'k'], { sessionOrder: 7 });
     await leader.settle();
-    assert.deepEqual(leader.answers, ['strlen: -TRYAGAIN its keys could not be loaded in time', 'behind: $-1']);
+    assert.deepEqual(leader.answers, ['get: -TRYAGAIN its keys could not be loaded in time', 'behind: $-1']);
   });
 
   it('runs nothing for a client that went while its key was loaded', async () => {
     const leader = await TestLeader.create();
     await leader.ask('SETRANGE', 'long', '399999', 'x');
     leader.evictAll();
-    const job = leader.submit('append', ['APPEND', 'long', 'y'], { sessionOrder: 7 });
+    const job = leader.submit('replace', ['GETSET', 'long', 'y'], { sessionOrder: 7 });
     leader.submit('behind', ['STRLEN', 'long'], { sessionOrder: 7 });
     leader.leaderState.cancel(job);
     await leader.settle();

@@ -168,13 +168,13 @@ describe('an evaluation that spans ticks', () => {
     leader.answers.length = 0;
     leader.submitTransaction('exec', [
       ['INCR', 'n'],
-      ['STRLEN', 'long'],
+      ['BITCOUNT', 'long'],
       ['INCR', 'n'],
     ]);
     leader.submit('get', ['GET', 'n']);
     await turn(leader);
     // Later requests did not wait for the load.
-    assert.deepEqual(leader.answers, ['get: $-1', 'exec: *3 :1 :400000 :2']);
+    assert.deepEqual(leader.answers, ['get: $-1', 'exec: *3 :1 :4 :2']);
   });
 
   it('sees keys as of one point in time; what expires meanwhile is deleted after it', async () => {

@@ -122,12 +122,12 @@ describe('a lock of a transaction', () => {
     await world.ask('SET', 'long', 'x'.repeat(3 * 1024 * 1024));
     leader.begin();
     await world.lock(A, ['k'])();
-    const answer = world.exec(['INCR', 'k'], ['STRLEN', 'long']);
+    const answer = world.exec(['INCR', 'k'], ['BITCOUNT', 'long']);
     void world.release(A);
     // A part of the collection is being read now, and the read begins again.
     await drainPromises();
     leader.submit('other', ['SET', 'k', '5']);
-    assert.equal(await answer(), '6,3145728');
+    assert.equal(await answer(), `6,${4 * 3 * 1024 * 1024}`);
     leader.evictAll();
     assert.equal(leader.leaderState.residentKeys, 0);
   });

@@ -12,6 +12,7 @@ import type { LargeCollection } from '../../values/collections/large.ts';
 import type { WantedRange } from '../../values/collections/name-ranges.ts';
 import type { WantedSample } from '../../values/collections/samples.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
+import type { ByteRange } from '../../values/string.ts';
 import type { Namespace, Value } from '../../values/value.ts';
 import type { Args } from './args.ts';
 import type { EncodingLimits } from './encoding-limits.ts';
@@ -79,10 +80,13 @@ interface Keys {
   readonly revision: Timestamp;
   /**
    * The live key, or undefined if absent or expired (an expired one is deleted by this call). Counts as an access,
-   * unless the client asked for CLIENT NO-TOUCH.
+   * unless the client asked for CLIENT NO-TOUCH. With 'partial', the pages of a long string need not be in memory. Such
+   * a string can be read or changed where `loadBytes` has loaded it, and can be stored only at its own key.
    */
-  find(namespace: Namespace, key: string): KeyObject | undefined;
-  /** Like `find`, without counting as an access (TTL, OBJECT, TYPE …: Redis's LOOKUP_NOTOUCH). */
+  find(namespace: Namespace, key: string, loading?: 'partial'): KeyObject | undefined;
+  /** Set if strings may be partial: loads these bytes of the string that was found at the key. */
+  loadBytes?(namespace: Namespace, key: string, bytes: ByteRange): void;
+  /** Like `find` with 'partial', without counting as an access (TTL, OBJECT, TYPE …: Redis's LOOKUP_NOTOUCH). */
   peek(namespace: Namespace, key: string): KeyObject | undefined;
   /**
    * Counts as an access to the key, now or some seconds ago, whatever CLIENT NO-TOUCH says; false if there is no live

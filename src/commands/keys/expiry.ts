@@ -51,7 +51,7 @@ function expire(view: View, args: Args, command: string, unit: ExpiryUnit): Repl
   const amount = parseInt64(argument) ?? fail(NOT_AN_INTEGER);
   const atMs = absoluteMs(view, amount, unit) ?? fail(invalidExpireTime(command));
   const expiresAtMs = isRelative(unit) ? atMs : fromWall(view, atMs, { namespace: args.database, key: name });
-  const object = view.find(args.database, name);
+  const object = view.find(args.database, name, 'partial');
   if (object === undefined || !passes(conditions, expiresAtMs, object.expiresAtMs)) return 0;
   if (expiresAtMs <= view.nowMs) view.remove(args.database, name);
   else view.put(args.database, name, object.value, expiresAtMs);
@@ -125,7 +125,7 @@ const persist = defineCommand({
   args: [key()],
   run: (view, args): Reply => {
     const name = args.key();
-    const object = view.find(args.database, name);
+    const object = view.find(args.database, name, 'partial');
     if (object === undefined || object.expiresAtMs === 0) return 0;
     view.put(args.database, name, object.value, 0);
     view.notify('persist', args.database, name);

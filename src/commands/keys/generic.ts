@@ -132,7 +132,7 @@ function move(view: View, args: Args, options: { readonly onlyIfAbsent: boolean;
   const { onlyIfAbsent, reply } = options;
   const object = view.find(args.database, from) ?? fail(NO_SUCH_KEY);
   if (from === to) return onlyIfAbsent ? 0 : reply;
-  if (onlyIfAbsent && view.find(args.database, to) !== undefined) return 0;
+  if (onlyIfAbsent && view.find(args.database, to, 'partial') !== undefined) return 0;
   return moveKey(view, { namespace: args.database, key: from, object }, { namespace: args.database, key: to }, () => {
     view.notify('rename_from', args.database, from);
     view.notify('rename_to', args.database, to);
@@ -165,7 +165,7 @@ const copy = defineCommand({
     const source = view.find(args.database, from);
     view.countsLookups = false;
     if (source === undefined) return 0;
-    if (!options.replaces && view.find(options.database, to) !== undefined) return 0;
+    if (!options.replaces && view.find(options.database, to, 'partial') !== undefined) return 0;
     const keyRef = { namespace: args.database, key: from, object: source };
     return copyKey(view, keyRef, { namespace: options.database, key: to }, () => {
       view.notify('copy_to', options.database, to);
@@ -209,7 +209,7 @@ const moveCommand = defineCommand({
     const database = readNamespace(view, args);
     if (database === args.database) fail(SAME_OBJECT);
     const object = view.find(args.database, name);
-    if (object === undefined || view.find(database, name) !== undefined) return 0;
+    if (object === undefined || view.find(database, name, 'partial') !== undefined) return 0;
     return moveKey(view, { namespace: args.database, key: name, object }, { namespace: database, key: name }, () => {
       view.notify('move_from', args.database, name);
       view.notify('move_to', database, name);

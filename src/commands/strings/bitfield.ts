@@ -19,7 +19,7 @@ import { type Args, isToken } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import { after, block, integer, key, many, oneOf, optional, text, token } from '../framework/grammar.ts';
 import { READS, READS_AND_UPDATES } from '../framework/key-uses.ts';
-import { STRING_BYTES_MAX, asString, findString } from '../framework/lookup.ts';
+import { STRING_BYTES_MAX, PartialString } from '../framework/lookup.ts';
 import type { View } from '../framework/view.ts';
 
 type Overflow = 'WRAP' | 'SAT' | 'FAIL';
@@ -122,15 +122,22 @@ interface Fields {
   readonly operations: readonly FieldOperation[];
 }
 
+/** The string with all fields of the operations in memory. */
+function openFields(view: View, args: Args, { name, operations }: Fields): PartialString {
+  const string = new PartialString(view, args.database, name);
+  for (const { offset, type } of operations) string.loadBits(offset, type.width);
+  return string;
+}
+
 function readFields(view: View, args: Args, fields: Fields): Reply {
   view.countsLookups = true;
-  const value = findString(view, args.database, fields.name) ?? '';
+  const { value } = openFields(view, args, fields);
   return fields.operations.map((operation) => toReply(readField(value, operation)));
 }
 
 function writeFields(view: View, args: Args, fields: Fields): Reply {
-  const object = view.find(args.database, fields.name);
-  const old = object === undefined ? '' : asString(object.value);
+  const string = openFields(view, args, fields);
+  const old = string.value;
   let value = grownFor(old, fields.operations);
   const isGrown = value !== old;
   // An operation that fails may have made the string longer, but emits no event.
@@ -152,7 +159,7 @@ function writeFields(view: View, args: Args, fields: Fields): Reply {
     }
     replies.push(next === null ? null : toReply(operation.kind === 'SET' ? present : next));
   }
-  if (value !== old) view.put(args.database, fields.name, value, object === undefined ? 0 : object.expiresAtMs);
+  if (value !== old) string.replace(value);
   if (isTold) view.notify('setbit', args.database, fields.name);
   return replies;
 }

@@ -16,7 +16,7 @@ import { type Args, isToken } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import { block, integer, key, many, oneOf, optional, token } from '../framework/grammar.ts';
 import { READS, REPLACES } from '../framework/key-uses.ts';
-import { STRING_BYTES_MAX, asString, findString, deleteKey } from '../framework/lookup.ts';
+import { STRING_BYTES_MAX, PartialString, findString, deleteKey } from '../framework/lookup.ts';
 
 const indexUnit = optional(oneOf('unit', token('BYTE'), token('BIT')));
 
@@ -31,7 +31,7 @@ const getbit = defineCommand({
   run: (view, args): Reply => {
     const name = args.key();
     const offset = bitOffset(args.bytes());
-    return getBit(findString(view, args.database, name) ?? '', offset);
+    return getBit(new PartialString(view, args.database, name).loadBits(offset, 1), offset);
   },
 });
 
@@ -48,11 +48,11 @@ const setbit = defineCommand({
     const offset = bitOffset(args.bytes());
     const bit = parseInt64(args.bytes());
     if (bit !== 0 && bit !== 1) fail(BIT_OUT_OF_RANGE);
-    const object = view.find(args.database, name);
-    const old = object === undefined ? '' : asString(object.value);
+    const string = new PartialString(view, args.database, name);
+    const old = string.loadBits(offset, 1);
     const value = setBit(old, offset, bit);
     if (value !== old) {
-      view.put(args.database, name, value, object === undefined ? 0 : object.expiresAtMs);
+      string.replace(value);
       view.notify('setbit', args.database, name);
     }
     return getBit(old, offset);

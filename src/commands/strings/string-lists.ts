@@ -83,7 +83,7 @@ const msetnx = defineCommand({
 
 function exists(view: View, args: Args, at: number): boolean {
   const name = args.argv[at];
-  return name !== undefined && view.find(args.database, name.toString('latin1')) !== undefined;
+  return name !== undefined && view.find(args.database, name.toString('latin1'), 'partial') !== undefined;
 }
 
 const msetex = defineCommand({
@@ -137,7 +137,9 @@ function* setPairs(view: View, args: Args, set: PairsToSet): InSteps<Reply> {
   args.reset(args.argv, args.database).skip(set.from - 1);
   for (let at = set.from; at < set.end; at += 2) {
     const name = args.key();
-    const expiresAtMs = set.keepsTtl ? (view.find(args.database, name)?.expiresAtMs ?? 0) : set.expiresAtMs(name);
+    const expiresAtMs = set.keepsTtl
+      ? (view.find(args.database, name, 'partial')?.expiresAtMs ?? 0)
+      : set.expiresAtMs(name);
     view.put(args.database, name, args.value(), expiresAtMs);
     // In Redis's order.
     if (set.isExpiring) notifyExpiry(view, { namespace: args.database, key: name }, expiresAtMs);

@@ -7,7 +7,7 @@ import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import { integer, key, text } from '../framework/grammar.ts';
 import { EXTENDS, INSPECTS, UPDATES } from '../framework/key-uses.ts';
-import { STRING_BYTES_MAX, asString, findString } from '../framework/lookup.ts';
+import { PartialString, STRING_BYTES_MAX } from '../framework/lookup.ts';
 import type { View } from '../framework/view.ts';
 import type { Heading, DataCommand } from '../framework/spec.ts';
 
@@ -22,12 +22,12 @@ const appendCommand = defineCommand({
   args: [key(), text('value')],
   run: (view, args): Reply => {
     const name = args.key();
-    const object = view.find(args.database, name);
-    const old = object === undefined ? '' : asString(object.value);
+    const string = new PartialString(view, args.database, name);
+    const old = string.value;
     const added = args.bytes();
     if (byteLength(old) + added.length > STRING_BYTES_MAX) fail(STRING_TOO_LONG);
-    const value = append(old, added);
-    view.put(args.database, name, value, object === undefined ? 0 : object.expiresAtMs);
+    const value = append(string.load(byteLength(old), byteLength(old) + added.length), added);
+    string.replace(value);
     view.notify('append', args.database, name);
     return byteLength(value);
   },
@@ -42,7 +42,7 @@ const strlen = defineCommand({
   flags: ['readonly', 'fast'],
   keyUses: [INSPECTS],
   args: [key()],
-  run: (view, args): Reply => byteLength(findString(view, args.database, args.key()) ?? ''),
+  run: (view, args): Reply => byteLength(new PartialString(view, args.database, args.key()).value),
 });
 
 const setrange = defineCommand({
@@ -58,13 +58,13 @@ const setrange = defineCommand({
     const name = args.key();
     const offset = clampToSafe(args.integer());
     if (offset < 0) fail(OFFSET_OUT_OF_RANGE);
-    const object = view.find(args.database, name);
-    const old = object === undefined ? '' : asString(object.value);
+    const string = new PartialString(view, args.database, name);
+    const old = string.value;
     const patch = args.bytes();
     if (patch.length === 0) return byteLength(old);
     if (offset + patch.length > STRING_BYTES_MAX) fail(STRING_TOO_LONG);
-    const value = setRange(old, offset, patch);
-    view.put(args.database, name, value, object === undefined ? 0 : object.expiresAtMs);
+    const value = setRange(string.load(offset, offset + patch.length), offset, patch);
+    string.replace(value);
     view.notify('setrange', args.database, name);
     return byteLength(value);
   },
@@ -89,12 +89,12 @@ function readRange(view: View, args: Args): Reply {
   const name = args.key();
   let start = clampToSafe(args.integer());
   let end = clampToSafe(args.integer());
-  const value = findString(view, args.database, name) ?? '';
-  const length = byteLength(value);
+  const string = new PartialString(view, args.database, name);
+  const length = byteLength(string.value);
   if (start < 0 && end < 0 && start > end) return '';
   start = Math.max(0, start < 0 ? length + start : start);
   end = Math.min(length - 1, Math.max(0, end < 0 ? length + end : end));
-  return start > end ? '' : sliceString(value, start, end + 1);
+  return start > end ? '' : sliceString(string.load(start, end + 1), start, end + 1);
 }
 
 export const stringRangeCommands = [appendCommand, strlen, setrange, getrange, substr];

@@ -113,7 +113,7 @@ function setWithOptions(view: View, args: Args, target: { readonly name: string;
   if (condition !== null) checkCondition(condition);
 
   view.countsLookups = options.wantsOld;
-  const old = view.find(args.database, target.name);
+  const old = view.find(args.database, target.name, options.wantsOld || condition !== null ? undefined : 'partial');
   const oldString = old !== undefined && (options.wantsOld || condition !== null) ? asString(old.value) : undefined;
   const oldReply = oldString === undefined || !options.wantsOld ? null : toReply(oldString);
   const isWanted =
@@ -144,7 +144,7 @@ const setnx = defineCommand({
   args: [key(), text('value')],
   run: (view, args): Reply => {
     const name = args.key();
-    if (view.find(args.database, name) !== undefined) return 0;
+    if (view.find(args.database, name, 'partial') !== undefined) return 0;
     view.put(args.database, name, args.value(), 0);
     view.notify('set', args.database, name);
     return 1;

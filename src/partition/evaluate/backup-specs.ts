@@ -72,7 +72,7 @@ function load(view: View, { key, head, subrecords }: LoadedKey): void {
       view.put(namespace, key, shifted.withoutEnded(view.nowMs), expiresAtMs);
     return;
   }
-  let value = view.peek(namespace, key)?.value;
+  let value = view.find(namespace, key)?.value;
   if (head.kind === 'string') {
     value ??= '';
     assert(isStringValue(value), 'pieces are added to a string');

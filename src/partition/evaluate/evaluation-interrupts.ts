@@ -5,6 +5,7 @@
 import { type AwaitedKey, NotResident, type WantedElements } from '../../commands/framework/view.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
+import type { ByteRange } from '../../values/string.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
 import type { Job } from './job.ts';
 
@@ -33,8 +34,10 @@ export interface ReleaseNeed {
 
 /** Data must be read from the store. */
 export type DataNeed =
-  /** A long value. */
+  /** A long value that is no string. */
   | { readonly kind: 'key'; readonly name: KeyName }
+  /** Pages of a long string. */
+  | { readonly kind: 'pages'; readonly name: KeyName; readonly bytes: ByteRange }
   /** Elements of a large collection; all of them if `wanted` is null. */
   | { readonly kind: 'elements'; readonly name: KeyName; readonly wanted: WantedElements | null }
   /** Anything else. `read` keeps its result for the next evaluation of the job. */

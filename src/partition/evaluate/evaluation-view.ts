@@ -32,6 +32,7 @@ import type { ErrorReply, Protocol, Reply } from '../../resp/reply.ts';
 import { isCollection } from '../../values/codec.ts';
 import { fieldExpiryOf, hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { fitted, type LargeCollection } from '../../values/collections/large.ts';
+import { ALL_BYTES, type ByteRange } from '../../values/string.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace, type Value } from '../../values/value.ts';
 import type { PartitionState } from '../records/partition-state.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
@@ -48,6 +49,7 @@ import { isPresent, type ResidentKey } from './resident-key.ts';
 import { Namespaces } from './namespaces.ts';
 import { StoredElements } from './stored-elements.ts';
 import { StoredKeys } from './stored-keys.ts';
+import { StoredPages } from './stored-pages.ts';
 import type { UndoMark } from './undo-log.ts';
 import { LocalParticipants } from './local-participants.ts';
 
@@ -70,8 +72,8 @@ export class EvaluationView implements View {
   mayPause = false;
   /** True if the evaluation must end at its first pause, because it has no job that could continue it. */
   hasPriority = false;
-  /** False if the changes are sent to a coordinator, which needs the elements of each new collection. */
-  mayMove = true;
+  /** True if the changes are sent to a coordinator, which needs all elements or pages of each new value. */
+  isForCoordinator = false;
   script: RunningScript | null = null;
   /** True if the answer may leave at once, because its receiver validates it before relying on it. */
   isUnconfirmed = false;
@@ -94,6 +96,7 @@ export class EvaluationView implements View {
   readonly changes: KeyChanges;
   readonly stored: StoredKeys;
   readonly #elements: StoredElements;
+  readonly #pages: StoredPages;
   readonly participants: LocalParticipants;
   readonly reads: KeyReads;
   readonly keyspace: PartitionKeyspace;
@@ -116,6 +119,7 @@ export class EvaluationView implements View {
     this.changes = new KeyChanges(context, { residents, namespaces, clock });
     this.stored = new StoredKeys(context, { residents, namespaces, clock });
     this.#elements = new StoredElements(context, residents, this.changes.undoLog);
+    this.#pages = new StoredPages(context.host.reader, residents);
     this.participants = new LocalParticipants(context, residents, clock);
     this.reads = new KeyReads(context, { residents, namespaces, clock }, this.stored, this.participants);
     const { reads, changes, participants } = this;
@@ -156,7 +160,7 @@ export class EvaluationView implements View {
     this.countsLookups = false;
     this.mayPause = false;
     this.hasPriority = false;
-    this.mayMove = true;
+    this.isForCoordinator = false;
     this.#sliceSinceMs = -1;
     this.script = null;
     this.isUnconfirmed = false;
@@ -257,10 +261,18 @@ export class EvaluationView implements View {
   // -------------------------------------------------------------------------------------------------------------
   // Reading keys
 
-  find(namespace: Namespace, key: string): KeyObject | undefined {
+  find(namespace: Namespace, key: string, loading?: 'partial'): KeyObject | undefined {
     const resident = this.#live(namespace, key);
-    if (resident !== undefined && !this.isNoTouch) this.#accessed(resident);
+    if (resident !== undefined) {
+      if (!this.isNoTouch) this.#accessed(resident);
+      if (typeof resident.value === 'object' && (loading === undefined || this.isForCoordinator))
+        this.#pages.load(resident, ALL_BYTES);
+    }
     return this.#counted(resident) ?? this.#missed(namespace, key);
+  }
+
+  loadBytes(namespace: Namespace, key: string, bytes: ByteRange): void {
+    this.#pages.load(this.#present(namespace, key), bytes);
   }
 
   #missed(namespace: Namespace, key: string): undefined {
@@ -419,7 +431,7 @@ export class EvaluationView implements View {
     const { host } = this.#context;
     // The task that stores an order follows the key, not the collection.
     const isOrderBegun = collection.storedOrder?.isComplete === false;
-    if (!this.mayMove || isOrderBegun || host.slotOf(from.key) !== host.slotOf(to.key)) return false;
+    if (this.isForCoordinator || isOrderBegun || host.slotOf(from.key) !== host.slotOf(to.key)) return false;
     const source = this.#toChange(from.namespace, from.key);
     const target = this.#toReplace(to.namespace, to.key);
     this.changes.move(collection, source, target);

@@ -192,6 +192,8 @@ export class KeyChanges {
    * key's present value are.
    */
   #placed(resident: ResidentKey, value: PagedString): PagedString {
+    // Missing pages cannot be written anywhere else.
+    if (value.missingCount > 0) return value;
     // Old pages that are stored under the key are deleted with the versions that they belong to.
     if (this.#host.data.trimsVersions) return value.under('');
     const slot = this.#host.slotOf(resident.key);

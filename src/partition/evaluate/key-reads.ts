@@ -8,6 +8,7 @@
  * answer may leave once that index has committed.
  */
 import type { LogIndex, Timestamp } from '../../base/ids.ts';
+import { isPartialString } from '../../values/string.ts';
 import type { Namespace } from '../../values/value.ts';
 import { earlierNamespaces } from '../records/databases.ts';
 import type { Batch } from './batch.ts';
@@ -155,6 +156,6 @@ export class KeyReads {
     if (resident.lock !== null) this.#participants.pass(resident.lock, false);
     this.observe(resident.changedIndex);
     const { version, value, expiresAtMs } = resident;
-    return { version, value, expiresAtMs };
+    return { version, value: isPartialString(value) ? null : value, expiresAtMs };
   }
 }

@@ -58,15 +58,19 @@ export class StoredKeys {
     this.#absentKey = key;
   }
 
-  /** Loads the key if it exists. Throws Suspend if it is too long to be read at once. */
+  /**
+   * Loads the key if it exists; a long string comes without its pages. Throws Suspend if another value is too long to
+   * be read at once.
+   */
   load(namespace: Namespace, key: string): ResidentKey | undefined {
     const loaded = this.#read(namespace, key);
     if (loaded === undefined || loaded.timestamp <= this.#namespaces.flushedAt(namespace)) {
       this.knownAbsent(namespace, key);
       return undefined;
     }
-    if (loaded.value === null) throw new Suspend({ kind: 'key', name: { namespace, key } });
-    return this.admit(namespace, key, loaded.value, loaded);
+    const value = loaded.value ?? loaded.unread;
+    if (value === undefined) throw new Suspend({ kind: 'key', name: { namespace, key } });
+    return this.admit(namespace, key, value, loaded);
   }
 
   /** Asking LevelDB for an absent key takes longer than the rest of a pipelined SET, so it is avoided if possible. */

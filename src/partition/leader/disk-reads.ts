@@ -17,6 +17,8 @@ import { OrderCounts, type ReadOrderKeys } from '../../values/collections/order-
 import { isWorthSampling, type Sample, sampleSize, type WantedSample } from '../../values/collections/samples.ts';
 import { scoreIndexOf } from '../../values/collections/score-index.ts';
 import { mayOrderPart, NO_ORDER, partialOrderOf } from '../../values/collections/stored-order.ts';
+import { ALL_BYTES, type ByteRange, isPartialString, pagesIdOf } from '../../values/string.ts';
+import { PageDecoder } from '../../values/string-descriptor.ts';
 import { type DataNeed, WrongPartition } from '../evaluate/evaluation-interrupts.ts';
 import type { HistoryReads } from '../evaluate/history-reads.ts';
 import type { Job } from '../evaluate/job.ts';
@@ -32,6 +34,7 @@ import {
   readRange,
   readSample,
 } from '../records/element-reads.ts';
+import { PAGES_PER_STEP } from '../records/record-reader.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
 import type { Evaluator } from './evaluator.ts';
 import type { LeaderHost } from './leader-host.ts';
@@ -40,6 +43,8 @@ import type { JobHolder, WaitTable } from './wait-table.ts';
 
 /** Elements that a job reads ahead when it continues a range for the second time. */
 const READ_AHEAD_MIN = 64;
+/** After this many rounds, a job gets all pages of the strings that it needs. */
+const RANGE_ROUNDS_MAX = 4;
 
 interface DiskReadsParts {
   readonly evaluator: Evaluator;
@@ -99,6 +104,9 @@ export class DiskReads implements JobHolder {
     switch (need.kind) {
       case 'key':
         return this.#loadKey(need.name, job);
+      case 'pages':
+        // A job that keeps asking would be evaluated again for each range.
+        return this.#loadPages(need.name, job.loads > RANGE_ROUNDS_MAX ? ALL_BYTES : need.bytes, job);
       case 'elements':
         return this.#loadElements(need.name, need.wanted, job);
       case 'read':
@@ -131,6 +139,39 @@ export class DiskReads implements JobHolder {
     const resident = residents.get(namespace, key);
     if (job !== null && waitTable.isSuspended(job) && resident !== undefined)
       this.#pins.pin(job, resident, this.#host.budget.limitBytes);
+  }
+
+  /** Loads pages of a long string, which stay in memory until the job is done. */
+  async #loadPages({ namespace, key }: KeyName, bytes: ByteRange, job: Job): Promise<void> {
+    const { evaluator, waitTable } = this.#parts;
+    const resident = evaluator.view.residents.get(namespace, key);
+    if (resident === undefined) return;
+    resident.pinCount++;
+    try {
+      await this.#once(`${bytes.start} ${bytes.end} ${namespace} ${key}`, () => this.#readPages(resident, bytes));
+    } finally {
+      resident.pinCount--;
+    }
+    if (waitTable.isSuspended(job) && !resident.isDropped) this.#pins.pin(job, resident, this.#host.budget.limitBytes);
+  }
+
+  /** The string may change between two steps. Each step adds to the value that the key holds then. */
+  async #readPages(resident: ResidentKey, { start, end }: ByteRange): Promise<void> {
+    const { evaluator } = this.#parts;
+    const { reader } = this.#host;
+    const id = pagesIdOf(resident.value);
+    let decoder: PageDecoder | null = null;
+    for (;;) {
+      await reader.nextTick();
+      const { value, isDropped } = resident;
+      if (evaluator.isOver || isDropped || !isPartialString(value) || value.id !== id) return;
+      const missing = value.missingIn({ start, end }, PAGES_PER_STEP);
+      if (missing.length === 0) return;
+      if (decoder?.byteLength !== value.byteLength)
+        decoder = new PageDecoder(value.byteLength, start === 0 && end >= value.byteLength);
+      reader.readPages(resident, value, missing, decoder);
+      evaluator.view.residents.charge(resident);
+    }
   }
 
   /** Brings all elements of a collection into memory, or the subset that is wanted. */

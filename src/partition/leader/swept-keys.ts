@@ -133,7 +133,7 @@ export class SweptKeys implements SweepTarget {
     const value =
       stored !== undefined && stored.timestamp > namespaces.flushedAt(namespace) ? stored.value : resident?.value;
     // For a string that is too long to be read here, the record has the id. Its pages have no TTLs.
-    const pagesId = value === null ? stored?.pagesId : pagesIdOf(value);
+    const pagesId = pagesIdOf(value === null ? stored?.unread : value);
     if (pagesId === id) return { namespace, key, mayHoldExpired: false };
     if (!(value instanceof LargeCollection)) return null;
     if (value.storedOrder?.isComplete === true && value.storedOrder.id === id)

@@ -7,24 +7,26 @@ import type { ProcessControl, Timers } from '../../base/platform.ts';
 import { encodeElementKey, encodeRecordKey } from '../../storage/data/keys.ts';
 import type { DataStore, OpenedRecord } from '../../storage/data/types.ts';
 import { assembleValue, type DecodedKey, decodeKeyRecord, ValueAssembly } from '../../values/codec.ts';
+import type { PagedString } from '../../values/string.ts';
+import type { PageDecoder } from '../../values/string-descriptor.ts';
 import type { Namespace, Value } from '../../values/value.ts';
 import { isDamage, ReplicaDamaged } from '../damage.ts';
 import { SYNCHRONOUS_PAGES_MAX } from '../limits.ts';
 import { readCarriedAnswers } from './carried-answers.ts';
 import type { RecordedAnswer } from './entry-format.ts';
-import { elementPayload, missingPage, pageIn, pageKeyOf, pagesIdOf } from './subrecords.ts';
+import { elementPayload, missingPage, pageKeyUnder, pagesIdOf, pageUnder } from './subrecords.ts';
 
 export interface LoadedKey {
   readonly timestamp: Timestamp;
   readonly expiresAtMs: number;
   /** Null: too long to be read within an evaluation. */
   readonly value: Value | null;
-  /** The id under which its pages are stored, if it has one. */
-  readonly pagesId?: string;
+  /** A string that is too long, without its pages. */
+  readonly unread?: Value | undefined;
 }
 
 /** Pages read between two ticks of the event loop. */
-const PAGES_PER_STEP = 64;
+export const PAGES_PER_STEP = 64;
 
 export class RecordReader {
   readonly #data: DataStore;
@@ -55,7 +57,7 @@ export class RecordReader {
     const { timestamp } = record;
     if (decoded.value !== undefined) return { timestamp, expiresAtMs, value: decoded.value };
     if (decoded.pageCount > SYNCHRONOUS_PAGES_MAX)
-      return { timestamp, expiresAtMs, value: null, pagesId: pagesIdOf(decoded) };
+      return { timestamp, expiresAtMs, value: null, unread: decoded.header?.unread?.() };
     const pages = this.#readPages(recordKey, decoded, decoded.firstPage, decoded.pageCount);
     return { timestamp, expiresAtMs, value: assembleValue(decoded, pages) };
   }
@@ -78,13 +80,29 @@ export class RecordReader {
     const assembly = new ValueAssembly(decoded);
     while (assembly.pageCount < decoded.pageCount) {
       // Lets other work of the node run between the steps; the key may change meanwhile.
-      if (assembly.pageCount > 0) await new Promise<void>((resolve) => this.#timers.endOfTick(resolve));
+      if (assembly.pageCount > 0) await this.nextTick();
       if (isOver() || this.#get(recordKey)?.timestamp !== timestamp) return undefined;
       const count = Math.min(PAGES_PER_STEP, decoded.pageCount - assembly.pageCount);
       const first = decoded.firstPage + assembly.pageCount;
       for (const page of this.#readPages(recordKey, decoded, first, count)) assembly.add(page);
     }
     return { timestamp, expiresAtMs: decoded.expiresAtMs, value: assembly.value() };
+  }
+
+  /** Lets other work of the node run between two steps of a long read. */
+  nextTick(): Promise<void> {
+    return new Promise((resolve) => this.#timers.endOfTick(resolve));
+  }
+
+  /** Brings missing pages of the string that a key holds into memory. */
+  readPages(
+    { namespace, key }: { readonly namespace: Namespace; readonly key: string },
+    value: PagedString,
+    numbers: readonly number[],
+    decoder: PageDecoder,
+  ): void {
+    const recordKey = encodeRecordKey(this.#slotOf(key), namespace, key);
+    value.admit(new Map(numbers.map((page) => [page, decoder.decode(page, this.#readPage(recordKey, value, page))])));
   }
 
   /** The payload of an element; undefined if there is none. `storedName`: as LargeCollection reports it. */
@@ -121,16 +139,19 @@ export class RecordReader {
   }
 
   #readPages(recordKey: Uint8Array, decoded: DecodedKey, first: number, count: number): Uint8Array[] {
-    const pages: Uint8Array[] = [];
-    for (let page = first; page < first + count; page++) {
-      const record = this.#get(pageKeyOf(recordKey, decoded, page));
-      if (record === undefined) {
-        this.fail(missingPage(recordKey, page, decoded.type));
-        throw new ReplicaDamaged();
-      }
-      pages.push(pageIn(record.payload, decoded));
-    }
-    return pages;
+    const value = { id: pagesIdOf(decoded), type: decoded.type };
+    return Array.from({ length: count }, (_, i) => this.#readPage(recordKey, value, first + i));
+  }
+
+  #readPage(
+    recordKey: Uint8Array,
+    { id, type }: { readonly id: string; readonly type: string },
+    page: number,
+  ): Uint8Array {
+    const record = this.#get(pageKeyUnder(recordKey, id, page));
+    if (record !== undefined) return pageUnder(record.payload, id);
+    this.fail(missingPage(recordKey, page, type));
+    throw new ReplicaDamaged();
   }
 
   #get(key: Uint8Array): OpenedRecord | undefined {

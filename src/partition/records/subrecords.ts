@@ -17,13 +17,21 @@ export function pagesIdOf({ header }: DecodedKey): string {
 }
 
 export function pageKeyOf(recordKey: Uint8Array, decoded: DecodedKey, page: number): Uint8Array {
-  const id = pagesIdOf(decoded);
+  return pageKeyUnder(recordKey, pagesIdOf(decoded), page);
+}
+
+/** `id` is '' if the pages are stored under the key. */
+export function pageKeyUnder(recordKey: Uint8Array, id: string, page: number): Uint8Array {
   return id === '' ? encodePageKey(recordKey, page) : encodeElementKey(slotOfRecord(recordKey), id, u32Text(page));
 }
 
 /** The page in a record as record-writer.ts wrote it. */
 export function pageIn(payload: Uint8Array, decoded: DecodedKey): Uint8Array {
-  return pagesIdOf(decoded) === '' ? payload : payload.subarray(1);
+  return pageUnder(payload, pagesIdOf(decoded));
+}
+
+export function pageUnder(payload: Uint8Array, id: string): Uint8Array {
+  return id === '' ? payload : payload.subarray(1);
 }
 
 export function missingPage(recordKey: Uint8Array, page: number, type: string): KahunaError<'DATA_DAMAGED'> {

@@ -1,13 +1,8 @@
-import { type CaseGroup, casesOn, except, type Exception, type Fixture, NOT_IN_MEMORY, PLACES } from './case.ts';
+import { type CaseGroup, casesOn, except, type Exception, type Fixture, PLACES } from './case.ts';
 import { database } from './keys.ts';
 
 /** Both sizes are stored in pages. */
 const longString: Fixture = { name: 'a long string', build: (size) => [['SET', 'k', 'x'.repeat(128 * size)]] };
-
-const LOADED_WHOLE: Exception = {
-  places: NOT_IN_MEMORY,
-  reason: 'A string is in memory either completely or not at all, so any look-up of its key reads all pages.',
-};
 
 const PAGES_COPIED: Exception = { places: PLACES, reason: 'The pages of a string are stored under its key.' };
 
@@ -44,26 +39,28 @@ export const stringCases: CaseGroup = {
         { request: 'MOVE k 1', after: ['SWAPDB 0 1'] },
       ]),
     ),
-    ...except(
-      LOADED_WHOLE,
-      casesOn(longString, [
-        'STRLEN k',
-        'GETRANGE k 100 109',
-        'SUBSTR k 100 109',
-        'SETRANGE k 100 $run',
-        'APPEND k x',
-        'GETBIT k 1',
-        'SETBIT k 2 1',
-        'BITFIELD k INCRBY u8 800 1',
-        'BITFIELD_RO k GET u8 800',
-        'EXISTS k',
-        'TYPE k',
-        'EXPIRE k 1000',
-        'TTL k',
-        { request: 'SET k short', isDestructive: true },
-        { request: 'DEL k', isDestructive: true },
-      ]),
-    ),
+    ...casesOn(longString, [
+      'STRLEN k',
+      'GETRANGE k 100 109',
+      'SUBSTR k 100 109',
+      'SETRANGE k 100 $run',
+      'APPEND k x',
+      'GETBIT k 1',
+      'SETBIT k 2 1',
+      'BITFIELD k INCRBY u8 800 1',
+      'BITFIELD_RO k GET u8 800',
+      'EXISTS k',
+      'TOUCH k',
+      'MEMORY USAGE k',
+      { request: 'SETNX k short', reply: /^:0/ },
+      { request: 'SET k short XX KEEPTTL', isDestructive: true },
+      { request: 'PERSIST k', before: ['EXPIRE k 1000'] },
+      'TYPE k',
+      'EXPIRE k 1000',
+      'TTL k',
+      { request: 'SET k short', isDestructive: true },
+      { request: 'DEL k', isDestructive: true },
+    ]),
   ],
   dependOnSize: ['BITCOUNT', 'BITPOS', 'BITOP', 'LCS'],
 };

@@ -1,6 +1,6 @@
 /**
- * Clients that append to a value with many pages. After it has left memory, it cannot be loaded between two
- * evaluations. Its length is a counter.
+ * Clients that append to a value with many pages. After it has left memory, an append loads its last page, and a
+ * count of its bits loads the others. Its length is a counter.
  */
 import { type CounterOperation, checkCounter } from '../checkers/counter.ts';
 import { Actor, mustRead, type Workload } from '../workload.ts';
@@ -8,6 +8,13 @@ import type { Stage } from './stage.ts';
 
 const KEY = 'long';
 const BASE_BYTES = 300_000;
+/** The bits that are set in the letters x and y. */
+const BASE_BITS = 4;
+const APPENDED_BITS = 5;
+
+function appendCountOf(kind: CounterOperation['kind'], reply: number): number {
+  return kind === 'read' ? (reply - BASE_BITS) / APPENDED_BITS : reply - BASE_BYTES;
+}
 
 export class LongStringWorkload implements Workload {
   readonly name = 'longString';
@@ -31,10 +38,10 @@ export class LongStringWorkload implements Workload {
     while (await actor.think()) {
       const kind = actor.random.below(4) === 0 ? 'read' : 'increment';
       const { startMs, endMs, outcome } = await (kind === 'read'
-        ? actor.call('STRLEN', KEY)
+        ? actor.call('BITCOUNT', KEY)
         : actor.call('APPEND', KEY, 'y'));
       if (outcome.kind === 'failed' || (outcome.kind === 'unknown' && kind === 'read')) continue;
-      const value = outcome.kind === 'ok' ? Number(outcome.reply) - BASE_BYTES : null;
+      const value = outcome.kind === 'ok' ? appendCountOf(kind, Number(outcome.reply)) : null;
       if (value !== null) this.okCount++;
       this.#operations.push({ kind, startMs, endMs, value });
     }

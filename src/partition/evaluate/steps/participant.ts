@@ -384,7 +384,7 @@ function putNew(view: EvaluationView, name: string, record: Uint8Array, expiresA
 
 function decisionOf(view: EvaluationView, id: TransactionId): { readonly timestamp: number } | null {
   if (!view.participants.mayBeDecided(id)) return null;
-  const record = view.peek(TRANSACTION_NAMESPACE, decisionKey(view.participants, id))?.value;
+  const record = view.find(TRANSACTION_NAMESPACE, decisionKey(view.participants, id))?.value;
   if (record === undefined) return null;
   assert(isStringValue(record), 'a decision is kept as bytes');
   return decode(DECISION, toBytes(record));

@@ -53,7 +53,7 @@ function* steps(view: EvaluationView, request: CallRequest): InSteps<Reply> {
   // The transaction already has the events of these changes.
   view.outbox.clear();
   view.mayWait = false;
-  view.mayMove = false;
+  view.isForCoordinator = true;
   view.protocol = request.protocol;
   const size = new AnswerSize(view);
   const replies: Uint8Array[] = [];
