@@ -22,6 +22,8 @@ export type Feature =
   | 'globalLocks'
   /** Cross-partition requests that contend for keys go to one coordinator, whose decision logs their answers. */
   | 'forwardedTransactions'
+  /** The elements or pages of a key may be in another slot of its partition, which their id then names. */
+  | 'idSlots'
   | 'ephemeral';
 
 export interface Version {
@@ -49,7 +51,7 @@ export const VERSIONS: KnownVersions = [
     number: 4,
     dataFormat: 7,
     layouts: 'e3b0c44298fc1c14',
-    features: ['forwardedTransactions'],
+    features: ['forwardedTransactions', 'idSlots'],
   },
 ];
 

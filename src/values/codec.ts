@@ -18,7 +18,7 @@ import { ByteReader, getU64, putU64 } from '../base/bytes.ts';
 import { writeLatin1 } from '../base/latin1.ts';
 import { LargeCollection } from './collections/large.ts';
 import { PackedCollection } from './collections/packed.ts';
-import { type Assembly, malformed, type PagedHeader, type Paging, readAll } from './descriptor.ts';
+import { type Assembly, malformed, type PagedHeader, type Paging, readAll, RECORD_FLAGS } from './descriptor.ts';
 import { asBuffer, STRING_INLINE_BYTES_MAX } from './string.ts';
 import { stringDescriptor } from './string-descriptor.ts';
 import { type Collection, descriptorByNumber, descriptorOf, type Value, type ValueType } from './value.ts';
@@ -93,6 +93,11 @@ export function encodeKeyRecord(value: Value, expiresAtMs: number): Uint8Array {
   const end = encodeKeyRecordInto(bytes, 0, value, expiresAtMs);
   assert(end === bytes.length, `a record of ${end} bytes was sized as ${bytes.length}`);
   return bytes;
+}
+
+/** True if the ids in a key record name the slot of their records. Decodes nothing else. */
+export function hasIdSlots(payload: Uint8Array): boolean {
+  return ((payload[1] ?? 0) & RECORD_FLAGS.idSlots) !== 0;
 }
 
 /** Copies the data that it keeps, so `payload` may be reused. Throws KahunaError 'VALUE_MALFORMED'. */

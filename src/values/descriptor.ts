@@ -4,9 +4,14 @@
  */
 import type { ByteReader } from '../base/bytes.ts';
 import { KahunaError } from '../base/errors.ts';
+import { SLOT_COUNT } from '../base/ids.ts';
+import { ID_BYTES, ID_SLOT_BYTES, namesSlot, slotOfId } from '../base/subrecord-ids.ts';
 
-/** The flags of a key record that belong to its type. `subrecords`: its elements or pages have records under an id. */
-export const RECORD_FLAGS = { subrecords: 4, fieldTtls: 8, storedOrder: 16 } as const;
+/**
+ * The flags of a key record that belong to its type. `subrecords`: its elements or pages have records under an id.
+ * `idSlots`: its ids end in the slot of their records (base/subrecord-ids.ts).
+ */
+export const RECORD_FLAGS = { subrecords: 4, fieldTtls: 8, storedOrder: 16, idSlots: 128 } as const;
 
 export interface TypeDescriptor<Name extends string, V> {
   /** The `type` of its values, and the reply of TYPE. */
@@ -69,6 +74,19 @@ export const WORD_BYTES = 8;
 /** The memory of a string with one byte per character: a header of two words, and the characters in whole words. */
 export function stringBytes(text: string): number {
   return (2 + Math.ceil(text.length / WORD_BYTES)) * WORD_BYTES;
+}
+
+/** The flags of a record whose subrecords are stored under this id. */
+export function idFlags(id: string): number {
+  return RECORD_FLAGS.subrecords | (namesSlot(id) ? RECORD_FLAGS.idSlots : 0);
+}
+
+export function readId(reader: ByteReader, flags: number): string {
+  const id = String.fromCharCode(
+    ...reader.bytes(ID_BYTES + ((flags & RECORD_FLAGS.idSlots) === 0 ? 0 : ID_SLOT_BYTES)),
+  );
+  if (slotOfId(id, 0) >= SLOT_COUNT) throw malformed(`an id names the slot ${slotOfId(id, 0)}`);
+  return id;
 }
 
 /** Reads to the end; turns errors of the reader into 'VALUE_MALFORMED'. */

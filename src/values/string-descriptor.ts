@@ -2,24 +2,24 @@
  * Strings as a value type. A short string is not an object, so codec.ts and memory.ts handle it without a call. The
  * body of its key record is its bytes, at most STRING_INLINE_BYTES_MAX. The body of a paged string is
  *
- *   u32 length > STRING_INLINE_BYTES_MAX | u32 PAGE_BYTES | with the flag `subrecords`: 10 bytes id
+ *   u32 length > STRING_INLINE_BYTES_MAX | u32 PAGE_BYTES | with the flag `subrecords`: 10 bytes id, 12 with `idSlots`
  *
  * A page record holds the bytes of its page, and is empty for a page of zeros.
  */
 import { assert } from '../base/assert.ts';
 import { putU32 } from '../base/bytes.ts';
 import { writeLatin1 } from '../base/latin1.ts';
-import { COLLECTION_ID_BYTES } from './collections/large.ts';
-import { type Assembly, malformed, type Paging, RECORD_FLAGS, type TypeDescriptor, WORD_BYTES } from './descriptor.ts';
 import {
-  latin1,
-  PAGE_BYTES,
-  pageCountOf,
-  PagedString,
-  pageSizeOf,
-  STRING_INLINE_BYTES_MAX,
-  ZERO_PAGE,
-} from './string.ts';
+  type Assembly,
+  idFlags,
+  malformed,
+  type Paging,
+  readId,
+  RECORD_FLAGS,
+  type TypeDescriptor,
+  WORD_BYTES,
+} from './descriptor.ts';
+import { PAGE_BYTES, pageCountOf, PagedString, pageSizeOf, STRING_INLINE_BYTES_MAX, ZERO_PAGE } from './string.ts';
 
 /** A Buffer, its ArrayBuffer and the underlying allocation, without the bytes themselves. */
 const PAGE_OVERHEAD_BYTES = 216;
@@ -38,7 +38,8 @@ const paging: Paging<PagedString, Uint8Array> = {
     const pageBytes = reader.u32();
     if (byteLength <= STRING_INLINE_BYTES_MAX || pageBytes !== PAGE_BYTES)
       throw malformed(`a paged string of ${byteLength} bytes in pages of ${pageBytes}`);
-    const id = (flags & RECORD_FLAGS.subrecords) === 0 ? '' : latin1(reader.bytes(COLLECTION_ID_BYTES));
+    if (flags === RECORD_FLAGS.idSlots) throw malformed('a string without an id names a slot');
+    const id = flags === 0 ? '' : readId(reader, flags);
     return {
       id,
       firstPage: 0,
@@ -52,8 +53,8 @@ const paging: Paging<PagedString, Uint8Array> = {
 export const stringDescriptor: TypeDescriptor<'string', PagedString> = {
   name: 'string',
   number: 1,
-  allowedFlags: RECORD_FLAGS.subrecords,
-  flags: ({ id }) => (id === '' ? 0 : RECORD_FLAGS.subrecords),
+  allowedFlags: RECORD_FLAGS.subrecords | RECORD_FLAGS.idSlots,
+  flags: ({ id }) => (id === '' ? 0 : idFlags(id)),
   size: ({ id }) => 8 + id.length,
   write(target, offset, { byteLength, id }) {
     putU32(target, offset, byteLength);

@@ -101,6 +101,7 @@ export class TestLeader implements LeaderHost {
   isBackedUpByShort = false;
   isReported = false;
   readsNewFormat = true;
+  hasFeature = (): boolean => this.readsNewFormat;
   longUncommittedBytes = 0;
   graceUntilMs = Number.NEGATIVE_INFINITY;
   noteProgress = (): void => undefined;

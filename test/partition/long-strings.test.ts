@@ -129,7 +129,7 @@ describe('a long string that is staged', () => {
     for (const [key = '', letter = ''] of ['cc', 'dd', 'ed', 'gf'])
       assert.equal(await leader.ask('GET', `{t}${key}`), `$${LENGTH} ${valueOf(letter)}`);
     assert.equal(await leader.ask('MOVE', '{t}h', '1'), ':0');
-    assert.equal(await recordsUnderIds(leader), 2 * (PAGE_COUNT + 1), 'those of c and d');
+    assert.equal(await recordsUnderIds(leader), 5 * (PAGE_COUNT + 1), 'those of c, d, e, g and h');
   });
 
   it('leaves nothing if it is not set, its client has gone, or its leader is lost', async () => {

@@ -83,6 +83,7 @@ class Group {
       random,
       timeLagMs: () => 0,
       readsNewFormat: () => false,
+      hasFeature: () => false,
       publish: nothing,
       wake: nothing,
       wakeAt: (atMs) => {

@@ -3,6 +3,8 @@
  * far as bytes can tell, every mutation (a mutation either is refused or is another value's one encoding).
  */
 import assert from 'node:assert/strict';
+import { withSlot } from '../../src/base/subrecord-ids.ts';
+import { withIds } from '../../src/values/stored-ids.ts';
 import fc from 'fast-check';
 import { KahunaError } from '../../src/base/errors.ts';
 import {
@@ -34,6 +36,8 @@ import {
 import type { Value } from '../../src/values/value.ts';
 
 const EXPIRY = 1_700_000_000_123;
+
+const inSlot = (id: string): string => withSlot(id, 16_383);
 
 function hex(value: Value, expiresAtMs = 0): string {
   return Buffer.from(encodeKeyRecord(value, expiresAtMs)).toString('hex');
@@ -148,6 +152,11 @@ describe('stored values', () => {
     assert.equal(hex('abc', EXPIRY), '01017b68e5cf8b010000616263');
     assert.equal(hex(stringFromBytes(Buffer.alloc(40_000))), '0102409c000000400000');
     assert.equal(hex(underId), `0106${'409c000000400000'}${'808182838485868788ff'}`);
+    assert.equal(hex(withIds(underId, inSlot)), `0186${'409c000000400000'}${'808182838485868788ff'}3fff`);
+    assert.equal(
+      hex(withIds(new LargeCollection('zset', orderedSet), inSlot)),
+      `0494${'808182838485868788ff'}3fff${'04030201'}ac02f0a20400${'909192939495969798fe'}3fff`,
+    );
     assert.equal(hex(freeLock), '100002010000000000000000000000000000000000000000000000');
     assert.equal(hex(lock), '100007000000000000007b68e5cf8b01000000008056febc1800016d65ff');
     assert.equal(hex(passedLock), '100007000000000000007b68e5cf8b01000000008056febc18000201008056febc18006d65');

@@ -390,6 +390,7 @@ export class NodeComponents {
       encodingLimits: () => settings.values,
       timeLagMs: () => (isDurable ? timeLag.ms : 0),
       readsNewFormat: () => version.has('indirectRecords'),
+      hasFeature: (feature) => version.has(feature),
       publish: (announcements) => this.pubsub.publishAll(announcements),
       wake: (replica) => engine.wake(replica),
       wakeAt: (atMs) => engine.wakeAt(atMs),

@@ -70,6 +70,8 @@ export function defineCommand(
     readonly countsLookups?: boolean;
     /** Only for exceptions: commands in O(1) never run long, all others may. */
     readonly mayRunLongFrom?: number;
+    /** Only for exceptions: commands of the groups that work on collections may, unless they block. */
+    readonly mayDetach?: true;
     /** Only for exceptions: reads that never run long are quick, all others are not. */
     readonly isQuickRead?: true;
     /** Only for exceptions: quick reads return no time, all other commands may. */
@@ -88,7 +90,9 @@ export function defineCommand(
     mayRunLongFrom,
     ...spec,
     isQuickRead,
-    mayDetach: COLLECTION_GROUPS.includes(group) && !flags.includes('blocking') && !name.startsWith('%'),
+    mayDetach:
+      definition.mayDetach ??
+      (COLLECTION_GROUPS.includes(group) && !flags.includes('blocking') && !name.startsWith('%')),
     storesArgument: definition.storesArgument ?? false,
     origin: name.startsWith('%') ? 'node' : 'client',
     isStep: name.startsWith('%TX'),

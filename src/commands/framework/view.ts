@@ -12,6 +12,7 @@ import type { LargeCollection } from '../../values/collections/large.ts';
 import type { WantedRange } from '../../values/collections/name-ranges.ts';
 import type { WantedSample } from '../../values/collections/samples.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
+import type { StoredApart } from '../../values/stored-ids.ts';
 import type { ByteRange } from '../../values/string.ts';
 import type { Namespace, Value } from '../../values/value.ts';
 import type { Args } from './args.ts';
@@ -126,10 +127,10 @@ interface LargeElements {
    */
   setElement(namespace: Namespace, key: string, name: string, payload: string | undefined): LargeCollection;
   /**
-   * Gives the collection and its expiry to another key, and deletes the first key. False, and nothing changes, if the
-   * elements would have to be copied.
+   * Gives the collection, or a long string, and its expiry to another key, and deletes the first key. False, and
+   * nothing changes, if the elements or pages would have to be copied.
    */
-  moveElements?(from: KeyRef, to: KeyRef, collection: LargeCollection): boolean;
+  moveElements?(from: KeyRef, to: KeyRef, value: StoredApart): boolean;
   /** Sets the state of the collection. */
   setElementState(namespace: Namespace, key: string, state: string): LargeCollection;
 }

@@ -3,6 +3,8 @@ import { ENTRIES_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { fieldExpiryOf, hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
+import { isStoredApart } from '../../values/stored-ids.ts';
+import { ALL_BYTES } from '../../values/string.ts';
 import type { KeyRef } from '../collections/elements.ts';
 import { takeSteps } from '../framework/steps.ts';
 import type { KeyObject, View } from '../framework/view.ts';
@@ -23,7 +25,7 @@ export function copyKey(
   return end();
 }
 
-/** Like `copyKey`, and deletes the first key. */
+/** Like `copyKey`, and deletes the first key. A string may be partial. */
 export function moveKey(
   view: View,
   from: KeyRef & { readonly object: KeyObject },
@@ -31,7 +33,8 @@ export function moveKey(
   end: () => Reply,
 ): Reply {
   const { value } = from.object;
-  if (value instanceof LargeCollection && view.moveElements?.(from, to, value) === true) return end();
+  if (isStoredApart(value) && view.moveElements?.(from, to, value) === true) return end();
+  view.loadBytes?.(from.namespace, from.key, ALL_BYTES);
   return copyKey(view, from, to, () => {
     view.remove(from.namespace, from.key);
     return end();

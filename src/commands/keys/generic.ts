@@ -109,6 +109,7 @@ const rename = defineCommand({
   complexity: 'O(1)',
   flags: ['write'],
   keyUses: [TAKES, REPLACES],
+  mayDetach: true,
   args: [key(), key('newkey')],
   run: (view, args): Reply => move(view, args, { onlyIfAbsent: false, reply: OK }),
 });
@@ -121,6 +122,7 @@ const renamenx = defineCommand({
   complexity: 'O(1)',
   flags: ['write', 'fast'],
   keyUses: [TAKES, CREATES],
+  mayDetach: true,
   args: [key(), key('newkey')],
   run: (view, args): Reply => move(view, args, { onlyIfAbsent: true, reply: 1 }),
 });
@@ -130,7 +132,7 @@ function move(view: View, args: Args, options: { readonly onlyIfAbsent: boolean;
   const from = args.key();
   const to = args.key();
   const { onlyIfAbsent, reply } = options;
-  const object = view.find(args.database, from) ?? fail(NO_SUCH_KEY);
+  const object = view.find(args.database, from, 'partial') ?? fail(NO_SUCH_KEY);
   if (from === to) return onlyIfAbsent ? 0 : reply;
   if (onlyIfAbsent && view.find(args.database, to, 'partial') !== undefined) return 0;
   return moveKey(view, { namespace: args.database, key: from, object }, { namespace: args.database, key: to }, () => {
@@ -208,7 +210,7 @@ const moveCommand = defineCommand({
     const name = args.key();
     const database = readNamespace(view, args);
     if (database === args.database) fail(SAME_OBJECT);
-    const object = view.find(args.database, name);
+    const object = view.find(args.database, name, 'partial');
     if (object === undefined || view.find(database, name, 'partial') !== undefined) return 0;
     return moveKey(view, { namespace: args.database, key: name, object }, { namespace: database, key: name }, () => {
       view.notify('move_from', args.database, name);

@@ -19,6 +19,9 @@ import type { KeyspaceStats } from './keyspace-stats.ts';
 import type { StagedContent } from './staged-content.ts';
 import type { ResidentKey } from './resident-key.ts';
 
+/** The features of cluster versions that change what a leader writes. */
+export type RecordFeature = 'idSlots';
+
 /** The disks of the replicas, as their leader sees them (replica/replica-disk.ts). */
 export interface PartitionDisks extends DiskView {
   /** True while no data may be added. */
@@ -42,7 +45,7 @@ export interface EvaluationHost {
   readonly ephemeral?: EphemeralView | undefined;
   /** Set for all other groups. */
   readonly disks?: PartitionDisks | undefined;
-  readonly data: Pick<DataStore, 'hasHistory' | 'trimsVersions'>;
+  readonly data: Pick<DataStore, 'hasHistory' | 'hasRetention' | 'trimsVersions'>;
   readonly log: Logger;
   readonly transactionTag: string;
   readonly commandTimeoutMs: number;
@@ -51,6 +54,8 @@ export interface EvaluationHost {
   /** The state of the partition as of the last applied log entry. */
   readonly appliedState: PartitionState;
   slotOf(key: string): number;
+  /** True if the version of the cluster allows these records (cluster/versions.ts). */
+  hasFeature(feature: RecordFeature): boolean;
   /** A transaction was prepared or decided, or a new leader has taken over the open transactions of earlier ones. */
   transactionOpened(): void;
   /** Reports that long-running work is making progress. */

@@ -10,9 +10,10 @@
  * Hot path (bench: compat/bench, GET and SET).
  */
 import { mustExist } from '../../base/assert.ts';
-import type { LogIndex, Timestamp } from '../../base/ids.ts';
+import type { LogIndex, Slot, Timestamp } from '../../base/ids.ts';
 import { isPauseDue } from '../../base/pause.ts';
 import type { Random } from '../../base/platform.ts';
+import { slotOfId } from '../../base/subrecord-ids.ts';
 import type { Args } from '../../commands/framework/args.ts';
 import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
 import { KEY_EVENTS, type KeyEventName } from '../../commands/framework/key-events.ts';
@@ -32,9 +33,11 @@ import type { ErrorReply, Protocol, Reply } from '../../resp/reply.ts';
 import { isCollection } from '../../values/codec.ts';
 import { fieldExpiryOf, hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { fitted, type LargeCollection } from '../../values/collections/large.ts';
+import type { StoredApart } from '../../values/stored-ids.ts';
 import { ALL_BYTES, type ByteRange } from '../../values/string.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace, type Value } from '../../values/value.ts';
 import type { PartitionState } from '../records/partition-state.ts';
+import { isAcross } from '../records/separated-keys.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
 import { CommitClock } from './commit-clock.ts';
 import type { EvaluationContext } from './evaluation-context.ts';
@@ -74,6 +77,8 @@ export class EvaluationView implements View {
   hasPriority = false;
   /** True if the changes are sent to a coordinator, which needs all elements or pages of each new value. */
   isForCoordinator = false;
+  /** The first slot that leaves the partition in a split that is under way; null if there is none. */
+  splitAt: Slot | null = null;
   script: RunningScript | null = null;
   /** True if the answer may leave at once, because its receiver validates it before relying on it. */
   isUnconfirmed = false;
@@ -119,7 +124,7 @@ export class EvaluationView implements View {
     this.changes = new KeyChanges(context, { residents, namespaces, clock });
     this.stored = new StoredKeys(context, { residents, namespaces, clock });
     this.#elements = new StoredElements(context, residents, this.changes.undoLog);
-    this.#pages = new StoredPages(context.host.reader, residents);
+    this.#pages = new StoredPages(context.host.reader, residents, this.changes.undoLog);
     this.participants = new LocalParticipants(context, residents, clock);
     this.reads = new KeyReads(context, { residents, namespaces, clock }, this.stored, this.participants);
     const { reads, changes, participants } = this;
@@ -427,16 +432,22 @@ export class EvaluationView implements View {
     return collection;
   }
 
-  moveElements(from: KeyName, to: KeyName, collection: LargeCollection): boolean {
-    const { host } = this.#context;
-    // The task that stores an order follows the key, not the collection.
-    const isOrderBegun = collection.storedOrder?.isComplete === false;
-    if (this.isForCoordinator || isOrderBegun || host.slotOf(from.key) !== host.slotOf(to.key)) return false;
+  moveElements(from: KeyName, to: KeyName, value: StoredApart): boolean {
+    if (this.isForCoordinator || !this.#mayMove(value, from.key, to.key)) return false;
     const source = this.#toChange(from.namespace, from.key);
     const target = this.#toReplace(to.namespace, to.key);
-    this.changes.move(collection, source, target);
+    this.changes.move(value, source, target);
     this.#accessed(target);
     return true;
+  }
+
+  /** False if the records of the value must not stay in their slot (leader/relocations.ts). */
+  #mayMove({ id }: StoredApart, from: string, to: string): boolean {
+    const { host } = this.#context;
+    const slot = host.slotOf(to);
+    if (this.splitAt !== null && isAcross(this.splitAt, slot, slotOfId(id, host.slotOf(from)))) return false;
+    // A split would have to wait until the version that is written now is no longer retained.
+    return slot === host.slotOf(from) || (host.hasFeature('idSlots') && !host.data.hasRetention);
   }
 
   /** Replaces the key's large collection with a changed copy; see KeyChanges. */

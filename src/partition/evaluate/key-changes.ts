@@ -13,11 +13,13 @@
  */
 import { assert } from '../../base/assert.ts';
 import type { Timestamp } from '../../base/ids.ts';
+import { withSlot } from '../../base/subrecord-ids.ts';
 import type { Savepoint } from '../../commands/framework/view.ts';
 import { isCollection } from '../../values/codec.ts';
 import { LargeCollection, newCollectionId, type StoredOrder } from '../../values/collections/large.ts';
 import { PackedCollection, SMALL_BYTES_MAX } from '../../values/collections/packed.ts';
 import { PagedString, pagesIdOf } from '../../values/string.ts';
+import { idsOf, isStoredApart, type StoredApart, withIds } from '../../values/stored-ids.ts';
 import { type Collection, DATABASE_COUNT, type Namespace, type Value } from '../../values/value.ts';
 import { ALL_DATABASES, type HoldState } from '../records/entry-format.ts';
 import { NO_HOLDS } from '../records/partition-state.ts';
@@ -32,8 +34,10 @@ import {
   deleteRecord,
   type ElementTarget,
   moveMember,
+  needsId,
   putElementRecord,
   putKeyRecords,
+  putPageRecords,
 } from './record-writer.ts';
 import type { ResidentTable } from './resident.ts';
 import type { ResidentKey } from './resident-key.ts';
@@ -47,14 +51,6 @@ const UNSAVED_BYTES = SMALL_BYTES_MAX + 128;
 const EXPIRED_PER_LOOKUP = 100;
 /** The element without a name records which key owns the collection. */
 const OWNER = '';
-
-/** A value whose elements or pages are stored under an id. */
-type StoredApart = Pick<LargeCollection | PagedString, 'id'>;
-
-/** The elements of a collection, and its stored order if it has one. */
-function storedParts(collection: LargeCollection): readonly StoredApart[] {
-  return collection.storedOrder === null ? [collection] : [collection, collection.storedOrder];
-}
 
 /** The components of the leader state that a change affects. */
 export interface ChangedState {
@@ -161,8 +157,11 @@ export class KeyChanges {
   /** `forgetsPast`: point-in-time reads find no earlier version. */
   put(resident: ResidentKey, given: Value, expiresAtMs: number, forgetsPast: boolean): void {
     if (!this.isDecided) this.#batch.mustTakeChange(this.unsavedBytes);
+    this.#put(resident, given instanceof PagedString ? this.#placed(resident, given) : given, expiresAtMs, forgetsPast);
+  }
+
+  #put(resident: ResidentKey, value: Value, expiresAtMs: number, forgetsPast: boolean): void {
     const { value: old, version, unsaved } = resident;
-    const value = given instanceof PagedString ? this.#placed(resident, given) : given;
     const { timestamp } = this.#clock;
     const undo = this.#remember(resident);
     if (old === undefined) this.#namespaces.count(resident, 1);
@@ -178,7 +177,7 @@ export class KeyChanges {
       this.#defer(resident, undo);
     } else {
       resident.unsaved = null;
-      if (value instanceof PagedString && value.id !== '' && value.id !== pagesIdOf(old)) this.#own(resident, value);
+      if (value instanceof PagedString && value.id !== '' && value.id !== pagesIdOf(old)) this.#own(resident, value.id);
       if (unsaved === null) this.#putRecords(resident, old, version, forgetsPast);
       else this.#putRecords(resident, unsaved.value, unsaved.version, forgetsPast);
     }
@@ -189,7 +188,7 @@ export class KeyChanges {
 
   /**
    * Returns the string with the location of its pages: either they are stored already, or they go where those of the
-   * key's present value are.
+   * key's present value are, or they are written here under a new id.
    */
   #placed(resident: ResidentKey, value: PagedString): PagedString {
     // Missing pages cannot be written anywhere else.
@@ -198,10 +197,16 @@ export class KeyChanges {
     if (this.#host.data.trimsVersions) return value.under('');
     const slot = this.#host.slotOf(resident.key);
     const found = this.stagedStrings.find((one) => one.slot === slot && one.isPagesOf(value));
-    if (found === undefined) return value.under(pagesIdOf(resident.value));
-    // An id belongs to one key: a copy within the same evaluation has pages of its own.
-    this.stagedStrings = this.stagedStrings.filter((one) => one !== found);
-    return value.under(found.id);
+    if (found !== undefined) {
+      // An id belongs to one key: a copy within the same evaluation has pages of its own.
+      this.stagedStrings = this.stagedStrings.filter((one) => one !== found);
+      return value.under(found.id);
+    }
+    if (!needsId(value, resident.value) || !this.#host.hasFeature('idSlots'))
+      return value.under(pagesIdOf(resident.value));
+    const id = newCollectionId(this.#host.random);
+    putPageRecords(this.#batch, { slot, id, timestamp: this.#clock.timestamp }, value);
+    return value.under(id);
   }
 
   /** The key or one of its elements may expire earlier than scheduled. */
@@ -230,8 +235,7 @@ export class KeyChanges {
     resident.expiresAtMs = 0;
     resident.version = timestamp;
     resident.changedIndex = this.#batch.index;
-    const isStoredApart = old instanceof LargeCollection || (old instanceof PagedString && old.id !== '');
-    if (isStoredApart && !isMoved) this.#leave(resident, old);
+    if (isStoredApart(old) && !isMoved) this.#leave(resident, old);
     this.#residents.charge(resident);
     this.touched.push(resident);
     this.#residents.tombstones.add(resident);
@@ -297,7 +301,7 @@ export class KeyChanges {
     const before = collection.set(name, payload);
     undo.element = name;
     undo.payload = before;
-    const target = this.#elementTarget(resident, collection, collection.storedName(name), before !== undefined);
+    const target = this.#elementTarget(resident, collection.id, collection.storedName(name), before !== undefined);
     if (payload !== undefined) putElementRecord(this.#batch, target, payload);
     else if (before !== undefined) deleteElementRecord(this.#batch, target);
     if (collection.storedOrder !== null && collection.isOrdered(name)) {
@@ -334,12 +338,30 @@ export class KeyChanges {
     this.schedule(resident);
   }
 
-  /** Gives a large collection and its expiry to another key of the same slot. The elements keep their records. */
-  move(collection: LargeCollection, from: ResidentKey, to: ResidentKey): void {
-    const { expiresAtMs } = from;
-    for (const { id } of storedParts(collection)) this.moved.add(id, this.#batch.index);
-    this.put(to, collection, expiresAtMs, false);
+  /** Gives a value and its expiry to another key. Its elements or pages keep their records, and so their slot. */
+  move(held: StoredApart, from: ResidentKey, to: ResidentKey): void {
+    if (!this.isDecided) this.#batch.mustTakeChange(this.unsavedBytes);
+    const slot = this.#host.slotOf(from.key);
+    const isSameSlot = slot === this.#host.slotOf(to.key);
+    // This need not be undone: the new ids are valid for the old key too.
+    const value = withIds(held, (id) => (isSameSlot ? id : withSlot(id, slot)));
+    for (const id of idsOf(value)) this.moved.add(id, this.#batch.index);
+    this.#put(to, value, from.expiresAtMs, false);
     this.delete(from, true);
+  }
+
+  /**
+   * Points the key at copies of its elements or pages, which LevelDB holds under other ids. Earlier versions of the key
+   * keep the old ids, so this is a new version. Only outside of requests, because it is not undone.
+   */
+  relocate(resident: ResidentKey, held: StoredApart, copyOf: (id: string) => string): void {
+    if (held instanceof PagedString) {
+      this.#put(resident, withIds(held, copyOf), resident.expiresAtMs, false);
+      return;
+    }
+    this.#change(resident);
+    this.#leave(resident, held);
+    for (const id of idsOf(withIds(held, copyOf))) this.#own(resident, id);
   }
 
   /** Attaches the stored order of a sorted set to its key. Every member must have a record in that order. */
@@ -347,7 +369,7 @@ export class KeyChanges {
     // The version stays: what the key holds does not change.
     const undo = this.#remember(resident);
     resident.changedIndex = this.#batch.index;
-    this.#own(resident, order);
+    this.#own(resident, order.id);
     this.#defer(resident, undo);
     collection.storedOrder = { ...order, isComplete: true };
   }
@@ -376,14 +398,14 @@ export class KeyChanges {
   /** Its elements, which were in memory only, get records, unless they were staged or come from another key. */
   #storeElements(resident: ResidentKey, collection: LargeCollection): void {
     if (this.moved.has(collection.id)) {
-      for (const part of storedParts(collection)) this.#own(resident, part, true);
+      for (const id of idsOf(collection)) this.#own(resident, id);
       return;
     }
     const isWritten = collection.id !== '';
     collection.storedOrder = null;
     assert(!isWritten || this.#context.staged.keeps(collection.id), 'two keys hold one collection');
     if (!isWritten) collection.id = newCollectionId(this.#host.random);
-    const { slot, id, timestamp } = this.#own(resident, collection);
+    const { slot, id, timestamp } = this.#own(resident, collection.id);
     if (isWritten) return;
     for (const [name, payload] of collection.entries()) {
       const storedName = collection.storedName(name);
@@ -392,28 +414,23 @@ export class KeyChanges {
   }
 
   /** Writes the owner record, which names the key that owns the elements or pages under an id. */
-  #own(resident: ResidentKey, value: StoredApart, isReplaced = false): ElementTarget {
-    const owner = this.#elementTarget(resident, value, OWNER, isReplaced);
+  #own(resident: ResidentKey, id: string): ElementTarget {
+    const owner = this.#elementTarget(resident, id, OWNER, this.moved.has(id));
     putElementRecord(this.#batch, owner, String.fromCharCode(resident.namespace) + resident.key);
     return owner;
   }
 
   /** The key no longer holds the value. Its elements or pages are deleted later, incrementally (leader/sweeper.ts). */
   #leave(resident: ResidentKey, value: StoredApart): void {
-    if (value instanceof LargeCollection && value.storedOrder?.isComplete === true)
-      this.#leave(resident, value.storedOrder);
-    const target = this.#elementTarget(resident, value, OWNER);
-    deleteElementRecord(this.#batch, target);
-    const dead = { slot: target.slot, id: value.id, index: this.#batch.index };
-    this.#context.sweeper.reclaim(dead, this.#host.clock.monotonicMs());
+    for (const id of idsOf(value)) {
+      const target = this.#elementTarget(resident, id, OWNER);
+      deleteElementRecord(this.#batch, target);
+      const dead = { slot: target.slot, id, index: this.#batch.index };
+      this.#context.sweeper.reclaim(dead, this.#host.clock.monotonicMs());
+    }
   }
 
-  #elementTarget(
-    { key, version }: ResidentKey,
-    { id }: StoredApart,
-    storedName: string,
-    isReplaced = true,
-  ): ElementTarget {
+  #elementTarget({ key, version }: ResidentKey, id: string, storedName: string, isReplaced = true): ElementTarget {
     return { slot: this.#host.slotOf(key), id, storedName, timestamp: version, isReplaced };
   }
 

@@ -1,19 +1,21 @@
 /**
- * Large collections that have moved to another key of their slot, in entries that LevelDB does not hold yet. Until it
- * does, their stored owner record names a key that no longer holds them, so the sweeper must not take them for deleted.
+ * Large collections and long strings that have moved to another key, in entries that LevelDB does not hold yet. Until
+ * it does, their stored owner record names a key that no longer holds them, so the sweeper must not take them for
+ * deleted.
  */
 import type { LogIndex } from '../../base/ids.ts';
+import { bareId } from '../../base/subrecord-ids.ts';
 
 export class MovedCollections {
   /** By the id under which the elements are stored, the entry of the last move. */
   readonly #indexes = new Map<string, LogIndex>();
 
   add(id: string, index: LogIndex): void {
-    this.#indexes.set(id, index);
+    this.#indexes.set(bareId(id), index);
   }
 
   has(id: string): boolean {
-    return this.#indexes.has(id);
+    return this.#indexes.has(bareId(id));
   }
 
   /** LevelDB holds everything up to `appliedIndex`. */

@@ -22,13 +22,15 @@ import { markHistoryStart, SEAL_BYTES } from '../../storage/data/records.ts';
 import { changedPages, encodedSize, encodeKeyRecordInto, type PageChange } from '../../values/codec.ts';
 import { fieldExpiryOf, storedPayload } from '../../values/collections/field-ttl.ts';
 import { orderKeyOf } from '../../values/collections/stored-order.ts';
-import { PAGE_BYTES, pagesIdOf } from '../../values/string.ts';
+import { PAGE_BYTES, PagedString, pagesIdOf } from '../../values/string.ts';
 import type { Namespace, Value } from '../../values/value.ts';
 import { CHANGE_OPS } from '../records/entry-format.ts';
 import type { Batch } from './batch.ts';
 
 /** With this many pages or more, their size is reserved in the batch in advance. */
 const MANY_PAGES = 64;
+/** A string with more pages stores them under an id. Shorter ones are cheap to copy, and need no sweep when deleted. */
+const KEY_PAGES_MAX = 16;
 const COMMON_KEY_BYTES = 64;
 /** Size of a page's change besides the record's key and content: page number, seal, and the head of the change. */
 const PAGE_OVERHEAD_BYTES = 64;
@@ -154,6 +156,41 @@ export function putPageRecord(
   putPage(batch, { key: encodeElementKey(slot, id, u32Text(index)), hasFlags: true, timestamp, replaces: 0 }, payload);
 }
 
+/** All pages of a string, under a new id. */
+export function putPageRecords(
+  batch: Batch,
+  target: Pick<ElementTarget, 'slot' | 'id' | 'timestamp'>,
+  value: PagedString,
+): void {
+  const pages = changedPages(undefined, value);
+  expectPages(batch, pages, elementKeyBytes(target.id, ''));
+  for (const { index, payload } of pages) if (payload !== null) putPageRecord(batch, target, index, payload);
+}
+
+/**
+ * True if the pages should go under a new id, with which the string is renamed without copying them. A long string
+ * whose pages are under its key gets an id only when they are all written anyway.
+ */
+export function needsId({ pages }: PagedString, old: Value | undefined): boolean {
+  if (pages.length <= KEY_PAGES_MAX) return false;
+  if (!(old instanceof PagedString)) return true;
+  const { id, heldPages } = old;
+  return id === '' && (heldPages.length <= KEY_PAGES_MAX || !heldPages.some((page, i) => page === pages[i]));
+}
+
+/** Writes a record with any payload, or deletes it (null). The store may or may not have it. */
+export function writeRecord(batch: Batch, key: Uint8Array, timestamp: Timestamp, payload: Uint8Array | null): void {
+  if (payload === null) deleteRecord(batch, key, timestamp, timestamp - 1);
+  else putPage(batch, { key, hasFlags: false, timestamp, replaces: timestamp - 1 }, payload);
+}
+
+function expectPages(batch: Batch, pages: readonly PageChange[], keyBytes: number): void {
+  if (pages.length <= MANY_PAGES) return;
+  let bytes = pages.length * (keyBytes + PAGE_OVERHEAD_BYTES);
+  for (const { payload } of pages) bytes += payload?.length ?? 0;
+  batch.expect(bytes);
+}
+
 interface PageTarget {
   readonly key: Uint8Array;
   /** A byte of flags, as elements have it, comes before the page. */
@@ -184,7 +221,7 @@ function pagesToWrite(
 ): { readonly id: string; readonly pages: readonly PageChange[] } {
   const [oldId, id] = [pagesIdOf(old), pagesIdOf(value)];
   if (oldId === id) return { id, pages: changedPages(old, value) };
-  // The pages of a new id were staged, and those of an old one are deleted later (leader/sweeper.ts).
+  // The pages of a new id are written already, and those of an old one are deleted later (leader/sweeper.ts).
   if (id !== '') return { id: '', pages: changedPages(oldId === '' ? old : undefined, undefined) };
   return { id, pages: changedPages(undefined, value) };
 }
@@ -196,11 +233,7 @@ function writePages(
 ): void {
   const { slot, timestamp, replaces } = target;
   const { id, pages } = pagesToWrite(change.old, change.value);
-  if (pages.length > MANY_PAGES) {
-    let bytes = pages.length * (change.key.length + PAGE_OVERHEAD_BYTES);
-    for (const { payload } of pages) bytes += payload?.length ?? 0;
-    batch.expect(bytes);
-  }
+  expectPages(batch, pages, change.key.length);
   for (const { index, payload } of pages) {
     const hasFlags = id !== '';
     const key = hasFlags ? encodeElementKey(slot, id, u32Text(index)) : encodePageKey(change.key, index);

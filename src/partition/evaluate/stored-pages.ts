@@ -11,14 +11,17 @@ import type { RecordReader } from '../records/record-reader.ts';
 import { Suspend } from './evaluation-interrupts.ts';
 import type { ResidentTable } from './resident.ts';
 import type { ResidentKey } from './resident-key.ts';
+import type { UndoLog } from './undo-log.ts';
 
 export class StoredPages {
   readonly #reader: RecordReader;
   readonly #residents: ResidentTable;
+  readonly #undoLog: UndoLog;
 
-  constructor(reader: RecordReader, residents: ResidentTable) {
+  constructor(reader: RecordReader, residents: ResidentTable, undoLog: UndoLog) {
     this.#reader = reader;
     this.#residents = residents;
+    this.#undoLog = undoLog;
   }
 
   /** Loads the pages with these bytes, if the key holds a string. Throws Suspend if many are missing. */
@@ -27,7 +30,10 @@ export class StoredPages {
     if (!isPartialString(value)) return;
     const missing = value.missingIn(bytes, SYNCHRONOUS_PAGES_MAX + 1);
     if (missing.length === 0) return;
-    if (missing.length > SYNCHRONOUS_PAGES_MAX) throw new Suspend({ kind: 'pages', name: resident, bytes });
+    if (missing.length > SYNCHRONOUS_PAGES_MAX) {
+      // The pages are loaded after the evaluation is undone, when a string that it has moved is at its old key.
+      throw new Suspend({ kind: 'pages', name: this.#undoLog.firstOwnerOf(value.id) ?? resident, bytes });
+    }
     this.#reader.readPages(resident, value, missing, new PageDecoder(value.byteLength, false));
     this.#residents.charge(resident);
   }

@@ -3,6 +3,8 @@
  * are reused.
  */
 import type { LogIndex, Timestamp } from '../../base/ids.ts';
+import { bareId } from '../../base/subrecord-ids.ts';
+import { pagesIdOf } from '../../values/string.ts';
 import type { Value } from '../../values/value.ts';
 import type { ResidentKey, SavedKey } from './resident-key.ts';
 
@@ -106,6 +108,14 @@ export class UndoLog {
   /** The first changed key that held this value, which holds it again once the evaluation is undone. */
   firstHolderOf(value: Value): ResidentKey | null {
     for (let i = 0; i < this.count; i++) if (this.at(i).value === value) return this.at(i).resident;
+    return null;
+  }
+
+  /** The same for a string whose pages are stored under this id, which is a new object after each change. */
+  firstOwnerOf(id: string): ResidentKey | null {
+    if (id === '') return null;
+    for (let i = 0; i < this.count; i++)
+      if (bareId(pagesIdOf(this.at(i).value)) === bareId(id)) return this.at(i).resident;
     return null;
   }
 

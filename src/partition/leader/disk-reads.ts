@@ -8,6 +8,7 @@
  * - Anything may have changed when a read ends, including the key, and leadership may have been lost.
  */
 import { mustExist, unreachable } from '../../base/assert.ts';
+import { bareId } from '../../base/subrecord-ids.ts';
 import type { WantedElements } from '../../commands/framework/view.ts';
 import { KahunaError } from '../../base/errors.ts';
 import { tryAgain, WRONG_PARTITION } from '../../resp/errors.ts';
@@ -38,7 +39,7 @@ import { PAGES_PER_STEP } from '../records/record-reader.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
 import type { Evaluator } from './evaluator.ts';
 import type { LeaderHost } from './leader-host.ts';
-import type { Scheduler } from './scheduler.ts';
+import type { Scheduler, Task } from './scheduler.ts';
 import type { JobHolder, WaitTable } from './wait-table.ts';
 
 /** Elements that a job reads ahead when it continues a range for the second time. */
@@ -118,6 +119,24 @@ export class DiskReads implements JobHolder {
     }
   }
 
+  /** Lets a task wait for a read. If the read fails, the replica leaves service, and the task does not continue. */
+  *inTask<T>(reading: Promise<T>): Task<T> {
+    const results: T[] = [];
+    reading.then(
+      (result) => {
+        results.push(result);
+        if (!this.#parts.evaluator.isOver) this.#host.wake();
+      },
+      (error: unknown) => {
+        this.failed(error);
+      },
+    );
+    for (;;) {
+      for (const result of results) return result;
+      yield 'stalled';
+    }
+  }
+
   /** Loads a long value that no request waits for. */
   loadInBackground(name: KeyName): void {
     this.#loadKey(name, null).catch((error: unknown) => {
@@ -183,8 +202,10 @@ export class DiskReads implements JobHolder {
     if (resident === undefined || !(collection instanceof LargeCollection)) return;
     // A read that has ended early is incomplete, even if the collection then returns to the key.
     let wasOver = false;
+    const id = bareId(collection.id);
+    const isHeld = (): boolean => resident.value === collection && bareId(collection.id) === id;
     const isOver = (): boolean =>
-      (wasOver ||= evaluator.isOver || residents.get(namespace, key) !== resident || resident.value !== collection);
+      (wasOver ||= evaluator.isOver || residents.get(namespace, key) !== resident || !isHeld());
     const { appliedIndex } = this.#host;
     collection.readIndexes.push(appliedIndex);
     resident.pinCount++;

@@ -63,6 +63,8 @@ export class Evaluator {
   open: OpenEvaluation | null = null;
   /** True when leadership has ended. Asynchronous work must check it before it uses the view. */
   isOver = false;
+  /** May add changes to each batch before it is proposed (relocations.ts). */
+  beforeClose: ((batch: Batch) => void) | null = null;
   readonly #host: LeaderHost;
   readonly #parts: EvaluatorParts;
   readonly #args = new Args();
@@ -244,7 +246,9 @@ export class Evaluator {
     const { time, answers, scans } = this.#parts;
     time.pass();
     this.view.changes.saveAll();
-    if (!this.batch.isEmpty) scans.batchClosed(answers.closeBatch());
+    if (this.batch.isEmpty) return;
+    this.beforeClose?.(this.batch);
+    scans.batchClosed(answers.closeBatch());
   }
 }
 

@@ -8,7 +8,7 @@
  *
  * Start with request-runner.ts, which takes a request from its arrival to its answer.
  */
-import type { LogIndex, NodeId, Slot } from '../../base/ids.ts';
+import type { LogIndex, NodeId, Slot, Timestamp } from '../../base/ids.ts';
 import { encode } from '../../base/schema.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { DATABASE_COUNT } from '../../values/value.ts';
@@ -35,6 +35,7 @@ import type { LeaderHost } from './leader-host.ts';
 import { LeaderTime } from './leader-time.ts';
 import { LongWrites } from './long-writes.ts';
 import { PendingAnswers } from './pending-answers.ts';
+import { Relocations } from './relocations.ts';
 import { RequestRunner } from './request-runner.ts';
 import { Scheduler } from './scheduler.ts';
 import { StagedWrites } from './staged-writes.ts';
@@ -60,6 +61,9 @@ export class LeaderState implements EvaluationContext {
   readonly sweeper: Sweeper;
   readonly staged: StagedWrites;
   readonly orders: StoredOrders;
+  readonly relocations: Relocations;
+  /** A split must wait until the history floor has reached this timestamp (replica/splitting.ts). */
+  splitFloor: Timestamp = 0;
   readonly #scheduler: Scheduler;
   readonly #evaluator: Evaluator;
   readonly #results: ReadResults;
@@ -102,6 +106,7 @@ export class LeaderState implements EvaluationContext {
       longWrites: new LongWrites(host, parts),
     });
     this.orders = new StoredOrders(host, parts);
+    this.relocations = new Relocations(host, parts);
     this.swept = new SweptKeys(host, evaluator, { time, diskReads, staged });
     this.sweeper = new Sweeper(host, this.swept);
     this.time = time;
@@ -241,6 +246,7 @@ export class LeaderState implements EvaluationContext {
     if (this.isOpen) return null;
     const leaving = new LeavingKeys(this.host.lastIndex, (key) => this.host.slotOf(key) >= at);
     this.view.namespaces.leaving = leaving;
+    this.view.splitAt = at;
     return leaving;
   }
 

@@ -16,6 +16,7 @@
  * - Writers wait for commits and for LevelDB, so few records are buffered anywhere.
  */
 import type { LogIndex } from '../../base/ids.ts';
+import { bareId } from '../../base/subrecord-ids.ts';
 import type { StagedContent } from '../evaluate/staged-content.ts';
 import { STAGED_WRITES_UNAPPLIED_BYTES, STAGED_WRITES_UNCOMMITTED } from '../limits.ts';
 import type { Evaluator } from './evaluator.ts';
@@ -60,8 +61,9 @@ export class StagedWrites {
    * the holder has released its ids.
    */
   write(holder: object, content: StagedContent): Task {
-    this.#held.set(holder, [...(this.#held.get(holder) ?? []), content]);
-    this.#kept.set(content.id, Number.POSITIVE_INFINITY);
+    const others = (this.#held.get(holder) ?? []).filter(({ id }) => id !== content.id);
+    this.#held.set(holder, [...others, content]);
+    this.#kept.set(bareId(content.id), Number.POSITIVE_INFINITY);
     return this.#steps(holder, content);
   }
 
@@ -75,14 +77,14 @@ export class StagedWrites {
     const index = this.#parts.evaluator.lastChangeIndex;
     for (const kept of this.#kept.keys()) this.keeps(kept);
     for (const { slot, id } of this.#held.get(holder) ?? []) {
-      this.#kept.set(id, index);
+      this.#kept.set(bareId(id), index);
       // If a key owns the id by then, the sweeper notices that.
       this.#parts.sweeper().reclaim({ slot, id, index }, this.#host.clock.monotonicMs());
     }
     this.#held.delete(holder);
   }
 
-  /** True if the records of this id may belong to no key and must stay. */
+  /** True if the records of this bare id may belong to no key and must stay. */
   keeps(id: string): boolean {
     const index = this.#kept.get(id);
     if (index === undefined) return false;

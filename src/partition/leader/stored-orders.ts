@@ -5,6 +5,7 @@
  */
 import { mustExist } from '../../base/assert.ts';
 import type { Timestamp } from '../../base/ids.ts';
+import { besideId } from '../../base/subrecord-ids.ts';
 import { ORDER_END } from '../../values/collections/element-table.ts';
 import { type LargeCollection, newCollectionId } from '../../values/collections/large.ts';
 import type { Batch } from '../evaluate/batch.ts';
@@ -57,8 +58,9 @@ export class StoredOrders {
   *#store(resident: ResidentKey, zset: LargeCollection): Task {
     const { evaluator, staged } = this.#parts;
     const slot = this.#host.slotOf(resident.key);
-    const id = newCollectionId(this.#host.random);
-    const isWanted = (): boolean => resident.value === zset && !resident.isDropped && !this.#host.data.hasHistory;
+    const id = besideId(newCollectionId(this.#host.random), zset.id);
+    const isWanted = (): boolean =>
+      resident.value === zset && zset.storedOrder !== null && !resident.isDropped && !this.#host.data.hasHistory;
     const writeNext = (batch: Batch, timestamp: Timestamp): boolean => {
       if (!isWanted()) return false;
       const { reached } = mustExist(zset.storedOrder, 'the order was begun');
@@ -70,9 +72,9 @@ export class StoredOrders {
       return next !== 0;
     };
     yield* staged.write(this, { slot, id, writeNext });
-    const order = zset.storedOrder;
+    const order = isWanted() ? zset.storedOrder : null;
     zset.storedOrder = null;
-    if (order !== null && isWanted()) {
+    if (order !== null) {
       evaluator.beginInBackground();
       evaluator.view.changes.keepOrder(resident, zset, order);
       evaluator.keepChanges();

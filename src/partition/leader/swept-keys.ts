@@ -3,12 +3,13 @@
  * outdated.
  */
 import type { LogIndex } from '../../base/ids.ts';
+import { bareId } from '../../base/subrecord-ids.ts';
 import { elementNameOf, isElement } from '../../storage/data/keys.ts';
 import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
-import { pagesIdOf } from '../../values/string.ts';
+import { idsOf, isStoredApart } from '../../values/stored-ids.ts';
 import type { Namespace } from '../../values/value.ts';
-import { isSuspend } from '../evaluate/evaluation-interrupts.ts';
+import { isSuspend, WrongPartition } from '../evaluate/evaluation-interrupts.ts';
 import type { ScannedRecord } from '../records/scanned-record.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
 import type { DiskReads } from './disk-reads.ts';
@@ -30,14 +31,14 @@ interface FoundCollection {
 }
 
 export class SweptKeys implements SweepTarget {
-  readonly #host: Pick<LeaderHost, 'appliedIndex' | 'isActive' | 'isBackedUp' | 'reader'>;
+  readonly #host: Pick<LeaderHost, 'appliedIndex' | 'isActive' | 'isBackedUp' | 'reader' | 'slotOf'>;
   readonly #evaluator: Evaluator;
   readonly #time: LeaderTime;
   readonly #staged: { keeps(id: string): boolean };
   readonly #diskReads: DiskReads;
 
   constructor(
-    host: Pick<LeaderHost, 'appliedIndex' | 'isActive' | 'isBackedUp' | 'reader'>,
+    host: Pick<LeaderHost, 'appliedIndex' | 'isActive' | 'isBackedUp' | 'reader' | 'slotOf'>,
     evaluator: Evaluator,
     {
       time,
@@ -127,18 +128,16 @@ export class SweptKeys implements SweepTarget {
     if (owner === undefined) return null;
     const namespace = owner.charCodeAt(0);
     const key = owner.slice(1);
+    // A split never separates a live key from its records, but a flush leaves their owner record behind.
+    if (!this.#isHere(key)) return null;
     const { residents, namespaces, nowMs } = this.#evaluator.view;
     const resident = residents.get(namespace, key);
     const stored = resident === undefined ? reader.readKey(namespace, key) : undefined;
-    const value =
-      stored !== undefined && stored.timestamp > namespaces.flushedAt(namespace) ? stored.value : resident?.value;
-    // For a string that is too long to be read here, the record has the id. Its pages have no TTLs.
-    const pagesId = pagesIdOf(value === null ? stored?.unread : value);
-    if (pagesId === id) return { namespace, key, mayHoldExpired: false };
-    if (!(value instanceof LargeCollection)) return null;
-    if (value.storedOrder?.isComplete === true && value.storedOrder.id === id)
+    const isLive = stored !== undefined && stored.timestamp > namespaces.flushedAt(namespace);
+    const value = isLive ? (stored.value ?? stored.unread) : resident?.value;
+    if (!isStoredApart(value) || !idsOf(value).map(bareId).includes(id)) return null;
+    if (!(value instanceof LargeCollection) || bareId(value.id) !== id)
       return { namespace, key, mayHoldExpired: false };
-    if (value.id !== id) return null;
     // If all are in memory, the expiry heap knows them.
     return {
       namespace,
@@ -146,6 +145,16 @@ export class SweptKeys implements SweepTarget {
       mayHoldExpired: !value.isFullyLoaded && hasFieldExpired(value.nextFieldExpiryMs, nowMs),
       hasFieldTtls: value.nextFieldExpiryMs !== 0,
     };
+  }
+
+  #isHere(key: string): boolean {
+    try {
+      this.#host.slotOf(key);
+      return true;
+    } catch (thrown) {
+      if (thrown instanceof WrongPartition) return false;
+      throw thrown;
+    }
   }
 
   /** Deletes an element that has expired; false if that is impossible now, or if the element was changed since. */

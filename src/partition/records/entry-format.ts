@@ -170,6 +170,13 @@ export function* changesInOrder(data: Uint8Array): Generator<RecordChange | Flus
   }
 }
 
+/** The puts and deletes among the changes of an open batch. */
+export function recordChangesIn(changes: Uint8Array): readonly RecordChange[] {
+  const records: RecordChange[] = [];
+  new ChangeReader(changes, { start: 0, end: changes.length }).read(records, Number.POSITIVE_INFINITY);
+  return records;
+}
+
 function skim(data: Uint8Array, bounds: Bounds): ChangeReader {
   const changes = new ChangeReader(data, bounds);
   changes.read(null, 0);

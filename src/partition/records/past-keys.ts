@@ -24,7 +24,7 @@ import type { Namespace, Value } from '../../values/value.ts';
 import { HISTORY_BYTES_MAX } from '../limits.ts';
 import { flushesOf } from './partition-state.ts';
 import type { KeyRevision, RevisionValues } from './past-changes-codec.ts';
-import { answerOf, CONCURRENT_READS_MAX, flushedAsOf, type PastSource } from './past-source.ts';
+import { answerOf, CONCURRENT_READS_MAX, flushedAsOf, mustHaveSubrecords, type PastSource } from './past-source.ts';
 import { elementPayload, missingPage, pageIn, pageKeyOf } from './subrecords.ts';
 import type { KeyName } from './transaction-parts.ts';
 
@@ -147,7 +147,7 @@ export async function readHistory(source: PastSource, name: KeyName, count: numb
     const { timestamp, isDeletion, payload } = record;
     if (!isDeletion) bytes += payload.length + decodeKeyRecord(payload).pageCount * PAGE_BYTES;
     if (bytes > HISTORY_BYTES_MAX && versions.length > 0) break;
-    versions.push(isDeletion ? deletionAt(timestamp) : await pastKeyOf(snapshot, record, { recordKey, at }));
+    versions.push(isDeletion ? deletionAt(timestamp) : await pastKeyOf(source, record, { recordKey, at }));
     at = timestamp - 1;
   }
   const { from, timestamps } = flushesOf(state, namespace);
@@ -183,22 +183,24 @@ function deletionAt(version: Timestamp): PastKey {
 
 /** The version that was stored at a timestamp, even if it had expired or was flushed. */
 async function readStored(
-  { snapshot, slotOf }: PastSource,
+  source: PastSource,
   { namespace, key }: KeyName,
   at: Timestamp,
 ): Promise<PastKey | undefined> {
+  const { snapshot, slotOf } = source;
   const recordKey = encodeRecordKey(slotOf(key), namespace, key);
   const record = await readAt(snapshot, recordKey, at);
-  return record === undefined ? undefined : pastKeyOf(snapshot, record, { recordKey, at });
+  return record === undefined ? undefined : pastKeyOf(source, record, { recordKey, at });
 }
 
 async function pastKeyOf(
-  snapshot: DataSnapshot,
+  source: PastSource,
   { timestamp, payload }: OpenedRecord,
   head: Omit<PastHead, 'decoded'>,
 ): Promise<PastKey> {
   const decoded = decodeKeyRecord(payload);
-  const value = decoded.value ?? (await readPagedValue(snapshot, { ...head, decoded }));
+  mustHaveSubrecords(source, decoded, head.at);
+  const value = decoded.value ?? (await readPagedValue(source.snapshot, { ...head, decoded }));
   return { value, expiresAtMs: decoded.expiresAtMs, version: timestamp };
 }
 

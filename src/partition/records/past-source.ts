@@ -5,13 +5,16 @@
  * the timestamps of the latest flushes (partition-state.ts), and a time before those cannot be read.
  */
 import type { Slot, Timestamp } from '../../base/ids.ts';
+import { slotOfId } from '../../base/subrecord-ids.ts';
 import { historyGone } from '../../resp/errors.ts';
 import { type ErrorReply, ReplyError } from '../../resp/reply.ts';
 import type { DataSnapshot } from '../../storage/data/types.ts';
 import { HistoryGone } from '../../storage/data/versions.ts';
+import type { DecodedKey } from '../../values/codec.ts';
 import type { Namespace } from '../../values/value.ts';
 import { flushedBefore, flushesOf, type PartitionState } from './partition-state.ts';
-import type { SlotSpan } from './slot-spans.ts';
+import { hasSlot, type SlotSpan } from './slot-spans.ts';
+import { subrecordsIdOf } from './subrecords.ts';
 
 /**
  * Records that a reader of many scattered ones reads at a time. Each read of a snapshot takes some iterations of the
@@ -44,6 +47,14 @@ export function flushesIn(
   const { from, timestamps } = flushesOf(state, namespace);
   if (after < from) throw new HistoryGone(after, from);
   return timestamps.filter((timestamp) => timestamp > after && timestamp <= upTo);
+}
+
+/**
+ * Throws HistoryGone if the elements or pages of a version have left in a split. The leader that split the partition no
+ * longer kept the version (separated-keys.ts), but another replica may.
+ */
+export function mustHaveSubrecords({ slots, state }: PastSource, decoded: DecodedKey, at: Timestamp): void {
+  if (!hasSlot(slots, slotOfId(subrecordsIdOf(decoded), slots.first))) throw new HistoryGone(at, state.lastTimestamp);
 }
 
 /** Turns a refusal ("not kept any more") into an answer. */

@@ -3,6 +3,7 @@ import { KahunaError } from '../../base/errors.ts';
 import { u32Text } from '../../base/u32-text.ts';
 import { encodeElementKey, encodePageKey, slotOfRecord } from '../../storage/data/keys.ts';
 import { type DecodedKey, readPayload } from '../../values/codec.ts';
+import { LargeCollection } from '../../values/collections/large.ts';
 
 /** Decodes an element's payload as record-writer.ts wrote it. */
 export function elementPayload(payload: Uint8Array): string {
@@ -14,6 +15,11 @@ export function elementPayload(payload: Uint8Array): string {
 /** The id under which the pages are stored; '' if that is the key's record. */
 export function pagesIdOf({ header }: DecodedKey): string {
   return header !== undefined && 'id' in header ? header.id : '';
+}
+
+/** The id under which the elements or pages are stored; '' if there is none. */
+export function subrecordsIdOf(decoded: DecodedKey): string {
+  return decoded.value instanceof LargeCollection ? decoded.value.id : pagesIdOf(decoded);
 }
 
 export function pageKeyOf(recordKey: Uint8Array, decoded: DecodedKey, page: number): Uint8Array {

@@ -10,6 +10,7 @@ import { tagOfSlot } from '../../base/slots.ts';
 import type { Announcement } from '../../commands/framework/publication.ts';
 import type { RaftCore } from '../../raft/core.ts';
 import type { DataStore, RecordRange } from '../../storage/data/types.ts';
+import type { RecordFeature } from '../evaluate/evaluation-context.ts';
 import { Leadership, type LeadingReplica } from '../leader/leadership.ts';
 import { LOG_BYTES_MAX, UNAPPLIED_BYTES_MAX } from '../limits.ts';
 import type { PartitionTime } from '../partition-time.ts';
@@ -156,6 +157,10 @@ export class LeaderContext implements LeadingReplica {
 
   get readsNewFormat(): boolean {
     return this.#services.readsNewFormat();
+  }
+
+  hasFeature(feature: RecordFeature): boolean {
+    return this.#services.hasFeature(feature);
   }
 
   get isReported(): boolean {

@@ -9,6 +9,7 @@ import type { Message } from '../../raft/types.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { RaftLog } from '../../storage/log/types.ts';
 import type { EventDemand } from '../evaluate/event-demand.ts';
+import type { RecordFeature } from '../evaluate/evaluation-context.ts';
 import type { KeyspaceStats } from '../evaluate/keyspace-stats.ts';
 import type { MemoryBudget } from '../evaluate/resident.ts';
 import type { HoldState, Split } from '../records/entry-format.ts';
@@ -45,6 +46,7 @@ export interface NodeServices {
   lastProgressMs(group: GroupId): number;
   /** The version of the cluster allows long strings under an id, and stored orders of sorted sets. */
   readsNewFormat(): boolean;
+  hasFeature(feature: RecordFeature): boolean;
   /** Long work of the group makes progress on this node. */
   noteProgress(group: GroupId): void;
   /** A transaction was prepared or decided here, and may have to be settled. */

@@ -6,15 +6,25 @@
  * prepared, whose keys could lie in both halves. The entry is the last one of the leader's term: requests wait, for a
  * few round trips, until the next term has begun. So whatever was sent to the partition before is sent again, to the
  * half that has its keys.
+ *
+ * A key that was renamed may have its elements or pages on the other side. The leader moves those first
+ * (leader/relocations.ts), and does not split while it keeps an old version of such a key.
  */
 import type { GroupId, Slot } from '../../base/ids.ts';
 import type { Timers } from '../../base/platform.ts';
 import type { KeyCounts } from '../records/entry-format.ts';
 import { countKeys } from '../records/key-count.ts';
 import { decodePartitionState } from '../records/partition-state.ts';
+import { findSeparatedKeys, type SeparatedKeys } from '../records/separated-keys.ts';
 import { whileDraining } from './draining.ts';
 import type { Replica } from './replica.ts';
 import { type DataAtIndex, whenAppliedExactly } from './scrub-point.ts';
+
+interface Examined {
+  /** The keys that leave. */
+  readonly counts: KeyCounts;
+  readonly separated: SeparatedKeys;
+}
 
 /**
  * Resolves with true when the split is in the log, and with false if it is not possible now. Rejects if the data cannot
@@ -26,11 +36,18 @@ export async function splitPartition(
   timers: Timers,
 ): Promise<boolean> {
   if (!areVotersReady(replica)) return false;
-  const leaving = replica.leadership.activeLeaderState()?.countLeaving(at) ?? null;
+  const leader = replica.leadership.activeLeaderState();
+  if (leader === null || leader.relocations.isRunning || leader.host.data.historyFloor < leader.splitFloor)
+    return false;
+  const leaving = leader.countLeaving(at);
   if (leaving === null) return false;
   const { first, last } = replica.slots;
-  const before = await countedBefore(replica, leaving.after, at);
-  if (before === null) return false;
+  const found = await examine(replica, leaving.after, at);
+  if (found === null || replica.leadership.activeLeaderState() !== leader) return false;
+  const { counts: before, separated } = found;
+  leader.splitFloor = separated.pastUntil;
+  if (separated.live.length > 0) leader.relocations.start(separated.live);
+  if (leader.relocations.isRunning || leader.host.data.historyFloor < leader.splitFloor) return false;
   const isSplit = await whileDraining([replica], timers, () => {
     // Only the leader state that began the count has kept it up to date.
     if (replica.leadership.activeLeaderState()?.view.namespaces.leaving !== leaving || !areVotersReady(replica))
@@ -59,7 +76,7 @@ export function areVotersReady({ core, members }: Replica): boolean {
  * Counts the keys from slot `at` on, as of an entry. The other keys are counted too: with a record too many or too few
  * at this leader, all replicas would get wrong counts, and would stop at the entry that takes one below zero.
  */
-async function countedBefore(replica: Replica, index: number, at: Slot): Promise<KeyCounts | null> {
+async function examine(replica: Replica, index: number, at: Slot): Promise<Examined | null> {
   const { first, last } = replica.slots;
   const data = await new Promise<DataAtIndex | null>((resolve) => {
     whenAppliedExactly(replica, index, resolve);
@@ -76,7 +93,7 @@ async function countedBefore(replica: Replica, index: number, at: Slot): Promise
         `this leader stores ${found} keys in namespace ${namespace}, not ${count}; the scrub must mend it first`,
       );
     }
-    return leaving;
+    return { counts: leaving, separated: await findSeparatedKeys(data.snapshot, state, { first, last, at }) };
   } finally {
     data.snapshot.release();
   }

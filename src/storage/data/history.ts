@@ -97,6 +97,10 @@ export class History {
     return this.#mode === 'on' ? this.#floor : Math.max(this.#floor, this.#timestampMax);
   }
 
+  get hasRetention(): boolean {
+    return this.#policy.retentionMs > 0;
+  }
+
   /** Limit of older versions per key; Infinity if there is none. */
   get versionsMax(): number {
     return this.#policy.versionsMax === undefined || this.#policy.versionsMax === 0

@@ -26,7 +26,8 @@
  * Collections are stored separately: each element of a large one is a record in ELEMENT_NAMESPACE, after all keys of
  * its slot, under the collection's id in place of a user key. So a walk over keys meets no elements, and a collection
  * that is recreated never sees leftover elements of its predecessor. The element without a name comes first and holds
- * the key of the collection.
+ * the key of the collection. The functions below take the slot of the key, and use that of the id if it names one
+ * (base/subrecord-ids.ts).
  *
  * Keys that begin with a byte of 0x80 or more belong to the node itself (metadata.ts).
  *
@@ -37,6 +38,7 @@ import { assert } from '../../base/assert.ts';
 import type { ByteWriter } from '../../base/bytes.ts';
 import { SLOT_COUNT, type Slot, type Timestamp } from '../../base/ids.ts';
 import { writeLatin1 } from '../../base/latin1.ts';
+import { bareId, slotOfId } from '../../base/subrecord-ids.ts';
 import { StoredDamage } from './damage.ts';
 import type { RecordRange } from './types.ts';
 
@@ -122,19 +124,20 @@ export function encodeElementKey(slot: Slot, id: string, name: string): Uint8Arr
 
 /** Size of what `writeElementKey` writes. */
 export function elementKeyBytes(id: string, name: string): number {
-  return HEADER_BYTES + id.length + 3 + name.length + (name.indexOf('\0') === -1 ? 0 : countZeros(name)) + 2;
+  return HEADER_BYTES + bareId(id).length + 3 + name.length + (name.indexOf('\0') === -1 ? 0 : countZeros(name)) + 2;
 }
 
 /** As `encodeElementKey`, into a buffer that is large enough. Returns where the record key ends. */
 export function writeElementKey(
   target: Buffer,
   start: number,
-  { slot, id, storedName }: { readonly slot: Slot; readonly id: string; readonly storedName: string },
+  { slot: keySlot, id, storedName }: { readonly slot: Slot; readonly id: string; readonly storedName: string },
 ): number {
+  const slot = slotOfId(id, keySlot);
   target[start] = slot >>> 8;
   target[start + 1] = slot;
   target[start + 2] = ELEMENT_NAMESPACE;
-  const at = writeEscaped(target, start + HEADER_BYTES, { text: id, zeros: 0 });
+  const at = writeEscaped(target, start + HEADER_BYTES, { text: bareId(id), zeros: 0 });
   target[at] = RECORD_KINDS.element;
   const zeros = storedName.indexOf('\0') === -1 ? 0 : 1;
   return writeEscaped(target, at + 1, { text: storedName, zeros });
@@ -334,7 +337,7 @@ export function allRecords(): RecordRange {
 
 /** All records of a collection's elements, and the record that holds the collection's key. */
 export function elementRange(slot: Slot, id: string): RecordRange {
-  return keyRange(slot, ELEMENT_NAMESPACE, id);
+  return keyRange(slotOfId(id, slot), ELEMENT_NAMESPACE, bareId(id));
 }
 
 /** The first possible key after all that begin with `prefix`, such as a record key and its versions. */

@@ -41,6 +41,8 @@ export interface Query {
   readonly at?: Timestamp;
   /** With `at`: each record is read as of `after` instead, preceded by its later versions up to `at`, newest first. */
   readonly after?: Timestamp;
+  /** With `after`: a record whose own history begins later is read as far as it is kept. */
+  readonly allowsGaps?: boolean;
   /** Replaces `at` for the record at the start of the range, for a reader that has stopped among its versions. */
   readonly resumeAt?: Timestamp;
   /** Versions at or before this timestamp are omitted, and do not count towards `countMax`. Not with `keysOnly`. */
@@ -206,7 +208,7 @@ export class MvccIterator implements AsyncIterable<readonly Version[]> {
     const timestamp = checkRawRecord(entry, key.length);
     if (!isNewest && isHistoryStart(versionOf(entry.key, key.length))) {
       const start = openHistoryStart(key, sealed);
-      if (after < start) throw new HistoryGone(after, start);
+      if (after < start && this.#query.allowsGaps !== true) throw new HistoryGone(after, start);
       return;
     }
     if (timestamp > this.#upTo) {

@@ -187,6 +187,10 @@ class KeyValueDataStore implements DataStore {
     return this.hasHistory && this.#history.versionsMax !== Number.POSITIVE_INFINITY;
   }
 
+  get hasRetention(): boolean {
+    return this.#history.hasRetention;
+  }
+
   get keepsHistory(): boolean {
     return this.#history.mode === 'on';
   }

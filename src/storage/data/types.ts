@@ -163,6 +163,8 @@ export interface DataStore extends RecordSource {
   readonly historyFloor: Timestamp;
   /** True while older versions are kept. */
   readonly keepsHistory: boolean;
+  /** True while older versions are kept for a fixed time, and not only for holds. */
+  readonly hasRetention: boolean;
   /** True while older versions are kept, or some remain from an earlier time: `collect` has work to do. */
   readonly hasHistory: boolean;
   /**

@@ -8,12 +8,14 @@
  *   10 bytes id | u32 seed | varint number of elements ≥ 1 | varint their bytes | varint length and bytes of its state
  *   with `fieldTtls`:   varint number of elements that expire ≥ 1 | u64, u64 times between which they do
  *   with `storedOrder`: 10 bytes id of the order (stored-order.ts)
+ *
+ * With `idSlots`, each id has 12 bytes.
  */
 import { assert } from '../../base/assert.ts';
 import { ByteReader, putU32, putU64 } from '../../base/bytes.ts';
 import { readLatin1, writeLatin1 } from '../../base/latin1.ts';
 import { varintSize } from '../../base/varint.ts';
-import { malformed, RECORD_FLAGS, stringBytes, type TypeDescriptor } from '../descriptor.ts';
+import { idFlags, malformed, readId, RECORD_FLAGS, stringBytes, type TypeDescriptor } from '../descriptor.ts';
 import { latin1 } from '../string.ts';
 import { ORDER_END } from './element-table.ts';
 import {
@@ -25,13 +27,13 @@ import {
   valueOf,
   withFieldExpiry,
 } from './field-ttl.ts';
-import { COLLECTION_ID_BYTES, LargeCollection, packAll } from './large.ts';
+import { LargeCollection, packAll } from './large.ts';
 import { PackedCollection } from './packed.ts';
 import { COLLECTION_TYPES, COLLECTIONS, type CollectionType } from './types.ts';
 
 export type Collection = PackedCollection | LargeCollection;
 
-const { subrecords: SUBRECORDS, fieldTtls: FIELD_TTLS, storedOrder: STORED_ORDER } = RECORD_FLAGS;
+const { subrecords: SUBRECORDS, fieldTtls: FIELD_TTLS, storedOrder: STORED_ORDER, idSlots: ID_SLOTS } = RECORD_FLAGS;
 const FIELD_TTLS_BYTES = 16;
 const PACKED_COLLECTION_BYTES = 48;
 /** With the first segments of its table. */
@@ -42,7 +44,7 @@ export const collectionDescriptors = COLLECTION_TYPES.map((name): TypeDescriptor
   return {
     name,
     number,
-    allowedFlags: SUBRECORDS | (hasFieldTtls ? FIELD_TTLS : 0) | (hasStoredOrder ? STORED_ORDER : 0),
+    allowedFlags: SUBRECORDS | ID_SLOTS | (hasFieldTtls ? FIELD_TTLS : 0) | (hasStoredOrder ? STORED_ORDER : 0),
     flags: flagsOf,
     size,
     write,
@@ -57,15 +59,15 @@ export const collectionDescriptors = COLLECTION_TYPES.map((name): TypeDescriptor
 function flagsOf(value: Collection): number {
   if (value instanceof PackedCollection) return 0;
   const { ending, storedOrder } = value;
-  return SUBRECORDS | (ending === null ? 0 : FIELD_TTLS) | (storedOrder?.isComplete === true ? STORED_ORDER : 0);
+  return idFlags(value.id) | (ending === null ? 0 : FIELD_TTLS) | (storedOrder?.isComplete === true ? STORED_ORDER : 0);
 }
 
 function size(value: Collection): number {
   const shared = varintSize(value.state.length) + value.state.length + varintSize(value.count);
   if (value instanceof PackedCollection) return shared + value.body.length;
   const { bytes, ending, storedOrder } = value;
-  const head = shared + COLLECTION_ID_BYTES + 4 + varintSize(bytes);
-  if (storedOrder?.isComplete === true) return head + COLLECTION_ID_BYTES;
+  const head = shared + value.id.length + 4 + varintSize(bytes);
+  if (storedOrder?.isComplete === true) return head + storedOrder.id.length;
   return ending === null ? head : head + varintSize(ending.count) + FIELD_TTLS_BYTES;
 }
 
@@ -77,7 +79,7 @@ function write(target: Uint8Array, offset: number, value: Collection): number {
 
 function writeHead(target: Uint8Array, offset: number, collection: LargeCollection): number {
   const { id, seed, count, bytes, state, ending, storedOrder } = collection;
-  assert(id.length === COLLECTION_ID_BYTES, 'a collection is stored whose elements are not');
+  assert(id !== '', 'a collection is stored whose elements are not');
   let at = writeLatin1(target, offset, id);
   putU32(target, at, seed);
   at = putVarint(target, at + 4, count);
@@ -118,13 +120,13 @@ function readPacked(type: CollectionType, reader: ByteReader): PackedCollection 
 
 function readHead(type: CollectionType, reader: ByteReader, flags: number): LargeCollection {
   if ((flags & SUBRECORDS) === 0) throw malformed(`a packed ${type} has the flags ${flags}`);
-  const id = latin1(reader.bytes(COLLECTION_ID_BYTES));
+  const id = readId(reader, flags);
   const seed = reader.u32();
   const count = readCount(reader);
   const bytes = reader.varint();
   const state = readLatin1(reader);
   if ((flags & STORED_ORDER) !== 0) {
-    const storedOrder = { id: latin1(reader.bytes(COLLECTION_ID_BYTES)), reached: ORDER_END, isComplete: true };
+    const storedOrder = { id: readId(reader, flags), reached: ORDER_END, isComplete: true };
     return new LargeCollection(type, { id, seed, count, bytes, state, storedOrder });
   }
   if ((flags & FIELD_TTLS) === 0) return new LargeCollection(type, { id, seed, count, bytes, state });

@@ -11,6 +11,7 @@
 import { assert } from '../../base/assert.ts';
 import type { LogIndex } from '../../base/ids.ts';
 import type { Random } from '../../base/platform.ts';
+import { ID_BYTES } from '../../base/subrecord-ids.ts';
 import { u32At, u32Text } from '../../base/u32-text.ts';
 import { ElementTable, ORDER_END } from './element-table.ts';
 import { type EndingElements, FieldExpiries } from './field-expiries.ts';
@@ -47,8 +48,8 @@ export interface StoredOrder {
 /** The collection as the record of its key describes it. */
 export interface CollectionHead {
   /**
-   * Names the records of the elements, for ever; COLLECTION_ID_BYTES characters. Empty: there are none, all elements
-   * are in memory only.
+   * Names the records of the elements (base/subrecord-ids.ts). Empty: there are none, all elements are in memory
+   * only.
    */
   readonly id: string;
   readonly seed: number;
@@ -60,8 +61,8 @@ export interface CollectionHead {
   readonly storedOrder?: StoredOrder | null;
 }
 
-/** Length of an id. */
-export const COLLECTION_ID_BYTES = 10;
+/** Length of a bare id. */
+export const COLLECTION_ID_BYTES = ID_BYTES;
 
 export function newCollectionId(random: Pick<Random, 'bytes'>): string {
   return String.fromCharCode(...random.bytes(COLLECTION_ID_BYTES).map((byte) => byte | 0x80));

@@ -16,6 +16,8 @@ export type Request = string | readonly string[];
 export interface Fixture {
   readonly name: string;
   readonly build: (size: number) => readonly Request[];
+  /** The node has a `version-retention`. */
+  readonly retainsVersions?: true;
   /** The leader stores no score order, as on a node that keeps old versions. */
   readonly storesNoOrder?: true;
 }

@@ -1,4 +1,13 @@
-import { type CaseGroup, casesOn, type Exception, filling, type Fixture, NOT_IN_MEMORY, PLACES } from './case.ts';
+import {
+  type CaseGroup,
+  casesOn,
+  except,
+  type Exception,
+  filling,
+  type Fixture,
+  NOT_IN_MEMORY,
+  PLACES,
+} from './case.ts';
 import { set } from './sets.ts';
 
 export const database: Fixture = {
@@ -15,12 +24,12 @@ const locksAndSequences: Fixture = {
     ]).flat(),
 };
 
-const OTHER_SLOT: Exception = {
-  places: PLACES,
-  reason: 'The records of the elements begin with the slot of their key, so that a partition is one range of records.',
-};
-
 const AMONG_KEYS = 'Locks and sequences are stored among the keys of each slot, which a scan of the store must pass.';
+
+const RETAINED: Exception = {
+  places: PLACES,
+  reason: 'If the elements stayed in their slot, a split would have to wait for the end of the retention.',
+};
 
 const held = ['KAHUNA.LOCK ACQUIRE lock$run owner PX 60000'];
 const sequence = ['KAHUNA.SEQ CREATE sequence$run'];
@@ -60,6 +69,13 @@ export const keyCases: CaseGroup = {
       'KAHUNA.SEQ HELP',
     ]),
     ...casesOn(locksAndSequences, ['KAHUNA.LOCK LIST 0', 'KAHUNA.SEQ LIST 0']),
+    ...except(
+      RETAINED,
+      casesOn({ ...set, name: 'a set whose old versions are retained', retainsVersions: true }, [
+        { request: 'RENAME k other', after: ['RENAME other k'] },
+        { request: 'RENAMENX k other', after: ['RENAME other k'] },
+      ]),
+    ),
     ...casesOn(set, [
       ...['EXISTS', 'TOUCH', 'TYPE', 'OBJECT ENCODING', 'OBJECT REFCOUNT', 'MEMORY USAGE'].map((name) => `${name} k`),
       { request: 'OBJECT IDLETIME k', reply: /^:/ },
@@ -72,8 +88,8 @@ export const keyCases: CaseGroup = {
       { request: 'PERSIST k', before: ['EXPIRE k 1000'] },
       { request: 'RENAME k {k}2', after: ['RENAME {k}2 k'] },
       { request: 'RENAMENX k {k}2', after: ['RENAME {k}2 k'] },
-      { request: 'RENAME k other', after: ['RENAME other k'], exception: OTHER_SLOT },
-      { request: 'RENAMENX k other', after: ['RENAME other k'], exception: OTHER_SLOT },
+      { request: 'RENAME k other', after: ['RENAME other k'] },
+      { request: 'RENAMENX k other', after: ['RENAME other k'] },
       { request: 'MOVE k 1', after: ['SWAPDB 0 1'] },
       { request: 'DEL k', isDestructive: true },
       { request: 'UNLINK k', isDestructive: true },

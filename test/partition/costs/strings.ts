@@ -1,10 +1,8 @@
-import { type CaseGroup, casesOn, except, type Exception, type Fixture, PLACES } from './case.ts';
+import { type CaseGroup, casesOn, type Fixture } from './case.ts';
 import { database } from './keys.ts';
 
 /** Both sizes are stored in pages. */
 const longString: Fixture = { name: 'a long string', build: (size) => [['SET', 'k', 'x'.repeat(128 * size)]] };
-
-const PAGES_COPIED: Exception = { places: PLACES, reason: 'The pages of a string are stored under its key.' };
 
 const present = ['SET new 1'];
 
@@ -32,14 +30,10 @@ export const stringCases: CaseGroup = {
       'PFCOUNT sketch',
       'PFMERGE merged sketch',
     ]),
-    ...except(
-      PAGES_COPIED,
-      casesOn(longString, [
-        { request: 'RENAME k {k}2', after: ['RENAME {k}2 k'] },
-        { request: 'MOVE k 1', after: ['SWAPDB 0 1'] },
-      ]),
-    ),
     ...casesOn(longString, [
+      { request: 'RENAME k {k}2', after: ['RENAME {k}2 k'] },
+      { request: 'RENAME k other', after: ['RENAME other k'] },
+      { request: 'MOVE k 1', after: ['SWAPDB 0 1'] },
       'STRLEN k',
       'GETRANGE k 100 109',
       'SUBSTR k 100 109',

@@ -22,6 +22,7 @@ export class Trial {
     if (fixture.storesNoOrder !== true)
       leader.encodingLimits = () => ({ ...DEFAULT_ENCODING_LIMITS, 'zset-max-listpack-entries': 1 });
     else leader.readsNewFormat = false;
+    if (fixture.retainsVersions === true) leader.data.setHistory({ retentionMs: 3_600_000, heldFloor: 0 });
     return new Trial(leader, fixture, size);
   }
 

@@ -1,6 +1,7 @@
 /** Bugs in how a partition is split. */
 import { LocalParticipants } from '../../../src/partition/evaluate/local-participants.ts';
 import { Leadership } from '../../../src/partition/leader/leadership.ts';
+import { Relocations } from '../../../src/partition/leader/relocations.ts';
 import { LogWindow } from '../../../src/partition/replica/log-window.ts';
 import { aimed, counting, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';
@@ -34,6 +35,12 @@ export const SPLIT_BUGS: readonly PlantedBug[] = [
       latencyMs: { min: 1, max: 10 },
     }),
     firstSeed: 3,
+  },
+  {
+    name: 'a split leaves the elements of a renamed key in the other partition',
+    plant: () => method(Relocations.prototype, 'start', () => () => undefined),
+    options: aimed({ ...splitting, workloads: ['pool'], partitions: 1, residentBytes: 1, faultTimeMs: 3_000 }),
+    firstSeed: 1,
   },
   {
     name: 'a new partition does not know what was answered before',

@@ -1,12 +1,14 @@
 /**
- * Clients that share a large set, which always has the same members. They rename it within its slot, and pop random
- * members and put them back. Each step is one script, which first finds the key that has the set.
+ * Clients that share a large set, which always has the same members. They rename it, and pop random members and put
+ * them back. Each step is one script, which first finds the key that has the set.
  */
 import type { Reply } from '../../../src/resp/reply.ts';
 import { Actor, actors, mustRead, type Workload } from '../workload.ts';
-import type { Request, Stage } from './stage.ts';
+import type { Stage } from './stage.ts';
 
-const NAMES = ['{pool}a', '{pool}b', '{pool}c'];
+const NAMES_IN_ONE_SLOT = ['{pool}a', '{pool}b', '{pool}c'];
+/** Splits must move the members to the side of their key. */
+const NAMES_IN_THREE_SLOTS = ['{a}pool', '{b}pool', '{c}pool'];
 /** Enough that random members are drawn without loading the set. */
 const MEMBER_COUNT = 200;
 
@@ -30,18 +32,16 @@ const POP = `
   local popped = redis.call('SPOP', key, 3)
   return redis.call('SCARD', key) + redis.call('SADD', key, unpack(popped))`;
 
-function requestOf(steps: string): Request {
-  return ['EVAL', FIND + steps, NAMES.length, ...NAMES];
-}
-
 export class PoolWorkload implements Workload {
   readonly name = 'pool';
   okCount = 0;
   readonly #stage: Stage;
+  readonly #names: readonly string[];
   readonly #broken: string[] = [];
 
   constructor(stage: Stage) {
     this.#stage = stage;
+    this.#names = stage.random.fork('pool').chance(0.5) ? NAMES_IN_THREE_SLOTS : NAMES_IN_ONE_SLOT;
   }
 
   start(): readonly Promise<void>[] {
@@ -51,7 +51,7 @@ export class PoolWorkload implements Workload {
   async #run(actor: Actor): Promise<void> {
     while (await actor.think()) {
       const steps = actor.random.pick([RENAME + COUNT, RENAME + COUNT, RENAME + POP, POP, POP, RENAME + READ]);
-      const { outcome } = await actor.call(...requestOf(steps));
+      const { outcome } = await actor.call('EVAL', FIND + steps, this.#names.length, ...this.#names);
       if (outcome.kind === 'ok') this.#look(outcome.reply);
     }
   }
@@ -63,7 +63,7 @@ export class PoolWorkload implements Workload {
 
   async finish(): Promise<void> {
     const actor = new Actor(this.#stage, 'pool-final');
-    for (const name of NAMES) {
+    for (const name of this.#names) {
       const members = (await mustRead(actor, 'SMEMBERS', name)).reply as readonly Reply[];
       if (members.length > 0) this.#look(members.length);
     }

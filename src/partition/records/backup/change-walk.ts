@@ -35,7 +35,7 @@ import { type DecodedKey, decodeKeyRecord } from '../../../values/codec.ts';
 import { hasFieldExpired } from '../../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
 import { DATABASE_COUNT, type Namespace } from '../../../values/value.ts';
-import { flushedAsOf, flushesIn } from '../past-source.ts';
+import { flushedAsOf, flushesIn, mustHaveSubrecords } from '../past-source.ts';
 import { pageIn, pagesIdOf } from '../subrecords.ts';
 import { type ChangeCursor, type ChangeRequest, CHANGE_CURSOR, type Interval } from './change-cursor.ts';
 import { type Change, encodeChange } from './changes.ts';
@@ -161,6 +161,7 @@ class ChangeWalk {
 
   /** Adds the changes of the subrecords within a run. Returns null if that was all. */
   async #subrecords(head: EntryName, run: Run, from: Rest): Promise<Pick<Rest, 'subkey' | 'subkeyAt'> | null> {
+    mustHaveSubrecords(this.#source, run.decoded, run.after);
     const range = partsFrom(head, run.decoded, from);
     // The range after a finished page starts exactly at the key of the next one, of which all versions are wanted.
     const resumeAt = from.subkeyAt === 0 ? run.upTo : from.subkeyAt;

@@ -20,7 +20,7 @@ import { hasFieldExpired } from '../../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
 import { DATABASE_COUNT, type Namespace } from '../../../values/value.ts';
 import { type PastHead, readPageAt, readPagedValue } from '../past-keys.ts';
-import { flushedAsOf } from '../past-source.ts';
+import { flushedAsOf, mustHaveSubrecords } from '../past-source.ts';
 import { elementOf, headOf, pieceOf } from './contents.ts';
 import { BACKUP_CURSOR, type BackupCursor, type BackupPage, type BackupRequest } from './cursor.ts';
 import { type Content, type EntryName, encodeContent } from './entries.ts';
@@ -74,6 +74,7 @@ class BackupWalk {
     const decoded = decodeKeyRecord(payload);
     const { expiresAtMs } = decoded;
     if (timestamp <= flushedAsOf(state, namespace, at) || hasFieldExpired(expiresAtMs, msOfTimestamp(at))) return '';
+    mustHaveSubrecords(this.#source, decoded, at);
     const database = namespace < DATABASE_COUNT ? this.#namespaces.indexOf(namespace) : namespace;
     const head = { recordKey, decoded, at };
     // The only other value with pages is a sequence with many remembered ids, which takes one entry.
