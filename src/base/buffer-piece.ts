@@ -13,3 +13,13 @@ type Place = [memory: ArrayBufferLike, offset: number, size: number];
 export function pieceOf(memory: ArrayBufferLike, offset: number, size: number): Buffer {
   return new PlainBuffer(memory, offset, size);
 }
+
+/**
+ * A copy that, if it is short, lies in Buffer's pool, because memory outside the heap costs more to allocate than to
+ * fill. `Buffer.from` does the same, but first tries all other types of argument.
+ */
+export function pooledCopy(bytes: Uint8Array): Buffer {
+  const copy = Buffer.allocUnsafe(bytes.length);
+  copy.set(bytes);
+  return copy;
+}

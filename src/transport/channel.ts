@@ -9,8 +9,9 @@
  * copies the tick's messages into one chunk for the connection.
  */
 import { AssertionFailure } from '../base/assert.ts';
+import { pooledCopy } from '../base/buffer-piece.ts';
 import { ByteReader, type ByteWriter, putU32 } from '../base/bytes.ts';
-import { crc32, joinedCrc32 } from '../base/checksum.ts';
+import { crc32, crc32Between, joinedCrc32 } from '../base/checksum.ts';
 import { KahunaError } from '../base/errors.ts';
 import type { Clock, Connection, Random, TimerHandle, Timers } from '../base/platform.ts';
 import { FRAME_HEADER_BYTES, FrameReader, LINK_KINDS, malformed, MESSAGE_HEADER_BYTES } from './frames.ts';
@@ -215,9 +216,8 @@ export class Channel {
     if (this.#isClosed) return;
     const writer = this.#writer;
     writer.patchU32(0, writer.length - FRAME_HEADER_BYTES);
-    writer.patchU32(4, crc32(writer.finish().subarray(FRAME_HEADER_BYTES)));
-    // A copy; if short, from Buffer's pool, because memory outside the heap costs more to allocate than to fill.
-    this.#options.connection.write(Buffer.from(writer.finish()));
+    writer.patchU32(4, crc32Between(writer.memory, FRAME_HEADER_BYTES, writer.length));
+    this.#options.connection.write(pooledCopy(writer.finish()));
     writer.reset(SCRATCH_BYTES_KEPT);
     writer.zeros(FRAME_HEADER_BYTES);
   }

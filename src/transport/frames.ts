@@ -7,6 +7,7 @@
  * Little-endian. The receiver registered for a kind interprets the payload; kinds below 16 belong to the link itself. A
  * frame with a wrong checksum ends the connection.
  */
+import { pieceOf } from '../base/buffer-piece.ts';
 import { getU32 } from '../base/bytes.ts';
 import { crc32, joinedCrc32 } from '../base/checksum.ts';
 import { KahunaError } from '../base/errors.ts';
@@ -58,7 +59,7 @@ export class FrameReader {
     while (chunk.length - at >= FRAME_HEADER_BYTES) {
       const end = at + this.#frameBytes(chunk, at);
       if (end > chunk.length) break;
-      this.#deliver(chunk.subarray(at, end), onMessage);
+      this.#deliver(chunk, at, end, onMessage);
       at = end;
     }
     if (at < chunk.length) this.#hold(chunk, at, chunk.length - at);
@@ -71,10 +72,10 @@ export class FrameReader {
     const frameBytes = this.#frameBytes(this.#held, 0);
     const end = taken + this.#hold(chunk, taken, frameBytes - this.#heldBytes);
     if (this.#heldBytes < frameBytes) return end;
-    const frame = this.#held.subarray(0, frameBytes);
+    const frame = this.#held;
     this.#heldBytes = 0;
     if (frameBytes > SCRATCH_BYTES_KEPT) this.#held = EMPTY;
-    this.#deliver(frame, onMessage);
+    this.#deliver(frame, 0, frameBytes, onMessage);
     return end;
   }
 
@@ -102,10 +103,10 @@ export class FrameReader {
     return FRAME_HEADER_BYTES + length;
   }
 
-  #deliver(frame: Buffer, onMessage: (kind: number, payload: Buffer) => void): void {
-    this.#body = frame.subarray(FRAME_HEADER_BYTES);
+  #deliver(bytes: Buffer, start: number, end: number, onMessage: (kind: number, payload: Buffer) => void): void {
+    this.#body = bytes.subarray(start + FRAME_HEADER_BYTES, end);
     this.#bodySum = crc32(this.#body);
-    if (this.#bodySum !== getU32(frame, 4)) throw malformed('its checksum does not fit');
+    if (this.#bodySum !== getU32(bytes, start + 4)) throw malformed('its checksum does not fit');
     readMessages(this.#body, onMessage);
     this.#body = EMPTY;
   }
@@ -120,13 +121,15 @@ export class FrameReader {
 const EMPTY = Buffer.alloc(0);
 
 function readMessages(body: Buffer, onMessage: (kind: number, payload: Buffer) => void): void {
+  const { buffer, byteOffset } = body;
   let at = 0;
   while (at < body.length) {
     if (at + MESSAGE_HEADER_BYTES > body.length) throw malformed('a message header is cut');
     const kind = body[at] ?? 0;
-    const end = at + MESSAGE_HEADER_BYTES + getU32(body, at + 1);
+    const start = at + MESSAGE_HEADER_BYTES;
+    const end = start + getU32(body, at + 1);
     if (end > body.length) throw malformed('a message passes the end of its frame');
-    onMessage(kind, body.subarray(at + MESSAGE_HEADER_BYTES, end));
+    onMessage(kind, pieceOf(buffer, byteOffset + start, end - start));
     at = end;
   }
 }

@@ -207,14 +207,14 @@ export class Forwarder implements JobOwner {
   #answer(
     job: RemoteJob,
     reply: readonly Uint8Array[],
-    outcome: { readonly index: LogIndex; readonly isRepeat: boolean },
+    { index, isRepeat }: { readonly index: LogIndex; readonly isRepeat: boolean },
   ): void {
     const jobs = this.#jobs.get(job.node);
     // After a broken link, the same request may be here again as another job.
     if (jobs?.get(job.counter) === job) jobs.delete(job.counter);
     if (job.isCancelled) return;
     const { counter, group, term } = job;
-    this.#send(job.node, job.sessionOrder, { head: { counter, group, term, reply: NO_BYTES, ...outcome }, reply });
+    this.#send(job.node, job.sessionOrder, { head: { counter, group, term, reply: NO_BYTES, index, isRepeat }, reply });
   }
 
   #send(

@@ -13,9 +13,11 @@
  * Little-endian. Hot path for commands that enter through a node that does not lead (bench: compat/bench, SET through a
  * follower): arguments are copied once on each side.
  */
+import { pieceOf, pooledCopy } from '../../base/buffer-piece.ts';
 import { ByteReader, type ByteWriter } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, LogIndex, Term } from '../../base/ids.ts';
+import { sliceLatin1 } from '../../base/latin1.ts';
 import * as s from '../../base/schema.ts';
 import { acceptsArguments, type DataCommand } from '../../commands/framework/spec.ts';
 import type { Job, JobCall, JobTransaction, JobWatch } from '../../partition/evaluate/job.ts';
@@ -139,8 +141,9 @@ export function readRequest(
   commandOf: (name: string) => DataCommand | undefined,
   isOwned = false,
 ): DecodedRequest {
-  const own = isOwned ? Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength) : Buffer.from(payload);
+  const own = isOwned ? payload : pooledCopy(payload);
   const reader = new ByteReader(own);
+  const memory = own.buffer;
   const group = reader.u32();
   const term = reader.u64();
   const counter = reader.u64();
@@ -156,7 +159,7 @@ export function readRequest(
   const calls: JobCall[] = [];
   let unknownCommand: string | null = null;
   for (let left = count; left > 0; left--) {
-    const call = readCall(reader, own, commandOf);
+    const call = readCall(reader, memory, commandOf);
     if (typeof call === 'string') unknownCommand ??= call;
     else calls.push(call);
   }
@@ -166,7 +169,7 @@ export function readRequest(
     for (let left = reader.u32(); left > 0; left--) {
       const database = checkedDatabase(reader.u8());
       const version = reader.u64();
-      watched.push({ database, version, key: readBuffer(reader, own) });
+      watched.push({ database, version, key: readBuffer(reader, memory) });
     }
   }
   reader.expectEnd();
@@ -192,15 +195,15 @@ export function readRequest(
 /** Returns only the name of an unknown command: a newer node may know more commands than this one. */
 function readCall(
   reader: ByteReader,
-  own: Buffer,
+  memory: ArrayBufferLike,
   commandOf: (name: string) => DataCommand | undefined,
 ): JobCall | string {
   const database = reader.u8();
   const length = reader.u8();
   reader.skip(length);
-  const name = own.toString('latin1', reader.position - length, reader.position);
+  const name = sliceLatin1(reader.memory, reader.position - length, reader.position);
   const argv: Buffer[] = [];
-  for (let left = reader.u32(); left > 0; left--) argv.push(readBuffer(reader, own));
+  for (let left = reader.u32(); left > 0; left--) argv.push(readBuffer(reader, memory));
   const command = commandOf(name);
   if (command === undefined) return name;
   if (!acceptsArguments(command, argv)) throw malformed(`${name} has ${argv.length} arguments`);
@@ -218,11 +221,12 @@ function malformed(what: string): KahunaError<'REQUEST_MALFORMED'> {
   return new KahunaError('REQUEST_MALFORMED', `a request from another node cannot be read: ${what}`);
 }
 
-function readBuffer(reader: ByteReader, own: Buffer): Buffer {
+/** `memory` is the buffer under the reader's bytes. It is passed in, because each look-up is a call into the engine. */
+function readBuffer(reader: ByteReader, memory: ArrayBufferLike): Buffer {
   const length = reader.u32();
   const start = reader.position;
   reader.skip(length);
-  return own.subarray(start, start + length);
+  return pieceOf(memory, reader.memory.byteOffset + start, length);
 }
 
 const OUTCOMES = { reply: 0, repeat: 1 } as const;

@@ -13,6 +13,7 @@
  */
 import type { Alarm } from '../../base/alarm.ts';
 import { assert } from '../../base/assert.ts';
+import { pooledCopy } from '../../base/buffer-piece.ts';
 import type { GroupId, LogIndex, NodeId, Term } from '../../base/ids.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import { SuspendWatch } from '../../base/suspend-watch.ts';
@@ -327,7 +328,7 @@ export class Router implements JobOwner {
     if (job.sentTo !== from || job.sentTerm !== answer.term) return;
     route.inflight.delete(answer.counter);
     if (!answer.isRepeat) {
-      this.#finish(job, new EncodedReply(isOwned ? bufferOf(answer.reply) : Buffer.from(answer.reply)), answer.index);
+      this.#finish(job, new EncodedReply(isOwned ? bufferOf(answer.reply) : pooledCopy(answer.reply)), answer.index);
       return;
     }
     job.isRetry = true;
