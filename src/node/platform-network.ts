@@ -1,4 +1,5 @@
 /** TCP connections as an implementation of `Network`. */
+import { writeSync } from 'node:fs';
 import {
   connect as connectSocket,
   createServer,
@@ -8,6 +9,7 @@ import {
   Socket,
   type SocketConstructorOpts,
 } from 'node:net';
+import { pieceOf } from '../base/buffer-piece.ts';
 import type {
   AcceptOptions,
   Connection,
@@ -23,7 +25,10 @@ import { NameResolver } from './name-resolver.ts';
 const KEEP_ALIVE_MS = 300_000;
 
 /** All connections read into this buffer: handlers copy what they keep. Without it, each read allocates 64 KiB. */
-const READ_BUFFER = Buffer.allocUnsafeSlow(64 * 1024);
+const READ_MEMORY = new ArrayBuffer(64 * 1024);
+const READ_BUFFER = Buffer.from(READ_MEMORY);
+/** For a longer chunk, the cost of a stream does not matter. */
+const DIRECT_BYTES_MAX = 16 * 1024;
 
 /** Receives the bytes of one socket. The socket needs it when it is made, the handler comes later. */
 class Reader implements OnReadOpts {
@@ -31,7 +36,7 @@ class Reader implements OnReadOpts {
   handler: ConnectionHandler | null = null;
 
   readonly callback = (bytes: number): boolean => {
-    this.handler?.onData(READ_BUFFER.subarray(0, bytes));
+    this.handler?.onData(pieceOf(READ_MEMORY, 0, bytes));
     return true;
   };
 }
@@ -42,10 +47,13 @@ export class TcpConnection implements Connection {
   readonly #socket: Socket;
   /** Null for a socket that delivers its bytes as events, as those of TLS do. */
   readonly #reader: Reader | null;
+  /** Negative if all bytes must pass through the stream, as those of TLS must. */
+  readonly #descriptor: number;
 
   constructor(socket: Socket, reader: Reader | null, keepAliveMs = KEEP_ALIVE_MS) {
     this.#socket = socket;
     this.#reader = reader;
+    this.#descriptor = reader === null ? -1 : descriptorOf(socket);
     this.remoteAddress = withPort(socket.remoteAddress, socket.remotePort);
     this.localAddress = withPort(socket.localAddress, socket.localPort);
     socket.setNoDelay(true);
@@ -77,8 +85,21 @@ export class TcpConnection implements Connection {
     });
   }
 
+  /**
+   * Hot path (bench: compat/bench, SET without a pipeline). A stream creates a request object and schedules a callback
+   * for each write, even if the kernel takes the bytes at once. So it gets only the bytes that must wait.
+   */
   write(chunk: Uint8Array): void {
-    this.#socket.write(chunk);
+    const written = this.#mayWriteDirectly(chunk) ? writeDirectly(this.#descriptor, chunk) : 0;
+    if (written === 0) this.#socket.write(chunk);
+    else if (written < chunk.length) this.#socket.write(chunk.subarray(written));
+  }
+
+  #mayWriteDirectly(chunk: Uint8Array): boolean {
+    const socket = this.#socket;
+    if (this.#descriptor < 0 || chunk.length > DIRECT_BYTES_MAX) return false;
+    // A socket stops being writable before it closes its descriptor, whose number another file may get then.
+    return socket.writable && socket.writableLength === 0 && socket.writableCorked === 0;
   }
 
   cork(): void {
@@ -103,6 +124,22 @@ export class TcpConnection implements Connection {
 
   destroy(): void {
     this.#socket.destroy();
+  }
+}
+
+/** Node.js has no public way to get it. Negative if the system has no descriptors for sockets. */
+function descriptorOf(socket: Socket): number {
+  return (socket as unknown as { _handle: { fd?: number } | null })._handle?.fd ?? -1;
+}
+
+/** Returns the number of bytes that the kernel has taken. Never blocks, because the socket does not. */
+function writeDirectly(descriptor: number, chunk: Uint8Array): number {
+  try {
+    return writeSync(descriptor, chunk, 0, chunk.length, null);
+  } catch (error) {
+    if (!(error instanceof Error && 'syscall' in error)) throw error;
+    // The socket is full or broken. The stream waits for space, or fails too and closes the connection.
+    return 0;
   }
 }
 

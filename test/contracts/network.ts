@@ -123,6 +123,40 @@ export function networkContract(name: string, createEnvironment: () => NetworkEn
       assert.equal(client.connection.bufferedBytes, 0);
     });
 
+    it('keeps the order of short chunks while a reader stops and continues', async () => {
+      const { client, server } = await pair();
+      const sent: Buffer[] = [];
+      const write = (): void => {
+        const chunk = Buffer.alloc(9_999, sent.length % 251);
+        sent.push(chunk);
+        client.connection.write(chunk);
+      };
+      server.connection.pause();
+      while (client.connection.bufferedBytes < 1024 * 1024) write();
+      server.connection.resume();
+      // The reader makes room while older chunks still wait.
+      await environment.until(() => {
+        if (sent.length < 2_000) write();
+        return server.received.reduce((sum, { length }) => sum + length, 0) >= 1024 * 1024;
+      });
+      client.connection.end();
+      await environment.until(() => server.closed.length > 0);
+      assert.ok(server.bytes.equals(Buffer.concat(sent)));
+    });
+
+    it('sends nothing to a later connection after it was destroyed', async () => {
+      const old = await pair();
+      for (const end of [old.client, old.server]) end.connection.destroy();
+      await environment.until(() => old.client.closed.length > 0 && old.server.closed.length > 0);
+      await environment.settled(listener.close());
+      listener = null;
+      const { client, server } = await pair();
+      for (const end of [old.client, old.server]) end.connection.write(Buffer.from('stale'));
+      for (const end of [client, server]) end.connection.write(Buffer.from('new'));
+      await environment.until(() => client.bytes.length > 0 && server.bytes.length > 0);
+      assert.deepEqual([client.bytes.toString(), server.bytes.toString()], ['new', 'new']);
+    });
+
     it('delivers what was written before the end, then tells the other side, which ends too', async () => {
       const { client, server } = await pair();
       client.connection.write(Buffer.from('last words'));
