@@ -11,6 +11,7 @@ import { openAuditFile, reopenAuditFile } from '../node/audit-file.ts';
 import { type RunningNode, startNode } from '../node/compose.ts';
 import { readConsoleFiles } from '../node/console-files.ts';
 import { boundHeapGrowth } from '../node/heap-growth.ts';
+import { makeGlobalsPlain } from '../node/plain-globals.ts';
 import { watchMemory } from '../node/memory-ceiling.ts';
 import { waitForOwnName } from '../node/own-name.ts';
 import { createLogger } from '../node/pino-log.ts';
@@ -169,5 +170,6 @@ function refuse(error: unknown, code: number): never {
   process.exit(code);
 }
 
+makeGlobalsPlain();
 boundHeapGrowth();
 await main();
