@@ -1,20 +1,20 @@
 /**
  * The order in which the records of a batch go to LevelDB. Hot path (bench: compat/bench, SET on random keys): LevelDB
  * spends most of a write on finding the position of each record in its memtable, and that takes a third less time
- * if the record before it lies nearby. A record that is changed again in the same batch need not be written at all;
- * that saves a fourteenth of the CPU time of a busy counter.
+ * if the record before it lies nearby. A record that is changed again in the same batch need not be written at all,
+ * which is common for counters and queues.
  */
 import { equalBytes } from '../../base/bytes.ts';
+import { crc32 } from '../../base/checksum.ts';
 import type { RecordChange } from './types.ts';
 
 /** Sorting fewer changes than this gains nothing. */
 const CHANGES_MIN = 32;
 const TWO_32 = 0x1_0000_0000;
+/** V8 stores numbers of this many bits without allocating. */
+const HASH_MASK = 0x3fff_ffff;
 
-/**
- * Sorts the changes by slot. Changes of one slot, and so of one record, keep their order. Of consecutive changes of one
- * record, only the last is kept.
- */
+/** Sorts the changes by slot, and drops those that a later change of the same record replaces. */
 export function inSlotOrder(changes: readonly RecordChange[]): readonly RecordChange[] {
   if (changes.length < CHANGES_MIN) return changes;
   const positions = new Float64Array(changes.length);
@@ -24,12 +24,25 @@ export function inSlotOrder(changes: readonly RecordChange[]): readonly RecordCh
   }
   positions.sort();
   const ordered: RecordChange[] = [];
-  let last: RecordChange | undefined;
-  for (const position of positions) {
+  /** By hash of the key, the place in `ordered`. A collision only keeps a change that could have been dropped. */
+  const places = new Map<number, number>();
+  for (let i = 0; i < positions.length; i++) {
+    const position = positions[i] ?? 0;
     const change = changes[position % TWO_32] as RecordChange;
-    if (last !== undefined && equalBytes(last.key, change.key)) ordered.pop();
+    if (isSameSlot(position, positions[i - 1]) || isSameSlot(position, positions[i + 1])) {
+      const hash = crc32(change.key) & HASH_MASK;
+      const place = places.get(hash);
+      if (place !== undefined && equalBytes((ordered[place] as RecordChange).key, change.key)) {
+        ordered[place] = change;
+        continue;
+      }
+      places.set(hash, ordered.length);
+    }
     ordered.push(change);
-    last = change;
   }
   return ordered;
+}
+
+function isSameSlot(position: number, other: number | undefined): boolean {
+  return other !== undefined && Math.floor(position / TWO_32) === Math.floor(other / TWO_32);
 }
