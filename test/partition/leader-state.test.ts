@@ -34,6 +34,23 @@ describe('leader state', () => {
     assert.deepEqual(leader.answers, ['set: +OK']);
   });
 
+  it('lets a small batch grow while a larger one is uncommitted', async () => {
+    const leader = await TestLeader.create();
+    const mayCloseAfterWrite = (): boolean => {
+      leader.submit('set', ['SET', 'k', 'v']);
+      return leader.leaderState.answers.mayCloseBatch;
+    };
+    const threeWrites = (): boolean[] => [mayCloseAfterWrite(), mayCloseAfterWrite(), mayCloseAfterWrite()];
+    assert.deepEqual(threeWrites(), [true, true, true]);
+    leader.endTurn();
+    assert.ok(leader.leaderState.answers.mayCloseBatch, 'an entry without requests may follow');
+    assert.deepEqual(threeWrites(), [false, false, true]);
+    leader.endTurn();
+    assert.deepEqual(threeWrites(), [false, false, false]);
+    leader.commit();
+    assert.ok(leader.leaderState.answers.mayCloseBatch);
+  });
+
   it('answers at its deadline that the outcome of a write is open, also if the log has not taken it yet', async () => {
     const leader = await TestLeader.create();
     leader.submit('proposed', ['SET', 'k', 'v']);

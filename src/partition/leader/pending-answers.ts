@@ -101,10 +101,18 @@ export class PendingAnswers {
     this.#time.wakeAt(deadlineMs);
   }
 
-  /** False if the open batch should grow instead, because many batches are uncommitted. */
+  /**
+   * False if the open batch should grow instead. Each entry costs every replica a sync and a message, so a small batch
+   * follows an uncommitted one only if it answers at least as many requests. A few clients then do not wait for each
+   * other, and many clients share few entries.
+   */
   get mayCloseBatch(): boolean {
-    const isLarge = this.#batch.sizeBytes >= LARGE_BATCH_BYTES;
-    return this.#inflight.length < (isLarge ? INFLIGHT_LARGE_BATCHES_MAX : INFLIGHT_BATCHES_MAX);
+    const inflight = this.#inflight;
+    if (this.#batch.sizeBytes >= LARGE_BATCH_BYTES) return inflight.length < INFLIGHT_LARGE_BATCHES_MAX;
+    if (inflight.length >= INFLIGHT_BATCHES_MAX) return false;
+    const jobCount = this.#batch.jobs.length;
+    // Entries without requests, such as changes of the members, need a closed batch before them.
+    return jobCount === 0 || jobCount >= (inflight.at(-1)?.jobs.length ?? 0);
   }
 
   /** Proposes the open batch and begins the next. Returns the index of the new entry. */
