@@ -23,8 +23,11 @@ export interface TimerHandle {
 export interface Timers {
   /** Calls `callback` once, not before `delayMs` have passed. */
   after(delayMs: number, callback: () => void): TimerHandle;
-  /** Calls `callback` once everything that is ready in this tick of the event loop has been handled. */
-  endOfTick(callback: () => void): void;
+  /**
+   * Calls `callback` once everything that is ready in this tick of the event loop has been handled. If the end of the
+   * tick has begun, the callback waits for the next one, unless `mayJoin`. So work that repeats must not set that.
+   */
+  endOfTick(callback: () => void, mayJoin?: boolean): void;
 }
 
 export interface Random {

@@ -63,11 +63,13 @@ export class Messenger {
     this.#links.end(to);
     if (this.#isFlushScheduled) return;
     this.#isFlushScheduled = true;
-    this.platform.timers.endOfTick(() => {
-      this.#isFlushScheduled = false;
-      this.flush();
-    });
+    this.platform.timers.endOfTick(this.#flushScheduled, true);
   }
+
+  readonly #flushScheduled = (): void => {
+    this.#isFlushScheduled = false;
+    this.flush();
+  };
 
   /** Sends the messages of this tick now. */
   flush(): void {

@@ -23,6 +23,8 @@ const clock: Clock = {
 
 class NodeTimers implements Timers {
   #due: (() => void)[] = [];
+  /** The callbacks of the tick whose end has begun. */
+  #running: (() => void)[] | null = null;
 
   after(delayMs: number, callback: () => void): TimerHandle {
     // Node.js changes delays above 31 bits to 1 ms; no timer here needs weeks.
@@ -34,7 +36,11 @@ class NodeTimers implements Timers {
     };
   }
 
-  endOfTick(callback: () => void): void {
+  endOfTick(callback: () => void, mayJoin = false): void {
+    if (mayJoin && this.#running !== null) {
+      this.#running.push(callback);
+      return;
+    }
     this.#due.push(callback);
     if (this.#due.length === 1) setImmediate(this.#run);
   }
@@ -42,7 +48,12 @@ class NodeTimers implements Timers {
   readonly #run = (): void => {
     const due = this.#due;
     this.#due = [];
-    for (const callback of due) callback();
+    this.#running = due;
+    try {
+      for (const callback of due) callback();
+    } finally {
+      this.#running = null;
+    }
   };
 }
 

@@ -20,6 +20,7 @@ export class TickQueue {
   readonly #timers: Timers;
   #marked: TickMember[] = [];
   #isScheduled = false;
+  #isRunning = false;
   readonly #spareBuffers: ReplyBuffer[] = [];
   readonly #run: () => void;
 
@@ -37,7 +38,8 @@ export class TickQueue {
     this.#marked.push(member);
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    this.#timers.endOfTick(this.#run);
+    // Writes commit at the end of a tick, and their replies should not wait for the requests of the next one.
+    this.#timers.endOfTick(this.#run, !this.#isRunning);
   }
 
   /** Sessions hold a buffer only between their first reply of a tick and its end, so idle ones cost none. */
@@ -54,11 +56,13 @@ export class TickQueue {
     const members = this.#marked;
     this.#marked = [];
     this.#isScheduled = false;
+    this.#isRunning = true;
     for (const member of members) {
       // Stays marked until the call returns: marks that it sets on itself belong to this run.
       const wantsAnother = member.endOfTick();
       member.isMarked = false;
       if (wantsAnother) this.mark(member);
     }
+    this.#isRunning = false;
   }
 }
