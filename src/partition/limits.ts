@@ -65,6 +65,12 @@ export const STAGED_WITH_SHORT_BYTES_MAX = ENTRY_BYTES_MAX + 2 * STAGED_BYTES_MA
 export const INFLIGHT_BATCHES_MAX = 2;
 export const INFLIGHT_LARGE_BATCHES_MAX = 4;
 export const LARGE_BATCH_BYTES = 16 * 1024;
+/**
+ * Time for which a follower collects entries that its leader commits without it, in ms. If the other follower stalls,
+ * a commit is late by this time. A log that has been idle for the second time would collect nothing, and does not wait.
+ */
+export const DEFERRED_FLUSH_MS = 5;
+export const IDLE_LOG_MS = 20;
 /** Record bytes handed to one LevelDB batch; more wait for the next. */
 export const APPLY_BATCH_BYTES_MAX = 4 * 1024 * 1024;
 /** An entry of this size or more is handed to LevelDB over several ticks of the event loop. */

@@ -16,6 +16,9 @@ export const NO_ENTRIES: readonly Entry[] = [];
 /** `context` of a request for votes that the leader caused with `timeoutNow`. */
 export const VOTE_FOR_TRANSFER = 1;
 
+/** `context` of an append that the leader expects to commit without the receiver (replication.ts). */
+export const DEFERRABLE_APPEND = 1;
+
 export function draftMessage(type: MessageType, from: NodeId, to: NodeId, term: Term): MessageDraft {
   return {
     type,
@@ -64,6 +67,11 @@ export function isFromLeader(type: MessageType): boolean {
 /** True for the answers that a leader gets to its appends and heartbeats. */
 export function isResponse(type: MessageType): boolean {
   return type === MESSAGE_TYPES.appendResponse || type === MESSAGE_TYPES.heartbeatResponse;
+}
+
+/** True if the driver may wait a moment before it takes the Ready that follows from this message. */
+export function isDeferrable({ type, context }: Message): boolean {
+  return type === MESSAGE_TYPES.append && context === DEFERRABLE_APPEND;
 }
 
 /** The nodes of a change by their new roles, as fields of a log line. */

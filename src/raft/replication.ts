@@ -5,6 +5,10 @@
  * Handling a message sends nothing: it only marks that something may be due. `pump` runs once per Ready and joins all
  * of it into as few messages as the limits allow.
  *
+ * If the leader and its fastest follower are a majority, short appends to the other members are marked as deferrable:
+ * their drivers may collect several for one sync. All members still get each entry at once and acknowledge it when it
+ * is durable, so the mark affects only timing. If the fastest follower stalls, another answers first and takes its place.
+ *
  * Rules:
  * - Only entries of the leader's own term are committed by counting (Raft §5.4.2).
  * - The leader counts its own log only as far as it is durable.
@@ -16,7 +20,7 @@ import { encodeConfChange } from './conf-codec.ts';
 import { successor } from './election.ts';
 import { entryBytes } from './log.ts';
 import { isJoint, LEAVE_JOINT } from './membership.ts';
-import { NO_ENTRIES } from './messages.ts';
+import { DEFERRABLE_APPEND, NO_ENTRIES } from './messages.ts';
 import type { Progress } from './progress.ts';
 import { becomeFollower } from './roles.ts';
 import type { RaftState } from './state.ts';
@@ -27,6 +31,8 @@ import { violated } from './violation.ts';
 
 /** Maximum size of the entries in a probe. */
 const PROBE_BYTES_MAX = 64 * 1024;
+/** A member with more unacknowledged bytes gains little from a larger sync, and must not fall behind. */
+const DEFERRABLE_BYTES_MAX = 64 * 1024;
 
 /** Sends everything that is due. Called once per Ready. */
 export function pump(s: RaftState): void {
@@ -89,7 +95,15 @@ function sendAppend(s: RaftState, peer: Progress, entries: readonly Entry[]): vo
   peer.isResendDue = false;
   peer.sent(entries.length, entries.length === 0 ? 0 : bytesOf(entries));
   peer.sentCommit = Math.max(peer.sentCommit, Math.min(s.log.commit, before + entries.length));
+  if (entries.length > 0 && mayDefer(s, peer)) message.context = DEFERRABLE_APPEND;
   s.send(message);
+}
+
+/** True if nothing is expected to wait for this member's acknowledgement of the appends in flight. */
+function mayDefer({ tracker, transferTarget }: RaftState, peer: Progress): boolean {
+  const { fastest } = tracker;
+  if (fastest === null || fastest === peer || fastest.isFull || transferTarget !== 0) return false;
+  return peer.state === 'replicate' && peer.inflights.bytes <= DEFERRABLE_BYTES_MAX && tracker.isEnough(fastest);
 }
 
 function bytesOf(entries: readonly Entry[]): number {
@@ -139,6 +153,7 @@ export function handleAppendResponse(s: RaftState, m: Message): void {
   // Usually nothing is due, and then the answer of a member should not cause another Ready.
   if (isOwed(s, peer)) s.isPumpDue = true;
   if (!isNews) return;
+  if (s.config.marksDeferrableAppends === true) s.tracker.noteAcknowledgement(peer, s.reads.round);
   advanceCommit(s);
   if (peer.amnesia === 0) maybeHandOver(s, peer);
   else maybeReinstate(s, peer);

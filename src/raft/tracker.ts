@@ -12,6 +12,10 @@ import type { ConfState } from './types.ts';
 export class Tracker {
   /** All members except this node. */
   peers: readonly Progress[] = [];
+  /** The member that was the first to acknowledge the latest acknowledged entry. */
+  fastest: Progress | null = null;
+  /** The read-index round during which it did that. This shows that the member lives, and confirms nothing. */
+  private fastestRound = 0;
   private readonly id: NodeId;
   private readonly limits: InflightLimits;
   private readonly members = new Map<NodeId, Progress>();
@@ -39,6 +43,7 @@ export class Tracker {
     const ids = membersOf(conf);
     for (const id of this.members.keys()) if (!ids.includes(id)) this.members.delete(id);
     for (const id of ids) if (!this.members.has(id)) this.members.set(id, new Progress(id, next, this.limits));
+    this.fastest = null;
     this.voters = this.pick(conf.voters);
     this.votersOutgoing = this.pick(conf.votersOutgoing);
     this.peers = this.pick(ids.filter((id) => id !== this.id));
@@ -51,6 +56,13 @@ export class Tracker {
       if (progress !== undefined) picked.push(progress);
     }
     return picked;
+  }
+
+  /** The member has acknowledged more entries. */
+  noteAcknowledgement(peer: Progress, round: number): void {
+    if (peer !== this.fastest && peer.match <= (this.fastest?.match ?? 0)) return;
+    this.fastest = peer;
+    this.fastestRound = round;
   }
 
   /** The greatest index that a majority (of each half) holds durably. */
@@ -75,11 +87,20 @@ export class Tracker {
     return majorityIndex(this.scratch, count);
   }
 
-  /** A member that has echoed this read-index round, and whose echo alone confirms one. */
+  /**
+   * A member that has answered during this read-index round, and whose echo alone confirms one. The fastest is
+   * preferred, because a heartbeat makes the others sync their deferred entries.
+   */
   witnessOf(round: number): Progress | undefined {
-    return this.peers.find(
-      (peer) => peer.ackedRound === round && peer.state === 'replicate' && this.isQuorumWith(peer.id),
-    );
+    const { fastest } = this;
+    const hasAnswered = fastest !== null && (fastest.ackedRound === round || this.fastestRound === round);
+    if (hasAnswered && this.isEnough(fastest)) return fastest;
+    return this.peers.find((peer) => peer.ackedRound === round && this.isEnough(peer));
+  }
+
+  /** True if the member replicates, and is a majority together with this node. */
+  isEnough(peer: Progress): boolean {
+    return peer.state === 'replicate' && this.isQuorumWith(peer.id);
   }
 
   /** True if this node and `other` are a majority (of each half). */

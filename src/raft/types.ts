@@ -138,7 +138,7 @@ export interface Message {
   /**
    * heartbeat: read-index round, echoed by the response; 0 = a commit notice, which needs no response. vote: 1 = the
    * leader asked for the election (transfer), so leader stickiness does not apply. readIndex: echoed by its response.
-   * reinstate: the number of the start that it is meant for.
+   * reinstate: the number of the start that it is meant for. append: 1 = deferrable, a hint for the driver.
    */
   readonly context: number;
   readonly snapshot: SnapshotMetadata | null;
@@ -186,6 +186,8 @@ export interface RaftConfig {
    * saves one message per follower and batch, and followers apply entries up to one heartbeat later.
    */
   readonly holdsCommitNotices?: boolean;
+  /** True: appends that are not needed for a majority are marked as deferrable (replication.ts). */
+  readonly marksDeferrableAppends?: boolean;
   /**
    * Ticks after the start in which no (pre)vote is granted; 0 if absent. Set it to `electionTicks` where leaders serve
    * reads under a lease: a voter that restarts has forgotten that it heard a leader.

@@ -86,6 +86,7 @@ class Group {
       hasFeature: () => false,
       publish: nothing,
       wake: nothing,
+      wakeSoon: nothing,
       wakeAt: (atMs) => {
         this.#wakeAtMs = Math.min(this.#wakeAtMs, atMs);
       },

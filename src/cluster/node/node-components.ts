@@ -393,6 +393,7 @@ export class NodeComponents {
       hasFeature: (feature) => version.has(feature),
       publish: (announcements) => this.pubsub.publishAll(announcements),
       wake: (replica) => engine.wake(replica),
+      wakeSoon: (replica) => engine.wakeSoon(replica),
       wakeAt: (atMs) => engine.wakeAt(atMs),
       flushed: (done) => (isDurable ? engine.flushed(done) : done()),
       send: (group, message) => raftMessages.send(group, message),

@@ -227,6 +227,7 @@ function makeCore(
     // The partition limits uncommitted bytes before it evaluates.
     uncommittedBytesMax: Number.MAX_SAFE_INTEGER,
     holdsCommitNotices: true,
+    marksDeferrableAppends: true,
     isJointLeftByDriver: true,
     randomU32: () => random.u32(),
     ...(options.usesLeases ? { voteDelayTicks: options.electionTicks } : {}),

@@ -3,7 +3,8 @@
  *
  * In each event-loop tick, every replica with new events hands out its Raft work. Messages are sent, and all durable
  * replicas share one flush of the log. Further work collects during a flush, so under load one flush carries everything
- * that arrived during the one before (group commit without a timer).
+ * that arrived during the one before (group commit without a timer). Entries that their leader commits without this
+ * node (raft/replication.ts) join the next flush. Under load, they cause one only after DEFERRED_FLUSH_MS.
  *
  * There are also two timers for all replicas: one for Raft ticks, and one for all work that falls due with time (waits,
  * expiry, deadlines, checkpoints, old versions). The second one is only set when something asks for it.
@@ -13,7 +14,13 @@ import { assert } from '../../base/assert.ts';
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Platform, TimerHandle } from '../../base/platform.ts';
 import type { Message, Ready } from '../../raft/types.ts';
-import { STAGED_BYTES_MAX, STAGED_WITH_SHORT_BYTES_MAX, UNCOUNTED_ENTRY_BYTES } from '../limits.ts';
+import {
+  DEFERRED_FLUSH_MS,
+  IDLE_LOG_MS,
+  STAGED_BYTES_MAX,
+  STAGED_WITH_SHORT_BYTES_MAX,
+  UNCOUNTED_ENTRY_BYTES,
+} from '../limits.ts';
 import type { Replica } from './replica.ts';
 import type { StorageClass } from './storage-class.ts';
 
@@ -56,6 +63,11 @@ export class Engine {
   readonly #awake = new Set<Replica>();
   /** Replicas that handled a Ready while the log was busy: their open batch may wait for the next flush. */
   readonly #held = new Set<Replica>();
+  /** Replicas whose call of `handleReady` waits for the next flush, or for the timer. */
+  readonly #deferred = new Set<Replica>();
+  #deferredTimer: TimerHandle | null = null;
+  /** Monotonic ms at which the last flush began. */
+  #flushedMs = Number.NEGATIVE_INFINITY;
   #isReadyScheduled = false;
   /** Readies that wait for the next flush, and those that the present flush makes durable. */
   #staged: Pending[] = [];
@@ -146,6 +158,21 @@ export class Engine {
     });
   }
 
+  /** See ReplicaHost.wakeSoon. */
+  wakeSoon(replica: Replica): void {
+    const { clock, timers } = this.#options.platform;
+    if (clock.monotonicMs() - this.#flushedMs >= IDLE_LOG_MS || !this.storageOf(replica).isDurable) {
+      this.wake(replica);
+      return;
+    }
+    this.#deferred.add(replica);
+    this.#deferredTimer ??= timers.after(DEFERRED_FLUSH_MS, () => {
+      this.#deferredTimer = null;
+      for (const one of this.#deferred) this.wake(one);
+      this.#deferred.clear();
+    });
+  }
+
   /** Asks for all due work of all replicas to run at this monotonic time at the latest. */
   wakeAt(atMs: number): void {
     this.#alarm.at(atMs);
@@ -173,30 +200,38 @@ export class Engine {
   #handleReady(): void {
     if (this.#isClosed) return;
     const { raftLog } = this.durable;
-    const { events } = this.#options;
     const isLogBusy = raftLog.isFlushing;
-    const awake = [...this.#awake];
-    this.#awake.clear();
-    for (const replica of awake) {
-      const storage = this.#storages.get(replica);
-      if (storage === undefined) continue;
-      if (!storage.isDurable) {
-        // It does not wait for the log, even if the disk hangs.
-        const ready = replica.handleReady(false);
-        if (ready !== null) replica.persisted(ready);
-        continue;
-      }
-      const isLogFull = raftLog.stagedBytes > STAGED_BYTES_MAX;
-      if (isLogBusy || isLogFull) this.#held.add(replica);
-      if (isLogFull && this.#mustWait(replica)) continue;
-      const ready = replica.handleReady(isLogBusy || isLogFull);
-      if (ready === null) continue;
-      // Readies of one replica are reported in order: one that needs no sync waits for earlier ones.
-      if (ready.mustSync || replica.unpersistedReadies > 1) this.#staged.push({ replica, ready });
-      else replica.persisted(ready);
-    }
-    events.flushMessages();
+    this.#handleAll(this.#awake, isLogBusy);
+    if (raftLog.hasStaged) this.#handleAll(this.#deferred, isLogBusy);
+    this.#options.events.flushMessages();
     this.#maybeFlush();
+  }
+
+  /** Empties the set. Replicas that join it meanwhile wait for the next call. */
+  #handleAll(replicas: Set<Replica>, isLogBusy: boolean): void {
+    if (replicas.size === 0) return;
+    const due = [...replicas];
+    replicas.clear();
+    for (const replica of due) this.#handle(replica, isLogBusy);
+  }
+
+  #handle(replica: Replica, isLogBusy: boolean): void {
+    const storage = this.#storages.get(replica);
+    if (storage === undefined) return;
+    if (!storage.isDurable) {
+      // It does not wait for the log, even if the disk hangs.
+      const ready = replica.handleReady(false);
+      if (ready !== null) replica.persisted(ready);
+      return;
+    }
+    const isLogFull = this.durable.raftLog.stagedBytes > STAGED_BYTES_MAX;
+    if (isLogBusy || isLogFull) this.#held.add(replica);
+    if (isLogFull && this.#mustWait(replica)) return;
+    const ready = replica.handleReady(isLogBusy || isLogFull);
+    if (ready === null) return;
+    // Readies of one replica are reported in order: one that needs no sync waits for earlier ones.
+    if (ready.mustSync || replica.unpersistedReadies > 1) this.#staged.push({ replica, ready });
+    else replica.persisted(ready);
   }
 
   /** True if the replica's new entries are too large to add to a flush that is already full. */
@@ -238,6 +273,7 @@ export class Engine {
       if (staged.length > 0) events.flushMessages();
       return;
     }
+    this.#flushedMs = this.#options.platform.clock.monotonicMs();
     this.#flushing = this.#staged;
     this.#staged = [];
     raftLog.flush(() => {
@@ -304,6 +340,7 @@ export class Engine {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#ticker?.cancel();
+    this.#deferredTimer?.cancel();
     this.#alarm.close();
     await Promise.all([...this.replicas.values(), ...this.#classes].map((one) => one.close()));
   }

@@ -59,6 +59,8 @@ export interface NodeServices {
 export interface ReplicaHost<Replica> extends NodeServices {
   /** Schedules this replica's `handleReady` for the end of the current event-loop tick. */
   wake(replica: Replica): void;
+  /** Like `wake`, but the call may wait for the next flush of the log, for at most DEFERRED_FLUSH_MS. */
+  wakeSoon(replica: Replica): void;
   send(group: GroupId, message: Message): void;
   /** Sends the data of this replica to a node whose log is too far behind. */
   sendSnapshot(replica: Replica, message: Message): void;

@@ -11,7 +11,7 @@
 import { type GroupId, type LogIndex, METADATA_GROUP, type NodeId, type Term } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
 import type { RaftCore } from '../../raft/core.ts';
-import { fieldsOfChange, isResponse } from '../../raft/messages.ts';
+import { fieldsOfChange, isDeferrable, isResponse } from '../../raft/messages.ts';
 import { MESSAGE_TYPES, type Message, type Ready } from '../../raft/types.ts';
 import type { DataStore, RecordRange } from '../../storage/data/types.ts';
 import type { LogCheckpoint } from '../../storage/log/types.ts';
@@ -233,7 +233,8 @@ export class Replica {
       core.full(isBehind || this.replacement.isLogFull || this.disks?.isPaused === true);
     } else if (message.type === MESSAGE_TYPES.append && this.disks?.takes(message.entries) === false) return;
     this.core.step(message);
-    this.#wakeIfDue();
+    if (isDeferrable(message)) this.#host.wakeSoon(this);
+    else this.#wakeIfDue();
   }
 
   /**

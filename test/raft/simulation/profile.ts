@@ -117,6 +117,7 @@ function drawNotices(seed: number, electionTicks: number): Partial<RaftConfig> {
   return {
     holdsCommitNotices: random.chance(0.5),
     ...(random.chance(0.5) ? { idleHeartbeatTicks } : {}),
+    marksDeferrableAppends: random.chance(0.5),
   };
 }
 

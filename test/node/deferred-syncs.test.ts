@@ -1,0 +1,66 @@
+/** A follower that the leader does not need for a majority collects entries for one sync. */
+import assert from 'node:assert/strict';
+import { DEFERRED_FLUSH_MS, IDLE_LOG_MS } from '../../src/partition/limits.ts';
+import { OK } from '../../src/resp/reply.ts';
+import { Scene, THREE } from './scene.ts';
+
+const GROUP = 1;
+const FOLLOWERS = ['n2', 'n3'];
+
+describe('deferred syncs', () => {
+  let scene: Scene;
+
+  beforeEach(async () => {
+    scene = await Scene.start({ members: THREE, values: { partitions: 1 } });
+    await scene.lead('n1', GROUP);
+  });
+  afterEach(() => scene.close());
+
+  /** The followers that have not acknowledged the leader's whole log. */
+  function behind(): string[] {
+    const { core } = scene.replicaAt('n1', GROUP);
+    const ids = core.followers().flatMap(({ id, match }) => (match < core.lastIndex ? [id] : []));
+    return FOLLOWERS.filter((name) => ids.includes(scene.nodes.get(name).cluster.self.id));
+  }
+
+  /** Returns the virtual time that the commands have taken. */
+  async function repeat(count: number, ...commands: readonly string[]): Promise<number> {
+    const { time } = scene.cluster;
+    const startMs = time.monotonicMs();
+    for (let i = 0; i < count; i++) for (const command of commands) await scene.ask(command);
+    return time.monotonicMs() - startMs;
+  }
+
+  it('take one sync of one follower for many writes, also with reads between them, and delay no write', async () => {
+    await repeat(3, 'INCR k', 'GET k');
+    const syncs = FOLLOWERS.map((name, i) => {
+      const { raftLog } = scene.nodes.get(name).cluster.engine.durable;
+      const flush = raftLog.flush.bind(raftLog);
+      raftLog.flush = (...parameters) => {
+        syncs[i]++;
+        flush(...parameters);
+      };
+      return 0;
+    });
+    assert.equal(await repeat(20, 'INCR k', 'GET k'), 0);
+    await scene.cluster.time.pass(DEFERRED_FLUSH_MS);
+    assert.deepEqual(behind(), []);
+    assert.deepEqual(new Set(syncs), new Set([1, 20]));
+  });
+
+  it('delay only one write when the faster follower falls silent', async () => {
+    await repeat(3, 'INCR k');
+    const [deferring] = behind();
+    scene.isolate(FOLLOWERS.find((name) => name !== deferring));
+    assert.equal(await repeat(10, 'INCR k'), DEFERRED_FLUSH_MS);
+    await scene.heal();
+  });
+
+  it('do not occur after a pause', async () => {
+    await repeat(3, 'INCR k');
+    await scene.cluster.time.pass(DEFERRED_FLUSH_MS + IDLE_LOG_MS);
+    assert.deepEqual(await scene.ask('SET k 0'), OK);
+    await scene.cluster.time.settle();
+    assert.deepEqual(behind(), []);
+  });
+});
