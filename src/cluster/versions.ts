@@ -24,6 +24,8 @@ export type Feature =
   | 'forwardedTransactions'
   /** The elements or pages of a key may be in another slot of its partition, which their id then names. */
   | 'idSlots'
+  /** Coordinators fetch predicted keys together with parts of large collections. */
+  | 'collectionParts'
   | 'ephemeral';
 
 export interface Version {
@@ -51,7 +53,7 @@ export const VERSIONS: KnownVersions = [
     number: 4,
     dataFormat: 7,
     layouts: 'e3b0c44298fc1c14',
-    features: ['forwardedTransactions', 'idSlots'],
+    features: ['forwardedTransactions', 'idSlots', 'collectionParts'],
   },
 ];
 

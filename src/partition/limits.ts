@@ -127,6 +127,10 @@ export const EVICTION_STEPS_PER_TICK = 20_000;
  * sent to the collection's leader instead.
  */
 export const SENT_COLLECTION_BYTES_MAX = 1024 * 1024;
+/** Bytes of the elements in one answer with parts of large collections. The coordinator may not need them. */
+export const PART_BYTES_MAX = 256 * 1024;
+/** Elements in one range of such a part. */
+export const PART_ELEMENTS_MAX = 1_024;
 /** Elements in one page of a copy, and their bytes: it is made in less than 10 ms. */
 export const PAGE_ELEMENTS_MAX = 16_000;
 export const PAGE_ELEMENT_BYTES_MAX = 1024 * 1024;

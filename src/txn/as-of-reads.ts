@@ -20,7 +20,7 @@ import { Evaluator } from './evaluator.ts';
 import { keysByGroup } from './keys-by-group.ts';
 import { PageNotFetched, type PageRequest, PastKeys } from './past-keys.ts';
 import type { Participants, Request, StepOptions } from './participants.ts';
-import { Reconnaissance } from './reconnaissance.ts';
+import { Reconnaissance, roundsBeforeReconnaissance } from './reconnaissance.ts';
 import { answerOf } from './step-replies.ts';
 
 const LATE = tryAgain('the read at a point in time did not finish before the deadline');
@@ -56,7 +56,7 @@ export class AsOfReads {
     await this.#fetch(keys, declaredKeys(request), { deadlineMs: request.deadlineMs, mark });
     const hooks = { begin: () => view.begin(request.protocol), isWanted: () => true };
     const evaluator = new Evaluator(request, view, participants, hooks);
-    const reconnaissance = new Reconnaissance(request, view, participants);
+    const reconnaissance = new Reconnaissance(view, participants, roundsBeforeReconnaissance(request));
     // A script has a time limit of its own, so each of its rounds gets a new deadline.
     const hasScript = callsOf(request).some(({ command }) => command.script !== null);
     const options = (): StepOptions => ({
@@ -70,7 +70,8 @@ export class AsOfReads {
           keys.addPage(outcome.request, await this.#page(at, outcome.request, options()));
         } else if ('missing' in outcome) {
           await this.#fetch(keys, outcome.missing, options());
-          const predicted = (await reconnaissance.predict(evaluator.work, () => undefined)).keys;
+          const run = { requests: [request], realWork: evaluator.work, goesOn: () => undefined };
+          const predicted = (await reconnaissance.predict(run))?.keys ?? [];
           // The request may not need these keys, so a failure only ends the predictions.
           await this.#fetch(keys, predicted, options()).catch((thrown: unknown) => {
             if (!(thrown instanceof ReplyError)) throw thrown;

@@ -24,8 +24,8 @@ import type { RemoteRequest } from './remote-calls.ts';
 const ELEMENTS_PER_STEP = 500;
 
 /**
- * Fetches the elements of a copy, and calls `goesOn` on progress. Returns the collection with the transaction's own
- * changes; null if its leader has lost the copy.
+ * Fetches the elements of a copy, and calls `goesOn` on progress. Returns the collection; null if its leader has lost
+ * the copy.
  */
 export type FetchCopy = (goesOn: () => void) => Promise<LargeCollection | null>;
 
@@ -36,7 +36,7 @@ export type FetchCopy = (goesOn: () => void) => Promise<LargeCollection | null>;
 export async function beginCopy(
   participants: Participants,
   attempt: Attempt,
-  { names, written, isIndexed }: RemoteRequest,
+  { names, isIndexed }: RemoteRequest,
   id: TransactionId,
 ): Promise<FetchCopy | null> {
   const { view, isConfirmed } = attempt;
@@ -67,7 +67,6 @@ export async function beginCopy(
       page = await following;
     }
     if (page === null) return null;
-    for (const [element, payload] of written[0]?.elements ?? []) collection.set(element, payload);
     if (isIndexed === true) await inSlices(participants, scoreIndexOf(collection).build());
     return collection;
   };

@@ -2,8 +2,9 @@
  * The keys that a transaction has fetched from their leaders: the source of its overlay.
  *
  * A key that was not fetched interrupts the evaluation with NotFetched; the coordinator fetches it (evaluator.ts).
- * A large collection is fetched as its head only. Commands that use its elements are evaluated in its partition
- * (remote-calls.ts); those that need keys of other partitions as well get all elements, if these are not too many.
+ * A large collection is fetched as its head only, and predicted parts of it may follow (prefetch.ts). Commands that
+ * need other elements are evaluated in its partition (remote-calls.ts); those that need keys of other partitions as
+ * well get all elements, if these are not too many.
  *
  * Time: each partition has its own. `nowMs` is the latest of those concerned, so nothing expires earlier than promised.
  * Whether a key has expired is decided by the time of its own partition, when it returns the object; otherwise a
@@ -18,14 +19,14 @@ import type { EncodingLimits } from '../commands/framework/encoding-limits.ts';
 import { type Databases, NotResident, type WantedElements } from '../commands/framework/view.ts';
 import type { KeySource, Refusable } from '../partition/evaluate/overlay/key-source.ts';
 import { isHead } from '../partition/evaluate/overlay/heads.ts';
-import type { Written } from '../partition/evaluate/overlay/write-set.ts';
+import type { CollectionPart } from '../partition/records/collection-parts.ts';
 import { KeyMap } from '../partition/records/key-map.ts';
 import type { Fetched } from '../partition/records/transaction-messages.ts';
 import { changeOf, type FetchedObject, type KeyCheck, type KeyName } from '../partition/records/transaction-parts.ts';
 import { fail, notAcrossPartitions, PAST_ACROSS_PARTITIONS, remoteCollectionTooLarge } from '../resp/errors.ts';
 import { blobSize, type ValueBlob } from '../values/blob.ts';
 import { isCollection } from '../values/codec.ts';
-import { fitted, LargeCollection, packAll, unpack } from '../values/collections/large.ts';
+import { fitted, LargeCollection, unpack } from '../values/collections/large.ts';
 import { Lock } from '../values/locks/lock.ts';
 import type { Namespace } from '../values/value.ts';
 import { AllKeysNeeded } from './all-keys/interrupts.ts';
@@ -34,6 +35,8 @@ import type { Participants } from './participants.ts';
 
 /** The partition of this key gives the time to transactions that name no key. */
 export const ANY_KEY: KeyName = { namespace: 0, key: '' };
+
+const NO_PARTS: readonly CollectionPart[] = [];
 
 /** The evaluation needs a key that was not fetched. */
 export class NotFetched extends NotResident {
@@ -58,7 +61,7 @@ export class ElementsNotFetched extends NotFetched {
 /** A source of fetched keys, which can be inspected without counting as a read. */
 export interface KnownKeys extends KeySource {
   objectAt(name: KeyName): ValueBlob | null;
-  loadedAt?(name: KeyName, written: Written | null): LargeCollection | null;
+  loadedAt?(name: KeyName): LargeCollection | null;
 }
 
 /** Estimated memory of these keys and their objects. */
@@ -79,8 +82,10 @@ interface FetchedKey extends KeyName {
   /** The version for later checks: see View.version. */
   checkedVersion: Timestamp;
   isRead: boolean;
-  /** The large collection with all elements, as it is after the change `of`; null if it was not needed. */
-  fullyLoaded: { readonly of: Written | null; readonly collection: LargeCollection } | null;
+  /** The parts of its large collection that were fetched. */
+  parts: readonly CollectionPart[];
+  /** The large collection with all elements; null if it was not needed. */
+  fullyLoaded: LargeCollection | null;
 }
 
 export class FetchedKeys implements KnownKeys {
@@ -96,7 +101,7 @@ export class FetchedKeys implements KnownKeys {
   partitions: Pick<Participants, 'mayLockGlobally'> | null = null;
   /** A collection was fetched without its elements. */
   hasHeads = false;
-  /** The current command has an alternative to reading elements here, so even fetched ones count as missing. */
+  /** The current command has an alternative to reading elements here, so a fully fetched collection counts as missing. */
   hidesElements = false;
   /** Bytes of all elements that were fetched. */
   elementBytes = 0;
@@ -135,10 +140,22 @@ export class FetchedKeys implements KnownKeys {
     const found = given.object === null ? given : { ...given, object: this.#held(given.object) };
     let state = this.#keys.get(namespace, key);
     if (state === undefined) {
-      state = { namespace, key, found, baseMs: 0, wallAheadMs: 0, checkedVersion: 0, isRead: false, fullyLoaded: null };
+      state = {
+        namespace,
+        key,
+        found,
+        baseMs: 0,
+        wallAheadMs: 0,
+        checkedVersion: 0,
+        isRead: false,
+        parts: NO_PARTS,
+        fullyLoaded: null,
+      };
       this.#keys.set(namespace, key, state);
       this.#fetched.push(state);
     }
+    // Elements belong to one version of the key.
+    if (changeOf(found) !== changeOf(state.found)) [state.parts, state.fullyLoaded] = [NO_PARTS, null];
     state.found = found;
     state.baseMs = (answer === undefined ? nowMs : this.#stopped(nowMs)) - this.#passedMs;
     state.wallAheadMs = wallMs - nowMs;
@@ -146,15 +163,21 @@ export class FetchedKeys implements KnownKeys {
     if (isHead(found.object?.value)) this.hasHeads = true;
   }
 
-  /** Stores all that the key holds after the change `of`. */
-  addElements({ namespace, key }: KeyName, of: Written | null, object: ValueBlob | null): void {
+  addPart(name: KeyName, part: CollectionPart): void {
+    const state = this.#fetchedKey(name);
+    state.parts = [...state.parts, part];
+    for (const element of part.elements) this.elementBytes += element.name.length + (element.payload?.length ?? 0);
+  }
+
+  /** Stores all that the key holds at its leader. */
+  addElements({ namespace, key }: KeyName, object: ValueBlob | null): void {
     const value = object === null ? undefined : this.#held(object).value;
     const state = this.#keys.get(namespace, key);
     // A transaction that has failed meanwhile has forgotten its keys.
     if (state === undefined || value === undefined || typeof value === 'string' || !isCollection(value)) return;
     // The collection may have become small while its elements are still stored as separate records.
     const collection = value instanceof LargeCollection ? value : unpack(value, this.random.u32());
-    state.fullyLoaded = { of, collection };
+    state.fullyLoaded = collection;
     this.elementBytes += collection.bytes;
   }
 
@@ -224,19 +247,17 @@ export class FetchedKeys implements KnownKeys {
     return found.object === null ? found.version <= version : changeOf(found) === version;
   }
 
-  /** The elements of the key as they are after the change `written`; null if they were not fetched. */
-  loadedAt({ namespace, key }: KeyName, written: Written | null): LargeCollection | null {
-    const loaded = this.#keys.get(namespace, key)?.fullyLoaded;
-    return loaded?.of === written ? loaded.collection : null;
+  partsOf({ namespace, key }: KeyName): readonly CollectionPart[] {
+    return this.#keys.get(namespace, key)?.parts ?? NO_PARTS;
   }
 
-  /** True if elements of the key were fetched, after whichever change. */
-  hasElements({ namespace, key }: KeyName): boolean {
-    return (this.#keys.get(namespace, key)?.fullyLoaded ?? null) !== null;
+  /** The key's large collection with all elements; null if they were not fetched. */
+  loadedAt({ namespace, key }: KeyName): LargeCollection | null {
+    return this.#keys.get(namespace, key)?.fullyLoaded ?? null;
   }
 
-  elementsOf(name: KeyName, written: Written | null, wanted?: WantedElements): LargeCollection {
-    const collection = this.hidesElements ? null : this.loadedAt(name, written);
+  elementsOf(name: KeyName, wanted?: WantedElements): LargeCollection {
+    const collection = this.hidesElements ? null : this.loadedAt(name);
     if (collection !== null) return collection;
     const isIndexed = wanted === 'index' || wanted === 'counts' || (wanted !== undefined && 'members' in wanted);
     throw new ElementsNotFetched([name], isIndexed);
@@ -244,11 +265,11 @@ export class FetchedKeys implements KnownKeys {
 
   holds({ namespace, key }: KeyName, collection: LargeCollection): boolean {
     const state = this.#keys.get(namespace, key);
-    return collection === state?.found.object?.value || collection === state?.fullyLoaded?.collection;
+    return collection === state?.found.object?.value || collection === state?.fullyLoaded;
   }
 
   toChange(collection: LargeCollection): LargeCollection {
-    return unpack(packAll(collection), this.random.u32());
+    return collection.copy();
   }
 
   beforeAllKeys(): void {

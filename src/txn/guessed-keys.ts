@@ -7,14 +7,18 @@ import { nextTimestamp } from '../base/hlc.ts';
 import type { Timestamp } from '../base/ids.ts';
 import type { Random } from '../base/platform.ts';
 import type { EncodingLimits } from '../commands/framework/encoding-limits.ts';
-import { NotResident } from '../commands/framework/view.ts';
+import { NotResident, type WantedElements } from '../commands/framework/view.ts';
 import type { KeySource } from '../partition/evaluate/overlay/key-source.ts';
-import type { Written } from '../partition/evaluate/overlay/write-set.ts';
+import { partOf } from '../partition/evaluate/overlay/partial-collections.ts';
+import type { WriteSet } from '../partition/evaluate/overlay/write-set.ts';
+import type { CollectionPart } from '../partition/records/collection-parts.ts';
+import { KeyMap } from '../partition/records/key-map.ts';
 import type { FetchedObject, KeyName } from '../partition/records/transaction-parts.ts';
 import type { LargeCollection } from '../values/collections/large.ts';
 import type { Namespace } from '../values/value.ts';
 import { KeySet } from './attempt.ts';
 import { ElementsNotFetched, type KnownKeys } from './fetched-keys.ts';
+import type { WantedParts } from './wanted-parts.ts';
 
 /** The run has reached its horizon, or something that cannot be guessed. */
 class RunStopped extends NotResident {
@@ -47,6 +51,15 @@ class FixedNumbers implements Random {
   }
 }
 
+/** What a run begins with. */
+export interface Known {
+  readonly source: KnownKeys;
+  /** The changes of the requests that come before those of the run. */
+  readonly earlier: WriteSet | null;
+  /** Records the missing elements. */
+  readonly parts: WantedParts;
+}
+
 export class GuessedKeys implements KeySource {
   readonly random: Random = new FixedNumbers();
   readonly encodingLimits: EncodingLimits;
@@ -59,21 +72,27 @@ export class GuessedKeys implements KeySource {
   readonly collections = new KeySet([]);
   /** Units of work so far. */
   work = 0;
+  readonly parts: WantedParts;
   readonly #known: KnownKeys;
+  readonly #earlier: WriteSet | null;
+  /** The parts of the collections that earlier requests have changed. */
+  readonly #changedParts = new KeyMap<readonly CollectionPart[]>();
   readonly #horizon: number;
   #showsKeys = true;
   /** The collections that this run may change in place. */
   readonly #own = new Set<LargeCollection>();
 
-  constructor(known: KnownKeys, horizon: number) {
-    this.#known = known;
+  constructor({ source, earlier, parts }: Known, horizon: number) {
+    this.#known = source;
+    this.#earlier = earlier;
+    this.parts = parts;
     this.#horizon = horizon;
-    this.encodingLimits = known.encodingLimits;
+    this.encodingLimits = source.encodingLimits;
   }
 
   /** A source with the same time, in which all keys are absent. */
   withoutKeys(): GuessedKeys {
-    const empty = new GuessedKeys(this.#known, this.#horizon);
+    const empty = new GuessedKeys({ source: this.#known, earlier: null, parts: this.parts }, this.#horizon);
     empty.#showsKeys = false;
     return empty;
   }
@@ -107,6 +126,8 @@ export class GuessedKeys implements KeySource {
   read(namespace: Namespace, key: string): FetchedObject {
     const name = { namespace, key };
     if (!this.#showsKeys) return ABSENT;
+    const written = this.#earlier?.at(namespace, key) ?? null;
+    if (written !== null) return { version: 0, object: written.object };
     if (this.#known.has(name)) return { version: 0, object: this.#known.objectAt(name) };
     if (!this.spend(1)) this.stop();
     this.keys.add(name);
@@ -121,10 +142,25 @@ export class GuessedKeys implements KeySource {
     return true;
   }
 
-  elementsOf(name: KeyName, written: Written | null): LargeCollection {
-    const collection = this.#known.loadedAt?.(name, written) ?? null;
+  partsOf(name: KeyName): readonly CollectionPart[] {
+    const stored = this.#known.partsOf?.(name) ?? [];
+    const changes = this.#earlier?.at(name.namespace, name.key)?.elements ?? null;
+    if (changes === null) return stored;
+    const parts = this.#changedParts.get(name.namespace, name.key) ?? [partOf(changes), ...stored];
+    this.#changedParts.set(name.namespace, name.key, parts);
+    return parts;
+  }
+
+  /** True if all elements of the key's large collection were fetched. */
+  isLoaded(name: KeyName): boolean {
+    return (this.#known.loadedAt?.(name) ?? null) !== null;
+  }
+
+  elementsOf(name: KeyName, wanted?: WantedElements): LargeCollection {
+    const collection = this.#known.loadedAt?.(name) ?? null;
     if (collection !== null) return collection;
-    if (written === null) this.collections.add(name);
+    this.collections.add(name);
+    this.parts.addWanted(name, wanted);
     throw new ElementsNotFetched([name], false);
   }
 

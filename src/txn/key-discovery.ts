@@ -8,22 +8,18 @@
  *   commit then, but it has discovered all keys, and the next one queues for all of them in its first round. Otherwise
  *   each contended key would cost an attempt.
  */
-import type { GroupId } from '../base/ids.ts';
-import { allWhenSettled } from '../base/when-settled.ts';
 import type { ChangeNeed } from '../partition/evaluate/evaluation-interrupts.ts';
-import { lockSpec, readSpec } from '../partition/evaluate/steps/participant.ts';
 import type { KeyName } from '../partition/records/transaction-parts.ts';
-import { type Reply, ReplyError } from '../resp/reply.ts';
+import type { Reply } from '../resp/reply.ts';
 import type { Attempt, KeySet } from './attempt.ts';
 import { callsOf, type Evaluation, isReadOnly } from './evaluate.ts';
 import { Evaluator } from './evaluator.ts';
 import { ANY_KEY } from './fetched-keys.ts';
-import { keysByGroup } from './keys-by-group.ts';
 import { DISCOVERY_TIMEOUTS_MAX, ROUNDS_BEFORE_RECONNAISSANCE } from './limits.ts';
 import type { Participants, Request } from './participants.ts';
-import { Reconnaissance } from './reconnaissance.ts';
+import { Prefetch } from './prefetch.ts';
+import { Reconnaissance, roundsBeforeReconnaissance } from './reconnaissance.ts';
 import type { RemoteRequest } from './remote-calls.ts';
-import { fetchedOf } from './step-replies.ts';
 import { CONFLICT, type TwoPhaseClient } from './two-phase-client.ts';
 
 /** An attempt that fetches the keys of its request. It takes no locks if `attempt.isConfirmed`. */
@@ -57,6 +53,7 @@ class KeyDiscovery {
   readonly #isOrdered: boolean;
   readonly #evaluator: Evaluator;
   readonly #reconnaissance: Reconnaissance;
+  readonly #prefetch: Prefetch;
   #rounds = 0;
   #isLockRefused = false;
 
@@ -68,7 +65,8 @@ class KeyDiscovery {
     this.#attempt = fetching.attempt;
     this.#keys = fetching.keys;
     this.#isOrdered = fetching.isOrdered;
-    this.#reconnaissance = new Reconnaissance(request, view, participants);
+    this.#reconnaissance = new Reconnaissance(view, participants, roundsBeforeReconnaissance(request));
+    this.#prefetch = new Prefetch(participants, twoPhase, fetching.attempt);
     this.#evaluator = new Evaluator(request, view, participants, {
       begin: () => view.begin(request.protocol),
       isWanted: this.#prolong,
@@ -132,7 +130,7 @@ class KeyDiscovery {
       !(await (isFirst && this.#isOrdered ? this.#twoPhase.lockInOrder(this.#attempt, names) : this.#lock(names)))
     )
       return false;
-    await this.#prefetch();
+    await this.#predict();
     return true;
   }
 
@@ -140,7 +138,7 @@ class KeyDiscovery {
     if (!this.#isLockRefused && (await this.#twoPhase.lockAtOnce(this.#attempt, names))) return true;
     if (this.#rounds < ROUNDS_BEFORE_RECONNAISSANCE) return false;
     this.#isLockRefused = true;
-    return this.#readUnlocked(names, this.#attempt.deadlineMs);
+    return this.#prefetch.fetch(names, [], this.#attempt.deadlineMs);
   }
 
   /** False after a conflict. */
@@ -148,62 +146,17 @@ class KeyDiscovery {
     this.#prolong();
     if (!(await this.#twoPhase.remoteRequester.ask(this.#attempt, remoteRequests, () => this.#unlockCopied())))
       return false;
-    if (remoteRequests.some(({ kind }) => kind === 'elements')) await this.#prefetch();
+    if (remoteRequests.some(({ kind }) => kind !== 'copy')) await this.#predict();
     return true;
   }
 
   /** Reads what the request is expected to need. It may not need it, so a failure only ends the predictions. */
-  async #prefetch(): Promise<void> {
-    const prediction = await this.#reconnaissance.predict(this.#evaluator.work, this.#prolong);
-    if (prediction.keys.length + prediction.collections.length === 0) return;
-    const attempt = this.#attempt;
-    const { clock, commandTimeoutMs } = this.#participants;
-    this.#prolong();
-    try {
-      const elements = attempt.view.remote.elementRequestsFor(prediction.collections, this.#request.protocol);
-      const answers = await allWhenSettled([
-        this.#readUnlocked(prediction.keys, clock.monotonicMs() + commandTimeoutMs / 4),
-        this.#twoPhase.remoteRequester.ask(attempt, elements),
-      ]);
-      if (answers.includes(false)) this.#reconnaissance.stop();
-    } catch (thrown) {
-      if (!(thrown instanceof ReplyError)) throw thrown;
+  async #predict(): Promise<void> {
+    const request = this.#request;
+    const run = { requests: [request], realWork: this.#evaluator.work, goesOn: this.#prolong };
+    const prediction = await this.#reconnaissance.predict(run);
+    if (prediction !== null && !(await this.#prefetch.predicted(prediction, request.protocol)))
       this.#reconnaissance.stop();
-    }
-    this.#prolong();
-  }
-
-  /** Reads the keys that the attempt lacks, without locks. False after a conflict. Throws ReplyError. */
-  async #readUnlocked(names: readonly KeyName[], deadlineMs: number): Promise<boolean> {
-    const attempt = this.#attempt;
-    const participants = this.#participants;
-    const lacking = names.filter((name) => !attempt.view.source.has(name));
-    const read = async ([group, own]: readonly [GroupId, readonly KeyName[]]): Promise<boolean> => {
-      if (!(await this.#join(group, deadlineMs))) return false;
-      const reply = await participants.step(group, readSpec, own, { deadlineMs, mark: participants.newMark() });
-      const fetched = fetchedOf(reply, own.length, false);
-      if (!attempt.take(group, own, fetched)) return false;
-      attempt.participant(group).heardMs = participants.clock.monotonicMs();
-      return true;
-    };
-    const groups = keysByGroup(lacking, (key) => participants.groupOf(key));
-    return !(await allWhenSettled([...groups].map(read))).includes(false);
-  }
-
-  /**
-   * Becomes a participant by locking no keys. Otherwise a read could wait for a flush that holds this partition, while
-   * the flush waits for the attempt in another one. False if the partition admits no new participant.
-   */
-  async #join(group: GroupId, deadlineMs: number): Promise<boolean> {
-    const { id, isConfirmed, leaseUntilMs, mark } = this.#attempt;
-    const participant = this.#attempt.participant(group);
-    if (isConfirmed || participant.isLocked) return true;
-    participant.isLocked = true;
-    const leaseMs = Math.max(1, Math.ceil(leaseUntilMs - this.#participants.clock.monotonicMs()));
-    const request = { id, waits: false, isConfirmed, leaseMs, keys: [] };
-    const reply = await this.#participants.step(group, lockSpec, request, { deadlineMs, mark });
-    participant.isLocked = fetchedOf(reply, 0, true).isGranted;
-    return participant.isLocked;
   }
 
   /**

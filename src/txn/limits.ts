@@ -42,6 +42,8 @@ export const DISCOVERY_TIMEOUTS_MAX = 24;
  */
 export const CALLS_BEFORE_ELEMENTS_MAX = 16;
 export const CALLS_BEFORE_COPY_MAX = 1_000;
+/** Arguments of a command that is tried on partial collections. A longer one is a remote call, which can pause. */
+export const PARTIAL_ARGUMENTS_MAX = 1_000;
 /** Total size of the predicted collections whose elements are fetched in one round, in bytes. */
 export const PREDICTED_ELEMENT_BYTES_MAX = 8 * 1024 * 1024;
 /** Memory of a fetched key besides its name and value, in bytes. */

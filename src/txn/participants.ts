@@ -62,6 +62,8 @@ export interface Participants {
   /** The node that leads the partition; 0 if none is known. */
   leaderOf(group: GroupId): NodeId;
   replicasOf(group: GroupId): readonly NodeId[];
+  /** False while a node runs a build that cannot send parts of large collections (prefetch.ts). */
+  readonly mayFetchParts: boolean;
   /** True while this node keeps old versions, for `version-retention` or for a hold. */
   readonly keepsHistory: boolean;
   newMark(): Mark;

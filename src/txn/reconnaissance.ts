@@ -1,9 +1,9 @@
 /**
- * Predicts the keys that a script will need, so that they are fetched in a few rounds instead of one by one (the
- * reconnaissance queries of Thomson et al., "Calvin", 2012, §3.2.1).
+ * Predicts the keys and elements that a script, or a whole group of requests, will need, so that they are fetched in a
+ * few rounds instead of one by one (the reconnaissance queries of Thomson et al., "Calvin", 2012, §3.2.1).
  *
- * The request runs ahead on a view of its own, which takes each key that was not fetched for absent and records its
- * name (guessed-keys.ts). A script whose keys depend on earlier values needs one such run for each level of dependence.
+ * The requests run ahead on a view of their own, which takes each key or element that was not fetched for absent and
+ * records its name (guessed-keys.ts). Keys that depend on earlier values need one such run for each level of dependence.
  * Only names leave the run: its reply, changes, events and errors are dropped. A wrong guess therefore costs an
  * unnecessary read, and nothing else.
  *
@@ -15,16 +15,22 @@
 import type { Args } from '../commands/framework/args.ts';
 import { type Fetching, NotResident, type Runnable } from '../commands/framework/view.ts';
 import { RequestAborted } from '../partition/evaluate/evaluation-interrupts.ts';
+import type { JobCall } from '../partition/evaluate/job.ts';
+import { isHead } from '../partition/evaluate/overlay/heads.ts';
 import { Overlay } from '../partition/evaluate/overlay/overlay.ts';
+import type { WriteSet } from '../partition/evaluate/overlay/write-set.ts';
 import type { SentCall } from '../partition/records/transaction-messages.ts';
 import type { KeyName } from '../partition/records/transaction-parts.ts';
 import { type Protocol, type Reply, ReplyError } from '../resp/reply.ts';
+import type { LargeCollection } from '../values/collections/large.ts';
+import type { Namespace } from '../values/value.ts';
 import { callsOf, type Evaluated, runOverTicks, runRequest } from './evaluate.ts';
 import { ElementsNotFetched, fetchedBytes, type KnownKeys } from './fetched-keys.ts';
 import { GuessedKeys } from './guessed-keys.ts';
 import { READ_BYTES_MAX, ROUNDS_BEFORE_RECONNAISSANCE } from './limits.ts';
 import type { Participants } from './participants.ts';
 import type { AnsweredCall, RemoteCalls } from './remote-calls.ts';
+import { type PredictedPart, WantedParts } from './wanted-parts.ts';
 
 /** The horizon of a run, in units of work (`Fetching.countWork`): its minimum, and its ratio to the real work. */
 const HORIZON_MIN = 4_096;
@@ -33,37 +39,53 @@ const HORIZON_GROWTH = 4;
 const CREDIT_AT_START = 256;
 const CREDIT_PER_ROUND = 4;
 const CREDIT_PER_KEY = 32;
+/** Work by which each script of the requests extends the horizon: the real evaluation may have run only the first. */
+const HORIZON_PER_SCRIPT = 128;
 
-/** What the request is expected to need. */
+/** What the requests are expected to need. */
 export interface Prediction {
   readonly keys: readonly KeyName[];
-  /** Fetched keys that hold large collections, whose elements were used. */
+  readonly parts: readonly PredictedPart[];
+  /** Fetched keys that hold large collections, whose elements were missing. */
   readonly collections: readonly KeyName[];
 }
 
-const NOTHING: Prediction = { keys: [], collections: [] };
+type Predicted = Evaluated & { readonly protocol: Protocol };
+
+/** The real evaluation. */
+interface Real {
+  readonly source: KnownKeys;
+  readonly remote?: RemoteCalls;
+}
+
+export interface Run {
+  /** They run one after the other. */
+  readonly requests: readonly Predicted[];
+  /** The changes on top of which they run, if there are any. */
+  readonly earlier?: WriteSet;
+  /** The work that the real evaluation has done. */
+  readonly realWork: number;
+  /** Is called between the ticks of a long run. */
+  readonly goesOn: () => void;
+}
 
 export class Reconnaissance {
-  readonly #request: Evaluated & { readonly protocol: Protocol };
-  readonly #known: KnownKeys;
-  readonly #remote: RemoteCalls | null;
+  readonly #real: Real;
   readonly #node: Pick<Participants, 'clock' | 'log' | 'after'>;
-  #rounds = 0;
+  readonly #parts = new WantedParts();
+  /** The rounds that are left before the first run. */
+  #roundsLeft: number;
   #credit = CREDIT_AT_START;
   #foundCount = 0;
   /** The keys of the last prediction, and the memory of those of all earlier ones. */
   #last: readonly KeyName[] = [];
   #fetchedBytes = 0;
 
-  constructor(
-    request: Evaluated & { readonly protocol: Protocol },
-    { source, remote }: { readonly source: KnownKeys; readonly remote?: RemoteCalls },
-    node: Pick<Participants, 'clock' | 'log' | 'after'>,
-  ) {
-    this.#request = request;
-    this.#known = source;
-    this.#remote = remote ?? null;
+  /** The first `roundsBefore` rounds get no prediction. */
+  constructor(real: Real, node: Pick<Participants, 'clock' | 'log' | 'after'>, roundsBefore: number) {
+    this.#real = real;
     this.#node = node;
+    this.#roundsLeft = roundsBefore;
   }
 
   /** Makes all further predictions empty. */
@@ -72,42 +94,62 @@ export class Reconnaissance {
   }
 
   /**
-   * Call it in each round in which the real evaluation lacks keys or elements, with the work that it has done. The
-   * prediction is empty if a run is not worth its cost. `goesOn` is called between the ticks of a long run.
+   * Call it in each round in which the real evaluation lacks keys or elements. Null if a run has found nothing, or is
+   * not worth its cost.
    */
-  async predict(realWork: number, goesOn: () => void): Promise<Prediction> {
-    const request = this.#request;
+  async predict({ requests, earlier, realWork, goesOn }: Run): Promise<Prediction | null> {
+    const calls = requests.flatMap(callsOf);
+    const scriptCount = scriptCountOf(calls);
     // A single command asks for its keys in batches.
-    if (++this.#rounds <= ROUNDS_BEFORE_RECONNAISSANCE || request.call?.command.script === null) return NOTHING;
-    this.#fetchedBytes += fetchedBytes(this.#known, this.#last);
+    if (this.#roundsLeft-- > 0 || (calls.length < 2 && scriptCount === 0)) return null;
+    this.#fetchedBytes += fetchedBytes(this.#real.source, this.#last);
     this.#last = [];
     this.#credit += CREDIT_PER_ROUND;
-    const horizon = HORIZON_MIN + HORIZON_GROWTH * (realWork + callsOf(request).length);
-    if (this.#credit < 0 || this.#foundCount > 2 * horizon || this.#fetchedBytes > READ_BYTES_MAX) return NOTHING;
-    const source = new GuessedKeys(this.#known, horizon);
-    const view = new SpeculativeView(source, this.#remote?.answeredCalls() ?? []);
-    view.begin(request.protocol);
+    const horizon = HORIZON_MIN + HORIZON_GROWTH * (realWork + calls.length) + HORIZON_PER_SCRIPT * scriptCount;
+    if (this.#credit < 0 || this.#foundCount > 2 * horizon || this.#fetchedBytes > READ_BYTES_MAX) return null;
+    this.#parts.callCount = calls.length;
+    const source = new GuessedKeys(
+      { source: this.#real.source, earlier: earlier ?? null, parts: this.#parts },
+      horizon,
+    );
+    const view = new SpeculativeView(source, this.#real.remote?.answeredCalls() ?? []);
+    for (const request of requests) if (source.work <= horizon) await this.#run(request, view, goesOn);
+    const [keys, parts, collections] = [source.keys.names, this.#parts.take(), source.collections.names];
+    const found = keys.length + collections.length + Math.min(calls.length, elementCountOf(parts));
+    this.#foundCount += found;
+    this.#credit += CREDIT_PER_KEY * found - source.work;
+    this.#last = keys;
+    return found === 0 ? null : { keys, parts, collections };
+  }
+
+  async #run(request: Predicted, view: SpeculativeView, goesOn: () => void): Promise<void> {
+    view.next(request.protocol);
+    const isWanted = (): boolean => {
+      goesOn();
+      return true;
+    };
     try {
-      await runOverTicks(
-        () => runRequest(request, view),
-        view,
-        this.#node,
-        () => {
-          goesOn();
-          return true;
-        },
-      );
+      await runOverTicks(() => runRequest(request, view), view, this.#node, isWanted);
     } catch (thrown) {
       const isExpected =
         thrown instanceof NotResident || thrown instanceof ReplyError || thrown instanceof RequestAborted;
       if (!isExpected) this.#node.log.error('predicting the keys of a request failed', { error: thrown });
     }
-    const found = source.keys.names.length + source.collections.names.length;
-    this.#foundCount += found;
-    this.#credit += CREDIT_PER_KEY * found - source.work;
-    this.#last = source.keys.names;
-    return { keys: source.keys.names, collections: source.collections.names };
   }
+}
+
+/** The rounds of a request that is evaluated by itself after which its keys are predicted. */
+export function roundsBeforeReconnaissance(request: Evaluated): number {
+  // If one of several scripts lacks a key, the others probably do too.
+  return scriptCountOf(callsOf(request)) > 1 ? 1 : ROUNDS_BEFORE_RECONNAISSANCE;
+}
+
+function scriptCountOf(calls: readonly JobCall[]): number {
+  return calls.filter(({ command }) => command.script !== null).length;
+}
+
+function elementCountOf(parts: readonly PredictedPart[]): number {
+  return parts.reduce((sum, { names, ranges }) => sum + names.length + ranges.length, 0);
 }
 
 class SpeculativeView extends Overlay<GuessedKeys> implements Fetching {
@@ -137,7 +179,33 @@ class SpeculativeView extends Overlay<GuessedKeys> implements Fetching {
     return run();
   }
 
-  /** A remote call gets the answer that the real evaluation has received. Without one, its keys count as absent. */
+  override element(namespace: Namespace, key: string, name: string): string | undefined {
+    this.#guess({ namespace, key }, name);
+    return super.element(namespace, key, name);
+  }
+
+  override setElement(namespace: Namespace, key: string, name: string, payload: string | undefined): LargeCollection {
+    this.#guess({ namespace, key }, name);
+    return super.setElement(namespace, key, name, payload);
+  }
+
+  /** Takes an element that was not fetched for absent. That of a list is known to exist, so its command fails. */
+  #guess(name: KeyName, element: string): void {
+    const value = this.peek(name.namespace, name.key)?.value;
+    if (!isHead(value) || value.find(element) !== null || this.source.isLoaded(name)) return;
+    if (!this.countWork()) this.source.stop();
+    this.source.collections.add(name);
+    if (value.type === 'list') this.source.parts.addPosition(name, element);
+    else {
+      this.source.parts.addElement(name, element);
+      value.admitAbsence(element);
+    }
+  }
+
+  /**
+   * A remote call gets the answer that the real evaluation has received. If another command lacks elements, its keys
+   * count as absent.
+   */
   override run(command: Runnable, args: Args): Reply {
     if (!this.countWork()) this.source.stop();
     const { argv, database } = args;

@@ -1,8 +1,8 @@
 /**
- * Remote calls: commands of a transaction that use the elements of a large collection. They are sent to the partition
- * of their keys and evaluated there, together with what the transaction has written to these keys
- * (partition/evaluate/steps/transaction-calls.ts). The answer has the reply and the changes, so the collection itself
- * is never transferred.
+ * Remote calls: commands of a transaction that need elements of a large collection which the coordinator does not have
+ * (partition/evaluate/overlay/partial-collections.ts). They are sent to the partition of their keys and evaluated
+ * there, together with what the transaction has written to these keys (partition/evaluate/steps/transaction-calls.ts).
+ * The answer has the reply and the changes, so the collection itself is never transferred.
  *
  * A command that was not sent yet interrupts the evaluation with NotAnswered. When its answer has arrived, the
  * command or the whole evaluation runs again (evaluator.ts), and finds the answers in the same order. If a call differs
@@ -26,20 +26,21 @@ import { isKeyEvent } from '../commands/framework/publication.ts';
 import { takeSteps, Unfinished } from '../commands/framework/steps.ts';
 import { NotResident, type Runnable } from '../commands/framework/view.ts';
 import type { JobCall } from '../partition/evaluate/job.ts';
-import { isHead } from '../partition/evaluate/overlay/heads.ts';
+import { headOf, isHead } from '../partition/evaluate/overlay/heads.ts';
 import type { Overlay } from '../partition/evaluate/overlay/overlay.ts';
 import type { WriteSet, Written } from '../partition/evaluate/overlay/write-set.ts';
 import { SENT_COLLECTION_BYTES_MAX } from '../partition/limits.ts';
 import { KEY_WRITES, type SentCall } from '../partition/records/transaction-messages.ts';
 import type { KeyName } from '../partition/records/transaction-parts.ts';
 import { ErrorReply, type Protocol, type Reply, ReplyError } from '../resp/reply.ts';
-import { LargeCollection } from '../values/collections/large.ts';
+import { LargeCollection, packAll } from '../values/collections/large.ts';
 import type { Value } from '../values/value.ts';
 import { keysByGroup } from './keys-by-group.ts';
 import {
   CALLS_AT_ONCE_MAX,
   CALLS_BEFORE_COPY_MAX,
   CALLS_BEFORE_ELEMENTS_MAX,
+  PARTIAL_ARGUMENTS_MAX,
   PREDICTED_ELEMENT_BYTES_MAX,
 } from './limits.ts';
 import type { Called, CalledReply } from './step-replies.ts';
@@ -56,7 +57,7 @@ export interface RemoteRequest {
   readonly names: readonly KeyName[];
   /** For a copy: the order of its elements will be needed. */
   readonly isIndexed?: boolean;
-  /** The transaction's changes of the keys so far. */
+  /** For calls: the transaction's changes of the keys so far. Elements come as they are stored. */
   readonly written: readonly (Written | null)[];
   readonly protocol: Protocol;
   readonly calls: readonly SentCall[];
@@ -92,12 +93,12 @@ export interface AnsweredCall extends Pick<Answered, 'reply' | 'changes'> {
 }
 
 export class RemoteCalls {
-  /** Answers the calls instead, while several requests send theirs together (group-commit/call-batch.ts). */
-  batch: { call(sent: SentCall, name: KeyName): Reply } | null = null;
   readonly #source: FetchedKeys;
   readonly #writes: WriteSet;
   readonly #groupOf: (key: string) => GroupId;
   readonly #answers: Answered[] = [];
+  /** The changes that answers have brought. Nothing alters them. */
+  readonly #answeredChanges = new WeakSet<Written>();
   /** Number of answers that this evaluation has used. */
   #used = 0;
   /** Number of remote requests to which they belong. */
@@ -135,20 +136,20 @@ export class RemoteCalls {
     return this.#answers.map((answer) => ({ call: callOf(answer), reply: answer.reply, changes: answer.changes }));
   }
 
-  /** Requests for the stored elements of those collections that are short, unchanged and not fetched yet. */
+  /** Requests for the stored elements of those collections that are short and not fetched yet. */
   elementRequestsFor(collections: readonly KeyName[], protocol: Protocol): readonly RemoteRequest[] {
     // Until then, commands are sent to the collections.
     if (this.#remoteRequestCount < CALLS_BEFORE_ELEMENTS_MAX) return [];
     let bytes = 0;
     const chosen = collections.filter((name) => {
-      if (this.#writtenAt(name) !== null || !this.#holdsHead(name) || !this.#isShort(name)) return false;
+      if (!this.#holdsHead(name) || !this.#isShort(name)) return false;
       bytes += this.headAt(name).bytes;
-      return bytes <= PREDICTED_ELEMENT_BYTES_MAX && !this.#source.hasElements(name);
+      return bytes <= PREDICTED_ELEMENT_BYTES_MAX && this.#source.loadedAt(name) === null;
     });
     return [...keysByGroup(chosen, this.#groupOf).values()].map((names) => ({
       kind: 'elements',
       names,
-      written: names.map(() => null),
+      written: [],
       protocol,
       calls: [],
     }));
@@ -170,7 +171,7 @@ export class RemoteCalls {
     const elementsOf = (kind: 'elements' | 'copy', names: readonly KeyName[]): RemoteRequest => ({
       kind,
       names,
-      written: this.#readWritten(names),
+      written: [],
       protocol,
       calls: [],
     });
@@ -184,10 +185,8 @@ export class RemoteCalls {
   answered(remoteRequest: RemoteRequest, { replies, writes }: Called): void {
     const { kind, names, written } = remoteRequest;
     if (kind === 'elements') {
-      names.forEach((name, i) => {
-        const found = writes.find((write) => isSameName(write, name));
-        this.#source.addElements(name, written[i] ?? null, found?.object ?? null);
-      });
+      for (const name of names)
+        this.#source.addElements(name, writes.find((write) => isSameName(write, name))?.object ?? null);
       return;
     }
     const changes = writes.map(({ namespace, key, object, elements }) => {
@@ -202,6 +201,7 @@ export class RemoteCalls {
         },
       };
     });
+    for (const change of changes) this.#answeredChanges.add(change.written);
     // An error reply undoes the changes made since the previous command.
     const last = replies.findLastIndex(({ reply }) => !(reply instanceof ErrorReply));
     replies.forEach((called, at) => {
@@ -241,16 +241,17 @@ export class RemoteCalls {
     return others.every((group) => group === first);
   }
 
-  /** The answer of the partition in which all keys of the command lie. */
+  /** Evaluates the command here if the elements that it needs are known, and otherwise in the partition of its keys. */
   #send(
     sent: SentCall,
     names: readonly KeyName[],
     { view, at }: { readonly view: Overlay; readonly at: number },
   ): Reply {
     this.#readWritten(names);
-    if (this.batch !== null) return this.batch.call(sent, mustExist(names[0], 'a remote call has a key'));
     const answer = this.#answers[this.#used];
     if (answer === undefined || !this.#isAnswerTo(answer, sent, view.protocol)) {
+      const reply = this.#runHere(sent, names, view);
+      if (reply !== undefined) return reply;
       this.#answers.length = this.#used;
       throw new NotAnswered(this.#remoteRequest(sent, names, { view, at }));
     }
@@ -262,6 +263,45 @@ export class RemoteCalls {
     }
     if (answer.reply instanceof ErrorReply) throw new ReplyError(answer.reply);
     return answer.reply;
+  }
+
+  /** Undefined if elements are missing; nothing has changed then. The command must be short: it cannot pause. */
+  #runHere({ name, argv, database }: SentCall, names: readonly KeyName[], view: Overlay): Reply | undefined {
+    if (argv.length > PARTIAL_ARGUMENTS_MAX || names.some((key) => this.#hasFieldTtls(key))) return undefined;
+    const command = mustExist(dataCommandsByName.get(name), 'the command exists');
+    const { mayPause, mayWait } = view;
+    view.mayPause = false;
+    view.mayWait = false;
+    try {
+      return this.#unlessElementsLack(view, () => command.run(view, new Args().reset(argv, database))).reply;
+    } finally {
+      view.mayPause = mayPause;
+      view.mayWait = mayWait;
+    }
+  }
+
+  /** Evaluates on partial collections only. If they lack elements, it undoes the changes and tells whose are missing. */
+  #unlessElementsLack(view: Overlay, run: () => Reply): { readonly reply?: Reply; readonly lacking?: KeyName } {
+    const { hits, misses } = view;
+    const start = view.savepoint();
+    this.#source.hidesElements = true;
+    try {
+      return { reply: run() };
+    } catch (thrown) {
+      if (!(thrown instanceof ElementsNotFetched)) throw thrown;
+      view.rollback(start);
+      view.hits = hits;
+      view.misses = misses;
+      return { lacking: mustExist(thrown.names[0], 'a key holds the elements') };
+    } finally {
+      this.#source.hidesElements = false;
+    }
+  }
+
+  /** Only the leader decides which fields have expired. */
+  #hasFieldTtls(name: KeyName): boolean {
+    const value = this.#valueAt(name);
+    return isHead(value) && value.nextFieldExpiryMs !== 0;
   }
 
   #isAnswerTo(answer: Answered, { name, argv, database }: SentCall, protocol: Protocol): boolean {
@@ -297,7 +337,10 @@ export class RemoteCalls {
       for (const name of own) if (!all.some((known) => isSameName(known, name))) all.push(name);
       calls.push(sent);
     }
-    return { kind: 'calls', names: all, written: this.#readWritten(all), protocol: view.protocol, calls };
+    const written = this.#readWritten(all).map((change) =>
+      change === null || this.#answeredChanges.has(change) ? change : snapshotOf(change),
+    );
+    return { kind: 'calls', names: all, written, protocol: view.protocol, calls };
   }
 
   /** Keys in several partitions, and at least one holds a large collection. */
@@ -309,22 +352,12 @@ export class RemoteCalls {
     const { perKey, byKey } = command;
     if (perKey !== null) return takeSteps(view, this.#keySteps(perKey, { args, sent }, view));
     if (byKey === null) return this.#runOverElements(command, { args, names }, view);
-    const start = view.savepoint();
-    this.#source.hidesElements = true;
-    try {
-      // This validates the request, and blocks if there is nothing to pop.
-      return command.run(view, args);
-    } catch (thrown) {
-      if (!(thrown instanceof ElementsNotFetched)) throw thrown;
-      view.rollback(start);
-      const { key } = mustExist(thrown.names[0], 'a key holds the elements');
-      const at = keyIndices(command, sent.argv).find((i) => sent.argv[i]?.toString('latin1') === key);
-      this.#source.hidesElements = false;
-      const call = (name: string, argv: readonly Buffer[]): Reply => this.#runAt({ ...sent, name, argv }, view);
-      return byKey(sent.argv, call, mustExist(at, 'the request names the key'));
-    } finally {
-      this.#source.hidesElements = false;
-    }
+    // This validates the request, and blocks if there is nothing to pop.
+    const { reply = null, lacking } = this.#unlessElementsLack(view, () => command.run(view, args));
+    if (lacking === undefined) return reply;
+    const at = keyIndices(command, sent.argv).find((i) => sent.argv[i]?.toString('latin1') === lacking.key);
+    const call = (name: string, argv: readonly Buffer[]): Reply => this.#runAt({ ...sent, name, argv }, view);
+    return byKey(sent.argv, call, mustExist(at, 'the request names the key'));
   }
 
   /**
@@ -366,8 +399,7 @@ export class RemoteCalls {
     } catch (thrown) {
       if (!(thrown instanceof ElementsNotFetched)) throw thrown;
       const from = names.findIndex((name) => thrown.names.some((needed) => isSameName(name, needed)));
-      const isMissing = (name: KeyName): boolean =>
-        this.#holdsHead(name) && this.#source.loadedAt(name, this.#writtenAt(name)) === null;
+      const isMissing = (name: KeyName): boolean => this.#holdsHead(name) && this.#source.loadedAt(name) === null;
       throw new ElementsNotFetched(names.slice(from).filter(isMissing), thrown.isIndexed);
     }
   }
@@ -380,9 +412,9 @@ export class RemoteCalls {
     return command.run(view, new Args().reset(sent.argv, sent.database));
   }
 
-  /** The large collection of a key as the transaction has left it, perhaps without its elements. */
+  /** The head of the large collection that the key's partition stores. */
   headAt(name: KeyName): LargeCollection {
-    const value = this.#valueAt(name);
+    const value = this.#source.objectAt(name)?.value;
     assert(value instanceof LargeCollection, 'the key holds a large collection');
     return value;
   }
@@ -416,6 +448,14 @@ export class RemoteCalls {
 
 function callOf({ remoteRequest, at }: Answered): SentCall {
   return mustExist(remoteRequest.calls[at], 'an answer belongs to a call');
+}
+
+/** A large collection is changed in place, and the evaluation is undone before its request is sent. */
+function snapshotOf(written: Written): Written {
+  const { object, elements } = written;
+  if (!(object?.value instanceof LargeCollection)) return written;
+  const value = elements === null ? packAll(object.value) : headOf(object.value);
+  return { ...written, object: { ...object, value }, elements: elements && new Map(elements) };
 }
 
 /** A local change is made again in each evaluation. */

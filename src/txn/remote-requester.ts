@@ -50,7 +50,7 @@ export class RemoteRequester {
     for (const remoteRequest of long)
       this.#hold(attempt, attempt.view.remote.headAt(keyOf(remoteRequest)).fullyLoadedBytes);
     const [answers, copies] = await Promise.all([
-      Promise.all(short.map((remoteRequest) => this.call(attempt, remoteRequest))),
+      Promise.all(short.map((remoteRequest) => this.#call(attempt, remoteRequest))),
       Promise.all(long.map((remoteRequest) => beginCopy(this.#participants, attempt, remoteRequest, this.#newId()))),
     ]);
     if (answers.includes(null) || copies.includes(null)) return false;
@@ -65,14 +65,13 @@ export class RemoteRequester {
     const collections = await Promise.all(copies.map((fetch) => mustExist(fetch, 'each key was copied')(goesOn)));
     long.forEach((remoteRequest, i) => {
       const value = collections[i] ?? null;
-      const [written = null] = remoteRequest.written;
-      if (value !== null) attempt.view.source.addElements(keyOf(remoteRequest), written, { value, expiresAtMs: 0 });
+      if (value !== null) attempt.view.source.addElements(keyOf(remoteRequest), { value, expiresAtMs: 0 });
     });
     return !collections.includes(null);
   }
 
   /** Sends one request that needs no copy, and returns its answer. Null if a key has changed. */
-  async call(attempt: Attempt, remoteRequest: RemoteRequest): Promise<Called | null> {
+  async #call(attempt: Attempt, remoteRequest: RemoteRequest): Promise<Called | null> {
     const { names, written, protocol, calls } = remoteRequest;
     const { id, view, isConfirmed, deadlineMs, mark } = attempt;
     const group = this.#participants.groupOf(keyOf(remoteRequest).key);

@@ -80,5 +80,6 @@ function longest(writes: readonly KeyWrite[]): LongWrite | null {
 
 function staged(write: KeyWrite): KeyWrite {
   const { object } = write;
-  return object === null ? write : { ...write, object: { ...object, value: headOf(object.value) }, isStaged: true };
+  if (!(object?.value instanceof LargeCollection)) return write;
+  return { ...write, object: { ...object, value: headOf(object.value) }, isStaged: true };
 }

@@ -2,9 +2,10 @@
 import { headOf } from '../partition/evaluate/overlay/heads.ts';
 import type { Written } from '../partition/evaluate/overlay/write-set.ts';
 import type { KeyName, KeyWrite } from '../partition/records/transaction-parts.ts';
+import { LargeCollection } from '../values/collections/large.ts';
 
 export function writeOf({ namespace, key }: KeyName, { object, forgetsPast, elements }: Written): KeyWrite {
   const past = forgetsPast ? { forgetsPast } : {};
-  if (elements === null || object === null) return { namespace, key, object, ...past };
+  if (elements === null || !(object?.value instanceof LargeCollection)) return { namespace, key, object, ...past };
   return { namespace, key, object: { ...object, value: headOf(object.value) }, elements, ...past };
 }

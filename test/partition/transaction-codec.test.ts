@@ -5,6 +5,8 @@ import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
 import { KahunaError } from '../../src/base/errors.ts';
 import { decode } from '../../src/base/schema.ts';
+import { FETCH_ANSWER, FETCH_REQUEST } from '../../src/partition/records/collection-parts.ts';
+import { NAMES_END } from '../../src/values/collections/name-ranges.ts';
 import {
   AWAIT_REQUEST,
   CALL_ANSWER,
@@ -258,6 +260,69 @@ const cases: readonly Case[] = [
       ),
     ),
     schema: COPY_ANSWER,
+  }),
+  codec({
+    name: 'fetching',
+    golden: {
+      id: ID,
+      isConfirmed: true,
+      keys: [KEY],
+      parts: [
+        {
+          check: { ...KEY, version: 0x62 },
+          names: ['n'],
+          ranges: [{ from: 'a', to: `b${NAMES_END}`, count: 5, isReverse: true }],
+        },
+      ],
+    },
+    hex: `${ID_HEX}0101${KEY_HEX}01${KEY_HEX}620000000000000001016e010161000162010501`,
+    any: fc.record(
+      {
+        id,
+        isConfirmed: fc.boolean(),
+        keys: fc.array(fc.record(name, plain)),
+        parts: fc.array(
+          fc.record(
+            { check: fc.record({ ...name, version: u64 }, plain), names: fc.array(latin1), ranges: fc.constant([]) },
+            plain,
+          ),
+        ),
+      },
+      plain,
+    ),
+    schema: FETCH_REQUEST,
+  }),
+  codec({
+    name: 'fetched parts',
+    golden: {
+      fetched: Buffer.from('f'),
+      parts: [
+        {
+          elements: [
+            { name: 'n', payload: 'p' },
+            { name: 'o', payload: null },
+          ],
+          ranges: [{ from: '', to: NAMES_END }],
+        },
+      ],
+    },
+    hex: '01660102016e010170016f000100000001',
+    any: fc.record(
+      {
+        fetched: fc.constant(Buffer.from('f')),
+        parts: fc.array(
+          fc.record(
+            {
+              elements: fc.array(fc.record({ name: latin1, payload: fc.option(latin1) }, plain)),
+              ranges: fc.array(fc.record({ from: latin1, to: latin1.map((text) => text + NAMES_END) }, plain)),
+            },
+            plain,
+          ),
+        ),
+      },
+      plain,
+    ),
+    schema: FETCH_ANSWER,
   }),
   codec({
     name: 'draft',

@@ -10,6 +10,7 @@ import { EPHEMERAL_BUGS } from './planted/ephemeral.ts';
 import { FUNCTION_BUGS } from './planted/functions.ts';
 import { FEED_BUGS } from './planted/feed.ts';
 import { GROUP_COMMIT_BUGS } from './planted/group-commit.ts';
+import { PREFETCH_BUGS } from './planted/prefetch.ts';
 import { HISTORY_BUGS } from './planted/history.ts';
 import { MEMBER_BUGS } from './planted/members.ts';
 import { MERGE_BUGS } from './planted/merges.ts';
@@ -34,6 +35,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...FUNCTION_BUGS,
   ...FEED_BUGS,
   ...GROUP_COMMIT_BUGS,
+  ...PREFETCH_BUGS,
   ...HISTORY_BUGS,
   ...MEMBER_BUGS,
   ...MERGE_BUGS,

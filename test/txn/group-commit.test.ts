@@ -214,7 +214,7 @@ describe('group commit', () => {
   });
 
   describe('with large collections', () => {
-    it('sends the calls of all members in one request', async () => {
+    it('pushes to one of them without a remote call', async () => {
       await world.ask('RPUSH', '2l', ...elements(200));
       const push = (i: number): Calls => [
         ['RPUSH', '2l', `j${i}`],
@@ -226,16 +226,16 @@ describe('group commit', () => {
         replies,
         times(30, (i) => `*3 :${201 + i} :${Number(i === 0)} -ERR index out of range`),
       );
-      assert.equal(count(/CALL/), 2 + 1);
+      assert.equal(count(/CALL|FETCH/), 0);
       assert.equal(await world.ask('LRANGE', '2l', '200', '-1'), `*30 ${elements(30, 'j').map(bulk).join(' ')}`);
     });
 
-    it('moves elements between two of them in two rounds', async () => {
+    it('moves elements between two of them in one round', async () => {
       await world.ask('RPUSH', '1from', ...elements(200));
       await world.ask('RPUSH', '2to', ...elements(200, 'old'));
       const moved = elements(30).map(bulk);
       assert.deepEqual(await together(...times(30, () => [['LMOVE', '1from', '2to', 'LEFT', 'RIGHT']])), moved);
-      assert.deepEqual([count(/^1 CALL/), count(/^2 CALL/)], [1 + 1, 1 + 2]);
+      assert.deepEqual([count(/^1 (CALL|FETCH)/), count(/^2 (CALL|FETCH)/)], [1 + 1, 0]);
       assert.equal(await world.ask('LRANGE', '2to', '200', '-1'), `*30 ${moved.join(' ')}`);
       assert.equal(await world.ask('LLEN', '1from'), ':170');
     });

@@ -17,6 +17,7 @@ import { dataCommands } from '../../src/commands/index.ts';
 import type { JobCall, JobWatch } from '../../src/partition/evaluate/job.ts';
 import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';
 import { KeyspaceStats } from '../../src/partition/evaluate/keyspace-stats.ts';
+import { FETCH_REQUEST } from '../../src/partition/records/collection-parts.ts';
 import { transactionName } from '../../src/partition/records/key-locks.ts';
 import {
   AWAIT_REQUEST,
@@ -102,6 +103,7 @@ export class Partitions implements Participants {
   readonly groups: readonly GroupId[];
   /** Each leader here has all slots, so their keys cannot be listed in order. */
   readonly mayLockGlobally = false;
+  mayFetchParts = true;
   keepsHistory = false;
   mayForward = false;
   leaderOf: (group: GroupId) => NodeId = () => this.node;
@@ -410,6 +412,10 @@ function lineOf(name: string, payload: Buffer): string {
       const changed = writes.flatMap(({ elements }) => [...(elements?.keys() ?? ['all'])]);
       const besides = changed.length === 0 ? '' : ` besides ${changed.join(' ')}`;
       return `${short} ${asked === '' ? `(elements) ${checks.map(bare).join(' ')}` : asked}${besides}`;
+    }
+    case 'FETCH': {
+      const { keys, parts } = decode(FETCH_REQUEST, payload);
+      return [short, ...keys.map(bare), ...parts.map(({ check }) => `(part) ${bare(check)}`)].join(' ');
     }
     case 'COPY': {
       const { check, position } = decode(COPY_REQUEST, payload);

@@ -76,7 +76,7 @@ describe('a transaction with a remote large collection', () => {
     assert.equal(reply, `*6 :0 :15 +OK $2 15 :2 :${MANY - 2}`);
     assert.deepEqual(
       world.lines.filter((line) => line.includes('CALL')),
-      ['2 CALL HSET 2hash f1 10, HINCRBY 2hash f1 5', '2 CALL HGET 2hash f1, HDEL 2hash f1 f2, HLEN 2hash besides f1'],
+      ['2 CALL HSET 2hash f1 10, HINCRBY 2hash f1 5', '2 CALL HDEL 2hash f1 f2, HLEN 2hash besides f1'],
     );
     assert.deepEqual(await Promise.all(seen), ['of f1', 'of f1']);
     assert.equal(await world.ask('HMGET', '2hash', 'f1', 'f2', 'f3'), '*3 $-1 $-1 $5 of f3');
@@ -139,7 +139,10 @@ describe('a transaction with a remote large collection', () => {
     const world = await withLarge();
     const script = `
       redis.call('SET', KEYS[1], 'x')
-      for i = 1, 2000 do redis.call('HINCRBY', KEYS[2], 'n' .. i % 7, 1) end
+      for i = 1, 2000 do
+        redis.call('HINCRBY', KEYS[2], 'n' .. i % 7, 1)
+        redis.call('HRANDFIELD', KEYS[2])
+      end
       redis.call('HDEL', KEYS[2], 'n0', 'f3')
       return redis.call('HLEN', KEYS[2])`;
     const prepared: number[] = [];
@@ -150,7 +153,7 @@ describe('a transaction with a remote large collection', () => {
     assert.equal(await world.run(['EVAL', script, '2', '1a', '2hash']), `:${MANY + 5}`);
     const calls = world.lines.filter((line) => line.includes('CALL'));
     assert.equal(calls.length, 17);
-    assert.match(calls.at(-1) ?? '', /^2 CALL \(elements\) hash besides n1/);
+    assert.match(calls.at(-1) ?? '', /^2 CALL \(elements\) hash$/);
     assert.ok((prepared[0] ?? Infinity) < 300, `${prepared.join(' ')} bytes`);
     assert.equal(await world.ask('HMGET', '2hash', 'n0', 'n1', 'n6', 'f3', 'f4'), '*5 $-1 $3 286 $3 285 $-1 $5 of f4');
     assert.equal(await world.ask('HLEN', '2hash'), `:${MANY + 5}`);
@@ -160,8 +163,12 @@ describe('a transaction with a remote large collection', () => {
     await addScripts();
     const world = await withLarge();
     await world.ask('HSET', '2hash', 'long', 'x'.repeat(1024 * 1024));
-    const script =
-      "for i = 1, 5000 do redis.call('HINCRBY', KEYS[2], 'n' .. i % 7, 1) end return redis.call('SET', KEYS[1], 'x')";
+    const script = `
+      for i = 1, 5000 do
+        redis.call('HINCRBY', KEYS[2], 'n' .. i % 7, 1)
+        redis.call('HRANDFIELD', KEYS[2])
+      end
+      return redis.call('SET', KEYS[1], 'x')`;
     assert.equal(await world.run(['EVAL', script, '2', '1a', '2hash']), '+OK');
     assert.equal(world.lines.filter((line) => line.includes('CALL')).length, CALLS_BEFORE_COPY_MAX);
     assert.equal(await world.ask('HMGET', '2hash', 'n1', 'n6', 'f4'), '*3 $3 715 $3 714 $5 of f4');
@@ -226,7 +233,13 @@ describe('a transaction with a remote large collection', () => {
       const rest = `*2 $2 3s *1 ${entry(3)}`;
       assert.equal(await world.run([...read, '$', '0', '2']), `*2 ${small} ${rest}`);
       const calls = world.lines.filter((line) => line.includes('CALL'));
-      assert.deepEqual(calls, ['2 CALL XREAD COUNT 1 STREAMS 2s 3-0', '3 CALL XREAD COUNT 1 STREAMS 3s 2-0']);
+      assert.deepEqual(calls, ['3 CALL XREAD COUNT 1 STREAMS 3s 2-0'], 'the head shows that 2s has nothing new');
+      world.lines.length = 0;
+      await world.run([...read, '1', '0', '2']);
+      assert.deepEqual(world.lines.slice(3, 5), [
+        '2 CALL XREAD COUNT 1 STREAMS 2s 1-0',
+        '3 CALL XREAD COUNT 1 STREAMS 3s 2-0',
+      ]);
       assert.equal(await world.run([...read, '$', '$', '$']), '*-1');
       assert.equal(await world.run(['SET', '1x', 'x'], [...read, '$', '0', '2']), `*2 +OK *2 ${small} ${rest}`);
       assert.match(await world.run([...read, '0', 'x', '0']), /^-ERR Invalid stream ID/);
@@ -284,7 +297,7 @@ describe('a transaction with a remote large collection', () => {
       return step.run();
     };
     assert.equal(await world.run(['SET', '1a', 'x'], ['HINCRBY', '2hash', 'n', '1']), '*2 +OK :6');
-    assert.equal(world.lines.filter((line) => line.includes('CALL')).length, 2);
+    assert.equal(world.lines.filter((line) => /CALL|FETCH/.test(line)).length, 2);
   });
 
   it('keeps what it has changed if all leaders change before the others learn of the decision', async () => {

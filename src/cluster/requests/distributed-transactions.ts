@@ -269,6 +269,10 @@ export class DistributedTransactions implements Participants {
     return this.#host.topology.replicasOf(group);
   }
 
+  get mayFetchParts(): boolean {
+    return this.#host.version.has('collectionParts');
+  }
+
   get keepsHistory(): boolean {
     return this.#host.keepsHistory();
   }

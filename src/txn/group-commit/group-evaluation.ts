@@ -3,25 +3,28 @@
  *
  * A member that cannot share the commit is rolled back and affects no other. It either continues alone, or is left to
  * the next group.
+ *
+ * When a member lacks keys or elements, it and all members after it run ahead (reconnaissance.ts), and what they will
+ * need is fetched together. So the number of round trips does not grow with the size of the group.
  */
 import { mustExist } from '../../base/assert.ts';
 import type { Args } from '../../commands/framework/args.ts';
 import type { Announcement } from '../../commands/framework/publication.ts';
 import type { Runnable } from '../../commands/framework/view.ts';
 import type { WrittenKey } from '../../partition/evaluate/overlay/write-set.ts';
-import { type Reply, ReplyError } from '../../resp/reply.ts';
+import type { Reply } from '../../resp/reply.ts';
 import { isCollection } from '../../values/codec.ts';
 import { AllKeysNeeded } from '../all-keys/interrupts.ts';
-import type { Attempt } from '../attempt.ts';
+import { type Attempt, KeySet } from '../attempt.ts';
 import { type Result, waitAfter } from '../attempt-result.ts';
 import type { Evaluation, Lack } from '../evaluate.ts';
 import { Evaluator } from '../evaluator.ts';
 import type { Participants } from '../participants.ts';
+import { Prefetch } from '../prefetch.ts';
+import { Reconnaissance } from '../reconnaissance.ts';
 import { showsRevisions, TransactionView } from '../transaction-view.ts';
 import { CONFLICT, type TwoPhaseClient } from '../two-phase-client.ts';
-import { CallBatch } from './call-batch.ts';
 import {
-  BATCH_ROUNDS_MAX,
   GROUP_BYTES_MAX,
   GROUP_EVALUATION_MS,
   MEMBER_BYTES_MAX,
@@ -72,12 +75,18 @@ export class GroupEvaluation {
   readonly #view: GroupView;
   /** Null once the keys of the members are locked. */
   #lock: Lock | null = null;
+  readonly #reconnaissance: Reconnaissance;
+  readonly #prefetch: Prefetch;
+  /** Units of work of the last evaluation of a member. */
+  #work = 0;
 
   /** `view` is that of the attempt. */
   constructor(tools: GroupTools, attempt: Attempt, view: GroupView) {
     this.#tools = tools;
     this.#attempt = attempt;
     this.#view = view;
+    this.#reconnaissance = new Reconnaissance(view, tools.participants, 0);
+    this.#prefetch = new Prefetch(tools.participants, tools.twoPhase, attempt);
   }
 
   /**
@@ -88,20 +97,11 @@ export class GroupEvaluation {
     this.#lock = lock;
     const { clock } = this.#tools.participants;
     const untilMs = clock.monotonicMs() + GROUP_EVALUATION_MS;
-    let batchedMax = members.length;
     let at = 0;
     while (at < members.length) {
       if (at > 0 && (this.#view.writes.bytes > GROUP_BYTES_MAX || clock.monotonicMs() > untilMs)) break;
-      const batched = this.#batchOf(members.slice(at, at + batchedMax));
-      if (batched !== null) {
-        const isDone = await this.#evaluateBatched(batched.members, batched.batch);
-        if (isDone === CONFLICT) return CONFLICT;
-        if (isDone) at += batched.members.length;
-        else batchedMax = Math.floor(batched.members.length / 2);
-        continue;
-      }
       const member = mustExist(members[at], 'a member is left');
-      const outcome = await this.#evaluateCompletely(member);
+      const outcome = await this.#evaluateCompletely(member, () => members.slice(at));
       if (outcome === CONFLICT) return CONFLICT;
       if (outcome === LATER) break;
       if (outcome === ALONE) this.alone.push(member);
@@ -111,65 +111,14 @@ export class GroupEvaluation {
     return members.slice(at);
   }
 
-  /** The first members, if there are several whose remote calls can be sent together. */
-  #batchOf(members: readonly Member[]): { readonly members: readonly Member[]; readonly batch: CallBatch } | null {
-    const [first] = members;
-    if (first === undefined || !this.#view.source.hasHeads) return null;
-    const batch = new CallBatch(this.#view, first.request.protocol, this.#tools.participants);
-    const refusedAt = members.findIndex(({ request }) => !batch.admits(request));
-    const admitted = refusedAt === -1 ? members : members.slice(0, refusedAt);
-    return admitted.length < 2 || batch.isEmpty ? null : { members: admitted, batch };
-  }
-
-  /** False if the members cannot be evaluated in one batch; nothing has changed then. */
-  async #evaluateBatched(members: readonly Member[], batch: CallBatch): Promise<boolean | typeof CONFLICT> {
-    const view = this.#view;
-    const start = view.savepoint();
-    for (let rounds = 0; ; rounds++) {
-      const evaluated = await this.#evaluateWith(batch, members);
-      const requests = evaluated === null ? null : batch.unanswered();
-      if (evaluated !== null && requests?.length === 0) {
-        batch.apply();
-        this.evaluated.push(...evaluated);
-        return true;
-      }
-      view.rollback(start);
-      if (requests === null || rounds === BATCH_ROUNDS_MAX) return false;
-      const { remoteRequester } = this.#tools.twoPhase;
-      const answers = await Promise.allSettled(requests.map((one) => remoteRequester.call(this.#attempt, one)));
-      let isUsable = true;
-      for (const [i, answer] of answers.entries()) {
-        if (answer.status === 'fulfilled') {
-          if (answer.value === null) return CONFLICT;
-          isUsable &&= batch.answered(mustExist(requests[i], 'an answer belongs to a request'), answer.value);
-        } else if (answer.reason instanceof ReplyError) {
-          // The replies may be too large together. Any other error occurs again without a batch.
-          isUsable = false;
-        } else throw answer.reason;
-      }
-      if (!isUsable) return false;
-    }
-  }
-
-  /** Null if a member needs more than the replies of the batch. */
-  async #evaluateWith(batch: CallBatch, members: readonly Member[]): Promise<readonly Evaluated[] | null> {
-    const evaluated: Evaluated[] = [];
-    batch.begin();
-    this.#view.remote.batch = batch;
-    try {
-      for (const member of members) {
-        const outcome = await this.#evaluate(member);
-        if (typeof outcome === 'symbol' || !('result' in outcome)) return null;
-        evaluated.push(outcome);
-      }
-      return evaluated;
-    } finally {
-      this.#view.remote.batch = null;
-    }
-  }
-
-  /** Fetches what the evaluation of the member lacks and repeats it. The members before it are not evaluated again. */
-  async #evaluateCompletely(member: Member): Promise<Evaluated | typeof ALONE | typeof LATER | typeof CONFLICT> {
+  /**
+   * Fetches what the evaluation of the member lacks and repeats it. The members before it are not evaluated again.
+   * `rest` returns the member and those after it.
+   */
+  async #evaluateCompletely(
+    member: Member,
+    rest: () => readonly Member[],
+  ): Promise<Evaluated | typeof ALONE | typeof LATER | typeof CONFLICT> {
     const { twoPhase } = this.#tools;
     this.#view.remote.forget();
     for (let rounds = 0; ; rounds++) {
@@ -181,6 +130,7 @@ export class GroupEvaluation {
         continue;
       }
       if (rounds === MEMBER_ROUNDS_MAX) return ALONE;
+      if (await this.#fetchPredicted(rest(), outcome)) continue;
       if ('missing' in outcome) {
         if (outcome.missing.length > MEMBER_KEYS_MAX) return ALONE;
         member.keys.addAll(outcome.missing);
@@ -191,6 +141,25 @@ export class GroupEvaluation {
         if (!(await twoPhase.remoteRequester.ask(this.#attempt, outcome.remoteRequests))) return CONFLICT;
       }
     }
+  }
+
+  /** Fetches what the members are expected to need. True if that has probably met the lack of the first one. */
+  async #fetchPredicted(members: readonly Member[], lack: Lack): Promise<boolean> {
+    const { participants, twoPhase } = this.#tools;
+    const { source, writes, protocol } = this.#view;
+    const prediction = await this.#reconnaissance.predict({
+      requests: members.map(({ request }) => request),
+      earlier: writes,
+      realWork: this.#work,
+      goesOn: () => {
+        twoPhase.prolong(this.#attempt);
+      },
+    });
+    if (prediction === null) return false;
+    if (!(await this.#prefetch.predicted(prediction, protocol))) this.#reconnaissance.stop();
+    if ('missing' in lack) return lack.missing.some((name) => source.has(name));
+    const predicted = new KeySet(participants.mayFetchParts ? prediction.parts.map(({ name }) => name) : []);
+    return lack.remoteRequests.some(({ names }) => names.some((name) => predicted.has(name)));
   }
 
   /** Evaluates the member once. The overlay keeps its changes only if the outcome has a result. */
@@ -218,6 +187,7 @@ export class GroupEvaluation {
       throw thrown;
     } finally {
       evaluator.close();
+      this.#work = evaluator.work;
     }
     if ('missing' in evaluation || 'remoteRequests' in evaluation) return evaluation;
     // As the first writer of a later group, it sees only committed revisions, and no other change adds to its size.

@@ -12,8 +12,6 @@ export const GROUP_BYTES_MAX = 4 * 1024 * 1024;
 export const GROUP_EVALUATION_MS = 100;
 /** Round trips that the evaluation of one member may need while the others wait. */
 export const MEMBER_ROUNDS_MAX = 32;
-/** Round trips for a batch of remote calls. A move between two large lists needs two. */
-export const BATCH_ROUNDS_MAX = 3;
 /** Conflicts in groups after which a request continues alone. */
 export const MEMBER_CONFLICTS_MAX = 4;
 /**

@@ -2,7 +2,6 @@
 import { ForwardedTransactions } from '../../../src/cluster/requests/forwarded-transactions.ts';
 import { LocalParticipants } from '../../../src/partition/evaluate/local-participants.ts';
 import { Committer } from '../../../src/txn/committer.ts';
-import { CallBatch } from '../../../src/txn/group-commit/call-batch.ts';
 import { GroupView } from '../../../src/txn/group-commit/group-evaluation.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';
@@ -28,12 +27,6 @@ export const GROUP_COMMIT_BUGS: readonly PlantedBug[] = [
           this.writes.clear();
         };
       }),
-    options: crowded,
-    firstSeed: 1,
-  },
-  {
-    name: 'the changes of remote calls that a group sends together are lost',
-    plant: () => method(CallBatch.prototype, 'apply', () => () => undefined),
     options: crowded,
     firstSeed: 1,
   },

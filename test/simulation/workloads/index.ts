@@ -35,6 +35,7 @@ import { PastWorkload } from './past.ts';
 import { PoolWorkload } from './pool.ts';
 import { RegisterWorkload } from './register.ts';
 import { ScanWorkload } from './scan.ts';
+import { DispatchWorkload } from './dispatch.ts';
 import { DiscoveryWorkload } from './discovery.ts';
 import { ScriptWorkload } from './script.ts';
 import { SequenceWorkload } from './sequence.ts';
@@ -85,6 +86,7 @@ const CREATE: Readonly<Record<WorkloadName, new (stage: Stage) => Workload>> = {
   pool: PoolWorkload,
   backlog: BacklogWorkload,
   jobs: JobsWorkload,
+  dispatch: DispatchWorkload,
 };
 
 export function createWorkload(name: WorkloadName, stage: Stage): Workload {

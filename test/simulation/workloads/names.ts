@@ -41,5 +41,6 @@ export const WORKLOADS = [
   'pool',
   'backlog',
   'jobs',
+  'dispatch',
 ] as const;
 export type WorkloadName = (typeof WORKLOADS)[number];

@@ -5,9 +5,9 @@ import type { EncodingLimits } from '../../../commands/framework/encoding-limits
 import type { Capabilities, DatabaseNames, Time, View, WantedElements } from '../../../commands/framework/view.ts';
 import type { LargeCollection } from '../../../values/collections/large.ts';
 import type { Namespace } from '../../../values/value.ts';
+import type { CollectionPart } from '../../records/collection-parts.ts';
 import type { FetchedObject, KeyName } from '../../records/transaction-parts.ts';
 import type { EventDemand } from '../event-demand.ts';
-import type { Written } from './write-set.ts';
 
 /** What a command may ask for, and a source may lack. */
 export type Refusable = keyof Capabilities | 'changes' | 'elements';
@@ -38,8 +38,10 @@ export interface KeySource extends Time, Partial<Capabilities>, Pick<View, 'ephe
   version(namespace: Namespace, key: string): Timestamp;
   isUnchanged(namespace: Namespace, key: string, version: Timestamp): boolean;
 
-  /** All elements of a collection of which the overlay has only the head, as they are after the change `written`. */
-  elementsOf?(name: KeyName, written: Written | null, wanted?: WantedElements): LargeCollection;
+  /** The parts that were fetched of a collection of which `read` returns only the head, in order of their arrival. */
+  partsOf?(name: KeyName): readonly CollectionPart[];
+  /** That collection with all of its elements. It is called if the parts lack what is wanted. */
+  elementsOf?(name: KeyName, wanted?: WantedElements): LargeCollection;
   /** True if the collection is the source's own for this key, which the overlay must not change. */
   holds(name: KeyName, collection: LargeCollection): boolean;
   /** A collection with the same elements that the overlay may change. */

@@ -30,8 +30,9 @@ import { DATABASE_COUNT, type Namespace, type Value } from '../../../values/valu
 import type { KeyName } from '../../records/transaction-parts.ts';
 import { RequestAborted, untilChanged } from '../evaluation-interrupts.ts';
 import { Outbox } from '../outbox.ts';
-import { headOf, isHead } from './heads.ts';
+import { isHead } from './heads.ts';
 import type { KeySource } from './key-source.ts';
+import { hasWanted, PartialCollections } from './partial-collections.ts';
 import { DELETED, WriteSet, type Written } from './write-set.ts';
 
 class Mark {
@@ -71,6 +72,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
   remembered = '';
   /** Time of the first attempt of the request; 0 = this is the first. */
   firstAttemptMs = 0;
+  #partials: PartialCollections | null = null;
 
   constructor(source: Source, writes = new WriteSet()) {
     this.source = source;
@@ -95,6 +97,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
   begin(protocol: Protocol): void {
     this.next(protocol);
     this.writes.clear();
+    this.#partials = null;
     this.outbox.clear();
   }
 
@@ -171,9 +174,9 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
   }
 
   put(namespace: Namespace, key: string, value: Value, expiresAtMs: number, forgetsPast = false): void {
-    if (isHead(value)) this.source.refuse('elements');
     const isOver = expiresAtMs !== 0 && expiresAtMs <= this.nowOf(namespace, key);
     const elements = isOver || forgetsPast ? null : this.#changedElements(namespace, key, value);
+    if (isHead(value) && !isOver && elements === null) this.source.refuse('elements');
     if (this.source.events.hasNew && this.#live(namespace, key) === undefined) this.notify('new', namespace, key);
     const object = isOver ? null : { value: fitted(value, this.random), expiresAtMs };
     this.#change(namespace, key, { object, forgetsPast, elements });
@@ -194,26 +197,25 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     const written = this.writes.at(namespace, key);
     if (written === null) {
       const { object, version } = this.source.read(namespace, key);
-      return this.#shown(key, object, version);
+      return this.#shown({ namespace, key }, object, version);
     }
     const { object } = written;
     // In an interactive transaction, the key may have expired since it was written.
     const isOver = object !== null && object.expiresAtMs !== 0 && object.expiresAtMs <= this.nowOf(namespace, key);
-    if (!isOver) return this.#shown(key, object, this.revision);
+    if (!isOver) return this.#shown({ namespace, key }, object, this.revision);
     this.#change(namespace, key, DELETED);
     this.notify('expired', namespace, key);
     return undefined;
   }
 
-  #shown(key: string, object: ValueBlob | null, version: Timestamp): KeyObject | undefined {
+  #shown(name: KeyName, object: ValueBlob | null, version: Timestamp): KeyObject | undefined {
     if (object === null) return undefined;
     const { value, expiresAtMs } = object;
     return {
-      // Commands may record in a head what they know about its elements.
-      value: isHead(value) ? headOf(value) : value,
+      value: isHead(value) ? this.#collectionAt(name) : value,
       expiresAtMs,
       version,
-      memoryBytes: residentBytes(key, value),
+      memoryBytes: residentBytes(name.key, value),
       accessedAtSeconds: Math.floor(this.nowMs / 1_000),
     };
   }
@@ -224,32 +226,32 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     if (source.changeable === 'present' && !source.has({ namespace, key })) source.miss([{ namespace, key }]);
     // NOHISTORY stays in force for the key until the commit.
     const hasForgotten = this.writes.at(namespace, key)?.forgetsPast === true;
-    this.writes.set(namespace, key, hasForgotten ? { ...written, forgetsPast: true } : written);
+    const change = hasForgotten ? { ...written, forgetsPast: true } : written;
+    if (written.elements === null) this.writes.set(namespace, key, change);
+    else this.writes.extend({ namespace, key }, change);
   }
 
   // -------------------------------------------------------------------------------------------------------------
   // Elements
 
   element(namespace: Namespace, key: string, name: string): string | undefined {
-    return this.allElements(namespace, key).find(name) ?? undefined;
+    return this.#withElement({ namespace, key }, name).find(name) ?? undefined;
   }
 
   allElements(namespace: Namespace, key: string, wanted?: WantedElements): LargeCollection {
-    const written = this.writes.at(namespace, key);
-    const value = (written ?? this.source.read(namespace, key)).object?.value;
-    assert(value instanceof LargeCollection, 'only large collections have elements of their own');
-    if (value.isFullyLoaded) return value;
-    return this.source.elementsOf?.({ namespace, key }, written, wanted) ?? this.source.refuse('elements');
+    const collection = this.#collectionAt({ namespace, key });
+    return hasWanted(collection, wanted) ? collection : this.#fullyLoaded({ namespace, key }, wanted);
   }
 
   setElement(namespace: Namespace, key: string, name: string, payload: string | undefined): LargeCollection {
-    const collection = this.#ownCollection(namespace, key);
-    this.writes.setElement({ namespace, key }, collection, name, payload);
+    const keyName = { namespace, key };
+    const collection = this.#own(keyName, this.#withElement(keyName, name));
+    this.writes.setElement(keyName, collection, name, payload);
     return collection;
   }
 
   setElementState(namespace: Namespace, key: string, state: string): LargeCollection {
-    const collection = this.#ownCollection(namespace, key);
+    const collection = this.#own({ namespace, key }, this.#collectionAt({ namespace, key }));
     const before = collection.state;
     collection.state = state;
     this.writes.onRollback(() => {
@@ -258,13 +260,47 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     return collection;
   }
 
-  /** The collection at a key, as a value of the write set. */
-  #ownCollection(namespace: Namespace, key: string): LargeCollection {
-    const collection = this.allElements(namespace, key);
-    if (!this.source.holds({ namespace, key }, collection)) return collection;
+  /** The large collection at a key, which may be partial. */
+  #collectionAt(name: KeyName): LargeCollection {
+    const written = this.writes.at(name.namespace, name.key);
+    const value = (written ?? this.source.read(name.namespace, name.key)).object?.value;
+    assert(value instanceof LargeCollection, 'only large collections have elements of their own');
+    if (value.isFullyLoaded) return value;
+    this.#partials ??= new PartialCollections();
+    return this.#partials.of(name, value, {
+      changes: written?.elements ?? null,
+      parts: this.source.partsOf?.(name) ?? [],
+    });
+  }
+
+  /** The same, if it knows whether it has the element; otherwise with all elements. */
+  #withElement(name: KeyName, element: string): LargeCollection {
+    const collection = this.#collectionAt(name);
+    return collection.find(element) === null ? this.#fullyLoaded(name) : collection;
+  }
+
+  /** All elements of a partial collection: the stored ones from the source, with the changes so far. */
+  #fullyLoaded(name: KeyName, wanted?: WantedElements): LargeCollection {
+    const stored = this.source.elementsOf?.(name, wanted) ?? this.source.refuse('elements');
+    const written = this.writes.at(name.namespace, name.key);
+    if (written === null) return stored;
+    const value = this.source.toChange(stored);
+    value.state = this.#collectionAt(name).state;
+    for (const [element, payload] of written.elements ?? []) value.set(element, payload);
+    const { expiresAtMs } = mustExist(written.object, 'the key holds a collection');
+    const elements = new Map(written.elements);
+    this.writes.extend(name, { ...written, object: { value, expiresAtMs }, elements });
+    return value;
+  }
+
+  /** Makes the collection at a key a value of the write set, which may be changed in place. */
+  #own(name: KeyName, collection: LargeCollection): LargeCollection {
+    const { namespace, key } = name;
+    const isOfSource = this.#partials?.isAt(name, collection) !== true && this.source.holds(name, collection);
+    if (!isOfSource && collection === this.writes.at(namespace, key)?.object?.value) return collection;
     const { expiresAtMs } = mustExist(this.#live(namespace, key), 'the key was found');
     const elements = this.#changedElements(namespace, key, collection);
-    const value = this.source.toChange(collection);
+    const value = isOfSource ? this.source.toChange(collection) : collection;
     this.#change(namespace, key, { object: { value, expiresAtMs }, forgetsPast: false, elements });
     return value;
   }
@@ -274,7 +310,10 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     if (!(value instanceof LargeCollection)) return null;
     const written = this.writes.at(namespace, key);
     if (written?.elements === null) return null;
-    const isStored = value === written?.object?.value || this.source.holds({ namespace, key }, value);
+    const isStored =
+      value === written?.object?.value ||
+      this.#partials?.isAt({ namespace, key }, value) === true ||
+      this.source.holds({ namespace, key }, value);
     return isStored ? new Map(written?.elements) : null;
   }
 

@@ -31,6 +31,7 @@ import { byteLength, isStringValue, stringFromBytes, toBytes } from '../../../va
 import { TRANSACTION_NAMESPACE } from '../../../values/value.ts';
 import type { ValueBlob } from '../../../values/blob.ts';
 import { ABORT_KEPT_MS, LOCK_LEASE_MAX_MS, PREPARING_LEASE_MS } from '../../limits.ts';
+import { FETCH_ANSWER, FETCH_REQUEST, type FetchRequest } from '../../records/collection-parts.ts';
 import { UNSWAPPED } from '../../records/databases.ts';
 import { isPartitionLock, type Participant, transactionName } from '../../records/key-locks.ts';
 import { decisionKey, preparedKey } from '../../records/open-transactions.ts';
@@ -58,6 +59,7 @@ import type { FetchedObject, KeyCheck, KeyName, TransactionId } from '../../reco
 import type { EvaluationView } from '../evaluation-view.ts';
 import { callSpec } from './transaction-calls.ts';
 import { copySpec } from './collection-copies.ts';
+import { readParts } from './part-reads.ts';
 import { stageSpec } from './staged-values.ts';
 import { mustFitOnDisk } from './disk-check.ts';
 import { apply, everyFew, everyOf, fetchedIn, located, mustBeWritable, spec } from './transaction-steps.ts';
@@ -119,6 +121,24 @@ export const readSpec = spec('%TXGET', 'readonly', KEY_NAMES, (view, keys) => {
   view.participants.passExclusiveHolder();
   return takeSteps(view, fetch(view, located(view, keys), true));
 });
+
+/**
+ * Reads keys and parts of large collections without locking them. A transaction that holds locks elsewhere must not
+ * wait for a flush here, which may be waiting for those locks, so it is refused instead.
+ */
+export const fetchSpec = spec('%TXFETCH', 'readonly', FETCH_REQUEST, (view, request) =>
+  takeSteps(view, fetchWithParts(view, request)),
+);
+
+function* fetchWithParts(view: EvaluationView, { id, isConfirmed, keys, parts }: FetchRequest): InSteps<Reply> {
+  const { participants } = view;
+  participants.own = participants.locks.participant(id) ?? null;
+  if (!isConfirmed && participants.own === null && participants.obstacleOfNew() !== null)
+    return encode(FETCH_ANSWER, { fetched: notGranted(view), parts: [] });
+  participants.passExclusiveHolder();
+  const found = yield* readParts(view, parts);
+  return encode(FETCH_ANSWER, { fetched: yield* fetch(view, located(view, keys), isConfirmed), parts: found });
+}
 
 /** Answers 1 if the objects that were read have not changed and have committed, otherwise 0. */
 export const checkSpec = spec('%TXCHECK', 'readonly', CHECK_REQUEST, (view, { term, checks }) => {
@@ -273,6 +293,7 @@ export const participantSpecs: readonly DataCommand[] = [
   findSpec,
   ...globalLockSpecs,
   forwardSpec,
+  fetchSpec,
 ];
 
 // ---------------------------------------------------------------------------------------------------------------
