@@ -10,6 +10,7 @@ import { readStartRequest, type StartRequest } from '../config/parse.ts';
 import { openAuditFile, reopenAuditFile } from '../node/audit-file.ts';
 import { type RunningNode, startNode } from '../node/compose.ts';
 import { readConsoleFiles } from '../node/console-files.ts';
+import { optimizeEarly } from '../node/early-optimization.ts';
 import { boundHeapGrowth } from '../node/heap-growth.ts';
 import { makeGlobalsPlain } from '../node/plain-globals.ts';
 import { watchMemory } from '../node/memory-ceiling.ts';
@@ -172,4 +173,5 @@ function refuse(error: unknown, code: number): never {
 
 makeGlobalsPlain();
 boundHeapGrowth();
+optimizeEarly();
 await main();

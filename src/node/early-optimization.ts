@@ -1,0 +1,14 @@
+/**
+ * Makes V8 optimize functions earlier. In Node.js 20 it has no compiler between the baseline and the optimizing one,
+ * and waits for thousands of calls. A request passes through hundreds of short functions, and many of them run only
+ * once for each batch, so a node would need a long time under load to reach its full speed.
+ */
+import { setFlagsFromString } from 'node:v8';
+
+/** Bytes of bytecode that a function executes between two checks whether to optimize it. V8's default is 67,584. */
+const INTERRUPT_BUDGET = 12_000;
+
+export function optimizeEarly(): void {
+  // Later versions do not have this flag.
+  if (process.versions.v8.startsWith('11.3.')) setFlagsFromString(`--interrupt-budget=${INTERRUPT_BUDGET}`);
+}
