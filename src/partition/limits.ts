@@ -89,6 +89,11 @@ export const PARKED_REQUESTS_MAX = 100_000;
  */
 export const BACKGROUND_SLICE_MS = 3;
 /**
+ * Length of the requests' slice in ms while changes wait for its end. Clients then handle the replies to one batch
+ * while the leader evaluates the next. With a longer slice, clients and leader would take turns.
+ */
+export const WRITE_SLICE_MS = 2;
+/**
  * Answers from this length on count towards the slice by their length, even if the command is not measured, because
  * composing and sending them takes time. Otherwise a thousand GETs of a megabyte would be one tick.
  */

@@ -3,21 +3,24 @@ import { strict as assert } from 'node:assert';
 import { SLICE_MS } from '../../src/base/pause.ts';
 import type { Job } from '../../src/partition/evaluate/job.ts';
 import { Scheduler, type Task } from '../../src/partition/leader/scheduler.ts';
-import { BACKGROUND_SLICE_MS, HEADROOM_RETRY_MS } from '../../src/partition/limits.ts';
+import { BACKGROUND_SLICE_MS, HEADROOM_RETRY_MS, WRITE_SLICE_MS } from '../../src/partition/limits.ts';
 
 describe('the scheduler', () => {
   let nowMs: number;
   let wakeAtMs: number;
   let wakes: number;
   let steps: string;
+  let batch: { isEmpty: boolean };
   let scheduler: Scheduler;
 
   beforeEach(() => {
     [nowMs, wakeAtMs, wakes, steps] = [0, 0, 0, ''];
     const clock = { monotonicMs: () => nowMs, wallMs: () => nowMs };
+    batch = { isEmpty: true };
     scheduler = new Scheduler(
       { clock, wake: () => wakes++, noteProgress: () => undefined },
       { wakeAt: (atMs) => (wakeAtMs = atMs) },
+      batch,
     );
   });
 
@@ -50,6 +53,21 @@ describe('the scheduler', () => {
     assert.deepEqual([started, scheduler.isUsedUp], [[1, 3], true]);
     scheduler.nextSlice(start);
     assert.deepEqual([started, scheduler.isUsedUp], [[1, 3, 4], false]);
+  });
+
+  it('ends the slice of requests early only while changes wait in the batch', () => {
+    scheduler.spend(WRITE_SLICE_MS);
+    assert.equal(scheduler.isUsedUp, false);
+    batch.isEmpty = false;
+    assert.equal(scheduler.isUsedUp, true);
+    for (let i = 0; i < 3; i++) scheduler.defer({ state: 'deferred' } as Job);
+    let startedCount = 0;
+    scheduler.nextSlice(() => {
+      startedCount++;
+      nowMs += WRITE_SLICE_MS / 2;
+      return true;
+    });
+    assert.equal(startedCount, 2);
   });
 
   it('gives one slice in each tick to four tasks in turn, and lets further ones wait', () => {

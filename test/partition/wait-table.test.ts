@@ -29,7 +29,9 @@ class World {
         this.wakeAtMs = Math.min(this.wakeAtMs, atMs);
       },
     };
-    this.scheduler = new Scheduler({ clock: this.clock, wake: () => undefined, noteProgress: () => undefined }, time);
+    this.scheduler = new Scheduler({ clock: this.clock, wake: () => undefined, noteProgress: () => undefined }, time, {
+      isEmpty: true,
+    });
     const answers = {
       addRead: (job: Job): void => {
         job.enter('answered');

@@ -74,7 +74,7 @@ export class LeaderState implements EvaluationContext {
     const { batch, locks } = this;
     this.host = host;
     const time = new LeaderTime(host);
-    const scheduler = new Scheduler(host, time);
+    const scheduler = new Scheduler(host, time, batch);
     const answers = new PendingAnswers(host, time, batch);
     const waitTable = new WaitTable(host, { time, scheduler, answers });
     const view = new EvaluationView(this, host.budget);

@@ -13,8 +13,9 @@
  */
 import { isPauseDue, SLICE_MS } from '../../base/pause.ts';
 import { Queue } from '../../base/queue.ts';
+import type { Batch } from '../evaluate/batch.ts';
 import type { Job } from '../evaluate/job.ts';
-import { BACKGROUND_SLICE_MS, HEADROOM_RETRY_MS, PARKED_REQUESTS_MAX } from '../limits.ts';
+import { BACKGROUND_SLICE_MS, HEADROOM_RETRY_MS, PARKED_REQUESTS_MAX, WRITE_SLICE_MS } from '../limits.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { LeaderTime } from './leader-time.ts';
 
@@ -36,6 +37,7 @@ type SchedulerHost = Pick<LeaderHost, 'clock' | 'wake' | 'noteProgress'>;
 export class Scheduler {
   readonly #host: SchedulerHost;
   readonly #time: Pick<LeaderTime, 'wakeAt'>;
+  readonly #batch: Pick<Batch, 'isEmpty'>;
   readonly #ready = new Queue<Job>();
   readonly #deferred = new Queue<Job>();
   readonly #tasks: Record<TaskPriority, Task[]> = { background: [], idle: [] };
@@ -44,9 +46,10 @@ export class Scheduler {
   /** Monotonic ms until which idle tasks rest. */
   #restsUntilMs = 0;
 
-  constructor(host: SchedulerHost, time: Pick<LeaderTime, 'wakeAt'>) {
+  constructor(host: SchedulerHost, time: Pick<LeaderTime, 'wakeAt'>, batch: Pick<Batch, 'isEmpty'>) {
     this.#host = host;
     this.#time = time;
+    this.#batch = batch;
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -70,7 +73,11 @@ export class Scheduler {
 
   /** True if a new request must be deferred: others are already, or the time is used up. */
   get isUsedUp(): boolean {
-    return this.#deferred.length !== 0 || this.#usedMs >= SLICE_MS;
+    return this.#deferred.length !== 0 || this.#usedMs >= this.#sliceMs();
+  }
+
+  #sliceMs(): number {
+    return this.#batch.isEmpty ? SLICE_MS : WRITE_SLICE_MS;
   }
 
   /** Counts the time of an evaluation towards this slice. */
@@ -99,7 +106,7 @@ export class Scheduler {
     for (let left = this.#deferred.length; left > 0; left--) {
       const job = this.#deferred.shift();
       if (job?.state !== 'deferred') continue;
-      if (!start(job) || clock.monotonicMs() - startedMs >= SLICE_MS) break;
+      if (!start(job) || clock.monotonicMs() - startedMs >= this.#sliceMs()) break;
     }
     this.#usedMs = clock.monotonicMs() - startedMs;
     if (this.isUsedUp) this.#host.wake();
