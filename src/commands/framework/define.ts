@@ -85,7 +85,7 @@ export function defineCommand(
   const spec = deriveSpec(definition);
   const { byKey = null, runsAtElements = COLLECTION_GROUPS.includes(group) && spec.hiddenKeys.length === 0 } =
     definition;
-  // The spread is not first: V8 would give each spec a hidden class of its own, and every read of a field would be slow.
+  // If the spread came first, V8 would give each spec its own hidden class, and reading a field would be slow.
   return {
     mayRunLongFrom,
     ...spec,
