@@ -16,8 +16,11 @@
 import { AssertionFailure, assert } from '../base/assert.ts';
 import { ByteReader, getU64, putU64 } from '../base/bytes.ts';
 import { writeLatin1 } from '../base/latin1.ts';
+import { earlierOf } from './collections/field-ttl.ts';
 import { LargeCollection } from './collections/large.ts';
 import { PackedCollection } from './collections/packed.ts';
+import { firstFieldExpiryIn } from './collections/stored-field-ttls.ts';
+import { COLLECTIONS } from './collections/types.ts';
 import { type Assembly, malformed, type PagedHeader, type Paging, readAll, RECORD_FLAGS } from './descriptor.ts';
 import { asBuffer, STRING_INLINE_BYTES_MAX } from './string.ts';
 import { stringDescriptor } from './string-descriptor.ts';
@@ -131,6 +134,18 @@ export function decodeKeyRecord(payload: Uint8Array): DecodedKey {
   if (paging === undefined) throw malformed(`a ${type} has no pages`);
   const header = readAll(reader, () => paging.readHeader(reader, typeFlags));
   return { type, expiresAtMs, value: undefined, firstPage: header.firstPage, pageCount: header.pageCount, header };
+}
+
+/**
+ * When the key whose record begins at `offset` expires, or the first field that the record holds; 0 = never. It
+ * allocates nothing, and returns some number for any bytes.
+ */
+export function firstExpiryIn(bytes: Uint8Array, offset: number): number {
+  const flags = bytes[offset + 1] ?? 0;
+  const expires = (flags & FLAG_EXPIRES) !== 0 && bytes.length >= offset + HEADER_BYTES + EXPIRY_BYTES;
+  const expiresAtMs = expires ? getU64(bytes, offset + HEADER_BYTES) : 0;
+  if (bytes[offset] !== COLLECTIONS.hash.number || (flags & ~FLAG_EXPIRES) !== 0) return expiresAtMs;
+  return earlierOf(expiresAtMs, firstFieldExpiryIn(bytes, offset + HEADER_BYTES + (expires ? EXPIRY_BYTES : 0)));
 }
 
 function unpaged(type: ValueType, expiresAtMs: number, value: Value): DecodedKey {

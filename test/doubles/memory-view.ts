@@ -273,6 +273,10 @@ export class MemoryView implements View {
   }
 
   /** Copies the collection for each change, so that copies of the maps keep their content. */
+  expiredCount(namespace: Namespace, key: string): number {
+    return this.allElements(namespace, key).endedCount(this.endedUntilMs);
+  }
+
   setElement(namespace: Namespace, key: string, name: string, payload: string | undefined): LargeCollection {
     const copy = unpack(packAll(this.allElements(namespace, key)), 1);
     copy.set(name, payload);

@@ -69,7 +69,12 @@ class Bench implements EvaluationContext {
   readonly time = { wallAheadMs: 0, wakeAtTime: nothing };
   readonly waits = { released: nothing, waiterCount: () => 0, isAllAwaited: () => false };
   readonly scans = { page: () => assert.fail('nothing is scanned'), randomKey: nothing };
-  readonly expiries = { schedule: nothing, averageTtlMs: () => 7 };
+  readonly expiries = {
+    schedule: nothing,
+    averageTtlMs: () => 7,
+    expiredFields: () => null,
+    mustHaveCaughtUp: nothing,
+  };
   readonly sweeper = { prioritize: nothing };
   readonly view: EvaluationView;
   readonly budget = new MemoryBudget(0);

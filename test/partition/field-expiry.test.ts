@@ -303,9 +303,9 @@ describe('fields that expire', () => {
     assert.equal(await leader.ask('HSET', 'h', 'field:6', 'x', 'field:11006', 'y'), ':1', 'the first one is new');
     assert.equal(await leader.ask('HDEL', 'h', 'field:7', 'field:11007'), ':1');
     assert.ok(!valueIn(leader, 'h').isFullyLoaded);
-    // Two walks: the first one meets more absent elements than the hash may remember.
-    await pass(leader, 130_000, 1_000);
-    assert.ok(!valueIn(leader, 'h').isFullyLoaded, 'the sweep needs no fully loaded hash');
+    // They are more than the absent elements that the hash may remember.
+    await pass(leader, 400, 20);
+    assert.ok(!valueIn(leader, 'h').isFullyLoaded, 'their deletion needs no fully loaded hash');
     assert.equal(await elementCount(leader), 1_001);
     assert.equal(await leader.ask('HLEN', 'h'), ':1000');
     leader.begin();

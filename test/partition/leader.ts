@@ -410,6 +410,12 @@ export class TestLeader implements LeaderHost {
     return jobs;
   }
 
+  /** The store is like one of an earlier format from now on. */
+  loseIndexes(): void {
+    this.data.indexes.isComplete = () => false;
+    this.data.indexes.read = () => null;
+  }
+
   /** Drops all clean keys from memory. */
   evictAll(): void {
     this.budget.limitBytes = 1;

@@ -9,6 +9,7 @@ import type { ScannedRecord } from '../../src/partition/records/scanned-record.t
 import { slotRange } from '../../src/storage/data/keys.ts';
 import { sealRecord } from '../../src/storage/data/records.ts';
 import { encodeKeyRecord } from '../../src/values/codec.ts';
+import { drainPromises } from '../doubles/stepping.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
 import { apply, contents, del, key, Node, put, SLOT } from '../storage/data/support.ts';
 import { TestLeader } from './leader.ts';
@@ -34,23 +35,54 @@ async function minutesOfWalking(leader: TestLeader, minutes: number): Promise<nu
 }
 
 describe('sweeper', () => {
-  it('walks an unchanged partition in which nothing expires once an hour, and again after a change', async () => {
+  it('walks once if there is an expiry index, whatever changes or expires', async () => {
     const leader = await TestLeader.create();
-    await leader.ask('SET', 'k', 'v');
-    assert.equal(await minutesOfWalking(leader, 59), 1);
+    await leader.ask('SET', 'k', 'v', 'EX', '10000');
+    assert.equal(await minutesOfWalking(leader, 70), 1);
+    await leader.ask('SET', 'k', 'w', 'EX', '10000');
+    assert.equal(await minutesOfWalking(leader, 5), 0);
+  });
+
+  it('walks again if the expiry index is lost', async () => {
+    const leader = await TestLeader.create();
+    await leader.ask('SET', 'k', 'v', 'EX', '1000');
     assert.equal(await minutesOfWalking(leader, 5), 1);
+    leader.loseIndexes();
+    assert.equal(await minutesOfWalking(leader, 5), 5);
+  });
+
+  it('walks again if LevelDB did not have the flushed keys yet', async () => {
+    const leader = await TestLeader.create();
+    leader.submit('set', ['SET', 'k', 'v']);
+    leader.submit('flush', ['FLUSHDB']);
+    leader.endTurn();
+    for (let step = 0; step < 4; step++) {
+      leader.pass(250);
+      for (let turn = 0; turn < 10; turn++) await drainPromises();
+    }
+    await leader.settle();
+    assert.ok((await minutesOfWalking(leader, 5)) > 0);
+  });
+
+  it('without an index, walks a partition in which nothing expires only after a change', async () => {
+    const leader = await TestLeader.create();
+    leader.loseIndexes();
+    await leader.ask('SET', 'k', 'v');
+    assert.equal(await minutesOfWalking(leader, 70), 1);
     await leader.ask('SET', 'k', 'w');
     assert.equal(await minutesOfWalking(leader, 5), 1);
   });
 
-  it('walks each minute while a key expires', async () => {
+  it('without an index, walks each minute while a key expires', async () => {
     const leader = await TestLeader.create();
+    leader.loseIndexes();
     await leader.ask('SET', 'k', 'v', 'EX', '1000');
     assert.equal(await minutesOfWalking(leader, 5), 5);
   });
 
-  it('walks each minute while a field expires that the walk passes over', async () => {
+  it('without an index, walks each minute while a field expires that the walk passes over', async () => {
     const leader = await TestLeader.create();
+    leader.loseIndexes();
     await leader.ask('HSET', 'h', ...Array.from({ length: 2_000 }, (_, i) => [`f${1_000 + i}`, 'v']).flat());
     await leader.ask('HEXPIRE', 'h', '1000', 'FIELDS', '1', 'f2999');
     leader.evictAll();

@@ -7,6 +7,7 @@ import { ALL_KEYS_BUGS } from './planted/all-keys.ts';
 import type { PlantedBug } from './planted/bug.ts';
 import { COLLECTION_BUGS } from './planted/collections.ts';
 import { EPHEMERAL_BUGS } from './planted/ephemeral.ts';
+import { EXPIRY_BUGS } from './planted/expiry.ts';
 import { FUNCTION_BUGS } from './planted/functions.ts';
 import { FEED_BUGS } from './planted/feed.ts';
 import { GROUP_COMMIT_BUGS } from './planted/group-commit.ts';
@@ -32,6 +33,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...ALL_KEYS_BUGS,
   ...COLLECTION_BUGS,
   ...EPHEMERAL_BUGS,
+  ...EXPIRY_BUGS,
   ...FUNCTION_BUGS,
   ...FEED_BUGS,
   ...GROUP_COMMIT_BUGS,

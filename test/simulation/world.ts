@@ -26,6 +26,7 @@ import { PointWaits } from './points.ts';
 import type { Profile } from './profile.ts';
 import { rebuild } from './rebuild.ts';
 import { INDEX_JOURNAL_BYTES } from './indexes.ts';
+import { Punctuality } from './punctuality.ts';
 import { Recounts } from './recount.ts';
 import { balancerSettings, isAtRest, movesReplicas } from './topology.ts';
 import { SimNetwork } from './sim-network.ts';
@@ -109,6 +110,7 @@ export class World {
   readonly turn = new Turn();
   readonly upgrades = new Upgrades(this);
   readonly recounts = new Recounts(this);
+  readonly #punctuality = new Punctuality(this);
   readonly #losses = new EphemeralLosses(this);
   readonly #expectations = new Expectations();
   /** No partition was ever meant to have fewer replicas. */
@@ -195,6 +197,7 @@ export class World {
         this.ghost.look(machine.name, running.cluster);
         this.upgrades.look(machine, running.cluster);
         this.recounts.afterStep();
+        this.#punctuality.afterStep(machine);
         if (profile.workloads.includes('ephemeral'))
           this.#losses.look(machine, running.cluster.ephemeral, running.cluster.self.id);
       },

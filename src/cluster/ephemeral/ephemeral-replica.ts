@@ -3,6 +3,7 @@ import { timestampFromMs } from '../../base/hlc.ts';
 import { EPHEMERAL_GROUP } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Platform } from '../../base/platform.ts';
+import { EXPIRY_INDEX } from '../../partition/records/expiry-index.ts';
 import { emptyPartitionState, encodePartitionState } from '../../partition/records/partition-state.ts';
 import { SPLIT_OFF_AT } from '../../partition/records/splits.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
@@ -19,6 +20,8 @@ import { firstTermOf, type Generation, isTermOf } from './generation.ts';
 
 /** Time between two checkpoints while entries arrive, in ms. They cost nothing here, and free the memory of the log. */
 const CHECKPOINT_MS = 500;
+/** Obsolete entries stay in the journal of an index, and count towards `ephemeral-memory`. */
+const JOURNAL_BYTES_MAX = 64 * 1024;
 
 export interface EphemeralReplicaHost {
   readonly platform: Platform;
@@ -66,6 +69,7 @@ export class EphemeralReplica {
       directory: 'data',
       log: log.child({ class: 'ephemeral' }),
       eventLoop: platform,
+      indexes: { definitions: [EXPIRY_INDEX], timers: platform.timers, journalBytesMax: JOURNAL_BYTES_MAX },
     });
     if (this.#isClosed) return;
     const storage = new StorageClass({

@@ -70,8 +70,8 @@ export class Elements {
   get count(): number {
     const value = this.#value;
     if (!(value instanceof LargeCollection)) return value.count;
-    const nowMs = this.#endedUntil(value);
-    return nowMs === 0 ? value.count : value.count - this.large().endedCount(nowMs);
+    if (this.#endedUntil(value) === 0) return value.count;
+    return value.count - this.#view.expiredCount(this.#keyRef.namespace, this.#keyRef.key);
   }
 
   /** The number of elements, including those that have expired but have not been deleted yet. */
@@ -215,11 +215,13 @@ export class Elements {
   /** Elements from which to draw that many different ones: all, or a random subset that has more than that. */
   candidates(drawCount: number): ElementList {
     const value = this.#value;
-    if (!(value instanceof LargeCollection) || this.#endedUntil(value) !== 0 || !isWorthSampling(value, { drawCount }))
-      return this.all();
+    if (!(value instanceof LargeCollection) || !isWorthSampling(value, { drawCount })) return this.all();
     const large = this.#view.allElements(this.#keyRef.namespace, this.#keyRef.key, { drawCount });
     if (large.isFullyLoaded) return this.all();
-    return new SampleList(takeSample(large).map((at) => [large.nameAt(at), large.payloadAt(at)]));
+    const nowMs = this.#endedUntil(large);
+    const live = takeSample(large).filter((at) => !hasFieldExpired(fieldExpiryOf(large.payloadAt(at)), nowMs));
+    if (live.length <= drawCount) return this.all();
+    return new SampleList(live.map((at) => [large.nameAt(at), large.payloadAt(at)]));
   }
 
   /** A page of a scan, if the collection is not small; see LargeCollection.page. */

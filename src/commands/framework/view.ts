@@ -121,6 +121,8 @@ interface LargeElements {
    * The collection with all of its elements in memory, or what else is wanted. Its index may still have to be built.
    */
   allElements(namespace: Namespace, key: string, wanted?: WantedElements): LargeCollection;
+  /** The number of elements that have expired by `endedUntilMs` and are not deleted yet. */
+  expiredCount(namespace: Namespace, key: string): number;
   /**
    * Sets an element, or removes it (undefined). Returns the collection as it is now. It may be left empty: then the
    * caller removes the key.

@@ -100,6 +100,12 @@ export interface EvaluationContext {
   readonly expiries: {
     /** The key was given an expiry earlier than its scheduled one. */
     schedule(resident: ResidentKey): void;
+    /** Fields that are not in memory have new records. The first of them expires at this time; 0 = never. */
+    expectStored(dueAtMs: number): void;
+    /** The stored names of a large hash's fields that may have expired outside of memory; null if they are unknown. */
+    expiredFields(hash: { readonly slot: Slot; readonly id: string }, nowMs: number): readonly string[] | null;
+    /** Throws Suspend while a new leader deletes the keys that have expired before it began. */
+    mustHaveCaughtUp(): void;
     /** Average time to live of a database's keys, in ms, from a sample of those in memory. */
     averageTtlMs(database: Namespace, nowMs: number): number;
   };

@@ -32,7 +32,7 @@ import { CROSS_CLASS, fail } from '../../resp/errors.ts';
 import type { ErrorReply, Protocol, Reply } from '../../resp/reply.ts';
 import { isCollection } from '../../values/codec.ts';
 import { fieldExpiryOf, hasFieldExpired } from '../../values/collections/field-ttl.ts';
-import { fitted, type LargeCollection } from '../../values/collections/large.ts';
+import { fitted, LargeCollection } from '../../values/collections/large.ts';
 import type { StoredApart } from '../../values/stored-ids.ts';
 import { ALL_BYTES, type ByteRange } from '../../values/string.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace, type Value } from '../../values/value.ts';
@@ -423,6 +423,18 @@ export class EvaluationView implements View {
 
   allElements(namespace: Namespace, key: string, wanted?: WantedElements): LargeCollection {
     return this.#elements.all(this.#present(namespace, key), wanted);
+  }
+
+  expiredCount(namespace: Namespace, key: string): number {
+    const { value } = this.#present(namespace, key);
+    if (value instanceof LargeCollection && !value.isFullyLoaded) {
+      const { host, expiries } = this.#context;
+      const names = expiries.expiredFields({ slot: host.slotOf(key), id: value.id }, this.nowMs);
+      for (const name of names ?? []) this.element(namespace, key, value.nameOf(name));
+      // If no field is left, the key is gone, but only a fully loaded hash knows that.
+      if (names !== null && value.endedCount(this.nowMs) < value.count) return value.endedCount(this.nowMs);
+    }
+    return this.allElements(namespace, key).endedCount(this.nowMs);
   }
 
   setElement(namespace: Namespace, key: string, name: string, payload: string | undefined): LargeCollection {

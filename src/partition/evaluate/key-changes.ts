@@ -362,6 +362,7 @@ export class KeyChanges {
     this.#change(resident);
     this.#leave(resident, held);
     for (const id of idsOf(withIds(held, copyOf))) this.#own(resident, id);
+    this.#context.expiries.expectStored(held.nextFieldExpiryMs);
   }
 
   /** Attaches the stored order of a sorted set to its key. Every member must have a record in that order. */

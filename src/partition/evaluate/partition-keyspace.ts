@@ -37,6 +37,7 @@ export class PartitionKeyspace implements Keyspace, Databases {
   }
 
   keyCount(namespace: Namespace): number {
+    if (this.#namespaces.expiringCount(namespace) > 0) this.#context.expiries.mustHaveCaughtUp();
     this.#reads.observeAll();
     return this.#namespaces.keyCount(namespace);
   }

@@ -14,6 +14,7 @@
  */
 import type { LogIndex, Timestamp } from '../../base/ids.ts';
 import type { InSteps } from '../../base/in-steps.ts';
+import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { residentBytes } from '../../values/memory.ts';
 import { NAMESPACE_COUNT, type Namespace, TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import type { KeyLocks } from '../records/key-locks.ts';
@@ -63,6 +64,8 @@ export class NamespaceTable {
 
 export class ResidentTable {
   readonly tombstones: Tombstones;
+  /** Called for each key that leaves memory although it exists. */
+  onEvicted: (resident: ResidentKey) => void = () => undefined;
   readonly #namespaces: NamespaceTable[] = [];
   readonly #budget: MemoryBudget;
   readonly #locks: KeyLocks;
@@ -126,7 +129,10 @@ export class ResidentTable {
     // The versions of transaction records are never compared.
     if (resident.value === undefined && resident.namespace !== TRANSACTION_NAMESPACE) this.forgetUpTo(resident.version);
     const namespace = this.#namespaceOf(resident.namespace);
-    if (resident.value !== undefined) namespace.isFullyLoaded = false;
+    if (resident.value !== undefined) {
+      namespace.isFullyLoaded = false;
+      this.onEvicted(resident);
+    }
     namespace.keys.remove(resident);
     this.charge(resident);
   }
@@ -180,9 +186,10 @@ export class ResidentTable {
 
   /**
    * Moves the clock hand until the budget is met, every key has had its second chance, or `stepsMax` keys were visited.
-   * A used key is spared once; a clean unused one is evicted. Returns the number of evicted keys.
+   * A used key is spared once; a clean unused one is evicted. Returns the number of evicted keys. A key that has
+   * expired by `nowMs` stays, because it would have to be loaded again to be deleted.
    */
-  evict(appliedIndex: LogIndex, stepsMax: number): number {
+  evict(appliedIndex: LogIndex, stepsMax: number, nowMs = 0): number {
     let dropped = 0;
     // After two rounds, the remaining keys are dirty, or the excess lies in other partitions.
     const steps = Math.min(stepsMax, this.keyCount * 2);
@@ -196,6 +203,7 @@ export class ResidentTable {
         resident.isReferenced = false;
         continue;
       }
+      if (hasFieldExpired(resident.dueAtMs, nowMs)) continue;
       this.drop(resident);
       dropped++;
     }

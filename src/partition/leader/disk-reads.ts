@@ -137,15 +137,8 @@ export class DiskReads implements JobHolder {
     }
   }
 
-  /** Loads a long value that no request waits for. */
-  loadInBackground(name: KeyName): void {
-    this.#loadKey(name, null).catch((error: unknown) => {
-      this.failed(error);
-    });
-  }
-
-  /** Loads a long value. If there is a `job`, the value stays in memory until the job is done. */
-  async #loadKey({ namespace, key }: KeyName, job: Job | null): Promise<void> {
+  /** Loads a long value. It stays in memory until the job is done. */
+  async #loadKey({ namespace, key }: KeyName, job: Job): Promise<void> {
     const { evaluator, waitTable } = this.#parts;
     const loaded = await this.#host.reader.readLongKey(namespace, key, () => evaluator.isOver);
     if (evaluator.isOver) return;
@@ -156,7 +149,7 @@ export class DiskReads implements JobHolder {
       stored.admit(namespace, key, loaded.value, loaded);
     }
     const resident = residents.get(namespace, key);
-    if (job !== null && waitTable.isSuspended(job) && resident !== undefined)
+    if (waitTable.isSuspended(job) && resident !== undefined)
       this.#pins.pin(job, resident, this.#host.budget.limitBytes);
   }
 

@@ -1,37 +1,84 @@
 /**
- * Deletes expired keys and elements at a partition's leader. The deletion is logged when a request finds
- * the key expired, or shortly after its expiry.
+ * Deletes expired keys and elements at a partition's leader. The deletion is logged when a request finds the key
+ * expired, or shortly after its expiry.
  *
- * Invariant: only keys in memory are deleted here. So nothing is read outside of an evaluation, where a long value or a
- * damaged record could not be handled. Keys that have left memory are deleted by the sweeper (sweeper.ts). A key that a
- * flush has removed may still be in the heap; it is skipped.
+ * Only keys in memory are deleted, in the order of the expiry heap. The expiry index names the others
+ * (stored-expiries.ts), and they are brought into memory when they are due (expired-records.ts). A key that a flush has
+ * removed may still be in the heap; it is skipped.
  */
-import type { LogIndex } from '../../base/ids.ts';
+import type { LogIndex, Slot } from '../../base/ids.ts';
+import { decodeRecordKey, elementNameOf, elementRange, isWithin } from '../../storage/data/keys.ts';
 import { isCollection } from '../../values/codec.ts';
 import type { Namespace } from '../../values/value.ts';
+import { Suspend } from '../evaluate/evaluation-interrupts.ts';
 import type { EvaluationView } from '../evaluate/evaluation-view.ts';
 import type { ResidentKey } from '../evaluate/resident-key.ts';
 import { EXPIRED_PER_CYCLE_MAX } from '../limits.ts';
 import type { Evaluator } from './evaluator.ts';
+import type { ExpiredRecords } from './expired-records.ts';
 import { ExpiryHeap } from './expiry-heap.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { LeaderTime } from './leader-time.ts';
+import { StoredExpiries } from './stored-expiries.ts';
 
 /** Pause before elements of a key are looked at again, in ms. */
 const BACKED_UP_PAUSE_MS = 100;
+/** Pause between two checks whether the index has been built, in ms. */
+const UNINDEXED_PAUSE_MS = 1_000;
+/** Entries of the index that one cycle checks, obsolete ones included, and the bytes that it loads. */
+const CHECKED_PER_CYCLE_MAX = 4 * EXPIRED_PER_CYCLE_MAX;
+const LOADED_BYTES_PER_CYCLE_MAX = 4 * 1024 * 1024;
+/** Counts of keys wait at most this long after the beginning of a term, in ms. */
+const CATCH_UP_MS_MAX = 1_000;
+
+/** A new leader deletes the keys that have expired before it began. */
+interface CatchUp {
+  /** Partition time at which it began. */
+  readonly sinceMs: number;
+  readonly waiters: (() => void)[];
+}
 
 export class Expiries {
   readonly #host: LeaderHost;
   readonly #evaluator: Evaluator;
   readonly #time: LeaderTime;
+  readonly #records: ExpiredRecords;
   readonly #heap: ExpiryHeap;
+  readonly #stored: StoredExpiries;
+  #catchUp: CatchUp | null = null;
 
-  constructor(host: LeaderHost, evaluator: Evaluator, time: LeaderTime) {
+  constructor(
+    host: LeaderHost,
+    evaluator: Evaluator,
+    { time, records }: { readonly time: LeaderTime; readonly records: ExpiredRecords },
+  ) {
     this.#host = host;
     this.#evaluator = evaluator;
     this.#time = time;
+    this.#records = records;
     const { residents } = evaluator.view;
     this.#heap = new ExpiryHeap((resident) => residents.get(resident.namespace, resident.key) === resident);
+    this.#stored = new StoredExpiries(host);
+  }
+
+  /** False while the index is being built. The sweeper finds what has expired outside of memory then. */
+  get isIndexed(): boolean {
+    return this.#stored.isIndexed;
+  }
+
+  /** The leader begins with keys of which none is in memory. */
+  takeUpStored(): void {
+    this.#catchUp = { sinceMs: this.#host.time.now(), waiters: [] };
+    this.#stored.rewind(0);
+    if (this.isIndexed) this.#time.wakeAt(0);
+  }
+
+  /** Keys or fields have left memory, or have new records. The first of them expires at this time; 0 = never. */
+  expectStored(dueAtMs: number): void {
+    if (dueAtMs === 0) return;
+    const { nextMs } = this.#stored;
+    this.#stored.rewind(dueAtMs);
+    if (dueAtMs < nextMs) this.#time.wakeAtTime(dueAtMs);
   }
 
   /** The key was given an expiry earlier than its scheduled one. */
@@ -83,8 +130,28 @@ export class Expiries {
 
   /** Deletes the keys and elements that have expired, and asks to be woken for the next. */
   runDue(): void {
-    if (this.#heap.nextMs <= this.#host.time.now()) this.#deleteDue();
+    const nowMs = this.#host.time.now();
+    if (this.#stored.nextMs <= nowMs && this.isIndexed) this.#loadDue(nowMs);
+    if (this.#heap.nextMs <= nowMs) this.#deleteDue();
+    if (this.#catchUp !== null) this.#maybeEndCatchUp(this.#catchUp, nowMs);
     this.#time.wakeAtTime(this.#heap.nextMs);
+    if (this.#stored.nextMs > nowMs || this.isIndexed) this.#time.wakeAtTime(this.#stored.nextMs);
+    else this.#time.wakeAtTime(nowMs + UNINDEXED_PAUSE_MS);
+  }
+
+  /** Loads no more than one cycle deletes, and nothing while the heap is behind or cannot delete. */
+  #loadDue(nowMs: number): void {
+    const { locks } = this.#evaluator.view.participants;
+    if (this.#host.isBackedUp || locks.exclusiveHolder !== null) return;
+    const records = this.#records;
+    const countEnd = records.loadedCount + EXPIRED_PER_CYCLE_MAX - this.#heap.dueCount(nowMs, EXPIRED_PER_CYCLE_MAX);
+    const bytesEnd = records.loadedBytes + LOADED_BYTES_PER_CYCLE_MAX;
+    let checked = 0;
+    this.#stored.take(
+      nowMs,
+      ({ key }) => records.load(decodeRecordKey(key), nowMs),
+      () => checked++ < CHECKED_PER_CYCLE_MAX && records.loadedCount < countEnd && records.loadedBytes < bytesEnd,
+    );
   }
 
   #deleteDue(): void {
@@ -102,6 +169,36 @@ export class Expiries {
       count += resident.value === undefined ? 1 : Math.max(1, before - elementCount(resident));
     }
     if (view.hasChanged) this.#evaluator.keepChanges();
+  }
+
+  /**
+   * The stored names of the fields of a large hash that may have expired outside of memory; null if that is not known.
+   */
+  expiredFields({ slot, id }: { readonly slot: Slot; readonly id: string }, nowMs: number): readonly string[] | null {
+    if (this.#stored.nextMs > nowMs) return [];
+    const range = elementRange(slot, id);
+    const due = this.#stored.allDue(nowMs);
+    return due?.filter(({ key }) => isWithin(key, range)).map(({ key }) => elementNameOf(key)) ?? null;
+  }
+
+  /**
+   * Throws Suspend while a new leader still counts keys that have expired before it began. Any number may have, since
+   * the node may have been down for long. Later, as in Redis, a key counts until it is deleted.
+   */
+  mustHaveCaughtUp(): void {
+    if (this.#catchUp === null) return;
+    const { sinceMs, waiters } = this.#catchUp;
+    if (this.#stored.allDue(sinceMs)?.length === 0 && this.#heap.nextMs > sinceMs) return;
+    if (!this.isIndexed) return;
+    const read = (): Promise<void> => new Promise((resolve) => waiters.push(resolve));
+    throw new Suspend({ kind: 'read', read });
+  }
+
+  #maybeEndCatchUp({ sinceMs, waiters }: CatchUp, nowMs: number): void {
+    const isBehind = Math.min(this.#stored.nextMs, this.#heap.nextMs) <= sinceMs && this.isIndexed;
+    if (isBehind && nowMs < sinceMs + CATCH_UP_MS_MAX) return;
+    this.#catchUp = null;
+    for (const resume of waiters) resume();
   }
 
   /** Average time to live of a namespace's keys, in ms, from an even sample of those in memory. */

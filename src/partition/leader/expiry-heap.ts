@@ -55,6 +55,18 @@ export class ExpiryHeap {
     return undefined;
   }
 
+  /** The number of nodes whose time has come, up to `countMax`. */
+  dueCount(nowMs: number, countMax: number): number {
+    let count = 0;
+    for (const open = [0]; open.length > 0 && count < countMax; ) {
+      const at = open.pop() ?? 0;
+      if ((this.#times[at] ?? Number.POSITIVE_INFINITY) > nowMs) continue;
+      count++;
+      open.push(2 * at + 1, 2 * at + 2);
+    }
+    return count;
+  }
+
   /** The key has expired, but a transaction holds it: it comes up again after `takeUpHeld`. */
   hold(resident: ResidentKey): void {
     this.#held.push(resident);

@@ -28,6 +28,7 @@ import type { ChangeAuthors } from './change-authors.ts';
 import { DetachedEvaluations } from './detached-evaluations.ts';
 import { DiskReads } from './disk-reads.ts';
 import { Evaluator } from './evaluator.ts';
+import { ExpiredRecords } from './expired-records.ts';
 import { Expiries } from './expiries.ts';
 import { JobScans } from './job-scans.ts';
 import { KeyWaits } from './key-waits.ts';
@@ -94,9 +95,10 @@ export class LeaderState implements EvaluationContext {
       check: (condition, name) => this.#evaluator.check(condition, name),
     });
     const evaluator = new Evaluator(host, { view, batch, time, scheduler, answers, waits, scans, results });
-    const expiries = new Expiries(host, evaluator, time);
     const diskReads = new DiskReads(host, { evaluator, waitTable, scheduler, results, past });
     const staged = new StagedWrites(host, { evaluator, scheduler, sweeper: () => this.sweeper });
+    const records = new ExpiredRecords(host, { view, staged });
+    const expiries = new Expiries(host, evaluator, { time, records });
     const parts = { evaluator, waitTable, scheduler, diskReads, staged, time, answers };
     this.#requests = new RequestRunner(host, {
       ...parts,
@@ -107,7 +109,7 @@ export class LeaderState implements EvaluationContext {
     });
     this.orders = new StoredOrders(host, parts);
     this.relocations = new Relocations(host, parts);
-    this.swept = new SweptKeys(host, evaluator, { time, diskReads, staged });
+    this.swept = new SweptKeys(host, evaluator, { time, staged, expiries, records });
     this.sweeper = new Sweeper(host, this.swept);
     this.time = time;
     this.view = view;
@@ -122,7 +124,11 @@ export class LeaderState implements EvaluationContext {
     this.#evaluator = evaluator;
     this.#results = results;
     this.#diskReads = diskReads;
+    view.residents.onEvicted = ({ dueAtMs }) => {
+      expiries.expectStored(dueAtMs);
+    };
     view.reset(state);
+    if (state.keyCounts.some((count) => count > 0)) expiries.takeUpStored();
     time.wakeAt(this.sweeper.nextMs);
     view.participants.takeUp(open, host.time.now());
   }
@@ -232,7 +238,11 @@ export class LeaderState implements EvaluationContext {
   #tidy(appliedIndex: LogIndex): void {
     const { budget, keyspaceStats } = this.host;
     if (budget.isExceeded) {
-      keyspaceStats.residentEvictions += this.view.residents.evict(appliedIndex, EVICTION_STEPS_PER_TICK);
+      keyspaceStats.residentEvictions += this.view.residents.evict(
+        appliedIndex,
+        EVICTION_STEPS_PER_TICK,
+        this.host.time.now(),
+      );
     }
     this.expiries.compact(this.residentKeys);
   }

@@ -1,17 +1,17 @@
 /**
- * Deletes records that no request reaches: those that a FLUSH has killed, elements of deleted collections, and keys and
- * elements that expired while they were not in memory.
+ * Deletes records that no request reaches: those that a FLUSH has killed, and elements of deleted collections. Until the
+ * node has an expiry index, it also finds keys and elements that have expired outside of memory.
  *
- * A flush is O(1): it moves the time at or before which the records of a namespace are dead. A key that is not resident
- * is not in the expiry heap. Both are invisible to clients at once; the sweep frees their disk space. The leader walks
- * through the partition slowly, a few hundred records a step, and deletes through the log like any other change, so
- * replicas stay equal.
+ * A flush is O(1): it moves the time at or before which the records of a namespace are dead. They are invisible to
+ * clients at once; the sweep frees their disk space. The leader walks through the partition slowly, a few hundred
+ * records a step, and deletes through the log like any other change, so replicas stay equal.
  *
  * The elements of a collection that was deleted under this leader come first. Several such collections are worked on at
  * once, so the sweep speeds up when clients replace collections faster than sequential steps would delete them. The
  * walk of the next leader finds the rest.
  *
- * After a walk that has found nothing that can expire, an unchanged partition is left alone for an hour.
+ * After a walk that has found nothing to delete, the next one waits for a flush or for the deletion of a collection.
+ * Without an expiry index, walks also go on while something expires, and after any change.
  */
 import type { LogIndex, Slot } from '../../base/ids.ts';
 import { allWhenSettled } from '../../base/when-settled.ts';
@@ -29,8 +29,6 @@ const BYTES_PER_STEP = 2 * 1024 * 1024;
 const STEP_PAUSE_MS = 250;
 /** Pause between two walks, in ms. */
 const WALK_PAUSE_MS = 60_000;
-/** The same if the last walk has found only records that cannot expire, and no entry was applied since it began. */
-const UNCHANGED_PAUSE_MS = 3_600_000;
 /**
  * First steps are staggered, because startup has more urgent work: this many groups begin together, and all begin
  * within FIRST_STEP_PAUSES_MAX pauses.
@@ -54,7 +52,7 @@ export interface Swept {
   readonly count: number;
   /** The last record is an element of a collection in which others may have expired. */
   readonly mayHoldExpired: boolean;
-  /** None of the records is dead, or can die without a log entry. */
+  /** None of the records is dead, or must be visited again. */
   readonly areLasting: boolean;
 }
 
@@ -62,9 +60,13 @@ export interface SweepTarget {
   readonly isOver: boolean;
   /** True while the log accepts no writes, or LevelDB lags behind: the sweep then waits. */
   readonly isBusy: boolean;
+  /** True while there is no expiry index, so that only a walk finds what expires outside of memory. */
+  readonly findsExpired: boolean;
   /** The log index up to which LevelDB holds the changes. */
   readonly appliedIndex: LogIndex;
-  /** Deletes dead and expired records among these. */
+  /** The entry that holds the last change, or will hold it. */
+  readonly lastChangeIndex: LogIndex;
+  /** Deletes dead records among these, and has expired ones deleted. */
   sweep(records: readonly ScannedRecord[]): Swept;
   /** Asks for `tick` at this monotonic time (ms). */
   wakeAt(atMs: number): void;
@@ -83,11 +85,15 @@ export class Sweeper {
 
   /**
    * The applied index at the beginning of the present or last walk; null once that has found a record that is dead or
-   * can expire.
+   * must be visited again.
    */
   #lastingAt: LogIndex | null = null;
-  /** Monotonic ms at which the last walk ended; null during a walk, and before the first. */
-  #walkedMs: number | null = null;
+  /** The entry of the last change that has left dead records. A walk may miss them until LevelDB holds it. */
+  #killedAt: LogIndex = 0;
+  /** False during a walk, and before the first. */
+  #hasWalked = false;
+  /** The present or last walk has passed over what expires, and left it to the index. */
+  #hasSkippedExpiry = false;
 
   constructor(
     { data, range, group, clock }: Pick<LeaderHost, 'data' | 'range' | 'group' | 'clock'>,
@@ -114,6 +120,7 @@ export class Sweeper {
 
   #stepSoon(nowMs: number): void {
     this.#lastingAt = null;
+    this.#killedAt = this.#target.lastChangeIndex;
     this.#nextMs = Math.min(this.#nextMs, nowMs + STEP_PAUSE_MS);
     this.#target.wakeAt(this.nextMs);
   }
@@ -131,7 +138,7 @@ export class Sweeper {
   /** Starts a step if it is time. `failed` is called when the store cannot be read. */
   tick(nowMs: number, failed: (error: unknown) => void): void {
     if (this.#isRunning || nowMs < this.#nextMs || this.#target.isBusy) return;
-    if (this.#isUnchanged(nowMs)) {
+    if (this.#isClean) {
       this.#nextMs = nowMs + WALK_PAUSE_MS;
       return;
     }
@@ -147,9 +154,12 @@ export class Sweeper {
     );
   }
 
-  #isUnchanged(nowMs: number): boolean {
-    if (this.#walkedMs === null || this.#dead.size > 0) return false;
-    return this.#lastingAt === this.#target.appliedIndex && nowMs - this.#walkedMs < UNCHANGED_PAUSE_MS;
+  /** True if another walk would find nothing. */
+  get #isClean(): boolean {
+    if (!this.#hasWalked || this.#dead.size > 0 || this.#lastingAt === null) return false;
+    if (this.#lastingAt < this.#killedAt) return false;
+    const { findsExpired, appliedIndex } = this.#target;
+    return !findsExpired || (!this.#hasSkippedExpiry && this.#lastingAt === appliedIndex);
   }
 
   async #step(nowMs: number): Promise<void> {
@@ -179,19 +189,21 @@ export class Sweeper {
   async #walk(nowMs: number): Promise<void> {
     if (this.#position === this.#range.start) {
       this.#lastingAt = this.#target.appliedIndex;
-      this.#walkedMs = null;
+      this.#hasWalked = false;
+      this.#hasSkippedExpiry = false;
     }
     const { records, next } = await this.#read({ start: this.#position, end: this.#range.end }, false);
     if (this.#target.isOver || this.#target.isBusy) return;
     const last = records.at(-1);
     if (last === undefined && next === undefined) {
       this.#position = this.#range.start;
-      this.#walkedMs = nowMs;
+      this.#hasWalked = true;
       this.#nextMs = nowMs + (this.#hasMissedFlush ? STEP_PAUSE_MS : WALK_PAUSE_MS);
       this.#hasMissedFlush = false;
       return;
     }
     this.#position = next ?? this.#range.end;
+    this.#hasSkippedExpiry ||= !this.#target.findsExpired;
     const swept = this.#target.sweep(records);
     if (!swept.areLasting) this.#lastingAt = null;
     this.#nextMs = swept.count > records.length * DENSE ? nowMs : nowMs + STEP_PAUSE_MS;

@@ -2,6 +2,7 @@
 import { type IndexDefinition, NO_ENTRY } from '../../storage/data/indexes/types.ts';
 import { isKeyRecord, METADATA_SLOT, namespaceOfRecord, slotOfRecord } from '../../storage/data/keys.ts';
 import { SEQUENCE_NAMESPACE } from '../../values/value.ts';
+import { EXPIRY_INDEX } from './expiry-index.ts';
 
 /** The keys of databases, locks and sequences, by namespace and name. */
 export const NAME_INDEX: IndexDefinition = {
@@ -13,4 +14,4 @@ export const NAME_INDEX: IndexDefinition = {
       : NO_ENTRY,
 };
 
-export const INDEXES: readonly IndexDefinition[] = [NAME_INDEX];
+export const INDEXES: readonly IndexDefinition[] = [NAME_INDEX, EXPIRY_INDEX];

@@ -19,8 +19,6 @@ export interface ScannedKey {
 
 export interface ScannedRecord extends ScannedKey {
   readonly recordKey: Uint8Array;
-  /** False for the pages of long values. */
-  readonly isKeyRecord: boolean;
   readonly slot: Slot;
   readonly namespace: Namespace;
   /**
@@ -54,13 +52,12 @@ export function scannedRecord({
   const { slot, namespace, key, kind } = decodeRecordKey(recordKey);
   if (kind !== 'key') {
     const dueAtMs = isElement(recordKey) && payload[0] === 1 ? fieldExpiryOf(elementPayload(payload)) : 0;
-    return { recordKey, isKeyRecord: false, slot, namespace, key, type: 0, expiresAtMs: 0, dueAtMs, timestamp };
+    return { recordKey, slot, namespace, key, type: 0, expiresAtMs: 0, dueAtMs, timestamp };
   }
   const { type, expiresAtMs, value } = decodeKeyRecord(payload);
   const collection = value !== undefined && isCollection(value) ? value : null;
   return {
     recordKey,
-    isKeyRecord: true,
     slot,
     namespace,
     key,

@@ -4,12 +4,18 @@ import { u32Text } from '../../base/u32-text.ts';
 import { encodeElementKey, encodePageKey, slotOfRecord } from '../../storage/data/keys.ts';
 import { type DecodedKey, readPayload } from '../../values/codec.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
+import { fieldExpiryAt } from '../../values/collections/stored-field-ttls.ts';
 
 /** Decodes an element's payload as record-writer.ts wrote it. */
 export function elementPayload(payload: Uint8Array): string {
   const [flags = -1] = payload;
   if (flags !== 0 && flags !== 1) throw new KahunaError('VALUE_MALFORMED', `an element has the flags ${flags}`);
   return readPayload(payload.subarray(1), flags === 1);
+}
+
+/** When the element whose payload begins at `offset` expires; 0 = never. */
+export function elementExpiryIn(bytes: Uint8Array, offset: number): number {
+  return bytes[offset] === 1 ? fieldExpiryAt(bytes, offset + 1) : 0;
 }
 
 /** The id under which the pages are stored; '' if that is the key's record. */

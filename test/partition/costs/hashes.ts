@@ -1,4 +1,4 @@
-import { type CaseGroup, casesOn, type Exception, filling, type Fixture, NOT_IN_MEMORY } from './case.ts';
+import { type CaseGroup, casesOn, filling, type Fixture } from './case.ts';
 
 const hash: Fixture = { name: 'a hash', build: (size) => filling('HSET k', size, (i) => [`field${i}`, '1']) };
 
@@ -9,11 +9,6 @@ const expiringHash: Fixture = {
       ...`HSETEX k EX ${1_000 + part} FIELDS 50`.split(' '),
       ...Array.from({ length: 50 }, (_, i) => [`field${50 * part + i}`, '1']).flat(),
     ]),
-};
-
-const EXPIRED_UNSEEN: Exception = {
-  places: NOT_IN_MEMORY,
-  reason: "The key's record does not tell how many fields have expired while they were not in memory.",
 };
 
 const onAnyHash = [
@@ -51,7 +46,6 @@ export const hashCases: CaseGroup = {
         request,
         before: ['HSETEX k PX 100 FIELDS 1 brief 1'],
         waitMs: 200,
-        exception: EXPIRED_UNSEEN,
       })),
     ]),
   ],

@@ -243,6 +243,10 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     return hasWanted(collection, wanted) ? collection : this.#fullyLoaded({ namespace, key }, wanted);
   }
 
+  expiredCount(namespace: Namespace, key: string): number {
+    return this.allElements(namespace, key).endedCount(this.endedUntilMs);
+  }
+
   setElement(namespace: Namespace, key: string, name: string, payload: string | undefined): LargeCollection {
     const keyName = { namespace, key };
     const collection = this.#own(keyName, this.#withElement(keyName, name));
