@@ -20,7 +20,10 @@ export type Feature =
   | 'quiescence'
   /** `EXEC` and scripts lock all partitions for a command about all keys. */
   | 'globalLocks'
-  /** Cross-partition requests that contend for keys go to one coordinator, whose decision logs their answers. */
+  /**
+   * Cross-partition requests that contend for keys go to one coordinator, whose decision logs their answers. A
+   * participant may be told to log a decision with its next entry.
+   */
   | 'forwardedTransactions'
   /** The elements or pages of a key may be in another slot of its partition, which their id then names. */
   | 'idSlots'

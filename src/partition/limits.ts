@@ -71,6 +71,8 @@ export const LARGE_BATCH_BYTES = 16 * 1024;
  */
 export const DEFERRED_FLUSH_MS = 5;
 export const IDLE_LOG_MS = 20;
+/** Time for which a batch stays open if it only carries out decisions that nothing waits for, in ms. */
+export const DEFERRED_BATCH_MS = 20;
 /** Record bytes handed to one LevelDB batch; more wait for the next. */
 export const APPLY_BATCH_BYTES_MAX = 4 * 1024 * 1024;
 /** An entry of this size or more is handed to LevelDB over several ticks of the event loop. */

@@ -26,6 +26,8 @@ export interface Changes {
   readonly writes: readonly KeyWrite[];
   /** Set if the transaction has forwarded requests (group-commit/forwarding.ts). */
   readonly forwarded?: Forwarded | undefined;
+  /** Another commit in the same partitions is expected soon, whose entries can carry out this decision. */
+  readonly isFollowed?: boolean;
 }
 
 /** The anchor is this partition. It commits only in this term, and logs the answers with the decision. */
@@ -64,7 +66,7 @@ export class Committer {
   /** See TwoPhaseClient.commit. Null stands for a conflict. */
   async commit(
     attempt: Attempt,
-    { reads, writes: changes, forwarded }: Changes,
+    { reads, writes: changes, forwarded, isFollowed = false }: Changes,
   ): Promise<Timestamp | ErrorReply | null> {
     const { id, mark } = attempt;
     const goesOn = (): void => {
@@ -124,7 +126,8 @@ export class Committer {
     this.#participants.stats.committed++;
     attempt.sessionMark.wrote(commitMark.group, commitMark.index);
     this.#locks.release(attempt, [...others, anchor]);
-    this.#decisions.commit(id, anchor, others, decided.timestamp);
+    const deferrable = isFollowed && this.#participants.mayForward ? { isDeferrable: true as const } : null;
+    this.#decisions.commit({ id, timestamp: decided.timestamp, ...deferrable }, anchor, others);
     return decided.timestamp;
   }
 
@@ -164,7 +167,7 @@ export class Committer {
     const status = outcomeOf(await stepAlone(this.#participants, anchor, statusSpec, { id, decideByMs }));
     this.#locks.release(attempt, others);
     if (status instanceof ErrorReply) return;
-    if (status.isDone) this.#decisions.commit(id, anchor, others, status.timestamp);
+    if (status.isDone) this.#decisions.commit({ id, timestamp: status.timestamp }, anchor, others);
     else this.#decisions.abort(id, others);
   }
 

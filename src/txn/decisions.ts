@@ -2,8 +2,9 @@
  * Delivers the decisions of this node's transactions to their participants, after the client has its answer. Any of
  * these steps may be lost: recovery.ts then repeats it.
  */
-import type { GroupId, Timestamp } from '../base/ids.ts';
+import type { GroupId } from '../base/ids.ts';
 import { forgetSpec, resolveSpec } from '../partition/evaluate/steps/participant.ts';
+import type { ResolveRequest } from '../partition/records/transaction-messages.ts';
 import type { TransactionId } from '../partition/records/transaction-parts.ts';
 import { ErrorReply } from '../resp/reply.ts';
 import { RESOLVE_TRIES_MAX, SETTLED_MAX } from './limits.ts';
@@ -19,11 +20,11 @@ export class Decisions {
   }
 
   /** Sends a commit to the participants besides the anchor, then notes that the anchor may forget it. */
-  commit(id: TransactionId, anchor: GroupId, others: readonly GroupId[], timestamp: Timestamp): void {
+  commit(decision: ResolveRequest, anchor: GroupId, others: readonly GroupId[]): void {
     if (others.length === 0) return;
-    Promise.all(others.map((group) => this.#resolve(group, id, timestamp))).then(
+    Promise.all(others.map((group) => this.#resolve(group, decision))).then(
       (known) => {
-        if (known.every((isKnown) => isKnown)) this.addSettled(anchor, [id]);
+        if (known.every((isKnown) => isKnown)) this.addSettled(anchor, [decision.id]);
       },
       (error: unknown) => {
         this.#participants.log.error('settling a transaction failed', { error });
@@ -33,15 +34,15 @@ export class Decisions {
 
   abort(id: TransactionId, others: readonly GroupId[]): void {
     for (const group of others) {
-      this.#resolve(group, id, 0).catch((error: unknown) => {
+      this.#resolve(group, { id, timestamp: 0 }).catch((error: unknown) => {
         this.#participants.log.error('aborting a transaction failed', { error });
       });
     }
   }
 
-  async #resolve(group: GroupId, id: TransactionId, timestamp: Timestamp): Promise<boolean> {
+  async #resolve(group: GroupId, decision: ResolveRequest): Promise<boolean> {
     for (let tries = 0; tries < RESOLVE_TRIES_MAX; tries++) {
-      const reply = await stepAlone(this.#participants, group, resolveSpec, { id, timestamp });
+      const reply = await stepAlone(this.#participants, group, resolveSpec, decision);
       if (!(reply instanceof ErrorReply)) return true;
     }
     return false;

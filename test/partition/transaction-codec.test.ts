@@ -4,7 +4,7 @@
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
 import { KahunaError } from '../../src/base/errors.ts';
-import { decode } from '../../src/base/schema.ts';
+import { decode, encode } from '../../src/base/schema.ts';
 import { FETCH_ANSWER, FETCH_REQUEST } from '../../src/partition/records/collection-parts.ts';
 import { NAMES_END } from '../../src/values/collections/name-ranges.ts';
 import {
@@ -17,6 +17,8 @@ import {
   COPY_REQUEST,
   DECISION,
   FETCHED,
+  FORWARD_ANSWER,
+  FORWARD_REQUEST,
   INTENT,
   KEY_NAMES,
   LOCK_REQUEST,
@@ -355,6 +357,44 @@ const cases: readonly Case[] = [
     schema: RESOLVE_REQUEST,
   }),
   codec({
+    name: 'forwarded request',
+    golden: {
+      ...{ isExec: true, isNoTouch: false, isCombined: true, protocol: 3 as const },
+      calls: [{ database: 1, name: 'DEL', argv: [Buffer.from('k')] }],
+      watched: [{ ...KEY, version: 5 }],
+      keys: [KEY],
+      first: { ms: 6, remembered: 'r' },
+    },
+    hex: `050301010344454c01016b01${KEY_HEX}050000000000000001${KEY_HEX}06000000000000000172`,
+    any: fc.record(
+      {
+        ...{ isExec: fc.boolean(), isNoTouch: fc.boolean(), isCombined: fc.boolean(), protocol },
+        calls: fc.array(call, { maxLength: 3 }),
+        watched: checks,
+        keys: fc.array(fc.record(name, plain), { maxLength: 3 }),
+        first: fc.record({ ms: u64, remembered: latin1 }, plain),
+      },
+      plain,
+    ),
+    schema: FORWARD_REQUEST,
+  }),
+  codec({
+    name: 'answer to a forwarded request',
+    golden: {
+      outcome: 'waits',
+      keys: [{ ...KEY, version: 5 }],
+      type: null,
+      group: 'g',
+      first: { ms: 6, remembered: '' },
+    },
+    hex: `0101${KEY_HEX}0500000000000000000167060000000000000000`,
+    any: fc.oneof(
+      fc.record({ outcome: fc.constant('reply' as const), isContended: fc.boolean(), reply: buffer }, plain),
+      fc.record({ outcome: fc.constantFrom('alone' as const, 'lost' as const) }, plain),
+    ),
+    schema: FORWARD_ANSWER,
+  }),
+  codec({
     name: 'status',
     golden: { id: ID, decideByMs: 0x51 },
     hex: `${ID_HEX}5100000000000000`,
@@ -380,6 +420,27 @@ const cases: readonly Case[] = [
 describeCodecs('transaction message', cases);
 
 describe('transaction messages', () => {
+  it('have these bytes in the fields and variants of group commit', () => {
+    const answers = [{ ...ID, reply: Buffer.from('ok') }];
+    const encoded = [
+      encode(COMMIT_REQUEST, { timestampMin: 0x21, participants: [], settled: [], intent: SAMPLE, answers }),
+      encode(RESOLVE_REQUEST, { id: ID, timestamp: 0x41, isDeferrable: true }),
+      encode(FORWARD_ANSWER, { outcome: 'reply', isContended: true, reply: Buffer.from('ok') }),
+      encode(FORWARD_ANSWER, { outcome: 'alone' }),
+      encode(FORWARD_ANSWER, { outcome: 'lost' }),
+    ];
+    assert.deepEqual(
+      encoded.map((bytes) => bytes.toString('hex')),
+      [
+        `21000000000000000000${INTENT_HEX}01000000${ID_HEX}020000006f6b`,
+        `${ID_HEX}410000000000000001`,
+        '0001026f6b',
+        '02',
+        '03',
+      ],
+    );
+  });
+
   it('that claim to hold more than follows are refused before much is built', () => {
     const countOfMany = Buffer.from('ffffffffffff07', 'hex');
     assert.throws(() => decode(KEY_NAMES, countOfMany), KahunaError);

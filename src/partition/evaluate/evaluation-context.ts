@@ -74,6 +74,8 @@ export interface EvaluationContext {
   readonly answers: {
     /** Puts the answer to a request into the open batch. */
     record(id: RequestId, reply: Uint8Array): void;
+    /** The present request needs no entry of its own. */
+    defer(): void;
   };
   readonly time: {
     /** By how much wall clocks are ahead of partition time, in ms. */

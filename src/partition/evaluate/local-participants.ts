@@ -236,6 +236,11 @@ export class LocalParticipants {
     this.#context.answers.record(answer, answer.reply);
   }
 
+  /** No client waits for the changes of this evaluation, so they may wait for the next entry. */
+  deferEntry(): void {
+    this.#context.answers.defer();
+  }
+
   aborted(id: TransactionId): void {
     this.#aborts.add(decisionKey(this, id));
   }

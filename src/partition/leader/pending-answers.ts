@@ -17,6 +17,7 @@ import { EncodedReply, type ErrorReply, OK, type Reply } from '../../resp/reply.
 import type { Announced, Batch } from '../evaluate/batch.ts';
 import type { Job } from '../evaluate/job.ts';
 import {
+  DEFERRED_BATCH_MS,
   INFLIGHT_BATCHES_MAX,
   INFLIGHT_LARGE_BATCHES_MAX,
   LARGE_BATCH_BYTES,
@@ -52,6 +53,9 @@ export class PendingAnswers {
   readonly #repetitions: Repetitions;
   /** No request here has an earlier deadline (monotonic ms), so that they need not all be checked every few ms. */
   #firstDeadlineMs = Number.POSITIVE_INFINITY;
+  /** The requests in the open batch that need no entry of their own, and the monotonic ms until which they may wait. */
+  #deferredCount = 0;
+  #deferredUntilMs = 0;
 
   constructor(host: LeaderHost, time: LeaderTime, batch: Batch) {
     this.#host = host;
@@ -96,6 +100,12 @@ export class PendingAnswers {
     this.#repetitions.add(id, reply, this.#batch.index);
   }
 
+  /** The present request does not close the batch. Another write does, or a read of its changes, or a timer. */
+  defer(): void {
+    if (this.#deferredCount++ === 0) this.#deferredUntilMs = this.#host.clock.monotonicMs() + DEFERRED_BATCH_MS;
+    this.#time.wakeAt(this.#deferredUntilMs);
+  }
+
   #awaitDeadline({ deadlineMs }: Job): void {
     if (deadlineMs < this.#firstDeadlineMs) this.#firstDeadlineMs = deadlineMs;
     this.#time.wakeAt(deadlineMs);
@@ -107,6 +117,7 @@ export class PendingAnswers {
    * other, and many clients share few entries.
    */
   get mayCloseBatch(): boolean {
+    if (this.#deferredCount > 0 && this.#deferredCount === this.#batch.jobs.length) return false;
     const inflight = this.#inflight;
     if (this.#batch.sizeBytes >= LARGE_BATCH_BYTES) return inflight.length < INFLIGHT_LARGE_BATCHES_MAX;
     if (inflight.length >= INFLIGHT_BATCHES_MAX) return false;
@@ -124,6 +135,7 @@ export class PendingAnswers {
     assert(index === this.#batch.index, `a batch meant for index ${this.#batch.index} became ${index}`);
     this.#inflight.push({ index, term: this.#host.term, jobs, announced, bytes });
     this.#inflightBytes += bytes;
+    this.#deferredCount = 0;
     this.#batch.reset();
     return index;
   }
@@ -161,6 +173,7 @@ export class PendingAnswers {
   addRead(job: Job, reply: Reply): void {
     job.enter('answered');
     job.reply = reply;
+    if (job.observedIndex >= this.#batch.index) this.#deferredCount = 0;
     if (this.isConfirmed(job.supporter)) {
       if (job.observedIndex <= this.#host.commitIndex) {
         completeRead(job);
@@ -190,6 +203,11 @@ export class PendingAnswers {
 
   /** Refuses requests past their deadline, and forgets recorded answers that no node will ask for again. */
   runDue(nowMs: number): void {
+    if (this.#deferredCount > 0 && nowMs < this.#deferredUntilMs) this.#time.wakeAt(this.#deferredUntilMs);
+    else if (this.#deferredCount > 0) {
+      this.#deferredCount = 0;
+      this.#host.wake();
+    }
     if (this.#firstDeadlineMs <= nowMs && this.#host.graceUntilMs <= nowMs) this.#refuseLate(nowMs);
     this.#time.wakeAt(Math.max(this.#firstDeadlineMs, this.#host.graceUntilMs));
     this.#time.wakeAt(this.#repetitions.runDue(nowMs));

@@ -203,8 +203,13 @@ export const COMMIT_REQUEST = s.struct({
 });
 export type CommitRequest = s.Infer<typeof COMMIT_REQUEST>;
 
-/** The timestamp is that of the commit; 0 = aborted. */
-export const RESOLVE_REQUEST = s.struct({ id: TRANSACTION_ID, timestamp: s.timestamp });
+export const RESOLVE_REQUEST = s.struct({
+  id: TRANSACTION_ID,
+  /** That of the commit; 0 = aborted. */
+  timestamp: s.timestamp,
+  /** The next group is expected soon, so the changes may wait for its entry. Needs `forwardedTransactions`. */
+  isDeferrable: s.trailing(s.enumeration([true], 1)),
+});
 export type ResolveRequest = s.Infer<typeof RESOLVE_REQUEST>;
 
 /** `decideByMs` is as in an intent. */

@@ -24,7 +24,13 @@ import { isUncertain } from '../step-replies.ts';
 import { CONFLICT } from '../two-phase-client.ts';
 import { recordedAnswers, withAnswer } from './forwarding.ts';
 import { type Evaluated, GroupEvaluation, type GroupTools, GroupView, type Lock } from './group-evaluation.ts';
-import { FOREIGN_LOCK_TIMEOUTS, GROUP_BYTES_MAX, MEMBERS_MAX, TIME_LEFT_TIMEOUTS_MIN } from './limits.ts';
+import {
+  COMMIT_DELAY_MEMBERS_MIN,
+  FOREIGN_LOCK_TIMEOUTS,
+  GROUP_BYTES_MAX,
+  MEMBERS_MAX,
+  TIME_LEFT_TIMEOUTS_MIN,
+} from './limits.ts';
 import { ALONE, byAge, type Member, originOf, withOneAnchor } from './member.ts';
 
 /** Where a group finds more members once it has its first locks. Each function returns at most `countMax`. */
@@ -223,7 +229,8 @@ export class GroupAttempt {
     if (view.hasChanged) {
       const writes = anchorFirst(participants, view.keyWrites(), lock === null);
       const forwarded = this.#forwarded(evaluated);
-      const timestamp = await twoPhase.commit(attempt, { reads: view.source.reads(), writes, forwarded });
+      const isFollowed = evaluated.length >= COMMIT_DELAY_MEMBERS_MIN;
+      const timestamp = await twoPhase.commit(attempt, { reads: view.source.reads(), writes, forwarded, isFollowed });
       if (timestamp === CONFLICT) return CONFLICT;
       if (timestamp instanceof ErrorReply && !isUncertain(timestamp)) throw new ReplyError(timestamp);
       // The commit has counted one transaction.

@@ -230,7 +230,7 @@ export const resolveSpec = spec('%TXRESOLVE', 'write', RESOLVE_REQUEST, (view, r
   takeSteps(view, resolve(view, request)),
 );
 
-function* resolve(view: EvaluationView, { id, timestamp }: ResolveRequest): InSteps<Reply> {
+function* resolve(view: EvaluationView, { id, timestamp, isDeferrable }: ResolveRequest): InSteps<Reply> {
   const { participants } = view;
   const participant = participants.locks.participant(id);
   if (participant === undefined) {
@@ -246,6 +246,7 @@ function* resolve(view: EvaluationView, { id, timestamp }: ResolveRequest): InSt
       yield* apply(view, participant.intent.writes);
     }
     view.remove(TRANSACTION_NAMESPACE, preparedKey(participants, id));
+    if (isDeferrable === true) participants.deferEntry();
   }
   participants.close(participant);
   return 1;
