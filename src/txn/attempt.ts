@@ -80,6 +80,10 @@ export class Attempt {
     return transactionName(this.id);
   }
 
+  get isAbandoned(): boolean {
+    return this.#fate === 'abandoned';
+  }
+
   /** The attempt is about to take effect, and cannot be abandoned any more. False if it has been. */
   conclude(): boolean {
     if (this.#fate === 'open') this.#fate = 'concluding';

@@ -77,7 +77,7 @@ export class Committer {
       forwarded === undefined
         ? await withStagedValue(changes, { participants: this.#participants, attempt, goesOn })
         : changes;
-    if (writes === null) {
+    if (writes === null || attempt.isAbandoned) {
       this.#locks.release(attempt);
       return null;
     }

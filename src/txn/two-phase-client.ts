@@ -166,9 +166,8 @@ export class TwoPhaseClient {
     const fetched = fetchedOf(reply, names.length, true);
     this.#closed.heard(group, fetched);
     participant.heardMs = this.#nowMs;
-    if (fetched.isGranted) return attempt.take(group, names, fetched);
-    participant.isLocked = false;
-    return false;
+    participant.isLocked = fetched.isGranted;
+    return fetched.isGranted && !attempt.isAbandoned && attempt.take(group, names, fetched);
   }
 
   /** Gives an attempt that has waited as much time as a new one. */
