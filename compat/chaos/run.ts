@@ -13,7 +13,13 @@ import { freshSeed, seededRandom } from '../harness/random.ts';
 import { seconds } from '../harness/report.ts';
 import { FAULTS } from './faults/index.ts';
 import { htmlReport } from './html-report.ts';
-import { CROSSED_DURING_FAULTS, type RunResult, type RunSetup, runScenario } from './scenario-run.ts';
+import {
+  CROSSED_DURING_FAULTS,
+  FORWARDED_DURING_FAULTS,
+  type RunResult,
+  type RunSetup,
+  runScenario,
+} from './scenario-run.ts';
 import { SCENARIOS, type Scenario } from './scenarios.ts';
 import { chart, summaryLine } from './text-report.ts';
 import { TOTALS } from './workloads/spread-bank.ts';
@@ -166,7 +172,7 @@ function idleWorkloads(results: readonly RunResult[]): readonly string[] {
 function missingOfSeveralPartitions(results: readonly RunResult[]): readonly string[] {
   const run = results.filter(({ verdict, partitions }) => verdict === 'passed' && partitions > 1);
   if (run.length === 0) return [];
-  const wanted = [CROSSED_DURING_FAULTS, ...TOTALS];
+  const wanted = [CROSSED_DURING_FAULTS, FORWARDED_DURING_FAULTS, ...TOTALS];
   return wanted
     .filter((mark) => run.every(({ marks }) => (marks.get(mark) ?? 0) === 0))
     .map((mark) => `no ${mark} in the whole run`);

@@ -73,6 +73,7 @@ export interface RunResult {
 /** Names of the evidence about several partitions. */
 const CROSSED = 'transactions across partitions';
 export const CROSSED_DURING_FAULTS = 'transactions across partitions during faults';
+export const FORWARDED_DURING_FAULTS = 'transactions on hot keys forwarded during faults';
 /**
  * The waits of a transaction add up over its partitions, and so do their failovers. Over links of 150 ms, or with five
  * nodes on two busy cores, clients that queue for the same key need more than the 5 s that are enough for one
@@ -210,15 +211,18 @@ async function runOn(cluster: KahunaCluster, setup: Prepared): Promise<RunResult
     clocks: { drift: clocks?.kind === 'rates' ? RATE_MAX : 0, areSteppedByFaults: clocks?.kind === 'steps' },
   });
   const logs = new NodeLogs(cluster.nodes, timeline);
-  const crossings = new Crossings(cluster, timeline);
+  const crossings = new Crossings(cluster, timeline, 'committed');
+  const forwards = new Crossings(cluster, timeline, 'forwarded');
   const stalls = new StallWatch(timeline);
-  const following = Promise.all([logs.follow(), crossings.follow(), stalls.follow()]);
+  const following = Promise.all([logs.follow(), crossings.follow(), forwards.follow(), stalls.follow()]);
   // These lock all partitions: clients of more than one would starve the others. Large values do not fit on a small
   // disk.
   const locking = ['swap', 'flush', 'census'];
   const draw = random.fork('workloads');
   const left = [...locking.toSpliced(Math.floor(draw.float() * locking.length), 1), disk === null ? '' : 'large'];
-  for (const name of WORKLOADS) if (draw.float() < LEFT_OUT_CHANCE) left.push(name);
+  // With several partitions, every scenario has transactions on hot keys.
+  const kept = setup.partitions > 1 ? 'jobs' : '';
+  for (const name of WORKLOADS) if (draw.float() < LEFT_OUT_CHANCE && name !== kept) left.push(name);
   const shared = WORKLOADS.filter((name) => !left.includes(name)).map((name) => createWorkload(name, stage));
   const workloads: readonly Workload[] = [...shared, new WatcherWorkload(stage), new SpreadBankWorkload(stage)];
   const nemesis = new Nemesis({ cluster, network, random: random.fork('nemesis'), clocks, disk }, timeline, say);
@@ -251,13 +255,15 @@ async function runOn(cluster: KahunaCluster, setup: Prepared): Promise<RunResult
   }
   logs.stop();
   crossings.stop();
+  forwards.stop();
   stalls.stop();
   await following;
   for (const { startMs, endMs } of timeline.stalls)
     say(`  ${seconds(startMs)}  this machine, or this process, stood still for ${seconds(endMs - startMs)}`);
   if (setup.partitions > 1) {
-    stage.mark(CROSSED, crossings.committed);
-    stage.mark(CROSSED_DURING_FAULTS, crossings.committedDuringFaults);
+    stage.mark(CROSSED, crossings.count);
+    stage.mark(CROSSED_DURING_FAULTS, crossings.countDuringFaults);
+    stage.mark(FORWARDED_DURING_FAULTS, forwards.countDuringFaults);
   }
   logs.look();
   const violations = [...failures, ...brokenRules({ scenario, stage, workloads: finished, timeline })];

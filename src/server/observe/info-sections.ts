@@ -263,6 +263,7 @@ function stats({ cluster, stats: counters, subscribers, tracking }: ServerContex
     ['transactions_committed', transactionStats.committed],
     ['transactions_conflicts', transactionStats.conflicts],
     ['transactions_uncertain', transactionStats.uncertain],
+    ['transactions_forwarded', transactionStats.forwarded],
     ['transactions_settled', transactionStats.settled],
     ['timestamps_refused', keyspaceStats.refusedTimestamps],
     ['pubsub_messages_dropped', cluster.pubsub.dropped],

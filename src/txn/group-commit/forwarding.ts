@@ -61,6 +61,7 @@ export async function forward(
   const deadlineMs = Math.min(request.deadlineMs, participants.clock.monotonicMs() + participants.commandTimeoutMs);
   const mark = participants.newMark();
   const options = { deadlineMs, mark, sinceMs: first.sinceMs };
+  participants.stats.forwarded++;
   const reply = await participants.step(group, forwardSpec, sentOf(candidate), options);
   if (reply instanceof ErrorReply) return isUncertain(reply) ? { reply } : ALONE;
   const answer = answerOf(FORWARD_ANSWER, reply, UNREADABLE);

@@ -1,6 +1,7 @@
 /** Bugs in the group commit of transactions that contend for keys. */
 import { ForwardedTransactions } from '../../../src/cluster/requests/forwarded-transactions.ts';
 import { LocalParticipants } from '../../../src/partition/evaluate/local-participants.ts';
+import { Attempt } from '../../../src/txn/attempt.ts';
 import { Committer } from '../../../src/txn/committer.ts';
 import { GroupView } from '../../../src/txn/group-commit/group-evaluation.ts';
 import { aimed, type PlantedBug } from './bug.ts';
@@ -58,6 +59,18 @@ export const GROUP_COMMIT_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: resets,
+    firstSeed: 1,
+  },
+  {
+    name: 'a group of independent requests commits after it was abandoned',
+    plant: () => method(Attempt.prototype, 'conclude', () => () => true),
+    options: aimed({
+      ...jobs,
+      workloads: ['ownKeys'],
+      faults: ['transfer'],
+      commandTimeoutMs: 200,
+      diskMs: { min: 1, max: 30 },
+    }),
     firstSeed: 1,
   },
 ];

@@ -30,6 +30,7 @@ import { LockWorkload } from './lock.ts';
 import { LongWorkload } from './long.ts';
 import { LongStringWorkload } from './long-string.ts';
 import { MembersWorkload } from './members.ts';
+import { OwnKeysWorkload } from './own-keys.ts';
 import { PairWorkload } from './pair.ts';
 import { PastWorkload } from './past.ts';
 import { PoolWorkload } from './pool.ts';
@@ -87,6 +88,7 @@ const CREATE: Readonly<Record<WorkloadName, new (stage: Stage) => Workload>> = {
   backlog: BacklogWorkload,
   jobs: JobsWorkload,
   dispatch: DispatchWorkload,
+  ownKeys: OwnKeysWorkload,
 };
 
 export function createWorkload(name: WorkloadName, stage: Stage): Workload {

@@ -42,5 +42,6 @@ export const WORKLOADS = [
   'backlog',
   'jobs',
   'dispatch',
+  'ownKeys',
 ] as const;
 export type WorkloadName = (typeof WORKLOADS)[number];

@@ -1,0 +1,178 @@
+/** An entry node forwards contending requests to the node that leads all partitions here. */
+import { strict as assert } from 'node:assert';
+import { encode } from '../../src/base/schema.ts';
+import { ForwardedTransactions } from '../../src/cluster/requests/forwarded-transactions.ts';
+import { dataCommandsByName } from '../../src/commands/index.ts';
+import { Job } from '../../src/partition/evaluate/job.ts';
+import { forwardSpec } from '../../src/partition/evaluate/steps/participant.ts';
+import { decodeReplies } from '../../src/resp/decode.ts';
+import { encodeReply } from '../../src/resp/encode.ts';
+import { uncertain } from '../../src/resp/errors.ts';
+import type { Reply } from '../../src/resp/reply.ts';
+import { Coordinator } from '../../src/txn/coordinator.ts';
+import { ContendedKeys } from '../../src/txn/group-commit/contended-keys.ts';
+import { CONTENDED_MS } from '../../src/txn/group-commit/limits.ts';
+import type { Participants } from '../../src/txn/participants.ts';
+import { TwoPhaseClient } from '../../src/txn/two-phase-client.ts';
+import { Partitions } from './partitions.ts';
+
+type Calls = readonly (readonly string[])[];
+
+const COUNTS: Calls = [
+  ['INCR', '2a'],
+  ['INCR', '3b'],
+];
+
+/** A second node, which leads nothing. */
+class EntryNode {
+  /** Submit the forwarded requests again, in the order of their first submission. */
+  readonly repeats: (() => void)[] = [];
+  readonly #world: Partitions;
+  readonly #coordinator: Coordinator;
+  readonly #forwarded: ForwardedTransactions;
+
+  constructor(world: Partitions) {
+    this.#world = world;
+    const own: Partial<Participants> = { node: 8, step: this.#step };
+    const participants = new Proxy(world, {
+      get: (_, name) => {
+        const value: unknown = Reflect.get(own, name) ?? Reflect.get(world, name);
+        return typeof value === 'function' ? (value.bind(world) as unknown) : value;
+      },
+    });
+    this.#coordinator = new Coordinator(participants, new TwoPhaseClient(participants));
+    const { clock, log, commandTimeoutMs } = world;
+    this.#forwarded = new ForwardedTransactions({
+      commands: dataCommandsByName,
+      metadata: { mustFetch: () => false },
+      coordinator: {
+        ...{ clock, log, commandTimeoutMs },
+        newMark: () => world.newMark(),
+        runForwarded: (...request) => world.coordinator.runForwarded(...request),
+      },
+    });
+  }
+
+  start(calls: Calls, request = this.#world.request({ calls })): Promise<Reply> {
+    return this.#coordinator.run(request);
+  }
+
+  /** Only the answer to the latest copy of a request counts, as in the router. */
+  readonly #step: Participants['step'] = (group, step, request, { deadlineMs, mark, ...rest }) => {
+    if (step.name !== forwardSpec.name) return this.#world.step(group, step, request, { deadlineMs, mark, ...rest });
+    const leader = this.#world.leader(group);
+    const call = { command: step, argv: [Buffer.from('%'), encode(step.request, request)], database: 0 };
+    const counter = this.repeats.length + 1;
+    return new Promise((resolve) => {
+      let latest: Job | null = null;
+      const complete = (job: Job, reply: Reply, index: number): void => {
+        if (job !== latest) return;
+        if (index > 0) mark.wrote(group, index);
+        resolve(decodeReplies(encodeReply(reply, 3))[0] ?? null);
+      };
+      const send = (): void => {
+        const owner = { complete, retry: () => assert.fail('the leader stays') };
+        const id = { node: 8, epoch: 1, counter, sessionOrder: 5_000 + counter };
+        const job = new Job({ owner, call, transaction: null, protocol: 3, deadlineMs, ...id });
+        job.isRetry = latest !== null;
+        latest = job;
+        const submit = (): void => {
+          if (!this.#forwarded.take(job, { group, term: leader.term, isServing: true }, submit))
+            leader.leaderState.submit(job);
+        };
+        submit();
+      };
+      this.repeats.push(send);
+      send();
+    });
+  };
+}
+
+describe('forwarding of contending requests', () => {
+  let world: Partitions;
+  let entry: EntryNode;
+
+  /** Two requests meet at the entry node, so the counters are 2 and their keys count as contended. */
+  beforeEach(async () => {
+    world = await Partitions.create();
+    world.mayForward = true;
+    entry = new EntryNode(world);
+    await repliesOf([entry.start(COUNTS), entry.start(COUNTS)]);
+    world.lines.length = 0;
+    world.stats.reset();
+  });
+
+  afterEach(() => {
+    assert.deepEqual(world.failures, []);
+  });
+
+  const count = (pattern: RegExp): number => world.lines.filter((line) => pattern.test(line)).length;
+  const counted = (...numbers: readonly number[]): readonly string[] => numbers.map((n) => `*2 :${n} :${n}`);
+
+  async function repliesOf(started: readonly Promise<Reply>[]): Promise<readonly string[]> {
+    const replies: string[] = [];
+    for (const reply of started) replies.push(await world.settled(reply));
+    return replies;
+  }
+
+  it('commits the requests of both nodes together, and locks their keys in one round', async () => {
+    const request = world.request({ calls: COUNTS });
+    const started = [world.start(...COUNTS), entry.start(COUNTS, request), world.start(...COUNTS), entry.start(COUNTS)];
+    assert.deepEqual(await repliesOf(started), counted(3, 4, 5, 6));
+    assert.deepEqual([count(/COMMIT/), count(/LOCK-WAIT/)], [2, 0]);
+    assert.ok(request.mark.group === 2 && request.mark.index > 0);
+  });
+
+  it('ends when the keys are no longer contended, and needs the cluster version', async () => {
+    world.mayForward = false;
+    await repliesOf([entry.start(COUNTS), entry.start(COUNTS)]);
+    world.mayForward = true;
+    await world.pass(3 * CONTENDED_MS);
+    assert.deepEqual([await repliesOf([entry.start(COUNTS)]), world.stats.forwarded], [counted(5), 0]);
+  });
+
+  it('answers a repetition that arrives before the commit with the reply of the first copy', async () => {
+    const reply = entry.start(COUNTS);
+    entry.repeats.at(-1)?.();
+    assert.deepEqual([await repliesOf([reply]), await world.ask('GET', '2a')], [counted(3), '$1 3']);
+  });
+
+  it('commits nothing in a later term than that of the leader that took the request', async () => {
+    const sets: Calls = [['MSET', '2a', '7', '3b', '7']];
+    world.interfere = ({ line }) => {
+      if (line.startsWith('3 PREPARE')) world.leader(2).term++;
+      return undefined;
+    };
+    void entry.start(sets);
+    await world.settle();
+    assert.deepEqual([count(/^2 COMMIT/), count(/RESOLVE commit/)], [1, 0]);
+  });
+
+  for (const isCommitted of [true, false])
+    it(`learns from the log that a commit with an unknown outcome has ${isCommitted ? 'succeeded' : 'failed'}`, async () => {
+      world.interfere = ({ line, run }) => {
+        if (!line.includes('COMMIT') || count(/COMMIT/) > 1) return undefined;
+        return isCommitted ? run().then(() => uncertain('lost')) : uncertain('lost');
+      };
+      assert.deepEqual([await repliesOf([entry.start(COUNTS)]), await world.ask('GET', '3b')], [counted(3), '$1 3']);
+    });
+
+  it('lets a blocked request wait at its entry node', async () => {
+    await world.run(['DEL', '2a', '3b']);
+    const calls = [['BLMOVE', '2a', '3b', 'LEFT', 'RIGHT', '0']];
+    const moved = entry.start(calls, world.request({ calls, deadlineMs: Number.POSITIVE_INFINITY }));
+    await world.settle();
+    assert.deepEqual([world.stats.forwarded, count(/AWAIT/)], [1, 1]);
+    await world.ask('RPUSH', '2a', 'job');
+    assert.equal(await world.settled(moved), '$3 job');
+  });
+
+  it('sends requests that share a contended key to the lowest of their partitions', () => {
+    const contended = new ContendedKeys(world);
+    const names = (...keys: readonly string[]) => keys.map((key) => ({ namespace: 0, key }));
+    contended.note(names('2a', '3b'));
+    assert.deepEqual([contended.anchorOf(names('3b', '3c')), contended.anchorOf(names('2c', '3c'))], [2, null]);
+    contended.note(names('1d', '3b'));
+    assert.equal(contended.anchorOf(names('2a', '3b')), 1);
+  });
+});
