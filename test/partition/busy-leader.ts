@@ -24,6 +24,8 @@ interface Counted {
   readonly rounds: number;
   /** Ticks in which the request has waited for reads of LevelDB. */
   readonly ticks: number;
+  /** Entries that iterators of LevelDB have returned. */
+  readonly entries: number;
 }
 
 export class BusyLeader {
@@ -70,8 +72,14 @@ export class BusyLeader {
     const { leader } = this;
     const { iterator_nextv: nextv } = binding;
     const waiting: (() => Promise<void>)[] = [];
+    let entries = 0;
+    const countedNextv = async (args: readonly unknown[]): Promise<readonly unknown[]> => {
+      const read = await nextv(...args);
+      entries += read.length;
+      return read;
+    };
     binding.iterator_nextv = (...args: readonly unknown[]) =>
-      new Promise((resolve, reject) => waiting.push(() => nextv(...args).then(resolve, reject)));
+      new Promise((resolve, reject) => waiting.push(() => countedNextv(args).then(resolve, reject)));
     this.#rounds = 0;
     let ticks = 0;
     try {
@@ -88,7 +96,7 @@ export class BusyLeader {
       binding.iterator_nextv = nextv;
       await Promise.all(waiting.map((read) => read()));
     }
-    return { reply: leader.replies.get('counted') ?? null, rounds: this.#rounds, ticks };
+    return { reply: leader.replies.get('counted') ?? null, rounds: this.#rounds, ticks, entries };
   }
 
   async #tick(): Promise<void> {

@@ -31,6 +31,7 @@ class Bench {
         new Promise<void>((resolve) => {
           this.isSettled = resolve;
         }),
+      changeIndex: { noteRecovered: () => undefined },
       hasHistory: true,
       keepsHistory: true,
       historyFloor: 40,

@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { timestampFromMs } from '../../src/base/hlc.ts';
 import { decode, encode, timestamp } from '../../src/base/schema.ts';
+import { ChangeLists } from '../../src/partition/records/changed-records.ts';
 import { CommittedChanges, type KeyChange } from '../../src/partition/records/committed-changes.ts';
 import { emptyPartitionState } from '../../src/partition/records/partition-state.ts';
 import { type KeyFilter, readPastChanges } from '../../src/partition/records/past-changes.ts';
@@ -35,13 +36,17 @@ interface Range {
 async function past(leader: TestLeader, range: Range, filter: KeyFilter, entries = 1_000): Promise<readonly string[]> {
   const told: { readonly timestamp: number; readonly text: string }[] = [];
   const snapshot = leader.data.snapshot();
+  const lists = new ChangeLists(leader, { countMax: 3, bytesMax: 1_000 });
   let start: Uint8Array = Buffer.alloc(0);
   do {
     const wanted = { ...range, namespace: 0, filter, start };
     // The first page is late: it must end after one key, and the others must go on from there.
     const isLate = (): boolean => wanted.start.length === 0;
     const source = { snapshot, state: leader.applier.state, slots: leader.slots };
-    const page = await readPastChanges(source, wanted, { entries, bytes: Number.POSITIVE_INFINITY, isLate });
+    const page = await readPastChanges(source, wanted, {
+      budget: { entries, bytes: Number.POSITIVE_INFINITY, isLate },
+      lists,
+    });
     if (isLate()) assert.ok(new Set(page.changes.map(({ key }) => key)).size <= 1);
     for (const { key, timestamp, type } of page.changes) told.push({ timestamp, text: `${key} ${type}` });
     for (const timestamp of page.flushes) told.push({ timestamp, text: 'flushed' });

@@ -5,6 +5,7 @@ import { createScriptHost, type ScriptHost } from '../../src/scripting/host.ts';
 import { ProcessEnded } from '../doubles/memory-process.ts';
 import type { SimMachine } from '../doubles/sim-platform.ts';
 import { hashRange } from '../storage/data/support.ts';
+import { checkChangeIndexes } from './change-index.ts';
 import { drawProfile, planOf } from './draw-profile.ts';
 import { checkIndexes } from './indexes.ts';
 import { startNemesis } from './nemesis.ts';
@@ -168,6 +169,7 @@ class Run {
     world.recounts.checkAll();
     await this.#compareRecords();
     checkIndexes(world);
+    await this.#within('the change indexes are read', checkChangeIndexes(world));
     if (world.isGrowing)
       await this.#within('records that have moved away are deleted', () => areStoresClean(world), REBUILDING_MS);
   }

@@ -1,8 +1,8 @@
 /**
  * Searches the history of all partitions for changes that the log in memory (change-log.ts) does not have. A search
- * reads all matching keys, so it collects many changes at once, and the watcher's next requests are answered from its
- * result. Requests do not wait for the end of a long search: it continues in the background, and a repeated request
- * joins it.
+ * reads all matching keys that have changed, so it collects many changes at once, and the watcher's next requests are
+ * answered from its result. Requests do not wait for the end of a long search: it continues in the background, and a
+ * repeated request joins it.
  *
  * Bounds: the oldest CHANGES_MAX changes per search; SEARCHES_MAX searches, of which one runs at a time.
  */

@@ -8,26 +8,18 @@ import { LargeCollection } from '../../values/collections/large.ts';
 import { PackedCollection } from '../../values/collections/packed.ts';
 import { append, isStringValue } from '../../values/string.ts';
 import { CHANGE_REQUEST } from '../records/backup/change-cursor.ts';
-import { readChangePage } from '../records/backup/change-walk.ts';
 import { BACKUP_PAGE, BACKUP_REQUEST } from '../records/backup/cursor.ts';
 import { decodeContent, entriesIn, type Head, type Subrecord } from '../records/backup/entries.ts';
 import { shiftedTime, shiftedValue } from '../records/backup/times.ts';
-import { readBackupPage } from '../records/backup/walk.ts';
 import { pastOf } from './as-of-specs.ts';
 import { mustBeReadable, spec } from './steps/transaction-steps.ts';
 
 export const backupPageSpec = spec('%BACKUP-PAGE', 'readonly', BACKUP_REQUEST, (view, request) =>
-  encode(
-    BACKUP_PAGE,
-    pastOf(view).backupPage(request.at, (source) => readBackupPage(source, request)),
-  ),
+  encode(BACKUP_PAGE, pastOf(view).backupPage(request)),
 );
 
 export const backupChangesSpec = spec('%BACKUP-CHANGES', 'readonly', CHANGE_REQUEST, (view, request) =>
-  encode(
-    BACKUP_PAGE,
-    pastOf(view).backupPage(request.upTo, (source) => readChangePage(source, request)),
-  ),
+  encode(BACKUP_PAGE, pastOf(view).archivePage(request)),
 );
 
 /**

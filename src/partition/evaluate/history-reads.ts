@@ -24,11 +24,16 @@ import type { LogIndex, Slot, Timestamp } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
 import type { PastKey, PastView, ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import { fail, historyGone } from '../../resp/errors.ts';
+import { CONCURRENT_READS_MAX } from '../../storage/data/listed-iterator.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import type { Namespace } from '../../values/value.ts';
-import type { BackupPage } from '../records/backup/cursor.ts';
+import type { ChangeRequest } from '../records/backup/change-cursor.ts';
+import { readChangePage } from '../records/backup/change-walk.ts';
+import type { BackupPage, BackupRequest } from '../records/backup/cursor.ts';
 import type { BackupSource } from '../records/backup/page-writer.ts';
+import { readBackupPage } from '../records/backup/walk.ts';
+import { ChangeLists } from '../records/changed-records.ts';
 import { namespaceAt } from '../records/databases.ts';
 import type { PartitionState } from '../records/partition-state.ts';
 import { CHANGES_BUDGET, type ChangesPage, type ChangesWanted, readPastChanges } from '../records/past-changes.ts';
@@ -43,7 +48,7 @@ import {
   readRevision,
   readRevisionValues,
 } from '../records/past-keys.ts';
-import { answerOf, CONCURRENT_READS_MAX, type PastSource } from '../records/past-source.ts';
+import { answerOf, type PastSource } from '../records/past-source.ts';
 import { nameOfScan, type Scanner } from '../records/scanner.ts';
 import type { SlotSpan } from '../records/slot-spans.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
@@ -77,12 +82,14 @@ export class HistoryReads implements PastView {
   readonly #host: HistoryHost;
   readonly #view: EvaluationView;
   readonly #results: ReadResults;
+  readonly #lists: ChangeLists;
   #waiters: Waiter[] = [];
 
   constructor(host: HistoryHost, view: EvaluationView, results: ReadResults) {
     this.#host = host;
     this.#view = view;
     this.#results = results;
+    this.#lists = new ChangeLists(host);
   }
 
   /** LevelDB holds everything up to `index`. */
@@ -159,25 +166,39 @@ export class HistoryReads implements PastView {
     return this.#answer(`${at} ${nameOfScan(scan)}`, at, (source) => this.#host.scanner.scanAt(source, scan, at));
   }
 
+  backupPage(request: BackupRequest): BackupPage {
+    return this.#backupPage(request.at, (source) => readBackupPage(source, request), 1);
+  }
+
+  archivePage(request: ChangeRequest): BackupPage {
+    return this.#backupPage(
+      request.upTo,
+      (source) => readChangePage(source, request, this.#lists),
+      CONCURRENT_READS_MAX,
+    );
+  }
+
   /** Lets `read` make a page of a backup or an archive, from a snapshot that has everything up to `at`. */
-  backupPage(at: Timestamp, read: (source: BackupSource) => Promise<BackupPage>): BackupPage {
+  #backupPage(at: Timestamp, read: (source: BackupSource) => Promise<BackupPage>, concurrency: number): BackupPage {
     const view = this.#view;
     view.reads.promise(at);
     // Participants that were prepared after the timestamp also commit after it: a long backup does not wait for them,
     // nor they for it.
     if (view.participants.locks.preparedFloor <= at) view.participants.passAll();
     const wallAheadMs = view.wallAheadOf();
-    return this.#answer('backup', at, (source) => read({ ...source, wallAheadMs }));
+    return this.#answer('backup', at, (source) => read({ ...source, wallAheadMs }), concurrency);
   }
 
   /** A page of the changes in a closed time range: nothing more can be committed in it. */
   changes(wanted: ChangesWanted): ChangesPage {
-    return this.#answer('changes', wanted.upTo, (source) => {
+    const read = (source: PastSource): Promise<ChangesPage> => {
       // On a slow disk a full page would miss its deadline, on every attempt.
       const { clock, commandTimeoutMs } = this.#host;
       const untilMs = clock.monotonicMs() + commandTimeoutMs / 4;
-      return readPastChanges(source, wanted, { ...CHANGES_BUDGET, isLate: () => clock.monotonicMs() > untilMs });
-    });
+      const budget = { ...CHANGES_BUDGET, isLate: () => clock.monotonicMs() > untilMs };
+      return readPastChanges(source, wanted, { budget, lists: this.#lists });
+    };
+    return this.#answer('changes', wanted.upTo, read, wanted.filter.isPrefix ? CONCURRENT_READS_MAX : 1);
   }
 
   /**

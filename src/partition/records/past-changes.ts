@@ -1,20 +1,24 @@
 /**
  * The changes of keys between two timestamps, from the versions that the history keeps. They come in key order: a
- * caller that wants them in time order has to read all pages and sort.
+ * caller that wants them in time order has to read all pages and sort. A search for a prefix reads only the keys that
+ * have changed (changed-records.ts).
  */
-import type { Timestamp } from '../../base/ids.ts';
+import type { Slot, Timestamp } from '../../base/ids.ts';
 import { slotOfKey, slotOfPrefix } from '../../base/slots.ts';
-import { decodeRecordKey, keyPrefixRange, keyRange } from '../../storage/data/keys.ts';
-import { type Budget, readPage, type Version } from '../../storage/data/mvcc-iterator.ts';
+import { decodeRecordKey, keyPrefixRange, keyRange, slotOfRecord } from '../../storage/data/keys.ts';
+import type { Budget, Version } from '../../storage/data/mvcc-iterator.ts';
 import { selectKeys } from '../../storage/data/selectors.ts';
 import type { RecordRange } from '../../storage/data/types.ts';
 import type { Namespace } from '../../values/value.ts';
+import { ChangedRecords, type ChangeLists } from './changed-records.ts';
 import { flushesOf } from './partition-state.ts';
 import { flushesIn, type PastSource } from './past-source.ts';
-import type { SlotSpan } from './slot-spans.ts';
 
 /** The work for one page. Writing and reading its message takes some milliseconds at most. */
 export const CHANGES_BUDGET: Readonly<Budget> = { entries: 2_000, bytes: 16 * 1024 * 1024 };
+/** Reading this many changes in the change index costs as much as reading one key. */
+const CHANGES_PER_KEY = 32;
+const NO_PAGE = new Uint8Array(0);
 
 /** Names one key, or all that begin with a text. One character per byte. */
 export interface KeyFilter {
@@ -50,35 +54,42 @@ export interface ChangesPage {
 
 /** Rejects with HistoryGone, or with 'DATA_DAMAGED'. */
 export async function readPastChanges(
-  { snapshot, state, slots }: Omit<PastSource, 'slotOf'>,
+  source: Omit<PastSource, 'slotOf'>,
   wanted: ChangesWanted,
-  budget: Budget,
+  { budget, lists }: { readonly budget: Budget; readonly lists: ChangeLists },
 ): Promise<ChangesPage> {
   const { namespace, filter, after, upTo } = wanted;
-  const select = selectKeys(namespace, namespace, filter.text);
-  const { versions, cursor } = await readPage(snapshot, {
-    range: rangeOf(wanted, slots),
-    select,
-    after,
-    at: upTo,
-    budget,
-  });
+  const { state } = source;
   const flushes = flushesIn(state, namespace, after, upTo);
   const { timestamps } = flushesOf(state, namespace);
-  const changes = versions
-    .filter((version) => version.timestamp > after && !isSwept(version, timestamps))
-    .map(({ key, timestamp, payload }) => ({ key: decodeRecordKey(key).key, timestamp, type: payload[0] ?? 0 }));
-  return { changes, flushes: wanted.start.length > 0 ? [] : flushes, next: cursor?.next ?? new Uint8Array(0) };
+  const select = selectKeys(namespace, namespace, filter.text);
+  const only = filter.isPrefix ? slotOfPrefix(filter.text) : slotOfKey(filter.text);
+  const rangeIn = (slot: Slot): RecordRange =>
+    (filter.isPrefix ? keyPrefixRange : keyRange)(slot, namespace, filter.text);
+  // Keys with a common prefix lie in all slots, unless the prefix contains a hash tag.
+  const start = wanted.start.length > 0 ? wanted.start : rangeIn(only ?? source.slots.first).start;
+  const slots = { first: slotOfRecord(start), last: only ?? source.slots.last };
+  const read = async (changed: ChangedRecords): Promise<{ page: ChangesPage; nextSlot: Slot }> => {
+    const { last } = changed.slots;
+    const range = { start, end: rangeIn(last).end };
+    const iterator = changed.iterateKeys(source, { range, select, after, at: upTo, budget });
+    const changes: PastChange[] = [];
+    for await (const versions of iterator)
+      for (const version of versions)
+        if (version.timestamp > after && !isSwept(version, timestamps)) changes.push(changeOf(version));
+    const next = iterator.cursor?.next ?? (last < slots.last ? rangeIn(last + 1).start : NO_PAGE);
+    const page = { changes, flushes: wanted.start.length > 0 ? [] : flushes, next };
+    return { page, nextSlot: next.length === 0 ? last + 1 : slotOfRecord(next) };
+  };
+  // The keys of one slot are neighbours and often fit into one page, while the index has the changes of all keys.
+  if (only !== null && wanted.start.length === 0) return (await read(new ChangedRecords(slots, null))).page;
+  const changesMax = CHANGES_PER_KEY * Math.max(state.keyCounts[namespace] ?? 0, CHANGES_BUDGET.entries);
+  const name = `${namespace} ${String(filter.isPrefix)} ${filter.text}`;
+  return lists.use({ name, select, after, upTo, slots, changesMax }, read);
 }
 
-/** Keys with a common prefix lie in all slots, unless the prefix contains a hash tag. */
-function rangeOf({ namespace, filter: { isPrefix, text }, start }: ChangesWanted, slots: SlotSpan): RecordRange {
-  const only = isPrefix ? slotOfPrefix(text) : slotOfKey(text);
-  const rangeIn = isPrefix ? keyPrefixRange : keyRange;
-  return {
-    start: start.length > 0 ? start : rangeIn(only ?? slots.first, namespace, text).start,
-    end: rangeIn(only ?? slots.last, namespace, text).end,
-  };
+function changeOf({ key, timestamp, payload }: Version): PastChange {
+  return { key: decodeRecordKey(key).key, timestamp, type: payload[0] ?? 0 };
 }
 
 /** True for the deletion of a record that an earlier flush had already made obsolete. */

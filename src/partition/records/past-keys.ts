@@ -11,6 +11,7 @@ import type { PastKey } from '../../commands/framework/view.ts';
 import { collectionTooLargeThen, fail, historyTooLong } from '../../resp/errors.ts';
 import { ErrorReply } from '../../resp/reply.ts';
 import { elementNameOf, elementRange, encodeRecordKey } from '../../storage/data/keys.ts';
+import { CONCURRENT_READS_MAX } from '../../storage/data/listed-iterator.ts';
 import { MvccIterator } from '../../storage/data/mvcc-iterator.ts';
 import { readAt, readVersions } from '../../storage/data/past-records.ts';
 import type { DataSnapshot, OpenedRecord } from '../../storage/data/types.ts';
@@ -24,7 +25,7 @@ import type { Namespace, Value } from '../../values/value.ts';
 import { HISTORY_BYTES_MAX } from '../limits.ts';
 import { flushesOf } from './partition-state.ts';
 import type { KeyRevision, RevisionValues } from './past-changes-codec.ts';
-import { answerOf, CONCURRENT_READS_MAX, flushedAsOf, mustHaveSubrecords, type PastSource } from './past-source.ts';
+import { answerOf, flushedAsOf, mustHaveSubrecords, type PastSource } from './past-source.ts';
 import { elementPayload, missingPage, pageIn, pageKeyOf } from './subrecords.ts';
 import type { KeyName } from './transaction-parts.ts';
 

@@ -16,12 +16,6 @@ import { flushedBefore, flushesOf, type PartitionState } from './partition-state
 import { hasSlot, type SlotSpan } from './slot-spans.ts';
 import { subrecordsIdOf } from './subrecords.ts';
 
-/**
- * Records that a reader of many scattered ones reads at a time. Each read of a snapshot takes some iterations of the
- * event loop, which are long on a busy node.
- */
-export const CONCURRENT_READS_MAX = 32;
-
 /** Its parts are as of the same log index. */
 export interface PastSource {
   readonly snapshot: DataSnapshot;

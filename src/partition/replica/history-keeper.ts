@@ -53,7 +53,10 @@ export class HistoryKeeper {
     this.#settings = settings;
     this.#isOpening = !data.isSameBoot;
     for (const [group, { state }] of data.recovered) {
-      if (state.length > 0) this.#note(group, decodePartitionState(state).holds.floor);
+      if (state.length === 0) continue;
+      const { holds, lastTimestamp } = decodePartitionState(state);
+      this.#note(group, holds.floor);
+      data.changeIndex.noteRecovered(lastTimestamp);
     }
     this.settingsChanged();
   }

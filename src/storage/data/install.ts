@@ -14,10 +14,12 @@ import { assert } from '../../base/assert.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, Timestamp } from '../../base/ids.ts';
 import type { BatchWriter } from './batch-writer.ts';
+import type { ChangeIndex } from './change-index.ts';
+import type { ListedChange } from './change-pieces.ts';
 import type { Garbage } from './garbage.ts';
 import type { History } from './history.ts';
 import type { NodeIndexes } from './indexes/node-indexes.ts';
-import { encodeVersionKey, isWithin, recordKeyLength } from './keys.ts';
+import { encodeVersionKey, isHistoryStart, isWithin, recordKeyLength } from './keys.ts';
 import type { KeyValueStore, StoreBatch } from './key-value-store.ts';
 import {
   EMPTY_GROUP,
@@ -35,6 +37,7 @@ import { checkRawRecord } from './versions.ts';
 interface Parts {
   readonly store: KeyValueStore;
   readonly history: History;
+  readonly changeIndex: ChangeIndex;
   readonly garbage: Garbage;
   readonly indexes: NodeIndexes;
   readonly writer: BatchWriter;
@@ -128,6 +131,7 @@ export class Replacements {
     let count = 0;
     for (const record of records) if (addRecord(batch, record, install)) count++;
     if (count === 0) return;
+    if (install.keepsVersions) this.#parts.changeIndex.add(batch, readableChanges(records, install.source));
     const created = records
       .filter(({ key }) => recordKeyLength(key) === key.length)
       .map(({ key, sealed }) => ({ key, sealed, timestamp: sealedTimestamp(sealed), replaces: 0 }));
@@ -195,6 +199,17 @@ function addRecord(batch: StoreBatch, record: RawRecord, install: Install): bool
     batch.put(encodeVersionKey(record.key, timestamp), record.sealed);
   }
   return true;
+}
+
+/** The versions that will lie above the history floor after the install. Their seals have been checked. */
+function readableChanges(records: readonly RawRecord[], source: InstallSource | undefined): readonly ListedChange[] {
+  const floor = source?.historyFloor ?? Number.POSITIVE_INFINITY;
+  return records.flatMap(({ key, sealed }) => {
+    const timestamp = sealedTimestamp(sealed);
+    return timestamp <= floor || isHistoryStart(timestamp)
+      ? []
+      : { key: key.subarray(0, recordKeyLength(key)), timestamp };
+  });
 }
 
 /** True if the two ranges share a key. */

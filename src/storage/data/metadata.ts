@@ -5,9 +5,11 @@
  *     0x80 0x01                    identity
  *     0x80 0x02                    boot id of the machine that opened it last
  *     0x80 0x03                    history
+ *     0x80 0x04                    timestamp above which the change index lists all versions
  *     0x81 group (u64, big-endian) applied state of a group
  *     0x82 group (u64, big-endian) ranges of a group that are being replaced or removed
  *     0x83 group (u64, big-endian) index of a long entry of which only some chunks are in the store
+ *     0x84 …                       pieces of the change index (change-pieces.ts)
  *     0x90 …                       secondary indexes (indexes/format.ts)
  *
  * Each value begins with a CRC-32 (u32) over its key and the rest, so that damage is noticed at start.
@@ -30,18 +32,24 @@ export const NODE_PREFIX = 0x80;
 const GROUP_PREFIX = 0x81;
 const REPLACEMENT_PREFIX = 0x82;
 const CHUNK_PREFIX = 0x83;
+export const CHANGE_PIECE_PREFIX = 0x84;
 /** More than any value needs, apart from those with a partition's state. */
 const SMALL_BYTES = 64;
 
 export const IDENTITY_KEY = Buffer.from([NODE_PREFIX, 1]);
 export const BOOT_KEY = Buffer.from([NODE_PREFIX, 2]);
 export const HISTORY_KEY = Buffer.from([NODE_PREFIX, 3]);
+export const CHANGES_FROM_KEY = Buffer.from([NODE_PREFIX, 4]);
 export const GROUP_RANGE: RecordRange = { start: Buffer.from([GROUP_PREFIX]), end: Buffer.from([GROUP_PREFIX + 1]) };
 export const REPLACEMENT_RANGE: RecordRange = {
   start: Buffer.from([REPLACEMENT_PREFIX]),
   end: Buffer.from([REPLACEMENT_PREFIX + 1]),
 };
 export const CHUNK_RANGE: RecordRange = { start: Buffer.from([CHUNK_PREFIX]), end: Buffer.from([CHUNK_PREFIX + 1]) };
+export const CHANGE_PIECE_RANGE: RecordRange = {
+  start: Buffer.from([CHANGE_PIECE_PREFIX]),
+  end: Buffer.from([CHANGE_PIECE_PREFIX + 1]),
+};
 
 const IDENTITY_FIELDS = s.struct({ format: s.varint, nodeId: s.varint, clusterId: s.validUtf8 });
 export type StoredIdentity = s.Infer<typeof IDENTITY_FIELDS>;
@@ -66,6 +74,9 @@ export const STORED_HISTORY = s.struct({
 });
 export type StoredHistory = s.Infer<typeof STORED_HISTORY>;
 export type HistoryMode = StoredHistory['mode'];
+
+/** See change-index.ts. */
+export const STORED_CHANGES_FROM: s.Schema<Timestamp> = s.varint;
 
 export interface StoredGroup {
   readonly index: LogIndex;

@@ -90,9 +90,14 @@ export interface Cursor {
   readonly next: Uint8Array;
 }
 
-/** Yields one page of versions for each chunk that has any. It can be iterated over once. */
-export class MvccIterator implements AsyncIterable<readonly Version[]> {
+/** It can be iterated over once. */
+export interface VersionPages extends AsyncIterable<readonly Version[]> {
   /** Set when the budget or `countMax` has stopped the iterator; null if it has reached the end of the range. */
+  readonly cursor: Cursor | null;
+}
+
+/** Yields one page of versions for each chunk that has any. */
+export class MvccIterator implements VersionPages {
   cursor: Cursor | null = null;
   readonly #source: RecordSource;
   readonly #query: Query;

@@ -10,6 +10,7 @@ import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, Timestamp } from '../../base/ids.ts';
 import { whenSettled } from '../../base/when-settled.ts';
 import { BatchWriter } from './batch-writer.ts';
+import { ChangeIndex } from './change-index.ts';
 import { syncWriteAhead } from './checkpoint.ts';
 import { Garbage } from './garbage.ts';
 import { History } from './history.ts';
@@ -72,6 +73,7 @@ class KeyValueDataStore implements DataStore {
   readonly recovered: Map<GroupId, RecoveredState>;
   readonly isSameBoot: boolean;
   readonly indexes: NodeIndexes;
+  readonly changeIndex: ChangeIndex;
   readonly #options: DataStoreOptions;
   readonly #store: KeyValueStore;
   readonly #garbage: Garbage;
@@ -106,7 +108,10 @@ class KeyValueDataStore implements DataStore {
       isExact: () => !this.#groups.isReplaying,
     });
     this.indexes = indexes;
-    const parts = { store, indexes, history: this.#history, writer: this.#writer, joint: this.#joint };
+    const changeIndex = new ChangeIndex(store, this.#history, this.#writer);
+    changeIndex.marked(storedFormat(store) ?? 0);
+    this.changeIndex = changeIndex;
+    const parts = { store, indexes, changeIndex, history: this.#history, writer: this.#writer, joint: this.#joint };
     this.#groups = new StoredGroups({ ...parts, sync: () => this.#syncUnlessClosed() }, recovered, options);
     this.#replacements = new Replacements({
       ...parts,
@@ -233,6 +238,7 @@ class KeyValueDataStore implements DataStore {
     batch.put(IDENTITY_KEY, sealMetadata(IDENTITY_KEY, STORED_IDENTITY, { ...this.#options.identity, format }));
     await this.#writer.writeAsync(batch);
     await this.sync();
+    if (!this.#isClosed) this.changeIndex.marked(format);
     if (format >= INDEXES_FORMAT && !this.#isClosed) await this.indexes.open();
   }
 
@@ -245,8 +251,7 @@ class KeyValueDataStore implements DataStore {
     assert(this.#collecting === null, 'versions are being collected already');
     if (this.#replacements.isInProgress || this.#groups.isReplaying) return true;
     if (this.#history.mode === 'on') this.#history.advanceFloor(floor);
-    const sync = (): Promise<void> => this.#syncUnlessClosed();
-    const collecting = this.#garbage.collect(this.#history, this.#writer, { stepsMax, sync });
+    const collecting = this.#collect(stepsMax);
     this.#collecting = collecting;
     try {
       return await collecting;
@@ -255,6 +260,14 @@ class KeyValueDataStore implements DataStore {
       this.#applyPendingPolicy();
       this.#saveSoon();
     }
+  }
+
+  /** The change index comes first, because nothing is collected once the last version is gone. */
+  async #collect(stepsMax: number): Promise<boolean> {
+    const stepsLeft = stepsMax - (await this.changeIndex.trim(stepsMax));
+    if (stepsLeft <= 0 || this.#pendingPolicy !== null) return false;
+    const sync = (): Promise<void> => this.#syncUnlessClosed();
+    return this.#garbage.collect(this.#history, this.#writer, { stepsMax: stepsLeft, sync });
   }
 
   async close(): Promise<void> {

@@ -26,6 +26,7 @@ import { ByteWriter } from '../../base/bytes.ts';
 import type { GroupId, LogIndex, Timestamp } from '../../base/ids.ts';
 import { isPauseDue } from '../../base/pause.ts';
 import type { BatchWriter } from './batch-writer.ts';
+import type { ChangeIndex } from './change-index.ts';
 import type { History } from './history.ts';
 import type { NodeIndexes } from './indexes/node-indexes.ts';
 import type { JointBatch } from './joint-batch.ts';
@@ -65,6 +66,7 @@ interface Parts {
   readonly store: KeyValueStore;
   readonly history: History;
   readonly indexes: NodeIndexes;
+  readonly changeIndex: ChangeIndex;
   readonly writer: BatchWriter;
   readonly joint: JointBatch;
   readonly sync: () => Promise<void>;
@@ -102,6 +104,7 @@ export class StoredGroups {
       state.isBusy = false;
       throw error;
     }
+    if (history.mode === 'on') this.#parts.changeIndex.add(batch, changes);
     for (const { timestamp } of changes) if (timestamp > state.timestampMax) state.timestampMax = timestamp;
     let bytes = applied.state.length;
     for (const change of inSlotOrder(changes)) {

@@ -3,7 +3,7 @@
  * version are synchronous point gets; reads of ranges are asynchronous.
  */
 import type { KahunaError } from '../../base/errors.ts';
-import type { GroupId, LogIndex, Term, Timestamp } from '../../base/ids.ts';
+import type { GroupId, LogIndex, Slot, Term, Timestamp } from '../../base/ids.ts';
 import type { Indexes } from './indexes/types.ts';
 
 /** One change of one record. `key` is a record key without version suffix (see keys.ts). */
@@ -172,6 +172,7 @@ export interface DataStore extends RecordSource {
    * counted.
    */
   readonly trimsVersions: boolean;
+  readonly changeIndex: ChangeReader;
   /** Switches history on or off, at once or when a running `collect` has ended. */
   setHistory(policy: HistoryPolicy): void;
   /** Resolves when the last policy is in effect for all changes that are applied from then on. */
@@ -184,6 +185,33 @@ export interface DataStore extends RecordSource {
   collect(floor: Timestamp, stepsMax: number): Promise<boolean>;
 
   close(): Promise<void>;
+}
+
+/** The index of changed records by commit timestamp (change-index.ts). */
+export interface ChangeReader {
+  /**
+   * Visits every record that has a version in the interval, at least once and in any order, and perhaps others. It covers
+   * all calls of `apply` whose `done` has been called. False if it was stopped, or if the index lacks a part of the
+   * interval or is damaged: then records may be missing.
+   */
+  read(query: ChangeQuery): Promise<boolean>;
+  /**
+   * A recovered group has records up to this timestamp. Call it before anything is applied or read: the store itself
+   * does not know the timestamps of the records that a split or a merge has given to a group.
+   */
+  noteRecovered(timestamp: Timestamp): void;
+}
+
+export interface ChangeQuery {
+  /** The timestamps above `after`, up to and including `upTo`. */
+  readonly after: Timestamp;
+  readonly upTo: Timestamp;
+  /** Both are included. */
+  readonly slots: { readonly first: Slot; readonly last: Slot };
+  /** Gets a record key, which is valid only during the call. */
+  readonly visit: (key: Uint8Array) => void;
+  /** Called between two reads of the store: true cancels the query. */
+  readonly isStopped: () => boolean;
 }
 
 export interface ScrubLimits {

@@ -17,7 +17,8 @@ import type { Logger } from '../../base/log.ts';
 import type { Platform, TimerHandle } from '../../base/platform.ts';
 import { INDEX_RANGE, isBlockKey } from '../data/indexes/format.ts';
 import { isEndOfRange, readEntries, type KeyValueStore, type StoreRange } from '../data/key-value-store.ts';
-import { allRecords, intersection, METADATA_SLOT, slotRange } from '../data/keys.ts';
+import { allRecords, intersection, isWithin, METADATA_SLOT, slotRange } from '../data/keys.ts';
+import { CHANGE_PIECE_RANGE } from '../data/metadata.ts';
 import type { DiskSpace } from './disk-space.ts';
 
 const KB = 1024;
@@ -26,7 +27,7 @@ const REGION_SLOTS = 64;
 const SLOT_REGIONS: readonly StoreRange[] = Array.from({ length: METADATA_SLOT / REGION_SLOTS + 1 }, (_, region) =>
   slotRange(region * REGION_SLOTS, Math.min(METADATA_SLOT, (region + 1) * REGION_SLOTS - 1)),
 );
-const REGIONS: readonly StoreRange[] = [...SLOT_REGIONS, INDEX_RANGE];
+const REGIONS: readonly StoreRange[] = [...SLOT_REGIONS, CHANGE_PIECE_RANGE, INDEX_RANGE];
 /**
  * `roundMs`: time between two rounds. `share`: deleted share of a region from which it is compacted. `bytesMin`:
  * deleted bytes that are worth a round, since each compaction also rewrites the newest files. `rest`: pause after a
@@ -79,8 +80,9 @@ export class Compactor {
   deleted(key: Uint8Array, bytes: number): void {
     const region = Math.floor((((key[0] ?? 0) << 8) | (key[1] ?? 0)) / REGION_SLOTS);
     if (region < SLOT_REGIONS.length) this.#note(region, bytes);
+    else if (isWithin(key, CHANGE_PIECE_RANGE)) this.#note(SLOT_REGIONS.length, bytes);
     // The journal of an index is deleted so soon after it is written that LevelDB's own compactions remove it.
-    else if (isBlockKey(key)) this.#note(SLOT_REGIONS.length, bytes);
+    else if (isBlockKey(key)) this.#note(SLOT_REGIONS.length + 1, bytes);
   }
 
   /**

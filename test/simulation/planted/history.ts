@@ -1,7 +1,8 @@
 /** Bugs in the history of keys, and in reads of it. */
 import { KeyReads } from '../../../src/partition/evaluate/key-reads.ts';
 import { HistoryKeeper } from '../../../src/partition/replica/history-keeper.ts';
-import { aimed, type PlantedBug } from './bug.ts';
+import { ChangeIndex } from '../../../src/storage/data/change-index.ts';
+import { aimed, counting, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';
 
 /** Out of a lease of three seconds. */
@@ -43,5 +44,25 @@ export const HISTORY_BUGS: readonly PlantedBug[] = [
     plant: () => method(KeyReads.prototype, 'promise', () => () => undefined),
     options: aimed({ ...looking, faults: ['transfer'] }),
     firstSeed: 1,
+  },
+  {
+    name: 'the change index lacks the versions of an installed snapshot',
+    plant: () =>
+      method(ChangeIndex.prototype, 'add', (add) => {
+        return function (this: ChangeIndex, batch, changes) {
+          const applied = changes.filter((change) => 'replaces' in change);
+          add.call(this, batch, applied);
+        };
+      }),
+    options: aimed({
+      ...counting,
+      retentionMs: 600_000,
+      faults: ['absent'],
+      faultGapMs: 4_000,
+      commandTimeoutMs: 500,
+      logMemoryBytes: 1_500,
+      checkpointIntervalMs: 200,
+    }),
+    firstSeed: 3,
   },
 ];

@@ -512,9 +512,13 @@ describe('data store: history', () => {
     const node = new Node(1);
     const data = await node.open({ history: ON });
     for (let i = 1; i <= 200; i++) await apply(data, 1, [put('a', `${i}`, i, i - 1)], i);
-    const before = node.device.writeCount;
-    assert.equal(await data.collect(200, 10), false);
-    assert.equal(node.device.writeCount - before, 1);
+    // Twenty calls delete the pieces of the change index, and the next one begins with the versions.
+    for (let call = 0; call <= 20; call++) {
+      const [writeCount, keyCount] = [node.device.writeCount, node.device.keys().length];
+      assert.equal(await data.collect(200, 10), false);
+      assert.equal(node.device.writeCount - writeCount, 1);
+      assert.equal(keyCount - node.device.keys().length, 10);
+    }
     const snapshot = data.snapshot();
     const left = await contents(snapshot, slotRange(0, SLOT), { withVersions: true });
     assert.equal(left.length, 1 + 200 - 10);

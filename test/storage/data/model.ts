@@ -309,8 +309,29 @@ export class Model {
     for (const group of this.groups) {
       await this.#checkScan(group, floor + this.random.below(Math.max(1, this.clock + 1 - floor)));
       await this.#checkVersions(group, floor);
+      await this.#checkChangeIndex(group, floor);
     }
     snapshot.release();
+  }
+
+  /** The change index must answer for all of the history, and list each record that the log changes in it. */
+  async #checkChangeIndex(group: Group, after: Timestamp): Promise<void> {
+    const listed = new Set<string>();
+    const visit = (key: Uint8Array): void => void listed.add(Buffer.from(key).toString('hex'));
+    const query = {
+      after,
+      upTo: this.clock,
+      slots: { first: group.id, last: group.id },
+      visit,
+      isStopped: () => false,
+    };
+    if (!(await this.run(this.data.changeIndex.read(query)))) {
+      // A crash may lose the record that says where the index begins, and then it begins later.
+      assert.ok(this.crashCount > 0, `the change index does not begin at ${after}`);
+      return;
+    }
+    const changed = group.records.filter((record) => group.changesAfter(record, after, group.entries.length) > 0);
+    assert.deepEqual([...listed].sort(), changed.map((record) => Buffer.from(record).toString('hex')).sort());
   }
 
   /**

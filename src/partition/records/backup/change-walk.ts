@@ -10,9 +10,11 @@
  * once for each run: their versions within it, and, if it begins in the interval, what they were at its beginning. A
  * run also ends where the key was flushed or had expired, because a backup of that time does not have the key.
  *
+ * Of the keys, and of the subrecords of a run that began earlier, the walk reads only those that have changed
+ * (changed-records.ts).
+ *
  * Rejected: reading the Raft log, which is truncated without regard to readers and has prepared changes that never
- * commit; an index by time, which every write would pay for. The price is that each interval reads the records of all
- * keys.
+ * commit.
  */
 import { ByteWriter, equalBytes } from '../../../base/bytes.ts';
 import { msOfTimestamp } from '../../../base/hlc.ts';
@@ -29,12 +31,13 @@ import {
   keyRange,
   METADATA_SLOT,
 } from '../../../storage/data/keys.ts';
-import type { Version } from '../../../storage/data/mvcc-iterator.ts';
+import { MvccIterator, type Version } from '../../../storage/data/mvcc-iterator.ts';
 import type { RecordRange } from '../../../storage/data/types.ts';
 import { type DecodedKey, decodeKeyRecord } from '../../../values/codec.ts';
 import { hasFieldExpired } from '../../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
 import { DATABASE_COUNT, type Namespace } from '../../../values/value.ts';
+import type { ChangedRecords, ChangeLists } from '../changed-records.ts';
 import { flushedAsOf, flushesIn, mustHaveSubrecords } from '../past-source.ts';
 import { pageIn, pagesIdOf } from '../subrecords.ts';
 import { type ChangeCursor, type ChangeRequest, CHANGE_CURSOR, type Interval } from './change-cursor.ts';
@@ -42,7 +45,7 @@ import { type Change, encodeChange } from './changes.ts';
 import { elementOf, headOf, pieceOf } from './contents.ts';
 import type { BackupPage } from './cursor.ts';
 import { type Content, type EntryName, encodeContent } from './entries.ts';
-import { type BackupSource, nameOf, namespacesAt, PageWriter, startOf } from './page-writer.ts';
+import { type BackupSource, cursorAfter, nameOf, namespacesAt, PageWriter, startOf } from './page-writer.ts';
 
 interface Run extends Interval {
   /** Its oldest version in the interval. */
@@ -57,12 +60,24 @@ type Rest = Pick<ChangeCursor, 'headAt' | 'runEnd' | 'subkeyAt'> & { readonly su
 const NO_REST: Rest = { headAt: 0, runEnd: 0, subkeyAt: 0, subkey: '' };
 
 /** Rejects with HistoryGone, or with ReplyError if the cursor lies in another partition. */
-export async function readChangePage(source: BackupSource, request: ChangeRequest): Promise<BackupPage> {
-  const page = new PageWriter(source, request.cursor, request.after);
-  const walk = new ChangeWalk(source, page, request);
-  walk.namespaces();
-  const next = await walk.keys(request.cursor);
-  return { next: next.slot > METADATA_SLOT ? null : encode(CHANGE_CURSOR, next), entries: page.entries.finish() };
+export async function readChangePage(
+  source: BackupSource,
+  request: ChangeRequest,
+  lists: ChangeLists,
+): Promise<BackupPage> {
+  const { after, upTo, cursor } = request;
+  const writer = new PageWriter(source, cursor, after);
+  const slots = { first: cursor.slot, last: source.slots.last };
+  return lists.use({ name: 'archive', after, upTo, slots }, async (changed) => {
+    const walk = new ChangeWalk(source, writer, request, changed);
+    walk.namespaces();
+    const next = await walk.keys(cursor);
+    const page = {
+      next: next.slot > METADATA_SLOT ? null : encode(CHANGE_CURSOR, next),
+      entries: writer.entries.finish(),
+    };
+    return { page, nextSlot: next.slot };
+  });
 }
 
 class ChangeWalk {
@@ -71,12 +86,14 @@ class ChangeWalk {
   readonly #source: BackupSource;
   readonly #page: PageWriter;
   readonly #interval: Interval;
+  readonly #changed: ChangedRecords;
   /** The namespace that each database had at the start of the interval, and after each swap within it. */
   readonly #numberings: readonly { readonly since: Timestamp; readonly namespaces: readonly Namespace[] }[];
 
-  constructor(source: BackupSource, page: PageWriter, { after, upTo }: Interval) {
+  constructor(source: BackupSource, page: PageWriter, { after, upTo }: Interval, changed: ChangedRecords) {
     this.#source = source;
     this.#page = page;
+    this.#changed = changed;
     this.#interval = { after, upTo };
     const { databases } = source.state;
     const swaps = databases.swaps.map(({ timestamp }) => timestamp).filter((at) => at > after && at <= upTo);
@@ -101,7 +118,9 @@ class ChangeWalk {
   async keys(cursor: ChangeCursor): Promise<ChangeCursor> {
     const { after, upTo } = this.#interval;
     const start = startOf(cursor, cursor.headAt !== 0);
-    const iterator = this.#page.iterateKeys(start, { after, at: upTo, resumeAt: cursor.headAt });
+    const lastSlot = this.#changed.slots.last;
+    const query = { ...this.#page.keysFrom(start, lastSlot), after, at: upTo, resumeAt: cursor.headAt };
+    const iterator = this.#changed.iterateKeys(this.#source, query);
     let rest: Rest | null = null;
     for await (const versions of iterator) {
       for (const version of versions) {
@@ -113,7 +132,7 @@ class ChangeWalk {
         if (subkey !== '' || this.#page.isFull) return { ...rest, slot: name.slot, after: { ...name, subkey } };
       }
     }
-    return { ...NO_REST, ...this.#page.cursorAfter(iterator) };
+    return { ...NO_REST, ...cursorAfter(iterator, lastSlot) };
   }
 
   /** Adds one version of a key, and the subrecords of its run if it is the oldest. Returns what is left of the key. */
@@ -165,7 +184,11 @@ class ChangeWalk {
     const range = partsFrom(head, run.decoded, from);
     // The range after a finished page starts exactly at the key of the next one, of which all versions are wanted.
     const resumeAt = from.subkeyAt === 0 ? run.upTo : from.subkeyAt;
-    const iterator = this.#page.iterate({ range, after: run.after, at: run.upTo, resumeAt });
+    const { snapshot } = this.#source;
+    const query = { range, after: run.after, at: run.upTo, resumeAt, budget: this.#page.budget };
+    const iterator = run.isBegun
+      ? new MvccIterator(snapshot, query)
+      : this.#changed.iterateSubrecords(snapshot, query, subrecordCountOf(run.decoded));
     for await (const versions of iterator) {
       for (const version of versions) {
         const subkey = subkeyOf(version.key);
@@ -202,6 +225,10 @@ function subkeyOf(recordKey: Uint8Array): string {
 function positionOf(decoded: DecodedKey): string | null {
   if (decoded.value === undefined) return pagesIdOf(decoded);
   return decoded.value instanceof LargeCollection ? decoded.value.id : null;
+}
+
+function subrecordCountOf({ value, pageCount }: DecodedKey): number {
+  return value instanceof LargeCollection ? value.count : pageCount;
 }
 
 /** True for a page that belonged to a longer value, which was flushed. */

@@ -1,6 +1,6 @@
 /** Collects the entries for one page of a backup (walk.ts) or of the archive (change-walk.ts), within its limits. */
 import { ByteWriter } from '../../../base/bytes.ts';
-import type { Timestamp } from '../../../base/ids.ts';
+import type { Slot, Timestamp } from '../../../base/ids.ts';
 import { fail, tryAgain } from '../../../resp/errors.ts';
 import {
   afterRecord,
@@ -12,7 +12,7 @@ import {
   slotOfRecord,
   slotStart,
 } from '../../../storage/data/keys.ts';
-import { type Budget, isSpent, MvccIterator, type Query } from '../../../storage/data/mvcc-iterator.ts';
+import { type Budget, isSpent, type Query, type VersionPages } from '../../../storage/data/mvcc-iterator.ts';
 import { selectKeys } from '../../../storage/data/selectors.ts';
 import { HistoryGone } from '../../../storage/data/versions.ts';
 import { type Namespace, SEQUENCE_NAMESPACE } from '../../../values/value.ts';
@@ -35,8 +35,8 @@ export interface BackupSource extends PastSource {
 
 export class PageWriter {
   readonly entries = new ByteWriter();
-  readonly #budget: Budget = { entries: ENTRIES_PER_PAGE, bytes: READ_BYTES_PER_PAGE };
-  readonly #source: BackupSource;
+  /** All iterators of the page share it. */
+  readonly budget: Budget = { entries: ENTRIES_PER_PAGE, bytes: READ_BYTES_PER_PAGE };
 
   /**
    * Throws ReplyError unless the partition has the slot of the cursor, and HistoryGone unless it has the history from
@@ -46,37 +46,27 @@ export class PageWriter {
     const { snapshot, slots } = source;
     if (slot < slots.first || slot > slots.last) fail(tryAgain('the partition was split'));
     if (oldest < snapshot.historyFloor) throw new HistoryGone(oldest, snapshot.historyFloor);
-    this.#source = source;
   }
 
   get isFull(): boolean {
-    return this.entries.length >= BYTES_PER_PAGE || isSpent(this.#budget);
+    return this.entries.length >= BYTES_PER_PAGE || isSpent(this.budget);
   }
 
   add({ slot, namespace, key, subkey }: EntryName, body: Uint8Array): void {
     writeEntry(this.entries, { slot, namespace, key, subkey, body });
   }
 
-  /** An iterator whose reads count towards the limits of the page. */
-  iterate(query: Query): MvccIterator {
-    return new MvccIterator(this.#source.snapshot, { ...query, budget: this.#budget });
+  /** The query for the keys that a backup takes, from `start` to the end of `lastSlot`. */
+  keysFrom(start: Uint8Array, lastSlot: Slot): Required<Pick<Query, 'range' | 'select' | 'budget'>> {
+    return { range: { start, end: keysEnd(lastSlot) }, select: selectBackupKeys, budget: this.budget };
   }
+}
 
-  /** The same for the keys that a backup takes, from `start` to the end of the partition. */
-  iterateKeys(start: Uint8Array, query: Pick<Query, 'at' | 'after' | 'resumeAt'>): MvccIterator {
-    return this.iterate({
-      ...query,
-      range: { start, end: keysEnd(this.#source.slots.last) },
-      select: selectBackupKeys,
-    });
-  }
-
-  /** Where to continue after an iterator of `iterateKeys` has ended. */
-  cursorAfter({ cursor }: MvccIterator): BackupCursor {
-    if (cursor === null) return { slot: this.#source.slots.last + 1, after: null };
-    const slot = slotOfRecord(cursor.next);
-    return slot > slotOfRecord(cursor.last) ? { slot, after: null } : { slot, after: nameOf(cursor.last) };
-  }
+/** Where to continue after an iterator over `keysFrom` has ended. */
+export function cursorAfter({ cursor }: VersionPages, lastSlot: Slot): BackupCursor {
+  if (cursor === null) return { slot: lastSlot + 1, after: null };
+  const slot = slotOfRecord(cursor.next);
+  return slot > slotOfRecord(cursor.last) ? { slot, after: null } : { slot, after: nameOf(cursor.last) };
 }
 
 function selectBackupKeys(recordKey: Uint8Array): Uint8Array | null {

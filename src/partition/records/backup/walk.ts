@@ -14,7 +14,7 @@ import {
   encodeElementKey,
   METADATA_SLOT,
 } from '../../../storage/data/keys.ts';
-import type { Version } from '../../../storage/data/mvcc-iterator.ts';
+import { MvccIterator, type Version } from '../../../storage/data/mvcc-iterator.ts';
 import { decodeKeyRecord } from '../../../values/codec.ts';
 import { hasFieldExpired } from '../../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
@@ -24,7 +24,7 @@ import { flushedAsOf, mustHaveSubrecords } from '../past-source.ts';
 import { elementOf, headOf, pieceOf } from './contents.ts';
 import { BACKUP_CURSOR, type BackupCursor, type BackupPage, type BackupRequest } from './cursor.ts';
 import { type Content, type EntryName, encodeContent } from './entries.ts';
-import { type BackupSource, nameOf, namespacesAt, PageWriter, startOf } from './page-writer.ts';
+import { type BackupSource, cursorAfter, nameOf, namespacesAt, PageWriter, startOf } from './page-writer.ts';
 
 /** Rejects with HistoryGone, or with ReplyError if the cursor lies in another partition. */
 export async function readBackupPage(source: BackupSource, { at, cursor }: BackupRequest): Promise<BackupPage> {
@@ -52,7 +52,8 @@ class BackupWalk {
   async keys(cursor: BackupCursor): Promise<BackupCursor> {
     const lastSubkey = cursor.after?.subkey ?? '';
     const start = startOf(cursor, lastSubkey !== '');
-    const iterator = this.#page.iterateKeys(start, { at: this.#at });
+    const { snapshot, slots } = this.#source;
+    const iterator = new MvccIterator(snapshot, { ...this.#page.keysFrom(start, slots.last), at: this.#at });
     for await (const versions of iterator) {
       for (const version of versions) {
         const name = nameOf(version.key);
@@ -63,7 +64,7 @@ class BackupWalk {
         if (subkey !== '' || this.#page.isFull) return { slot: name.slot, after: { ...name, subkey } };
       }
     }
-    return this.#page.cursorAfter(iterator);
+    return cursorAfter(iterator, slots.last);
   }
 
   /** Adds the key, or what follows the subkey of `name`. Returns the last subkey if more may follow, otherwise ''. */
@@ -100,7 +101,8 @@ class BackupWalk {
     // The element without a name only records which key owns the others, so it is always skipped.
     const start = afterRecord(encodeElementKey(name.slot, collection.id, name.subkey));
     const range = { start, end: elementRange(name.slot, collection.id).end };
-    const iterator = this.#page.iterate({ range, at: this.#at, expectedCount: collection.count + 1 });
+    const query = { range, at: this.#at, expectedCount: collection.count + 1, budget: this.#page.budget };
+    const iterator = new MvccIterator(this.#source.snapshot, query);
     for await (const versions of iterator) {
       for (const { key, payload } of versions) {
         const subkey = elementNameOf(key);
