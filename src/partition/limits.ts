@@ -162,11 +162,9 @@ export const LOAD_ROUNDS_MAX = 1_000;
 export const HISTORY_BYTES_MAX = 64 * 1024 * 1024;
 /** Scan positions remembered so that SCAN resumes in O(1). */
 export const SCAN_CURSORS_MAX = 4_096;
-/** Lists of keys that a leader keeps for scans (leader/key-lists.ts), and the keys in one of them. */
-export const KEY_LISTS_MAX = 32;
-export const KEY_LIST_KEYS_MAX = 4_096;
-/** Memory of these lists, for all slots together. */
-export const KEY_LISTS_BYTES_MAX = 8 * 1024 * 1024;
+/** Lists of names that a node keeps between the pages of scans (records/indexed-names.ts), and their memory. */
+export const NAME_LISTS_MAX = 32;
+export const NAME_LISTS_BYTES_MAX = 8 * 1024 * 1024;
 /**
  * The ledger of repeated requests is kept for this time after the last repetition, and at most for this time after it
  * was built, in ms. It grows with every write, while a new one holds only answers that may still be requested.

@@ -45,21 +45,6 @@ describe('the table of keys', () => {
     }
   });
 
-  it('visits each key that stays in a walk in steps, while it grows or shrinks', () => {
-    for (const isGrowing of [true, false]) {
-      const { table, keys } = filled(6_000);
-      const missed = new Set(keys.splice(0, 100));
-      const steps = table.walk((key) => missed.delete(key));
-      assert.equal(steps.next().done, false);
-      for (const key of keys) {
-        if (isGrowing) table.add(new ResidentKey(0, `more:${key.key}`));
-        else table.remove(key);
-      }
-      Array.from(steps);
-      assert.equal(missed.size, 0);
-    }
-  });
-
   it('is walked from one end to the other, and again', () => {
     const { table, keys } = filled(3_000);
     for (let round = 0; round < 2; round++) {

@@ -956,6 +956,8 @@ describe('leader state', () => {
 
   it('a script that asks for other keys when it runs again gets a page of those', async () => {
     const leader = await TestLeader.create();
+    // Without the index, each page suspends the script.
+    leader.data.indexes.read = () => null;
     await leader.ask('MSET', 'a', '1', 'b', '1', 'switch', '1');
     leader.submitOwn('keys', (view) => {
       const filter = view.find(0, 'switch') === undefined ? 'a' : 'b';

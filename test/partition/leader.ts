@@ -29,6 +29,7 @@ import { RecordReader } from '../../src/partition/records/record-reader.ts';
 import type { RequestLedger } from '../../src/partition/records/request-ledger.ts';
 import { Scanner } from '../../src/partition/records/scanner.ts';
 import { INDEXES } from '../../src/partition/records/index-table.ts';
+import { IndexedNames } from '../../src/partition/records/indexed-names.ts';
 import { Applier } from '../../src/partition/replica/applier.ts';
 import { ApplyPace } from '../../src/partition/replica/apply-pace.ts';
 import { WallTime } from '../../src/partition/wall-time.ts';
@@ -197,7 +198,11 @@ export class TestLeader implements LeaderHost {
       endOfTick: soon,
     };
     this.reader = new RecordReader(data, { process: new MemoryProcess(), timers }, (key) => this.slotOf(key));
-    this.scanner = new Scanner(data, SLOTS, SLOTS.last);
+    this.scanner = new Scanner(data, SLOTS, SLOTS.last, {
+      names: new IndexedNames(data.indexes),
+      reader: this.reader,
+      timers,
+    });
     this.time = new PartitionTime(this.clock);
     this.time.anchor();
     this.wallTime = new WallTime(this.clock, this.time);

@@ -41,9 +41,16 @@ async function scanAll(leader: TestLeader, count: number, between: () => Promise
   throw new Error('the scan does not end');
 }
 
+/** A leader whose index is not complete, so that it walks the slots. indexed-scans.slow.test.ts has the rest. */
+async function createLeader(): Promise<TestLeader> {
+  const leader = await TestLeader.create();
+  leader.data.indexes.read = () => null;
+  return leader;
+}
+
 describe('scanner', () => {
   it('finds every key once nothing changes, whatever the page size', async () => {
-    const leader = await TestLeader.create();
+    const leader = await createLeader();
     const keys = Array.from({ length: 25 }, (_, i) => `k${i}`);
     for (const key of keys) await leader.ask('SET', key, 'v');
     for (const count of [1, 2, 7, 100]) {
@@ -59,7 +66,7 @@ describe('scanner', () => {
         fc.array(fc.tuple(fc.boolean(), fc.nat(9)), { maxLength: 20 }),
         fc.boolean(),
         async (count, changes, areEvicted) => {
-          const leader = await TestLeader.create();
+          const leader = await createLeader();
           const stable = Array.from({ length: 8 }, (_, i) => `{x}s${i}`);
           for (const key of stable) await leader.ask('SET', key, 'v');
           for (let i = 0; i < 10; i += 2) await leader.ask('SET', `{x}v${i}`, 'v');
@@ -80,7 +87,7 @@ describe('scanner', () => {
   });
 
   it('is right at the time of its answer, though the data store lags and is read in the background', async () => {
-    const leader = await TestLeader.create();
+    const leader = await createLeader();
     for (const key of ['a', 'b', 'c']) await leader.ask('SET', key, 'v');
     leader.begin();
     leader.submit('keys', ['KEYS', '*'], { sessionOrder: 1 });
@@ -102,7 +109,7 @@ describe('scanner', () => {
   });
 
   it('shows no expired key, and none from before a flush', async () => {
-    const leader = await TestLeader.create();
+    const leader = await createLeader();
     await leader.ask('SET', 'before', 'v');
     await leader.ask('FLUSHDB');
     await leader.ask('SET', 'after', 'v');
@@ -115,7 +122,7 @@ describe('scanner', () => {
   });
 
   it('keeps to types and databases', async () => {
-    const leader = await TestLeader.create();
+    const leader = await createLeader();
     await leader.ask('SET', 'k', 'v');
     await leader.ask('KAHUNA.LOCK', 'ACQUIRE', 'r', 'o', 'PX', '1000');
     await leader.ask('KAHUNA.SEQ', 'CREATE', 's');
@@ -127,7 +134,7 @@ describe('scanner', () => {
   });
 
   it('counts only keys of the database, not locks, nor the pages of a long value', async () => {
-    const leader = await TestLeader.create();
+    const leader = await createLeader();
     for (let i = 0; i < 500; i++) await leader.ask('KAHUNA.LOCK', 'ACQUIRE', `r${i}`, 'o', 'PX', '1000');
     await leader.ask('SET', 'long', 'x'.repeat(4_000_000));
     for (const key of ['a', 'b', 'c']) await leader.ask('SET', key, 'v');
@@ -153,7 +160,7 @@ describe('scanner', () => {
     ],
   ] as const) {
     it(`skips ${what} instead of reading them`, async () => {
-      const leader = await TestLeader.create();
+      const leader = await createLeader();
       if (what === 'older versions') leader.data.setHistory({ retentionMs: 60_000, heldFloor: 0, versionsMax: 0 });
       for (const argv of [...fill, ['SET', '{x}b', 'v'], ['SET', `{${tagOfSlot(16_383)}}c`, 'v']]) {
         leader.submit('fill', argv);
@@ -181,7 +188,7 @@ describe('scanner', () => {
   }
 
   it('ends, and finds the remaining keys, from an unknown cursor', async () => {
-    const leader = await TestLeader.create();
+    const leader = await createLeader();
     for (let i = 0; i < 10; i++) await leader.ask('SET', `{x}${i}`, 'v');
     const { cursor, keys } = page(await leader.ask('SCAN', '0', 'COUNT', '4'));
     // Another leader has no table of cursors; here the key at the cursor is gone as well.
@@ -214,7 +221,7 @@ describe('scanner', () => {
   });
 
   it('reads a page once for a transaction that asks for it repeatedly, and corrects it each time', async () => {
-    const leader = await TestLeader.create();
+    const leader = await createLeader();
     await leader.ask('SET', '{x}a', 'v');
     const { scanner } = leader;
     let readCount = 0;
@@ -229,7 +236,7 @@ describe('scanner', () => {
   });
 
   it('gives cursors that a client may keep as floating-point numbers, as node-redis 4 does', async () => {
-    const leader = await TestLeader.create();
+    const leader = await createLeader();
     const lastSlot = 16_383;
     for (let i = 0; i < 40; i++) await leader.ask('SET', `{${tagOfSlot(lastSlot)}}${i}`, 'v');
     const found: string[] = [];
@@ -244,7 +251,7 @@ describe('scanner', () => {
   });
 
   it('answers a forged cursor', async () => {
-    const leader = await TestLeader.create();
+    const leader = await createLeader();
     await leader.ask('SET', 'k', 'v');
     for (const cursor of ['1', '18446744073709551615', '9999999999999999999', '123456789012345678']) {
       assert.match(await leader.ask('SCAN', cursor), /^\*2 /);

@@ -3,7 +3,7 @@ import { timestampFromMs } from '../../base/hlc.ts';
 import { EPHEMERAL_GROUP } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Platform } from '../../base/platform.ts';
-import { EXPIRY_INDEX } from '../../partition/records/expiry-index.ts';
+import { INDEXES } from '../../partition/records/index-table.ts';
 import { emptyPartitionState, encodePartitionState } from '../../partition/records/partition-state.ts';
 import { SPLIT_OFF_AT } from '../../partition/records/splits.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
@@ -69,7 +69,7 @@ export class EphemeralReplica {
       directory: 'data',
       log: log.child({ class: 'ephemeral' }),
       eventLoop: platform,
-      indexes: { definitions: [EXPIRY_INDEX], timers: platform.timers, journalBytesMax: JOURNAL_BYTES_MAX },
+      indexes: { definitions: INDEXES, timers: platform.timers, journalBytesMax: JOURNAL_BYTES_MAX },
     });
     if (this.#isClosed) return;
     const storage = new StorageClass({

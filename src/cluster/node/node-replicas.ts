@@ -4,6 +4,7 @@ import { slotOfKey } from '../../base/slots.ts';
 import type { EphemeralView } from '../../commands/framework/view.ts';
 import { WrongPartition } from '../../partition/evaluate/evaluation-interrupts.ts';
 import { LOG_FILES_PER_MEMORY } from '../../partition/limits.ts';
+import { IndexedNames } from '../../partition/records/indexed-names.ts';
 import { RecordReader } from '../../partition/records/record-reader.ts';
 import { Scanner } from '../../partition/records/scanner.ts';
 import { hasSlot, type SlotSpan } from '../../partition/records/slot-spans.ts';
@@ -12,6 +13,7 @@ import { Replica } from '../../partition/replica/replica.ts';
 import type { StorageClass } from '../../partition/replica/storage-class.ts';
 import type { FirstTimeout } from '../../raft/types.ts';
 import { METADATA_SLOT } from '../../storage/data/keys.ts';
+import type { DataStore } from '../../storage/data/types.ts';
 import type { LogCheckpoint, RecoveredGroup } from '../../storage/log/types.ts';
 import type { EarlyPreVote } from '../members/early-pre-vote.ts';
 import type { InheritedState } from './inherited-state.ts';
@@ -55,6 +57,8 @@ export class NodeReplicas {
   /** Groups that have begun, or begun again, and are not open yet. */
   readonly #begun = new Map<GroupId, InheritedState>();
   /** Number of the groups that have a replica here. */
+  /** The replicas of a store share its lists of names. */
+  readonly #names = new WeakMap<DataStore, IndexedNames>();
   #placementCount = 1;
   readonly #removal: ReplicaRemoval;
   /** Groups that are opened when the current list is known; see `#mayHaveSpread`. */
@@ -245,14 +249,21 @@ export class NodeReplicas {
     });
     const slots = { ...(stored.applied.state.slots ?? (hasLog ? topology.firstSpan(group) : undefined) ?? placed) };
     const slotOf = isMetadata ? (): Slot => METADATA_SLOT : slotWithin(slots);
+    const reader = new RecordReader(data, platform, slotOf);
+    const names = this.#names.get(data) ?? new IndexedNames(data.indexes);
+    this.#names.set(data, names);
     return new Replica(
       host,
       {
         group,
         core: stored.core,
         slots,
-        reader: new RecordReader(data, platform, slotOf),
-        scanner: new Scanner(data, slots, isMetadata ? METADATA_SLOT : SLOT_COUNT - 1),
+        reader,
+        scanner: new Scanner(data, slots, isMetadata ? METADATA_SLOT : SLOT_COUNT - 1, {
+          names,
+          reader,
+          timers: platform.timers,
+        }),
         slotOf,
         ...replicaSettings(this.#options),
         logFileBytes: LOG_FILES_PER_MEMORY * values['log-memory-size'] * this.#placementCount,

@@ -9,7 +9,6 @@
  * same length above 16,383 characters the same hash.
  */
 import { assert } from '../../base/assert.ts';
-import type { InSteps } from '../../base/in-steps.ts';
 import { hashOfName } from '../../base/name-hash.ts';
 import type { ResidentKey } from './resident-key.ts';
 
@@ -97,20 +96,6 @@ export class KeyTable {
   *values(): Generator<ResidentKey, void> {
     for (let bucket = 0; bucket < this.#bucketCount; bucket++) {
       for (let at = this.#head(bucket); at !== undefined; at = at.next) yield at;
-    }
-  }
-
-  /**
-   * Visits all keys in steps, between which the table may change. A key that stays is visited at least once, because
-   * the walk goes through the low bits of the hashes, and not through the buckets.
-   */
-  *walk(visit: (resident: ResidentKey) => void): InSteps<void> {
-    const period = (this.#mask >>> 1) + 1;
-    for (let low = 0; low < period; low++) {
-      for (let bucket = this.#bucketOf(low); bucket < this.#bucketCount; bucket += period) {
-        for (let at = this.#head(bucket); at !== undefined; at = at.next) visit(at);
-      }
-      if ((low & SEGMENT_MASK) === SEGMENT_MASK) yield;
     }
   }
 

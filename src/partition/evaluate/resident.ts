@@ -13,7 +13,6 @@
  *   elements are charged when their load ends.
  */
 import type { LogIndex, Timestamp } from '../../base/ids.ts';
-import type { InSteps } from '../../base/in-steps.ts';
 import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { residentBytes } from '../../values/memory.ts';
 import { NAMESPACE_COUNT, type Namespace, TRANSACTION_NAMESPACE } from '../../values/value.ts';
@@ -153,11 +152,6 @@ export class ResidentTable {
 
   keysOf(namespace: Namespace): IterableIterator<ResidentKey> {
     return this.#namespaceOf(namespace).keys.values();
-  }
-
-  /** See KeyTable.walk. After a flush, the walk continues among the flushed keys. */
-  walk(namespace: Namespace, visit: (resident: ResidentKey) => void): InSteps<void> {
-    return this.#namespaceOf(namespace).keys.walk(visit);
   }
 
   /** Removes all keys of a namespace, for a flush; `restore` undoes it. O(1). */

@@ -1,7 +1,7 @@
 /**
- * Pages of the keys of a partition, for evaluations. A page comes from a list in memory (key-lists.ts), or is read
- * while the evaluation is suspended (read-results.ts). It is corrected by all changes that it may lack, committed or
- * not, so it is exact at the time of the evaluation.
+ * Pages of the keys of a partition, for evaluations. A page is read at once if that is cheap, and otherwise while the
+ * evaluation is suspended (read-results.ts). It is corrected by all changes that it may lack, committed or not, so it
+ * is exact at the time of the evaluation.
  *
  * Invariant: a change is remembered until LevelDB holds it and no page is older than it.
  */
@@ -14,12 +14,12 @@ import type { EvaluationView } from '../evaluate/evaluation-view.ts';
 import type { ReadResults } from '../evaluate/read-results.ts';
 import type { ResidentKey } from '../evaluate/resident-key.ts';
 import { liveKeys, nameOfScan, type ScannedRange } from '../records/scanner.ts';
-import { KeyLists } from './key-lists.ts';
 import type { LeaderHost } from './leader-host.ts';
-import type { Scheduler } from './scheduler.ts';
 
 /** Number of keys among which RANDOMKEY chooses. */
 const RANDOM_PAGE_KEYS = 64;
+/** On a slow disk, a page ends after this share of the command timeout, so that a scan still makes progress. */
+const TIMEOUT_SHARE = 1 / 4;
 
 /** A page, read when LevelDB held the entry at `appliedIndex` or a later one. */
 interface Page extends ScannedRange {
@@ -35,22 +35,19 @@ interface Touched {
 interface JobScansParts {
   readonly view: EvaluationView;
   readonly results: ReadResults;
-  readonly scheduler: Scheduler;
 }
 
 export class JobScans {
   readonly #host: LeaderHost;
   readonly #view: EvaluationView;
   readonly #results: ReadResults;
-  readonly #lists: KeyLists;
   #touchedInBatch: ResidentKey[] = [];
   #touched: Touched[] = [];
 
-  constructor(host: LeaderHost, { view, results, scheduler }: JobScansParts) {
+  constructor(host: LeaderHost, { view, results }: JobScansParts) {
     this.#host = host;
     this.#view = view;
     this.#results = results;
-    this.#lists = new KeyLists(host, { view, scheduler, unapplied: () => this.#touchedAfter(host.appliedIndex) });
   }
 
   /** RANDOMKEY: chooses from one page of keys, which begins at a random position unless it has all keys. */
@@ -82,9 +79,9 @@ export class JobScans {
 
   /** A page with all changes since it was read. Throws Suspend. */
   page(request: ScanRequest, nowMs: number): ScanPage {
-    const { range, missed } = this.#uncorrected(request);
+    const range = this.#uncorrected(request);
     const changed = new Set<string>();
-    for (const list of [missed, this.#view.changes.touched]) {
+    for (const list of [this.#touchedAfter(range.appliedIndex), this.#view.changes.touched]) {
       for (const resident of list) if (resident.namespace === request.namespace) changed.add(resident.key);
     }
     const flushedAt = this.#view.namespaces.flushedAt(request.namespace);
@@ -92,7 +89,7 @@ export class JobScans {
       (key) => !changed.has(key) && request.matches(key),
     );
     for (const key of changed) {
-      if (!isWithin(encodeRecordKey(this.#host.slotOf(key), request.namespace, key), range) || !request.matches(key))
+      if (!request.matches(key) || !isWithin(encodeRecordKey(this.#host.slotOf(key), request.namespace, key), range))
         continue;
       const present = this.#view.peek(request.namespace, key);
       if (present === undefined) continue;
@@ -101,15 +98,23 @@ export class JobScans {
     return { keys, next: range.next };
   }
 
-  /** A page, and the keys that earlier evaluations have changed since it was read. */
-  #uncorrected(request: ScanRequest): { readonly range: ScannedRange; readonly missed: readonly ResidentKey[] } {
-    const listed = this.#lists.pageAtOnce(request);
-    if (listed !== undefined) return { range: listed, missed: [] };
-    const range = this.#results.result<Page>(nameOfScan(request), async () => {
-      const { appliedIndex } = this.#host;
-      return { ...(await this.#lists.read(request)), appliedIndex };
-    });
-    return { range, missed: this.#touchedAfter(range.appliedIndex) };
+  #uncorrected(request: ScanRequest): Page {
+    const name = nameOfScan(request);
+    const { namespaces } = this.#view;
+    const keyCount = namespaces.keyCount(request.namespace);
+    const options = { keyCount, flushedAt: namespaces.flushedAt(request.namespace) };
+    const range = this.#results.has(name) ? undefined : this.#host.scanner.scanAtOnce(request, options);
+    if (range !== undefined) return { ...range, appliedIndex: this.#host.appliedIndex };
+    return this.#results.result<Page>(name, () => this.#read(request, keyCount));
+  }
+
+  async #read(request: ScanRequest, keyCount: number): Promise<Page> {
+    const { scanner, appliedIndex, appliedState, clock, commandTimeoutMs } = this.#host;
+    // The page may serve several evaluations, so it must not depend on a flush that can be undone.
+    const flushedAt = appliedState.flushedAt[request.namespace] ?? 0;
+    const lateMs = clock.monotonicMs() + commandTimeoutMs * TIMEOUT_SHARE;
+    const isLate = (): boolean => clock.monotonicMs() >= lateMs;
+    return { ...(await scanner.scan(request, { flushedAt, keyCount, isLate })), appliedIndex };
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -118,7 +123,6 @@ export class JobScans {
   /** An evaluation whose changes are kept has changed the key. */
   touched(resident: ResidentKey): void {
     this.#touchedInBatch.push(resident);
-    this.#lists.touched(resident);
   }
 
   #touchedAfter(index: LogIndex): readonly ResidentKey[] {
@@ -137,7 +141,6 @@ export class JobScans {
     let count = 0;
     while (count < this.#touched.length && (this.#touched[count] as Touched).index <= floor) count++;
     if (count > 0) this.#touched.splice(0, count);
-    this.#lists.dropUnused();
   }
 
   clear(): void {

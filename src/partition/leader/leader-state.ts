@@ -80,7 +80,7 @@ export class LeaderState implements EvaluationContext {
     const waitTable = new WaitTable(host, { time, scheduler, answers });
     const view = new EvaluationView(this, host.budget);
     const results = new ReadResults(host);
-    const scans = new JobScans(host, { view, results, scheduler });
+    const scans = new JobScans(host, { view, results });
     const past = new HistoryReads(host, view, results);
     // The deletion of expired keys may have waited for the transaction.
     const onRelease = (): void => {

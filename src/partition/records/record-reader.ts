@@ -116,6 +116,11 @@ export class RecordReader {
     return this.#get(recordKey)?.timestamp;
   }
 
+  /** The newest version of a record. */
+  readRecord(recordKey: Uint8Array): OpenedRecord | undefined {
+    return this.#get(recordKey);
+  }
+
   /** Answers that came with a snapshot and may still be requested. */
   carriedAnswers(group: GroupId): readonly RecordedAnswer[] {
     try {

@@ -1,9 +1,8 @@
 /** What scans and the sweeper need to know about a record: whose it is, and when it expires. */
 import type { Slot, Timestamp } from '../../base/ids.ts';
-import type { KeyObject } from '../../commands/framework/view.ts';
 import { decodeRecordKey, isElement } from '../../storage/data/keys.ts';
 import type { Version } from '../../storage/data/mvcc-iterator.ts';
-import { decodeKeyRecord, isCollection, typeOf } from '../../values/codec.ts';
+import { decodeKeyRecord, isCollection } from '../../values/codec.ts';
 import { earlierOf, fieldExpiryOf } from '../../values/collections/field-ttl.ts';
 import { type Namespace, VALUE_TYPES } from '../../values/value.ts';
 import { elementPayload } from './subrecords.ts';
@@ -26,18 +25,6 @@ export interface ScannedRecord extends ScannedKey {
    * never.
    */
   readonly dueAtMs: number;
-}
-
-/** What the record of a key in memory says, or will say once it is written. */
-export function scannedKey({
-  key,
-  value,
-  expiresAtMs,
-  version,
-}: Pick<KeyObject, 'value' | 'expiresAtMs' | 'version'> & { readonly key: string }): ScannedKey {
-  const lastFieldExpiryMs = isCollection(value) ? value.lastFieldExpiryMs : 0;
-  const type = VALUE_TYPES[typeOf(value)];
-  return { key, type, expiresAtMs: earlierOf(expiresAtMs, lastFieldExpiryMs), timestamp: version };
 }
 
 /**

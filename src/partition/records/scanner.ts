@@ -9,8 +9,9 @@
  * are the same in each of these states, so the reads of a page need no common snapshot. The leader keeps the lists of
  * changed keys for as long as a scan needs them. A scan as of a timestamp needs no correction.
  *
- * Only keys that begin with the literal prefix of the pattern count towards the size of a page. If that prefix has a
- * hash tag, only its slot is read.
+ * Only keys that begin with the literal prefix of the pattern count towards the size of a page. If they are few, the
+ * index names them (indexed-names.ts), and point reads fetch their records; a short page then needs no asynchronous
+ * read. Otherwise the slots are walked, or only one slot if the prefix has a hash tag.
  *
  * Cursors are numbers of 53 bits, because some clients read them as floating-point numbers: slot * 2^39 + a hash of 39
  * bits of the last key. The hash finds the position in the order of keys within the slot: usually in a small table of
@@ -20,7 +21,8 @@
 import { crc32 } from '../../base/checksum.ts';
 import { msOfTimestamp } from '../../base/hlc.ts';
 import { SLOT_COUNT, type Slot, type Timestamp } from '../../base/ids.ts';
-import type { Random } from '../../base/platform.ts';
+import type { InSteps } from '../../base/in-steps.ts';
+import type { Random, Timers } from '../../base/platform.ts';
 import { slotOfPrefix } from '../../base/slots.ts';
 import type { ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import { prefixOfGlob } from '../../resp/glob.ts';
@@ -42,7 +44,9 @@ import { chunksOf } from '../../storage/data/snapshot.ts';
 import type { RecordRange, RecordSource } from '../../storage/data/types.ts';
 import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { SCAN_CURSORS_MAX } from '../limits.ts';
+import { firstNameFrom, type IndexedNames, LISTED_NAMES_MAX } from './indexed-names.ts';
 import { flushedAsOf, type PastSource } from './past-source.ts';
+import type { RecordReader } from './record-reader.ts';
 import { type ScannedKey, scannedRecord } from './scanned-record.ts';
 import type { SlotSpan } from './slot-spans.ts';
 
@@ -57,6 +61,8 @@ const KEYS_PER_BUDGET = 1_000;
 const SHARE_MIN = 1 / 32;
 /** Clients expect a small database in one page, so such a page gets this many budgets. */
 const WHOLE_BUDGETS = 32;
+/** Point reads between two ticks of the event loop. */
+const READS_PER_STEP = 512;
 
 /** The matching keys that are stored in a range of record keys, dead ones included. */
 export interface ScannedRange extends RecordRange {
@@ -67,10 +73,17 @@ export interface ScannedRange extends RecordRange {
 interface ScanOptions {
   /** Records up to this timestamp are dead, and do not count as keys of the page. */
   readonly flushedAt?: Timestamp;
-  /** True if all keys of the namespace fit into the page. */
-  readonly isWhole?: boolean;
+  /** The number of keys that the namespace has in this partition. Default: unknown. */
+  readonly keyCount?: number;
   /** True once a page must end. It is ignored if the request is for all keys. */
   readonly isLate?: () => boolean;
+}
+
+/** What a scanner needs to use the index of names. */
+interface IndexAccess {
+  readonly names: IndexedNames;
+  readonly reader: Pick<RecordReader, 'readRecord'>;
+  readonly timers: Pick<Timers, 'endOfTick'>;
 }
 
 export class Scanner {
@@ -78,28 +91,49 @@ export class Scanner {
   readonly #slots: SlotSpan;
   /** Greatest slot of all partitions, where the scan of the whole keyspace ends. */
   readonly #endSlot: Slot;
+  readonly #index: IndexAccess | undefined;
   /** Recent cursors, each with its record key, oldest first. */
   readonly #cursorKeys = new Map<bigint, Uint8Array>();
 
   /** The slots may change at any time. */
-  constructor(data: RecordSource, slots: SlotSpan, endSlot: Slot) {
+  constructor(data: RecordSource, slots: SlotSpan, endSlot: Slot, index?: IndexAccess) {
     this.#data = data;
     this.#slots = slots;
     this.#endSlot = endSlot;
+    this.#index = index;
   }
 
   /** A page of the newest keys. It has the size that was asked for, as KEYS requires, unless few records are keys. */
-  scan(request: ScanRequest, { flushedAt = 0, isWhole = false, isLate }: ScanOptions = {}): Promise<ScannedRange> {
+  async scan(request: ScanRequest, options: ScanOptions = {}): Promise<ScannedRange> {
+    const { flushedAt = 0, isLate } = options;
+    const start = await this.#startOf(this.#data, request.cursor);
+    const steps = this.#indexedPage(request, start, options);
+    let step = steps.next();
+    for (; step.done !== true; step = steps.next())
+      await new Promise<void>((resolve) => this.#index?.timers.endOfTick(resolve));
+    if (step.value !== undefined) return step.value;
+    const isWhole = fitsOnePage(request, options);
     const budget = budgetOf(Math.max(request.count / KEYS_PER_BUDGET, this.#share * (isWhole ? WHOLE_BUDGETS : 1)));
     const isTimed = isLate !== undefined && Number.isFinite(request.count);
-    return this.#read(this.#data, request, { deadUpTo: flushedAt, budget: isTimed ? { ...budget, isLate } : budget });
+    const query = { start, deadUpTo: flushedAt, budget: isTimed ? { ...budget, isLate } : budget };
+    return this.#walk(this.#data, request, query);
+  }
+
+  /** As `scan`; undefined unless a few point reads are enough. */
+  scanAtOnce(request: ScanRequest, options: ScanOptions): ScannedRange | undefined {
+    const start = this.#knownStartOf(request.cursor);
+    if (start === undefined) return undefined;
+    if (options.keyCount === 0) return { keys: [], ...this.#extentOf(request, start, null) };
+    const step = this.#indexedPage(request, start, options).next();
+    return step.done === true ? step.value : undefined;
   }
 
   /** A page of the keys that existed at a timestamp. Rejects with HistoryGone. */
   async scanAt({ snapshot, state }: PastSource, request: ScanRequest, at: Timestamp): Promise<ScanPage> {
     const flushedAt = flushedAsOf(state, request.namespace, at);
     const budget = budgetOf(this.#share);
-    const range = await this.#read(snapshot, request, { at, deadUpTo: flushedAt, budget });
+    const start = await this.#startOf(snapshot, request.cursor);
+    const range = await this.#walk(snapshot, request, { start, at, deadUpTo: flushedAt, budget });
     return { keys: liveKeys(range, request, { flushedAt, nowMs: msOfTimestamp(at) }), next: range.next };
   }
 
@@ -113,8 +147,12 @@ export class Scanner {
     return cursor !== 0n && slotOfCursor(cursor) <= this.#slots.last;
   }
 
+  async #startOf(source: RecordSource, cursor: bigint): Promise<Uint8Array> {
+    return this.#knownStartOf(cursor) ?? this.#search(source, cursor);
+  }
+
   /** Where the page of a cursor begins; undefined if that takes a search. */
-  knownStartOf(cursor: bigint): Uint8Array | undefined {
+  #knownStartOf(cursor: bigint): Uint8Array | undefined {
     const { first, last } = this.#slots;
     const { slot, hash } = positionOfCursor(cursor);
     if (cursor === 0n || slot < first) return slotStart(first);
@@ -123,7 +161,7 @@ export class Scanner {
   }
 
   /** The range of a page, and the cursor for the client. `stop` is null if the partition has no further key. */
-  extentOf({ filter }: ScanRequest, start: Uint8Array, stop: Cursor | null): Omit<ScannedRange, 'keys'> {
+  #extentOf({ filter }: ScanRequest, start: Uint8Array, stop: Cursor | null): Omit<ScannedRange, 'keys'> {
     if (stop !== null) return { start, ...this.#endAt(stop) };
     const { last } = this.#slots;
     const onlySlot = slotOfPrefix(prefixOfGlob(filter));
@@ -140,13 +178,45 @@ export class Scanner {
     return Math.max(SHARE_MIN, (this.#slots.last - this.#slots.first + 1) / SLOT_COUNT);
   }
 
-  async #read(
+  /** Undefined if the index does not help. */
+  *#indexedPage(request: ScanRequest, start: Uint8Array, options: ScanOptions): InSteps<ScannedRange | undefined> {
+    const { flushedAt = 0, keyCount = 0, isLate } = options;
+    const prefix = prefixOfGlob(request.filter);
+    // The index has no keys of the metadata group.
+    const isUseless = this.#slots.first >= SLOT_COUNT || (prefix === '' && keyCount > LISTED_NAMES_MAX);
+    if (this.#index === undefined || isUseless) return undefined;
+    const { reader } = this.#index;
+    const names = this.#index.names.of({ namespace: request.namespace, prefix, flushedAt });
+    if (names === null) return undefined;
+    const isTimed = Number.isFinite(request.count);
+    // LevelDB may still have keys that are deleted, and they must not fill the only page.
+    const countMax = fitsOnePage(request, options) ? Number.POSITIVE_INFINITY : request.count;
+    const [first, end] = [firstNameFrom(names, start), firstNameFrom(names, slotEnd(this.#slots.last))];
+    // A long page pauses before its first read, so that `scanAtOnce` wastes none.
+    if (Math.min(end - first, countMax) >= READS_PER_STEP) yield;
+    const keys: ScannedKey[] = [];
+    let last: Uint8Array | null = null;
+    for (let at = first, count = 0; at < end; at++) {
+      if (at > first && (at - first) % READS_PER_STEP === 0) yield;
+      const key = Buffer.from(names[at] ?? '', 'latin1');
+      const record = reader.readRecord(key);
+      if (record === undefined || record.timestamp <= flushedAt) continue;
+      if (last !== null && (count >= countMax || (isTimed && isLate?.() === true)))
+        return { keys, ...this.#extentOf(request, start, { last, next: key }) };
+      count++;
+      last = key;
+      const found = scannedRecord({ key, timestamp: record.timestamp, payload: record.payload });
+      if (request.matches(found.key)) keys.push(found);
+    }
+    return { keys, ...this.#extentOf(request, start, null) };
+  }
+
+  async #walk(
     source: RecordSource,
     request: ScanRequest,
-    query: Pick<Query, 'at' | 'deadUpTo' | 'budget'>,
+    { start, ...query }: Pick<Query, 'at' | 'deadUpTo' | 'budget'> & { readonly start: Uint8Array },
   ): Promise<ScannedRange> {
-    const { namespace, cursor, count, filter } = request;
-    const start = this.knownStartOf(cursor) ?? (await this.#search(source, cursor));
+    const { namespace, count, filter } = request;
     const prefix = prefixOfGlob(filter);
     const onlySlot = slotOfPrefix(prefix);
     const rest = { start, end: slotEnd(this.#slots.last) };
@@ -155,7 +225,7 @@ export class Scanner {
     const iterator = new MvccIterator(source, { ...query, range, select, countMax: count });
     const keys: ScannedKey[] = [];
     for await (const page of iterator) keys.push(...page.map(scannedRecord).filter(({ key }) => request.matches(key)));
-    return { keys, ...this.extentOf(request, start, iterator.cursor) };
+    return { keys, ...this.#extentOf(request, start, iterator.cursor) };
   }
 
   async #search(source: RecordSource, cursor: bigint): Promise<Uint8Array> {
@@ -183,6 +253,10 @@ export class Scanner {
     if (oldest !== undefined && this.#cursorKeys.size > SCAN_CURSORS_MAX) this.#cursorKeys.delete(oldest);
     return { end, next };
   }
+}
+
+function fitsOnePage({ count }: ScanRequest, { keyCount }: ScanOptions): boolean {
+  return keyCount !== undefined && keyCount <= count;
 }
 
 function budgetOf(factor: number): Budget {

@@ -1,13 +1,4 @@
-import {
-  type CaseGroup,
-  casesOn,
-  except,
-  type Exception,
-  filling,
-  type Fixture,
-  NOT_IN_MEMORY,
-  PLACES,
-} from './case.ts';
+import { type CaseGroup, casesOn, except, type Exception, filling, type Fixture, PLACES } from './case.ts';
 import { set } from './sets.ts';
 
 export const database: Fixture = {
@@ -23,8 +14,6 @@ const locksAndSequences: Fixture = {
       `KAHUNA.SEQ CREATE sequence${i}`,
     ]).flat(),
 };
-
-const AMONG_KEYS = 'Locks and sequences are stored among the keys of each slot, which a scan of the store must pass.';
 
 const RETAINED: Exception = {
   places: PLACES,
@@ -58,8 +47,8 @@ export const keyCases: CaseGroup = {
         'KAHUNA.LOCK TOKEN lock$run',
         'KAHUNA.FENCE lock$run 1',
       ].map((request) => ({ request, before: held })),
-      { request: 'KAHUNA.LOCK LIST 0', exception: { places: NOT_IN_MEMORY, reason: AMONG_KEYS } },
-      { request: 'KAHUNA.SEQ LIST 0', exception: { places: ['on disk'], reason: AMONG_KEYS } },
+      'KAHUNA.LOCK LIST 0',
+      'KAHUNA.SEQ LIST 0',
       'KAHUNA.LOCK HELP',
       ...sequence,
       ...['NEXT sequence$run', 'RESERVE sequence$run 10', 'GET sequence$run', 'DELETE sequence$run'].map((words) => ({

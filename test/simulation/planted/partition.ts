@@ -7,12 +7,12 @@ import { EvaluationView } from '../../../src/partition/evaluate/evaluation-view.
 import { Job } from '../../../src/partition/evaluate/job.ts';
 import { ResidentTable } from '../../../src/partition/evaluate/resident.ts';
 import type { ResidentKey } from '../../../src/partition/evaluate/resident-key.ts';
-import { KeyList } from '../../../src/partition/leader/key-list.ts';
 import { Lease } from '../../../src/partition/leader/lease.ts';
 import { ReadRounds } from '../../../src/partition/leader/read-rounds.ts';
 import { LeaderTime } from '../../../src/partition/leader/leader-time.ts';
 import { LeaderState } from '../../../src/partition/leader/leader-state.ts';
 import { PartitionTime } from '../../../src/partition/partition-time.ts';
+import { IndexedNames } from '../../../src/partition/records/indexed-names.ts';
 import { RequestLedger } from '../../../src/partition/records/request-ledger.ts';
 import { Applier } from '../../../src/partition/replica/applier.ts';
 import { LeaderContext } from '../../../src/partition/replica/leader-context.ts';
@@ -376,8 +376,17 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
     firstSeed: 11,
   },
   {
-    name: 'a list of keys keeps those that are deleted',
-    plant: () => method(KeyList.prototype, 'delete', () => () => undefined),
+    name: 'a list of names misses the keys that are created later',
+    plant: () =>
+      method(IndexedNames.prototype, 'of', (of) => {
+        const lists = new WeakMap<IndexedNames, Map<string, readonly string[] | null>>();
+        return function (this: IndexedNames, query) {
+          const known = lists.get(this) ?? new Map<string, readonly string[] | null>();
+          const name = JSON.stringify(query);
+          lists.set(this, known.set(name, known.get(name) ?? of.call(this, query)));
+          return known.get(name) ?? null;
+        };
+      }),
     options: aimed({ workloads: ['scan'], faults: ['transfer'], faultTimeMs: 3_000, thinkMs: 20 }),
     firstSeed: 1,
   },

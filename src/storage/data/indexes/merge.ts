@@ -9,8 +9,11 @@
  * One transaction may delete a key and create it, in either order. Only the journal knows the order. Between
  * sequences, the deletion counts as the older one.
  */
-import { compareEntries, isDeletionAt, timestampAt } from './format.ts';
+import { compareEntries, entryEnd, isDeletionAt, timestampAt } from './format.ts';
 import { sortedOffsets } from './sort.ts';
+
+/** An entry counts as one visit for this many bytes, so that a limit of visits also limits the bytes. */
+const VISIT_BYTES = 512;
 
 /** A position in a sorted sequence of entries. The bytes that it has shown stay valid. */
 export interface EntryCursor {
@@ -126,7 +129,7 @@ export class MergingCursor implements EntryCursor {
   /** Advances the first sequence of the heap. */
   #pop(top: EntryCursor): void {
     const heap = this.#heap;
-    this.visitCount++;
+    this.visitCount += Math.ceil((entryEnd(top.bytes, top.at) - top.at) / VISIT_BYTES);
     const sinking = top.advance() ? top : heap.pop();
     if (sinking === undefined || heap.length === 0) return;
     let hole = 0;

@@ -171,8 +171,9 @@ export class NodeIndexes implements Indexes {
     const kept = this.#completeOne(definition, query.slots ?? ALL_SLOTS);
     if (kept === undefined) return null;
     try {
+      const { cancelledCount } = kept.index;
       const page = kept.index.read(query);
-      if (kept.index.cancelledCount > 0) this.#workSoon();
+      if (kept.index.cancelledCount > cancelledCount) this.#workSoon();
       return page;
     } catch (error) {
       this.#damaged(kept, error);

@@ -53,6 +53,13 @@ export interface Piece {
   readonly entries: Buffer;
 }
 
+/** The bounds are entries. */
+interface Selection {
+  readonly start: Buffer;
+  readonly end: Buffer;
+  readonly deadUpTo: number;
+}
+
 export interface IndexStorage {
   readonly store: KeyValueStore;
   readonly writer: BatchWriter;
@@ -70,6 +77,8 @@ export class StoredIndex {
   cancelledCount = 0;
   readonly #storage: IndexStorage;
   #pieces: Piece[] = [];
+  /** The number of pieces that have left the journal. */
+  #flushedCount = 0;
   #journalBytes = 0;
   #journalReadBytes = 0;
   #isFlushing = false;
@@ -158,6 +167,7 @@ export class StoredIndex {
     writer.write(batch, () => {
       this.#isFlushing = false;
       this.#pieces.splice(0, pieceCount);
+      this.#flushedCount += pieceCount;
       this.#journalBytes -= entries.length;
       this.#journalReadBytes = 0;
       if (run !== null) this.runs = [...this.runs, run];
@@ -165,39 +175,46 @@ export class StoredIndex {
     });
   }
 
-  /** Throws KahunaError 'DATA_DAMAGED'. */
-  read({ slots, deadUpTo = -1, visitsMax, ...bounds }: IndexQuery): IndexPage {
+  /** Null if pieces after `since` have left the journal. Throws KahunaError 'DATA_DAMAGED'. */
+  read({ slots, deadUpTo = -1, since, visitsMax, ...bounds }: IndexQuery): IndexPage | null {
+    if (since !== undefined && since < this.#flushedCount) return null;
+    const pieces = since === undefined ? this.#pieces : this.#pieces.slice(since - this.#flushedCount);
     const [start, end] = [entryOfBound(bounds.start), entryOfBound(bounds.end)];
-    const runs = this.runs.filter(({ stored }) => stored.timestampMax > deadUpTo);
-    const journal = sortedJournal(this.#journalBetween(start, end, deadUpTo));
+    const runs = since === undefined ? this.runs.filter(({ stored }) => stored.timestampMax > deadUpTo) : [];
+    const journal = sortedJournal(this.#select(pieces, { start, end, deadUpTo }));
     const cursor = new MergingCursor([journal, ...runs.map((run) => run.cursor(start))]);
     cursor.end = end;
     cursor.visitsMax = visitsMax;
     const entries: IndexEntry[] = [];
-    let addedCount = 0;
+    let [addedCount, deletionCount] = [0, 0];
     while (cursor.advance()) {
       const { bytes, at } = cursor;
-      if (isDeletionAt(bytes, at)) continue;
+      if (isDeletionAt(bytes, at)) {
+        deletionCount++;
+        continue;
+      }
       addedCount++;
       const slot = slotAt(bytes, at);
       if (timestampAt(bytes, at) > deadUpTo && (slots === undefined || (slot >= slots.first && slot <= slots.last)))
         entries.push(decodeEntry(this.definition, bytes, at));
     }
-    this.cancelledCount += cursor.visitCount - addedCount;
+    if (runs.length > 0) this.cancelledCount += cursor.visitCount - addedCount;
     if (this.#journalReadBytes >= JOURNAL_READS_MAX * this.#storage.journalBytesMax) this.flush();
     const { unvisited } = cursor;
-    return { entries, next: unvisited === undefined ? null : sortKeyAt(unvisited.bytes, unvisited.at) };
+    const next = unvisited === undefined ? null : sortKeyAt(unvisited.bytes, unvisited.at);
+    return { entries, next, revision: this.#flushedCount + this.#pieces.length, deletionCount };
   }
 
-  #journalBetween(start: Buffer, end: Buffer, deadUpTo: number): Buffer {
+  #select(pieces: readonly Piece[], { start, end, deadUpTo }: Selection): Buffer {
     const found = new EntryWriter();
-    for (const { entries } of this.#pieces) {
+    for (const { entries } of pieces) {
+      this.#journalReadBytes += entries.length;
       for (let at = 0; at < entries.length; at = entryEnd(entries, at)) {
         const isWithin = compareEntries(entries, at, start, 0) >= 0 && compareEntries(entries, at, end, 0) < 0;
         if (isWithin && timestampAt(entries, at) > deadUpTo) found.copy(entries, at);
       }
     }
-    this.#journalReadBytes += this.#journalBytes + SORT_COST * found.length;
+    this.#journalReadBytes += SORT_COST * found.length;
     return found.take();
   }
 }

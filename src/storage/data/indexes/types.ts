@@ -54,7 +54,9 @@ export interface IndexQuery {
   readonly slots?: IndexedSlots;
   /** Entries with this timestamp or an earlier one are omitted. */
   readonly deadUpTo?: Timestamp;
-  /** The page ends after this many entries were visited, whether or not they are returned. */
+  /** The revision of an earlier page: only what the index has received since is read. */
+  readonly since?: number;
+  /** The page ends after this many entries were visited, whether or not they are returned. Long ones count more. */
   readonly visitsMax: number;
 }
 
@@ -62,6 +64,10 @@ export interface IndexPage {
   readonly entries: readonly IndexEntry[];
   /** The `start` of the next page; null at the end of the range. */
   readonly next: Uint8Array | null;
+  /** Grows with each batch that changes the index. It is valid until the process ends. */
+  readonly revision: number;
+  /** With `since`: how many entries of earlier pages may have been cancelled. */
+  readonly deletionCount: number;
 }
 
 export interface Indexes {
@@ -70,6 +76,6 @@ export interface Indexes {
    * background. It becomes false again if the index turns out to be damaged.
    */
   isComplete(index: IndexDefinition, slots: IndexedSlots): boolean;
-  /** Reads synchronously. Null if the index is not complete for the slots of the query. */
+  /** Reads synchronously. Null if the index is not complete for the slots of the query, or if `since` is too old. */
   read(index: IndexDefinition, query: IndexQuery): IndexPage | null;
 }

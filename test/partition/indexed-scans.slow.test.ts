@@ -1,11 +1,12 @@
-/** Scans cost what they return, and the lists of keys that make this possible stay exact. */
+/** Scans cost what they return, because they use the index of names, and their pages stay exact. */
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
-import { KEY_LIST_KEYS_MAX, KEY_LISTS_MAX } from '../../src/partition/limits.ts';
+import { NAME_LISTS_MAX } from '../../src/partition/limits.ts';
+import { LISTED_NAMES_MAX } from '../../src/partition/records/indexed-names.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 import { TestLeader } from './leader.ts';
 
-const MANY = KEY_LIST_KEYS_MAX + 500;
+const MANY = 5_000;
 
 function names(prefix: string, count: number): string[] {
   return Array.from({ length: count }, (_, i) => `${prefix}${i}`).sort();
@@ -15,10 +16,13 @@ function mset(keys: readonly string[]): string[] {
   return ['MSET', ...keys.flatMap((key) => [key, 'v'])];
 }
 
-/** A leader that counts its reads of ranges. */
+/** A leader that counts its reads. */
 class Scanned {
   seeks = 0;
   entries = 0;
+  gets = 0;
+  /** Entries that the index has returned. */
+  indexed = 0;
   msPerSeek = 0;
   readonly leader: TestLeader;
 
@@ -30,6 +34,18 @@ class Scanned {
 
   constructor(leader: TestLeader) {
     this.leader = leader;
+    const { indexes } = leader.data;
+    const [get, read] = [leader.data.get.bind(leader.data), indexes.read.bind(indexes)];
+    leader.data.get = (key) => {
+      this.gets++;
+      leader.nowMs += this.msPerSeek;
+      return get(key);
+    };
+    indexes.read = (index, query) => {
+      const page = read(index, query);
+      if (index.isByKey) this.indexed += page?.entries.length ?? 0;
+      return page;
+    };
     const iterate = leader.data.iterate.bind(leader.data);
     leader.data.iterate = (range, options) => {
       const iterator = iterate(range, options);
@@ -47,7 +63,7 @@ class Scanned {
   }
 
   async ask(...argv: readonly string[]): Promise<unknown> {
-    [this.seeks, this.entries] = [0, 0];
+    [this.seeks, this.entries, this.gets, this.indexed] = [0, 0, 0, 0];
     this.leader.replies.delete('scan');
     this.leader.submit('scan', argv);
     for (let i = 0; i < 100 && !this.leader.replies.has('scan'); i++) await this.leader.settle();
@@ -75,7 +91,7 @@ class Scanned {
   }
 }
 
-describe('lists of keys', () => {
+describe('scans', () => {
   it('answer for a small database without reading other databases or flushed keys', async () => {
     const db = await Scanned.with(mset(names('other', 500)), ['SWAPDB', '0', '1'], mset(names('flushed', 500)));
     await db.ask('FLUSHDB');
@@ -87,57 +103,78 @@ describe('lists of keys', () => {
     assert.deepEqual([await db.page('KAHUNA.LOCK', 'LIST', '0'), db.seeks], [['0', []], 0]);
   });
 
-  it('are read once by a new leader, which returns a small database in one page', async () => {
+  it('return a small database in one page under a new leader, and read only its keys', async () => {
     const db = await Scanned.with(mset(names('flushed', 21_000)), ['FLUSHDB'], mset(names('k', 10)));
     db.leader.begin();
-    assert.deepEqual(await db.page('SCAN', '0'), ['0', names('k', 10)]);
-    assert.deepEqual([await db.page('SCAN', '0'), db.seeks], [['0', names('k', 10)], 0]);
+    assert.deepEqual([await db.page('SCAN', '0'), db.seeks, db.gets], [['0', names('k', 10)], 0, 10]);
   });
 
-  it('end a page early on a slow disk, but not the reply of KEYS', async () => {
-    const db = await Scanned.with(mset(names('other', 50)), ['SWAPDB', '0', '1'], mset(names('k', 10)));
-    db.leader.begin();
-    db.msPerSeek = db.leader.commandTimeoutMs / 2;
-    assert.notEqual((await db.page('SCAN', '0'))[0], '0');
-    assert.deepEqual(await db.keys('*'), names('k', 10));
+  it('read nothing of deleted keys, and return a small database in one page before LevelDB has deleted them', async () => {
+    const db = await Scanned.with(mset([...names('gone', MANY), ...names('k', 50), 'stays']));
+    await db.keys('*');
+    await db.ask('DEL', ...names('gone', MANY));
+    db.leader.submit('not applied', ['DEL', ...names('k', 50)]);
+    assert.deepEqual([await db.page('SCAN', '0'), db.seeks, db.gets], [['0', ['stays']], 0, 51]);
   });
 
-  it('find a prefix among many resident keys without reading any', async () => {
+  for (const [how, count] of [
+    ['by the index', 600],
+    ['by a walk', LISTED_NAMES_MAX + 1],
+  ] as const) {
+    it(`end a page ${how} early on a slow disk, but not the reply of KEYS`, async () => {
+      const db = await Scanned.with(mset(names('other', 50)), ['SWAPDB', '0', '1'], mset(names('k', count)));
+      db.msPerSeek = db.leader.commandTimeoutMs / 2;
+      const [cursor, keys] = await db.page('SCAN', '0', 'COUNT', String(count));
+      assert.ok(cursor !== '0' && keys.length < count);
+      db.msPerSeek = count === 600 ? db.leader.commandTimeoutMs / 1_000 : db.leader.commandTimeoutMs / 2;
+      assert.deepEqual(await db.keys('*'), names('k', count));
+    });
+  }
+
+  it('read only the keys of a prefix, whether or not they are in memory', async () => {
     const wanted = names('service:', 20);
     const db = await Scanned.with(mset([...names('k', MANY), ...wanted]));
-    const page = await db.page('KAHUNA.SCAN', '0', 'PREFIX', 'service:', 'COUNT', '20');
-    assert.deepEqual([page, db.seeks], [['0', wanted], 0]);
+    for (const name of wanted) {
+      await db.ask('KAHUNA.LOCK', 'ACQUIRE', name, 'owner', 'PX', '100000');
+      await db.ask('KAHUNA.SEQ', 'CREATE', name);
+    }
+    db.leader.begin();
+    for (const argv of [
+      ['KAHUNA.SCAN', '0', 'PREFIX', 'service:', 'COUNT', '20'],
+      ['SCAN', '0', 'MATCH', 'service:*', 'COUNT', '20'],
+    ])
+      assert.deepEqual([await db.page(...argv), db.seeks, db.gets], [['0', wanted], 0, 20]);
     assert.deepEqual([await db.keys('service:1?'), db.seeks], [wanted.filter((key) => key.length === 10), 0]);
-    assert.equal((await db.keys('k*')).length, MANY);
-    assert.ok(db.entries >= MANY, 'a list is bounded');
+    for (const command of ['KAHUNA.LOCK', 'KAHUNA.SEQ']) {
+      const [cursor, found] = await db.page(command, 'LIST', '0', 'MATCH', 'service:1*', 'COUNT', '20');
+      assert.deepEqual([cursor, found.length, db.seeks, db.indexed], ['0', 11, 0, 11]);
+    }
   });
 
-  it('remember a prefix that a scan has read page by page, for a limited number of prefixes and time', async () => {
+  it('read the names of a prefix once for all pages, and then only new ones, for a limited number of prefixes', async () => {
     const wanted = names('service:', 20);
-    const db = await Scanned.with(mset([...names('{k}', MANY), ...wanted]));
-    const isRemembered = async (): Promise<boolean> => {
-      assert.deepEqual(await db.keys('service:*'), wanted);
-      return db.seeks === 0;
-    };
-    db.leader.begin();
-    assert.deepEqual(await db.scan('MATCH', 'service:*5', 'COUNT', '7'), ['service:15', 'service:5']);
-    assert.ok(await isRemembered());
-    for (const prefix of names('none', KEY_LISTS_MAX)) await db.keys(`${prefix}:*`);
-    assert.deepEqual([await isRemembered(), await isRemembered()], [false, true]);
-    db.leader.nowMs += 3_600_000;
-    await db.ask('SET', 'other', 'v');
-    assert.ok(!(await isRemembered()));
+    const db = await Scanned.with(mset(wanted));
+    const [cursor] = await db.page('SCAN', '0', 'MATCH', 'service:*', 'COUNT', '5');
+    await db.page('SCAN', cursor, 'MATCH', 'service:*', 'COUNT', '5');
+    assert.deepEqual([db.indexed, db.gets], [0, 6]);
+    await db.ask('SET', 'service:new', 'v');
+    assert.deepEqual([await db.keys('service:*'), db.indexed], [[...wanted, 'service:new'], 1]);
+    for (const prefix of names('none', NAME_LISTS_MAX)) await db.keys(`${prefix}:*`);
+    assert.deepEqual([(await db.keys('service:*')).length, db.indexed], [21, 21]);
   });
 
-  it('are not needed for a prefix with a hash tag, which takes one seek', async () => {
-    const wanted = names('{a}service:', 5);
-    const db = await Scanned.with(mset([...names('k', 300), ...names('{a}k', 300), ...names('{a}z', 300), ...wanted]));
-    db.leader.begin();
-    assert.deepEqual(
-      [await db.page('SCAN', '0', 'MATCH', '{a}service:*'), db.seeks, db.entries],
-      [['0', wanted], 1, 5],
-    );
-    assert.deepEqual(await db.scan('MATCH', '{a}service:*', 'COUNT', '2'), wanted);
+  it('find the keys that were created before the journal of the index was sorted', async () => {
+    const db = await Scanned.with(mset(['service:1']));
+    await db.keys('service:*');
+    await db.ask(...mset(['service:2', ...names('k', MANY)]));
+    assert.deepEqual(await db.keys('service:*'), ['service:1', 'service:2']);
+  });
+
+  it('walk the slots for a prefix with very many keys, or only the slot of its hash tag', async () => {
+    const db = await Scanned.with(mset([...names('k', 300), ...names('{a}k', LISTED_NAMES_MAX + 1)]));
+    const [cursor] = await db.page('SCAN', '0', 'MATCH', '{a}k*');
+    const [, keys] = await db.page('SCAN', cursor, 'MATCH', '{a}k*');
+    assert.deepEqual([keys.length, db.seeks, db.entries, db.indexed], [10, 1, 10, 0]);
   });
 
   it('take no outdated record from LevelDB', async () => {
@@ -152,16 +189,14 @@ describe('lists of keys', () => {
     assert.deepEqual([await db.keys('*'), db.seeks], [['c', 'd', 'e'], 0]);
   });
 
-  it('miss no key that is evicted during the walk', async () => {
-    const wanted = names('service:', 50);
-    const db = await Scanned.with(mset([...names('k', MANY), ...wanted]));
+  it('correct a page that takes several steps by the changes meanwhile', async () => {
+    const db = await Scanned.with(mset([...names('k', 1_500), 'a', 'b']));
     const { leader } = db;
-    leader.submit('first', ['KEYS', 'service:*']);
-    leader.pauses = () => true;
-    leader.leaderState.nextSlice();
-    leader.pauses = () => false;
-    leader.evictAll();
-    assert.deepEqual(await db.keys('service:*'), wanted);
+    leader.submit('keys', ['KEYS', '*'], { sessionOrder: 1 });
+    leader.submit('during the read', ['RENAME', 'a', 'c'], { sessionOrder: 2 });
+    leader.submit('during the read', ['DEL', ...names('k', 1_500)], { sessionOrder: 2 });
+    for (let i = 0; i < 10 && !leader.replies.has('keys'); i++) await leader.settle();
+    assert.deepEqual((leader.replies.get('keys') as string[]).toSorted(), ['b', 'c']);
   });
 
   it('agree with a model through changes, flushes, expiry, eviction and new leaders', async () => {
@@ -180,9 +215,10 @@ describe('lists of keys', () => {
       'exec',
     );
     const steps = fc.array(fc.tuple(kind, key, fc.integer({ min: 1, max: 4 })), { maxLength: 30, size: 'max' });
-    const property = fc.asyncProperty(steps, async (taken) => {
+    const property = fc.asyncProperty(steps, fc.boolean(), async (taken, isIndexed) => {
       const db = await Scanned.with();
       const { leader } = db;
+      if (!isIndexed) leader.data.indexes.read = () => null;
       const types = new Map<string, string>();
       const expected = (prefix: string, type?: string): string[] =>
         [...types.keys()].filter((one) => one.startsWith(prefix) && (type ?? types.get(one)) === types.get(one)).sort();
@@ -224,6 +260,6 @@ describe('lists of keys', () => {
       }
       assert.deepEqual(await db.keys('*'), expected(''));
     });
-    await fc.assert(property, { numRuns: 60 });
+    await fc.assert(property, { numRuns: 80 });
   });
 });
