@@ -11,7 +11,8 @@
  * 3. Trims (trims.ts): keys that have more versions than the limit, and keys with a write that discarded their earlier
  *    versions.
  * 4. Sweeps over single collections and long strings whose versions did not fit into the queue (range-sweeps.ts).
- * 5. The sweep over the whole store (sweep.ts), which runs only while the lists in memory may be incomplete.
+ * 5. The sweep over the whole store (sweep.ts), which runs only while the lists in memory may be incomplete, and
+ *    only as often as the changes pay for (sweep-pace.ts).
  *
  * A tombstone hides the versions under it. If it were deleted while the deletion of one of those is not durable, a
  * power cut could restore that version, and a reader would see a deleted record. So a tombstone is collected in a
@@ -38,6 +39,7 @@ import { isEndOfRange, type KeyValueStore, readEntries, type StoreBatch } from '
 import { RangeSweeps } from './range-sweeps.ts';
 import { openVersion } from './records.ts';
 import { type StepBudget, Sweep, type SweepFindings } from './sweep.ts';
+import { SweepPace } from './sweep-pace.ts';
 import { type TrimLimits, TRIM_LIMITS, Trims } from './trims.ts';
 import type { RecordChange } from './types.ts';
 
@@ -105,6 +107,7 @@ export class Garbage implements SupersededVersions {
   #budget: StepBudget = { left: 0 };
   #sweepUpTo: Timestamp = 0;
   #isFirstDrainingPassDue = true;
+  readonly #pace = new SweepPace();
   readonly #trims: Trims;
   readonly #ranges: RangeSweeps;
   /**
@@ -132,6 +135,7 @@ export class Garbage implements SupersededVersions {
   /** Called by the history when a change replaces a version; copies the data that it keeps. */
   add(change: RecordChange, isExact: boolean): void {
     this.#trims.superseded(change.key, change.sealed === null);
+    this.#pace.superseded();
     const count = this.#superseded.length - this.#supersededHead;
     if (count >= this.#limits.supersededCountMax || this.#supersededBytes > KEY_BYTES_MAX) {
       this.#leaveToSweep(change.key, change.timestamp);
@@ -344,6 +348,7 @@ export class Garbage implements SupersededVersions {
       if (history.mode === 'draining') await writer.settled();
       this.#sweep = new Sweep(this.#store, { beganClean: this.#isClean });
       this.#trims.sweepBegins();
+      this.#pace.sweepBegins();
       this.#sweepUpTo = this.#forgottenUpTo;
       this.#forgottenFrom = 0;
       this.#forgottenUpTo = 0;
@@ -354,6 +359,7 @@ export class Garbage implements SupersededVersions {
       const before = budget.left;
       const found = await sweep.next(history, batch, budget);
       this.#trims.sweepTook(before - budget.left);
+      this.#pace.sweepTook(before - budget.left);
       this.#take(found, sweep);
       if (found.deletedCount > 0) await this.#writeDeletions(writer, batch);
       if (found.isEnd) {
@@ -372,7 +378,7 @@ export class Garbage implements SupersededVersions {
 
   #isPassDue(history: History): boolean {
     if (history.mode === 'draining') return this.#isFirstDrainingPassDue || this.#isClean;
-    return this.#trims.isSweepDue() || (this.#forgottenUpTo > 0 && history.floor >= this.#forgottenFrom);
+    return this.#trims.isSweepDue() || this.#pace.isDue(history.floor, this.#forgottenFrom, this.#forgottenUpTo);
   }
 
   #endPass(history: History, found: SweepFindings): void {

@@ -103,6 +103,39 @@ describe('the collector of old versions', () => {
     assert.ok(roundTrips < 40, `${roundTrips} round trips`);
   });
 
+  it('sweeps a large store once for each share of it that has changed, and once when the changes have aged', async () => {
+    const node = new Node(1);
+    const data = await node.open({
+      garbageLimits: { supersededCountMax: 0, tombstoneCountMax: 100 },
+      history: HISTORY,
+    });
+    const names = Array.from({ length: 6_000 }, (_, i) => `key:${i}`);
+    await apply(
+      data,
+      1,
+      names.map((name) => put(name, 'old', 1)),
+      1,
+    );
+    const { records } = node.device.volume(allRecords());
+    /** A call that uses up its steps belongs to a sweep. */
+    const sweeps = async (floor: number): Promise<number> => {
+      let count = 0;
+      while (!(await data.collect(floor, 10_000))) count++;
+      return count;
+    };
+    assert.equal(await sweeps(1), 1);
+    // The floor follows ten rounds behind. A sixteenth of the records has changed after 15 rounds.
+    let count = 0;
+    for (let round = 2; round < 42; round++) {
+      const changes = names.splice(0, 50).map((name) => put(name, 'new', round, 1));
+      await apply(data, 1, changes, round);
+      count += await sweeps(round - 10);
+    }
+    assert.equal(count, 2);
+    assert.equal(await sweeps(41), 1);
+    assert.equal(node.device.volume(allRecords()).records, records);
+  });
+
   it('collects tombstones although no checkpoint ever finds it idle', async () => {
     const node = new Node(1);
     const data = await node.open({ garbageLimits: { supersededCountMax: 1_000, tombstoneCountMax: 100 } });
