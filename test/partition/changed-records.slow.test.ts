@@ -24,6 +24,8 @@ import { withSeeds } from '../storage/data/support.ts';
 import { BusyLeader } from './busy-leader.ts';
 import { TestLeader } from './leader.ts';
 
+/** With a retention, a rename to another slot would copy the elements. */
+const HELD = { retentionMs: 0, heldFloor: 1 };
 const range = (count: number): readonly number[] => Array.from({ length: count }, (_, i) => i);
 const now = (leader: TestLeader): number => leader.applier.state.lastTimestamp;
 
@@ -111,7 +113,7 @@ describe('changed records', () => {
 
   it('include the elements of a renamed key, whose slot its list does not cover', async () => {
     const leader = await TestLeader.create();
-    leader.data.setHistory({ retentionMs: 1, heldFloor: 0 });
+    leader.data.setHistory(HELD);
     await leader.ask('HSET', 'a', ...range(140).flatMap((i) => [`f${i}`, 'v']));
     await leader.ask('RENAME', 'a', 'b');
     const after = now(leader);
@@ -125,7 +127,7 @@ describe('changed records', () => {
     await withSeeds(1, 2, async (seed) => {
       const random = new SeededRandom(seed);
       const leader = await TestLeader.create(seed);
-      leader.data.setHistory({ retentionMs: 1, heldFloor: 0 });
+      leader.data.setHistory(HELD);
       const timestamps = [0];
       for (const _ of range(40)) {
         for (const _ of range(1 + random.below(4))) leader.submit('r', randomRequest(random));
