@@ -27,6 +27,8 @@ export type Feature =
   | 'forwardedTransactions'
   /** The elements or pages of a key may be in another slot of its partition, which their id then names. */
   | 'idSlots'
+  /** Stored orders have counts, and streams store the order of their pending entries. */
+  | 'storedCounts'
   /** Coordinators fetch predicted keys together with parts of large collections. */
   | 'collectionParts'
   | 'ephemeral';
@@ -56,7 +58,7 @@ export const VERSIONS: KnownVersions = [
     number: 4,
     dataFormat: 7,
     layouts: 'e3b0c44298fc1c14',
-    features: ['forwardedTransactions', 'idSlots', 'collectionParts'],
+    features: ['forwardedTransactions', 'idSlots', 'storedCounts', 'collectionParts'],
   },
 ];
 

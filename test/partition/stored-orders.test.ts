@@ -8,9 +8,10 @@ import { allRecords, elementNameOf, elementRange } from '../../src/storage/data/
 import { readPage } from '../../src/storage/data/mvcc-iterator.ts';
 import type { RecordRange } from '../../src/storage/data/types.ts';
 import { LargeCollection } from '../../src/values/collections/large.ts';
-import { memberAt } from '../../src/values/collections/stored-order.ts';
+import { COUNTS_PREFIX, memberAt } from '../../src/values/collections/stored-order.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { drainPromises } from '../doubles/stepping.ts';
+import { costOf } from './costs/meter.ts';
 import { TestLeader } from './leader.ts';
 
 const SCORES = ['-inf', '-1e300', '-2.5', '-1', '-0', '0', '1e-300', '1', '2', '3.5', '1e300', 'inf'];
@@ -89,7 +90,26 @@ async function checkOrder(leader: TestLeader, context: string): Promise<void> {
   const slot = leader.slotOf('z');
   const members = await namesIn(leader, elementRange(slot, zset.id));
   const ordered = await namesIn(leader, elementRange(slot, zset.storedOrder.id));
-  assert.deepEqual(ordered.map(memberAt).sort(), members.map((name) => zset.nameOf(name)).sort(), context);
+  assert.deepEqual(
+    ordered.flatMap((key) => (key.startsWith(COUNTS_PREFIX) ? [] : [memberAt('zset', key, '')])).sort(),
+    members.map((name) => zset.nameOf(name)).sort(),
+    context,
+  );
+}
+
+function membersFrom(first: number, end: number): readonly string[] {
+  return Array.from({ length: end - first }, (_, i) => [String(first + i), `m${first + i}`]).flat();
+}
+
+/** The first rank at a new leader reads one block. */
+async function assertRanksAreCheap(leader: TestLeader, size: number): Promise<void> {
+  for (const rank of [0, size >> 1, size - 1]) {
+    leader.begin();
+    const { read } = await costOf(leader, async () =>
+      assert.equal(await leader.ask('ZRANK', 'z', `m${rank}`), `:${rank}`),
+    );
+    assert.ok(read < 600, `${read} records are read`);
+  }
 }
 
 describe('sorted sets with a stored order', () => {
@@ -148,11 +168,52 @@ describe('sorted sets with a stored order', () => {
     }
   });
 
+  it('get their order without being asked, also while history is kept, and keep their blocks small', async () => {
+    const leader = await createLeader();
+    leader.data.setHistory({ retentionMs: 3_600_000, heldFloor: 0 });
+    await leader.ask('ZADD', 'z', ...membersFrom(0, 200));
+    leader.begin();
+    await leader.ask('ZADD', 'z', ...membersFrom(200, 3_000));
+    await assertRanksAreCheap(leader, 3_000);
+  });
+
+  it('get their counts at first use if an earlier version of the cluster has stored their order', async () => {
+    const leader = await createLeader();
+    leader.hasFeature = () => false;
+    await leader.ask('ZADD', 'z', ...membersFrom(0, 3_000));
+    leader.begin();
+    assert.equal(await leader.ask('ZRANK', 'z', 'm7'), ':7');
+    await leader.ask('ZADD', 'z', ...membersFrom(3_000, 3_001));
+    assert.ok(!(await namesIn(leader, allRecords())).some((name) => /^\0{6}$/.test(name)));
+    leader.hasFeature = () => true;
+    leader.begin();
+    assert.equal(await leader.ask('ZRANK', 'z', 'm3000'), ':3000');
+    await assertRanksAreCheap(leader, 3_001);
+  });
+
+  it('keep their counts right if a transaction is undone, or a long command replaces them with a copy', async () => {
+    const leader = await createLeader();
+    await leader.ask('ZADD', 'z', ...membersFrom(0, 6_000));
+    leader.pauses = () => true;
+    leader.submit('trim', ['ZREMRANGEBYRANK', 'z', '3000', '-1']);
+    for (let round = 0; round < 20 && !leader.replies.has('trim'); round++) await leader.settle();
+    leader.pauses = () => false;
+    leader.begin();
+    // The rank needs a block, so the first evaluation is undone.
+    leader.submitTransaction('exec', [
+      ['ZADD', 'z', '3000', 'm3000'],
+      ['ZRANK', 'z', 'm1500'],
+    ]);
+    await leader.settle();
+    await assertRanksAreCheap(leader, 3_001);
+  });
+
   it('are deleted at any time while their order is stored', async () => {
     const members = Array.from({ length: 300 }, (_, i) => [String(i), `m${i}`]).flat();
     const leader = await createLeader();
     let isStored = false;
     for (let turns = 0; !isStored; turns++) {
+      assert.ok(turns < 100);
       await leader.ask('ZADD', 'z', ...members);
       leader.submit('range', ['ZRANGE', 'z', '0', '9']);
       for (let i = 0; i < turns; i++) {

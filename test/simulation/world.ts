@@ -499,6 +499,8 @@ export class World {
       'heartbeat-interval': profile.heartbeatMs,
       // Stores the order of sorted sets from 128 members on.
       'zset-max-listpack-entries': 1,
+      // Stores the order of pending entries from 80 on.
+      'stream-node-max-entries': 2,
       'log-segment-size': SEGMENT_BYTES,
       'log-memory-size': profile.logMemoryBytes,
       'checkpoint-interval': profile.checkpointIntervalMs,

@@ -157,6 +157,7 @@ describe('stored values', () => {
       hex(withIds(new LargeCollection('zset', orderedSet), inSlot)),
       `0494${'808182838485868788ff'}3fff${'04030201'}ac02f0a20400${'909192939495969798fe'}3fff`,
     );
+    assert.equal(hex(new LargeCollection('stream', orderedSet)), `06${hex(orderedSet).slice(2)}`);
     assert.equal(hex(freeLock), '100002010000000000000000000000000000000000000000000000');
     assert.equal(hex(lock), '100007000000000000007b68e5cf8b01000000008056febc1800016d65ff');
     assert.equal(hex(passedLock), '100007000000000000007b68e5cf8b01000000008056febc18000201008056febc18006d65');

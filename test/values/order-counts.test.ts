@@ -1,56 +1,157 @@
 /**
- * Counts of the members in a stored order against a sorted array. Members come and go while the store's snapshot is
- * read, which has any of the changes since the counting began.
+ * Counts of the members in a stored order against a sorted array. Members come and go while blocks are split, for which
+ * a snapshot is read that has any of the changes since the split began.
  */
 import assert from 'node:assert/strict';
-import { OrderCounts } from '../../src/values/collections/order-counts.ts';
+import { BLOCK_MEMBERS_MAX, OrderCounts } from '../../src/values/collections/order-counts.ts';
+import { PendingCounts, pendingKeyOf, pendingNameOf } from '../../src/values/streams/pending-order.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 
-function check(counts: OrderCounts, present: ReadonlySet<string>, random: SeededRandom, context: string): void {
-  const sorted = [...present].sort();
-  assert.equal(counts.size, sorted.length, context);
-  const below = (place: string): number => sorted.filter((other) => other < place).length;
-  const rank = random.u32() % Math.max(1, sorted.length);
-  const places = [sorted[rank] ?? '5', String(random.u32() % 90_000), '\0', '\u0100'];
-  const blocks = places.map((place) => counts.blockAt(place));
-  if (sorted.length > 0) blocks.push(counts.blockWith(rank));
-  for (const [i, { from, to, count, before }] of blocks.entries()) {
-    const place = places[i] ?? sorted[rank] ?? '';
-    assert.ok(from <= place && place <= to, `${context}: ${place} is between ${from} and ${to}`);
-    assert.equal(before, below(from), context);
-    assert.equal(count, below(`${to}\0`) - before, context);
+const keyOf = (number: number): string => String(number).padStart(7, '0');
+const hex = (text = ''): string => Buffer.from(text, 'latin1').toString('hex');
+
+class Model {
+  readonly present: Set<string>;
+  readonly stored = new Map<string, string>();
+  readCount = 0;
+  counts: OrderCounts;
+
+  constructor(size: number) {
+    this.present = new Set(Array.from({ length: size }, (_, i) => keyOf(10 * i)));
+    this.counts = this.#open();
+  }
+
+  #open(): OrderCounts {
+    const read = (name: string): string | undefined => {
+      this.readCount++;
+      return this.stored.get(name);
+    };
+    return new OrderCounts(read, this.present.size);
+  }
+
+  toggle(key: string): void {
+    const isRemoved = this.present.delete(key);
+    if (!isRemoved) this.present.add(key);
+    this.counts.changed(key, '', isRemoved ? -1 : 1);
+  }
+
+  save(): void {
+    for (const [name, payload] of this.counts.takeChanges()) {
+      if (payload === undefined) this.stored.delete(name);
+      else this.stored.set(name, payload);
+    }
+  }
+
+  reopen(): void {
+    this.save();
+    this.counts = this.#open();
+  }
+
+  split(meanwhile: () => void = () => undefined): void {
+    const blocks = this.counts.beginSplits();
+    meanwhile();
+    const snapshot = [...this.present].sort();
+    for (const { from, to, recount } of blocks) {
+      const left = snapshot.filter((key) => key >= from && key <= to);
+      for (let isDone = false; !isDone; ) {
+        const read = left.splice(0, 300);
+        isDone = read.length === 0;
+        recount.read({ length: read.length, at: (index) => read[index] ?? '' });
+        meanwhile();
+      }
+    }
+    this.counts.checkSplits();
+    this.counts.endSplits();
+  }
+
+  check(random: SeededRandom, context: string): void {
+    const sorted = [...this.present].sort();
+    const below = (place: string): number => sorted.filter((other) => other < place).length;
+    const rank = random.below(Math.max(1, sorted.length));
+    const places = [keyOf(random.below(300_000)), '\0', '\u0100'];
+    const blocks = places.map((place) => this.counts.blockAt(place));
+    if (sorted.length > 0) blocks.push(this.counts.blockWith(rank));
+    for (const [i, { from, to, count, before }] of blocks.entries()) {
+      const place = places[i] ?? sorted[rank] ?? '';
+      assert.ok(from <= place && place <= to, `${context}: ${place} is between ${from} and ${to}`);
+      assert.equal(before, below(from), context);
+      assert.equal(count, below(`${to}\0`) - before, context);
+    }
   }
 }
 
 describe('the counts of a stored order', () => {
-  it('are those of all members, whatever changes while they are read', () => {
-    for (let seed = 1; seed <= 20; seed++) {
+  it('are those of all members, whatever changes while blocks are split, merged, stored and read again', () => {
+    for (let seed = 1; seed <= 4; seed++) {
       const random = new SeededRandom(seed);
-      const context = `seed ${seed}`;
-      const counts = new OrderCounts();
-      const spread = [1_000, 90_000][seed % 2] ?? 0;
-      const present = new Set(Array.from({ length: random.u32() % 1_500 }, () => String(random.u32() % spread)));
-      let next = 90_000;
+      const model = new Model(random.below(6_000));
       const change = (): void => {
-        // Many sorted sets grow at their end.
-        const place = random.u32() % 3 === 0 ? String(next++) : String(random.u32() % spread);
-        const isPresent = !present.has(place);
-        if (isPresent) present.add(place);
-        else present.delete(place);
-        counts.changed(place, isPresent);
+        // Runs of keys fill some blocks and empty others.
+        const first = random.below(70_000);
+        const step = random.pick([1, 10]);
+        for (let i = random.below(random.pick([5, 5, 900])); i > 0; i--)
+          model.toggle(keyOf(first - (first % step) + i * step));
+        if (random.chance(0.3)) model.save();
       };
-      for (let i = random.u32() % 50; i > 0; i--) change();
-      const snapshot = [...present].sort();
-      for (let from = 0; !counts.isComplete; ) {
-        for (let i = random.u32() % 20; i > 0; i--) change();
-        const read = snapshot.slice(from, from + 1 + (random.u32() % 300));
-        counts.read({ length: read.length, at: (index) => read[index] ?? '' });
-        from += read.length;
-      }
-      for (let step = 0; step < 600; step++) {
-        if (step % 60 === 0) check(counts, present, random, `${context}, step ${step}`);
+      for (let round = 0; round < 12; round++) {
         change();
+        if (random.chance(0.6)) model.split(() => random.chance(0.3) && change());
+        if (random.chance(0.5)) model.reopen();
+        model.check(random, `seed ${seed}, round ${round}`);
       }
     }
+  });
+
+  it('lead to a small block through a few records, and a change writes as few', () => {
+    const model = new Model(30_000);
+    model.split();
+    model.reopen();
+    model.readCount = 0;
+    assert.ok(model.counts.blockWith(15_000).count <= BLOCK_MEMBERS_MAX);
+    assert.equal(model.readCount, 2);
+    model.toggle(keyOf(5));
+    assert.equal(model.counts.takeChanges().length, 3);
+  });
+
+  it('keep few records for a queue', () => {
+    const model = new Model(0);
+    for (let i = 0; i < 30_000; i++) {
+      model.toggle(keyOf(i));
+      if (i >= 3_000) model.toggle(keyOf(i - 3_000));
+      if (model.counts.hasLargeBlock) model.split();
+      if (i % 100 === 0) model.reopen();
+    }
+    model.check(new SeededRandom(1), 'queue');
+    assert.ok(model.stored.size <= 6, `${model.stored.size} records`);
+  });
+
+  it('have golden bytes', () => {
+    const model = new Model(513);
+    model.split();
+    model.save();
+    const blocks = [1270, 2550, 3830, 5110].map((end) => `07${hex(keyOf(end))}800100`).join('');
+    assert.deepEqual(
+      [...model.stored].map((record) => record.map(hex)),
+      [['00000000', `0105${blocks}000100`]],
+    );
+  });
+});
+
+describe('the stored order of pending entries', () => {
+  it('has golden bytes', () => {
+    const id = 'i'.repeat(16);
+    const [name, payload] = [`\x03\x01g${id}`, '5 1 me'];
+    const orderKey = pendingKeyOf(name, payload) ?? '';
+    assert.equal(hex(orderKey), `030167026d65${hex(id)}`);
+    assert.equal(pendingNameOf(orderKey, payload), name);
+    const counts = new PendingCounts(() => '11');
+    counts.changed(orderKey, payload, 1);
+    assert.deepEqual(
+      counts.takeChanges().map((record) => record.map(hex)),
+      [
+        ['030167', '3132'],
+        ['030167026d65', '3132'],
+      ],
+    );
   });
 });

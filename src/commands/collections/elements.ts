@@ -9,17 +9,17 @@
  *
  * Every change is logged, and undone if the evaluation fails, so a type needs no code for either.
  */
-import { mustExist } from '../../base/assert.ts';
+import { assert, mustExist } from '../../base/assert.ts';
 import { latin1Of } from '../../base/latin1.ts';
 import { fail, STRING_TOO_LONG, WRONG_TYPE } from '../../resp/errors.ts';
 import { isCollection } from '../../values/codec.ts';
 import { fieldExpiryOf, hasFieldExpired, valueOf, withFieldExpiry } from '../../values/collections/field-ttl.ts';
-import { LargeCollection } from '../../values/collections/large.ts';
+import { LargeCollection, type StoredCounts } from '../../values/collections/large.ts';
 import { emptyCollection, type PackedCollection } from '../../values/collections/packed.ts';
 import { NAMES_END, type NameRange, type WantedRange } from '../../values/collections/name-ranges.ts';
-import type { OrderCounts } from '../../values/collections/order-counts.ts';
+import { OrderCounts } from '../../values/collections/order-counts.ts';
 import { isWorthSampling, takeSample } from '../../values/collections/samples.ts';
-import { countsOf, mayOrderPart, partialOrderOf } from '../../values/collections/stored-order.ts';
+import { mayOrderPart, partialOrderOf } from '../../values/collections/stored-order.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import type { Collection, Namespace, Value } from '../../values/value.ts';
 import type { Args } from '../framework/args.ts';
@@ -260,30 +260,32 @@ export class Elements {
     return this.#value instanceof LargeCollection && mayOrderPart(this.#value);
   }
 
-  /** Members of a sorted set in a range of their stored order; null if all are in memory. */
+  /** Members in a range of their stored order; null if all are in memory. */
   partOfOrder(members: WantedRange): readonly (readonly [name: string, payload: string])[] | null {
     const zset = this.#view.allElements(this.#keyRef.namespace, this.#keyRef.key, { members });
     return zset.isFullyLoaded ? null : partialOrderOf(zset).members(members);
   }
 
-  /** True if `countMembers` has nothing to do. */
+  /** True if ranks are cheap although members are missing. A coordinator's copy has an order, but no id or counts. */
   get isCounted(): boolean {
-    return this.#value instanceof LargeCollection && countsOf(this.#value)?.isComplete === true;
+    const value = this.#value;
+    return value instanceof LargeCollection && mayOrderPart(value) && value.storedOrder?.id !== '';
   }
 
-  /**
-   * Counts the members of a sorted set in its stored order, for `countBelow` and `membersAt`. False if all are in
-   * memory.
-   */
+  /** Opens the counts of the stored order, for `counts`, `countBelow` and `membersAt`. False if there are none to use. */
   countMembers(): boolean {
     return (
       this.isPartlyOrdered && !this.#view.allElements(this.#keyRef.namespace, this.#keyRef.key, 'counts').isFullyLoaded
     );
   }
 
+  get counts(): StoredCounts | null {
+    return this.#value instanceof LargeCollection ? this.#value.counts : null;
+  }
+
   /** How many members come before an order key, which need not be that of a member. */
   countBelow(index: string): number {
-    const block = this.#counts.blockAt(index);
+    const block = this.#orderCounts().blockAt(index);
     const { namespace, key } = this.#keyRef;
     const zset = this.#view.allElements(namespace, key, { members: { ...block, isAll: true } });
     return partialOrderOf(zset).countBelow(index, block);
@@ -292,13 +294,17 @@ export class Elements {
   /** Members by their ranks, up to, not including, `to`. */
   membersAt(from: number, to: number): readonly (readonly [name: string, payload: string])[] {
     if (from >= to) return [];
-    const { from: start, before } = this.#counts.blockWith(from);
+    const block = this.#orderCounts().blockWith(from);
+    const { from: start, before } = block;
+    // This splits the block if it is too large.
+    this.#view.allElements(this.#keyRef.namespace, this.#keyRef.key, { members: { ...block, isAll: true } });
     return this.partOfOrder({ from: start, to: NAMES_END, count: to - before })?.slice(from - before) ?? [];
   }
 
-  get #counts(): OrderCounts {
-    const counts = this.#value instanceof LargeCollection ? countsOf(this.#value) : null;
-    return mustExist(counts, 'the members are counted');
+  #orderCounts(): OrderCounts {
+    const { counts } = this;
+    assert(counts instanceof OrderCounts, 'the members are counted');
+    return counts;
   }
 
   /** The collection with all of its elements in memory, if its index will be asked for. */

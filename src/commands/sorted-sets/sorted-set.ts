@@ -120,8 +120,7 @@ export function* membersIn(
   range: Range,
   { limit = NO_LIMIT, isReverse = false }: { readonly limit?: Limit; readonly isReverse?: boolean } = {},
 ): InSteps<Selected> {
-  const near = zset.isPartlyOrdered ? range.near(neededBy(limit), isReverse)(() => equalScore(zset)) : null;
-  const members = near === null || !isTried(zset, near) ? null : nearMembers(zset, near);
+  const members = fewMembersIn(zset, range.near(neededBy(limit), isReverse));
   const tree = members === null ? null : yield* sorted(members);
   if (tree !== null) return { tree, ranks: limited(range.ranks(tree), limit, isReverse) };
   const counted = countedRanks(zset, range);
@@ -136,15 +135,21 @@ export function* membersIn(
   return { tree: all, ranks: limited(range.ranks(all), limit, isReverse) };
 }
 
-/** True if the members from the range's end on are read without counting, though there may be too many. */
-function isTried(zset: Elements, { count }: Near): boolean {
-  if (zset.isCounted) return count <= NEAR_COUNTED_MAX;
-  return count <= NEAR_MAX || count === Number.POSITIVE_INFINITY;
+/** The members that `finder` selects, if they are so few that it is cheaper to read them than to find their ranks. */
+function fewMembersIn(zset: Elements, finder: Finder): readonly Member[] | null {
+  const near = zset.isPartlyOrdered ? finder(() => equalScore(zset)) : null;
+  const countMax = zset.isCounted ? NEAR_COUNTED_MAX : NEAR_MAX;
+  if (near === null || (near.count > countMax && near.count !== Number.POSITIVE_INFINITY)) return null;
+  return nearMembers(zset, near, countMax);
 }
 
 /** How many members lie in a range. */
 export function* countIn(zset: Elements, range: Range): InSteps<number> {
-  const { from, to } = (zset.isCounted ? countedRanks(zset, range) : null) ?? (yield* membersIn(zset, range)).ranks;
+  const members = fewMembersIn(zset, range.near(Number.POSITIVE_INFINITY, false));
+  const { from, to } =
+    members === null
+      ? (countedRanks(zset, range) ?? range.ranks(yield* membersInOrder(zset)))
+      : range.ranks(yield* sorted(members));
   return to - from;
 }
 
@@ -176,9 +181,9 @@ function memberOf([name, payload]: readonly [string, string]): Member {
 }
 
 /** Null: too many, or all are in memory. */
-function nearMembers(zset: Elements, near: Near): readonly Member[] | null {
-  const members = zset.partOfOrder({ ...near, count: Math.min(near.count, NEAR_MAX + 1) });
-  if (members === null || members.length > NEAR_MAX) return null;
+function nearMembers(zset: Elements, near: Near, countMax = NEAR_MAX): readonly Member[] | null {
+  const members = zset.partOfOrder({ ...near, count: Math.min(near.count, countMax + 1) });
+  if (members === null || members.length > countMax) return null;
   return members.map(memberOf);
 }
 

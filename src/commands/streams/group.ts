@@ -7,7 +7,14 @@ import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { NAMES_END } from '../../values/collections/name-ranges.ts';
 import { varint } from '../../values/collections/packed.ts';
 import { type Int64, parseInt64Text } from '../../values/integer.ts';
-import { type PendingEntry, type PendingIndex, readPending, writePending } from '../../values/streams/pending-index.ts';
+import {
+  consumerPrefix,
+  type PendingEntry,
+  type PendingIndex,
+  readPending,
+  writePending,
+} from '../../values/streams/pending-index.ts';
+import { PENDING } from '../../values/streams/pending-order.ts';
 import { ID_BYTES, ID_MAX, ID_MIN, type StreamId } from '../../values/streams/stream-id.ts';
 import type { ElementList, KeyRef } from '../collections/elements.ts';
 import type { View } from '../framework/view.ts';
@@ -16,7 +23,6 @@ import { idOf, type Stream, findStream, withPrefix } from './stream.ts';
 
 const GROUP = '\x01';
 const CONSUMER = '\x02';
-const PENDING = '\x03';
 const ALL = Number.POSITIVE_INFINITY;
 /** Pending entries in the first page of a walk. Each further page has twice as many, up to ELEMENTS_PER_STEP. */
 const FIRST_PAGE = 16;
@@ -24,6 +30,8 @@ const FIRST_PAGE = 16;
 export interface Pending extends PendingEntry {
   readonly id: StreamId;
 }
+
+type ByConsumer = Pick<PendingIndex, 'count' | 'countOf' | 'idsOf'>;
 
 export interface ConsumerTimes {
   /** When the consumer last tried to read or claim. */
@@ -101,7 +109,8 @@ export class Group {
   }
 
   get pendingCount(): number {
-    return this.#stream.countIn(withPrefix(PENDING + this.#prefix));
+    const prefix = PENDING + this.#prefix;
+    return this.#stream.pendingCounts()?.countOf(prefix) ?? this.#stream.countIn(withPrefix(prefix));
   }
 
   /** The id of the first or the last pending entry, of which there must be one. */
@@ -111,7 +120,35 @@ export class Group {
   }
 
   /** The pending entries by their consumers. Valid until the stream changes. */
-  *byConsumer(): InSteps<PendingIndex> {
+  *byConsumer(): InSteps<ByConsumer> {
+    const prefix = PENDING + this.#prefix;
+    const counts = this.#stream.pendingCounts();
+    if (counts === null) return yield* this.#index();
+    const countOf = (consumer: string): number => counts.countOf(prefix + consumerPrefix(consumer));
+    return {
+      count: counts.countOf(prefix),
+      countOf,
+      idsOf: (consumer, wanted) =>
+        this.#orderedIds(consumer, { ...wanted, count: Math.min(countOf(consumer), wanted?.count ?? ALL) }),
+    };
+  }
+
+  /** The ids of a consumer's first entries, read from the stored order as they are needed. */
+  *#orderedIds(consumer: string, { from = ID_MIN, to = ID_MAX, count = ALL }): Generator<StreamId, void> {
+    const prefix = PENDING + this.#prefix + consumerPrefix(consumer);
+    for (let given = 0, size = FIRST_PAGE; given < count; size *= 4) {
+      const wanted = Math.min(size, count);
+      // The stream may have been fully loaded during a pause.
+      const ids =
+        this.#stream.orderedIds({ from: prefix + from, to: prefix + to, count: wanted }) ??
+        [...this.walkPending({ from, to })].flatMap((entry) => (entry.consumer === consumer ? [entry.id] : []));
+      yield* ids.slice(given, count);
+      if (ids.length !== wanted) return;
+      given = wanted;
+    }
+  }
+
+  *#index(): InSteps<PendingIndex> {
     const prefix = PENDING + this.#prefix;
     const index = this.#stream.pendingIndex(prefix);
     while (index.next !== null) {
@@ -190,9 +227,9 @@ export function groupCountOf(stream: Stream): number {
   return stream.countIn(withPrefix(GROUP));
 }
 
-/** In the order of their names. Their consumers and pending entries are loaded with them, in one read. */
+/** In the order of their names. Their consumers, and pending entries that must be counted, are loaded with them. */
 export function groupsOf(stream: Stream): readonly Group[] {
-  stream.countIn({ from: GROUP, to: PENDING + NAMES_END, count: ALL });
+  stream.countIn({ from: GROUP, to: (stream.hasPendingOrder ? CONSUMER : PENDING) + NAMES_END, count: ALL });
   const all = stream.range(withPrefix(GROUP));
   return Array.from({ length: all.count }, (_, i) =>
     groupOf(stream, all.nameAt(i).slice(GROUP.length), all.payloadAt(i)),

@@ -15,6 +15,7 @@ import { addInt64, type Int64, parseInt64Text } from '../../values/integer.ts';
 import { NAMES_END, type WantedRange } from '../../values/collections/name-ranges.ts';
 import { unpackEntry } from '../../values/streams/entry.ts';
 import { PendingIndex, pendingIndexOf } from '../../values/streams/pending-index.ts';
+import { PendingCounts } from '../../values/streams/pending-order.ts';
 import { ID_BYTES, ID_MAX, ID_MIN, type StreamId, formatStreamId } from '../../values/streams/stream-id.ts';
 import type { AnswerSize } from '../framework/answer-size.ts';
 import { type ElementList, type Elements, findElements, type KeyRef, openElements } from '../collections/elements.ts';
@@ -137,6 +138,22 @@ export class Stream {
     const all = withPrefix(prefix);
     if (this.#elements.isSmall || this.countIn(all) === 0) return new PendingIndex();
     return pendingIndexOf(this.#elements.ranged(all), prefix);
+  }
+
+  /** True if the pending entries need not be loaded, because they are stored by consumer too. */
+  get hasPendingOrder(): boolean {
+    return this.#elements.isPartlyOrdered;
+  }
+
+  /** Null unless `hasPendingOrder`. */
+  pendingCounts(): PendingCounts | null {
+    const counts = this.#elements.countMembers() ? this.#elements.counts : null;
+    return counts instanceof PendingCounts ? counts : null;
+  }
+
+  /** The ids of the pending entries in a range of order keys; null unless `hasPendingOrder`. */
+  orderedIds(wanted: WantedRange): readonly StreamId[] | null {
+    return this.hasPendingOrder ? (this.#elements.partOfOrder(wanted)?.map(([name]) => idOf(name)) ?? null) : null;
   }
 
   element(name: string): string | undefined {

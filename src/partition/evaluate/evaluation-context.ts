@@ -5,7 +5,6 @@ import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts
 import type { DiskView, EphemeralView, PastView, ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
 import type { DataStore } from '../../storage/data/types.ts';
-import type { LargeCollection } from '../../values/collections/large.ts';
 import type { Namespace } from '../../values/value.ts';
 import type { RequestId } from '../records/entry-format.ts';
 import type { KeyLocks } from '../records/key-locks.ts';
@@ -20,7 +19,7 @@ import type { StagedContent } from './staged-content.ts';
 import type { ResidentKey } from './resident-key.ts';
 
 /** The features of cluster versions that change what a leader writes. */
-export type RecordFeature = 'idSlots';
+export type RecordFeature = 'idSlots' | 'storedCounts';
 
 /** The disks of the replicas, as their leader sees them (replica/replica-disk.ts). */
 export interface PartitionDisks extends DiskView {
@@ -119,8 +118,12 @@ export interface EvaluationContext {
     release(holder: object): void;
   };
   readonly orders: {
-    /** A command needs the order of a sorted set that is not stored. */
-    want(resident: ResidentKey, zset: LargeCollection): void;
+    /** Begins to store the order of the key's collection, or gives it up, if its size calls for that. */
+    review(resident: ResidentKey): void;
+  };
+  readonly blockSplits: {
+    /** The counts of the key's sorted set have a block that is too large. */
+    start(resident: ResidentKey): void;
   };
   readonly sweeper: {
     /** A flush has left dead records in the store: the sweep begins soon. */

@@ -13,11 +13,12 @@
  */
 import { assert } from '../../base/assert.ts';
 import type { Timestamp } from '../../base/ids.ts';
-import { withSlot } from '../../base/subrecord-ids.ts';
+import { bareId, withSlot } from '../../base/subrecord-ids.ts';
 import type { Savepoint } from '../../commands/framework/view.ts';
 import { isCollection } from '../../values/codec.ts';
 import { LargeCollection, newCollectionId, type StoredOrder } from '../../values/collections/large.ts';
 import { PackedCollection, SMALL_BYTES_MAX } from '../../values/collections/packed.ts';
+import { COLLECTIONS } from '../../values/collections/types.ts';
 import { PagedString, pagesIdOf } from '../../values/string.ts';
 import { idsOf, isStoredApart, type StoredApart, withIds } from '../../values/stored-ids.ts';
 import { type Collection, DATABASE_COUNT, type Namespace, type Value } from '../../values/value.ts';
@@ -42,6 +43,7 @@ import {
 import type { ResidentTable } from './resident.ts';
 import type { ResidentKey } from './resident-key.ts';
 import type { StagedString } from './staged-content.ts';
+import { countMove, openCounts, writeCounts } from './stored-counts.ts';
 import type { Namespaces } from './namespaces.ts';
 import { UndoLog, UndoMark, type UndoRecord } from './undo-log.ts';
 
@@ -51,6 +53,10 @@ const UNSAVED_BYTES = SMALL_BYTES_MAX + 128;
 const EXPIRED_PER_LOOKUP = 100;
 /** The element without a name records which key owns the collection. */
 const OWNER = '';
+
+function isSameOrder(one: LargeCollection, other: LargeCollection): boolean {
+  return bareId(one.storedOrder?.id ?? '') === bareId(other.storedOrder?.id ?? '');
+}
 
 /** The components of the leader state that a change affects. */
 export interface ChangedState {
@@ -82,6 +88,8 @@ export class KeyChanges {
   #startPosition = 0;
   /** Keys that became unsaved in this batch; some may have been saved since. */
   readonly #unsaved: ResidentKey[] = [];
+  /** Keys that have changed in this batch, and hold a collection that may have a stored order. */
+  readonly #orderable = new Set<ResidentKey>();
   /** Number of unsaved keys before the present evaluation. */
   #startUnsaved = 0;
   #isAlone = true;
@@ -127,8 +135,24 @@ export class KeyChanges {
 
   /** Writes the records of all unsaved keys. Called outside of an evaluation, or at its end. */
   saveAll(): void {
-    for (const resident of this.#unsaved) this.#save(resident);
+    for (const resident of this.#unsaved) {
+      this.#save(resident);
+      const { value } = resident;
+      if (value instanceof LargeCollection && COLLECTIONS[value.type].hasStoredOrder) this.#orderable.add(resident);
+    }
     this.#unsaved.length = 0;
+  }
+
+  /** Writes the counts of the stored orders that have changed. Called after `saveAll`, when the batch closes. */
+  saveCounts(): void {
+    if (this.#orderable.size === 0) return;
+    for (const resident of this.#orderable) {
+      if (resident.isDropped) continue;
+      const counts = writeCounts(this.#host, this.#batch, resident, resident.version);
+      if (counts?.hasLargeBlock === true) this.#context.blockSplits.start(resident);
+      this.#context.orders.review(resident);
+    }
+    this.#orderable.clear();
   }
 
   /** Upper bound of the bytes that `saveAll` will write. */
@@ -298,15 +322,19 @@ export class KeyChanges {
     [name, payload]: readonly [string, string | undefined],
   ): void {
     const undo = this.#change(resident);
+    const counts = collection.isOrdered(name) ? openCounts(this.#host, resident, collection) : null;
     const before = collection.set(name, payload);
     undo.element = name;
     undo.payload = before;
     const target = this.#elementTarget(resident, collection.id, collection.storedName(name), before !== undefined);
     if (payload !== undefined) putElementRecord(this.#batch, target, payload);
     else if (before !== undefined) deleteElementRecord(this.#batch, target);
-    if (collection.storedOrder !== null && collection.isOrdered(name)) {
+    if (collection.storedOrder !== null && counts !== null) {
       const { slot, timestamp } = target;
-      moveMember(this.#batch, { slot, id: collection.storedOrder.id, timestamp }, { name, before, after: payload });
+      const member = { type: collection.type, name, before, after: payload };
+      moveMember(this.#batch, { slot, id: collection.storedOrder.id, timestamp }, member);
+      countMove(counts, member, 1);
+      undo.restore = () => countMove(counts, member, -1);
     }
     this.#residents.charge(resident);
     if (collection.nextFieldExpiryMs !== 0) this.schedule(resident);
@@ -331,7 +359,17 @@ export class KeyChanges {
    * Replaces the key's large collection with a changed copy. `changes`: what differs in the records of the elements.
    */
   exchange(resident: ResidentKey, copy: LargeCollection, changes: PreparedChanges): void {
-    this.#change(resident);
+    const undo = this.#change(resident);
+    const original = resident.value;
+    // The order may have been attached or given up since the copy was made, which does not change the version.
+    if (original instanceof LargeCollection && copy.storedOrder !== null && isSameOrder(original, copy)) {
+      const counts = openCounts(this.#host, resident, original);
+      copy.counts = counts;
+      for (const member of changes.members) countMove(counts, member, 1);
+      undo.restore = () => {
+        for (const member of changes.members) countMove(counts, member, -1);
+      };
+    } else copy.storedOrder = null;
     resident.value = copy;
     changes.addTo(this.#batch, this.#clock.timestamp);
     this.#residents.charge(resident);
@@ -365,7 +403,7 @@ export class KeyChanges {
     this.#context.expiries.expectStored(held.nextFieldExpiryMs);
   }
 
-  /** Attaches the stored order of a sorted set to its key. Every member must have a record in that order. */
+  /** Attaches the stored order of a collection to its key. Every member must have a record in that order. */
   keepOrder(resident: ResidentKey, collection: LargeCollection, order: StoredOrder): void {
     // The version stays: what the key holds does not change.
     const undo = this.#remember(resident);
@@ -373,6 +411,18 @@ export class KeyChanges {
     this.#own(resident, order.id);
     this.#defer(resident, undo);
     collection.storedOrder = { ...order, isComplete: true };
+  }
+
+  /** Gives up the stored order of a collection. Only outside of requests. */
+  dropOrder(resident: ResidentKey, collection: LargeCollection, { id }: StoredOrder): void {
+    const undo = this.#remember(resident);
+    resident.changedIndex = this.#batch.index;
+    this.#disown(resident, id, this.#clock.timestamp);
+    this.#defer(resident, undo);
+    collection.storedOrder = null;
+    collection.counts = null;
+    collection.index = null;
+    this.#residents.charge(resident);
   }
 
   /** Sets the state of the key's large collection. */
@@ -423,12 +473,14 @@ export class KeyChanges {
 
   /** The key no longer holds the value. Its elements or pages are deleted later, incrementally (leader/sweeper.ts). */
   #leave(resident: ResidentKey, value: StoredApart): void {
-    for (const id of idsOf(value)) {
-      const target = this.#elementTarget(resident, id, OWNER);
-      deleteElementRecord(this.#batch, target);
-      const dead = { slot: target.slot, id, index: this.#batch.index };
-      this.#context.sweeper.reclaim(dead, this.#host.clock.monotonicMs());
-    }
+    for (const id of idsOf(value)) this.#disown(resident, id, resident.version);
+  }
+
+  #disown(resident: ResidentKey, id: string, timestamp: Timestamp): void {
+    const target = { ...this.#elementTarget(resident, id, OWNER), timestamp };
+    deleteElementRecord(this.#batch, target);
+    const dead = { slot: target.slot, id, index: this.#batch.index };
+    this.#context.sweeper.reclaim(dead, this.#host.clock.monotonicMs());
   }
 
   #elementTarget({ key, version }: ResidentKey, id: string, storedName: string, isReplaced = true): ElementTarget {

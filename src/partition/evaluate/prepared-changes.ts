@@ -11,6 +11,7 @@ import type { Timestamp } from '../../base/ids.ts';
 import { SEAL_BYTES } from '../../storage/data/records.ts';
 import { CHANGE_OPS } from '../records/entry-format.ts';
 import { Batch } from './batch.ts';
+import type { MovedMember } from './record-writer.ts';
 
 /** Placeholder for the commit timestamp. The record that is replaced has the timestamp below it, or 0 = none. */
 export const UNDATED: Timestamp = 2;
@@ -22,6 +23,8 @@ const CHECKSUM_BYTES = 4;
 export class PreparedChanges {
   /** Takes puts and deletes with the timestamp UNDATED. */
   readonly batch = new Batch();
+  /** The changes that the counts of a stored order must follow. */
+  readonly members: MovedMember[] = [];
 
   addTo(target: Batch, timestamp: Timestamp): void {
     const changes = this.batch.changes();

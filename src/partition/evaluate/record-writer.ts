@@ -21,7 +21,8 @@ import {
 import { markHistoryStart, SEAL_BYTES } from '../../storage/data/records.ts';
 import { changedPages, encodedSize, encodeKeyRecordInto, type PageChange } from '../../values/codec.ts';
 import { fieldExpiryOf, storedPayload } from '../../values/collections/field-ttl.ts';
-import { orderKeyOf } from '../../values/collections/stored-order.ts';
+import { orderKeyIn } from '../../values/collections/stored-order.ts';
+import type { CollectionType } from '../../values/collections/types.ts';
 import { PAGE_BYTES, PagedString, pagesIdOf } from '../../values/string.ts';
 import type { Namespace, Value } from '../../values/value.ts';
 import { CHANGE_OPS } from '../records/entry-format.ts';
@@ -111,22 +112,23 @@ export function putElementRecord(batch: Batch, target: ElementTarget, held: stri
   putU32(buffer, sealAt, crc32Between(buffer, sealAt + 4, end, crc32Between(buffer, offset, sealAt)));
 }
 
-/** A member of a sorted set with a stored order, whose payload changes; undefined: it is absent. */
+/** An element of a collection with a stored order, whose payload changes; undefined: it is absent. */
 export interface MovedMember {
+  readonly type: CollectionType;
   readonly name: string;
   readonly before: string | undefined;
   readonly after: string | undefined;
 }
 
-/** Changes the records of a stored order. `id`: of the order. */
+/** Changes the records of a stored order, except for its counts. `id`: of the order. */
 export function moveMember(
   batch: Batch,
   { slot, id, timestamp }: Pick<ElementTarget, 'slot' | 'id' | 'timestamp'>,
-  { name, before, after }: MovedMember,
+  { type, name, before, after }: MovedMember,
 ): void {
   if (before === after) return;
-  const from = before === undefined ? undefined : orderKeyOf(name, before);
-  const to = after === undefined ? undefined : orderKeyOf(name, after);
+  const from = orderKeyIn(type, name, before);
+  const to = orderKeyIn(type, name, after);
   const isReplaced = from === to;
   if (from !== undefined && !isReplaced)
     deleteElementRecord(batch, { slot, id, storedName: from, timestamp, isReplaced: true });

@@ -8,20 +8,23 @@
 import { assert } from '../../base/assert.ts';
 import type { WantedElements } from '../../commands/framework/view.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
+import type { WantedRange } from '../../values/collections/name-ranges.ts';
+import { BLOCK_MEMBERS_MAX } from '../../values/collections/order-counts.ts';
 import { hasSample } from '../../values/collections/samples.ts';
 import { scoreIndexOf } from '../../values/collections/score-index.ts';
-import { countsOf, mayOrderPart, partialOrderOf } from '../../values/collections/stored-order.ts';
+import { mayOrderPart, partialOrderOf } from '../../values/collections/stored-order.ts';
 import type { EvaluationContext, EvaluationHost } from './evaluation-context.ts';
 import { Suspend } from './evaluation-interrupts.ts';
 import type { ResidentTable } from './resident.ts';
 import type { ResidentKey } from './resident-key.ts';
+import { openCounts } from './stored-counts.ts';
 import type { UndoLog } from './undo-log.ts';
 
 /** Maximum number of elements whose index is built within the evaluation: about 5 ms. */
 const INDEXED_AT_ONCE_MAX = 4_000;
 
 export class StoredElements {
-  readonly #host: Pick<EvaluationHost, 'reader' | 'slotOf' | 'appliedIndex'>;
+  readonly #host: Pick<EvaluationHost, 'reader' | 'slotOf' | 'appliedIndex' | 'hasFeature'>;
   readonly #context: Pick<EvaluationContext, 'orders'>;
   readonly #residents: ResidentTable;
   readonly #undoLog: UndoLog;
@@ -38,8 +41,7 @@ export class StoredElements {
     const collection = largeOf(resident);
     const known = collection.find(name);
     if (known !== null) return known;
-    // Later it might have too many members to be put in order at once.
-    if (mayOrderPart(collection)) partialOrderOf(collection);
+    keepInOrder(collection);
     const { reader } = this.#host;
     const payload = reader.readElement(this.#host.slotOf(resident.key), collection.id, collection.storedName(name));
     if (payload !== undefined) collection.admit(name, payload);
@@ -50,6 +52,7 @@ export class StoredElements {
   /** The collection, ready for a change of this element. */
   toChange(resident: ResidentKey, name: string): LargeCollection {
     const collection = largeOf(resident);
+    keepInOrder(collection);
     const isStuck = collection.isForgetful && !collection.forgetAbsent(resident.changedIndex, this.#host.appliedIndex);
     if (isStuck && !collection.mayRememberMore) throw this.#untilLoaded(resident, null);
     if (this.get(resident, name) === undefined) collection.admitAbsence(name);
@@ -63,22 +66,24 @@ export class StoredElements {
   all(resident: ResidentKey, wanted?: WantedElements): LargeCollection {
     const collection = largeOf(resident);
     let isReady = collection.isFullyLoaded;
+    if (!isReady && typeof wanted === 'object') keepInOrder(collection);
     if (wanted === 'index') {
       // A suspension would undo a new collection, so the command builds its index, in steps.
       isReady &&=
         scoreIndexOf(collection).isComplete ||
         collection.count <= INDEXED_AT_ONCE_MAX ||
         this.#undoLog.isNew(resident, collection);
-      if (isReady && collection.storedOrder === null) this.#context.orders.want(resident, collection);
-    } else if (wanted === 'counts') isReady ||= countsOf(collection)?.isComplete === true;
-    else if (wanted !== undefined && 'members' in wanted) isReady ||= partialOrderOf(collection).holds(wanted.members);
+      if (isReady && collection.storedOrder === null) this.#context.orders.review(resident);
+    } else if (wanted === 'counts') {
+      if (!isReady) openCounts(this.#host, resident, collection);
+      isReady = true;
+    } else if (wanted !== undefined && 'members' in wanted) isReady ||= this.#holdsMembers(resident, wanted.members);
     else if (wanted !== undefined && 'drawCount' in wanted) {
-      // Samples may bring more members into memory than can be put in order at once.
-      if (mayOrderPart(collection)) partialOrderOf(collection);
       isReady ||= hasSample(collection, wanted);
     } else if (wanted !== undefined && 'from' in wanted) {
       // What is missing is determined now: once the evaluation is undone, the elements that it has removed are back.
       if (!collection.holds(wanted)) throw this.#untilLoaded(resident, collection.missing(wanted));
+      if (wanted.count === Number.POSITIVE_INFINITY) this.#context.orders.review(resident);
       isReady = true;
     } else if (wanted !== undefined) isReady = collection.page(wanted.cursor, wanted.count) !== undefined;
     // An index may be new, or may have grown. That of a sorted set is charged in full before the command builds it.
@@ -87,10 +92,25 @@ export class StoredElements {
     return collection;
   }
 
+  /** Throws Suspend if a block is wanted that must be split first. */
+  #holdsMembers(resident: ResidentKey, wanted: WantedRange): boolean {
+    const order = partialOrderOf(largeOf(resident));
+    if (order.holds(wanted)) return true;
+    // The members that this evaluation has added are in memory, so the block is still too large once it is undone.
+    if (wanted.isAll === true && wanted.count - order.countIn(wanted) > 2 * BLOCK_MEMBERS_MAX)
+      throw this.#untilLoaded(resident, 'counts');
+    return false;
+  }
+
   /** The elements are loaded after the evaluation is undone, when a collection that it has moved is at its old key. */
   #untilLoaded(resident: ResidentKey, wanted: WantedElements | null): Suspend {
     return new Suspend({ kind: 'elements', name: this.#undoLog.firstHolderOf(largeOf(resident)) ?? resident, wanted });
   }
+}
+
+/** Later the collection might have too many elements in memory to be put in order at once. */
+function keepInOrder(collection: LargeCollection): void {
+  if (collection.index === null && mayOrderPart(collection)) partialOrderOf(collection);
 }
 
 function largeOf({ value }: ResidentKey): LargeCollection {

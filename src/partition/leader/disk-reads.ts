@@ -7,36 +7,29 @@
  *   So the request makes progress in each round, and LOAD_ROUNDS_MAX rounds are enough.
  * - Anything may have changed when a read ends, including the key, and leadership may have been lost.
  */
-import { mustExist, unreachable } from '../../base/assert.ts';
+import { unreachable } from '../../base/assert.ts';
 import { bareId } from '../../base/subrecord-ids.ts';
 import type { WantedElements } from '../../commands/framework/view.ts';
 import { KahunaError } from '../../base/errors.ts';
 import { tryAgain, WRONG_PARTITION } from '../../resp/errors.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { RANGES_MAX, type WantedRange } from '../../values/collections/name-ranges.ts';
-import { OrderCounts, type ReadOrderKeys } from '../../values/collections/order-counts.ts';
 import { isWorthSampling, type Sample, sampleSize, type WantedSample } from '../../values/collections/samples.ts';
 import { scoreIndexOf } from '../../values/collections/score-index.ts';
-import { mayOrderPart, NO_ORDER, partialOrderOf } from '../../values/collections/stored-order.ts';
+import { NO_ORDER } from '../../values/collections/stored-order.ts';
+import { ALL_PENDING } from '../../values/streams/pending-order.ts';
 import { ALL_BYTES, type ByteRange, isPartialString, pagesIdOf } from '../../values/string.ts';
 import { PageDecoder } from '../../values/string-descriptor.ts';
 import { type DataNeed, WrongPartition } from '../evaluate/evaluation-interrupts.ts';
-import type { HistoryReads } from '../evaluate/history-reads.ts';
 import type { Job } from '../evaluate/job.ts';
 import type { ReadResults } from '../evaluate/read-results.ts';
 import { Pins } from '../evaluate/pins.ts';
 import type { ResidentKey } from '../evaluate/resident-key.ts';
 import { LOAD_ROUNDS_MAX } from '../limits.ts';
-import {
-  type ElementSource,
-  readElements,
-  readMembers,
-  readNames,
-  readRange,
-  readSample,
-} from '../records/element-reads.ts';
+import { type ElementSource, readElements, readMembers, readRange, readSample } from '../records/element-reads.ts';
 import { PAGES_PER_STEP } from '../records/record-reader.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
+import type { BlockSplits } from './block-splits.ts';
 import type { Evaluator } from './evaluator.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { Scheduler, Task } from './scheduler.ts';
@@ -52,7 +45,7 @@ interface DiskReadsParts {
   readonly waitTable: WaitTable;
   readonly scheduler: Scheduler;
   readonly results: ReadResults;
-  readonly past: HistoryReads;
+  readonly blockSplits: BlockSplits;
 }
 
 export class DiskReads implements JobHolder {
@@ -117,6 +110,11 @@ export class DiskReads implements JobHolder {
       default:
         return unreachable(need);
     }
+  }
+
+  /** Loads elements for a task: a range, or all of them (null). */
+  loadForTask(name: KeyName, wanted: WantedRange | null): Task {
+    return this.inTask(this.#loadElements(name, wanted, null));
   }
 
   /** Lets a task wait for a read. If the read fails, the replica leaves service, and the task does not continue. */
@@ -187,7 +185,7 @@ export class DiskReads implements JobHolder {
   }
 
   /** Brings all elements of a collection into memory, or the subset that is wanted. */
-  async #loadElements({ namespace, key }: KeyName, wanted: WantedElements | null, job: Job): Promise<void> {
+  async #loadElements({ namespace, key }: KeyName, wanted: WantedElements | null, job: Job | null): Promise<void> {
     const { evaluator, waitTable, scheduler } = this.#parts;
     const { residents } = evaluator.view;
     const resident = residents.get(namespace, key);
@@ -205,9 +203,12 @@ export class DiskReads implements JobHolder {
     try {
       if (!collection.isFullyLoaded) {
         const source = { data: this.#host.data, slot: this.#host.slotOf(key), isOver };
-        const round = this.#nextRound(job, collection);
-        if (wanted === 'counts') await this.#once(collection, () => this.#count(resident, collection, isOver));
+        const round = job === null ? 0 : this.#nextRound(job, collection);
+        if (wanted === 'counts') await this.#parts.blockSplits.split(resident);
         else if (wanted === null || wanted === 'index') await this.#loadAll(source, collection);
+        // The entries of a stream may be far more than those that are pending.
+        else if ('members' in wanted && round >= RANGES_MAX && collection.type === 'stream')
+          await readMembers(source, collection, { ...ALL_PENDING, count: Number.POSITIVE_INFINITY });
         // Only so many ranges are remembered. With more, each round would displace one that the job needs again.
         else if (('from' in wanted || 'members' in wanted) && round >= RANGES_MAX)
           await this.#loadAll(source, collection);
@@ -227,7 +228,7 @@ export class DiskReads implements JobHolder {
     if (isOver()) return;
     residents.charge(resident);
     evaluator.view.changes.schedule(resident);
-    if (!waitTable.isSuspended(job)) return;
+    if (job === null || !waitTable.isSuspended(job)) return;
     this.#pins.pin(job, resident, this.#host.budget.limitBytes);
     // Large collections take long to load, so a read gets a new deadline for whatever else it needs. A write must not
     // outlive its deadline.
@@ -270,10 +271,10 @@ export class DiskReads implements JobHolder {
    * A job that walks through a collection is evaluated again after each read. So it reads twice as far ahead each time
    * that it continues a range in memory, and all its evaluations together take linear time.
    */
-  #loadRange(source: ElementSource, collection: LargeCollection, wanted: WantedRange, job: Job): Promise<void> {
+  #loadRange(source: ElementSource, collection: LargeCollection, wanted: WantedRange, job: Job | null): Promise<void> {
     let { count } = wanted;
     const isContinued = collection.holds({ ...wanted, count: 0 });
-    if (isContinued) {
+    if (isContinued && job !== null) {
       const counts = this.#readAhead.get(job) ?? new Map<LargeCollection, number>();
       const ahead = counts.get(collection) ?? 0;
       this.#readAhead.set(job, counts.set(collection, Math.max(READ_AHEAD_MIN, 2 * ahead)));
@@ -290,24 +291,6 @@ export class DiskReads implements JobHolder {
     const begun = work().finally(() => this.#shared.delete(subject));
     this.#shared.set(subject, begun);
     return begun;
-  }
-
-  /** Counts the members of a sorted set in their stored order. */
-  async #count(resident: ResidentKey, zset: LargeCollection, isOver: () => boolean): Promise<void> {
-    if (!mayOrderPart(zset)) return;
-    const order = partialOrderOf(zset);
-    const counts = new OrderCounts();
-    order.counts = counts;
-    this.#host.wake();
-    await this.#parts.past.reached(resident.changedIndex);
-    const { id } = mustExist(zset.storedOrder, 'the members are stored in order');
-    const take = (orderKeys: ReadOrderKeys): void => {
-      counts.read(orderKeys);
-      this.#host.noteProgress();
-    };
-    await readNames({ data: this.#host.data, slot: this.#host.slotOf(resident.key), isOver }, id, take);
-    if (isOver() || zset.index !== order || counts.size === zset.count) return;
-    throw new KahunaError('DATA_DAMAGED', `${counts.size} members of a sorted set that has ${zset.count} are in order`);
   }
 
   async #complete(source: ElementSource, collection: LargeCollection): Promise<void> {

@@ -246,6 +246,7 @@ export class Evaluator {
     const { time, answers, scans } = this.#parts;
     time.pass();
     this.view.changes.saveAll();
+    this.view.changes.saveCounts();
     if (this.batch.isEmpty) return;
     this.beforeClose?.(this.batch);
     scans.batchClosed(answers.closeBatch());

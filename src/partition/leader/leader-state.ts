@@ -24,6 +24,7 @@ import { SPLIT, type Split } from '../records/entry-format.ts';
 import { ALL_PARTICIPANTS, KeyLocks, type Participant } from '../records/key-locks.ts';
 import type { OpenDecision, StoredTransactions } from '../records/open-transactions.ts';
 import type { PartitionState } from '../records/partition-state.ts';
+import { BlockSplits } from './block-splits.ts';
 import type { ChangeAuthors } from './change-authors.ts';
 import { DetachedEvaluations } from './detached-evaluations.ts';
 import { DiskReads } from './disk-reads.ts';
@@ -62,6 +63,7 @@ export class LeaderState implements EvaluationContext {
   readonly sweeper: Sweeper;
   readonly staged: StagedWrites;
   readonly orders: StoredOrders;
+  readonly blockSplits: BlockSplits;
   readonly relocations: Relocations;
   /** A split must wait until the history floor has reached this timestamp (replica/splitting.ts). */
   splitFloor: Timestamp = 0;
@@ -95,7 +97,8 @@ export class LeaderState implements EvaluationContext {
       check: (condition, name) => this.#evaluator.check(condition, name),
     });
     const evaluator = new Evaluator(host, { view, batch, time, scheduler, answers, waits, scans, results });
-    const diskReads = new DiskReads(host, { evaluator, waitTable, scheduler, results, past });
+    const blockSplits = new BlockSplits(host, { evaluator, scheduler, past });
+    const diskReads = new DiskReads(host, { evaluator, waitTable, scheduler, results, blockSplits });
     const staged = new StagedWrites(host, { evaluator, scheduler, sweeper: () => this.sweeper });
     const records = new ExpiredRecords(host, { view, staged });
     const expiries = new Expiries(host, evaluator, { time, records });
@@ -108,6 +111,7 @@ export class LeaderState implements EvaluationContext {
       longWrites: new LongWrites(host, parts),
     });
     this.orders = new StoredOrders(host, parts);
+    this.blockSplits = blockSplits;
     this.relocations = new Relocations(host, parts);
     this.swept = new SweptKeys(host, evaluator, { time, staged, expiries, records });
     this.sweeper = new Sweeper(host, this.swept);

@@ -1,86 +1,152 @@
 /**
- * Stores the members of large sorted sets in the order of their scores (values/collections/stored-order.ts), when a
- * command has asked for that order. The records are staged like the content of large values (staged-writes.ts), by an
- * idle task. The sorted set may change meanwhile.
+ * Stores the second order of large sorted sets, and of streams with many pending entries
+ * (values/collections/stored-order.ts). The records are staged like the content of large values (staged-writes.ts), by
+ * an idle task. The collection may change meanwhile.
  */
 import { mustExist } from '../../base/assert.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import { besideId } from '../../base/subrecord-ids.ts';
+import { DEFAULT_ENCODING_LIMITS } from '../../commands/framework/encoding-limits.ts';
 import { ORDER_END } from '../../values/collections/element-table.ts';
-import { type LargeCollection, newCollectionId } from '../../values/collections/large.ts';
+import { LargeCollection, newCollectionId, type StoredOrder } from '../../values/collections/large.ts';
+import { COLLECTIONS } from '../../values/collections/types.ts';
+import { ALL_PENDING, groupElementCount } from '../../values/streams/pending-order.ts';
 import type { Batch } from '../evaluate/batch.ts';
 import { moveMember } from '../evaluate/record-writer.ts';
 import type { ResidentKey } from '../evaluate/resident-key.ts';
+import { countMove, openCounts } from '../evaluate/stored-counts.ts';
+import type { DiskReads } from './disk-reads.ts';
 import type { Evaluator } from './evaluator.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { Scheduler, Task } from './scheduler.ts';
 import type { StagedWrites } from './staged-writes.ts';
 
 /**
- * Minimum size for a stored order, as a multiple of `zset-max-listpack-entries`: 16,384 members by default. Smaller
- * sets load quickly, and a stored order costs two more records for each change of a score.
+ * Minimum size for a stored order, as a multiple of `zset-max-listpack-entries` or `stream-node-max-entries`: 16,384
+ * members or 4,000 pending entries by default. Fewer load quickly, and a stored order makes each change write more.
  */
 const LISTPACKS_MIN = 128;
+const STREAM_NODES_MIN = 40;
+/** A stream gives up its order below the minimum size divided by this, because its backlog is usually temporary. */
+const SHRUNK_BY = 8;
+/** Up to this multiple of the minimum size, a collection is loaded only in order to store its order. */
+const LOADED_UP_TO = 4;
 const MEMBERS_PER_STEP = 16;
+const EVERY_PENDING = { ...ALL_PENDING, count: Number.POSITIVE_INFINITY };
 
 interface StoredOrdersParts {
   readonly evaluator: Evaluator;
   readonly scheduler: Scheduler;
   readonly staged: StagedWrites;
+  readonly diskReads: DiskReads;
 }
 
 export class StoredOrders {
   readonly #host: LeaderHost;
   readonly #parts: StoredOrdersParts;
-  /**
-   * Only one order is stored at a time, since its sorted set stays in memory. The next command that needs another order
-   * starts storing it.
-   */
-  #isStoring = false;
+  /** Only one order is stored at a time, since its collection stays in memory. That is the first of these keys. */
+  readonly #waiting = new Set<ResidentKey>();
 
   constructor(host: LeaderHost, parts: StoredOrdersParts) {
     this.#host = host;
     this.#parts = parts;
   }
 
-  want(resident: ResidentKey, zset: LargeCollection): void {
-    const { encodingLimits, readsNewFormat, data, disks } = this.#host;
-    if (this.#isStoring || zset.count < LISTPACKS_MIN * encodingLimits()['zset-max-listpack-entries']) return;
-    // Where versions are kept, each change would keep those of the order, too.
-    if (!readsNewFormat || data.hasHistory || zset.id === '') return;
-    if (disks !== undefined && (disks.isLow || disks.refusalOfSize(zset.bytes) !== null)) return;
-    this.#isStoring = true;
-    zset.storedOrder = { id: '', reached: 0, isComplete: false };
-    resident.pinCount++;
-    this.#parts.scheduler.add(this.#store(resident, zset), 'idle');
+  review(resident: ResidentKey): void {
+    if (this.#actionFor(resident) === null) return;
+    if (this.#waiting.size === 0) this.#parts.scheduler.add(this.#work(), 'idle');
+    this.#waiting.add(resident);
   }
 
-  *#store(resident: ResidentKey, zset: LargeCollection): Task {
-    const { evaluator, staged } = this.#parts;
+  #actionFor({ value, isDropped }: ResidentKey): 'store' | 'drop' | null {
+    if (isDropped || !(value instanceof LargeCollection) || !COLLECTIONS[value.type].hasStoredOrder) return null;
+    const { encodingLimits, readsNewFormat, disks } = this.#host;
+    const isStream = value.type === 'stream';
+    const size = isStream ? groupElementCount(value) : value.count;
+    const limits = encodingLimits();
+    const sizeMin = isStream
+      ? STREAM_NODES_MIN * (limits['stream-node-max-entries'] || DEFAULT_ENCODING_LIMITS['stream-node-max-entries'])
+      : LISTPACKS_MIN * limits['zset-max-listpack-entries'];
+    if (value.storedOrder !== null) return isStream && size < sizeMin / SHRUNK_BY ? 'drop' : null;
+    if (size < sizeMin || !(isStream ? this.#host.hasFeature('storedCounts') : readsNewFormat)) return null;
+    if (value.heldCount < size / 2 && size > LOADED_UP_TO * sizeMin) return null;
+    const bytes = (value.bytes * size) / value.count;
+    return disks !== undefined && (disks.isLow || disks.refusalOfSize(bytes) !== null) ? null : 'store';
+  }
+
+  *#work(): Task {
+    const { evaluator } = this.#parts;
+    for (const resident of this.#waiting) {
+      const action = this.#actionFor(resident);
+      const { value } = resident;
+      if (action !== null && value instanceof LargeCollection) {
+        resident.pinCount++;
+        if (value.storedOrder === null) yield* this.#store(resident, value);
+        else {
+          evaluator.beginInBackground();
+          evaluator.view.changes.dropOrder(resident, value, value.storedOrder);
+          evaluator.keepChanges();
+        }
+        resident.pinCount--;
+      }
+      yield;
+      this.#waiting.delete(resident);
+    }
+  }
+
+  *#store(resident: ResidentKey, collection: LargeCollection): Task {
+    const { evaluator, staged, diskReads } = this.#parts;
+    const { type } = collection;
+    const isHeld = (): boolean => resident.value === collection && !resident.isDropped;
+    const isLoaded = (): boolean => (type === 'stream' ? collection.holds(EVERY_PENDING) : collection.isFullyLoaded);
+    if (!isLoaded()) yield* diskReads.loadForTask(resident, type === 'stream' ? EVERY_PENDING : null);
+    if (!isHeld() || !isLoaded()) return;
     const slot = this.#host.slotOf(resident.key);
-    const id = besideId(newCollectionId(this.#host.random), zset.id);
-    const isWanted = (): boolean =>
-      resident.value === zset && zset.storedOrder !== null && !resident.isDropped && !this.#host.data.hasHistory;
+    const id = besideId(newCollectionId(this.#host.random), collection.id);
+    collection.storedOrder = { id, reached: type === 'stream' ? ALL_PENDING.from : 0, isComplete: false };
+    collection.counts = null;
+    const counts = openCounts(this.#host, resident, collection);
+    // A collection that is renamed gives up its incomplete order.
+    const begun = (): StoredOrder | null => (isHeld() ? collection.storedOrder : null);
+    let isWritten = false;
     const writeNext = (batch: Batch, timestamp: Timestamp): boolean => {
-      if (!isWanted()) return false;
-      const { reached } = mustExist(zset.storedOrder, 'the order was begun');
-      const { indexes, next } = mustExist(zset.page(reached, MEMBERS_PER_STEP), 'all members are in memory');
-      const target = { slot, id, timestamp };
-      for (const at of indexes)
-        moveMember(batch, target, { name: zset.nameAt(at), before: undefined, after: zset.payloadAt(at) });
-      zset.storedOrder = { id, reached: next === 0 ? ORDER_END : next, isComplete: false };
-      return next !== 0;
+      const order = begun();
+      if (order === null) return false;
+      const { indexes, reached } = nextMembers(collection, order);
+      for (const at of indexes) {
+        const member = { type, name: collection.nameAt(at), before: undefined, after: collection.payloadAt(at) };
+        moveMember(batch, { slot, id, timestamp }, member);
+        countMove(counts, member, 1);
+      }
+      collection.storedOrder = { id, reached, isComplete: false };
+      isWritten = reached === ORDER_END || reached === ALL_PENDING.to;
+      return !isWritten;
     };
     yield* staged.write(this, { slot, id, writeNext });
-    const order = isWanted() ? zset.storedOrder : null;
-    zset.storedOrder = null;
-    if (order !== null) {
+    const order = begun();
+    collection.storedOrder = null;
+    if (order !== null && isWritten) {
       evaluator.beginInBackground();
-      evaluator.view.changes.keepOrder(resident, zset, order);
+      evaluator.view.changes.keepOrder(resident, collection, order);
       evaluator.keepChanges();
     }
-    resident.pinCount--;
     staged.release(this);
-    this.#isStoring = false;
   }
+}
+
+/** The indexes of the next elements that need a record in the order, and how far the order reaches with them. */
+function nextMembers(
+  collection: LargeCollection,
+  { reached }: StoredOrder,
+): { readonly indexes: readonly number[]; readonly reached: StoredOrder['reached'] } {
+  if (typeof reached === 'number') {
+    const { indexes, next } = mustExist(collection.page(reached, MEMBERS_PER_STEP), 'all members are in memory');
+    return { indexes, reached: next === 0 ? ORDER_END : next };
+  }
+  const { first, end } = collection.indexRangeOf({ ...ALL_PENDING, from: reached, count: MEMBERS_PER_STEP + 1 });
+  const count = Math.min(end - first, MEMBERS_PER_STEP);
+  return {
+    indexes: Array.from({ length: count }, (_, i) => first + i),
+    reached: first + count < end ? collection.nameAt(first + count) : ALL_PENDING.to,
+  };
 }

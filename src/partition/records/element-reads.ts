@@ -13,9 +13,9 @@ import type { RecordRange, RecordSource } from '../../storage/data/types.ts';
 import { ORDER_END } from '../../values/collections/element-table.ts';
 import { type LargeCollection, type OrderRange, orderOfStored, storedOrder } from '../../values/collections/large.ts';
 import { NAMES_END, type NameRange, type WantedRange } from '../../values/collections/name-ranges.ts';
-import { FIRST_ORDER_KEY, type ReadOrderKeys } from '../../values/collections/order-counts.ts';
+import type { ReadOrderKeys } from '../../values/collections/recount.ts';
 import type { Sample } from '../../values/collections/samples.ts';
-import { mayOrderPart, memberAt, partialOrderOf } from '../../values/collections/stored-order.ts';
+import { mayOrderPart, memberAt, ORDER_KEYS_START, partialOrderOf } from '../../values/collections/stored-order.ts';
 import { elementPayload } from './subrecords.ts';
 
 /** Bytes that end the name of an element in its record key. */
@@ -79,11 +79,14 @@ export function readRange(source: ElementSource, collection: LargeCollection, wa
   });
 }
 
-/** Loads the members of a sorted set in a range of its stored order. */
+/** Loads the members of a collection in a range of its stored order. */
 export function readMembers(source: ElementSource, zset: LargeCollection, wanted: WantedRange): Promise<void> {
   const { id } = mustExist(zset.storedOrder, 'the order is stored');
-  return read(source, queryOf(source.slot, id, wanted), (elements) => {
-    for (const { key, payload } of elements) zset.admit(memberAt(elementNameOf(key)), elementPayload(payload));
+  return read(source, queryOf(source.slot, id, withoutCounts(wanted)), (elements) => {
+    for (const { key, payload: stored } of elements) {
+      const payload = elementPayload(stored);
+      zset.admit(memberAt(zset.type, elementNameOf(key), payload), payload);
+    }
     // All members are being loaded, or have been.
     if (!mayOrderPart(zset)) return true;
     const order = partialOrderOf(zset);
@@ -92,9 +95,18 @@ export function readMembers(source: ElementSource, zset: LargeCollection, wanted
   });
 }
 
-/** Reports all names under an id in order, and finally an empty list. */
-export function readNames(source: ElementSource, id: string, take: (names: ReadOrderKeys) => void): Promise<void> {
-  const range = elementsBetween(source.slot, id, { from: FIRST_ORDER_KEY, to: NAMES_END });
+function withoutCounts<T extends NameRange>(range: T): T {
+  return range.from < ORDER_KEYS_START ? { ...range, from: ORDER_KEYS_START } : range;
+}
+
+/** Reports the order keys in a range of a stored order, and finally an empty list. */
+export function readOrderKeys(
+  source: ElementSource,
+  id: string,
+  orderKeys: NameRange,
+  take: (names: ReadOrderKeys) => void,
+): Promise<void> {
+  const range = elementsBetween(source.slot, id, withoutCounts(orderKeys));
   return read(source, { range, keysOnly: true }, (elements) => {
     take({ length: elements.length, at: (index) => elementNameOf((elements[index] as Version).key) });
     return false;

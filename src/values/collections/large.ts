@@ -36,13 +36,28 @@ export interface ElementIndex {
   copyFor(copy: LargeCollection): ElementIndex | null;
 }
 
-/** Records of the members of a sorted set in the order of their scores (stored-order.ts). */
+/** A second record for elements, in another order (stored-order.ts). */
 export interface StoredOrder {
   readonly id: string;
-  /** All members with lower orders have a record. */
-  readonly reached: number;
+  /** All elements with lower orders, or with lower names if their type is sorted by name, have their record. */
+  readonly reached: number | string;
   /** All members have a record, and the record of the key names the id. */
   readonly isComplete: boolean;
+}
+
+/** A record of counts; the payload is undefined if it is deleted. */
+export type CountRecord = readonly [name: string, payload: string | undefined];
+
+/** Counts of the records in a stored order, which are stored with it (order-counts.ts, streams/pending-order.ts). */
+export interface StoredCounts {
+  /** Reads a record of counts. The leader sets it before each use, because the key or the id may have changed. */
+  read: (name: string) => string | undefined;
+  /** True if the leader should split blocks (partition/leader/block-splits.ts). */
+  readonly hasLargeBlock: boolean;
+  /** An order key was added or removed. `payload` is that of its element. */
+  changed(orderKey: string, payload: string, change: 1 | -1): void;
+  /** The records that have changed since the last call. */
+  takeChanges(): readonly CountRecord[];
 }
 
 /** The collection as the record of its key describes it. */
@@ -100,6 +115,8 @@ export class LargeCollection implements CollectionHead {
   index: ElementIndex | null = null;
   /** Null: there is none. */
   storedOrder: StoredOrder | null;
+  /** Those of `storedOrder`; null until a leader first needs them. */
+  counts: StoredCounts | null = null;
   /** Samples that were read and not used yet (samples.ts). */
   readonly samples: (readonly OrderRange[])[] = [];
   /** For each read of elements that is under way, the log index that the store had applied when it began. */
@@ -256,7 +273,8 @@ export class LargeCollection implements CollectionHead {
   isOrdered(name: string): boolean {
     const { storedOrder } = this;
     if (storedOrder === null) return false;
-    return storedOrder.isComplete || this.orderOf(name) < storedOrder.reached;
+    const { isComplete, reached } = storedOrder;
+    return isComplete || (typeof reached === 'string' ? name < reached : this.orderOf(name) < reached);
   }
 
   /** The order in which elements are scanned, if their type is not sorted by name. */

@@ -1,153 +1,298 @@
 /**
- * Counts the members of a sorted set in each *block* of its stored order (stored-order.ts), so that ranks are known
- * while most members are not in memory. A block has a few hundred members.
+ * Counts the members of a sorted set in each *block* of its stored order (stored-order.ts), so that a rank is found by
+ * reading one block.
  *
- * The order keys of all members are read once from a snapshot of the store, which takes a while. Changes that are made
- * meanwhile to order keys that have not been reached yet are noted, and the notes override the snapshot. So it does not
- * matter which of those changes the snapshot contains.
+ * The counts form a B-tree. Each node is a record under the id of the order, and is read when a path first leads through
+ * it. A change of a member changes one count on each level, and the leader writes the changed nodes once per batch.
+ * Small neighbouring blocks are merged then. A block that has grown is split in the background, because its members
+ * must be read for that (recount.ts). An order without a stored root counts as one block, and is split in the same way.
+ *
+ *   name:    u32 number of the node, 0 for the root
+ *   payload: varint the next unused number, in the root | varint number of entries | each: varint length and bytes of
+ *            its last order key, empty for the last entry | varint members | varint number of the child, 0 for a block
+ *
+ * Invariants:
+ * - A node that is not in memory has not changed since it was stored.
+ * - The last entry of a node reaches as far as the node does, so removing an entry widens a neighbour.
  */
-import { NAMES_END } from './name-ranges.ts';
-import { SortedTable } from './sorted-table.ts';
+import { assert } from '../../base/assert.ts';
+import { KahunaError } from '../../base/errors.ts';
+import * as s from '../../base/schema.ts';
+import { u32Text } from '../../base/u32-text.ts';
+import type { CountRecord, StoredCounts } from './large.ts';
+import { NAMES_END, type NameRange } from './name-ranges.ts';
+import { BLOCK_MEMBERS, Recount } from './recount.ts';
 
 /** Below the order keys of all members. */
 export const FIRST_ORDER_KEY = '\0';
+/** A larger block is split. */
+export const BLOCK_MEMBERS_MAX = 4 * BLOCK_MEMBERS;
+/** A node with more entries is split. Nodes are small, because each change of a member rewrites a leaf. */
+const ENTRIES_MAX = 16;
+/** Blocks that are split at once. */
+const RECOUNTS_MAX = 256;
+const ROOT = 0;
+const NO_CHILD = 0;
 
-const BLOCK_MEMBERS = 128;
-/** Memory of a block. */
-const BLOCK_BYTES = 96;
-
-const PRESENT = '1';
-const ABSENT = '';
+const NODE = s.refusing(
+  'VALUE_MALFORMED',
+  'a node of counts',
+  s.struct({
+    nextNumber: s.varint,
+    entries: s.list(s.struct({ end: s.latin1, count: s.varint, child: s.varint }), s.range(s.varint, 1, ENTRIES_MAX)),
+  }),
+);
 
 /** The members between two order keys; both are included. */
-export interface Block {
-  readonly from: string;
-  readonly to: string;
+export interface Block extends NameRange {
   readonly count: number;
   /** Members before it. */
   readonly before: number;
 }
 
-/** Order keys in order, as they were read. */
-export interface ReadOrderKeys {
-  readonly length: number;
-  at(index: number): string;
+interface Entry {
+  /** The last order key, unless this is the last entry of its node. */
+  readonly end: string;
+  count: number;
+  readonly child: number;
 }
 
-export class OrderCounts {
-  /** The last order key of each block. */
-  readonly #ends: string[] = [NAMES_END];
-  readonly #counts: number[] = [0];
-  /** The highest order key among the members that were counted. */
-  #last = '';
-  /** All members up to this order key are counted. */
-  #reached = '';
-  #noted = new SortedTable();
+/** A block that is being split. `recount` must get the order keys that are stored in the range. */
+interface Splitting extends NameRange {
+  readonly recount: Recount;
+}
 
-  get isComplete(): boolean {
-    return this.#reached === NAMES_END;
+export class OrderCounts implements StoredCounts {
+  read: StoredCounts['read'];
+  /** True if a block that should be split may be in memory. */
+  hasLargeBlock = false;
+  readonly #nodes = new Map<number, Entry[]>();
+  /** Numbers of the nodes that were changed or deleted since they were stored. It includes their ancestors. */
+  readonly #changed = new Set<number>();
+  readonly #splitting = new Map<Entry, Splitting>();
+  #nextNumber = 1;
+
+  /** `size`: the number of members in the order. */
+  constructor(read: StoredCounts['read'], size: number) {
+    this.read = read;
+    const stored = read(u32Text(ROOT));
+    const root = stored === undefined ? [{ end: '', count: size, child: NO_CHILD }] : this.#decode(stored);
+    if (sumOf(root) !== size) throw damaged(`${sumOf(root)} members are counted instead of ${size}`);
+    this.#nodes.set(ROOT, root);
   }
 
-  get memoryBytes(): number {
-    return this.#ends.length * BLOCK_BYTES;
-  }
-
-  /** Takes the next order keys of the snapshot; an empty list means that there are no more. */
-  read(orderKeys: ReadOrderKeys): void {
-    const { length } = orderKeys;
-    const reached = length === 0 ? NAMES_END : orderKeys.at(length - 1);
-    const noted = this.#notedUpTo(reached);
-    if (noted.size === 0) this.#appendAll(orderKeys);
-    else {
-      const present = new Set(Array.from({ length }, (_, i) => orderKeys.at(i)));
-      for (const [orderKey, state] of noted) {
-        if (state === PRESENT) present.add(orderKey);
-        else present.delete(orderKey);
-      }
-      const sorted = [...present].sort((a, b) => (a < b ? -1 : 1));
-      this.#appendAll({ length: sorted.length, at: (index) => sorted[index] as string });
-    }
-    this.#reached = reached;
-    if (length === 0) this.#noted = new SortedTable();
-  }
-
-  #notedUpTo(reached: string): ReadonlyMap<string, string> {
-    const noted = this.#noted;
-    const found = new Map<string, string>();
-    for (let at = noted.countBelow(`${this.#reached}\0`); at < noted.size && noted.nameAt(at) <= reached; at++)
-      found.set(noted.nameAt(at), noted.payloadAt(at));
-    return found;
-  }
-
-  /** Appends order keys that follow all others. Only the last one of each block is looked at. */
-  #appendAll(orderKeys: ReadOrderKeys): void {
-    for (let from = 0; from < orderKeys.length; ) {
-      const at = this.#counts.length - 1;
-      const headroom = BLOCK_MEMBERS - (this.#counts[at] as number);
-      if (headroom <= 0) {
-        this.#beginBlock();
-        continue;
-      }
-      const to = Math.min(orderKeys.length, from + headroom);
-      (this.#counts[at] as number) += to - from;
-      this.#last = orderKeys.at(to - 1);
-      from = to;
-    }
-  }
-
-  /** Ends the last block at the last member. */
-  #beginBlock(): void {
-    this.#ends[this.#ends.length - 1] = this.#last;
-    this.#ends.push(NAMES_END);
-    this.#counts.push(0);
-  }
-
-  /** Records that a member was added or removed at an order key. */
-  changed(orderKey: string, isPresent: boolean): void {
-    if (orderKey > this.#reached) {
-      this.#noted.set(orderKey, isPresent ? PRESENT : ABSENT);
+  changed(orderKey: string, _payload: string, change: 1 | -1): void {
+    for (let number = ROOT; ; ) {
+      const entries = this.#node(number);
+      const entry = entries[indexOf(entries, orderKey)] as Entry;
+      entry.count += change;
+      this.#changed.add(number);
+      number = entry.child;
+      if (number !== NO_CHILD) continue;
+      if (entry.count > BLOCK_MEMBERS_MAX) this.hasLargeBlock = true;
+      this.#splitting.get(entry)?.recount.changed(orderKey, change === 1);
       return;
     }
-    const isLast = orderKey > this.#last;
-    if (isLast && isPresent && (this.#counts.at(-1) as number) >= BLOCK_MEMBERS) this.#beginBlock();
-    (this.#counts[this.#indexOf(orderKey)] as number) += isPresent ? 1 : -1;
-    if (isLast && isPresent) this.#last = orderKey;
-  }
-
-  /** The first block that ends at or after the order key. */
-  #indexOf(orderKey: string): number {
-    let low = 0;
-    let high = this.#ends.length - 1;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#ends[middle] as string) < orderKey) low = middle + 1;
-      else high = middle;
-    }
-    return low;
-  }
-
-  get size(): number {
-    return this.#counts.reduce((sum, count) => sum + count, 0);
   }
 
   /** The block in which an order key lies. */
   blockAt(orderKey: string): Block {
-    const index = this.#indexOf(orderKey);
-    let before = 0;
-    for (let i = 0; i < index; i++) before += this.#counts[i] as number;
-    return this.#block(index, before);
+    return this.#find((entries) => indexOf(entries, orderKey));
   }
 
-  /** The block that has the member of a rank: 0 up to, not including, `size`. */
+  /** The block that has the member of a rank: 0 up to, not including, the number of members. */
   blockWith(rank: number): Block {
-    let before = 0;
-    let index = 0;
-    while (before + (this.#counts[index] as number) <= rank) before += this.#counts[index++] as number;
-    return this.#block(index, before);
+    return this.#find((entries, before) => {
+      let at = 0;
+      for (let end = before; at < entries.length - 1; at++) if ((end += (entries[at] as Entry).count) > rank) break;
+      return at;
+    });
   }
 
-  #block(index: number, before: number): Block {
-    const from = index === 0 ? FIRST_ORDER_KEY : `${this.#ends[index - 1] as string}\0`;
-    return { from, to: this.#ends[index] as string, count: this.#counts[index] as number, before };
+  #find(choose: (entries: readonly Entry[], before: number) => number): Block {
+    let range: NameRange = { from: FIRST_ORDER_KEY, to: NAMES_END };
+    for (let entries = this.#node(ROOT), before = 0; ; ) {
+      const at = choose(entries, before);
+      const { count, child } = entries[at] as Entry;
+      before += sumOf(entries.slice(0, at));
+      range = rangeOf(entries, at, range);
+      if (child === NO_CHILD) return { ...range, count, before };
+      entries = this.#node(child);
+    }
   }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Splitting blocks
+
+  /** Begins to split the large blocks among the nodes in memory. `endSplits` or `cancelSplits` must follow. */
+  beginSplits(): readonly Splitting[] {
+    const visit = (number: number, range: NameRange): void => {
+      const entries = this.#nodes.get(number) ?? [];
+      for (const [at, entry] of entries.entries()) {
+        if (entry.count <= BLOCK_MEMBERS_MAX || this.#splitting.size === RECOUNTS_MAX) continue;
+        if (entry.child !== NO_CHILD) visit(entry.child, rangeOf(entries, at, range));
+        else this.#splitting.set(entry, { ...rangeOf(entries, at, range), recount: new Recount() });
+      }
+    };
+    visit(ROOT, { from: FIRST_ORDER_KEY, to: NAMES_END });
+    this.hasLargeBlock = this.#splitting.size === RECOUNTS_MAX;
+    return [...this.#splitting.values()];
+  }
+
+  /** Throws KahunaError 'DATA_DAMAGED' unless each recount has found as many members as its block has. */
+  checkSplits(): void {
+    for (const [{ count }, { recount }] of this.#splitting) {
+      const found = sumOf(recount.blocks());
+      if (found !== count) throw damaged(`${found} members are in a block of ${count}`);
+    }
+  }
+
+  cancelSplits(): void {
+    this.#splitting.clear();
+  }
+
+  /** Replaces the blocks. All recounts must be complete. */
+  endSplits(): void {
+    const splitting = [...this.#splitting];
+    this.#splitting.clear();
+    for (const [entry, { from, recount }] of splitting) {
+      const blocks = recount.blocks();
+      const pieces = blocks.map(({ end, count }, i) => ({
+        end: i === blocks.length - 1 ? entry.end : end,
+        count,
+        child: NO_CHILD,
+      }));
+      this.#replace(from, entry, pieces);
+    }
+    this.#balanceRoot();
+  }
+
+  /** Does nothing if the block has become empty and was removed. */
+  #replace(orderKey: string, block: Entry, pieces: readonly Entry[]): void {
+    for (let number = ROOT; ; ) {
+      const entries = this.#node(number);
+      const at = indexOf(entries, orderKey);
+      const entry = entries[at] as Entry;
+      this.#changed.add(number);
+      if (entry === block) this.#nodes.set(number, [...entries.slice(0, at), ...pieces, ...entries.slice(at + 1)]);
+      number = entry.child;
+      if (number === NO_CHILD) return;
+    }
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Nodes
+
+  takeChanges(): readonly CountRecord[] {
+    this.#balanceRoot();
+    const records = [...this.#changed].map((number): CountRecord => [u32Text(number), this.#encode(number)]);
+    this.#changed.clear();
+    return records;
+  }
+
+  #balanceRoot(): void {
+    if (!this.#changed.has(ROOT)) return;
+    let entries = this.#balanced(this.#node(ROOT));
+    while (entries.length > ENTRIES_MAX) entries = this.#intoNodes(entries, '');
+    this.#nodes.set(ROOT, entries);
+  }
+
+  /** The entries of a changed node after small blocks are merged, empty children removed and large children split. */
+  #balanced(entries: readonly Entry[]): Entry[] {
+    const kept: Entry[] = [];
+    for (const [at, entry] of entries.entries()) {
+      const previous = kept.at(-1);
+      if (entry.child === NO_CHILD) {
+        if (previous === undefined || !this.#mayMerge(previous, entry)) kept.push(entry);
+        else kept[kept.length - 1] = { ...entry, count: previous.count + entry.count };
+      } else if (entry.count === 0 && (previous !== undefined || at < entries.length - 1)) this.#delete(entry.child);
+      else if (!this.#changed.has(entry.child)) kept.push(entry);
+      else {
+        const below = this.#balanced(this.#node(entry.child));
+        this.#nodes.set(entry.child, below);
+        if (below.length <= ENTRIES_MAX) kept.push(entry);
+        else {
+          this.#nodes.delete(entry.child);
+          for (const piece of this.#intoNodes(below, entry.end)) kept.push(piece);
+        }
+      }
+    }
+    return kept;
+  }
+
+  #mayMerge(one: Entry, other: Entry): boolean {
+    if (this.#splitting.has(one) || this.#splitting.has(other)) return false;
+    return one.count === 0 || other.count === 0 || one.count + other.count <= BLOCK_MEMBERS;
+  }
+
+  /** Puts the entries into new nodes, and returns the entries for those. The last one gets the upper bound `end`. */
+  #intoNodes(entries: readonly Entry[], end: string): Entry[] {
+    const size = Math.ceil(entries.length / Math.ceil(entries.length / (ENTRIES_MAX * 0.75)));
+    const above: Entry[] = [];
+    for (let at = 0; at < entries.length; at += size) {
+      const some = entries.slice(at, at + size);
+      const child = this.#nextNumber++;
+      this.#nodes.set(child, some);
+      this.#changed.add(child);
+      above.push({ end: at + size < entries.length ? (some.at(-1) as Entry).end : end, count: sumOf(some), child });
+    }
+    return above;
+  }
+
+  #delete(number: number): void {
+    for (const { child } of this.#node(number)) if (child !== NO_CHILD) this.#delete(child);
+    this.#nodes.delete(number);
+    this.#changed.add(number);
+  }
+
+  #node(number: number): Entry[] {
+    const held = this.#nodes.get(number);
+    if (held !== undefined) return held;
+    assert(!this.#changed.has(number), 'no entry names a deleted node');
+    const stored = this.read(u32Text(number));
+    if (stored === undefined) throw damaged(`node ${number} is missing`);
+    const entries = this.#decode(stored);
+    this.#nodes.set(number, entries);
+    return entries;
+  }
+
+  #decode(stored: string): Entry[] {
+    const { nextNumber, entries } = s.decode(NODE, Buffer.from(stored, 'latin1'));
+    this.#nextNumber = Math.max(this.#nextNumber, nextNumber);
+    return entries.map((entry) => ({ ...entry }));
+  }
+
+  /** Undefined if the node was deleted. */
+  #encode(number: number): string | undefined {
+    const entries = this.#nodes.get(number);
+    if (entries === undefined) return undefined;
+    const node = {
+      nextNumber: number === ROOT ? this.#nextNumber : 0,
+      entries: entries.with(-1, { ...(entries.at(-1) as Entry), end: '' }),
+    };
+    return s.encode(NODE, node).toString('latin1');
+  }
+}
+
+/** The first entry that reaches up to the order key. */
+function indexOf(entries: readonly Entry[], orderKey: string): number {
+  let at = 0;
+  while (at < entries.length - 1 && (entries[at] as Entry).end < orderKey) at++;
+  return at;
+}
+
+/** The range of an entry, given that of its node. */
+function rangeOf(entries: readonly Entry[], at: number, { from, to }: NameRange): NameRange {
+  return {
+    from: at === 0 ? from : `${(entries[at - 1] as Entry).end}\0`,
+    to: at === entries.length - 1 ? to : (entries[at] as Entry).end,
+  };
+}
+
+function sumOf(entries: readonly { readonly count: number }[]): number {
+  return entries.reduce((sum, { count }) => sum + count, 0);
+}
+
+function damaged(what: string): KahunaError<'DATA_DAMAGED'> {
+  return new KahunaError('DATA_DAMAGED', `the counts of a sorted set are wrong: ${what}`);
 }

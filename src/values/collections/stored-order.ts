@@ -1,18 +1,24 @@
 /**
  * The members of a large sorted set in the order of their scores, as they are stored: under an id of its own each
  * member has a second record, whose name is its order key (`orderKeyOf`). So the members near an order key can be read
- * without the others.
+ * without the others. A stream stores its pending entries by consumer in the same way (streams/pending-order.ts).
+ * The counts of an order are stored under the same id, with names that begin with COUNTS_PREFIX.
  *
  * The leader writes the order in the background, in the order in which members are scanned, and follows every change of
  * those that have a record already (partition/leader/stored-orders.ts). The record of the key names the id once all
  * have one.
  */
 import { sortedScore } from '../score.ts';
+import { pendingKeyOf, pendingNameOf } from '../streams/pending-order.ts';
 import type { ElementIndex, LargeCollection } from './large.ts';
 import { type NameRange, PartialTable, type WantedRange } from './name-ranges.ts';
-import type { OrderCounts } from './order-counts.ts';
 import type { Block } from './order-counts.ts';
 import { SortedTable } from './sorted-table.ts';
+import type { CollectionType } from './types.ts';
+
+export const COUNTS_PREFIX = '\0\0';
+/** Above the names of all counts, and below all order keys: a score of minus infinity begins with 0x00 0x0F. */
+export const ORDER_KEYS_START = '\0\x01';
 
 const SCORE_BYTES = 8;
 /** Members that are put in order at once: a few ms. */
@@ -23,35 +29,37 @@ export function orderKeyOf(name: string, payload: string): string {
   return sortedScore(payload) + name;
 }
 
-/** The reverse. */
-export function memberAt(orderKey: string): string {
-  return orderKey.slice(SCORE_BYTES);
+/** The order key of an element of any type with a stored order; undefined if it is absent or has no record there. */
+export function orderKeyIn(type: CollectionType, name: string, payload: string | undefined): string | undefined {
+  if (payload === undefined) return undefined;
+  return type === 'stream' ? pendingKeyOf(name, payload) : orderKeyOf(name, payload);
 }
 
-/** The loaded members of a partly loaded sorted set, in order. */
+/** The reverse. */
+export function memberAt(type: CollectionType, orderKey: string, payload: string): string {
+  return type === 'stream' ? pendingNameOf(orderKey, payload) : orderKey.slice(SCORE_BYTES);
+}
+
+/** The loaded members of a partly loaded collection, in the stored order. */
 export class PartialOrder implements ElementIndex {
+  readonly #type: CollectionType;
   readonly #positions = new SortedTable();
   readonly #partial = new PartialTable(this.#positions);
-  /** Counts all members, whether loaded or not; null until a rank is first needed. */
-  counts: OrderCounts | null = null;
+
+  constructor(type: CollectionType) {
+    this.#type = type;
+  }
 
   admitted(name: string, payload: string): void {
-    this.#positions.set(orderKeyOf(name, payload), payload);
+    this.changed(name, undefined, payload);
   }
 
   changed(name: string, before: string | undefined, after: string | undefined): void {
     if (before === after) return;
-    const from = before === undefined ? undefined : orderKeyOf(name, before);
-    const to = after === undefined ? undefined : orderKeyOf(name, after);
+    const from = orderKeyIn(this.#type, name, before);
+    const to = orderKeyIn(this.#type, name, after);
     if (from !== undefined) this.#positions.delete(from);
     if (to !== undefined) this.#positions.set(to, after ?? '');
-    if (this.counts === null || from === to) return;
-    if (from !== undefined) this.counts.changed(from, false);
-    if (to !== undefined) this.counts.changed(to, true);
-  }
-
-  get memoryBytes(): number {
-    return this.counts?.memoryBytes ?? 0;
   }
 
   copyFor(): null {
@@ -68,6 +76,11 @@ export class PartialOrder implements ElementIndex {
     return this.#partial.holds(wanted);
   }
 
+  /** How many members of a range are in memory. */
+  countIn(range: NameRange): number {
+    return this.#partial.countIn(range);
+  }
+
   /** The number of members below an order key in this block, which must be in memory. */
   countBelow(orderKey: string, { from, before }: Block): number {
     return before + this.#positions.countBelow(orderKey) - this.#positions.countBelow(from);
@@ -76,10 +89,10 @@ export class PartialOrder implements ElementIndex {
   /** The wanted members with their payloads, in order. */
   members(wanted: WantedRange): readonly (readonly [name: string, payload: string])[] {
     const { first, end } = this.#partial.indexRangeOf(wanted);
-    return Array.from({ length: end - first }, (_, i) => [
-      memberAt(this.#positions.nameAt(first + i)),
-      this.#positions.payloadAt(first + i),
-    ]);
+    return Array.from({ length: end - first }, (_, i) => {
+      const payload = this.#positions.payloadAt(first + i);
+      return [memberAt(this.#type, this.#positions.nameAt(first + i), payload), payload];
+    });
   }
 }
 
@@ -94,15 +107,10 @@ export function mayOrderPart(zset: LargeCollection): boolean {
   return zset.index === null ? zset.heldCount <= ORDERED_AT_ONCE_MAX : zset.index instanceof PartialOrder;
 }
 
-/** The counts of a partly loaded sorted set; null until a rank is first needed. */
-export function countsOf(zset: LargeCollection): OrderCounts | null {
-  return zset.index instanceof PartialOrder ? zset.index.counts : null;
-}
-
 /** The order of the loaded members. Requires `mayOrderPart`. */
 export function partialOrderOf(zset: LargeCollection): PartialOrder {
   if (zset.index instanceof PartialOrder) return zset.index;
-  const order = new PartialOrder();
+  const order = new PartialOrder(zset.type);
   for (const [name, payload] of zset.held()) order.admitted(name, payload);
   zset.index = order;
   return order;

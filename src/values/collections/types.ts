@@ -11,7 +11,7 @@ interface CollectionTraits {
   readonly isSorted: boolean;
   /** Its elements may expire (field-ttl.ts). */
   readonly hasFieldTtls: boolean;
-  /** A large one may also store its elements in the order of their scores (stored-order.ts). */
+  /** A large one may also store its elements in a second order (stored-order.ts). */
   readonly hasStoredOrder: boolean;
 }
 
@@ -21,7 +21,7 @@ export const COLLECTIONS = {
   set: { number: 3, isSorted: false, hasFieldTtls: false, hasStoredOrder: false },
   zset: { number: 4, isSorted: false, hasFieldTtls: false, hasStoredOrder: true },
   hash: { number: 5, isSorted: false, hasFieldTtls: true, hasStoredOrder: false },
-  stream: { number: 6, isSorted: true, hasFieldTtls: false, hasStoredOrder: false },
+  stream: { number: 6, isSorted: true, hasFieldTtls: false, hasStoredOrder: true },
 } as const satisfies Record<string, CollectionTraits>;
 
 export type CollectionType = keyof typeof COLLECTIONS;

@@ -3,7 +3,8 @@
  * without this index, a question about one consumer would walk the pending entries of all others.
  *
  * The index of a group exists only in memory. It is built in steps when a command first needs it, in the order of the
- * ids, and follows each change of an entry that it has passed.
+ * ids, and follows each change of an entry that it has passed. A stream with many pending entries also stores their
+ * order, which replaces the index while they are not in memory (pending-order.ts).
  *
  * Invariant: all pending entries of a group that has an index are in memory.
  */
@@ -51,7 +52,7 @@ export class PendingIndex {
   }
 
   countOf(consumer: string): number {
-    const prefix = prefixOf(consumer);
+    const prefix = consumerPrefix(consumer);
     return this.#table.countBelow(prefix + NAMES_END) - this.#table.countBelow(prefix);
   }
 
@@ -60,7 +61,7 @@ export class PendingIndex {
     consumer: string,
     { from = ID_MIN, to = ID_MAX, count = Number.POSITIVE_INFINITY } = {},
   ): Generator<StreamId, void> {
-    const prefix = prefixOf(consumer);
+    const prefix = consumerPrefix(consumer);
     const first = this.#table.countBelow(prefix + from);
     const end = Math.min(first + count, this.#table.countBelow(prefix + to + NAMES_END));
     for (let at = first; at < end; at++) yield this.#table.nameAt(at).slice(-ID_BYTES);
@@ -71,12 +72,12 @@ export class PendingIndex {
     if (this.next !== null && id >= this.next) return;
     if (before !== undefined) {
       const { consumer } = readPending(before);
-      this.#table.delete(prefixOf(consumer) + id);
+      this.#table.delete(consumerPrefix(consumer) + id);
       this.memoryBytes -= ENTRY_BYTES + consumer.length;
     }
     if (after !== undefined) {
       const { consumer } = readPending(after);
-      this.#table.set(prefixOf(consumer) + id, '');
+      this.#table.set(consumerPrefix(consumer) + id, '');
       this.memoryBytes += ENTRY_BYTES + consumer.length;
     }
   }
@@ -90,7 +91,7 @@ export class PendingIndex {
   }
 }
 
-function prefixOf(consumer: string): string {
+export function consumerPrefix(consumer: string): string {
   return varint(consumer.length) + consumer;
 }
 

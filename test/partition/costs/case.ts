@@ -18,8 +18,6 @@ export interface Fixture {
   readonly build: (size: number) => readonly Request[];
   /** The node has a `version-retention`. */
   readonly retainsVersions?: true;
-  /** The leader stores no score order, as on a node that keeps old versions. */
-  readonly storesNoOrder?: true;
 }
 
 /** A known deviation from the stated complexity. "Costs" in docs/reference/limits.md must name the command. */
@@ -44,6 +42,8 @@ export interface Case {
   readonly reply?: RegExp;
   /** The request destroys the data, which is built again. That is slow. */
   readonly isDestructive?: true;
+  /** The case is measured only in memory, because elsewhere the stated complexity depends on the size. */
+  readonly isInMemoryOnly?: true;
   readonly exception?: Exception;
 }
 

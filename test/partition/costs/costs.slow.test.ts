@@ -49,7 +49,9 @@ async function deviations(fixture: Fixture): Promise<readonly string[]> {
     if (grows(small, large) !== isExcepted) found.push(`${isExcepted ? 'needs no exception' : 'grows'}: ${line}`);
   };
   for (const place of PLACES) {
-    for (const one of cases) if (one.fixture === fixture) await check(one, place);
+    const isMeasured = (one: Case): boolean =>
+      one.fixture === fixture && (place === 'in memory' || one.isInMemoryOnly !== true);
+    for (const one of cases.filter(isMeasured)) await check(one, place);
   }
   return found;
 }

@@ -1,4 +1,4 @@
-import { type Case, type CaseGroup, casesOn, except, filling, type Fixture, NOT_IN_MEMORY } from './case.ts';
+import { type Case, type CaseGroup, casesOn, filling, type Fixture } from './case.ts';
 
 const list: Fixture = { name: 'a list', build: (size) => filling('RPUSH k', size, (i) => [`element${i}`]) };
 
@@ -48,9 +48,10 @@ export const listCases: CaseGroup = {
     ...nearTheEnds(list),
     ...casesOn(list, inTheMiddle),
     ...nearTheEnds(unevenList),
-    ...except(
-      { places: NOT_IN_MEMORY, reason: 'The store has no counts by which an index could be found among the gaps.' },
-      casesOn(unevenList, inTheMiddle),
+    // Redis too walks from the nearer end up to the index.
+    ...casesOn(
+      unevenList,
+      inTheMiddle.map((request) => ({ request, isInMemoryOnly: true })),
     ),
     ...searches,
   ],

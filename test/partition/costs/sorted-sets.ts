@@ -1,6 +1,6 @@
-import { type CaseGroup, casesOn, except, type Exception, filling, type Fixture, NOT_IN_MEMORY } from './case.ts';
+import { type CaseGroup, casesOn, filling, type Fixture } from './case.ts';
 
-/** The first command that needs the order builds it, and has it stored. */
+/** The first command that needs the order builds it in memory. */
 const ORDER = 'ZRANGE k 0 0';
 
 const sortedSet: Fixture = {
@@ -8,7 +8,11 @@ const sortedSet: Fixture = {
   build: (size) => [...filling('ZADD k', size, (i) => [String(i), `member${i}`]), ORDER],
 };
 
-const unorderedSet: Fixture = { ...sortedSet, name: 'a sorted set without a stored order', storesNoOrder: true };
+const retainedSet: Fixture = {
+  ...sortedSet,
+  name: 'a sorted set whose old versions are retained',
+  retainsVersions: true,
+};
 
 const names: Fixture = {
   name: 'a sorted set whose members have one score',
@@ -23,21 +27,6 @@ const places: Fixture = {
     'GEOADD k -70 -30 a -70.001 -30 b -70 -30.001 c',
     ORDER,
   ],
-};
-
-const COUNTED_ONCE: Exception = {
-  places: ['on disk'],
-  reason: 'The stored order has no counts, so a leader counts the members when it first needs a rank.',
-};
-
-const READ_FROM_END: Exception = {
-  places: NOT_IN_MEMORY,
-  reason: 'The stored order has no counts. Reading up to 10,000 members from one end is cheaper than counting all.',
-};
-
-const NO_STORED_ORDER: Exception = {
-  places: NOT_IN_MEMORY,
-  reason: 'Without a stored order, all members are loaded and sorted.',
 };
 
 const lowest = ['ZADD k -2 a -1 b'];
@@ -78,35 +67,20 @@ export const sortedSetCases: CaseGroup = {
         before: few,
       })),
     ]),
-    ...except(
-      COUNTED_ONCE,
-      casesOn(
-        sortedSet,
-        ['ZRANK k m', 'ZREVRANK k m'].map((request) => ({ request, before: ['ZADD k $middle m'] })),
-      ),
-    ),
-    ...except(READ_FROM_END, [
-      ...casesOn(sortedSet, [
-        'ZCOUNT k $middle +inf',
-        'ZRANGE k $middle $middle',
-        'ZREVRANGE k $middle $middle',
-        'ZRANGESTORE result k $middle $middle',
-        'ZRANGEBYSCORE k -inf +inf LIMIT $middle 5',
-        'ZREVRANGEBYSCORE k +inf -inf LIMIT $middle 5',
-        { request: 'ZREMRANGEBYRANK k $middle $middle', after: ['ZADD k $middle new$run'] },
-      ]),
-      ...casesOn(names, [
-        'ZLEXCOUNT k [member5 +',
-        'ZRANGEBYLEX k - + LIMIT $middle 5',
-        'ZREVRANGEBYLEX k + - LIMIT $middle 5',
-      ]),
+    ...casesOn(sortedSet, [
+      ...['ZRANK k m', 'ZREVRANK k m'].map((request) => ({ request, before: ['ZADD k $middle m'] })),
+      'ZCOUNT k $middle +inf',
+      'ZRANGE k $middle $middle',
+      'ZREVRANGE k $middle $middle',
+      'ZRANGESTORE result k $middle $middle',
+      'ZRANGEBYSCORE k -inf +inf LIMIT $middle 5',
+      'ZREVRANGEBYSCORE k +inf -inf LIMIT $middle 5',
+      { request: 'ZREMRANGEBYRANK k $middle $middle', after: ['ZADD k $middle new$run'] },
     ]),
-    ...casesOn(unorderedSet, [
-      'ZADD k $middle new$run',
-      'ZSCORE k member1',
-      'ZRANDMEMBER k',
-      { request: 'ZRANGE k 0 9', exception: NO_STORED_ORDER },
-      { request: 'ZPOPMIN k', before: lowest, exception: NO_STORED_ORDER },
+    ...casesOn(names, [
+      'ZLEXCOUNT k [member5 +',
+      'ZRANGEBYLEX k - + LIMIT $middle 5',
+      'ZREVRANGEBYLEX k + - LIMIT $middle 5',
     ]),
     ...casesOn(names, [
       'ZRANGEBYLEX k [member5 + LIMIT 0 5',
@@ -114,6 +88,7 @@ export const sortedSetCases: CaseGroup = {
       'ZLEXCOUNT k [member1 [member10',
       { request: 'ZREMRANGEBYLEX k [a [b', before: ['ZADD k 0 a 0 b'] },
     ]),
+    ...casesOn(retainedSet, ['ZRANGE k 0 9', 'ZRANK k member99', { request: 'ZPOPMIN k', before: lowest }]),
     ...casesOn(places, [
       'GEOADD k 10 10 new$run',
       'GEODIST k a b',

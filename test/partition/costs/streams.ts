@@ -1,4 +1,4 @@
-import { type CaseGroup, casesOn, except, type Fixture, NOT_IN_MEMORY } from './case.ts';
+import { type CaseGroup, casesOn, type Fixture } from './case.ts';
 
 const stream: Fixture = {
   name: 'a stream',
@@ -31,18 +31,15 @@ const backlogCases = [
     { request: 'XACK k group $middle-0', after: ['XCLAIM k group reader 0 $middle-0 FORCE'] },
     { request: 'XREADGROUP GROUP group reader STREAMS k >', before: ['XADD k 9000000000000-$run field value'] },
   ]),
-  ...except(
-    { places: NOT_IN_MEMORY, reason: 'Neither the number of pending entries nor their index by consumer is stored.' },
-    casesOn(backlog, [
-      'XPENDING k group',
-      'XPENDING k group - + 5 last',
-      'XREADGROUP GROUP group last COUNT 5 STREAMS k 0',
-      'XINFO GROUPS k',
-      'XINFO CONSUMERS k group',
-      'XINFO STREAM k FULL',
-      { request: 'XGROUP DELCONSUMER k group idle', before: ['XGROUP CREATECONSUMER k group idle'], reply: /^:0/ },
-    ]),
-  ),
+  ...casesOn(backlog, [
+    'XPENDING k group',
+    'XPENDING k group - + 5 last',
+    'XREADGROUP GROUP group last COUNT 5 STREAMS k 0',
+    'XINFO GROUPS k',
+    'XINFO CONSUMERS k group',
+    'XINFO STREAM k FULL',
+    { request: 'XGROUP DELCONSUMER k group idle', before: ['XGROUP CREATECONSUMER k group idle'], reply: /^:0/ },
+  ]),
 ];
 
 export const streamCases: CaseGroup = {

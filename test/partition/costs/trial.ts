@@ -19,9 +19,7 @@ export class Trial {
   static async create(fixture: Fixture, size: number): Promise<Trial> {
     const leader = await TestLeader.create();
     // Sorted sets of both sizes get a stored order.
-    if (fixture.storesNoOrder !== true)
-      leader.encodingLimits = () => ({ ...DEFAULT_ENCODING_LIMITS, 'zset-max-listpack-entries': 1 });
-    else leader.readsNewFormat = false;
+    leader.encodingLimits = () => ({ ...DEFAULT_ENCODING_LIMITS, 'zset-max-listpack-entries': 1 });
     if (fixture.retainsVersions === true) leader.data.setHistory({ retentionMs: 3_600_000, heldFloor: 0 });
     return new Trial(leader, fixture, size);
   }

@@ -15,9 +15,10 @@ import { ElementTable, ORDER_END } from '../../../src/values/collections/element
 import { LargeCollection } from '../../../src/values/collections/large.ts';
 import { NAMES_END } from '../../../src/values/collections/name-ranges.ts';
 import { ScoreIndex } from '../../../src/values/collections/score-index.ts';
-import { FIRST_ORDER_KEY } from '../../../src/values/collections/order-counts.ts';
+import { FIRST_ORDER_KEY, OrderCounts } from '../../../src/values/collections/order-counts.ts';
 import { PartialOrder } from '../../../src/values/collections/stored-order.ts';
 import { PendingIndex } from '../../../src/values/streams/pending-index.ts';
+import { PendingCounts } from '../../../src/values/streams/pending-order.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { all, getter, method, type Undo } from './patch.ts';
 
@@ -200,6 +201,28 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...hashing, workloads: ['backlog'], residentBytes: 0 }),
+    firstSeed: 1,
+  },
+  {
+    name: 'the counts of pending entries are not stored again after a change',
+    plant: () =>
+      method(PendingCounts.prototype, 'takeChanges', (takeChanges) => {
+        return function (this: PendingCounts) {
+          return takeChanges.call(this).filter(([name]) => this.read(name) === undefined);
+        };
+      }),
+    options: aimed({ ...hashing, workloads: ['backlog'] }),
+    firstSeed: 1,
+  },
+  {
+    name: 'the counts of a sorted set miss the members that leave a score',
+    plant: () =>
+      method(OrderCounts.prototype, 'changed', (changed) => {
+        return function (this: OrderCounts, orderKey, payload, change) {
+          if (change === 1) changed.call(this, orderKey, payload, change);
+        };
+      }),
+    options: aimed({ ...hashing, workloads: ['sortedSet'], readChance: 0.7 }),
     firstSeed: 1,
   },
   {

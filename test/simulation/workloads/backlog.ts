@@ -61,13 +61,20 @@ export class BacklogWorkload implements Workload {
         ({ outcome } = await actor.exec([
           ['XPENDING', key, 'g', '-', '+', LENGTH, consumer],
           ['XPENDING', key, 'g', '-', '+', LENGTH],
+          ['XPENDING', key, 'g'],
           ['XCLAIM', key, 'g', consumer, 0, random.pick(ids), 'FORCE'],
           ['XACK', key, 'g', random.pick(ids)],
         ]));
         if (outcome.kind !== 'ok') break;
-        const [own = [], all = []] = outcome.reply as readonly (readonly (readonly Reply[])[])[];
+        const [own = [], all = [], summary = []] = outcome.reply as readonly (readonly (readonly Reply[])[])[];
         const expected = all.filter(([, owner]) => String(owner) === consumer);
         this.#compare(`XPENDING ${key} of ${consumer}`, own, expected);
+        const counts = CONSUMERS.map((name) => [name, all.filter(([, owner]) => String(owner) === name).length]);
+        this.#compare(
+          `XPENDING ${key}`,
+          [summary[0] ?? null, summary[3] ?? null],
+          [all.length, counts.filter(([, count]) => count !== 0)],
+        );
         await actor.stage.sleep(2 * PAUSE_MS);
       }
       await actor.stage.sleep(10 * PAUSE_MS);

@@ -75,15 +75,17 @@ export class SortedSetWorkload implements Workload {
   }
 
   async #readEnds(actor: Actor): Promise<void> {
-    const { outcome } = await actor.exec([...ENDS, BY_NAME]);
+    const { outcome } = await actor.exec([...ENDS, BY_NAME, ['ZCOUNT', LEDGER, 0, '+inf']]);
     if (outcome.kind !== 'ok') return;
     this.okCount++;
-    const [lowest = [], highest = [], byName = []] = outcome.reply as readonly (readonly Reply[])[];
+    const [lowest = [], highest = [], byName = [], count] = outcome.reply as readonly (readonly Reply[])[];
     if (lowest.length === 0) return;
     const scores = byName.map(Number).sort((a, b) => a - b);
     const told = [lowest, highest].map((end) => end.filter((_, i) => i % 2 === 1).map(Number));
     const expected = [scores.slice(0, 10), scores.slice(-10).reverse()];
     if (String(told) !== String(expected)) this.#broken.push(`sorted set: its ends are ${told.join(' and ')}`);
+    if (Number(count) !== scores.filter((score) => score >= 0).length)
+      this.#broken.push(`sorted set: ${String(count)} members are counted`);
   }
 
   #look(byRank: readonly string[], byName: readonly string[]): void {

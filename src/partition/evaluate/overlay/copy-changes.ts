@@ -61,7 +61,11 @@ export class CopyChanges {
       const after = copy.find(name) ?? undefined;
       const isReplaced = before !== undefined;
       putChange(changes.batch, { ...target, storedName: copy.storedName(name), isReplaced }, after);
-      if (order !== null) moveMember(changes.batch, { ...target, id: order.id }, { name, before, after });
+      if (order !== null) {
+        const member = { type: copy.type, name, before, after };
+        moveMember(changes.batch, { ...target, id: order.id }, member);
+        changes.members.push(member);
+      }
       if (++count % ENCODED_PER_STEP === 0) yield;
     }
   }

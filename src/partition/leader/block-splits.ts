@@ -1,0 +1,111 @@
+/**
+ * Splits the blocks of a sorted set's counts that have grown too large (values/collections/order-counts.ts). Their
+ * order keys are read from LevelDB while the sorted set keeps changing. The counts are correct at all times, so a split
+ * that is given up only leaves a large block.
+ */
+import { bareId } from '../../base/subrecord-ids.ts';
+import { LargeCollection } from '../../values/collections/large.ts';
+import { OrderCounts } from '../../values/collections/order-counts.ts';
+import type { ReadOrderKeys } from '../../values/collections/recount.ts';
+import { WrongPartition } from '../evaluate/evaluation-interrupts.ts';
+import type { HistoryReads } from '../evaluate/history-reads.ts';
+import type { ResidentKey } from '../evaluate/resident-key.ts';
+import { openCounts, writeCounts } from '../evaluate/stored-counts.ts';
+import { readOrderKeys } from '../records/element-reads.ts';
+import type { Evaluator } from './evaluator.ts';
+import type { LeaderHost } from './leader-host.ts';
+import type { Scheduler, Task } from './scheduler.ts';
+
+interface BlockSplitsParts {
+  readonly evaluator: Evaluator;
+  readonly scheduler: Scheduler;
+  readonly past: HistoryReads;
+}
+
+export class BlockSplits {
+  readonly #host: LeaderHost;
+  readonly #parts: BlockSplitsParts;
+  readonly #running = new Map<OrderCounts, Promise<void>>();
+
+  constructor(host: LeaderHost, parts: BlockSplitsParts) {
+    this.#host = host;
+    this.#parts = parts;
+  }
+
+  /** As `split`, if no request waits for it. */
+  start(resident: ResidentKey): void {
+    this.split(resident).catch((error: unknown) => {
+      if (!this.#parts.evaluator.isOver && !(error instanceof WrongPartition)) this.#host.reader.fail(error);
+    });
+  }
+
+  /** Splits large blocks of the key's sorted set, or joins a split that is under way. */
+  split(resident: ResidentKey): Promise<void> {
+    const { counts, id } = orderOf(resident);
+    if (counts === null) return Promise.resolve();
+    const present = this.#running.get(counts);
+    if (present !== undefined) return present;
+    resident.pinCount++;
+    const running = this.#split(resident, counts, id).finally(() => {
+      resident.pinCount--;
+      this.#running.delete(counts);
+      if (counts.hasLargeBlock && orderOf(resident).counts === counts && !resident.isDropped) this.start(resident);
+    });
+    this.#running.set(counts, running);
+    return running;
+  }
+
+  async #split(resident: ResidentKey, counts: OrderCounts, id: string): Promise<void> {
+    const { evaluator, scheduler, past } = this.#parts;
+    let wasOver = false;
+    const isOver = (): boolean => {
+      const order = orderOf(resident);
+      return (wasOver ||=
+        evaluator.isOver || resident.isDropped || order.counts !== counts || bareId(order.id) !== bareId(id));
+    };
+    const { blocks, index } = await scheduler.run(
+      betweenEvaluations(() => ({ blocks: counts.beginSplits(), index: evaluator.lastChangeIndex })),
+    );
+    if (blocks.length === 0) return;
+    await past.reached(index);
+    const source = { data: this.#host.data, slot: this.#host.slotOf(resident.key), isOver };
+    for (const { recount, ...range } of blocks) {
+      const take = (orderKeys: ReadOrderKeys): void => {
+        recount.read(orderKeys);
+        this.#host.noteProgress();
+      };
+      if (!isOver()) await readOrderKeys(source, id, range, take);
+    }
+    if (!isOver()) counts.checkSplits();
+    await scheduler.run(betweenEvaluations(() => this.#end(resident, counts, isOver())));
+  }
+
+  #end(resident: ResidentKey, counts: OrderCounts, isOver: boolean): void {
+    const { evaluator } = this.#parts;
+    if (isOver || !(resident.value instanceof LargeCollection)) {
+      counts.cancelSplits();
+      return;
+    }
+    openCounts(this.#host, resident, resident.value);
+    counts.endSplits();
+    if (!this.#host.hasFeature('storedCounts')) return;
+    evaluator.beginInBackground();
+    writeCounts(this.#host, evaluator.batch, resident, evaluator.view.timestamp);
+    if (!evaluator.view.hasChanged) return;
+    // The key must stay in memory until LevelDB has the new nodes.
+    resident.changedIndex = evaluator.batch.index;
+    evaluator.keepChanges();
+  }
+}
+
+/** The counts are null unless the key holds a sorted set whose order is stored, and they were opened. */
+function orderOf({ value }: ResidentKey): { readonly counts: OrderCounts | null; readonly id: string } {
+  const isOrdered = value instanceof LargeCollection && value.storedOrder?.isComplete === true;
+  if (!isOrdered || !(value.counts instanceof OrderCounts)) return { counts: null, id: '' };
+  return { counts: value.counts, id: value.storedOrder?.id ?? '' };
+}
+
+function* betweenEvaluations<T>(step: () => T): Task<T> {
+  yield;
+  return step();
+}
