@@ -67,9 +67,10 @@ export const INFLIGHT_LARGE_BATCHES_MAX = 4;
 export const LARGE_BATCH_BYTES = 16 * 1024;
 /**
  * Time for which a follower collects entries that its leader commits without it, in ms. If the other follower stalls,
- * a commit is late by this time. A log that has been idle for the second time would collect nothing, and does not wait.
+ * a commit is late by this time.
  */
 export const DEFERRED_FLUSH_MS = 5;
+/** If the last flush is this old, in ms, there is too little load to collect entries, and a follower syncs at once. */
 export const IDLE_LOG_MS = 20;
 /** Time for which a batch stays open if it only carries out decisions that nothing waits for, in ms. */
 export const DEFERRED_BATCH_MS = 20;

@@ -22,13 +22,14 @@ class Node {
     const core = {
       confState: { voters: [1, 2, 3] },
       followers: () => [...this.match].map(([id, match]) => ({ id, match })),
+      tellCommitNow: () => undefined,
     };
     this.wait = new ReplicaWait({
       clock: time,
       timers: time,
       node,
       messenger: this.link.messenger,
-      replicas: { get: () => ({ core }) as unknown as Replica },
+      replicas: { get: () => ({ core, wake: () => undefined }) as unknown as Replica },
       routes: { route: (group) => ({ group, leader: this.leader }) },
     });
   }

@@ -56,6 +56,12 @@ describe('deferred syncs', () => {
     await scene.heal();
   });
 
+  it('happen at once for a client that waits for both followers', async () => {
+    await repeat(3, 'INCR k');
+    assert.ok((await repeat(1, 'INCR k', 'WAIT 2 0')) < DEFERRED_FLUSH_MS);
+    assert.deepEqual(behind(), []);
+  });
+
   it('do not occur after a pause', async () => {
     await repeat(3, 'INCR k');
     await scene.cluster.time.pass(DEFERRED_FLUSH_MS + IDLE_LOG_MS);

@@ -27,6 +27,8 @@ const WAIT_ANSWER = defineMessage({
 
 /** Time between two checks of the followers' progress, in ms. */
 const CHECK_GAP_MS = 5;
+/** The first check comes sooner, because most waits are for a single sync. */
+const FIRST_CHECK_MS = 1;
 /** WAIT 0 waits indefinitely: the leader is asked again after this time, in ms. */
 const QUERY_MS = 1_000;
 
@@ -102,11 +104,17 @@ export class ReplicaWait {
   }
 
   #add(waiter: Waiter): void {
+    const replica = this.#host.replicas.get(waiter.group);
+    if (waiter.count > 1 && replica?.core.followers().some(({ match }) => match < waiter.index) === true) {
+      // A follower that is not needed for a majority defers its sync until another kind of message arrives.
+      replica.core.tellCommitNow();
+      replica.wake();
+    }
     this.#waiters.push(waiter);
-    this.#completeReached();
+    this.#completeReached(FIRST_CHECK_MS);
   }
 
-  #completeReached(): void {
+  #completeReached(gapMs = CHECK_GAP_MS): void {
     const now = this.#host.clock.monotonicMs();
     this.#waiters = this.#waiters.filter((waiter) => {
       const reached = this.#reached(waiter);
@@ -115,7 +123,7 @@ export class ReplicaWait {
       return false;
     });
     if (this.#waiters.length === 0 || this.#timer !== null) return;
-    this.#timer = this.#host.timers.after(CHECK_GAP_MS, () => {
+    this.#timer = this.#host.timers.after(gapMs, () => {
       this.#timer = null;
       this.#completeReached();
     });
