@@ -49,6 +49,7 @@ class Bench {
   checkpoint = 0;
   hasSpace = true;
   readCount = 0;
+  recordReadCount = 0;
   #timestamp = 0;
 
   constructor(seed = 1) {
@@ -62,6 +63,7 @@ class Bench {
     const getSync = store.getSync.bind(store);
     store.getSync = (key) => {
       this.readCount++;
+      if (!isWithin(key, INDEX_RANGE)) this.recordReadCount++;
       return getSync(key);
     };
     const definitions = [NAMES, VALUES];
@@ -261,6 +263,16 @@ describe('secondary indexes', () => {
     await bench.write(range(200, 'early'), null);
     await bench.time.pass(1_000);
     assert.equal(bench.entries(VALUES).length, 2_000);
+  });
+
+  it('read a record once to drop the entries of all its earlier positions', async () => {
+    const bench = await new Bench().open();
+    await bench.write(['first'], '0');
+    for (let position = 1; position <= 100; position++) await bench.write(range(50), String(position));
+    await bench.time.pass(5_000);
+    assert.ok(bench.recordReadCount < 500, `${bench.recordReadCount} reads for 5,000 entries`);
+    assert.ok(bench.entries(VALUES).length < 500);
+    bench.assertComplete();
   });
 
   it('delete the blocks of an interrupted merge after a restart', async () => {

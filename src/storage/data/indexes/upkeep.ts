@@ -12,11 +12,10 @@
  * the descriptions, and syncs again before it deletes the old blocks. Blocks without a description are deleted after
  * the next start.
  */
-import { isDataDamage } from '../damage.ts';
 import type { StoreBatch } from '../key-value-store.ts';
-import { openRecord } from '../records.ts';
 import type { Background } from './background.ts';
-import { blockKey, decodeEntry, entryEnd, isDeletionAt, partKey, progressKey } from './format.ts';
+import { EntryCheck } from './entry-check.ts';
+import { blockKey, entryEnd, isDeletionAt, partKey, progressKey } from './format.ts';
 import { MergingCursor } from './merge.ts';
 import type { Run, RunName } from './run.ts';
 import type { StoredIndex } from './stored-index.ts';
@@ -29,9 +28,9 @@ const SAMPLED_SHARE = 1 / 4;
 const SAMPLE_ENTRIES = 32;
 /** The work between two turns of the event loop. */
 const MERGED_PER_STEP = 8_192;
-const CHECKED_PER_STEP = 512;
+const READS_PER_STEP = 512;
 const DELETED_PER_STEP = 512;
-/** The pause after a step of checks, in ms. Each check is a point read. */
+/** The pause after a step of checks, in ms. */
 const CHECK_PAUSE_MS = 4;
 /** A merge needs space for its result. On a full disk it is abandoned after this many blocks. */
 const BLOCKS_WITHOUT_SPACE_MAX = 16;
@@ -69,7 +68,7 @@ export class Upkeep {
     const hasJournal = index.journalBytes >= RESTING_BLOCKS_MIN * index.blockBytes;
     if (isResting && hasJournal) index.flush();
     if (this.#orphansBelow > 0) await this.#deleteOrphans();
-    if (!index.definition.isByKey) for (const run of index.runs) await this.#cutFront(run);
+    if (!index.definition.isByKey) await this.#cutFronts();
     while (!background.isClosed()) {
       const isChecked = this.#isMostlyObsolete();
       const runs = isChecked || this.#isMostlyCancelled() ? index.runs : similarRuns(index.runs);
@@ -118,37 +117,30 @@ export class Upkeep {
         for (let at = 0; at < bytes.length; at = entryEnd(bytes, at)) offsets.push(at);
         // The golden ratio spreads consecutive samples evenly.
         const share = (++this.#sampleCount * 0.618_034) % 1;
-        return this.#isObsolete(bytes, offsets[Math.floor(share * offsets.length)] ?? 0);
+        return this.#newCheck().isObsolete(bytes, offsets[Math.floor(share * offsets.length)] ?? 0);
       }
       number -= run.size;
     }
     return false;
   }
 
-  #isObsolete(bytes: Buffer, at: number): boolean {
-    const { definition } = this.#index;
-    if (isDeletionAt(bytes, at)) return true;
-    if (!this.#background.isExact()) return false;
-    const { key, position } = decodeEntry(definition, bytes, at);
-    try {
-      const sealed = this.#background.store.getSync(key);
-      if (sealed === undefined) return true;
-      if (definition.isByKey) return false;
-      openRecord(key, sealed);
-      return definition.positionOf(key, sealed) !== position;
-    } catch (error) {
-      // The record's replica notices the damage when it reads the record.
-      if (isDataDamage(error)) return false;
-      throw error;
-    }
+  /** Call it after the runs to check have been chosen. */
+  #newCheck(): EntryCheck {
+    return new EntryCheck(this.#index.definition, this.#background);
   }
 
-  async #cutFront(run: Run): Promise<void> {
+  async #cutFronts(): Promise<void> {
+    const { runs } = this.#index;
+    const check = this.#newCheck();
+    for (const run of runs) await this.#cutFront(run, check);
+  }
+
+  async #cutFront(run: Run, check: EntryCheck): Promise<void> {
     const { store, writer } = this.#background;
     while (!this.#background.isClosed()) {
       const { firstBlock } = run.stored;
       const bytes = run.block(firstBlock);
-      while (run.firstOffset < bytes.length && this.#isObsolete(bytes, run.firstOffset))
+      while (run.firstOffset < bytes.length && check.isObsolete(bytes, run.firstOffset))
         run.firstOffset = entryEnd(bytes, run.firstOffset);
       if (run.firstOffset < bytes.length) return;
       const batch = store.batch();
@@ -173,11 +165,14 @@ export class Upkeep {
     if (isAll) this.#index.cancelledCount = 0;
     const cursor = new MergingCursor(runs.map((run) => run.cursor()));
     const target = this.#index.beginRun();
+    const check = this.#newCheck();
     const step = (batch: StoreBatch): void => {
-      cursor.visitsMax = cursor.visitCount + (isChecked ? CHECKED_PER_STEP : MERGED_PER_STEP);
+      cursor.visitsMax = cursor.visitCount + MERGED_PER_STEP;
+      const readsEnd = check.readCount + READS_PER_STEP;
       while (cursor.advance()) {
         const { bytes, at } = cursor;
-        if (isChecked ? !this.#isObsolete(bytes, at) : !(isAll && isDeletionAt(bytes, at))) target.add(batch, cursor);
+        if (isChecked ? !check.isObsolete(bytes, at) : !(isAll && isDeletionAt(bytes, at))) target.add(batch, cursor);
+        if (check.readCount >= readsEnd) cursor.visitsMax = cursor.visitCount;
       }
     };
     for (;;) {
