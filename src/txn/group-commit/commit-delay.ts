@@ -3,8 +3,8 @@
  *
  * Clients usually send their next request soon after a reply. If a group began as soon as the last one ended, they
  * would just miss it: they would form two groups that take turns, and pay for two commits. So after a large group, the
- * next one waits until as many requests have arrived as were answered, but no longer than that group took. Meanwhile
- * the keys are free for commands in one partition.
+ * next one waits until as many requests have arrived as were answered, but at most twice as long as that group took.
+ * Meanwhile the keys are free for commands in one partition, which those clients often send in between.
  */
 import { COMMIT_DELAY_MEMBERS_MIN, COMMIT_DELAY_MS_MAX, MEMBERS_MAX } from './limits.ts';
 
@@ -20,6 +20,6 @@ export function commitDelay(
   waitingCount: number,
 ): CommitDelay | null {
   const untilCount = Math.min(MEMBERS_MAX, waitingCount + last.count);
-  const ms = Math.floor(Math.min(last.ms, COMMIT_DELAY_MS_MAX));
+  const ms = Math.floor(Math.min(2 * last.ms, COMMIT_DELAY_MS_MAX));
   return last.count < COMMIT_DELAY_MEMBERS_MIN || untilCount <= waitingCount || ms === 0 ? null : { untilCount, ms };
 }

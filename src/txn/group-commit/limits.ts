@@ -44,4 +44,4 @@ export const INDEPENDENT_PREPARE_MS = 250;
 export const INDEPENDENT_PAUSE_MS = 1_000;
 /** Members of a group after which the next one is delayed (commit-delay.ts), and the longest delay, in ms. */
 export const COMMIT_DELAY_MEMBERS_MIN = 4;
-export const COMMIT_DELAY_MS_MAX = 10;
+export const COMMIT_DELAY_MS_MAX = 12;
