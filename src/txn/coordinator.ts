@@ -86,7 +86,7 @@ export class Coordinator {
     return this.#run(request).catch(replyOfError);
   }
 
-  /** Runs a request that another node has forwarded. Returns the answer for that node; null if the outcome is unknown. */
+  /** Runs a forwarded request, and returns the answer for its entry node; null if the outcome is unknown. */
   runForwarded(candidate: Omit<Candidate, 'origin'>, origin: Omit<Origin, 'isContended'>): Promise<Reply> {
     return this.#groupCommit.runForwarded(candidate, origin);
   }

@@ -95,7 +95,6 @@ describe('forwarding of contending requests', () => {
   /** Two requests meet at the entry node, so the counters are 2 and their keys count as contended. */
   beforeEach(async () => {
     world = await Partitions.create();
-    world.mayForward = true;
     entry = new EntryNode(world);
     await repliesOf([entry.start(COUNTS), entry.start(COUNTS)]);
     world.lines.length = 0;
@@ -149,7 +148,7 @@ describe('forwarding of contending requests', () => {
   });
 
   for (const isCommitted of [true, false])
-    it(`learns from the log that a commit with an unknown outcome has ${isCommitted ? 'succeeded' : 'failed'}`, async () => {
+    it(`learns from the log that an uncertain commit has ${isCommitted ? 'succeeded' : 'failed'}`, async () => {
       world.interfere = ({ line, run }) => {
         if (!line.includes('COMMIT') || count(/COMMIT/) > 1) return undefined;
         return isCommitted ? run().then(() => uncertain('lost')) : uncertain('lost');

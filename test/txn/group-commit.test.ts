@@ -113,6 +113,8 @@ describe('group commit', () => {
     });
 
   it('does not measure a TTL from a lock that was granted before the request arrived', async () => {
+    // The group then waits in the leaders' queues from the start.
+    world.mayForward = false;
     const late: Promise<Reply>[] = [];
     const delayed = async ({ run }: SentStep): Promise<Reply> => {
       const granted = await run();

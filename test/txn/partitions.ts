@@ -105,7 +105,7 @@ export class Partitions implements Participants {
   readonly mayLockGlobally = false;
   mayFetchParts = true;
   keepsHistory = false;
-  mayForward = false;
+  mayForward = true;
   leaderOf: (group: GroupId) => NodeId = () => this.node;
   replicasOf: (group: GroupId) => readonly NodeId[] = () => [this.node];
   readonly log: Logger;

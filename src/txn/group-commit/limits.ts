@@ -26,9 +26,9 @@ export const FOREIGN_LOCK_TIMEOUTS = 0.25;
  * of the group.
  */
 export const TIME_LEFT_TIMEOUTS_MIN = 0.5;
-/** Time by which a forwarded request ends earlier at its coordinator, in command timeouts, so that the answer arrives. */
+/** Time that a forwarded request leaves for its answer to reach the entry node, in command timeouts. */
 export const ANSWER_MARGIN_TIMEOUTS = 0.1;
-/** A key counts as contended for at least this long after the last sign of it, and at most three times as long, in ms. */
+/** A key counts as contended for one to three times this long after the last sign of it, in ms. */
 export const CONTENDED_MS = 500;
 /** Contended keys that are noted within that time. More make the oldest ones be forgotten earlier. */
 export const CONTENDED_KEYS_MAX = 4_096;
