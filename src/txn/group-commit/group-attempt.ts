@@ -102,7 +102,10 @@ export class GroupAttempt {
     } finally {
       twoPhase.remoteRequester.free(this.#attempt);
     }
-    for (const member of this.#members) member.conflicts++;
+    for (const member of this.#members) {
+      member.conflicts++;
+      member.mustQueue = true;
+    }
     return this.#members;
   }
 
@@ -132,7 +135,7 @@ export class GroupAttempt {
     const { participants, twoPhase } = this.#tools;
     const { source } = this.#view;
     if (this.#conflictCount > 1) await twoPhase.pause(this.#conflictCount);
-    const isAtOnce = participants.mayForward && this.#conflictCount === 0 && !this.#hasGrant;
+    const isAtOnce = participants.mayForward && !this.#hasGrant && !this.#members.some(({ mustQueue }) => mustQueue);
     const shared = this.#conflictCount > 0 || isAtOnce ? [] : sharedKeys(this.#members);
     const awaited = shared.length > 0 ? shared : keysOf(this.#members);
     this.#limitWaitFor(awaited);

@@ -91,6 +91,7 @@ export class GroupCommit {
       retried =
         this.#forward(candidate) ??
         this.#join(candidate, (member) => {
+          member.mustQueue = true;
           this.#retry([member], queue.turn === turn ? queue : undefined);
         });
     } finally {

@@ -35,6 +35,8 @@ export interface Origin {
 export interface Member extends Candidate {
   /** The number of its attempts in groups that had a conflict. */
   conflicts: number;
+  /** An attempt of it has had a conflict, in a group or not, so the next one waits in the leaders' queues. */
+  mustQueue: boolean;
   readonly resolve: (result: Result | typeof ALONE) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -78,7 +80,7 @@ export function memberOf(candidate: Candidate): {
 } {
   let member: Member | undefined;
   const result = new Promise<Result | typeof ALONE>((resolve, reject) => {
-    member = { ...candidate, conflicts: 0, resolve, reject };
+    member = { ...candidate, conflicts: 0, mustQueue: false, resolve, reject };
   });
   return { member: mustExist(member, 'the executor of a promise runs at once'), result };
 }
