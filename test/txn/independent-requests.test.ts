@@ -71,7 +71,7 @@ describe('independent requests', () => {
 
   it('do not wait long for requests that are stuck', async () => {
     world.interfere = ({ group }) => (group === 3 ? new Promise<Reply>(() => undefined) : undefined);
-    times(INDEPENDENT_RUNNING_MAX, () => increment(3));
+    void times(INDEPENDENT_RUNNING_MAX, () => increment(3));
     assert.equal(await world.settled(set()), '+OK');
     assert.equal(world.nowMs, INDEPENDENT_WAIT_MS);
   });
