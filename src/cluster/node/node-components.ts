@@ -1,5 +1,6 @@
 /** Builds the components of a node. Each gets its collaborators, and a function for one that is built after it. */
 import { Alarm } from '../../base/alarm.ts';
+import { assert } from '../../base/assert.ts';
 import { type GroupId, METADATA_GROUP, type Term } from '../../base/ids.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import { floorSpec, holdSpec } from '../../partition/evaluate/hold-specs.ts';
@@ -363,7 +364,10 @@ export class NodeComponents {
     this.snapshotHolds = new SnapshotHolds({ clock, holds: this.holds, holder });
     this.dataCommands = options.dataCommands(metadata.scripts, metadata.functions);
     for (const spec of [...this.dataCommands, ...INTERNAL_SPECS])
-      for (const one of [spec, ...spec.subcommands]) commands.set(one.name, one);
+      for (const one of [spec, ...spec.subcommands]) {
+        assert(!commands.has(one.name), `only one command is named ${one.name}`);
+        commands.set(one.name, one);
+      }
   }
 
   /** Hot path. V8 would store an object literal with getters as a hash table, so this one has none. */

@@ -126,7 +126,7 @@ export const readSpec = spec('%TXGET', 'readonly', KEY_NAMES, (view, keys) => {
  * Reads keys and parts of large collections without locking them. A transaction that holds locks elsewhere must not
  * wait for a flush here, which may be waiting for those locks, so it is refused instead.
  */
-export const fetchSpec = spec('%TXFETCH', 'readonly', FETCH_REQUEST, (view, request) =>
+export const fetchSpec = spec('%TXPARTS', 'readonly', FETCH_REQUEST, (view, request) =>
   takeSteps(view, fetchWithParts(view, request)),
 );
 
