@@ -98,6 +98,8 @@ export class WriteMark {
   #isAcrossUnderWay = false;
   /** Monotonic ms; waiting requests do not time out before this. */
   #graceUntilMs = 0;
+  /** Is called when a request begins to wait behind others. */
+  onWaiting: (() => void) | null = null;
 
   /** Partition of the last acknowledged write. */
   get group(): GroupId {
@@ -157,6 +159,7 @@ export class WriteMark {
   /** Adds a request in one partition, or of unknown extent, behind all others. */
   waitBehind(work: Work): void {
     this.enqueue({ work, run: null, count: Number.POSITIVE_INFINITY });
+    this.onWaiting?.();
   }
 
   /** Adds a request at its sorted position. */

@@ -235,6 +235,33 @@ describe('pipelined writes across partitions', () => {
     assert.equal(commits(), 2);
   });
 
+  /** Commits four requests together, which takes 5 ms. */
+  async function afterFour(): Promise<{ readonly world: World; readonly commits: () => number }> {
+    const world = await World.create();
+    const commits = commitsOf(world, () => void (world.leader(1).nowMs += 5));
+    for (const name of ['first', 'a', 'b', 'c', 'd']) world.send(name, ...COUNTS);
+    await world.settle();
+    return { world, commits };
+  }
+
+  it('wait until the client has replaced the requests that were answered', async () => {
+    const { world, commits } = await afterFour();
+    for (const name of ['e', 'f', 'g', 'h']) {
+      assert.equal(commits(), 2);
+      world.send(name, ...COUNTS);
+      await world.settle();
+    }
+    assert.deepEqual([commits(), world.replies.at(-1)], [3, 'h: *2 :9 :9']);
+  });
+
+  it('do not wait once the client sends something else', async () => {
+    const { world } = await afterFour();
+    world.send('e', ...COUNTS);
+    world.send('read', ['GET', A]);
+    await world.settle();
+    assert.deepEqual(world.replies.slice(5), ['e: *2 :6 :6', 'read: $1 6']);
+  });
+
   it('keep a version each while history is kept', async () => {
     const world = await World.create();
     world.keepsHistory = true;

@@ -39,7 +39,7 @@ import type { LiveTopology } from '../topology.ts';
 import type { Feature } from '../versions.ts';
 import { decodedReply, UNREADABLE } from './decoded-reply.ts';
 import { changesDatabases } from './fan-out.ts';
-import { combinable, combined, divided } from './pipelines.ts';
+import { combinable, combined, divided, untilRefilled } from './pipelines.ts';
 import type { Router } from './router.ts';
 
 /** Time between two attempts to settle open transactions, in ms, while there are any. */
@@ -157,7 +157,7 @@ export class DistributedTransactions implements Participants {
     // A combined request writes one version of each key, and history must show every value.
     const [first, ...others] = this.keepsHistory ? [] : combinable(mark.waiting, this.#host.isAcross);
     if (first !== undefined && others.length > 0) {
-      this.#runCombined(mark, [first, ...others]);
+      void this.#runCombined(mark, [first, ...others]);
       return;
     }
     const next = mark.beginAcross();
@@ -170,38 +170,46 @@ export class DistributedTransactions implements Participants {
       return;
     }
     const { work, run } = next;
-    this.#finish(work, run(), (reply) => {
+    void this.#replyOf(run()).then((reply) => {
+      mark.endAcross(this.#graceAfter(work));
       work.complete(reply);
+      this.mayBegin(mark);
     });
   }
 
-  #runCombined(mark: WriteMark, works: readonly [Work, ...Work[]]): void {
+  async #runCombined(mark: WriteMark, works: readonly [Work, ...Work[]]): Promise<void> {
+    const startMs = this.clock.monotonicMs();
     mark.beginCombined(works.length);
-    this.#finish(works[0], this.#coordinator.run(combined(works, this.clock.monotonicMs())), (reply) => {
-      const replies = divided(works, reply);
-      for (const [i, work] of works.entries()) {
-        if (replies === null) mark.enqueue({ work, run: () => this.#coordinator.run(work), count: 0 });
-        else work.complete(replies[i] ?? null);
-      }
-      // The failed attempt has used up some of their time.
-      if (replies === null) mark.endAcross(0);
+    const replies = divided(works, await this.#replyOf(this.#coordinator.run(combined(works, startMs))));
+    if (replies === null) {
+      for (const work of works) mark.enqueue({ work, run: () => this.#coordinator.run(work), count: 0 });
+      // They have only the time that the failed attempt has left them.
+      mark.endAcross(0);
+    } else {
+      const graceUntilMs = this.#graceAfter(works[0]);
+      const last = { count: works.length, ms: this.clock.monotonicMs() - startMs };
+      const refilled = untilRefilled(mark, last, this.#host);
+      for (const [i, work] of works.entries()) work.complete(replies[i] ?? null);
+      await refilled;
+      mark.endAcross(graceUntilMs);
+    }
+    this.mayBegin(mark);
+  }
+
+  #replyOf(running: Promise<Reply>): Promise<Reply> {
+    return running.catch((error: unknown) => {
+      this.log.error('a transaction failed with an internal error', { error });
+      return uncertain('an internal error; the log of the node tells the cause');
     });
   }
 
-  /** Passes on the reply of the session's running request, and begins the next one. */
-  #finish(work: Work, running: Promise<Reply>, complete: (reply: Reply) => void): void {
-    const finish = (reply: Reply): void => {
-      const nowMs = this.clock.monotonicMs();
-      // A pipeline may take longer than one request. But once a request has run out of time, those behind it get no
-      // extension.
-      work.mark.endAcross(nowMs < work.deadlineMs ? nowMs + this.commandTimeoutMs : 0);
-      complete(reply);
-      this.mayBegin(work.mark);
-    };
-    running.then(finish, (error: unknown) => {
-      this.log.error('a transaction failed with an internal error', { error });
-      finish(uncertain('an internal error; the log of the node tells the cause'));
-    });
+  /**
+   * A pipeline may take longer than one request. But once a request has run out of time, those behind it get no
+   * extension.
+   */
+  #graceAfter({ deadlineMs }: Work): number {
+    const nowMs = this.clock.monotonicMs();
+    return nowMs < deadlineMs ? nowMs + this.commandTimeoutMs : 0;
   }
 
   /** See Coordinator.runForwarded. */

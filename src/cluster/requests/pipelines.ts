@@ -9,15 +9,17 @@
  * An error of the whole `EXEC` may be the fault of one request. Unless the outcome is unknown, nothing was applied, and
  * the requests then run one by one.
  */
+import type { Timers } from '../../base/platform.ts';
 import { keyNamesIfValid } from '../../commands/framework/key-indices.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { KeySet } from '../../txn/attempt.ts';
 import { callsOf, isReadOnly } from '../../txn/evaluate.ts';
+import { commitDelay, type LastCommit } from '../../txn/group-commit/commit-delay.ts';
 import { MEMBER_BYTES_MAX, MEMBER_KEYS_MAX } from '../../txn/group-commit/limits.ts';
 import type { Request } from '../../txn/participants.ts';
 import { isUncertain } from '../../txn/step-replies.ts';
 import { EPHEMERAL_DATABASE } from '../../values/value.ts';
-import type { QueuedWork, Work } from '../work.ts';
+import type { QueuedWork, Work, WriteMark } from '../work.ts';
 import { decodedReply, UNREADABLE } from './decoded-reply.ts';
 
 /** Commands of the requests that are combined. */
@@ -79,5 +81,29 @@ export function divided(works: readonly Work[], answer: Reply): readonly Reply[]
     const start = end;
     end += callsOf(work).length;
     return work.call === null ? replies.slice(start, end) : (replies[start] ?? null);
+  });
+}
+
+/**
+ * A client that keeps its pipeline full sends a request for each reply. This waits for them as a group does
+ * (txn/group-commit/commit-delay.ts), but not once the session has a request that cannot be combined.
+ */
+export function untilRefilled(
+  mark: WriteMark,
+  last: LastCommit,
+  { timers, isAcross }: { readonly timers: Pick<Timers, 'after'>; readonly isAcross: (work: Work) => boolean },
+): Promise<void> | null {
+  const delay = commitDelay(last, mark.waiting.length);
+  if (delay === null || combinable(mark.waiting, isAcross).length < mark.waiting.length) return null;
+  return new Promise((resolve) => {
+    const end = (): void => {
+      timer.cancel();
+      mark.onWaiting = null;
+      resolve();
+    };
+    const timer = timers.after(delay.ms, end);
+    mark.onWaiting = () => {
+      if (mark.waiting.length >= delay.untilCount || combinable(mark.waiting.slice(-1), isAcross).length === 0) end();
+    };
   });
 }

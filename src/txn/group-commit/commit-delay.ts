@@ -14,12 +14,18 @@ export interface CommitDelay {
   readonly ms: number;
 }
 
+export interface LastCommit {
+  /** The requests that it has answered. */
+  readonly count: number;
+  /** One of them stood for several (cluster/requests/pipelines.ts), which makes the group large. */
+  readonly hasCombined?: boolean;
+  readonly ms: number;
+}
+
 /** Null if the next group starts at once. */
-export function commitDelay(
-  last: { readonly count: number; readonly ms: number },
-  waitingCount: number,
-): CommitDelay | null {
+export function commitDelay(last: LastCommit, waitingCount: number): CommitDelay | null {
   const untilCount = Math.min(MEMBERS_MAX, waitingCount + last.count);
   const ms = Math.floor(Math.min(2 * last.ms, COMMIT_DELAY_MS_MAX));
-  return last.count < COMMIT_DELAY_MEMBERS_MIN || untilCount <= waitingCount || ms === 0 ? null : { untilCount, ms };
+  const isLarge = last.count >= COMMIT_DELAY_MEMBERS_MIN || last.hasCombined === true;
+  return !isLarge || untilCount <= waitingCount || ms === 0 ? null : { untilCount, ms };
 }

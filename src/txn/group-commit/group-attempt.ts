@@ -82,6 +82,10 @@ export class GroupAttempt {
     return this.#members.length;
   }
 
+  get hasCombined(): boolean {
+    return this.#members.some(({ request }) => request.isCombined === true);
+  }
+
   /** See TwoPhaseClient.abandon. After true, the attempt applies nothing. */
   abandon(): boolean {
     return this.#tools.twoPhase.abandon(this.#attempt);

@@ -232,7 +232,11 @@ export class GroupCommit {
         const isLatest = isAwaited && queue.turn === turn;
         this.#retry(left, isLatest ? queue : undefined);
         if (!isLatest) return;
-        const last = { count: left.length === 0 ? attempt.memberCount : 0, ms: clock.monotonicMs() - startMs };
+        const last = {
+          count: left.length === 0 ? attempt.memberCount : 0,
+          hasCombined: attempt.hasCombined,
+          ms: clock.monotonicMs() - startMs,
+        };
         const delay = commitDelay(last, queue.waiting.length);
         if (delay === null) this.#next(queue);
         else {
