@@ -8,6 +8,7 @@ import type { Timestamp } from '../base/ids.ts';
 import type { Random } from '../base/platform.ts';
 import type { EncodingLimits } from '../commands/framework/encoding-limits.ts';
 import { NotResident, type WantedElements } from '../commands/framework/view.ts';
+import { isHead } from '../partition/evaluate/overlay/heads.ts';
 import type { KeySource } from '../partition/evaluate/overlay/key-source.ts';
 import { partOf } from '../partition/evaluate/overlay/partial-collections.ts';
 import type { WriteSet } from '../partition/evaluate/overlay/write-set.ts';
@@ -149,6 +150,12 @@ export class GuessedKeys implements KeySource {
     const parts = this.#changedParts.get(name.namespace, name.key) ?? [partOf(changes), ...stored];
     this.#changedParts.set(name.namespace, name.key, parts);
     return parts;
+  }
+
+  /** True if the key is known to hold a large list, of which no part was fetched. */
+  holdsUnreadList(name: KeyName): boolean {
+    const value = (this.#earlier?.at(name.namespace, name.key) ?? { object: this.#known.objectAt(name) }).object?.value;
+    return isHead(value) && value.type === 'list' && this.#known.partsOf?.(name).length === 0;
   }
 
   /** True if all elements of the key's large collection were fetched. */

@@ -13,7 +13,9 @@
  * each key depends on the one before it and no guess is ever right.
  */
 import type { Args } from '../commands/framework/args.ts';
+import { keyNamesIfValid } from '../commands/framework/key-indices.ts';
 import { type Fetching, NotResident, type Runnable } from '../commands/framework/view.ts';
+import { findList } from '../commands/lists/list.ts';
 import { RequestAborted } from '../partition/evaluate/evaluation-interrupts.ts';
 import type { JobCall } from '../partition/evaluate/job.ts';
 import { isHead } from '../partition/evaluate/overlay/heads.ts';
@@ -24,6 +26,7 @@ import type { KeyName } from '../partition/records/transaction-parts.ts';
 import { type Protocol, type Reply, ReplyError } from '../resp/reply.ts';
 import type { LargeCollection } from '../values/collections/large.ts';
 import type { Namespace } from '../values/value.ts';
+import { KeySet } from './attempt.ts';
 import { callsOf, type Evaluated, runOverTicks, runRequest } from './evaluate.ts';
 import { ElementsNotFetched, fetchedBytes, type KnownKeys } from './fetched-keys.ts';
 import { GuessedKeys } from './guessed-keys.ts';
@@ -114,6 +117,7 @@ export class Reconnaissance {
     );
     const view = new SpeculativeView(source, this.#real.remote?.answeredCalls() ?? []);
     for (const request of requests) if (source.work <= horizon) await this.#run(request, view, goesOn);
+    view.readListEnds(calls);
     const [keys, parts, collections] = [source.keys.names, this.#parts.take(), source.collections.names];
     const found = keys.length + collections.length + Math.min(calls.length, elementCountOf(parts));
     this.#foundCount += found;
@@ -177,6 +181,28 @@ class SpeculativeView extends Overlay<GuessedKeys> implements Fetching {
 
   suspendable(run: () => Reply): Reply {
     return run();
+  }
+
+  /**
+   * A script that has missed a key often ends early, before it pops the name of its next key. So the ends of the large
+   * lists that the scripts declare and have not changed are asked for now, which saves a run and a round.
+   */
+  readListEnds(calls: readonly JobCall[]): void {
+    const scripts = calls.filter(({ command }) => command.script !== null);
+    const { names } = new KeySet(
+      scripts.flatMap(({ command, argv, database }) => keyNamesIfValid(command, argv, database)),
+    );
+    for (const name of names) {
+      if (this.writes.at(name.namespace, name.key) !== null || !this.source.holdsUnreadList(name)) continue;
+      for (const isLast of [false, true]) {
+        try {
+          const list = findList(this, name);
+          list?.at(isLast ? list.count - 1 : 0);
+        } catch (thrown) {
+          if (!(thrown instanceof NotResident)) throw thrown;
+        }
+      }
+    }
   }
 
   override element(namespace: Namespace, key: string, name: string): string | undefined {

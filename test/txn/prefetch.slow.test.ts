@@ -97,6 +97,18 @@ describe('a group on large collections', () => {
     });
   }
 
+  it('reads the ends of a declared list for scripts that end early in the first run', async () => {
+    await fillQueue();
+    await world.ask('SET', '3lock', 'mine');
+    const script = `if not redis.call('GET', '3lock') then return 0 end ${TAKE}`;
+    await world.ask('DEL', '2delayed');
+    assert.deepEqual(
+      await inGroup(times(10, () => [['EVAL', script, ...QUEUE]])),
+      times(10, (i) => `:${i + 1}`),
+    );
+    assert.ok(runCount <= 3 * 10 + 2, `${runCount} runs`);
+  });
+
   it('sends no step that the previous release lacks while the cluster may contain it', async () => {
     world.mayFetchParts = false;
     await fillQueue();

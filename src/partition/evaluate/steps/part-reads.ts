@@ -1,7 +1,7 @@
 /** Reads the parts of large collections that a coordinator expects to need (txn/prefetch.ts). */
 import { mustExist } from '../../../base/assert.ts';
 import type { InSteps } from '../../../base/in-steps.ts';
-import { type Elements, findElements } from '../../../commands/collections/elements.ts';
+import { type Elements, openElements } from '../../../commands/collections/elements.ts';
 import { elementsOf } from '../../../commands/collections/name-order.ts';
 import { parseRange } from '../../../commands/sorted-sets/ranges.ts';
 import { membersIn } from '../../../commands/sorted-sets/sorted-set.ts';
@@ -30,8 +30,9 @@ export function* readParts(view: EvaluationView, wanted: readonly WantedPart[]):
   for (const { check, names, ranges } of wanted) {
     const part = { elements: [] as CollectionPart['elements'][number][], ranges: [] as NameRange[] };
     parts.push(part);
-    const elements = unchangedElements(view, check);
-    if (elements === undefined) continue;
+    const unchanged = unchangedCollection(view, check);
+    if (unchanged === null) continue;
+    const { elements, countMax } = unchanged;
     const add = (name: string, payload: string | null): boolean => {
       bytes += name.length + (payload?.length ?? 0);
       return bytes <= PART_BYTES_MAX && part.elements.push({ name, payload }) > 0;
@@ -42,7 +43,7 @@ export function* readParts(view: EvaluationView, wanted: readonly WantedPart[]):
     }
     for (const range of ranges) {
       yield;
-      const count = Math.min(range.count, PART_ELEMENTS_MAX);
+      const count = Math.min(range.count, countMax);
       if (count === 0 || bytes > PART_BYTES_MAX) continue;
       const { whole, found } = yield* readRange(elements, { ...range, count });
       const cutAt = found.findIndex(({ name, payload }) => !add(name, payload));
@@ -54,13 +55,20 @@ export function* readParts(view: EvaluationView, wanted: readonly WantedPart[]):
   return parts;
 }
 
-/** Only the leader decides which fields have expired, so a hash with field TTLs has no parts. */
-function unchangedElements(view: EvaluationView, named: KeyCheck): Elements | undefined {
+/**
+ * `countMax` limits a range, so that no more is loaded than can be sent. Only the leader decides which fields have
+ * expired, so a hash with field TTLs has no parts.
+ */
+function unchangedCollection(
+  view: EvaluationView,
+  named: KeyCheck,
+): { readonly elements: Elements; readonly countMax: number } | null {
   const check = mustExist(located(view, [named])[0], 'a key has one namespace');
-  if (!view.isUnchanged(check.namespace, check.key, check.version)) return undefined;
+  if (!view.isUnchanged(check.namespace, check.key, check.version)) return null;
   const value = view.peek(check.namespace, check.key)?.value;
-  const hasParts = value instanceof LargeCollection && value.nextFieldExpiryMs === 0;
-  return hasParts ? findElements(view, check, value.type) : undefined;
+  if (!(value instanceof LargeCollection) || value.nextFieldExpiryMs !== 0) return null;
+  const countMax = Math.min(PART_ELEMENTS_MAX, Math.ceil((PART_BYTES_MAX * value.count) / Math.max(1, value.bytes)));
+  return { elements: openElements(view, check, value.type), countMax };
 }
 
 /** The wanted elements, beginning at the wanted end of the range `whole`. */
