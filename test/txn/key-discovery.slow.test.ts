@@ -5,6 +5,7 @@
 import { strict as assert } from 'node:assert';
 import { encode } from '../../src/base/schema.ts';
 import type { DataCommand } from '../../src/commands/framework/spec.ts';
+import type { RunningScript } from '../../src/commands/framework/view.ts';
 import { dataCommandsByName } from '../../src/commands/index.ts';
 import { createScriptCommands } from '../../src/commands/scripts/scripts.ts';
 import { lockSpec, releaseSpec } from '../../src/partition/evaluate/steps/participant.ts';
@@ -13,9 +14,11 @@ import { ErrorReply, type Reply } from '../../src/resp/reply.ts';
 import type { ScriptHost } from '../../src/scripting/host.ts';
 import type { Library } from '../../src/scripting/library.ts';
 import { AsOfReads } from '../../src/txn/as-of-reads.ts';
+import { Evaluator } from '../../src/txn/evaluator.ts';
+import { TransactionView } from '../../src/txn/transaction-view.ts';
 import { InteractiveTransaction } from '../../src/txn/interactive.ts';
 import { createTestHost } from '../scripting/script-client.ts';
-import { addSpecs, callOf, Partitions } from './partitions.ts';
+import { addSpecs, callOf, Partitions, shown } from './partitions.ts';
 
 const OTHER = { node: 9, epoch: 1, counter: 1 };
 const KEY = `local function key(i, suffix) return (i % 3 + 1) .. 'k' .. i .. (suffix or '') end `;
@@ -39,6 +42,7 @@ const CLEAN_UP = `${KEY} local n = 0
 const seen = { runs: 0, commands: 0, counted: 0, logged: [] as string[], denied: 0 };
 let host: ScriptHost;
 let library: Library | undefined;
+const paused = new Set<RunningScript>();
 
 async function createWorld(): Promise<Partitions> {
   host ??= await createTestHost();
@@ -52,6 +56,7 @@ async function createWorld(): Promise<Partitions> {
       },
     };
   let pending = 0;
+  paused.clear();
   addSpecs(
     createScriptCommands({
       host: {
@@ -60,6 +65,7 @@ async function createWorld(): Promise<Partitions> {
           return host.run(run, paused);
         },
       },
+      paused,
       bodyOf: () => undefined,
       functions: { revision: 0, find: () => library && { library, called: library.functions[0] } },
       commandOf: (name) => counting(dataCommandsByName.get(name)),
@@ -240,6 +246,38 @@ describe('a script whose keys each depend on the one before', () => {
     assert.match(await world.run(['EVAL', script, '0']), /^-ERR a request over several partitions may restart 1000/);
     assert.equal(await world.ask('EXISTS', '1a'), ':0');
     assert.deepEqual(world.leftovers, []);
+  });
+
+  it('is refused with TRYAGAIN if it would be suspended while 256 scripts are paused, and applies nothing', async () => {
+    const world = await withChain(40);
+    const script = ['EVAL', `redis.call('INCR', '1runs') ${FOLLOW} return n`, '0'];
+    while (paused.size < 255) paused.add({} as RunningScript);
+    assert.equal(await world.run(script), ':40');
+    assert.equal(paused.size, 255);
+    paused.add({} as RunningScript);
+    assert.match(await world.run(script), /^-TRYAGAIN too many scripts/);
+    assert.equal(await world.ask('GET', '1runs'), '$1 1');
+  });
+
+  it('gets an error that is not TRYAGAIN once it has fetched 256 MiB, and applies nothing', async () => {
+    const world = await createWorld();
+    // All keys share one value, which a leader would send as a copy each time.
+    const found = { version: 1, object: { value: 'x'.repeat(1024 * 1024), expiresAtMs: 0 } };
+    const evaluate = async (count: number): Promise<readonly [reply: string, hasChanged: boolean]> => {
+      const script = `redis.call('SET', '1a', 1) for i = 1, ${count} do redis.call('EXISTS', i) end return 1`;
+      const view = new TransactionView(world);
+      view.source.heard(1, 1);
+      const hooks = { begin: () => view.begin(2), isWanted: () => true };
+      const evaluator = new Evaluator(world.request({ calls: [['EVAL', script, '0']] }), view, world, hooks);
+      let evaluation = await evaluator.next();
+      for (; 'missing' in evaluation; evaluation = await evaluator.next())
+        for (const name of evaluation.missing) view.source.add(name, found);
+      return ['reply' in evaluation ? shown(evaluation.reply) : 'no reply', view.hasChanged];
+    };
+    assert.deepEqual(await evaluate(250), [':1', true]);
+    const [reply, hasChanged] = await evaluate(280);
+    assert.match(reply, /^-ERR a script over several partitions may read 268435456 bytes/);
+    assert.equal(hasChanged, false);
   });
 
   it('runs at a point in time', async () => {
