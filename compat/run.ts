@@ -20,6 +20,7 @@ interface Step {
 const STEPS: readonly Step[] = [
   { name: 'oracle', program: 'oracle/run.ts', args: [] },
   { name: 'clients', program: 'clients/run.ts', args: [] },
+  { name: 'queues', program: 'queues/run.ts', args: [] },
   { name: 'tls', program: 'tls/run.ts', args: [] },
   { name: 'cli', program: 'cli/run.ts', args: [] },
   { name: 'console', program: 'console/run.ts', args: [] },

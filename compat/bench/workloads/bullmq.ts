@@ -1,9 +1,5 @@
 /** BullMQ, in the version that compat/clients tests. Its scripts compute most of their keys. */
-import { createRequire } from 'node:module';
-import { join } from 'node:path';
-
-import { CLIENTS as LIBRARIES, isPresent } from '../../clients/clients.ts';
-import { PROJECT_FOLDER } from '../../harness/kahuna.ts';
+import { type JobSpec, loadBullMq, type Part, type Queue, type Worker } from '../../clients/bullmq.ts';
 import { CLIENTS, Jobs, mustEqual, PAYLOAD, type Run, type Workload } from './workload.ts';
 
 const QUEUE = 'jobs';
@@ -15,50 +11,15 @@ const BATCH_MIN = 50;
 const BATCH_MAX = 5_000;
 const BULK = 50;
 
-interface Part {
-  waitUntilReady(): Promise<unknown>;
-  on(event: 'error', listener: (error: Error) => void): unknown;
-  close(force?: boolean): Promise<void>;
-}
-
-interface JobSpec {
-  readonly name: string;
-  readonly data: string;
-  readonly queueName: string;
-  readonly opts: object;
-  readonly children?: readonly JobSpec[];
-}
-
-interface Queue extends Part {
-  add(name: string, data: string): Promise<unknown>;
-  addBulk(jobs: readonly JobSpec[]): Promise<unknown>;
-  count(): Promise<number>;
-}
-
-type Worker = Part & {
-  run(): Promise<void>;
-  on(event: 'completed', listener: (job: JobSpec) => void): unknown;
-};
-
-/** The part of the library that is used here. It is not installed where types are checked. */
-interface Library {
-  readonly Queue: new (name: string, options: object) => Queue;
-  readonly Worker: new (name: string, work: (job: JobSpec) => Promise<void>, options: object) => Worker;
-  readonly FlowProducer: new (options: object) => Part & { add(flow: JobSpec): Promise<unknown> };
-}
-
 /** The queues, workers and flow producers of one run. */
 class Application {
   readonly jobs = new Jobs();
-  readonly library: Library;
+  readonly library = loadBullMq();
   readonly #run: Run;
   readonly #parts: Part[] = [];
   readonly #started = new Set<string>();
 
   constructor(run: Run) {
-    const client = LIBRARIES.find(({ folder }) => folder === 'bullmq');
-    if (client === undefined || !isPresent(client, true)) throw new Error('BullMQ is not installed');
-    this.library = createRequire(join(PROJECT_FOLDER, 'compat/clients/bullmq/main.mjs'))('bullmq') as Library;
     this.#run = run;
   }
 
