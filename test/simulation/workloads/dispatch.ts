@@ -86,7 +86,7 @@ export class DispatchWorkload implements Workload {
   }
 
   start(): readonly Promise<void>[] {
-    return actors(this.#stage, { name: 'dispatcher', most: 4 }, (actor) => this.#run(actor));
+    return actors(this.#stage, { name: 'dispatcher', most: 3 }, (actor) => this.#run(actor));
   }
 
   async #run(actor: Actor): Promise<void> {
