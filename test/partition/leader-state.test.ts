@@ -6,7 +6,7 @@ import { strict as assert } from 'node:assert';
 import { slotOfKey } from '../../src/base/slots.ts';
 import { ReplicaDamaged } from '../../src/partition/damage.ts';
 import type { Job } from '../../src/partition/evaluate/job.ts';
-import { CHANGES_BYTES_MAX, ENTRY_BYTES_MAX, BATCH_BYTES_MAX } from '../../src/partition/limits.ts';
+import { CHANGES_BYTES_MAX, ENTRY_BYTES_MAX, BATCH_BYTES_MAX, WRITE_SLICE_MS } from '../../src/partition/limits.ts';
 import type { ScannedRecord } from '../../src/partition/records/scanned-record.ts';
 import { encodeRecordKey } from '../../src/storage/data/keys.ts';
 import { TestLeader } from './leader.ts';
@@ -458,7 +458,7 @@ describe('leader state', () => {
     });
 
     it('evaluates what comes later in the next ticks, in order, and wakes for them', async () => {
-      const leader = await slow(4);
+      const leader = await slow(0.4 * WRITE_SLICE_MS);
       leader.submit('a', ['MSET', 'k', '1']);
       leader.submit('b', ['MSET', 'k', '2']);
       leader.submit('c', ['GET', 'k']);
