@@ -176,6 +176,7 @@ describe('keys and fields that are not in memory', () => {
     for (let cycle = 1; cycle <= 5; cycle++) {
       await pass(leader, STEP_MS);
       assert.equal(leader.keyspaceStats.expiredKeys, cycle * EXPIRED_PER_CYCLE_MAX);
+      assert.ok(leader.leaderState.residentKeys <= cycle * EXPIRED_PER_CYCLE_MAX, 'no more are loaded');
     }
   });
 
