@@ -21,6 +21,7 @@ import * as s from '../../base/schema.ts';
 import { u32Text } from '../../base/u32-text.ts';
 import type { CountRecord, StoredCounts } from './large.ts';
 import { NAMES_END, type NameRange } from './name-ranges.ts';
+import { varint } from './packed.ts';
 import { BLOCK_MEMBERS, Recount } from './recount.ts';
 
 /** Below the order keys of all members. */
@@ -262,15 +263,16 @@ export class OrderCounts implements StoredCounts {
     return entries.map((entry) => ({ ...entry }));
   }
 
-  /** Undefined if the node was deleted. */
+  /** Undefined if the node was deleted. Hot path (bench: compat/bench, ZADD): NODE would take several times as long. */
   #encode(number: number): string | undefined {
     const entries = this.#nodes.get(number);
     if (entries === undefined) return undefined;
-    const node = {
-      nextNumber: number === ROOT ? this.#nextNumber : 0,
-      entries: entries.with(-1, { ...(entries.at(-1) as Entry), end: '' }),
-    };
-    return s.encode(NODE, node).toString('latin1');
+    let text = varint(number === ROOT ? this.#nextNumber : 0) + varint(entries.length);
+    for (let at = 0; at < entries.length; at++) {
+      const { end, count, child } = entries[at] as Entry;
+      text += (at === entries.length - 1 ? varint(0) : varint(end.length) + end) + varint(count) + varint(child);
+    }
+    return text;
   }
 }
 

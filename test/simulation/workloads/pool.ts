@@ -32,6 +32,8 @@ const POP = `
   local popped = redis.call('SPOP', key, 3)
   return redis.call('SCARD', key) + redis.call('SADD', key, unpack(popped))`;
 
+const STEPS = [RENAME + COUNT, RENAME + COUNT, RENAME + POP, POP, POP, RENAME + READ];
+
 export class PoolWorkload implements Workload {
   readonly name = 'pool';
   okCount = 0;
@@ -50,7 +52,9 @@ export class PoolWorkload implements Workload {
 
   async #run(actor: Actor): Promise<void> {
     while (await actor.think()) {
-      const steps = actor.random.pick([RENAME + COUNT, RENAME + COUNT, RENAME + POP, POP, POP, RENAME + READ]);
+      // After a split, a RENAME copies the members, which would hide that the split has left them behind.
+      const isResting = this.#names === NAMES_IN_THREE_SLOTS && this.okCount > 0 && actor.random.chance(0.99);
+      const steps = actor.random.pick(isResting ? [POP, READ] : STEPS);
       const { outcome } = await actor.call('EVAL', FIND + steps, this.#names.length, ...this.#names);
       if (outcome.kind === 'ok') this.#look(outcome.reply);
     }
