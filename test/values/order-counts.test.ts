@@ -14,6 +14,7 @@ class Model {
   readonly present: Set<string>;
   readonly stored = new Map<string, string>();
   readCount = 0;
+  writeCount = 0;
   counts: OrderCounts;
 
   constructor(size: number) {
@@ -37,6 +38,7 @@ class Model {
 
   save(): void {
     for (const [name, payload] of this.counts.takeChanges()) {
+      this.writeCount++;
       if (payload === undefined) this.stored.delete(name);
       else this.stored.set(name, payload);
     }
@@ -102,7 +104,7 @@ describe('the counts of a stored order', () => {
     }
   });
 
-  it('lead to a small block through a few records, and a change writes as few', () => {
+  it('lead to a small block through a few records, and a change writes only the root', () => {
     const model = new Model(30_000);
     model.split();
     model.reopen();
@@ -110,7 +112,21 @@ describe('the counts of a stored order', () => {
     assert.ok(model.counts.blockWith(15_000).count <= BLOCK_MEMBERS_MAX);
     assert.equal(model.readCount, 2);
     model.toggle(keyOf(5));
-    assert.equal(model.counts.takeChanges().length, 3);
+    assert.equal(model.counts.takeChanges().length, 1);
+  });
+
+  it('write fewer records than there are changes, wherever those are', () => {
+    const random = new SeededRandom(1);
+    const model = new Model(30_000);
+    model.split();
+    model.save();
+    const first = model.writeCount;
+    for (let i = 1; i <= 3_000; i++) {
+      model.toggle(keyOf(random.below(300_000)));
+      if (i % 20 === 0) model.reopen();
+      if (i % 500 === 0) model.check(random, `change ${i}`);
+    }
+    assert.ok(model.writeCount - first < 600, `${model.writeCount - first} records`);
   });
 
   it('keep few records for a queue', () => {
@@ -123,6 +139,16 @@ describe('the counts of a stored order', () => {
     }
     model.check(new SeededRandom(1), 'queue');
     assert.ok(model.stored.size <= 6, `${model.stored.size} records`);
+  });
+
+  it('have golden bytes for a journal', () => {
+    const model = new Model(17 * 128);
+    model.split();
+    model.save();
+    model.toggle(keyOf(1285));
+    model.toggle(keyOf(21_750));
+    model.save();
+    assert.equal(hex(model.stored.get('\0\0\0\0')), `030207${hex(keyOf(11_510))}810901${'00ff0702'}${'0103020e'}`);
   });
 
   it('have golden bytes', () => {

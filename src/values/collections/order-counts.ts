@@ -2,17 +2,19 @@
  * Counts the members of a sorted set in each *block* of its stored order (stored-order.ts), so that a rank is found by
  * reading one block.
  *
- * The counts form a B-tree. Each node is a record under the id of the order, and is read when a path first leads through
- * it. A change of a member changes one count on each level, and the leader writes the changed nodes once per batch.
- * Small neighbouring blocks are merged then. A block that has grown is split in the background, because its members
+ * The counts form a B-tree. Each node is a record under the id of the order, and is read when a path first leads
+ * through it. A change of a member changes one count on each level. To save writes, the leader usually writes only the
+ * root, once per batch, with a *journal* of the changes below it. When the journal is long, it writes the changed nodes
+ * instead, and merges small neighbouring blocks. A block that has grown is split in the background, because its members
  * must be read for that (recount.ts). An order without a stored root counts as one block, and is split in the same way.
  *
  *   name:    u32 number of the node, 0 for the root
  *   payload: varint the next unused number, in the root | varint number of entries | each: varint length and bytes of
  *            its last order key, empty for the last entry | varint members | varint number of the child, 0 for a block
+ *            then the root's journal, each: varint number of a node | u8 2 × index of the entry, + 1 if it has grown
  *
  * Invariants:
- * - A node that is not in memory has not changed since it was stored.
+ * - A node that is not in memory has not changed since it was stored, except as the stored journal says.
  * - The last entry of a node reaches as far as the node does, so removing an entry widens a neighbour.
  */
 import { assert } from '../../base/assert.ts';
@@ -32,6 +34,8 @@ export const BLOCK_MEMBERS_MAX = 4 * BLOCK_MEMBERS;
 const ENTRIES_MAX = 16;
 /** Blocks that are split at once. */
 const RECOUNTS_MAX = 256;
+/** The journal ends at this size, or sooner if few nodes have changed and are therefore cheap to write. */
+const JOURNAL_BYTES = { max: 4_096, perNode: 64 };
 const ROOT = 0;
 const NO_CHILD = 0;
 
@@ -41,6 +45,7 @@ const NODE = s.refusing(
   s.struct({
     nextNumber: s.varint,
     entries: s.list(s.struct({ end: s.latin1, count: s.varint, child: s.varint }), s.range(s.varint, 1, ENTRIES_MAX)),
+    journal: s.repeated(s.struct({ number: s.varint, change: s.range(s.u8, 0, 2 * ENTRIES_MAX - 1) })),
   }),
 );
 
@@ -70,6 +75,9 @@ export class OrderCounts implements StoredCounts {
   readonly #nodes = new Map<number, Entry[]>();
   /** Numbers of the nodes that were changed or deleted since they were stored. It includes their ancestors. */
   readonly #changed = new Set<number>();
+  #journal = '';
+  /** The nodes that the journal names, with the changes that one which is not in memory still needs. */
+  readonly #journaled = new Map<number, number[]>();
   readonly #splitting = new Map<Entry, Splitting>();
   #nextNumber = 1;
 
@@ -85,15 +93,33 @@ export class OrderCounts implements StoredCounts {
   changed(orderKey: string, _payload: string, change: 1 | -1): void {
     for (let number = ROOT; ; ) {
       const entries = this.#node(number);
-      const entry = entries[indexOf(entries, orderKey)] as Entry;
+      const at = indexOf(entries, orderKey);
+      const entry = entries[at] as Entry;
       entry.count += change;
-      this.#changed.add(number);
+      if (number === ROOT) this.#changed.add(ROOT);
+      else this.#note(number, 2 * at + (change === 1 ? 1 : 0));
       number = entry.child;
       if (number !== NO_CHILD) continue;
       if (entry.count > BLOCK_MEMBERS_MAX) this.hasLargeBlock = true;
       this.#splitting.get(entry)?.recount.changed(orderKey, change === 1);
       return;
     }
+  }
+
+  #note(number: number, change: number): void {
+    // Without `takeChanges`, as at an earlier version of the cluster, the journal must not grow for ever.
+    if (this.#journal.length <= JOURNAL_BYTES.max) this.#journal += varint(number) + String.fromCharCode(change);
+    if (!this.#journaled.has(number)) this.#journaled.set(number, []);
+  }
+
+  /** The nodes that the journal names will be written instead. */
+  #endJournal(): void {
+    for (const number of this.#journaled.keys()) {
+      this.#node(number);
+      this.#changed.add(ROOT).add(number);
+    }
+    this.#journaled.clear();
+    this.#journal = '';
   }
 
   /** The block in which an order key lies. */
@@ -156,6 +182,7 @@ export class OrderCounts implements StoredCounts {
   endSplits(): void {
     const splitting = [...this.#splitting];
     this.#splitting.clear();
+    this.#endJournal();
     for (const [entry, { from, recount }] of splitting) {
       const blocks = recount.blocks();
       const pieces = blocks.map(({ end, count }, i) => ({
@@ -185,7 +212,11 @@ export class OrderCounts implements StoredCounts {
   // Nodes
 
   takeChanges(): readonly CountRecord[] {
-    this.#balanceRoot();
+    const bytesMax = Math.min(JOURNAL_BYTES.max, JOURNAL_BYTES.perNode * this.#journaled.size);
+    if (this.#journal.length >= bytesMax || this.#changed.size > 1) {
+      this.#endJournal();
+      this.#balanceRoot();
+    }
     const records = [...this.#changed].map((number): CountRecord => [u32Text(number), this.#encode(number)]);
     this.#changed.clear();
     return records;
@@ -253,13 +284,22 @@ export class OrderCounts implements StoredCounts {
     const stored = this.read(u32Text(number));
     if (stored === undefined) throw damaged(`node ${number} is missing`);
     const entries = this.#decode(stored);
+    for (const change of this.#journaled.get(number) ?? []) {
+      const entry = entries[change >>> 1];
+      if (entry === undefined) throw damaged(`node ${number} has no entry ${change >>> 1}`);
+      entry.count += change % 2 === 1 ? 1 : -1;
+    }
     this.#nodes.set(number, entries);
     return entries;
   }
 
   #decode(stored: string): Entry[] {
-    const { nextNumber, entries } = s.decode(NODE, Buffer.from(stored, 'latin1'));
+    const { nextNumber, entries, journal } = s.decode(NODE, Buffer.from(stored, 'latin1'));
     this.#nextNumber = Math.max(this.#nextNumber, nextNumber);
+    for (const { number, change } of journal) {
+      this.#note(number, change);
+      this.#journaled.get(number)?.push(change);
+    }
     return entries.map((entry) => ({ ...entry }));
   }
 
@@ -272,7 +312,7 @@ export class OrderCounts implements StoredCounts {
       const { end, count, child } = entries[at] as Entry;
       text += (at === entries.length - 1 ? varint(0) : varint(end.length) + end) + varint(count) + varint(child);
     }
-    return text;
+    return number === ROOT ? text + this.#journal : text;
   }
 }
 
