@@ -290,7 +290,7 @@ describe('evaluation view', () => {
     view.put(0, 'other', 'v', 0);
     assert.throws(
       () => view.find(0, 'long'),
-      (thrown) => isSuspend(thrown, 'key'),
+      (thrown) => isSuspend(thrown, 'pages'),
     );
     view.undoAll();
     assert.ok(!view.hasChanged && bench.batch.isEmpty);

@@ -38,7 +38,7 @@ import { assert } from '../../base/assert.ts';
 import type { ByteWriter } from '../../base/bytes.ts';
 import { SLOT_COUNT, type Slot, type Timestamp } from '../../base/ids.ts';
 import { writeLatin1 } from '../../base/latin1.ts';
-import { bareId, slotOfId } from '../../base/subrecord-ids.ts';
+import { bareId, namesSlot, slotOfId } from '../../base/subrecord-ids.ts';
 import { StoredDamage } from './damage.ts';
 import type { RecordRange } from './types.ts';
 
@@ -199,7 +199,7 @@ export function decodeRecordKey(stored: Uint8Array): DecodedKey {
   const kind = KINDS[stored[userEnd + 2] ?? 0] ?? 'key';
   const namespace = stored[2] ?? 0;
   const key = unescape(stored, HEADER_BYTES, userEnd);
-  if (kind === 'element' && (namespace !== ELEMENT_NAMESPACE || key.includes('\0'))) {
+  if (kind === 'element' && (namespace !== ELEMENT_NAMESPACE || key.includes('\0') || namesSlot(key))) {
     throw damagedKey(stored, 'it names an element, but no collection');
   }
   return {

@@ -40,12 +40,22 @@ import {
 } from '../../../src/storage/log/records.ts';
 import { assembleValue, decodeKeyRecord, encodeKeyRecord } from '../../../src/values/codec.ts';
 import { ANSWERS_PER_PAGE } from '../../../src/values/sequences/idempotency.ts';
+import { LargeCollection } from '../../../src/values/collections/large.ts';
 import { Lock } from '../../../src/values/locks/lock.ts';
 import { createSequence } from '../../../src/values/sequences/sequence.ts';
 import { stringFromBytes } from '../../../src/values/string.ts';
 import type { FuzzTarget } from '../target.ts';
 import { codecTarget, refusedOr } from './round-trip.ts';
 
+const RENAMED_ID = `${'\x80'.repeat(10)}\x01\x02`;
+const RENAMED_HEAD = {
+  id: RENAMED_ID,
+  seed: 1,
+  count: 2,
+  bytes: 3,
+  state: '',
+  storedOrder: { id: RENAMED_ID, reached: 0, isComplete: true },
+};
 const KEY = encodeRecordKey(5, 0, 'a\0key');
 const NOTHING = new Uint8Array(0);
 
@@ -240,6 +250,7 @@ export const recordTargets: readonly FuzzTarget[] = [
       encodeKeyRecord(stringFromBytes(Buffer.alloc(40_000)), 0),
       encodeKeyRecord(new Lock({ token: 3, owner: 'me', expiresAtMs: 9, acquiredAt: 8 }), 0),
       encodeKeyRecord(sequence(), 0),
+      encodeKeyRecord(new LargeCollection('stream', RENAMED_HEAD), 0),
     ],
     again: valueAgain,
   }),
