@@ -3,8 +3,8 @@
  *
  * An iterator is a pinned iterator of LevelDB (database.ts). A snapshot costs nothing until the next write: until then,
  * the database itself is the snapshot. Before that write starts, the snapshot opens pinned iterators over its whole
- * range, its cursors, and from then on all its reads share them. A cursor serves one read at a time, and each read takes
- * at least two iterations of the event loop. No cursor can be opened later, so the caller says how many it needs.
+ * range, its cursors, and from then on all its reads share them. A cursor serves one read at a time, and a read takes
+ * some iterations of the event loop. No cursor can be opened later, so the caller says how many it needs.
  *
  * A cursor is positioned by `seek`, which classic-level runs on the calling thread, and which skips deleted keys
  * that have not been compacted yet. So a reader that needs only one range should use an iterator of its own.

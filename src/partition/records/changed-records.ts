@@ -113,8 +113,8 @@ export class ChangeLists {
   }
 
   /**
-   * Calls `read` with a list that covers at least the first of the slots. `read` returns its page, and the slot in which
-   * the next one begins.
+   * Calls `read` with a list that covers at least the first of the slots. `read` returns its page, and the slot in
+   * which the next one begins.
    */
   async use<T>(
     wanted: ListWanted,

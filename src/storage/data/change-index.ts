@@ -15,8 +15,8 @@
  * - A piece is written atomically with its versions, also by a replay and by the install of a snapshot.
  * - Changes that were applied while history was off lie at or below the floor (history.ts).
  * - A batch that deletes pieces carries the floor.
- * - Builds that know only earlier data formats write no pieces. `from` is at least the greatest timestamp that the store
- *   had when it got the format. It is stored with the first piece; if it is lost, it is only chosen later.
+ * - Builds that know only earlier data formats write no pieces. `from` is at least the greatest timestamp that the
+ *   store had when it got the format. It is stored with the first piece. If it is lost, a later one is chosen.
  */
 import type { Timestamp } from '../../base/ids.ts';
 import type { BatchWriter } from './batch-writer.ts';

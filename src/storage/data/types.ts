@@ -190,9 +190,9 @@ export interface DataStore extends RecordSource {
 /** The index of changed records by commit timestamp (change-index.ts). */
 export interface ChangeReader {
   /**
-   * Visits every record that has a version in the interval, at least once and in any order, and perhaps others. It covers
-   * all calls of `apply` whose `done` has been called. False if it was stopped, or if the index lacks a part of the
-   * interval or is damaged: then records may be missing.
+   * Visits every record that has a version in the interval, at least once and in any order, and perhaps others. It
+   * covers all calls of `apply` whose `done` has been called. False if it was stopped, or if the index lacks a part of
+   * the interval or is damaged: then records may be missing.
    */
   read(query: ChangeQuery): Promise<boolean>;
   /**

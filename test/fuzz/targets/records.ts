@@ -5,6 +5,7 @@ import assert from 'node:assert/strict';
 import { ByteWriter } from '../../../src/base/bytes.ts';
 import { crc32 } from '../../../src/base/checksum.ts';
 import { decodeAnswers, decodeEntry } from '../../../src/partition/records/entry-format.ts';
+import { putPieces, visitPiece } from '../../../src/storage/data/change-pieces.ts';
 import {
   appendRecordKey,
   decodeRecordKey,
@@ -174,6 +175,34 @@ const sealedRecord: FuzzTarget = {
   },
 };
 
+/** The key of a piece has a fixed length, and its value follows it in the input. */
+const PIECE_KEY_BYTES = 29;
+
+const changePiece: FuzzTarget = {
+  name: 'change-piece',
+  about: 'a piece of the change index that was changed is reported as damaged, and lists nothing',
+  seeds: () => {
+    const pieces: Uint8Array[] = [];
+    const put = (key: Uint8Array, value: Uint8Array): void => void pieces.push(Buffer.concat([key, value]));
+    const changes = [9, 10, 2 ** 40].map((timestamp) => ({ key: KEY, timestamp }));
+    putPieces({ put, delete: () => assert.fail(), write: () => assert.fail() }, changes);
+    return pieces;
+  },
+  open: () => {
+    const written = new Set(changePiece.seeds().map((bytes) => Buffer.from(bytes).toString('hex')));
+    return {
+      run: (input) => {
+        let count = 0;
+        const query = { after: 0, upTo: 2 ** 50, slots: { first: 0, last: 9 }, isStopped: () => false };
+        const piece = [input.subarray(0, PIECE_KEY_BYTES), input.subarray(PIECE_KEY_BYTES)] as const;
+        const isSound = visitPiece(piece, { ...query, visit: () => void count++ });
+        assert.equal(isSound, written.has(input.toString('hex')));
+        assert.equal(count > 0, isSound);
+      },
+    };
+  },
+};
+
 const logEntry: FuzzTarget = {
   name: 'log-entry',
   about: 'entries of a partition: refused by a coded error, or records and answers that lie within the entry',
@@ -228,6 +257,7 @@ const ENTRIES = [
 ];
 
 export const recordTargets: readonly FuzzTarget[] = [
+  changePiece,
   codecTarget({
     name: 'record-key',
     about: 'keys of the ordered store',
