@@ -13,6 +13,9 @@ import {
   COMMIT_REQUEST,
   DECISION,
   FETCHED,
+  FORWARD_ANSWER,
+  FORWARD_REQUEST,
+  type ForwardRequest,
   INTENT,
   KEY_NAMES,
   LOCK_REQUEST,
@@ -75,6 +78,17 @@ function wholeBytes(one: ValueBlob): Uint8Array {
   writeBlob(writer, one);
   return writer.finishCopy();
 }
+
+const forwarded: ForwardRequest = {
+  isExec: true,
+  isNoTouch: false,
+  isCombined: false,
+  protocol: 2,
+  calls: [{ database: 0, name: 'INCR', argv: [Buffer.from('incr'), Buffer.from('k')] }],
+  watched: intent.checks,
+  keys: [key],
+  first: { ms: 5, remembered: '' },
+};
 
 const messages: readonly FuzzTarget[] = [
   codecTarget({
@@ -159,11 +173,34 @@ const messages: readonly FuzzTarget[] = [
   codecTarget({
     name: 'transaction-resolve',
     about: 'what became of a transaction; also the request for it',
-    seeds: () => [encode(RESOLVE_REQUEST, { id, timestamp: 77 }), encode(RESOLVE_REQUEST, { id, timestamp: 0 })],
-    again: (input) => {
-      const { id: of, timestamp } = decode(RESOLVE_REQUEST, input);
-      return encode(RESOLVE_REQUEST, { id: of, timestamp });
-    },
+    seeds: () => [
+      encode(RESOLVE_REQUEST, { id, timestamp: 77 }),
+      encode(RESOLVE_REQUEST, { id, timestamp: 77, isDeferrable: true }),
+      encode(RESOLVE_REQUEST, { id, timestamp: 0 }),
+    ],
+    again: (input) => encode(RESOLVE_REQUEST, decode(RESOLVE_REQUEST, input)),
+  }),
+  codecTarget({
+    name: 'transaction-forward',
+    about: 'a request that is forwarded to the coordinator of its keys',
+    seeds: () => [encode(FORWARD_REQUEST, forwarded)],
+    again: (input) => encode(FORWARD_REQUEST, decode(FORWARD_REQUEST, input)),
+  }),
+  codecTarget({
+    name: 'transaction-forward-answer',
+    about: 'what that coordinator answers',
+    seeds: () => [
+      encode(FORWARD_ANSWER, { outcome: 'reply', isContended: true, reply: Buffer.from(':1\r\n') }),
+      encode(FORWARD_ANSWER, {
+        outcome: 'waits',
+        keys: intent.checks,
+        type: 'list',
+        group: '',
+        first: forwarded.first,
+      }),
+      encode(FORWARD_ANSWER, { outcome: 'lost' }),
+    ],
+    again: (input) => encode(FORWARD_ANSWER, decode(FORWARD_ANSWER, input)),
   }),
   codecTarget({
     name: 'transaction-ids',
@@ -257,6 +294,10 @@ const leader: FuzzTarget = {
       step('%TXCOMMIT', encode(COMMIT_REQUEST, commit)),
       step('%TXSTATUS', encode(RESOLVE_REQUEST, { id: other, timestamp: 0 })),
       step('%TXFORGET', encode(TRANSACTION_IDS, [other])),
+    ]),
+    Buffer.concat([
+      step('%TXCOMMIT', encode(COMMIT_REQUEST, { ...commit, answers: [{ ...other, reply: Buffer.from(':1\r\n') }] })),
+      step('%TXFORWARD', encode(FORWARD_REQUEST, forwarded)),
     ]),
     Buffer.concat([
       step('%TXAWAIT', encode(AWAIT_REQUEST, waiting)),

@@ -35,7 +35,7 @@ export const GROUP_COMMIT_BUGS: readonly PlantedBug[] = [
     name: 'the answer to a forwarded request is not logged with the decision',
     plant: () => method(LocalParticipants.prototype, 'record', () => () => undefined),
     options: resets,
-    firstSeed: 1,
+    firstSeed: 2,
   },
   {
     name: 'the anchor commits a forwarded request in a later term',
@@ -48,7 +48,7 @@ export const GROUP_COMMIT_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...jobs, faults: ['transfer'], faultGapMs: 100 }),
-    firstSeed: 1,
+    firstSeed: 4,
   },
   {
     name: 'the repetition of a forwarded request does not wait for the first copy',
