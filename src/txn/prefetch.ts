@@ -5,8 +5,8 @@
 import { mustExist } from '../base/assert.ts';
 import type { GroupId } from '../base/ids.ts';
 import { allWhenSettled } from '../base/when-settled.ts';
-import { fetchSpec, lockSpec, readSpec } from '../partition/evaluate/steps/participant.ts';
-import { FETCH_ANSWER } from '../partition/records/collection-parts.ts';
+import { partsSpec, lockSpec, readSpec } from '../partition/evaluate/steps/participant.ts';
+import { PARTS_ANSWER } from '../partition/records/collection-parts.ts';
 import type { KeyName } from '../partition/records/transaction-parts.ts';
 import { type Protocol, type Reply, ReplyError } from '../resp/reply.ts';
 import type { Attempt } from './attempt.ts';
@@ -81,8 +81,8 @@ export class Prefetch {
     const checks = view.source.checksOf(parts.map(({ name }) => name));
     const wanted = parts.map((part, i) => ({ ...part, check: mustExist(checks[i], 'the key was fetched') }));
     const request = { id, isConfirmed, keys, parts: wanted };
-    const reply = await participants.step(group, fetchSpec, request, { deadlineMs, mark: participants.newMark() });
-    const answer = answerOf(FETCH_ANSWER, reply);
+    const reply = await participants.step(group, partsSpec, request, { deadlineMs, mark: participants.newMark() });
+    const answer = answerOf(PARTS_ANSWER, reply);
     if (!this.#take(group, keys, answer.fetched)) return false;
     for (const [i, { name }] of parts.entries()) {
       const part = answer.parts[i];
@@ -92,7 +92,7 @@ export class Prefetch {
   }
 
   /**
-   * For leaders that do not know `fetchSpec`. The attempt first becomes a participant by locking no keys. Otherwise its
+   * For leaders that do not know `partsSpec`. The attempt first becomes a participant by locking no keys. Otherwise its
    * read could wait for a flush that holds this partition, while the flush waits for the attempt in another one.
    */
   async #joinAndRead(group: GroupId, keys: readonly KeyName[], deadlineMs: number): Promise<boolean> {

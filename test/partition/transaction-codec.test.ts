@@ -5,7 +5,7 @@ import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
 import { KahunaError } from '../../src/base/errors.ts';
 import { decode, encode } from '../../src/base/schema.ts';
-import { FETCH_ANSWER, FETCH_REQUEST } from '../../src/partition/records/collection-parts.ts';
+import { PARTS_ANSWER, PARTS_REQUEST } from '../../src/partition/records/collection-parts.ts';
 import { NAMES_END } from '../../src/values/collections/name-ranges.ts';
 import {
   AWAIT_REQUEST,
@@ -292,7 +292,7 @@ const cases: readonly Case[] = [
       },
       plain,
     ),
-    schema: FETCH_REQUEST,
+    schema: PARTS_REQUEST,
   }),
   codec({
     name: 'fetched parts',
@@ -324,7 +324,7 @@ const cases: readonly Case[] = [
       },
       plain,
     ),
-    schema: FETCH_ANSWER,
+    schema: PARTS_ANSWER,
   }),
   codec({
     name: 'draft',

@@ -228,7 +228,7 @@ describe('group commit', () => {
         replies,
         times(30, (i) => `*3 :${201 + i} :${Number(i === 0)} -ERR index out of range`),
       );
-      assert.equal(count(/CALL|FETCH/), 0);
+      assert.equal(count(/CALL|PARTS/), 0);
       assert.equal(await world.ask('LRANGE', '2l', '200', '-1'), `*30 ${elements(30, 'j').map(bulk).join(' ')}`);
     });
 
@@ -237,7 +237,7 @@ describe('group commit', () => {
       await world.ask('RPUSH', '2to', ...elements(200, 'old'));
       const moved = elements(30).map(bulk);
       assert.deepEqual(await together(...times(30, () => [['LMOVE', '1from', '2to', 'LEFT', 'RIGHT']])), moved);
-      assert.deepEqual([count(/^1 (CALL|FETCH)/), count(/^2 (CALL|FETCH)/)], [1 + 1, 0]);
+      assert.deepEqual([count(/^1 (CALL|PARTS)/), count(/^2 (CALL|PARTS)/)], [1 + 1, 0]);
       assert.equal(await world.ask('LRANGE', '2to', '200', '-1'), `*30 ${moved.join(' ')}`);
       assert.equal(await world.ask('LLEN', '1from'), ':170');
     });

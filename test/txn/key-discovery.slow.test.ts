@@ -161,7 +161,7 @@ describe('a script whose keys do not depend on one another', () => {
     const world = await createWorld();
     const calls = upTo(1_200).map((i) => ['EVAL', `${KEY} return redis.call('INCR', key(ARGV[1]))`, '0', `${i}`]);
     assert.equal(await world.run(...calls), `*1200${' :1'.repeat(1_200)}`);
-    assert.ok(steps(world, /LOCK|FETCH/) < 20, `${world.lines.length} steps`);
+    assert.ok(steps(world, /LOCK|PARTS/) < 20, `${world.lines.length} steps`);
   });
 
   it('reads them in a few rounds at a point in time', async () => {
@@ -180,7 +180,7 @@ describe('a script whose keys each depend on the one before', () => {
       assert.equal(await world.run(['EVAL', script, '0']), `:${length}`);
       assert.ok(seen.runs < 80, `${seen.runs} runs`);
       assert.ok(seen.commands < 2_000 + 10 * length, `${seen.commands} commands`);
-      assert.equal(steps(world, /LOCK|FETCH/), length + 1);
+      assert.equal(steps(world, /LOCK|PARTS/), length + 1);
       assert.deepEqual([seen.counted, seen.logged], [length + 2, ['begun']]);
       assert.deepEqual([world.keyspaceStats.hits, world.keyspaceStats.misses], [length, 1]);
       assert.equal(await world.ask('GET', key(length + 1)), '$3 end');
@@ -339,7 +339,7 @@ describe('a run that predicts keys', () => {
     let draws = 0;
     random.u32 = () => u32() + 0 * draws++;
     assert.equal(await world.run(['%EVAL', misled(code), '0']), '$4 real');
-    assert.equal(steps(world, /FETCH.* marker/), 1, 'the run was misled');
+    assert.equal(steps(world, /PARTS.* marker/), 1, 'the run was misled');
     assert.deepEqual([seen.logged, seen.denied, seen.counted, draws], [[], 0, 6, 0]);
     assert.deepEqual([world.keyspaceStats.hits, world.keyspaceStats.misses], [6, 0]);
     assert.equal(await world.ask('EXISTS', '1wrong'), ':0');
@@ -364,7 +364,7 @@ describe('a run that predicts keys', () => {
     await world.settled(otherLocks(world, '1held'));
     assert.equal(await world.run(['EVAL', script, '0']), '$4 real');
     assert.equal(steps(world, /LOCK.* held/), 0);
-    world.interfere = ({ line }) => (/FETCH.* held/.test(line) ? new ErrorReply('CLUSTERDOWN') : undefined);
+    world.interfere = ({ line }) => (/PARTS.* held/.test(line) ? new ErrorReply('CLUSTERDOWN') : undefined);
     assert.equal(await world.run(['EVAL', script, '0']), '$4 real');
   });
 });
@@ -389,7 +389,7 @@ describe('a script that discovers contended keys', () => {
     const world = await withChain(60);
     for (const i of [20, 31, 42, 53]) await world.settled(otherLocks(world, key(i)));
     world.interfere = ({ line }) => {
-      if (/FETCH k\d+$/.test(line)) void world.pass(200);
+      if (/PARTS k\d+$/.test(line)) void world.pass(200);
       if (line.includes('LOCK-WAIT')) otherReleases(world);
       return undefined;
     };

@@ -17,7 +17,7 @@ import { dataCommands } from '../../src/commands/index.ts';
 import type { JobCall, JobWatch } from '../../src/partition/evaluate/job.ts';
 import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';
 import { KeyspaceStats } from '../../src/partition/evaluate/keyspace-stats.ts';
-import { FETCH_REQUEST } from '../../src/partition/records/collection-parts.ts';
+import { PARTS_REQUEST } from '../../src/partition/records/collection-parts.ts';
 import { transactionName } from '../../src/partition/records/key-locks.ts';
 import {
   AWAIT_REQUEST,
@@ -413,8 +413,8 @@ function lineOf(name: string, payload: Buffer): string {
       const besides = changed.length === 0 ? '' : ` besides ${changed.join(' ')}`;
       return `${short} ${asked === '' ? `(elements) ${checks.map(bare).join(' ')}` : asked}${besides}`;
     }
-    case 'FETCH': {
-      const { keys, parts } = decode(FETCH_REQUEST, payload);
+    case 'PARTS': {
+      const { keys, parts } = decode(PARTS_REQUEST, payload);
       return [short, ...keys.map(bare), ...parts.map(({ check }) => `(part) ${bare(check)}`)].join(' ');
     }
     case 'COPY': {

@@ -83,7 +83,7 @@ describe('a group on large collections', () => {
         times(size, (i) => `:${MANY + i + 1}`),
       );
       assert.deepEqual([count(/COMMIT/), count(/CALL/)], [2, 0]);
-      assert.ok(count(/^1 FETCH/) <= 2 && runCount <= 2 * size + 1, `${runCount} runs: ${world.lines.join('\n')}`);
+      assert.ok(count(/^1 PARTS/) <= 2 && runCount <= 2 * size + 1, `${runCount} runs: ${world.lines.join('\n')}`);
     });
 
     it(`takes ${size} jobs in a constant number of rounds and runs`, async () => {
@@ -93,7 +93,7 @@ describe('a group on large collections', () => {
         times(size, (i) => `:${i + 1}`),
       );
       assert.deepEqual([count(/COMMIT/), count(/CALL/)], [2, 0]);
-      assert.ok(count(/^2 FETCH/) <= 2 && runCount <= 3 * size + 2, `${runCount} runs: ${world.lines.join('\n')}`);
+      assert.ok(count(/^2 PARTS/) <= 2 && runCount <= 3 * size + 2, `${runCount} runs: ${world.lines.join('\n')}`);
     });
   }
 
@@ -116,13 +116,13 @@ describe('a group on large collections', () => {
       await inGroup(times(5, () => [['EVAL', TAKE, ...QUEUE]])),
       times(5, (i) => `:${i + 1}`),
     );
-    assert.equal(count(/FETCH/), 0);
+    assert.equal(count(/PARTS/), 0);
   });
 
   it('does not use elements of a collection that has changed since it was locked', async () => {
     await world.ask('HSET', '2h', ...times(MANY, (i) => [`f${i}`, '0']).flat());
     world.interfere = async ({ line, run }) => {
-      if (!line.startsWith('2 FETCH')) return run();
+      if (!line.startsWith('2 PARTS')) return run();
       world.interfere = () => undefined;
       await world.leader(2).takeOver();
       await world.submit(2, ['HSET', '2h', 'f1', '10']);
@@ -143,7 +143,7 @@ describe('a group on large collections', () => {
     let bytesMax = 0;
     world.interfere = async ({ line, run }) => {
       const answer = await run();
-      if (line.includes('FETCH')) bytesMax = Math.max(bytesMax, shown(answer).length);
+      if (line.includes('PARTS')) bytesMax = Math.max(bytesMax, shown(answer).length);
       return answer;
     };
     const replies = await inGroup(

@@ -297,7 +297,7 @@ describe('a transaction with a remote large collection', () => {
       return step.run();
     };
     assert.equal(await world.run(['SET', '1a', 'x'], ['HINCRBY', '2hash', 'n', '1']), '*2 +OK :6');
-    assert.equal(world.lines.filter((line) => /CALL|FETCH/.test(line)).length, 2);
+    assert.equal(world.lines.filter((line) => /CALL|PARTS/.test(line)).length, 2);
   });
 
   it('keeps what it has changed if all leaders change before the others learn of the decision', async () => {

@@ -77,10 +77,11 @@ export function divided(works: readonly Work[], answer: Reply): readonly Reply[]
   if (!Array.isArray(reply)) return works.map(() => UNREADABLE);
   const replies: readonly Reply[] = reply;
   let end = 0;
-  return works.map((work) => {
+  return works.map((work): Reply => {
     const start = end;
     end += callsOf(work).length;
-    return work.call === null ? replies.slice(start, end) : (replies[start] ?? null);
+    if (work.call === null) return replies.slice(start, end);
+    return replies[start] ?? null;
   });
 }
 

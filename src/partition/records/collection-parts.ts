@@ -39,14 +39,14 @@ const COLLECTION_PART = s.struct({
 });
 export type CollectionPart = s.Infer<typeof COLLECTION_PART>;
 
-export const FETCH_REQUEST = s.struct({
+export const PARTS_REQUEST = s.struct({
   id: TRANSACTION_ID,
   /** True if a client may see the answer although the transaction does not check it again. */
   isConfirmed: s.bool,
   keys: KEY_NAMES,
   parts: s.list(WANTED_PART),
 });
-export type FetchRequest = s.Infer<typeof FETCH_REQUEST>;
+export type PartsRequest = s.Infer<typeof PARTS_REQUEST>;
 
 /** `fetched` is the answer for the keys (FETCHED). If that is a refusal, there are no parts. */
-export const FETCH_ANSWER = s.struct({ fetched: s.buffer, parts: s.list(COLLECTION_PART) });
+export const PARTS_ANSWER = s.struct({ fetched: s.buffer, parts: s.list(COLLECTION_PART) });

@@ -5,6 +5,8 @@ import assert from 'node:assert/strict';
 import { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
 import { decode, encode } from '../../../src/base/schema.ts';
 import { participantSpecs } from '../../../src/partition/evaluate/steps/participant.ts';
+import { PARTS_ANSWER, PARTS_REQUEST } from '../../../src/partition/records/collection-parts.ts';
+import { NAMES_END } from '../../../src/values/collections/name-ranges.ts';
 import { FETCH_REQUEST, GLOBAL_LOCK_ANSWER, LIST_REQUEST } from '../../../src/partition/records/global-lock-codec.ts';
 import {
   AWAIT_REQUEST,
@@ -88,6 +90,17 @@ const forwarded: ForwardRequest = {
   watched: intent.checks,
   keys: [key],
   first: { ms: 5, remembered: '' },
+};
+
+const wantedParts = {
+  id,
+  isConfirmed: false,
+  keys: lock.keys,
+  parts: intent.checks.map((check) => ({
+    check,
+    names: ['n'],
+    ranges: [{ from: '', to: NAMES_END, count: 3, isReverse: true }],
+  })),
 };
 
 const messages: readonly FuzzTarget[] = [
@@ -227,6 +240,29 @@ const messages: readonly FuzzTarget[] = [
     again: (input) => encode(FETCH_REQUEST, decode(FETCH_REQUEST, input)),
   }),
   codecTarget({
+    name: 'transaction-parts',
+    about: 'a coordinator reads keys and parts of large collections',
+    seeds: () => [encode(PARTS_REQUEST, wantedParts)],
+    again: (input) => encode(PARTS_REQUEST, decode(PARTS_REQUEST, input)),
+  }),
+  codecTarget({
+    name: 'transaction-parts-answer',
+    about: 'the parts of large collections',
+    seeds: () => {
+      const elements = [
+        { name: 'n', payload: 'p' },
+        { name: 'o', payload: null },
+      ];
+      return [
+        encode(PARTS_ANSWER, {
+          fetched: Buffer.from('f'),
+          parts: [{ elements, ranges: [{ from: '', to: NAMES_END }] }],
+        }),
+      ];
+    },
+    again: (input) => encode(PARTS_ANSWER, decode(PARTS_ANSWER, input)),
+  }),
+  codecTarget({
     name: 'transaction-list',
     about: 'a coordinator lists keys of a globally locked partition',
     seeds: () => [encode(LIST_REQUEST, listing), encode(LIST_REQUEST, { ...listing, type: 1 })],
@@ -290,6 +326,7 @@ const leader: FuzzTarget = {
     Buffer.concat([
       step('%TXGET', encode(KEY_NAMES, lock.keys)),
       step('%TXGET', encode(KEY_NAMES, lock.keys)),
+      step('%TXPARTS', encode(PARTS_REQUEST, wantedParts)),
       step('%TXCHECK', encode(CHECK_REQUEST, { term: 1, checks: intent.checks })),
       step('%TXCOMMIT', encode(COMMIT_REQUEST, commit)),
       step('%TXSTATUS', encode(RESOLVE_REQUEST, { id: other, timestamp: 0 })),

@@ -31,7 +31,7 @@ import { byteLength, isStringValue, stringFromBytes, toBytes } from '../../../va
 import { TRANSACTION_NAMESPACE } from '../../../values/value.ts';
 import type { ValueBlob } from '../../../values/blob.ts';
 import { ABORT_KEPT_MS, LOCK_LEASE_MAX_MS, PREPARING_LEASE_MS } from '../../limits.ts';
-import { FETCH_ANSWER, FETCH_REQUEST, type FetchRequest } from '../../records/collection-parts.ts';
+import { PARTS_ANSWER, PARTS_REQUEST, type PartsRequest } from '../../records/collection-parts.ts';
 import { UNSWAPPED } from '../../records/databases.ts';
 import { isPartitionLock, type Participant, transactionName } from '../../records/key-locks.ts';
 import { decisionKey, preparedKey } from '../../records/open-transactions.ts';
@@ -126,18 +126,18 @@ export const readSpec = spec('%TXGET', 'readonly', KEY_NAMES, (view, keys) => {
  * Reads keys and parts of large collections without locking them. A transaction that holds locks elsewhere must not
  * wait for a flush here, which may be waiting for those locks, so it is refused instead.
  */
-export const fetchSpec = spec('%TXPARTS', 'readonly', FETCH_REQUEST, (view, request) =>
+export const partsSpec = spec('%TXPARTS', 'readonly', PARTS_REQUEST, (view, request) =>
   takeSteps(view, fetchWithParts(view, request)),
 );
 
-function* fetchWithParts(view: EvaluationView, { id, isConfirmed, keys, parts }: FetchRequest): InSteps<Reply> {
+function* fetchWithParts(view: EvaluationView, { id, isConfirmed, keys, parts }: PartsRequest): InSteps<Reply> {
   const { participants } = view;
   participants.own = participants.locks.participant(id) ?? null;
   if (!isConfirmed && participants.own === null && participants.obstacleOfNew() !== null)
-    return encode(FETCH_ANSWER, { fetched: notGranted(view), parts: [] });
+    return encode(PARTS_ANSWER, { fetched: notGranted(view), parts: [] });
   participants.passExclusiveHolder();
   const found = yield* readParts(view, parts);
-  return encode(FETCH_ANSWER, { fetched: yield* fetch(view, located(view, keys), isConfirmed), parts: found });
+  return encode(PARTS_ANSWER, { fetched: yield* fetch(view, located(view, keys), isConfirmed), parts: found });
 }
 
 /** Answers 1 if the objects that were read have not changed and have committed, otherwise 0. */
@@ -294,7 +294,7 @@ export const participantSpecs: readonly DataCommand[] = [
   findSpec,
   ...globalLockSpecs,
   forwardSpec,
-  fetchSpec,
+  partsSpec,
 ];
 
 // ---------------------------------------------------------------------------------------------------------------
