@@ -18,6 +18,8 @@ import type { World } from './world.ts';
 
 export const EXPIRING_UNLOADED = 'keys and fields that were to expire outside of memory';
 const LATE_MS_MAX = 100;
+/** A leader notices within this time that its node has built the index. */
+const INDEX_NOTICED_MS = 1_000;
 /** The pause between two checks of a leader grows with the records of its node, because each check reads them all. */
 const PAUSE_MS = 100;
 const PAUSE_PER_RECORD_MS = 1;
@@ -49,7 +51,9 @@ export class Punctuality {
       const watched = this.#leaders.get(leader) ?? { ableSinceMs: nowMs, steppedMs: nowMs, nextCheckMs: nowMs };
       this.#leaders.set(leader, watched);
       // A node takes a step for each tick of Raft, unless it is paused.
-      if (!canDelete(leader) || nowMs - watched.steppedMs > heartbeatMs + 20) watched.ableSinceMs = nowMs;
+      if (!canDelete(leader) || nowMs - watched.steppedMs > heartbeatMs + 20)
+        watched.ableSinceMs = Math.max(watched.ableSinceMs, nowMs);
+      if (!leader.expiries.isIndexed) watched.ableSinceMs = nowMs + INDEX_NOTICED_MS;
       watched.steppedMs = nowMs;
       if (nowMs - watched.ableSinceMs <= LATE_MS_MAX || nowMs < watched.nextCheckMs) continue;
       const keys = machine.device.keys();
@@ -78,8 +82,8 @@ export class Punctuality {
   }
 }
 
-function canDelete({ host, isOpen, locks, expiries }: LeaderState): boolean {
-  return host.isActive && !host.isBackedUp && !isOpen && locks.participantCount === 0 && expiries.isIndexed;
+function canDelete({ host, isOpen, locks }: LeaderState): boolean {
+  return host.isActive && !host.isBackedUp && !isOpen && locks.participantCount === 0;
 }
 
 function isLiveOutsideOfMemory({ device }: SimMachine, { view }: LeaderState, record: ScannedRecord): boolean {
