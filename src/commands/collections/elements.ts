@@ -272,7 +272,7 @@ export class Elements {
     return value instanceof LargeCollection && mayOrderPart(value) && value.storedOrder?.id !== '';
   }
 
-  /** Opens the counts of the stored order, for `counts`, `countBelow` and `membersAt`. False if there are none to use. */
+  /** Opens the counts of the stored order, for `counts`, `countBelow` and `membersAt`. False if it has none. */
   countMembers(): boolean {
     return (
       this.isPartlyOrdered && !this.#view.allElements(this.#keyRef.namespace, this.#keyRef.key, 'counts').isFullyLoaded

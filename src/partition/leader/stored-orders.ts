@@ -108,7 +108,6 @@ export class StoredOrders {
     const counts = openCounts(this.#host, resident, collection);
     // A collection that is renamed gives up its incomplete order.
     const begun = (): StoredOrder | null => (isHeld() ? collection.storedOrder : null);
-    let isWritten = false;
     const writeNext = (batch: Batch, timestamp: Timestamp): boolean => {
       const order = begun();
       if (order === null) return false;
@@ -119,19 +118,22 @@ export class StoredOrders {
         countMove(counts, member, 1);
       }
       collection.storedOrder = { id, reached, isComplete: false };
-      isWritten = reached === ORDER_END || reached === ALL_PENDING.to;
-      return !isWritten;
+      return !isEnd(reached);
     };
     yield* staged.write(this, { slot, id, writeNext });
     const order = begun();
     collection.storedOrder = null;
-    if (order !== null && isWritten) {
+    if (order !== null && isEnd(order.reached)) {
       evaluator.beginInBackground();
       evaluator.view.changes.keepOrder(resident, collection, order);
       evaluator.keepChanges();
     }
     staged.release(this);
   }
+}
+
+function isEnd(reached: StoredOrder['reached']): boolean {
+  return reached === ORDER_END || reached === ALL_PENDING.to;
 }
 
 /** The indexes of the next elements that need a record in the order, and how far the order reaches with them. */

@@ -47,7 +47,7 @@ export async function splitPartition(
   const { counts: before, separated } = found;
   leader.splitFloor = separated.pastUntil;
   if (separated.live.length > 0) leader.relocations.start(separated.live);
-  if (leader.relocations.isRunning || leader.host.data.historyFloor < leader.splitFloor) return false;
+  if (separated.live.length > 0 || leader.host.data.historyFloor < leader.splitFloor) return false;
   const isSplit = await whileDraining([replica], timers, () => {
     // Only the leader state that began the count has kept it up to date.
     if (replica.leadership.activeLeaderState()?.view.namespaces.leaving !== leaving || !areVotersReady(replica))

@@ -42,6 +42,7 @@ import {
 import { assembleValue, decodeKeyRecord, encodeKeyRecord } from '../../../src/values/codec.ts';
 import { ANSWERS_PER_PAGE } from '../../../src/values/sequences/idempotency.ts';
 import { LargeCollection } from '../../../src/values/collections/large.ts';
+import { OrderCounts } from '../../../src/values/collections/order-counts.ts';
 import { Lock } from '../../../src/values/locks/lock.ts';
 import { createSequence } from '../../../src/values/sequences/sequence.ts';
 import { stringFromBytes } from '../../../src/values/string.ts';
@@ -297,6 +298,19 @@ export const recordTargets: readonly FuzzTarget[] = [
       const decoded = decodeKeyRecord(record);
       return { run: (input) => void refusedOr(() => assembleValue(decoded, [input])) };
     },
+  },
+  {
+    name: 'order-counts',
+    about: 'the root of the counts of a sorted set, with its journal',
+    seeds: () => [Buffer.from('\x03\x02\x01m\x02\x01\x00\x01\x02\x01\x01\x02\x00', 'latin1')],
+    bytesMax: 4_096,
+    open: () => ({
+      run: (input) => {
+        const root = Buffer.from(input).toString('latin1');
+        const read = (name: string): string => (name === '\0\0\0\0' ? root : '\x00\x01\x00\x01\x00');
+        refusedOr(() => new OrderCounts(read, 3).blockWith(2));
+      },
+    }),
   },
   sealedRecord,
   codecTarget({

@@ -40,7 +40,7 @@ export const SPLIT_BUGS: readonly PlantedBug[] = [
     name: 'a split leaves the elements of a renamed key in the other partition',
     plant: () => method(Relocations.prototype, 'start', () => () => undefined),
     options: aimed({ ...splitting, workloads: ['pool'], partitions: 1, residentBytes: 1, faultTimeMs: 3_000 }),
-    firstSeed: 1,
+    firstSeed: 8,
   },
   {
     name: 'a new partition does not know what was answered before',
