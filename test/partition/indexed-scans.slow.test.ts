@@ -109,7 +109,7 @@ describe('scans', () => {
     assert.deepEqual([await db.page('SCAN', '0'), db.seeks, db.gets], [['0', names('k', 10)], 0, 10]);
   });
 
-  it('read nothing of deleted keys, and return a small database in one page before LevelDB has deleted them', async () => {
+  it('read no deleted keys, and return a small database in one page before LevelDB has deleted them', async () => {
     const db = await Scanned.with(mset([...names('gone', MANY), ...names('k', 50), 'stays']));
     await db.keys('*');
     await db.ask('DEL', ...names('gone', MANY));
@@ -151,7 +151,7 @@ describe('scans', () => {
     }
   });
 
-  it('read the names of a prefix once for all pages, and then only new ones, for a limited number of prefixes', async () => {
+  it('read the names of a prefix once, and then only new ones, for a limited number of prefixes', async () => {
     const wanted = names('service:', 20);
     const db = await Scanned.with(mset(wanted));
     const [cursor] = await db.page('SCAN', '0', 'MATCH', 'service:*', 'COUNT', '5');

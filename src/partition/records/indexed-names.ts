@@ -18,7 +18,7 @@ import { NAME_LISTS_BYTES_MAX, NAME_LISTS_MAX } from '../limits.ts';
 import { NAME_INDEX } from './index-table.ts';
 
 export const LISTED_NAMES_MAX = SLOT_COUNT;
-/** Entries of deleted and flushed keys are visited too, until they are merged away. This limits the reads for a list. */
+/** Entries of deleted and flushed keys are visited too, until a merge drops them. This limits the reads of a list. */
 const READS_MAX = 16;
 /** A prefix with too many names is tried again after this many pages. */
 const PAGES_UNTIL_RETRY = 256;

@@ -29,6 +29,11 @@ const SLOT_REGIONS: readonly StoreRange[] = Array.from({ length: METADATA_SLOT /
 );
 const REGIONS: readonly StoreRange[] = [...SLOT_REGIONS, CHANGE_PIECE_RANGE, INDEX_RANGE];
 /**
+ * The merges of a growing index delete up to half of its region, while the writes that cause them keep LevelDB
+ * compacting anyway. So its deleted bytes count only with this factor.
+ */
+const INDEX_WEIGHT = 0.4;
+/**
  * `roundMs`: time between two rounds. `share`: deleted share of a region from which it is compacted. `bytesMin`:
  * deleted bytes that are worth a round, since each compaction also rewrites the newest files. `rest`: pause after a
  * compaction, as a multiple of its duration.
@@ -80,7 +85,7 @@ export class Compactor {
   deleted(key: Uint8Array, bytes: number): void {
     const region = Math.floor((((key[0] ?? 0) << 8) | (key[1] ?? 0)) / REGION_SLOTS);
     if (region < SLOT_REGIONS.length) this.#note(region, bytes);
-    else if (isWithin(key, CHANGE_PIECE_RANGE)) this.#note(SLOT_REGIONS.length, bytes);
+    else if (isWithin(key, CHANGE_PIECE_RANGE)) this.#note(SLOT_REGIONS.length, bytes * INDEX_WEIGHT);
     // The journal of an index is deleted so soon after it is written that LevelDB's own compactions remove it.
     else if (isBlockKey(key)) this.#note(SLOT_REGIONS.length + 1, bytes);
   }

@@ -8,7 +8,7 @@ import { nodeDisk } from '../../../src/node/platform-disk.ts';
 import { silentLogger } from '../../../src/base/log.ts';
 import { openPlatformStore } from '../../../src/node/platform-store.ts';
 import { boundAt, boundsOfPrefix } from '../../../src/storage/data/indexes/bounds.ts';
-import { EntryWriter, INDEX_RANGE, partRange, sortKeyAt } from '../../../src/storage/data/indexes/format.ts';
+import { EntryWriter, INDEX_RANGE, partRange, sortKeyAt, viewOf } from '../../../src/storage/data/indexes/format.ts';
 import { sortedOffsets } from '../../../src/storage/data/indexes/sort.ts';
 import { type IndexDefinition, type IndexEntry, NO_ENTRY } from '../../../src/storage/data/indexes/types.ts';
 import { decodeRecordKey, isWithin, slotRange } from '../../../src/storage/data/keys.ts';
@@ -174,7 +174,7 @@ describe('secondary indexes', () => {
     });
   });
 
-  it('are not written before the store has their format, and are then built in stages that survive a restart', async () => {
+  it('are not written before their data format, and are then built in stages that survive a restart', async () => {
     const bench = await new Bench().open(OLD_FORMAT);
     await bench.write(range(3_000), '5');
     await bench.time.pass(5_000);
@@ -191,7 +191,7 @@ describe('secondary indexes', () => {
     bench.assertComplete();
   });
 
-  it('write nothing for an overwritten record of an index by key, and one value for all new ones of a batch', async () => {
+  it('by key write nothing for an overwritten record, and one value for all new ones of a batch', async () => {
     const bench = await new Bench().open();
     const { records } = bench.node.device.volume(INDEX_RANGE);
     await bench.write(range(50));
@@ -339,7 +339,7 @@ describe('secondary indexes', () => {
       fc.property(fc.array(name, { maxLength: 300, size: 'max' }), (names) => {
         const writer = new EntryWriter();
         for (const one of names) writer.add(NAMES, put(`shared:${one}`, '', 1), 0);
-        const bytes = writer.take();
+        const bytes = viewOf(writer.take());
         const sorted = [...sortedOffsets(bytes)];
         const expected = sorted.toSorted((a, b) => Buffer.compare(sortKeyAt(bytes, a), sortKeyAt(bytes, b)) || a - b);
         assert.deepEqual([sorted, new Set(sorted).size], [expected, names.length]);

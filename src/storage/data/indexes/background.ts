@@ -6,12 +6,12 @@ export interface Background {
   readonly store: KeyValueStore;
   readonly writer: BatchWriter;
   /** True once the store is being closed. `sync` and `pause` then return without effect, and the work must end. */
-  isClosed(): boolean;
+  readonly isClosed: () => boolean;
   /** Makes all batches durable that were begun before. */
-  sync(): Promise<void>;
-  pause(ms: number): Promise<void>;
+  readonly sync: () => Promise<void>;
+  readonly pause: (ms: number) => Promise<void>;
   /** False while the store has effects of entries that are yet to be replayed. Its records prove nothing then. */
-  isExact(): boolean;
+  readonly isExact: () => boolean;
   /** False while the disk is too full for anything that can wait. */
-  hasSpace(): boolean;
+  readonly hasSpace: () => boolean;
 }

@@ -9,7 +9,7 @@ import { isDataDamage } from '../damage.ts';
 import { openRecord } from '../records.ts';
 import type { Background } from './background.ts';
 import { getPosition, POSITION_BYTES } from './bounds.ts';
-import { decodeEntry, entryEnd, HEAD_BYTES, isDeletionAt } from './format.ts';
+import { bytesOf, decodeEntry, entryEnd, HEAD_BYTES, isDeletionAt } from './format.ts';
 import { type IndexDefinition, NO_ENTRY } from './types.ts';
 
 /** Memory for remembered positions, and what one takes besides its key. */
@@ -30,13 +30,14 @@ export class EntryCheck {
     this.#background = background;
   }
 
-  isObsolete(bytes: Buffer, at: number): boolean {
-    if (isDeletionAt(bytes, at)) return true;
-    if (this.#definition.isByKey) return this.#read(bytes, at) === NO_ENTRY;
-    const name = bytes.toString('latin1', at + HEAD_BYTES + POSITION_BYTES, entryEnd(bytes, at));
+  isObsolete(view: DataView, at: number): boolean {
+    if (isDeletionAt(view, at)) return true;
+    if (this.#definition.isByKey) return this.#read(view, at) === NO_ENTRY;
+    const bytes = bytesOf(view);
+    const name = bytes.toString('latin1', at + HEAD_BYTES + POSITION_BYTES, entryEnd(view, at));
     let position = this.#positions.get(name);
     if (position === undefined) {
-      position = this.#read(bytes, at);
+      position = this.#read(view, at);
       if (position === undefined) return false;
       this.#remember(name, position);
     }
@@ -44,9 +45,9 @@ export class EntryCheck {
   }
 
   /** The present position of an entry's record; undefined if the store cannot tell. */
-  #read(bytes: Buffer, at: number): number | undefined {
+  #read(view: DataView, at: number): number | undefined {
     if (!this.#background.isExact()) return undefined;
-    const { key } = decodeEntry(this.#definition, bytes, at);
+    const { key } = decodeEntry(this.#definition, view, at);
     this.readCount++;
     try {
       const sealed = this.#background.store.getSync(key);

@@ -14,7 +14,6 @@
  *     kind       u8: 0 adds the sort key, and 1 is a deletion, which cancels earlier entries
  *     sort key   see bounds.ts
  */
-import { getU32, putU32, putU64 } from '../../../base/bytes.ts';
 import type { Timestamp } from '../../../base/ids.ts';
 import * as s from '../../../base/schema.ts';
 import { prefixRange } from '../keys.ts';
@@ -77,72 +76,92 @@ export function idOfKey(key: Uint8Array): number {
 }
 
 // ---------------------------------------------------------------------------------------------------------------
-// Entries. An entry is given by a buffer and its offset there. Hot path: once for each new key, and in each merge.
+// Entries. An entry is given by a view and its offset there. Hot path: once for each new key, and in each merge. A
+// DataView reads four bytes at once, which takes less than half the time of a loop over bytes.
 
 /** Bytes before the sort key. */
 export const HEAD_BYTES = 12;
+export const WORD_BYTES = 4;
 const KIND_AT = 11;
 const DELETION = 1;
 const TWO_32 = 0x1_0000_0000;
 
-export function entryEnd(bytes: Uint8Array, at: number): number {
-  return at + HEAD_BYTES + getU32(bytes, at);
+export function viewOf(bytes: Uint8Array): DataView {
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
-export function timestampAt(bytes: Uint8Array, at: number): Timestamp {
-  return getU32(bytes, at + 4) + (getU32(bytes, at + 8) & 0x00ff_ffff) * TWO_32;
+/** Not a copy. */
+export function bytesOf(view: DataView): Buffer {
+  return Buffer.from(view.buffer, view.byteOffset, view.byteLength);
 }
 
-export function isDeletionAt(bytes: Uint8Array, at: number): boolean {
-  return bytes[at + KIND_AT] === DELETION;
+export function entryEnd(view: DataView, at: number): number {
+  return at + HEAD_BYTES + view.getInt32(at, true);
 }
 
-export function slotAt(bytes: Uint8Array, at: number): number {
-  const end = entryEnd(bytes, at);
-  return ((bytes[end - 2] ?? 0) << 8) | (bytes[end - 1] ?? 0);
+export function timestampAt(view: DataView, at: number): Timestamp {
+  return view.getUint32(at + 4, true) + (view.getInt32(at + 8, true) & 0x00ff_ffff) * TWO_32;
+}
+
+export function isDeletionAt(view: DataView, at: number): boolean {
+  return view.getUint8(at + KIND_AT) === DELETION;
+}
+
+export function slotAt(view: DataView, at: number): number {
+  return view.getUint16(entryEnd(view, at) - SLOT_BYTES);
 }
 
 /** A copy. */
-export function sortKeyAt(bytes: Uint8Array, at: number): Uint8Array {
-  return new Uint8Array(bytes.subarray(at + HEAD_BYTES, entryEnd(bytes, at)));
+export function sortKeyAt(view: DataView, at: number): Uint8Array {
+  return new Uint8Array(bytesOf(view).subarray(at + HEAD_BYTES, entryEnd(view, at)));
 }
 
-export function decodeEntry({ isByKey }: IndexDefinition, bytes: Buffer, at: number): IndexEntry {
+export function decodeEntry({ isByKey }: IndexDefinition, view: DataView, at: number): IndexEntry {
   const start = at + HEAD_BYTES + (isByKey ? 0 : POSITION_BYTES);
-  const slotStart = entryEnd(bytes, at) - SLOT_BYTES;
+  const slotStart = entryEnd(view, at) - SLOT_BYTES;
   const key = Buffer.allocUnsafe(SLOT_BYTES + slotStart - start);
-  key[0] = bytes[slotStart] ?? 0;
-  key[1] = bytes[slotStart + 1] ?? 0;
-  for (let from = start, to = SLOT_BYTES; from < slotStart; ) key[to++] = bytes[from++] ?? 0;
-  return { position: isByKey ? 0 : getPosition(bytes, at + HEAD_BYTES), key, timestamp: timestampAt(bytes, at) };
+  key[0] = view.getUint8(slotStart);
+  key[1] = view.getUint8(slotStart + 1);
+  for (let from = start, to = SLOT_BYTES; from < slotStart; ) key[to++] = view.getUint8(from++);
+  const position = isByKey ? 0 : getPosition(bytesOf(view), at + HEAD_BYTES);
+  return { position, key, timestamp: timestampAt(view, at) };
 }
 
 /** Compares the sort keys of two entries. */
-export function compareEntries(a: Uint8Array, aAt: number, b: Uint8Array, bAt: number): number {
-  const aLength = getU32(a, aAt);
-  const bLength = getU32(b, bAt);
-  const end = HEAD_BYTES + Math.min(aLength, bLength);
-  for (let i = HEAD_BYTES; i < end; i++) {
-    const difference = (a[aAt + i] ?? 0) - (b[bAt + i] ?? 0);
+export function compareEntries(a: DataView, aAt: number, b: DataView, bAt: number): number {
+  const aLength = a.getInt32(aAt, true);
+  const bLength = b.getInt32(bAt, true);
+  const end = HEAD_BYTES + (aLength < bLength ? aLength : bLength);
+  let i = HEAD_BYTES;
+  for (; i + WORD_BYTES <= end; i += WORD_BYTES) {
+    const aWord = a.getUint32(aAt + i);
+    const bWord = b.getUint32(bAt + i);
+    if (aWord !== bWord) return aWord < bWord ? -1 : 1;
+  }
+  for (; i < end; i++) {
+    const difference = a.getUint8(aAt + i) - b.getUint8(bAt + i);
     if (difference !== 0) return difference;
   }
   return aLength - bLength;
 }
 
-/** An entry at offset 0 with this sort key, for comparisons. */
-export function entryOfBound(bound: Uint8Array): Buffer {
-  const entry = Buffer.concat([Buffer.alloc(HEAD_BYTES), bound]);
-  putU32(entry, 0, bound.length);
-  return entry;
+/** An entry at offset 0 with this sort key, for comparisons. It has memory of its own. */
+export function entryOfBound(bound: Uint8Array): DataView {
+  const bytes = new Uint8Array(HEAD_BYTES + bound.length);
+  bytes.set(bound, HEAD_BYTES);
+  const view = viewOf(bytes);
+  view.setInt32(0, bound.length, true);
+  return view;
 }
 
 const FIRST_BYTES = 1024;
 /** A writer does not keep more memory than this when it is emptied. */
 const KEPT_BYTES_MAX = 256 * 1024;
 
-/** Collects entries. Keys are short, so a loop copies them faster than a native call. */
+/** Collects entries. They are short, so a loop copies them faster than a native call. */
 export class EntryWriter {
   #buffer: Buffer = Buffer.allocUnsafe(FIRST_BYTES);
+  #view = viewOf(this.#buffer);
   #length = 0;
 
   get length(): number {
@@ -154,8 +173,10 @@ export class EntryWriter {
     const keyBytes = key.length + (isByKey ? 0 : POSITION_BYTES);
     const start = this.#reserve(HEAD_BYTES + keyBytes);
     const buffer = this.#buffer;
-    putU32(buffer, start, keyBytes);
-    putU64(buffer, start + 4, timestamp);
+    const view = this.#view;
+    view.setInt32(start, keyBytes, true);
+    view.setUint32(start + 4, timestamp >>> 0, true);
+    view.setUint32(start + 8, Math.floor(timestamp / TWO_32), true);
     if (sealed === null) buffer[start + KIND_AT] = DELETION;
     let at = start + HEAD_BYTES;
     if (!isByKey) {
@@ -167,18 +188,21 @@ export class EntryWriter {
     buffer[at + 1] = key[1] ?? 0;
   }
 
-  copy(bytes: Uint8Array, at: number): void {
-    const end = entryEnd(bytes, at);
-    let to = this.#reserve(end - at);
-    const buffer = this.#buffer;
-    for (let from = at; from < end; ) buffer[to++] = bytes[from++] ?? 0;
+  copy(source: DataView, at: number): void {
+    const length = entryEnd(source, at) - at;
+    const to = this.#reserve(length);
+    const view = this.#view;
+    const last = length - WORD_BYTES;
+    for (let i = 0; i < last; i += WORD_BYTES) view.setInt32(to + i, source.getInt32(at + i, true), true);
+    // The last word may overlap the one before it.
+    view.setInt32(to + last, source.getInt32(at + last, true), true);
   }
 
   /** Empties the writer. The result is valid until the next entry is added. */
   take(): Buffer {
     const entries = this.#buffer.subarray(0, this.#length);
     this.#length = 0;
-    if (this.#buffer.length > KEPT_BYTES_MAX) this.#buffer = Buffer.allocUnsafe(FIRST_BYTES);
+    if (this.#buffer.length > KEPT_BYTES_MAX) this.#use(Buffer.allocUnsafe(FIRST_BYTES));
     return entries;
   }
 
@@ -188,8 +212,13 @@ export class EntryWriter {
     if (this.#length > this.#buffer.length) {
       const larger = Buffer.allocUnsafe(Math.max(this.#length, 2 * this.#buffer.length));
       this.#buffer.copy(larger, 0, 0, start);
-      this.#buffer = larger;
+      this.#use(larger);
     }
     return start;
+  }
+
+  #use(buffer: Buffer): void {
+    this.#buffer = buffer;
+    this.#view = viewOf(buffer);
   }
 }

@@ -14,10 +14,11 @@ import { sortedOffsets } from './sort.ts';
 
 /** An entry counts as one visit for this many bytes, so that a limit of visits also limits the bytes. */
 const VISIT_BYTES = 512;
+const NO_ENTRIES = new DataView(new ArrayBuffer(0));
 
-/** A position in a sorted sequence of entries. The bytes that it has shown stay valid. */
+/** A position in a sorted sequence of entries. The entries that it has shown stay valid. */
 export interface EntryCursor {
-  readonly bytes: Buffer;
+  readonly view: DataView;
   readonly at: number;
   /** Moves to the next entry, or to the first one. False at the end. */
   advance(): boolean;
@@ -25,14 +26,14 @@ export interface EntryCursor {
 
 /** Goes through unsorted entries in order. */
 export class SortingCursor implements EntryCursor {
-  readonly bytes: Buffer;
+  readonly view: DataView;
   at = 0;
-  readonly #offsets: Uint32Array;
+  readonly #offsets: Int32Array;
   #next = 0;
 
-  constructor(bytes: Buffer) {
-    this.bytes = bytes;
-    this.#offsets = sortedOffsets(bytes);
+  constructor(view: DataView) {
+    this.view = view;
+    this.#offsets = sortedOffsets(view);
   }
 
   advance(): boolean {
@@ -44,45 +45,45 @@ export class SortingCursor implements EntryCursor {
 
 /** Shows for each sort key a deletion, or an entry, or a deletion and then an entry, or nothing. */
 export class MergingCursor implements EntryCursor {
-  bytes: Buffer = Buffer.alloc(0);
+  view: DataView = NO_ENTRIES;
   at = 0;
   /** Entries that were taken from the sequences. */
   visitCount = 0;
   /** `advance` reports the end once this many entries were visited, after it has finished their sort key. */
   visitsMax = Number.POSITIVE_INFINITY;
   /** If set, `advance` reports the end at the sort key of this entry. */
-  end: Buffer | null = null;
+  end: DataView | null = null;
   /** The sequences that have not ended, as a binary heap. */
   readonly #heap: EntryCursor[];
   readonly #isJournal: boolean;
   /** The entry that follows the deletion which is shown now. */
-  #followingBytes: Buffer | null = null;
+  #followingView: DataView | null = null;
   #followingAt = 0;
 
   /** `isJournal`: there is one sequence, and its equal keys are in the order of their changes. */
   constructor(sequences: readonly EntryCursor[], { isJournal = false } = {}) {
     // A sorted array is a heap.
-    this.#heap = sequences.filter((one) => one.advance()).sort((a, b) => compareEntries(a.bytes, a.at, b.bytes, b.at));
+    this.#heap = sequences.filter((one) => one.advance()).sort((a, b) => compareEntries(a.view, a.at, b.view, b.at));
     this.#isJournal = isJournal;
   }
 
   /** The first entry that was not visited; undefined if there is none before `end`. */
   get unvisited(): EntryCursor | undefined {
     const top = this.#heap[0];
-    return top === undefined || (this.end !== null && compareEntries(top.bytes, top.at, this.end, 0) >= 0)
+    return top === undefined || (this.end !== null && compareEntries(top.view, top.at, this.end, 0) >= 0)
       ? undefined
       : top;
   }
 
   advance(): boolean {
-    if (this.#followingBytes !== null) {
-      this.bytes = this.#followingBytes;
+    if (this.#followingView !== null) {
+      this.view = this.#followingView;
       this.at = this.#followingAt;
-      this.#followingBytes = null;
+      this.#followingView = null;
       return true;
     }
     for (let top = this.unvisited; top !== undefined && this.visitCount < this.visitsMax; top = this.unvisited) {
-      this.bytes = top.bytes;
+      this.view = top.view;
       this.at = top.at;
       this.#pop(top);
       if (this.#nextOfSameKey() === undefined || this.#reduce()) return true;
@@ -92,36 +93,36 @@ export class MergingCursor implements EntryCursor {
 
   #nextOfSameKey(): EntryCursor | undefined {
     const top = this.#heap[0];
-    return top !== undefined && compareEntries(top.bytes, top.at, this.bytes, this.at) === 0 ? top : undefined;
+    return top !== undefined && compareEntries(top.view, top.at, this.view, this.at) === 0 ? top : undefined;
   }
 
   /** Takes the further entries of the present sort key. False if none of them is needed. */
   #reduce(): boolean {
-    let { bytes: newestBytes, at: newestAt } = this;
+    let { view: newestView, at: newestAt } = this;
     for (let next = this.#nextOfSameKey(); next !== undefined; next = this.#nextOfSameKey()) {
-      const { bytes, at } = next;
-      const timestamp = timestampAt(bytes, at);
-      const isDeletion = isDeletionAt(bytes, at);
-      const sinceNewest = timestamp - timestampAt(newestBytes, newestAt);
+      const { view, at } = next;
+      const timestamp = timestampAt(view, at);
+      const isDeletion = isDeletionAt(view, at);
+      const sinceNewest = timestamp - timestampAt(newestView, newestAt);
       if (sinceNewest > 0 || (sinceNewest === 0 && (this.#isJournal || !isDeletion))) {
-        newestBytes = bytes;
+        newestView = view;
         newestAt = at;
       }
-      const sinceOldest = timestamp - timestampAt(this.bytes, this.at);
+      const sinceOldest = timestamp - timestampAt(this.view, this.at);
       if (sinceOldest < 0 || (sinceOldest === 0 && !this.#isJournal && isDeletion)) {
-        this.bytes = bytes;
+        this.view = view;
         this.at = at;
       }
       this.#pop(next);
     }
-    const beginsWithDeletion = isDeletionAt(this.bytes, this.at);
-    const endsWithDeletion = isDeletionAt(newestBytes, newestAt);
+    const beginsWithDeletion = isDeletionAt(this.view, this.at);
+    const endsWithDeletion = isDeletionAt(newestView, newestAt);
     if (beginsWithDeletion && !endsWithDeletion) {
-      this.#followingBytes = newestBytes;
+      this.#followingView = newestView;
       this.#followingAt = newestAt;
       return true;
     }
-    this.bytes = newestBytes;
+    this.view = newestView;
     this.at = newestAt;
     return beginsWithDeletion || !endsWithDeletion;
   }
@@ -129,18 +130,18 @@ export class MergingCursor implements EntryCursor {
   /** Advances the first sequence of the heap. */
   #pop(top: EntryCursor): void {
     const heap = this.#heap;
-    this.visitCount += Math.ceil((entryEnd(top.bytes, top.at) - top.at) / VISIT_BYTES);
+    this.visitCount += 1 + Math.floor((entryEnd(top.view, top.at) - top.at) / VISIT_BYTES);
     const sinking = top.advance() ? top : heap.pop();
     if (sinking === undefined || heap.length === 0) return;
     let hole = 0;
     for (let child = 1; child < heap.length; child = 2 * hole + 1) {
       let least = heap[child] ?? sinking;
       const right = child + 1 < heap.length ? heap[child + 1] : undefined;
-      if (right !== undefined && compareEntries(right.bytes, right.at, least.bytes, least.at) < 0) {
+      if (right !== undefined && compareEntries(right.view, right.at, least.view, least.at) < 0) {
         least = right;
         child++;
       }
-      if (compareEntries(least.bytes, least.at, sinking.bytes, sinking.at) >= 0) break;
+      if (compareEntries(least.view, least.at, sinking.view, sinking.at) >= 0) break;
       heap[hole] = least;
       hole = child;
     }

@@ -18,6 +18,7 @@ import {
   STORED_RUN,
   type StoredRun,
   timestampAt,
+  viewOf,
 } from './format.ts';
 import type { EntryCursor } from './merge.ts';
 
@@ -36,7 +37,7 @@ export class Run {
   /** The entries of the first block before this offset are obsolete. */
   firstOffset = 0;
   readonly #store: KeyValueStore;
-  readonly #firstEntries = new Map<number, Buffer>();
+  readonly #firstEntries = new Map<number, DataView>();
 
   constructor(store: KeyValueStore, name: RunName, stored: StoredRun) {
     this.#store = store;
@@ -63,26 +64,25 @@ export class Run {
   }
 
   /** Throws KahunaError 'DATA_DAMAGED'. */
-  block(number: number): Buffer {
+  block(number: number): DataView {
     const key = blockKey(this.name.index, this.name.id, number);
     const value = this.#store.getSync(key);
     if (value === undefined) throw new KahunaError('DATA_DAMAGED', `block ${number} of run ${this.name.id} is missing`);
-    const { buffer, byteOffset, length } = openMetadata(key, s.rest, value);
-    return Buffer.from(buffer, byteOffset, length);
+    return viewOf(openMetadata(key, s.rest, value));
   }
 
   /** The entries from the sort key of the entry `start` on; by default, all. */
-  cursor(start?: Buffer): EntryCursor {
+  cursor(start?: DataView): EntryCursor {
     const { firstBlock } = this.stored;
     const number = start === undefined ? firstBlock : this.#lastBlockBefore(start);
-    const bytes = this.block(number);
+    const view = this.block(number);
     let at = number === firstBlock ? this.firstOffset : 0;
     if (start !== undefined)
-      while (at < bytes.length && compareEntries(bytes, at, start, 0) < 0) at = entryEnd(bytes, at);
-    return new RunCursor(this, { number, bytes, at });
+      while (at < view.byteLength && compareEntries(view, at, start, 0) < 0) at = entryEnd(view, at);
+    return new RunCursor(this, { number, view, at });
   }
 
-  #lastBlockBefore(start: Buffer): number {
+  #lastBlockBefore(start: DataView): number {
     // The search ignores that the front is deleted, so that it always asks for the same blocks.
     let [low, high] = [0, this.stored.blockCount];
     for (let step = 0; high - low > 1; step++) {
@@ -95,41 +95,45 @@ export class Run {
     return low;
   }
 
-  #firstEntry(number: number, step: number): Buffer {
+  #firstEntry(number: number, step: number): DataView {
     const cached = this.#firstEntries.get(number);
     if (cached !== undefined) return cached;
-    const bytes = this.block(number);
-    if (step < CACHED_STEPS && entryEnd(bytes, 0) <= CACHED_KEY_BYTES_MAX)
-      this.#firstEntries.set(number, Buffer.from(new Uint8Array(entryOfBound(sortKeyAt(bytes, 0))).buffer));
-    return bytes;
+    const view = this.block(number);
+    if (step < CACHED_STEPS && entryEnd(view, 0) <= CACHED_KEY_BYTES_MAX)
+      this.#firstEntries.set(number, entryOfBound(sortKeyAt(view, 0)));
+    return view;
   }
 }
 
 class RunCursor implements EntryCursor {
-  bytes: Buffer;
+  view: DataView;
   at = 0;
   readonly #run: Run;
   #number: number;
   #nextAt: number;
+  /** The length of `view`, which is slow to get. */
+  #end: number;
 
   constructor(
     run: Run,
-    { number, bytes, at }: { readonly number: number; readonly bytes: Buffer; readonly at: number },
+    { number, view, at }: { readonly number: number; readonly view: DataView; readonly at: number },
   ) {
     this.#run = run;
     this.#number = number;
-    this.bytes = bytes;
+    this.view = view;
     this.#nextAt = at;
+    this.#end = view.byteLength;
   }
 
   advance(): boolean {
-    if (this.#nextAt === this.bytes.length) {
+    if (this.#nextAt === this.#end) {
       if (this.#number + 1 === this.#run.stored.blockCount) return false;
-      this.bytes = this.#run.block(++this.#number);
+      this.view = this.#run.block(++this.#number);
       this.#nextAt = 0;
+      this.#end = this.view.byteLength;
     }
     this.at = this.#nextAt;
-    this.#nextAt = entryEnd(this.bytes, this.at);
+    this.#nextAt = entryEnd(this.view, this.at);
     return true;
   }
 }
@@ -150,13 +154,17 @@ export class RunWriter {
     return this.#stored.blockCount;
   }
 
-  add(batch: StoreBatch, { bytes, at }: EntryCursor): void {
+  add(batch: StoreBatch, { view, at }: EntryCursor): void {
     const stored = this.#stored;
     stored.entryCount++;
-    if (isDeletionAt(bytes, at)) stored.deletionCount++;
-    stored.timestampMax = Math.max(stored.timestampMax, timestampAt(bytes, at));
-    this.#block.copy(bytes, at);
+    if (isDeletionAt(view, at)) stored.deletionCount++;
+    stored.timestampMax = Math.max(stored.timestampMax, timestampAt(view, at));
+    this.#block.copy(view, at);
     if (this.#block.length >= this.#blockBytes) this.#endBlock(batch);
+  }
+
+  addAll(batch: StoreBatch, cursor: EntryCursor): void {
+    while (cursor.advance()) this.add(batch, cursor);
   }
 
   /** Adds the last block, but not the description. Null if there were no entries. */

@@ -14,7 +14,6 @@
  * - An entry becomes visible only when its record is in the store, so an entry that looks obsolete is obsolete.
  * - The order of pieces and runs has no meaning, and an entry may be in several of them.
  */
-import { copyBytes } from '../../../base/bytes.ts';
 import * as s from '../../../base/schema.ts';
 import type { BatchWriter } from '../batch-writer.ts';
 import { entriesIn, type KeyValueStore, readEntries, type StoreBatch } from '../key-value-store.ts';
@@ -34,6 +33,7 @@ import {
   sortKeyAt,
   STORED_RUN,
   timestampAt,
+  viewOf,
 } from './format.ts';
 import { MergingCursor, SortingCursor } from './merge.ts';
 import { Run, RunWriter } from './run.ts';
@@ -49,14 +49,14 @@ const JOURNAL_READS_MAX = 8;
 const SORT_COST = 8;
 
 export interface Piece {
-  readonly key: Uint8Array;
-  readonly entries: Buffer;
+  readonly id: number;
+  readonly entries: Uint8Array;
 }
 
 /** The bounds are entries. */
 interface Selection {
-  readonly start: Buffer;
-  readonly end: Buffer;
+  readonly start: DataView;
+  readonly end: DataView;
   readonly deadUpTo: number;
 }
 
@@ -98,9 +98,8 @@ export class StoredIndex {
       runs.push(new Run(store, { index, id: this.#noteId(key) }, openMetadata(key, STORED_RUN, value)));
     this.runs = runs;
     for await (const [key, value] of entriesIn(store, partRange('piece', index))) {
-      this.#noteId(key);
-      const entries = Buffer.from(openMetadata(key, s.rest, value));
-      this.#pieces.push({ key, entries });
+      const entries = openMetadata(key, s.rest, value);
+      this.#pieces.push({ id: this.#noteId(key), entries });
       this.#journalBytes += entries.length;
     }
     // An interrupted merge leaves blocks without a description.
@@ -140,9 +139,11 @@ export class StoredIndex {
 
   /** Copies the entries into a batch. Pass the result to `written` when the batch is in the store. */
   addPiece(batch: StoreBatch, entries: Uint8Array): Piece {
-    const key = partKey('piece', this.definition.id, this.#nextId++);
-    batch.put(key, sealMetadata(key, s.rest, entries));
-    return { key: copyBytes(key), entries: Buffer.from(copyBytes(entries).buffer) };
+    const id = this.#nextId++;
+    const key = partKey('piece', this.definition.id, id);
+    const sealed = sealMetadata(key, s.rest, entries);
+    batch.put(key, sealed);
+    return { id, entries: sealed.subarray(sealed.length - entries.length) };
   }
 
   written(piece: Piece): void {
@@ -159,10 +160,10 @@ export class StoredIndex {
     const entries = Buffer.concat(this.#pieces.map((piece) => piece.entries));
     const batch = store.batch();
     const target = this.beginRun();
-    for (const cursor = sortedJournal(entries); cursor.advance(); ) target.add(batch, cursor);
+    target.addAll(batch, sortedJournal(entries));
     const run = target.finish(batch, store);
     run?.describeIn(batch);
-    for (const { key } of this.#pieces) batch.delete(key);
+    for (const { id } of this.#pieces) batch.delete(partKey('piece', this.definition.id, id));
     this.#isFlushing = true;
     writer.write(batch, () => {
       this.#isFlushing = false;
@@ -188,20 +189,20 @@ export class StoredIndex {
     const entries: IndexEntry[] = [];
     let [addedCount, deletionCount] = [0, 0];
     while (cursor.advance()) {
-      const { bytes, at } = cursor;
-      if (isDeletionAt(bytes, at)) {
+      const { view, at } = cursor;
+      if (isDeletionAt(view, at)) {
         deletionCount++;
         continue;
       }
       addedCount++;
-      const slot = slotAt(bytes, at);
-      if (timestampAt(bytes, at) > deadUpTo && (slots === undefined || (slot >= slots.first && slot <= slots.last)))
-        entries.push(decodeEntry(this.definition, bytes, at));
+      const slot = slotAt(view, at);
+      if (timestampAt(view, at) > deadUpTo && (slots === undefined || (slot >= slots.first && slot <= slots.last)))
+        entries.push(decodeEntry(this.definition, view, at));
     }
     if (runs.length > 0) this.cancelledCount += cursor.visitCount - addedCount;
     if (this.#journalReadBytes >= JOURNAL_READS_MAX * this.#storage.journalBytesMax) this.flush();
     const { unvisited } = cursor;
-    const next = unvisited === undefined ? null : sortKeyAt(unvisited.bytes, unvisited.at);
+    const next = unvisited === undefined ? null : sortKeyAt(unvisited.view, unvisited.at);
     return { entries, next, revision: this.#flushedCount + this.#pieces.length, deletionCount };
   }
 
@@ -209,9 +210,10 @@ export class StoredIndex {
     const found = new EntryWriter();
     for (const { entries } of pieces) {
       this.#journalReadBytes += entries.length;
-      for (let at = 0; at < entries.length; at = entryEnd(entries, at)) {
-        const isWithin = compareEntries(entries, at, start, 0) >= 0 && compareEntries(entries, at, end, 0) < 0;
-        if (isWithin && timestampAt(entries, at) > deadUpTo) found.copy(entries, at);
+      const view = viewOf(entries);
+      for (let at = 0; at < entries.length; at = entryEnd(view, at)) {
+        const isWithin = compareEntries(view, at, start, 0) >= 0 && compareEntries(view, at, end, 0) < 0;
+        if (isWithin && timestampAt(view, at) > deadUpTo) found.copy(view, at);
       }
     }
     this.#journalReadBytes += SORT_COST * found.length;
@@ -220,5 +222,5 @@ export class StoredIndex {
 }
 
 function sortedJournal(entries: Buffer): MergingCursor {
-  return new MergingCursor([new SortingCursor(entries)], { isJournal: true });
+  return new MergingCursor([new SortingCursor(viewOf(entries))], { isJournal: true });
 }

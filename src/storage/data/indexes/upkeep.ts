@@ -112,12 +112,12 @@ export class Upkeep {
     let number = Math.floor(place);
     for (const run of runs) {
       if (number < run.size) {
-        const bytes = run.block(run.stored.firstBlock + number);
+        const view = run.block(run.stored.firstBlock + number);
         const offsets: number[] = [];
-        for (let at = 0; at < bytes.length; at = entryEnd(bytes, at)) offsets.push(at);
+        for (let at = 0; at < view.byteLength; at = entryEnd(view, at)) offsets.push(at);
         // The golden ratio spreads consecutive samples evenly.
         const share = (++this.#sampleCount * 0.618_034) % 1;
-        return this.#newCheck().isObsolete(bytes, offsets[Math.floor(share * offsets.length)] ?? 0);
+        return this.#newCheck().isObsolete(view, offsets[Math.floor(share * offsets.length)] ?? 0);
       }
       number -= run.size;
     }
@@ -139,10 +139,10 @@ export class Upkeep {
     const { store, writer } = this.#background;
     while (!this.#background.isClosed()) {
       const { firstBlock } = run.stored;
-      const bytes = run.block(firstBlock);
-      while (run.firstOffset < bytes.length && check.isObsolete(bytes, run.firstOffset))
-        run.firstOffset = entryEnd(bytes, run.firstOffset);
-      if (run.firstOffset < bytes.length) return;
+      const view = run.block(firstBlock);
+      while (run.firstOffset < view.byteLength && check.isObsolete(view, run.firstOffset))
+        run.firstOffset = entryEnd(view, run.firstOffset);
+      if (run.firstOffset < view.byteLength) return;
       const batch = store.batch();
       batch.delete(blockKey(run.name.index, run.name.id, firstBlock));
       run.stored = { ...run.stored, firstBlock: firstBlock + 1 };
@@ -170,8 +170,8 @@ export class Upkeep {
       cursor.visitsMax = cursor.visitCount + MERGED_PER_STEP;
       const readsEnd = check.readCount + READS_PER_STEP;
       while (cursor.advance()) {
-        const { bytes, at } = cursor;
-        if (isChecked ? !check.isObsolete(bytes, at) : !(isAll && isDeletionAt(bytes, at))) target.add(batch, cursor);
+        const { view, at } = cursor;
+        if (isChecked ? !check.isObsolete(view, at) : !(isAll && isDeletionAt(view, at))) target.add(batch, cursor);
         if (check.readCount >= readsEnd) cursor.visitsMax = cursor.visitCount;
       }
     };
