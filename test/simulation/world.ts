@@ -262,7 +262,8 @@ export class World {
           if (!this.#expectations.has(machine)) forgetFailures(machine);
         },
         (error: unknown) => {
-          if (error instanceof ProcessEnded) return;
+          // A real process does not return from its end, so it cannot wrap that in another error.
+          if (error instanceof ProcessEnded || (error instanceof Error && error.cause instanceof ProcessEnded)) return;
           const expected = this.#expectations.take(machine, null);
           const told = error instanceof Error ? (error.stack ?? error.message) : String(error);
           if (expected === undefined) this.violation(`${machine.name} does not start: ${told}`);
