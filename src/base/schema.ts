@@ -282,18 +282,6 @@ export function trailing<T>(schema: Schema<T>): Schema<T | undefined> {
   };
 }
 
-/** Ignores the bytes after the value, so that a later version may add fields. */
-export function extensible<T>(schema: Schema<T>): Schema<T> {
-  return {
-    write: (writer, value) => schema.write(writer, value),
-    read(reader) {
-      const value = schema.read(reader);
-      reader.skip(reader.remaining);
-      return value;
-    },
-  };
-}
-
 // ---------------------------------------------------------------------------------------------------------------
 // Objects
 

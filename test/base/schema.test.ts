@@ -90,10 +90,9 @@ describe('schemas', () => {
     assertRefused(schema, '01 02');
   });
 
-  it('only an extensible schema accepts bytes after its end', () => {
+  it('a schema refuses bytes after its end', () => {
     assertRefused(s.u8, '01 02');
     assertRefused(s.nested(s.u8), '02 01 02');
-    assert.equal(s.decode(s.extensible(s.u8), bytesOf('01 02')), 1);
   });
 
   it('values that a schema does not allow are refused', () => {

@@ -153,12 +153,6 @@ export class Job implements RequestId {
     return bytes;
   }
 
-  /** The arguments of each of its commands. */
-  get argvs(): readonly (readonly Buffer[])[] {
-    if (this.call !== null) return [this.call.argv];
-    return (this.transaction?.calls ?? []).map(({ argv }) => argv);
-  }
-
   /**
    * True if it takes elements or a lock that others may be waiting for. Steps of transactions have rules of their own
    * for that, and a transaction does not wait.

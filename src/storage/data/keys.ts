@@ -35,7 +35,6 @@
  * split or a snapshot would have to handle two ranges).
  */
 import { assert } from '../../base/assert.ts';
-import type { ByteWriter } from '../../base/bytes.ts';
 import { SLOT_COUNT, type Slot, type Timestamp } from '../../base/ids.ts';
 import { writeLatin1 } from '../../base/latin1.ts';
 import { bareId, namesSlot, slotOfId } from '../../base/subrecord-ids.ts';
@@ -161,24 +160,6 @@ function writeEscaped(
   target[at] = 0;
   target[at + 1] = TERMINATOR;
   return at + 2;
-}
-
-/**
- * Appends the result of `encodeRecordKey` without allocating it: for keys that are written directly into a log entry.
- */
-export function appendRecordKey(writer: ByteWriter, address: { slot: Slot; namespace: number; key: string }): void {
-  const { slot, namespace, key } = address;
-  writer.u8(slot >>> 8);
-  writer.u8(slot);
-  writer.u8(namespace);
-  for (let i = 0; i < key.length; i++) {
-    const byte = key.charCodeAt(i);
-    writer.u8(byte);
-    if (byte === 0) writer.u8(ESCAPED_ZERO);
-  }
-  writer.u8(0);
-  writer.u8(TERMINATOR);
-  writer.u8(RECORD_KINDS.key);
 }
 
 /** Record key of page `page` (0 to 2^32 - 1) of the string whose main record has the key `recordKey`. */

@@ -73,13 +73,6 @@ export function isTombstone(sealed: Uint8Array): boolean {
   return sealed[FLAGS_AT] === TOMBSTONE;
 }
 
-/** Appends a sealed record to `writer`. */
-export function appendSealed(writer: ByteWriter, key: Uint8Array, record: OpenedRecord): void {
-  const sealAt = beginSeal(writer, record.timestamp);
-  writer.bytes(record.payload);
-  endSeal(writer, sealAt, key);
-}
-
 /** Starts a sealed record at the end of `writer`; write the payload next. Returns the position that `endSeal` needs. */
 export function beginSeal(writer: ByteWriter, timestamp: Timestamp): number {
   const sealAt = writer.length;

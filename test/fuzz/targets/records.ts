@@ -7,7 +7,6 @@ import { crc32 } from '../../../src/base/checksum.ts';
 import { decodeAnswers, decodeEntry } from '../../../src/partition/records/entry-format.ts';
 import { putPieces, visitPiece } from '../../../src/storage/data/change-pieces.ts';
 import {
-  appendRecordKey,
   decodeRecordKey,
   encodeElementKey,
   encodePageKey,
@@ -68,9 +67,6 @@ function keyAgain(input: Buffer): Uint8Array {
     return version === undefined ? recordKey : encodeVersionKey(recordKey, version);
   }
   const own = encodeRecordKey(slot, namespace, key);
-  const appended = new ByteWriter(16);
-  appendRecordKey(appended, { slot, namespace, key });
-  assert.deepEqual([...appended.finish()], [...own]);
   const recordKey = kind === 'page' ? encodePageKey(own, page) : own;
   assert.equal(recordKeyLength(input), recordKey.length);
   return version === undefined ? recordKey : encodeVersionKey(recordKey, version);

@@ -3,12 +3,10 @@
  */
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
-import { ByteWriter } from '../../../src/base/bytes.ts';
 import { KahunaError } from '../../../src/base/errors.ts';
 import {
   afterRecord,
   allRecords,
-  appendRecordKey,
   decodeRecordKey,
   elementRange,
   encodeElementKey,
@@ -124,16 +122,6 @@ describe('data store: keys', () => {
         }
         assert.ok(Buffer.compare(x, encodeVersionKey(x, t)) < 0);
         assert.equal(Math.sign(Buffer.compare(encodeVersionKey(x, t), encodeVersionKey(x, u))), Math.sign(u - t));
-      }),
-    );
-  });
-
-  it('go into a writer as they go into an array of their own', () => {
-    fc.assert(
-      fc.property(address, ([s, n, k]) => {
-        const writer = new ByteWriter(0);
-        appendRecordKey(writer, { slot: s, namespace: n, key: k });
-        assert.equal(hex(writer.finish()), hex(encodeRecordKey(s, n, k)));
       }),
     );
   });

@@ -7,7 +7,6 @@ import { ByteWriter } from '../../../src/base/bytes.ts';
 import { KahunaError } from '../../../src/base/errors.ts';
 import { encodeRecordKey } from '../../../src/storage/data/keys.ts';
 import {
-  appendSealed,
   beginSeal,
   endSeal,
   openRecord,
@@ -50,20 +49,17 @@ describe('data store: sealed records', () => {
     );
   });
 
-  it('are the same whether sealed alone, into a writer, or around a payload written in place', () => {
+  it('are the same whether sealed alone or around a payload written in place', () => {
     fc.assert(
       fc.property(timestamp, payload, fc.uint8Array({ maxLength: 5 }), (t, bytes, before) => {
         const wanted = hex(sealRecord(KEY, t, bytes));
         const writer = new ByteWriter(0);
         writer.bytes(before);
-        appendSealed(writer, KEY, { timestamp: t, payload: bytes });
-        assert.equal(hex(writer.finish().subarray(before.length)), wanted);
-        writer.reset();
         writer.bytes(KEY);
         const sealAt = beginSeal(writer, t);
         for (const byte of bytes) writer.u8(byte);
-        endSeal(writer, sealAt, writer.finish().subarray(0, KEY.length));
-        assert.equal(hex(writer.finish().subarray(KEY.length)), wanted);
+        endSeal(writer, sealAt, writer.finish().subarray(before.length, sealAt));
+        assert.equal(hex(writer.finish().subarray(sealAt)), wanted);
       }),
     );
   });
