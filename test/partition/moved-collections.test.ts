@@ -253,4 +253,11 @@ describe('the relocation of a renamed value', () => {
     await relocate(leader, (turn) => turn === 5 && leader.submit('delete', ['DEL', 'b']));
     assert.equal(await recordCount(leader), 0);
   });
+
+  it('does not bring back a key that is flushed meanwhile', async () => {
+    const leader = await createLeader();
+    await leader.ask('RENAME', 'a', 'b');
+    await relocate(leader, (turn) => turn === 5 && leader.submit('flush', ['FLUSHALL']));
+    assert.equal(await recordCount(leader), 0);
+  });
 });

@@ -68,6 +68,14 @@ describe('a long string that is partly in memory', () => {
     }
   });
 
+  it('is not loaded any further after a flush', async () => {
+    const leader = await createLeader();
+    leader.submit('get', ['GET', 'k']);
+    leader.submit('flush', ['FLUSHALL']);
+    await leader.settle();
+    assert.deepEqual(miscounts(leader.budget), []);
+  });
+
   it('is loaded for a later command of the transaction that has changed it', async () => {
     const leader = await createLeader();
     leader.submitTransaction('exec', [

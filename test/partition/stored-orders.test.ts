@@ -228,6 +228,17 @@ describe('sorted sets with a stored order', () => {
     }
   });
 
+  it('do not replace the value that their key gets after a flush', async () => {
+    const leader = await createLeader();
+    leader.submit('add', ['ZADD', 'z', ...membersFrom(0, 300)]);
+    leader.endTurn();
+    leader.submit('flush', ['FLUSHALL']);
+    leader.submit('set', ['SET', 'z', 'new']);
+    await leader.settle();
+    leader.begin();
+    assert.equal(await leader.ask('GET', 'z'), '$3 new');
+  });
+
   it('leave no record behind when they are deleted', async () => {
     const leader = await createLeader();
     await leader.ask('ZADD', 'z', ...Array.from({ length: 300 }, (_, i) => [String(i), `m${i}`]).flat());

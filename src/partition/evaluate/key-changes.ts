@@ -147,7 +147,7 @@ export class KeyChanges {
   saveCounts(): void {
     if (this.#orderable.size === 0) return;
     for (const resident of this.#orderable) {
-      if (resident.isDropped) continue;
+      if (!this.#residents.holds(resident)) continue;
       const counts = writeCounts(this.#host, this.#batch, resident, resident.version);
       if (counts?.hasLargeBlock === true) this.#context.blockSplits.start(resident);
       this.#context.orders.review(resident);

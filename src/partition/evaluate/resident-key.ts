@@ -39,7 +39,7 @@ export class ResidentKey {
   pinCount = 0;
   /** The key's lock, as in KeyLocks; null if it is free. */
   lock: KeyLock | null = null;
-  /** True once it was removed from the table: holders of a reference must then look the key up again. */
+  /** True once it was removed from the table. A flush does not set it, so see `ResidentTable.holds`. */
   isDropped = false;
   /** Hash of its name, and the next key in the same bucket. */
   hash = 0;

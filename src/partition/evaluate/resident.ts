@@ -96,6 +96,11 @@ export class ResidentTable {
     return this.#namespaceOf(namespace).keys.get(key);
   }
 
+  /** False if the key has left memory or was flushed. Work that keeps a reference across ticks must ask this. */
+  holds(resident: ResidentKey): boolean {
+    return this.get(resident.namespace, resident.key) === resident;
+  }
+
   /** Adds an absent, uncharged key. The caller sets its fields, then calls `charge`. */
   add(namespace: Namespace, key: string): ResidentKey {
     const resident = new ResidentKey(namespace, key);

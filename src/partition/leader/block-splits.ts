@@ -49,7 +49,8 @@ export class BlockSplits {
     const running = this.#split(resident, counts, id).finally(() => {
       resident.pinCount--;
       this.#running.delete(counts);
-      if (counts.hasLargeBlock && orderOf(resident).counts === counts && !resident.isDropped) this.start(resident);
+      const isHeld = this.#parts.evaluator.view.residents.holds(resident);
+      if (counts.hasLargeBlock && orderOf(resident).counts === counts && isHeld) this.start(resident);
     });
     this.#running.set(counts, running);
     return running;
@@ -60,8 +61,8 @@ export class BlockSplits {
     let wasOver = false;
     const isOver = (): boolean => {
       const order = orderOf(resident);
-      return (wasOver ||=
-        evaluator.isOver || resident.isDropped || order.counts !== counts || bareId(order.id) !== bareId(id));
+      const isHeld = evaluator.view.residents.holds(resident);
+      return (wasOver ||= evaluator.isOver || !isHeld || order.counts !== counts || bareId(order.id) !== bareId(id));
     };
     const { blocks, index } = await scheduler.run(
       betweenEvaluations(() => ({ blocks: counts.beginSplits(), index: evaluator.lastChangeIndex })),

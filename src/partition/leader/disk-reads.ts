@@ -162,7 +162,8 @@ export class DiskReads implements JobHolder {
     } finally {
       resident.pinCount--;
     }
-    if (waitTable.isSuspended(job) && !resident.isDropped) this.#pins.pin(job, resident, this.#host.budget.limitBytes);
+    if (waitTable.isSuspended(job) && evaluator.view.residents.holds(resident))
+      this.#pins.pin(job, resident, this.#host.budget.limitBytes);
   }
 
   /** The string may change between two steps. Each step adds to the value that the key holds then. */
@@ -173,8 +174,9 @@ export class DiskReads implements JobHolder {
     let decoder: PageDecoder | null = null;
     for (;;) {
       await reader.nextTick();
-      const { value, isDropped } = resident;
-      if (evaluator.isOver || isDropped || !isPartialString(value) || value.id !== id) return;
+      const { value } = resident;
+      if (evaluator.isOver || !evaluator.view.residents.holds(resident)) return;
+      if (!isPartialString(value) || value.id !== id) return;
       const missing = value.missingIn({ start, end }, PAGES_PER_STEP);
       if (missing.length === 0) return;
       if (decoder?.byteLength !== value.byteLength)

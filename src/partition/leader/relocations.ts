@@ -146,8 +146,9 @@ export class Relocations {
       idsOf(first).map((id) => [id, new RecordCopy(slot, id, newCollectionId(this.#host.random))]),
     );
     const held = (): StoredApart | null => {
-      const { value, isDropped } = resident;
-      return !isDropped && isStoredApart(value) && idsOf(value).every((id) => copies.has(id)) ? value : null;
+      const { value } = resident;
+      if (!view.residents.holds(resident)) return null;
+      return isStoredApart(value) && idsOf(value).every((id) => copies.has(id)) ? value : null;
     };
     // The sweeper must leave the new ids alone from the first change that is repeated.
     for (const copy of copies.values()) yield* this.#parts.staged.write(this, copy.contentOf([]));

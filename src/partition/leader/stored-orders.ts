@@ -58,8 +58,10 @@ export class StoredOrders {
     this.#waiting.add(resident);
   }
 
-  #actionFor({ value, isDropped }: ResidentKey): 'store' | 'drop' | null {
-    if (isDropped || !(value instanceof LargeCollection) || !COLLECTIONS[value.type].hasStoredOrder) return null;
+  #actionFor(resident: ResidentKey): 'store' | 'drop' | null {
+    const { value } = resident;
+    if (!(value instanceof LargeCollection) || !COLLECTIONS[value.type].hasStoredOrder) return null;
+    if (!this.#parts.evaluator.view.residents.holds(resident)) return null;
     const { encodingLimits, readsNewFormat, disks } = this.#host;
     const isStream = value.type === 'stream';
     const size = isStream ? groupElementCount(value) : value.count;
@@ -97,7 +99,7 @@ export class StoredOrders {
   *#store(resident: ResidentKey, collection: LargeCollection): Task {
     const { evaluator, staged, diskReads } = this.#parts;
     const { type } = collection;
-    const isHeld = (): boolean => resident.value === collection && !resident.isDropped;
+    const isHeld = (): boolean => resident.value === collection && evaluator.view.residents.holds(resident);
     const isLoaded = (): boolean => (type === 'stream' ? collection.holds(EVERY_PENDING) : collection.isFullyLoaded);
     if (!isLoaded()) yield* diskReads.loadForTask(resident, type === 'stream' ? EVERY_PENDING : null);
     if (!isHeld() || !isLoaded()) return;
