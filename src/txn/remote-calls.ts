@@ -219,7 +219,9 @@ export class RemoteCalls {
     if (command === undefined || names.length === 0) return runnable.run(view, args);
     if (!this.#isOfOnePartition(names)) return this.#runAcross(command, { args, sent, names }, view);
     const isShort = names.every((name) => this.#isShort(name));
-    if (this.#remoteRequestCount >= (isShort ? CALLS_BEFORE_ELEMENTS_MAX : CALLS_BEFORE_COPY_MAX))
+    // The changes of all calls of a remote request come with the last answer, so none of the answers may be skipped.
+    const wasSentAlong = (this.#answers[this.#used]?.at ?? 0) > 0;
+    if (!wasSentAlong && this.#remoteRequestCount >= (isShort ? CALLS_BEFORE_ELEMENTS_MAX : CALLS_BEFORE_COPY_MAX))
       return command.run(view, args);
     return this.#send(sent, names, { view, at });
   }

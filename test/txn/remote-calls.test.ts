@@ -10,7 +10,7 @@ import { tryAgain } from '../../src/resp/errors.ts';
 import type { Reply } from '../../src/resp/reply.ts';
 import { InteractiveTransaction } from '../../src/txn/interactive.ts';
 import { AsOfReads } from '../../src/txn/as-of-reads.ts';
-import { CALLS_BEFORE_COPY_MAX } from '../../src/txn/limits.ts';
+import { CALLS_BEFORE_COPY_MAX, CALLS_BEFORE_ELEMENTS_MAX } from '../../src/txn/limits.ts';
 import { Recovery } from '../../src/txn/recovery.ts';
 import { createTestHost } from '../scripting/script-client.ts';
 import { addSpecs, callOf, Partitions } from './partitions.ts';
@@ -118,6 +118,17 @@ describe('a transaction with a remote large collection', () => {
     const wrong = '-WRONGTYPE Operation against a key holding the wrong kind of value';
     assert.equal(reply, `*6 +OK :0 -ERR hash value is not an integer ${wrong} :0 ${wrong}`);
     assert.equal(await world.ask('HMGET', '2hash', 'f1', 'f2'), '*2 $1 a $1 b');
+  });
+
+  it('keeps all changes of the last commands that it sends before it fetches the elements', async () => {
+    const world = await withLarge();
+    const apart = Array.from({ length: CALLS_BEFORE_ELEMENTS_MAX - 1 }, () => [
+      ['ZCOUNT', '2ranks', '50', '150'],
+      ['INCR', '1a'],
+    ]);
+    await world.run(...apart.flat(), ['LINSERT', '2list', 'BEFORE', 'e100', 'new'], ['RPUSH', '2list', 'last']);
+    assert.equal(await world.ask('LINDEX', '2list', '100'), '$3 new');
+    assert.equal(await world.ask('LLEN', '2list'), `:${MANY + 2}`);
   });
 
   it('does the same for scripts, one command after the other', async () => {
