@@ -13,6 +13,7 @@ import { drainPromises } from '../doubles/stepping.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
 import { apply, contents, del, key, Node, put, SLOT } from '../storage/data/support.ts';
 import { TestLeader } from './leader.ts';
+import { A, World } from './transaction-world.ts';
 
 const MINUTE_MS = 60_000;
 
@@ -62,6 +63,18 @@ describe('sweeper', () => {
     }
     await leader.settle();
     assert.ok((await minutesOfWalking(leader, 5)) > 0);
+  });
+
+  it('leaves the flushed record of a key that a prepared transaction writes, so that scans find the key', async () => {
+    const world = await World.create();
+    const { leader } = world;
+    await world.ask('SET', 'written', 'old');
+    await world.ask('FLUSHDB');
+    const writes = [{ namespace: 0, key: 'written', object: { value: 'new', expiresAtMs: 0 } }];
+    const { timestamp } = await world.prepare(A, { writes });
+    await minutesOfWalking(leader, 1);
+    await world.resolve(A, timestamp + 1);
+    assert.equal(await world.ask('KEYS', 'w*'), 'written');
   });
 
   it('without an index, walks a partition in which nothing expires only after a change', async () => {

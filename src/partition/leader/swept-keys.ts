@@ -104,6 +104,8 @@ export class SweptKeys implements SweepTarget {
       }
       if (record.timestamp <= view.namespaces.flushedAt(namespace)) {
         areLasting = false;
+        // A prepared transaction may commit at an earlier timestamp, so the deletion would hide its write.
+        if (view.participants.locks.find(namespace, key)?.writer?.isPrepared === true) continue;
         const resident = view.residents.get(namespace, key);
         if (resident !== undefined && (resident.value !== undefined || resident.changedIndex > this.#host.appliedIndex))
           continue;
