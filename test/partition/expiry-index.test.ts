@@ -1,6 +1,7 @@
 /** The position of a record in the expiry index, against the decoded record. */
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
+import { carriedAnswersRecord } from '../../src/partition/records/carried-answers.ts';
 import { EXPIRY_INDEX } from '../../src/partition/records/expiry-index.ts';
 import { NO_ENTRY } from '../../src/storage/data/indexes/types.ts';
 import { encodeElementKey, encodePageKey, encodeRecordKey } from '../../src/storage/data/keys.ts';
@@ -53,5 +54,10 @@ describe('the expiry index', () => {
         assert.equal(positionOf(encodePageKey(KEY, 0), Uint8Array.of(type, flags, ...rest)), NO_ENTRY);
       }),
     );
+  });
+
+  it('has no record of carried answers, even if it begins like a key record', () => {
+    const { key, sealed } = carriedAnswersRecord(1, [{ node: 1, epoch: 256, counter: 1, reply: Buffer.of() }], 1);
+    assert.equal(EXPIRY_INDEX.positionOf(key, sealed ?? assert.fail()), NO_ENTRY);
   });
 });

@@ -5,9 +5,10 @@
  * Hot path (bench: compat/bench, SET): every node calls `positionOf` for each record that it writes.
  */
 import { type IndexDefinition, NO_ENTRY } from '../../storage/data/indexes/types.ts';
-import { isElement, isKeyRecord } from '../../storage/data/keys.ts';
+import { isElement, isKeyRecord, namespaceOfRecord } from '../../storage/data/keys.ts';
 import { SEAL_BYTES } from '../../storage/data/records.ts';
 import { firstExpiryIn } from '../../values/codec.ts';
+import { NAMESPACE_COUNT } from '../../values/value.ts';
 import { elementExpiryIn } from './subrecords.ts';
 
 export const EXPIRY_INDEX: IndexDefinition = {
@@ -17,7 +18,7 @@ export const EXPIRY_INDEX: IndexDefinition = {
     if (isElement(key)) return positionOf(elementExpiryIn(sealed, SEAL_BYTES));
     // Most records do not expire, and that is found sooner than the kind of a record.
     const dueMs = firstExpiryIn(sealed, SEAL_BYTES);
-    return dueMs !== 0 && isKeyRecord(key) ? positionOf(dueMs) : NO_ENTRY;
+    return dueMs !== 0 && namespaceOfRecord(key) < NAMESPACE_COUNT && isKeyRecord(key) ? positionOf(dueMs) : NO_ENTRY;
   },
 };
 
