@@ -46,6 +46,7 @@ import { Lock } from '../../../src/values/locks/lock.ts';
 import { createSequence } from '../../../src/values/sequences/sequence.ts';
 import { stringFromBytes } from '../../../src/values/string.ts';
 import type { FuzzTarget } from '../target.ts';
+import { indexParts } from './indexes.ts';
 import { codecTarget, refusedOr } from './round-trip.ts';
 
 const RENAMED_ID = `${'\x80'.repeat(10)}\x01\x02`;
@@ -255,6 +256,7 @@ const ENTRIES = [
 
 export const recordTargets: readonly FuzzTarget[] = [
   changePiece,
+  indexParts,
   codecTarget({
     name: 'record-key',
     about: 'keys of the ordered store',
