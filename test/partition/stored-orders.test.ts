@@ -4,6 +4,7 @@
  */
 import { strict as assert } from 'node:assert';
 import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/framework/encoding-limits.ts';
+import { PreparedChanges } from '../../src/partition/evaluate/prepared-changes.ts';
 import { allRecords, elementNameOf, elementRange } from '../../src/storage/data/keys.ts';
 import { readPage } from '../../src/storage/data/mvcc-iterator.ts';
 import type { RecordRange } from '../../src/storage/data/types.ts';
@@ -237,6 +238,31 @@ describe('sorted sets with a stored order', () => {
     await leader.settle();
     leader.begin();
     assert.equal(await leader.ask('GET', 'z'), '$3 new');
+  });
+
+  it('leave no order behind that was attached after a long command had copied them', async () => {
+    const leader = await createLeader(1, false);
+    const sweep = async (): Promise<void> => {
+      for (let i = 0; i < 10; i++) {
+        leader.pass(60_000);
+        await leader.settle();
+      }
+    };
+    await leader.ask('ZADD', 'z', ...membersFrom(0, 300));
+    const copy = largeAt(leader, 'z')?.copy() ?? assert.fail('the sorted set is large');
+    leader.readsNewFormat = true;
+    await leader.ask('ZRANGE', 'z', '0', '9');
+    const { id } = largeAt(leader, 'z')?.storedOrder ?? assert.fail('the order is stored');
+    await sweep();
+    leader.submitOwn('exchange', () => {
+      leader.leaderState.view.exchange({ namespace: 0, key: 'z' }, copy, new PreparedChanges());
+      return null;
+    });
+    // Otherwise the next order is stored at once, and that wakes the sweeper.
+    leader.readsNewFormat = false;
+    await sweep();
+    assert.equal(largeAt(leader, 'z'), copy);
+    assert.equal((await namesIn(leader, elementRange(leader.slotOf('z'), id))).length, 0);
   });
 
   it('leave no record behind when they are deleted', async () => {

@@ -369,7 +369,11 @@ export class KeyChanges {
       undo.restore = () => {
         for (const member of changes.members) countMove(counts, member, -1);
       };
-    } else copy.storedOrder = null;
+    } else {
+      copy.storedOrder = null;
+      const order = original instanceof LargeCollection ? original.storedOrder : null;
+      if (order?.isComplete === true) this.#disown(resident, order.id, resident.version);
+    }
     resident.value = copy;
     changes.addTo(this.#batch, this.#clock.timestamp);
     this.#residents.charge(resident);
