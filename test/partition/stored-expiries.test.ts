@@ -1,11 +1,13 @@
 /** The expiry of keys and fields that are not in a leader's memory. */
 import { strict as assert } from 'node:assert';
+import { Args } from '../../src/commands/framework/args.ts';
 import { eventBitsOf } from '../../src/commands/framework/key-events.ts';
 import { isKeyEvent } from '../../src/commands/framework/publication.ts';
 import { EXPIRED_PER_CYCLE_MAX } from '../../src/partition/limits.ts';
+import { ReplyError } from '../../src/resp/reply.ts';
 import { LargeCollection } from '../../src/values/collections/large.ts';
 import { costOf } from './costs/meter.ts';
-import { TestLeader } from './leader.ts';
+import { specOf, TestLeader } from './leader.ts';
 import { A, put, World } from './transaction-world.ts';
 
 const LATE_MS_MAX = 100;
@@ -134,6 +136,18 @@ describe('keys and fields that are not in memory', () => {
     leader.pass(120);
     await pass(leader, 60);
     assert.deepEqual(events(leader), ['hexpired 0 {h}new']);
+  });
+
+  it('expire in a hash whose renaming was undone, although nothing is written afterwards', async () => {
+    const leader = await listening();
+    await fillHash(leader, 'old', { ttlMs: 100 });
+    leader.begin();
+    leader.submitOwn('rename', (view) => {
+      const argv = ['RENAME', 'old', 'new'].map((word) => Buffer.from(word));
+      specOf(['RENAME']).run(view, new Args().reset(argv, 0));
+      throw new ReplyError('ERR undone');
+    });
+    await mustAnnounce(leader, 100, ['hexpired 0 old']);
   });
 
   it('expire in a hash whose records are in another slot, and after they were moved to its own', async () => {

@@ -387,7 +387,7 @@ export class KeyChanges {
     const isSameSlot = slot === this.#host.slotOf(to.key);
     // This need not be undone: the new ids are valid for the old key too.
     const value = withIds(held, (id) => (isSameSlot ? id : withSlot(id, slot)));
-    for (const id of idsOf(value)) this.moved.add(id, this.#batch.index);
+    for (const id of idsOf(value)) this.undoLog.add().restore = this.moved.add(id, this.#batch.index);
     this.#put(to, value, from.expiresAtMs, false);
     this.delete(from, true);
   }

@@ -10,8 +10,15 @@ export class MovedCollections {
   /** By the id under which the elements are stored, the entry of the last move. */
   readonly #indexes = new Map<string, LogIndex>();
 
-  add(id: string, index: LogIndex): void {
-    this.#indexes.set(bareId(id), index);
+  /** Returns a function that undoes it. The entry of an undone move may never be written. */
+  add(id: string, index: LogIndex): () => void {
+    const bare = bareId(id);
+    const before = this.#indexes.get(bare);
+    this.#indexes.set(bare, index);
+    return () => {
+      if (before === undefined) this.#indexes.delete(bare);
+      else this.#indexes.set(bare, before);
+    };
   }
 
   has(id: string): boolean {

@@ -35,7 +35,7 @@ export class UndoRecord {
   payload: string | undefined;
   /** State of the large collection; null: it was not changed. */
   state: string | null = null;
-  /** Undoes a flush or a swap of databases, which have no `resident`, or a change of the counts of a stored order. */
+  /** Undoes a flush, a swap or the note of a move, which have no `resident`, or a change of an order's counts. */
   restore: (() => void) | null = null;
 
   /** Releases the objects that the record refers to. */
