@@ -2,7 +2,10 @@
 import { strict as assert } from 'node:assert';
 import { encode } from '../../src/base/schema.ts';
 import { ForwardedTransactions } from '../../src/cluster/requests/forwarded-transactions.ts';
+import type { DataCommand } from '../../src/commands/framework/spec.ts';
+import type { RunningScript } from '../../src/commands/framework/view.ts';
 import { dataCommandsByName } from '../../src/commands/index.ts';
+import { createScriptCommands } from '../../src/commands/scripts/scripts.ts';
 import { Job } from '../../src/partition/evaluate/job.ts';
 import { forwardSpec } from '../../src/partition/evaluate/steps/participant.ts';
 import { decodeReplies } from '../../src/resp/decode.ts';
@@ -11,10 +14,11 @@ import { uncertain } from '../../src/resp/errors.ts';
 import type { Reply } from '../../src/resp/reply.ts';
 import { Coordinator } from '../../src/txn/coordinator.ts';
 import { ContendedKeys } from '../../src/txn/group-commit/contended-keys.ts';
-import { CONTENDED_MS } from '../../src/txn/group-commit/limits.ts';
+import { CONTENDED_MS, MEMBER_EVALUATION_MS } from '../../src/txn/group-commit/limits.ts';
 import type { Participants } from '../../src/txn/participants.ts';
 import { TwoPhaseClient } from '../../src/txn/two-phase-client.ts';
-import { Partitions } from './partitions.ts';
+import { createTestHost } from '../scripting/script-client.ts';
+import { callOf, Partitions, shown } from './partitions.ts';
 
 type Calls = readonly (readonly string[])[];
 
@@ -27,6 +31,8 @@ const COUNTS: Calls = [
 class EntryNode {
   /** Submit the forwarded requests again, in the order of their first submission. */
   readonly repeats: (() => void)[] = [];
+  /** The commands of the node that requests are forwarded to. */
+  readonly remoteCommands = new Map<string, DataCommand>(dataCommandsByName);
   readonly #world: Partitions;
   readonly #coordinator: Coordinator;
   readonly #forwarded: ForwardedTransactions;
@@ -43,7 +49,7 @@ class EntryNode {
     this.#coordinator = new Coordinator(participants, new TwoPhaseClient(participants));
     const { clock, log, commandTimeoutMs } = world;
     this.#forwarded = new ForwardedTransactions({
-      commands: dataCommandsByName,
+      commands: this.remoteCommands,
       metadata: { mustFetch: () => false },
       coordinator: {
         ...{ clock, log, commandTimeoutMs },
@@ -164,6 +170,35 @@ describe('forwarding of contending requests', () => {
     assert.deepEqual([world.stats.forwarded, count(/AWAIT/)], [1, 1]);
     await world.ask('RPUSH', '2a', 'job');
     assert.equal(await world.settled(moved), '$3 job');
+  });
+
+  it('returns a long script to its entry node, where it can be killed, and commits the rest of its group', async () => {
+    const host = await createTestHost();
+    const evalWith = (paused: Set<RunningScript>): DataCommand =>
+      createScriptCommands({ host, paused, bodyOf: () => undefined, commandOf: () => undefined }).find(
+        ({ name }) => name === 'EVAL',
+      ) ?? assert.fail();
+    const [atEntry, atCoordinator] = [new Set<RunningScript>(), new Set<RunningScript>()];
+    entry.remoteCommands.set('EVAL', evalWith(atCoordinator));
+    const argv = ['EVAL', 'while true do end', '0'].map((word) => Buffer.from(word));
+    const calls = [...COUNTS.map((words) => callOf(words)), { command: evalWith(atEntry), argv, database: 0 }];
+    Object.assign(world.clock, { isPauseDue: () => true });
+    const first = world.start(...COUNTS);
+    const long = entry.start([], { ...world.request({ calls: COUNTS }), transaction: { calls, watched: [] } });
+    const other = entry.start(COUNTS);
+    let hasRunAtCoordinator = false;
+    while (world.nowMs < 5 * MEMBER_EVALUATION_MS) {
+      await world.settle();
+      await world.pass(5);
+      hasRunAtCoordinator ||= atCoordinator.size > 0;
+    }
+    assert.deepEqual([hasRunAtCoordinator, atCoordinator.size], [true, 0]);
+    assert.deepEqual(await repliesOf([first, other]), counted(3, 4));
+    assert.deepEqual(
+      [...atEntry].map((script) => shown(script.kill('SCRIPT'))),
+      ['+OK'],
+    );
+    assert.match(await world.settled(long), /^\*3 :5 :5 -ERR Script killed/);
   });
 
   it('sends requests that share a contended key to the lowest of their partitions', () => {

@@ -67,7 +67,10 @@ const kill = sessionCommand({
   run: ({ context }) => killScripts(context, 'SCRIPT'),
 });
 
-/** Scripts over one partition run at its leader; scripts over several run at the node of their client. */
+/**
+ * Scripts over one partition run at its leader. Scripts over several run at the node of their client, or return there
+ * if they were forwarded and run long (txn/group-commit/forwarding.ts).
+ */
 export async function killScripts(
   { platform, settings, pausedScripts, cluster }: ServerContext,
   kind: ScriptKind,

@@ -10,8 +10,8 @@
  *   answer, there will never be one. The same leader looks only when its own attempt has ended
  *   (cluster/requests/forwarded-transactions.ts).
  *
- * The coordinator only makes attempts in groups. A request that must wait for a key, or needs a commit of its own,
- * returns to its entry node.
+ * The coordinator only makes attempts in groups. A request that must wait for a key, runs long, or needs a commit of
+ * its own, returns to its entry node.
  */
 import type { GroupId } from '../../base/ids.ts';
 import { encode } from '../../base/schema.ts';

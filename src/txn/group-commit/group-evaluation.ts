@@ -28,10 +28,11 @@ import {
   GROUP_BYTES_MAX,
   GROUP_EVALUATION_MS,
   MEMBER_BYTES_MAX,
+  MEMBER_EVALUATION_MS,
   MEMBER_KEYS_MAX,
   MEMBER_ROUNDS_MAX,
 } from './limits.ts';
-import { ALONE, type Member } from './member.ts';
+import { ALONE, type Member, originOf } from './member.ts';
 
 /** The member is left to the next group. */
 const LATER = Symbol('later');
@@ -79,6 +80,7 @@ export class GroupEvaluation {
   readonly #prefetch: Prefetch;
   /** Units of work of the last evaluation of a member. */
   #work = 0;
+  #hasForwarded = false;
 
   /** `view` is that of the attempt. */
   constructor(tools: GroupTools, attempt: Attempt, view: GroupView) {
@@ -95,6 +97,7 @@ export class GroupEvaluation {
    */
   async run(members: readonly Member[], lock: Lock | null): Promise<readonly Member[] | typeof CONFLICT> {
     this.#lock = lock;
+    this.#hasForwarded = originOf(members) !== null;
     const { clock } = this.#tools.participants;
     const untilMs = clock.monotonicMs() + GROUP_EVALUATION_MS;
     let at = 0;
@@ -170,13 +173,16 @@ export class GroupEvaluation {
     const { writes } = view;
     const [start, bytesBefore, isFirstWriter] = [writes.savepoint(), writes.bytes, !view.hasChanged];
     const versions = participants.keepsHistory ? writes.keys().filter(needsOwnRevision) : [];
+    const untilMs = participants.clock.monotonicMs() + MEMBER_EVALUATION_MS;
+    const run = { isTooLong: false };
     const evaluator = new Evaluator(request, view, participants, {
       begin: () => {
         this.#begin(member);
       },
       isWanted: () => {
         twoPhase.prolong(this.#attempt);
-        return true;
+        run.isTooLong = this.#hasForwarded && participants.clock.monotonicMs() > untilMs;
+        return !run.isTooLong;
       },
     });
     let evaluation: Evaluation;
@@ -188,6 +194,10 @@ export class GroupEvaluation {
     } finally {
       evaluator.close();
       this.#work = evaluator.work;
+    }
+    if (run.isTooLong) {
+      writes.rollback(start);
+      return ALONE;
     }
     if ('missing' in evaluation || 'remoteRequests' in evaluation) return evaluation;
     // As the first writer of a later group, it sees only committed revisions, and no other change adds to its size.

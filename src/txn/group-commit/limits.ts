@@ -10,6 +10,11 @@ export const MEMBER_BYTES_MAX = 256 * 1024;
 export const GROUP_BYTES_MAX = 4 * 1024 * 1024;
 /** The same for the time that it has spent evaluating, in ms: other nodes wait for its locks. */
 export const GROUP_EVALUATION_MS = 100;
+/**
+ * Time for which one member may be evaluated in a group with forwarded requests, in ms. Their entry nodes wait for no
+ * more than a command timeout, and SCRIPT KILL looks for a script at the node of its client.
+ */
+export const MEMBER_EVALUATION_MS = 100;
 /** Round trips that the evaluation of one member may need while the others wait. */
 export const MEMBER_ROUNDS_MAX = 32;
 /** Conflicts in groups after which a request continues alone. */
