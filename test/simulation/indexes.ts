@@ -42,7 +42,7 @@ function checkNode(world: World, machine: SimMachine): void {
   }
 }
 
-function isSound(key: Uint8Array, sealed: Uint8Array): boolean {
+export function isSound(key: Uint8Array, sealed: Uint8Array): boolean {
   try {
     openRecord(key, sealed);
     return true;

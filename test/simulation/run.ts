@@ -8,6 +8,7 @@ import { hashRange } from '../storage/data/support.ts';
 import { checkChangeIndexes } from './change-index.ts';
 import { drawProfile, planOf } from './draw-profile.ts';
 import { checkIndexes } from './indexes.ts';
+import { checkRenamedValues } from './renamed-values.ts';
 import { startNemesis } from './nemesis.ts';
 import { watchPoints } from './points.ts';
 import type { Plan, Profile } from './profile.ts';
@@ -169,6 +170,7 @@ class Run {
     world.recounts.checkAll();
     await this.#compareRecords();
     checkIndexes(world);
+    checkRenamedValues(world);
     await this.#within('the change indexes are read', checkChangeIndexes(world));
     if (world.isGrowing)
       await this.#within('records that have moved away are deleted', () => areStoresClean(world), REBUILDING_MS);

@@ -184,9 +184,9 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   {
     name: 'an anchor does not look for what it has decided',
     plant: () =>
-      method(EvaluationView.prototype, 'peek', (peek) => {
+      method(EvaluationView.prototype, 'find', (find) => {
         return function (this: EvaluationView, namespace, key) {
-          return namespace === TRANSACTION_NAMESPACE ? undefined : peek.call(this, namespace, key);
+          return namespace === TRANSACTION_NAMESPACE ? undefined : find.call(this, namespace, key);
         };
       }),
     options: aimed({ ...across, faults: losses, faultGapMs: 400 }),
