@@ -39,11 +39,14 @@ export class PoolWorkload implements Workload {
   okCount = 0;
   readonly #stage: Stage;
   readonly #names: readonly string[];
+  /** After a split, a RENAME copies the members, which would hide that the split has left them behind. */
+  readonly #restChance: number;
   readonly #broken: string[] = [];
 
   constructor(stage: Stage) {
     this.#stage = stage;
     this.#names = stage.random.fork('pool').chance(0.5) ? NAMES_IN_THREE_SLOTS : NAMES_IN_ONE_SLOT;
+    this.#restChance = this.#names === NAMES_IN_ONE_SLOT ? 0 : stage.random.fork('rest').pick([0.9, 1, 1]);
   }
 
   start(): readonly Promise<void>[] {
@@ -52,8 +55,7 @@ export class PoolWorkload implements Workload {
 
   async #run(actor: Actor): Promise<void> {
     while (await actor.think()) {
-      // After a split, a RENAME copies the members, which would hide that the split has left them behind.
-      const isResting = this.#names === NAMES_IN_THREE_SLOTS && this.okCount > 0 && actor.random.chance(0.99);
+      const isResting = this.okCount > 2 && actor.random.chance(this.#restChance);
       const steps = actor.random.pick(isResting ? [POP, READ] : STEPS);
       const { outcome } = await actor.call('EVAL', FIND + steps, this.#names.length, ...this.#names);
       if (outcome.kind === 'ok') this.#look(outcome.reply);
