@@ -38,8 +38,15 @@ export const SPLIT_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a split leaves the elements of a renamed key in the other partition',
-    plant: () => method(Relocations.prototype, 'start', () => () => undefined),
-    options: aimed({ ...splitting, workloads: ['pool'], partitions: 1, residentBytes: 1, faultTimeMs: 3_000 }),
+    plant: () => method(Relocations.prototype, 'start', () => (names) => void (names as unknown[]).splice(0)),
+    options: aimed({
+      ...splitting,
+      workloads: ['pool'],
+      partitions: 1,
+      thinkMs: 100,
+      faultTimeMs: 8_000,
+      faultGapMs: 1_500,
+    }),
     firstSeed: 8,
   },
   {
