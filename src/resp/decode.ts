@@ -139,7 +139,7 @@ export class ReplyDecoder {
       case ',':
         return doubleReply(rest);
       case '(':
-        if (!/^-?(0|[1-9][0-9]*)$/.test(rest)) throw new DecodeError('a big number that is none');
+        // A script can return any text as a big number, and Redis does not check it.
         return new BigNumberReply(rest);
       case '$':
         return rest === '-1' ? null : this.openBulk('bulk', rest);

@@ -237,6 +237,10 @@ describe('resp/decode', () => {
     assert.deepEqual(decodeReplies(Buffer.from(text)), [null, NULL_ARRAY, new ErrorReply('ERR x'), 2, [3]]);
   });
 
+  it('takes any text as a big number, because a script may return it as one', () => {
+    assert.deepEqual(decodeReplies(Buffer.from('(007x\r\n')), [new BigNumberReply('007x')]);
+  });
+
   for (const text of [
     'x\r\n',
     '+a\n',
@@ -253,7 +257,6 @@ describe('resp/decode', () => {
     '#x\r\n',
     '_x\r\n',
     ',1.e\r\n',
-    '(1x\r\n',
     '=3\r\nabc\r\n',
     '\r\n',
     '*99999999999\r\n',
