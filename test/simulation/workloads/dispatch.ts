@@ -6,13 +6,26 @@
  * Jobs are added, taken and finished in the order of their numbers. So each script can check all that it reads against
  * three counters, and the counters show whether each request took effect once, in the order of real time.
  */
+import { SLOT_COUNT } from '../../../src/base/ids.ts';
+import { tagOfSlot } from '../../../src/base/slots.ts';
 import { Actor, actors, type Operation, type Workload, unrefused } from '../workload.ts';
 import type { Request, Stage } from './stage.ts';
 
 const KINDS = ['add', 'take', 'finish'] as const;
 type Kind = (typeof KINDS)[number];
 
-const KEYS = [...KINDS, 'waiting', 'active', 'events'].map((name) => `dispatch:${name}`);
+/**
+ * A pipelined script may be overtaken if it begins in one partition and then needs another. The first and the last key
+ * are in the first and the last slot, so that the order is promised however the partitions are split.
+ */
+const KEYS = [
+  `add{${tagOfSlot(0)}}`,
+  'take',
+  'finish',
+  'waiting',
+  'active',
+  `events{${tagOfSlot(SLOT_COUNT - 1)}}`,
+].map((name) => `dispatch:${name}`);
 const PIPELINE_MAX = 4;
 const TOLD_MAX = 5;
 
