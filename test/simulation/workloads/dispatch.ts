@@ -125,7 +125,9 @@ export class DispatchWorkload implements Workload {
     const { outcome } = step;
     this.#steps.push(step);
     if (outcome.kind === 'ok') this.okCount++;
-    else if (outcome.error.includes('user_script')) this.#broken.push(outcome.error);
+    // A full disk refuses a command within the script, and that error names the script too.
+    else if (outcome.error.includes('user_script') && !outcome.error.startsWith('OOM'))
+      this.#broken.push(outcome.error);
   }
 
   async finish(): Promise<void> {
