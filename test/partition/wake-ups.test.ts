@@ -209,6 +209,17 @@ describe('wake-ups', () => {
     assert.equal(await answers[5](), WAITING);
   });
 
+  it('let all pushes go on that have waited for a transaction, although the first one leads to a grant', async () => {
+    const leader = await waiting([], 3, () => ({ type: 'list' }));
+    const world = new World(leader);
+    await world.lock(A, ['k'])();
+    const pushes = ['a', 'b', 'c'].map((element) => world.plain('RPUSH', 'k', element));
+    assert.equal(await pushes[0](), WAITING);
+    await world.send('%TXRELEASE', encode(TRANSACTION_IDS, [A]))();
+    for (const push of pushes) assert.notEqual(await push(), WAITING);
+    assert.deepEqual(served(leader), [0]);
+  });
+
   it('let a transaction that shares a key lock it exclusively when the other reader has left', async () => {
     const world = await World.create();
     for (const id of [A, B]) await world.lock(id, ['k'], { mode: 'read' })();

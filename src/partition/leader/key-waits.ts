@@ -161,10 +161,14 @@ export class KeyWaits implements JobHolder, KeyChecks {
     }
   }
 
-  mayServe(queue: KeyQueue, condition: Condition | undefined): boolean {
+  mayContinue(queue: KeyQueue, job: Job): boolean {
+    // A grant keeps others only from taking. Pushes must go on, or each grant would find a single element.
+    return (this.#lockOf(queue)?.taker ?? null) === null || !(job.isTaking || job.isStep) || this.#isStream(queue);
+  }
+
+  mayServe(queue: KeyQueue, condition: Condition): boolean {
     // If a transaction is in the way, its release of the key begins the next pass.
     const lock = this.#lockOf(queue);
-    if (condition === undefined) return (lock?.taker ?? null) === null || this.#isStream(queue);
     if (lock !== undefined && (condition.takes || !lock.admits(null, false))) return false;
     const metAtMs = this.#parts.check(condition, queue);
     if (metAtMs !== 0) this.#scheduleAt(queue, metAtMs);

@@ -12,8 +12,10 @@ import { ANY_CHANGE, isBefore, type KeyQueue, type Waiter, waiterAfter } from '.
 
 /** The present state of the keys. */
 export interface KeyChecks {
-  /** False if the waiters with this condition (undefined: those without one) would only have to wait again. */
-  mayServe(queue: KeyQueue, condition: Condition | undefined): boolean;
+  /** False if the waiters with this condition would only have to wait again. */
+  mayServe(queue: KeyQueue, condition: Condition): boolean;
+  /** The same for one waiter without a condition. */
+  mayContinue(queue: KeyQueue, job: Job): boolean;
   /** The owner in the key's lock record; null if there is none, or if a transaction holds the key. */
   ownerOf(queue: KeyQueue): string | null;
 }
@@ -58,23 +60,26 @@ export class WakeRound {
       const first = firstOf(this.#cursors);
       if (first === null) return undefined;
       const { cursor, waiter } = first;
-      if (cursor.isChecked && !this.#checks.mayServe(this.queue, waiter.condition)) {
+      const { condition, job } = waiter;
+      if (cursor.isChecked && condition !== undefined && !this.#checks.mayServe(this.queue, condition)) {
         this.#cursors = this.#cursors.filter((other) => other !== cursor);
         continue;
       }
       cursor.last = waiter;
       // A suspended request keeps its position, but only the end of its suspension continues it.
-      if (waiter.job.state !== 'blocked' && waiter.job.state !== 'ready') continue;
+      if (job.state !== 'blocked' && job.state !== 'ready') continue;
+      if (cursor.isChecked && condition === undefined && !this.#checks.mayContinue(this.queue, job)) continue;
       this.#lastReturned = waiter;
-      return waiter.job;
+      return job;
     }
   }
 
   #openCursors(): Cursor[] {
     const { queue } = this;
     const cursors = [this.#unconditional];
-    for (const [name, waiters] of queue.byCondition) {
-      if (name !== ANY_CHANGE && this.#checks.mayServe(queue, waiters[0]?.condition))
+    for (const waiters of queue.byCondition.values()) {
+      const condition = waiters[0]?.condition;
+      if (condition !== undefined && this.#checks.mayServe(queue, condition))
         cursors.push({ waiters, isChecked: true, last: null });
     }
     const owner = queue.byOwner.size === 0 ? null : this.#checks.ownerOf(queue);

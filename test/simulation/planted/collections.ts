@@ -129,8 +129,8 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
       method(KeyWaits.prototype, 'mayServe', (mayServe) => {
         const skipped = new WeakSet<object>();
         return function (this: KeyWaits, queue, condition) {
-          if (condition !== undefined && !mayServe.call(this, queue, condition)) skipped.add(queue);
-          return condition === undefined ? mayServe.call(this, queue, condition) : !skipped.has(queue);
+          if (!mayServe.call(this, queue, condition)) skipped.add(queue);
+          return !skipped.has(queue);
         };
       }),
     options: aimed({ ...queueing, partitions: 4, clientCount: 6, thinkMs: 30, faults: [] }),
