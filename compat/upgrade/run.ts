@@ -3,26 +3,36 @@
  * build. Fails if a client gets an error, or if an acknowledged write is missing at the end.
  */
 import assert from 'node:assert/strict';
+import { FATAL_EXIT_CODES } from '../../src/base/platform.ts';
 import { kahunaServer } from '../harness/kahuna.ts';
 import { readOptions } from '../harness/options.ts';
 import { keepEvidence } from '../harness/process.ts';
 import { stepLine, type StepResult } from '../harness/report.ts';
+import { within } from '../harness/wait.ts';
 import { stopAndUpgrade, upgradeSingleNode } from './full-stop.ts';
-import { createNodes } from './nodes.ts';
+import { createNodes, TIMEOUT_MS } from './nodes.ts';
 import { adviceIfMissing, buildRelease, FIRST_RELEASE, LAST_RELEASE } from './releases.ts';
 import { rollThrough } from './rolling.ts';
 
-/** A node of each build joins a node of the other. */
-async function joinAcrossBuilds(builds: readonly string[]): Promise<void> {
-  for (const order of [builds, builds.toReversed()]) {
-    const nodes = await createNodes(2, [], 'join');
-    for (const [i, node] of nodes.entries()) {
-      node.startWith(order[i] ?? '');
-      await node.untilVoting();
-      assert.equal(await node.withClient((client) => client.incr('members')), i + 1);
-    }
-    await Promise.all(nodes.map((node) => node.kill()));
+/** This build joins a node of the release. The release cannot join this build, which has a later cluster version. */
+async function joinAcrossBuilds(released: string, current: string): Promise<void> {
+  const nodes = await createNodes(2, [], 'join');
+  for (const [i, node] of nodes.entries()) {
+    node.startWith(i === 0 ? released : current);
+    await node.untilVoting();
+    assert.equal(await node.withClient((client) => client.incr('members')), i + 1);
   }
+  await Promise.all(nodes.map((node) => node.kill()));
+
+  const [member = assert.fail(), outdated = assert.fail()] = await createNodes(2, [], 'join');
+  member.startWith(current);
+  await member.untilVoting();
+  outdated.startWith(released);
+  const { code } = await within('the refusal', TIMEOUT_MS, outdated.process.ended);
+  assert.equal(code, FATAL_EXIT_CODES.configuration);
+  assert.match(outdated.process.logTail(), /it runs an earlier build/);
+  assert.equal(await member.withClient((client) => client.incr('members')), 1);
+  await member.kill();
 }
 
 const OPTIONS = { only: { default: '', doc: 'runs only the checks whose names contain this text' } } as const;
@@ -40,7 +50,7 @@ const CHECKS: Readonly<Record<string, () => Promise<void>>> = {
   [`rolling upgrade from ${LAST_RELEASE}`]: async () => {
     console.log(await rollThrough({ released, current }));
   },
-  [`joining across ${LAST_RELEASE}`]: () => joinAcrossBuilds([released, current]),
+  [`joining across ${LAST_RELEASE}`]: () => joinAcrossBuilds(released, current),
   [`refusal and full stop from ${FIRST_RELEASE}`]: () => stopAndUpgrade(first, current),
   [`single node from ${FIRST_RELEASE}`]: () => upgradeSingleNode(first, current),
 };
