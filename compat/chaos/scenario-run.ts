@@ -221,9 +221,9 @@ async function runOn(cluster: KahunaCluster, setup: Prepared): Promise<RunResult
   const draw = random.fork('workloads');
   const left = [...locking.toSpliced(Math.floor(draw.float() * locking.length), 1), disk === null ? '' : 'large'];
   // With several partitions, three nodes always get transactions on hot keys. Five nodes already saturate two cores,
-  // and the workloads that keep a partition locked would make the other transactions time out.
+  // and the workloads that keep partitions locked would make the other transactions time out.
   const isSaturated = setup.partitions > 1 && scenario.nodes === 5;
-  if (isSaturated) left.push('jobs', 'dispatch', 'ownKeys');
+  if (isSaturated) left.push('jobs', 'dispatch', 'ownKeys', 'census');
   const kept = setup.partitions > 1 ? 'jobs' : '';
   for (const name of WORKLOADS) if (draw.float() < LEFT_OUT_CHANCE && name !== kept) left.push(name);
   const shared = WORKLOADS.filter((name) => !left.includes(name)).map((name) => createWorkload(name, stage));
