@@ -7,7 +7,7 @@ import { quoteWord, splitQuotedWords } from '../base/quoted-words.ts';
 import { defaultValues, findSetting, joinWords, SettingError, SETTING_NAMES, textOf, withText } from './live.ts';
 import { isIgnored, refusalOf } from './foreign.ts';
 import type { Problems } from './problems.ts';
-import { type SettingName, type SettingValues } from './settings.ts';
+import type { SettingName, SettingValues } from './settings.ts';
 import { decodeUtf8, type ReadFile, readLines, trimBytes } from './text-file.ts';
 
 export interface FileLine {

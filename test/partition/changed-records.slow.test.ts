@@ -129,14 +129,14 @@ describe('changed records', () => {
       const leader = await TestLeader.create(seed);
       leader.data.setHistory(HELD);
       const timestamps = [0];
-      for (const _ of range(40)) {
-        for (const _ of range(1 + random.below(4))) leader.submit('r', randomRequest(random));
+      for (let round = 0; round < 40; round++) {
+        for (let left = 1 + random.below(4); left > 0; left--) leader.submit('r', randomRequest(random));
         leader.pass(random.below(600));
         await leader.settle();
         timestamps.push(now(leader));
       }
       const noIndex = { clock: leader.clock, commandTimeoutMs: 1, data: { changeIndex: { read: async () => false } } };
-      for (const _ of range(5)) {
+      for (let round = 0; round < 5; round++) {
         const [after = 0, upTo = 0] = [random.pick(timestamps), random.pick(timestamps)].sort((a, b) => a - b);
         const expected = await archived(leader, { after, upTo }, new ChangeLists(noIndex as never));
         for (const countMax of [2, 50, 10_000]) {

@@ -26,9 +26,6 @@ export interface Exception {
   readonly reason: string;
 }
 
-/** The places in which the leader has to read the data. */
-export const NOT_IN_MEMORY: readonly Place[] = ['on disk', 'larger than maxmemory'];
-
 export interface Case {
   readonly fixture: Fixture;
   /** In all requests of a case, `$middle` stands for half the size, and `$run` for a number that is new each time. */
