@@ -171,7 +171,7 @@ export class DiskReads implements JobHolder {
     const { evaluator } = this.#parts;
     const { reader } = this.#host;
     const id = pagesIdOf(resident.value);
-    let decoder: PageDecoder | null = null;
+    let decoder: PageDecoder | undefined;
     for (;;) {
       await reader.nextTick();
       const { value } = resident;
