@@ -101,8 +101,7 @@ export class TestLeader implements LeaderHost {
   isBackedUp = false;
   isBackedUpByShort = false;
   isReported = false;
-  readsNewFormat = true;
-  hasFeature = (): boolean => this.readsNewFormat;
+  hasFeature = (): boolean => true;
   longUncommittedBytes = 0;
   graceUntilMs = Number.NEGATIVE_INFINITY;
   noteProgress = (): void => undefined;

@@ -163,9 +163,9 @@ describe('a long string that is renamed', () => {
       await leader.ask(...argv);
       return Buffer.concat(leader.entries.slice(first)).length;
     };
-    leader.readsNewFormat = false;
+    leader.hasFeature = () => false;
     await leader.ask('SET', 'a', LONG);
-    leader.readsNewFormat = true;
+    leader.hasFeature = () => true;
     assert.ok((await writtenBytes('SETRANGE', 'a', '0', '0')) < LONG.length / 10);
     assert.ok((await writtenBytes('RENAME', 'a', 'b')) > LONG.length);
     assert.ok((await writtenBytes('RENAME', 'b', 'c')) < 1_000);
@@ -176,7 +176,7 @@ describe('a long string that is renamed', () => {
 describe('a large collection that must be copied to another slot', () => {
   it('lets other requests pass, and names no slot at an earlier version of the cluster', async () => {
     const leader = await TestLeader.create();
-    leader.readsNewFormat = false;
+    leader.hasFeature = () => false;
     await leader.ask('RPUSH', 'a', ...Array.from({ length: 3_000 }, (_, i) => String(i)));
     leader.pauses = () => true;
     leader.submit('rename', ['RENAME', 'a', 'b']);

@@ -12,10 +12,10 @@ import { miscounts } from './recount.ts';
 const LENGTH = 300;
 
 /** Stores the order from 80 pending entries on, if the cluster allows it. Each group has 100. */
-async function createLeader(readsNewFormat: boolean): Promise<TestLeader> {
+async function createLeader(hasFeatures: boolean): Promise<TestLeader> {
   const leader = await TestLeader.create();
   leader.encodingLimits = () => ({ ...DEFAULT_ENCODING_LIMITS, 'stream-node-max-entries': 2 });
-  leader.readsNewFormat = readsNewFormat;
+  leader.hasFeature = () => hasFeatures;
   leader.submitTransaction('fill', [
     ...Array.from({ length: LENGTH }, (_, i) => ['XADD', 's', `${i + 1}-0`, 'f', 'v']),
     ...['g', 'gg'].flatMap((group) => [
@@ -66,7 +66,7 @@ describe('a stream with many pending entries', () => {
 
   it('gets its order at first use if an earlier version of the cluster has written it', async () => {
     const leader = await createLeader(false);
-    leader.readsNewFormat = true;
+    leader.hasFeature = () => true;
     leader.begin();
     const summary = await leader.ask('XPENDING', 's', 'g');
     assert.ok(hasOrder(leader));

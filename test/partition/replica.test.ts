@@ -82,7 +82,6 @@ class Group {
       encodingLimits: () => DEFAULT_ENCODING_LIMITS,
       random,
       timeLagMs: () => 0,
-      readsNewFormat: () => false,
       hasFeature: () => false,
       publish: nothing,
       wake: nothing,

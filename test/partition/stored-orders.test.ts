@@ -18,10 +18,10 @@ import { TestLeader } from './leader.ts';
 const SCORES = ['-inf', '-1e300', '-2.5', '-1', '-0', '0', '1e-300', '1', '2', '3.5', '1e300', 'inf'];
 
 /** Stores the order of sorted sets from 128 members on, if all nodes can read it. */
-async function createLeader(seed = 1, readsNewFormat = true): Promise<TestLeader> {
+async function createLeader(seed = 1, hasFeatures = true): Promise<TestLeader> {
   const leader = await TestLeader.create(seed);
   leader.encodingLimits = () => ({ ...DEFAULT_ENCODING_LIMITS, 'zset-max-listpack-entries': 1 });
-  leader.readsNewFormat = readsNewFormat;
+  leader.hasFeature = () => hasFeatures;
   return leader;
 }
 
@@ -250,7 +250,7 @@ describe('sorted sets with a stored order', () => {
     };
     await leader.ask('ZADD', 'z', ...membersFrom(0, 300));
     const copy = largeAt(leader, 'z')?.copy() ?? assert.fail('the sorted set is large');
-    leader.readsNewFormat = true;
+    leader.hasFeature = () => true;
     await leader.ask('ZRANGE', 'z', '0', '9');
     const { id } = largeAt(leader, 'z')?.storedOrder ?? assert.fail('the order is stored');
     await sweep();
@@ -259,7 +259,7 @@ describe('sorted sets with a stored order', () => {
       return null;
     });
     // Otherwise the next order is stored at once, and that wakes the sweeper.
-    leader.readsNewFormat = false;
+    leader.hasFeature = () => false;
     await sweep();
     assert.equal(largeAt(leader, 'z'), copy);
     assert.equal((await namesIn(leader, elementRange(leader.slotOf('z'), id))).length, 0);

@@ -393,7 +393,6 @@ export class NodeComponents {
       eventDemand: this.eventDemand,
       encodingLimits: () => settings.values,
       timeLagMs: () => (isDurable ? timeLag.ms : 0),
-      readsNewFormat: () => version.has('indirectRecords'),
       hasFeature: (feature) => version.has(feature),
       publish: (announcements) => this.pubsub.publishAll(announcements),
       wake: (replica) => engine.wake(replica),

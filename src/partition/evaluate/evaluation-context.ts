@@ -19,7 +19,7 @@ import type { StagedContent } from './staged-content.ts';
 import type { ResidentKey } from './resident-key.ts';
 
 /** The features of cluster versions that change what a leader writes. */
-export type RecordFeature = 'idSlots' | 'storedCounts';
+export type RecordFeature = 'indirectRecords' | 'idSlots' | 'storedCounts';
 
 /** The disks of the replicas, as their leader sees them (replica/replica-disk.ts). */
 export interface PartitionDisks extends DiskView {

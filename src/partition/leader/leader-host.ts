@@ -43,8 +43,6 @@ export interface LeaderHost extends EvaluationHost {
    * true.
    */
   readonly isActive: boolean;
-  /** The version of the cluster allows long strings under an id, and stored orders of sorted sets. */
-  readonly readsNewFormat: boolean;
   /** True if the changes of the partition have a listener. */
   readonly isReported: boolean;
   /** A request waits until LevelDB holds the entries up to `index`, so they are applied without a pause. */

@@ -63,7 +63,8 @@ export class LongWrites implements JobHolder {
   admits(job: Job): boolean {
     const { evaluator, answers, waitTable } = this.#parts;
     // A node of an earlier build may have come back since the strings were staged.
-    const strings = job === this.#admitted && this.#host.readsNewFormat ? this.#strings.get(job) : undefined;
+    const strings =
+      job === this.#admitted && this.#host.hasFeature('indirectRecords') ? this.#strings.get(job) : undefined;
     evaluator.view.changes.stagedStrings = strings ?? NO_STRINGS;
     if (job === this.#admitted) return true;
     if (job.argumentBytes >= LONG_WRITE_BYTES) {
@@ -133,9 +134,10 @@ export class LongWrites implements JobHolder {
 }
 
 /** The long strings that the job sets; none if much of the job would remain for its entry. */
-function stringsToStage(job: Job, { readsNewFormat, data, slots, random }: LeaderHost): readonly StagedString[] {
+function stringsToStage(job: Job, host: LeaderHost): readonly StagedString[] {
+  const { data, slots, random } = host;
   // Where only some older versions are kept, pages are stored under the key, and deleted with their version.
-  if (!readsNewFormat || data.trimsVersions) return NO_STRINGS;
+  if (!host.hasFeature('indirectRecords') || data.trimsVersions) return NO_STRINGS;
   const strings: StagedString[] = [];
   let stagedBytes = 0;
   for (const { command, argv } of job.transaction?.calls ?? (job.call === null ? [] : [job.call])) {

@@ -62,7 +62,7 @@ export class StoredOrders {
     const { value } = resident;
     if (!(value instanceof LargeCollection) || !COLLECTIONS[value.type].hasStoredOrder) return null;
     if (!this.#parts.evaluator.view.residents.holds(resident)) return null;
-    const { encodingLimits, readsNewFormat, disks } = this.#host;
+    const { encodingLimits, disks } = this.#host;
     const isStream = value.type === 'stream';
     const size = isStream ? groupElementCount(value) : value.count;
     const limits = encodingLimits();
@@ -70,7 +70,7 @@ export class StoredOrders {
       ? STREAM_NODES_MIN * (limits['stream-node-max-entries'] || DEFAULT_ENCODING_LIMITS['stream-node-max-entries'])
       : LISTPACKS_MIN * limits['zset-max-listpack-entries'];
     if (value.storedOrder !== null) return isStream && size < sizeMin / SHRUNK_BY ? 'drop' : null;
-    if (size < sizeMin || !(isStream ? this.#host.hasFeature('storedCounts') : readsNewFormat)) return null;
+    if (size < sizeMin || !this.#host.hasFeature(isStream ? 'storedCounts' : 'indirectRecords')) return null;
     if (value.heldCount < size / 2 && size > LOADED_UP_TO * sizeMin) return null;
     const bytes = (value.bytes * size) / value.count;
     return disks !== undefined && (disks.isLow || disks.refusalOfSize(bytes) !== null) ? null : 'store';

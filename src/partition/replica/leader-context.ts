@@ -155,10 +155,6 @@ export class LeaderContext implements LeadingReplica {
     return this.#parts.window.longBytes(this.core.commitIndex, this.core.lastIndex);
   }
 
-  get readsNewFormat(): boolean {
-    return this.#services.readsNewFormat();
-  }
-
   hasFeature(feature: RecordFeature): boolean {
     return this.#services.hasFeature(feature);
   }

@@ -44,8 +44,6 @@ export interface NodeServices {
   wakeAt(atMs: number): void;
   /** Monotonic ms at which long work of the group last made progress; -Infinity if none did. */
   lastProgressMs(group: GroupId): number;
-  /** The version of the cluster allows long strings under an id, and stored orders of sorted sets. */
-  readsNewFormat(): boolean;
   hasFeature(feature: RecordFeature): boolean;
   /** Long work of the group makes progress on this node. */
   noteProgress(group: GroupId): void;
