@@ -6,7 +6,8 @@ import { recheck } from './access/session-access.ts';
 import type { Users } from './access/users.ts';
 import { LINGER_MS } from './limits.ts';
 import type { Monitors } from './observe/monitor.ts';
-import { STALL, Session, type SessionServer } from './session/session.ts';
+import { Session, type SessionServer } from './session/session.ts';
+import { STALL } from './session/stall.ts';
 
 export class Clients {
   readonly #sessions = new Map<number, Session>();

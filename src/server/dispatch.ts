@@ -38,7 +38,7 @@ import { CallWork, type ClusterSlot, CommandWork, ReplySlot } from './session/pe
 import { ANSWERED_LATER, NO_REPLY } from './session/session-reply.ts';
 import type { SessionReply } from './session/session-reply.ts';
 import { GATE, type SessionState } from './session/session-state.ts';
-import { STALL } from './session/session.ts';
+import { STALL } from './session/stall.ts';
 import type { Session } from './session/session.ts';
 
 /** Server-wide reasons to leave the fast path; disjoint from GATE. */

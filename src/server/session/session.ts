@@ -6,10 +6,9 @@
  * it waits in its slot until every earlier one is done (reply-queue.ts). Output leaves once per tick of the event loop
  * (tick-queue.ts).
  *
- * Waiting. A session stops dispatching for one or more reasons at once, the bits of STALL; the reader then keeps what
- * it has, and the socket is read ahead up to HELD_BYTES_MAX, so that the disconnect of a waiting client is noticed and
- * a client that writes its whole pipeline before it reads is served. When the last bit is cleared the session resumes
- * at the end of the tick, never from within a completion: the cluster is not re-entered while it completes work.
+ * Waiting. A session stops dispatching for one or more reasons at once (stall.ts), and its input is kept meanwhile
+ * (client-input.ts). When the last reason is gone the session resumes at the end of the tick, never from within a
+ * completion: the cluster is not re-entered while it completes work.
  *
  * Ending. `isClosed` is the end: nothing is sent or dispatched any more, pending work was cancelled, and completions
  * are ignored. `#isEnding` comes before it: no more requests, but the replies owed still leave.
@@ -27,39 +26,19 @@ import type { ServerContext } from '../context.ts';
 import {
   ANSWER_BYTES_MIN,
   CLIENT_BYTES,
-  COMMAND_BYTES,
   EARLY_FLUSH_BYTES,
-  HELD_BYTES_MAX,
   LINGER_MS,
   OUTPUT_UNAUTHENTICATED_BYTES,
-  PENDING_BYTES_MAX,
-  PENDING_COMMANDS_MAX,
   TICK_ANSWER_BYTES,
 } from '../limits.ts';
+import { ClientInput } from './client-input.ts';
 import { ClientOutput } from './client-output.ts';
 import { ClusterSlot, Mark, SideWork, ReplySlot } from './pending.ts';
 import type { TransactionCalls } from './pending.ts';
+import { PendingCommands } from './pending-commands.ts';
 import { ReplyQueue } from './reply-queue.ts';
-import { ReplyWindow } from './reply-window.ts';
 import { GATE, SessionState } from './session-state.ts';
-
-/** Reasons for which a session does not dispatch. */
-export const STALL = {
-  /** A command that the later ones must wait for: blocking, or a session command that has not settled. */
-  barrier: 1,
-  /** Too many commands, or bytes of them, are pending. */
-  pending: 2,
-  /** The client does not read its replies. */
-  output: 4,
-  /** CLIENT PAUSE. */
-  paused: 8,
-  /** A command whose reply depends on all earlier ones: WAIT. */
-  earlier: 16,
-  /** The session yields to other sessions until the next tick. */
-  tick: 32,
-  /** Its user has sent more commands than `user-limits` allows. */
-  rate: 64,
-} as const;
+import { STALL } from './stall.ts';
 
 /** The server as a session calls it. */
 export interface SessionServer extends ServerContext {
@@ -90,14 +69,10 @@ export class Session extends SessionState implements ConnectionHandler {
   allowance: Allowance | null = null;
 
   readonly #server: SessionServer;
-  readonly #reader: RequestReader;
+  readonly #input: ClientInput;
   readonly #output: ClientOutput;
   readonly #replies = new ReplyQueue();
-  readonly #onRequest: (argv: readonly Buffer[]) => boolean;
-  /** Data commands that are not answered, and their size on the wire. */
-  #pendingCount = 0;
-  #pendingBytes = 0;
-  readonly #window = new ReplyWindow();
+  readonly #pending = new PendingCommands();
   /** The figures last reported to ClientMemory. */
   #toldBytes = 0;
   #toldExpectedBytes = 0;
@@ -109,8 +84,6 @@ export class Session extends SessionState implements ConnectionHandler {
   /** The storage class of its last data command. */
   #wasEphemeral = false;
   #isFeeding = false;
-  #isReadPaused = false;
-  #parked: readonly Buffer[] | null = null;
   /** The client sends nothing more. */
   #isPeerDone = false;
   #isEnding = false;
@@ -129,11 +102,10 @@ export class Session extends SessionState implements ConnectionHandler {
     this.#output = new ClientOutput(server, connection);
     const isOpen = server.users.default.isForAll;
     if (!isOpen) this.gate |= GATE.unauthenticated;
-    this.#reader = new RequestReader(server.live, isOpen, server.requestNames);
-    this.#onRequest = (argv) => {
+    this.#input = new ClientInput(connection, new RequestReader(server.live, isOpen, server.requestNames), (argv) => {
       server.dispatcher.dispatch(this, argv);
       return this.#stall === 0 && !this.#isEnding;
-    };
+    });
   }
 
   get isClosed(): boolean {
@@ -146,21 +118,20 @@ export class Session extends SessionState implements ConnectionHandler {
 
   /** Bytes on the wire of the request being dispatched. */
   get requestBytes(): number {
-    return this.#reader.requestBytes;
+    return this.#input.reader.requestBytes;
   }
 
   /** Unhandled input. */
   get inputBytes(): number {
-    return this.#reader.bufferedBytes;
+    return this.#input.reader.bufferedBytes;
   }
 
   /** Everything that the node holds for the client. */
   get heldBytes(): number {
-    const commandBytes = this.#pendingBytes + this.#pendingCount * COMMAND_BYTES;
     return (
       CLIENT_BYTES +
-      this.#reader.heldBytes +
-      commandBytes +
+      this.#input.reader.heldBytes +
+      this.#pending.heldBytes +
       this.transactionBytes +
       this.outputBytes +
       (this.subscriptions?.memoryBytes ?? 0) +
@@ -170,13 +141,10 @@ export class Session extends SessionState implements ConnectionHandler {
 
   /** The sizes that CLIENT LIST shows, under its names. */
   get bufferSizes(): Readonly<Record<string, number | string>> {
-    const reader = this.#reader;
-    const queryBytes = Math.max(reader.bufferedBytes, reader.requestBytes);
     const { rbs, rbp, obl, sent } = this.#output.sizes;
     return {
-      qbuf: queryBytes,
-      'qbuf-free': Math.max(0, reader.heldBytes - queryBytes),
-      'argv-mem': this.#pendingBytes,
+      ...this.#input.sizes,
+      'argv-mem': this.#pending.bytes,
       'multi-mem': this.transactionBytes,
       rbs,
       rbp,
@@ -185,7 +153,7 @@ export class Session extends SessionState implements ConnectionHandler {
       oll: this.#replies.waitingCount + (sent > 0 ? 1 : 0),
       omem: sent + this.#replies.waitingBytes,
       'tot-mem': this.heldBytes,
-      events: `${this.#isReadPaused ? '' : 'r'}${sent > 0 ? 'w' : ''}`,
+      events: `${this.#input.isReadPaused ? '' : 'r'}${sent > 0 ? 'w' : ''}`,
     };
   }
 
@@ -195,7 +163,7 @@ export class Session extends SessionState implements ConnectionHandler {
   }
 
   get pendingCount(): number {
-    return this.#pendingCount;
+    return this.#pending.count;
   }
 
   get hasUnanswered(): boolean {
@@ -205,7 +173,7 @@ export class Session extends SessionState implements ConnectionHandler {
   /** A command with these bits of ENTRY must wait until earlier ones are answered. */
   isTooEarly(bits: number): boolean {
     if (this.#replies.isEmpty) return false;
-    return (bits & ENTRY.afterEarlier) !== 0 || this.#pendingCount > this.publishing;
+    return (bits & ENTRY.afterEarlier) !== 0 || this.#pending.count > this.publishing;
   }
 
   /**
@@ -248,9 +216,7 @@ export class Session extends SessionState implements ConnectionHandler {
     context.stats.inputBytes += chunk.length;
     this.nowMs = context.platform.clock.monotonicMs();
     this.lastActiveMs = this.nowMs;
-    // Requests outlive this call, the chunk does not. The reader itself copies the bytes that it must keep in any case.
-    const isKept = this.#reader.isPaused || this.#reader.bufferedBytes > 0;
-    this.#feed(isKept ? chunk : Buffer.from(chunk));
+    this.#feed(chunk);
   }
 
   onDrain(): void {
@@ -324,9 +290,7 @@ export class Session extends SessionState implements ConnectionHandler {
   /** Reserves the slot of a data command's reply and counts the command against the bounds. */
   appendWork(slot: ClusterSlot): void {
     this.append(slot);
-    this.#pendingBytes += slot.bytes;
-    const countMax = (slot.entry.bits & ENTRY.longReply) === 0 ? PENDING_COMMANDS_MAX : this.#countMax();
-    if (++this.#pendingCount >= countMax || this.#pendingBytes >= PENDING_BYTES_MAX) this.#stall |= STALL.pending;
+    if (!this.#pending.add(slot, this.context.clientMemory.windowShift)) this.#stall |= STALL.pending;
     if (slot.isBarrier) this.#stall |= STALL.barrier;
   }
 
@@ -353,26 +317,15 @@ export class Session extends SessionState implements ConnectionHandler {
   /** Called by the cluster through the work, exactly once; never throws. */
   completed(slot: ClusterSlot, reply: Reply): void {
     try {
-      this.#window.took(this.#server.dispatcher.record(slot, reply));
-      this.#pendingCount--;
-      this.#pendingBytes -= slot.bytes;
+      this.#pending.remove(slot, this.#server.dispatcher.record(slot, reply));
       if (slot.isBarrier) this.unstall(STALL.barrier);
       this.settle(slot, reply);
       if (slot.isBarrier) for (const reached of this.#behindBlocked.splice(0)) this.afterReplies(reached);
-      if ((this.#stall & STALL.pending) !== 0 && this.#isHalfAnswered()) this.unstall(STALL.pending);
+      if ((this.#stall & STALL.pending) !== 0 && this.#pending.isHalfAnswered(this.context.clientMemory.windowShift))
+        this.unstall(STALL.pending);
     } catch (error) {
       this.fail(error);
     }
-  }
-
-  /** Commands that may be under way whose replies may be long or late. */
-  #countMax(): number {
-    return this.#window.commandsMax >> this.context.clientMemory.windowShift;
-  }
-
-  #isHalfAnswered(): boolean {
-    const count = this.#pendingCount;
-    return count === 0 || (count * 2 < this.#countMax() && this.#pendingBytes * 2 < PENDING_BYTES_MAX);
   }
 
   /**
@@ -402,8 +355,7 @@ export class Session extends SessionState implements ConnectionHandler {
 
   /** Keeps the request until the session resumes; then it is dispatched first. */
   park(argv: readonly Buffer[], reason: number): void {
-    assert(this.#parked === null, 'a session parks one request at a time');
-    this.#parked = argv;
+    this.#input.park(argv);
     this.#stall |= reason;
   }
 
@@ -458,7 +410,7 @@ export class Session extends SessionState implements ConnectionHandler {
 
   override setAuthenticated(isAuthenticated: boolean): void {
     super.setAuthenticated(isAuthenticated);
-    this.#reader.setAuthenticated(isAuthenticated);
+    this.#input.reader.setAuthenticated(isAuthenticated);
     this.updateAllowance();
   }
 
@@ -553,18 +505,18 @@ export class Session extends SessionState implements ConnectionHandler {
     if (this.#isClosed) return false;
     this.#tickBytes = 0;
     this.#stall &= ~STALL.tick;
-    if (this.#stall === 0 && !this.#isEnding && (this.#parked !== null || this.#reader.isPaused)) {
+    if (this.#stall === 0 && !this.#isEnding && this.#input.hasRequests) {
       this.nowMs = this.context.platform.clock.monotonicMs();
       this.#feed(null);
     }
     this.#flush();
     // The client may have read the refusal before it sends anything more.
-    if ((this.gate & GATE.unbegun) !== 0 && this.#parked === null && this.#reader.bufferedBytes === 0) {
+    if ((this.gate & GATE.unbegun) !== 0 && this.#input.isEmpty) {
       this.setUnbegun(null);
     }
     this.tellMemory();
     if (this.#isPeerDone && !this.#isEnding) this.#endWithPeer();
-    if (!this.#isEnding) return (this.#stall & ~STALL.tick) === 0 && (this.#parked !== null || this.#reader.isPaused);
+    if (!this.#isEnding) return (this.#stall & ~STALL.tick) === 0 && this.#input.hasRequests;
     if (this.#replies.isEmpty) this.#end();
     return false;
   }
@@ -575,39 +527,31 @@ export class Session extends SessionState implements ConnectionHandler {
   #feed(chunk: Buffer | null): void {
     this.#isFeeding = true;
     try {
-      if (chunk === null) this.#resume();
-      else this.#reader.push(chunk, this.#onRequest);
+      if (chunk === null) this.#input.resume();
+      else this.#input.push(chunk);
       // A stall may have been lifted by a completion within the same call.
-      while (this.#stall === 0 && !this.#isEnding && !this.#isClosed && this.#reader.isPaused) this.#resume();
+      while (this.#stall === 0 && !this.#isEnding && !this.#isClosed && this.#input.reader.isPaused)
+        this.#input.resume();
     } catch (error) {
       this.#refuseInput(error);
     } finally {
       this.#isFeeding = false;
     }
     if (this.#isClosed) return;
-    this.#adjustReading();
+    this.#input.adjustReading(this.#stall !== 0);
     this.tellMemory();
   }
 
   /** Cheap enough for each chunk of input and each tick, not for each command. */
   tellMemory(): void {
     const held = this.#isClosed ? 0 : this.heldBytes;
-    const expected = this.#isClosed ? 0 : this.#window.expectedBytes(this.#pendingCount);
+    const expected = this.#isClosed ? 0 : this.#pending.expectedBytes;
     const [more, moreExpected] = [held - this.#toldBytes, expected - this.#toldExpectedBytes];
     if (more === 0 && moreExpected === 0) return;
     this.#toldBytes = held;
     this.#toldExpectedBytes = expected;
     this.context.clientMemory.change(more, moreExpected);
     this.allowance?.hold(this, held);
-  }
-
-  #resume(): void {
-    const parked = this.#parked;
-    if (parked !== null) {
-      this.#parked = null;
-      if (!this.#onRequest(parked)) return;
-    }
-    this.#reader.resume(this.#onRequest);
   }
 
   #refuseInput(error: unknown): void {
@@ -633,19 +577,6 @@ export class Session extends SessionState implements ConnectionHandler {
     this.endAfterReplies();
   }
 
-  /** Back-pressure towards the client: the socket is paused while more than HELD_BYTES_MAX wait unparsed. */
-  #adjustReading(): void {
-    const isWaiting = this.#stall !== 0;
-    const held = this.#reader.bufferedBytes;
-    if (!this.#isReadPaused && isWaiting && held > HELD_BYTES_MAX) {
-      this.#isReadPaused = true;
-      this.connection.pause();
-    } else if (this.#isReadPaused && (!isWaiting || held < HELD_BYTES_MAX)) {
-      this.#isReadPaused = false;
-      this.connection.resume();
-    }
-  }
-
   /** Moves the replies that are in order into the output. */
   #drain(): void {
     const output = this.#output.buffer;
@@ -658,7 +589,7 @@ export class Session extends SessionState implements ConnectionHandler {
   /** The replies to `count` data commands are in the output, and take `bytes` there. */
   #answered(count: number, bytes: number): void {
     const output = this.#output.buffer;
-    this.#window.answered(count, bytes);
+    this.#pending.window.answered(count, bytes);
     this.#tickBytes += bytes;
     if (this.#tickBytes > TICK_ANSWER_BYTES) this.#stall |= STALL.tick;
     if (output.byteLength > EARLY_FLUSH_BYTES) this.#flush();
@@ -679,7 +610,7 @@ export class Session extends SessionState implements ConnectionHandler {
   #endWithPeer(): void {
     if (this.isBlocked || this.isMonitor) this.kill();
     else if ((this.#stall & STALL.paused) !== 0) this.endAfterReplies();
-    else if (this.#stall === 0 && this.#parked === null && !this.#reader.isPaused) this.endAfterReplies();
+    else if (this.#stall === 0 && !this.#input.hasRequests) this.endAfterReplies();
   }
 
   #end(): void {
@@ -701,7 +632,7 @@ export class Session extends SessionState implements ConnectionHandler {
     this.openTransaction?.rollback();
     this.setOpenTransaction(null);
     this.#sideWorks.clear();
-    this.#parked = null;
+    this.#input.dropParked();
     this.#output.drop();
     this.transaction = null;
     this.watched = [];

@@ -1,0 +1,85 @@
+/**
+ * The input of one client: it turns bytes into requests, and keeps them while the session does not dispatch.
+ *
+ * The socket is read ahead up to HELD_BYTES_MAX meanwhile, so that the disconnect of a waiting client is noticed, and a
+ * client that writes its whole pipeline before it reads is served.
+ */
+import { assert } from '../../base/assert.ts';
+import type { Connection } from '../../base/platform.ts';
+import type { RequestReader } from '../../resp/requests.ts';
+import { HELD_BYTES_MAX } from '../limits.ts';
+
+/** Handles a request, and returns false if the next one must wait. */
+type OnRequest = (argv: readonly Buffer[]) => boolean;
+
+export class ClientInput {
+  readonly reader: RequestReader;
+  /** True while the socket is not read. */
+  isReadPaused = false;
+  readonly #connection: Pick<Connection, 'pause' | 'resume'>;
+  readonly #onRequest: OnRequest;
+  #parked: readonly Buffer[] | null = null;
+
+  constructor(connection: Pick<Connection, 'pause' | 'resume'>, reader: RequestReader, onRequest: OnRequest) {
+    this.#connection = connection;
+    this.reader = reader;
+    this.#onRequest = onRequest;
+  }
+
+  /** True if `resume` may find a request. */
+  get hasRequests(): boolean {
+    return this.#parked !== null || this.reader.isPaused;
+  }
+
+  /** True if it holds no request, nor a part of one. */
+  get isEmpty(): boolean {
+    return this.#parked === null && this.reader.bufferedBytes === 0;
+  }
+
+  /** The fields of CLIENT LIST. */
+  get sizes(): { readonly qbuf: number; readonly 'qbuf-free': number } {
+    const { reader } = this;
+    const qbuf = Math.max(reader.bufferedBytes, reader.requestBytes);
+    return { qbuf, 'qbuf-free': Math.max(0, reader.heldBytes - qbuf) };
+  }
+
+  /** Throws ProtocolError. */
+  push(chunk: Buffer): void {
+    const { reader } = this;
+    // Requests outlive this call, the chunk does not. The reader itself copies the bytes that it must keep in any case.
+    const isKept = reader.isPaused || reader.bufferedBytes > 0;
+    reader.push(isKept ? chunk : Buffer.from(chunk), this.#onRequest);
+  }
+
+  /** Continues with the requests that it has kept. Throws ProtocolError. */
+  resume(): void {
+    const parked = this.#parked;
+    if (parked !== null) {
+      this.#parked = null;
+      if (!this.#onRequest(parked)) return;
+    }
+    this.reader.resume(this.#onRequest);
+  }
+
+  /** Keeps a request, which `resume` handles first. */
+  park(argv: readonly Buffer[]): void {
+    assert(this.#parked === null, 'a session parks one request at a time');
+    this.#parked = argv;
+  }
+
+  dropParked(): void {
+    this.#parked = null;
+  }
+
+  /** Back-pressure towards the client: the socket is paused while more than HELD_BYTES_MAX wait unparsed. */
+  adjustReading(isWaiting: boolean): void {
+    const held = this.reader.bufferedBytes;
+    if (!this.isReadPaused && isWaiting && held > HELD_BYTES_MAX) {
+      this.isReadPaused = true;
+      this.#connection.pause();
+    } else if (this.isReadPaused && (!isWaiting || held < HELD_BYTES_MAX)) {
+      this.isReadPaused = false;
+      this.#connection.resume();
+    }
+  }
+}

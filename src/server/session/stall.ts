@@ -1,0 +1,17 @@
+/** Reasons for which a session does not dispatch. They are bits, because several may hold at once. */
+export const STALL = {
+  /** A command that the later ones must wait for: blocking, or a session command that has not settled. */
+  barrier: 1,
+  /** Too many commands, or bytes of them, are pending. */
+  pending: 2,
+  /** The client does not read its replies. */
+  output: 4,
+  /** CLIENT PAUSE. */
+  paused: 8,
+  /** A command whose reply depends on all earlier ones: WAIT. */
+  earlier: 16,
+  /** The session yields to other sessions until the next tick. */
+  tick: 32,
+  /** Its user has sent more commands than `user-limits` allows. */
+  rate: 64,
+} as const;
