@@ -3,9 +3,9 @@
  * `EvaluationView` is its entry point: an evaluation reads and changes keys through it, including uncommitted state.
  * Only leader/ evaluates; txn/ uses some of the exceptions and codecs.
  *
- * The view shows commands the live keys: it deletes those that have expired when they are looked up. key-reads.ts finds
- * keys, key-changes.ts makes and undoes changes, local-participants.ts handles the locks of transactions, and
- * commit-clock.ts assigns timestamps. An evaluation that throws is undone completely.
+ * key-reads.ts finds keys, live-keys.ts deletes those that have expired, key-changes.ts makes and undoes changes,
+ * local-participants.ts handles the locks of transactions, and commit-clock.ts assigns timestamps. An evaluation that
+ * throws is undone completely.
  *
  * Hot path (bench: compat/bench, GET and SET).
  */
@@ -16,7 +16,7 @@ import type { Random } from '../../base/platform.ts';
 import { slotOfId } from '../../base/subrecord-ids.ts';
 import type { Args } from '../../commands/framework/args.ts';
 import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
-import { KEY_EVENTS, type KeyEventName } from '../../commands/framework/key-events.ts';
+import type { KeyEventName } from '../../commands/framework/key-events.ts';
 import type { Publication } from '../../commands/framework/publication.ts';
 import type {
   AwaitedKey,
@@ -31,19 +31,20 @@ import type {
 import { CROSS_CLASS, fail } from '../../resp/errors.ts';
 import type { ErrorReply, Protocol, Reply } from '../../resp/reply.ts';
 import { isCollection } from '../../values/codec.ts';
-import { fieldExpiryOf, hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { fitted, LargeCollection } from '../../values/collections/large.ts';
 import type { StoredApart } from '../../values/stored-ids.ts';
 import { ALL_BYTES, type ByteRange } from '../../values/string.ts';
-import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace, type Value } from '../../values/value.ts';
+import { EPHEMERAL_DATABASE, type Namespace, type Value } from '../../values/value.ts';
 import type { PartitionState } from '../records/partition-state.ts';
 import { isAcross } from '../records/separated-keys.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
 import { CommitClock } from './commit-clock.ts';
 import type { EvaluationContext } from './evaluation-context.ts';
 import { RequestAborted, untilChanged } from './evaluation-interrupts.ts';
+import { EventFilter } from './event-filter.ts';
 import { KeyChanges } from './key-changes.ts';
 import { KeyReads } from './key-reads.ts';
+import { LiveKeys } from './live-keys.ts';
 import { Outbox } from './outbox.ts';
 import { PartitionKeyspace } from './partition-keyspace.ts';
 import type { PreparedChanges } from './prepared-changes.ts';
@@ -55,11 +56,6 @@ import { StoredKeys } from './stored-keys.ts';
 import { StoredPages } from './stored-pages.ts';
 import type { UndoMark } from './undo-log.ts';
 import { LocalParticipants } from './local-participants.ts';
-
-export interface ExpiredKey extends KeyName {
-  /** False if only some of its elements have expired. */
-  readonly isGone: boolean;
-}
 
 export class EvaluationView implements View {
   /** The clock's time, except under the global lock (partition-wide/global-lock-specs.ts). */
@@ -85,12 +81,9 @@ export class EvaluationView implements View {
   /** Counted look-ups of this evaluation that found a key, and that did not. */
   hits = 0;
   misses = 0;
-  /** Keys that this evaluation has found expired, or in which it has found expired elements. */
-  expired: ExpiredKey[] = [];
   /** The answer carries these messages (records/publications.ts). */
   readonly outbox = new Outbox();
-  /** Classes of events that this evaluation emits; 0: none. */
-  eventClasses = 0;
+  readonly events = new EventFilter(this.outbox, (namespace) => this.databaseOf(namespace));
 
   readonly random: Random;
   readonly ephemeral: View['ephemeral'];
@@ -104,6 +97,7 @@ export class EvaluationView implements View {
   readonly #pages: StoredPages;
   readonly participants: LocalParticipants;
   readonly reads: KeyReads;
+  readonly live: LiveKeys;
   readonly keyspace: PartitionKeyspace;
   readonly databases: PartitionKeyspace;
   readonly #context: EvaluationContext;
@@ -127,7 +121,8 @@ export class EvaluationView implements View {
     this.#pages = new StoredPages(context.host.reader, residents, this.changes.undoLog);
     this.participants = new LocalParticipants(context, residents, clock);
     this.reads = new KeyReads(context, { residents, namespaces, clock }, this.stored, this.participants);
-    const { reads, changes, participants } = this;
+    const { reads, changes, participants, events } = this;
+    this.live = new LiveKeys({ reads, changes, participants, events });
     this.keyspace = new PartitionKeyspace(context, {
       namespaces,
       reads,
@@ -171,7 +166,7 @@ export class EvaluationView implements View {
     this.isUnconfirmed = false;
     this.hits = 0;
     this.misses = 0;
-    if (this.expired.length !== 0) this.expired = [];
+    this.live.forgetExpired();
     this.outbox.clear();
   }
 
@@ -225,14 +220,7 @@ export class EvaluationView implements View {
   }
 
   notify(event: KeyEventName, namespace: Namespace, key: string): void {
-    if (this.eventClasses !== 0) this.#emit(event, namespace, key);
-  }
-
-  #emit(name: KeyEventName, namespace: Namespace, key: string): void {
-    const eventClass = KEY_EVENTS[name];
-    // Locks and sequences are not Redis keys.
-    if ((this.eventClasses & eventClass) === 0 || namespace >= DATABASE_COUNT) return;
-    this.outbox.addEvent({ eventClass, name, database: this.databaseOf(namespace), key });
+    this.events.emit(event, namespace, key);
   }
 
   abort(reply: ErrorReply): never {
@@ -267,7 +255,7 @@ export class EvaluationView implements View {
   // Reading keys
 
   find(namespace: Namespace, key: string, loading?: 'partial'): KeyObject | undefined {
-    const resident = this.#live(namespace, key);
+    const resident = this.live.find(namespace, key, this.nowMs);
     if (resident !== undefined) {
       if (!this.isNoTouch) this.#accessed(resident);
       if (typeof resident.value === 'object' && (loading === undefined || this.isForCoordinator))
@@ -281,11 +269,11 @@ export class EvaluationView implements View {
   }
 
   #missed(namespace: Namespace, key: string): undefined {
-    if (this.countsLookups && this.eventClasses !== 0) this.#emit('keymiss', namespace, key);
+    if (this.countsLookups) this.events.emit('keymiss', namespace, key);
   }
 
   touch(namespace: Namespace, key: string, secondsAgo = 0): boolean {
-    const resident = this.#counted(this.#live(namespace, key));
+    const resident = this.#counted(this.live.find(namespace, key, this.nowMs));
     if (resident === undefined) {
       this.#missed(namespace, key);
       return false;
@@ -301,7 +289,7 @@ export class EvaluationView implements View {
   }
 
   peek(namespace: Namespace, key: string): KeyObject | undefined {
-    return this.#counted(this.#live(namespace, key)) ?? this.#missed(namespace, key);
+    return this.#counted(this.live.find(namespace, key, this.nowMs)) ?? this.#missed(namespace, key);
   }
 
   #counted(resident: ResidentKey | undefined): (ResidentKey & KeyObject) | undefined {
@@ -314,48 +302,14 @@ export class EvaluationView implements View {
   }
 
   version(namespace: Namespace, key: string): Timestamp {
-    const resident = this.#live(namespace, key);
+    const resident = this.live.find(namespace, key, this.nowMs);
     if (resident?.value !== undefined) return this.reads.changedAt(resident);
     return Math.max(this.reads.absentSince(namespace, key), this.reads.settledTimestamp);
   }
 
-  /**
-   * True if the key has not changed since `version`. An expired key has changed, even if a transaction holds it: the
-   * caller may be that transaction, which must not wait for itself.
-   */
+  /** See LiveKeys. */
   isUnchanged(namespace: Namespace, key: string, version: Timestamp): boolean {
-    const resident = this.reads.resident(namespace, key);
-    if (resident?.value === undefined) return this.reads.absentSince(namespace, key) <= version;
-    const isOver = resident.expiresAtMs !== 0 && resident.expiresAtMs <= this.nowMs;
-    return !isOver && this.reads.changedAt(resident) === version;
-  }
-
-  /** The resident key if it exists and has not expired; otherwise undefined, or its tombstone. */
-  #live(namespace: Namespace, key: string): ResidentKey | undefined {
-    const resident = this.reads.resident(namespace, key);
-    if (resident === undefined || resident.value === undefined) return resident;
-    const { expiresAtMs, value } = resident;
-    if (expiresAtMs !== 0 && expiresAtMs <= this.nowMs) return this.#expire(resident);
-    if (typeof value === 'string' || !isCollection(value) || !hasFieldExpired(value.nextDueMs, this.nowMs))
-      return resident;
-    if (hasFieldExpired(value.lastFieldExpiryMs, this.nowMs)) return this.#expire(resident, true);
-    if (resident.lock !== null) this.participants.pass(resident.lock, true);
-    this.expired.push({ namespace, key, isGone: false });
-    this.changes.dropEnded(resident, value, this.nowMs);
-    this.notify('hexpired', namespace, key);
-    this.reads.observe(resident.changedIndex);
-    // A large collection that is not fully loaded may only now prove to be empty.
-    return value.count === 0 ? this.#expire(resident, true) : resident;
-  }
-
-  /** `isByFields`: the last of its fields has expired. */
-  #expire(resident: ResidentKey, isByFields = false): undefined {
-    const { namespace, key, lock } = resident;
-    if (lock !== null) this.participants.pass(lock, true);
-    this.expired.push({ namespace, key, isGone: true });
-    this.#delete(resident);
-    if (isByFields) this.notify('hexpired', namespace, key);
-    this.notify(isByFields ? 'del' : 'expired', namespace, key);
+    return this.live.isUnchanged(namespace, key, version, this.nowMs);
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -363,7 +317,8 @@ export class EvaluationView implements View {
 
   put(namespace: Namespace, key: string, value: Value, expiresAtMs: number, forgetsPast = false): void {
     if (expiresAtMs !== 0 && expiresAtMs <= this.nowMs) {
-      if (this.eventClasses !== 0) this.#emitNew(namespace, key, this.reads.resident(namespace, key));
+      if (this.events.classes !== 0)
+        this.events.emitNew(namespace, key, this.reads.resident(namespace, key), this.nowMs);
       this.erase(namespace, key);
     } else {
       this.store(namespace, key, value, expiresAtMs, forgetsPast);
@@ -387,34 +342,16 @@ export class EvaluationView implements View {
     this.#accessed(resident);
   }
 
-  /** A command that does not look the key up replaces one that has expired. */
-  #emitNew(namespace: Namespace, key: string, present: ResidentKey | undefined): void {
-    const isThere = present?.value !== undefined;
-    const hasExpired = isThere && present.expiresAtMs !== 0 && present.expiresAtMs <= this.nowMs;
-    if (hasExpired) this.#emit('expired', namespace, key);
-    if (hasExpired || !isThere) this.#emit('new', namespace, key);
-  }
-
   #toReplace(namespace: Namespace, key: string): ResidentKey {
     const present = this.reads.resident(namespace, key);
     this.participants.passToChange(namespace, key, present);
-    if (this.eventClasses !== 0) this.#emitNew(namespace, key, present);
+    this.events.emitNew(namespace, key, present, this.nowMs);
     return present ?? this.residents.add(namespace, key);
   }
 
   element(namespace: Namespace, key: string, name: string): string | undefined {
     const resident = this.#present(namespace, key);
-    const payload = this.#elements.get(resident, name);
-    const fieldExpiresAtMs = payload === undefined ? 0 : fieldExpiryOf(payload);
-    if (fieldExpiresAtMs === 0) return payload;
-    if (fieldExpiresAtMs > this.nowMs) {
-      this.changes.schedule(resident);
-      return payload;
-    }
-    // The end of the evaluation deletes it, now that it is in memory.
-    if (resident.lock !== null) this.participants.pass(resident.lock, true);
-    this.expired.push({ namespace, key, isGone: false });
-    return undefined;
+    return this.live.element(resident, this.#elements.get(resident, name), this.nowMs);
   }
 
   get endedUntilMs(): number {
@@ -485,17 +422,7 @@ export class EvaluationView implements View {
   }
 
   remove(namespace: Namespace, key: string): boolean {
-    const resident = this.reads.resident(namespace, key);
-    if (resident?.value === undefined) return false;
-    if (resident.lock !== null) this.participants.pass(resident.lock, true);
-    const wasLive = resident.expiresAtMs === 0 || resident.expiresAtMs > this.nowMs;
-    this.#delete(resident);
-    return wasLive;
-  }
-
-  #delete(resident: ResidentKey): void {
-    this.changes.delete(resident);
-    this.reads.observe(resident.changedIndex);
+    return this.live.remove(namespace, key, this.nowMs);
   }
 
   /** The key is absent now. If it was absent before the evaluation too, only its version changes. */

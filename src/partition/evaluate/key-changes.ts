@@ -5,9 +5,8 @@
  * fields in a reused undo record. Changes are undone from the last to the first. evaluation-view.ts decides beforehand
  * whether a key may be changed.
  *
- * The record of a collection is written once, when the batch closes, however many evaluations have changed it. While
- * versions are kept for point-in-time reads, it is written at the end of each evaluation. Each element of a large one
- * has a record too, which is written at once.
+ * unsaved-keys.ts writes the record of the key itself, and subrecord-owners.ts keeps track of elements and pages that
+ * are stored under an id. Each changed element of a large collection has a record too, which is written at once.
  *
  * Hot path (bench: compat/bench, SET).
  */
@@ -16,9 +15,8 @@ import type { Timestamp } from '../../base/ids.ts';
 import { bareId, withSlot } from '../../base/subrecord-ids.ts';
 import type { Savepoint } from '../../commands/framework/view.ts';
 import { isCollection } from '../../values/codec.ts';
-import { LargeCollection, newCollectionId, type StoredOrder } from '../../values/collections/large.ts';
-import { PackedCollection, SMALL_BYTES_MAX } from '../../values/collections/packed.ts';
-import { COLLECTIONS } from '../../values/collections/types.ts';
+import { LargeCollection, type StoredOrder } from '../../values/collections/large.ts';
+import { PackedCollection } from '../../values/collections/packed.ts';
 import { PagedString, pagesIdOf } from '../../values/string.ts';
 import { idsOf, isStoredApart, type StoredApart, withIds } from '../../values/stored-ids.ts';
 import { type Collection, DATABASE_COUNT, type Namespace, type Value } from '../../values/value.ts';
@@ -29,30 +27,17 @@ import type { CommitClock } from './commit-clock.ts';
 import type { EvaluationContext, EvaluationHost } from './evaluation-context.ts';
 import { MovedCollections } from './moved-collections.ts';
 import type { PreparedChanges } from './prepared-changes.ts';
-import {
-  deleteElementRecord,
-  deleteKeyRecords,
-  deleteRecord,
-  type ElementTarget,
-  moveMember,
-  needsId,
-  putElementRecord,
-  putKeyRecords,
-  putPageRecords,
-} from './record-writer.ts';
+import { deleteElementRecord, deleteRecord, moveMember, putElementRecord } from './record-writer.ts';
 import type { ResidentTable } from './resident.ts';
 import type { ResidentKey } from './resident-key.ts';
-import type { StagedString } from './staged-content.ts';
-import { countMove, openCounts, writeCounts } from './stored-counts.ts';
+import { countMove, openCounts } from './stored-counts.ts';
 import type { Namespaces } from './namespaces.ts';
+import { SubrecordOwners } from './subrecord-owners.ts';
 import { UndoLog, UndoMark, type UndoRecord } from './undo-log.ts';
+import { UnsavedKeys } from './unsaved-keys.ts';
 
-/** Bytes that an unsaved record takes in the batch, with a key of common length. */
-const UNSAVED_BYTES = SMALL_BYTES_MAX + 128;
 /** Number of expired elements that one look-up of a large collection deletes: a millisecond's work. */
 const EXPIRED_PER_LOOKUP = 100;
-/** The element without a name records which key owns the collection. */
-const OWNER = '';
 
 function isSameOrder(one: LargeCollection, other: LargeCollection): boolean {
   return bareId(one.storedOrder?.id ?? '') === bareId(other.storedOrder?.id ?? '');
@@ -74,11 +59,11 @@ export class KeyChanges {
   hasSwapped = false;
   /** The namespaces that were flushed, one bit for each. */
   flushedBits = 0;
-  /** Arguments of the present evaluation that are staged, and not yet the value of a key. */
-  stagedStrings: readonly StagedString[] = [];
   holds: HoldState = NO_HOLDS;
   readonly undoLog = new UndoLog();
   readonly moved = new MovedCollections();
+  readonly unsaved: UnsavedKeys;
+  readonly owners: SubrecordOwners;
   readonly #context: EvaluationContext;
   readonly #host: EvaluationHost;
   readonly #batch: Batch;
@@ -86,10 +71,6 @@ export class KeyChanges {
   readonly #namespaces: Namespaces;
   readonly #clock: CommitClock;
   #startPosition = 0;
-  /** Keys that became unsaved in this batch; some may have been saved since. */
-  readonly #unsaved: ResidentKey[] = [];
-  /** Keys that have changed in this batch, and hold a collection that may have a stored order. */
-  readonly #orderable = new Set<ResidentKey>();
   /** Number of unsaved keys before the present evaluation. */
   #startUnsaved = 0;
   #isAlone = true;
@@ -101,6 +82,8 @@ export class KeyChanges {
     this.#residents = residents;
     this.#namespaces = namespaces;
     this.#clock = clock;
+    this.unsaved = new UnsavedKeys(context, residents, namespaces);
+    this.owners = new SubrecordOwners(context, clock, this.moved);
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -108,7 +91,7 @@ export class KeyChanges {
 
   begin(): void {
     this.undoLog.count = 0;
-    this.#startUnsaved = this.#unsaved.length;
+    this.#startUnsaved = this.unsaved.keys.length;
     this.#startPosition = this.#batch.position;
     this.#isAlone = this.#batch.isEmpty;
     // `length = 0` would give back the array's memory, which the next change would allocate again.
@@ -129,40 +112,13 @@ export class KeyChanges {
 
   /** Keeps the changes. */
   commit(): void {
-    if (this.#unsaved.length !== 0 && this.#host.data.hasHistory) this.saveAll();
+    if (this.unsaved.keys.length !== 0 && this.#host.data.hasHistory) this.unsaved.saveAll();
     this.undoLog.clear();
-  }
-
-  /** Writes the records of all unsaved keys. Called outside of an evaluation, or at its end. */
-  saveAll(): void {
-    for (const resident of this.#unsaved) {
-      this.#save(resident);
-      const { value } = resident;
-      if (value instanceof LargeCollection && COLLECTIONS[value.type].hasStoredOrder) this.#orderable.add(resident);
-    }
-    this.#unsaved.length = 0;
-  }
-
-  /** Writes the counts of the stored orders that have changed. Called after `saveAll`, when the batch closes. */
-  saveCounts(): void {
-    if (this.#orderable.size === 0) return;
-    for (const resident of this.#orderable) {
-      if (!this.#residents.holds(resident)) continue;
-      const counts = writeCounts(this.#host, this.#batch, resident, resident.version);
-      if (counts?.hasLargeBlock === true) this.#context.blockSplits.start(resident);
-      this.#context.orders.review(resident);
-    }
-    this.#orderable.clear();
-  }
-
-  /** Upper bound of the bytes that `saveAll` will write. */
-  get unsavedBytes(): number {
-    return this.#unsaved.length * UNSAVED_BYTES;
   }
 
   undoAll(): void {
     this.#undoTo(0, this.#startPosition);
-    this.#unsaved.length = this.#startUnsaved;
+    this.unsaved.truncate(this.#startUnsaved);
   }
 
   savepoint(): UndoMark {
@@ -180,57 +136,39 @@ export class KeyChanges {
 
   /** `forgetsPast`: point-in-time reads find no earlier version. */
   put(resident: ResidentKey, given: Value, expiresAtMs: number, forgetsPast: boolean): void {
-    if (!this.isDecided) this.#batch.mustTakeChange(this.unsavedBytes);
-    this.#put(resident, given instanceof PagedString ? this.#placed(resident, given) : given, expiresAtMs, forgetsPast);
+    if (!this.isDecided) this.#batch.mustTakeChange(this.unsaved.bytesMax);
+    this.#put(
+      resident,
+      given instanceof PagedString ? this.owners.placed(resident, given) : given,
+      expiresAtMs,
+      forgetsPast,
+    );
   }
 
   #put(resident: ResidentKey, value: Value, expiresAtMs: number, forgetsPast: boolean): void {
-    const { value: old, version, unsaved } = resident;
+    const { value: old } = resident;
     const { timestamp } = this.#clock;
-    const undo = this.#remember(resident);
+    const undo = this.undoLog.remember(resident);
     if (old === undefined) this.#namespaces.count(resident, 1);
     this.#namespaces.countExpiring(resident, resident.expiresAtMs, expiresAtMs);
     resident.value = value;
     resident.expiresAtMs = expiresAtMs;
     resident.version = timestamp;
     resident.changedIndex = this.#batch.index;
-    if (old instanceof LargeCollection && old !== value) this.#leave(resident, old);
-    else if (old instanceof PagedString && old.id !== '' && old.id !== pagesIdOf(value)) this.#leave(resident, old);
+    if (old instanceof LargeCollection && old !== value) this.owners.leave(resident, old);
+    else if (old instanceof PagedString && old.id !== '' && old.id !== pagesIdOf(value))
+      this.owners.leave(resident, old);
     if (typeof value !== 'string' && isCollection(value)) {
-      if (value instanceof LargeCollection && old !== value) this.#storeElements(resident, value);
-      this.#defer(resident, undo);
+      if (value instanceof LargeCollection && old !== value) this.owners.storeElements(resident, value);
+      this.unsaved.defer(resident, undo);
     } else {
-      resident.unsaved = null;
-      if (value instanceof PagedString && value.id !== '' && value.id !== pagesIdOf(old)) this.#own(resident, value.id);
-      if (unsaved === null) this.#putRecords(resident, old, version, forgetsPast);
-      else this.#putRecords(resident, unsaved.value, unsaved.version, forgetsPast);
+      if (value instanceof PagedString && value.id !== '' && value.id !== pagesIdOf(old))
+        this.owners.own(resident, value.id);
+      this.unsaved.saveNow(resident, undo, forgetsPast);
     }
     this.#residents.charge(resident);
     this.schedule(resident);
     this.touched.push(resident);
-  }
-
-  /**
-   * Returns the string with the location of its pages: either they are stored already, or they go where those of the
-   * key's present value are, or they are written here under a new id.
-   */
-  #placed(resident: ResidentKey, value: PagedString): PagedString {
-    // Missing pages cannot be written anywhere else.
-    if (value.missingCount > 0) return value;
-    // Old pages that are stored under the key are deleted with the versions that they belong to.
-    if (this.#host.data.trimsVersions) return value.under('');
-    const slot = this.#host.slotOf(resident.key);
-    const found = this.stagedStrings.find((one) => one.slot === slot && one.isPagesOf(value));
-    if (found !== undefined) {
-      // An id belongs to one key: a copy within the same evaluation has pages of its own.
-      this.stagedStrings = this.stagedStrings.filter((one) => one !== found);
-      return value.under(found.id);
-    }
-    if (!needsId(value, resident.value) || !this.#host.hasFeature('idSlots'))
-      return value.under(pagesIdOf(resident.value));
-    const id = newCollectionId(this.#host.random);
-    putPageRecords(this.#batch, { slot, id, timestamp: this.#clock.timestamp }, value);
-    return value.under(id);
   }
 
   /** The key or one of its elements may expire earlier than scheduled. */
@@ -244,22 +182,15 @@ export class KeyChanges {
     const old = resident.value;
     assert(old !== undefined, 'only a key that is there can be deleted');
     const { timestamp } = this.#clock;
-    this.#remember(resident);
-    const { namespace, key, version } = resident;
-    const slot = this.#host.slotOf(key);
-    const saved = resident.unsaved ?? { value: old, version };
-    resident.unsaved = null;
-    // A key that was created and deleted within one batch was never stored.
-    if (saved.value !== undefined) {
-      deleteKeyRecords(this.#batch, { slot, namespace, key, timestamp, replaces: saved.version }, saved.value);
-    }
+    this.undoLog.remember(resident);
+    this.unsaved.delete(resident, timestamp);
     this.#namespaces.count(resident, -1);
     this.#namespaces.countExpiring(resident, resident.expiresAtMs, 0);
     resident.value = undefined;
     resident.expiresAtMs = 0;
     resident.version = timestamp;
     resident.changedIndex = this.#batch.index;
-    if (isStoredApart(old) && !isMoved) this.#leave(resident, old);
+    if (isStoredApart(old) && !isMoved) this.owners.leave(resident, old);
     this.#residents.charge(resident);
     this.touched.push(resident);
     this.#residents.tombstones.add(resident);
@@ -267,7 +198,7 @@ export class KeyChanges {
 
   /** The absent key was created and deleted within the evaluation. No record changes, but WATCH must notice it. */
   renewAbsence(resident: ResidentKey): void {
-    this.#remember(resident);
+    this.undoLog.remember(resident);
     resident.version = this.#clock.timestamp;
     // Until the version has committed, the next leader may give it to another change.
     resident.changedIndex = this.#batch.index;
@@ -277,9 +208,9 @@ export class KeyChanges {
 
   flush(namespace: Namespace | 'all'): void {
     // If these records were written later, they would hide what is set after the flush.
-    for (const resident of this.#unsaved) {
-      this.#remember(resident);
-      this.#save(resident);
+    for (const resident of this.unsaved.keys) {
+      this.undoLog.remember(resident);
+      this.unsaved.save(resident);
     }
     const { timestamp } = this.#clock;
     this.#batch.flush(namespace === 'all' ? ALL_DATABASES : namespace, timestamp);
@@ -326,7 +257,12 @@ export class KeyChanges {
     const before = collection.set(name, payload);
     undo.element = name;
     undo.payload = before;
-    const target = this.#elementTarget(resident, collection.id, collection.storedName(name), before !== undefined);
+    const target = this.owners.elementTarget(
+      resident,
+      collection.id,
+      collection.storedName(name),
+      before !== undefined,
+    );
     if (payload !== undefined) putElementRecord(this.#batch, target, payload);
     else if (before !== undefined) deleteElementRecord(this.#batch, target);
     if (collection.storedOrder !== null && counts !== null) {
@@ -372,7 +308,7 @@ export class KeyChanges {
     } else {
       copy.storedOrder = null;
       const order = original instanceof LargeCollection ? original.storedOrder : null;
-      if (order?.isComplete === true) this.#disown(resident, order.id, resident.version);
+      if (order?.isComplete === true) this.owners.disown(resident, order.id, resident.version);
     }
     resident.value = copy;
     changes.addTo(this.#batch, this.#clock.timestamp);
@@ -382,7 +318,7 @@ export class KeyChanges {
 
   /** Gives a value and its expiry to another key. Its elements or pages keep their records, and so their slot. */
   move(held: StoredApart, from: ResidentKey, to: ResidentKey): void {
-    if (!this.isDecided) this.#batch.mustTakeChange(this.unsavedBytes);
+    if (!this.isDecided) this.#batch.mustTakeChange(this.unsaved.bytesMax);
     const slot = this.#host.slotOf(from.key);
     const isSameSlot = slot === this.#host.slotOf(to.key);
     // This need not be undone: the new ids are valid for the old key too.
@@ -402,27 +338,27 @@ export class KeyChanges {
       return;
     }
     this.#change(resident);
-    this.#leave(resident, held);
-    for (const id of idsOf(withIds(held, copyOf))) this.#own(resident, id);
+    this.owners.leave(resident, held);
+    for (const id of idsOf(withIds(held, copyOf))) this.owners.own(resident, id);
     this.#context.expiries.expectStored(held.nextFieldExpiryMs);
   }
 
   /** Attaches the stored order of a collection to its key. Every member must have a record in that order. */
   keepOrder(resident: ResidentKey, collection: LargeCollection, order: StoredOrder): void {
     // The version stays: what the key holds does not change.
-    const undo = this.#remember(resident);
+    const undo = this.undoLog.remember(resident);
     resident.changedIndex = this.#batch.index;
-    this.#own(resident, order.id);
-    this.#defer(resident, undo);
+    this.owners.own(resident, order.id);
+    this.unsaved.defer(resident, undo);
     collection.storedOrder = { ...order, isComplete: true };
   }
 
   /** Gives up the stored order of a collection. Only outside of requests. */
   dropOrder(resident: ResidentKey, collection: LargeCollection, { id }: StoredOrder): void {
-    const undo = this.#remember(resident);
+    const undo = this.undoLog.remember(resident);
     resident.changedIndex = this.#batch.index;
-    this.#disown(resident, id, this.#clock.timestamp);
-    this.#defer(resident, undo);
+    this.owners.disown(resident, id, this.#clock.timestamp);
+    this.unsaved.defer(resident, undo);
     collection.storedOrder = null;
     collection.counts = null;
     collection.index = null;
@@ -440,105 +376,18 @@ export class KeyChanges {
 
   /** Something within the key's large collection changes. */
   #change(resident: ResidentKey): UndoRecord {
-    if (!this.isDecided) this.#batch.mustTakeChange(this.unsavedBytes);
+    if (!this.isDecided) this.#batch.mustTakeChange(this.unsaved.bytesMax);
     const { timestamp } = this.#clock;
-    const undo = this.#remember(resident);
+    const undo = this.undoLog.remember(resident);
     if (resident.version !== timestamp) this.touched.push(resident);
     resident.version = timestamp;
     resident.changedIndex = this.#batch.index;
-    this.#defer(resident, undo);
+    this.unsaved.defer(resident, undo);
     return undo;
-  }
-
-  /** Its elements, which were in memory only, get records, unless they were staged or come from another key. */
-  #storeElements(resident: ResidentKey, collection: LargeCollection): void {
-    if (this.moved.has(collection.id)) {
-      for (const id of idsOf(collection)) this.#own(resident, id);
-      return;
-    }
-    const isWritten = collection.id !== '';
-    collection.storedOrder = null;
-    assert(!isWritten || this.#context.staged.keeps(collection.id), 'two keys hold one collection');
-    if (!isWritten) collection.id = newCollectionId(this.#host.random);
-    const { slot, id, timestamp } = this.#own(resident, collection.id);
-    if (isWritten) return;
-    for (const [name, payload] of collection.entries()) {
-      const storedName = collection.storedName(name);
-      putElementRecord(this.#batch, { slot, id, storedName, timestamp, isReplaced: false }, payload);
-    }
-  }
-
-  /** Writes the owner record, which names the key that owns the elements or pages under an id. */
-  #own(resident: ResidentKey, id: string): ElementTarget {
-    const owner = this.#elementTarget(resident, id, OWNER, this.moved.has(id));
-    putElementRecord(this.#batch, owner, String.fromCharCode(resident.namespace) + resident.key);
-    return owner;
-  }
-
-  /** The key no longer holds the value. Its elements or pages are deleted later, incrementally (leader/sweeper.ts). */
-  #leave(resident: ResidentKey, value: StoredApart): void {
-    for (const id of idsOf(value)) this.#disown(resident, id, resident.version);
-  }
-
-  #disown(resident: ResidentKey, id: string, timestamp: Timestamp): void {
-    const target = { ...this.#elementTarget(resident, id, OWNER), timestamp };
-    deleteElementRecord(this.#batch, target);
-    const dead = { slot: target.slot, id, index: this.#batch.index };
-    this.#context.sweeper.reclaim(dead, this.#host.clock.monotonicMs());
-  }
-
-  #elementTarget({ key, version }: ResidentKey, id: string, storedName: string, isReplaced = true): ElementTarget {
-    return { slot: this.#host.slotOf(key), id, storedName, timestamp: version, isReplaced };
-  }
-
-  /** The record of the key is written later. */
-  #defer(resident: ResidentKey, { value, version }: UndoRecord): void {
-    if (resident.unsaved !== null) return;
-    resident.unsaved = { value, version };
-    this.#unsaved.push(resident);
-  }
-
-  #save(resident: ResidentKey): void {
-    const { unsaved } = resident;
-    if (unsaved === null) return;
-    resident.unsaved = null;
-    this.#putRecords(resident, unsaved.value, unsaved.version);
-  }
-
-  /** `old` and `version`: the value and the version in the record that the new one replaces. */
-  #putRecords(resident: ResidentKey, old: Value | undefined, version: Timestamp, forgetsPast = false): void {
-    const { namespace, key, value, expiresAtMs } = resident;
-    assert(value !== undefined, 'a key that is absent has no record');
-    putKeyRecords(this.#batch, {
-      slot: this.#host.slotOf(key),
-      namespace,
-      key,
-      old,
-      value,
-      expiresAtMs,
-      timestamp: resident.version,
-      // A flush may have left a record of this key that was not read since.
-      replaces: old === undefined ? this.#namespaces.flushedAt(namespace) : version,
-      isReplacedUnknown: old === undefined,
-      forgetsPast,
-    });
   }
 
   // -------------------------------------------------------------------------------------------------------------
   // Taking back
-
-  #remember(resident: ResidentKey): UndoRecord {
-    const undo = this.undoLog.add();
-    undo.resident = resident;
-    undo.value = resident.value;
-    undo.expiresAtMs = resident.expiresAtMs;
-    undo.version = resident.version;
-    undo.changedIndex = resident.changedIndex;
-    undo.unsaved = resident.unsaved;
-    undo.element = null;
-    undo.state = null;
-    return undo;
-  }
 
   #undoTo(count: number, position: number): void {
     while (this.undoLog.count > count) {

@@ -27,7 +27,7 @@ export class ResidentKey {
   /** Partition time in whole seconds: fits where milliseconds would need a boxed number. */
   accessedAtSeconds = 0;
   /**
-   * The content of its present record, if a new one is to be written when the batch closes (key-changes.ts); null: the
+   * The content of its present record, if a new one is to be written when the batch closes (unsaved-keys.ts); null: the
    * record is up to date.
    */
   unsaved: SavedKey | null = null;

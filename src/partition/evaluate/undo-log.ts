@@ -87,6 +87,20 @@ export class UndoLog {
     return created;
   }
 
+  /** Adds a record with the present state of the key, which is about to change. */
+  remember(resident: ResidentKey): UndoRecord {
+    const undo = this.add();
+    undo.resident = resident;
+    undo.value = resident.value;
+    undo.expiresAtMs = resident.expiresAtMs;
+    undo.version = resident.version;
+    undo.changedIndex = resident.changedIndex;
+    undo.unsaved = resident.unsaved;
+    undo.element = null;
+    undo.state = null;
+    return undo;
+  }
+
   /** The record of this change, counted from 0. Also valid for a change that was just undone by lowering `count`. */
   at(position: number): UndoRecord {
     return this.#records[position] as UndoRecord;

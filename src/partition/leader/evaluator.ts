@@ -21,7 +21,8 @@ import { encodeReply } from '../../resp/encode.ts';
 import { bulkBytes, type Reply } from '../../resp/reply.ts';
 import type { Batch } from '../evaluate/batch.ts';
 import { RequestAborted } from '../evaluate/evaluation-interrupts.ts';
-import type { EvaluationView, ExpiredKey } from '../evaluate/evaluation-view.ts';
+import type { EvaluationView } from '../evaluate/evaluation-view.ts';
+import type { ExpiredKey } from '../evaluate/live-keys.ts';
 import type { ReadResults } from '../evaluate/read-results.ts';
 import type { EventDemand } from '../evaluate/event-demand.ts';
 import type { Job, JobCall } from '../evaluate/job.ts';
@@ -121,7 +122,7 @@ export class Evaluator {
     waits.begin(job);
     results.begin(job);
     view.begin(tellsTime ? time.renewed() : time.now(), job?.protocol ?? 2);
-    view.eventClasses = eventDemand.classes === 0 ? 0 : eventsOf(job, eventDemand);
+    view.events.classes = eventDemand.classes === 0 ? 0 : eventsOf(job, eventDemand);
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -197,7 +198,7 @@ export class Evaluator {
   /** A short request may make long changes. Steps of transactions are checked before they are decided. */
   #mustFitOnDisk(job: Job): void {
     if (!job.mayWrite || !this.view.hasChanged) return;
-    const refusal = this.#host.disks?.refusalOfSize(this.batch.sizeBytes + this.view.changes.unsavedBytes) ?? null;
+    const refusal = this.#host.disks?.refusalOfSize(this.batch.sizeBytes + this.view.changes.unsaved.bytesMax) ?? null;
     if (refusal !== null && !job.isStep) throw new RequestAborted(refusal);
   }
 
@@ -221,7 +222,7 @@ export class Evaluator {
     if (job !== null) answers.addWrite(job, reply);
     if (this.#host.isReported) this.#noteAuthor(job);
     batch.timeMs = view.clock.nowMs;
-    if (view.expired.length !== 0) this.#host.keyspaceStats.expiredKeys += distinctKeys(view.expired);
+    if (view.live.expired.length !== 0) this.#host.keyspaceStats.expiredKeys += distinctKeys(view.live.expired);
     for (const resident of view.changes.touched) {
       scans.touched(resident);
       waits.touched(resident);
@@ -230,11 +231,12 @@ export class Evaluator {
     if (view.changes.flushedBits !== 0) waits.databasesFlushed(view.changes.flushedBits);
     view.commit();
     this.#host.wake();
-    if (batch.sizeBytes + view.changes.unsavedBytes > BATCH_BYTES_MAX) this.closeBatch();
+    if (batch.sizeBytes + view.changes.unsaved.bytesMax > BATCH_BYTES_MAX) this.closeBatch();
   }
 
   #noteAuthor(job: Job | null): void {
-    const { changes, expired } = this.view;
+    const { changes } = this.view;
+    const { expired } = this.view.live;
     // No client is the author of an expiry.
     const author = job === null || expired.length !== 0 ? 0 : authorOf(job);
     this.authors.note(this.batch.index, changes.undoLog.keys(), author);
@@ -245,8 +247,8 @@ export class Evaluator {
     if (this.open !== null) return;
     const { time, answers, scans } = this.#parts;
     time.pass();
-    this.view.changes.saveAll();
-    this.view.changes.saveCounts();
+    this.view.changes.unsaved.saveAll();
+    this.view.changes.unsaved.saveCounts();
     if (this.batch.isEmpty) return;
     this.beforeClose?.(this.batch);
     scans.batchClosed(answers.closeBatch());

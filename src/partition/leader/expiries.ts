@@ -11,7 +11,7 @@ import { decodeRecordKey, elementNameOf, elementRange, isWithin } from '../../st
 import { isCollection } from '../../values/codec.ts';
 import type { Namespace } from '../../values/value.ts';
 import { Suspend } from '../evaluate/evaluation-interrupts.ts';
-import type { EvaluationView } from '../evaluate/evaluation-view.ts';
+import type { ExpiredKey } from '../evaluate/live-keys.ts';
 import type { ResidentKey } from '../evaluate/resident-key.ts';
 import { EXPIRED_PER_CYCLE_MAX } from '../limits.ts';
 import type { Evaluator } from './evaluator.ts';
@@ -100,7 +100,7 @@ export class Expiries {
   deleteAgain(): void {
     const { view } = this.#evaluator;
     view.countsLookups = false;
-    this.#deleteEach([...view.expired]);
+    this.#deleteEach([...view.live.expired]);
   }
 
   /**
@@ -110,10 +110,10 @@ export class Expiries {
    */
   deleteSeen(): LogIndex {
     const { view } = this.#evaluator;
-    const { expired } = view;
+    const { expired } = view.live;
     const { own } = view.participants;
     if (expired.length === 0) return 0;
-    view.expired = [];
+    view.live.forgetExpired();
     this.#evaluator.beginInBackground();
     view.participants.own = own;
     this.#deleteEach(expired);
@@ -122,7 +122,7 @@ export class Expiries {
     return index;
   }
 
-  #deleteEach(expired: EvaluationView['expired']): void {
+  #deleteEach(expired: readonly ExpiredKey[]): void {
     const { view } = this.#evaluator;
     for (const { namespace, key } of expired)
       if (view.residents.get(namespace, key) !== undefined) view.peek(namespace, key);

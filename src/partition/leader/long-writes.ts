@@ -65,7 +65,7 @@ export class LongWrites implements JobHolder {
     // A node of an earlier build may have come back since the strings were staged.
     const strings =
       job === this.#admitted && this.#host.hasFeature('indirectRecords') ? this.#strings.get(job) : undefined;
-    evaluator.view.changes.stagedStrings = strings ?? NO_STRINGS;
+    evaluator.view.changes.owners.stagedStrings = strings ?? NO_STRINGS;
     if (job === this.#admitted) return true;
     if (job.argumentBytes >= LONG_WRITE_BYTES) {
       waitTable.suspend(job, LOG_FULL);
@@ -128,7 +128,7 @@ export class LongWrites implements JobHolder {
     if (this.#strings.delete(job)) staged.release(job);
     if (job !== this.#admitted) return;
     this.#admitted = null;
-    evaluator.view.changes.stagedStrings = NO_STRINGS;
+    evaluator.view.changes.owners.stagedStrings = NO_STRINGS;
     this.#uncommitted.push({ index: evaluator.lastChangeIndex, bytes: job.argumentBytes });
   }
 }

@@ -219,7 +219,7 @@ export class RequestRunner {
     const { evaluator, expiries, waitTable } = this.#parts;
     const { view } = evaluator;
     evaluator.countLookups();
-    if (view.expired.length !== 0) expiries.deleteAgain();
+    if (view.live.expired.length !== 0) expiries.deleteAgain();
     job.observedIndex = view.reads.observedIndex;
     if (view.hasChanged) {
       evaluator.keepChanges(job, answer);

@@ -1,0 +1,114 @@
+/**
+ * Hides from commands the keys and hash fields that have expired, and deletes them when they are looked up.
+ *
+ * Hot path (bench: compat/bench, GET).
+ */
+import type { Timestamp } from '../../base/ids.ts';
+import { isCollection } from '../../values/codec.ts';
+import { fieldExpiryOf, hasFieldExpired } from '../../values/collections/field-ttl.ts';
+import type { Namespace } from '../../values/value.ts';
+import type { KeyName } from '../records/transaction-parts.ts';
+import type { EventFilter } from './event-filter.ts';
+import type { KeyChanges } from './key-changes.ts';
+import type { KeyReads } from './key-reads.ts';
+import type { ResidentKey } from './resident-key.ts';
+import type { LocalParticipants } from './local-participants.ts';
+
+export interface ExpiredKey extends KeyName {
+  /** False if only some of its elements have expired. */
+  readonly isGone: boolean;
+}
+
+interface LiveKeysParts {
+  readonly reads: Pick<KeyReads, 'resident' | 'observe' | 'absentSince' | 'changedAt'>;
+  readonly changes: Pick<KeyChanges, 'delete' | 'dropEnded' | 'schedule'>;
+  readonly participants: Pick<LocalParticipants, 'pass'>;
+  readonly events: Pick<EventFilter, 'emit'>;
+}
+
+export class LiveKeys {
+  /** Keys that this evaluation has found expired, or in which it has found expired elements. */
+  expired: ExpiredKey[] = [];
+  readonly #reads: LiveKeysParts['reads'];
+  readonly #changes: LiveKeysParts['changes'];
+  readonly #participants: LiveKeysParts['participants'];
+  readonly #events: LiveKeysParts['events'];
+
+  constructor({ reads, changes, participants, events }: LiveKeysParts) {
+    this.#reads = reads;
+    this.#changes = changes;
+    this.#participants = participants;
+    this.#events = events;
+  }
+
+  forgetExpired(): void {
+    if (this.expired.length !== 0) this.expired = [];
+  }
+
+  /**
+   * True if the key has not changed since `version`. An expired key has changed, even if a transaction holds it: the
+   * caller may be that transaction, which must not wait for itself.
+   */
+  isUnchanged(namespace: Namespace, key: string, version: Timestamp, nowMs: number): boolean {
+    const resident = this.#reads.resident(namespace, key);
+    if (resident?.value === undefined) return this.#reads.absentSince(namespace, key) <= version;
+    const isOver = resident.expiresAtMs !== 0 && resident.expiresAtMs <= nowMs;
+    return !isOver && this.#reads.changedAt(resident) === version;
+  }
+
+  /** The resident key if it exists and has not expired; otherwise undefined, or its tombstone. */
+  find(namespace: Namespace, key: string, nowMs: number): ResidentKey | undefined {
+    const resident = this.#reads.resident(namespace, key);
+    if (resident === undefined || resident.value === undefined) return resident;
+    const { expiresAtMs, value } = resident;
+    if (expiresAtMs !== 0 && expiresAtMs <= nowMs) return this.#expire(resident);
+    if (typeof value === 'string' || !isCollection(value) || !hasFieldExpired(value.nextDueMs, nowMs)) return resident;
+    if (hasFieldExpired(value.lastFieldExpiryMs, nowMs)) return this.#expire(resident, true);
+    if (resident.lock !== null) this.#participants.pass(resident.lock, true);
+    this.expired.push({ namespace, key, isGone: false });
+    this.#changes.dropEnded(resident, value, nowMs);
+    this.#events.emit('hexpired', namespace, key);
+    this.#reads.observe(resident.changedIndex);
+    // A large collection that is not fully loaded may only now prove to be empty.
+    return value.count === 0 ? this.#expire(resident, true) : resident;
+  }
+
+  /** `isByFields`: the last of its fields has expired. */
+  #expire(resident: ResidentKey, isByFields = false): undefined {
+    const { namespace, key, lock } = resident;
+    if (lock !== null) this.#participants.pass(lock, true);
+    this.expired.push({ namespace, key, isGone: true });
+    this.#delete(resident);
+    if (isByFields) this.#events.emit('hexpired', namespace, key);
+    this.#events.emit(isByFields ? 'del' : 'expired', namespace, key);
+  }
+
+  /** The payload of an element of the key's large collection, or undefined if the element has expired. */
+  element(resident: ResidentKey, payload: string | undefined, nowMs: number): string | undefined {
+    const fieldExpiresAtMs = payload === undefined ? 0 : fieldExpiryOf(payload);
+    if (fieldExpiresAtMs === 0) return payload;
+    if (fieldExpiresAtMs > nowMs) {
+      this.#changes.schedule(resident);
+      return payload;
+    }
+    // The end of the evaluation deletes it, now that it is in memory.
+    if (resident.lock !== null) this.#participants.pass(resident.lock, true);
+    this.expired.push({ namespace: resident.namespace, key: resident.key, isGone: false });
+    return undefined;
+  }
+
+  /** Deletes the key. True if it was there and had not expired. */
+  remove(namespace: Namespace, key: string, nowMs: number): boolean {
+    const resident = this.#reads.resident(namespace, key);
+    if (resident?.value === undefined) return false;
+    if (resident.lock !== null) this.#participants.pass(resident.lock, true);
+    const wasLive = resident.expiresAtMs === 0 || resident.expiresAtMs > nowMs;
+    this.#delete(resident);
+    return wasLive;
+  }
+
+  #delete(resident: ResidentKey): void {
+    this.#changes.delete(resident);
+    this.#reads.observe(resident.changedIndex);
+  }
+}
