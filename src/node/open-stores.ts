@@ -7,6 +7,7 @@ import type { StartingVersion } from '../cluster/members/cluster-version.ts';
 import { newestOf, versionNumbered } from '../cluster/versions.ts';
 import type { Settings } from '../config/live.ts';
 import { INDEXES } from '../partition/records/index-table.ts';
+import { restoreIndexes } from '../partition/replica/restore-indexes.ts';
 import type { KeyValueStore } from '../storage/data/key-value-store.ts';
 import { storedFormat } from '../storage/data/recovery.ts';
 import { openDataStore } from '../storage/data/state.ts';
@@ -106,5 +107,6 @@ export async function openStores(
       hasSpace: () => space.level === 'ok',
     },
   });
+  await restoreIndexes(data, raftLog.recovered);
   return { raftLog, data };
 }

@@ -135,7 +135,7 @@ export class Replacements {
     const created = records
       .filter(({ key }) => recordKeyLength(key) === key.length)
       .map(({ key, sealed }) => ({ key, sealed, timestamp: sealedTimestamp(sealed), replaces: 0 }));
-    const indexed = this.#parts.indexes.add(batch, created);
+    const indexed = this.#parts.indexes.prepare(created);
     await this.#parts.writer.writeAsync(batch);
     indexed?.();
   }

@@ -138,6 +138,11 @@ class KeyValueDataStore implements DataStore {
     this.#groups.applyLong(group, changes, applied, done);
   }
 
+  async reindex(changes: readonly RecordChange[]): Promise<void> {
+    this.indexes.prepare(changes)?.();
+    await this.#writer.settled();
+  }
+
   iterate({ start, end }: RecordRange, { keysOnly = false, isReverse = false }: IterateOptions = {}): RecordIterator {
     this.#assertOpen();
     return new RangeIterator(this.#store.iterator({ start, end, keysOnly, isReverse }));
@@ -289,6 +294,9 @@ class KeyValueDataStore implements DataStore {
     this.#history.syncBegins();
     await this.#writer.settled();
     const deletionCount = this.#garbage.deletionCount;
+    // An index receives the entries of a batch when that is written.
+    this.indexes.save();
+    await this.#writer.settled();
     try {
       await syncWriteAhead(this.#options.disk, this.#options.directory);
     } catch (error) {

@@ -6,9 +6,9 @@
  * later one survives (checkpoint.ts). The Raft log can replay entries. So the store must know exactly which of its data
  * is complete, and replaying must be harmless.
  *
- * - One batch contains all changes of an entry: records, older versions, index entries, applied index, the
- *   partition's own state. Replaying entries over a state that already has some of their effects leads to the same
- *   state, because each change puts or deletes a whole record.
+ * - One batch contains all changes of an entry: records, older versions, applied index, the partition's own state.
+ *   Replaying entries over a state that already has some of their effects leads to the same state, because each change
+ *   puts or deletes a whole record.
  * - After a crash of the process alone, the store has everything that was written, and replay starts after the applied
  *   index. The store recognises this case by the machine's boot id, which is the same as at the last open. After a
  *   crash of the machine, replay starts after the log's checkpoint, and every group is *suspect* up to the stored
@@ -111,7 +111,7 @@ export class StoredGroups {
       addChange(batch, change);
       bytes += change.sealed?.length ?? 0;
     }
-    const indexed = indexes.add(batch, changes);
+    const indexed = indexes.prepare(changes);
     history.observe(state.timestampMax);
     this.addState(batch, { group, state, applied });
     const written = (): void => {
@@ -151,7 +151,7 @@ export class StoredGroups {
     let chunkCount = 0;
     const inBatch: RecordChange[] = [];
     const write = (written: () => void): void => {
-      const indexed = indexes.add(batch, inBatch.splice(0));
+      const indexed = indexes.prepare(inBatch.splice(0));
       writer.write(batch, () => {
         indexed?.();
         written();

@@ -108,6 +108,12 @@ export interface DataStore extends RecordSource {
   apply(group: GroupId, changes: readonly RecordChange[], applied: AppliedState, done: () => void): void;
 
   /**
+   * The indexes lose the changes since the last sync when the process ends. If `isSameBoot`, these are not applied
+   * again, so the caller passes them here, before it applies others. Earlier changes may be among them.
+   */
+  reindex(changes: readonly RecordChange[]): Promise<void>;
+
+  /**
    * As `apply`, for one entry with so many changes that they would block the thread for too long. They are read over
    * several ticks of the event loop and written in several batches, in order. `applied` is called when all have been
    * read. Until `done` is called, other readers may see a part of the changes; if the process ends before, the entry is

@@ -5,6 +5,7 @@ import * as s from '../../../src/base/schema.ts';
 import { NAME_INDEX } from '../../../src/partition/records/index-table.ts';
 import { boundsOfPrefix } from '../../../src/storage/data/indexes/bounds.ts';
 import { blockKey, EntryWriter, partKey, STORED_RUN } from '../../../src/storage/data/indexes/format.ts';
+import { pack } from '../../../src/storage/data/indexes/packing.ts';
 import { type IndexStorage, StoredIndex } from '../../../src/storage/data/indexes/stored-index.ts';
 import { decodeRecordKey, encodeRecordKey } from '../../../src/storage/data/keys.ts';
 import { sealMetadata } from '../../../src/storage/data/metadata.ts';
@@ -16,7 +17,7 @@ function entriesOf(key: Uint8Array, ...names: readonly string[]): readonly [Uint
   const entries = new EntryWriter();
   for (const name of names)
     entries.add(NAME_INDEX, { key: encodeRecordKey(5, 0, name), sealed: Buffer.of(), timestamp: 9, replaces: 0 }, 0);
-  return [key, sealMetadata(key, s.rest, entries.take())];
+  return [key, sealMetadata(key, s.rest, pack(entries.take()))];
 }
 
 const RUN_KEY = partKey('run', NAME_INDEX.id, 0);

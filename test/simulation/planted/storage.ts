@@ -157,14 +157,9 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     firstSeed: 1,
   },
   {
-    name: 'the journal of an index is not stored',
-    plant: () =>
-      method(StoredIndex.prototype, 'addPiece', (addPiece) => {
-        return function (this: StoredIndex, batch, entries) {
-          return addPiece.call(this, { ...batch, put: () => undefined }, entries);
-        };
-      }),
-    options: aimed({ ...counting, faults: ['kill'] }),
+    name: 'a checkpoint does not save the journal of an index',
+    plant: () => method(StoredIndex.prototype, 'save', () => () => undefined),
+    options: aimed({ ...counting, faults: ['kill'], checkpointIntervalMs: 200 }),
     firstSeed: 1,
   },
   {

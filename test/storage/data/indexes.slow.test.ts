@@ -9,6 +9,7 @@ import { silentLogger } from '../../../src/base/log.ts';
 import { openPlatformStore } from '../../../src/node/platform-store.ts';
 import { boundAt, boundsOfPrefix } from '../../../src/storage/data/indexes/bounds.ts';
 import { EntryWriter, INDEX_RANGE, partRange, sortKeyAt, viewOf } from '../../../src/storage/data/indexes/format.ts';
+import { pack, unpack } from '../../../src/storage/data/indexes/packing.ts';
 import { sortedOffsets } from '../../../src/storage/data/indexes/sort.ts';
 import { type IndexDefinition, type IndexEntry, NO_ENTRY } from '../../../src/storage/data/indexes/types.ts';
 import { decodeRecordKey, isWithin, slotRange } from '../../../src/storage/data/keys.ts';
@@ -103,11 +104,17 @@ class Bench {
     return new Promise((resolve) => this.data.applyLong(GROUP, long, () => applied(index), resolve));
   }
 
+  async takeCheckpoint(): Promise<void> {
+    await this.data.sync();
+    this.checkpoint = this.log.length;
+  }
+
   async crash(kind: 'process' | 'machine' | 'machine-rotation'): Promise<void> {
     if (kind === 'process') this.node.device.crash(kind);
     else this.node.crashMachine(kind);
     await this.open(OLD_FORMAT);
     const from = this.data.isSameBoot ? (this.data.recovered.get(GROUP)?.index ?? 0) : this.checkpoint;
+    await this.data.reindex(this.log.slice(this.checkpoint, from).flat());
     for (let index = from + 1; index <= this.log.length; index++) await this.applyEntry(index);
   }
 
@@ -166,7 +173,7 @@ describe('secondary indexes', () => {
           await bench.crash(random.pick(['process', 'machine', 'machine-rotation'] as const));
         } else await applying;
         if (random.chance(0.2)) await bench.time.pass(1_000);
-        if (random.chance(0.1)) await bench.data.sync().then(() => (bench.checkpoint = bench.log.length));
+        if (random.chance(0.1)) await bench.takeCheckpoint();
         if (bench.isComplete && random.chance(0.3)) bench.assertComplete(random.pick([40, 1e9]));
       }
       await bench.time.until(() => bench.isComplete);
@@ -191,18 +198,43 @@ describe('secondary indexes', () => {
     bench.assertComplete();
   });
 
-  it('by key write nothing for an overwritten record, and one value for all new ones of a batch', async () => {
+  it('by key write nothing for an overwritten record, and one value at a sync for all new ones', async () => {
     const bench = await new Bench().open();
     const { records } = bench.node.device.volume(INDEX_RANGE);
-    await bench.write(range(50));
-    await bench.write(range(50));
+    await bench.write(range(30));
+    await bench.write(range(60));
+    assert.equal(bench.node.device.volume(INDEX_RANGE).records, records);
+    await bench.takeCheckpoint();
+    await bench.write(range(60));
+    await bench.takeCheckpoint();
     assert.equal(bench.node.device.volume(INDEX_RANGE).records, records + 1);
+  });
+
+  it('write less than half as many bytes as the new records that they list', async () => {
+    const store = new Node(1).device.open();
+    const begin = store.batch.bind(store);
+    const written = { index: 0, records: 0 };
+    store.batch = () => {
+      const batch = begin();
+      const put = batch.put.bind(batch);
+      batch.put = (key, value) => {
+        written[isWithin(key, INDEX_RANGE) ? 'index' : 'records'] += key.length + value.length;
+        put(key, value);
+      };
+      return batch;
+    };
+    const indexes = { definitions: [NAMES], timers: new VirtualTime(), journalBytesMax: 256 * 1024 };
+    const bench = await new Bench().open({ store, indexes });
+    await bench.write(range(12_000).map(() => `key:${String(bench.node.random.u32()).padStart(12, '0')}`));
+    await bench.takeCheckpoint();
+    assert(written.index > 0 && written.index < written.records / 2, JSON.stringify(written));
   });
 
   it('find a prefix with a few reads, after a restart too', async () => {
     const bench = await new Bench().open();
     await bench.write(range(20_000));
     await bench.time.pass(5_000);
+    await bench.takeCheckpoint();
     await bench.crash('process');
     bench.readCount = 0;
     assert.deepEqual(bench.names('k1234'), ['k1234', ...range(10, 'k1234')]);
@@ -293,6 +325,7 @@ describe('secondary indexes', () => {
       await bench.write(range(1_000));
       await bench.time.pass(5_000);
       await bench.write(['last']);
+      await bench.takeCheckpoint();
       const { device } = bench.node;
       device.flipBit(device.keys().find((key) => isWithin(key, partRange(part, NAMES.id))) ?? Buffer.of(), 40);
       await bench.crash('process');
@@ -307,6 +340,7 @@ describe('secondary indexes', () => {
     await bench.write(['a\0'], '258');
     await bench.write(['b'], '');
     await bench.write(['b'], null);
+    await bench.takeCheckpoint();
     const { device } = bench.node;
     const stored = (): string[] =>
       device
@@ -314,10 +348,8 @@ describe('secondary indexes', () => {
         .filter((key) => isWithin(key, INDEX_RANGE))
         .map((key) => `${key.toString('hex')} ${Buffer.from(device.read(key) ?? []).toString('hex')}`);
     assert.deepEqual(stored(), [
-      '900200000000000000 e9e4b764090000000100000000000000006100ff0001000007',
-      '900200000000000001 3043f27807000000020000000000000000620001000007',
-      '900200000000000002 8cd50aa207000000030000000000000100620001000007',
-      '900201000000000000 3530bf5e10000000010000000000000000000000000102006100ff0001000007',
+      '900200000000000000 5f9ed8703b00000001090001006100ff000100000731070102620007090705030007',
+      '900201000000000000 2f3ebdc31c0000000110000100000000000102006100ff0001000007',
       '900300 7000ef824001',
       '900301 476a2d834001',
     ]);
@@ -326,9 +358,8 @@ describe('secondary indexes', () => {
     assert.deepEqual(
       stored().filter((line) => /^9001|^900000\w{12}0{8} /.test(line)),
       [
-        '90000000000000000400000000 60df289f090000000100000000000000006100ff0001000007080000000400000000000000006b3000010000' +
-          '07080000000400000000000000006b310001000007090000000400000000000000006b31300001000007',
-        '900100000000000004 84cb964a0006150004',
+        '90000000000000000100000000 916ef86a5200000001090001006100ff0001000007310801046b300007300802310007300903300007',
+        '900100000000000001 375a5b1a0006150004',
       ],
     );
   });
@@ -343,6 +374,21 @@ describe('secondary indexes', () => {
         const sorted = [...sortedOffsets(bytes)];
         const expected = sorted.toSorted((a, b) => Buffer.compare(sortKeyAt(bytes, a), sortKeyAt(bytes, b)) || a - b);
         assert.deepEqual([sorted, new Set(sorted).size], [expected, names.length]);
+      }),
+    );
+  });
+
+  it('unpack the entries that they have packed', () => {
+    const part = fc.string({ unit: fc.constantFrom('a', 'b', '\0', 'c'.repeat(120)), maxLength: 6 });
+    const timestamp = fc.oneof(fc.nat(70_000), fc.maxSafeNat());
+    const change = fc.tuple(part, timestamp, fc.boolean(), fc.constantFrom(NAMES, VALUES), fc.maxSafeNat());
+    fc.assert(
+      fc.property(fc.array(change, { maxLength: 30 }), (changes) => {
+        const writer = new EntryWriter();
+        for (const [name, at, isDeleted, index, position] of changes)
+          writer.add(index, isDeleted ? del(name, at, 0) : put(name, '', at), position);
+        const entries = writer.take();
+        assert.deepEqual(Buffer.from(unpack(pack(entries))), entries);
       }),
     );
   });
@@ -362,6 +408,7 @@ describe('secondary indexes', () => {
       await bench.write(range(4_000, 'later'), '4');
       await bench.write(range(1_000), null);
       while (!bench.isComplete) await bench.time.pass(10);
+      await bench.takeCheckpoint();
       await bench.data.close();
       await open();
       bench.assertComplete();

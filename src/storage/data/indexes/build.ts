@@ -23,13 +23,13 @@ export function isBuilt({ indexedUpTo }: StoredIndex): boolean {
 }
 
 /**
- * Advances indexes by one stage. `write` stores the entries of records. Rejects with KahunaError 'DATA_DAMAGED' if a
+ * Advances indexes by one stage. `add` adds the entries of records. Rejects with KahunaError 'DATA_DAMAGED' if a
  * record cannot be read.
  */
 export async function buildStage(
   indexes: readonly StoredIndex[],
   background: Background,
-  write: (records: readonly RecordChange[]) => Promise<void>,
+  add: (records: readonly RecordChange[]) => void,
 ): Promise<void> {
   const { store, writer } = background;
   const { end } = allRecords();
@@ -42,9 +42,7 @@ export async function buildStage(
     if (background.isClosed()) return;
     const found = await readEntries(store, { start, end }, RECORDS_PER_STEP);
     const newest = found.filter(([key]) => recordKeyLength(key) === key.length);
-    await write(
-      newest.map(([key, sealed]) => ({ key, sealed, timestamp: openRecord(key, sealed).timestamp, replaces: 0 })),
-    );
+    add(newest.map(([key, sealed]) => ({ key, sealed, timestamp: openRecord(key, sealed).timestamp, replaces: 0 })));
     const last = found.at(-1)?.[0];
     start = last === undefined || isEndOfRange(found, RECORDS_PER_STEP) ? end : Buffer.concat([last, Buffer.of(0)]);
   }

@@ -7,7 +7,7 @@
  *     0x90 0x02 index piece (u48)              a piece of the journal: unsorted entries
  *     0x90 0x03 index                          the stored key before which all records are indexed
  *
- * An entry is
+ * Blocks and pieces are packed (packing.ts). In memory, an entry is
  *
  *     length     u32, little-endian, of the sort key
  *     timestamp  u56, little-endian
@@ -82,7 +82,9 @@ export function idOfKey(key: Uint8Array): number {
 /** Bytes before the sort key. */
 export const HEAD_BYTES = 12;
 export const WORD_BYTES = 4;
-const KIND_AT = 11;
+export const TIMESTAMP_AT = 4;
+export const TIMESTAMP_BYTES = 7;
+const KIND_AT = TIMESTAMP_AT + TIMESTAMP_BYTES;
 const DELETION = 1;
 const TWO_32 = 0x1_0000_0000;
 
@@ -155,7 +157,6 @@ export function entryOfBound(bound: Uint8Array): DataView {
 }
 
 const FIRST_BYTES = 1024;
-/** A writer does not keep more memory than this when it is emptied. */
 const KEPT_BYTES_MAX = 256 * 1024;
 
 /** Collects entries. They are short, so a loop copies them faster than a native call. */
@@ -163,9 +164,20 @@ export class EntryWriter {
   #buffer: Buffer = Buffer.allocUnsafe(FIRST_BYTES);
   #view = viewOf(this.#buffer);
   #length = 0;
+  readonly #keptBytesMax: number;
+
+  /** The writer does not keep more memory than `keptBytesMax` for entries that it has given up. */
+  constructor(keptBytesMax = KEPT_BYTES_MAX) {
+    this.#keptBytesMax = keptBytesMax;
+  }
 
   get length(): number {
     return this.#length;
+  }
+
+  /** Valid until the writer changes. */
+  entriesFrom(start: number): Buffer {
+    return this.#buffer.subarray(start, this.#length);
   }
 
   /** `position` is ignored for an index by key. */
@@ -198,11 +210,21 @@ export class EntryWriter {
     view.setInt32(to + last, source.getInt32(at + last, true), true);
   }
 
+  append(entries: Uint8Array): void {
+    const start = this.#reserve(entries.length);
+    this.#buffer.set(entries, start);
+  }
+
+  /** Removes the entries before an offset. */
+  dropUpTo(offset: number): void {
+    this.append(this.take().subarray(offset));
+  }
+
   /** Empties the writer. The result is valid until the next entry is added. */
   take(): Buffer {
     const entries = this.#buffer.subarray(0, this.#length);
     this.#length = 0;
-    if (this.#buffer.length > KEPT_BYTES_MAX) this.#use(Buffer.allocUnsafe(FIRST_BYTES));
+    if (this.#buffer.length > this.#keptBytesMax) this.#use(Buffer.allocUnsafe(FIRST_BYTES));
     return entries;
   }
 

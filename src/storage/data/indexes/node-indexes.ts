@@ -1,22 +1,23 @@
 /**
- * The secondary indexes of a data store (types.ts): adds their entries to the batches of records, answers reads, and
- * runs the background work. On the hot path: `add` once per batch of records.
+ * The secondary indexes of a data store (types.ts): derives their entries from changes of records, answers reads, and
+ * runs the background work. On the hot path: `prepare` once per batch of records.
  *
  * An index holds nothing that the records do not. So a damaged one is built again, and no replica leaves service.
  */
+import { pooledCopy } from '../../../base/buffer-piece.ts';
 import { compareBytes } from '../../../base/bytes.ts';
 import { messageOf } from '../../../base/errors.ts';
 import { SLOT_COUNT } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/log.ts';
 import type { TimerHandle, Timers } from '../../../base/platform.ts';
 import { isDataDamage } from '../damage.ts';
-import { readEntries, type StoreBatch } from '../key-value-store.ts';
+import { readEntries } from '../key-value-store.ts';
 import { allRecords, slotEnd } from '../keys.ts';
 import type { RecordChange } from '../types.ts';
 import type { Background } from './background.ts';
 import { buildStage, isBuilt } from './build.ts';
 import { EntryWriter, partRange } from './format.ts';
-import { type Piece, StoredIndex } from './stored-index.ts';
+import { StoredIndex } from './stored-index.ts';
 import {
   type IndexDefinition,
   type IndexedSlots,
@@ -125,27 +126,32 @@ export class NodeIndexes implements Indexes {
     await writer.writeAsync(batch);
   }
 
-  /** Adds the entries of changes to their batch. Call the result, if there is one, when the batch is in the store. */
-  add(batch: StoreBatch, changes: readonly RecordChange[]): (() => void) | null {
+  /** Derives the entries of changes. Call the result, if there is one, when the changes are in the store. */
+  prepare(changes: readonly RecordChange[]): (() => void) | null {
     if (changes.length === 0 || this.#kept.length === 0) return null;
-    let added: [StoredIndex, Piece][] | null = null;
+    let added: [StoredIndex, Uint8Array][] | null = null;
     for (const { index, upkeep } of this.#kept) {
-      const piece = this.#addPiece(batch, index, changes);
-      if (piece !== null) (added ??= []).push([index, piece]);
+      const entries = this.#entriesOf(index, changes);
+      if (entries !== null) (added ??= []).push([index, pooledCopy(entries)]);
       // Overwriting a record makes no entry of an index by key obsolete.
-      if (piece === null && (index.definition.isByKey || index.runs.length === 0)) continue;
+      if (entries === null && (index.definition.isByKey || index.runs.length === 0)) continue;
       upkeep.changed(changes.length);
       this.#workSoon();
     }
-    const pieces = added;
-    if (pieces === null) return null;
+    const prepared = added;
+    if (prepared === null) return null;
     return () => {
-      for (const [index, piece] of pieces) index.written(piece);
+      for (const [index, entries] of prepared) index.add(entries);
     };
   }
 
-  #addPiece(batch: StoreBatch, index: StoredIndex, changes: readonly RecordChange[]): Piece | null {
-    const { definition } = index;
+  /** Begins to write the entries that are only in memory. */
+  save(): void {
+    for (const { index } of this.#kept) index.save();
+  }
+
+  /** Null if there are none. The result is valid until the next call. */
+  #entriesOf({ definition }: StoredIndex, changes: readonly RecordChange[]): Uint8Array | null {
     const entries = this.#entries;
     for (const change of changes) {
       const { key, sealed } = change;
@@ -154,7 +160,7 @@ export class NodeIndexes implements Indexes {
       const position = definition.positionOf(key, sealed ?? NO_BYTES);
       if (position !== NO_ENTRY) entries.add(definition, change, position);
     }
-    return entries.length === 0 ? null : index.addPiece(batch, entries.take());
+    return entries.length === 0 ? null : entries.take();
   }
 
   /** Ranges of records were emptied. */
@@ -234,15 +240,12 @@ export class NodeIndexes implements Indexes {
   /** Returns the pause before the next round. */
   async #build(): Promise<number> {
     const unbuilt = this.#unbuilt;
-    const { store, writer, hasSpace } = this.#background;
+    const { hasSpace } = this.#background;
     if (unbuilt.length > 0) this.#isRoundDue = true;
     if (unbuilt.length === 0 || this.#isClosed || !hasSpace()) return ROUND_MS;
     try {
-      await buildStage(unbuilt, this.#background, async (records) => {
-        const batch = store.batch();
-        const pieces = unbuilt.map((index) => ({ index, piece: this.#addPiece(batch, index, records) }));
-        await writer.writeAsync(batch);
-        for (const { index, piece } of pieces) if (piece !== null) index.written(piece);
+      await buildStage(unbuilt, this.#background, (records) => {
+        for (const index of unbuilt) index.add(this.#entriesOf(index, records) ?? NO_BYTES);
       });
     } catch (error) {
       if (!isDataDamage(error)) throw error;

@@ -11,7 +11,6 @@ import {
   compareEntries,
   entryEnd,
   entryOfBound,
-  EntryWriter,
   isDeletionAt,
   partKey,
   sortKeyAt,
@@ -21,6 +20,7 @@ import {
   viewOf,
 } from './format.ts';
 import type { EntryCursor } from './merge.ts';
+import { Packer, unpack } from './packing.ts';
 
 /** All searches begin with the same blocks, so the first keys of this many steps stay in memory if they are short. */
 const CACHED_STEPS = 8;
@@ -68,7 +68,7 @@ export class Run {
     const key = blockKey(this.name.index, this.name.id, number);
     const value = this.#store.getSync(key);
     if (value === undefined) throw new KahunaError('DATA_DAMAGED', `block ${number} of run ${this.name.id} is missing`);
-    return viewOf(openMetadata(key, s.rest, value));
+    return viewOf(unpack(openMetadata(key, s.rest, value)));
   }
 
   /** The entries from the sort key of the entry `start` on; by default, all. */
@@ -142,7 +142,7 @@ class RunCursor implements EntryCursor {
 export class RunWriter {
   readonly name: RunName;
   readonly #blockBytes: number;
-  readonly #block = new EntryWriter();
+  readonly #block = new Packer();
   readonly #stored = { firstBlock: 0, blockCount: 0, entryCount: 0, deletionCount: 0, timestampMax: 0 };
 
   constructor(name: RunName, blockBytes: number) {
@@ -159,8 +159,8 @@ export class RunWriter {
     stored.entryCount++;
     if (isDeletionAt(view, at)) stored.deletionCount++;
     stored.timestampMax = Math.max(stored.timestampMax, timestampAt(view, at));
-    this.#block.copy(view, at);
-    if (this.#block.length >= this.#blockBytes) this.#endBlock(batch);
+    this.#block.add(view, at);
+    if (this.#block.size >= this.#blockBytes) this.#endBlock(batch);
   }
 
   addAll(batch: StoreBatch, cursor: EntryCursor): void {
@@ -169,7 +169,7 @@ export class RunWriter {
 
   /** Adds the last block, but not the description. Null if there were no entries. */
   finish(batch: StoreBatch, store: KeyValueStore): Run | null {
-    if (this.#block.length > 0) this.#endBlock(batch);
+    if (this.#block.size > 0) this.#endBlock(batch);
     return this.blockCount === 0 ? null : new Run(store, this.name, this.#stored);
   }
 

@@ -17,20 +17,17 @@ const BYTE_VALUES = 256;
 
 /** The offsets of the entries in `view`, in order. Entries with equal keys keep their order. */
 export function sortedOffsets(view: DataView): Int32Array {
-  const offsets = new Int32Array(countEntries(view, view.byteLength));
-  findEntries(view, offsets);
+  const room = new Int32Array(Math.floor(view.byteLength / HEAD_BYTES));
+  const offsets = room.subarray(0, findEntries(view, view.byteLength, room));
   if (offsets.length > 1) new RadixSort(view, offsets).run();
   return offsets;
 }
 
-function countEntries(view: DataView, length: number): number {
+/** Returns their number. */
+function findEntries(view: DataView, length: number, offsets: Int32Array): number {
   let count = 0;
-  for (let at = 0; at < length; at = entryEnd(view, at)) count++;
+  for (let at = 0; at < length; at = entryEnd(view, at)) offsets[count++] = at;
   return count;
-}
-
-function findEntries(view: DataView, offsets: Int32Array): void {
-  for (let i = 0, at = 0; i < offsets.length; at = entryEnd(view, at)) offsets[i++] = at;
 }
 
 class RadixSort {

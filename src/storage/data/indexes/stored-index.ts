@@ -4,13 +4,15 @@
  * Problem. A value of the store costs several microseconds to write and to compact, however short it is. One value for
  * each entry would make a SET of a new key much more expensive, and deleted entries would slow down later reads.
  *
- * Idea. Many entries share one value. The entries of a batch are written with its records, as one unsorted piece of
- * the *journal*, which is also kept in memory. A full journal is sorted and becomes a *run* (run.ts), and runs are
- * merged in the background (upkeep.ts). A read merges the journal and all runs (merge.ts).
+ * Idea. Many entries share one value, and most are written only once. New entries join the *journal*, which is unsorted
+ * and in memory. A full journal is sorted and becomes a *run* (run.ts), and runs are merged in the background
+ * (upkeep.ts). A read merges the journal and all runs (merge.ts). The Raft log has all changes since the last sync of
+ * the store, so only a sync has to save the journal: it writes the part that is new as one *piece*.
  *
  * Invariants:
- * - An entry is in a piece or in a run at all times. One batch writes a run and deletes its pieces, so a power cut that
- *   removes that batch leaves the pieces. The log restores a piece that is removed, together with its records.
+ * - After a sync, each earlier entry is in a piece or in a run. One batch writes a run and deletes its pieces, so a
+ *   power cut that removes that batch leaves the pieces. A restart takes later entries from the log: by the replay
+ *   after a power cut, and by `DataStore.reindex` otherwise.
  * - An entry becomes visible only when its record is in the store, so an entry that looks obsolete is obsolete.
  * - The order of pieces and runs has no meaning, and an entry may be in several of them.
  */
@@ -36,22 +38,22 @@ import {
   viewOf,
 } from './format.ts';
 import { MergingCursor, SortingCursor } from './merge.ts';
+import { pack, unpack } from './packing.ts';
 import { Run, RunWriter } from './run.ts';
 import type { IndexDefinition, IndexEntry, IndexPage, IndexQuery } from './types.ts';
 
 /** One batch deletes all pieces of a journal. */
 const PIECES_MAX = 4_096;
+/** A sync that would save this share of a full journal turns it into a run instead, which is not written again. */
+const PIECE_SHARE_MAX = 1 / 4;
+/** The journal keeps its memory for the next entries, unless that exceeds its greatest size by this factor. */
+const KEPT_JOURNALS_MAX = 3;
 const BLOCKS_PER_JOURNAL = 128;
 const BLOCK_BYTES_MIN = 64;
 /** Reads go through the whole journal. After they have read this many times its greatest size, it becomes a run. */
 const JOURNAL_READS_MAX = 8;
 /** Sorting an entry costs as much as looking at this many. */
 const SORT_COST = 8;
-
-export interface Piece {
-  readonly id: number;
-  readonly entries: Uint8Array;
-}
 
 /** The bounds are entries. */
 interface Selection {
@@ -76,10 +78,11 @@ export class StoredIndex {
   /** Entries of runs that reads have visited although they were cancelled. upkeep.ts resets it. */
   cancelledCount = 0;
   readonly #storage: IndexStorage;
-  #pieces: Piece[] = [];
-  /** The number of pieces that have left the journal. */
-  #flushedCount = 0;
-  #journalBytes = 0;
+  readonly #journal: EntryWriter;
+  /** The bytes that have left the journal, and those that are stored or being stored. Both only grow. */
+  #flushedBytes = 0;
+  #savedBytes = 0;
+  readonly #pieceIds: number[] = [];
   #journalReadBytes = 0;
   #isFlushing = false;
   #nextId = 0;
@@ -87,6 +90,7 @@ export class StoredIndex {
   constructor(definition: IndexDefinition, storage: IndexStorage) {
     this.definition = definition;
     this.#storage = storage;
+    this.#journal = new EntryWriter(KEPT_JOURNALS_MAX * storage.journalBytesMax);
   }
 
   /** Rejects with KahunaError 'DATA_DAMAGED'. */
@@ -98,10 +102,10 @@ export class StoredIndex {
       runs.push(new Run(store, { index, id: this.#noteId(key) }, openMetadata(key, STORED_RUN, value)));
     this.runs = runs;
     for await (const [key, value] of entriesIn(store, partRange('piece', index))) {
-      const entries = openMetadata(key, s.rest, value);
-      this.#pieces.push({ id: this.#noteId(key), entries });
-      this.#journalBytes += entries.length;
+      this.#journal.append(unpack(openMetadata(key, s.rest, value)));
+      this.#pieceIds.push(this.#noteId(key));
     }
+    this.#savedBytes = this.#revision;
     // An interrupted merge leaves blocks without a description.
     const [last] = await readEntries(store, { ...partRange('block', index), keysOnly: true, isReverse: true }, 1);
     if (last !== undefined) this.#noteId(last[0]);
@@ -121,7 +125,12 @@ export class StoredIndex {
   }
 
   get journalBytes(): number {
-    return this.#journalBytes;
+    return this.#journal.length;
+  }
+
+  /** The bytes that the journal has ever received. */
+  get #revision(): number {
+    return this.#flushedBytes + this.#journal.length;
   }
 
   get blockBytes(): number {
@@ -137,52 +146,57 @@ export class StoredIndex {
     batch.put(key, sealMetadata(key, s.rest, indexedUpTo));
   }
 
-  /** Copies the entries into a batch. Pass the result to `written` when the batch is in the store. */
-  addPiece(batch: StoreBatch, entries: Uint8Array): Piece {
-    const id = this.#nextId++;
-    const key = partKey('piece', this.definition.id, id);
-    const sealed = sealMetadata(key, s.rest, entries);
-    batch.put(key, sealed);
-    return { id, entries: sealed.subarray(sealed.length - entries.length) };
+  /** The records of the entries are in the store. */
+  add(entries: Uint8Array): void {
+    this.#journal.append(entries);
+    if (this.#journal.length >= this.#storage.journalBytesMax) this.flush();
   }
 
-  written(piece: Piece): void {
-    this.#pieces.push(piece);
-    this.#journalBytes += piece.entries.length;
-    if (this.#journalBytes >= this.#storage.journalBytesMax || this.#pieces.length >= PIECES_MAX) this.flush();
+  /** Begins to write the entries that are only in memory. */
+  save(): void {
+    const { store, writer, journalBytesMax } = this.#storage;
+    const isLong = this.#revision - this.#savedBytes >= PIECE_SHARE_MAX * journalBytesMax;
+    if (isLong || this.#pieceIds.length >= PIECES_MAX) this.flush();
+    if (this.#savedBytes === this.#revision) return;
+    const id = this.#nextId++;
+    const key = partKey('piece', this.definition.id, id);
+    const batch = store.batch();
+    batch.put(key, sealMetadata(key, s.rest, pack(this.#journal.entriesFrom(this.#savedBytes - this.#flushedBytes))));
+    this.#savedBytes = this.#revision;
+    // Batches may overtake each other, so a piece is deleted only by a flush that begins after it is written.
+    writer.write(batch, () => this.#pieceIds.push(id));
   }
 
   /** Turns the journal into a run. */
   flush(): void {
-    if (this.#isFlushing || this.#pieces.length === 0) return;
+    const { length } = this.#journal;
+    if (this.#isFlushing || length === 0) return;
     const { store, writer, flushed } = this.#storage;
-    const pieceCount = this.#pieces.length;
-    const entries = Buffer.concat(this.#pieces.map((piece) => piece.entries));
     const batch = store.batch();
     const target = this.beginRun();
-    target.addAll(batch, sortedJournal(entries));
+    target.addAll(batch, sortedJournal(this.#journal.entriesFrom(0)));
     const run = target.finish(batch, store);
     run?.describeIn(batch);
-    for (const { id } of this.#pieces) batch.delete(partKey('piece', this.definition.id, id));
+    for (const id of this.#pieceIds.splice(0)) batch.delete(partKey('piece', this.definition.id, id));
     this.#isFlushing = true;
+    this.#savedBytes = this.#revision;
     writer.write(batch, () => {
       this.#isFlushing = false;
-      this.#pieces.splice(0, pieceCount);
-      this.#flushedCount += pieceCount;
-      this.#journalBytes -= entries.length;
+      this.#journal.dropUpTo(length);
+      this.#flushedBytes += length;
       this.#journalReadBytes = 0;
       if (run !== null) this.runs = [...this.runs, run];
       flushed();
     });
   }
 
-  /** Null if pieces after `since` have left the journal. Throws KahunaError 'DATA_DAMAGED'. */
+  /** Null if entries after `since` have left the journal. Throws KahunaError 'DATA_DAMAGED'. */
   read({ slots, deadUpTo = -1, since, visitsMax, ...bounds }: IndexQuery): IndexPage | null {
-    if (since !== undefined && since < this.#flushedCount) return null;
-    const pieces = since === undefined ? this.#pieces : this.#pieces.slice(since - this.#flushedCount);
+    if (since !== undefined && since < this.#flushedBytes) return null;
+    const unsorted = this.#journal.entriesFrom(since === undefined ? 0 : since - this.#flushedBytes);
     const [start, end] = [entryOfBound(bounds.start), entryOfBound(bounds.end)];
     const runs = since === undefined ? this.runs.filter(({ stored }) => stored.timestampMax > deadUpTo) : [];
-    const journal = sortedJournal(this.#select(pieces, { start, end, deadUpTo }));
+    const journal = sortedJournal(this.#select(unsorted, { start, end, deadUpTo }));
     const cursor = new MergingCursor([journal, ...runs.map((run) => run.cursor(start))]);
     cursor.end = end;
     cursor.visitsMax = visitsMax;
@@ -203,20 +217,17 @@ export class StoredIndex {
     if (this.#journalReadBytes >= JOURNAL_READS_MAX * this.#storage.journalBytesMax) this.flush();
     const { unvisited } = cursor;
     const next = unvisited === undefined ? null : sortKeyAt(unvisited.view, unvisited.at);
-    return { entries, next, revision: this.#flushedCount + this.#pieces.length, deletionCount };
+    return { entries, next, revision: this.#revision, deletionCount };
   }
 
-  #select(pieces: readonly Piece[], { start, end, deadUpTo }: Selection): Buffer {
+  #select(entries: Uint8Array, { start, end, deadUpTo }: Selection): Buffer {
     const found = new EntryWriter();
-    for (const { entries } of pieces) {
-      this.#journalReadBytes += entries.length;
-      const view = viewOf(entries);
-      for (let at = 0; at < entries.length; at = entryEnd(view, at)) {
-        const isWithin = compareEntries(view, at, start, 0) >= 0 && compareEntries(view, at, end, 0) < 0;
-        if (isWithin && timestampAt(view, at) > deadUpTo) found.copy(view, at);
-      }
+    const view = viewOf(entries);
+    for (let at = 0; at < entries.length; at = entryEnd(view, at)) {
+      const isWithin = compareEntries(view, at, start, 0) >= 0 && compareEntries(view, at, end, 0) < 0;
+      if (isWithin && timestampAt(view, at) > deadUpTo) found.copy(view, at);
     }
-    this.#journalReadBytes += SORT_COST * found.length;
+    this.#journalReadBytes += entries.length + SORT_COST * found.length;
     return found.take();
   }
 }

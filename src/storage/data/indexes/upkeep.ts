@@ -20,7 +20,7 @@ import { MergingCursor } from './merge.ts';
 import type { Run, RunName } from './run.ts';
 import type { StoredIndex } from './stored-index.ts';
 
-const FAN_IN = 8;
+const FAN_IN = 16;
 /** The share of deletions from which all runs are merged. */
 const DELETED_SHARE = 1 / 4;
 /** A sample is taken when the number of changed records has reached this share of the entries. */
