@@ -132,6 +132,7 @@ async function serve(request: StartRequest & { readonly kind: 'start' }): Promis
       if (isForPeople) logger.info(readyLine(settings.values, ready.server.port));
       else logger.info('ready', { port: ready.server.port });
       ready.warmUp();
+      optimizeEarly();
     });
   } catch (error) {
     refuse(error, START_EXIT_CODES.get(codeOf(error)) ?? FATAL_EXIT_CODES.configuration);
@@ -173,5 +174,4 @@ function refuse(error: unknown, code: number): never {
 
 makeGlobalsPlain();
 boundHeapGrowth();
-optimizeEarly();
 await main();
