@@ -3,7 +3,7 @@
  * leader is killed while work goes on through the others; for the libraries that do more than lock, with eight
  * partitions. Cluster clients also count keys on three masters and read from replicas, one of which is killed.
  */
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 
@@ -23,6 +23,8 @@ const OPTIONS = {
   table: { default: false, doc: 'try all of them, also frameworks, and write docs/reference/compatibility.md' },
 } as const;
 
+/** The start of the cell of a program that has failed. */
+const FAILED = 'FAILED: ';
 const PROGRAM_TIMEOUT_MS = 90_000;
 /** This text is part of every program's keys; with one partition, its leader is the leader of all of them. */
 const AIM_KEY = 'failover';
@@ -36,9 +38,13 @@ async function main(): Promise<void> {
     options.only === '' ? options.table || isForTable !== true : options.only.split(',').includes(folder),
   );
   const present = chosen.filter((client) => isPresent(client, !options['no-install']));
+  // The servers' syncs must not wait for the packages that were just installed to reach the disk.
+  spawnSync('sync');
   const cells = new Map<string, Cell[]>(chosen.map((client) => [client.folder, present.includes(client) ? [] : ['skipped']]));
+  const failures: string[] = [];
   const record = (client: Client, column: string, cell: Cell): void => {
     cells.get(client.folder)?.push(cell);
+    if (cell.startsWith(FAILED)) failures.push(`FAILED  ${client.folder}, ${column}: ${cell.slice(FAILED.length).replace(/\s+/g, ' ')}`);
     if (cell !== '') console.log(`${client.folder.padEnd(16)} ${column.padEnd(12)} ${cell}`);
   };
   if (options.target !== '') {
@@ -63,7 +69,8 @@ async function main(): Promise<void> {
   const headers = options.target === '' ? ['client', '1 node', '3 nodes', 'leader dies', '3 masters'] : ['client', 'server'];
   const rows = [...cells].map(([folder, results]) => [folder, ...results.map((cell) => cell.split(':', 1)[0] ?? '')]);
   console.log(`\n${table(headers, rows)}`);
-  process.exit([...cells.values()].flat().every((cell) => cell === '' || cell === 'skipped' || cell.startsWith('ok')) ? 0 : 1);
+  if (failures.length > 0) console.log(`\n${failures.join('\n')}`);
+  process.exit(failures.length === 0 ? 0 : 1);
 }
 
 /** Five nodes with three partitions serve cluster clients: three nodes are masters, two are replicas. */
@@ -105,9 +112,11 @@ async function killDuring(program: Program, node: KahunaNode, cluster: KahunaClu
 }
 
 async function runMasters(client: Client, cluster: KahunaCluster): Promise<Cell> {
-  const masters = await waitFor({ what: 'three masters', timeoutMs: 60_000 }, async () => {
-    const leaders = await Promise.all([0, 1, 2].map((partition) => cluster.leader(KEYS_OF_PARTITIONS[partition] ?? '')));
-    return new Set(leaders).size === 3 && !leaders.includes(null) ? leaders : null;
+  // Other leaders than the preferred ones would hand over while the program scans one master after the other.
+  const masters = cluster.nodes.slice(0, KEYS_OF_PARTITIONS.length);
+  await waitFor({ what: 'the preferred leaders', timeoutMs: 60_000 }, async () => {
+    const leaders = await Promise.all(KEYS_OF_PARTITIONS.map((key) => cluster.leader(key)));
+    return masters.every((node) => leaders.includes(node)) ? leaders : null;
   });
   const replica = cluster.nodes.find((node) => !masters.includes(node));
   if (replica === undefined) throw new Error('every node leads');
@@ -135,18 +144,18 @@ class Program {
     createInterface({ input: this.#child.stdout }).on('line', (line) => {
       const said = parseLine(line);
       if (said.event === 'ready') announceReady();
-      else cell = said.event === 'done' ? `ok: ${said.text}` : `FAILED: ${said.text}`;
+      else cell = said.event === 'done' ? `ok: ${said.text}` : `${FAILED}${said.text}`;
     });
     this.#child.stderr.on('data', (chunk: Buffer) => (errors += chunk.toString('utf8')));
     const timer = setTimeout(() => {
-      cell = `FAILED: no end after ${PROGRAM_TIMEOUT_MS} ms`;
+      cell = `${FAILED}no end after ${PROGRAM_TIMEOUT_MS} ms`;
       this.#child.kill('SIGKILL');
     }, PROGRAM_TIMEOUT_MS);
     this.#result = new Promise((resolve, reject) => {
       this.#child.once('error', reject);
       this.#child.once('close', (code) => {
         clearTimeout(timer);
-        if (cell === '' || (code !== 0 && cell.startsWith('ok'))) cell = `FAILED: code ${code}: ${errors.slice(-600)}`;
+        if (cell === '' || (code !== 0 && cell.startsWith('ok'))) cell = `${FAILED}code ${code}: ${errors.slice(-600)}`;
         resolve(cell);
       });
     });

@@ -7,21 +7,25 @@ import { join } from 'node:path';
 import { assert, run } from '../programs/setup.mjs';
 
 const BINARY = process.env.REDIS_CLI ?? 'redis-cli';
+const WAIT_MS = 20_000;
 
-/** What it prints; ends it after `endAfterMs` where it would run for ever. */
-function cli(port, args, { input = '', endAfterMs = 0 } = {}) {
+/** Returns what redis-cli prints. A mode that would run for ever is ended once its output matches `until`. */
+function cli(port, args, { input = '', until = null } = {}) {
   return new Promise((resolve, reject) => {
     // Line-buffered, or what it printed dies with it when it is interrupted.
     const child = spawn('stdbuf', ['-oL', BINARY, '-p', String(port), ...args], { stdio: ['pipe', 'pipe', 'pipe'] });
     let out = '';
     let err = '';
-    child.stdout.on('data', (chunk) => (out += chunk));
+    child.stdout.on('data', (chunk) => {
+      out += chunk;
+      if (until?.test(out)) child.kill('SIGINT');
+    });
     child.stderr.on('data', (chunk) => (err += chunk));
     child.once('error', reject);
-    const timer = endAfterMs > 0 ? setTimeout(() => child.kill('SIGINT'), endAfterMs) : undefined;
+    const timer = until === null ? undefined : setTimeout(() => child.kill('SIGINT'), WAIT_MS);
     child.once('close', (code, signal) => {
       clearTimeout(timer);
-      if (code === 0 || signal !== null || endAfterMs > 0) resolve(out + err);
+      if (code === 0 || signal !== null || until !== null) resolve(out + err);
       else reject(new Error(`redis-cli ${args.join(' ')}: code ${code}: ${out}${err}`));
     });
     child.stdin.end(input);
@@ -55,8 +59,9 @@ await run({
     assert.equal(new Set(scanned).size, 301); // stdin too
     assert.match(await cli(at(0), ['--bigkeys']), /Biggest string found '"s299"' has 300 bytes/);
     assert.match(await cli(at(1), ['--memkeys']), /Biggest string found/);
-    assert.match(await cli(at(0), ['--stat', '-i', '0.1'], { endAfterMs: 600 }), /keys +mem +clients[^]*\n30\d /);
-    assert.match(await cli(at(1), ['--latency', '-i', '1', '--raw'], { endAfterMs: 1_500 }), /\d+ \d+ [\d.]+ \d+/);
+    const [statistics, latencies] = [/keys +mem +clients[^]*\n30\d /, /\d+ \d+ [\d.]+ \d+/];
+    assert.match(await cli(at(0), ['--stat', '-i', '0.1'], { until: statistics }), statistics);
+    assert.match(await cli(at(1), ['--latency', '-i', '1', '--raw'], { until: latencies }), latencies);
     assert.match(await cli(at(0), ['-r', '3', '-i', '0', 'PING']), /PONG\nPONG\nPONG/);
     assert.match(await cli(at(0), ['INFO', 'server']), /redis_version:7\./);
     assert.match(await cli(at(0), ['COMMAND', 'DOCS', 'SET']), /string/i);

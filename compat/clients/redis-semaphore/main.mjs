@@ -15,11 +15,11 @@ await run({
     const clients = open(ports);
     await clients[0].flushall();
     const [first, second] = [clients[0], clients[1 % clients.length]];
-    const options = { lockTimeout: 600, refreshInterval: 150, acquireTimeout: 300, retryInterval: 10, onLockLost };
+    const options = { lockTimeout: 1_500, refreshInterval: 150, acquireTimeout: 300, retryInterval: 10, onLockLost };
     const [mine, yours] = [new Mutex(first, 'a', options), new Mutex(second, 'a', options)];
     await mine.acquire();
     await assert.rejects(yours.acquire(), TimeoutError);
-    await pause(900); // longer than the timeout: only its refresh keeps it
+    await pause(1_600); // longer than the timeout: only its refresh keeps it
     assert.equal(mine.isAcquired, true);
     assert.equal(await yours.tryAcquire(), false);
     await mine.release();

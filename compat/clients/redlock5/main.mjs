@@ -24,8 +24,8 @@ await run({
     await first.acquire(['locks:c'], 50);
     await pause(120);
     await (await second.acquire(['locks:c'], 30_000)).release();
-    const used = await first.using(['locks:d'], 1_000, { automaticExtensionThreshold: 700 }, async (signal) => {
-      await pause(1_500);
+    const used = await first.using(['locks:d'], 1_800, { automaticExtensionThreshold: 1_500 }, async (signal) => {
+      await pause(2_000);
       return signal.aborted ? 'aborted' : 'kept';
     });
     assert.equal(used, 'kept');
