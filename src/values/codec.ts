@@ -61,6 +61,11 @@ export function isCollection(value: Value): value is Collection {
   return value instanceof PackedCollection || value instanceof LargeCollection;
 }
 
+/** False if the value has no record of pages, whatever its size. */
+export function mayHavePages(value: Value | undefined): boolean {
+  return typeof value === 'object' && descriptorOf(value).paging !== undefined;
+}
+
 /** Number of bytes that `encodeKeyRecordInto` will write. */
 export function encodedSize(value: Value, expiresAtMs: number): number {
   const bodySize = typeof value === 'string' ? value.length : descriptorOf(value).size(value);

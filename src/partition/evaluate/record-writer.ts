@@ -19,7 +19,7 @@ import {
   writeRecordKey,
 } from '../../storage/data/keys.ts';
 import { markHistoryStart, SEAL_BYTES } from '../../storage/data/records.ts';
-import { changedPages, encodedSize, encodeKeyRecordInto, type PageChange } from '../../values/codec.ts';
+import { changedPages, encodedSize, encodeKeyRecordInto, mayHavePages, type PageChange } from '../../values/codec.ts';
 import { fieldExpiryOf, storedPayload } from '../../values/collections/field-ttl.ts';
 import { orderKeyIn } from '../../values/collections/stored-order.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
@@ -71,16 +71,17 @@ export function putKeyRecords(batch: Batch, put: KeyPut): void {
   putU64(buffer, sealAt + 4, timestamp);
   if (put.forgetsPast) markHistoryStart(buffer, sealAt);
   putU32(buffer, sealAt, crc32Between(buffer, sealAt + 4, end, crc32Between(buffer, offset, sealAt)));
-  if (typeof value !== 'string' || (put.old !== undefined && typeof put.old !== 'string')) {
+  if (mayHavePages(value) || mayHavePages(put.old)) {
     writePages(batch, put, { key: encodeRecordKey(put.slot, put.namespace, put.key), old: put.old, value });
   }
 }
 
 export function deleteKeyRecords(batch: Batch, target: KeyTarget, old: Value): void {
-  const key = encodeRecordKey(target.slot, target.namespace, target.key);
-  const { buffer, offset } = batch.delete(key.length, target.timestamp, target.replaces);
-  buffer.set(key, offset);
-  if (typeof old !== 'string') writePages(batch, target, { key, old, value: undefined });
+  const { slot, namespace, key } = target;
+  const { buffer, offset } = batch.delete(recordKeyBytes(key), target.timestamp, target.replaces);
+  writeRecordKey(buffer, offset, target);
+  if (mayHavePages(old))
+    writePages(batch, target, { key: encodeRecordKey(slot, namespace, key), old, value: undefined });
 }
 
 /** An element of a stored collection, and the change that is made to it. */
@@ -135,8 +136,10 @@ export function moveMember(
   if (to !== undefined) putElementRecord(batch, { slot, id, storedName: to, timestamp, isReplaced }, after ?? '');
 }
 
-export function deleteElementRecord(batch: Batch, { slot, id, storedName, timestamp }: ElementTarget): void {
-  deleteRecord(batch, encodeElementKey(slot, id, storedName), timestamp, timestamp - 1);
+export function deleteElementRecord(batch: Batch, target: ElementTarget): void {
+  const { id, storedName, timestamp } = target;
+  const { buffer, offset } = batch.delete(elementKeyBytes(id, storedName), timestamp, timestamp - 1);
+  writeElementKey(buffer, offset, target);
 }
 
 /** Deletes a dead record, to which no key refers, by its stored key. */

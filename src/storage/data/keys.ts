@@ -389,7 +389,7 @@ function unescape(stored: Uint8Array, start: number, end: number): string {
 
 function countZeros(key: string): number {
   let count = 0;
-  for (let at = key.indexOf('\0'); at !== -1; at = key.indexOf('\0', at + 1)) count++;
+  for (let at = 0; at < key.length; at++) if (key.charCodeAt(at) === 0) count++;
   return count;
 }
 
