@@ -36,8 +36,8 @@ export function latin1Of(bytes: BytesWithText): string {
 }
 
 /** Stores the text in bytes that never change and are read many times, so that `latin1Of` need not create it. */
-export function withText(bytes: Buffer & BytesWithText): Buffer {
-  bytes[TEXT] = latin1Slice.call(bytes, 0, bytes.length);
+export function withText(bytes: Buffer & BytesWithText, text = sliceLatin1(bytes, 0, bytes.length)): Buffer {
+  bytes[TEXT] = text;
   return bytes;
 }
 

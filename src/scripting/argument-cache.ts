@@ -1,18 +1,22 @@
 /**
- * Turns Lua strings into the arguments of commands. Hot path (bench: compat/bench, the BullMQ workloads).
+ * Turns Lua strings and numbers into the arguments of commands. Hot path (bench: compat/bench, the BullMQ workloads).
  *
  * Scripts pass the same short strings again and again: names of commands, keys, fields and options. Creating a buffer
  * for each, and then its text, costs more than most commands. So recent ones are kept together with their texts. Lua
- * interns its strings, so an address identifies the content.
+ * interns its strings, so an address identifies the content. A string may be in either entry of a pair, and a new one
+ * replaces the less recently used entry, so that ids and payloads, which come and go, rarely displace a constant.
  *
  * Invariant: the registry refers to each cached string. Otherwise Lua could collect it and reuse its address.
  */
-import { withText } from '../base/latin1.ts';
+import { withText, writeLatin1 } from '../base/latin1.ts';
 import { type Lua, REGISTRY } from './lua.ts';
+import { formatArgument } from './numbers.ts';
 import type { LuaState } from './wasm.ts';
 
 /** A power of two. Each entry may keep 8 KiB of Node.js's buffer pool alive. */
 const ENTRIES = 512;
+/** A power of two. */
+const NUMBER_ENTRIES = 64;
 const CACHED_BYTES_MAX = 128;
 const NO_BYTES = Buffer.alloc(0);
 
@@ -20,16 +24,28 @@ export class ArgumentCache {
   readonly #lua: Lua;
   readonly #addresses = new Int32Array(ENTRIES);
   readonly #arguments = new Array<Buffer>(ENTRIES).fill(NO_BYTES);
+  /** For each pair, the entry that was used last. */
+  readonly #lastUsed = Uint16Array.from({ length: ENTRIES / 2 }, (_, pair) => 2 * pair);
+  readonly #numbers = new Float64Array(NUMBER_ENTRIES).fill(Number.NaN);
+  readonly #numberArguments = new Array<Buffer>(NUMBER_ENTRIES).fill(NO_BYTES);
 
   constructor(lua: Lua) {
     this.#lua = lua;
   }
 
   /** The bytes of the string at this address, which is at `index` of the stack. They must not be changed. */
-  of(L: LuaState, index: number, string: number): Buffer {
+  ofString(L: LuaState, index: number, string: number): Buffer {
+    const pair = this.#lua.stringHash(string) & (ENTRIES / 2 - 1);
+    const last = this.#lastUsed[pair] as number;
+    if (this.#addresses[last] === string) return this.#arguments[last] as Buffer;
+    const other = last ^ 1;
+    this.#lastUsed[pair] = other;
+    return this.#addresses[other] === string ? (this.#arguments[other] as Buffer) : this.#replace(L, index, other);
+  }
+
+  #replace(L: LuaState, index: number, entry: number): Buffer {
     const lua = this.#lua;
-    const entry = lua.stringHash(string) & (ENTRIES - 1);
-    if (this.#addresses[entry] === string) return this.#arguments[entry] as Buffer;
+    const string = lua.pointerAt(lua.slot(L, index));
     const argument = lua.copy(string);
     if (argument.length > CACHED_BYTES_MAX) return argument;
     lua.api.lua_pushvalue(L, index);
@@ -37,6 +53,18 @@ export class ArgumentCache {
     lua.api.lua_rawseti(L, REGISTRY, -1 - entry);
     this.#addresses[entry] = string;
     this.#arguments[entry] = withText(argument);
+    return argument;
+  }
+
+  /** The number as text. The bytes must not be changed. */
+  ofNumber(value: number): Buffer {
+    const entry = value & (NUMBER_ENTRIES - 1);
+    if (this.#numbers[entry] === value) return this.#numberArguments[entry] as Buffer;
+    const text = formatArgument(value);
+    const argument = Buffer.allocUnsafe(text.length);
+    writeLatin1(argument, 0, text);
+    this.#numbers[entry] = value;
+    this.#numberArguments[entry] = withText(argument, text);
     return argument;
   }
 }

@@ -79,7 +79,7 @@ export class Converter {
     const lua = this.#lua;
     const { api } = lua;
     if (typeof reply === 'string') lua.pushLatin1(L, reply);
-    else if (typeof reply === 'number') api.lua_pushnumber(L, reply);
+    else if (typeof reply === 'number') lua.pushNumber(L, reply);
     else if (reply === null || reply instanceof NullArray) this.#pushNull(L, protocol);
     else if (reply instanceof Uint8Array) lua.pushBytes(L, reply);
     else if (reply instanceof Status) this.#pushField(L, 'ok', reply.text);
@@ -112,7 +112,7 @@ export class Converter {
 
   #pushNull(L: LuaState, protocol: Protocol): void {
     if (protocol === 3) this.#lua.api.lua_pushnil(L);
-    else this.#lua.api.lua_pushboolean(L, 0);
+    else this.#lua.pushBoolean(L, false);
   }
 
   /** A table with one text field. */
@@ -250,6 +250,20 @@ export class Converter {
 
   #readTable(table: number, protocol: Protocol, depth: number): Reply {
     const lua = this.#lua;
+    const typed = lua.hasFields(table) ? this.#readTyped(table, protocol, depth) : null;
+    if (typed !== null) return typed;
+    const items: Reply[] = [];
+    for (let index = 1; ; index++) {
+      const item = lua.itemOf(table, index);
+      if (item === 0 || lua.typeAt(item) === TYPE.nil) return items;
+      this.#count();
+      items.push(this.#read(item, protocol, depth));
+    }
+  }
+
+  /** The reply that a field such as `err` or `map` stands for; null if the table has no such field. */
+  #readTyped(table: number, protocol: Protocol, depth: number): Reply {
+    const lua = this.#lua;
     let field = this.#typedField(table, this.#err, TYPE.string);
     if (field !== 0) return new ErrorReply(withoutLineEnd(cString(lua.latin1(lua.pointerAt(field)))));
     field = this.#typedField(table, this.#ok, TYPE.string);
@@ -267,13 +281,7 @@ export class Converter {
     if (field !== 0) return this.#readMap(lua.tableBehind(lua.pointerAt(field)), protocol, depth);
     field = this.#typedField(table, this.#set, TYPE.table);
     if (field !== 0) return this.#readSet(lua.tableBehind(lua.pointerAt(field)), protocol, depth);
-    const items: Reply[] = [];
-    for (let index = 1; ; index++) {
-      const item = lua.itemOf(table, index);
-      if (item === 0 || lua.typeAt(item) === TYPE.nil) return items;
-      this.#count();
-      items.push(this.#read(item, protocol, depth));
-    }
+    return null;
   }
 
   #readMap(table: number, protocol: Protocol, depth: number): MapReply {

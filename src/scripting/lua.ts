@@ -2,8 +2,9 @@
  * Hot path (bench: compat/bench, EVALSHA). Reads and writes the values of Lua 5.1 in WebAssembly memory.
  *
  * Reading accesses memory directly: a call through the C API costs as much as reading ten words, and without calls
- * Lua's collector cannot run in between. Writing uses the C API, which informs the collector. The layout (lobject.h,
- * lstate.h of Lua 5.1 for 32-bit pointers) is fixed by the pinned binary and checked once by `verifyLayout`:
+ * Lua's collector cannot run in between. Writing uses the C API, which informs the collector, except for numbers and
+ * booleans on the stack. The layout (lobject.h, lstate.h of Lua 5.1 for 32-bit pointers) is fixed by the pinned binary
+ * and checked once by `verifyLayout`:
  *
  *   lua_State   8 top, 12 base, 32 stack, 52 nCcalls, 54 baseCcalls (16 bits each), 57 allowhook (8 bits),
  *               116 errfunc (offset of the error handler on the stack)
@@ -91,6 +92,11 @@ export class Lua extends LuaInstance {
   /** Number of values on the stack of the running function. */
   top(L: LuaState): number {
     return (this.#word(L + STATE_TOP) - this.#word(L + STATE_BASE)) >> 4;
+  }
+
+  /** Removes all values from the stack of the running function. */
+  clear(L: LuaState): void {
+    this.i32[(L + STATE_TOP) >> 2] = this.#word(L + STATE_BASE);
   }
 
   /** True if the thread can yield now and be resumed later: no C function has been called since it was resumed. */
@@ -204,6 +210,11 @@ export class Lua extends LuaInstance {
     return this.#word(table + TABLE_ARRAY_SIZE);
   }
 
+  /** False if the table has no entry outside of its array part. True does not prove that it has one. */
+  hasFields(table: number): boolean {
+    return this.u8[table + TABLE_LOG2_NODES] !== 0 || this.typeAt(this.#word(table + TABLE_NODES)) !== TYPE.nil;
+  }
+
   /** Address of the value under a string key (address of the interned string); 0 if there is none. */
   fieldOf(table: number, key: number): number {
     const nodes = this.#word(table + TABLE_NODES);
@@ -262,6 +273,22 @@ export class Lua extends LuaInstance {
 
   // -------------------------------------------------------------------------------------------------------------
   // Pushing
+
+  pushNumber(L: LuaState, value: number): void {
+    this.f64[this.#push(L, TYPE.number) >> 3] = value;
+  }
+
+  pushBoolean(L: LuaState, value: boolean): void {
+    this.i32[this.#push(L, TYPE.boolean) >> 2] = value ? 1 : 0;
+  }
+
+  /** Returns the address of the new value. As with the C API, the stack must have room for it. */
+  #push(L: LuaState, type: number): number {
+    const address = this.#word(L + STATE_TOP);
+    this.i32[(address + VALUE_TYPE) >> 2] = type;
+    this.i32[(L + STATE_TOP) >> 2] = address + VALUE_BYTES;
+    return address;
+  }
 
   pushLatin1(L: LuaState, text: string): void {
     const { length } = text;

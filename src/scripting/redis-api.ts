@@ -2,14 +2,12 @@
  * The table `redis` (script_lua.c luaRegisterRedisAPI, eval.c). Hot path: `call` and `pcall`.
  */
 import { assert, mustExist } from '../base/assert.ts';
-import { writeLatin1 } from '../base/latin1.ts';
 import { SCRIPT_ARGUMENT_TYPE, SCRIPT_NO_ARGUMENTS } from '../resp/errors.ts';
 import { ErrorReply, type Protocol, type Reply, ReplyError } from '../resp/reply.ts';
 import { ArgumentCache } from './argument-cache.ts';
 import type { Budget } from './budget.ts';
 import type { Converter } from './convert.ts';
 import { type Lua, TYPE } from './lua.ts';
-import { formatArgument } from './numbers.ts';
 import type { LibraryEntries } from './sandbox.ts';
 import { type EngineKind, LOG_LEVELS, type ScriptRun, SUSPENDED } from './script-run.ts';
 import { sha1Hex } from './sha1.ts';
@@ -33,7 +31,7 @@ export class RedisApi {
   readonly #lua: Lua;
   readonly #budget: Budget;
   readonly #converter: Converter;
-  readonly #strings: ArgumentCache;
+  readonly #cache: ArgumentCache;
   readonly #threads: () => Pick<ScriptThreads, 'mayLeave'>;
   #run: Calls | null = null;
   #suspended: SuspendedCall | null = null;
@@ -44,7 +42,7 @@ export class RedisApi {
     this.#lua = lua;
     this.#budget = budget;
     this.#converter = converter;
-    this.#strings = new ArgumentCache(lua);
+    this.#cache = new ArgumentCache(lua);
   }
 
   begin(run: Calls, readOnly: boolean): void {
@@ -181,14 +179,14 @@ export class RedisApi {
     for (let index = 1; index <= count; index++) {
       const address = lua.slot(L, index);
       const type = lua.typeAt(address);
-      if (type === TYPE.string) argv[index - 1] = this.#strings.of(L, index, lua.pointerAt(address));
-      else if (type === TYPE.number) argv[index - 1] = numberArgument(lua.numberAt(address));
+      if (type === TYPE.string) argv[index - 1] = this.#cache.ofString(L, index, lua.pointerAt(address));
+      else if (type === TYPE.number) argv[index - 1] = this.#cache.ofNumber(lua.numberAt(address));
       else {
-        lua.api.lua_settop(L, 0);
+        lua.clear(L);
         return SCRIPT_ARGUMENT_TYPE;
       }
     }
-    lua.api.lua_settop(L, 0);
+    lua.clear(L);
     return argv;
   }
 
@@ -287,13 +285,6 @@ export class RedisApi {
     if (this.#run === null) throw new Error('a script runs outside of a run');
     return this.#run;
   }
-}
-
-function numberArgument(value: number): Buffer {
-  const text = formatArgument(value);
-  const bytes = Buffer.allocUnsafe(text.length);
-  writeLatin1(bytes, 0, text);
-  return bytes;
 }
 
 /** True if argument 1, which is not a number, is a string that Lua can convert to one. */

@@ -4,7 +4,7 @@ import { createTestHost, ScriptClient } from './script-client.ts';
 describe('the strings of scripts', () => {
   it('reach a command unchanged after the collector has reused the memory of earlier ones', async () => {
     const client = new ScriptClient(await createTestHost());
-    // Lua hashes every other byte of such a string, so all of them compete for one entry of the cache.
+    // Lua hashes every other byte of such a string, so all of them compete for one pair of entries.
     const script = `
       for i = 1, 50 do
         local ok = (function()
@@ -13,6 +13,23 @@ describe('the strings of scripts', () => {
         end)()
         if not ok then return i end
         collectgarbage()
+      end
+      return 0`;
+    assert.equal(client.eval(script), 0);
+  });
+
+  it('reach a command unchanged when they compete for the cache, and so do numbers', async () => {
+    const client = new ScriptClient(await createTestHost());
+    // These numbers have the same low bits, and these strings the same hash.
+    const script = `
+      local values = { 1, 65, 1.5, -63, 2 ^ 32 + 1 }
+      for i = 1, 3 do values[#values + 1] = string.rep('x', 38) .. string.char(64 + i) .. 'x' end
+      for _, first in ipairs(values) do
+        for _, second in ipairs(values) do
+          for _, value in ipairs({ first, second, first, first }) do
+            if redis.call('ECHO', value) ~= tostring(value) then return tostring(value) end
+          end
+        end
       end
       return 0`;
     assert.equal(client.eval(script), 0);

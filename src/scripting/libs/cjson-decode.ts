@@ -26,14 +26,20 @@ type Token =
   | 'T_END'
   | 'T_ERROR';
 
-const PUNCTUATION: Readonly<Record<string, Token>> = {
-  '{': 'T_OBJ_BEGIN',
-  '}': 'T_OBJ_END',
-  '[': 'T_ARR_BEGIN',
-  ']': 'T_ARR_END',
-  ':': 'T_COLON',
-  ',': 'T_COMMA',
-};
+/** By character code. */
+const PUNCTUATION = new Array<Token | null>(256).fill(null);
+for (const [character, token] of [
+  ['{', 'T_OBJ_BEGIN'],
+  ['}', 'T_OBJ_END'],
+  ['[', 'T_ARR_BEGIN'],
+  [']', 'T_ARR_END'],
+  [':', 'T_COLON'],
+  [',', 'T_COMMA'],
+] as const) {
+  PUNCTUATION[character.charCodeAt(0)] = token;
+}
+const QUOTE = 0x22;
+const BACKSLASH = 0x5c;
 const ESCAPES: Readonly<Record<string, string>> = {
   '"': '"',
   '\\': '\\',
@@ -46,7 +52,6 @@ const ESCAPES: Readonly<Record<string, string>> = {
 };
 
 const HEX4 = /[0-9a-fA-F]{4}/y;
-const PLAIN_CHARACTERS = /[^"\\\0]*/y;
 /** All numbers that strtod accepts, including the sign. */
 const NUMBER =
   /[-+]?(?:0[xX](?:[0-9a-fA-F]+\.?[0-9a-fA-F]*|\.[0-9a-fA-F]+)(?:[pP][-+]?\d+)?|(?:\d+\.?\d*|\.\d+)(?:[eE][-+]?\d+)?|[iI][nN][fF](?:[iI][nN][iI][tT][yY])?|[nN][aA][nN](?:\([0-9A-Za-z_]*\))?)/y;
@@ -94,9 +99,9 @@ class Decoder {
       case 'T_STRING':
         return this.#lua.pushLatin1(this.#L, this.#string);
       case 'T_NUMBER':
-        return api.lua_pushnumber(this.#L, this.#number);
+        return this.#lua.pushNumber(this.#L, this.#number);
       case 'T_BOOLEAN':
-        return api.lua_pushboolean(this.#L, this.#number);
+        return this.#lua.pushBoolean(this.#L, this.#number === 1);
       case 'T_NULL':
         return api.lua_pushlightuserdata(this.#L, 0);
       case 'T_OBJ_BEGIN':
@@ -163,16 +168,16 @@ class Decoder {
 
   #readToken(): void {
     const text = this.#text;
-    let code = text.charCodeAt(this.#at);
-    while (code === 0x20 || code === 0x0a || code === 0x0d || code === 0x09) code = text.charCodeAt(++this.#at);
+    let code = codeAt(text, this.#at);
+    while (code === 0x20 || code === 0x0a || code === 0x0d || code === 0x09) code = codeAt(text, ++this.#at);
     this.#tokenAt = this.#at;
-    const character = text.charAt(this.#at);
-    if (character === '' || character === '\0') {
+    if (code === 0) {
       this.#token = 'T_END';
       return;
     }
-    const punctuation = PUNCTUATION[character];
-    if (punctuation !== undefined) {
+    const character = text.charAt(this.#at);
+    const punctuation = PUNCTUATION[code] ?? null;
+    if (punctuation !== null) {
       this.#token = punctuation;
       this.#at++;
     } else if (character === '"') this.#readString();
@@ -222,10 +227,9 @@ class Decoder {
     this.#at++;
     this.#string = '';
     for (;;) {
-      PLAIN_CHARACTERS.lastIndex = this.#at;
-      const plain = PLAIN_CHARACTERS.exec(text)?.[0] ?? '';
-      this.#string += plain;
-      this.#at += plain.length;
+      const end = endOfPlain(text, this.#at);
+      this.#string += text.slice(this.#at, end);
+      this.#at = end;
       const character = text.charAt(this.#at);
       if (character === '"') break;
       if (character !== '\\') {
@@ -291,8 +295,22 @@ class Decoder {
   }
 }
 
+/** NUL after the end, as in C. */
+function codeAt(text: string, at: number): number {
+  return at < text.length ? text.charCodeAt(at) : 0;
+}
+
+/** The position of the next quote, backslash or NUL. */
+function endOfPlain(text: string, start: number): number {
+  let at = start;
+  for (let code = codeAt(text, at); code !== QUOTE && code !== BACKSLASH && code !== 0; code = codeAt(text, at)) at++;
+  return at;
+}
+
 /** Converts a text that matches NUMBER, like strtod. */
 function parseNumber(text: string): number {
+  const common = Number(text);
+  if (!Number.isNaN(common)) return common;
   const isNegative = text.startsWith('-');
   const magnitude = /^[-+]/.test(text) ? text.slice(1) : text;
   let value: number;

@@ -236,12 +236,12 @@ class Unpacker {
 
   /** Pushes the next value. */
   next(L: LuaState): void {
-    const { api } = this.#lua;
-    const code = this.#lua.u8[this.#take(L, 1)] as number;
-    if (api.lua_checkstack(L, 1) === 0) this.#lua.raiseAt(L, `stack overflow (${TOO_MANY})`);
+    const lua = this.#lua;
+    const code = lua.u8[this.#take(L, 1)] as number;
+    if (lua.api.lua_checkstack(L, 1) === 0) lua.raiseAt(L, `stack overflow (${TOO_MANY})`);
     this.#budget.charge(L, 1);
-    if (code < 0x80) api.lua_pushnumber(L, code);
-    else if (code >= 0xe0) api.lua_pushnumber(L, code - 256);
+    if (code < 0x80) lua.pushNumber(L, code);
+    else if (code >= 0xe0) lua.pushNumber(L, code - 256);
     else if (code < 0x90) this.#map(L, code & 0x0f);
     else if (code < 0xa0) this.#array(L, code & 0x0f);
     else if (code < 0xc0) this.#string(L, code & 0x1f);
@@ -249,33 +249,34 @@ class Unpacker {
   }
 
   #coded(L: LuaState, code: number): void {
-    const { api, bytes: data } = this.#lua;
+    const lua = this.#lua;
+    const data = lua.bytes;
     switch (code) {
       case 0xc0:
-        return api.lua_pushnil(L);
+        return lua.api.lua_pushnil(L);
       case 0xc2:
       case 0xc3:
-        return api.lua_pushboolean(L, code & 1);
+        return lua.pushBoolean(L, code === 0xc3);
       case 0xca:
-        return api.lua_pushnumber(L, data.readFloatBE(this.#take(L, 4)));
+        return lua.pushNumber(L, data.readFloatBE(this.#take(L, 4)));
       case 0xcb:
-        return api.lua_pushnumber(L, data.readDoubleBE(this.#take(L, 8)));
+        return lua.pushNumber(L, data.readDoubleBE(this.#take(L, 8)));
       case 0xcc:
-        return api.lua_pushnumber(L, data.readUInt8(this.#take(L, 1)));
+        return lua.pushNumber(L, this.#length(L, 1));
       case 0xcd:
-        return api.lua_pushnumber(L, this.#length(L, 2));
+        return lua.pushNumber(L, this.#length(L, 2));
       case 0xce:
-        return api.lua_pushnumber(L, this.#length(L, 4));
+        return lua.pushNumber(L, this.#length(L, 4));
       case 0xd0:
-        return api.lua_pushnumber(L, data.readInt8(this.#take(L, 1)));
+        return lua.pushNumber(L, (this.#length(L, 1) << 24) >> 24);
       case 0xd1:
-        return api.lua_pushnumber(L, data.readInt16BE(this.#take(L, 2)));
+        return lua.pushNumber(L, (this.#length(L, 2) << 16) >> 16);
       case 0xd2:
-        return api.lua_pushnumber(L, data.readInt32BE(this.#take(L, 4)));
+        return lua.pushNumber(L, this.#length(L, 4) | 0);
       case 0xcf:
       case 0xd3:
         // Both are pushed as signed integers.
-        return api.lua_pushnumber(L, data.readInt32BE(this.#take(L, 4)) * TWO_32 + this.#length(L, 4));
+        return lua.pushNumber(L, (this.#length(L, 4) | 0) * TWO_32 + this.#length(L, 4));
       case 0xd9:
         return this.#string(L, this.#length(L, 1));
       case 0xda:
@@ -329,7 +330,11 @@ class Unpacker {
 
   /** An unsigned big-endian number. */
   #length(L: LuaState, size: number): number {
-    return this.#lua.bytes.readUIntBE(this.#take(L, size), size);
+    const start = this.#take(L, size);
+    const { u8 } = this.#lua;
+    let value = 0;
+    for (let at = start; at < start + size; at++) value = value * 256 + (u8[at] as number);
+    return value;
   }
 
   /** Skips the next `count` bytes and returns their address. */
