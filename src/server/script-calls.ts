@@ -3,6 +3,7 @@
  * that is evaluated again from its start counts once. Hot path: `ended` runs once per command that a script calls.
  */
 import type { Clock } from '../base/platform.ts';
+import type { CommandCounter } from '../commands/scripts/script-lookup.ts';
 import type { ScriptCallCounter } from '../commands/scripts/script-runner.ts';
 import type { CommandTable } from './command-table.ts';
 import { MONITOR_SCRIPT_BYTES_MAX } from './limits.ts';
@@ -16,11 +17,34 @@ interface Target {
 }
 
 /** The calls of one command in the present run. */
-interface Counter {
+class Counter implements CommandCounter {
   readonly name: string;
-  readonly ofRun: CommandStats;
+  readonly ofRun = new CommandStats();
   /** The command's statistics in the table; undefined until they are first needed. */
   total: CommandStats | undefined;
+  readonly #clock: Clock;
+  readonly #called: Counter[];
+
+  /** The counter adds itself to `called` at the first call of each run. */
+  constructor(name: string, clock: Clock, called: Counter[]) {
+    this.name = name;
+    this.#clock = clock;
+    this.#called = called;
+  }
+
+  ended(startedMs: number, isFailed: boolean): void {
+    this.#stats().recordCall((this.#clock.monotonicMs() - startedMs) * 1_000, isFailed);
+  }
+
+  refused(): void {
+    this.#stats().rejected++;
+  }
+
+  #stats(): CommandStats {
+    const { ofRun } = this;
+    if (ofRun.calls + ofRun.rejected === 0) this.#called.push(this);
+    return ofRun;
+  }
 }
 
 export class ScriptCalls implements ScriptCallCounter {
@@ -63,8 +87,10 @@ export class ScriptCalls implements ScriptCallCounter {
     return this.#clock.monotonicMs();
   }
 
-  ended(name: string, startedMs: number, isFailed: boolean): void {
-    this.#of(name).recordCall((this.#clock.monotonicMs() - startedMs) * 1_000, isFailed);
+  counterOf(name: string): CommandCounter {
+    const counter = this.#counters.get(name) ?? new Counter(name, this.#clock, this.#called);
+    this.#counters.set(name, counter);
+    return counter;
   }
 
   get isWatched(): boolean {
@@ -80,10 +106,6 @@ export class ScriptCalls implements ScriptCallCounter {
     const line = monitorLine({ source: `${database} lua`, wallMs: this.#clock.wallMs() }, entry, argv);
     this.#lines.push(line);
     this.#lineBytes += line.length;
-  }
-
-  refused(name: string): void {
-    this.#of(name).rejected++;
   }
 
   endRun(isKept: boolean): void {
@@ -109,16 +131,5 @@ export class ScriptCalls implements ScriptCallCounter {
     this.#lines = [];
     this.#lineBytes = 0;
     this.#linesLeftOut = 0;
-  }
-
-  #of(name: string): CommandStats {
-    let counter = this.#counters.get(name);
-    if (counter === undefined) {
-      counter = { name, ofRun: new CommandStats(), total: undefined };
-      this.#counters.set(name, counter);
-    }
-    const { ofRun } = counter;
-    if (ofRun.calls + ofRun.rejected === 0) this.#called.push(counter);
-    return ofRun;
   }
 }

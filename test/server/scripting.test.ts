@@ -127,6 +127,7 @@ describe('scripts at the entry node', () => {
     const lookup = new CommandLookup(
       (name) => dataCommandsByName.get(name),
       (name) => inScripts.find(name),
+      () => null,
     );
     const unknown = sessionCommands
       .map(({ name }) => name)

@@ -16,8 +16,18 @@ export interface NodeCommand {
   readonly run: (view: View, argv: readonly Buffer[]) => Reply;
 }
 
+/** Counts the calls of one command by scripts. */
+export interface CommandCounter {
+  /** `startedMs`: monotonic ms. */
+  ended(startedMs: number, isFailed: boolean): void;
+  /** The call was refused: a wrong number of arguments, or a command that this script must not use. */
+  refused(): void;
+}
+
 export interface ScriptEntry extends Arity {
   readonly name: string;
+  /** Null if calls are not counted. */
+  readonly counter: CommandCounter | null;
   /** Both are null for commands that scripts.ts handles itself, and for forbidden ones. */
   readonly spec: DataCommand | null;
   readonly node: NodeCommand | null;
@@ -122,6 +132,7 @@ const SPELLINGS_MAX = 2_000;
 export class CommandLookup {
   readonly #commandOf: (name: string) => DataCommand | undefined;
   readonly #nodeCommandOf: (name: string) => NodeCommand | undefined;
+  readonly #counterOf: (name: string) => CommandCounter | null;
   readonly #bySpelling = new Map<string, ScriptEntry>();
   /** Entries by full upper-case name. */
   readonly #byName = new Map<string, ScriptEntry>();
@@ -129,7 +140,9 @@ export class CommandLookup {
   constructor(
     commandOf: (name: string) => DataCommand | undefined,
     nodeCommandOf: (name: string) => NodeCommand | undefined,
+    counterOf: (name: string) => CommandCounter | null,
   ) {
+    this.#counterOf = counterOf;
     this.#commandOf = commandOf;
     this.#nodeCommandOf = nodeCommandOf;
   }
@@ -150,12 +163,14 @@ export class CommandLookup {
   #named(name: string): ScriptEntry | undefined {
     const known = this.#byName.get(name);
     if (known !== undefined) return known;
-    const entry = this.#entryOf(name);
-    if (entry !== undefined) this.#byName.set(name, entry);
+    const rules = this.#rulesOf(name);
+    if (rules === undefined) return undefined;
+    const entry = { counter: this.#counterOf(name), ...rules };
+    this.#byName.set(name, entry);
     return entry;
   }
 
-  #entryOf(name: string): ScriptEntry | undefined {
+  #rulesOf(name: string): Omit<ScriptEntry, 'counter'> | undefined {
     const spec = this.#commandOf(name);
     if (spec !== undefined) {
       const { arity, hasExtraWords, subcommands, flags } = spec;

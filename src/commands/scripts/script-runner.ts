@@ -48,7 +48,7 @@ import { mustHaveHeadroom, mustHaveHeadroomToGoOn } from '../framework/capacity.
 import { isOfOtherClass } from '../framework/ephemeral.ts';
 import { keyNamesIfValid } from '../framework/key-indices.ts';
 import type { ScriptCaller } from '../framework/script-caller.ts';
-import { CommandLookup, type NodeCommand, type ScriptEntry } from './script-lookup.ts';
+import { type CommandCounter, CommandLookup, type NodeCommand, type ScriptEntry } from './script-lookup.ts';
 import { type Steps, Unfinished } from '../framework/steps.ts';
 import { NotResident, type RunningScript, type ScriptKind, type View } from '../framework/view.ts';
 
@@ -56,13 +56,11 @@ import { NotResident, type RunningScript, type ScriptKind, type View } from '../
 export interface ScriptCallCounter {
   /** Monotonic ms. */
   nowMs(): number;
-  ended(name: string, startedMs: number, isFailed: boolean): void;
+  counterOf(name: string): CommandCounter;
   /** True while a client of MONITOR receives each call. */
   readonly isWatched: boolean;
   /** The buffers belong to the script: they are valid during the call only. */
   watched(name: string, argv: readonly Buffer[], database: number): void;
-  /** The call was refused: a wrong number of arguments, or a command that this script must not use. */
-  refused(name: string): void;
   /** The run is over; if it is not kept, the script is evaluated again from its start. */
   endRun(isKept: boolean): void;
 }
@@ -104,7 +102,11 @@ export class ScriptRunners {
 
   constructor(options: ScriptRunnerOptions) {
     this.#options = options;
-    this.#entries = new CommandLookup(options.commandOf, options.nodeCommandOf ?? (() => undefined));
+    this.#entries = new CommandLookup(
+      options.commandOf,
+      options.nodeCommandOf ?? (() => undefined),
+      (name) => options.calls?.counterOf(name) ?? null,
+    );
   }
 
   run(view: View, database: Namespace, script: Script): Reply {
@@ -291,7 +293,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     const { calls } = this.#options;
     const refusal = refusalOf(entry, argv, mode, this.#caller);
     if (refusal !== null) {
-      calls?.refused(entry.name);
+      entry.counter?.refused();
       return refusal;
     }
     if (calls === undefined) return this.#callOrSuspend(entry, argv, mode, maySuspend);
@@ -303,7 +305,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
       return reply;
     } finally {
       if (reply !== SUSPENDED) {
-        calls.ended(entry.name, startedMs, reply === undefined || reply instanceof ErrorReply);
+        entry.counter?.ended(startedMs, reply === undefined || reply instanceof ErrorReply);
         if (calls.isWatched) calls.watched(entry.name, argv, entry.name === 'SELECT' ? this.#database : database);
       }
     }
@@ -380,16 +382,17 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
 
   /** A command that replies with an error has changed nothing. */
   #callWrite(spec: DataCommand, argv: Buffer[]): Reply {
-    if (this.#hasWritten) mustHaveHeadroomToGoOn(this.#view(), spec);
-    else mustHaveHeadroom(this.#view(), spec);
+    const view = this.#view();
+    if (this.#hasWritten) mustHaveHeadroomToGoOn(view, spec);
+    else mustHaveHeadroom(view, spec);
     this.#hasWritten = true;
-    const savepoint = this.#view().savepoint();
+    const savepoint = view.savepoint();
     try {
-      const reply = this.#view().run(spec, this.#args.reset(argv, this.#view().namespaceOf(this.#database)));
-      if (reply instanceof ErrorReply) this.#view().rollback(savepoint);
+      const reply = view.run(spec, this.#args.reset(argv, view.namespaceOf(this.#database)));
+      if (reply instanceof ErrorReply) view.rollback(savepoint);
       return reply;
     } catch (error) {
-      if (error instanceof ReplyError) this.#view().rollback(savepoint);
+      if (error instanceof ReplyError) view.rollback(savepoint);
       throw error;
     }
   }
