@@ -45,6 +45,7 @@ export function sortedScore(payload: string): string {
 // Numbers from clients, as C's strtod reads them
 
 const SMALL_INTEGER = /^-?\d{1,15}$/;
+const DIGITS = /^\d+$/;
 const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
 const HEXADECIMAL = /^([+-]?)0x(?:([\da-f]+)(?:\.([\da-f]*))?|\.([\da-f]+))(?:p([+-]?\d+))?$/i;
 const INFINITE = /^[+-]?inf(?:inity)?$/i;
@@ -65,6 +66,7 @@ export function parseScore(text: string): number | undefined {
  * small, ends at a zero byte, and is 0 if it is empty.
  */
 export function parseScoreBound(text: string): number | undefined {
+  if (DIGITS.test(text)) return Number(text);
   const end = text.indexOf('\0');
   const whole = end === -1 ? text : text.slice(0, end);
   return whole === '' ? 0 : parseDouble(whole.replace(/^[ \t-\r]+/, ''));

@@ -61,13 +61,14 @@ interface Matches {
   readonly positions: readonly number[];
 }
 
+/** The state that was read or written last, and its `Shape`. The next command often uses the same list. */
+let known: { readonly state: string; readonly shape: Shape } | null = null;
+
 export class List {
   readonly #elements: Elements;
   readonly #limit: ListpackLimit;
   /** More is being pushed than Redis keeps in one listpack. */
   #isLong = false;
-  /** The state that was read or written last, and its decoded `Shape`, which a push asks for three times. */
-  #known: { readonly state: string; readonly shape: Shape } | null = null;
 
   constructor(elements: Elements) {
     this.#elements = elements;
@@ -276,8 +277,8 @@ export class List {
 
   #shape(): Shape {
     const { state } = this.#elements;
-    if (this.#known?.state !== state) this.#known = { state, shape: decodeShape(state) };
-    return this.#known.shape;
+    if (known?.state !== state) known = { state, shape: decodeShape(state) };
+    return known.shape;
   }
 
   /** True if the elements stand on the grid, without a gap. */
@@ -294,8 +295,8 @@ export class List {
         ? wasQuicklist || this.#exceeds(packedBytes, 1)
         : wasQuicklist && this.#exceeds(packedBytes, 1 / 2);
     const shape = { first, last, strayCount, packedBytes, isQuicklist };
-    this.#known = { state: encodeShape(shape), shape };
-    this.#elements.setState(this.#known.state);
+    known = { state: encodeShape(shape), shape };
+    this.#elements.setState(known.state);
   }
 
   #exceeds(packedBytes: number, share: number): boolean {

@@ -86,11 +86,11 @@ export function scoresBetween(min: ScoreLimit, max: ScoreLimit): Range {
       tree.countWhile((score) => (min.isOpen ? score <= min.score : score < min.score)),
       tree.countWhile((score) => (max.isOpen ? score < max.score : score <= max.score)),
     );
-  const bounds = {
+  const bounds = (): NameRange => ({
     from: orderKeyOf('', scorePayload(min.score)) + (min.isOpen ? NAMES_END : ''),
     to: orderKeyOf('', scorePayload(max.score)) + (max.isOpen ? '' : NAMES_END),
-  };
-  return { ranks, ...storedRange(() => bounds) };
+  });
+  return storedRange(ranks, bounds);
 }
 
 function parseScoreLimit(text: string): ScoreLimit {
@@ -110,7 +110,7 @@ function nameRange(first: string, last: string): Range {
   const [from, to] = [nameBound(first, false), nameBound(last, true)];
   const bounds = (score: string | null): NameRange | null =>
     score === null ? null : { from: score + from, to: score + to };
-  return { ranks, ...storedRange((equalScore) => bounds(equalScore())) };
+  return storedRange(ranks, (equalScore) => bounds(equalScore()));
 }
 
 /** The name from which members are past a limit. */
@@ -121,10 +121,9 @@ function nameBound(text: string, isLast: boolean): string {
 }
 
 /** `bounds`: the order keys from the first one up to, not including, the second one. */
-function storedRange(
-  bounds: (equalScore: () => string | null) => NameRange | null,
-): Pick<Range, 'near' | 'countedRanks'> {
+function storedRange(ranks: Range['ranks'], bounds: (equalScore: () => string | null) => NameRange | null): Range {
   return {
+    ranks,
     near: (count, isReverse) => (equalScore) => {
       const range = bounds(equalScore);
       return range === null ? null : { ...range, count: count + BOUNDS, isReverse };

@@ -32,6 +32,24 @@ const SHOWN_BYTES = 64;
 /** Entries of a node if their number is not limited: about as many fit. */
 export const USUAL_NODE_ENTRIES = 100;
 
+interface DecodedState extends Readonly<Pick<Stream, 'lastId' | 'maxDeletedId' | 'length' | 'entriesAdded'>> {
+  readonly state: string;
+}
+
+/** The state that was read or written last. The next command often uses the same stream. */
+let known: DecodedState | null = null;
+
+function decodeState(state: string): DecodedState {
+  const space = state.indexOf(' ', 2 * ID_BYTES);
+  return {
+    state,
+    lastId: state.slice(0, ID_BYTES),
+    maxDeletedId: state.slice(ID_BYTES, 2 * ID_BYTES),
+    length: Number(state.slice(2 * ID_BYTES, space)),
+    entriesAdded: parseInt64Text(state.slice(space + 1)) ?? 0,
+  };
+}
+
 export class Stream {
   lastId: StreamId = ID_MIN;
   /** Greatest id that XDEL has deleted. */
@@ -47,11 +65,11 @@ export class Stream {
     this.#elements = elements;
     const { state } = elements;
     if (state === '') return;
-    this.lastId = state.slice(0, ID_BYTES);
-    this.maxDeletedId = state.slice(ID_BYTES, 2 * ID_BYTES);
-    const namespace = state.indexOf(' ', 2 * ID_BYTES);
-    this.length = Number(state.slice(2 * ID_BYTES, namespace));
-    this.entriesAdded = parseInt64Text(state.slice(namespace + 1)) ?? 0;
+    if (known?.state !== state) known = decodeState(state);
+    this.lastId = known.lastId;
+    this.maxDeletedId = known.maxDeletedId;
+    this.length = known.length;
+    this.entriesAdded = known.entriesAdded;
   }
 
   /** Entries that Redis keeps in a node at most; 0 = as many as fit. */
@@ -85,7 +103,10 @@ export class Stream {
   /** Keeps ids and counts. Creates the stream if it was absent. */
   save(): void {
     if (this.#elements.count === 0) this.#elements.put(SELF, '');
-    this.#elements.setState(`${this.lastId}${this.maxDeletedId}${this.length} ${this.entriesAdded}`);
+    const { lastId, maxDeletedId, length, entriesAdded } = this;
+    const state = `${lastId}${maxDeletedId}${length} ${entriesAdded}`;
+    known = { state, lastId, maxDeletedId, length, entriesAdded };
+    this.#elements.setState(state);
   }
 
   /** See Elements. */

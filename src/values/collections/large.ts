@@ -266,7 +266,7 @@ export class LargeCollection implements CollectionHead {
    * name.
    */
   storedName(name: string): string {
-    return isSorted(this.type) ? name : storedOrder(this.orderOf(name)) + name;
+    return this.#table instanceof SortedTable ? name : storedOrder(this.orderOf(name)) + name;
   }
 
   /** True if a member has a record in the stored order, or gets one when it is added. */

@@ -154,10 +154,9 @@ export class PackedCollection {
   /** Where the element begins; -1 if there is none. */
   #find(name: string): number {
     const { body } = this;
-    const wanted = 2 * name.length;
     for (let at = 0; at < body.length; at = endAt(body, at)) {
       const header = varintAt(body, at);
-      if ((header === wanted || header === wanted + 1) && body.startsWith(name, at + varintSize(header))) return at;
+      if (header >>> 1 === name.length && isNameAt(body, at + varintSize(header), name)) return at;
     }
     return -1;
   }
@@ -166,7 +165,7 @@ export class PackedCollection {
   #positionOf(name: string): number {
     const { body } = this;
     let at = 0;
-    while (at < body.length && nameAt(body, at) < name) at = endAt(body, at);
+    while (at < body.length && isBelow(body, at, name)) at = endAt(body, at);
     return at;
   }
 }
@@ -224,6 +223,24 @@ function nameAt(body: string, at: number): string {
   const header = varintAt(body, at);
   const start = at + varintSize(header);
   return body.slice(start, start + (header >>> 1));
+}
+
+/** Compares from the end, where positions, ids and the names of related keys differ. */
+function isNameAt(body: string, start: number, name: string): boolean {
+  for (let i = name.length - 1; i >= 0; i--) if (body.charCodeAt(start + i) !== name.charCodeAt(i)) return false;
+  return true;
+}
+
+/** True if the name of the element comes before this one. */
+function isBelow(body: string, at: number, name: string): boolean {
+  const header = varintAt(body, at);
+  const start = at + varintSize(header);
+  const length = header >>> 1;
+  for (let i = 0; i < length && i < name.length; i++) {
+    const difference = body.charCodeAt(start + i) - name.charCodeAt(i);
+    if (difference !== 0) return difference < 0;
+  }
+  return length < name.length;
 }
 
 function payloadAt(body: string, at: number): string {

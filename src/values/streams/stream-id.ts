@@ -27,8 +27,15 @@ export function sequenceOf(id: StreamId): Int64 {
   return u64At(id, 8);
 }
 
+/** Neighbouring entries often have the same time, and V8 takes long to format a number of more than 32 bits. */
+let lastMs: Int64 = 0;
+let lastMsText = '0-';
+
 export function formatStreamId(id: StreamId): string {
-  return `${u64At(id, 0)}-${u64At(id, 8)}`;
+  const ms = u64At(id, 0);
+  if (ms !== lastMs) lastMsText = `${ms}-`;
+  lastMs = ms;
+  return `${lastMsText}${u64At(id, 8)}`;
 }
 
 /** An id as it was written. */
@@ -68,8 +75,7 @@ export function previousStreamId(id: StreamId): StreamId | undefined {
 
 /** The id of a new entry at this time, after `last`; undefined if there is none. */
 export function generatedStreamId(last: StreamId, ms: number): StreamId | undefined {
-  const id = u64Text(ms) + ID_MIN.slice(8);
-  return id > last ? id : nextStreamId(last);
+  return Math.floor(ms) > msOf(last) ? streamId(ms, 0) : nextStreamId(last);
 }
 
 /** The first 8 characters hold the time of an entry. */
