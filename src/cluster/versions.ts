@@ -31,6 +31,8 @@ export type Feature =
   | 'storedCounts'
   /** Coordinators fetch predicted keys together with parts of large collections. */
   | 'collectionParts'
+  /** Leaders move to the coordinator of their contended transactions. */
+  | 'colocatedLeaders'
   | 'ephemeral';
 
 export interface Version {
@@ -57,8 +59,8 @@ export const VERSIONS: KnownVersions = [
   {
     number: 4,
     dataFormat: 7,
-    layouts: 'e3b0c44298fc1c14',
-    features: ['forwardedTransactions', 'idSlots', 'storedCounts', 'collectionParts'],
+    layouts: 'dafe5a6a1367f5e7',
+    features: ['forwardedTransactions', 'idSlots', 'storedCounts', 'collectionParts', 'colocatedLeaders'],
   },
 ];
 

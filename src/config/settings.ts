@@ -372,6 +372,14 @@ export const SETTINGS = {
       'node can take the load and no request uses keys of both halves. 0 disables splitting by load, and is the ' +
       'default wherever it is for `split-size`. Use the same value on all nodes.',
   }),
+  'colocate-load': ownLive('cluster', {
+    kind: integer({ min: 0, max: 100_000_000 }),
+    default: 20,
+    doc:
+      'The leader of a partition moves to a node that coordinates at least this many contended cross-partition ' +
+      'transactions per second in it, unless other requests dominate. 0 keeps leaders on their preferred nodes. Use ' +
+      'the same value on all nodes.',
+  }),
   'merge-size': ownLive('cluster', {
     kind: memory({ min: 0, max: 1024 * GB }),
     default: 0,

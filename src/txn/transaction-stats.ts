@@ -2,6 +2,8 @@
  * Counts the outcomes of transactions across partitions that this node coordinates or settles, for INFO. CONFIG
  * RESETSTAT zeroes them.
  */
+import type { GroupId } from '../base/ids.ts';
+
 export class TransactionStats {
   committed = 0;
   /** Attempts that ended because another transaction interfered; most of them were repeated. */
@@ -12,6 +14,19 @@ export class TransactionStats {
   uncertain = 0;
   /** Transactions that a leader on this node settled because the coordinator was silent. */
   settled = 0;
+  #contended = new Map<GroupId, number>();
+
+  /** A group of `count` requests that contend for keys has used these partitions. */
+  noteContended(groups: Iterable<GroupId>, count: number): void {
+    for (const group of groups) this.#contended.set(group, (this.#contended.get(group) ?? 0) + count);
+  }
+
+  /** By partition, the contended requests since the last call. They decide where leaders should be. */
+  takeContended(): ReadonlyMap<GroupId, number> {
+    const counts = this.#contended;
+    this.#contended = new Map();
+    return counts;
+  }
 
   reset(): void {
     this.committed = 0;

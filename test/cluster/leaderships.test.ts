@@ -22,6 +22,8 @@ describe('leaderships', () => {
     const leaderships = new Leaderships({
       messenger,
       node: 2,
+      log: { info: () => undefined },
+      colocation: { leaderFor: () => null },
       disks: { hasSpace: () => true },
       platform: { clock: { monotonicMs: () => nowMs } },
       topology: { partitions: [{ id: 1, replicas: [1, 2, 3] }] },

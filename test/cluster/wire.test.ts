@@ -177,6 +177,7 @@ function replicaExamples(): void {
     stateChecksum: 6,
     end: range.end,
   };
+  exampleOf('contendedRate', { group: 2, perSecond: 300 });
   exampleOf('scrubRequest', { ...name, ...range, index: 9, bytesMax: 1024 });
   exampleOf('scrubFinding', { ...name, found });
   exampleOf('scrubFinding of damage', { ...name, found: 'damaged' });

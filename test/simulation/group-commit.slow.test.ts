@@ -23,6 +23,10 @@ const BUSY: Partial<Profile> = {
   diskMs: { min: 0.1, max: 2 },
 };
 
+/** A leader moves only to a node that has been connected for three seconds, so faults must be rare. */
+const COLOCATING: Partial<Profile> = { colocatesLeaders: true, nodeCount: 3, faultGapMs: 2_500, thinkMs: 80 };
+const FOLLOWED = 'log: hands leadership to the coordinator of its transactions';
+
 /** Runs seeds until the mark has appeared in one that had forwarded requests and groups of independent ones. */
 async function mustHold(change: Parameters<typeof aimed>[0], mark: RegExp): Promise<void> {
   for (let seed = 1; seed <= SEEDS_MAX; seed++) {
@@ -45,6 +49,15 @@ describe('simulated group commit', function () {
     const ofCoordinator = ['a preparation is sent', 'a commit is sent', 'the others are told of a decision'] as const;
     const points = [...ofCoordinator, 'a part is prepared', 'a transaction is decided'] as const;
     await mustHold({ faults: ['atPoint'], faultGapMs: 250, points }, /at a point: (kill|power off)/);
+  });
+
+  it('survives leaders that follow the coordinator while nodes are killed', async () => {
+    for (let seed = 3; seed <= 3 * SEEDS_MAX; seed++) {
+      const report = await runSeed(seed, aimed({ ...BUSY, ...COLOCATING, faults: ['kill'] }));
+      if (report.violations.length > 0) assert.fail(describeFailure(report));
+      if (report.marks.has(FOLLOWED) && report.marks.has('fault: kill')) return;
+    }
+    assert.fail('no leader followed a coordinator in a run with a fault');
   });
 
   it('survives splits and merges', async () => {

@@ -71,6 +71,8 @@ export interface Profile {
   readonly readChance: number;
   /** Each client always connects to the same node; otherwise it chooses a node for each connection. */
   readonly isPinned: boolean;
+  /** Leaders follow the coordinators of contended transactions. */
+  readonly colocatesLeaders?: boolean;
 }
 
 /** Largest difference between two wall clocks that the design tolerates, ms. */

@@ -9,6 +9,7 @@ import type { World } from './world.ts';
 const MOVING = ['leave', 'move', 'drain', 'replicate', 'replace', 'balance', 'merge'];
 /** Share of the fresh seeds whose clusters merge partitions. */
 const MERGING_SHARE = 0.1;
+const DAY_MS = 86_400_000;
 /** Tests name seeds up to this one, and a replay of theirs must be the same run. */
 export const TEST_SEED_MAX = 10_000;
 
@@ -62,10 +63,20 @@ export function movesReplicas({ faults }: Profile): boolean {
   return faults.some((name) => MOVING.includes(name));
 }
 
+/** The run of a seed, in which leaders follow coordinators for half of the fresh seeds. */
+export function withSomeColocation(profile: Profile): Profile {
+  const isDrawn = new SeededRandom(profile.seed).fork('colocates leaders').chance(0.5);
+  return isDrawn && profile.seed > TEST_SEED_MAX ? { ...profile, colocatesLeaders: true } : profile;
+}
+
 export function balancerSettings({ profile, isHealed }: World, machine: SimMachine): Partial<SettingValues> {
-  if (!profile.faults.includes('balance')) return { 'balance-interval': 0 };
+  const colocates = profile.colocatesLeaders === true && !isHealed;
+  const colocation = { 'colocate-load': colocates ? 1 : 0 };
+  // Colocation needs a balancer that is enabled, even if none of its rounds is ever due.
+  if (!profile.faults.includes('balance')) return { ...colocation, 'balance-interval': colocates ? DAY_MS : 0 };
   const random = new SeededRandom(profile.seed).fork('balancer');
   return {
+    ...colocation,
     'balance-interval': isHealed ? 0 : 500,
     'repair-after': random.pick([1_000, 4_000]),
     'split-size': random.pick([0, 0, 4_000]),

@@ -1,7 +1,7 @@
 /** The options of `npm run simulate` that, together with the seed, determine a run. */
 import { withSomeSmallDisks } from './faults/space.ts';
 import type { Profile } from './profile.ts';
-import { withMerges, withSomeMerges, withSomeSlowSnapshots } from './topology.ts';
+import { withMerges, withSomeColocation, withSomeMerges, withSomeSlowSnapshots } from './topology.ts';
 import { SIZES } from './sizes.ts';
 import { withIdlePhases, withSomeIdlePhases } from './quiescence.ts';
 import { withSomeUpgrades } from './upgrades.ts';
@@ -23,7 +23,7 @@ export function adjustmentOf({
 }: Variant): (drawn: Profile) => Profile {
   const merging = merges
     ? withMerges
-    : (drawn: Profile) => withSomeMerges(withSomeSlowSnapshots(withSomeSmallDisks(drawn)));
+    : (drawn: Profile) => withSomeColocation(withSomeMerges(withSomeSlowSnapshots(withSomeSmallDisks(drawn))));
   const idling = idle ? withIdlePhases : withSomeIdlePhases;
   return (drawn) => ({
     ...(size === '' ? withSomeUpgrades(idling(merging(drawn))) : { ...drawn, ...SIZES[size] }),

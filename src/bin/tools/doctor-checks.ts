@@ -19,6 +19,7 @@ const COMMON_SETTINGS = [
   'repair-after',
   'split-size',
   'split-load',
+  'colocate-load',
   'merge-size',
   'version-retention',
   'version-retention-count',

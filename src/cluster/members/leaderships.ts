@@ -1,14 +1,16 @@
 /**
- * Moves leaderships to the nodes that the topology prefers, to distribute the load, and away from a node that shuts
- * down.
+ * Moves leaderships to the nodes that the topology prefers, to distribute the load, or to the coordinator of their
+ * transactions (colocation.ts), and away from a node that shuts down.
  */
 import type { GroupId, NodeId, Term } from '../../base/ids.ts';
+import type { Logger } from '../../base/log.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import * as s from '../../base/schema.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { defineMessage } from '../message-table.ts';
 import type { Messenger } from '../messenger.ts';
 import type { LiveTopology } from '../topology.ts';
+import type { Colocation } from './colocation.ts';
 import type { DiskReports } from './disk-reports.ts';
 
 /** The sender shuts down, and takes no leadership any more. */
@@ -34,6 +36,8 @@ export interface LeadershipsHost {
   readonly messenger: Messenger;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly disks: Pick<DiskReports, 'hasSpace'>;
+  readonly colocation: Pick<Colocation, 'leaderFor'>;
+  readonly log: Logger;
 }
 
 export class Leaderships {
@@ -63,7 +67,8 @@ export class Leaderships {
     if (now - this.#lastMoveMs < MOVE_GAP_MS) return;
     this.#lastMoveMs = now;
     for (const partition of this.#host.topology.partitions) {
-      const preferred = partition.replicas[0] ?? 0;
+      const coordinator = this.#host.colocation.leaderFor(partition);
+      const preferred = coordinator ?? partition.replicas[0] ?? 0;
       const replica = this.#host.replicas.get(partition.id);
       if (replica?.isServing !== true || preferred === this.#host.node || !this.#host.disks.hasSpace(preferred))
         continue;
@@ -77,6 +82,8 @@ export class Leaderships {
       const follower = replica.core.followers().find(({ id }) => id === preferred);
       if (follower !== undefined && replica.commitIndex - follower.match <= PREFERRED_LAG_MAX) {
         this.#preferredMs.set(partition.id, now);
+        const whom = coordinator === null ? 'the preferred leader' : 'the coordinator of its transactions';
+        this.#host.log.info(`hands leadership to ${whom}`, { group: partition.id, to: preferred });
         replica.leadership.transfer(preferred);
       }
     }

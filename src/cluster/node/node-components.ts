@@ -21,6 +21,7 @@ import { holdSpecs, Holds } from '../holds.ts';
 import { AppliedBarrier } from '../members/applied-barrier.ts';
 import { ClockCheck } from '../members/clock-check.ts';
 import { ClusterVersion } from '../members/cluster-version.ts';
+import { Colocation } from '../members/colocation.ts';
 import { DiskReports } from '../members/disk-reports.ts';
 import { EarlyPreVote } from '../members/early-pre-vote.ts';
 import { Bootstrap } from '../members/bootstrap.ts';
@@ -75,6 +76,7 @@ export class NodeComponents {
   readonly messenger: Messenger;
   readonly disks: DiskReports;
   readonly diskRelief: DiskRelief;
+  readonly colocation: Colocation;
   readonly leaderships: Leaderships;
   readonly peers: Peers;
   readonly snapshotSender: SnapshotSender;
@@ -179,7 +181,19 @@ export class NodeComponents {
     this.messenger = messenger;
     this.disks = new DiskReports(options.space, messenger);
     const { disks } = this;
-    this.leaderships = new Leaderships({ node, platform, topology, messenger, replicas, disks });
+    this.colocation = new Colocation({
+      node,
+      clock,
+      settings,
+      topology,
+      version,
+      messenger,
+      replicas: durable.replicas,
+      takeContended: () => this.transactions.stats.takeContended(),
+      leaderOf: (group) => routes.route(group).leader,
+    });
+    const { colocation } = this;
+    this.leaderships = new Leaderships({ node, platform, log, topology, messenger, replicas, disks, colocation });
     const supports = (group: GroupId, term: Term): boolean => replicas.get(group)?.core.supports(term) ?? false;
     this.peers = new Peers({ messenger, node, bootEpoch });
     const { peers } = this;

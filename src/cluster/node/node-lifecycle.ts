@@ -46,6 +46,7 @@ export class NodeLifecycle {
     components.version.tick();
     components.quarantine.tick();
     components.diskRelief.look();
+    components.colocation.tick();
     components.leaderships.moveToPreferred();
     components.clockCheck.compare();
     components.timeLag.update();

@@ -17,6 +17,7 @@ const SAMPLES_MAX = 128;
 
 export class RequestSample {
   #count = 0;
+  #takenCount = 0;
   #untilSample = GAP;
   /** The newest last. */
   readonly #slots: Slot[] = [];
@@ -32,8 +33,13 @@ export class RequestSample {
   /** Number of the requests since the last call. */
   takeCount(): number {
     const count = this.#count;
+    this.#takenCount += count;
     this.#count = 0;
     return count;
+  }
+
+  get totalCount(): number {
+    return this.#takenCount + this.#count;
   }
 
   samplesIn(span: SlotSpan): number {

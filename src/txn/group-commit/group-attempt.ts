@@ -18,6 +18,7 @@ import { ErrorReply, ReplyError } from '../../resp/reply.ts';
 import { isWrongPartition } from '../../resp/wrong-partition.ts';
 import { type Attempt, KeySet } from '../attempt.ts';
 import type { Forwarded } from '../committer.ts';
+import { callsOf } from '../evaluate.ts';
 import { FetchedKeys } from '../fetched-keys.ts';
 import type { Participants } from '../participants.ts';
 import { isUncertain } from '../step-replies.ts';
@@ -251,6 +252,7 @@ export class GroupAttempt {
       if (!attempt.conclude()) return CONFLICT;
       twoPhase.release(attempt);
     }
+    if (lock === null) participants.stats.noteContended(attempt.participants.keys(), requestCountOf(evaluated));
     for (const one of evaluated) this.#end(one);
     return later;
   }
@@ -297,6 +299,14 @@ function anchorFirst(
   if (isContended) return writes.toSorted((a, b) => groupOf(a) - groupOf(b));
   const local = writes.find((write) => participants.leaderOf(groupOf(write)) === participants.node);
   return local === undefined ? writes : [local, ...writes.filter((write) => write !== local)];
+}
+
+/** A combined pipeline counts as the requests that its client has sent. */
+function requestCountOf(evaluated: readonly Evaluated[]): number {
+  return evaluated.reduce(
+    (sum, { member: { request } }) => sum + (request.isCombined === true ? callsOf(request).length : 1),
+    0,
+  );
 }
 
 export function keysOf(members: readonly Member[]): readonly KeyName[] {
