@@ -270,7 +270,10 @@ function ratioRow(
 }
 
 async function workloadRows({ match, quick, rounds, seconds: length }: Options): Promise<Row[]> {
-  const results = await measureWorkloads({ match, rounds: quick ? 1 : rounds, seconds: quick ? 1.2 : length });
+  const sizes = quick
+    ? { rounds: 1, seconds: 1.2, warmUpSeconds: 1.2 }
+    : { rounds, seconds: length, warmUpSeconds: Math.max(length, 4) };
+  const results = await measureWorkloads({ match, ...sizes });
   return results.map((result) => ratioRow(result, result.ratio, result.value));
 }
 

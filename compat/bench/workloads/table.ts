@@ -14,7 +14,6 @@ const OVERTIME_MS = 30_000;
 
 interface Setup {
   readonly name: string;
-  /** Setups with the same function share their servers. */
   readonly start: () => Promise<Deployment>;
   readonly hasTags?: true;
 }
@@ -53,6 +52,7 @@ interface Sizes {
   readonly match: string;
   readonly rounds: number;
   readonly seconds: number;
+  readonly warmUpSeconds: number;
 }
 
 /** The targets of each row of the table. */
@@ -75,19 +75,21 @@ function allTargets(): readonly (readonly Target[])[] {
   return [...rows, [multi]];
 }
 
-export async function measureWorkloads({ match, rounds, seconds }: Sizes): Promise<readonly WorkloadResult[]> {
+export async function measureWorkloads(sizes: Sizes): Promise<readonly WorkloadResult[]> {
+  const { match, rounds } = sizes;
   const rows = allTargets().map((targets) => targets.filter(({ what }) => what.includes(match)));
   const cellsOf = (targets: readonly Target[]): Cell[] => [...new Set(targets.flatMap((one) => [one.against, one.of]))];
-  const deployments = new Map<Setup['start'], Deployment>();
+  const deployments = new Map<Setup, Deployment>();
   let runCount = 0;
   try {
     for (const cells of rows.map(cellsOf)) {
-      // Round 0 is the warm-up: code is compiled meanwhile.
+      // Round 0 is the warm-up: code is compiled meanwhile, and leaders move to where their transactions are.
       for (let round = 0; round <= rounds; round++) {
+        const seconds = round === 0 ? sizes.warmUpSeconds : sizes.seconds;
         for (const cell of cells.filter(({ failure }) => failure === null)) {
           const { start, hasTags } = cell.setup;
-          const deployment = deployments.get(start) ?? (await start());
-          deployments.set(start, deployment);
+          const deployment = deployments.get(cell.setup) ?? (await start());
+          deployments.set(cell.setup, deployment);
           const prefix = `${hasTags === true ? '{tag}' : ''}run${++runCount}`;
           const { endpoints } = deployment;
           await measureOnce(cell, round, new Run({ endpoints, isRedis: cell.setup === REDIS, prefix, seconds }));
