@@ -69,8 +69,11 @@ export interface MemberList {
   readonly splitsByDefault?: boolean;
   /** In order. Absent: no partition was ever split. */
   readonly splits?: readonly ListedSplit[];
-  /** The next split, until it has happened (rebalancing/splits.ts). */
-  readonly splitting?: ListedSplit;
+  /**
+   * The next split, until it has happened or is given up (rebalancing/splits.ts). `term`: the last term of the partition
+   * whose leader may have logged it.
+   */
+  readonly splitting?: (ListedSplit & { readonly term?: number }) | undefined;
   /** In order. */
   readonly merges?: readonly ListedMerge[];
   /** The next merge, until it has happened (rebalancing/merges.ts). */

@@ -287,7 +287,8 @@ async function sideExamples(): Promise<void> {
   const replicas = new Map([[3, { group: 3, isServing: true, slots: { first: 0, last: 99 }, requests }]]);
   const limits = { settings: { values: { 'split-size': 0, 'split-load': 1 } } };
   const data = { sizeOf: async () => 5_000 };
-  await new LoadMetrics({ ...host, ...limits, topology, replicas, data } as never).report();
+  const splits = { isPostponed: () => false };
+  await new LoadMetrics({ ...host, ...limits, topology, replicas, data, splits } as never).report();
   const queries = new SubscriptionQueries(messenger);
   queries.attach({ names: () => ['news'], counts: () => [300] } as never);
   const ask = (names: readonly string[] | null): void =>

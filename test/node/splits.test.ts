@@ -1,12 +1,14 @@
 /** Partitions that are split while clients go on. */
 import { strict as assert } from 'node:assert';
+import { Members } from '../../src/cluster/members/members.ts';
 import type { RunningNode } from '../../src/node/compose.ts';
 import { carriedAnswersKey } from '../../src/partition/records/carried-answers.ts';
 import { ErrorReply, OK } from '../../src/resp/reply.ts';
 import { encodeRecordKey } from '../../src/storage/data/keys.ts';
 import { sealRecord } from '../../src/storage/data/records.ts';
 import { encodeKeyRecord } from '../../src/values/codec.ts';
-import { RIGHT, Scene, THREE } from './scene.ts';
+import { method } from '../simulation/planted/patch.ts';
+import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
 import { SmallCluster } from './small-cluster.ts';
 
 const KEYS = 40;
@@ -148,5 +150,75 @@ describe('a split', () => {
     assert.equal(await refused('x'), 'ERR value is not an integer or out of range');
     assert.equal(await refused('1', '0'), 'ERR partition 1 has slots 0 to 8191, and cannot be split there');
     await cluster.finished(node.close(0));
+  });
+});
+
+describe('a split that would separate a held version of a renamed value from its elements', () => {
+  const GIVEN_UP = 'gives up splitting a partition';
+  const ELEMENTS = Array.from({ length: 200 }, (_, i) => `e${i}`);
+
+  const logged = ({ cluster }: Scene, event: string): number =>
+    cluster.events.filter((line) => line.endsWith(event)).length;
+
+  /** Returns the id and the timestamp of the hold. */
+  async function renameAndHold(scene: Scene): Promise<readonly string[]> {
+    await scene.ask(`RPUSH ${LEFT}a ${ELEMENTS.join(' ')}`);
+    await scene.ask(`RENAME ${LEFT}a ${RIGHT}b`);
+    const [, id, , at] = (await scene.ask('KAHUNA.HOLD ACQUIRE report 0 PX 3600000')) as readonly number[];
+    return [String(id), String(at)];
+  }
+
+  it('happens if the hold ends soon', async () => {
+    const scene = await Scene.start({ values: { partitions: 1 } });
+    const [id] = await renameAndHold(scene);
+    await scene.ask('KAHUNA.CLUSTER SPLIT 1');
+    await scene.cluster.time.pass(5_000);
+    await scene.until('1: 0-16383');
+    await scene.ask(`KAHUNA.HOLD RELEASE ${id}`);
+    await scene.until('1: 0-8191', '2: 8192-16383');
+    assert.deepEqual(await scene.ask(`LRANGE ${RIGHT}b 0 -1`), ELEMENTS);
+    await scene.close();
+  });
+
+  it('is given up after a minute, so that other splits are possible', async () => {
+    const scene = await Scene.start({ values: { partitions: 1 } });
+    const [, at] = await renameAndHold(scene);
+    await scene.ask('KAHUNA.CLUSTER SPLIT 1');
+    await scene.cluster.time.until(() => logged(scene, GIVEN_UP) === 1, 70_000);
+    await scene.cluster.time.pass(1_000);
+    assert.equal(scene.replicaAt('n1', 1).leadership.activeLeaderState().view.splitAt, null);
+    assert.deepEqual(await scene.ask('KAHUNA.CLUSTER SPLIT 1 16001'), OK);
+    await scene.until('1: 0-16000', '2: 16001-16383');
+    await scene.ask(`KAHUNA.ASOF ${at}`);
+    assert.deepEqual(await scene.ask(`LRANGE ${RIGHT}b 0 -1`), ELEMENTS);
+    await scene.close();
+  });
+
+  it('is not begun again and again by the balancer', async () => {
+    const scene = await Scene.start({ values: { partitions: 1, 'balance-interval': 5_000 } });
+    await renameAndHold(scene);
+    for (const key of ['a', 'b']) await scene.ask(`SET ${key} ${'x'.repeat(100_000)}`);
+    await scene.ask('CONFIG SET split-size 150000');
+    await scene.cluster.time.until(() => logged(scene, GIVEN_UP) === 1, 90_000);
+    await scene.cluster.time.pass(15_000);
+    assert.equal(logged(scene, 'the balancer takes a step'), 1);
+    await scene.close();
+  });
+
+  it('is neither given up nor logged by a leader if a later one has claimed it', async () => {
+    const scene = await Scene.start({ values: { partitions: 1 } });
+    const [id] = await renameAndHold(scene);
+    const term = scene.replicaAt('n1', 1).core.term + 1;
+    const mend = method(Members.prototype, 'change', (change) => {
+      return function (this: Members) {
+        return change.call(this, (list) => ({ ...list, splitting: { from: 1, at: 8192, to: 2, term } }));
+      };
+    });
+    await scene.ask('KAHUNA.CLUSTER SPLIT 1').finally(mend);
+    await scene.cluster.time.pass(70_000);
+    await scene.ask(`KAHUNA.HOLD RELEASE ${id}`);
+    await scene.cluster.time.pass(10_000);
+    assert.deepEqual([logged(scene, GIVEN_UP), logged(scene, 'splits a partition')], [0, 0]);
+    await scene.close();
   });
 });

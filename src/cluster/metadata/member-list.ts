@@ -75,7 +75,7 @@ export function withSplit(list: MemberList): MemberList {
   return {
     ...rest,
     replicas: [...list.replicas, replicas],
-    splits: [...(list.splits ?? []), splitting],
+    splits: [...(list.splits ?? []), { from: splitting.from, at: splitting.at, to: splitting.to }],
     moves: inherited(list.moves),
     factors: inherited(list.factors),
     pinned: (list.pinned ?? []).flatMap((id) => (id === splitting.from ? [id, splitting.to] : [id])),

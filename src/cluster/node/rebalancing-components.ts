@@ -84,7 +84,7 @@ export class RebalancingComponents {
     const factsOf = (group: GroupId) => components.calls.call(group, mergeFactsSpec, []).then(mergeFactsOf);
     const merge = (pair: readonly [GroupId, GroupId]) =>
       requestMerge({ ...host, areAllReady: areAllReadyFor('merges'), factsOf }, pair);
-    this.loadMetrics = new LoadMetrics({ ...host, settings, data, messenger });
+    this.loadMetrics = new LoadMetrics({ ...host, settings, data, messenger, splits: this.splits });
     this.balancer = new Balancer({ ...host, settings, loads: this.loadMetrics, splits: this.splits, merge });
     this.operations = new Operations({
       ...host,

@@ -16,6 +16,7 @@ import type { Messenger } from '../messenger.ts';
 import type { PartitionLoad } from '../rebalancing-api.ts';
 import type { LiveTopology, TopologyPartition } from '../topology.ts';
 import { splitPointsOf } from './split-points.ts';
+import type { Splits } from './splits.ts';
 
 const LOAD = s.struct({
   lastSlot: s.slot,
@@ -53,6 +54,7 @@ export interface LoadsHost {
   readonly messenger: Messenger;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly settings: CurrentSettings<'split-size' | 'split-load'>;
+  readonly splits: Pick<Splits, 'isPostponed'>;
 }
 
 export class LoadMetrics {
@@ -93,13 +95,15 @@ export class LoadMetrics {
   }
 
   async #measure(replica: Replica, rate: number, related: RelatedKeys): Promise<Load> {
-    const { data, settings } = this.#host;
+    const { data, settings, splits } = this.#host;
     const slots = { ...replica.slots };
     const before = this.of({ id: replica.group, lastSlot: slots.last })?.requestsPerSecond ?? 0;
     const requestsPerSecond = Math.floor(before + NEW_SHARE * (rate - before));
     const sizeOf = (span: SlotSpan): Promise<number> => data.sizeOf(partitionRange(span));
     const samplesIn = (span: SlotSpan): Promise<number> => Promise.resolve(replica.requests.sample.samplesIn(span));
     const bytes = await sizeOf(slots);
+    if (splits.isPostponed(replica.group))
+      return { lastSlot: slots.last, bytes, requestsPerSecond, sizeSlot: 0, requestSlot: 0 };
     const bySize = exceeds(bytes, settings.values['split-size']) ? await splitPointsOf(slots, sizeOf, related) : null;
     const isBusy = exceeds(Math.min(rate, requestsPerSecond), settings.values['split-load']);
     return {

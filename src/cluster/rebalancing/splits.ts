@@ -3,8 +3,15 @@
  * carries it out (partition/replica/splitting.ts), and so does the next one if it fails. Once an entry has split the
  * partition, the list says so, too. Neither side serves before that, so a node that knows a side's new leader also
  * knows which keys it has.
+ *
+ * Only one split is under way at a time, so one that meets a lasting obstacle is given up. That must not happen if its
+ * entry can still be committed. Therefore a leader *claims* the split before it logs the entry, by writing its term into
+ * the list, and gives it up only if no later term has claimed it. Both are changes by compare-and-swap. A serving leader
+ * has applied all entries of earlier terms that will ever be committed, and a later leader finds nothing to claim.
+ * Release 0.2.0 does not claim, but the obstacles exist only from cluster version 4 on.
  */
-import type { GroupId, Slot } from '../../base/ids.ts';
+import { rethrowIfBug } from '../../base/assert.ts';
+import type { GroupId, Slot, Term } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import { isDamage } from '../../partition/damage.ts';
@@ -13,13 +20,24 @@ import { splitPartition } from '../../partition/replica/splitting.ts';
 import { genericError, tryAgain } from '../../resp/errors.ts';
 import { ReplyError } from '../../resp/reply.ts';
 import { PARTITIONS_MAX, withSplit } from '../metadata/member-list.ts';
-import type { LiveTopology } from '../topology.ts';
+import type { ListedSplit, LiveTopology, MemberList } from '../topology.ts';
 import type { Members } from '../members/members.ts';
 import { SingleBackgroundTask } from './single-background-task.ts';
 import { electFirstLeader } from './first-election.ts';
 
 /** Time between two attempts to split a partition, in ms. */
 const AGAIN_MS = 1_000;
+/** A split is given up if it meets an obstacle this long after the first one, in ms. An archive moves its hold sooner. */
+const OBSTRUCTED_MAX_MS = 60_000;
+/** Time for which the balancer then leaves the partition alone, so that others get their turn, in ms. */
+const POSTPONED_MS = 1_800_000;
+
+/** A split that this node has tried to carry out. */
+interface Tried {
+  readonly split: ListedSplit;
+  /** Monotonic ms of the first obstacle. */
+  obstructedSinceMs: number | null;
+}
 
 export interface SplitsHost {
   readonly topology: LiveTopology;
@@ -40,6 +58,9 @@ export class Splits {
   #isSplitting = false;
   readonly #telling = new SingleBackgroundTask();
   #againMs = 0;
+  #tried: Tried | null = null;
+  /** By partition, the monotonic ms at which this node last gave up a split. */
+  readonly #givenUpMs = new Map<GroupId, number>();
 
   constructor(host: SplitsHost) {
     this.#host = host;
@@ -72,6 +93,7 @@ export class Splits {
   look(): void {
     const { topology, replicas, clock } = this.#host;
     const { splitting } = topology.list;
+    if (this.#tried !== null && !isListed(topology.list, this.#tried.split)) this.#forget(this.#tried);
     if (splitting === undefined) return;
     const partition = replicas.get(splitting.from);
     const next = replicas.get(splitting.to);
@@ -80,28 +102,70 @@ export class Splits {
     } else if (partition?.isServing === true && clock.monotonicMs() >= this.#againMs) this.#split(partition, splitting);
   }
 
-  #split(partition: Replica, { at, to }: { readonly at: Slot; readonly to: GroupId }): void {
+  /** True if this node has recently given up a split of the partition. */
+  isPostponed(group: GroupId): boolean {
+    const givenUpMs = this.#givenUpMs.get(group);
+    return givenUpMs !== undefined && this.#host.clock.monotonicMs() - givenUpMs < POSTPONED_MS;
+  }
+
+  #forget({ split }: Tried): void {
+    if (this.#isSplitting) return;
+    this.#host.replicas.get(split.from)?.leadership.activeLeaderState()?.forgetSplit();
+    this.#tried = null;
+  }
+
+  #split(partition: Replica, split: ListedSplit): void {
     if (this.#isSplitting) return;
     this.#isSplitting = true;
-    const { timers, clock, log } = this.#host;
-    splitPartition(partition, { at, group: to }, timers)
-      .then(
-        (isDone) => {
-          log.info(isDone ? 'splits a partition' : 'a partition cannot be split yet', {
-            group: partition.group,
-            at,
-            to,
-          });
-        },
-        (error: unknown) => {
-          if (isDamage(error)) partition.reader.fail(error);
-          log.warn('a partition could not be split', { group: partition.group, error: String(error) });
-        },
-      )
+    this.#tried ??= { split, obstructedSinceMs: null };
+    const { clock, log } = this.#host;
+    this.#attempt(partition, this.#tried)
+      .catch((error: unknown) => {
+        if (isDamage(error)) partition.reader.fail(error);
+        log.warn('a partition could not be split', { group: partition.group, error: String(error) });
+      })
       .finally(() => {
         this.#isSplitting = false;
         this.#againMs = clock.monotonicMs() + AGAIN_MS;
       });
+  }
+
+  async #attempt(partition: Replica, tried: Tried): Promise<void> {
+    const { timers, clock, log } = this.#host;
+    const { split } = tried;
+    const { from: group, at, to } = split;
+    const { term } = partition.core;
+    const claim = (): Promise<boolean> =>
+      this.#changeAsLeader(split, term, (list) => ({ ...list, splitting: { ...split, term } }));
+    const outcome = await splitPartition(partition, { at, group: to }, { timers, claim });
+    if (typeof outcome === 'string') {
+      log.info(outcome === 'split' ? 'splits a partition' : 'a partition cannot be split yet', { group, at, to });
+      return;
+    }
+    const fields = { group, at, to, reason: outcome.obstacle };
+    tried.obstructedSinceMs ??= clock.monotonicMs();
+    if (clock.monotonicMs() - tried.obstructedSinceMs < OBSTRUCTED_MAX_MS) {
+      log.info('a partition cannot be split yet', fields);
+    } else if (await this.#changeAsLeader(split, term, withoutSplitting)) {
+      log.warn('gives up splitting a partition', fields);
+      this.#givenUpMs.set(group, clock.monotonicMs());
+      tried.obstructedSinceMs = null;
+    }
+  }
+
+  /** Changes the list if it names the split, and no later term has claimed that. False unless it was surely changed. */
+  async #changeAsLeader(split: ListedSplit, term: Term, next: (list: MemberList) => MemberList): Promise<boolean> {
+    let isChanged = false;
+    try {
+      await this.#host.members.change((list) => {
+        isChanged = isListed(list, split) && (list.splitting?.term ?? 0) <= term;
+        return isChanged ? next(list) : null;
+      });
+    } catch (error) {
+      rethrowIfBug(error);
+      return false;
+    }
+    return isChanged;
   }
 
   /** This node has led the partition, and now has a replica of the new group, too: the first leader is elected here. */
@@ -115,4 +179,12 @@ export class Splits {
     const { members } = this.#host;
     this.#telling.run(() => members.change((list) => (list.splitting?.to === group ? withSplit(list) : null)));
   }
+}
+
+function isListed({ splitting }: MemberList, { from, at, to }: ListedSplit): boolean {
+  return splitting?.from === from && splitting.at === at && splitting.to === to;
+}
+
+function withoutSplitting(list: MemberList): MemberList {
+  return { ...list, splitting: undefined };
 }

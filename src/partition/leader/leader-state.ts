@@ -264,6 +264,12 @@ export class LeaderState implements EvaluationContext {
     return leaving;
   }
 
+  /** The split was given up. */
+  forgetSplit(): void {
+    this.view.namespaces.leaving = null;
+    this.view.splitAt = null;
+  }
+
   /** While new transactions are not admitted, the prepared ones soon drain. */
   admitTransactions(isAdmitted: boolean): void {
     this.view.participants.isClosed = !isAdmitted;

@@ -92,6 +92,7 @@ export class Relocations {
   readonly #host: LeaderHost;
   readonly #parts: RelocationsParts;
   #isRunning = false;
+  #hasLackedSpace = false;
 
   constructor(host: LeaderHost, parts: RelocationsParts) {
     this.#host = host;
@@ -102,9 +103,15 @@ export class Relocations {
     return this.#isRunning;
   }
 
+  /** True if the last run has left out a key because the disk had no space for its copy. */
+  get hasLackedSpace(): boolean {
+    return this.#hasLackedSpace;
+  }
+
   /** Moves the records of these keys, one key after the other. */
   start(names: readonly KeyName[]): void {
     this.#isRunning = true;
+    this.#hasLackedSpace = false;
     this.#parts.scheduler.add(this.#relocateAll(names));
   }
 
@@ -112,7 +119,11 @@ export class Relocations {
     const { evaluator, staged } = this.#parts;
     for (const name of names) {
       const resident = this.#load(name);
-      if (resident === undefined || !this.#isWorthMoving(resident, resident.value)) continue;
+      if (resident === undefined || !this.#isElsewhere(resident, resident.value)) continue;
+      if (!this.#hasSpaceFor(resident.value)) {
+        this.#hasLackedSpace = true;
+        continue;
+      }
       resident.pinCount++;
       yield* this.#relocate(resident, resident.value);
       resident.pinCount--;
@@ -129,11 +140,14 @@ export class Relocations {
     return evaluator.view.residents.get(namespace, key) ?? evaluator.view.stored.load(namespace, key);
   }
 
-  /** False if the records are in the key's slot by now, or if the disk has no space for their copy. */
-  #isWorthMoving({ key }: ResidentKey, value: ResidentKey['value']): value is StoredApart {
-    const { disks } = this.#host;
+  /** False if the records are in the key's slot by now. */
+  #isElsewhere({ key }: ResidentKey, value: ResidentKey['value']): value is StoredApart {
     const slot = this.#host.slotOf(key);
-    if (!isStoredApart(value) || slotOfId(value.id, slot) === slot) return false;
+    return isStoredApart(value) && slotOfId(value.id, slot) !== slot;
+  }
+
+  #hasSpaceFor(value: StoredApart): boolean {
+    const { disks } = this.#host;
     const bytes = value instanceof LargeCollection ? value.bytes : value.byteLength;
     return disks === undefined || (!disks.isLow && disks.refusalOfSize(bytes) === null);
   }

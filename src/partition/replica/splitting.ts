@@ -26,28 +26,46 @@ interface Examined {
   readonly separated: SeparatedKeys;
 }
 
+/** `obstacle`: why the split is not possible, if that may last for any time. */
+export type SplitOutcome = 'split' | 'later' | { readonly obstacle: string };
+
+export interface SplittingHost {
+  readonly timers: Timers;
+  /** Resolves with true if the split is still wanted, and can no longer be given up by an earlier leader. */
+  readonly claim: () => Promise<boolean>;
+}
+
+const HISTORY_KEPT = {
+  obstacle: 'a hold or version-retention keeps an old version of a value that was renamed from one half to the other',
+};
+const NO_SPACE = { obstacle: 'there is no disk space to copy a value that was renamed from one half to the other' };
+
 /**
- * Resolves with true when the split is in the log, and with false if it is not possible now. Rejects if the data cannot
- * be read, or has other keys than it should.
+ * Resolves with 'split' when the split is in the log. Rejects if the data cannot be read, or has other keys than it
+ * should.
  */
 export async function splitPartition(
   replica: Replica,
   { at, group }: { readonly at: Slot; readonly group: GroupId },
-  timers: Timers,
-): Promise<boolean> {
-  if (!areVotersReady(replica)) return false;
+  { timers, claim }: SplittingHost,
+): Promise<SplitOutcome> {
+  if (!areVotersReady(replica)) return 'later';
   const leader = replica.leadership.activeLeaderState();
-  if (leader === null || leader.relocations.isRunning || leader.host.data.historyFloor < leader.splitFloor)
-    return false;
+  if (leader === null || leader.relocations.isRunning) return 'later';
+  const isHistoryKept = (): boolean => leader.view.splitAt === at && leader.host.data.historyFloor < leader.splitFloor;
+  if (isHistoryKept()) return HISTORY_KEPT;
   const leaving = leader.countLeaving(at);
-  if (leaving === null) return false;
+  if (leaving === null) return 'later';
   const { first, last } = replica.slots;
   const found = await examine(replica, leaving.after, at);
-  if (found === null || replica.leadership.activeLeaderState() !== leader) return false;
+  if (found === null || replica.leadership.activeLeaderState() !== leader) return 'later';
   const { counts: before, separated } = found;
   leader.splitFloor = separated.pastUntil;
+  const { hasLackedSpace } = leader.relocations;
   if (separated.live.length > 0) leader.relocations.start(separated.live);
-  if (separated.live.length > 0 || leader.host.data.historyFloor < leader.splitFloor) return false;
+  if (separated.live.length > 0) return hasLackedSpace ? NO_SPACE : 'later';
+  if (isHistoryKept()) return HISTORY_KEPT;
+  if (!(await claim())) return 'later';
   const isSplit = await whileDraining([replica], timers, () => {
     // Only the leader state that began the count has kept it up to date.
     if (replica.leadership.activeLeaderState()?.view.namespaces.leaving !== leaving || !areVotersReady(replica))
@@ -58,7 +76,7 @@ export async function splitPartition(
     });
     return isDone || leaving.since(before) === null ? isDone : null;
   });
-  return isSplit ?? false;
+  return isSplit === true ? 'split' : 'later';
 }
 
 /**
