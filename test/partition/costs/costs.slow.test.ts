@@ -79,7 +79,7 @@ describe('the cost of a command', () => {
 
   it('is listed among the limits exactly if it has an exception', () => {
     const page = readFileSync('docs/reference/limits.md', 'utf8');
-    const section = page.split(/^## /m).find((text) => text.startsWith('Costs')) ?? '';
+    const section = page.split(/^#+ /m).find((text) => text.startsWith('Costs')) ?? '';
     const firstCells = section.match(/^\|[^|]*/gm) ?? [];
     const listed = (firstCells.join('').match(/(?<=`)[A-Z][^`]*(?=`)/g) ?? []).map(
       (text) => specOf(text.split(' ')).name,
