@@ -186,6 +186,30 @@ describe('a large collection that must be copied to another slot', () => {
     assert.equal(await leader.ask('LINDEX', 'b', '-1'), '$4 2999');
     assert.ok(!namesSlot(idOf(leader, 'b')));
   });
+
+  it('delays only the writers of its keys if it keeps changing while versions are retained', async () => {
+    const leader = await TestLeader.create();
+    leader.data.setHistory({ retentionMs: 3_600_000, heldFloor: 0 });
+    await leader.ask('RPUSH', 'a', ...Array.from({ length: 3_000 }, (_, i) => String(i)));
+    leader.pauses = () => true;
+    leader.submit('rename', ['RENAME', 'a', 'b']);
+    let turns = 0;
+    for (; !leader.replies.has('rename'); turns++) {
+      assert.ok(turns < 1_000);
+      leader.submit(`push${turns}`, ['RPUSH', 'a', 'x']);
+      const other = leader.submit(`other${turns}`, ['INCR', 'k']);
+      assert.equal(other.state, 'answered', `another key is written at once in turn ${turns}`);
+      leader.leaderState.nextSlice();
+      leader.endTurn();
+      leader.commit();
+      await drainPromises();
+    }
+    leader.pauses = () => false;
+    await leader.settle();
+    const lengths = [await leader.ask('LLEN', 'a'), await leader.ask('LLEN', 'b')].map((text) => Number(text.slice(1)));
+    assert.equal(lengths[0] + lengths[1], 3_000 + turns);
+    assert.ok(!namesSlot(idOf(leader, 'b')));
+  });
 });
 
 function idOf({ reader }: TestLeader, key: string): string {

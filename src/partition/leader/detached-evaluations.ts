@@ -6,7 +6,8 @@
  * 2. It runs on an overlay over the copies, in slices. If it changes nothing, it is answered now.
  * 3. The elements of its new collections are staged (staged-writes.ts), and its other changes are encoded.
  * 4. One ordinary evaluation commits the changes, if no key of the command has changed since it was copied. Otherwise
- *    the command starts over. After a few tries it pauses in place, like a script, and blocks other requests.
+ *    the command starts over. During its last try, other writers of its keys wait (reserved-keys.ts). If that fails
+ *    too, it pauses in place, like a script, and blocks other requests.
  *
  * Writes are evaluated one at a time. The others wait, and hold only their arguments in memory.
  *
@@ -35,6 +36,7 @@ import type { DiskReads } from './disk-reads.ts';
 import type { Evaluator } from './evaluator.ts';
 import { TaskQueue, whileSuspended } from './job-tasks.ts';
 import type { LeaderHost } from './leader-host.ts';
+import { ReservedKeys } from './reserved-keys.ts';
 import type { Scheduler, Task } from './scheduler.ts';
 import type { StagedWrites } from './staged-writes.ts';
 import type { JobHolder, WaitTable } from './wait-table.ts';
@@ -68,6 +70,7 @@ interface DetachedParts {
 }
 
 export class DetachedEvaluations implements JobHolder {
+  readonly reserved: ReservedKeys;
   readonly #host: LeaderHost;
   readonly #parts: DetachedParts;
   readonly #writes: TaskQueue;
@@ -78,6 +81,7 @@ export class DetachedEvaluations implements JobHolder {
   constructor(host: LeaderHost, parts: DetachedParts) {
     this.#host = host;
     this.#parts = parts;
+    this.reserved = new ReservedKeys(parts.waitTable);
     this.#writes = new TaskQueue(parts.scheduler);
   }
 
@@ -101,10 +105,13 @@ export class DetachedEvaluations implements JobHolder {
       diskReads.load(job, { kind: 'elements', name: partial, wanted: null });
       return;
     }
-    this.#tries.set(job, (this.#tries.get(job) ?? 0) + 1);
+    const tries = (this.#tries.get(job) ?? 0) + 1;
+    this.#tries.set(job, tries);
     waitTable.suspend(job);
     waitTable.addHolder(job, this);
-    (job.mayWrite ? this.#writes : scheduler).add(whileSuspended(waitTable, job, this.#evaluate(job, call)));
+    const task = whileSuspended(waitTable, job, this.#evaluate(job, call));
+    if (!job.mayWrite) scheduler.add(task);
+    else this.#writes.add(tries === TRIES_MAX ? this.reserved.during(job, task) : task);
   }
 
   /** The keys with large collections that the call reads and that are in memory, fully or partly. */

@@ -1,0 +1,58 @@
+/**
+ * Keeps writers away from the keys of a detached write whose earlier attempts they have spoiled
+ * (detached-evaluations.ts). Otherwise it would have to pause in place, and would block the whole partition.
+ *
+ * Only clients' requests that name such a key wait. Scripts with undeclared keys and steps of transactions pass, so the
+ * write still checks at its commit that its keys are unchanged.
+ */
+import { keyNamesIfValid } from '../../commands/framework/key-indices.ts';
+import type { Job } from '../evaluate/job.ts';
+import { KeyMap } from '../records/key-map.ts';
+import type { KeyName } from '../records/transaction-parts.ts';
+import type { Task } from './scheduler.ts';
+import type { JobHolder, WaitTable } from './wait-table.ts';
+
+export class ReservedKeys implements JobHolder {
+  readonly #waitTable: WaitTable;
+  #reservation: { readonly job: Job; readonly keys: KeyMap<true> } | null = null;
+  /** In order of arrival. */
+  readonly #waiting = new Set<Job>();
+
+  constructor(waitTable: WaitTable) {
+    this.#waitTable = waitTable;
+  }
+
+  /** Runs the task with the job's keys reserved. Such tasks must run one at a time. */
+  *during(job: Job, task: Task): Task {
+    const keys = new KeyMap<true>();
+    for (const { namespace, key } of keysOf(job)) keys.set(namespace, key, true);
+    this.#reservation = { job, keys };
+    yield* task;
+    this.#reservation = null;
+    for (const waiter of this.#waiting) {
+      this.#waitTable.extendDeadline(waiter);
+      this.#waitTable.resume(waiter);
+    }
+    this.#waiting.clear();
+  }
+
+  /** True if the write may be evaluated now. If not, it waits here. */
+  admits(job: Job): boolean {
+    const reservation = this.#reservation;
+    if (reservation === null || reservation.job === job || job.origin === 'node') return true;
+    if (!keysOf(job).some(({ namespace, key }) => reservation.keys.get(namespace, key) === true)) return true;
+    this.#waitTable.suspend(job);
+    this.#waitTable.addHolder(job, this);
+    this.#waiting.add(job);
+    return false;
+  }
+
+  finish(job: Job): void {
+    this.#waiting.delete(job);
+  }
+}
+
+function keysOf({ call, transaction }: Job): readonly KeyName[] {
+  const calls = call === null ? (transaction?.calls ?? []) : [call];
+  return calls.flatMap(({ command, argv, database }) => keyNamesIfValid(command, argv, database));
+}
