@@ -10,12 +10,13 @@ import type { KeyWrite } from '../partition/records/transaction-parts.ts';
 import { tryAgain } from '../resp/errors.ts';
 import type { Protocol, Reply } from '../resp/reply.ts';
 import { FetchedKeys } from './fetched-keys.ts';
+import { FilledKeys } from './filled-keys.ts';
 import type { Participants, Request } from './participants.ts';
 import { RemoteCalls } from './remote-calls.ts';
 import { writeOf } from './write-encoding.ts';
 
 /** No client sees it: the requests then run one by one. */
-const NOT_COMBINED = tryAgain('a pipelined script needs a transaction of its own; nothing was applied');
+const NOT_COMBINED = tryAgain('a pipelined request needs a transaction of its own; nothing was applied');
 
 /** Kahuna's own commands show revisions, and the change of an earlier request in the same commit has none yet. */
 export function showsRevisions(command: Runnable): boolean {
@@ -24,7 +25,8 @@ export function showsRevisions(command: Runnable): boolean {
 
 export class TransactionView extends Overlay<FetchedKeys> {
   readonly remote: RemoteCalls;
-  #isCombined = false;
+  /** Null unless the request is combined. */
+  #filled: FilledKeys | null = null;
 
   constructor(node: Participants, source = new FetchedKeys(node), writes?: WriteSet) {
     super(source, writes);
@@ -39,12 +41,16 @@ export class TransactionView extends Overlay<FetchedKeys> {
   /** The request is evaluated from its start. */
   beginRequest({ transaction, isCombined = false }: Pick<Request, 'transaction' | 'isCombined'>): void {
     this.remote.begin(transaction?.calls ?? []);
-    this.#isCombined = isCombined;
+    this.#filled = isCombined ? new FilledKeys(this.writes, this.source) : null;
   }
 
   override run(command: Runnable, args: Args): Reply {
-    if (this.#isCombined && showsRevisions(command)) this.abort(NOT_COMBINED);
+    if (this.#filled !== null && showsRevisions(command)) this.abort(NOT_COMBINED);
     return this.source.hasHeads ? this.remote.run(this, command, args) : command.run(this, args);
+  }
+
+  afterCall(): void {
+    if (this.#filled?.advance() === false) this.abort(NOT_COMBINED);
   }
 
   /** The new objects of the keys, in the order of their first change. */

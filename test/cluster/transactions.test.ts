@@ -235,6 +235,34 @@ describe('pipelined writes across partitions', () => {
     assert.equal(commits(), 2);
   });
 
+  const TAKERS = [
+    [['RPUSH', B, 'x'], ['LPOP', B], 'BLPOP'],
+    [['RPUSH', B, 'x'], ['DEL', B], 'BLPOP'],
+    [['ZADD', B, '1', 'x'], ['ZPOPMIN', B], 'BZPOPMIN'],
+  ] as const;
+  for (const [push, take, wait] of TAKERS) {
+    it(`serve a client in ${wait} between ${push[0]} and ${take[0]}`, async () => {
+      const world = await World.create();
+      world.leader(2).submit('waiter', [wait, B, '0'], { sessionOrder: STRANGER });
+      world.send('first', ['INCR', A], ['INCR', D]);
+      world.send('push', ['INCR', A], push);
+      world.send('take', ['INCR', A], take);
+      await world.settle();
+      assert.deepEqual((world.leader(2).replies.get('waiter') as Reply[] | undefined)?.slice(0, 2), [B, 'x']);
+      assert.match(world.replies.join(), /push: \*2 :2 :1,take: \*2 :3 (\$-1|:0|\*0)$/);
+    });
+  }
+
+  it('share a commit if they only add to a new list, or take from one that existed', async () => {
+    const world = await World.create();
+    const commits = commitsOf(world);
+    world.send('first', ['INCR', A], ['RPUSH', B, 'x', 'y']);
+    world.send('push', ['INCR', A], ['RPUSH', B, 'z']);
+    for (const name of ['a', 'b']) world.send(name, ['LMOVE', B, C, 'LEFT', 'RIGHT']);
+    await world.settle();
+    assert.deepEqual([commits(), ...world.replies.slice(2)], [2, 'a: $1 x', 'b: $1 y']);
+  });
+
   /** Commits four requests together, which takes 5 ms. */
   async function afterFour(): Promise<{ readonly world: World; readonly commits: () => number }> {
     const world = await World.create();

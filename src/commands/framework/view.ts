@@ -233,6 +233,8 @@ interface Nesting {
   run(command: Runnable, args: Args): Reply;
   /** Call it before a command that concerns all keys. It aborts the evaluation if the view lacks some partitions. */
   beforeAllKeys(): void;
+  /** Call it after each command of EXEC. It may abort the evaluation. */
+  afterCall?(): void;
   /** Marks the present state; `rollback` returns to it. */
   savepoint(): Savepoint;
   rollback(savepoint: Savepoint): void;

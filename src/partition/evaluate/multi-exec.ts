@@ -32,6 +32,7 @@ function* transactionSteps(view: View, args: Args, { watched, calls }: JobTransa
     } catch (thrown) {
       replies.push(replyOfFailure(view, savepoint, thrown));
     }
+    view.afterCall?.();
     size.add(bulkBytes(replies.at(-1) ?? null));
   }
   return replies;

@@ -74,6 +74,11 @@ export class WriteSet {
     }));
   }
 
+  /** The keys that got a value or were deleted after a savepoint. The same key is always the same object. */
+  *keysChangedSince(position: number): Generator<KeyName, void> {
+    for (const change of this.#log.slice(position)) if (change.kind === 'key') yield change.entry;
+  }
+
   /** The first change of each changed element of a stored collection. */
   *elementChanges(collection: LargeCollection): Generator<ElementChange, void> {
     for (const change of this.#log) {
