@@ -7,11 +7,12 @@
  * fetched, and the same request gets the same answer as long as the history of that timestamp is retained. There are no
  * locks, no validation and no second round.
  */
-import type { GroupId, Timestamp } from '../base/ids.ts';
+import { type GroupId, type Slot, SLOT_COUNT, type Timestamp } from '../base/ids.ts';
 import type { ScanPage } from '../commands/framework/view.ts';
 import { keysAtSpec, pageAtSpec } from '../partition/evaluate/as-of-specs.ts';
 import { Overlay } from '../partition/evaluate/overlay/overlay.ts';
 import { FOUND_KEYS, type ObjectAt, OBJECTS_AT } from '../partition/records/as-of-codec.ts';
+import { cursorAtSlot, slotOfCursor } from '../partition/records/scanner.ts';
 import type { KeyName } from '../partition/records/transaction-parts.ts';
 import { tryAgain } from '../resp/errors.ts';
 import { type Reply, ReplyError } from '../resp/reply.ts';
@@ -28,14 +29,20 @@ const UNREADABLE = tryAgain('what a partition answered cannot be read');
 /** Keys in one fetched page; KEYS and DBSIZE fetch many pages. */
 const PAGE_KEYS_MAX = 10_000;
 
+/** How the slots are divided among the partitions at present. */
+export interface SlotMap {
+  groupOfSlot(slot: Slot): GroupId;
+  /** In the order of their slots. */
+  readonly partitions: readonly { readonly firstSlot: Slot }[];
+}
+
 export class AsOfReads {
   readonly #participants: Participants;
-  readonly #groupOfCursor: (cursor: bigint) => GroupId;
+  readonly #slots: SlotMap;
 
-  /** `groupOfCursor` finds the partition to which a cursor of SCAN points. */
-  constructor(participants: Participants, groupOfCursor: (cursor: bigint) => GroupId) {
+  constructor(participants: Participants, slots: SlotMap) {
     this.#participants = participants;
-    this.#groupOfCursor = groupOfCursor;
+    this.#slots = slots;
   }
 
   /** Answers as if the request had been evaluated at the timestamp. */
@@ -124,22 +131,34 @@ export class AsOfReads {
     });
   }
 
-  /** As many keys as requested. If all are requested, the page continues into the next partitions. */
-  async #page(at: Timestamp, { namespace, cursor, count, type }: PageRequest, options: StepOptions): Promise<ScanPage> {
-    const keys: string[] = [];
-    let next = cursor;
-    let left = count;
-    do {
-      const looked = Math.min(left, PAGE_KEYS_MAX);
-      const request = { at, namespace, type: type ?? 0, count: looked, cursor: next };
-      const group = this.#groupOfCursor(next);
-      const reply = await this.#participants.step(group, pageAtSpec, request, options);
-      const page = answerOf(FOUND_KEYS, reply, UNREADABLE);
-      keys.push(...page.keys);
-      next = page.next;
-      left -= looked;
-    } while (next !== 0n && left > 0 && count === Number.POSITIVE_INFINITY);
-    return { keys, next };
+  /** As many keys as requested. If all are requested, the partitions are read in parallel. */
+  async #page(at: Timestamp, request: PageRequest, options: StepOptions): Promise<ScanPage> {
+    if (request.count !== Number.POSITIVE_INFINITY) return this.#pageOfPartition(at, request, options);
+    const ends = this.#slots.partitions
+      .map(({ firstSlot }) => firstSlot)
+      .filter((slot) => slot > slotOfCursor(request.cursor));
+    const walks = [request.cursor, ...ends.map(cursorAtSlot)].map(async (start, i) => {
+      const pages: (readonly string[])[] = [];
+      let cursor = start;
+      do {
+        const page = await this.#pageOfPartition(at, { ...request, cursor }, options);
+        pages.push(page.keys);
+        cursor = page.next;
+      } while (cursor !== 0n && slotOfCursor(cursor) < (ends[i] ?? SLOT_COUNT));
+      return pages;
+    });
+    // After a merge, a page may reach into the slots of the next walk.
+    return { keys: [...new Set((await Promise.all(walks)).flat(2))], next: 0n };
+  }
+
+  async #pageOfPartition(
+    at: Timestamp,
+    { namespace, cursor, count, type }: PageRequest,
+    options: StepOptions,
+  ): Promise<ScanPage> {
+    const request = { at, namespace, type: type ?? 0, count: Math.min(count, PAGE_KEYS_MAX), cursor };
+    const group = this.#slots.groupOfSlot(slotOfCursor(cursor));
+    return answerOf(FOUND_KEYS, await this.#participants.step(group, pageAtSpec, request, options), UNREADABLE);
   }
 }
 

@@ -11,7 +11,7 @@ import { InteractiveTransaction, type TransactionOptions } from '../../src/txn/i
 import { READ_BYTES_MAX } from '../../src/txn/limits.ts';
 import { AsOfReads } from '../../src/txn/as-of-reads.ts';
 import { stringFromBytes } from '../../src/values/string.ts';
-import { callOf, Partitions } from './partitions.ts';
+import { ALL_SLOTS_AT_FIRST, callOf, Partitions } from './partitions.ts';
 
 const OPTIONS: TransactionOptions = {
   mode: 'optimistic',
@@ -22,7 +22,7 @@ const OPTIONS: TransactionOptions = {
 };
 
 function open(world: Partitions, options: Partial<TransactionOptions>): InteractiveTransaction {
-  const tools = { participants: world, twoPhase: world.twoPhase, asOfReads: new AsOfReads(world, () => 1) };
+  const tools = { participants: world, twoPhase: world.twoPhase, asOfReads: new AsOfReads(world, ALL_SLOTS_AT_FIRST) };
   return new InteractiveTransaction(tools, { options: { ...OPTIONS, ...options }, mark: world.newMark() });
 }
 

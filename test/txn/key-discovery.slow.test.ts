@@ -18,7 +18,7 @@ import { Evaluator } from '../../src/txn/evaluator.ts';
 import { TransactionView } from '../../src/txn/transaction-view.ts';
 import { InteractiveTransaction } from '../../src/txn/interactive.ts';
 import { createTestHost } from '../scripting/script-client.ts';
-import { addSpecs, callOf, Partitions, shown } from './partitions.ts';
+import { ALL_SLOTS_AT_FIRST, addSpecs, callOf, Partitions, shown } from './partitions.ts';
 
 const OTHER = { node: 9, epoch: 1, counter: 1 };
 const KEY = `local function key(i, suffix) return (i % 3 + 1) .. 'k' .. i .. (suffix or '') end `;
@@ -128,14 +128,14 @@ function otherReleases(world: Partitions): void {
 function begin(world: Partitions, mode: 'optimistic' | 'pessimistic'): InteractiveTransaction {
   const options = { mode, isolation: 'serializable', timestamp: 0, isReadOnly: false, timeoutMs: 60_000 } as const;
   return new InteractiveTransaction(
-    { participants: world, twoPhase: world.twoPhase, asOfReads: new AsOfReads(world, () => 1) },
+    { participants: world, twoPhase: world.twoPhase, asOfReads: new AsOfReads(world, ALL_SLOTS_AT_FIRST) },
     { options, mark: world.newMark() },
   );
 }
 
 function runInPast(world: Partitions, argv: readonly string[]): Promise<string> {
   const at = Math.max(...[...world.leaders.values()].map(({ leaderState }) => leaderState.view.clock.last));
-  return world.settled(new AsOfReads(world, () => 1).run(world.request({ calls: [argv] }), at));
+  return world.settled(new AsOfReads(world, ALL_SLOTS_AT_FIRST).run(world.request({ calls: [argv] }), at));
 }
 
 describe('a script whose keys do not depend on one another', () => {

@@ -36,6 +36,7 @@ import {
 import { decodeReplies } from '../../src/resp/decode.ts';
 import { encodeReply } from '../../src/resp/encode.ts';
 import { EncodedReply, type Reply } from '../../src/resp/reply.ts';
+import type { SlotMap } from '../../src/txn/as-of-reads.ts';
 import { Coordinator } from '../../src/txn/coordinator.ts';
 import type { EndOfWait, Mark, Participants, Request, StepOptions, PartitionStep } from '../../src/txn/participants.ts';
 import { TwoPhaseClient } from '../../src/txn/two-phase-client.ts';
@@ -61,6 +62,9 @@ export function callOf(argv: readonly string[], database = 0): JobCall {
   if (command === undefined) throw new Error(`no command ${name}`);
   return { command, argv: argv.map((word) => Buffer.from(word, 'latin1')), database };
 }
+
+/** Each leader here has all slots, so keys are listed at the first one. */
+export const ALL_SLOTS_AT_FIRST: SlotMap = { groupOfSlot: () => 1, partitions: [{ firstSlot: 0 }] };
 
 export class TestMark implements Mark {
   group: GroupId = 0;

@@ -13,7 +13,7 @@ import { AsOfReads } from '../../src/txn/as-of-reads.ts';
 import { CALLS_BEFORE_COPY_MAX, CALLS_BEFORE_ELEMENTS_MAX } from '../../src/txn/limits.ts';
 import { Recovery } from '../../src/txn/recovery.ts';
 import { createTestHost } from '../scripting/script-client.ts';
-import { addSpecs, callOf, Partitions } from './partitions.ts';
+import { ALL_SLOTS_AT_FIRST, addSpecs, callOf, Partitions } from './partitions.ts';
 
 const MANY = 200;
 const names = (prefix: string): readonly string[] => Array.from({ length: MANY }, (_, i) => `${prefix}${i}`);
@@ -356,7 +356,7 @@ describe('a transaction with a remote large collection', () => {
   ] as const) {
     it(`that a client conducts (${mode}, ${isolation}) prepares the changed elements alone`, async () => {
       const world = await withLarge();
-      const asOfReads = new AsOfReads(world, () => 1);
+      const asOfReads = new AsOfReads(world, ALL_SLOTS_AT_FIRST);
       const begin = (): InteractiveTransaction => {
         const timestamp = isolation === 'snapshot' ? world.leader(2).leaderState.view.clock.last : 0;
         const options = { mode, isolation, timestamp, isReadOnly: false, timeoutMs: 60_000 };

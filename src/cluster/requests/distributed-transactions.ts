@@ -20,7 +20,6 @@ import type { EventDemand } from '../../partition/evaluate/event-demand.ts';
 import type { KeyspaceStats } from '../../partition/evaluate/keyspace-stats.ts';
 import type { Step } from '../../partition/evaluate/steps/transaction-steps.ts';
 import type { LockablePartition } from '../../partition/records/open-transactions.ts';
-import { slotOfCursor } from '../../partition/records/scanner.ts';
 import type { TransactionId } from '../../partition/records/transaction-parts.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { notAcrossPartitions, uncertain } from '../../resp/errors.ts';
@@ -113,7 +112,7 @@ export class DistributedTransactions implements Participants {
     this.eventDemand = host.eventDemand;
     this.encodingLimits = host.encodingLimits;
     this.commandTimeoutMs = host.commandTimeoutMs;
-    this.asOfReads = new AsOfReads(this, (cursor) => host.topology.groupOfSlot(slotOfCursor(cursor)));
+    this.asOfReads = new AsOfReads(this, host.topology);
     this.#twoPhase = new TwoPhaseClient(this);
     this.#coordinator = new Coordinator(this, this.#twoPhase);
     this.#recovery = new Recovery(this, (id) => this.#isLost(id));

@@ -162,7 +162,7 @@ export class HistoryReads implements PastView {
   scanAt(named: ScanRequest, at: Timestamp, isNamed = true): ScanPage {
     this.#view.reads.promise(at, isNamed);
     const scan = { ...named, namespace: this.#namespaceAt(named.namespace, at) };
-    this.#view.participants.passAll();
+    this.#passPreparedUpTo(at);
     return this.#answer(`${at} ${nameOfScan(scan)}`, at, (source) => this.#host.scanner.scanAt(source, scan, at));
   }
 
@@ -182,9 +182,7 @@ export class HistoryReads implements PastView {
   #backupPage(at: Timestamp, read: (source: BackupSource) => Promise<BackupPage>, concurrency: number): BackupPage {
     const view = this.#view;
     view.reads.promise(at);
-    // Participants that were prepared after the timestamp also commit after it: a long backup does not wait for them,
-    // nor they for it.
-    if (view.participants.locks.preparedFloor <= at) view.participants.passAll();
+    this.#passPreparedUpTo(at);
     const wallAheadMs = view.wallAheadOf();
     return this.#answer('backup', at, (source) => read({ ...source, wallAheadMs }), concurrency);
   }
@@ -227,6 +225,12 @@ export class HistoryReads implements PastView {
   }
 
   // -------------------------------------------------------------------------------------------------------------
+
+  /** Participants that were prepared after the timestamp also commit after it: neither waits for the other. */
+  #passPreparedUpTo(at: Timestamp): void {
+    const { participants } = this.#view;
+    if (participants.locks.preparedFloor <= at) participants.passAll();
+  }
 
   /** The namespace that had, at that time, the database number that `namespace` has now. */
   #namespaceAt(namespace: Namespace, at: Timestamp): Namespace {
