@@ -216,6 +216,7 @@ export class Coordinator {
       this.#twoPhase.release(attempt);
       return CONFLICT;
     }
+    if (isOrdered) this.#twoPhase.leaveTimeToCommit(attempt);
     const writes = names.map((name) => ({ ...name, object: null }));
     const timestamp = await this.#twoPhase.commit(attempt, { reads: [], writes });
     return timestamp === CONFLICT ? CONFLICT : { reply: timestamp };

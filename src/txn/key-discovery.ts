@@ -130,6 +130,7 @@ class KeyDiscovery {
       !(await (isFirst && this.#isOrdered ? this.#twoPhase.lockInOrder(this.#attempt, names) : this.#lock(names)))
     )
       return false;
+    if (isFirst && this.#isOrdered) this.#twoPhase.leaveTimeToCommit(this.#attempt);
     await this.#predict();
     return true;
   }

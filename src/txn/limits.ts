@@ -22,6 +22,11 @@ export const READ_BYTES_MAX = 256 * 1024 * 1024;
  * that (LOCK_GRACE_TIMEOUTS).
  */
 export const GLOBAL_LOCK_TIMEOUTS_MAX = 4;
+/**
+ * Time that an attempt has at least for its commit once it has waited for its locks, in command timeouts. An attempt
+ * that times out during its commit has kept others waiting in vain, and they would then time out too.
+ */
+export const COMMIT_TIMEOUTS_MIN = 0.5;
 /** Keys that an interactive transaction may read or write. */
 export const TRANSACTION_KEYS_MAX = 10_000;
 /** Restarts of an evaluation after which a script that lacks a key is suspended instead (evaluator.ts). */

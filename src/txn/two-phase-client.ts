@@ -15,7 +15,7 @@ import { ClosedTimestamps } from './closed-timestamps.ts';
 import { type Changes, Committer } from './committer.ts';
 import { Decisions } from './decisions.ts';
 import { keysByGroup } from './keys-by-group.ts';
-import { CONFLICT_PAUSE_MAX_MS, CONFLICT_PAUSE_STEP_MS } from './limits.ts';
+import { COMMIT_TIMEOUTS_MIN, CONFLICT_PAUSE_MAX_MS, CONFLICT_PAUSE_STEP_MS } from './limits.ts';
 import type { Mark, Participants, PartitionStep } from './participants.ts';
 import { RemoteRequester } from './remote-requester.ts';
 import { fetchedOf } from './step-replies.ts';
@@ -174,6 +174,12 @@ export class TwoPhaseClient {
   renew(attempt: Attempt): void {
     attempt.deadlineMs = this.#laterMs;
     attempt.leaseUntilMs = attempt.deadlineMs + this.#participants.commandTimeoutMs;
+  }
+
+  /** Is called when an attempt has the locks for which it has waited. */
+  leaveTimeToCommit(attempt: Attempt): void {
+    const leastMs = Math.ceil(COMMIT_TIMEOUTS_MIN * this.#participants.commandTimeoutMs);
+    attempt.deadlineMs = Math.max(attempt.deadlineMs, this.#nowMs + leastMs);
   }
 
   /**

@@ -14,7 +14,7 @@ import { uncertain } from '../../src/resp/errors.ts';
 import type { Reply } from '../../src/resp/reply.ts';
 import { Coordinator } from '../../src/txn/coordinator.ts';
 import { ContendedKeys } from '../../src/txn/group-commit/contended-keys.ts';
-import { CONTENDED_MS, MEMBER_EVALUATION_MS } from '../../src/txn/group-commit/limits.ts';
+import { CONTENDED_MS, MEMBER_SLICES_MAX } from '../../src/txn/group-commit/limits.ts';
 import type { Participants } from '../../src/txn/participants.ts';
 import { TwoPhaseClient } from '../../src/txn/two-phase-client.ts';
 import { createTestHost } from '../scripting/script-client.ts';
@@ -187,7 +187,7 @@ describe('forwarding of contending requests', () => {
     const long = entry.start([], { ...world.request({ calls: COUNTS }), transaction: { calls, watched: [] } });
     const other = entry.start(COUNTS);
     let hasRunAtCoordinator = false;
-    while (world.nowMs < 5 * MEMBER_EVALUATION_MS) {
+    for (let tick = 0; tick < 10 * MEMBER_SLICES_MAX; tick++) {
       await world.settle();
       await world.pass(5);
       hasRunAtCoordinator ||= atCoordinator.size > 0;

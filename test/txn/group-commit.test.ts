@@ -193,6 +193,67 @@ describe('group commit', () => {
     assert.equal(await world.settled(stuck), '*2 :1 :3');
   });
 
+  describe('over slow links', () => {
+    const STEP_MS = 150;
+
+    beforeEach(() => {
+      world.interfere = async ({ run }) => {
+        await new Promise<void>((resolve) => world.after(STEP_MS, resolve));
+        return run();
+      };
+    });
+
+    async function pass(ms: number): Promise<void> {
+      for (let left = ms; left > 0; left -= 50) {
+        await world.settle();
+        await world.pass(50);
+      }
+    }
+
+    for (const mayForward of [true, false])
+      it(`answers a request within three commits, ${mayForward ? 'with' : 'without'} forwarding`, async () => {
+        world.mayForward = mayForward;
+        const commitsMeanwhile: number[] = [];
+        const started: Promise<Reply>[] = [];
+        for (let i = 0; i < 30; i++) {
+          const before = count(/COMMIT/);
+          const reply = world.start(['INCR', '2b'], ['INCR', i % 2 === 0 ? '1a' : '3c']);
+          started.push(reply.finally(() => commitsMeanwhile.push(count(/COMMIT/) - before)));
+          await pass(STEP_MS);
+        }
+        await pass(world.commandTimeoutMs);
+        const replies = await repliesOf(started);
+        assert.deepEqual(
+          replies.filter((reply) => !reply.startsWith('*2')),
+          [],
+        );
+        assert.ok(Math.max(...commitsMeanwhile) <= 3, commitsMeanwhile.join(' '));
+      });
+
+    it('keeps requests together that have little time left, and commits them once they have their locks', async () => {
+      await otherLocks('1a');
+      const started = times(10, () => world.start(...COUNTS));
+      await pass(world.commandTimeoutMs - 3 * STEP_MS);
+      await otherReleases(1);
+      await pass(6 * STEP_MS);
+      assert.equal((await repliesOf(started)).at(-1), '*2 :10 :10');
+      assert.equal(count(/COMMIT/), 1);
+    });
+
+    it('keeps a group together when the time of its oldest member is up', async () => {
+      await otherLocks('1a');
+      const first = world.start(...COUNTS);
+      const old = world.coordinator.run(world.request({ calls: COUNTS, deadlineMs: world.nowMs + 1_000 }));
+      const young = times(5, () => world.start(...COUNTS));
+      await pass(2_000);
+      await otherReleases(1);
+      await pass(10 * STEP_MS);
+      assert.match(await world.settled(old), /^-TRYAGAIN/);
+      assert.equal((await repliesOf([first, ...young])).at(-1), '*2 :6 :6');
+      assert.equal(count(/COMMIT/), 1);
+    });
+  });
+
   it('shows a script the committed revision of a key that an earlier member has changed', async () => {
     const script = "redis.call('INCR', KEYS[2]) return redis.call('KAHUNA.GET', KEYS[1])";
     const [, , reply] = await together(COUNTS, COUNTS, [['EVAL', script, '2', '1a', '2b']]);

@@ -25,13 +25,7 @@ import { isUncertain } from '../step-replies.ts';
 import { CONFLICT } from '../two-phase-client.ts';
 import { recordedAnswers, withAnswer } from './forwarding.ts';
 import { type Evaluated, GroupEvaluation, type GroupTools, GroupView, type Lock } from './group-evaluation.ts';
-import {
-  COMMIT_DELAY_MEMBERS_MIN,
-  FOREIGN_LOCK_TIMEOUTS,
-  GROUP_BYTES_MAX,
-  MEMBERS_MAX,
-  TIME_LEFT_TIMEOUTS_MIN,
-} from './limits.ts';
+import { COMMIT_DELAY_MEMBERS_MIN, FOREIGN_LOCK_TIMEOUTS, GROUP_BYTES_MAX, MEMBERS_MAX } from './limits.ts';
 import { ALONE, byAge, type Member, originOf, withOneAnchor } from './member.ts';
 
 /** Where a group finds more members once it has its first locks. Each function returns at most `countMax`. */
@@ -51,6 +45,8 @@ export class GroupAttempt {
   #members: readonly Member[];
   /** Monotonic ms before which none of the fetched keys was asked for. */
   #askedMs = 0;
+  /** The declared keys that it locks. */
+  readonly #wanted = new KeySet([]);
 
   /** `grant`: the attempt that holds the grant of a member which has waited for a key. */
   constructor(tools: GroupTools, members: readonly Member[], grant: Attempt | null) {
@@ -87,6 +83,19 @@ export class GroupAttempt {
     return this.#members.some(({ request }) => request.isCombined === true);
   }
 
+  /** True if the request needs a key that this attempt has locked, or all keys for which it waits in a partition. */
+  blocks({ keys }: Member): boolean {
+    const { participants } = this.#tools;
+    return keys.names.some((name) => {
+      if (!this.#wanted.has(name)) return false;
+      const group = participants.groupOf(name.key);
+      const progress = this.#attempt.participants.get(group);
+      if (progress?.isLocked !== true) return false;
+      if (!progress.isWaiting) return true;
+      return this.#wanted.names.every((other) => keys.has(other) || participants.groupOf(other.key) !== group);
+    });
+  }
+
   /** See TwoPhaseClient.abandon. After true, the attempt applies nothing. */
   abandon(): boolean {
     return this.#tools.twoPhase.abandon(this.#attempt);
@@ -101,8 +110,7 @@ export class GroupAttempt {
     } catch (thrown) {
       twoPhase.release(this.#attempt);
       if (!(thrown instanceof ReplyError && isWrongPartition(thrown.reply))) {
-        this.#fail(thrown);
-        return [];
+        return this.#fail(thrown);
       }
     } finally {
       twoPhase.remoteRequester.free(this.#attempt);
@@ -114,12 +122,18 @@ export class GroupAttempt {
     return this.#members;
   }
 
-  /** After an error reply nothing was applied. One member may have caused it, so each of several tries alone. */
-  #fail(thrown: unknown): void {
-    for (const { request, resolve, reject } of this.#members) {
-      if (thrown instanceof ReplyError && this.#members.length > 1 && this.#nowMs < request.deadlineMs) resolve(ALONE);
-      else reject(thrown);
-    }
+  /**
+   * After an error reply nothing was applied. If the time of a member was up, the others stay together, and are
+   * returned. Otherwise one member may have caused the error, so each of several tries alone.
+   */
+  #fail(thrown: unknown): readonly Member[] {
+    const members = this.#members;
+    const mayGoOn = thrown instanceof ReplyError && members.length > 1;
+    const left = members.filter(({ request }) => mayGoOn && this.#nowMs < request.deadlineMs);
+    for (const member of members) if (!left.includes(member)) member.reject(thrown);
+    if (left.length < members.length) return left;
+    for (const { resolve } of left) resolve(ALONE);
+    return [];
   }
 
   /** The earliest deadline of the members, but no more than this many command timeouts from now. */
@@ -143,6 +157,7 @@ export class GroupAttempt {
     const isAtOnce = participants.mayForward && !this.#hasGrant && !this.#members.some(({ mustQueue }) => mustQueue);
     const shared = this.#conflictCount > 0 || isAtOnce ? [] : sharedKeys(this.#members);
     const awaited = shared.length > 0 ? shared : keysOf(this.#members);
+    this.#wanted.addAll(awaited);
     this.#limitWaitFor(awaited);
     this.#askedMs = this.#nowMs;
     // The holder of a grant must not wait for a lock (waiting.ts).
@@ -156,10 +171,12 @@ export class GroupAttempt {
     const isStale = this.#isStale;
     const rest = keysOf(this.#members).filter((name) => isStale || !source.has(name));
     if (rest.length > 0) {
+      this.#wanted.addAll(rest);
       this.#limitWaitFor(rest);
       if (!(await twoPhase.lockAtOnce(this.#attempt, rest))) return false;
     }
     this.#attempt.deadlineMs = this.#deadlineMs();
+    twoPhase.leaveTimeToCommit(this.#attempt);
     return true;
   }
 
@@ -174,12 +191,14 @@ export class GroupAttempt {
     const first = names.filter(({ key }) => participants.groupOf(key) === firstGroup);
     const others = names.filter(({ key }) => participants.groupOf(key) !== firstGroup);
     const startMs = this.#nowMs;
+    this.#limitWaitFor(first);
     if (!(await twoPhase.lockInOrder(attempt, first))) return false;
     // After a split, the remaining keys may come earlier in the order.
     if (attempt.groups !== participants.groups) return false;
     this.#admit(joiners, names);
     if (others.length === 0) return true;
     const grantedMs = this.#nowMs;
+    this.#limitWaitFor(others);
     const locking = [twoPhase.lockInOrder(attempt, others)];
     if (this.#isStale) {
       this.#askedMs = grantedMs;
@@ -193,7 +212,6 @@ export class GroupAttempt {
 
   /** Takes in queued requests. A retry takes none with other keys than `names`, so that these cannot fail it again. */
   #admit(joiners: Joiners, names: readonly KeyName[]): void {
-    if (this.#deadlineMs() - this.#nowMs < TIME_LEFT_TIMEOUTS_MIN * this.#tools.participants.commandTimeoutMs) return;
     const awaited = new KeySet(names);
     const isRetry = this.#conflictCount > 0;
     const hasSameAnchor = withOneAnchor(this.#members);

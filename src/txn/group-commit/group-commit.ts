@@ -11,6 +11,9 @@
  * preparation compared the versions that the group has read. So all members take effect at the decision, in the order
  * of their evaluation. A session has one cross-partition request under way at most, so any order is permitted.
  *
+ * A request starts a group beside a slow attempt only if that attempt does not block it. Otherwise slow commits would
+ * make groups smaller, and the queue at the leader would grow with each request, until all of them time out.
+ *
  * A request that meets no other makes its first attempt by itself, unless the node is busy (independent-requests.ts).
  */
 import type { TimerHandle } from '../../base/platform.ts';
@@ -27,7 +30,7 @@ import { answerAfter, forward, mayForward } from './forwarding.ts';
 import { GroupAttempt, keysOf } from './group-attempt.ts';
 import type { GroupTools } from './group-evaluation.ts';
 import { IndependentRequests } from './independent-requests.ts';
-import { MEMBER_CONFLICTS_MAX, MEMBERS_MAX, QUEUE_WAIT_MS, TIME_LEFT_TIMEOUTS_MIN } from './limits.ts';
+import { MEMBER_CONFLICTS_MAX, MEMBERS_MAX, QUEUE_WAIT_MS } from './limits.ts';
 import { ALONE, byAge, type Candidate, mayJoin, type Member, memberOf, type Origin, withOneAnchor } from './member.ts';
 
 /** The requests that wait for a running attempt. */
@@ -35,6 +38,8 @@ class Queue {
   /** The keys under which requests find this queue. */
   names: readonly KeyName[] = [];
   waiting: Member[] = [];
+  /** The attempts of its groups that have not ended. */
+  readonly running = new Set<GroupAttempt>();
   /** Counts the attempts that have started. Only the end of the latest starts the next. */
   turn = 0;
   /** Is set while requests wait, and during a commit delay. */
@@ -167,7 +172,23 @@ export class GroupCommit {
   #wait(queue: Queue, members: readonly Member[]): void {
     queue.waiting.push(...members);
     if (queue.waiting.length >= queue.startCount) this.#next(queue);
-    else if (queue.waiting.length > 0 && queue.timer === null) this.#nextAfter(queue, QUEUE_WAIT_MS);
+    else if (queue.waiting.length > 0 && queue.timer === null) {
+      queue.timer = this.#tools.participants.after(QUEUE_WAIT_MS, () => {
+        this.#startBeside(queue);
+      });
+    }
+  }
+
+  /** Starts a group of the waiting requests that no running attempt blocks. */
+  #startBeside(queue: Queue): void {
+    const running = [...queue.running];
+    const hasSameAnchor = withOneAnchor([]);
+    const accepts = (member: Member): boolean => !running.some((one) => one.blocks(member)) && hasSameAnchor(member);
+    const members = this.#take(queue, accepts, MEMBERS_MAX);
+    if (members.length === 0) return;
+    queue.turn++;
+    this.#claim(queue, [...keysOf(queue.waiting), ...keysOf(members)]);
+    this.#runGroup(queue, new GroupAttempt(this.#tools, members, null), true);
   }
 
   #nextAfter(queue: Queue, ms: number): void {
@@ -197,12 +218,11 @@ export class GroupCommit {
 
   /** Removes the oldest requests that are accepted. Those that no longer qualify for a group continue alone. */
   #take(queue: Queue, accepts: (member: Member) => boolean, countMax: number): readonly Member[] {
-    const { clock, commandTimeoutMs } = this.#tools.participants;
-    const deadlineMinMs = clock.monotonicMs() + TIME_LEFT_TIMEOUTS_MIN * commandTimeoutMs;
+    const nowMs = this.#tools.participants.clock.monotonicMs();
     const taken: Member[] = [];
     const left: Member[] = [];
     for (const member of queue.waiting.sort(byAge)) {
-      if (member.request.deadlineMs < deadlineMinMs || member.conflicts >= MEMBER_CONFLICTS_MAX) member.resolve(ALONE);
+      if (member.request.deadlineMs <= nowMs || member.conflicts >= MEMBER_CONFLICTS_MAX) member.resolve(ALONE);
       else if (member.origin?.isCurrent() === false) member.resolve(CONFLICT);
       else if (taken.length === countMax || !accepts(member)) left.push(member);
       else if (mayJoin(member)) taken.push(member);
@@ -223,12 +243,14 @@ export class GroupCommit {
     const { clock } = this.#tools.participants;
     const { turn } = queue;
     const startMs = clock.monotonicMs();
+    queue.running.add(attempt);
     attempt
       .run({
         blocked: (members, fetched, countMax) => this.#blocked.recall(members, fetched, countMax),
         queued: (accepts, countMax) => this.#take(queue, accepts, countMax),
       })
       .then((left) => {
+        queue.running.delete(attempt);
         const isLatest = isAwaited && queue.turn === turn;
         this.#retry(left, isLatest ? queue : undefined);
         if (!isLatest) return;

@@ -27,10 +27,11 @@ import { CONFLICT, type TwoPhaseClient } from '../two-phase-client.ts';
 import {
   GROUP_BYTES_MAX,
   GROUP_EVALUATION_MS,
+  GROUP_FETCH_TIMEOUTS,
   MEMBER_BYTES_MAX,
-  MEMBER_EVALUATION_MS,
   MEMBER_KEYS_MAX,
   MEMBER_ROUNDS_MAX,
+  MEMBER_SLICES_MAX,
 } from './limits.ts';
 import { ALONE, type Member, originOf } from './member.ts';
 
@@ -80,6 +81,8 @@ export class GroupEvaluation {
   readonly #prefetch: Prefetch;
   /** Units of work of the last evaluation of a member. */
   #work = 0;
+  /** Time of all evaluations, without the round trips between them. */
+  #evaluatedMs = 0;
   #hasForwarded = false;
 
   /** `view` is that of the attempt. */
@@ -98,11 +101,12 @@ export class GroupEvaluation {
   async run(members: readonly Member[], lock: Lock | null): Promise<readonly Member[] | typeof CONFLICT> {
     this.#lock = lock;
     this.#hasForwarded = originOf(members) !== null;
-    const { clock } = this.#tools.participants;
-    const untilMs = clock.monotonicMs() + GROUP_EVALUATION_MS;
+    const { clock, commandTimeoutMs } = this.#tools.participants;
+    const untilMs = clock.monotonicMs() + GROUP_FETCH_TIMEOUTS * commandTimeoutMs;
     let at = 0;
     while (at < members.length) {
-      if (at > 0 && (this.#view.writes.bytes > GROUP_BYTES_MAX || clock.monotonicMs() > untilMs)) break;
+      const isLate = this.#evaluatedMs > GROUP_EVALUATION_MS || clock.monotonicMs() > untilMs;
+      if (at > 0 && (isLate || this.#view.writes.bytes > GROUP_BYTES_MAX)) break;
       const member = mustExist(members[at], 'a member is left');
       const outcome = await this.#evaluateCompletely(member, () => members.slice(at));
       if (outcome === CONFLICT) return CONFLICT;
@@ -173,15 +177,15 @@ export class GroupEvaluation {
     const { writes } = view;
     const [start, bytesBefore, isFirstWriter] = [writes.savepoint(), writes.bytes, !view.hasChanged];
     const versions = participants.keepsHistory ? writes.keys().filter(needsOwnRevision) : [];
-    const untilMs = participants.clock.monotonicMs() + MEMBER_EVALUATION_MS;
-    const run = { isTooLong: false };
+    const startMs = participants.clock.monotonicMs();
+    const run = { sliceCount: 0, isTooLong: false };
     const evaluator = new Evaluator(request, view, participants, {
       begin: () => {
         this.#begin(member);
       },
       isWanted: () => {
         twoPhase.prolong(this.#attempt);
-        run.isTooLong = this.#hasForwarded && participants.clock.monotonicMs() > untilMs;
+        run.isTooLong = this.#hasForwarded && ++run.sliceCount > MEMBER_SLICES_MAX;
         return !run.isTooLong;
       },
     });
@@ -194,6 +198,7 @@ export class GroupEvaluation {
     } finally {
       evaluator.close();
       this.#work = evaluator.work;
+      this.#evaluatedMs += participants.clock.monotonicMs() - startMs;
     }
     if (run.isTooLong) {
       writes.rollback(start);

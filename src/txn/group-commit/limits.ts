@@ -10,25 +10,28 @@ export const MEMBER_BYTES_MAX = 256 * 1024;
 export const GROUP_BYTES_MAX = 4 * 1024 * 1024;
 /** The same for the time that it has spent evaluating, in ms: other nodes wait for its locks. */
 export const GROUP_EVALUATION_MS = 100;
+/** The same with the round trips for missing keys, in command timeouts. The next group would need them again. */
+export const GROUP_FETCH_TIMEOUTS = 0.2;
 /**
- * Time for which one member may be evaluated in a group with forwarded requests, in ms. Their entry nodes wait for no
- * more than a command timeout, and SCRIPT KILL looks for a script at the node of its client.
+ * Time slices for which one member may be evaluated in a group with forwarded requests. Their entry nodes wait for no
+ * more than a command timeout, and SCRIPT KILL looks for a script at the node of its client. The time between slices
+ * does not count, because a busy node would then discard short scripts.
  */
-export const MEMBER_EVALUATION_MS = 100;
+export const MEMBER_SLICES_MAX = 10;
 /** Round trips that the evaluation of one member may need while the others wait. */
 export const MEMBER_ROUNDS_MAX = 32;
 /** Conflicts in groups after which a request continues alone. */
 export const MEMBER_CONFLICTS_MAX = 4;
 /**
- * Time for which requests wait for the running attempt, in ms. After that they start a group beside it, because it may
- * be waiting for a key or a partition that they do not need.
+ * Time for which requests wait for the running attempt, in ms. After that they start a group beside it, unless it
+ * blocks them: it may be waiting for a key or a partition that they do not need.
  */
 export const QUEUE_WAIT_MS = 100;
 /** Time for which a group waits for keys that only some of its members need, in command timeouts. */
 export const FOREIGN_LOCK_TIMEOUTS = 0.25;
 /**
- * Time that a request must have left to join a group, in command timeouts. The earliest deadline of the members is that
- * of the group.
+ * Time that a request must have left to be forwarded, or to share a commit with requests for other keys, in command
+ * timeouts. It must be able to continue alone afterwards.
  */
 export const TIME_LEFT_TIMEOUTS_MIN = 0.5;
 /** Time that a forwarded request leaves for its answer to reach the entry node, in command timeouts. */
