@@ -80,6 +80,14 @@ export const FORWARDED_DURING_FAULTS = 'transactions on hot keys forwarded durin
  * partition.
  */
 const GRACE = ['--command-timeout', '10s'];
+/**
+ * In its first minute, a node uses as much CPU time for optimizing its code as for its work, in four more threads. With
+ * several nodes on two cores, that would leave each event loop a tenth of a core, and it never pays off in a scenario.
+ */
+const NODE_ARGS = ['--no-opt'];
+/** Longest time for which faults wait until each workload has had its first success. */
+const START_MAX_MS = 5_000;
+const START_LOOK_MS = 100;
 const STEADY_MS = 1_000;
 /** Of each workload in a scenario: the clients of all of them would ask for more than two cores can do. */
 const LEFT_OUT_CHANCE = 0.5;
@@ -112,6 +120,7 @@ export async function runScenario(setup: RunSetup): Promise<RunResult> {
       nodes: scenario.nodes,
       partitions: setup.partitions,
       args,
+      nodeArgs: NODE_ARGS,
       faultyNetwork: random.fork('network'),
       ofNode: (name, folder) =>
         clocks?.specialsOf(name, folder, 1 + (rates.float() * 2 - 1) * RATE_MAX) ?? disks.specialsOf(name, folder),
@@ -220,10 +229,7 @@ async function runOn(cluster: KahunaCluster, setup: Prepared): Promise<RunResult
   const locking = ['swap', 'flush', 'census'];
   const draw = random.fork('workloads');
   const left = [...locking.toSpliced(Math.floor(draw.float() * locking.length), 1), disk === null ? '' : 'large'];
-  // With several partitions, three nodes always get transactions on hot keys. Five nodes already saturate two cores,
-  // and the workloads that keep partitions locked would make the other transactions time out.
-  const isSaturated = setup.partitions > 1 && scenario.nodes === 5;
-  if (isSaturated) left.push('jobs', 'dispatch', 'ownKeys', 'census');
+  // With several partitions, there are always transactions on hot keys.
   const kept = setup.partitions > 1 ? 'jobs' : '';
   for (const name of WORKLOADS) if (draw.float() < LEFT_OUT_CHANCE && name !== kept) left.push(name);
   const shared = WORKLOADS.filter((name) => !left.includes(name)).map((name) => createWorkload(name, stage));
@@ -231,6 +237,7 @@ async function runOn(cluster: KahunaCluster, setup: Prepared): Promise<RunResult
   const nemesis = new Nemesis({ cluster, network, random: random.fork('nemesis'), clocks, disk }, timeline, say);
   const failures: string[] = [];
   const clients = workloads.flatMap((workload) => workload.start());
+  await untilUnderWay(workloads, timeline);
   await trying(failures, () => strikeFor(setup, timeline, nemesis, random.fork('order')));
   stage.isStopping = true;
   timeline.loadEndMs = timeline.nowMs();
@@ -300,12 +307,18 @@ async function trying(failures: string[], act: () => Promise<void>): Promise<voi
   }
 }
 
+/** Some workloads begin with a long transaction, and a new cluster first moves leaderships to their preferred nodes. */
+async function untilUnderWay(workloads: readonly Workload[], timeline: Timeline): Promise<void> {
+  while (timeline.nowMs() < START_MAX_MS && workloads.some(({ okCount }) => okCount === 0)) await pause(START_LOOK_MS);
+}
+
 async function strikeFor(
   { scenario, lengthMs }: RunSetup,
   timeline: Timeline,
   nemesis: Nemesis,
   random: SeededRandom,
 ): Promise<void> {
+  const endMs = timeline.nowMs() + lengthMs;
   await pause(STEADY_MS);
   let left: string[] = [];
   do {
@@ -313,7 +326,7 @@ async function strikeFor(
     const name = left.pop();
     if (name !== undefined) await nemesis.strike(name);
     await pause(STEADY_MS);
-  } while (timeline.nowMs() + FAULT_MS < lengthMs);
+  } while (timeline.nowMs() + FAULT_MS < endMs);
 }
 
 interface Judged {

@@ -8,6 +8,7 @@ import type { Load, Stage } from '../../test/simulation/workloads/stage.ts';
 import type { Endpoint } from '../harness/deployment.ts';
 import { pause } from '../harness/wait.ts';
 import { ChaosClient } from './client.ts';
+import { thinkMsAfter } from './pacing.ts';
 import type { Timeline } from './timeline.ts';
 
 export interface ChaosStageSetup {
@@ -56,6 +57,10 @@ export class ChaosStage implements Stage {
     this.nodeCount = setup.endpoints.length;
     this.replicaCount = setup.replicaCount;
     this.random = new SeededRandom(setup.seed);
+  }
+
+  get pacedThinkMs(): number {
+    return Math.max(this.load.thinkMs, thinkMsAfter(this.#setup.timeline.history));
   }
 
   get nowMs(): number {

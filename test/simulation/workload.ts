@@ -141,8 +141,8 @@ export class Actor {
 
   /** Waits between two requests; false if the run is stopping. */
   async think(): Promise<boolean> {
-    const { load } = this.stage;
-    await this.stage.sleep(-Math.log(1 - this.random.float()) * load.thinkMs);
+    const { load, pacedThinkMs = load.thinkMs } = this.stage;
+    await this.stage.sleep(-Math.log(1 - this.random.float()) * pacedThinkMs);
     const { idleLeftMs = 0 } = this.stage;
     if (idleLeftMs > 0) await this.stage.sleep(idleLeftMs);
     return !this.stage.isStopping;

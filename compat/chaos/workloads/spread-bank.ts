@@ -58,8 +58,8 @@ export class SpreadBankWorkload implements Workload {
   }
 
   async #run(actor: Actor): Promise<void> {
-    while (await actor.think()) {
-      const kind = actor.random.below(6);
+    // The kinds take turns, so that even a few operations include each.
+    for (let kind = actor.random.below(6); await actor.think(); kind = (kind + 1) % 6) {
       if (kind === 0) await this.#move(actor);
       else if (kind <= 2) await this.#transact(actor);
       else if (kind === 3) for (const way of ['MGET', 'EXEC', 'TX'] as const) await this.#total(actor, way);
