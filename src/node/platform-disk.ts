@@ -159,6 +159,10 @@ let mayHoldFromMs = 0;
  */
 let hasHeld = false;
 
+function allowHolding(): void {
+  hasHeld = false;
+}
+
 function mayHoldThread(bytes: number): boolean {
   if (hasHeld) return false;
   const nowMs = performance.now();
@@ -189,9 +193,8 @@ class NodeWritableFile implements WritableFile {
   /** Blocks the thread, which saves two thread switches. */
   #writeNow(chunk: Uint8Array, position: number, done: (error: Error | null) => void): void {
     hasHeld = true;
-    setImmediate(() => {
-      hasHeld = false;
-    });
+    // Unreferenced, so that it causes no tick of its own: it runs before the other callbacks of the next one.
+    setImmediate(allowHolding).unref();
     const startMs = performance.now();
     let written = 0;
     let failure: Error | null = null;

@@ -87,15 +87,13 @@ export class Unstable {
     if (number <= this.acknowledged)
       violated(`Ready ${number} was acknowledged before; the last one is ${this.acknowledged}`);
     this.acknowledged = number;
-    let done = 0;
-    for (const flight of this.flights) {
-      if (flight.number > number) break;
+    const { flights } = this;
+    for (let flight = flights[0]; flight !== undefined && flight.number <= number; flight = flights[0]) {
+      flights.shift();
       if (flight.lastIndex > this.durableIndex) this.durableIndex = flight.lastIndex;
       this.durableTerm = flight.term;
       this.durableVote = flight.vote;
-      done++;
     }
-    if (done > 0) this.flights.splice(0, done);
     if (this.durableIndex > this.stagedIndex)
       violated(`durable ${this.durableIndex} passes staged ${this.stagedIndex}`);
   }

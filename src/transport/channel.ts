@@ -123,7 +123,7 @@ export class Channel {
 
   constructor(options: ChannelOptions) {
     this.#options = options;
-    this.#writer.zeros(FRAME_HEADER_BYTES);
+    this.#writer.reserve(FRAME_HEADER_BYTES);
     options.connection.attach({
       onData: (chunk) => {
         this.#receive(chunk);
@@ -219,7 +219,7 @@ export class Channel {
     writer.patchU32(4, crc32Between(writer.memory, FRAME_HEADER_BYTES, writer.length));
     this.#options.connection.write(pooledCopy(writer.finish()));
     writer.reset(SCRATCH_BYTES_KEPT);
-    writer.zeros(FRAME_HEADER_BYTES);
+    writer.reserve(FRAME_HEADER_BYTES);
   }
 
   /** Sends pieces only while the connection can pass them on at once: a queue of them would delay short messages. */
@@ -434,16 +434,14 @@ export class Channel {
     if (this.#isClosed) return;
     this.#events?.heard();
     try {
-      this.#reader.push(chunk, (kind, payload) => {
-        this.#take(kind, payload);
-      });
+      this.#reader.push(chunk, this.#take);
       if (this.#pieces.takenBytes - this.#toldBytes >= TAKEN_BYTES_STEP) this.#tellTaken();
     } catch (error) {
       this.refuse(error);
     }
   }
 
-  #take(kind: number, payload: Buffer): void {
+  readonly #take = (kind: number, payload: Buffer): void => {
     if (this.#isClosed) return;
     if (this.#onHandshake !== null) {
       if (kind === LINK_KINDS.refusal) throw toldRefusal(payload, this.#isProved);
@@ -452,7 +450,7 @@ export class Channel {
     else if (kind === LINK_KINDS.version) this.#adoptVersion(new ByteReader(payload).u32());
     else if (kind === LINK_KINDS.piece || kind === LINK_KINDS.taken) this.#takeOfPieces(this.#events, kind, payload);
     else this.#events.message(kind, payload, false);
-  }
+  };
 
   #adoptVersion(version: number): void {
     const adopting = this.#options.version?.adopt(version) ?? null;

@@ -9,7 +9,7 @@
  */
 import { pieceOf } from '../base/buffer-piece.ts';
 import { getU32 } from '../base/bytes.ts';
-import { crc32, joinedCrc32 } from '../base/checksum.ts';
+import { crc32, crc32Between, joinedCrc32 } from '../base/checksum.ts';
 import { KahunaError } from '../base/errors.ts';
 import { SCRATCH_BYTES_KEPT } from './limits.ts';
 
@@ -41,8 +41,10 @@ export class FrameReader {
   #held: Buffer = EMPTY;
   #heldBytes = 0;
   #bytesMax: number;
-  /** The body of the frame whose messages are being delivered, and its checksum. */
-  #body: Buffer = EMPTY;
+  /** The body of the frame whose messages are being delivered: the bytes that contain it, its range and checksum. */
+  #frame: Buffer = EMPTY;
+  #bodyStart = 0;
+  #bodyEnd = 0;
   #bodySum = 0;
 
   constructor(bytesMax: number) {
@@ -104,31 +106,39 @@ export class FrameReader {
   }
 
   #deliver(bytes: Buffer, start: number, end: number, onMessage: (kind: number, payload: Buffer) => void): void {
-    this.#body = bytes.subarray(start + FRAME_HEADER_BYTES, end);
-    this.#bodySum = crc32(this.#body);
+    this.#frame = bytes;
+    this.#bodyStart = start + FRAME_HEADER_BYTES;
+    this.#bodyEnd = end;
+    this.#bodySum = crc32Between(bytes, this.#bodyStart, end);
     if (this.#bodySum !== getU32(bytes, start + 4)) throw malformed('its checksum does not fit');
-    readMessages(this.#body, onMessage);
-    this.#body = EMPTY;
+    readMessages(bytes, this.#bodyStart, end, onMessage);
+    this.#frame = EMPTY;
   }
 
   /** The checksum of a message that is being delivered. If it is alone in its frame, it is not read again. */
   sumOf(payload: Buffer): number {
-    if (this.#body.length !== MESSAGE_HEADER_BYTES + payload.length) return crc32(payload);
-    return joinedCrc32(crc32(this.#body.subarray(0, MESSAGE_HEADER_BYTES)), this.#bodySum, payload.length);
+    const headerEnd = this.#bodyStart + MESSAGE_HEADER_BYTES;
+    if (headerEnd + payload.length !== this.#bodyEnd) return crc32(payload);
+    return joinedCrc32(crc32Between(this.#frame, this.#bodyStart, headerEnd), this.#bodySum, payload.length);
   }
 }
 
 const EMPTY = Buffer.alloc(0);
 
-function readMessages(body: Buffer, onMessage: (kind: number, payload: Buffer) => void): void {
-  const { buffer, byteOffset } = body;
-  let at = 0;
-  while (at < body.length) {
-    if (at + MESSAGE_HEADER_BYTES > body.length) throw malformed('a message header is cut');
-    const kind = body[at] ?? 0;
+function readMessages(
+  bytes: Buffer,
+  from: number,
+  to: number,
+  onMessage: (kind: number, payload: Buffer) => void,
+): void {
+  const { buffer, byteOffset } = bytes;
+  let at = from;
+  while (at < to) {
+    if (at + MESSAGE_HEADER_BYTES > to) throw malformed('a message header is cut');
+    const kind = bytes[at] ?? 0;
     const start = at + MESSAGE_HEADER_BYTES;
-    const end = start + getU32(body, at + 1);
-    if (end > body.length) throw malformed('a message passes the end of its frame');
+    const end = start + getU32(bytes, at + 1);
+    if (end > to) throw malformed('a message passes the end of its frame');
     onMessage(kind, pieceOf(buffer, byteOffset + start, end - start));
     at = end;
   }

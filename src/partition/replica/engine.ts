@@ -60,7 +60,7 @@ export class Engine {
   readonly #classes = new Set<StorageClass>();
   readonly #ticking = new Set<Replica>();
   /** Replicas that have asked for a call of `handleReady`. */
-  readonly #awake = new Set<Replica>();
+  #awake: Replica[] = [];
   /** Replicas that handled a Ready while the log was busy: their open batch may wait for the next flush. */
   readonly #held = new Set<Replica>();
   /** Replicas whose call of `handleReady` waits for the next flush, or for the timer. */
@@ -74,6 +74,8 @@ export class Engine {
   #flushing: Pending[] = [];
   /** Called when the next flush is done. */
   #waiting: (() => void)[] = [];
+  /** Called when the present flush is done. */
+  #waitingForPresent: (() => void)[] = [];
   readonly #alarm: Alarm;
   #ticker: TimerHandle | null = null;
   /** Number of chunks that the log had written at the last Raft tick. */
@@ -149,14 +151,22 @@ export class Engine {
 
   /** Schedules this replica's `handleReady` for the end of the current event-loop tick. */
   wake(replica: Replica): void {
-    this.#awake.add(replica);
+    this.#markAwake(replica);
     if (this.#isReadyScheduled) return;
     this.#isReadyScheduled = true;
-    this.#options.platform.timers.endOfTick(() => {
-      this.#isReadyScheduled = false;
-      this.#handleReady();
-    });
+    this.#options.platform.timers.endOfTick(this.#endOfTick);
   }
+
+  #markAwake(replica: Replica): void {
+    if (replica.isAwake) return;
+    replica.isAwake = true;
+    this.#awake.push(replica);
+  }
+
+  readonly #endOfTick = (): void => {
+    this.#isReadyScheduled = false;
+    this.#handleReady();
+  };
 
   /** See ReplicaHost.wakeSoon. */
   wakeSoon(replica: Replica): void {
@@ -201,17 +211,19 @@ export class Engine {
     if (this.#isClosed) return;
     const { raftLog } = this.durable;
     const isLogBusy = raftLog.isFlushing;
-    this.#handleAll(this.#awake, isLogBusy);
-    if (raftLog.hasStaged) this.#handleAll(this.#deferred, isLogBusy);
+    // Replicas that wake meanwhile wait for the next call.
+    const awake = this.#awake;
+    this.#awake = [];
+    for (const replica of awake) replica.isAwake = false;
+    for (const replica of awake) this.#handle(replica, isLogBusy);
+    if (this.#deferred.size > 0 && raftLog.hasStaged) this.#handleDeferred(isLogBusy);
     this.#options.events.flushMessages();
     this.#maybeFlush();
   }
 
-  /** Empties the set. Replicas that join it meanwhile wait for the next call. */
-  #handleAll(replicas: Set<Replica>, isLogBusy: boolean): void {
-    if (replicas.size === 0) return;
-    const due = [...replicas];
-    replicas.clear();
+  #handleDeferred(isLogBusy: boolean): void {
+    const due = [...this.#deferred];
+    this.#deferred.clear();
     for (const replica of due) this.#handle(replica, isLogBusy);
   }
 
@@ -259,34 +271,44 @@ export class Engine {
 
   #maybeFlush(): void {
     const { raftLog } = this.durable;
-    const { events } = this.#options;
     if (raftLog.isFlushing) return;
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    if (!raftLog.hasStaged) {
-      for (const done of waiting) done();
-      // These readies need no sync, and all earlier ones are durable.
-      const staged = this.#staged;
-      this.#staged = [];
-      for (const { replica, ready } of staged) replica.persisted(ready);
-      // There may be no later tick that would send the answers of followers.
-      if (staged.length > 0) events.flushMessages();
-      return;
-    }
+    if (raftLog.hasStaged) this.#beginFlush();
+    else if (this.#waiting.length + this.#staged.length > 0) this.#reportWithoutFlush();
+  }
+
+  /** What waits needs no sync, and everything before it is durable. */
+  #reportWithoutFlush(): void {
+    for (const done of this.#waiting.splice(0)) done();
+    const staged = this.#staged.splice(0);
+    for (const { replica, ready } of staged) replica.persisted(ready);
+    // There may be no later tick that would send the answers of followers.
+    if (staged.length > 0) this.#options.events.flushMessages();
+  }
+
+  #beginFlush(): void {
     this.#flushedMs = this.#options.platform.clock.monotonicMs();
     this.#flushing = this.#staged;
     this.#staged = [];
-    raftLog.flush(() => {
-      const flushed = this.#flushing;
-      this.#flushing = [];
-      for (const { replica, ready } of flushed) replica.persisted(ready);
-      for (const done of waiting) done();
-      // The log is idle: writes what has collected during the flush now, instead of at the end of the tick.
-      for (const replica of this.#held) this.#awake.add(replica);
-      this.#held.clear();
-      this.#handleReady();
-    }, !this.#leadsOthers);
+    this.#waitingForPresent = this.#waiting;
+    this.#waiting = [];
+    this.durable.raftLog.flush(this.#endFlush, !this.#leadsOthers);
   }
+
+  readonly #endFlush = (): void => {
+    // A callback may begin the next flush.
+    const flushed = this.#flushing;
+    const waiting = this.#waitingForPresent;
+    this.#flushing = [];
+    this.#waitingForPresent = [];
+    for (const { replica, ready } of flushed) replica.persisted(ready);
+    for (const done of waiting) done();
+    // The log is idle: writes what has collected during the flush now, instead of at the end of the tick.
+    if (this.#held.size > 0) {
+      for (const replica of this.#held) this.#markAwake(replica);
+      this.#held.clear();
+    }
+    this.#handleReady();
+  };
 
   /** Followers wait for heartbeats from this node, even while its disk hangs. */
   get #leadsOthers(): boolean {

@@ -60,6 +60,8 @@ export class Replica {
   readonly requests: ReplicaRequests;
   /** Results of `handleReady` that were not passed to `persisted`. */
   unpersistedReadies = 0;
+  /** The replica has asked for a call of `handleReady`. Owned by the engine. */
+  isAwake = false;
   /** The replica ignores all messages, because it is about to leave this node. */
   isMuted = false;
   readonly #host: ReplicaHost<Replica>;

@@ -142,7 +142,7 @@ export function putFlushHeader(target: Uint8Array, at: number, salt: Uint8Array,
   putU32(target, at + 40, header.payloadBytes);
   putU32(target, at + 44, header.tableChecksum);
   putU32(target, at + 48, header.flags);
-  target.fill(0, at + 52, at + FLUSH_HEADER_BYTES);
+  for (let unused = 52; unused < FLUSH_HEADER_BYTES; unused += 4) putU32(target, at + unused, 0);
   putU32(target, at + 4, crc32(target.subarray(at + 8, at + SECTOR_BYTES)));
 }
 
