@@ -9,7 +9,7 @@
  *
  * Hot path (bench: compat/bench, GET and SET).
  */
-import { assert } from '../../base/assert.ts';
+import { AssertionFailure } from '../../base/assert.ts';
 import type { LogIndex, NodeId, Term } from '../../base/ids.ts';
 import { encodeReply } from '../../resp/encode.ts';
 import { uncertain } from '../../resp/errors.ts';
@@ -132,7 +132,8 @@ export class PendingAnswers {
     // The next batch uses an empty list again.
     const announced = this.#batch.announced.length === 0 ? NONE : this.#batch.announced;
     const index = this.#host.propose(this.#batch.encode());
-    assert(index === this.#batch.index, `a batch meant for index ${this.#batch.index} became ${index}`);
+    if (index !== this.#batch.index)
+      throw new AssertionFailure(`a batch meant for index ${this.#batch.index} became ${index}`);
     this.#inflight.push({ index, term: this.#host.term, jobs, announced, bytes });
     this.#inflightBytes += bytes;
     this.#deferredCount = 0;

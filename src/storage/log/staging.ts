@@ -37,6 +37,7 @@ import {
   RECORD_HEADER_BYTES,
   RECORD_KINDS,
   type RecordHeader,
+  type RecordKind,
 } from './records.ts';
 import { sectorSeed, sectorSum } from './sector-sum.ts';
 import type { LogCheckpoint, LogEntry, LogHardState } from './types.ts';
@@ -59,7 +60,10 @@ export interface FlushLayout {
   readonly end: number;
 }
 
+type HeaderDraft = { -readonly [Field in keyof RecordHeader]: RecordHeader[Field] };
+
 export class StagingBuffer {
+  readonly #header: HeaderDraft = { kind: RECORD_KINDS.entry, entryType: 0, group: 0, term: 0, index: 0 };
   readonly #longBytes: number;
   /** Entries that are not copied, and their positions in the image; ascending. */
   #long: { readonly at: number; readonly data: Uint8Array }[] = [];
@@ -96,7 +100,8 @@ export class StagingBuffer {
 
   putEntry(group: GroupId, entry: LogEntry): void {
     const { data } = entry;
-    const header = { kind: RECORD_KINDS.entry, entryType: entry.type, group, term: entry.term, index: entry.index };
+    const header = this.#headerOf(RECORD_KINDS.entry, group, entry.term, entry.index);
+    header.entryType = entry.type;
     const at = this.#putHeader(header, data.length);
     if (data.length < this.#longBytes) this.#bytes.set(data, at);
     else this.#long.push({ at, data });
@@ -104,22 +109,22 @@ export class StagingBuffer {
 
   putHardState(group: GroupId, hardState: LogHardState): void {
     const { term, commit, vote } = hardState;
-    const at = this.#putHeader({ kind: RECORD_KINDS.hardState, entryType: 0, group, term, index: commit }, 8);
+    const at = this.#putHeader(this.#headerOf(RECORD_KINDS.hardState, group, term, commit), 8);
     putU64(this.#bytes, at, vote);
   }
 
   putCompaction(group: GroupId, upTo: { readonly index: LogIndex; readonly term: Term }): void {
-    this.#putHeader({ kind: RECORD_KINDS.compaction, entryType: 0, group, term: upTo.term, index: upTo.index }, 0);
+    this.#putHeader(this.#headerOf(RECORD_KINDS.compaction, group, upTo.term, upTo.index), 0);
   }
 
   putCheckpoint(kind: 'checkpoint' | 'reset', group: GroupId, checkpoint: LogCheckpoint): void {
     const { term, index, state } = checkpoint;
-    const at = this.#putHeader({ kind: RECORD_KINDS[kind], entryType: 0, group, term, index }, state.length);
+    const at = this.#putHeader(this.#headerOf(RECORD_KINDS[kind], group, term, index), state.length);
     this.#bytes.set(state, at);
   }
 
   putRemoval(group: GroupId): void {
-    this.#putHeader({ kind: RECORD_KINDS.removal, entryType: 0, group, term: 0, index: 0 }, 0);
+    this.#putHeader(this.#headerOf(RECORD_KINDS.removal, group, 0, 0), 0);
   }
 
   /** Adds the whole state of a group, for the head of a segment. */
@@ -127,7 +132,7 @@ export class StagingBuffer {
     const { hardState, checkpoint, compacted, lastIndex } = state;
     const dataBytes = GROUP_RECORD_FIXED_BYTES + checkpoint.state.length;
     const { term, index } = compacted;
-    const at = this.#putHeader({ kind: RECORD_KINDS.group, entryType: 0, group, term, index }, dataBytes);
+    const at = this.#putHeader(this.#headerOf(RECORD_KINDS.group, group, term, index), dataBytes);
     putU64(this.#bytes, at, lastIndex);
     putU64(this.#bytes, at + 8, hardState.term);
     putU64(this.#bytes, at + 16, hardState.vote);
@@ -223,6 +228,17 @@ export class StagingBuffer {
       putTableHeader(this.#bytes, at, salt, { flush: number, position: (at - contentEnd) / SECTOR_BYTES });
     }
     return crc32(this.#bytes.subarray(contentEnd, end));
+  }
+
+  /** Valid until the next call. V8 would migrate each new object literal to another hidden class, which is slow. */
+  #headerOf(kind: RecordKind, group: GroupId, term: Term, index: LogIndex): HeaderDraft {
+    const header = this.#header;
+    header.kind = kind;
+    header.entryType = 0;
+    header.group = group;
+    header.term = term;
+    header.index = index;
+    return header;
   }
 
   /** Writes a record header; returns where its data starts. */
