@@ -154,7 +154,7 @@ export class TwoPhaseClient {
   ): Promise<boolean> {
     const { id, isConfirmed } = attempt;
     const leaseMs = Math.max(1, Math.ceil(attempt.leaseUntilMs - this.#nowMs));
-    const keys = names.map((name) => ({ ...name, mode: 'write' as const }));
+    const keys = names.map(({ namespace, key }) => ({ namespace, key, mode: 'write' as const }));
     const participant = attempt.participant(group);
     participant.isLocked = true;
     participant.isWaiting = waits;

@@ -5,7 +5,9 @@ import type { KeyName, KeyWrite } from '../partition/records/transaction-parts.t
 import { LargeCollection } from '../values/collections/large.ts';
 
 export function writeOf({ namespace, key }: KeyName, { object, forgetsPast, elements }: Written): KeyWrite {
-  const past = forgetsPast ? { forgetsPast } : {};
-  if (elements === null || !(object?.value instanceof LargeCollection)) return { namespace, key, object, ...past };
-  return { namespace, key, object: { ...object, value: headOf(object.value) }, elements, ...past };
+  const write =
+    elements === null || !(object?.value instanceof LargeCollection)
+      ? { namespace, key, object }
+      : { namespace, key, object: { value: headOf(object.value), expiresAtMs: object.expiresAtMs }, elements };
+  return forgetsPast ? { ...write, forgetsPast } : write;
 }

@@ -152,7 +152,7 @@ describe('key locks', () => {
     const [name] = KEYS;
     locks.take(first, name, 'read');
     const lock = locks.take(first, name, 'write');
-    assert.deepEqual([lock.writer, lock.readers.size, [...first.held]], [first, 0, [[lock, 'write']]]);
+    assert.deepEqual([lock.writer, lock.readers?.size, [...first.held]], [first, 0, [[lock, 'write']]]);
     locks.take(first, name, 'read');
     assert.equal(lock.writer, first, 'who holds a key for itself keeps it so');
     locks.close(first);

@@ -5,6 +5,8 @@
  * Only the first copy of a request is coordinated. A repetition, and a request whose outcome the coordinator does not
  * know, go to the partition's leader, which answers from its log. That answer is final only if no attempt in the same
  * term can still commit, so a repetition waits for the first copy.
+ *
+ * Hot path (bench: compat/bench, the queues without hash tags).
  */
 import { mustExist } from '../../base/assert.ts';
 import { KahunaError } from '../../base/errors.ts';
@@ -54,8 +56,10 @@ export class ForwardedTransactions {
     const { clock, commandTimeoutMs } = coordinator;
     const { protocol, isNoTouch, isCombined } = sent;
     const deadlineMs = job.deadlineMs - ANSWER_MARGIN_TIMEOUTS * commandTimeoutMs;
-    const request = { ...calls, protocol, isNoTouch, isCombined, deadlineMs, mark: coordinator.newMark() };
-    const first = { ...sent.first, sinceMs: clock.monotonicMs() - job.waitedMs };
+    const { call, transaction } = calls;
+    const request = { call, transaction, protocol, isNoTouch, isCombined, deadlineMs, mark: coordinator.newMark() };
+    const { ms, remembered } = sent.first;
+    const first = { sinceMs: clock.monotonicMs() - job.waitedMs, ms, remembered };
     const { group, term } = leader;
     const origin = { id: job, group, term, isCurrent: () => leader.term === term && leader.isServing };
     const end = (answer: Reply): void => {

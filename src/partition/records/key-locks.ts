@@ -24,6 +24,7 @@ import { assert } from '../../base/assert.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import type { LargeCollection } from '../../values/collections/large.ts';
 import { type Namespace, TRANSACTION_NAMESPACE } from '../../values/value.ts';
+import { KeyMap } from './key-map.ts';
 import type { Intent, LockMode } from './transaction-messages.ts';
 import type { KeyName, TransactionId } from './transaction-parts.ts';
 
@@ -92,7 +93,8 @@ export class KeyLock implements KeyName {
   readonly namespace: Namespace;
   readonly key: string;
   writer: Participant | null = null;
-  readonly readers = new Set<Participant>();
+  /** Null until the first one comes, because most locks are exclusive. */
+  readers: Set<Participant> | null = null;
   /** The participant that holds the grant; it may lock the key as well. */
   taker: Participant | null = null;
 
@@ -102,7 +104,7 @@ export class KeyLock implements KeyName {
   }
 
   get isHeld(): boolean {
-    return this.writer !== null || this.readers.size > 0 || this.taker !== null;
+    return this.writer !== null || (this.readers?.size ?? 0) > 0 || this.taker !== null;
   }
 
   /** True if an evaluation for `participant` (null: for none) may read or change the key now. */
@@ -124,9 +126,9 @@ export class KeyLock implements KeyName {
   }
 
   #isSharedWithNoneBut(participant: Participant | null): boolean {
-    return (
-      this.readers.size === 0 || (participant !== null && this.readers.size === 1 && this.readers.has(participant))
-    );
+    const { readers } = this;
+    if (readers === null || readers.size === 0) return true;
+    return participant !== null && readers.size === 1 && readers.has(participant);
   }
 }
 
@@ -138,12 +140,13 @@ export function isPartitionLock({ namespace }: KeyName): boolean {
 export class KeyLocks {
   /** The participant that holds the partition lock. */
   #partitionLockHolder: Participant | null = null;
-  readonly #byKey = new Map<string, KeyLock>();
+  readonly #byKey = new KeyMap<KeyLock>();
+  #lockCount = 0;
   readonly #participants = new Map<string, Participant>();
   #preparedCount = 0;
 
   get isEmpty(): boolean {
-    return this.#byKey.size === 0;
+    return this.#lockCount === 0;
   }
 
   get participants(): IterableIterator<Participant> {
@@ -181,7 +184,7 @@ export class KeyLocks {
   }
 
   find(namespace: Namespace, key: string): KeyLock | undefined {
-    return this.#byKey.get(nameOf(namespace, key));
+    return this.#byKey.get(namespace, key);
   }
 
   participant(id: TransactionId): Participant | undefined {
@@ -238,9 +241,10 @@ export class KeyLocks {
     assert(lock.isFree(participant, mode), 'a key that another transaction holds is not taken');
     if (lock.writer === participant) return lock;
     if (mode === 'write') {
-      lock.readers.delete(participant);
+      lock.readers?.delete(participant);
       lock.writer = participant;
     } else {
+      lock.readers ??= new Set();
       lock.readers.add(participant);
     }
     participant.held.set(lock, mode);
@@ -265,7 +269,8 @@ export class KeyLocks {
     const present = this.find(namespace, key);
     if (present !== undefined) return present;
     const lock = new KeyLock(namespace, key);
-    this.#byKey.set(nameOf(namespace, key), lock);
+    this.#byKey.set(namespace, key, lock);
+    this.#lockCount++;
     return lock;
   }
 
@@ -278,14 +283,11 @@ export class KeyLocks {
     for (const lock of released) {
       if (lock.writer === participant) lock.writer = null;
       if (lock.taker === participant) lock.taker = null;
-      lock.readers.delete(participant);
+      lock.readers?.delete(participant);
       if (lock.isHeld) continue;
-      this.#byKey.delete(nameOf(lock.namespace, lock.key));
+      this.#byKey.delete(lock.namespace, lock.key);
+      this.#lockCount--;
     }
     return released;
   }
-}
-
-function nameOf(namespace: Namespace, key: string): string {
-  return `${namespace}:${key}`;
 }

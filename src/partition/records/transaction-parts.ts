@@ -166,6 +166,7 @@ export const KEY_WRITE: s.Schema<KeyWrite> = {
     const flags = reader.u8();
     if (!WRITE_KINDS.includes(flags & ~FORGETS_PAST)) s.refuse('a change contradicts itself');
     const object = (flags & HAS_OBJECT) === 0 ? null : BLOB.read(reader);
+    if ((flags & ~HAS_OBJECT) === 0) return { namespace, key, object };
     const elements = (flags & HAS_ELEMENTS) === 0 ? null : { elements: ELEMENT_CHANGES.read(reader) };
     const staged = (flags & IS_STAGED) === 0 ? null : { isStaged: true as const };
     const forgets = (flags & FORGETS_PAST) === 0 ? null : { forgetsPast: true as const };

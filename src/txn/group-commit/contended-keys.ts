@@ -4,6 +4,8 @@
  * That partition is the first one of a request, where it would wait longest for locks. Requests that share a key may
  * have different first partitions, so the lowest of them wins. Nodes that see the same requests thus agree without a
  * message. If they disagree, their coordinators take turns at the locks, which is only slower.
+ *
+ * Hot path (bench: compat/bench, the queues without hash tags).
  */
 import type { GroupId } from '../../base/ids.ts';
 import { KeyMap } from '../../partition/records/key-map.ts';
@@ -45,12 +47,13 @@ export class ContendedKeys {
   /** The partition whose leader coordinates a request with these keys; null if none of them is contended. */
   anchorOf(names: readonly KeyName[]): GroupId | null {
     if (this.#isOlderThan(2 * CONTENDED_MS)) return null;
-    const noted = names.flatMap(({ namespace, key }) => {
+    let lowest: GroupId | null = null;
+    for (const { namespace, key } of names) {
       const group = this.#newer.get(namespace, key) ?? this.#older.get(namespace, key);
       // The partition may have been merged since.
-      return group !== undefined && this.#partitions.groups.includes(group) ? [group] : [];
-    });
-    return noted.length === 0 ? null : Math.min(this.#firstOf(names), ...noted);
+      if (group !== undefined && this.#partitions.groups.includes(group)) lowest = Math.min(lowest ?? group, group);
+    }
+    return lowest === null ? null : Math.min(this.#firstOf(names), lowest);
   }
 
   #firstOf(names: readonly KeyName[]): GroupId {

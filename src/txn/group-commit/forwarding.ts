@@ -100,21 +100,23 @@ function sentOf({ request, keys, first }: Candidate): ForwardRequest {
  * which that node publishes, so they keep their order with the client's others.
  */
 export function withAnswer(evaluated: Evaluated): Evaluated {
-  const { member, result, publications } = evaluated;
+  const { member, result, mayHaveWritten, publications, hits, misses } = evaluated;
   if (member.origin === null || result === CONFLICT || !('reply' in result)) return evaluated;
   const reply = encodeReply(result.reply, member.request.protocol);
   const answer = encoded({ outcome: 'reply', isContended: member.origin.isContended, reply }, publications);
-  return { ...evaluated, result: { reply: answer }, publications: [] };
+  return { member, result: { reply: answer }, mayHaveWritten, publications: [], hits, misses };
 }
 
 /** The answers that the decision must log, after `withAnswer`. A member that has written nothing may run again. */
 export function recordedAnswers(evaluated: readonly Evaluated[]): readonly RecordedAnswer[] {
-  return evaluated.flatMap(({ member: { origin }, result, mayHaveWritten }) => {
+  const answers: RecordedAnswer[] = [];
+  for (const { member, result, mayHaveWritten } of evaluated) {
     const reply = result !== CONFLICT && 'reply' in result ? result.reply : null;
-    if (origin === null || !mayHaveWritten || !(reply instanceof EncodedReply)) return [];
-    const { node, epoch, counter } = origin.id;
-    return [{ node, epoch, counter, reply: reply.bytes }];
-  });
+    if (member.origin === null || !mayHaveWritten || !(reply instanceof EncodedReply)) continue;
+    const { node, epoch, counter } = member.origin.id;
+    answers.push({ node, epoch, counter, reply: reply.bytes });
+  }
+  return answers;
 }
 
 /** The answer for the entry node once the member has its result; null if the outcome is unknown. */

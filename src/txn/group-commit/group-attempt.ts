@@ -328,7 +328,9 @@ function requestCountOf(evaluated: readonly Evaluated[]): number {
 }
 
 export function keysOf(members: readonly Member[]): readonly KeyName[] {
-  return new KeySet(members.flatMap(({ keys }) => keys.names)).names;
+  const all = new KeySet([]);
+  for (const { keys } of members) all.addAll(keys.names);
+  return all.names;
 }
 
 /** The keys that more than one member needs. */

@@ -117,10 +117,13 @@ export class GroupCommit {
   }
 
   /** See Coordinator.runForwarded. */
-  async runForwarded(sent: Omit<Candidate, 'origin'>, origin: Omit<Origin, 'isContended'>): Promise<Reply> {
-    const found = this.#queueOf(sent.keys.names);
-    if (found !== undefined) this.#contended.note(sent.keys.names, origin.group);
-    const candidate = { ...sent, origin: { ...origin, isContended: found !== undefined } };
+  async runForwarded(
+    { request, keys, first }: Omit<Candidate, 'origin'>,
+    { id, group, term, isCurrent }: Omit<Origin, 'isContended'>,
+  ): Promise<Reply> {
+    const isContended = this.#queueOf(keys.names) !== undefined;
+    if (isContended) this.#contended.note(keys.names, group);
+    const candidate = { request, keys, first, origin: { id, group, term, isCurrent, isContended } };
     const result = this.#join(candidate, (member) => {
       this.#retry([member], undefined);
     });

@@ -11,6 +11,7 @@
  * - A group that has a conflict, or is slow to prepare, is aborted. Each member then makes its attempt by itself, and
  *   so do all requests for a while.
  */
+import type { GroupId } from '../../base/ids.ts';
 import type { TimerHandle } from '../../base/platform.ts';
 import type { Result } from '../attempt-result.ts';
 import { callsOf } from '../evaluate.ts';
@@ -95,8 +96,9 @@ export class IndependentRequests {
     this.#timer = null;
     this.#startCount = Number.POSITIVE_INFINITY;
     const byNodes = new Map<string, Member[]>();
+    const nodesByGroup = new Map<GroupId, string>();
     for (const member of this.#waiting.splice(0)) {
-      const nodes = this.#nodesOf(member);
+      const nodes = this.#nodesOf(member, nodesByGroup);
       const same = nodes === null ? undefined : byNodes.get(nodes);
       if (nodes === null) member.resolve(ALONE);
       else if (same === undefined) byNodes.set(nodes, [member]);
@@ -107,20 +109,27 @@ export class IndependentRequests {
     }
   }
 
-  /** Names the sets of nodes that have the request's partitions; null if one of those has no leader. */
-  #nodesOf({ keys }: Member): string | null {
+  /**
+   * Names the sets of nodes that have the request's partitions; null if one of those has no leader. `nodesByGroup`
+   * caches the name for each partition.
+   */
+  #nodesOf({ keys }: Member, nodesByGroup: Map<GroupId, string>): string | null {
     const { participants } = this.#tools;
-    const groups = keys.names.map(({ key }) => participants.groupOf(key));
-    if (groups.some((group) => participants.leaderOf(group) === 0)) return null;
-    const sets = new Set(
-      groups.map((group) =>
-        participants
+    const sets: string[] = [];
+    for (const { key } of keys.names) {
+      const group = participants.groupOf(key);
+      let nodes = nodesByGroup.get(group);
+      if (nodes === undefined) {
+        if (participants.leaderOf(group) === 0) return null;
+        nodes = participants
           .replicasOf(group)
           .toSorted((a, b) => a - b)
-          .join(),
-      ),
-    );
-    return [...sets].sort().join(' ');
+          .join();
+        nodesByGroup.set(group, nodes);
+      }
+      if (!sets.includes(nodes)) sets.push(nodes);
+    }
+    return sets.sort().join(' ');
   }
 
   #start(members: readonly Member[]): void {

@@ -74,13 +74,13 @@ export function byAge(a: Candidate, b: Candidate): number {
   return a.first.sinceMs - b.first.sinceMs;
 }
 
-export function memberOf(candidate: Candidate): {
+export function memberOf({ request, keys, first, origin }: Candidate): {
   readonly member: Member;
   readonly result: Promise<Result | typeof ALONE>;
 } {
   let member: Member | undefined;
   const result = new Promise<Result | typeof ALONE>((resolve, reject) => {
-    member = { ...candidate, conflicts: 0, mustQueue: false, resolve, reject };
+    member = { request, keys, first, origin, conflicts: 0, mustQueue: false, resolve, reject };
   });
   return { member: mustExist(member, 'the executor of a promise runs at once'), result };
 }

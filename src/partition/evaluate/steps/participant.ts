@@ -300,7 +300,8 @@ export const participantSpecs: readonly DataCommand[] = [
 // ---------------------------------------------------------------------------------------------------------------
 
 function locatedIntent(view: EvaluationView, intent: Intent): Intent {
-  return { ...intent, checks: located(view, intent.checks), writes: located(view, intent.writes) };
+  const { id, anchor, term, decideByMs, checks, writes } = intent;
+  return { id, anchor, term, decideByMs, checks: located(view, checks), writes: located(view, writes) };
 }
 
 /** Answers with the objects; large collections are sent without their elements (transaction-calls.ts). */
