@@ -50,7 +50,7 @@ import { type Attempt, KeySet } from './attempt.ts';
 import { type FirstAttempt, type Result, waitAfter } from './attempt-result.ts';
 import { FetchedKeys } from './fetched-keys.ts';
 import { GroupCommit } from './group-commit/group-commit.ts';
-import { ALONE, type Candidate, mayJoin, type Origin } from './group-commit/member.ts';
+import { ALONE, type Arrival, type Candidate, mayJoin } from './group-commit/member.ts';
 import { declaredKeys, evaluateAtOnce, isReadOnly } from './evaluate.ts';
 import { evaluateCompletely, type FetchingAttempt } from './key-discovery.ts';
 import { LOCK_FREE_READS_MS, READ_ROUNDS_MAX } from './limits.ts';
@@ -87,8 +87,8 @@ export class Coordinator {
   }
 
   /** Runs a forwarded request, and returns the answer for its entry node; null if the outcome is unknown. */
-  runForwarded(candidate: Omit<Candidate, 'origin'>, origin: Omit<Origin, 'isContended'>): Promise<Reply> {
-    return this.#groupCommit.runForwarded(candidate, origin);
+  runForwarded(candidate: Omit<Candidate, 'origin'>, arrival: Arrival): Promise<Reply> {
+    return this.#groupCommit.runForwarded(candidate, arrival);
   }
 
   async #run(request: Request): Promise<Reply> {

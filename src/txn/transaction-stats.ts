@@ -8,7 +8,7 @@ export class TransactionStats {
   committed = 0;
   /** Attempts that ended because another transaction interfered; most of them were repeated. */
   conflicts = 0;
-  /** Requests that this node sent to another coordinator because their keys were contended. */
+  /** Requests that this node sent to another coordinator for group commit. */
   forwarded = 0;
   /** Transactions whose outcome the client does not know. */
   uncertain = 0;

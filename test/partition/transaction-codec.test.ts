@@ -359,16 +359,22 @@ const cases: readonly Case[] = [
   codec({
     name: 'forwarded request',
     golden: {
-      ...{ isExec: true, isNoTouch: false, isCombined: true, protocol: 3 as const },
+      ...{ isExec: true, isNoTouch: false, isCombined: true, isIndependent: true, protocol: 3 as const },
       calls: [{ database: 1, name: 'DEL', argv: [Buffer.from('k')] }],
       watched: [{ ...KEY, version: 5 }],
       keys: [KEY],
       first: { ms: 6, remembered: 'r' },
     },
-    hex: `050301010344454c01016b01${KEY_HEX}050000000000000001${KEY_HEX}06000000000000000172`,
+    hex: `0d0301010344454c01016b01${KEY_HEX}050000000000000001${KEY_HEX}06000000000000000172`,
     any: fc.record(
       {
-        ...{ isExec: fc.boolean(), isNoTouch: fc.boolean(), isCombined: fc.boolean(), protocol },
+        ...{
+          isExec: fc.boolean(),
+          isNoTouch: fc.boolean(),
+          isCombined: fc.boolean(),
+          isIndependent: fc.boolean(),
+          protocol,
+        },
         calls: fc.array(call, { maxLength: 3 }),
         watched: checks,
         keys: fc.array(fc.record(name, plain), { maxLength: 3 }),
@@ -389,7 +395,7 @@ const cases: readonly Case[] = [
     },
     hex: `0101${KEY_HEX}0500000000000000000167060000000000000000`,
     any: fc.oneof(
-      fc.record({ outcome: fc.constant('reply' as const), isContended: fc.boolean(), reply: buffer }, plain),
+      fc.record({ outcome: fc.constant('reply' as const), hasMetOthers: fc.boolean(), reply: buffer }, plain),
       fc.record({ outcome: fc.constantFrom('alone' as const, 'lost' as const) }, plain),
     ),
     schema: FORWARD_ANSWER,
@@ -425,7 +431,7 @@ describe('transaction messages', () => {
     const encoded = [
       encode(COMMIT_REQUEST, { timestampMin: 0x21, participants: [], settled: [], intent: SAMPLE, answers }),
       encode(RESOLVE_REQUEST, { id: ID, timestamp: 0x41, isDeferrable: true }),
-      encode(FORWARD_ANSWER, { outcome: 'reply', isContended: true, reply: Buffer.from('ok') }),
+      encode(FORWARD_ANSWER, { outcome: 'reply', hasMetOthers: true, reply: Buffer.from('ok') }),
       encode(FORWARD_ANSWER, { outcome: 'alone' }),
       encode(FORWARD_ANSWER, { outcome: 'lost' }),
     ];

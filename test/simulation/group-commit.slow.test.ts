@@ -2,6 +2,7 @@
 import { strict as assert } from 'node:assert';
 import { LocalParticipants } from '../../src/partition/evaluate/local-participants.ts';
 import { GroupAttempt } from '../../src/txn/group-commit/group-attempt.ts';
+import { IndependentRequests } from '../../src/txn/group-commit/independent-requests.ts';
 import { describeFailure } from './failure.ts';
 import { MERGED } from './faults/merges.ts';
 import { aimed } from './planted/bug.ts';
@@ -27,19 +28,20 @@ const BUSY: Partial<Profile> = {
 const COLOCATING: Partial<Profile> = { colocatesLeaders: true, nodeCount: 3, faultGapMs: 2_500, thinkMs: 80 };
 const FOLLOWED = 'log: hands leadership to the coordinator of its transactions';
 
-/** Runs seeds until the mark has appeared in one that had forwarded requests and groups of independent ones. */
+/** Runs seeds until the mark has appeared in one that had groups of forwarded and of independent requests. */
 async function mustHold(change: Parameters<typeof aimed>[0], mark: RegExp): Promise<void> {
   for (let seed = 1; seed <= SEEDS_MAX; seed++) {
     const seen = new Set<string>();
     const undo = all(
       watched(LocalParticipants.prototype, 'record', { before: () => void seen.add('forwarded') }),
+      watched(IndependentRequests.prototype, 'runForwarded', { before: () => void seen.add('common') }),
       watched(GroupAttempt.prototype, 'runIndependent', { before: () => void seen.add('independent') }),
     );
     const report = await runSeed(seed, aimed({ ...BUSY, ...change })).finally(undo);
     if (report.violations.length > 0) assert.fail(describeFailure(report));
-    if (seen.size === 2 && [...report.marks.keys()].some((name) => mark.test(name))) return;
+    if (seen.size === 3 && [...report.marks.keys()].some((name) => mark.test(name))) return;
   }
-  assert.fail(`no run had both kinds of groups and ${mark.source}`);
+  assert.fail(`no run had all kinds of groups and ${mark.source}`);
 }
 
 describe('simulated group commit', function () {

@@ -1,4 +1,4 @@
-/** An entry node forwards contending requests to the node that leads all partitions here. */
+/** An entry node forwards requests to the node that leads all partitions here. */
 import { strict as assert } from 'node:assert';
 import { encode } from '../../src/base/schema.ts';
 import { ForwardedTransactions } from '../../src/cluster/requests/forwarded-transactions.ts';
@@ -14,7 +14,15 @@ import { uncertain } from '../../src/resp/errors.ts';
 import type { Reply } from '../../src/resp/reply.ts';
 import { Coordinator } from '../../src/txn/coordinator.ts';
 import { ContendedKeys } from '../../src/txn/group-commit/contended-keys.ts';
-import { CONTENDED_MS, MEMBER_SLICES_MAX } from '../../src/txn/group-commit/limits.ts';
+import {
+  COMMON_KEY_BYTES,
+  COMMON_KEYS_MAX,
+  CONTENDED_MS,
+  INDEPENDENT_PAUSE_MS,
+  INDEPENDENT_PREPARE_MS,
+  INDEPENDENT_RUNNING_MAX,
+  MEMBER_SLICES_MAX,
+} from '../../src/txn/group-commit/limits.ts';
 import type { Participants } from '../../src/txn/participants.ts';
 import { TwoPhaseClient } from '../../src/txn/two-phase-client.ts';
 import { createTestHost } from '../scripting/script-client.ts';
@@ -208,5 +216,107 @@ describe('forwarding of contending requests', () => {
     assert.deepEqual([contended.anchorOf(names('3b', '3c')), contended.anchorOf(names('2c', '3c'))], [2, null]);
     contended.note(names('1d', '3b'));
     assert.equal(contended.anchorOf(names('2a', '3b')), 1);
+  });
+});
+
+describe('forwarding of independent requests', () => {
+  let world: Partitions;
+  let entry: EntryNode;
+  let next: number;
+
+  beforeEach(async () => {
+    world = await Partitions.create();
+    entry = new EntryNode(world);
+    next = 0;
+  });
+
+  afterEach(() => {
+    assert.deepEqual(world.failures, []);
+  });
+
+  const count = (pattern: RegExp): number => world.lines.filter((line) => pattern.test(line)).length;
+  const times = <T>(length: number, make: () => T): T[] => Array.from({ length }, make);
+  const increments = (): Calls => [
+    ['INCR', `2a${++next}`],
+    ['INCR', `3b${next}`],
+  ];
+  /** Each node runs its first requests by themselves, and this many follow. */
+  const ofEntry = (more: number) => times(INDEPENDENT_RUNNING_MAX + more, () => entry.start(increments()));
+  const ofLeader = (more: number) => times(INDEPENDENT_RUNNING_MAX + more, () => world.start(...increments()));
+
+  async function mustApplyOnce(started: readonly Promise<Reply>[]): Promise<void> {
+    for (const reply of started) assert.equal(await world.settled(reply), '*2 :1 :1');
+    for (let i = 1; i <= next; i++) assert.equal(await world.run(['MGET', `2a${i}`, `3b${i}`]), '*2 $1 1 $1 1');
+  }
+
+  it('commits those of two busy nodes together, with the first partition as the anchor', async () => {
+    await mustApplyOnce([...ofLeader(3), ...ofEntry(3)]);
+    assert.deepEqual([world.stats.forwarded, count(/^1 COMMIT/)], [3, 1]);
+    assert.equal(count(/COMMIT/), 2 * INDEPENDENT_RUNNING_MAX + 1);
+  });
+
+  it('goes on while the nodes are busy, and ends afterwards', async () => {
+    await mustApplyOnce([...ofLeader(1), ...ofEntry(1)]);
+    await mustApplyOnce([entry.start(increments())]);
+    assert.equal(world.stats.forwarded, 2);
+    await world.pass(INDEPENDENT_PAUSE_MS);
+    await mustApplyOnce(ofEntry(0));
+    assert.equal(world.stats.forwarded, 2);
+  });
+
+  it('pauses if no other node is busy', async () => {
+    await mustApplyOnce(ofEntry(2));
+    await mustApplyOnce(ofEntry(2));
+    assert.equal(world.stats.forwarded, 2);
+  });
+
+  it('pauses if the node has enough work for its own groups', async () => {
+    const long = entry.start([['MSET', '2x', 'x'.repeat(COMMON_KEYS_MAX * COMMON_KEY_BYTES), '3y', 'y']]);
+    await mustApplyOnce([...ofLeader(1), ...ofEntry(2)]);
+    assert.deepEqual([await world.settled(long), world.stats.forwarded], ['+OK', 0]);
+  });
+
+  it('chooses a partition with the same replicas as those of the request', async () => {
+    world.replicasOf = (group) => (group === 1 ? [4, 5, 7] : [1, 2, 7]);
+    await mustApplyOnce([...ofLeader(1), ...ofEntry(1)]);
+    assert.deepEqual([world.stats.forwarded, count(/^1 /)], [1, 0]);
+  });
+
+  it('sends no more requests to a coordinator that does not answer', async () => {
+    world.interfere = ({ group }) => (group === 1 ? new Promise<Reply>(() => undefined) : undefined);
+    void [...ofLeader(1), ...ofEntry(1)];
+    await world.settle();
+    await world.pass(INDEPENDENT_PREPARE_MS - 1);
+    void ofEntry(0);
+    const { forwarded } = world.stats;
+    await world.pass(2);
+    assert.equal(await world.settled(entry.start(increments())), '*2 :1 :1');
+    assert.deepEqual([forwarded, world.stats.forwarded], [1 + INDEPENDENT_RUNNING_MAX, forwarded]);
+  });
+
+  it('returns the requests of an abandoned group, which then applies nothing', async () => {
+    let answer = (): void => undefined;
+    const held = new Promise<void>((resolve) => (answer = resolve));
+    world.interfere = ({ line, run }) => (/^3 PREPARE .*write \S+ \S+/.test(line) ? held.then(run) : undefined);
+    const started = [...ofLeader(1), ...ofEntry(2)];
+    await world.settle();
+    await world.pass(INDEPENDENT_PREPARE_MS);
+    answer();
+    await mustApplyOnce(started);
+    assert.deepEqual([world.stats.forwarded, count(/^1 COMMIT/)], [2, 0]);
+  });
+
+  it('answers a repetition with the reply of the first copy', async () => {
+    const started = [...ofLeader(1), ...ofEntry(2)];
+    entry.repeats[0]?.();
+    await mustApplyOnce(started);
+    assert.equal(entry.repeats.length, 2);
+  });
+
+  it('lets a request wait for a forwarded one that has one of its keys', async () => {
+    const started = [...ofLeader(1), ...ofEntry(1)];
+    const same = world.start(['INCR', `2a${next}`], ['INCR', '3c']);
+    for (const reply of started) assert.equal(await world.settled(reply), '*2 :1 :1');
+    assert.deepEqual([await world.settled(same), count(/LOCK-WAIT/)], ['*2 :2 :1', 0]);
   });
 });

@@ -54,14 +54,14 @@ export class ForwardedTransactions {
     if (sent === null || calls === null) return false;
     const { coordinator, metadata } = this.#host;
     const { clock, commandTimeoutMs } = coordinator;
-    const { protocol, isNoTouch, isCombined } = sent;
+    const { protocol, isNoTouch, isCombined, isIndependent } = sent;
     const deadlineMs = job.deadlineMs - ANSWER_MARGIN_TIMEOUTS * commandTimeoutMs;
     const { call, transaction } = calls;
     const request = { call, transaction, protocol, isNoTouch, isCombined, deadlineMs, mark: coordinator.newMark() };
     const { ms, remembered } = sent.first;
     const first = { sinceMs: clock.monotonicMs() - job.waitedMs, ms, remembered };
     const { group, term } = leader;
-    const origin = { id: job, group, term, isCurrent: () => leader.term === term && leader.isServing };
+    const origin = { id: job, group, term, isCurrent: () => leader.term === term && leader.isServing, isIndependent };
     const end = (answer: Reply): void => {
       const repeat = this.#running.get(name);
       this.#running.delete(name);

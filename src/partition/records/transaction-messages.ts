@@ -232,7 +232,13 @@ export type Decision = s.Infer<typeof DECISION>;
 const FIRST_EVALUATION = s.struct({ ms: s.u64, remembered: s.latin1 });
 
 export const FORWARD_REQUEST = s.merge(
-  s.flags({ isExec: 1, isNoTouch: 2, isCombined: 4 }),
+  s.flags({
+    isExec: 1,
+    isNoTouch: 2,
+    isCombined: 4,
+    /** It was sent because its node is busy, and not because its keys are contended. */
+    isIndependent: 8,
+  }),
   s.struct({
     protocol: s.enumeration([2, 3], 2),
     calls: s.list(SENT_CALL),
@@ -246,8 +252,11 @@ export type ForwardRequest = s.Infer<typeof FORWARD_REQUEST>;
 
 /** Nothing was applied unless the outcome is `reply`. */
 export const FORWARD_ANSWER = s.union('outcome', {
-  /** The reply is in RESP. `isContended`: another request was using one of its keys when it arrived. */
-  reply: [0, { isContended: s.bool, reply: s.buffer }],
+  /**
+   * The reply is in RESP. `hasMetOthers`: another request was using one of its keys when it arrived, or, for an
+   * independent request, another busy node uses the coordinator.
+   */
+  reply: [0, { hasMetOthers: s.bool, reply: s.buffer }],
   /** The request must wait for keys, as in AWAIT_REQUEST. */
   waits: [1, { keys: KEY_CHECKS, type: AWAITED_TYPE, group: s.latin1, first: FIRST_EVALUATION }],
   /** The request needs a commit of its own. */

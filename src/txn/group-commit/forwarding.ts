@@ -1,5 +1,6 @@
 /**
  * Sends the requests that contend for keys to one coordinator, so that those of all nodes share its groups.
+ * Busy nodes may send other requests too (common-coordinator.ts).
  *
  * The request travels as a step to the leader of a partition (contended-keys.ts). That node coordinates it, with the
  * partition as the anchor. The router repeats the step at the next leader if it gets no answer, as it does any write.
@@ -50,25 +51,25 @@ export function mayForward(participants: Participants, candidate: Candidate, gro
   return leftMs > (TIME_LEFT_TIMEOUTS_MIN + ANSWER_MARGIN_TIMEOUTS) * commandTimeoutMs && mayJoin(candidate);
 }
 
-/** Calls `contended` if the request has met others at the coordinator. Throws ReplyError. */
+/** Calls `metOthers` if the request has met others at the coordinator. Throws ReplyError. */
 export async function forward(
   participants: Participants,
   candidate: Candidate,
-  group: GroupId,
-  contended: () => void,
+  { group, isIndependent }: { readonly group: GroupId; readonly isIndependent: boolean },
+  metOthers: () => void,
 ): Promise<Result | typeof ALONE> {
   const { request, first } = candidate;
   const deadlineMs = Math.min(request.deadlineMs, participants.clock.monotonicMs() + participants.commandTimeoutMs);
   const mark = participants.newMark();
   const options = { deadlineMs, mark, sinceMs: first.sinceMs };
   participants.stats.forwarded++;
-  const reply = await participants.step(group, forwardSpec, sentOf(candidate), options);
+  const reply = await participants.step(group, forwardSpec, sentOf(candidate, isIndependent), options);
   if (reply instanceof ErrorReply) return isUncertain(reply) ? { reply } : ALONE;
   const answer = answerOf(FORWARD_ANSWER, reply, UNREADABLE);
   switch (answer.outcome) {
     case 'reply':
       if (mark.index > 0) request.mark.wrote(mark.group, mark.index);
-      if (answer.isContended) contended();
+      if (answer.hasMetOthers) metOthers();
       return { reply: new EncodedReply(answer.reply) };
     case 'waits':
       first.ms = answer.first.ms;
@@ -81,7 +82,7 @@ export async function forward(
   }
 }
 
-function sentOf({ request, keys, first }: Candidate): ForwardRequest {
+function sentOf({ request, keys, first }: Candidate, isIndependent: boolean): ForwardRequest {
   const { transaction, protocol, isNoTouch, isCombined = false } = request;
   const calls = callsOf(request).map(({ command, argv, database }) => ({ name: command.name, argv, database }));
   const watched = (transaction?.watched ?? []).map(({ database, key, version }) => ({
@@ -89,7 +90,17 @@ function sentOf({ request, keys, first }: Candidate): ForwardRequest {
     key: key.toString('latin1'),
     version,
   }));
-  return { isExec: transaction !== null, isNoTouch, isCombined, protocol, calls, watched, keys: keys.names, first };
+  return {
+    isExec: transaction !== null,
+    isNoTouch,
+    isCombined,
+    isIndependent,
+    protocol,
+    calls,
+    watched,
+    keys: keys.names,
+    first,
+  };
 }
 
 // ---------------------------------------------------------------------------------------------------------------
@@ -103,7 +114,7 @@ export function withAnswer(evaluated: Evaluated): Evaluated {
   const { member, result, mayHaveWritten, publications, hits, misses } = evaluated;
   if (member.origin === null || result === CONFLICT || !('reply' in result)) return evaluated;
   const reply = encodeReply(result.reply, member.request.protocol);
-  const answer = encoded({ outcome: 'reply', isContended: member.origin.isContended, reply }, publications);
+  const answer = encoded({ outcome: 'reply', hasMetOthers: member.origin.hasMetOthers, reply }, publications);
   return { member, result: { reply: answer }, mayHaveWritten, publications: [], hits, misses };
 }
 

@@ -25,13 +25,14 @@ import type { Result } from '../attempt-result.ts';
 import { CONFLICT } from '../two-phase-client.ts';
 import { BlockedMoves } from './blocked-moves.ts';
 import { commitDelay } from './commit-delay.ts';
+import { CommonCoordinator } from './common-coordinator.ts';
 import { ContendedKeys } from './contended-keys.ts';
 import { answerAfter, forward, mayForward } from './forwarding.ts';
 import { GroupAttempt, keysOf } from './group-attempt.ts';
 import type { GroupTools } from './group-evaluation.ts';
 import { IndependentRequests } from './independent-requests.ts';
 import { MEMBER_CONFLICTS_MAX, MEMBERS_MAX, QUEUE_WAIT_MS } from './limits.ts';
-import { ALONE, byAge, type Candidate, mayJoin, type Member, memberOf, type Origin, withOneAnchor } from './member.ts';
+import { ALONE, type Arrival, byAge, type Candidate, mayJoin, type Member, memberOf, withOneAnchor } from './member.ts';
 
 /** The requests that wait for a running attempt. */
 class Queue {
@@ -53,12 +54,14 @@ export class GroupCommit {
   readonly #queues = new KeyMap<Queue>();
   readonly #blocked = new BlockedMoves();
   readonly #contended: ContendedKeys;
+  readonly #common: CommonCoordinator;
   readonly #independent: IndependentRequests;
 
   constructor(tools: GroupTools) {
     this.#tools = tools;
     this.#contended = new ContendedKeys(tools.participants);
-    this.#independent = new IndependentRequests(tools);
+    this.#common = new CommonCoordinator(tools.participants);
+    this.#independent = new IndependentRequests(tools, this.#common);
   }
 
   /**
@@ -111,7 +114,7 @@ export class GroupCommit {
     const { names } = candidate.keys;
     const group = this.#contended.anchorOf(names);
     if (group === null || !mayForward(participants, candidate, group)) return null;
-    return forward(participants, candidate, group, () => {
+    return forward(participants, candidate, { group, isIndependent: false }, () => {
       this.#contended.note(names, group);
     });
   }
@@ -119,15 +122,28 @@ export class GroupCommit {
   /** See Coordinator.runForwarded. */
   async runForwarded(
     { request, keys, first }: Omit<Candidate, 'origin'>,
-    { id, group, term, isCurrent }: Omit<Origin, 'isContended'>,
+    { id, group, term, isCurrent, isIndependent }: Arrival,
   ): Promise<Reply> {
     const isContended = this.#queueOf(keys.names) !== undefined;
-    if (isContended) this.#contended.note(keys.names, group);
-    const candidate = { request, keys, first, origin: { id, group, term, isCurrent, isContended } };
+    if (isContended) this.#contended.note(keys.names, isIndependent ? undefined : group);
+    const hasMetOthers = isIndependent ? this.#common.noteBusy(id.node) : isContended;
+    const candidate = { request, keys, first, origin: { id, group, term, isCurrent, hasMetOthers } };
+    if (isIndependent && !isContended) return answerAfter(candidate, this.#runIndependent(candidate));
     const result = this.#join(candidate, (member) => {
       this.#retry([member], undefined);
     });
     return answerAfter(candidate, result);
+  }
+
+  /** Makes the attempt of a forwarded request, while others that name its keys wait. */
+  async #runIndependent(candidate: Candidate): Promise<Result | typeof ALONE> {
+    const queue = this.#open(candidate.keys.names);
+    const { turn } = queue;
+    try {
+      return await this.#independent.runForwarded(candidate);
+    } finally {
+      if (queue.turn === turn) this.#next(queue);
+    }
   }
 
   /**

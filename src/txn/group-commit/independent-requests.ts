@@ -3,7 +3,8 @@
  *
  * A commit costs messages and log records in each of its partitions, and most of that cost does not depend on the
  * number of keys. So while several requests are under way, further ones wait for them, and then make their first
- * attempt as one group (group-attempt.ts). A node with few requests delays none.
+ * attempt as one group (group-attempt.ts). A node with few requests delays none. If several nodes are busy, they may
+ * form their groups at one of them (common-coordinator.ts).
  *
  * Such requests must not depend on each other's partitions for long:
  * - They share a commit only if their partitions have their replicas on the same nodes. So none of them is left in
@@ -16,6 +17,7 @@ import type { TimerHandle } from '../../base/platform.ts';
 import type { Result } from '../attempt-result.ts';
 import { callsOf } from '../evaluate.ts';
 import { commitDelay } from './commit-delay.ts';
+import type { CommonCoordinator } from './common-coordinator.ts';
 import { GroupAttempt } from './group-attempt.ts';
 import type { GroupTools } from './group-evaluation.ts';
 import {
@@ -26,10 +28,11 @@ import {
   MEMBERS_MAX,
   TIME_LEFT_TIMEOUTS_MIN,
 } from './limits.ts';
-import { ALONE, type Candidate, type Member, memberOf } from './member.ts';
+import { ALONE, type Candidate, mayJoin, type Member, memberOf, withOneAnchor } from './member.ts';
 
 export class IndependentRequests {
   readonly #tools: GroupTools;
+  readonly #common: CommonCoordinator;
   /** The requests under way. It is replaced when they take too long, so that they count no more. */
   #running = { count: 0 };
   #waiting: Member[] = [];
@@ -40,20 +43,40 @@ export class IndependentRequests {
   /** Monotonic ms before which no group is formed. */
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(tools: GroupTools) {
+  constructor(tools: GroupTools, common: CommonCoordinator) {
     this.#tools = tools;
+    this.#common = common;
   }
 
   /** Makes the first attempt of a request that `mayJoin` admits, and whose keys no other request of this node uses. */
   async run(candidate: Candidate, byItself: () => Promise<Result>): Promise<Result> {
     if (!this.#admits(candidate)) return byItself();
-    if (this.#running.count < INDEPENDENT_RUNNING_MAX && this.#timer === null) return this.#counted(1, byItself);
+    const uncount = this.#common.count(candidate);
+    try {
+      const forwarded = this.#common.forward(candidate);
+      if (forwarded === null && this.#isIdle) return await this.#counted(1, byItself);
+      const shared = await (forwarded ?? this.#join(candidate));
+      return shared === ALONE ? await byItself() : shared;
+    } finally {
+      uncount();
+    }
+  }
+
+  /** The same for a request of another node. After ALONE, it returns to that node. */
+  runForwarded(candidate: Candidate): Promise<Result | typeof ALONE> {
+    return mayJoin(candidate) && this.#admits(candidate) ? this.#join(candidate) : Promise.resolve(ALONE);
+  }
+
+  get #isIdle(): boolean {
+    return this.#running.count < INDEPENDENT_RUNNING_MAX && this.#timer === null;
+  }
+
+  #join(candidate: Candidate): Promise<Result | typeof ALONE> {
     const { member, result } = memberOf(candidate);
     this.#waiting.push(member);
-    if (this.#waiting.length >= this.#startCount) this.#startWaiting();
+    if (this.#isIdle || this.#waiting.length >= this.#startCount) this.#startWaiting();
     else if (this.#timer === null) this.#startAfter(INDEPENDENT_WAIT_MS);
-    const shared = await result;
-    return shared === ALONE ? byItself() : shared;
+    return result;
   }
 
   /** A script may need any key, and any time. */
@@ -100,11 +123,17 @@ export class IndependentRequests {
     for (const member of this.#waiting.splice(0)) {
       const nodes = this.#nodesOf(member, nodesByGroup);
       const same = nodes === null ? undefined : byNodes.get(nodes);
-      if (nodes === null) member.resolve(ALONE);
+      if (nodes === null || member.origin?.isCurrent() === false) member.resolve(ALONE);
       else if (same === undefined) byNodes.set(nodes, [member]);
       else same.push(member);
     }
-    for (const members of byNodes.values()) {
+    for (const candidates of byNodes.values()) {
+      const hasSameAnchor = withOneAnchor([]);
+      const members: Member[] = [];
+      for (const member of candidates) {
+        if (hasSameAnchor(member)) members.push(member);
+        else member.resolve(ALONE);
+      }
       for (let at = 0; at < members.length; at += MEMBERS_MAX) this.#start(members.slice(at, at + MEMBERS_MAX));
     }
   }
@@ -134,8 +163,8 @@ export class IndependentRequests {
 
   #start(members: readonly Member[]): void {
     const { participants } = this.#tools;
-    if (members.length === 1) {
-      members[0]?.resolve(ALONE);
+    if (members.length === 1 && members[0]?.origin === null) {
+      members[0].resolve(ALONE);
       return;
     }
     const dissolve = (left: readonly Member[]): void => {

@@ -50,6 +50,10 @@ export const INDEPENDENT_WAIT_MS = 50;
 export const INDEPENDENT_PREPARE_MS = 250;
 /** Time for which they form no groups after one has failed or was slow, in ms. */
 export const INDEPENDENT_PAUSE_MS = 1_000;
+/** Keys that they may have under way at a node which forwards them to a common coordinator (common-coordinator.ts). */
+export const COMMON_KEYS_MAX = 64;
+/** Bytes of their arguments that count as one more key. */
+export const COMMON_KEY_BYTES = 1_024;
 /** Members of a group after which the next one is delayed (commit-delay.ts), and the longest delay, in ms. */
 export const COMMIT_DELAY_MEMBERS_MIN = 4;
 export const COMMIT_DELAY_MS_MAX = 12;

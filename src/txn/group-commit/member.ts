@@ -28,9 +28,12 @@ export interface Origin {
   readonly term: Term;
   /** False once that term is over. */
   readonly isCurrent: () => boolean;
-  /** Another request was using one of its keys when it arrived. */
-  readonly isContended: boolean;
+  /** See FORWARD_ANSWER. */
+  readonly hasMetOthers: boolean;
 }
+
+/** What is known of a forwarded request when it arrives. `isIndependent`: see FORWARD_REQUEST. */
+export type Arrival = Omit<Origin, 'hasMetOthers'> & { readonly isIndependent: boolean };
 
 export interface Member extends Candidate {
   /** The number of its attempts in groups that had a conflict. */

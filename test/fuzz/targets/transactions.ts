@@ -85,6 +85,7 @@ const forwarded: ForwardRequest = {
   isExec: true,
   isNoTouch: false,
   isCombined: false,
+  isIndependent: false,
   protocol: 2,
   calls: [{ database: 0, name: 'INCR', argv: [Buffer.from('incr'), Buffer.from('k')] }],
   watched: intent.checks,
@@ -203,7 +204,7 @@ const messages: readonly FuzzTarget[] = [
     name: 'transaction-forward-answer',
     about: 'what that coordinator answers',
     seeds: () => [
-      encode(FORWARD_ANSWER, { outcome: 'reply', isContended: true, reply: Buffer.from(':1\r\n') }),
+      encode(FORWARD_ANSWER, { outcome: 'reply', hasMetOthers: true, reply: Buffer.from(':1\r\n') }),
       encode(FORWARD_ANSWER, {
         outcome: 'waits',
         keys: intent.checks,
