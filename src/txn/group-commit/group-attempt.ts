@@ -96,6 +96,10 @@ export class GroupAttempt {
     });
   }
 
+  get hasBlocking(): boolean {
+    return this.#members.some(({ request }) => request.call?.command.mayBlock === true);
+  }
+
   /** See TwoPhaseClient.abandon. After true, the attempt applies nothing. */
   abandon(): boolean {
     return this.#tools.twoPhase.abandon(this.#attempt);

@@ -276,6 +276,7 @@ export class GroupCommit {
         const last = {
           count: left.length === 0 ? attempt.memberCount : 0,
           hasCombined: attempt.hasCombined,
+          hasBlocking: attempt.hasBlocking,
           ms: clock.monotonicMs() - startMs,
         };
         const delay = commitDelay(last, queue.waiting.length);

@@ -57,3 +57,5 @@ export const COMMON_KEY_BYTES = 1_024;
 /** Members of a group after which the next one is delayed (commit-delay.ts), and the longest delay, in ms. */
 export const COMMIT_DELAY_MEMBERS_MIN = 4;
 export const COMMIT_DELAY_MS_MAX = 12;
+/** The delay may be this many times as long after a group with blocking commands. */
+export const COMMIT_DELAY_BLOCKING_FACTOR = 3;
