@@ -6,8 +6,8 @@
  * next one waits until as many requests have arrived as were answered, but at most twice as long as that group took.
  * Meanwhile the keys are free for commands in one partition, which those clients often send in between.
  *
- * A worker that has taken a job with a blocking command acknowledges it before it asks for the next, which takes another
- * commit. So the delay after such commands may be longer.
+ * A worker that has taken a job with a blocking command acknowledges it before it asks for the next, which takes
+ * another commit. So the delay after such commands may be longer.
  */
 import { COMMIT_DELAY_BLOCKING_FACTOR, COMMIT_DELAY_MEMBERS_MIN, COMMIT_DELAY_MS_MAX, MEMBERS_MAX } from './limits.ts';
 
