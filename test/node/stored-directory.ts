@@ -23,7 +23,9 @@ export async function unpack(folder, directory) {
 
 /** The wall clock shows the time of the writing, so that locks are still held and older versions are still kept. */
 async function start(directory, madeAtMs) {
-  const platform = createNodePlatform(silentLogger);
+  const real = createNodePlatform(silentLogger);
+  // The directory is opened as after a power cut, also on the machine that has just written it.
+  const platform = { ...real, process: { machineBootId: 'another', fatal: real.process.fatal.bind(real.process) } };
   const startedMs = Date.now();
   const clock = { monotonicMs: () => platform.clock.monotonicMs(), wallMs: () => madeAtMs + Date.now() - startedMs };
   const values = {

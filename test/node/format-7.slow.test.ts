@@ -1,0 +1,79 @@
+/**
+ * Data of format 7 opens without loss: test/node/format-7/ holds a directory with indexes, renamed values and stored
+ * counts, a backup and an archive. The script make.sh there describes them, and writes them again.
+ */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import type { Redis } from 'ioredis';
+import { namesSlot } from '../../src/base/subrecord-ids.ts';
+import { EXPIRY_INDEX } from '../../src/partition/records/expiry-index.ts';
+import { NAME_INDEX } from '../../src/partition/records/index-table.ts';
+import { boundAt, boundsOfPrefix } from '../../src/storage/data/indexes/bounds.ts';
+import type { LargeCollection } from '../../src/values/collections/large.ts';
+import { COUNTS_PREFIX } from '../../src/values/collections/stored-order.ts';
+import { elementNameOf, elementRange } from '../../src/storage/data/keys.ts';
+import { readPage } from '../../src/storage/data/mvcc-iterator.ts';
+import { expectFilled, numbers, openRestored } from './stored-contents.ts';
+import { openStored } from './stored-directory.ts';
+
+const FOLDER = new URL('./format-7/', import.meta.url);
+const MADE_AT_MS = Number(readFileSync(new URL('made-at-ms', FOLDER), 'latin1'));
+const INDEXED = numbers(1_999).map((i) => `{b}indexed${i}`);
+
+async function expectRenamed(redis: Redis): Promise<void> {
+  assert.equal(await redis.exists('{b}ranked', '{b}pending', '{b}paged'), 0);
+  assert.equal(await redis.zrank('{f}ranked', '1500'), 749);
+  assert.deepEqual(await redis.zrange('{f}ranked', '998', '-1'), ['1998', '2000']);
+  assert.equal(String(await redis.xpending('{f}pending', 'group')), '100,1-0,100-0,first,90,second,10');
+  assert.equal(await redis.get('{f}paged'), `${'\0'.repeat(299_999)}end`);
+}
+
+describe('what a build of format 7 wrote', () => {
+  let stored: Awaited<ReturnType<typeof openStored>>;
+
+  afterEach(async () => {
+    await stored?.close();
+    stored = undefined;
+  });
+
+  it('a data directory has its keys, its indexes, and its renamed values with their counts', async () => {
+    stored = await openStored(FOLDER, MADE_AT_MS);
+    const { redis, node } = stored;
+    assert.deepEqual((await redis.keys('{b}indexed*')).sort(), INDEXED.toSorted());
+    const { data, reader } = node.cluster.engine.replicas.get(1);
+    for (const [index, bounds] of [
+      [NAME_INDEX, boundsOfPrefix(0, '{b}indexed')],
+      [EXPIRY_INDEX, { start: boundAt(MADE_AT_MS), end: boundAt(MADE_AT_MS + 86_400_000) }],
+    ] as const) {
+      const { entries } = data.indexes.read(index, { ...bounds, visitsMax: 100_000 });
+      const names = new Set(entries.map(({ key }) => /\{b\}indexed\d+/.exec(Buffer.from(key).toString())?.[0]));
+      assert.ok(INDEXED.every((name) => names.has(name)));
+    }
+    for (const key of ['{f}ranked', '{f}pending']) {
+      const { id, storedOrder } = reader.readKey(0, key).value as LargeCollection;
+      assert.ok(namesSlot(id), key);
+      const { versions } = await readPage(data, { range: elementRange(0, storedOrder.id) });
+      assert.ok(
+        versions.some((record) => elementNameOf(record.key).startsWith(COUNTS_PREFIX)),
+        key,
+      );
+    }
+    await expectRenamed(redis);
+    for (const suffix of ['a', 'b']) await expectFilled(redis, suffix);
+    assert.deepEqual(await redis.mget('key1a', 'key1b'), [null, '1']);
+  });
+
+  it('a backup is restored', async () => {
+    stored = await openRestored(FOLDER, 'backup');
+    await expectRenamed(stored.redis);
+    await expectFilled(stored.redis, 'a');
+    assert.deepEqual(await stored.redis.mget('key1a', 'key1b'), ['1', null]);
+  });
+
+  it('an archive is restored', async () => {
+    stored = await openRestored(FOLDER, 'archive');
+    await expectRenamed(stored.redis);
+    for (const suffix of ['a', 'b']) await expectFilled(stored.redis, suffix);
+    assert.deepEqual(await stored.redis.mget('key1a', 'key1b'), [null, '1']);
+  });
+});

@@ -1,0 +1,39 @@
+#!/usr/bin/env bash
+# Makes the data directory, the backup and the archive of this folder with a built checkout that writes format 7:
+#   test/node/format-7/make.sh CHECKOUT
+# Run it again whenever the format changes before its release, and never afterwards.
+source "$(dirname "$0")/../stored-directory.sh"
+
+# With these limits, little data is enough for the runs of indexes and for stored orders.
+export KAHUNA_DATA_WRITE_BUFFER_SIZE=1mb KAHUNA_ZSET_MAX_LISTPACK_ENTRIES=1 KAHUNA_STREAM_NODE_MAX_ENTRIES=2
+
+# While versions are retained, RENAME would copy the values.
+retention=0
+start
+until [ "$(run DBSIZE)" = 0 ]; do :; done
+run MSET flushed1 v flushed2 v flushed3 v flushed4 v
+run FLUSHALL
+fill a
+run EVAL "for i = 1, 2000 do redis.call('SET', '{b}indexed' .. i, i, 'EX', 86400) end" 1 '{b}'
+run DEL '{b}indexed2000'
+run ZADD '{b}ranked' $(seq 2000)
+run ZRANK '{b}ranked' 2000
+for i in $(seq 100); do run XADD '{b}pending' "$i-0" field value > /dev/null; done
+run XGROUP CREATE '{b}pending' group 0
+run XREADGROUP GROUP group first COUNT 90 STREAMS '{b}pending' '>' > /dev/null
+run XREADGROUP GROUP group second STREAMS '{b}pending' '>' > /dev/null
+run XPENDING '{b}pending' group
+run SETRANGE '{b}paged' 299999 end
+# The orders are stored and the indexes are sorted in the background.
+sleep 3
+# Both hash tags are in the first partition.
+for name in ranked pending paged; do run RENAME "{b}$name" "{f}$name"; done
+run SHUTDOWN || true
+wait $server
+
+retention=365d
+start
+until [ "$(run GET key1a)" = 1 ]; do :; done
+fill_and_archive
+date +%s%3N > "$here/made-at-ms"
+finish
