@@ -107,7 +107,7 @@ export const ANSWER_BYTES_PER_MS = 512 * 1024;
  * as much.
  */
 export const TIME_HELD_MS = 20;
-/** Bytes of a group's entries since its last checkpoint that start the next one. */
+/** Bytes of all entries since a node's last checkpoint that start the next one. A restart has to index them again. */
 export const CHECKPOINT_LOG_BYTES = 16 * 1024 * 1024;
 /**
  * Log files that may stay because of one group's older entries, as a multiple of the memory that all groups of the node

@@ -69,8 +69,9 @@ export class StorageClass {
 
   /** The store holds more of a replica's entries: a checkpoint may be due, and versions may have become old. */
   appliedTo(replica: Replica): void {
-    const isLong = replica.window.uncheckpointedBytes > this.#checkpointBytes;
-    this.#options.wakeAt(isLong ? 0 : this.#checkpointDueMs);
+    // If all replicas together exceed the limit, one of them exceeds its share.
+    const mayBeDue = replica.window.uncheckpointedBytes * this.replicas.size > this.#checkpointBytes;
+    this.#options.wakeAt(mayBeDue ? 0 : this.#checkpointDueMs);
     this.collector.appliedTo(replica);
   }
 
@@ -100,6 +101,7 @@ export class StorageClass {
     const dueMs = this.#checkpointDueMs;
     let nextMs = Number.POSITIVE_INFINITY;
     let isDue = false;
+    let bytes = 0;
     // One busy partition asks for due work fifty times a second.
     const areQuiescedDue = now >= this.#compactQuiescedAtMs;
     if (areQuiescedDue) this.#compactQuiescedAtMs = now + COMPACT_AGAIN_MS;
@@ -114,7 +116,8 @@ export class StorageClass {
         if (replica.window.awaitsCompaction) nextMs = Math.min(nextMs, now + COMPACT_AGAIN_MS);
       } else {
         nextMs = Math.min(nextMs, dueMs);
-        if (now >= dueMs || replica.window.uncheckpointedBytes > this.#checkpointBytes) isDue = true;
+        bytes += replica.window.uncheckpointedBytes;
+        if (now >= dueMs || bytes > this.#checkpointBytes) isDue = true;
       }
     }
     if (!isDue) return nextMs;
