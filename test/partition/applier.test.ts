@@ -130,6 +130,15 @@ const noOp = (index: LogIndex, term: number): Entry => ({
 });
 
 describe('applier', () => {
+  it('does not pause before an index at which a caller waits', async () => {
+    const bench = new Bench();
+    bench.enqueue(entry(1), entry(2));
+    bench.end();
+    bench.applier.stopAt(2, () => undefined);
+    await drainPromises();
+    assert.equal(bench.end().applied.index, 2);
+  });
+
   it('applies entries in order, with the index, term and state of the last one', () => {
     const bench = new Bench();
     bench.enqueue(entry(1), entry(2), noOp(3, 2));

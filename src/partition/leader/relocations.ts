@@ -202,6 +202,7 @@ export class Relocations {
 
   *#untilApplied(): Task {
     const index = this.#parts.evaluator.lastChangeIndex;
+    this.#host.prioritizeUpTo(index);
     while (this.#host.appliedIndex < index) yield 'stalled';
   }
 }

@@ -111,7 +111,10 @@ export class StagedWrites {
       this.#open.shift();
     }
     if (this.#lastIndex <= appliedIndex) this.#unappliedBytes = 0;
-    if (isBackedUp || this.#unappliedBytes >= STAGED_WRITES_UNAPPLIED_BYTES) return false;
+    if (isBackedUp || this.#unappliedBytes >= STAGED_WRITES_UNAPPLIED_BYTES) {
+      this.#host.prioritizeUpTo(this.#lastIndex);
+      return false;
+    }
     return this.#open.reduce((sum, { bytes }) => sum + bytes, 0) < this.#bytesMax;
   }
 

@@ -128,7 +128,10 @@ export class Applier {
     this.endStop();
     if (this.#isSuspended || this.#handedIndex > index) reached(false);
     else if (this.#index === index) reached(true);
-    else this.#stop = { index, reached };
+    else {
+      this.#stop = { index, reached };
+      this.prioritizeUpTo(index);
+    }
   }
 
   /** Cancels the stop, and notifies its caller. */
