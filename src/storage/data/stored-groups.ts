@@ -107,11 +107,12 @@ export class StoredGroups {
     if (history.mode === 'on') this.#parts.changeIndex.add(batch, changes);
     for (const { timestamp } of changes) if (timestamp > state.timestampMax) state.timestampMax = timestamp;
     let bytes = applied.state.length;
-    for (const change of inSlotOrder(changes)) {
+    const lasting = inSlotOrder(changes);
+    for (const change of lasting) {
       addChange(batch, change);
       bytes += change.sealed?.length ?? 0;
     }
-    const indexed = indexes.prepare(changes);
+    const indexed = indexes.prepare(changes, lasting);
     history.observe(state.timestampMax);
     this.addState(batch, { group, state, applied });
     const written = (): void => {

@@ -287,6 +287,14 @@ describe('secondary indexes', () => {
     assert(bench.entries(VALUES).length < 3 * 300, `${bench.entries(VALUES).length} entries`);
   });
 
+  it('list only the last position that a record has in a batch', async () => {
+    const bench = await new Bench().open();
+    bench.log.push(range(40, '').flatMap((position) => bench.changes([['hot', position]])));
+    await bench.applyEntry(1);
+    assert.equal(bench.entries(VALUES).length, 1);
+    bench.assertComplete();
+  });
+
   it('drop the obsolete front of an index with positions', async () => {
     const bench = await new Bench().open();
     await bench.write(range(2_000, 'late'), '2');

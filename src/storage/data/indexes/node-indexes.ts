@@ -126,12 +126,15 @@ export class NodeIndexes implements Indexes {
     await writer.writeAsync(batch);
   }
 
-  /** Derives the entries of changes. Call the result, if there is one, when the changes are in the store. */
-  prepare(changes: readonly RecordChange[]): (() => void) | null {
+  /**
+   * Derives the entries of changes. Call the result, if there is one, when the changes are in the store. `lasting` may
+   * omit those that a later one replaces. An index by key needs them, because they tell whether a key is new.
+   */
+  prepare(changes: readonly RecordChange[], lasting = changes): (() => void) | null {
     if (changes.length === 0 || this.#kept.length === 0) return null;
     let added: [StoredIndex, Uint8Array][] | null = null;
     for (const { index, upkeep } of this.#kept) {
-      const entries = this.#entriesOf(index, changes);
+      const entries = this.#entriesOf(index, index.definition.isByKey ? changes : lasting);
       if (entries !== null) (added ??= []).push([index, pooledCopy(entries)]);
       // Overwriting a record makes no entry of an index by key obsolete.
       if (entries === null && (index.definition.isByKey || index.runs.length === 0)) continue;
