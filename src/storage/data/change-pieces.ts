@@ -7,6 +7,10 @@
  *
  * The digest is the beginning of a SHA-256 over the rest of the key and the value. It reveals damage, and it keeps one
  * piece from overwriting a different one, although a replay may divide the same changes in another way.
+ *
+ * These pieces are not those of the secondary indexes (indexes/), which order the newest records by name or by expiry,
+ * and so need sorting, merging and checks against the records. Changes arrive in nearly the order in which they are
+ * read, and become obsolete in that order too. So a piece is written once, never merged, and deleted whole.
  */
 import { createHash } from 'node:crypto';
 import { ByteReader, ByteWriter, equalBytes } from '../../base/bytes.ts';

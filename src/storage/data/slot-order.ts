@@ -3,6 +3,9 @@
  * spends most of a write on finding the position of each record in its memtable, and that takes a third less time
  * if the record before it lies nearby. A record that is changed again in the same batch need not be written at all,
  * which is common for counters and queues.
+ *
+ * Rejected: dropping the deletion of a key that the batch creates. A change that names no replaced version does not
+ * prove that the store has no record, so replicas that divide the log into other batches would come to differ.
  */
 import { equalBytes } from '../../base/bytes.ts';
 import { crc32 } from '../../base/checksum.ts';
