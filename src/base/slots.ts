@@ -4,7 +4,6 @@
  */
 import { assert } from './assert.ts';
 import { SLOT_COUNT, type Slot } from './ids.ts';
-import { RecentTexts } from './recent-texts.ts';
 
 const TABLE = new Uint16Array(256);
 for (let byte = 0; byte < 256; byte++) {
@@ -13,10 +12,14 @@ for (let byte = 0; byte < 256; byte++) {
   TABLE[byte] = crc;
 }
 
-const RECENT_SLOTS = new RecentTexts(computeSlot);
+/** The last result is kept, because routing and each record of a key ask for its slot. */
+let lastKey = '';
+let lastSlot: Slot = 0;
 
 export function slotOfKey(key: string): Slot {
-  return RECENT_SLOTS.resultOf(key, 0);
+  if (key !== lastKey) lastSlot = computeSlot(key);
+  lastKey = key;
+  return lastSlot;
 }
 
 function computeSlot(key: string): Slot {

@@ -10,7 +10,6 @@
  */
 import { assert } from '../../base/assert.ts';
 import { hashOfName } from '../../base/name-hash.ts';
-import { RecentTexts } from '../../base/recent-texts.ts';
 import type { ResidentKey } from './resident-key.ts';
 
 const SEGMENT_BITS = 10;
@@ -22,9 +21,6 @@ const BUCKETS_MIN = 16;
 const DENSE = 1 / 2;
 /** The table shrinks below this number of keys per bucket. */
 const SPARSE = 1 / 8;
-
-/** Shared by all tables, of which a node may have thousands. */
-const RECENT_HASHES = new RecentTexts(hashOfName);
 
 type Segment = (ResidentKey | undefined)[];
 
@@ -38,10 +34,14 @@ export class KeyTable {
   /** Where `next` continues: a key, or the next bucket. */
   #hand: ResidentKey | undefined = undefined;
   #handBucket = 0;
+  /** A command looks its key up several times. */
+  #hashedKey = '';
+  #hash: number;
 
   /** `seed`: any 32 bits, unknown to clients, who could otherwise choose keys that all fall into one bucket. */
   constructor(seed: number) {
-    this.#seed = seed | 0;
+    this.#seed = seed;
+    this.#hash = hashOfName('', seed);
   }
 
   get(key: string): ResidentKey | undefined {
@@ -100,7 +100,10 @@ export class KeyTable {
   }
 
   #hashOf(key: string): number {
-    return RECENT_HASHES.resultOf(key, this.#seed);
+    if (key !== this.#hashedKey) this.#hash = hashOfName(key, this.#seed);
+    // Also for an equal text, because the same string is recognized without comparing characters.
+    this.#hashedKey = key;
+    return this.#hash;
   }
 
   #find(key: string, hash: number): ResidentKey | undefined {
