@@ -70,8 +70,8 @@ export interface MemberList {
   /** In order. Absent: no partition was ever split. */
   readonly splits?: readonly ListedSplit[];
   /**
-   * The next split, until it has happened or is given up (rebalancing/splits.ts). `term`: the last term of the partition
-   * whose leader may have logged it.
+   * The next split, until it has happened or is given up (rebalancing/splits.ts). `term`: the last term of the
+   * partition whose leader may have logged it.
    */
   readonly splitting?: (ListedSplit & { readonly term?: number }) | undefined;
   /** In order. */

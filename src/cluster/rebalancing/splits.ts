@@ -5,10 +5,10 @@
  * knows which keys it has.
  *
  * Only one split is under way at a time, so one that meets a lasting obstacle is given up. That must not happen if its
- * entry can still be committed. Therefore a leader *claims* the split before it logs the entry, by writing its term into
- * the list, and gives it up only if no later term has claimed it. Both are changes by compare-and-swap. A serving leader
- * has applied all entries of earlier terms that will ever be committed, and a later leader finds nothing to claim.
- * Release 0.2.0 does not claim, but the obstacles exist only from cluster version 4 on.
+ * entry can still be committed. Therefore a leader *claims* the split before it logs the entry, by writing its term
+ * into the list, and gives it up only if no later term has claimed it. Both are changes by compare-and-swap. A serving
+ * leader has applied all entries of earlier terms that will ever be committed, and a later leader finds nothing to
+ * claim. Release 0.2.0 does not claim, but the obstacles exist only from cluster version 4 on.
  */
 import { rethrowIfBug } from '../../base/assert.ts';
 import type { GroupId, Slot, Term } from '../../base/ids.ts';
@@ -27,7 +27,7 @@ import { electFirstLeader } from './first-election.ts';
 
 /** Time between two attempts to split a partition, in ms. */
 const AGAIN_MS = 1_000;
-/** A split is given up if it meets an obstacle this long after the first one, in ms. An archive moves its hold sooner. */
+/** A split is given up if it meets an obstacle this long after the first one, in ms. */
 const OBSTRUCTED_MAX_MS = 60_000;
 /** Time for which the balancer then leaves the partition alone, so that others get their turn, in ms. */
 const POSTPONED_MS = 1_800_000;
