@@ -374,7 +374,7 @@ export const SETTINGS = {
   }),
   'colocate-load': ownLive('cluster', {
     kind: integer({ min: 0, max: 100_000_000 }),
-    default: 20,
+    default: 0,
     doc:
       'The leader of a partition moves to a node that coordinates at least this many contended cross-partition ' +
       'transactions per second in it, unless other requests dominate. 0 keeps leaders on their preferred nodes. Use ' +
