@@ -255,6 +255,8 @@ export class Coordinator {
       this.#twoPhase.release(attempt);
       throw thrown;
     } finally {
+      // Long work without locks must leave time for the attempt that holds them.
+      if (!keyed.isOrdered) request.deadlineMs = Math.max(request.deadlineMs, attempt.deadlineMs);
       this.#twoPhase.remoteRequester.free(attempt);
     }
   }

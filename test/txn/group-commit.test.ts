@@ -198,6 +198,17 @@ describe('group commit', () => {
     assert.equal(await world.settled(stuck), '*2 :1 :3');
   });
 
+  it('has time for another attempt after a first one that was long but made progress', async () => {
+    const slow = new Set(['1 LOCK a', '2 PREPARE read b write b']);
+    world.interfere = async ({ line, run }) => {
+      if (!slow.delete(line)) return run();
+      await world.pass(0.6 * world.commandTimeoutMs);
+      return line.includes('LOCK') ? run() : new ErrorReply('TRYAGAIN later');
+    };
+    const script = "redis.call('INCR', KEYS[1]) return redis.call('INCR', '2b')";
+    assert.deepEqual([await world.run(['EVAL', script, '1', '1a']), slow.size], [':1', 0]);
+  });
+
   describe('over slow links', () => {
     const STEP_MS = 150;
 
