@@ -189,13 +189,14 @@ export class LocalParticipants {
   /**
    * A flush or a swap waits for the partition lock, so the leases of the other unprepared participants are cut short.
    * An older request gets more time, and keeps its age across attempts, so that no number of flushes and swaps can
-   * starve it. That time is still limited, because the request may be waiting in another partition behind an
-   * interactive transaction, which may be idle for minutes. Another flush or swap keeps its full lease: it locks all
-   * partitions one after the other, and several of them would preempt each other for ever.
+   * starve it. That time is generous, because its next attempt would go first again. It is still limited, because the
+   * request may be waiting in another partition behind an interactive transaction, which may be idle for minutes.
+   * Another flush or swap keeps its full lease: it locks all partitions one after the other, and several of them would
+   * preempt each other for ever.
    */
   prioritizeOthers(): void {
     const { nowMs } = this.#clock;
-    const elderMs = Math.max(PRIORITY_LEASE_MS, this.#context.host.commandTimeoutMs / 4);
+    const elderMs = Math.max(PRIORITY_LEASE_MS, this.#context.host.commandTimeoutMs / 2);
     const sinceMs = this.own?.sinceMs ?? 0;
     for (const participant of this.locks.participants) {
       if (participant === this.own || participant.isPrepared || this.locks.holdsPartitionLock(participant)) continue;
