@@ -8,7 +8,7 @@ import type { Load, Stage } from '../../test/simulation/workloads/stage.ts';
 import type { Endpoint } from '../harness/deployment.ts';
 import { pause } from '../harness/wait.ts';
 import { ChaosClient } from './client.ts';
-import { thinkMsAfter } from './pacing.ts';
+import { Pacing } from './pacing.ts';
 import type { Timeline } from './timeline.ts';
 
 export interface ChaosStageSetup {
@@ -40,6 +40,7 @@ const ELSEWHERE_CHANCE = 0.2;
 
 export class ChaosStage implements Stage {
   readonly load: Load;
+  readonly pacing: Pacing;
   readonly hasFaults = true;
   readonly nodeCount: number;
   readonly replicaCount: number;
@@ -54,13 +55,10 @@ export class ChaosStage implements Stage {
   constructor(setup: ChaosStageSetup) {
     this.#setup = setup;
     this.load = setup.load;
+    this.pacing = new Pacing(setup.timeline);
     this.nodeCount = setup.endpoints.length;
     this.replicaCount = setup.replicaCount;
     this.random = new SeededRandom(setup.seed);
-  }
-
-  get pacedThinkMs(): number {
-    return Math.max(this.load.thinkMs, thinkMsAfter(this.#setup.timeline.history));
   }
 
   get nowMs(): number {

@@ -37,6 +37,8 @@ export class Actor {
   client: StageClient;
   /** Number of connections, from which each gets its own name. */
   #connections = 1;
+  /** Of the last request since the last pause. */
+  #latencyMs = 0;
 
   constructor(stage: Stage, name: string) {
     this.stage = stage;
@@ -134,15 +136,18 @@ export class Actor {
     return end({ kind: 'ok', reply: replies }, outcome.reply);
   }
 
-  noted(request: Request, { client, startMs, outcome }: Operation): void {
+  noted(request: Request, { client, startMs, endMs, outcome }: Operation): void {
+    this.#latencyMs = endMs - startMs;
     this.stage.ended({ client, request, startMs }, outcome);
     if (outcome.kind === 'unknown' && client === this.clientName) this.reconnect();
   }
 
   /** Waits between two requests; false if the run is stopping. */
   async think(): Promise<boolean> {
-    const { load, pacedThinkMs = load.thinkMs } = this.stage;
-    await this.stage.sleep(-Math.log(1 - this.random.float()) * pacedThinkMs);
+    const { load, pacing } = this.stage;
+    const thinkMs = Math.max(load.thinkMs, pacing?.thinkMs ?? 0);
+    await this.stage.sleep(-Math.log(1 - this.random.float()) * thinkMs + (pacing?.backOffMs(this.#latencyMs) ?? 0));
+    this.#latencyMs = 0;
     const { idleLeftMs = 0 } = this.stage;
     if (idleLeftMs > 0) await this.stage.sleep(idleLeftMs);
     return !this.stage.isStopping;

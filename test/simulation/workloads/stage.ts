@@ -61,8 +61,8 @@ export interface Load {
 
 export interface Stage {
   readonly load: Load;
-  /** Replaces `load.thinkMs` on a stage that slows its clients down while the machine is busy. */
-  readonly pacedThinkMs?: number;
+  /** Set on a stage that slows its clients down while the machine is busy (compat/chaos/pacing.ts). */
+  readonly pacing?: { readonly thinkMs: number; backOffMs(latencyMs: number): number };
   /** Faults occur in this run, so conditions that hold only without them are not checked. */
   readonly hasFaults: boolean;
   readonly nodeCount: number;
