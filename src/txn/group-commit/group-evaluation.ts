@@ -126,7 +126,8 @@ export class GroupEvaluation {
     member: Member,
     rest: () => readonly Member[],
   ): Promise<Evaluated | typeof ALONE | typeof LATER | typeof CONFLICT> {
-    const { twoPhase } = this.#tools;
+    const { participants, twoPhase } = this.#tools;
+    const startMs = participants.clock.monotonicMs();
     this.#view.remote.forget();
     for (let rounds = 0; ; rounds++) {
       const outcome = await this.#evaluate(member);
@@ -136,7 +137,11 @@ export class GroupEvaluation {
         this.#lock = null;
         continue;
       }
-      if (rounds === MEMBER_ROUNDS_MAX) return ALONE;
+      if (rounds === MEMBER_ROUNDS_MAX) {
+        // The discovery of keys does not count against the deadline (key-discovery.ts).
+        member.request.deadlineMs += participants.clock.monotonicMs() - startMs;
+        return ALONE;
+      }
       if (await this.#fetchPredicted(rest(), outcome)) continue;
       if ('missing' in outcome) {
         if (outcome.missing.length > MEMBER_KEYS_MAX) return ALONE;
