@@ -210,6 +210,31 @@ describe('a large collection that must be copied to another slot', () => {
     assert.equal(lengths[0] + lengths[1], 3_000 + turns);
     assert.ok(!namesSlot(idOf(leader, 'b')));
   });
+
+  it('serves a client that is blocked on its new name before the writers that it has delayed', async () => {
+    const leader = await TestLeader.create();
+    leader.data.setHistory({ retentionMs: 3_600_000, heldFloor: 0 });
+    await leader.ask('RPUSH', 'a', ...Array.from({ length: 3_000 }, (_, i) => String(i)));
+    leader.submit('blocked', ['BLPOP', 'b', '0']);
+    leader.pauses = () => true;
+    leader.submit('rename', ['RENAME', 'a', 'b']);
+    let isDelayed = false;
+    for (let turns = 0; !leader.replies.has('rename'); turns++) {
+      assert.ok(turns < 1_000);
+      if (!isDelayed && leader.submit(`push${turns}`, ['RPUSH', 'a', 'x']).state === 'suspended') {
+        isDelayed = true;
+        leader.submit('pop', ['LPOP', 'b']);
+      }
+      leader.leaderState.nextSlice();
+      leader.endTurn();
+      leader.commit();
+      await drainPromises();
+    }
+    leader.pauses = () => false;
+    await leader.settle();
+    assert.equal(leader.replies.get('pop'), '1');
+    assert.match(String(leader.replies.get('blocked')), /\b0\b/);
+  });
 });
 
 function idOf({ reader }: TestLeader, key: string): string {

@@ -40,6 +40,8 @@ export class ReservedKeys implements JobHolder {
   admits(job: Job): boolean {
     const reservation = this.#reservation;
     if (reservation === null || reservation.job === job || job.origin === 'node') return true;
+    // The write is done. The blocked clients that it wakes must be served before the writers that wait here.
+    if (reservation.job.state === 'answered') return true;
     if (!keysOf(job).some(({ namespace, key }) => reservation.keys.get(namespace, key) === true)) return true;
     this.#waitTable.suspend(job);
     this.#waitTable.addHolder(job, this);
