@@ -227,6 +227,8 @@ describe('a long write of a collection', () => {
           await turn(leader);
         }
         assert.equal(leader.replies.get('store'), 500, `seed ${seed}, round ${round}`);
+        // The moves that the store has delayed are answered now.
+        await leader.settle();
         assert.equal(await leader.ask('SCARD', to), ':500', `seed ${seed}, round ${round}`);
         await leader.ask('SUNION', to);
         assert.deepEqual((leader.replies.get('ask') as string[]).toSorted(), members.toSorted());
