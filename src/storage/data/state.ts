@@ -284,7 +284,8 @@ class KeyValueDataStore implements DataStore {
     await this.#saving;
     this.#joint.send();
     await this.#writer.settled();
-    await this.#lastSync;
+    // A queued sync also writes, and ends after the one in progress.
+    await (this.#nextSync ?? this.#lastSync);
     await this.#store.close();
   }
 

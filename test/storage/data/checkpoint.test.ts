@@ -3,7 +3,7 @@
  */
 import { strict as assert } from 'node:assert';
 import { syncWriteAhead } from '../../../src/storage/data/checkpoint.ts';
-import { StepScheduler } from '../../doubles/stepping.ts';
+import { drainPromises, StepScheduler } from '../../doubles/stepping.ts';
 import { apply, Node, put } from './support.ts';
 
 describe('data store: sync', () => {
@@ -70,5 +70,16 @@ describe('data store: sync', () => {
     const others = [data.sync(), data.sync(), data.sync()];
     await scheduler.until(Promise.all([first, ...others]));
     assert.equal(lists, 2);
+  });
+
+  it('close waits for a sync that is queued behind another', async () => {
+    const scheduler = new StepScheduler();
+    const data = await scheduler.until(new Node(1, { schedule: scheduler.schedule }).open());
+    const ended: string[] = [];
+    void data.sync().then(() => ended.push('first'));
+    await drainPromises();
+    void data.sync().then(() => ended.push('queued'));
+    await scheduler.until(data.close().then(() => ended.push('close')));
+    assert.deepEqual(ended, ['first', 'queued', 'close']);
   });
 });
