@@ -8,8 +8,10 @@ import { ToolContext, type ToolHost } from '../../src/bin/tools/context.ts';
 import { diagnose, type NodeFacts } from '../../src/bin/tools/doctor-checks.ts';
 import { createProgram } from '../../src/bin/tools/program.ts';
 import { SubCommands } from '../../src/bin/tools/sub-commands.ts';
-import { cell, rowOf, table } from '../../src/bin/tools/tables.ts';
+import { cell, mapOf, rowOf, table } from '../../src/bin/tools/tables.ts';
 import { type Reading, ratesSince } from '../../src/bin/tools/top.ts';
+import type { CommandClient } from '../../src/node/command-client.ts';
+import type { Reply } from '../../src/resp/reply.ts';
 
 const HOST: ToolHost = {
   output: { print: () => undefined, warn: () => undefined },
@@ -56,6 +58,28 @@ describe('sub-commands of kahuna-cli', () => {
       own,
     );
     assert.equal(tools.takes(['nodes'], { isInTransaction: true }), false);
+  });
+
+  it('stop waiting for a split that was given up, but not for one that the node has not heard of yet', async () => {
+    /** Each reading lists the states of the partitions. The first one comes before the split is requested. */
+    const split = async (...readings: string[][]): Promise<[number, string]> => {
+      const partitions = (): Reply =>
+        (readings.shift() ?? assert.fail('it still waits')).map((state, i) =>
+          mapOf(rowOf({ id: i + 1, state, leader: 'n1' })),
+        );
+      const call = async ([, name]: readonly string[]): Promise<Reply> => (name === 'PARTITIONS' ? partitions() : []);
+      let warned = '';
+      const tools = new SubCommands({
+        ...HOST,
+        output: { ...HOST.output, warn: (text) => (warned += text) },
+        connection: async () => ({ call }) as unknown as CommandClient,
+      });
+      return [await tools.run('partitions split 1 --wait 1m'.split(' ')), warned];
+    };
+    const [outcome, warned] = await split(['steady'], ['splitting'], ['steady']);
+    assert.match(warned, /the split of partition 1 was given up/);
+    assert.equal(outcome, 4);
+    assert.deepEqual(await split(['steady'], ['steady'], ['splitting'], ['steady', 'steady']), [0, '']);
   });
 
   it('refuse wrong arguments before they connect', async () => {

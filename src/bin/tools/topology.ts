@@ -14,6 +14,13 @@ interface Waiting {
   readonly wait?: number | undefined;
 }
 
+interface Progress extends Waiting {
+  /** Looks for the change itself: a node that has not heard of it yet also reports all partitions as steady. */
+  readonly isDone: (topology: Topology) => boolean;
+  /** Throws if the change will never be complete. */
+  readonly check?: (topology: Topology) => void;
+}
+
 export function addTopologyCommands(program: Command, context: ToolContext): void {
   addNodeCommands(program.command('nodes').description('list, drain, remove and replace nodes'), context);
   addPartitionCommands(program.command('partitions').description('list, split, merge and move partitions'), context);
@@ -67,7 +74,13 @@ function addPartitionCommands(group: Command, context: ToolContext): void {
     .action(async (id: string, { at, wait }: Waiting & { at?: string }) => {
       const countBefore = wait === undefined ? 0 : (await readTopology(context)).partitions.length;
       const isDone = ({ partitions }: Topology): boolean => partitions.length > countBefore;
-      await change(context, ['SPLIT', id, ...(at === undefined ? [] : [at])], { wait, isDone });
+      let hasBegun = false;
+      const check = (topology: Topology): void => {
+        if (chosen(topology, id).some((row) => row.get('state') === 'splitting')) hasBegun = true;
+        else if (hasBegun && !isDone(topology))
+          throw new Failure('declined', `the split of partition ${id} was given up; its leader has logged the reason`);
+      };
+      await change(context, ['SPLIT', id, ...(at === undefined ? [] : [at])], { wait, isDone, check });
     });
   addChange(group, 'merge', 'merge two adjacent partitions into a new one')
     .argument('<partition>', 'its id; the new one gets its nodes', readInteger)
@@ -128,16 +141,12 @@ function addChange(group: Command, usage: string, description: string): Command 
   );
 }
 
-/** `isDone` looks for the change itself: a node that has not heard of it yet also reports all partitions as steady. */
-async function change(
-  context: ToolContext,
-  words: readonly Word[],
-  { wait, isDone }: Waiting & { readonly isDone: (topology: Topology) => boolean },
-): Promise<void> {
+async function change(context: ToolContext, words: readonly Word[], { wait, isDone, check }: Progress): Promise<void> {
   const reply = await context.call(CLUSTER, ...words);
   const startMs = performance.now();
   while (wait !== undefined) {
     const topology = await readTopology(context);
+    check?.(topology);
     if (
       isDone(topology) &&
       topology.partitions.every((row) => row.get('state') === 'steady' && row.get('leader') !== null)
