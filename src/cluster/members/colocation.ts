@@ -7,9 +7,10 @@
  * their partitions, and a leader hands over to a node that accounts for much of its load. Transactions without
  * contention are coordinated by all nodes and would gain nothing, so they count as ordinary load.
  *
- * Why leaders come to rest: a partition follows only the leader of a partition with a lower number, so there is no
- * cycle, and the limits for staying are far wider than those for moving. Leaderships also limits how often a node hands
- * a group over.
+ * A partition usually follows the leader of one with a lower number. But the coordinator is chosen by the declared
+ * keys, while the keys that a script discovers count too, so partitions can follow each other in a cycle. Two things
+ * keep transfers rare: the limits for staying are far wider than those for moving, and Leaderships limits how often a
+ * node hands a group over.
  *
  * Nothing is stored and no replica moves. Without the traffic, the preferred leaders of the member list apply again.
  */
