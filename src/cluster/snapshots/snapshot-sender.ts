@@ -149,7 +149,8 @@ export class SnapshotSender {
   async #deliver(replica: Replica, message: Message, backlog: Backlog | null): Promise<boolean> {
     const purpose = backlog === null ? SNAPSHOT_PURPOSES.rebuild : SNAPSHOT_PURPOSES.catchUp;
     if (replica.isQuarantined) throw new Error('the data of this replica is damaged');
-    // Taken in the same tick as the header: the records must be those of the index that the header names.
+    // Taken in the same tick as the header, so the records have all entries up to its index. They may also have the
+    // batch that is being applied. The receiver applies those entries again, which leads to the same state.
     const { data, isDurable } = this.#options.engine.storageOf(replica);
     const iterator = data.iterate(partitionRange(replica.slots));
     try {

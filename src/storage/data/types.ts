@@ -17,6 +17,10 @@ export interface RecordChange {
    * Commit timestamp of the replaced record, 0 if there was none; the collector of older versions needs it. Exact for a
    * key's main record. For pages it may be the timestamp of the main record, which is the same or later; for elements
    * of collections, any that is later and below `timestamp`.
+   *
+   * It describes the order of the log, not the content of the store. In a replay, the store may already have the
+   * effects of this change or of later ones, so 0 does not prove that it has no record. That happens after a crash of
+   * the machine, and after a Raft snapshot, whose records may be ahead of its index although `isExact` is true.
    */
   readonly replaces: Timestamp;
   /**
