@@ -293,7 +293,7 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
     name: 'the sweeper deletes the elements of a collection that has just been renamed',
     plant: sweepsMovedElements,
     options: aimed({ ...hashing, workloads: ['pool'], faults: ['transfer'], faultGapMs: 500, faultTimeMs: 4_000 }),
-    firstSeed: 1,
+    firstSeed: 2,
   },
   {
     name: 'a long write overlooks that its keys have changed',

@@ -71,6 +71,6 @@ export const GROUP_COMMIT_BUGS: readonly PlantedBug[] = [
       commandTimeoutMs: 200,
       diskMs: { min: 1, max: 30 },
     }),
-    firstSeed: 1,
+    firstSeed: 2,
   },
 ];

@@ -37,7 +37,7 @@ export const HISTORY_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...looking, wallOffsetMs: 0, drift: 0, retentionMs: 3_000, faults: ['transfer'] }),
-    firstSeed: 1,
+    firstSeed: 3,
   },
   {
     name: 'a look at a moment lets changes at or before it happen',

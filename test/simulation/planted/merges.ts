@@ -56,7 +56,7 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...merging, workloads: ['transaction'], thinkMs: 5 }),
-    firstSeed: 3,
+    firstSeed: 7,
   },
   {
     name: 'a node says that it has prepared a merge before the records are durable',

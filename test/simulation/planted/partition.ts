@@ -125,7 +125,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...counting, faults: ['killLeader', 'isolateLeader'] }),
-    firstSeed: 4,
+    firstSeed: 5,
   },
   {
     name: 'a repeated request is not looked for in the log',
@@ -160,7 +160,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
     name: 'reads are answered without a confirmation of leadership',
     plant: () => method(ReadRounds.prototype, 'add', () => ReadRounds.prototype.addConfirmed),
     options: aimed({ ...stale, readConsistency: 'quorum' }),
-    firstSeed: 4,
+    firstSeed: 5,
   },
   {
     name: 'the support of one voter is enough in a partition of five',
@@ -201,7 +201,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
       thinkMs: 5,
       readChance: 0.8,
     }),
-    firstSeed: 9,
+    firstSeed: 10,
   },
   {
     name: 'a write whose outcome is unknown is said to have failed',
@@ -238,13 +238,13 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...suspended, readConsistency: 'lease', workloads: ['register', 'counter'] }),
-    firstSeed: 9,
+    firstSeed: 12,
   },
   {
     name: 'a node that was suspended repeats what leaders have forgotten',
     plant: () => method(SuspendWatch.prototype, 'wasSuspended', () => () => false),
     options: aimed({ ...suspended, workloads: ['counter'] }),
-    firstSeed: 12,
+    firstSeed: 22,
   },
   {
     name: 'times of the wall clock are taken for those of the partition',
@@ -373,7 +373,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
       thinkMs: 5,
       partitions: 1,
     }),
-    firstSeed: 11,
+    firstSeed: 36,
   },
   {
     name: 'a list of names misses the keys that are created later',

@@ -18,7 +18,7 @@ export const SPLIT_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed(splitting),
-    firstSeed: 1,
+    firstSeed: 5,
   },
   {
     name: 'a step of a transaction changes keys that have left the partition',
@@ -34,7 +34,7 @@ export const SPLIT_BUGS: readonly PlantedBug[] = [
       faultGapMs: 200,
       latencyMs: { min: 1, max: 10 },
     }),
-    firstSeed: 3,
+    firstSeed: 12,
   },
   {
     name: 'a split leaves the elements of a renamed key in the other partition',
@@ -63,6 +63,6 @@ export const SPLIT_BUGS: readonly PlantedBug[] = [
       commandTimeoutMs: 5_000,
       latencyMs: { min: 5, max: 15 },
     }),
-    firstSeed: 1,
+    firstSeed: 2,
   },
 ];

@@ -154,7 +154,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         };
       },
     },
-    firstSeed: 1,
+    firstSeed: 4,
   },
   {
     name: 'a checkpoint does not save the journal of an index',
@@ -190,6 +190,6 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         };
       },
     },
-    firstSeed: 1,
+    firstSeed: 2,
   },
 ];

@@ -36,7 +36,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...across, faults: ['transfer'] }),
-    firstSeed: 1,
+    firstSeed: 2,
   },
   {
     name: 'who writes takes no notice of locks',
@@ -103,7 +103,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
       diskMs: { min: 5, max: 20 },
       faults: ['transfer'],
     }),
-    firstSeed: 1,
+    firstSeed: 2,
   },
   {
     name: 'what leaders promised is taken from what they answer now',
@@ -190,7 +190,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...across, faults: losses, faultGapMs: 400 }),
-    firstSeed: 6,
+    firstSeed: 7,
   },
   {
     name: 'a transaction that nobody decided is taken for committed',

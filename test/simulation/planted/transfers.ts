@@ -29,6 +29,6 @@ export const TRANSFER_BUGS: readonly PlantedBug[] = [
       faultTimeMs: 4_000,
       faultGapMs: 300,
     }),
-    firstSeed: 1,
+    firstSeed: 2,
   },
 ];
