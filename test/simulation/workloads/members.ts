@@ -12,6 +12,8 @@ const MEMBER_COUNT = 600;
 const LONG_BYTES = 4_000;
 const LONG_CHANCE = 0.1;
 const STORE_CHANCE = 0.1;
+/** A store of long members writes 2.4 MB to the log and the indexes of each replica, whose disks are in memory. */
+const LONG_STORES_MAX = 12;
 const UNION_COUNT = 3;
 const TWO_MOVES_CHANCE = 0.2;
 const START_PAUSE_MS = 20;
@@ -26,11 +28,13 @@ export class MembersWorkload implements Workload {
   #keys: readonly string[] = [];
   /** Where their union is stored: with a number behind it. */
   #union = '';
+  #storesLeft: number;
 
   constructor(stage: Stage) {
     this.#stage = stage;
     const filling = 'x'.repeat(stage.random.fork('members').chance(LONG_CHANCE) ? LONG_BYTES : 0);
     this.#members = Array.from({ length: MEMBER_COUNT }, (_, i) => `member ${i}${filling}`);
+    this.#storesLeft = filling === '' ? Number.POSITIVE_INFINITY : LONG_STORES_MAX;
   }
 
   start(): readonly Promise<void>[] {
@@ -53,7 +57,8 @@ export class MembersWorkload implements Workload {
   async #run(actor: Actor): Promise<void> {
     while (await actor.think()) {
       if (this.#keys.length === 0) continue;
-      if (actor.random.chance(STORE_CHANCE)) {
+      if (actor.random.chance(STORE_CHANCE) && this.#storesLeft > 0) {
+        this.#storesLeft--;
         await this.#store(actor);
         continue;
       }
