@@ -10,6 +10,7 @@ import { tryAgain } from '../../src/resp/errors.ts';
 import type { Reply } from '../../src/resp/reply.ts';
 import { InteractiveTransaction } from '../../src/txn/interactive.ts';
 import { AsOfReads } from '../../src/txn/as-of-reads.ts';
+import { Coordinator } from '../../src/txn/coordinator.ts';
 import { CALLS_BEFORE_COPY_MAX, CALLS_BEFORE_ELEMENTS_MAX } from '../../src/txn/limits.ts';
 import { Recovery } from '../../src/txn/recovery.ts';
 import { createTestHost } from '../scripting/script-client.ts';
@@ -309,6 +310,29 @@ describe('a transaction with a remote large collection', () => {
     };
     assert.equal(await world.run(['SET', '1a', 'x'], ['HINCRBY', '2hash', 'n', '1']), '*2 +OK :6');
     assert.equal(world.lines.filter((line) => /CALL|PARTS/.test(line)).length, 2);
+  });
+
+  it('does not wait for the transaction that has taken over its lock and waits for another of its keys', async () => {
+    const world = await withLarge();
+    const calls = [
+      ['INCR', '3a'],
+      ['HINCRBY', '2hash', 'n', '1'],
+    ];
+    const delayed: (() => void)[] = [];
+    world.interfere = ({ line, run }) => {
+      if (!line.startsWith('2 CALL') || delayed.length > 0) return undefined;
+      return new Promise<void>((resolve) => delayed.push(resolve)).then(run);
+    };
+    const first = world.start(...calls);
+    await world.settle();
+    // A flush that waits for the partition ends a lease in this way.
+    world.leader(2).leaderState.dropParticipants(() => true);
+    const second = new Coordinator(world, world.twoPhase).run(world.request({ calls }));
+    await world.settle();
+    assert.deepEqual(world.lines.slice(-2), ['2 LOCK-WAIT hash', '3 LOCK-WAIT a']);
+    delayed[0]?.();
+    assert.deepEqual([await world.settled(second), await world.settled(first)], ['*2 :1 :1', '*2 :2 :2']);
+    assert.ok(world.nowMs < world.commandTimeoutMs / 10, `${world.nowMs} ms`);
   });
 
   it('keeps what it has changed if all leaders change before the others learn of the decision', async () => {

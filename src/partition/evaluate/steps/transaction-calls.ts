@@ -24,6 +24,7 @@ import { blobSize } from '../../../values/blob.ts';
 import { CALL_ANSWER, CALL_REQUEST, type CallRequest, type SentCall } from '../../records/transaction-messages.ts';
 import { withPublications } from '../../records/publications.ts';
 import type { KeyName, KeyWrite } from '../../records/transaction-parts.ts';
+import { isSuspend } from '../evaluation-interrupts.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
 import { replyOfFailure, runCall } from '../multi-exec.ts';
 import type { ChangedKey } from '../undo-log.ts';
@@ -32,8 +33,29 @@ import { apply, everyOf, located, mustBeWritable, spec } from './transaction-ste
 const CHANGED = encode(CALL_ANSWER, { isCurrent: false, replies: [], writes: [] });
 
 export const callSpec = spec('%TXCALL', 'readonly', CALL_REQUEST, (view, request) =>
-  takeSteps(view, steps(view, request)),
+  takeSteps(view, request.isConfirmed ? steps(view, request) : unlessLocked(view, request)),
 );
+
+/**
+ * A transaction may lack the lock of a key that it changes here: its lease has ended, or the key was only predicted.
+ * It must not wait for an unprepared holder, which may be waiting for its locks in another partition. It is refused
+ * instead, and its next attempt waits for the keys in order.
+ */
+function* unlessLocked(view: EvaluationView, request: CallRequest): InSteps<Reply> {
+  const start = view.savepoint();
+  try {
+    return yield* steps(view, request);
+  } catch (thrown) {
+    if (!isSuspend(thrown, 'release')) throw thrown;
+    const { namespace, key } = thrown.need.name;
+    const { locks, own } = view.participants;
+    const lock = locks.find(namespace, key);
+    const holders = [lock?.writer ?? null, ...(lock?.readers ?? [])];
+    if (!holders.some((holder) => holder !== null && holder !== own && !holder.isPrepared)) throw thrown;
+    view.rollback(start);
+    return CHANGED;
+  }
+}
 
 function* steps(view: EvaluationView, request: CallRequest): InSteps<Reply> {
   const { term, checks, writes, calls } = request;
