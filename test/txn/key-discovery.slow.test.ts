@@ -77,8 +77,7 @@ async function createWorld(): Promise<Partitions> {
       calls: {
         nowMs: () => 0,
         isWatched: false,
-        refused: () => pending++,
-        ended: () => pending++,
+        counterOf: () => ({ refused: () => pending++, ended: () => pending++ }),
         endRun: (isKept) => {
           if (isKept) seen.counted += pending;
           pending = 0;
