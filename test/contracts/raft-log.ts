@@ -236,10 +236,13 @@ export function raftLogContract(name: string, createEnvironment: () => Promise<R
         assert.deepEqual([log.heldBytes(1), log.heldBytes(2), log.heldBytes(7)], [log.sizeBytes, 0, 0]);
         await reopen();
       }
-      log.stageCheckpoint(3, { index: 59, term: 1, state: Buffer.alloc(0) });
-      log.stageCompaction(3, { index: 59, term: 1 });
+      // Entry 60 may have ended its segment, depending on when the next one was prepared. A new entry is in the newest.
+      log.stageEntries(3, [entry(1, 61, 'y')]);
+      await flush();
+      log.stageCheckpoint(3, { index: 60, term: 1, state: Buffer.alloc(0) });
+      log.stageCompaction(3, { index: 60, term: 1 });
       assert.ok(log.heldBytes(3) > 0);
-      // One segment. If the next one was prepared late, this one exceeds its size by a flush, here of three sectors.
+      // One segment. If the next one was prepared late, this one exceeds its size by a flush of up to three sectors.
       assert.ok(log.heldBytes(3) <= SEGMENT_BYTES + 3 * 512);
     });
 
