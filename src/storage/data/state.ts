@@ -54,7 +54,7 @@ export async function openDataStore(options: DataStoreOptions): Promise<DataStor
   try {
     const data = new KeyValueDataStore(options, await recoverStore(options));
     if ((storedFormat(options.store) ?? 0) >= INDEXES_FORMAT) {
-      await data.indexes.open();
+      await data.indexes.open({ isStale: hasLostSyncedData(data, options) });
       await data.indexes.completeIfEmpty();
     }
     return data;
@@ -67,6 +67,13 @@ export async function openDataStore(options: DataStoreOptions): Promise<DataStor
     }
     throw error;
   }
+}
+
+/** True if a crash of the machine has left a group behind its checkpoint, which a sound disk never does. */
+function hasLostSyncedData({ isSameBoot, recovered }: DataStore, { checkpoints }: DataStoreOptions): boolean {
+  return (
+    !isSameBoot && [...(checkpoints ?? [])].some(([group, { index }]) => (recovered.get(group)?.index ?? 0) < index)
+  );
 }
 
 class KeyValueDataStore implements DataStore {

@@ -343,6 +343,19 @@ describe('secondary indexes', () => {
     });
   }
 
+  it('are built again if the store has lost synced data, also for groups that have all their records', async () => {
+    const bench = await new Bench().open();
+    await bench.write(range(10));
+    await bench.takeCheckpoint();
+    const { device } = bench.node;
+    bench.node.crashMachine('machine');
+    for (const key of device.keys().filter((key) => isWithin(key, partRange('piece', NAMES.id)))) device.loseKey(key);
+    const lostGroup = [GROUP + 1, { index: 1 }] as const;
+    await bench.open({ checkpoints: new Map([[GROUP, { index: bench.checkpoint }], lostGroup]) });
+    await bench.time.until(() => bench.isComplete);
+    bench.assertComplete();
+  });
+
   it('keep their stored bytes', async () => {
     const bench = await new Bench().open();
     await bench.write(['a\0'], '258');
