@@ -7,12 +7,15 @@
  * garbage collection takes ten times as long. Here the arrays stay the same as long as they are large enough.
  *
  * Open addressing with linear probing; a deletion closes the gap (Knuth, "The Art of Computer Programming" 3, §6.4,
- * algorithm R). Consecutive numbers are stored side by side.
+ * algorithm R). The numbers are scattered by Fibonacci hashing. Consecutive numbers would otherwise form one run, which
+ * each deletion would have to walk.
  */
 const CAPACITY_MIN = 16;
 /** A larger map frees its arrays when it becomes empty. */
 const CAPACITY_KEPT = 4_096;
 const NOTHING = -1;
+/** 2^32 divided by the golden ratio. */
+const GOLDEN = 0x9e37_79b1;
 
 export class NumberMap<T> {
   #size = 0;
@@ -53,7 +56,7 @@ export class NumberMap<T> {
     for (let at = (gap + 1) & mask; this.#keys[at] !== NOTHING; at = (at + 1) & mask) {
       const other = this.#keys[at] as number;
       // The entry may move to the gap unless its home bucket comes after the gap.
-      if (((at - other) & mask) < ((at - gap) & mask)) continue;
+      if (((at - homeOf(other, mask)) & mask) < ((at - gap) & mask)) continue;
       this.#keys[gap] = other;
       this.#values[gap] = this.#values[at];
       gap = at;
@@ -74,7 +77,7 @@ export class NumberMap<T> {
   /** The bucket that holds the key, or the free bucket for it. */
   #find(key: number): number {
     const mask = this.#keys.length - 1;
-    let at = key & mask;
+    let at = homeOf(key, mask);
     while (this.#keys[at] !== key && this.#keys[at] !== NOTHING) at = (at + 1) & mask;
     return at;
   }
@@ -91,4 +94,8 @@ export class NumberMap<T> {
       this.#values[at] = values[i];
     }
   }
+}
+
+function homeOf(key: number, mask: number): number {
+  return Math.imul(key, GOLDEN) >>> Math.clz32(mask);
 }

@@ -29,6 +29,24 @@ describe('a map of what is under way', () => {
     );
   });
 
+  it('deletes the oldest of many consecutive numbers without visiting the others', () => {
+    const map = new NumberMap<number>();
+    for (let i = 0; i < 10_000; i++) map.set(i, i);
+    // Each bucket that is visited has its home computed.
+    const { imul } = Math;
+    let visits = 0;
+    Math.imul = (a, b) => {
+      visits++;
+      return imul(a, b);
+    };
+    try {
+      for (let i = 0; i < 100; i++) map.delete(i);
+    } finally {
+      Math.imul = imul;
+    }
+    assert.ok(visits >= 100 && visits < 500, `${visits} visits`);
+  });
+
   it('shrinks when all entries are deleted, and keeps working', () => {
     const map = new NumberMap<number>();
     for (let i = 0; i < 10_000; i++) map.set(i * 7, i);
