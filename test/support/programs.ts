@@ -2,7 +2,7 @@
 import { copyFileSync, cpSync, mkdirSync, mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { build } from 'esbuild';
+import { bundle } from '../../tools/bundle.js';
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
 const CACHE = join(ROOT, 'node_modules/.cache');
@@ -13,14 +13,9 @@ export async function bundlePrograms(): Promise<string> {
   const folder = mkdtempSync(join(CACHE, 'programs-'));
   copyFileSync(join(ROOT, 'package.json'), join(folder, 'package.json'));
   cpSync(join(ROOT, 'src/server/console/page'), join(folder, 'dist/server/console/page'), { recursive: true });
-  await build({
+  await bundle({
     entryPoints: ['server', 'cli', 'cluster'].map((name) => join(ROOT, `src/bin/kahuna-${name}.ts`)),
-    bundle: true,
     splitting: true,
-    packages: 'external',
-    platform: 'node',
-    target: 'node20',
-    format: 'esm',
     outdir: join(folder, 'dist/bin'),
   });
   return folder;

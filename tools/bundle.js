@@ -1,0 +1,48 @@
+/**
+ * Bundles programs into dist/bin: `node tools/bundle.js ENTRY…`. The entries of one call share their common code.
+ *
+ * esbuild declares all top-level constants and classes with `var`. V8 then loads and checks them at each use, where it
+ * would compile a `const` into the code. That costs a pipelined request about 7 % of its time, so the declarations are
+ * changed back.
+ */
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { build } from 'esbuild';
+
+/** Takes options of esbuild, which must name the entries and the output. */
+export async function bundle(options) {
+  const { outputFiles, metafile } = await build({
+    bundle: true,
+    packages: 'external',
+    platform: 'node',
+    target: 'node20',
+    format: 'esm',
+    logLevel: 'warning',
+    metafile: true,
+    write: false,
+    ...options,
+  });
+  const variables = new Set(Object.keys(metafile.inputs).flatMap(variablesOf));
+  for (const { path, text } of outputFiles) {
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, withConstants(text, variables), { mode: text.startsWith('#!') ? 0o755 : 0o644 });
+  }
+}
+
+/** The names that a source file declares with `let` at its top level. The linter allows one name in a declaration. */
+function variablesOf(path) {
+  return [...readFileSync(path, 'utf8').matchAll(/^(?:export )?let ([\w$]+)/gm)].map(([, name]) => stemOf(name));
+}
+
+function withConstants(text, variables) {
+  return text.replace(/^var ([\w$]+) = /gm, (line, name) => (variables.has(stemOf(name)) ? line : `const ${name} = `));
+}
+
+/** esbuild appends a number to a name that several files use. */
+function stemOf(name) {
+  return name.replace(/\d+$/, '');
+}
+
+if (process.argv[1] === fileURLToPath(import.meta.url))
+  await bundle({ entryPoints: process.argv.slice(2), outdir: 'dist/bin', splitting: true });
