@@ -16,6 +16,7 @@ import { KEEP_ALIVE_KIND } from './frames.ts';
 import { type Hello, type Identity, PURPOSES, type Purpose } from './handshake.ts';
 import {
   BACKLOG_BYTES_MAX,
+  HELD_MS,
   INQUIRY_MS,
   KEEP_ALIVE_MS,
   RECONNECT_MAX_MS,
@@ -77,6 +78,8 @@ interface Link {
   channel: Channel | null;
   lastHeardMs: number;
   lastSentMs: number;
+  /** True if a message that must not wait was written since the last frame. */
+  isUrgent: boolean;
   /** Time at which a piece of a long message last arrived, in either direction. */
   lastProgressMs: number;
   reconnectMs: number;
@@ -91,6 +94,8 @@ export class Transport {
   readonly #handshaking = new Set<Channel>();
   #listener: Listener | null = null;
   #keepAlive: TimerHandle | null = null;
+  /** Set while messages wait for later ones. */
+  #holding: TimerHandle | null = null;
   readonly #warnings: RareWarnings;
   #isClosed = false;
 
@@ -126,6 +131,7 @@ export class Transport {
       channel: null,
       lastHeardMs: 0,
       lastSentMs: 0,
+      isUrgent: false,
       lastProgressMs: Number.NEGATIVE_INFINITY,
       reconnectMs: RECONNECT_MIN_MS,
       warnAtMs: Number.POSITIVE_INFINITY,
@@ -194,18 +200,38 @@ export class Transport {
     return channel.begin(kind, stream);
   }
 
-  end(to: NodeId): void {
-    this.#links.get(to)?.channel?.end();
+  /** `mayWait`: the message may wait for later ones, until HELD_MS after the link's last frame. */
+  end(to: NodeId, mayWait = false): void {
+    const link = this.#links.get(to);
+    if (link === undefined) return;
+    link.channel?.end();
+    if (!mayWait) link.isUrgent = true;
   }
 
-  /** Sends the messages of this tick, one frame per peer. */
+  /** Sends the messages of this tick, one frame per peer. A frame whose messages may all wait is sent later. */
   flush(): void {
+    this.#flush(HELD_MS);
+  }
+
+  #flush(heldMs: number): void {
+    const { clock, timers } = this.#options.platform;
     for (const link of this.#links.values()) {
       if (link.channel?.hasMessages !== true) continue;
+      const nowMs = clock.monotonicMs();
+      if (!link.isUrgent && nowMs - link.lastSentMs < heldMs) {
+        this.#holding ??= timers.after(link.lastSentMs + heldMs - nowMs, this.#endHolding);
+        continue;
+      }
       link.channel.flush();
-      link.lastSentMs = this.#options.platform.clock.monotonicMs();
+      link.isUrgent = false;
+      link.lastSentMs = nowMs;
     }
   }
+
+  readonly #endHolding = (): void => {
+    this.#holding = null;
+    this.#flush(0);
+  };
 
   /** Ends the present link to a node, if there is one. It is made again like any lost link. */
   disconnect(node: NodeId, reason: Error): void {
@@ -223,6 +249,7 @@ export class Transport {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#keepAlive?.cancel();
+    this.#holding?.cancel();
     for (const link of this.#links.values()) {
       link.timer?.cancel();
       link.channel?.close();

@@ -2,9 +2,12 @@
 import assert from 'node:assert/strict';
 import { DEFERRED_FLUSH_MS, IDLE_LOG_MS } from '../../src/partition/limits.ts';
 import { OK } from '../../src/resp/reply.ts';
+import { HELD_MS } from '../../src/transport/limits.ts';
 import { Scene, THREE } from './scene.ts';
 
 const GROUP = 1;
+/** The leader collects the entries for one frame, and the follower collects frames for one sync. */
+const DELAY_MS = HELD_MS + DEFERRED_FLUSH_MS;
 const FOLLOWERS = ['n2', 'n3'];
 
 describe('deferred syncs', () => {
@@ -43,7 +46,7 @@ describe('deferred syncs', () => {
       return 0;
     });
     assert.equal(await repeat(20, 'INCR k', 'GET k'), 0);
-    await scene.cluster.time.pass(DEFERRED_FLUSH_MS);
+    await scene.cluster.time.pass(DELAY_MS);
     assert.deepEqual(behind(), []);
     assert.deepEqual(new Set(syncs), new Set([1, 20]));
   });
@@ -64,7 +67,7 @@ describe('deferred syncs', () => {
 
   it('do not occur after a pause', async () => {
     await repeat(3, 'INCR k');
-    await scene.cluster.time.pass(DEFERRED_FLUSH_MS + IDLE_LOG_MS);
+    await scene.cluster.time.pass(DELAY_MS + IDLE_LOG_MS);
     assert.deepEqual(await scene.ask('SET k 0'), OK);
     await scene.cluster.time.settle();
     assert.deepEqual(behind(), []);

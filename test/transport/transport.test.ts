@@ -3,7 +3,7 @@ import { strict as assert } from 'node:assert';
 import { KahunaError } from '../../src/base/errors.ts';
 import { silentLogger } from '../../src/base/log.ts';
 import type { Channel } from '../../src/transport/channel.ts';
-import { REFUSAL_REPEAT_MS, SILENCE_MAX_MS, UNREACHABLE_MS } from '../../src/transport/limits.ts';
+import { HELD_MS, REFUSAL_REPEAT_MS, SILENCE_MAX_MS, UNREACHABLE_MS } from '../../src/transport/limits.ts';
 import { Transport } from '../../src/transport/transport.ts';
 import { MemoryNetwork } from '../doubles/memory-network.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
@@ -80,11 +80,11 @@ class Node {
     });
   }
 
-  send(to: number, text: string, stream = 0): boolean {
+  send(to: number, text: string, stream = 0, mayWait = false): boolean {
     const writer = this.transport.begin(to, KIND, false, stream);
     if (writer === null) return false;
     writer.bytes(Buffer.from(text));
-    this.transport.end(to);
+    this.transport.end(to, mayWait);
     return true;
   }
 
@@ -101,6 +101,23 @@ async function pair(world = new World()): Promise<readonly [World, Node, Node]> 
 }
 
 describe('transport', () => {
+  it('holds messages that may wait until an urgent one follows or time is up, except on an idle link', async () => {
+    const [world, a, b] = await pair();
+    const arrivalsAfter = async (text: string, mayWait: boolean): Promise<readonly string[]> => {
+      a.send(2, text, 0, mayWait);
+      a.transport.flush();
+      await world.time.pass(1);
+      return b.taken();
+    };
+    await world.time.pass(HELD_MS);
+    assert.deepEqual(await arrivalsAfter('idle', true), ['1: idle']);
+    assert.deepEqual(await arrivalsAfter('held', true), []);
+    assert.deepEqual(await arrivalsAfter('urgent', false), ['1: held', '1: urgent']);
+    assert.deepEqual(await arrivalsAfter('last', true), []);
+    await world.time.pass(HELD_MS);
+    assert.deepEqual(b.taken(), ['1: last']);
+  });
+
   it('makes one link a pair, and delivers messages in order', async () => {
     const [world, a, b] = await pair();
     for (const text of ['one', '', 'two']) assert.ok(a.send(2, text));

@@ -5,6 +5,7 @@ import type { GroupId } from '../../base/ids.ts';
 import * as s from '../../base/schema.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
 import { decodeMessage, encodeMessage } from '../../raft/codec.ts';
+import { isDeferrable } from '../../raft/messages.ts';
 import { MESSAGE_TYPES, type Message } from '../../raft/types.ts';
 import type { Transport } from '../../transport/transport.ts';
 import { entryStream } from '../message-streams.ts';
@@ -58,7 +59,7 @@ export class RaftMessages {
     if (writer === null) return;
     writer.u32(group);
     encodeMessage(message, writer);
-    transport.end(message.to);
+    transport.end(message.to, isDeferrable(message));
   }
 }
 
