@@ -48,3 +48,11 @@ export const noIgnoredError = {
     };
   },
 };
+
+/** In Node.js 20, even optimized code calls into V8's runtime for each use of a private getter or setter. */
+export const noPrivateAccessor = {
+  meta: { type: 'problem', schema: [], messages: { slow: 'A private accessor is slow. Use a method.' } },
+  create: (context) => ({
+    'MethodDefinition[kind=/^[gs]et$/] > PrivateIdentifier.key': (node) => context.report({ node, messageId: 'slow' }),
+  }),
+};

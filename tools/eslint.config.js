@@ -5,7 +5,7 @@
  */
 import { dirname } from 'node:path';
 import tseslint from 'typescript-eslint';
-import { noIgnoredError } from './eslint-rules.js';
+import { noIgnoredError, noPrivateAccessor } from './eslint-rules.js';
 import { layerLintConfigs } from './layers.js';
 
 export default tseslint.config(
@@ -41,8 +41,8 @@ export default tseslint.config(
   },
   {
     files: ['src/**/*.ts'],
-    plugins: { kahuna: { rules: { 'no-ignored-error': noIgnoredError } } },
-    rules: { 'kahuna/no-ignored-error': 'error' },
+    plugins: { kahuna: { rules: { 'no-ignored-error': noIgnoredError, 'no-private-accessor': noPrivateAccessor } } },
+    rules: { 'kahuna/no-ignored-error': 'error', 'kahuna/no-private-accessor': 'error' },
   },
   ...layerLintConfigs,
   // Tests skip most rules that need types, but an unawaited promise could make a failing test pass.

@@ -8,22 +8,33 @@ const SHORT_TEXT = 24;
 const TEXT = Symbol('text');
 
 /** `Buffer.write` and `toString` call these, but take twice as long because they process their arguments first. */
-const { latin1Write, latin1Slice } = Buffer.prototype as unknown as {
-  readonly latin1Write: (this: Uint8Array, text: string, offset: number, size: number) => number;
-  readonly latin1Slice: (this: Uint8Array, start: number, end: number) => string;
-};
+interface Latin1Methods {
+  latin1Write(this: Uint8Array, text: string, offset: number, size: number): number;
+  latin1Slice(this: Uint8Array, start: number, end: number): string;
+}
+/** Only a Buffer has them. V8 calls them directly as its methods, but goes through its runtime for `call`. */
+type Bytes = Uint8Array & Partial<Latin1Methods>;
+const { latin1Write, latin1Slice } = Buffer.prototype as unknown as Latin1Methods;
+
+/** For each short length, a list for the codes of the characters. */
+const CODES = Array.from({ length: SHORT_TEXT }, (_, length) => Array.from({ length }, () => 0));
 
 /** The target must be large enough. Returns where the text ends. */
-export function writeLatin1(target: Uint8Array, at: number, text: string): number {
+export function writeLatin1(target: Bytes, at: number, text: string): number {
   const { length } = text;
   if (length < SHORT_TEXT) for (let i = 0; i < length; i++) target[at + i] = text.charCodeAt(i);
+  else if (target.latin1Write !== undefined) target.latin1Write(text, at, length);
   else latin1Write.call(target, text, at, length);
   return at + length;
 }
 
-/** The text of the bytes from `start` to `end`. */
-export function sliceLatin1(bytes: Uint8Array, start: number, end: number): string {
-  return latin1Slice.call(bytes, start, end);
+/** The text of the bytes from `start` to `end`, which must lie within them. */
+export function sliceLatin1(bytes: Bytes, start: number, end: number): string {
+  const length = end - start;
+  if (length >= SHORT_TEXT) return bytes.latin1Slice?.(start, end) ?? latin1Slice.call(bytes, start, end);
+  const codes = CODES[length] as number[];
+  for (let i = 0; i < length; i++) codes[i] = bytes[start + i] ?? 0;
+  return String.fromCharCode(...codes);
 }
 
 /** Bytes that know their text. */
@@ -32,7 +43,7 @@ interface BytesWithText extends Uint8Array {
 }
 
 export function latin1Of(bytes: BytesWithText): string {
-  return bytes[TEXT] ?? latin1Slice.call(bytes, 0, bytes.length);
+  return bytes[TEXT] ?? sliceLatin1(bytes, 0, bytes.length);
 }
 
 /** Stores the text in bytes that never change and are read many times, so that `latin1Of` need not create it. */
@@ -45,5 +56,5 @@ export function withText(bytes: Buffer & BytesWithText, text = sliceLatin1(bytes
 export function readLatin1(reader: ByteReader): string {
   const length = reader.varint();
   reader.skip(length);
-  return latin1Slice.call(reader.memory, reader.position - length, reader.position);
+  return sliceLatin1(reader.memory, reader.position - length, reader.position);
 }

@@ -14,7 +14,7 @@ import { WARM_UP } from '../commands/framework/warm-up-spec.ts';
 import { watchVersions } from '../commands/keys/versions.ts';
 import { listenAddresses, residentBytesGoal, type SettingValues } from '../config/settings.ts';
 import { hasTlsBetweenNodes } from '../config/tls-settings.ts';
-import { MemoryBudget } from '../partition/evaluate/resident.ts';
+import { MemoryBudget } from '../partition/evaluate/cache/resident.ts';
 import type { Engine } from '../partition/replica/engine.ts';
 import { isLoopback } from '../server/addresses.ts';
 import type { AuditOutput } from '../server/audit/audit-log.ts';
@@ -196,6 +196,7 @@ function limitValues(budget: MemoryBudget, engine: Engine, { settings, memoryCei
   settings.onChange('maxmemory', apply);
   memoryCeiling?.govern({
     usedBytes: () => budget.usedBytes,
+    packedBytes: () => budget.packedBytes,
     limit: (bytes, overfullBytes) => {
       budget.overfullBytes = overfullBytes;
       ceilingBytes = bytes;

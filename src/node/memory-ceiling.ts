@@ -31,13 +31,15 @@ const RISE_SHARE = 0.8;
 
 export interface MemoryLimits {
   readonly machineBytes: number;
-  /** Of V8's old generation, in which values live. */
+  /** Of V8's old generation, in which the values live that are not packed. */
   readonly heapBytes: number;
 }
 
 /** The values of a node, as the ceiling sees them. */
 export interface ResidentValues {
   usedBytes(): number;
+  /** The part of them that is outside the heap. Default: none. */
+  packedBytes?(): number;
   /** From now on, values beyond `bytes` leave memory. Beyond `overfullBytes`, writes are slowed until they can. */
   limit(bytes: number, overfullBytes: number): void;
 }
@@ -75,8 +77,9 @@ export class MemoryCeiling {
   }
 
   /** A full collection has left this much of the heap in use. */
-  collected(liveBytes: number): void {
+  collected(heapBytes: number): void {
     if (this.#values === null) return;
+    const liveBytes = heapBytes + (this.#isHeapTighter ? 0 : (this.#values.packedBytes?.() ?? 0));
     const headroom = this.#headroomBytes;
     const spareBytes = AIM_SHARE * headroom - liveBytes;
     let bytes = this.#bytes;
@@ -87,7 +90,7 @@ export class MemoryCeiling {
     this.#bytes = bytes;
     this.#values.limit(bytes, overfullAt(bytes));
     if (bytes === this.#highestBytes) this.#hasWarnedOfHeap = false;
-    else this.#warnOfHeap(liveBytes);
+    else this.#warnOfHeap(heapBytes);
   }
 
   #warnOfSetting(): void {

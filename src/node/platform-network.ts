@@ -49,6 +49,9 @@ export class TcpConnection implements Connection {
   readonly #reader: Reader | null;
   /** Negative if all bytes must pass through the stream, as those of TLS must. */
   readonly #descriptor: number;
+  /** False if the stream is known to hold no bytes. Asking it touches several objects, and costs cache misses. */
+  #mayHaveQueue = false;
+  #corkCount = 0;
 
   constructor(socket: Socket, reader: Reader | null, keepAliveMs = KEEP_ALIVE_MS) {
     this.#socket = socket;
@@ -61,7 +64,9 @@ export class TcpConnection implements Connection {
   }
 
   get bufferedBytes(): number {
-    return this.#socket.writableLength;
+    const bytes = this.#mayHaveQueue ? this.#socket.writableLength : 0;
+    this.#mayHaveQueue = bytes > 0;
+    return bytes;
   }
 
   attach(handler: ConnectionHandler): void {
@@ -91,22 +96,24 @@ export class TcpConnection implements Connection {
    */
   write(chunk: Uint8Array): void {
     const written = this.#mayWriteDirectly(chunk) ? writeDirectly(this.#descriptor, chunk) : 0;
-    if (written === 0) this.#socket.write(chunk);
-    else if (written < chunk.length) this.#socket.write(chunk.subarray(written));
+    if (written === chunk.length && written > 0) return;
+    this.#mayHaveQueue = true;
+    this.#socket.write(written === 0 ? chunk : chunk.subarray(written));
   }
 
   #mayWriteDirectly(chunk: Uint8Array): boolean {
-    const socket = this.#socket;
     if (this.#descriptor < 0 || chunk.length > DIRECT_BYTES_MAX) return false;
     // A socket stops being writable before it closes its descriptor, whose number another file may get then.
-    return socket.writable && socket.writableLength === 0 && socket.writableCorked === 0;
+    return this.#corkCount === 0 && this.bufferedBytes === 0 && this.#socket.writable;
   }
 
   cork(): void {
+    this.#corkCount++;
     this.#socket.cork();
   }
 
   uncork(): void {
+    this.#corkCount = Math.max(0, this.#corkCount - 1);
     this.#socket.uncork();
   }
 

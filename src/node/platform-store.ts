@@ -38,7 +38,7 @@ import {
 } from '../storage/data/key-value-store.ts';
 import type { Checkpoints } from '../storage/data/wal-holes.ts';
 import { checkWriteAhead } from '../storage/data/wal-scanner.ts';
-import { codeOf, createDatabase, type Database } from './leveldb/database.ts';
+import { type ChainedBatch, chainedBatch, codeOf, createDatabase, type Database } from './leveldb/database.ts';
 import { inspect, repairOnce } from './leveldb/repair.ts';
 import { LevelIterator, LevelSnapshot } from './leveldb/views.ts';
 import { WriteGate } from './leveldb/write-gate.ts';
@@ -62,8 +62,6 @@ export interface PlatformStoreOptions {
 const CACHE_BYTES = 64 * 1024 * 1024;
 const WRITE_BUFFER_BYTES = 16 * 1024 * 1024;
 const KEYS_PER_DELETION = 2_000;
-
-type ChainedBatch = ReturnType<typeof chainedBatch>;
 
 /** The `openStore` of a node on the real disk, with the sizes of its settings. */
 export function storeOpener(
@@ -166,6 +164,10 @@ class LevelStore implements KeyValueStore {
   }
 }
 
+/**
+ * Hot path (bench: compat/bench, pipelined SET). The library's `put` and `del` process options, encodings and hooks,
+ * which takes longer than the native call. So only the first operation uses them, and marks the batch as not empty.
+ */
 class LevelBatch implements StoreBatch {
   readonly #database: Database;
   readonly #gate: WriteGate;
@@ -177,16 +179,18 @@ class LevelBatch implements StoreBatch {
   }
 
   /** The library keeps each batch until it is written, and callers may drop one that has stayed empty. */
-  get #batch(): ChainedBatch {
+  #batch(): ChainedBatch {
     return (this.#opened ??= chainedBatch(this.#database));
   }
 
   put(key: Uint8Array, value: Uint8Array): void {
-    this.#batch.put(key, value);
+    if (this.#opened === null) this.#batch().put(key, value);
+    else this.#opened._put(key, value);
   }
 
   delete(key: Uint8Array): void {
-    this.#batch.del(key);
+    if (this.#opened === null) this.#batch().del(key);
+    else this.#opened._del(key);
   }
 
   write(done: (error: Error | null) => void): void {
@@ -194,7 +198,7 @@ class LevelBatch implements StoreBatch {
       this.#gate.written();
       done(error);
     };
-    const batch = this.#batch;
+    const batch = this.#batch();
     this.#gate.write(() => {
       batch.write().then(
         () => end(null),
@@ -202,10 +206,6 @@ class LevelBatch implements StoreBatch {
       );
     });
   }
-}
-
-function chainedBatch(database: Database) {
-  return database.batch();
 }
 
 function writeError(error: unknown): Error {

@@ -67,7 +67,7 @@ export const INFLIGHT_LARGE_BATCHES_MAX = 4;
 export const LARGE_BATCH_BYTES = 16 * 1024;
 /**
  * Time for which a follower collects entries that its leader commits without it, in ms. If the other follower stalls,
- * a commit is late by this time.
+ * a commit is late by this time and by the leader's own delay (HELD_MS in transport/limits.ts).
  */
 export const DEFERRED_FLUSH_MS = 5;
 /** If the last flush is this old, in ms, there is too little load to collect entries, and a follower syncs at once. */
@@ -77,12 +77,15 @@ export const DEFERRED_BATCH_MS = 20;
 /** Record bytes handed to one LevelDB batch; more wait for the next. */
 export const APPLY_BATCH_BYTES_MAX = 4 * 1024 * 1024;
 /** An entry of this size or more is handed to LevelDB over several ticks of the event loop. */
-export const LONG_ENTRY_BYTES = 128 * 1024;
-/**
- * Pause between LevelDB batches of a node, in ms, and the bytes of a group's waiting entries that end it early. A
- * single slice that is staged must suffice, because the next ones wait for LevelDB.
- */
+export const LONG_ENTRY_BYTES = 256 * 1024;
+/** Pause between LevelDB batches of a node, in ms (replica/apply-pace.ts). */
 export const APPLY_PAUSE_MS = 50;
+/**
+ * The pause is repeated up to `countMax` times while `bytesMin` of entries arrive in each. It is not repeated for
+ * `hurriedMs` after something has needed it short.
+ */
+export const APPLY_EXTENSION = { bytesMin: 32 * 1024, countMax: 9, hurriedMs: 5_000 };
+/** Bytes of a group's waiting entries that end a pause early, unless it may be extended. */
 export const APPLY_EARLY_BYTES = 256 * 1024;
 /** Requests waiting for a key, a load or a range scan in one partition. */
 export const PARKED_REQUESTS_MAX = 100_000;
@@ -127,6 +130,9 @@ export const EXPIRED_PER_CYCLE_MAX = 1_000;
  */
 export const TOMBSTONES_MAX = 4_096;
 export const BYTES_PER_TOMBSTONE = 8_192;
+/** The most keys that are packed before an evaluation. The others wait for a later evaluation or a timer. */
+export const PACKED_PER_EVALUATION = 256;
+export const PACKED_PER_TICK = 8_192;
 /** Resident keys that eviction visits in one tick. */
 export const EVICTION_STEPS_PER_TICK = 20_000;
 /**

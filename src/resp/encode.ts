@@ -9,6 +9,7 @@
  * compare Redis's CVE of 2025 on injected replies); lengths are counted in bytes; characters are bytes (latin1).
  */
 import { AssertionFailure, unreachable } from '../base/assert.ts';
+import { pooledPart } from '../base/buffer-piece.ts';
 import { writeLatin1 } from '../base/latin1.ts';
 import { formatDouble } from './double.ts';
 import {
@@ -104,9 +105,10 @@ export class ReplyBuffer {
 
   /** As `take`, but as one buffer that belongs to the caller. */
   takeBuffer(): Buffer {
-    const [first = EMPTY, ...others] = this.take();
-    if (others.length > 0) return Buffer.concat([first, ...others]);
-    return Buffer.from(first.buffer, first.byteOffset, first.byteLength);
+    const chunks = this.take();
+    const first = chunks[0] ?? EMPTY;
+    if (chunks.length > 1) return Buffer.concat(chunks);
+    return first instanceof Buffer ? first : Buffer.from(first.buffer, first.byteOffset, first.byteLength);
   }
 
   write(reply: Reply, protocol: Protocol): void {
@@ -333,9 +335,10 @@ export class ReplyBuffer {
   private closeChunk(): void {
     const size = this.length - this.closed;
     if (size === 0) return;
-    const chunk = Buffer.allocUnsafe(size);
-    this.scratch.copy(chunk, 0, this.closed, this.length);
-    this.chunks.push(chunk);
+    const chunk = pooledPart(this.scratch, this.closed, this.length);
+    // An empty array would grow by 16 places.
+    if (this.chunks.length === 0) this.chunks = [chunk];
+    else this.chunks.push(chunk);
     this.chunkBytes += size;
     this.closed = this.length;
   }

@@ -25,6 +25,7 @@
  * a NUL in an inline request is an error at once, where Redis waits for more.
  */
 import { assert } from '../base/assert.ts';
+import { Pieces } from '../base/buffer-piece.ts';
 import { KahunaError } from '../base/errors.ts';
 import { splitQuotedWords } from '../base/quoted-words.ts';
 import { FrameParser } from './frame-parser.ts';
@@ -183,9 +184,10 @@ export class RequestReader {
   private handle(bytes: Buffer, start: number, end: number, onRequest: OnRequest): number {
     this.onRequest = onRequest;
     try {
+      const input = new Pieces(bytes);
       let at = start;
       while (at < end && !this.paused) {
-        const next = bytes[at] === STAR ? this.handleFrame(bytes, at, end) : this.handleInline(bytes, at, end);
+        const next = bytes[at] === STAR ? this.handleFrame(input, at, end) : this.handleInline(bytes, at, end);
         if (next === NOT_COMPLETE) break;
         at = next;
       }
@@ -201,7 +203,8 @@ export class RequestReader {
   }
 
   /** Returns the offset after the frame, or NOT_COMPLETE. */
-  private handleFrame(bytes: Buffer, start: number, end: number): number {
+  private handleFrame(input: Pieces, start: number, end: number): number {
+    const { bytes } = input;
     const isInOnePiece = this.scanned === 0;
     const next = this.scanFrame(bytes, start, end);
     if (next === NOT_COMPLETE) return NOT_COMPLETE;
@@ -210,7 +213,7 @@ export class RequestReader {
     this.resetScan();
     if (isEmpty) return next;
     this.currentBytes = next - start;
-    const short = isInOnePiece ? cutShortFrame(bytes, start, next, this.names) : null;
+    const short = isInOnePiece ? cutShortFrame(input, start, next, this.names) : null;
     if (this.onRequest?.(short ?? this.parser.parse(bytes, start, next)) === false) this.paused = true;
     return next;
   }

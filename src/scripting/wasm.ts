@@ -152,12 +152,12 @@ export class LuaInstance {
 
   /** The function at `index` of the table, callable from JavaScript. Its Lua errors pass through the caller. */
   native(index: number): CFunction {
-    return this.#pending[index - this.#table.length] ?? this.#table.get(index);
+    return this.#pending[index - this.#table().length] ?? this.#table().get(index);
   }
 
   /** Reserves an index of the table for the function. It can be called after `commitFunctions`. */
   addFunction(entry: CFunction): number {
-    return this.#table.length + this.#pending.push(entry) - 1;
+    return this.#table().length + this.#pending.push(entry) - 1;
   }
 
   /** Adds the functions to the table that were added since the last call. */
@@ -172,7 +172,7 @@ export class LuaInstance {
     return this.#addToTable([hook], HOOK_TYPE);
   }
 
-  get #table(): WasmTable {
+  #table(): WasmTable {
     return this.api.__indirect_function_table;
   }
 
@@ -184,9 +184,9 @@ export class LuaInstance {
     const bytes = trampolineModule(functions.length, type);
     const trampolines = new WebAssembly.Instance(new WebAssembly.Module(bytes), { m: imported });
     const exported = trampolines.exports as Record<string, unknown>;
-    const first = this.#table.grow(functions.length);
+    const first = this.#table().grow(functions.length);
     functions.forEach((_, index) => {
-      this.#table.set(first + index, exported[`${index}`]);
+      this.#table().set(first + index, exported[`${index}`]);
     });
     return first;
   }

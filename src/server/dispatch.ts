@@ -8,6 +8,7 @@
  * to leave the fast path is a bit, of the session or of the server, so that the fast path tests one number.
  */
 import { assert, mustExist } from '../base/assert.ts';
+import { latin1Of } from '../base/latin1.ts';
 import { databaseOfCall } from '../commands/framework/ephemeral.ts';
 import { acceptsArguments } from '../commands/framework/spec.ts';
 import {
@@ -204,7 +205,7 @@ export class Dispatcher {
     const { subcommands } = entry;
     const second = argv[1];
     if (subcommands === null || second === undefined) return entry;
-    const spelling = second.toString('latin1');
+    const spelling = latin1Of(second);
     const subcommand = subcommands.get(spelling) ?? subcommands.get(spelling.toUpperCase());
     if (subcommand !== undefined) return subcommand;
     this.#reject(session, null, unknownSubcommand(entry.fullName, second));
@@ -329,7 +330,7 @@ export class Dispatcher {
 
   #submitSpecial(session: Session, entry: CommandEntry, argv: readonly Buffer[]): void {
     const { data } = entry;
-    assert(data !== null, `${entry.fullName} is no data command`);
+    assert(data !== null, 'only a data command is submitted');
     this.#context().audit?.command(session, { entry, argv });
     if ((entry.bits & ANY_SCRIPT) !== 0) {
       if (!isScriptKnown(this.#context(), entry, argv)) {
@@ -381,7 +382,7 @@ export class Dispatcher {
   }
 
   #runOwn(session: Session, entry: CommandEntry, argv: readonly Buffer[]): SessionReply | Promise<Reply> {
-    assert(entry.session !== null, `${entry.fullName} has nothing that runs it`);
+    assert(entry.session !== null, 'a session command has a function that runs it');
     this.#context().audit?.command(session, { entry, argv });
     if (argv.length > SESSION_ARGUMENTS_MAX && entry.session.hasOwnLimit !== true) return fail(TOO_MANY_ARGUMENTS);
     return this.#run(entry.session, session, argv);

@@ -139,7 +139,7 @@ export class Committer {
     const participant = attempt.participants.get(anchor);
     const [thenMs, heardMs] =
       participant === undefined || participant.nowMs === 0
-        ? [Math.floor(this.#participants.clock.wallMs()), this.#nowMs]
+        ? [Math.floor(this.#participants.clock.wallMs()), this.#nowMs()]
         : [participant.nowMs, participant.heardMs];
     return thenMs + Math.max(0, Math.ceil(attempt.deadlineMs - heardMs));
   }
@@ -149,7 +149,7 @@ export class Committer {
     this.#decisions.abort(attempt.id, others);
     this.#locks.release(attempt, others);
     if (!(why instanceof ErrorReply)) return null;
-    if (isTransient(why) && this.#nowMs < attempt.deadlineMs) return null;
+    if (isTransient(why) && this.#nowMs() < attempt.deadlineMs) return null;
     return isUncertain(why) ? tryAgain('a partition did not answer in time; nothing was applied') : why;
   }
 
@@ -171,7 +171,7 @@ export class Committer {
     else this.#decisions.abort(id, others);
   }
 
-  get #nowMs(): number {
+  #nowMs(): number {
     return this.#participants.clock.monotonicMs();
   }
 

@@ -162,7 +162,7 @@ export class Evaluator implements Fetching {
 
   #suspend(steps: Steps, lack: Lack): Lack {
     this.#steps = steps;
-    this.#elementBytesBefore = this.#elementBytes;
+    this.#elementBytesBefore = this.#elementBytes();
     const sinceMs = this.#start?.ms ?? 0;
     const { clock } = this.#node;
     if (this.#transaction !== null) this.#transaction.source.stoppedForMs ??= () => clock.monotonicMs() - sinceMs;
@@ -176,12 +176,12 @@ export class Evaluator implements Fetching {
     if (lack !== null && 'missing' in lack) this.#fetchedBytes += fetchedBytes(this.#view.source, lack.missing);
     // The elements of a copy are limited with those of all other requests (remote-requester.ts).
     if (lack !== null && 'remoteRequests' in lack && lack.remoteRequests.every(({ kind }) => kind !== 'copy')) {
-      this.#fetchedBytes += this.#elementBytes - this.#elementBytesBefore;
+      this.#fetchedBytes += this.#elementBytes() - this.#elementBytesBefore;
     }
     return this.#fetchedBytes > READ_BYTES_MAX ? discoveredKeysTooLarge(READ_BYTES_MAX) : null;
   }
 
-  get #elementBytes(): number {
+  #elementBytes(): number {
     return this.#transaction?.source.elementBytes ?? 0;
   }
 

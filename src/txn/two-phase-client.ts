@@ -57,7 +57,7 @@ export class TwoPhaseClient {
     },
   ): Attempt {
     const id = this.#newId();
-    const { sessionMark, sinceMs = this.#nowMs, deadlineMs, isConfirmed } = fields;
+    const { sessionMark, sinceMs = this.#nowMs(), deadlineMs, isConfirmed } = fields;
     const leaseUntilMs = fields.leaseUntilMs ?? deadlineMs + this.#participants.commandTimeoutMs;
     const mark = this.#participants.newMark();
     const { groups } = this.#participants;
@@ -89,7 +89,7 @@ export class TwoPhaseClient {
       const [group, own] = mustExist(shares[position], 'an answer belongs to a partition');
       const fetched = fetchedOf(reply, own.length, false);
       this.#closed.heard(group, fetched);
-      attempt.participant(group).heardMs = this.#nowMs;
+      attempt.participant(group).heardMs = this.#nowMs();
       attempt.take(group, own, fetched);
     });
   }
@@ -153,7 +153,7 @@ export class TwoPhaseClient {
     { names, waits }: { readonly names: readonly KeyName[]; readonly waits: boolean },
   ): Promise<boolean> {
     const { id, isConfirmed } = attempt;
-    const leaseMs = Math.max(1, Math.ceil(attempt.leaseUntilMs - this.#nowMs));
+    const leaseMs = Math.max(1, Math.ceil(attempt.leaseUntilMs - this.#nowMs()));
     const keys = names.map(({ namespace, key }) => ({ namespace, key, mode: 'write' as const }));
     const participant = attempt.participant(group);
     participant.isLocked = true;
@@ -165,21 +165,21 @@ export class TwoPhaseClient {
     participant.isWaiting = false;
     const fetched = fetchedOf(reply, names.length, true);
     this.#closed.heard(group, fetched);
-    participant.heardMs = this.#nowMs;
+    participant.heardMs = this.#nowMs();
     participant.isLocked = fetched.isGranted;
     return fetched.isGranted && !attempt.isAbandoned && attempt.take(group, names, fetched);
   }
 
   /** Gives an attempt that has waited as much time as a new one. */
   renew(attempt: Attempt): void {
-    attempt.deadlineMs = this.#laterMs;
+    attempt.deadlineMs = this.#laterMs();
     attempt.leaseUntilMs = attempt.deadlineMs + this.#participants.commandTimeoutMs;
   }
 
   /** Is called when an attempt has the locks for which it has waited. */
   leaveTimeToCommit(attempt: Attempt): void {
     const leastMs = Math.ceil(COMMIT_TIMEOUTS_MIN * this.#participants.commandTimeoutMs);
-    attempt.deadlineMs = Math.max(attempt.deadlineMs, this.#nowMs + leastMs);
+    attempt.deadlineMs = Math.max(attempt.deadlineMs, this.#nowMs() + leastMs);
   }
 
   /**
@@ -188,15 +188,15 @@ export class TwoPhaseClient {
    */
   prolong(attempt: Attempt): void {
     const { commandTimeoutMs } = this.#participants;
-    if (attempt.deadlineMs - this.#nowMs > commandTimeoutMs / 2) return;
+    if (attempt.deadlineMs - this.#nowMs() > commandTimeoutMs / 2) return;
     const { id, mark } = attempt;
-    attempt.deadlineMs = this.#laterMs;
+    attempt.deadlineMs = this.#laterMs();
     attempt.leaseUntilMs = attempt.deadlineMs + commandTimeoutMs;
     const renewal = { id, leaseMs: 2 * commandTimeoutMs };
     for (const [group, participant] of attempt.participants) {
       // If this step is lost and the lock expires, the prepare step detects that.
       if (participant.isLocked)
-        void this.#participants.step(group, renewSpec, renewal, { deadlineMs: this.#laterMs, mark });
+        void this.#participants.step(group, renewSpec, renewal, { deadlineMs: this.#laterMs(), mark });
     }
   }
 
@@ -210,7 +210,7 @@ export class TwoPhaseClient {
       const marks = participant.isWaiting ? [this.#participants.newMark(), mark] : [mark];
       for (const one of marks) {
         // If the release is lost, the lock expires with its lease.
-        void this.#participants.step(group, releaseSpec, [id], { deadlineMs: this.#laterMs, mark: one });
+        void this.#participants.step(group, releaseSpec, [id], { deadlineMs: this.#laterMs(), mark: one });
       }
     }
   }
@@ -237,12 +237,12 @@ export class TwoPhaseClient {
   // -------------------------------------------------------------------------------------------------------------
   // Pieces
 
-  get #nowMs(): number {
+  #nowMs(): number {
     return this.#participants.clock.monotonicMs();
   }
 
-  get #laterMs(): number {
-    return this.#nowMs + this.#participants.commandTimeoutMs;
+  #laterMs(): number {
+    return this.#nowMs() + this.#participants.commandTimeoutMs;
   }
 
   /** Number of partitions in which the keys lie. */

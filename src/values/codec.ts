@@ -61,9 +61,9 @@ export function isCollection(value: Value): value is Collection {
   return value instanceof PackedCollection || value instanceof LargeCollection;
 }
 
-/** False if the value has no record of pages, whatever its size. */
-export function mayHavePages(value: Value | undefined): boolean {
-  return typeof value === 'object' && descriptorOf(value).paging !== undefined;
+/** True if the value has records of pages. */
+export function hasPages(value: Value | undefined): boolean {
+  return typeof value === 'object' && (descriptorOf(value).paging?.pages(value).length ?? 0) > 0;
 }
 
 /** Number of bytes that `encodeKeyRecordInto` will write. */

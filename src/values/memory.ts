@@ -8,15 +8,25 @@ import { PagedString } from './string.ts';
 import { missingBytes } from './string-descriptor.ts';
 import { descriptorOf, type Value } from './value.ts';
 
-/**
- * The resident object, its boxed numbers and its bucket (about 170), and a share of the free heap that the collector
- * needs. (Measured: a node with `maxmemory 256mb` and 1,000,000 keys of 100 bytes uses about 520 MB in all.)
- */
-export const KEY_BYTES = 320;
+/** The object of a key, its boxed numbers and its bucket (about 190), and the free heap that the collector needs. */
+const OBJECT_KEY_BYTES = 320;
+/** The header of a packed key's record, its bucket, and its share of partly filled pages. */
+export const PACKED_KEY_BYTES = 72;
+/** The times in that record, and the node in the expiry heap without the name. */
+const PACKED_EXPIRY_BYTES = 56;
+/** Longest name and string together that a leader packs (partition/evaluate/cache/packed-keys.ts). */
+export const PACKED_BYTES_MAX = 488;
 
-/** Estimated bytes of a resident key. `key` and short strings have one character per byte. */
-export function residentBytes(key: string, value: Value): number {
-  return KEY_BYTES + stringBytes(key) + valueBytes(value);
+/** `key` and short strings have one character per byte. */
+export function isPackable(key: string, value: Value | undefined): value is string {
+  return typeof value === 'string' && key.length + value.length <= PACKED_BYTES_MAX;
+}
+
+/** Estimated bytes of a resident key. Its value is undefined if it is known to be absent. */
+export function residentBytes(key: string, value: Value | undefined, expiresAtMs = 0): number {
+  if (!isPackable(key, value)) return OBJECT_KEY_BYTES + stringBytes(key) + valueBytes(value ?? '');
+  const expiryBytes = expiresAtMs === 0 ? 0 : PACKED_EXPIRY_BYTES + stringBytes(key);
+  return PACKED_KEY_BYTES + key.length + value.length + expiryBytes;
 }
 
 /** Estimated bytes of the value alone. */

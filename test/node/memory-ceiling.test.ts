@@ -8,11 +8,12 @@ const MB = 2 ** 20;
 /** All sizes are in MB. */
 function nodeWith(maxmemory: number, machine: number, heap = 1.25 * machine) {
   const settings = new Settings({ ...defaultValues(), maxmemory: maxmemory * MB });
-  const state = { settings, warnings: [] as string[], used: 0, limit: 0, overfull: 0 };
+  const state = { settings, warnings: [] as string[], used: 0, packed: 0, limit: 0, overfull: 0 };
   const log = tellingLogger((_, event) => state.warnings.push(event));
   const ceiling = new MemoryCeiling(settings, { machineBytes: machine * MB, heapBytes: heap * MB }, log);
   ceiling.govern({
     usedBytes: () => state.used * MB,
+    packedBytes: () => state.packed * MB,
     limit: (bytes, overfullBytes) => {
       [state.limit, state.overfull] = [bytes / MB, overfullBytes / MB];
     },
@@ -38,6 +39,12 @@ describe('memory-ceiling', () => {
     assert.match(heap.warnings.join(), /^maxmemory of 700 MB does not fit into the JavaScript heap.*max-old-space/);
     assert.match(machine.warnings.join(), /^maxmemory of 8192 MB does not fit into the 2048 MB of this machine/);
     assert.match(tiny.warnings.join(), /^maxmemory of 256 MB does not fit into the 100 MB/);
+  });
+
+  it('counts packed values against the memory of the machine, but not against the heap', () => {
+    const [machine, heap] = [nodeWith(8_192, 1_024), nodeWith(8_192, 16_384, 1_024)];
+    for (const node of [machine, heap]) Object.assign(node, { used: 600, packed: 600 }).collected(300);
+    assert.deepEqual([machine.limit < 600, heap.limit > 600], [true, true]);
   });
 
   it('warns when CONFIG SET asks for more than fits', () => {

@@ -17,7 +17,7 @@ import { decodePartitionState, emptyPartitionState } from '../../src/partition/r
 import { Applier } from '../../src/partition/replica/applier.ts';
 import { ApplyPace } from '../../src/partition/replica/apply-pace.ts';
 import { ENTRY_TYPES, type Entry } from '../../src/raft/types.ts';
-import type { AppliedState, DataStore, LongChanges, RecordChange } from '../../src/storage/data/types.ts';
+import type { AppliedState, BatchChanges, DataStore, LongChanges, RecordChange } from '../../src/storage/data/types.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 
 const EMPTY = emptyPartitionState({ voters: [1], votersOutgoing: [], learners: [], learnersNext: [] });
@@ -51,7 +51,8 @@ class Bench {
       endOfTick: (callback) => this.due.push(callback),
     };
     const data = {
-      apply: (_: number, changes: readonly RecordChange[], applied: AppliedState, done: () => void) => {
+      apply: (_: number, given: BatchChanges, applied: AppliedState, done: () => void) => {
+        const changes = 'all' in given ? given.all() : given;
         if (this.failure !== null) throw this.failure;
         // The state is written into the same memory each time.
         this.batches.push({ changes, applied: { ...applied, state: applied.state.slice() }, done });

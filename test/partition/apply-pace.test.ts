@@ -1,13 +1,18 @@
 /** The common pause of appliers. */
 import { strict as assert } from 'node:assert';
-import { APPLY_PAUSE_MS } from '../../src/partition/limits.ts';
+import {
+  APPLY_BATCH_BYTES_MAX,
+  APPLY_EARLY_BYTES,
+  APPLY_EXTENSION,
+  APPLY_PAUSE_MS,
+} from '../../src/partition/limits.ts';
 import { ApplyPace } from '../../src/partition/replica/apply-pace.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
 
 describe('the pace of appliers', () => {
-  const setup = () => {
+  const setup = (mayCollect = () => true) => {
     const time = new VirtualTime();
-    const pace = new ApplyPace(time, time);
+    const pace = new ApplyPace(time, time, mayCollect);
     const told: string[] = [];
     const a = (): void => {
       told.push(`a ${time.monotonicMs()}`);
@@ -49,6 +54,56 @@ describe('the pace of appliers', () => {
     pace.pause();
     await time.pass(1);
     assert.deepEqual(told, [`a ${endMs}`]);
+  });
+
+  /** The length of a pause, counted in short ones, if these bytes arrive in each of them. */
+  async function pausesWith(bytesOf: (pause: number, pace: ApplyPace) => number, mayCollect?: () => boolean) {
+    const { time, pace, told, a } = setup(mayCollect);
+    pace.pause();
+    let count = 0;
+    for (; told.length === 0; count++) {
+      pace.added(bytesOf(count, pace));
+      pace.soon(a);
+      await time.pass(APPLY_PAUSE_MS);
+    }
+    return count;
+  }
+
+  it('extends the pause while many entries arrive, up to a limit of time and one of size', async () => {
+    const { bytesMin, countMax } = APPLY_EXTENSION;
+    assert.equal(await pausesWith(() => bytesMin - 1), 1);
+    assert.equal(await pausesWith((pause) => (pause < 3 ? bytesMin : 0)), 4);
+    assert.equal(await pausesWith(() => bytesMin), 1 + countMax);
+    assert.equal(await pausesWith(() => APPLY_BATCH_BYTES_MAX / 2), 2);
+  });
+
+  it('does not extend it while the node may not collect, or after something has needed it short', async () => {
+    const { bytesMin } = APPLY_EXTENSION;
+    const hurried = (pause: number, pace: ApplyPace): number => {
+      if (pause === 2) pace.hurry();
+      return bytesMin;
+    };
+    assert.deepEqual(
+      [
+        await pausesWith(
+          () => bytesMin,
+          () => false,
+        ),
+        await pausesWith(hurried),
+      ],
+      [1, 3],
+    );
+  });
+
+  it('ends the pause of an applier with a full batch, or with any batch if the node may not collect', () => {
+    const callsOf = (queuedBytes: number, mayCollect: boolean): number => {
+      const { pace, told, a } = setup(() => mayCollect);
+      pace.pause();
+      pace.soon(a, queuedBytes);
+      return told.length;
+    };
+    assert.deepEqual([callsOf(APPLY_BATCH_BYTES_MAX - 1, true), callsOf(APPLY_BATCH_BYTES_MAX, true)], [0, 1]);
+    assert.deepEqual([callsOf(APPLY_EARLY_BYTES - 1, false), callsOf(APPLY_EARLY_BYTES, false)], [0, 1]);
   });
 
   it('an applier that leaves is not called, and no timer remains if none waits', async () => {

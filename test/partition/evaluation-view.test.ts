@@ -16,7 +16,7 @@ import { isSuspend } from '../../src/partition/evaluate/evaluation-interrupts.ts
 import { EvaluationView } from '../../src/partition/evaluate/evaluation-view.ts';
 import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';
 import { KeyspaceStats } from '../../src/partition/evaluate/keyspace-stats.ts';
-import { MemoryBudget } from '../../src/partition/evaluate/resident.ts';
+import { MemoryBudget } from '../../src/partition/evaluate/cache/resident.ts';
 import { decodeEntry } from '../../src/partition/records/entry-format.ts';
 import { KeyLocks } from '../../src/partition/records/key-locks.ts';
 import type { OpenDecision } from '../../src/partition/records/open-transactions.ts';

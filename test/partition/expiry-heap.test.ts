@@ -3,10 +3,16 @@
  */
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
-import { ResidentKey } from '../../src/partition/evaluate/resident-key.ts';
+import { ResidentKey } from '../../src/partition/evaluate/cache/resident-key.ts';
 import { ExpiryHeap } from '../../src/partition/leader/expiry-heap.ts';
 
 const KEYS = 6;
+
+/** `keys` are those in memory. */
+function heapOver(keys: readonly ResidentKey[]): ExpiryHeap {
+  const get = (_: number, name: string) => keys.find(({ key }) => key === name);
+  return new ExpiryHeap({ get, peek: get, writeBack: () => undefined });
+}
 
 /** Sets an expiry like the view: scheduled only if the heap holds no earlier node of the key. */
 function expireAt(heap: ExpiryHeap, key: ResidentKey, atMs: number): void {
@@ -37,7 +43,7 @@ describe('expiry heap', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
         const keys = Array.from({ length: KEYS }, (_, i) => new ResidentKey(0, `k${i}`));
-        const heap = new ExpiryHeap((key) => keys.includes(key));
+        const heap = heapOver(keys);
         let nowMs = 1;
         for (const one of steps) {
           if (one.kind === 'set') {
@@ -64,8 +70,9 @@ describe('expiry heap', () => {
   it('gives out keys in the order of their times', () => {
     fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: 1_000 }), { maxLength: 60 }), (times) => {
-        const heap = new ExpiryHeap(() => true);
-        for (const [i, atMs] of times.entries()) expireAt(heap, new ResidentKey(0, `${i}`), atMs);
+        const keys = times.map((_, i) => new ResidentKey(0, `${i}`));
+        const heap = heapOver(keys);
+        for (const [i, atMs] of times.entries()) expireAt(heap, keys[i], atMs);
         assert.equal(heap.nextMs, times.length === 0 ? Number.POSITIVE_INFINITY : Math.min(...times));
         const due = drain(heap, 1_000).map((key) => times[Number(key)]);
         assert.deepEqual(
@@ -77,11 +84,19 @@ describe('expiry heap', () => {
   });
 
   it('drops the nodes of deleted keys once they are the majority', () => {
-    const heap = new ExpiryHeap(() => false);
+    const heap = heapOver([]);
     fillUp(heap);
     assert.ok(heap.size > 1_000);
     heap.compact(10);
     assert.equal(heap.size, 0);
+  });
+
+  it('keeps one node of a key that was loaded many times', () => {
+    const keys: ResidentKey[] = [];
+    const heap = heapOver(keys);
+    for (let i = 0; i < 1_100; i++) expireAt(heap, (keys[0] = new ResidentKey(0, 'k')), 50);
+    heap.compact(1);
+    assert.deepEqual([heap.size, drain(heap, 50)], [1, ['k']]);
   });
 });
 

@@ -2,8 +2,8 @@
  * The table of resident keys, against a Map.
  */
 import { strict as assert } from 'node:assert';
-import { KeyTable } from '../../src/partition/evaluate/key-table.ts';
-import { ResidentKey } from '../../src/partition/evaluate/resident-key.ts';
+import { KeyTable } from '../../src/partition/evaluate/cache/key-table.ts';
+import { ResidentKey } from '../../src/partition/evaluate/cache/resident-key.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 
 function filled(count: number): { readonly table: KeyTable; readonly keys: ResidentKey[] } {
@@ -97,7 +97,8 @@ describe('the table of keys', () => {
     const [first] = keys;
     assert.ok(first !== undefined);
     table.remove(first);
-    assert.throws(() => table.remove(first), /not in/);
+    assert.equal(table.remove(first), false);
+    assert.equal(table.remove(Object.assign(new ResidentKey(0, 'key:3'), { hash: table.hashOf('key:3') })), false);
     assert.equal(table.size, 9);
   });
 

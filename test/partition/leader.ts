@@ -17,7 +17,7 @@ import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';
 import { KeyspaceStats } from '../../src/partition/evaluate/keyspace-stats.ts';
 import { asOfSpecs } from '../../src/partition/evaluate/as-of-specs.ts';
 import { participantSpecs } from '../../src/partition/evaluate/steps/participant.ts';
-import { MemoryBudget } from '../../src/partition/evaluate/resident.ts';
+import { MemoryBudget } from '../../src/partition/evaluate/cache/resident.ts';
 import type { LeaderHost } from '../../src/partition/leader/leader-host.ts';
 import { LeaderState } from '../../src/partition/leader/leader-state.ts';
 import { PartitionTime } from '../../src/partition/partition-time.ts';
@@ -243,6 +243,10 @@ export class TestLeader implements LeaderHost {
 
   get appliedIndex(): LogIndex {
     return this.applier.index;
+  }
+
+  hurryApplier(): void {
+    // The tests decide when entries are applied.
   }
 
   prioritizeUpTo(index: LogIndex): void {

@@ -1,6 +1,6 @@
 /** The naive twin of the memory accounting: counts all keys in memory anew, element by element. */
-import type { MemoryBudget } from '../../src/partition/evaluate/resident.ts';
-import type { ResidentKey } from '../../src/partition/evaluate/resident-key.ts';
+import type { MemoryBudget } from '../../src/partition/evaluate/cache/resident.ts';
+import type { ResidentKey } from '../../src/partition/evaluate/cache/resident-key.ts';
 import { LargeCollection } from '../../src/values/collections/large.ts';
 import { residentBytes } from '../../src/values/memory.ts';
 import { NAMESPACE_COUNT, type Value } from '../../src/values/value.ts';
@@ -25,15 +25,15 @@ export function miscounts(budget: MemoryBudget): readonly string[] {
   return found;
 }
 
-function miscountOf({ key, value = '', memoryBytes, pinCount }: ResidentKey): string | null {
-  const counted = residentBytes(key, rebuilt(value));
+function miscountOf({ key, value, expiresAtMs, memoryBytes, pinCount }: ResidentKey): string | null {
+  const counted = residentBytes(key, rebuilt(value), expiresAtMs);
   // The elements that a load brings are charged at its end.
-  const charged = pinCount > 0 ? residentBytes(key, value) : memoryBytes;
+  const charged = pinCount > 0 ? residentBytes(key, value, expiresAtMs) : memoryBytes;
   return charged === counted ? null : `is charged ${charged} bytes, but takes ${counted}`;
 }
 
 /** A collection keeps a running count of its bytes, so the recount uses a new one with the same elements. */
-function rebuilt(value: Value): Value {
+function rebuilt(value: Value | undefined): Value | undefined {
   if (!(value instanceof LargeCollection)) return value;
   const twin = new LargeCollection(value.type, { id: '', seed: value.seed, count: 0, bytes: 0, state: value.state });
   for (const [name, payload] of value.held()) twin.set(name, payload);

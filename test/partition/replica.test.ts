@@ -10,7 +10,7 @@ import { slotOfKey } from '../../src/base/slots.ts';
 import { Job, type JobOwner } from '../../src/partition/evaluate/job.ts';
 import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';
 import { KeyspaceStats } from '../../src/partition/evaluate/keyspace-stats.ts';
-import { MemoryBudget } from '../../src/partition/evaluate/resident.ts';
+import { MemoryBudget } from '../../src/partition/evaluate/cache/resident.ts';
 import { BATCH_BYTES_MAX, FOLLOWED_BYTES_MAX, LOG_BYTES_MAX } from '../../src/partition/limits.ts';
 import { emptyPartitionState } from '../../src/partition/records/partition-state.ts';
 import { ApplyPace } from '../../src/partition/replica/apply-pace.ts';

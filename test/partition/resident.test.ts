@@ -2,8 +2,8 @@
  * Resident keys: the keys that may leave memory, their order, and their size.
  */
 import { strict as assert } from 'node:assert';
-import { MemoryBudget, ResidentTable } from '../../src/partition/evaluate/resident.ts';
-import type { ResidentKey } from '../../src/partition/evaluate/resident-key.ts';
+import { MemoryBudget, ResidentTable } from '../../src/partition/evaluate/cache/resident.ts';
+import type { ResidentKey } from '../../src/partition/evaluate/cache/resident-key.ts';
 import { KeyLocks } from '../../src/partition/records/key-locks.ts';
 
 function add(table: ResidentTable, key: string, fields: Partial<ResidentKey> = {}): ResidentKey {

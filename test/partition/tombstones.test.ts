@@ -3,8 +3,8 @@
  * afterwards.
  */
 import { strict as assert } from 'node:assert';
-import { MemoryBudget, ResidentTable } from '../../src/partition/evaluate/resident.ts';
-import type { ResidentKey } from '../../src/partition/evaluate/resident-key.ts';
+import { MemoryBudget, ResidentTable } from '../../src/partition/evaluate/cache/resident.ts';
+import type { ResidentKey } from '../../src/partition/evaluate/cache/resident-key.ts';
 import { BYTES_PER_TOMBSTONE, TOMBSTONES_MAX } from '../../src/partition/limits.ts';
 import { KeyLocks } from '../../src/partition/records/key-locks.ts';
 import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { mock } from 'node:test';
 import fc from 'fast-check';
 import RedisParser from 'redis-parser';
+import { Pieces } from '../../src/base/buffer-piece.ts';
 import { FrameParser } from '../../src/resp/frame-parser.ts';
 import { RequestNames } from '../../src/resp/request-names.ts';
 import { RequestReader } from '../../src/resp/requests.ts';
@@ -78,7 +79,7 @@ describe('resp/frame-parser', () => {
         const [start, end] = [around.length, around.length + frame.length];
         const parsed = parser.parse(bytes, start, end);
         assert.deepEqual(textsOf(parsed), argv);
-        const short = cutShortFrame(bytes, start, end, names);
+        const short = cutShortFrame(new Pieces(bytes), start, end, names);
         counts[short === null ? 'declined' : 'taken']++;
         if (short !== null) assert.deepEqual(short, parsed);
       }),

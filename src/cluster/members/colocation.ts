@@ -114,7 +114,7 @@ export class Colocation {
     this.#roundMs = nowMs;
     const counts = takeContended();
     const observations = new Map<GroupId, Observation>();
-    if (this.#isEnabled) {
+    if (this.#isEnabled()) {
       for (const [group, count] of counts) this.#report(group, Math.round(count / seconds));
       for (const [group, atMs] of this.#coordinatedMs)
         if (nowMs - atMs >= RETURN_IDLE_MS && !this.#hasInteractiveLocks(group)) this.#coordinatedMs.delete(group);
@@ -124,7 +124,7 @@ export class Colocation {
     this.#observations = observations;
   }
 
-  get #isEnabled(): boolean {
+  #isEnabled(): boolean {
     const { settings, topology, version } = this.#host;
     const isBalancing = settings.values['balance-interval'] > 0 && topology.list.isPaused !== true;
     return isBalancing && settings.values['colocate-load'] > 0 && version.has('colocatedLeaders');

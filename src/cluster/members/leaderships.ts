@@ -50,7 +50,7 @@ export class Leaderships {
   constructor(host: LeadershipsHost) {
     this.#host = host;
     const { messenger } = host;
-    messenger.onLinkUp((node) => this.#upSinceMs.set(node, this.#nowMs));
+    messenger.onLinkUp((node) => this.#upSinceMs.set(node, this.#nowMs()));
     messenger.onLinkDown((node) => this.#upSinceMs.delete(node));
     messenger.on(SHUTTING_DOWN, (from) => this.#upSinceMs.delete(from));
   }
@@ -63,7 +63,7 @@ export class Leaderships {
 
   /** Hands leadership to the preferred nodes that can take it; checks at most once in MOVE_GAP_MS. */
   moveToPreferred(): void {
-    const now = this.#nowMs;
+    const now = this.#nowMs();
     if (now - this.#lastMoveMs < MOVE_GAP_MS) return;
     this.#lastMoveMs = now;
     for (const partition of this.#host.topology.partitions) {
@@ -98,14 +98,14 @@ export class Leaderships {
     // Otherwise the other nodes would hand leaderships back while clients are drained.
     for (const node of this.#upSinceMs.keys()) messenger.send(node, SHUTTING_DOWN, null);
     messenger.flush();
-    const deadline = this.#nowMs + timeoutMs;
+    const deadline = this.#nowMs() + timeoutMs;
     const handedOverIn = new Map<GroupId, Term>();
     const hasComeBack = ({ group, term }: Replica): boolean => term > (handedOverIn.get(group) ?? term);
     for (;;) {
       const led = [...replicas.values()].filter(
         (replica) => replica.role === 'leader' && replica.core.confState.voters.length > 1 && !hasComeBack(replica),
       );
-      if (led.length === 0 || this.#nowMs >= deadline || this.#upSinceMs.size === 0) return;
+      if (led.length === 0 || this.#nowMs() >= deadline || this.#upSinceMs.size === 0) return;
       for (const replica of led) {
         if (!replica.isServing) continue;
         const target = replica.core
@@ -120,7 +120,7 @@ export class Leaderships {
     }
   }
 
-  get #nowMs(): number {
+  #nowMs(): number {
     return this.#host.platform.clock.monotonicMs();
   }
 }

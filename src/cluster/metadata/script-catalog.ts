@@ -110,13 +110,13 @@ export class ReplicatedScripts implements ScriptCatalog {
   }
 
   /** Commit timestamp of the last flush that this node has applied. */
-  get #appliedFlush(): Timestamp {
+  #appliedFlush(): Timestamp {
     return this.#group.state()?.flushedAt[NAMESPACE] ?? 0;
   }
 
   /** Called when this node has applied more of the metadata log: a flush clears `#bodies`. */
   applied(): void {
-    const flushedAt = this.#appliedFlush;
+    const flushedAt = this.#appliedFlush();
     if (flushedAt === this.#flushedAt) return;
     this.#flushedAt = flushedAt;
     this.#forget();
@@ -136,7 +136,7 @@ export class ReplicatedScripts implements ScriptCatalog {
     const known = this.#bodies.get(sha);
     if (known !== undefined) return known;
     const stored = this.#read(sha);
-    if (stored === undefined || stored.value === null || stored.timestamp <= this.#appliedFlush) return undefined;
+    if (stored === undefined || stored.value === null || stored.timestamp <= this.#appliedFlush()) return undefined;
     return this.#remember(sha, Buffer.from(toBytes(asString(stored.value))));
   }
 

@@ -392,6 +392,9 @@ export class NodeComponents {
     const { clock, timers, random } = platform;
     const { isDurable, collector } = storage;
     const { engine, version, timeLag, progress, quarantine, raftMessages, serving } = this;
+    // Unapplied entries keep memory and disk space in use. With history, each change of a batch is written anyway.
+    const mayCollect = (): boolean =>
+      isDurable && !budget.isExceeded && !this.disks.own.isTight && !storage.data.hasHistory;
     return {
       node: topology.self.id,
       clock,
@@ -402,7 +405,7 @@ export class NodeComponents {
       data: storage.data,
       disks: isDurable ? this.disks : undefined,
       budget,
-      applyPace: new ApplyPace(clock, timers),
+      applyPace: new ApplyPace(clock, timers, mayCollect),
       keyspaceStats: this.keyspaceStats,
       eventDemand: this.eventDemand,
       encodingLimits: () => settings.values,

@@ -7,7 +7,7 @@ import type { Platform } from '../../base/platform.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import type { FunctionSource } from '../../commands/scripts/functions.ts';
 import type { CurrentSettings, Settings } from '../../config/live.ts';
-import type { MemoryBudget } from '../../partition/evaluate/resident.ts';
+import type { MemoryBudget } from '../../partition/evaluate/cache/resident.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { RaftLog } from '../../storage/log/types.ts';

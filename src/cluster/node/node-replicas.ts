@@ -89,7 +89,7 @@ export class NodeReplicas {
     const { quarantine, snapshotInstaller, engine } = this.#components;
     await this.#removal.resume();
     await this.mergeIn.resume();
-    const placements = this.#placements;
+    const placements = this.#placements();
     this.#placementCount = placements.length;
     const areMany = placements.length > FEW_REPLICAS_MAX;
     const unstaged = new Set(areMany ? await snapshotInstaller.withoutFiles(placements.map(({ id }) => id)) : []);
@@ -122,7 +122,7 @@ export class NodeReplicas {
     if (this.#isClosed) return;
     const { engine, members, memberText } = this.#components;
     const begun = this.#begun;
-    for (const placement of this.#placements) {
+    for (const placement of this.#placements()) {
       if (engine.replicas.has(placement.id) || this.#isOccupied(placement)) continue;
       if (!begun.has(placement.id) && !members.isStored) continue;
       if (this.#postponed.has(placement.id) && !memberText.isCurrent) continue;
@@ -188,11 +188,13 @@ export class NodeReplicas {
   }
 
   abandonWithin(slots: SlotSpan): readonly GroupId[] {
-    const within = this.#placements.filter((placement) => overlap(placement.slots, slots)).map(({ id }) => id);
+    const within = this.#placements()
+      .filter((placement) => overlap(placement.slots, slots))
+      .map(({ id }) => id);
     return within.filter((id) => this.#begun.delete(id) || this.#options.raftLog.recovered.has(id));
   }
 
-  get #placements(): readonly LocalPlacement[] {
+  #placements(): readonly LocalPlacement[] {
     const { topology, data, raftLog } = this.#options;
     const logs = new Map(raftLog.recovered);
     for (const [group, { log }] of this.#begun) logs.set(group, log);

@@ -79,7 +79,7 @@ export class Balancer {
     const { list } = this.#host.topology;
     const steps = this.#steps((situation) => nextRepair(situation) ?? nextImprovement(situation), STEPS_MAX);
     return {
-      state: this.#stopped ?? this.#waiting ?? (steps.length === 0 ? 'balanced' : 'working'),
+      state: this.#stopped() ?? this.#waiting() ?? (steps.length === 0 ? 'balanced' : 'working'),
       steps: steps.map((step) => ({ action: actionOf(list, step), reason: step.reason })),
     };
   }
@@ -90,10 +90,10 @@ export class Balancer {
     this.#coldPairs.countRound();
     const busy = topology.partitions.filter((partition) => (loads.of(partition)?.requestSlot ?? 0) !== 0);
     this.#busyRounds = new Map(busy.map(({ id }) => [id, (this.#busyRounds.get(id) ?? 0) + 1]));
-    if (leaderOf(METADATA_GROUP) !== topology.self.id || this.#stopped !== null) return;
+    if (leaderOf(METADATA_GROUP) !== topology.self.id || this.#stopped() !== null) return;
     const repairs = this.#steps(nextRepair, STEPS_MAX);
     if (repairs.length > 0) await this.#take(repairs);
-    else if (this.#waiting === null) await this.#take(this.#steps(nextImprovement, 1));
+    else if (this.#waiting() === null) await this.#take(this.#steps(nextImprovement, 1));
   }
 
   async #take(steps: readonly BalanceStep[]): Promise<void> {
@@ -156,7 +156,7 @@ export class Balancer {
   }
 
   /** Why no step at all is taken; null if some may be. */
-  get #stopped(): string | null {
+  #stopped(): string | null {
     const { topology, settings, areAllUpgraded } = this.#host;
     if (topology.list.isPaused === true) return 'paused';
     if (settings.values['balance-interval'] === 0) return 'off: balance-interval is 0';
@@ -164,7 +164,7 @@ export class Balancer {
   }
 
   /** Why only repairs are made now; null if other steps are, too. */
-  get #waiting(): string | null {
+  #waiting(): string | null {
     const { topology, isUp, loads, leaderOf } = this.#host;
     const { list } = topology;
     const away = activeNodes(list).find((node) => !isUp(node) && !this.#isLost(node));

@@ -3,8 +3,9 @@
  *
  * Hot path (bench: compat/bench, GET and SET): with one partition not even a slot is computed.
  */
-import { mustExist } from '../../base/assert.ts';
+import { AssertionFailure, mustExist } from '../../base/assert.ts';
 import { EPHEMERAL_GROUP, type GroupId, METADATA_GROUP } from '../../base/ids.ts';
+import { latin1Of } from '../../base/latin1.ts';
 import { keyIndices } from '../../commands/framework/key-indices.ts';
 import { type ErrorReply, ReplyError } from '../../resp/reply.ts';
 import { EPHEMERAL_DATABASE } from '../../values/value.ts';
@@ -43,7 +44,8 @@ export class RouteTable {
   /** For a partition that was merged: the route to the group that has got its slots. */
   route(group: GroupId): Route {
     const route = this.byGroup.get(group) ?? this.byGroup.get(successorOf(this.#topology.list, group));
-    return mustExist(route, `group ${group} has no route`);
+    if (route === undefined) throw new AssertionFailure(`group ${group} has no route`);
+    return route;
   }
 
   /** The first member list must wait until all groups have begun: a node that starts with a list bootstraps none. */
@@ -66,7 +68,7 @@ export class RouteTable {
     if (this.only !== null) return this.only;
     const { keys, keysOf } = command;
     const key = keysOf === null && keys.first !== 0 && keys.first === keys.last ? argv[keys.first] : undefined;
-    return key === undefined ? null : this.route(this.#topology.groupOf(key.toString('latin1')));
+    return key === undefined ? null : this.route(this.#topology.groupOf(latin1Of(key)));
   }
 
   /**
@@ -85,7 +87,7 @@ export class RouteTable {
     try {
       for (const call of calls) {
         for (const i of keyIndices(call.command, call.argv)) {
-          const next = this.#topology.groupOf(mustExist(call.argv[i], 'a key is an argument').toString('latin1'));
+          const next = this.#topology.groupOf(latin1Of(mustExist(call.argv[i], 'a key is an argument')));
           if (group !== NO_KEYS && group !== next) return 'several';
           group = next;
         }

@@ -101,7 +101,7 @@ export class ScrubRounds {
   /** The round whose next range must be compared now (partitions go round-robin), or the time until there is one. */
   next(): { readonly round: ScrubRound } | { readonly inMs: number } {
     this.#follow();
-    const now = this.#nowMs;
+    const now = this.#nowMs();
     const rounds = [...this.#rounds.values()].sort((a, b) => a.replica.group - b.replica.group);
     // An operator who lowers the interval does not want to wait for the end of the old one.
     const intervalMs = this.#host.settings.values['scrub-interval'];
@@ -135,8 +135,8 @@ export class ScrubRounds {
       from,
       cursor: from,
       hasWrapped: false,
-      plannedMs: this.#nowMs,
-      dueMs: this.#nowMs + Math.min(afterMs, this.#host.settings.values['scrub-interval']),
+      plannedMs: this.#nowMs(),
+      dueMs: this.#nowMs() + Math.min(afterMs, this.#host.settings.values['scrub-interval']),
       startedMs: null,
       ranges: 0,
       records: 0,
@@ -173,7 +173,7 @@ export class ScrubRounds {
 
   /** Compares the current range again after a pause. */
   pause(round: ScrubRound): void {
-    round.dueMs = this.#nowMs + TRY_AGAIN_MS;
+    round.dueMs = this.#nowMs() + TRY_AGAIN_MS;
   }
 
   /** Some replica had no result for the current range. */
@@ -200,7 +200,7 @@ export class ScrubRounds {
     const { platform, log } = this.#host;
     this.report.rounds++;
     this.report.lastRoundAtMs = platform.clock.wallMs();
-    const ms = Math.round(this.#nowMs - (startedMs ?? this.#nowMs));
+    const ms = Math.round(this.#nowMs() - (startedMs ?? this.#nowMs()));
     const { group } = replica;
     log.info('compared the replicas of a partition', { group, ranges, records, incomplete, mismatches, ms });
     // A replica that was declared damaged may not have received the verdict, and a replica that was away may decide an
@@ -208,7 +208,7 @@ export class ScrubRounds {
     this.#begin(replica, mismatches > 0 ? ROUND_AFTER_DIFFERENCE_MS : Number.POSITIVE_INFINITY);
   }
 
-  get #nowMs(): number {
+  #nowMs(): number {
     return this.#host.platform.clock.monotonicMs();
   }
 }

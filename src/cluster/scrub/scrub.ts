@@ -123,14 +123,14 @@ export class Scrub {
   #tick(): void {
     if (this.#comparison !== null && !isCurrent(this.#comparison.round)) this.#comparison = null;
     // The replica here gives no result if the request of another node has replaced its own.
-    if (this.#comparison !== null && this.#nowMs - this.#comparison.startedMs > ANSWER_MAX_MS + IDLE_MS)
+    if (this.#comparison !== null && this.#nowMs() - this.#comparison.startedMs > ANSWER_MAX_MS + IDLE_MS)
       this.#end(this.#comparison);
     const rate = this.#host.settings.values['scrub-rate'];
     if (this.#comparison !== null || rate === 0) {
       this.#tickAfter(IDLE_MS);
       return;
     }
-    const restMs = this.#lastStartedMs + (this.#lastCost * 1_000) / rate - this.#nowMs;
+    const restMs = this.#lastStartedMs + (this.#lastCost * 1_000) / rate - this.#nowMs();
     if (restMs > 0) {
       this.#tickAfter(Math.min(IDLE_MS, restMs));
       return;
@@ -157,7 +157,7 @@ export class Scrub {
     const comparison: Comparison = {
       round,
       wanted,
-      startedMs: this.#nowMs,
+      startedMs: this.#nowMs(),
       awaitedCount: 1,
       missed: new Set(),
       found: new Map(),
@@ -196,7 +196,7 @@ export class Scrub {
     this.#tickAfter(PAUSE_MS);
   }
 
-  get #nowMs(): number {
+  #nowMs(): number {
     return this.#host.platform.clock.monotonicMs();
   }
 }

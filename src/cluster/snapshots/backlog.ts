@@ -87,7 +87,7 @@ export class Backlog {
   }
 
   /** Undefined once this node does not lead it in the term of the snapshot, or the backlog has ended. */
-  get #follower(): FollowerProgress | undefined {
+  #follower(): FollowerProgress | undefined {
     const { core, isMuted } = this.#host.replica;
     if (this.#isOver || isMuted || core.term !== this.#term) return undefined;
     return core.followers().find(({ id }) => id === this.#to);
@@ -132,7 +132,7 @@ export class Backlog {
   #dueEntries(): readonly Entry[] {
     const { core, window, appliedIndex } = this.#host.replica;
     const { keepBytes } = window;
-    const follower = this.#follower;
+    const follower = this.#follower();
     if (follower === undefined) return [];
     this.#keptUpTo(follower.match);
     if (!window.isLong) return [];
@@ -186,7 +186,7 @@ export class Backlog {
     let sentIndex = 0;
     let progressMs = clock.monotonicMs();
     let sentMs = progressMs;
-    for (let follower = this.#follower; follower !== undefined; follower = this.#follower) {
+    for (let follower = this.#follower(); follower !== undefined; follower = this.#follower()) {
       // It has lost its disk.
       if (follower.match < match) return;
       const nowMs = clock.monotonicMs();
@@ -215,7 +215,7 @@ export class Backlog {
   /** Leaves out the entries up to `match`: a follower ignores an append that begins before its commit index. */
   #sendAfter(match: LogIndex, { index, logTerm, entries }: Message): void {
     const { transport, replica } = this.#host;
-    if (this.#follower === undefined) return;
+    if (this.#follower() === undefined) return;
     const writer = transport.begin(this.#to, RAFT.kind, true, entryStream(replica.group));
     if (writer === null) return;
     const before = entries.findLast((entry) => entry.index <= match) ?? { index, term: logTerm };

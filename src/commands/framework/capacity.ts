@@ -7,9 +7,10 @@ import type { DataCommand } from './spec.ts';
 import type { View } from './view.ts';
 
 /** Throws ReplyError if the command needs more headroom than is left. */
-export function mustHaveHeadroom({ ephemeral, disks }: View, command: DataCommand): void {
+export function mustHaveHeadroom(view: View, command: DataCommand): void {
+  const { ephemeral, disks } = view;
   if (ephemeral?.isFull === true && command.flags.includes('denyoom')) fail(EPHEMERAL_FULL);
-  const refusal = disks?.refusalOf(command) ?? null;
+  const refusal = disks?.refusalOf(command, view.nowMs) ?? null;
   if (refusal !== null) fail(refusal);
 }
 
@@ -17,7 +18,8 @@ export function mustHaveHeadroom({ ephemeral, disks }: View, command: DataComman
  * The same for a script that has already written and must not stop halfway. Redis lets it finish, and so does the
  * ephemeral class. A full disk cannot be overcommitted, so in that case the whole request is rolled back.
  */
-export function mustHaveHeadroomToGoOn({ disks }: View, command: DataCommand): void {
-  const refusal = disks?.refusalOf(command) ?? null;
+export function mustHaveHeadroomToGoOn(view: View, command: DataCommand): void {
+  const { disks } = view;
+  const refusal = disks?.refusalOf(command, view.nowMs) ?? null;
   if (refusal !== null) disks?.abort(refusal);
 }

@@ -11,6 +11,7 @@ export function keyIndices(spec: CommandSpec, argv: readonly Uint8Array[]): read
   const { first, last, step } = spec.keys;
   if (first === 0) return [];
   const end = last < 0 ? argv.length + last : Math.min(last, argv.length - 1);
+  if (end === first) return [first];
   const indices: number[] = [];
   for (let i = first; i <= end; i += step) indices.push(i);
   return indices;

@@ -289,7 +289,7 @@ export interface View extends Time, Keys, LargeElements, DatabaseNames, Capabili
 
 export interface DiskView {
   /** The error for a command that the free space does not allow; null if it may run. */
-  refusalOf(command: { readonly name: string; readonly flags: readonly string[] }): ErrorReply | null;
+  refusalOf(command: { readonly name: string; readonly flags: readonly string[] }, nowMs?: number): ErrorReply | null;
   /** Aborts the whole request with this error, and rolls back all its changes. */
   abort(refusal: ErrorReply): never;
 }

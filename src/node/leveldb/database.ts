@@ -1,5 +1,5 @@
 /** LevelDB as the package `level` offers it, with the parts that its declarations leave out. */
-import { Level } from 'level';
+import { type ChainedBatch as ChainedBatchOf, Level } from 'level';
 import { assert } from '../../base/assert.ts';
 
 const ENCODING = { keyEncoding: 'view', valueEncoding: 'view' } as const;
@@ -12,6 +12,12 @@ export type Database = Level<Uint8Array, Uint8Array> & {
   compactRange(start: Uint8Array, end: Uint8Array): Promise<void>;
   approximateSize(start: Uint8Array, end: Uint8Array): Promise<number>;
   getProperty(name: string): string;
+};
+
+/** With the methods that classic-level implements for abstract-level. They take keys and values as they are. */
+export type ChainedBatch = ChainedBatchOf<Database, Uint8Array, Uint8Array> & {
+  _put(key: Uint8Array, value: Uint8Array): void;
+  _del(key: Uint8Array): void;
 };
 
 export type DatabaseIterator = ReturnType<typeof openPinnedIterator>;
@@ -50,6 +56,10 @@ export function openPinnedIterator(database: Database, options: PinnedOptions) {
     // abstract-level counts the reads of a snapshot, and would refuse those of a closed one.
     Object.assign(snapshot, { ref: doNothing, unref: doNothing });
   }
+}
+
+export function chainedBatch(database: Database): ChainedBatch {
+  return database.batch() as ChainedBatch;
 }
 
 export function codeOf(error: unknown): string {

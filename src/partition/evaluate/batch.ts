@@ -5,6 +5,7 @@
  * Hot path (bench: compat/bench, SET): changes are written once, in their stored form, into memory that the next batch
  * uses again. Closing the batch copies them into the entry. A failed evaluation removes its changes by truncation.
  */
+import { copyRange } from '../../base/buffer-piece.ts';
 import { putU32, putU64 } from '../../base/bytes.ts';
 import type { LogIndex, Timestamp } from '../../base/ids.ts';
 import { noteSum } from '../../base/known-sums.ts';
@@ -13,8 +14,8 @@ import { answerTooLarge, changesTooLarge } from '../../resp/errors.ts';
 import { DATABASE_COUNT, NAMESPACE_COUNT, type Namespace } from '../../values/value.ts';
 import { CHANGES_BYTES_MAX, ENTRY_BYTES_MAX } from '../limits.ts';
 import type { SwapChange } from '../records/databases.ts';
+import { CHANGE_OPS } from '../records/entry-changes.ts';
 import {
-  CHANGE_OPS,
   ENTRY_FORMAT,
   EXPIRING_COUNTER,
   type Freeze,
@@ -132,6 +133,8 @@ export class Batch {
   #mustLeave = false;
   readonly #countChanges = new Int32Array(NAMESPACE_COUNT);
   readonly #expiringChanges = new Int32Array(DATABASE_COUNT);
+  /** False if all these changes are 0, as in most small batches. */
+  #mayChangeCounts = false;
 
   /** The position of the next change: `truncate` returns to it. */
   get position(): number {
@@ -205,9 +208,9 @@ export class Batch {
     return this.#slice;
   }
 
-  /** The changes so far, valid until the next one. */
-  changes(): Buffer {
-    return this.#changes.buffer.subarray(HEAD_BYTES_MAX, this.#changes.length);
+  /** The changes between two positions, valid until the next change. */
+  changes(from = 0, to = this.position): Buffer {
+    return this.#changes.buffer.subarray(Math.max(from, HEAD_BYTES_MAX), to);
   }
 
   /** Appends changes of another batch. Returns where they are; it is valid until the next call. */
@@ -274,11 +277,13 @@ export class Batch {
   }
 
   countChange(namespace: Namespace, change: number): void {
+    this.#mayChangeCounts = true;
     this.#countChanges[namespace] = (this.#countChanges[namespace] ?? 0) + change;
   }
 
   /** Counts keys of a database that have an expiry. */
   expiringChange(database: Namespace, change: number): void {
+    this.#mayChangeCounts = true;
     this.#expiringChanges[database] = (this.#expiringChanges[database] ?? 0) + change;
   }
 
@@ -314,9 +319,9 @@ export class Batch {
    * of the changes. Short entries share memory, which lives as long as any of them.
    */
   encode(): Uint8Array {
-    let countChanges = 0;
-    for (const change of this.#countChanges) if (change !== 0) countChanges++;
-    for (const change of this.#expiringChanges) if (change !== 0) countChanges++;
+    const countChanges = this.#mayChangeCounts
+      ? nonZeroCount(this.#countChanges) + nonZeroCount(this.#expiringChanges)
+      : 0;
     const headBytes = 1 + 8 + 8 + 1 + countChanges * 5 + 4;
     const changes = this.#changes;
     const changeBytes = changes.size;
@@ -324,7 +329,7 @@ export class Batch {
     let entry: Buffer;
     if (changeBytes < LONG_CHANGES_BYTES) {
       entry = this.#memory(headBytes + changeBytes + tailBytes);
-      changes.buffer.copy(entry, headBytes, HEAD_BYTES_MAX, changes.length);
+      copyRange(changes.buffer, HEAD_BYTES_MAX, changes.length, { target: entry, at: headBytes });
     } else {
       const end = changes.reserve(tailBytes) + tailBytes;
       entry = changes.take().subarray(HEAD_BYTES_MAX - headBytes, end);
@@ -335,12 +340,15 @@ export class Batch {
     putU64(entry, 1, this.timeMs);
     putU64(entry, 9, this.lastTimestamp);
     entry[17] = countChanges;
-    let at = putCounts(entry, 18, { changes: this.#countChanges, first: 0 });
-    at = putCounts(entry, at, { changes: this.#expiringChanges, first: EXPIRING_COUNTER });
+    let at = 18;
+    if (countChanges > 0) {
+      at = putCounts(entry, at, { changes: this.#countChanges, first: 0 });
+      at = putCounts(entry, at, { changes: this.#expiringChanges, first: EXPIRING_COUNTER });
+    }
     putU32(entry, at, changeBytes);
     at += 4 + changeBytes;
     putU32(entry, at, this.#answerCount);
-    this.#answers.buffer.copy(entry, at + 4, 0, this.#answers.length);
+    copyRange(this.#answers.buffer, 0, this.#answers.length, { target: entry, at: at + 4 });
     return entry;
   }
 
@@ -364,11 +372,19 @@ export class Batch {
     this.#answers.reset();
     this.#answerCount = 0;
     this.#mustLeave = false;
+    if (!this.#mayChangeCounts) return;
+    this.#mayChangeCounts = false;
     this.#countChanges.fill(0);
     this.#expiringChanges.fill(0);
   }
 
   readonly #slice: Slice = { buffer: this.#changes.buffer, offset: 0 };
+}
+
+function nonZeroCount(changes: Int32Array): number {
+  let count = 0;
+  for (const change of changes) if (change !== 0) count++;
+  return count;
 }
 
 /** Writes the counts that are not 0 and returns where they end. */

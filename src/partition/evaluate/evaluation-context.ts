@@ -16,7 +16,7 @@ import type { Batch } from './batch.ts';
 import type { EventDemand } from './event-demand.ts';
 import type { KeyspaceStats } from './keyspace-stats.ts';
 import type { StagedContent } from './staged-content.ts';
-import type { ResidentKey } from './resident-key.ts';
+import type { ResidentKey } from './cache/resident-key.ts';
 
 /** The features of cluster versions that change what a leader writes. */
 export type RecordFeature = 'indirectRecords' | 'idSlots' | 'storedCounts';
@@ -52,6 +52,10 @@ export interface EvaluationHost {
   readonly appliedIndex: LogIndex;
   /** The state of the partition as of the last applied log entry. */
   readonly appliedState: PartitionState;
+  /** A request waits until LevelDB holds the entries up to `index`, so they are applied without a pause. */
+  prioritizeUpTo(index: LogIndex): void;
+  /** A request takes longer the more entries LevelDB lacks, so few are left unapplied for a while. */
+  hurryApplier(): void;
   slotOf(key: string): number;
   /** True if the version of the cluster allows these records (cluster/versions.ts). */
   hasFeature(feature: RecordFeature): boolean;

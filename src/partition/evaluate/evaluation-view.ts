@@ -35,6 +35,7 @@ import { fitted, LargeCollection } from '../../values/collections/large.ts';
 import type { StoredApart } from '../../values/stored-ids.ts';
 import { ALL_BYTES, type ByteRange } from '../../values/string.ts';
 import { EPHEMERAL_DATABASE, type Namespace, type Value } from '../../values/value.ts';
+import { PACKED_PER_EVALUATION } from '../limits.ts';
 import type { PartitionState } from '../records/partition-state.ts';
 import { isAcross } from '../records/separated-keys.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
@@ -48,8 +49,8 @@ import { LiveKeys } from './live-keys.ts';
 import { Outbox } from './outbox.ts';
 import { PartitionKeyspace } from './partition-keyspace.ts';
 import type { PreparedChanges } from './prepared-changes.ts';
-import { type MemoryBudget, ResidentTable } from './resident.ts';
-import { isPresent, type ResidentKey } from './resident-key.ts';
+import { type MemoryBudget, ResidentTable } from './cache/resident.ts';
+import { isPresent, type ResidentKey } from './cache/resident-key.ts';
 import { Namespaces } from './namespaces.ts';
 import { StoredElements } from './stored-elements.ts';
 import { StoredKeys } from './stored-keys.ts';
@@ -146,6 +147,7 @@ export class EvaluationView implements View {
   // One evaluation
 
   begin(nowMs: number, protocol: Protocol): void {
+    this.residents.pack(PACKED_PER_EVALUATION);
     this.clock.begin(nowMs);
     this.nowMs = nowMs;
     this.changes.begin();

@@ -2,7 +2,7 @@
 import { KEY_EVENTS, type KeyEventName } from '../../commands/framework/key-events.ts';
 import { DATABASE_COUNT, type Namespace } from '../../values/value.ts';
 import type { Outbox } from './outbox.ts';
-import type { ResidentKey } from './resident-key.ts';
+import type { ResidentKey } from './cache/resident-key.ts';
 
 export class EventFilter {
   /** Classes of events that this evaluation emits; 0: none. */

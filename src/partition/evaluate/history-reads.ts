@@ -205,7 +205,7 @@ export class HistoryReads implements PastView {
    */
   revisions(namespace: Namespace, names: readonly KeyRevision[]): RevisionValues {
     const inMemory = names.map(({ key, revision }) => {
-      const resident = this.#view.residents.get(namespace, key);
+      const resident = this.#view.residents.peek(namespace, key);
       return resident?.version === revision && typeof resident.value === 'string' ? resident.value : undefined;
     });
     if (inMemory.every((value) => value !== undefined)) return fitting(inMemory);

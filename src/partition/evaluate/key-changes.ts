@@ -28,8 +28,8 @@ import type { EvaluationContext, EvaluationHost } from './evaluation-context.ts'
 import { MovedCollections } from './moved-collections.ts';
 import type { PreparedChanges } from './prepared-changes.ts';
 import { deleteElementRecord, deleteRecord, moveMember, putElementRecord } from './record-writer.ts';
-import type { ResidentTable } from './resident.ts';
-import type { ResidentKey } from './resident-key.ts';
+import type { ResidentTable } from './cache/resident.ts';
+import type { ResidentKey } from './cache/resident-key.ts';
 import { countMove, openCounts } from './stored-counts.ts';
 import type { Namespaces } from './namespaces.ts';
 import { SubrecordOwners } from './subrecord-owners.ts';
@@ -103,6 +103,11 @@ export class KeyChanges {
 
   get isEmpty(): boolean {
     return this.undoLog.count === 0 && this.#batch.position <= this.#startPosition;
+  }
+
+  /** The position in the batch at which this evaluation has begun. */
+  get startPosition(): number {
+    return this.#startPosition;
   }
 
   /** True if the open batch holds only changes of this evaluation. */

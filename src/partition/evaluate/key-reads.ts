@@ -18,8 +18,8 @@ import type { ChangedState } from './key-changes.ts';
 import type { LocalParticipants } from './local-participants.ts';
 import type { Namespaces } from './namespaces.ts';
 import { RelatedKeys } from './related-keys.ts';
-import type { ResidentTable } from './resident.ts';
-import type { ResidentKey } from './resident-key.ts';
+import type { ResidentTable } from './cache/resident.ts';
+import type { ResidentKey } from './cache/resident-key.ts';
 import type { NewestKey, StoredKeys } from './stored-keys.ts';
 
 export class KeyReads {

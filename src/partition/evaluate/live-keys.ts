@@ -11,7 +11,7 @@ import type { KeyName } from '../records/transaction-parts.ts';
 import type { EventFilter } from './event-filter.ts';
 import type { KeyChanges } from './key-changes.ts';
 import type { KeyReads } from './key-reads.ts';
-import type { ResidentKey } from './resident-key.ts';
+import type { ResidentKey } from './cache/resident-key.ts';
 import type { LocalParticipants } from './local-participants.ts';
 
 export interface ExpiredKey extends KeyName {

@@ -31,8 +31,8 @@ import type { CommitClock } from './commit-clock.ts';
 import type { EvaluationContext } from './evaluation-context.ts';
 import { type Suspend, untilReleased, WrongPartition } from './evaluation-interrupts.ts';
 import { stagedElements } from './staged-content.ts';
-import type { ResidentTable } from './resident.ts';
-import type { ResidentKey } from './resident-key.ts';
+import type { ResidentTable } from './cache/resident.ts';
+import type { ResidentKey } from './cache/resident-key.ts';
 
 export class LocalParticipants {
   /** The transaction for which keys are read and changed; null for all other requests. */

@@ -12,9 +12,10 @@ import { DATABASE_COUNT, NAMESPACE_COUNT, type Namespace } from '../../values/va
 import { afterSwap, type Databases, type SwapChange, UNSWAPPED } from '../records/databases.ts';
 import type { PartitionState } from '../records/partition-state.ts';
 import type { Batch } from './batch.ts';
+import type { NamespaceKeys } from './cache/namespace-keys.ts';
 import type { LeavingKeys } from './leaving-keys.ts';
-import type { ResidentTable, NamespaceTable } from './resident.ts';
-import type { ResidentKey } from './resident-key.ts';
+import type { ResidentTable } from './cache/resident.ts';
+import type { ResidentKey } from './cache/resident-key.ts';
 
 /** Maximum number of keys that a flush turns into tombstones one by one. */
 const FLUSH_TOMBSTONES_MAX = 10_000;
@@ -156,15 +157,15 @@ export class Namespaces {
    * for as long as before. For very many keys, and for keys that were not in memory, only the time of the flush is
    * stored; a watch on an absent key may then fail unnecessarily.
    */
-  #leaveTombstones(table: NamespaceTable, keyCount: number, timestamp: Timestamp): void {
-    if (table.keys.size > FLUSH_TOMBSTONES_MAX) {
+  #leaveTombstones(table: NamespaceKeys, keyCount: number, timestamp: Timestamp): void {
+    if (table.size > FLUSH_TOMBSTONES_MAX) {
       this.#residents.forgetUpTo(timestamp);
       return;
     }
     let presentCount = 0;
-    for (const taken of table.keys.values()) if (taken.value !== undefined) presentCount++;
+    for (const taken of table.values()) if (taken.value !== undefined) presentCount++;
     if (presentCount < keyCount) this.#residents.forgetUpTo(timestamp);
-    for (const taken of table.keys.values()) {
+    for (const taken of table.values()) {
       const tombstone = this.#residents.add(taken.namespace, taken.key);
       tombstone.version = taken.value === undefined ? taken.version : timestamp;
       tombstone.changedIndex = this.#batch.index;

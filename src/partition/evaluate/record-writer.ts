@@ -19,13 +19,13 @@ import {
   writeRecordKey,
 } from '../../storage/data/keys.ts';
 import { markHistoryStart, SEAL_BYTES } from '../../storage/data/records.ts';
-import { changedPages, encodedSize, encodeKeyRecordInto, mayHavePages, type PageChange } from '../../values/codec.ts';
+import { changedPages, encodedSize, encodeKeyRecordInto, hasPages, type PageChange } from '../../values/codec.ts';
 import { fieldExpiryOf, storedPayload } from '../../values/collections/field-ttl.ts';
 import { orderKeyIn } from '../../values/collections/stored-order.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import { PAGE_BYTES, PagedString, pagesIdOf } from '../../values/string.ts';
 import type { Namespace, Value } from '../../values/value.ts';
-import { CHANGE_OPS } from '../records/entry-format.ts';
+import { CHANGE_OPS } from '../records/entry-changes.ts';
 import type { Batch } from './batch.ts';
 
 /** With this many pages or more, their size is reserved in the batch in advance. */
@@ -71,7 +71,7 @@ export function putKeyRecords(batch: Batch, put: KeyPut): void {
   putU64(buffer, sealAt + 4, timestamp);
   if (put.forgetsPast) markHistoryStart(buffer, sealAt);
   putU32(buffer, sealAt, crc32Between(buffer, sealAt + 4, end, crc32Between(buffer, offset, sealAt)));
-  if (mayHavePages(value) || mayHavePages(put.old)) {
+  if (hasPages(value) || hasPages(put.old)) {
     writePages(batch, put, { key: encodeRecordKey(put.slot, put.namespace, put.key), old: put.old, value });
   }
 }
@@ -80,8 +80,7 @@ export function deleteKeyRecords(batch: Batch, target: KeyTarget, old: Value): v
   const { slot, namespace, key } = target;
   const { buffer, offset } = batch.delete(recordKeyBytes(key), target.timestamp, target.replaces);
   writeRecordKey(buffer, offset, target);
-  if (mayHavePages(old))
-    writePages(batch, target, { key: encodeRecordKey(slot, namespace, key), old, value: undefined });
+  if (hasPages(old)) writePages(batch, target, { key: encodeRecordKey(slot, namespace, key), old, value: undefined });
 }
 
 /** An element of a stored collection, and the change that is made to it. */

@@ -8,7 +8,7 @@ import { PendingCounts } from '../../values/streams/pending-order.ts';
 import type { Batch } from './batch.ts';
 import type { EvaluationHost } from './evaluation-context.ts';
 import { deleteElementRecord, type MovedMember, putElementRecord } from './record-writer.ts';
-import type { ResidentKey } from './resident-key.ts';
+import type { ResidentKey } from './cache/resident-key.ts';
 
 type CountsHost = Pick<EvaluationHost, 'reader' | 'slotOf' | 'hasFeature'>;
 

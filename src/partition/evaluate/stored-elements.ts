@@ -15,8 +15,8 @@ import { scoreIndexOf } from '../../values/collections/score-index.ts';
 import { mayOrderPart, partialOrderOf } from '../../values/collections/stored-order.ts';
 import type { EvaluationContext, EvaluationHost } from './evaluation-context.ts';
 import { Suspend } from './evaluation-interrupts.ts';
-import type { ResidentTable } from './resident.ts';
-import type { ResidentKey } from './resident-key.ts';
+import type { ResidentTable } from './cache/resident.ts';
+import type { ResidentKey } from './cache/resident-key.ts';
 import { openCounts } from './stored-counts.ts';
 import type { UndoLog } from './undo-log.ts';
 
@@ -24,7 +24,10 @@ import type { UndoLog } from './undo-log.ts';
 const INDEXED_AT_ONCE_MAX = 4_000;
 
 export class StoredElements {
-  readonly #host: Pick<EvaluationHost, 'reader' | 'slotOf' | 'appliedIndex' | 'hasFeature'>;
+  readonly #host: Pick<
+    EvaluationHost,
+    'reader' | 'slotOf' | 'appliedIndex' | 'hasFeature' | 'hurryApplier' | 'prioritizeUpTo'
+  >;
   readonly #context: Pick<EvaluationContext, 'orders'>;
   readonly #residents: ResidentTable;
   readonly #undoLog: UndoLog;
@@ -54,6 +57,11 @@ export class StoredElements {
     const collection = largeOf(resident);
     keepInOrder(collection);
     const isStuck = collection.isForgetful && !collection.forgetAbsent(resident.changedIndex, this.#host.appliedIndex);
+    if (isStuck) {
+      // It may forget the names of deleted elements only when LevelDB has the deletions.
+      this.#host.hurryApplier();
+      this.#host.prioritizeUpTo(resident.changedIndex);
+    }
     if (isStuck && !collection.mayRememberMore) throw this.#untilLoaded(resident, null);
     if (this.get(resident, name) === undefined) collection.admitAbsence(name);
     return collection;

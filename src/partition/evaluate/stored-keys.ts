@@ -11,8 +11,8 @@ import type { CommitClock } from './commit-clock.ts';
 import type { EvaluationContext } from './evaluation-context.ts';
 import { Suspend } from './evaluation-interrupts.ts';
 import type { ChangedState } from './key-changes.ts';
-import type { ResidentTable } from './resident.ts';
-import type { ResidentKey } from './resident-key.ts';
+import type { ResidentTable } from './cache/resident.ts';
+import type { ResidentKey } from './cache/resident-key.ts';
 import type { Namespaces } from './namespaces.ts';
 
 /** The newest state of a key. If it is absent, `version` is the time of its deletion, or a later one. */

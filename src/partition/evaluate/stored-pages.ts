@@ -9,8 +9,8 @@ import { PageDecoder } from '../../values/string-descriptor.ts';
 import { SYNCHRONOUS_PAGES_MAX } from '../limits.ts';
 import type { RecordReader } from '../records/record-reader.ts';
 import { Suspend } from './evaluation-interrupts.ts';
-import type { ResidentTable } from './resident.ts';
-import type { ResidentKey } from './resident-key.ts';
+import type { ResidentTable } from './cache/resident.ts';
+import type { ResidentKey } from './cache/resident-key.ts';
 import type { UndoLog } from './undo-log.ts';
 
 export class StoredPages {

@@ -14,7 +14,7 @@ import type { CommitClock } from './commit-clock.ts';
 import type { EvaluationContext, EvaluationHost } from './evaluation-context.ts';
 import type { MovedCollections } from './moved-collections.ts';
 import { deleteElementRecord, type ElementTarget, needsId, putElementRecord, putPageRecords } from './record-writer.ts';
-import type { ResidentKey } from './resident-key.ts';
+import type { ResidentKey } from './cache/resident-key.ts';
 import type { StagedString } from './staged-content.ts';
 
 /** The element without a name records which key owns the collection. */

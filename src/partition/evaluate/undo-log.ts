@@ -6,7 +6,7 @@ import type { LogIndex, Timestamp } from '../../base/ids.ts';
 import { bareId } from '../../base/subrecord-ids.ts';
 import { pagesIdOf } from '../../values/string.ts';
 import type { Value } from '../../values/value.ts';
-import type { ResidentKey, SavedKey } from './resident-key.ts';
+import type { ResidentKey, SavedKey } from './cache/resident-key.ts';
 
 /** Number of records that are kept for reuse. */
 const RECORDS_KEPT = 10_000;

@@ -16,8 +16,8 @@ import type { Value } from '../../values/value.ts';
 import type { Batch } from './batch.ts';
 import type { EvaluationContext, EvaluationHost } from './evaluation-context.ts';
 import { deleteKeyRecords, putKeyRecords } from './record-writer.ts';
-import type { ResidentTable } from './resident.ts';
-import type { ResidentKey, SavedKey } from './resident-key.ts';
+import type { ResidentTable } from './cache/resident.ts';
+import type { ResidentKey, SavedKey } from './cache/resident-key.ts';
 import { writeCounts } from './stored-counts.ts';
 import type { Namespaces } from './namespaces.ts';
 

@@ -9,7 +9,7 @@ import { OrderCounts } from '../../values/collections/order-counts.ts';
 import type { ReadOrderKeys } from '../../values/collections/recount.ts';
 import { WrongPartition } from '../evaluate/evaluation-interrupts.ts';
 import type { HistoryReads } from '../evaluate/history-reads.ts';
-import type { ResidentKey } from '../evaluate/resident-key.ts';
+import type { ResidentKey } from '../evaluate/cache/resident-key.ts';
 import { openCounts, writeCounts } from '../evaluate/stored-counts.ts';
 import { readOrderKeys } from '../records/element-reads.ts';
 import type { Evaluator } from './evaluator.ts';

@@ -29,7 +29,7 @@ import type { Job, JobCall } from '../evaluate/job.ts';
 import { CopiedKeys } from '../evaluate/overlay/copied-keys.ts';
 import { CopyChanges } from '../evaluate/overlay/copy-changes.ts';
 import { Overlay } from '../evaluate/overlay/overlay.ts';
-import type { ResidentKey } from '../evaluate/resident-key.ts';
+import type { ResidentKey } from '../evaluate/cache/resident-key.ts';
 import { stagedElements } from '../evaluate/staged-content.ts';
 import { STAGED_WRITES_BYTES_MAX } from '../limits.ts';
 import type { DiskReads } from './disk-reads.ts';

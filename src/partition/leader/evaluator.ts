@@ -216,17 +216,14 @@ export class Evaluator {
    * If it has a `job`, that is answered with `reply` when the batch has committed.
    */
   keepChanges(job: Job | null = null, reply: Reply = null): void {
-    const { view, batch, answers, scans, waits } = this.#parts;
+    const { view, batch, answers, waits } = this.#parts;
     // The events of a client's request have already been moved into its answer.
     if (view.outbox.count !== 0) batch.announce(view.outbox.takeAll());
     if (job !== null) answers.addWrite(job, reply);
     if (this.#host.isReported) this.#noteAuthor(job);
     batch.timeMs = view.clock.nowMs;
     if (view.live.expired.length !== 0) this.#host.keyspaceStats.expiredKeys += distinctKeys(view.live.expired);
-    for (const resident of view.changes.touched) {
-      scans.touched(resident);
-      waits.touched(resident);
-    }
+    for (const resident of view.changes.touched) waits.touched(resident);
     if (view.changes.hasSwapped) waits.databasesSwapped();
     if (view.changes.flushedBits !== 0) waits.databasesFlushed(view.changes.flushedBits);
     view.commit();
@@ -251,7 +248,8 @@ export class Evaluator {
     this.view.changes.unsaved.saveCounts();
     if (this.batch.isEmpty) return;
     this.beforeClose?.(this.batch);
-    scans.batchClosed(answers.closeBatch());
+    const { index } = this.batch;
+    scans.batchClosed(index, answers.closeBatch());
   }
 }
 

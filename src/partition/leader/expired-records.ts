@@ -13,7 +13,7 @@ import { LargeCollection } from '../../values/collections/large.ts';
 import type { Value } from '../../values/value.ts';
 import { WrongPartition } from '../evaluate/evaluation-interrupts.ts';
 import type { EvaluationView } from '../evaluate/evaluation-view.ts';
-import type { ResidentKey } from '../evaluate/resident-key.ts';
+import type { ResidentKey } from '../evaluate/cache/resident-key.ts';
 import { EXPIRED_PER_CYCLE_MAX } from '../limits.ts';
 import type { LoadedKey } from '../records/record-reader.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
@@ -29,7 +29,7 @@ interface FoundKey extends KeyName {
   readonly stored: LoadedKey | undefined;
 }
 
-type ExpiredRecordsHost = Pick<LeaderHost, 'reader' | 'appliedIndex'>;
+type ExpiredRecordsHost = Pick<LeaderHost, 'reader' | 'appliedIndex' | 'lastIndex' | 'prioritizeUpTo'>;
 
 interface ExpiredRecordsParts {
   readonly view: EvaluationView;
@@ -84,7 +84,7 @@ export class ExpiredRecords {
     const payload = reader.readElement(slot, id, element);
     if (payload === undefined || !hasFieldExpired(fieldExpiryOf(payload), nowMs)) return true;
     // The owner record does not name the key that holds the hash yet.
-    if (changes.moved.has(id) || this.#parts.staged.keeps(id)) return false;
+    if (changes.moved.has(id) || this.#parts.staged.keeps(id)) return this.#afterApplying();
     const resident = this.#holderOf(slot, id);
     const hash = resident?.value;
     if (resident === undefined || !isCollectionWith(id, hash)) return true;
@@ -92,13 +92,19 @@ export class ExpiredRecords {
     if (hash.find(name) !== null) return true;
     // Neither the fields that wait for their deletion nor the names of deleted ones may pile up.
     if (hash.endedCount(nowMs) >= EXPIRED_PER_CYCLE_MAX) return false;
-    if (hash.isForgetful && !hash.forgetAbsent(resident.changedIndex, appliedIndex)) return false;
+    if (hash.isForgetful && !hash.forgetAbsent(resident.changedIndex, appliedIndex)) return this.#afterApplying();
     hash.admit(name, payload);
     this.loadedCount++;
     this.loadedBytes += payload.length;
     residents.charge(resident);
     changes.schedule(resident);
     return true;
+  }
+
+  /** The field is loaded in a later cycle, when LevelDB has the present entries. */
+  #afterApplying(): false {
+    this.#host.prioritizeUpTo(this.#host.lastIndex);
+    return false;
   }
 
   /** The owner of a collection, in memory. It is loaded only if it still holds the collection. */

@@ -12,7 +12,7 @@ import { isCollection } from '../../values/codec.ts';
 import type { Namespace } from '../../values/value.ts';
 import { Suspend } from '../evaluate/evaluation-interrupts.ts';
 import type { ExpiredKey } from '../evaluate/live-keys.ts';
-import type { ResidentKey } from '../evaluate/resident-key.ts';
+import type { ResidentKey } from '../evaluate/cache/resident-key.ts';
 import { EXPIRED_PER_CYCLE_MAX } from '../limits.ts';
 import type { Evaluator } from './evaluator.ts';
 import type { ExpiredRecords } from './expired-records.ts';
@@ -56,8 +56,7 @@ export class Expiries {
     this.#evaluator = evaluator;
     this.#time = time;
     this.#records = records;
-    const { residents } = evaluator.view;
-    this.#heap = new ExpiryHeap((resident) => residents.get(resident.namespace, resident.key) === resident);
+    this.#heap = new ExpiryHeap(evaluator.view.residents);
     this.#stored = new StoredExpiries(host);
   }
 

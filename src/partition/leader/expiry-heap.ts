@@ -1,30 +1,33 @@
 /**
  * Resident keys by the time at which they or one of their elements expire: a binary heap with at most one node per
- * key.
+ * key. Nodes hold names, because a packed key has no object (evaluate/cache/packed-keys.ts).
  *
  * A key whose expiry moves to a later time keeps its node, and is scheduled again when that node comes up. So setting a
  * new expiry again and again costs nothing here.
  */
 import type { Namespace } from '../../values/value.ts';
-import type { ResidentKey } from '../evaluate/resident-key.ts';
+import type { ResidentKey } from '../evaluate/cache/resident-key.ts';
+import type { ResidentTable } from '../evaluate/cache/resident.ts';
+import { KeyMap } from '../records/key-map.ts';
+import type { KeyName } from '../records/transaction-parts.ts';
 
 /** Sample size for the average time to live; a few more keys may be read. */
 const TTL_SAMPLES = 1_000;
 
 export class ExpiryHeap {
-  /** False if the key has left memory or was flushed; another object may be in memory under its name. */
-  readonly #isResident: (resident: ResidentKey) => boolean;
-  #heap: ResidentKey[] = [];
+  readonly #residents: Pick<ResidentTable, 'get' | 'peek' | 'writeBack'>;
+  #namespaces: Namespace[] = [];
+  #keys: string[] = [];
   #times: number[] = [];
   /** Expired keys that a transaction holds. */
-  #held: ResidentKey[] = [];
+  #held: KeyName[] = [];
 
-  constructor(isResident: (resident: ResidentKey) => boolean) {
-    this.#isResident = isResident;
+  constructor(residents: Pick<ResidentTable, 'get' | 'peek' | 'writeBack'>) {
+    this.#residents = residents;
   }
 
   get size(): number {
-    return this.#heap.length;
+    return this.#times.length;
   }
 
   /** Earliest scheduled time, or Infinity. */
@@ -34,23 +37,27 @@ export class ExpiryHeap {
 
   add(resident: ResidentKey, atMs = resident.dueAtMs): void {
     resident.scheduledAtMs = atMs;
-    this.#heap.push(resident);
+    this.#push(resident, atMs);
+  }
+
+  #push({ namespace, key }: KeyName, atMs: number): void {
+    this.#namespaces.push(namespace);
+    this.#keys.push(key);
     this.#times.push(atMs);
-    this.#up(this.#heap.length - 1);
+    this.#up(this.size - 1);
   }
 
   /** Removes and returns one key that has expired or has an expired element; undefined if there is none. */
   takeDue(nowMs: number): ResidentKey | undefined {
-    while (this.#heap.length > 0 && (this.#times[0] ?? 0) <= nowMs) {
-      const scheduledMs = this.#times[0] ?? 0;
-      const resident = this.#pop();
-      // The key has a second node, because it was first scheduled for a later time.
-      if (resident.scheduledAtMs !== scheduledMs) continue;
+    while (this.size > 0 && (this.#times[0] ?? 0) <= nowMs) {
+      const resident = this.#keyAt(0);
+      this.#pop();
+      if (resident === undefined) continue;
+      const dueAtMs = resident.value === undefined ? 0 : resident.dueAtMs;
       resident.scheduledAtMs = 0;
-      const { dueAtMs } = resident;
-      if (resident.value === undefined || dueAtMs === 0 || !this.#isResident(resident)) continue;
-      if (dueAtMs <= nowMs) return resident;
-      this.add(resident);
+      if (dueAtMs > nowMs) this.add(resident);
+      this.#residents.writeBack(resident);
+      if (dueAtMs !== 0 && dueAtMs <= nowMs) return this.#residents.get(resident.namespace, resident.key);
     }
     return undefined;
   }
@@ -68,8 +75,8 @@ export class ExpiryHeap {
   }
 
   /** The key has expired, but a transaction holds it: it comes up again after `takeUpHeld`. */
-  hold(resident: ResidentKey): void {
-    this.#held.push(resident);
+  hold({ namespace, key }: KeyName): void {
+    this.#held.push({ namespace, key });
   }
 
   /** Schedules the held keys again. False if there are none. */
@@ -77,54 +84,69 @@ export class ExpiryHeap {
     if (this.#held.length === 0) return false;
     const held = this.#held;
     this.#held = [];
-    for (const resident of held) if (resident.dueAtMs !== 0 && this.#isResident(resident)) this.add(resident);
+    for (const { namespace, key } of held) {
+      const resident = this.#residents.get(namespace, key);
+      if (resident !== undefined && resident.dueAtMs !== 0) this.add(resident);
+    }
     return true;
   }
 
   clear(): void {
-    this.#heap = [];
+    this.#namespaces = [];
+    this.#keys = [];
     this.#times = [];
     this.#held = [];
   }
 
   /** Removes the nodes of keys that are gone, once they are the majority. */
   compact(residentCount: number): void {
-    if (this.#heap.length < 1_024 || this.#heap.length < residentCount * 2) return;
-    const live = this.#heap.filter(
-      (resident, i) => resident.scheduledAtMs === this.#times[i] && this.#isResident(resident),
-    );
-    this.#heap = [];
-    this.#times = [];
-    for (const resident of live) {
-      if (resident.dueAtMs === 0) resident.scheduledAtMs = 0;
-      else this.add(resident);
+    if (this.size < 1_024 || this.size < residentCount * 2) return;
+    const live: { readonly name: KeyName; readonly atMs: number }[] = [];
+    // A key that was evicted and loaded again has several nodes with the same time.
+    const seen = new KeyMap<true>();
+    for (let i = 0; i < this.size; i++) {
+      const resident = this.#keyAt(i);
+      if (resident === undefined || seen.get(resident.namespace, resident.key) === true) continue;
+      seen.set(resident.namespace, resident.key, true);
+      live.push({ name: this.#nameAt(i), atMs: resident.scheduledAtMs });
     }
+    const held = this.#held;
+    this.clear();
+    this.#held = held;
+    for (const { name, atMs } of live) this.#push(name, atMs);
+  }
+
+  #nameAt(at: number): KeyName {
+    return { namespace: this.#namespaces[at] ?? 0, key: this.#keys[at] ?? '' };
+  }
+
+  /** Undefined if the key has left memory or was flushed, or if it has got another node with an earlier time. */
+  #keyAt(at: number): ResidentKey | undefined {
+    const { namespace, key } = this.#nameAt(at);
+    const resident = this.#residents.peek(namespace, key);
+    return resident?.scheduledAtMs === this.#times[at] ? resident : undefined;
   }
 
   /** Average time to live of a namespace's keys, in ms, from an even sample; 0 if the namespace has none. */
   averageTtlMs(namespace: Namespace, nowMs: number): number {
-    const step = Math.max(1, Math.floor(this.#heap.length / TTL_SAMPLES));
+    const step = Math.max(1, Math.floor(this.size / TTL_SAMPLES));
     let sum = 0;
     let count = 0;
-    for (let i = 0; i < this.#heap.length; i += step) {
-      const resident = this.#heap[i] as ResidentKey;
-      if (resident.namespace !== namespace || resident.expiresAtMs <= nowMs || !this.#isResident(resident)) continue;
+    for (let i = 0; i < this.size; i += step) {
+      const resident = this.#namespaces[i] === namespace ? this.#keyAt(i) : undefined;
+      if (resident === undefined || resident.expiresAtMs <= nowMs) continue;
       sum += resident.expiresAtMs - nowMs;
       count++;
     }
     return count === 0 ? 0 : Math.round(sum / count);
   }
 
-  #pop(): ResidentKey {
-    const top = this.#heap[0] as ResidentKey;
-    const last = this.#heap.pop() as ResidentKey;
-    const lastTime = this.#times.pop() ?? 0;
-    if (this.#heap.length > 0) {
-      this.#heap[0] = last;
-      this.#times[0] = lastTime;
-      this.#down(0);
-    }
-    return top;
+  #pop(): void {
+    this.#swap(0, this.size - 1);
+    this.#namespaces.pop();
+    this.#keys.pop();
+    this.#times.pop();
+    this.#down(0);
   }
 
   #up(start: number): void {
@@ -142,8 +164,8 @@ export class ExpiryHeap {
     for (;;) {
       const left = at * 2 + 1;
       let least = at;
-      if (left < this.#heap.length && (this.#times[left] ?? 0) < (this.#times[least] ?? 0)) least = left;
-      if (left + 1 < this.#heap.length && (this.#times[left + 1] ?? 0) < (this.#times[least] ?? 0)) least = left + 1;
+      if (left < this.size && (this.#times[left] ?? 0) < (this.#times[least] ?? 0)) least = left;
+      if (left + 1 < this.size && (this.#times[left + 1] ?? 0) < (this.#times[least] ?? 0)) least = left + 1;
       if (least === at) return;
       this.#swap(at, least);
       at = least;
@@ -151,11 +173,14 @@ export class ExpiryHeap {
   }
 
   #swap(a: number, b: number): void {
-    const resident = this.#heap[a] as ResidentKey;
+    const namespace = this.#namespaces[a] ?? 0;
+    const key = this.#keys[a] ?? '';
     const time = this.#times[a] ?? 0;
-    this.#heap[a] = this.#heap[b] as ResidentKey;
+    this.#namespaces[a] = this.#namespaces[b] ?? 0;
+    this.#keys[a] = this.#keys[b] ?? '';
     this.#times[a] = this.#times[b] ?? 0;
-    this.#heap[b] = resident;
+    this.#namespaces[b] = namespace;
+    this.#keys[b] = key;
     this.#times[b] = time;
   }
 }

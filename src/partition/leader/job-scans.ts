@@ -3,17 +3,21 @@
  * evaluation is suspended (read-results.ts). It is corrected by all changes that it may lack, committed or not, so it
  * is exact at the time of the evaluation.
  *
- * Invariant: a change is remembered until LevelDB holds it and no page is older than it.
+ * The changed keys are read from the log entries when a scan needs them, so writes pay nothing for this.
+ *
+ * Invariant: an entry is remembered until LevelDB holds it and no page is older than it.
  */
 import type { LogIndex } from '../../base/ids.ts';
 import type { ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import { encodeRecordKey, isWithin } from '../../storage/data/keys.ts';
 import { typeOf } from '../../values/codec.ts';
 import { type Namespace, VALUE_TYPES } from '../../values/value.ts';
+import type { Batch } from '../evaluate/batch.ts';
 import type { EvaluationView } from '../evaluate/evaluation-view.ts';
 import type { ReadResults } from '../evaluate/read-results.ts';
-import type { ResidentKey } from '../evaluate/resident-key.ts';
+import { keysChangedBy, keysChangedIn } from '../records/changed-keys.ts';
 import { liveKeys, nameOfScan, type ScannedRange } from '../records/scanner.ts';
+import type { KeyName } from '../records/transaction-parts.ts';
 import type { LeaderHost } from './leader-host.ts';
 
 /** Number of keys among which RANDOMKEY chooses. */
@@ -26,27 +30,33 @@ interface Page extends ScannedRange {
   readonly appliedIndex: LogIndex;
 }
 
-/** Keys changed by the entry at `index`. Until that entry is applied, LevelDB does not have these changes. */
-interface Touched {
+/** An entry whose changes a page may lack. */
+interface RecentEntry {
   readonly index: LogIndex;
-  readonly keys: readonly ResidentKey[];
+  readonly data: Uint8Array;
+  /** The keys that it changes; null until a scan needs them. */
+  names: readonly KeyName[] | null;
 }
 
 interface JobScansParts {
   readonly view: EvaluationView;
+  readonly batch: Batch;
   readonly results: ReadResults;
 }
 
 export class JobScans {
   readonly #host: LeaderHost;
   readonly #view: EvaluationView;
+  readonly #batch: Batch;
   readonly #results: ReadResults;
-  #touchedInBatch: ResidentKey[] = [];
-  #touched: Touched[] = [];
+  #entries: RecentEntry[] = [];
+  /** The keys that the open batch changes before `position`; null until a scan needs them. */
+  #inBatch: { readonly names: KeyName[]; position: number } | null = null;
 
-  constructor(host: LeaderHost, { view, results }: JobScansParts) {
+  constructor(host: LeaderHost, { view, batch, results }: JobScansParts) {
     this.#host = host;
     this.#view = view;
+    this.#batch = batch;
     this.#results = results;
   }
 
@@ -79,10 +89,11 @@ export class JobScans {
 
   /** A page with all changes since it was read. Throws Suspend. */
   page(request: ScanRequest, nowMs: number): ScanPage {
+    this.#host.hurryApplier();
     const range = this.#uncorrected(request);
     const changed = new Set<string>();
-    for (const list of [this.#touchedAfter(range.appliedIndex), this.#view.changes.touched]) {
-      for (const resident of list) if (resident.namespace === request.namespace) changed.add(resident.key);
+    for (const names of this.#changedAfter(range.appliedIndex)) {
+      for (const { namespace, key } of names) if (namespace === request.namespace) changed.add(key);
     }
     const flushedAt = this.#view.namespaces.flushedAt(request.namespace);
     const keys = liveKeys(range, request, { flushedAt, nowMs }).filter(
@@ -120,31 +131,40 @@ export class JobScans {
   // -------------------------------------------------------------------------------------------------------------
   // Changes since pages were read
 
-  /** An evaluation whose changes are kept has changed the key. */
-  touched(resident: ResidentKey): void {
-    this.#touchedInBatch.push(resident);
+  /** Includes the changes of the present evaluation. */
+  *#changedAfter(index: LogIndex): Generator<readonly KeyName[], void, undefined> {
+    for (const entry of this.#entries) {
+      if (entry.index > index) yield (entry.names ??= keysChangedBy(entry.data));
+    }
+    yield this.#namesInBatch();
+    yield this.#view.changes.unsaved.keys;
+    yield this.#view.changes.touched;
   }
 
-  #touchedAfter(index: LogIndex): readonly ResidentKey[] {
-    return this.#touched.flatMap((touched) => (touched.index > index ? touched.keys : [])).concat(this.#touchedInBatch);
+  /** Omits the changes of the present evaluation, which may still be undone. */
+  #namesInBatch(): readonly KeyName[] {
+    const known = (this.#inBatch ??= { names: [], position: 0 });
+    const { startPosition } = this.#view.changes;
+    for (const name of keysChangedIn(this.#batch.changes(known.position, startPosition))) known.names.push(name);
+    known.position = startPosition;
+    return known.names;
   }
 
   /** The open batch became the entry at `index`. */
-  batchClosed(index: LogIndex): void {
-    this.#touched.push({ index, keys: this.#touchedInBatch });
-    this.#touchedInBatch = [];
+  batchClosed(index: LogIndex, data: Uint8Array): void {
+    this.#entries.push({ index, data, names: null });
+    this.#inBatch = null;
   }
 
   /** LevelDB holds everything up to `index`. */
   applied(index: LogIndex): void {
     const floor = Math.min(index, this.#results.oldestIndex);
     let count = 0;
-    while (count < this.#touched.length && (this.#touched[count] as Touched).index <= floor) count++;
-    if (count > 0) this.#touched.splice(0, count);
+    while (count < this.#entries.length && (this.#entries[count] as RecentEntry).index <= floor) count++;
+    if (count > 0) this.#entries.splice(0, count);
   }
 
   clear(): void {
-    this.#touched = [];
-    this.#touchedInBatch = [];
+    this.#entries = [];
   }
 }

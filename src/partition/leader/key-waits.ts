@@ -17,7 +17,7 @@ import { Lock } from '../../values/locks/lock.ts';
 import { DATABASE_COUNT, LOCK_NAMESPACE, type Namespace } from '../../values/value.ts';
 import type { ChangeNeed, ReleaseNeed } from '../evaluate/evaluation-interrupts.ts';
 import type { Job } from '../evaluate/job.ts';
-import type { ResidentTable } from '../evaluate/resident.ts';
+import type { ResidentTable } from '../evaluate/cache/resident.ts';
 import { LOCK_GRACE_TIMEOUTS, PARKED_REQUESTS_MAX } from '../limits.ts';
 import { ALL_PARTICIPANTS, type KeyLock, type KeyLocks } from '../records/key-locks.ts';
 import type { KeyName } from '../records/transaction-parts.ts';

@@ -2,7 +2,7 @@ import type { LogIndex, NodeId, Term } from '../../base/ids.ts';
 import type { Announcement } from '../../commands/framework/publication.ts';
 import type { DataStore, RecordRange } from '../../storage/data/types.ts';
 import type { EvaluationHost } from '../evaluate/evaluation-context.ts';
-import type { MemoryBudget } from '../evaluate/resident.ts';
+import type { MemoryBudget } from '../evaluate/cache/resident.ts';
 import type { PartitionTime } from '../partition-time.ts';
 import type { RequestLedger } from '../records/request-ledger.ts';
 import type { Scanner } from '../records/scanner.ts';
@@ -45,8 +45,6 @@ export interface LeaderHost extends EvaluationHost {
   readonly isActive: boolean;
   /** True if the changes of the partition have a listener. */
   readonly isReported: boolean;
-  /** A request waits until LevelDB holds the entries up to `index`, so they are applied without a pause. */
-  prioritizeUpTo(index: LogIndex): void;
   /** Appends to the log; returns the index. Never refuses while the leader state is active. */
   propose(entry: Uint8Array): LogIndex;
   /** Sends messages of a committed entry to the subscribers. */

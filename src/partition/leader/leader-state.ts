@@ -19,7 +19,7 @@ import { HistoryReads } from '../evaluate/history-reads.ts';
 import { ReadResults } from '../evaluate/read-results.ts';
 import type { DirectCall, Job, JobCall, Unblocking } from '../evaluate/job.ts';
 import { LeavingKeys } from '../evaluate/leaving-keys.ts';
-import { EVICTION_STEPS_PER_TICK } from '../limits.ts';
+import { EVICTION_STEPS_PER_TICK, PACKED_PER_TICK } from '../limits.ts';
 import { SPLIT, type Split } from '../records/entry-format.ts';
 import { ALL_PARTICIPANTS, KeyLocks, type Participant } from '../records/key-locks.ts';
 import type { OpenDecision, StoredTransactions } from '../records/open-transactions.ts';
@@ -82,7 +82,7 @@ export class LeaderState implements EvaluationContext {
     const waitTable = new WaitTable(host, { time, scheduler, answers });
     const view = new EvaluationView(this, host.budget);
     const results = new ReadResults(host);
-    const scans = new JobScans(host, { view, results });
+    const scans = new JobScans(host, { view, batch, results });
     const past = new HistoryReads(host, view, results);
     // The deletion of expired keys may have waited for the transaction.
     const onRelease = (): void => {
@@ -238,9 +238,10 @@ export class LeaderState implements EvaluationContext {
     this.#tidy(index);
   }
 
-  /** Evicts keys if memory is over its limit. */
+  /** Packs keys, and evicts some if memory is over its limit. */
   #tidy(appliedIndex: LogIndex): void {
     const { budget, keyspaceStats } = this.host;
+    if (!this.isOpen && !this.view.residents.pack(PACKED_PER_TICK)) this.time.wakeAt(0);
     if (budget.isExceeded) {
       keyspaceStats.residentEvictions += this.view.residents.evict(
         appliedIndex,

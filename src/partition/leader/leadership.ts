@@ -84,15 +84,15 @@ export class Leadership {
 
   /** The leader state, if it may take work; null if the core has stepped down since the last tick, or hands over. */
   activeLeaderState(): LeaderState | null {
-    if (this.#leaderState !== null && this.#isOver) this.#end();
+    if (this.#leaderState !== null && this.#isOver()) this.#end();
     return this.#isTransferring ? null : this.#leaderState;
   }
 
   get isActive(): boolean {
-    return this.isServing && !this.#isOver;
+    return this.isServing && !this.#isOver();
   }
 
-  get #isOver(): boolean {
+  #isOver(): boolean {
     const { core, isQuarantined } = this.#replica;
     return core.role !== 'leader' || core.term !== this.#term || isQuarantined;
   }
@@ -118,7 +118,7 @@ export class Leadership {
 
   /** Begins to serve if this replica leads and LevelDB holds its first entry. */
   maybeServe(): void {
-    if (!this.#mayServe || this.#isTakingUp) return;
+    if (!this.#mayServe() || this.#isTakingUp) return;
     const { appliedState, data, reader, slots } = this.#replica;
     if ((appliedState.keyCounts[TRANSACTION_NAMESPACE] ?? 0) === 0) {
       this.#serve(NO_TRANSACTIONS);
@@ -130,20 +130,20 @@ export class Leadership {
     readOpenTransactions(data, reader, slots.first).then(
       (open) => {
         this.#isTakingUp = false;
-        if (this.#mayServe && this.#term === term) this.#serve(open);
+        if (this.#mayServe() && this.#term === term) this.#serve(open);
         else this.maybeServe();
       },
       (error: unknown) => {
         this.#isTakingUp = false;
         if (this.#isClosed) return;
         // If the term has changed, the read may have failed because the next leader has settled these transactions.
-        if (isDamage(error) || (this.#mayServe && this.#term === term)) reader.fail(error);
+        if (isDamage(error) || (this.#mayServe() && this.#term === term)) reader.fail(error);
         else this.maybeServe();
       },
     );
   }
 
-  get #mayServe(): boolean {
+  #mayServe(): boolean {
     const { core, appliedIndex, isQuarantined } = this.#replica;
     if (isQuarantined || this.#leaderState !== null || this.#isClosed) return false;
     if (this.#role !== 'leader' || appliedIndex < this.#ownTermIndex) return false;
@@ -241,7 +241,7 @@ export class Leadership {
   /** Continues to lead if the other node did not take over in time. */
   tick(): void {
     // A node that has stepped down has also ended the transfer.
-    if (!this.#isTransferring || this.#hasWrittenLast || this.#replica.core.isTransferring || this.#isOver) return;
+    if (!this.#isTransferring || this.#hasWrittenLast || this.#replica.core.isTransferring || this.#isOver()) return;
     this.#isTransferring = false;
     this.#replica.servingChanged(true);
     this.activeLeaderState()?.goOn();

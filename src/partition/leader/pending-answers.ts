@@ -126,19 +126,20 @@ export class PendingAnswers {
     return jobCount === 0 || jobCount >= (inflight.at(-1)?.jobs.length ?? 0);
   }
 
-  /** Proposes the open batch and begins the next. Returns the index of the new entry. */
-  closeBatch(): LogIndex {
+  /** Proposes the open batch and begins the next. Returns the data of the new entry. */
+  closeBatch(): Uint8Array {
     const { jobs, sizeBytes: bytes } = this.#batch;
     // The next batch uses an empty list again.
     const announced = this.#batch.announced.length === 0 ? NONE : this.#batch.announced;
-    const index = this.#host.propose(this.#batch.encode());
+    const data = this.#batch.encode();
+    const index = this.#host.propose(data);
     if (index !== this.#batch.index)
       throw new AssertionFailure(`a batch meant for index ${this.#batch.index} became ${index}`);
     this.#inflight.push({ index, term: this.#host.term, jobs, announced, bytes });
     this.#inflightBytes += bytes;
     this.#deferredCount = 0;
     this.#batch.reset();
-    return index;
+    return data;
   }
 
   /** The entry has committed: answers its requests and those of earlier entries, in order of evaluation. */

@@ -23,7 +23,7 @@ import { LargeCollection, newCollectionId } from '../../values/collections/large
 import { idsOf, isStoredApart, type StoredApart } from '../../values/stored-ids.ts';
 import type { Batch } from '../evaluate/batch.ts';
 import { writeRecord } from '../evaluate/record-writer.ts';
-import type { ResidentKey } from '../evaluate/resident-key.ts';
+import type { ResidentKey } from '../evaluate/cache/resident-key.ts';
 import type { StagedContent } from '../evaluate/staged-content.ts';
 import { recordChangesIn } from '../records/entry-format.ts';
 import type { KeyName } from '../records/transaction-parts.ts';

@@ -13,7 +13,7 @@ import { COLLECTIONS } from '../../values/collections/types.ts';
 import { ALL_PENDING, groupElementCount } from '../../values/streams/pending-order.ts';
 import type { Batch } from '../evaluate/batch.ts';
 import { moveMember } from '../evaluate/record-writer.ts';
-import type { ResidentKey } from '../evaluate/resident-key.ts';
+import type { ResidentKey } from '../evaluate/cache/resident-key.ts';
 import { countMove, openCounts } from '../evaluate/stored-counts.ts';
 import type { DiskReads } from './disk-reads.ts';
 import type { Evaluator } from './evaluator.ts';

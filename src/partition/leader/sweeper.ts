@@ -138,7 +138,7 @@ export class Sweeper {
   /** Starts a step if it is time. `failed` is called when the store cannot be read. */
   tick(nowMs: number, failed: (error: unknown) => void): void {
     if (this.#isRunning || nowMs < this.#nextMs || this.#target.isBusy) return;
-    if (this.#isClean) {
+    if (this.#isClean()) {
       this.#nextMs = nowMs + WALK_PAUSE_MS;
       return;
     }
@@ -155,7 +155,7 @@ export class Sweeper {
   }
 
   /** True if another walk would find nothing. */
-  get #isClean(): boolean {
+  #isClean(): boolean {
     if (!this.#hasWalked || this.#dead.size > 0 || this.#lastingAt === null) return false;
     if (this.#lastingAt < this.#killedAt) return false;
     const { findsExpired, appliedIndex } = this.#target;

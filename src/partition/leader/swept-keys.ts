@@ -106,7 +106,7 @@ export class SweptKeys implements SweepTarget {
         areLasting = false;
         // A prepared transaction may commit at an earlier timestamp, so the deletion would hide its write.
         if (view.participants.locks.find(namespace, key)?.writer?.isPrepared === true) continue;
-        const resident = view.residents.get(namespace, key);
+        const resident = view.residents.peek(namespace, key);
         if (resident !== undefined && (resident.value !== undefined || resident.changedIndex > this.#host.appliedIndex))
           continue;
         // The page was read some time ago: since then the key may have been set, applied, and evicted.

@@ -21,7 +21,6 @@
  * Everything little-endian. Keys and records are in their final stored form, so that a follower hands slices of the
  * entry to LevelDB without looking into them. The numbers above are on disk and on the wire: append-only.
  */
-import { pieceOf } from '../../base/buffer-piece.ts';
 import { ByteReader, getU32, getU64 } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, NodeId, Term, Timestamp } from '../../base/ids.ts';
@@ -29,18 +28,9 @@ import * as s from '../../base/schema.ts';
 import type { RecordChange } from '../../storage/data/types.ts';
 import { DATABASE_COUNT, NAMESPACE_COUNT } from '../../values/value.ts';
 import type { SwapChange } from './databases.ts';
+import { CHANGE_OPS, DELETE_HEADER_BYTES, EntryChanges, PUT_HEADER_BYTES } from './entry-changes.ts';
 
 export const ENTRY_FORMAT = 1;
-export const CHANGE_OPS = {
-  put: 1,
-  delete: 2,
-  flush: 3,
-  putUnknown: 4,
-  hold: 5,
-  swap: 6,
-  split: 7,
-  freeze: 8,
-} as const;
 /** Offset of the number of count changes. */
 const COUNT_CHANGES_AT = 17;
 export const ALL_DATABASES = 255;
@@ -128,13 +118,26 @@ export interface DecodedEntry extends EntryHeader {
 }
 
 export function decodeEntry(data: Uint8Array): DecodedEntry {
+  const records: RecordChange[] = [];
+  return { ...readEntry(data, collectInto(records, data)), records };
+}
+
+/** Gets the offset of a put or a delete, for EntryChanges. */
+type OnRecord = (offset: number) => void;
+
+/** As `decodeEntry`, but only reports where the records are. */
+export function readEntry(data: Uint8Array, onRecord: OnRecord | null): Omit<DecodedEntry, 'records'> {
   const { header, bounds } = readBounds(data);
   const { timeMs, lastTimestamp, countChanges } = header;
   const changes = new ChangeReader(data, bounds);
-  const records: RecordChange[] = [];
-  changes.read(records, Number.POSITIVE_INFINITY);
+  changes.read(onRecord);
   const { flushes, swaps, holds, split, freeze } = changes;
-  return { timeMs, lastTimestamp, countChanges, records, flushes, swaps, holds, split, freeze };
+  return { timeMs, lastTimestamp, countChanges, flushes, swaps, holds, split, freeze };
+}
+
+function collectInto(records: RecordChange[], data: Uint8Array): OnRecord {
+  const changes = new EntryChanges(data);
+  return (offset) => records.push(changes.change(offset));
 }
 
 /** Number of records in one piece of a long entry. */
@@ -144,24 +147,21 @@ const RECORDS_PER_PIECE = 64;
 export function decodeLongEntry(data: Uint8Array): Omit<DecodedEntry, 'records'> & {
   readonly pieces: () => Generator<readonly RecordChange[], void, undefined>;
 } {
-  const { header, bounds } = readBounds(data);
-  const { flushes, swaps, holds, split, freeze } = skim(data, bounds);
-  return { ...header, flushes, swaps, holds, split, freeze, pieces: () => piecesOf(data, bounds) };
+  return { ...readEntry(data, null), pieces: () => piecesOf(data) };
 }
 
 /** The flushes and swaps of an entry, without its records. */
 export function decodePartitionWideChanges(data: Uint8Array): EntryHeader & Pick<DecodedEntry, 'flushes' | 'swaps'> {
-  const { header, bounds } = readBounds(data);
-  const { flushes, swaps } = skim(data, bounds);
-  return { ...header, flushes, swaps };
+  return readEntry(data, null);
 }
 
 /** The changes of an entry one by one, in order. */
 export function* changesInOrder(data: Uint8Array): Generator<RecordChange | FlushChange | SwapChange, void, undefined> {
   const changes = new ChangeReader(data, readBounds(data).bounds);
   const records: RecordChange[] = [];
+  const collect = collectInto(records, data);
   while (!changes.isAtEnd) {
-    changes.read(records, 1);
+    changes.read(collect, 1);
     // Flushes and swaps that the reader passed on its way to the record come before it.
     if (changes.flushes.length > 0) yield* changes.flushes.splice(0);
     if (changes.swaps.length > 0) yield* changes.swaps.splice(0);
@@ -173,21 +173,20 @@ export function* changesInOrder(data: Uint8Array): Generator<RecordChange | Flus
 /** The puts and deletes among the changes of an open batch. */
 export function recordChangesIn(changes: Uint8Array): readonly RecordChange[] {
   const records: RecordChange[] = [];
-  new ChangeReader(changes, { start: 0, end: changes.length }).read(records, Number.POSITIVE_INFINITY);
+  readChanges(changes, collectInto(records, changes));
   return records;
 }
 
-function skim(data: Uint8Array, bounds: Bounds): ChangeReader {
-  const changes = new ChangeReader(data, bounds);
-  changes.read(null, 0);
-  return changes;
+/** As `recordChangesIn`, but only reports where they are. */
+export function readChanges(changes: Uint8Array, onRecord: OnRecord): void {
+  new ChangeReader(changes, { start: 0, end: changes.length }).read(onRecord);
 }
 
-function* piecesOf(data: Uint8Array, bounds: Bounds): Generator<readonly RecordChange[], void, undefined> {
-  const changes = new ChangeReader(data, bounds);
+function* piecesOf(data: Uint8Array): Generator<readonly RecordChange[], void, undefined> {
+  const changes = new ChangeReader(data, readBounds(data).bounds);
   while (!changes.isAtEnd) {
     const records: RecordChange[] = [];
-    changes.read(records, RECORDS_PER_PIECE);
+    changes.read(collectInto(records, data), RECORDS_PER_PIECE);
     yield records;
   }
 }
@@ -261,7 +260,7 @@ function readHeader(reader: ByteReader): EntryHeader {
 
 /**
  * Reads the changes of an entry in order. Hot path at every replica (bench: compat/bench, SET on three nodes): reads by
- * offset, and creates one object per record.
+ * offset, and creates no object for a record.
  */
 class ChangeReader {
   readonly flushes: FlushChange[] = [];
@@ -283,39 +282,25 @@ class ChangeReader {
     return this.#at >= this.#end;
   }
 
-  /** Continues until there are `countMax` records or no more changes. Without `records`, skips them. */
-  read(records: RecordChange[] | null, countMax: number): void {
+  /** Continues until it has passed `countMax` records, or there are no more changes. */
+  read(onRecord: OnRecord | null, countMax = Number.POSITIVE_INFINITY): void {
     const data = this.#data;
-    const { buffer, byteOffset } = data;
     const end = this.#end;
     let at = this.#at;
-    while (at < end && (records === null || records.length < countMax)) {
+    for (let count = 0; at < end && count < countMax; ) {
       const op = data[at];
       if (op === CHANGE_OPS.put || op === CHANGE_OPS.putUnknown) {
-        const keyStart = at + 25;
-        const keyEnd = keyStart + getU32(data, at + 1);
-        const sealedEnd = keyEnd + getU32(data, at + 5);
-        if (sealedEnd > end) throw malformed('a put passes its end');
-        records?.push({
-          key: pieceOf(buffer, byteOffset + keyStart, keyEnd - keyStart),
-          sealed: pieceOf(buffer, byteOffset + keyEnd, sealedEnd - keyEnd),
-          timestamp: getU64(data, at + 9),
-          replaces: getU64(data, at + 17),
-          isReplacedUnknown: op === CHANGE_OPS.putUnknown,
-        });
-        at = sealedEnd;
+        const next = at + PUT_HEADER_BYTES + getU32(data, at + 1) + getU32(data, at + 5);
+        if (next > end) throw malformed('a put passes its end');
+        onRecord?.(at);
+        count++;
+        at = next;
       } else if (op === CHANGE_OPS.delete) {
-        const keyStart = at + 21;
-        const keyEnd = keyStart + getU32(data, at + 1);
-        if (keyEnd > end) throw malformed('a delete passes its end');
-        records?.push({
-          key: pieceOf(buffer, byteOffset + keyStart, keyEnd - keyStart),
-          sealed: null,
-          timestamp: getU64(data, at + 5),
-          replaces: getU64(data, at + 13),
-          isReplacedUnknown: false,
-        });
-        at = keyEnd;
+        const next = at + DELETE_HEADER_BYTES + getU32(data, at + 1);
+        if (next > end) throw malformed('a delete passes its end');
+        onRecord?.(at);
+        count++;
+        at = next;
       } else if (op === CHANGE_OPS.flush) {
         if (at + 10 > end) throw malformed('a flush passes its end');
         this.flushes.push({ namespace: data[at + 1] ?? 0, timestamp: getU64(data, at + 2) });

@@ -113,7 +113,7 @@ export class Scanner {
       await new Promise<void>((resolve) => this.#index?.timers.endOfTick(resolve));
     if (step.value !== undefined) return step.value;
     const isWhole = fitsOnePage(request, options);
-    const budget = budgetOf(Math.max(request.count / KEYS_PER_BUDGET, this.#share * (isWhole ? WHOLE_BUDGETS : 1)));
+    const budget = budgetOf(Math.max(request.count / KEYS_PER_BUDGET, this.#share() * (isWhole ? WHOLE_BUDGETS : 1)));
     const isTimed = isLate !== undefined && Number.isFinite(request.count);
     const query = { start, deadUpTo: flushedAt, budget: isTimed ? { ...budget, isLate } : budget };
     return this.#walk(this.#data, request, query);
@@ -131,7 +131,7 @@ export class Scanner {
   /** A page of the keys that existed at a timestamp. Rejects with HistoryGone. */
   async scanAt({ snapshot, state }: PastSource, request: ScanRequest, at: Timestamp): Promise<ScanPage> {
     const flushedAt = flushedAsOf(state, request.namespace, at);
-    const budget = budgetOf(this.#share);
+    const budget = budgetOf(this.#share());
     const start = await this.#startOf(snapshot, request.cursor);
     const range = await this.#walk(snapshot, request, { start, at, deadUpTo: flushedAt, budget });
     return { keys: liveKeys(range, request, { flushedAt, nowMs: msOfTimestamp(at) }), next: range.next };
@@ -174,7 +174,7 @@ export class Scanner {
   }
 
   /** The partition's share of a budget, because a client's page may span many partitions. */
-  get #share(): number {
+  #share(): number {
     return Math.max(SHARE_MIN, (this.#slots.last - this.#slots.first + 1) / SLOT_COUNT);
   }
 

@@ -17,8 +17,9 @@ import { sumOf } from '../../base/known-sums.ts';
 import { type ConfState, ENTRY_TYPES, type Entry } from '../../raft/types.ts';
 import type { AppliedState, DataStore, LongChanges, RecordChange } from '../../storage/data/types.ts';
 import { isDamage } from '../damage.ts';
-import { APPLY_BATCH_BYTES_MAX, APPLY_EARLY_BYTES, LONG_ENTRY_BYTES } from '../limits.ts';
-import { decodeEntry, decodeLongEntry, type HoldState, type Split } from '../records/entry-format.ts';
+import { APPLY_BATCH_BYTES_MAX, LONG_ENTRY_BYTES } from '../limits.ts';
+import { decodeLongEntry, type HoldState, type Split } from '../records/entry-format.ts';
+import { NetChanges } from '../records/net-changes.ts';
 import { afterEntry, type PartitionState, PartitionStateEncoder } from '../records/partition-state.ts';
 import { afterSplit, type SplitEntry, splitOff } from '../records/splits.ts';
 import type { ApplyPace } from './apply-pace.ts';
@@ -153,6 +154,9 @@ export class Applier {
     if (this.#isSuspended) return;
     this.#queue.push(entry);
     this.#queuedBytes += entry.data.length;
+    this.#pace.added(entry.data.length);
+    // A long entry is applied alone, so it gains nothing from a pause.
+    if (entry.data.length >= LONG_ENTRY_BYTES) this.#urgentIndex = Math.max(this.#urgentIndex, entry.index);
     if (!this.#isApplying) this.#pumpSoon();
   }
 
@@ -188,7 +192,7 @@ export class Applier {
   #pump(): void {
     if (this.#isApplying || this.#isSuspended || this.#queue.length === 0) return;
     this.#pace.leave(this.#pumpNow);
-    const records: RecordChange[] = [];
+    const changes = new NetChanges();
     let state = this.#state;
     let bytes = 0;
     let count = 0;
@@ -203,7 +207,7 @@ export class Applier {
       if (holds !== null || long !== null || split !== null) break;
       if (count > 0 && entry.data.length >= LONG_ENTRY_BYTES) break;
       if (count > 0 && (bytes + entry.data.length > APPLY_BATCH_BYTES_MAX || last?.index === this.#stop?.index)) break;
-      assert(entry.index === (last?.index ?? this.#index) + 1, `entry ${entry.index} is applied out of order`);
+      assert(entry.index === (last?.index ?? this.#index) + 1, 'an entry is applied out of order');
       if (entry.type === ENTRY_TYPES.confChange) {
         state = { ...state, confState: this.#events.confStateAfter(entry) };
       } else if (entry.data.length >= LONG_ENTRY_BYTES) {
@@ -216,8 +220,7 @@ export class Applier {
         state = afterEntry(state, NO_BYTES, decoded);
         ({ holds } = decoded);
       } else if (entry.data.length > 0) {
-        const decoded = decodeEntry(entry.data);
-        for (const record of decoded.records) records.push(record);
+        const decoded = changes.add(entry.data);
         state = afterEntry(state, entry.data, decoded);
         ({ holds, split } = decoded);
         beforeSplit = state;
@@ -253,7 +256,7 @@ export class Applier {
     const apply = (): void => {
       try {
         const after = (): AppliedState => ({ index, term, state: this.#encoder.encode(state) });
-        if (long === null) this.#data.apply(this.#group, records, after(), applied);
+        if (long === null) this.#data.apply(this.#group, changes, after(), applied);
         else this.#data.applyLong(this.#group, long, after, applied);
       } catch (error) {
         if (!isDamage(error)) throw error;
@@ -288,8 +291,8 @@ export class Applier {
    * pause.
    */
   #pumpSoon(): void {
-    if (this.#queuedBytes >= APPLY_EARLY_BYTES || this.#index < this.#urgentIndex) this.#pump();
-    else this.#pace.soon(this.#pumpNow);
+    if (this.#index < this.#urgentIndex) this.#pump();
+    else this.#pace.soon(this.#pumpNow, this.#queuedBytes);
   }
 }
 

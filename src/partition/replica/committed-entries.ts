@@ -41,7 +41,7 @@ export class CommittedEntries {
   /** The entries that were handed out, and that LevelDB does not hold yet. */
   *unapplied(): Generator<Entry, void, undefined> {
     for (let index = this.#applier.index + 1; index <= this.handedIndex; index++)
-      yield mustExist(this.#core.entry(index), `entry ${index} is in memory`);
+      yield mustExist(this.#core.entry(index), 'unapplied entries are in memory');
   }
 
   /** Size of the entries in the log that LevelDB does not hold yet, committed or not. */

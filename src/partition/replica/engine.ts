@@ -291,7 +291,7 @@ export class Engine {
     this.#staged = [];
     this.#waitingForPresent = this.#waiting;
     this.#waiting = [];
-    this.durable.raftLog.flush(this.#endFlush, !this.#leadsOthers);
+    this.durable.raftLog.flush(this.#endFlush, !this.#leadsOthers());
   }
 
   readonly #endFlush = (): void => {
@@ -311,7 +311,7 @@ export class Engine {
   };
 
   /** Followers wait for heartbeats from this node, even while its disk hangs. */
-  get #leadsOthers(): boolean {
+  #leadsOthers(): boolean {
     for (const replica of this.replicas.values()) {
       if (replica.core.role === 'leader' && !replica.isSoleMember) return true;
     }

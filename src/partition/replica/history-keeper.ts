@@ -80,12 +80,12 @@ export class HistoryKeeper {
     this.#data.setHistory({
       retentionMs: this.#settings.values['version-retention'],
       // 0 would mean that there is no hold.
-      heldFloor: this.#mayKnowTooLittle ? Math.max(1, this.#data.historyFloor) : this.heldFloor,
+      heldFloor: this.#mayKnowTooLittle() ? Math.max(1, this.#data.historyFloor) : this.heldFloor,
       versionsMax: this.#settings.values['version-retention-count'],
     });
   }
 
-  get #mayKnowTooLittle(): boolean {
+  #mayKnowTooLittle(): boolean {
     return (this.#isOpening || this.#behind.size > 0) && this.#data.keepsHistory;
   }
 

@@ -9,6 +9,7 @@ import type { Clock, Random } from '../../base/platform.ts';
 import { tagOfSlot } from '../../base/slots.ts';
 import type { Announcement } from '../../commands/framework/publication.ts';
 import type { RaftCore } from '../../raft/core.ts';
+import type { ConfState } from '../../raft/types.ts';
 import type { DataStore, RecordRange } from '../../storage/data/types.ts';
 import type { RecordFeature } from '../evaluate/evaluation-context.ts';
 import { Leadership, type LeadingReplica } from '../leader/leadership.ts';
@@ -67,6 +68,7 @@ export class LeaderContext implements LeadingReplica {
   readonly leadership: Leadership;
   readonly #services: NodeServices;
   readonly #parts: LeaderParts;
+  #members: { readonly confState: ConfState; readonly isSole: boolean } | null = null;
 
   constructor(services: NodeServices, options: ReplicaOptions, parts: LeaderParts) {
     this.#services = services;
@@ -113,7 +115,10 @@ export class LeaderContext implements LeadingReplica {
   }
 
   get isSoleMember(): boolean {
-    return isSoleMember(this.core, this.node);
+    const { confState } = this.core;
+    if (confState !== this.#members?.confState)
+      this.#members = { confState, isSole: isSoleMember(this.core, this.node) };
+    return this.#members.isSole;
   }
 
   get lastIndex(): LogIndex {
@@ -134,6 +139,10 @@ export class LeaderContext implements LeadingReplica {
 
   prioritizeUpTo(index: LogIndex): void {
     this.#parts.applier.prioritizeUpTo(index);
+  }
+
+  hurryApplier(): void {
+    this.#services.applyPace.hurry();
   }
 
   get isBackedUp(): boolean {

@@ -140,7 +140,7 @@ export class LogWindow {
   }
 
   #entry(index: LogIndex): Entry {
-    return mustExist(this.#host.core.entry(index), `entry ${index} is in memory`);
+    return mustExist(this.#host.core.entry(index), 'the entries of the log are in memory');
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -174,15 +174,15 @@ export class LogWindow {
    * them.
    */
   #carriedAnswers(): readonly RecordedAnswer[] {
-    return this.#areCarriedOld ? [] : this.#host.reader.carriedAnswers(this.#host.group);
+    return this.#areCarriedOld() ? [] : this.#host.reader.carriedAnswers(this.#host.group);
   }
 
   /** The generations with which `answersUpTo` begins, in order; empty if they are not known. */
   get carriedGenerations(): readonly AnswerGeneration[] {
-    return this.#areCarriedOld ? [] : this.#generations;
+    return this.#areCarriedOld() ? [] : this.#generations;
   }
 
-  get #areCarriedOld(): boolean {
+  #areCarriedOld(): boolean {
     return this.#host.clock.monotonicMs() - this.#carriedSinceMs > this.#host.requestWindowMs;
   }
 
@@ -192,7 +192,7 @@ export class LogWindow {
   }
 
   #earlierEntries(): readonly Uint8Array[] {
-    if (this.#earlier.length > 0 && this.#areCarriedOld) this.#earlier = [];
+    if (this.#earlier.length > 0 && this.#areCarriedOld()) this.#earlier = [];
     return this.#earlier;
   }
 
@@ -245,11 +245,11 @@ export class LogWindow {
 
   /** True while `compact` will have work later, even without a new entry. */
   get awaitsCompaction(): boolean {
-    return this.isLong || !this.#shed.isEmpty || this.#keepsFiles;
+    return this.isLong || !this.#shed.isEmpty || this.#keepsFiles();
   }
 
   /** True if the entries keep more files of the log than they may. */
-  get #keepsFiles(): boolean {
+  #keepsFiles(): boolean {
     const { raftLog, group, space, logFileBytes } = this.#host;
     return raftLog.heldBytes(group) > (space?.isTight === true ? 0 : logFileBytes);
   }
@@ -295,10 +295,10 @@ export class LogWindow {
 
   #dropOld(): boolean {
     const { core } = this.#host;
-    const keepsFiles = this.#keepsFiles;
+    const keepsFiles = this.#keepsFiles();
     if (!this.isLong && !keepsFiles) return false;
     const upTo = Math.min(this.#checkpoint.index, this.#host.applier.index, this.#start() - 1);
-    const last = this.isLong ? this.#endOfExcess(Math.min(upTo, this.#lastUnwanted)) : 0;
+    const last = this.isLong ? this.#endOfExcess(Math.min(upTo, this.#lastUnwanted())) : 0;
     const dropped = { index: keepsFiles ? upTo : last, term: core.termAt(keepsFiles ? upTo : last) };
     if (last > 0) this.#dropFromMemory(last);
     return this.#dropFromDisk(dropped);
@@ -307,7 +307,7 @@ export class LogWindow {
   #maybeShed(): void {
     const { core, clock, applier } = this.#host;
     if (this.excessBytes <= Math.max(this.keepBytes, SHED_EXCESS_BYTES_MIN)) return;
-    const last = this.#endOfExcess(Math.min(this.#checkpoint.index, applier.index, this.#wantedFrom - 1));
+    const last = this.#endOfExcess(Math.min(this.#checkpoint.index, applier.index, this.#wantedFrom() - 1));
     if (last === 0) return;
     const entries = Array.from({ length: last + 1 - core.firstIndex }, (_, i) => this.#entry(core.firstIndex + i));
     this.#shed.add(entries, Math.min(clock.monotonicMs(), this.#appendedBy(last)));
@@ -349,7 +349,7 @@ export class LogWindow {
   }
 
   /** First entry that a connected follower lacks; Infinity if there is none, or if this replica does not lead. */
-  get #wantedFrom(): LogIndex {
+  #wantedFrom(): LogIndex {
     let from = Number.POSITIVE_INFINITY;
     for (const one of this.#host.core.followers()) if (one.isThere) from = Math.min(from, this.firstWantedBy(one));
     return from;
@@ -362,9 +362,9 @@ export class LogWindow {
   }
 
   /** Last entry that no connected follower lacks; Infinity if keeping the missing entries would exceed the limit. */
-  get #lastUnwanted(): LogIndex {
+  #lastUnwanted(): LogIndex {
     const bytesMax = Math.min(CATCH_UP_MEMORIES * this.keepBytes, CATCH_UP_BYTES_MAX);
-    return this.excessBytes > bytesMax ? Number.POSITIVE_INFINITY : this.#wantedFrom - 1;
+    return this.excessBytes > bytesMax ? Number.POSITIVE_INFINITY : this.#wantedFrom() - 1;
   }
 
   /** Last entry that must be dropped to bring the log to its wanted size; 0 if it is short enough. */

@@ -42,6 +42,8 @@ export class ReplicaDisk implements PartitionDisks {
   readonly #disks: ClusterDisks;
   readonly #replica: DiskOwner;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
+  /** The time of the last evaluation that has refreshed the free space. */
+  #refreshedAtMs = Number.NaN;
 
   constructor(disks: ClusterDisks, replica: DiskOwner) {
     this.space = disks.own;
@@ -49,18 +51,23 @@ export class ReplicaDisk implements PartitionDisks {
     this.#replica = replica;
   }
 
-  /** Hot path: asked for each write that may add data. */
   get isLow(): boolean {
+    this.space.refresh();
+    return this.#wasLow();
+  }
+
+  #wasLow(): boolean {
     const { space } = this;
-    space.refresh();
     if (space.level === 'ok' && this.#disks.reports.size === 0) return false;
     return space.isExhausted || !this.#hasMajority(({ level }) => level === 'ok');
   }
 
-  refusalOf({ flags, origin }: DataCommand): ErrorReply | null {
+  /** Hot path: asked for each command. Evaluations with the same `nowMs` share one look at the clock. */
+  refusalOf({ flags, origin }: DataCommand, nowMs = Number.NaN): ErrorReply | null {
     if (!flags.includes('write')) return null;
-    if (flags.includes('denyoom')) return this.isLow ? DISK_LOW : null;
-    this.space.refresh();
+    if (nowMs !== this.#refreshedAtMs) this.space.refresh();
+    this.#refreshedAtMs = nowMs;
+    if (flags.includes('denyoom')) return this.#wasLow() ? DISK_LOW : null;
     // Internal commands finish work in progress, such as a decided transaction.
     return this.space.isExhausted && origin === 'client' ? DISK_EXHAUSTED : null;
   }

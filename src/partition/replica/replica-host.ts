@@ -11,7 +11,7 @@ import type { RaftLog } from '../../storage/log/types.ts';
 import type { EventDemand } from '../evaluate/event-demand.ts';
 import type { RecordFeature } from '../evaluate/evaluation-context.ts';
 import type { KeyspaceStats } from '../evaluate/keyspace-stats.ts';
-import type { MemoryBudget } from '../evaluate/resident.ts';
+import type { MemoryBudget } from '../evaluate/cache/resident.ts';
 import type { HoldState, Split } from '../records/entry-format.ts';
 import type { PartitionState } from '../records/partition-state.ts';
 import type { RecordReader } from '../records/record-reader.ts';

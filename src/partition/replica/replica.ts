@@ -289,6 +289,8 @@ export class Replica {
     this.quiescence.end();
     const ready = this.core.ready();
     this.unpersistedReadies++;
+    // Only a replica that has applied all entries can serve as the next leader.
+    if (ready.softState.leader === 0) this.applier.prioritizeUpTo(this.commits.handedIndex);
     this.leadership.noteRole(ready.softState);
     this.#stage(ready);
     this.#send(ready.messages);

@@ -70,8 +70,8 @@ export class StorageClass {
   /** The store holds more of a replica's entries: a checkpoint may be due, and versions may have become old. */
   appliedTo(replica: Replica): void {
     // If all replicas together exceed the limit, one of them exceeds its share.
-    const mayBeDue = replica.window.uncheckpointedBytes * this.replicas.size > this.#checkpointBytes;
-    this.#options.wakeAt(mayBeDue ? 0 : this.#checkpointDueMs);
+    const mayBeDue = replica.window.uncheckpointedBytes * this.replicas.size > this.#checkpointBytes();
+    this.#options.wakeAt(mayBeDue ? 0 : this.#checkpointDueMs());
     this.collector.appliedTo(replica);
   }
 
@@ -86,19 +86,19 @@ export class StorageClass {
     return Math.min(this.#maybeCheckpoint(), this.collector.runDue());
   }
 
-  get #checkpointBytes(): number {
+  #checkpointBytes(): number {
     const { space } = this.#options;
     return space?.isTight === true ? Math.min(CHECKPOINT_LOG_BYTES, space.sizes.segmentBytes) : CHECKPOINT_LOG_BYTES;
   }
 
-  get #checkpointDueMs(): number {
+  #checkpointDueMs(): number {
     const { space, checkpointIntervalMs } = this.#options;
     return this.#lastCheckpointMs + (space?.isTight === true ? TIGHT_CHECKPOINT_MS : checkpointIntervalMs);
   }
 
   #maybeCheckpoint(): number {
     const now = this.#options.platform.clock.monotonicMs();
-    const dueMs = this.#checkpointDueMs;
+    const dueMs = this.#checkpointDueMs();
     let nextMs = Number.POSITIVE_INFINITY;
     let isDue = false;
     let bytes = 0;
@@ -117,7 +117,7 @@ export class StorageClass {
       } else {
         nextMs = Math.min(nextMs, dueMs);
         bytes += replica.window.uncheckpointedBytes;
-        if (now >= dueMs || bytes > this.#checkpointBytes) isDue = true;
+        if (now >= dueMs || bytes > this.#checkpointBytes()) isDue = true;
       }
     }
     if (!isDue) return nextMs;

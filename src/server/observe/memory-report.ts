@@ -5,7 +5,7 @@
  * it is the sum of dataset and overhead. Other memory of the process is reported as allocated.
  */
 import { residentBytesMax } from '../../config/settings.ts';
-import { KEY_BYTES } from '../../values/memory.ts';
+import { PACKED_KEY_BYTES } from '../../values/memory.ts';
 import { DATABASE_COUNT } from '../../values/value.ts';
 import type { ServerContext } from '../context.ts';
 
@@ -62,7 +62,7 @@ export function memoryReport(context: ServerContext): MemoryReport {
     keys: replicas.reduce((sum, replica) => sum + (replica.residentKeyCounts[database] ?? 0), 0),
   }));
   memoryPeak.see(sums.usedBytes);
-  const overheadBytes = Math.min(sums.usedBytes, sums.residentKeys * KEY_BYTES);
+  const overheadBytes = Math.min(sums.usedBytes, sums.residentKeys * PACKED_KEY_BYTES);
   const allocatedBytes = memory.heapUsedBytes + memory.externalBytes;
   const scripts = cluster.scripts.report;
   const { libraries } = cluster.functions;

@@ -1,6 +1,6 @@
 /** MEMORY: the node's use of memory. */
 import { DoubleReply, MapReply, OK, VerbatimReply } from '../../resp/reply.ts';
-import { KEY_BYTES } from '../../values/memory.ts';
+import { PACKED_KEY_BYTES } from '../../values/memory.ts';
 import { memoryReport, percentage, ratio } from '../observe/memory-report.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
@@ -52,7 +52,7 @@ const memoryStats = sessionCommand({
           [
             `db.${database}`,
             new MapReply([
-              ['overhead.hashtable.main', keys * KEY_BYTES],
+              ['overhead.hashtable.main', keys * PACKED_KEY_BYTES],
               ['overhead.hashtable.expires', 0],
               ['overhead.hashtable.slot-to-keys', 0],
             ]),

@@ -5,6 +5,7 @@
  * client that writes its whole pipeline before it reads is served.
  */
 import { assert } from '../../base/assert.ts';
+import { pooledCopy } from '../../base/buffer-piece.ts';
 import type { Connection } from '../../base/platform.ts';
 import type { RequestReader } from '../../resp/requests.ts';
 import { HELD_BYTES_MAX } from '../limits.ts';
@@ -48,7 +49,7 @@ export class ClientInput {
     const { reader } = this;
     // Requests outlive this call, the chunk does not. The reader itself copies the bytes that it must keep in any case.
     const isKept = reader.isPaused || reader.bufferedBytes > 0;
-    reader.push(isKept ? chunk : Buffer.from(chunk), this.#onRequest);
+    reader.push(isKept ? chunk : pooledCopy(chunk), this.#onRequest);
   }
 
   /** Continues with the requests that it has kept. Throws ProtocolError. */

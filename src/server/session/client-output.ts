@@ -73,7 +73,7 @@ export class ClientOutput {
       if (bytes > this.#peakBytes) this.#peakBytes = bytes;
       const chunks = output.take();
       this.#context.tickQueue.returnBuffer(output);
-      const [first] = chunks;
+      const first = chunks[0];
       if (chunks.length === 1 && first !== undefined) {
         connection.write(first);
       } else if (chunks.length > 1) {

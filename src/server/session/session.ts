@@ -546,7 +546,8 @@ export class Session extends SessionState implements ConnectionHandler {
   tellMemory(): void {
     const held = this.#isClosed ? 0 : this.heldBytes;
     const expected = this.#isClosed ? 0 : this.#pending.expectedBytes;
-    const [more, moreExpected] = [held - this.#toldBytes, expected - this.#toldExpectedBytes];
+    const more = held - this.#toldBytes;
+    const moreExpected = expected - this.#toldExpectedBytes;
     if (more === 0 && moreExpected === 0) return;
     this.#toldBytes = held;
     this.#toldExpectedBytes = expected;

@@ -100,7 +100,7 @@ export class Tracking implements ChangeListener, TickMember {
   /** Null if the leaders report all changes from now on; otherwise resolves when they do, or after a time limit. */
   ready(): Promise<void> | null {
     this.#listen();
-    if (this.#isComplete) return null;
+    if (this.#isComplete()) return null;
     return new Promise((resolve) => {
       const end = (): void => {
         timer.cancel();
@@ -117,7 +117,7 @@ export class Tracking implements ChangeListener, TickMember {
     this.#detach ??= this.#host.cluster.changes.attach(this);
   }
 
-  get #isComplete(): boolean {
+  #isComplete(): boolean {
     const { cluster } = this.#host;
     return cluster.partitions().every(({ id }) => cluster.changes.isComplete(id));
   }
@@ -149,7 +149,7 @@ export class Tracking implements ChangeListener, TickMember {
 
   /** Called once a second. */
   tick(): void {
-    if (this.#prefixes.size > 0 && !this.#isComplete) this.#outdateBroadcasts();
+    if (this.#prefixes.size > 0 && !this.#isComplete()) this.#outdateBroadcasts();
     if (this.#clients.size > 0 || this.#detach === null) return;
     if (this.#isIdle) {
       this.#detach();
@@ -191,15 +191,15 @@ export class Tracking implements ChangeListener, TickMember {
     }
     this.#keys.add(key, client.id);
     this.#partitions.add(partition);
-    if (this.#isFull) this.#host.tickQueue.mark(this);
+    if (this.#isFull()) this.#host.tickQueue.mark(this);
   }
 
-  get #keysMax(): number {
+  #keysMax(): number {
     return Math.min(this.#host.keysMax() || TRACKED_KEYS_MAX, TRACKED_KEYS_MAX);
   }
 
-  get #isFull(): boolean {
-    return this.#keys.keyCount > this.#keysMax || this.#keys.bytes > TRACKED_BYTES_MAX;
+  #isFull(): boolean {
+    return this.#keys.keyCount > this.#keysMax() || this.#keys.bytes > TRACKED_BYTES_MAX;
   }
 
   /** Everything that the client has cached is outdated. */
@@ -246,7 +246,7 @@ export class Tracking implements ChangeListener, TickMember {
 
   began(partition: GroupId): void {
     this.#missed(partition);
-    if (this.#awaiting.size > 0 && this.#isComplete) for (const end of [...this.#awaiting]) end();
+    if (this.#awaiting.size > 0 && this.#isComplete()) for (const end of [...this.#awaiting]) end();
   }
 
   /** If few keys are tracked, they are invalidated one by one, so that clients keep those of other partitions. */
@@ -338,8 +338,8 @@ export class Tracking implements ChangeListener, TickMember {
 
   /** Forgets keys beyond the limit. True if there are more. */
   #evict(): boolean {
-    if (!this.#isFull) return false;
-    const keysMax = this.#keysMax;
+    if (!this.#isFull()) return false;
+    const keysMax = this.#keysMax();
     // A few more than needed, because finding the first key of a Map is slow after many deletions.
     const wanted = keysMax - Math.floor(keysMax / SLACK);
     let count = 0;

@@ -185,17 +185,17 @@ export class Garbage implements SupersededVersions {
   }
 
   /** True if the list of tombstones is filling up, and they cannot be collected before a sync. */
-  get #needsSync(): boolean {
+  #needsSync(): boolean {
     const isHalfFull =
       2 * this.#tombstones.length >= this.#limits.tombstoneCountMax || 2 * this.#tombstoneBytes >= KEY_BYTES_MAX;
-    return isHalfFull && !this.#isClean;
+    return isHalfFull && !this.#isClean();
   }
 
   /** One call at a time; see DataStore.collect. */
   async collect(history: History, writer: BatchWriter, { stepsMax, sync }: CollectOptions): Promise<boolean> {
     const budget: StepBudget = { left: stepsMax };
     this.#budget = budget;
-    if (this.#needsSync) await sync();
+    if (this.#needsSync()) await sync();
     await this.#collectTombstones(writer, budget);
     if (history.mode === 'on') {
       await this.#collectSuperseded(history.floor, writer, budget);
@@ -218,7 +218,7 @@ export class Garbage implements SupersededVersions {
     this.#budget.left = 0;
   }
 
-  get #isClean(): boolean {
+  #isClean(): boolean {
     return this.#durableDeletionCount === this.#deletionCount;
   }
 
@@ -232,7 +232,7 @@ export class Garbage implements SupersededVersions {
   }
 
   async #collectTombstones(writer: BatchWriter, budget: StepBudget): Promise<void> {
-    if (!this.#isClean) return;
+    if (!this.#isClean()) return;
     // Tombstones that are put back during this call wait for the next sync.
     for (let left = this.#tombstones.length; left > 0 && budget.left > 0; ) {
       const chunk = this.#tombstones.splice(0, Math.min(left, CHUNK_READS_MAX, budget.left));
@@ -346,7 +346,7 @@ export class Garbage implements SupersededVersions {
       if (!this.#isPassDue(history)) return;
       // While draining, a batch from before the switch may still be adding a version.
       if (history.mode === 'draining') await writer.settled();
-      this.#sweep = new Sweep(this.#store, { beganClean: this.#isClean });
+      this.#sweep = new Sweep(this.#store, { beganClean: this.#isClean() });
       this.#trims.sweepBegins();
       this.#pace.sweepBegins();
       this.#sweepUpTo = this.#forgottenUpTo;
@@ -377,7 +377,7 @@ export class Garbage implements SupersededVersions {
   }
 
   #isPassDue(history: History): boolean {
-    if (history.mode === 'draining') return this.#isFirstDrainingPassDue || this.#isClean;
+    if (history.mode === 'draining') return this.#isFirstDrainingPassDue || this.#isClean();
     return this.#trims.isSweepDue() || this.#pace.isDue(history.floor, this.#forgottenFrom, this.#forgottenUpTo);
   }
 

@@ -56,7 +56,7 @@ export type RecordKind = keyof typeof RECORD_KINDS;
 const SUB_KEY_BYTES: readonly (number | null)[] = [0, 4, null];
 
 /** The namespace of the elements of collections; no key can be in it. On disk. */
-const ELEMENT_NAMESPACE = 0x20;
+export const ELEMENT_NAMESPACE = 0x20;
 
 /** Stands in for the slot in the records of the metadata group, which has no slot. */
 export const METADATA_SLOT = SLOT_COUNT;
@@ -69,6 +69,7 @@ const VERSION_BYTES = 8;
 const TWO_32 = 0x1_0000_0000;
 const U32_MAX = 0xffff_ffff;
 const PAGE_MAX = U32_MAX;
+const SHORT_TEXT = 24;
 
 export interface DecodedKey {
   readonly slot: Slot;
@@ -93,7 +94,7 @@ export function encodeRecordKey(slot: Slot, namespace: number, key: string): Uin
 
 /** Size of what `writeRecordKey` writes. */
 export function recordKeyBytes(key: string): number {
-  return HEADER_BYTES + key.length + (key.indexOf('\0') === -1 ? 0 : countZeros(key)) + 3;
+  return HEADER_BYTES + key.length + countZeros(key) + 3;
 }
 
 /** As `encodeRecordKey`, into a buffer that is large enough. Returns where the record key ends. */
@@ -105,8 +106,7 @@ export function writeRecordKey(
   target[start] = slot >>> 8;
   target[start + 1] = slot;
   target[start + 2] = namespace;
-  const zeros = key.indexOf('\0') === -1 ? 0 : 1;
-  const at = writeEscaped(target, start + HEADER_BYTES, { text: key, zeros });
+  const at = writeEscaped(target, start + HEADER_BYTES, key);
   target[at] = RECORD_KINDS.key;
   return at + 1;
 }
@@ -123,7 +123,7 @@ export function encodeElementKey(slot: Slot, id: string, name: string): Uint8Arr
 
 /** Size of what `writeElementKey` writes. */
 export function elementKeyBytes(id: string, name: string): number {
-  return HEADER_BYTES + bareId(id).length + 3 + name.length + (name.indexOf('\0') === -1 ? 0 : countZeros(name)) + 2;
+  return HEADER_BYTES + bareId(id).length + 3 + name.length + countZeros(name) + 2;
 }
 
 /** As `encodeElementKey`, into a buffer that is large enough. Returns where the record key ends. */
@@ -136,20 +136,15 @@ export function writeElementKey(
   target[start] = slot >>> 8;
   target[start + 1] = slot;
   target[start + 2] = ELEMENT_NAMESPACE;
-  const at = writeEscaped(target, start + HEADER_BYTES, { text: bareId(id), zeros: 0 });
+  const at = writeEscaped(target, start + HEADER_BYTES, bareId(id));
   target[at] = RECORD_KINDS.element;
-  const zeros = storedName.indexOf('\0') === -1 ? 0 : 1;
-  return writeEscaped(target, at + 1, { text: storedName, zeros });
+  return writeEscaped(target, at + 1, storedName);
 }
 
-/** Writes a self-delimiting string; returns where it ends. `zeros`: 0 if it holds none. */
-function writeEscaped(
-  target: Buffer,
-  offset: number,
-  { text, zeros }: { readonly text: string; readonly zeros: number },
-): number {
+/** Writes a self-delimiting string; returns where it ends. */
+function writeEscaped(target: Buffer, offset: number, text: string): number {
   let at = offset;
-  if (zeros === 0) at = writeLatin1(target, at, text);
+  if (isLongWithoutZeros(text)) at = writeLatin1(target, at, text);
   else {
     for (let i = 0; i < text.length; i++) {
       const byte = text.charCodeAt(i);
@@ -387,7 +382,13 @@ function unescape(stored: Uint8Array, start: number, end: number): string {
   return bytes.toString('latin1', 0, length);
 }
 
+/** For a short text, one loop over its characters is faster than a search and a copy in the engine. */
+function isLongWithoutZeros(text: string): boolean {
+  return text.length > SHORT_TEXT && !text.includes('\0');
+}
+
 function countZeros(key: string): number {
+  if (isLongWithoutZeros(key)) return 0;
   let count = 0;
   for (let at = 0; at < key.length; at++) if (key.charCodeAt(at) === 0) count++;
   return count;

@@ -129,11 +129,11 @@ export class MvccIterator implements VersionPages {
     let count = Math.min(expectedCount, CHUNK_COUNT_MAX);
     let iterator: RecordIterator | null = null;
     try {
-      for (let isDone = this.#isDone; !isDone; ) {
+      for (let isDone = this.#isDone(); !isDone; ) {
         iterator ??= this.#seek();
         const chunk = await iterator.next(count, READ_BYTES_MAX);
         const isUsed = this.#visitAll(chunk);
-        isDone = chunk.length === 0 || this.#isDone;
+        isDone = chunk.length === 0 || this.#isDone();
         if (isDone) this.#release(null);
         if (this.#page.length > 0) yield this.#page.splice(0);
         count = Math.min(2 * count, CHUNK_COUNT_MAX);
@@ -147,7 +147,7 @@ export class MvccIterator implements VersionPages {
     }
   }
 
-  get #isDone(): boolean {
+  #isDone(): boolean {
     return this.cursor !== null || compareBytes(this.#position, this.#query.range.end) >= 0;
   }
 
@@ -194,7 +194,7 @@ export class MvccIterator implements VersionPages {
   #enter(key: Uint8Array): boolean {
     const { range, select, at = 0, resumeAt = at } = this.#query;
     this.#release(null);
-    if (this.#key !== null && (this.#isFull || isSpent(this.#budget))) {
+    if (this.#key !== null && (this.#isFull() || isSpent(this.#budget))) {
       this.cursor = { last: this.#key, next: key };
       return false;
     }
@@ -237,10 +237,10 @@ export class MvccIterator implements VersionPages {
   /** Nothing more is wanted of the current record. */
   #leave(key: Uint8Array): void {
     this.#position = afterRecord(key);
-    if (this.#isFull) this.cursor = { last: key, next: this.#position };
+    if (this.#isFull()) this.cursor = { last: key, next: this.#position };
   }
 
-  get #isFull(): boolean {
+  #isFull(): boolean {
     return this.#count >= (this.#query.countMax ?? Number.POSITIVE_INFINITY);
   }
 

@@ -29,6 +29,7 @@ import { RangeIterator, StoreView } from './snapshot.ts';
 import { StoredGroups } from './stored-groups.ts';
 import type {
   AppliedState,
+  BatchChanges,
   DataSnapshot,
   DataStore,
   HistoryPolicy,
@@ -137,7 +138,7 @@ class KeyValueDataStore implements DataStore {
     return sealed === undefined ? undefined : openRecord(key, sealed);
   }
 
-  apply(group: GroupId, changes: readonly RecordChange[], applied: AppliedState, done: () => void): void {
+  apply(group: GroupId, changes: BatchChanges, applied: AppliedState, done: () => void): void {
     this.#groups.apply(group, changes, applied, done);
   }
 

@@ -45,8 +45,7 @@ import {
 } from './metadata.ts';
 import type { DataStoreOptions } from './options.ts';
 import type { RecoveredStore } from './recovery.ts';
-import { inSlotOrder } from './slot-order.ts';
-import type { AppliedState, LongChanges, RecordChange } from './types.ts';
+import type { AppliedState, BatchChanges, LongChanges, RecordChange } from './types.ts';
 
 /** Size of the batches in which a long entry is written, in bytes. */
 const CHUNK_BYTES = 1024 * 1024;
@@ -91,32 +90,31 @@ export class StoredGroups {
     for (const [group, stored] of recovered.groups) this.#groups.set(group, newGroupState(group, stored));
   }
 
-  apply(group: GroupId, changes: readonly RecordChange[], applied: AppliedState, done: () => void): void {
+  apply(group: GroupId, changes: BatchChanges, applied: AppliedState, done: () => void): void {
     const { history, indexes, writer, joint, sync } = this.#parts;
     const state = this.begin(group);
     assert(applied.index > 0, 'entries begin at index 1');
     this.#noteReplay(state, applied.index);
     const { batch } = joint;
+    const all = history.mode === 'off' ? [] : 'all' in changes ? changes.all() : changes;
     try {
       // This comes first: if a replaced record is unreadable, the batch contains only copies and no change.
-      history.addVersions(batch, changes);
+      history.addVersions(batch, all);
     } catch (error) {
       state.isBusy = false;
       throw error;
     }
-    if (history.mode === 'on') this.#parts.changeIndex.add(batch, changes);
-    for (const { timestamp } of changes) if (timestamp > state.timestampMax) state.timestampMax = timestamp;
+    if (history.mode === 'on') this.#parts.changeIndex.add(batch, all);
     let bytes = applied.state.length;
-    const lasting = inSlotOrder(changes);
-    for (const change of lasting) {
-      addChange(batch, change);
-      bytes += change.sealed?.length ?? 0;
+    const indexed: ReturnType<NodeIndexes['prepare']>[] = [];
+    for (const piece of 'net' in changes ? changes.net() : [changes]) {
+      bytes += addChanges(batch, piece, state);
+      indexed.push(indexes.prepare(piece));
     }
-    const indexed = indexes.prepare(changes, lasting);
     history.observe(state.timestampMax);
     this.addState(batch, { group, state, applied });
     const written = (): void => {
-      indexed?.();
+      for (const addEntries of indexed) addEntries?.();
       state.isBusy = false;
       done();
     };
@@ -244,6 +242,17 @@ export class StoredGroups {
   close(): void {
     this.#isClosed = true;
   }
+}
+
+/** Returns the size of the records. */
+function addChanges(batch: StoreBatch, changes: readonly RecordChange[], state: GroupState): number {
+  let bytes = 0;
+  for (const change of changes) {
+    addChange(batch, change);
+    bytes += change.sealed?.length ?? 0;
+    if (change.timestamp > state.timestampMax) state.timestampMax = change.timestamp;
+  }
+  return bytes;
 }
 
 function addChange(batch: StoreBatch, { key, sealed }: RecordChange): void {

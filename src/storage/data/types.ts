@@ -30,6 +30,19 @@ export interface RecordChange {
   readonly isReplacedUnknown?: boolean;
 }
 
+/** The changes of one batch, which are decoded only as far as the store needs them. */
+export interface ChangeSet {
+  /** In the order of the log. */
+  all(): readonly RecordChange[];
+  /**
+   * Changes with the same result, a few at a time, in the order that is best for LevelDB. Some of those that a later
+   * one overwrites are omitted. `replaces` is 0 if the change or an omitted one may create the record.
+   */
+  net(): Iterable<readonly RecordChange[]>;
+}
+
+export type BatchChanges = readonly RecordChange[] | ChangeSet;
+
 /** Many changes, delivered a few at a time. */
 export interface LongChanges {
   /** Index of the entry that they belong to. */
@@ -109,7 +122,7 @@ export interface DataStore extends RecordSource {
    * A failure ends the process (FatalReason `dataWrite`), with one exception: where history is kept, the call throws
    * KahunaError 'DATA_DAMAGED' if a replaced record cannot be read. Then nothing was applied.
    */
-  apply(group: GroupId, changes: readonly RecordChange[], applied: AppliedState, done: () => void): void;
+  apply(group: GroupId, changes: BatchChanges, applied: AppliedState, done: () => void): void;
 
   /**
    * The indexes lose the changes since the last sync when the process ends. If `isSameBoot`, these are not applied

@@ -30,8 +30,8 @@ export class LongFlushWriter {
     this.#chunkBytes = chunkBytes;
   }
 
-  /** Calls back with an error, or with the hash that the next flush contains. */
-  write(what: LongFlush, done: (error: Error | null, hash: Uint8Array) => void): void {
+  /** Seals the staged flush and writes it. */
+  write(what: LongFlush, done: (error: Error | null) => void): void {
     const { staging, flush, segment, file, position } = what;
     if (this.#chunk.length === 0) {
       // A segment header is written with the first chunk.
@@ -41,20 +41,19 @@ export class LongFlushWriter {
     const imageStart = segment === null ? SECTOR_BYTES : 0;
     const { contentEnd, end } = staging.layOut();
     const firstEnd = Math.min(contentEnd, SECTOR_BYTES + this.#chunkBytes);
-    let hash: Uint8Array = NO_BYTES;
     let first: Uint8Array = NO_BYTES;
 
     const put = (bytes: Uint8Array, at: number, next: () => void): void => {
       file.writeAndSync(bytes, position + at - imageStart, (error) => {
         this.writtenChunks++;
         if (error === null) next();
-        else done(error, hash);
+        else done(error);
       });
     };
     const putContent = (from: number): void => {
       if (from >= contentEnd) {
         first = this.#fill(staging, flush, imageStart, firstEnd);
-        hash = staging.sealLong(flush, segment);
+        staging.sealLong(flush, segment);
         if (end === contentEnd) putFirst();
         else put(staging.table(), contentEnd, putFirst);
         return;
@@ -68,7 +67,7 @@ export class LongFlushWriter {
       // Its headers were completed after the rest.
       staging.copyTo(this.#chunk, imageStart, 2 * SECTOR_BYTES);
       put(first, imageStart, () => {
-        done(null, hash);
+        done(null);
       });
     };
     putContent(firstEnd);

@@ -123,7 +123,9 @@ async function create(
   const previousHash = new Uint8Array(HASH_BYTES);
   const header = { ...identity, salt, segment: 1, firstFlush: 1, previousHash };
   const first = { number: 1, previousHash, salt, flags: FLUSH_FLAGS.startsWithGroups };
-  const { image, hash } = new StagingBuffer().seal(first, header);
+  const staging = new StagingBuffer();
+  const image = staging.seal(first, header);
+  const hash = staging.hash();
   await writeAndSync(file, image, 0);
 
   const identityFile = new Uint8Array(SECTOR_BYTES);

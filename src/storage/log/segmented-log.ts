@@ -77,7 +77,8 @@ export class SegmentedLog implements RaftLog {
   /** Bytes that are allocated for the current segment. */
   #currentBytes: number;
   #nextFlush: number;
-  #hash: Uint8Array;
+  /** The hash of the last flush; null until it is computed, at a time when no request waits for that. */
+  #hash: Uint8Array | null;
   /** A flush that ends at or after this position fills the segment. */
   #fullAt: number;
   /** True if the next flush begins a segment: its staging buffer then starts with the state of the groups. */
@@ -269,7 +270,7 @@ export class SegmentedLog implements RaftLog {
     const number = this.#nextFlush;
     const flush = {
       number,
-      previousHash: this.#hash,
+      previousHash: this.#lastHash(),
       salt: this.#salt,
       flags: isFull ? flags | FLUSH_FLAGS.nextBeginsSegment : flags,
     };
@@ -277,19 +278,28 @@ export class SegmentedLog implements RaftLog {
     const sealed = staging.isLong ? null : staging.seal(flush, header);
     this.#nextFlush = number + 1;
     this.#swap(isFull);
+    this.#hash = null;
     const freeBelow = this.#mayFree ? this.#oldestNeeded() : 0;
     this.#mayFree = false;
     const file = this.#segments.current();
-    const done = (error: Error | null, hash: Uint8Array): void => {
+    const done = (error: Error | null): void => {
       if (error !== null) this.#fail(`flush ${number} failed at ${segmentName(this.#segments.newest)}:${start}`, error);
-      this.#hash = hash;
       this.#finish(end, freeBelow);
+      // The callback has sent the acknowledgements, and may have begun the next flush.
+      if (!this.#isFlushing) this.#lastHash();
     };
     if (sealed === null) {
       this.#long.write({ staging, flush, segment: header, file, position: start }, done);
       return;
     }
-    file.writeAndSync(sealed.image, start, (error) => done(error, sealed.hash), mayBlock);
+    file.writeAndSync(sealed, start, done, mayBlock);
+    // Another thread writes meanwhile.
+    if (!mayBlock) this.#lastHash();
+  }
+
+  /** The spare buffer holds the last flush until the next one begins. */
+  #lastHash(): Uint8Array {
+    return (this.#hash ??= this.#spare.hash());
   }
 
   /**
@@ -306,7 +316,7 @@ export class SegmentedLog implements RaftLog {
       salt: this.#salt,
       segment: this.#segments.newest,
       firstFlush: this.#nextFlush,
-      previousHash: this.#hash,
+      previousHash: this.#lastHash(),
     };
     return { header, start: 0 };
   }

@@ -120,7 +120,7 @@ export class SegmentFiles {
 
   /** Removes the segments below `number` in the background. Their live content must be durable elsewhere. */
   free(number: number): void {
-    assert(number <= this.newest, `segment ${number} is not there`);
+    assert(number <= this.newest, 'a segment is not there');
     this.#freeBelow = Math.max(this.#freeBelow, number);
     if (this.#isRemoving || this.oldest >= this.#freeBelow) return;
     this.#isRemoving = true;

@@ -144,13 +144,13 @@ export class StagingBuffer {
 
   /**
    * Completes the flush, with a segment header if it begins a segment. The image is a view, valid until `reset`; no
-   * record may be added in between. The next flush contains `hash`.
+   * record may be added in between.
    */
-  seal(flush: FlushIdentity, segment: SegmentHeader | null): { readonly image: Uint8Array; readonly hash: Uint8Array } {
+  seal(flush: FlushIdentity, segment: SegmentHeader | null): Uint8Array {
     const { contentEnd, end } = this.layOut();
     this.putSums(this.#words, { flush: flush.number, from: 0, to: contentEnd });
-    const hash = this.sealLong(flush, segment);
-    return { image: this.#bytes.subarray(segment === null ? SECTOR_BYTES : 0, end), hash };
+    this.sealLong(flush, segment);
+    return this.#bytes.subarray(segment === null ? SECTOR_BYTES : 0, end);
   }
 
   /** Reserves space for padding and table: no more records may be added. */
@@ -201,8 +201,8 @@ export class StagingBuffer {
     }
   }
 
-  /** Completes the flush when all checksums are written. Returns the hash that the next flush contains. */
-  sealLong(flush: FlushIdentity, segment: SegmentHeader | null): Uint8Array {
+  /** Completes the flush when all checksums are written. */
+  sealLong(flush: FlushIdentity, segment: SegmentHeader | null): void {
     // The checksum in the header covers its whole sector.
     if (this.isLong) this.copyTo(this.#bytes.subarray(SECTOR_BYTES), SECTOR_BYTES, 2 * SECTOR_BYTES);
     putFlushHeader(this.#bytes, SECTOR_BYTES, flush.salt, {
@@ -213,6 +213,10 @@ export class StagingBuffer {
       flags: flush.flags,
     });
     if (segment !== null) putSegmentHeader(this.#bytes, 0, segment);
+  }
+
+  /** The hash of the sealed flush, which the next one contains. */
+  hash(): Uint8Array {
     return flushHash(this.#bytes, SECTOR_BYTES);
   }
 

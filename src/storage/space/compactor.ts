@@ -116,7 +116,7 @@ export class Compactor {
     this.#deletedBytes[region] = Math.max(0, (this.#deletedBytes[region] ?? 0) + bytes);
   }
 
-  get #pace(): (typeof PACES)[keyof typeof PACES] {
+  #pace(): (typeof PACES)[keyof typeof PACES] {
     const { level, isTight } = this.#options.space;
     if (level !== 'ok') return PACES.low;
     return isTight ? PACES.tight : PACES.ample;
@@ -124,11 +124,11 @@ export class Compactor {
 
   /** A compaction may rewrite any of the live records, because the newest files span all keys. */
   async #mayCompact(): Promise<boolean> {
-    const liveBytes = (await this.#sizeOf(allRecords())) - this.#deletedTotal;
+    const liveBytes = (await this.#sizeOf(allRecords())) - this.#deletedTotal();
     return !this.#isClosed && this.#options.space.mayCompact(Math.max(0, liveBytes));
   }
 
-  get #deletedTotal(): number {
+  #deletedTotal(): number {
     return this.#deletedBytes.reduce((sum, bytes) => sum + bytes, 0);
   }
 
@@ -149,7 +149,7 @@ export class Compactor {
 
   async #maybeRunRound(): Promise<void> {
     const { clock } = this.#options.platform;
-    if (this.#isClosed || clock.monotonicMs() - this.#lastRoundMs < this.#pace.roundMs) return;
+    if (this.#isClosed || clock.monotonicMs() - this.#lastRoundMs < this.#pace().roundMs) return;
     this.#lastRoundMs = clock.monotonicMs();
     if (!this.#isSampled) await this.#sample();
     if (this.#followUps > 0 && (await this.#mayCompact())) {
@@ -168,8 +168,8 @@ export class Compactor {
 
   /** The regions to compact. Neighbours are joined, because they share files. */
   async #dueRuns(): Promise<readonly { readonly first: number; readonly last: number }[]> {
-    const { share, bytesMin } = this.#pace;
-    if (this.#deletedTotal < bytesMin) return [];
+    const { share, bytesMin } = this.#pace();
+    if (this.#deletedTotal() < bytesMin) return [];
     const runs: { readonly first: number; last: number }[] = [];
     let dueBytes = 0;
     /** Size of the regions since the last run. A short gap costs less to compact than a further call does. */
@@ -214,7 +214,7 @@ export class Compactor {
       const startedMs = platform.clock.monotonicMs();
       await store.compactRange(step);
       this.#followUps = FOLLOW_UP_ROUNDS;
-      if (mayRest) await this.#rest(this.#pace.rest * (platform.clock.monotonicMs() - startedMs));
+      if (mayRest) await this.#rest(this.#pace().rest * (platform.clock.monotonicMs() - startedMs));
       start = step.end;
     }
     return true;

@@ -163,7 +163,7 @@ export class DiskSpace implements DiskReport {
   }
 
   /** The free space from which a low disk is ok again. */
-  get #resumeBytes(): number {
+  #resumeBytes(): number {
     const reserve = this.reserveBytes;
     const { share, smallShare, smallBytes } = HYSTERESIS;
     return reserve + Math.max(share * reserve, Math.min(smallShare * reserve, smallBytes));
@@ -245,7 +245,7 @@ export class DiskSpace implements DiskReport {
     const criticalBytes = Math.max(CRITICAL * reserve, this.#ballastBytes / 2);
     if (bytes < criticalBytes + (this.level === 'critical' ? HYSTERESIS.share * reserve : 0)) return 'critical';
     if (this.level === 'ok') return bytes < reserve ? 'low' : 'ok';
-    return bytes < this.#resumeBytes || this.lowForMs < HYSTERESIS.ms ? 'low' : 'ok';
+    return bytes < this.#resumeBytes() || this.lowForMs < HYSTERESIS.ms ? 'low' : 'ok';
   }
 
   #setLevel(level: DiskLevel): void {
@@ -267,7 +267,7 @@ export class DiskSpace implements DiskReport {
     if (this.#restoring !== null || this.level !== 'ok' || this.#measuredMs < this.#ballastDueMs) return;
     this.#ballast.look();
     const { missingBytes } = this.#ballast;
-    const neededBytes = missingBytes + Math.max(this.#resumeBytes, this.#ballastBytes);
+    const neededBytes = missingBytes + Math.max(this.#resumeBytes(), this.#ballastBytes);
     if (missingBytes === 0 || this.#availableBytes < neededBytes) return;
     this.#restoring = this.#ballast
       .restore()

@@ -77,7 +77,7 @@ export class AllKeysAttempt {
       begin: () => view.begin(request.protocol),
       isWanted: () => {
         twoPhase.prolong(attempt);
-        return !this.#isLate;
+        return !this.#isLate();
       },
     });
     this.#lockablePartitions = participants.lockablePartitions;
@@ -103,7 +103,7 @@ export class AllKeysAttempt {
         ? twoPhase.lockInOrder(attempt, this.#locks)
         : twoPhase.lockAtOnce(attempt, this.#locks));
       if (!isLocked) throw new GlobalLockLost();
-      this.#untilMs = this.#participants.clock.monotonicMs() + this.#globalLockMsMax;
+      this.#untilMs = this.#participants.clock.monotonicMs() + this.#globalLockMsMax();
       await this.#partitions.acquire();
       return await this.#finish(await this.#evaluateFully());
     } catch (thrown) {
@@ -179,15 +179,15 @@ export class AllKeysAttempt {
 
   /** Extends the locks. Throws ReplyError if the time limit has passed. */
   #goOn(): void {
-    if (this.#isLate) throw new ReplyError(allKeysTooLong(this.#globalLockMsMax));
+    if (this.#isLate()) throw new ReplyError(allKeysTooLong(this.#globalLockMsMax()));
     this.#twoPhase.prolong(this.#attempt);
   }
 
-  get #isLate(): boolean {
+  #isLate(): boolean {
     return this.#participants.clock.monotonicMs() > this.#untilMs;
   }
 
-  get #globalLockMsMax(): number {
+  #globalLockMsMax(): number {
     return GLOBAL_LOCK_TIMEOUTS_MAX * this.#participants.commandTimeoutMs;
   }
 }

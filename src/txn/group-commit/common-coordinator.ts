@@ -54,7 +54,7 @@ export class CommonCoordinator {
     const size = sizeOf(candidate);
     this.#size += size;
     if (++this.#requestCount > INDEPENDENT_RUNNING_MAX) {
-      this.#busyUntilMs = this.#nowMs + BUSY_MS;
+      this.#busyUntilMs = this.#nowMs() + BUSY_MS;
       this.noteBusy(this.#participants.node);
     }
     if (this.#size > COMMON_KEYS_MAX) this.#pause();
@@ -66,7 +66,7 @@ export class CommonCoordinator {
 
   /** A request of a busy node has arrived. True if another node was busy recently. */
   noteBusy(node: NodeId): boolean {
-    const nowMs = this.#nowMs;
+    const nowMs = this.#nowMs();
     if (node !== this.#lastNode) this.#otherMs = this.#lastMs;
     this.#lastNode = node;
     this.#lastMs = nowMs;
@@ -75,7 +75,7 @@ export class CommonCoordinator {
 
   /** Null if the request stays at this node. */
   forward(candidate: Candidate): Promise<Result | typeof ALONE> | null {
-    const nowMs = this.#nowMs;
+    const nowMs = this.#nowMs();
     if (this.#forwardedCount > 0 && nowMs - this.#silentSinceMs > INDEPENDENT_PREPARE_MS) this.#pause();
     if (nowMs >= this.#busyUntilMs || nowMs < this.#pausedUntilMs) return null;
     const group = this.#anchorOf(candidate);
@@ -85,7 +85,7 @@ export class CommonCoordinator {
   }
 
   async #send(candidate: Candidate, group: GroupId): Promise<Result | typeof ALONE> {
-    if (this.#forwardedCount++ === 0) this.#silentSinceMs = this.#nowMs;
+    if (this.#forwardedCount++ === 0) this.#silentSinceMs = this.#nowMs();
     const answer = { hasMetOthers: false };
     try {
       return await forward(this.#participants, candidate, { group, isIndependent: true }, () => {
@@ -93,7 +93,7 @@ export class CommonCoordinator {
       });
     } finally {
       this.#forwardedCount--;
-      this.#silentSinceMs = this.#nowMs;
+      this.#silentSinceMs = this.#nowMs();
       if (!answer.hasMetOthers) this.#pause();
     }
   }
@@ -112,10 +112,10 @@ export class CommonCoordinator {
   }
 
   #pause(): void {
-    this.#pausedUntilMs = this.#nowMs + INDEPENDENT_PAUSE_MS;
+    this.#pausedUntilMs = this.#nowMs() + INDEPENDENT_PAUSE_MS;
   }
 
-  get #nowMs(): number {
+  #nowMs(): number {
     return this.#participants.clock.monotonicMs();
   }
 }

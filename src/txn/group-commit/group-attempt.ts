@@ -133,7 +133,7 @@ export class GroupAttempt {
   #fail(thrown: unknown): readonly Member[] {
     const members = this.#members;
     const mayGoOn = thrown instanceof ReplyError && members.length > 1;
-    const left = members.filter(({ request }) => mayGoOn && this.#nowMs < request.deadlineMs);
+    const left = members.filter(({ request }) => mayGoOn && this.#nowMs() < request.deadlineMs);
     for (const member of members) if (!left.includes(member)) member.reject(thrown);
     if (left.length < members.length) return left;
     for (const { resolve } of left) resolve(ALONE);
@@ -157,13 +157,13 @@ export class GroupAttempt {
   async #lock(joiners: Joiners): Promise<boolean> {
     const { participants, twoPhase } = this.#tools;
     const { source } = this.#view;
-    if (this.#conflictCount > 1) await twoPhase.pause(this.#conflictCount);
+    if (this.#conflictCount() > 1) await twoPhase.pause(this.#conflictCount());
     const isAtOnce = participants.mayForward && !this.#hasGrant && !this.#members.some(({ mustQueue }) => mustQueue);
-    const shared = this.#conflictCount > 0 || isAtOnce ? [] : sharedKeys(this.#members);
+    const shared = this.#conflictCount() > 0 || isAtOnce ? [] : sharedKeys(this.#members);
     const awaited = shared.length > 0 ? shared : keysOf(this.#members);
     this.#wanted.addAll(awaited);
     this.#limitWaitFor(awaited);
-    this.#askedMs = this.#nowMs;
+    this.#askedMs = this.#nowMs();
     // The holder of a grant must not wait for a lock (waiting.ts).
     const isLocked = await (this.#hasGrant || isAtOnce
       ? twoPhase.lockAtOnce(this.#attempt, awaited)
@@ -172,7 +172,7 @@ export class GroupAttempt {
     this.#add(joiners.blocked(this.#members, source, MEMBERS_MAX - this.#members.length));
     if (!isLocked) return false;
     if (this.#hasGrant) this.#admit(joiners, awaited);
-    const isStale = this.#isStale;
+    const isStale = this.#isStale();
     const rest = keysOf(this.#members).filter((name) => isStale || !source.has(name));
     if (rest.length > 0) {
       this.#wanted.addAll(rest);
@@ -194,30 +194,30 @@ export class GroupAttempt {
     const firstGroup = Math.min(...names.map(({ key }) => participants.groupOf(key)));
     const first = names.filter(({ key }) => participants.groupOf(key) === firstGroup);
     const others = names.filter(({ key }) => participants.groupOf(key) !== firstGroup);
-    const startMs = this.#nowMs;
+    const startMs = this.#nowMs();
     this.#limitWaitFor(first);
     if (!(await twoPhase.lockInOrder(attempt, first))) return false;
     // After a split, the remaining keys may come earlier in the order.
     if (attempt.groups !== participants.groups) return false;
     this.#admit(joiners, names);
     if (others.length === 0) return true;
-    const grantedMs = this.#nowMs;
+    const grantedMs = this.#nowMs();
     this.#limitWaitFor(others);
     const locking = [twoPhase.lockInOrder(attempt, others)];
-    if (this.#isStale) {
+    if (this.#isStale()) {
       this.#askedMs = grantedMs;
       locking.push(twoPhase.lockAtOnce(attempt, first));
     }
     // A release must not overtake a lock request.
     if ((await allWhenSettled(locking)).includes(false)) return false;
-    if (this.#nowMs - grantedMs > grantedMs - startMs) this.#admit(joiners, names);
+    if (this.#nowMs() - grantedMs > grantedMs - startMs) this.#admit(joiners, names);
     return true;
   }
 
   /** Takes in queued requests. A retry takes none with other keys than `names`, so that these cannot fail it again. */
   #admit(joiners: Joiners, names: readonly KeyName[]): void {
     const awaited = new KeySet(names);
-    const isRetry = this.#conflictCount > 0;
+    const isRetry = this.#conflictCount() > 0;
     const hasSameAnchor = withOneAnchor(this.#members);
     const accepts = (member: Member): boolean =>
       ((!isRetry && member.conflicts === 0) || member.keys.names.every((name) => awaited.has(name))) &&
@@ -226,15 +226,15 @@ export class GroupAttempt {
   }
 
   /** True if a member has arrived since the fetched keys were asked for. */
-  get #isStale(): boolean {
+  #isStale(): boolean {
     return this.#members.some(({ first }) => first.sinceMs > this.#askedMs);
   }
 
-  get #conflictCount(): number {
+  #conflictCount(): number {
     return Math.max(...this.#members.map(({ conflicts }) => conflicts));
   }
 
-  get #nowMs(): number {
+  #nowMs(): number {
     return this.#tools.participants.clock.monotonicMs();
   }
 

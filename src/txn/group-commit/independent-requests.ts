@@ -54,7 +54,7 @@ export class IndependentRequests {
     const uncount = this.#common.count(candidate);
     try {
       const forwarded = this.#common.forward(candidate);
-      if (forwarded === null && this.#isIdle) return await this.#counted(1, byItself);
+      if (forwarded === null && this.#isIdle()) return await this.#counted(1, byItself);
       const shared = await (forwarded ?? this.#join(candidate));
       return shared === ALONE ? await byItself() : shared;
     } finally {
@@ -67,14 +67,14 @@ export class IndependentRequests {
     return mayJoin(candidate) && this.#admits(candidate) ? this.#join(candidate) : Promise.resolve(ALONE);
   }
 
-  get #isIdle(): boolean {
+  #isIdle(): boolean {
     return this.#running.count < INDEPENDENT_RUNNING_MAX && this.#timer === null;
   }
 
   #join(candidate: Candidate): Promise<Result | typeof ALONE> {
     const { member, result } = memberOf(candidate);
     this.#waiting.push(member);
-    if (this.#isIdle || this.#waiting.length >= this.#startCount) this.#startWaiting();
+    if (this.#isIdle() || this.#waiting.length >= this.#startCount) this.#startWaiting();
     else if (this.#timer === null) this.#startAfter(INDEPENDENT_WAIT_MS);
     return result;
   }

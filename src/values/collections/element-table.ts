@@ -1,8 +1,8 @@
 /**
  * Names with payloads, in memory: a hash table that grows by one bucket at a time (linear hashing, as
- * partition/evaluate/key-table.ts), so that no request waits for a million elements to be rehashed. No element has an
- * object of its own. The elements are stored densely, so they can be accessed by index and sampled uniformly. The last
- * element takes over the index of a removed one.
+ * partition/evaluate/cache/key-table.ts), so that no request waits for a million elements to be rehashed. No element
+ * has an object of its own. The elements are stored densely, so they can be accessed by index and sampled uniformly.
+ * The last element takes over the index of a removed one.
  *
  * A bucket holds the hashes that end with the same bits. Read backwards, bit by bit, these are a range of numbers: the
  * *order* of an element. It does not depend on the size of the table, so a scan that remembers the order it has reached

@@ -252,13 +252,13 @@ export class LargeCollection implements CollectionHead {
     const { start, end } = this.isFullyLoaded ? ALL : this.#scanned;
     if (cursor >= ORDER_END) return { indexes: [], next: 0 };
     if (cursor < start || cursor >= end) return undefined;
-    const { indexes, next } = this.#scannedTable.page(cursor, count, end);
+    const { indexes, next } = this.#scannedTable().page(cursor, count, end);
     return { indexes, next: next === ORDER_END ? 0 : next };
   }
 
   /** The indexes of the elements in memory whose orders are in a range. */
   heldIndexesIn({ start, end }: OrderRange): readonly number[] {
-    return this.#scannedTable.page(start, Number.POSITIVE_INFINITY, end).indexes;
+    return this.#scannedTable().page(start, Number.POSITIVE_INFINITY, end).indexes;
   }
 
   /**
@@ -279,10 +279,10 @@ export class LargeCollection implements CollectionHead {
 
   /** The order in which elements are scanned, if their type is not sorted by name. */
   orderOf(name: string): number {
-    return this.#scannedTable.orderOf(name);
+    return this.#scannedTable().orderOf(name);
   }
 
-  get #scannedTable(): ElementTable {
+  #scannedTable(): ElementTable {
     const table = this.#table;
     assert(table instanceof ElementTable, 'elements of a sorted type have no other order');
     return table;

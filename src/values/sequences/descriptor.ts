@@ -27,6 +27,9 @@ const SEQUENCE_BYTES = 256;
 const ANSWER_BYTES = 136;
 /** An entry in the maps from ids to pages. */
 const ANSWER_INDEX_BYTES = 40;
+/** Hot path (bench: compat/bench, KAHUNA.SEQ NEXT): a new writer would allocate memory outside the heap. */
+const SCRATCH = new ByteWriter();
+const INT64 = new DataView(new ArrayBuffer(8));
 
 const paging: Paging<Sequence, AnswerPage> = {
   firstPage: ({ window }) => window.firstPage,
@@ -60,7 +63,8 @@ export const sequenceDescriptor: TypeDescriptor<'sequence', Sequence> = {
     return size;
   },
   write(target, offset, sequence) {
-    const writer = new ByteWriter();
+    const writer = SCRATCH;
+    writer.reset();
     writeInt64(writer, sequence.start);
     writeInt64(writer, sequence.increment);
     writeInt64(writer, sequence.current);
@@ -139,9 +143,9 @@ function readAnswers(reader: ByteReader, count: number): Answer[] {
 }
 
 function writeInt64(writer: ByteWriter, value: bigint): void {
-  const bits = BigInt.asUintN(64, value);
-  writer.u32(Number(bits & 0xffff_ffffn));
-  writer.u32(Number(bits >> 32n));
+  INT64.setBigInt64(0, value, true);
+  writer.u32(INT64.getUint32(0, true));
+  writer.u32(INT64.getUint32(4, true));
 }
 
 function readInt64(reader: ByteReader): bigint {

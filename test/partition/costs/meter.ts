@@ -1,5 +1,5 @@
 /** Counts the work of a leader from outside, by wrapping its store and the methods of the tables in memory. */
-import { KeyTable } from '../../../src/partition/evaluate/key-table.ts';
+import { KeyTable } from '../../../src/partition/evaluate/cache/key-table.ts';
 import type { DataStore, RecordSource } from '../../../src/storage/data/types.ts';
 import { CountedTree } from '../../../src/values/collections/counted-tree.ts';
 import { ElementTable } from '../../../src/values/collections/element-table.ts';

@@ -6,7 +6,7 @@ import { CopyChanges } from '../../../src/partition/evaluate/overlay/copy-change
 import { EvaluationView } from '../../../src/partition/evaluate/evaluation-view.ts';
 import { KeyChanges } from '../../../src/partition/evaluate/key-changes.ts';
 import { MovedCollections } from '../../../src/partition/evaluate/moved-collections.ts';
-import { ResidentTable } from '../../../src/partition/evaluate/resident.ts';
+import { ResidentTable } from '../../../src/partition/evaluate/cache/resident.ts';
 import { LocalParticipants } from '../../../src/partition/evaluate/local-participants.ts';
 import { KeyWaits } from '../../../src/partition/leader/key-waits.ts';
 import { RequestRunner } from '../../../src/partition/leader/request-runner.ts';

@@ -3,6 +3,7 @@ import type { RunningNode } from '../../../src/node/compose.ts';
 import { Replica } from '../../../src/partition/replica/replica.ts';
 import { RaftState } from '../../../src/raft/state.ts';
 import { StoredIndex } from '../../../src/storage/data/indexes/stored-index.ts';
+import type { BatchChanges, RecordChange } from '../../../src/storage/data/types.ts';
 import { SegmentedLog } from '../../../src/storage/log/segmented-log.ts';
 import { aimed, counting, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';
@@ -93,8 +94,8 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         const apply = data.apply.bind(data);
         let count = 0;
         data.apply = (group, changes, applied, done) => {
-          const isHit = ++count % SELDOM === 0 && changes.length > 0;
-          apply(group, isHit ? changes.slice(1) : changes, applied, done);
+          const isHit = ++count % SELDOM === 0;
+          apply(group, isHit ? listOf(changes).slice(1) : changes, applied, done);
         };
       }),
     },
@@ -108,7 +109,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         const { data } = cluster.engine.durable;
         const apply = data.apply.bind(data);
         data.apply = (group, changes, applied, done) => {
-          apply(group, changes.toReversed(), applied, done);
+          apply(group, listOf(changes).toReversed(), applied, done);
         };
       },
     },
@@ -193,3 +194,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     firstSeed: 2,
   },
 ];
+
+function listOf(changes: BatchChanges): readonly RecordChange[] {
+  return 'all' in changes ? changes.all() : changes;
+}

@@ -190,7 +190,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...across, faults: losses, faultGapMs: 400 }),
-    firstSeed: 7,
+    firstSeed: 27,
   },
   {
     name: 'a transaction that nobody decided is taken for committed',

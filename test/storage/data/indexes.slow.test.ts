@@ -7,6 +7,9 @@ import fc from 'fast-check';
 import { nodeDisk } from '../../../src/node/platform-disk.ts';
 import { silentLogger } from '../../../src/base/log.ts';
 import { openPlatformStore } from '../../../src/node/platform-store.ts';
+import { Batch } from '../../../src/partition/evaluate/batch.ts';
+import { CHANGE_OPS } from '../../../src/partition/records/entry-changes.ts';
+import { NetChanges } from '../../../src/partition/records/net-changes.ts';
 import { boundAt, boundsOfPrefix } from '../../../src/storage/data/indexes/bounds.ts';
 import { EntryWriter, INDEX_RANGE, partRange, sortKeyAt, viewOf } from '../../../src/storage/data/indexes/format.ts';
 import { pack, unpack } from '../../../src/storage/data/indexes/packing.ts';
@@ -38,6 +41,21 @@ function range(count: number, prefix = 'k'): string[] {
 
 function nameOf({ key }: IndexEntry): string {
   return decodeRecordKey(key).key;
+}
+
+/** The changes in the form in which the applier passes them to the store. */
+function asFromLog(changes: readonly RecordChange[]): NetChanges {
+  const batch = new Batch();
+  for (const { key, sealed, timestamp, replaces } of changes) {
+    const { buffer, offset } =
+      sealed === null
+        ? batch.delete(key.length, timestamp, replaces)
+        : batch.put(key.length, sealed.length, timestamp, replaces, CHANGE_OPS.put);
+    buffer.set([...key, ...(sealed ?? [])], offset);
+  }
+  const net = new NetChanges();
+  net.add(batch.encode());
+  return net;
 }
 
 /** One group, its log, and the records that it should have. */
@@ -99,7 +117,7 @@ class Bench {
 
   applyEntry(index: number, isLong = false): Promise<void> {
     const changes = this.log[index - 1] ?? [];
-    if (!isLong) return apply(this.data, GROUP, changes, index);
+    if (!isLong) return apply(this.data, GROUP, asFromLog(changes), index);
     const long = { index, pieces: changes.map((one) => [one]).values(), timestampMax: this.#timestamp };
     return new Promise((resolve) => this.data.applyLong(GROUP, long, () => applied(index), resolve));
   }

@@ -9,6 +9,7 @@ import { scrubRange } from '../../../src/storage/data/scrub.ts';
 import { openDataStore } from '../../../src/storage/data/state.ts';
 import type {
   AppliedState,
+  BatchChanges,
   DataSnapshot,
   DataStore,
   RecordChange,
@@ -37,12 +38,7 @@ export function applied(index: LogIndex, state = `state ${index}`): AppliedState
   return { index, term: 1, state: Buffer.from(state) };
 }
 
-export function apply(
-  data: DataStore,
-  group: GroupId,
-  changes: readonly RecordChange[],
-  index: LogIndex,
-): Promise<void> {
+export function apply(data: DataStore, group: GroupId, changes: BatchChanges, index: LogIndex): Promise<void> {
   return new Promise((resolve) => data.apply(group, changes, applied(index), resolve));
 }
 

@@ -95,7 +95,7 @@ export class NodeIndexes implements Indexes {
       kept.push({ index, upkeep: new Upkeep(index, this.#background), isDamaged: false });
     }
     this.#kept = kept;
-    if (this.#unbuilt.length > 0 || kept.some(({ index }) => index.nextId > 0)) this.#workSoon();
+    if (this.#unbuilt().length > 0 || kept.some(({ index }) => index.nextId > 0)) this.#workSoon();
   }
 
   async #load(definition: IndexDefinition, journalBytesMax: number, isStale: boolean): Promise<StoredIndex> {
@@ -120,7 +120,7 @@ export class NodeIndexes implements Indexes {
   /** Lets the indexes of a store without records be complete at once. No batch may be in progress. */
   async completeIfEmpty(): Promise<void> {
     const { store, writer } = this.#background;
-    const unbuilt = this.#unbuilt;
+    const unbuilt = this.#unbuilt();
     if (unbuilt.length === 0 || (await readEntries(store, { ...allRecords(), keysOnly: true }, 1)).length > 0) return;
     const batch = store.batch();
     for (const index of unbuilt) {
@@ -130,15 +130,12 @@ export class NodeIndexes implements Indexes {
     await writer.writeAsync(batch);
   }
 
-  /**
-   * Derives the entries of changes. Call the result, if there is one, when the changes are in the store. `lasting` may
-   * omit those that a later one replaces. An index by key needs them, because they tell whether a key is new.
-   */
-  prepare(changes: readonly RecordChange[], lasting = changes): (() => void) | null {
+  /** Derives the entries of changes. Call the result, if there is one, when the changes are in the store. */
+  prepare(changes: readonly RecordChange[]): (() => void) | null {
     if (changes.length === 0 || this.#kept.length === 0) return null;
     let added: [StoredIndex, Uint8Array][] | null = null;
     for (const { index, upkeep } of this.#kept) {
-      const entries = this.#entriesOf(index, index.definition.isByKey ? changes : lasting);
+      const entries = this.#entriesOf(index, changes);
       if (entries !== null) (added ??= []).push([index, pooledCopy(entries)]);
       // Overwriting a record makes no entry of an index by key obsolete.
       if (entries === null && (index.definition.isByKey || index.runs.length === 0)) continue;
@@ -208,7 +205,7 @@ export class NodeIndexes implements Indexes {
     return isComplete && !this.#isClosed ? kept : undefined;
   }
 
-  get #unbuilt(): readonly StoredIndex[] {
+  #unbuilt(): readonly StoredIndex[] {
     return this.#kept.map(({ index }) => index).filter((index) => !isBuilt(index));
   }
 
@@ -246,7 +243,7 @@ export class NodeIndexes implements Indexes {
 
   /** Returns the pause before the next round. */
   async #build(): Promise<number> {
-    const unbuilt = this.#unbuilt;
+    const unbuilt = this.#unbuilt();
     const { hasSpace } = this.#background;
     if (unbuilt.length > 0) this.#isRoundDue = true;
     if (unbuilt.length === 0 || this.#isClosed || !hasSpace()) return ROUND_MS;
@@ -259,7 +256,7 @@ export class NodeIndexes implements Indexes {
       this.#log.warn('indexing waits until a damaged record is replaced', { error: messageOf(error) });
       return RETRY_MS;
     }
-    if (this.#unbuilt.length === 0) this.#log.info('the stored records are indexed');
+    if (this.#unbuilt().length === 0) this.#log.info('the stored records are indexed');
     return 0;
   }
 

@@ -105,7 +105,7 @@ export class StoredIndex {
       this.#journal.append(unpack(openMetadata(key, s.rest, value)));
       this.#pieceIds.push(this.#noteId(key));
     }
-    this.#savedBytes = this.#revision;
+    this.#savedBytes = this.#revision();
     // An interrupted merge leaves blocks without a description.
     const [last] = await readEntries(store, { ...partRange('block', index), keysOnly: true, isReverse: true }, 1);
     if (last !== undefined) this.#noteId(last[0]);
@@ -129,7 +129,7 @@ export class StoredIndex {
   }
 
   /** The bytes that the journal has ever received. */
-  get #revision(): number {
+  #revision(): number {
     return this.#flushedBytes + this.#journal.length;
   }
 
@@ -155,14 +155,14 @@ export class StoredIndex {
   /** Begins to write the entries that are only in memory. */
   save(): void {
     const { store, writer, journalBytesMax } = this.#storage;
-    const isLong = this.#revision - this.#savedBytes >= PIECE_SHARE_MAX * journalBytesMax;
+    const isLong = this.#revision() - this.#savedBytes >= PIECE_SHARE_MAX * journalBytesMax;
     if (isLong || this.#pieceIds.length >= PIECES_MAX) this.flush();
-    if (this.#savedBytes === this.#revision) return;
+    if (this.#savedBytes === this.#revision()) return;
     const id = this.#nextId++;
     const key = partKey('piece', this.definition.id, id);
     const batch = store.batch();
     batch.put(key, sealMetadata(key, s.rest, pack(this.#journal.entriesFrom(this.#savedBytes - this.#flushedBytes))));
-    this.#savedBytes = this.#revision;
+    this.#savedBytes = this.#revision();
     // Batches may overtake each other, so a piece is deleted only by a flush that begins after it is written.
     writer.write(batch, () => this.#pieceIds.push(id));
   }
@@ -179,7 +179,7 @@ export class StoredIndex {
     run?.describeIn(batch);
     for (const id of this.#pieceIds.splice(0)) batch.delete(partKey('piece', this.definition.id, id));
     this.#isFlushing = true;
-    this.#savedBytes = this.#revision;
+    this.#savedBytes = this.#revision();
     writer.write(batch, () => {
       this.#isFlushing = false;
       this.#journal.dropUpTo(length);
@@ -217,7 +217,7 @@ export class StoredIndex {
     if (this.#journalReadBytes >= JOURNAL_READS_MAX * this.#storage.journalBytesMax) this.flush();
     const { unvisited } = cursor;
     const next = unvisited === undefined ? null : sortKeyAt(unvisited.view, unvisited.at);
-    return { entries, next, revision: this.#revision, deletionCount };
+    return { entries, next, revision: this.#revision(), deletionCount };
   }
 
   #select(entries: Uint8Array, { start, end, deadUpTo }: Selection): Buffer {

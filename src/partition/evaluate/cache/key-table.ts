@@ -1,26 +1,19 @@
 /**
- * Resident keys by name: a hash table with chaining that grows and shrinks by one bucket at a time (linear hashing: W.
- * Litwin, "Linear hashing: a new tool for file and table addressing", VLDB 1980), so that no request waits until a
- * table of millions of keys is rebuilt. The chains run through the key objects, and the buckets lie in segments that
- * are never copied.
+ * The objects of resident keys by name: a hash table that grows one bucket at a time (bucket-range.ts). The chains run
+ * through the objects, and the buckets lie in segments that are never copied.
  *
  * V8's own Map blocks for 150 ms whenever it rebuilds a table of a million keys, and holds two tables meanwhile (under
  * eviction, after every million replacements). It also refuses more than 2^24 entries, and gives all strings of the
  * same length above 16,383 characters the same hash.
  */
-import { assert } from '../../base/assert.ts';
-import { hashOfName } from '../../base/name-hash.ts';
+import { assert } from '../../../base/assert.ts';
+import { hashOfName } from '../../../base/name-hash.ts';
+import { BucketRange, BUCKETS_MIN } from './bucket-range.ts';
 import type { ResidentKey } from './resident-key.ts';
 
 const SEGMENT_BITS = 10;
 const SEGMENT_SIZE = 1 << SEGMENT_BITS;
 const SEGMENT_MASK = SEGMENT_SIZE - 1;
-/** Number of buckets of an empty table. */
-const BUCKETS_MIN = 16;
-/** The table grows at this number of keys per bucket, because a look-up spends most of its time waiting for memory. */
-const DENSE = 1 / 2;
-/** The table shrinks below this number of keys per bucket. */
-const SPARSE = 1 / 8;
 
 type Segment = (ResidentKey | undefined)[];
 
@@ -28,9 +21,7 @@ export class KeyTable {
   size = 0;
   readonly #seed: number;
   readonly #segments: Segment[] = [new Array<ResidentKey | undefined>(BUCKETS_MIN).fill(undefined)];
-  #bucketCount = BUCKETS_MIN;
-  /** The least 2^n - 1 that is not below the greatest bucket number. */
-  #mask = BUCKETS_MIN - 1;
+  readonly #buckets = new BucketRange();
   /** Where `next` continues: a key, or the next bucket. */
   #hand: ResidentKey | undefined = undefined;
   #handBucket = 0;
@@ -45,34 +36,42 @@ export class KeyTable {
   }
 
   get(key: string): ResidentKey | undefined {
-    return this.#find(key, this.#hashOf(key));
+    return this.#find(key, this.hashOf(key));
   }
 
   /** The table must not contain a key of this name. */
   add(resident: ResidentKey): void {
-    resident.hash = this.#hashOf(resident.key);
+    resident.hash = this.hashOf(resident.key);
     assert(this.#find(resident.key, resident.hash) === undefined, 'a key is in memory twice');
-    if (this.size >= this.#bucketCount * DENSE) this.#split();
+    if (this.#buckets.isDense(this.size)) this.#split();
     this.#link(resident);
     this.size++;
   }
 
-  /** The table must contain the key. */
-  remove(resident: ResidentKey): void {
-    if (this.#hand === resident) this.#hand = resident.next;
-    const bucket = this.#bucketOf(resident.hash);
+  /** True if the table has this very object. */
+  holds(resident: ResidentKey): boolean {
+    let at = this.#head(this.#buckets.bucketOf(resident.hash));
+    while (at !== undefined && at !== resident) at = at.next;
+    return at !== undefined;
+  }
+
+  /** False if the table does not have this object. */
+  remove(resident: ResidentKey): boolean {
+    const bucket = this.#buckets.bucketOf(resident.hash);
     let before = this.#head(bucket);
     if (before === resident) {
       this.#setHead(bucket, resident.next);
     } else {
       while (before !== undefined && before.next !== resident) before = before.next;
-      assert(before !== undefined, 'a key leaves a table that it is not in');
+      if (before === undefined) return false;
       before.next = resident.next;
     }
+    if (this.#hand === resident) this.#hand = resident.next;
     // A removed key must not keep later ones alive.
     resident.next = undefined;
     this.size--;
-    while (this.#bucketCount > BUCKETS_MIN && this.size < this.#bucketCount * SPARSE) this.#merge();
+    while (this.#buckets.isSparse(this.size)) this.#merge();
+    return true;
   }
 
   /**
@@ -81,7 +80,7 @@ export class KeyTable {
    */
   next(): ResidentKey | undefined {
     while (this.#hand === undefined) {
-      if (this.#handBucket >= this.#bucketCount) {
+      if (this.#handBucket >= this.#buckets.count) {
         this.#handBucket = 0;
         return undefined;
       }
@@ -94,12 +93,12 @@ export class KeyTable {
 
   /** All keys, in no particular order. The table must not change during the iteration. */
   *values(): Generator<ResidentKey, void> {
-    for (let bucket = 0; bucket < this.#bucketCount; bucket++) {
+    for (let bucket = 0; bucket < this.#buckets.count; bucket++) {
       for (let at = this.#head(bucket); at !== undefined; at = at.next) yield at;
     }
   }
 
-  #hashOf(key: string): number {
+  hashOf(key: string): number {
     if (key !== this.#hashedKey) this.#hash = hashOfName(key, this.#seed);
     // Also for an equal text, because the same string is recognized without comparing characters.
     this.#hashedKey = key;
@@ -107,51 +106,41 @@ export class KeyTable {
   }
 
   #find(key: string, hash: number): ResidentKey | undefined {
-    let at = this.#head(this.#bucketOf(hash));
+    let at = this.#head(this.#buckets.bucketOf(hash));
     while (at !== undefined && (at.hash !== hash || at.key !== key)) at = at.next;
     return at;
   }
 
   /** Adds a bucket, which takes its share from the one that has held its keys so far. */
   #split(): void {
-    const added = this.#bucketCount;
-    if (added > this.#mask) this.#mask = this.#mask * 2 + 1;
-    const divided = added & (this.#mask >>> 1);
-    let at = this.#head(divided);
+    this.#setHead(this.#buckets.count, undefined);
+    const divided = this.#buckets.grow();
+    const first = this.#head(divided);
     this.#setHead(divided, undefined);
-    this.#setHead(added, undefined);
-    this.#bucketCount++;
-    while (at !== undefined) {
-      const next = at.next;
-      this.#link(at);
-      at = next;
-    }
+    this.#linkAll(first);
   }
 
   /** Removes a bucket: the reverse of `#split`. */
   #merge(): void {
-    const last = --this.#bucketCount;
-    let at = this.#head(last);
+    const last = this.#buckets.shrink();
     const segment = this.#segments[last >>> SEGMENT_BITS] as Segment;
-    segment.pop();
+    const first = segment.pop();
     if (segment.length === 0) this.#segments.pop();
-    if (last === (this.#mask >>> 1) + 1) this.#mask >>>= 1;
-    while (at !== undefined) {
-      const next = at.next;
+    this.#linkAll(first);
+  }
+
+  #linkAll(first: ResidentKey | undefined): void {
+    for (let at = first; at !== undefined; ) {
+      const next: ResidentKey | undefined = at.next;
       this.#link(at);
       at = next;
     }
   }
 
   #link(resident: ResidentKey): void {
-    const bucket = this.#bucketOf(resident.hash);
+    const bucket = this.#buckets.bucketOf(resident.hash);
     resident.next = this.#head(bucket);
     this.#setHead(bucket, resident);
-  }
-
-  #bucketOf(hash: number): number {
-    const bucket = hash & this.#mask;
-    return bucket < this.#bucketCount ? bucket : bucket & (this.#mask >>> 1);
   }
 
   #head(bucket: number): ResidentKey | undefined {

@@ -6,16 +6,16 @@
  *
  * Versions of removed transaction records are never compared: they leave memory as soon as LevelDB has deleted them.
  */
-import type { LogIndex, Timestamp } from '../../base/ids.ts';
-import { Queue } from '../../base/queue.ts';
-import { type Namespace, TRANSACTION_NAMESPACE } from '../../values/value.ts';
-import { BYTES_PER_TOMBSTONE, TOMBSTONES_MAX } from '../limits.ts';
+import type { LogIndex, Timestamp } from '../../../base/ids.ts';
+import { Queue } from '../../../base/queue.ts';
+import { TRANSACTION_NAMESPACE } from '../../../values/value.ts';
+import { BYTES_PER_TOMBSTONE, TOMBSTONES_MAX } from '../../limits.ts';
 import type { ResidentKey } from './resident-key.ts';
 
 const NO_NAMES: readonly string[] = [];
 
 interface Residents {
-  get(namespace: Namespace, key: string): ResidentKey | undefined;
+  holds(resident: ResidentKey): boolean;
   drop(resident: ResidentKey): void;
 }
 
@@ -58,8 +58,7 @@ export class Tombstones {
       resident !== undefined && residents.length > kept;
       resident = residents.first
     ) {
-      const isSame =
-        this.#residents.get(resident.namespace, resident.key) === resident && resident.version === versions.first;
+      const isSame = this.#residents.holds(resident) && resident.version === versions.first;
       // The key may have been set again, or the removal undone.
       if (isSame && resident.value === undefined) {
         if (resident.changedIndex > index) break;

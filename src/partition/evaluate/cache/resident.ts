@@ -2,8 +2,8 @@
  * The keys of one partition that are in memory, at its leader.
  *
  * Hot path (bench: compat/bench, SET and GET): one table per namespace maps the key (a string with one character per
- * byte) to an object. Eviction is CLOCK (second chance) over the buckets of the table, so an access
- * costs one assignment and no change of a list.
+ * byte) to an object. A key with a short string is unpacked when it is looked up, and packed again after the evaluation
+ * (namespace-keys.ts). Eviction is CLOCK (second chance), so an access costs one assignment and no change of a list.
  *
  * Invariants:
  * - A key whose last change is not yet in LevelDB is here, even if it was deleted (`value` undefined), because LevelDB
@@ -12,13 +12,13 @@
  * - Between evaluations, each key is charged what its value holds in memory. The exception is a pinned key, whose
  *   elements are charged when their load ends.
  */
-import type { LogIndex, Timestamp } from '../../base/ids.ts';
-import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
-import { residentBytes } from '../../values/memory.ts';
-import { NAMESPACE_COUNT, type Namespace, TRANSACTION_NAMESPACE } from '../../values/value.ts';
-import type { KeyLocks } from '../records/key-locks.ts';
-import { APPLY_EARLY_BYTES } from '../limits.ts';
-import { KeyTable } from './key-table.ts';
+import type { LogIndex, Timestamp } from '../../../base/ids.ts';
+import { hasFieldExpired } from '../../../values/collections/field-ttl.ts';
+import { residentBytes } from '../../../values/memory.ts';
+import { NAMESPACE_COUNT, type Namespace, TRANSACTION_NAMESPACE } from '../../../values/value.ts';
+import type { KeyLocks } from '../../records/key-locks.ts';
+import { APPLY_EARLY_BYTES } from '../../limits.ts';
+import { NamespaceKeys } from './namespace-keys.ts';
 import { ResidentKey } from './resident-key.ts';
 import { Tombstones } from './tombstones.ts';
 
@@ -36,6 +36,11 @@ export class MemoryBudget {
     this.limitBytes = limitBytes;
   }
 
+  /** The part of `usedBytes` that is outside the JavaScript heap. */
+  get packedBytes(): number {
+    return [...this.tables].reduce((sum, table) => sum + table.packedBytes, 0);
+  }
+
   get isExceeded(): boolean {
     return this.limitBytes !== 0 && this.usedBytes > this.limitBytes;
   }
@@ -49,29 +54,19 @@ export class MemoryBudget {
   }
 }
 
-/** The keys of one namespace, replaced as a whole by a flush. */
-export class NamespaceTable {
-  readonly keys: KeyTable;
-  usedBytes = 0;
-  /** True if the namespace has no key besides these. */
-  isFullyLoaded = false;
-
-  constructor(hashSeed: number) {
-    this.keys = new KeyTable(hashSeed);
-  }
-}
-
 export class ResidentTable {
   readonly tombstones: Tombstones;
   /** Called for each key that leaves memory although it exists. */
   onEvicted: (resident: ResidentKey) => void = () => undefined;
-  readonly #namespaces: NamespaceTable[] = [];
+  readonly #namespaces: NamespaceKeys[] = [];
   readonly #budget: MemoryBudget;
   readonly #locks: KeyLocks;
   readonly #hashSeed: number;
   /** Greatest version of the forgotten absent keys: an absent key that is not in the table may have had it. */
   #forgottenVersion: Timestamp = 0;
   #handNamespace = 0;
+  /** Objects that may have to be packed. */
+  readonly #queued: ResidentKey[] = [];
 
   /** `hashSeed`: as KeyTable takes it. */
   constructor(budget: MemoryBudget, locks: KeyLocks, hashSeed: number) {
@@ -80,7 +75,7 @@ export class ResidentTable {
     this.#hashSeed = hashSeed;
     this.tombstones = new Tombstones(this, budget);
     for (let namespace = 0; namespace < NAMESPACE_COUNT; namespace++)
-      this.#namespaces.push(new NamespaceTable(hashSeed));
+      this.#namespaces.push(new NamespaceKeys(namespace, hashSeed));
     budget.tables.add(this);
   }
 
@@ -88,34 +83,82 @@ export class ResidentTable {
     return this.#namespaces.reduce((sum, namespace) => sum + namespace.usedBytes, 0);
   }
 
+  get packedBytes(): number {
+    return this.#namespaces.reduce((sum, namespace) => sum + namespace.packedBytes, 0);
+  }
+
   get keyCount(): number {
-    return this.#namespaces.reduce((sum, namespace) => sum + namespace.keys.size, 0);
+    return this.#namespaces.reduce((sum, namespace) => sum + namespace.size, 0);
   }
 
   get(namespace: Namespace, key: string): ResidentKey | undefined {
-    return this.#namespaceOf(namespace).keys.get(key);
+    const keys = this.#namespaceOf(namespace);
+    const resident = keys.objects.get(key) ?? this.#unpack(keys, key);
+    if (resident !== undefined) this.#queue(resident);
+    return resident;
   }
 
-  /** False if the key has left memory or was flushed. Work that keeps a reference across ticks must ask this. */
+  #unpack(keys: NamespaceKeys, key: string): ResidentKey | undefined {
+    const resident = keys.copyOfRecord(key);
+    if (resident === undefined) return undefined;
+    this.#findLock(resident);
+    keys.objects.add(resident);
+    return resident;
+  }
+
+  #findLock(resident: ResidentKey): void {
+    if (!this.#locks.isEmpty) resident.lock = this.#locks.find(resident.namespace, resident.key) ?? null;
+  }
+
+  /** As `get`, for work that looks at many keys. A packed key stays packed: the result is a copy without its lock. */
+  peek(namespace: Namespace, key: string): ResidentKey | undefined {
+    const keys = this.#namespaceOf(namespace);
+    return keys.objects.get(key) ?? keys.copyOfRecord(key);
+  }
+
+  /** Call it after changing a result of `peek` in a way that affects neither its value nor its expiry. */
+  writeBack(resident: ResidentKey): void {
+    this.#namespaceOf(resident.namespace).writeBack(resident);
+  }
+
+  #queue(resident: ResidentKey): void {
+    if (resident.isQueued || typeof resident.value !== 'string') return;
+    resident.isQueued = true;
+    this.#queued.push(resident);
+  }
+
+  /** Packs up to `countMax` keys. Only between evaluations. Returns false if more are left. */
+  pack(countMax: number): boolean {
+    for (let count = 0; count < countMax; count++) {
+      const resident = this.#queued.pop();
+      if (resident === undefined) return true;
+      resident.isQueued = false;
+      this.#namespaceOf(resident.namespace).pack(resident);
+    }
+    return this.#queued.length === 0;
+  }
+
+  /** False if the key has left memory, or was flushed or packed. Work that keeps a reference must ask this. */
   holds(resident: ResidentKey): boolean {
-    return this.get(resident.namespace, resident.key) === resident;
+    return this.#namespaceOf(resident.namespace).objects.holds(resident);
   }
 
   /** Adds an absent, uncharged key. The caller sets its fields, then calls `charge`. */
   add(namespace: Namespace, key: string): ResidentKey {
     const resident = new ResidentKey(namespace, key);
-    if (!this.#locks.isEmpty) resident.lock = this.#locks.find(namespace, key) ?? null;
-    this.#namespaceOf(namespace).keys.add(resident);
+    this.#findLock(resident);
+    this.#namespaceOf(namespace).add(resident);
     return resident;
   }
 
   /** Brings the charge of a key up to date with its value. This is the only place that counts a key's memory. */
   charge(resident: ResidentKey): void {
-    const bytes = resident.isDropped ? 0 : residentBytes(resident.key, resident.value ?? '');
+    const bytes = resident.isDropped ? 0 : residentBytes(resident.key, resident.value, resident.expiresAtMs);
     const change = bytes - resident.memoryBytes;
     this.#namespaceOf(resident.namespace).usedBytes += change;
     this.#budget.usedBytes += change;
     resident.memoryBytes = bytes;
+    if (!resident.isDropped) this.#queue(resident);
   }
 
   get forgottenVersion(): Timestamp {
@@ -137,7 +180,7 @@ export class ResidentTable {
       namespace.isFullyLoaded = false;
       this.onEvicted(resident);
     }
-    namespace.keys.remove(resident);
+    namespace.remove(resident);
     this.charge(resident);
   }
 
@@ -152,21 +195,22 @@ export class ResidentTable {
   }
 
   countOf(namespace: Namespace): number {
-    return this.#namespaceOf(namespace).keys.size;
+    return this.#namespaceOf(namespace).size;
   }
 
+  /** Packed keys are copies. */
   keysOf(namespace: Namespace): IterableIterator<ResidentKey> {
-    return this.#namespaceOf(namespace).keys.values();
+    return this.#namespaceOf(namespace).values();
   }
 
   /** Removes all keys of a namespace, for a flush; `restore` undoes it. O(1). */
-  takeOut(namespace: Namespace): NamespaceTable {
+  takeOut(namespace: Namespace): NamespaceKeys {
     const taken = this.#namespaceOf(namespace);
-    this.restore(namespace, new NamespaceTable(this.#hashSeed));
+    this.restore(namespace, new NamespaceKeys(namespace, this.#hashSeed));
     return taken;
   }
 
-  restore(namespace: Namespace, table: NamespaceTable): void {
+  restore(namespace: Namespace, table: NamespaceKeys): void {
     this.#budget.usedBytes += table.usedBytes - this.#namespaceOf(namespace).usedBytes;
     this.#namespaces[namespace] = table;
   }
@@ -179,8 +223,9 @@ export class ResidentTable {
 
   clear(): void {
     for (let namespace = 0; namespace < NAMESPACE_COUNT; namespace++) {
-      for (const resident of this.takeOut(namespace).keys.values()) resident.isDropped = true;
+      for (const resident of this.takeOut(namespace).objects.values()) resident.isDropped = true;
     }
+    this.#queued.length = 0;
   }
 
   /**
@@ -200,6 +245,7 @@ export class ResidentTable {
       if (resident.value === undefined && resident.version > this.#forgottenVersion) continue;
       if (resident.isReferenced) {
         resident.isReferenced = false;
+        this.writeBack(resident);
         continue;
       }
       if (hasFieldExpired(resident.dueAtMs, nowMs)) continue;
@@ -211,14 +257,14 @@ export class ResidentTable {
 
   #advanceHand(): ResidentKey | null {
     for (let tries = 0; tries <= NAMESPACE_COUNT; tries++) {
-      const next = this.#namespaceOf(this.#handNamespace).keys.next();
+      const next = this.#namespaceOf(this.#handNamespace).next();
       if (next !== undefined) return next;
       this.#handNamespace = (this.#handNamespace + 1) % NAMESPACE_COUNT;
     }
     return null;
   }
 
-  #namespaceOf(namespace: Namespace): NamespaceTable {
-    return this.#namespaces[namespace] as NamespaceTable;
+  #namespaceOf(namespace: Namespace): NamespaceKeys {
+    return this.#namespaces[namespace] as NamespaceKeys;
   }
 }

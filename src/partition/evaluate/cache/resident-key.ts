@@ -1,10 +1,13 @@
-/** A key in the memory of a partition's leader (resident.ts). All such objects have the same hidden class. */
-import type { LogIndex, Timestamp } from '../../base/ids.ts';
-import type { KeyObject } from '../../commands/framework/view.ts';
-import { isCollection } from '../../values/codec.ts';
-import { earlierOf } from '../../values/collections/field-ttl.ts';
-import type { Namespace, Value } from '../../values/value.ts';
-import type { KeyLock } from '../records/key-locks.ts';
+/**
+ * A key in the memory of a partition's leader (resident.ts). All such objects have the same hidden class. The object of
+ * a key with a short string lasts only until the next evaluation begins, unless it is pinned.
+ */
+import type { LogIndex, Timestamp } from '../../../base/ids.ts';
+import type { KeyObject } from '../../../commands/framework/view.ts';
+import { isCollection } from '../../../values/codec.ts';
+import { earlierOf } from '../../../values/collections/field-ttl.ts';
+import type { Namespace, Value } from '../../../values/value.ts';
+import type { KeyLock } from '../../records/key-locks.ts';
 
 /** The content of a key's record. */
 export interface SavedKey {
@@ -39,8 +42,12 @@ export class ResidentKey {
   pinCount = 0;
   /** The key's lock, as in KeyLocks; null if it is free. */
   lock: KeyLock | null = null;
-  /** True once it was removed from the table. A flush does not set it, so see `ResidentTable.holds`. */
+  /** True once it was removed from the table, or packed. A flush does not set it, so see `ResidentTable.holds`. */
   isDropped = false;
+  /** The value in the key's packed record; undefined if it has none (namespace-keys.ts). */
+  packedValue: string | undefined = undefined;
+  /** True while it is among the keys that are packed after the evaluation. */
+  isQueued = false;
   /** Hash of its name, and the next key in the same bucket. */
   hash = 0;
   next: ResidentKey | undefined = undefined;

@@ -5,7 +5,7 @@
  * The oldest of these requests may pin everything it needs, so that at least one makes progress. The others may pin
  * values only while all pinned values fit into the budget.
  */
-import type { Job } from './job.ts';
+import type { Job } from '../job.ts';
 import type { ResidentKey } from './resident-key.ts';
 
 interface Pin {
