@@ -3,7 +3,14 @@
  */
 import type { Load } from './load.ts';
 
-export type Contestant = 'redis' | 'kahuna-1' | 'kahuna-1 8 partitions' | 'kahuna-3 leader' | 'kahuna-3 follower';
+export type Contestant =
+  | 'redis'
+  | 'floor-1'
+  | 'floor-3'
+  | 'kahuna-1'
+  | 'kahuna-1 8 partitions'
+  | 'kahuna-3 leader'
+  | 'kahuna-3 follower';
 
 export interface Measurement {
   readonly contestant: Contestant;
@@ -14,13 +21,15 @@ export interface RatioGoal {
   readonly what: string;
   readonly of: Measurement;
   readonly against: Measurement | 'etcd';
+  /** The same load on Redis, whose ratio is reported too. */
+  readonly beside?: Measurement;
   readonly floor: number;
   readonly aim: number;
 }
 
 export interface LimitGoal {
   readonly what: string;
-  readonly unit: 's' | 'ms' | 'MB' | 'syncs' | '×';
+  readonly unit: 's' | 'ms' | 'MB' | 'bytes' | 'syncs' | '×';
   /** Highest value allowed. */
   readonly floor: number;
   readonly aim: number;
@@ -50,6 +59,27 @@ const WIDE_SET = load('SET', 200, 16);
 const INCR1 = load('INCR', 50, 1);
 const CAD1 = load('EVALSHA', 50, 1);
 const CAD16 = load('EVALSHA', 50, 16);
+
+function floorServerGoal(nodes: 1 | 3, of: Load, floor: number, aim: number): RatioGoal {
+  return {
+    what: `${nodes === 1 ? '1 node' : '3 nodes'} ${loadId(of)} / floor server`,
+    of: at(nodes === 1 ? 'kahuna-1' : 'kahuna-3 leader', of),
+    against: at(`floor-${nodes}`, of),
+    beside: at('redis', of),
+    floor,
+    aim,
+  };
+}
+
+const FLOOR_SERVER_GOALS: readonly RatioGoal[] = [
+  floorServerGoal(3, SET16, 0.4, 0.55),
+  floorServerGoal(3, SET1, 0.7, 0.85),
+  floorServerGoal(3, load('SET', 1, 1), 0.75, 0.9),
+  floorServerGoal(3, GET1, 0.65, 0.8),
+  floorServerGoal(1, SET1, 0.7, 0.9),
+  floorServerGoal(1, SET16, 0.4, 0.55),
+  floorServerGoal(1, GET16, 0.8, 1),
+];
 
 const STRING_GOALS: readonly RatioGoal[] = [
   {
@@ -172,7 +202,12 @@ const EPHEMERAL_GOALS: readonly RatioGoal[] = (['kahuna-1', 'kahuna-3 leader'] a
   })),
 );
 
-export const RATIO_GOALS: readonly RatioGoal[] = [...STRING_GOALS, ...EPHEMERAL_GOALS, ...COLLECTION_GOALS];
+export const RATIO_GOALS: readonly RatioGoal[] = [
+  ...FLOOR_SERVER_GOALS,
+  ...STRING_GOALS,
+  ...EPHEMERAL_GOALS,
+  ...COLLECTION_GOALS,
+];
 
 export const FAILOVER_GOAL: LimitGoal = {
   what: '3 nodes, leader killed, without service (median)',
@@ -183,7 +218,7 @@ export const FAILOVER_GOAL: LimitGoal = {
 export const RESTART_GOAL: LimitGoal = {
   what: 'restart with 1,000,000 keys of 100 bytes',
   unit: 's',
-  floor: 5,
+  floor: 3,
   aim: 2,
 };
 export const MEMORY_GOAL: LimitGoal = {
@@ -212,6 +247,7 @@ export const COLLECTION_SIZE_GOAL: LimitGoal = {
 export const LOCK_GOALS = {
   kahuna: { what: '1 node KAHUNA.LOCK c50 P1 / own SET', floor: 0.9, aim: 1 },
   library: { what: '1 node lock library c50 P1 / own SET', floor: 0.9, aim: 1 },
+  sequence: { what: '1 node KAHUNA.SEQ NEXT c50 P1 / own SET', floor: 0.9, aim: 1 },
 } as const;
 
 /** Every load that the full run measures, on every contestant. */
@@ -225,8 +261,8 @@ export const CONTESTANTS: readonly Contestant[] = ['redis', 'kahuna-1', 'kahuna-
 export function measurementsOf(goals: readonly RatioGoal[]): Measurement[] {
   const byId = new Map<string, Measurement>();
   for (const goal of goals) {
-    for (const measurement of [goal.of, goal.against]) {
-      if (measurement !== 'etcd') byId.set(idOf(measurement), measurement);
+    for (const measurement of [goal.of, goal.against, goal.beside]) {
+      if (typeof measurement === 'object') byId.set(idOf(measurement), measurement);
     }
   }
   return [...byId.values()];

@@ -66,7 +66,12 @@ export class LoadGenerator {
   }
 
   /** One measurement of about the chosen length. `servers`: the processes whose CPU time counts. */
-  async measure(endpoint: Endpoint, load: Load, servers: readonly ServerProcess[] = []): Promise<Rate> {
+  async measure(
+    endpoint: Endpoint,
+    load: Load,
+    servers: readonly ServerProcess[] = [],
+    seconds = this.#seconds,
+  ): Promise<Rate> {
     const id = `${endpoint.port} ${JSON.stringify(load)}`;
     const inFlight = load.clients * load.pipeline;
     const target = { endpoint, servers };
@@ -75,7 +80,7 @@ export class LoadGenerator {
       expected = (await this.#run(target, load, Math.max(2_000, inFlight * 4))).rps;
       expected = (await this.#run(target, load, clamp(expected * 0.5, inFlight * 4))).rps;
     }
-    const rate = await this.#run(target, load, clamp(expected * this.#seconds, inFlight * 10));
+    const rate = await this.#run(target, load, clamp(expected * seconds, inFlight * 10));
     this.#lastRate.set(id, rate.rps);
     return rate;
   }

@@ -1,5 +1,5 @@
 /**
- * Compares locks with plain SETs: commands a second of clients that wait for each answer.
+ * Compares locks and sequences with plain SETs: commands a second of clients that wait for each answer.
  */
 import { RespClient } from '../harness/client.ts';
 import type { Endpoint } from '../harness/deployment.ts';
@@ -14,7 +14,11 @@ export interface LockRates {
   readonly kahuna: number;
   /** SET NX PX and a script that compares and deletes, as lock libraries send them. */
   readonly library: number;
+  /** KAHUNA.SEQ NEXT. */
+  readonly sequence: number;
 }
+
+export const LOCK_LOADS = ['kahuna', 'library', 'sequence'] as const;
 
 async function must(client: LoadClient, ...words: readonly string[]): Promise<boolean> {
   const error = await client.call(encoded(words));
@@ -25,6 +29,7 @@ async function must(client: LoadClient, ...words: readonly string[]): Promise<bo
 export async function measureLocks(endpoint: Endpoint, rounds: number, sizes: Sizes): Promise<LockRates> {
   const admin = await RespClient.connect(endpoint);
   const loaded = await admin.must('SCRIPT', 'LOAD', COMPARE_AND_DELETE);
+  for (let i = 0; i < sizes.clients; i++) await admin.must('KAHUNA.SEQ', 'CREATE', `sequence:${i}`);
   admin.close();
   if (loaded.type !== 'bulk') throw new Error('SCRIPT LOAD did not answer with a digest');
   const sha = loaded.bytes.toString();
@@ -38,16 +43,20 @@ export async function measureLocks(endpoint: Endpoint, rounds: number, sizes: Si
       must(client, 'SET', `library:${i}`, 'owner', 'NX', 'PX', '30000').then(() =>
         must(client, 'EVALSHA', sha, '1', `library:${i}`, 'owner'),
       ),
+    sequence: (client, i) =>
+      must(client, 'KAHUNA.SEQ', 'NEXT', `sequence:${i}`).then(() =>
+        must(client, 'KAHUNA.SEQ', 'NEXT', `sequence:${i}`),
+      ),
   };
-  const ratios = { kahuna: [] as number[], library: [] as number[] };
+  const ratios = { kahuna: [] as number[], library: [] as number[], sequence: [] as number[] };
   // Round 0 does not count: code is compiled meanwhile.
   for (let round = 0; round <= rounds; round++) {
     const rateOf = async (load: Operation): Promise<number> => (await measure([endpoint], load, sizes)).perSecond;
     const set = await rateOf(loads.set);
-    for (const name of ['kahuna', 'library'] as const) {
+    for (const name of LOCK_LOADS) {
       const rate = await rateOf(loads[name]);
       if (round > 0) ratios[name].push(rate / set);
     }
   }
-  return { kahuna: median(ratios.kahuna), library: median(ratios.library) };
+  return { kahuna: median(ratios.kahuna), library: median(ratios.library), sequence: median(ratios.sequence) };
 }

@@ -1,26 +1,24 @@
 /**
- * `npm run bench`: Kahuna, one node and three, beside Redis with `appendfsync always` and a three-node etcd, in one
- * run on one machine. Rounds alternate between the contestants, so that a machine that changes its speed changes it
- * for all; medians over the rounds are compared with the floors and aims of goals.ts.
+ * `npm run bench`: Kahuna, one node and three, beside Redis with `appendfsync always`, the floor server
+ * (floor-server.ts) and a three-node etcd, in one run on one machine. Rounds alternate between the contestants, so that
+ * a machine that changes its speed changes it for all; medians over the rounds are compared with the goals in goals.ts.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { cpus, loadavg } from 'node:os';
 import { join } from 'node:path';
 
-import type { Deployment, Endpoint } from '../harness/deployment.ts';
-import { type KahunaCluster, PROJECT_FOLDER, startKahuna } from '../harness/kahuna.ts';
+import { PROJECT_FOLDER, startKahuna } from '../harness/kahuna.ts';
 import { type OptionValues, readOptions } from '../harness/options.ts';
-import type { ServerProcess } from '../harness/process.ts';
 import { median, seconds, table } from '../harness/report.ts';
 import { findToolOrSay } from '../harness/tools.ts';
-import { COLLECTION_SIZE, fillCollections } from './collections.ts';
+import { isCollectionOperation } from './collections.ts';
+import { Contestants } from './contestants.ts';
 import { measureEtcd } from './etcd.ts';
 import { FIRST_USE_TRIAL, LOADED_LOCK_TRIAL } from './first-use.ts';
 import {
   ALL_LOADS,
   ALONE_GOALS,
   COLLECTION_SIZE_GOAL,
-  type Contestant,
   CONTESTANTS,
   FAILOVER_GOAL,
   idOf,
@@ -34,10 +32,11 @@ import {
   RATIO_GOALS,
   RESTART_GOAL,
 } from './goals.ts';
+import { KEY_MEMORY_TRIAL } from './key-memory.ts';
 import { LARGE_COLLECTION_TRIAL } from './large-collections.ts';
 import { LARGE_VALUE_TRIALS } from './large-values.ts';
-import { fillKeys, type Load, LoadGenerator, type Operation, type Rate } from './load.ts';
-import { measureLocks } from './locks.ts';
+import { type Load, LoadGenerator, type Operation, type Rate } from './load.ts';
+import { LOCK_LOADS, measureLocks } from './locks.ts';
 import { profile } from './profile.ts';
 import {
   measureAlone,
@@ -47,10 +46,12 @@ import {
   measureMemory,
   measureRestart,
 } from './scenarios.ts';
-import { startDurableRedis } from './trial.ts';
 import { measureWorkloads } from './workloads/table.ts';
 
-const TRIALS = [FIRST_USE_TRIAL, LOADED_LOCK_TRIAL, ...LARGE_VALUE_TRIALS, LARGE_COLLECTION_TRIAL];
+const TRIALS = [FIRST_USE_TRIAL, LOADED_LOCK_TRIAL, ...LARGE_VALUE_TRIALS, LARGE_COLLECTION_TRIAL, KEY_MEMORY_TRIAL];
+
+/** V8 needs about this long to optimize the code of a new load. */
+const WARM_UP_SECONDS = 6;
 
 const OPTIONS = {
   quick: { default: false, doc: 'one short round, only what the goals need, no etcd, fewer keys: for a first look' },
@@ -130,20 +131,18 @@ async function measureRates(options: Options, binary: string): Promise<Rates> {
   const wanted = wantedMeasurements(options);
   const rates = new Map<string, Rate[]>();
   if (wanted.length === 0) return rates;
-  const servers = await startContestants(new Set(wanted.map(({ contestant }) => contestant)));
+  const servers = await Contestants.start(wanted.map(({ contestant }) => contestant));
+  const data = { hasCollections: wanted.some(({ load }) => isCollectionOperation(load.operation)) };
   const generator = new LoadGenerator(binary, options.quick ? 1.5 : options.seconds);
   try {
-    await fillAll(servers);
-    const warm = new Set<Operation>();
+    await servers.fill(data);
     for (const load of loadsOf(wanted)) {
-      // Round 0 of an operation is not counted: code is compiled meanwhile, and files grow to their size.
-      const firstRound = options.quick || warm.has(load.operation) ? 1 : 0;
-      warm.add(load.operation);
-      for (let round = firstRound; round <= (options.quick ? 1 : options.rounds); round += 1) {
+      // Round 0 is not counted: code is compiled meanwhile, and files grow to their size.
+      for (let round = options.quick ? 1 : 0; round <= (options.quick ? 1 : options.rounds); round += 1) {
         for (const { contestant } of wanted.filter((measurement) => loadId(measurement.load) === loadId(load))) {
           const endpoint = await servers.endpointOf(contestant);
-          if (endpoint === null) continue;
-          const rate = await generator.measure(endpoint, load, servers.processesOf(contestant));
+          const length = round === 0 && contestant.startsWith('kahuna') ? WARM_UP_SECONDS : undefined;
+          const rate = await generator.measure(endpoint, load, servers.processesOf(contestant), length);
           const id = idOf({ contestant, load });
           if (round > 0) rates.set(id, [...(rates.get(id) ?? []), rate]);
           console.log(
@@ -152,7 +151,7 @@ async function measureRates(options: Options, binary: string): Promise<Rates> {
         }
       }
       // EVALSHA empties the databases; GET needs its keys.
-      if (load.operation === 'EVALSHA') await fillAll(servers);
+      if (load.operation === 'EVALSHA') await servers.fill(data);
     }
   } finally {
     await servers.stop();
@@ -177,64 +176,6 @@ function loadsOf(measurements: readonly Measurement[]): Load[] {
   return [...new Map(measurements.map(({ load }) => [loadId(load), load])).values()];
 }
 
-interface Contestants {
-  readonly deployments: readonly Deployment[];
-  /**
-   * The endpoint for a measurement; asked before each one, because leadership may have moved. Null if the contestant
-   * was not started.
-   */
-  endpointOf(contestant: Contestant): Promise<Endpoint | null>;
-  processesOf(contestant: Contestant): readonly ServerProcess[];
-  stop(): Promise<void>;
-}
-
-async function fillAll({ deployments }: Contestants): Promise<void> {
-  for (const { endpoints } of deployments) {
-    if (endpoints[0] === undefined) continue;
-    await fillKeys(endpoints[0]);
-    await fillCollections(endpoints[0], COLLECTION_SIZE);
-  }
-}
-
-async function startContestants(wanted: ReadonlySet<Contestant>): Promise<Contestants> {
-  const deployments: Deployment[] = [];
-  const single = new Map<Contestant, Endpoint>();
-  let cluster: KahunaCluster | null = null;
-  if (wanted.has('redis')) {
-    const redis = await startDurableRedis();
-    deployments.push(redis);
-    if (redis.endpoints[0] !== undefined) single.set('redis', redis.endpoints[0]);
-  }
-  for (const contestant of ['kahuna-1', 'kahuna-1 8 partitions'] as const) {
-    if (!wanted.has(contestant)) continue;
-    const alone = await startKahuna({ nodes: 1, partitions: contestant === 'kahuna-1' ? 1 : 8 });
-    deployments.push(alone);
-    if (alone.endpoints[0] !== undefined) single.set(contestant, alone.endpoints[0]);
-  }
-  if (wanted.has('kahuna-3 leader') || wanted.has('kahuna-3 follower')) {
-    cluster = await startKahuna({ nodes: 3 });
-    deployments.push(cluster);
-  }
-  return {
-    deployments,
-    async endpointOf(contestant) {
-      const alone = single.get(contestant);
-      if (alone !== undefined || cluster === null) return alone ?? null;
-      const leader = await cluster.untilLeader('key:000000000000');
-      if (contestant === 'kahuna-3 leader') return leader.endpoint;
-      return cluster.nodes.find((node) => node !== leader)?.endpoint ?? null;
-    },
-    processesOf(contestant) {
-      const endpoint = single.get(contestant);
-      const deployment = deployments.find(({ endpoints }) => endpoint !== undefined && endpoints.includes(endpoint));
-      return (deployment ?? cluster)?.processes ?? [];
-    },
-    async stop() {
-      for (const deployment of deployments) await deployment.stop();
-    },
-  };
-}
-
 async function etcdRate(options: Options): Promise<number | null> {
   if (options['etcd-rate'] > 0) return options['etcd-rate'];
   if (options.quick || !'etcd 3 nodes SET'.includes(options.match)) return null;
@@ -255,7 +196,9 @@ function ratioRows(options: Options, rates: Rates, etcd: number | null): Row[] {
         ratio === null || own === null || other === null
           ? ''
           : `${ratio.toFixed(2)} × (${Math.round(own)} / ${Math.round(other)})`;
-      return ratioRow(goal, ratio, value);
+      const redis = goal.beside === undefined ? null : rateOf(goal.beside);
+      const ofRedis = own === null || redis === null ? '' : `; ${(own / redis).toFixed(2)} × Redis`;
+      return ratioRow(goal, ratio, value + ofRedis);
     },
   );
 }
@@ -278,7 +221,7 @@ async function workloadRows({ match, quick, rounds, seconds: length }: Options):
 }
 
 async function lockRows(options: Options): Promise<Row[]> {
-  const wanted = (['kahuna', 'library'] as const).filter((name) => LOCK_GOALS[name].what.includes(options.match));
+  const wanted = LOCK_LOADS.filter((name) => LOCK_GOALS[name].what.includes(options.match));
   if (wanted.length === 0) return [];
   const cluster = await startKahuna({ nodes: 1 });
   try {
@@ -339,7 +282,7 @@ async function limitRows(options: Options, binary: string): Promise<Row[]> {
 }
 
 function limitRow(goal: LimitGoal, value: number, note: string): Row {
-  const digits = goal.unit === 'MB' ? 0 : 2;
+  const digits = goal.unit === 'MB' || goal.unit === 'bytes' ? 0 : 2;
   return {
     what: goal.what,
     ratio: null,

@@ -5,8 +5,9 @@
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { build, type Plugin } from 'esbuild';
+import type { Plugin } from 'esbuild';
 
+import { bundle } from '../../tools/bundle.js';
 import { type KahunaCluster, PROJECT_FOLDER, startKahuna } from '../harness/kahuna.ts';
 import { readOptions } from '../harness/options.ts';
 import { median, table } from '../harness/report.ts';
@@ -40,14 +41,9 @@ const WITHOUT_SHORTCUT: Plugin = {
 const bundleOf = (name: string): string => join(PROJECT_FOLDER, `dist/bin/kahuna-server-${name}.js`);
 
 async function start(name: string, plugins: Plugin[]): Promise<KahunaCluster> {
-  await build({
+  await bundle({
     entryPoints: [join(PROJECT_FOLDER, 'src/bin/kahuna-server.ts')],
     outfile: bundleOf(name),
-    bundle: true,
-    packages: 'external',
-    platform: 'node',
-    target: 'node20',
-    format: 'esm',
     plugins,
   });
   process.env['COMPAT_SERVER'] = bundleOf(name);

@@ -46,7 +46,7 @@ function newestSource(folder: string): number {
 }
 
 export interface KahunaOptions {
-  readonly nodes: 1 | 3 | 5;
+  readonly nodes: number;
   /** Default: one. */
   readonly partitions?: number;
   /** Further flags for every node. */
