@@ -395,6 +395,19 @@ describe('the topology of a cluster', () => {
       await restsAt('n1 n3 n4');
     });
 
+    it('survives the loss of one of three machines with two nodes each, if zones name the machines', async () => {
+      await begin(6, { ...BALANCED, partitions: 6 });
+      const machineOf = (name: string): string => `machine-${Math.ceil(Number(name.slice(1)) / 2)}`;
+      const areSpread = (): boolean => places().every((names) => new Set(names.split(' ').map(machineOf)).size === 3);
+      assert.ok(!areSpread());
+      for (const name of nodes.keys()) world.settings.get(name).set([['zone', machineOf(name)]]);
+      await world.time.until(() => isSteady() && areSpread());
+      await world.time.pass(60_000);
+      assert.deepEqual([await ask('BALANCE PLAN'), areSpread()], [['state', 'balanced', 'steps', []], true]);
+      for (const name of ['n3', 'n4']) await stop(name);
+      assert.deepEqual(await client.call('MSET', ...KEYS.flatMap((key) => [key, 'new'])), OK);
+    });
+
     it('splits a large partition, but not for one large key', async () => {
       await begin(1, { ...BALANCED, 'split-size': 150_000 });
       await client.call('SET', 'a', 'x'.repeat(200_000));
