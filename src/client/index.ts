@@ -4,6 +4,7 @@
 import type { Redis } from 'ioredis';
 import { nullIfBusy } from './acquire.ts';
 import { Election } from './election.ts';
+import type { RedisConnection } from './ioredis-types.ts';
 import { holding } from './lease.ts';
 import { acquireLock, type Lock, type LockOptions } from './lock.ts';
 import { RateLimit, type RateLimitOptions } from './rate-limit.ts';
@@ -14,6 +15,7 @@ import { runTransaction, type TransactionOptions, type TransactionWork } from '.
 export type { AcquireOptions, LeaseOptions } from './acquire.ts';
 export type { Election, Leader } from './election.ts';
 export { KahunaError, type KahunaErrorCode } from './errors.ts';
+export type { RedisConnection } from './ioredis-types.ts';
 export type { Lease } from './lease.ts';
 export type { Fence, Lock, LockOptions } from './lock.ts';
 export type { RateDecision, RateLimit, RateLimitOptions } from './rate-limit.ts';
@@ -21,15 +23,19 @@ export type { Semaphore, SemaphoreOptions } from './semaphore.ts';
 export type { DrawOptions, Sequence, SequenceOptions } from './sequence.ts';
 export type { TransactionOptions, TransactionWork } from './transaction.ts';
 
-export class Kahuna {
+/**
+ * `Connection` is the caller's own ioredis type. It appears only as the default of other type parameters, so that every
+ * instance can be assigned to a plain `Kahuna`.
+ */
+export class Kahuna<Connection extends RedisConnection = Redis> {
   readonly #redis: Redis;
 
   /** The connection still belongs to the caller, who may keep using it and must close it. */
-  constructor(redis: Redis) {
-    if ((redis as Partial<Redis> | undefined)?.isCluster !== false) {
+  constructor(redis: Connection) {
+    if ((redis as Connection | undefined)?.isCluster !== false) {
       throw new TypeError('Kahuna needs a `new Redis()` of ioredis, not a Cluster: any node serves any key');
     }
-    this.#redis = redis;
+    this.#redis = redis as RedisConnection as Redis;
   }
 
   /** Waits for a lock, which renews itself until it is released. Rejects with BUSY after `waitMs`. */
@@ -48,8 +54,11 @@ export class Kahuna {
   }
 
   /** Commits the work at most once, and retries after a conflict. Rejects with UNCERTAIN if it cannot tell. */
-  transaction<T>(work: TransactionWork<T>, options: TransactionOptions = {}): Promise<T> {
-    return runTransaction(this.#redis, work, options);
+  transaction<T, Tx extends RedisConnection = Connection>(
+    work: TransactionWork<T, Tx>,
+    options: TransactionOptions = {},
+  ): Promise<T> {
+    return runTransaction(this.#redis, (tx) => work(tx as RedisConnection as Tx), options);
   }
 
   /** Creates the sequence if it is new. Rejects with SEQEXISTS if it has other options. */

@@ -24,7 +24,7 @@ export interface TransactionOptions {
 }
 
 /** Sends its commands through `tx`. It may run several times. */
-export type TransactionWork<T> = (tx: Redis) => T | Promise<T>;
+export type TransactionWork<T, Tx = Redis> = (tx: Tx) => T | Promise<T>;
 
 type Outcome<T> = { readonly result: T } | { readonly error: unknown; readonly mayRepeat: boolean };
 

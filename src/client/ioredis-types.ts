@@ -1,0 +1,13 @@
+/**
+ * The connections of ioredis, described by their shape. The classes of ioredis have private members, so TypeScript takes
+ * those of two installed versions for unrelated types.
+ */
+
+/** A `Redis` of ioredis 5 or later. */
+export interface RedisConnection {
+  readonly isCluster: boolean;
+  readonly status: string;
+  readonly options: object;
+  call(command: string, ...args: (string | number)[]): Promise<unknown>;
+  duplicate(): unknown;
+}
