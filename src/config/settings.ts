@@ -251,9 +251,8 @@ export const SETTINGS = {
     }),
     default: '',
     doc:
-      'Address of this node in the cluster map (`CLUSTER SLOTS`, `SHARDS` and `NODES`). If empty, clients of ' +
-      'this node see the address that they connected to, and clients of other nodes see the address in ' +
-      '`initial-cluster`.',
+      'Address of this node in the cluster map (`CLUSTER SLOTS`, `SHARDS` and `NODES`). If empty, the map shows ' +
+      'its address or host name in `initial-cluster`, or the `cluster-host` with which it joined.',
   }),
   'cluster-announce-port': redisLive('cluster', {
     kind: integer({ min: 0, max: 65_535 }),

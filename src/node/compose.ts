@@ -207,7 +207,7 @@ function limitValues(budget: MemoryBudget, engine: Engine, { settings, memoryCei
 
 /**
  * Warns if all members have loopback addresses, which remote clients cannot use; they are given another address then
- * (cluster-view.ts).
+ * (server/node-address.ts).
  */
 function warnOfLoopback(topology: Topology, values: SettingValues, log: Logger): void {
   const others = topology.nodes.filter((node) => node !== topology.self && isLoopback(node.host));

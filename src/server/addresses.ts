@@ -13,3 +13,12 @@ export function isLoopback(address: string): boolean {
     /^\/|^localhost(:|$)/.test(address)
   );
 }
+
+/** True for the hosts on which a server listens to accept connections to any address. */
+export function isWildcard(host: string): boolean {
+  return host === '0.0.0.0' || host === '::';
+}
+
+export function isHostName(host: string): boolean {
+  return !/:|^[\d.]+$/.test(host);
+}

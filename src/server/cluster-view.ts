@@ -14,7 +14,8 @@
 import type { NodeId, Slot } from '../base/ids.ts';
 import type { Cluster } from '../cluster/api.ts';
 import type { NodeDescription, PartitionDescription } from '../cluster/status.ts';
-import { hostOf, isLoopback } from './addresses.ts';
+import { isHostName } from './addresses.ts';
+import { nodeAddressFor } from './node-address.ts';
 import type { SessionState } from './session/session-state.ts';
 
 /** Consecutive slots that have one master. */
@@ -35,15 +36,13 @@ export class ClusterView {
   readonly #masters: readonly NodeDescription[];
   readonly #isSteady: boolean;
 
-  constructor({ context, connection }: SessionState) {
-    const { cluster, settings } = context;
-    const here = hostOf(connection.localAddress);
+  constructor(session: SessionState) {
+    const { cluster, settings } = session.context;
     this.#isSteady = settings.values['cluster-clients'] !== 'no';
-    this.nodes = cluster.nodes().map((node) => ({
-      ...node,
-      clientHost: hostFor(node, here),
-      clientPort: connection.tls === undefined ? node.clientPort : (node.clientTlsPort ?? 0),
-    }));
+    this.nodes = cluster.nodes().map((node) => {
+      const { ip, port } = nodeAddressFor(session, node);
+      return { ...node, clientHost: ip, clientPort: port };
+    });
     this.#partitions = [...cluster.partitions()].sort((a, b) => a.firstSlot - b.firstSlot);
     this.#masters = this.#partitions.map((partition) => this.#masterOfPartition(partition));
   }
@@ -150,16 +149,6 @@ export function isPresent(node: NodeDescription): boolean {
   return node.isSelf || (node.isConnected && node.clientPort !== 0);
 }
 
-/**
- * The host at which the client reaches the node. Without an announced address, this node's is the one to which the
- * client has connected, and another node's is the one that nodes use. A loopback address means this machine: a client
- * on another machine reaches it at this node's address.
- */
-function hostFor(node: NodeDescription, here: string): string {
-  if (node.isAnnounced || here === '?') return node.clientHost;
-  return node.isSelf || (isLoopback(node.clientHost) && !isLoopback(here)) ? here : node.clientHost;
-}
-
 /** The leader's description; undefined while none is known. */
 export function leaderOf(cluster: Cluster, partition: PartitionDescription): NodeDescription | undefined {
   return cluster.nodes().find((node) => node.id === partition.leader);
@@ -190,9 +179,9 @@ export function clusterHealth(cluster: Cluster): ClusterHealth {
 /**
  * The endpoint at which clients reach a node, by `cluster-preferred-endpoint-type` (cluster.c getPreferredEndpoint).
  */
-export function endpointOf({ context }: SessionState, node: NodeDescription): string | null {
-  const preferred = context.settings.values['cluster-preferred-endpoint-type'];
-  if (preferred === 'ip') return node.clientHost;
+export function endpointOf(session: SessionState, node: NodeDescription): string | null {
+  const preferred = session.context.settings.values['cluster-preferred-endpoint-type'];
   if (preferred === 'unknown-endpoint') return null;
-  return node.clientHostname === '' ? '?' : node.clientHostname;
+  const { host } = nodeAddressFor(session, node);
+  return preferred === 'hostname' && node.clientHostname === '' && !isHostName(host) ? '?' : host;
 }

@@ -88,7 +88,7 @@ describe('the map of the cluster', () => {
     const world = await fourNodes();
     const client = await world.connect();
     assert.deepEqual(await lines(client), [
-      `${hex(1)} 127.0.0.1:7001@7101 myself,master - 0 0 6 connected 0-4999 10000-16383`,
+      `${hex(1)} 10.0.0.1:7001@7101 myself,master - 0 0 6 connected 0-4999 10000-16383`,
       `${hex(2)} 10.0.0.1:7002@7102 master - 0 0 5 connected 5000-9999`,
       `${hex(3)} 10.0.0.1:7003@7103 slave ${hex(1)} 0 0 0 connected`,
       `${hex(4)} 10.0.0.1:7004@7104 slave,fail ${hex(1)} 0 0 0 disconnected`,
@@ -136,16 +136,44 @@ describe('addresses in the map', () => {
     return [first?.[2]?.[0], second?.[2]?.[0]];
   };
 
-  it('are those that the client came to, for this node, and those of the members for others', async () => {
-    assert.deepEqual(await hosts(await (await fourNodes()).connect()), ['127.0.0.1', '10.0.0.1']);
-    assert.deepEqual(await hosts(await (await fourNodes(OPEN)).connect('10.0.0.9')), ['10.1.1.1', '10.0.0.1']);
+  it('are those of the members, also for this node, whichever address the client came to', async () => {
+    assert.deepEqual(await hosts(await (await fourNodes()).connect()), ['10.0.0.1', '10.0.0.1']);
+    assert.deepEqual(await hosts(await (await fourNodes(OPEN)).connect('10.0.0.9')), ['10.0.0.1', '10.0.0.1']);
+  });
+
+  it('are the one that the client came to for a single node, unless it has a host name', async () => {
+    const world = await createWorld(OPEN);
+    const client = await world.connect('10.0.0.9');
+    assert.equal((await hosts(client))[0], '10.1.1.1');
+    change(world, 1, { clientHost: 'one.example' });
+    assert.equal((await hosts(client))[0], 'one.example');
+  });
+
+  it('are never a wildcard', async () => {
+    const world = await fourNodes(OPEN);
+    change(world, 1, { clientHost: '0.0.0.0' });
+    assert.deepEqual(await hosts(await world.connect('10.0.0.9')), ['10.1.1.1', '10.0.0.1']);
+  });
+
+  it('are the host names of the members in SLOTS, SHARDS and NODES, whether names are preferred or not', async () => {
+    const world = await fourNodes();
+    for (const id of [1, 2, 3, 4]) change(world, id, { clientHost: `n${id}.example` });
+    const client = await world.connect();
+    for (const preferred of ['ip', 'hostname']) {
+      await client.call('CONFIG', 'SET', 'cluster-preferred-endpoint-type', preferred);
+      assert.deepEqual(await hosts(client), ['n1.example', 'n2.example']);
+      assert.match(await client.send('CLUSTER SHARDS'), /endpoint\r\n\$10\r\nn1\.example/);
+      assert.match((await lines(client))[0] ?? '', / n1\.example:7001@7101 myself/);
+    }
   });
 
   it('of this machine only are told to clients on it; others find those members where they found this one', async () => {
     const near = await fourNodes();
+    change(near, 1, { clientHost: 'localhost' });
     change(near, 2, { clientHost: '127.0.0.2' });
-    assert.deepEqual(await hosts(await near.connect()), ['127.0.0.1', '127.0.0.2']);
+    assert.deepEqual(await hosts(await near.connect()), ['localhost', '127.0.0.2']);
     const world = await fourNodes(OPEN);
+    change(world, 1, { clientHost: 'localhost' });
     change(world, 2, { clientHost: '127.0.0.2' });
     const elsewhere = await world.connect('10.0.0.9');
     assert.deepEqual(await hosts(elsewhere), ['10.1.1.1', '10.1.1.1']);
@@ -167,9 +195,9 @@ describe('addresses in the map', () => {
     );
     await client.call('CONFIG', 'SET', 'cluster-preferred-endpoint-type', 'hostname');
     const [first, second] = await slots(client);
-    assert.deepEqual(first?.[2], ['n1.example', 7001, hex(1), ['ip', '127.0.0.1']]);
+    assert.deepEqual(first?.[2], ['n1.example', 7001, hex(1), ['ip', '10.0.0.1']]);
     assert.deepEqual(second?.[2], ['?', 7002, hex(2), ['ip', '10.0.0.1']]);
-    assert.match((await lines(client))[0] ?? '', / 127\.0\.0\.1:7001@7101,n1\.example myself/);
+    assert.match((await lines(client))[0] ?? '', / 10\.0\.0\.1:7001@7101,n1\.example myself/);
     await client.call('CONFIG', 'SET', 'cluster-preferred-endpoint-type', 'unknown-endpoint');
     await client.call('HELLO', '3');
     const master = (await slots(client))[0]?.[2];
@@ -178,7 +206,7 @@ describe('addresses in the map', () => {
       7001,
       hex(1),
       [
-        ['ip', '127.0.0.1'],
+        ['ip', '10.0.0.1'],
         ['hostname', 'n1.example'],
       ],
     ]);
