@@ -9,8 +9,8 @@ const TEXT = Symbol('text');
 
 /** `Buffer.write` and `toString` call these, but take twice as long because they process their arguments first. */
 interface Latin1Methods {
-  latin1Write(this: Uint8Array, text: string, offset: number, size: number): number;
-  latin1Slice(this: Uint8Array, start: number, end: number): string;
+  latin1Write: (this: Uint8Array, text: string, offset: number, size: number) => number;
+  latin1Slice: (this: Uint8Array, start: number, end: number) => string;
 }
 /** Only a Buffer has them. V8 calls them directly as its methods, but goes through its runtime for `call`. */
 type Bytes = Uint8Array & Partial<Latin1Methods>;

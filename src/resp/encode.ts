@@ -108,7 +108,7 @@ export class ReplyBuffer {
     const chunks = this.take();
     const first = chunks[0] ?? EMPTY;
     if (chunks.length > 1) return Buffer.concat(chunks);
-    return first instanceof Buffer ? first : Buffer.from(first.buffer, first.byteOffset, first.byteLength);
+    return Buffer.isBuffer(first) ? first : Buffer.from(first.buffer, first.byteOffset, first.byteLength);
   }
 
   write(reply: Reply, protocol: Protocol): void {
