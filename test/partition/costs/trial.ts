@@ -53,6 +53,8 @@ export class Trial {
     this.#run++;
     if (this.#fixtureBytes === 0) {
       await this.#send(this.#fixture.build(this.#size));
+      // A leader packs new keys over several ticks, and that work belongs to the commands that created them.
+      this.#leader.leaderState.view.residents.pack(Number.POSITIVE_INFINITY);
       this.#fixtureBytes = this.#leader.budget.usedBytes;
     }
     await this.#send(before);
