@@ -114,6 +114,10 @@ export function clusterSteps(context: Context): Record<string, () => Promise<str
         assert.equal(await kahuna.fcall('seven', 0), 7);
         await emptyKahuna();
         for (const { client: node } of primaries) {
+          // Redis refuses SAVE until it has noticed the end of the process that wrote the last snapshot.
+          await waitFor({ what: 'the end of the snapshot', timeoutMs: TIMEOUT_MS }, async () =>
+            (await node.info('persistence')).includes('rdb_bgsave_in_progress:0'),
+          );
           await node.save();
           const [, folder = ''] = await node.config('GET', 'dir');
           const printed = await tool('import', '--merge', join(String(folder), 'dump.rdb'));
