@@ -25,7 +25,7 @@ export interface Invocation {
   readonly options: TargetOptions;
   /** Prints the human-readable text, or the machine-readable report. */
   print(text: string, facts: unknown): void;
-  warn(text: string): void;
+  readonly warn: (text: string) => void;
 }
 
 export interface Session {
@@ -55,7 +55,9 @@ export interface RestoreFlags extends Omit<RestoreOptions, 'directory'> {
 export async function create(call: Invocation, { server, signal }: Session, flags: CreateFlags): Promise<void> {
   const target = await targetOf(call);
   const options = { isIncremental: flags.incremental === true, bytesPerSecond: flags.rate, at: flags.at?.from };
-  const facts = factsOf(await withSource(server, (source) => createBackup({ ...source, signal }, target, options)));
+  const facts = factsOf(
+    await withSource(server, (source) => createBackup({ ...source, signal, warn: call.warn }, target, options)),
+  );
   call.print(`Created ${facts.id}: ${kindOf(facts)}, ${facts.keys} keys, ${sizeOf(facts)}.`, facts);
 }
 
@@ -67,7 +69,7 @@ export async function archive(call: Invocation, { server, signal }: Session, fla
   };
   const options = { intervalMs: flags.interval, leaseMs: flags.lease, bytesPerSecond: flags.rate, report };
   await withSource(server, async (source) => {
-    const archiver = new Archiver({ ...source, signal }, target, options);
+    const archiver = new Archiver({ ...source, signal, warn: call.warn }, target, options);
     try {
       await (flags.once === true ? archiver.catchUp() : archiver.run());
     } catch (error) {

@@ -16,6 +16,8 @@ export interface Source extends Pick<Platform, 'clock' | 'timers'> {
   call(command: string, ...args: readonly string[]): Promise<unknown>;
   /** Once it is aborted, pauses and further requests reject. */
   readonly signal?: AbortSignal;
+  /** Tells the user why the work is delayed. */
+  readonly warn?: (text: string) => void;
 }
 
 /** Contains everything that was acknowledged before. */
@@ -41,7 +43,7 @@ export async function* readPages(source: Source, request: readonly string[], byt
 /** Retries the request while its failure may be transient. */
 export async function ask(source: Source, command: string, ...args: readonly string[]): Promise<unknown> {
   const untilMs = source.clock.monotonicMs() + GRACE_MS;
-  for (;;) {
+  for (let attempt = 1; ; attempt++) {
     source.signal?.throwIfAborted();
     try {
       return await source.call(command, ...args);
@@ -49,6 +51,7 @@ export async function ask(source: Source, command: string, ...args: readonly str
       const mayPass =
         error instanceof ConnectionLost || (error instanceof Error && TRANSIENT_REPLY.test(error.message));
       if (!mayPass || source.clock.monotonicMs() >= untilMs) throw error;
+      if (attempt === 1) source.warn?.(`${error.message}; trying again for up to ${GRACE_MS / 1_000} s`);
     }
     await pause(source, PAUSE_MS);
   }

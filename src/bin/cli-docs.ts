@@ -21,6 +21,11 @@ export class CommandDocs {
     }
   }
 
+  /** The names that have this many words: 1 for commands, 2 for their subcommands. */
+  names(wordCount: number): string[] {
+    return [...this.#commands.keys()].filter((name) => name.split(' ').length === wordCount);
+  }
+
   /** Usage and summary of a command, of all its subcommands, or of a @group; null if none has this name. */
   help(words: readonly string[]): string | null {
     const name = words.join(' ').replaceAll('|', ' ').toUpperCase();

@@ -5,17 +5,22 @@ import { messageOf } from '../base/errors.ts';
 import { splitQuotedWords } from '../base/quoted-words.ts';
 import { readVersion } from '../node/version.ts';
 import { latin1 } from './cli-connection.ts';
-import { CLI_HELP, type CliOptions, DEFAULT_OPTIONS, readCliOptions } from './cli-options.ts';
+import { onQuitKey } from './cli-keys.ts';
+import { type CliOptions, DEFAULT_OPTIONS, readCliOptions } from './cli-options.ts';
 import { OUTCOME, type Output } from './cli-outcome.ts';
 import { converse } from './cli-prompt.ts';
 import { CommandRunner } from './cli-runner.ts';
 import { readTlsOptions } from './cli-tls.ts';
 
 const LINUX_ARGUMENTS = '/proc/self/cmdline';
+/** Byte-order marks, with which editors on Windows begin a file. */
+const UTF8_MARK = /^\xef\xbb\xbf/;
+const UTF16_MARK = /^(\xff\xfe|\xfe\xff)/;
 
 const OUTPUT: Output = {
   print: (bytes) => process.stdout.write(Buffer.from(bytes, 'latin1')),
   warn: (text) => process.stderr.write(`kahuna-cli: ${text}\n`),
+  onQuitKey,
 };
 
 async function main(): Promise<number> {
@@ -39,7 +44,7 @@ function readRequest(): ReturnType<typeof readCliOptions> | null {
     if (request.kind === 'run' && request.options.tls) readTlsOptions(request.options.tls, request.options.host);
     return request;
   } catch (error) {
-    process.stderr.write(`kahuna-cli: ${messageOf(error)}\n${CLI_HELP}`);
+    process.stderr.write(`kahuna-cli: ${messageOf(error)}\nkahuna-cli --help lists the options.\n`);
     return null;
   }
 }
@@ -59,6 +64,7 @@ function bytesOf(command: readonly string[]): string[] {
 async function runOnce(options: CliOptions, argv: string[]): Promise<number> {
   const { repeat, intervalMs, isLastFromInput } = options;
   const runner = new CommandRunner(options, OUTPUT);
+  if (isLastFromInput && process.stdin.isTTY) OUTPUT.warn('type the last argument, and end it with Ctrl-D');
   if (isLastFromInput) argv.push(await readInput());
   let code: number = OUTCOME.done;
   for (let i = 0; i < repeat; i++) {
@@ -74,8 +80,14 @@ async function runOnce(options: CliOptions, argv: string[]): Promise<number> {
 async function runPipe(options: CliOptions): Promise<number> {
   const runner = new CommandRunner(options, OUTPUT);
   let worst: number = OUTCOME.done;
+  let isFirst = true;
   for await (const line of inputLines()) {
-    const words = splitQuotedWords(line);
+    if (isFirst && UTF16_MARK.test(line)) {
+      OUTPUT.warn('the input is in UTF-16: save it as UTF-8');
+      return OUTCOME.usage;
+    }
+    const words = splitQuotedWords(isFirst ? line.replace(UTF8_MARK, '') : line);
+    isFirst = false;
     if (/^(exit|quit)$/i.test(words?.[0] ?? '')) break;
     if (words === null) {
       OUTPUT.warn('unbalanced quotes');
@@ -89,8 +101,11 @@ async function runPipe(options: CliOptions): Promise<number> {
       worst = OUTCOME.disconnected;
       break;
     }
-    worst = Math.max(worst, await runner.run(words));
-    if (worst >= OUTCOME.disconnected) break;
+    const code = await runner.run(words);
+    worst = Math.max(worst, code);
+    // A later line may still log in.
+    const mayLogIn = code === OUTCOME.loginRefused && runner.isConnected;
+    if (code >= OUTCOME.disconnected && !mayLogIn) break;
   }
   runner.close();
   return worst;

@@ -1,4 +1,5 @@
 /** The command line of kahuna-cli, with the common options of redis-cli. */
+import { closestName, didYouMean } from '../base/similar-names.ts';
 import type { TlsFlags } from './cli-tls.ts';
 
 const DATABASE_MAX = 15;
@@ -77,7 +78,7 @@ export const CLI_HELP = `kahuna-cli [options] [command [argument…]]
 
 ${FLAGS.flatMap(([usage, help]) => (help === '' ? [] : `  ${usage.padEnd(15)} ${help}`)).join('\n')}
   --help          show this text
-  --version       show the version
+  -v, --version   show the version
 
 Without a command, kahuna-cli reads commands from standard input, one per line, quoted as in redis-cli.
 Besides the server's commands, it accepts help [command | @group], exit, and the sub-commands below.
@@ -86,7 +87,7 @@ Exit codes:
   0    success
   1    a command returned an error, or status or doctor found a fault
   2    the connection failed or was lost
-  3    the password was refused
+  3    the password is missing or was refused
   4    a sub-command's answer is no (the lock is taken, the key is absent)
   64   invalid options
 `;
@@ -106,9 +107,9 @@ export function readCliOptions(
   while (command[0]?.startsWith('-') === true) {
     const name = command.shift();
     if (name === '--help') return { kind: 'help' };
-    if (name === '--version') return { kind: 'version' };
+    if (name === '--version' || name === '-v') return { kind: 'version' };
     const flag = FLAGS.find(([usage]) => usage.split(' ')[0] === name);
-    if (flag === undefined) throw new Error(`unknown option ${name ?? ''}`);
+    if (flag === undefined) throw new Error(`unknown option ${name ?? ''}${didYouMean(closestFlag(name ?? ''))}`);
     const [usage, , read] = flag;
     const value = usage === name ? '' : command.shift();
     if (value === undefined) throw new Error(`${name ?? ''} needs a value`);
@@ -117,6 +118,25 @@ export function readCliOptions(
   const { isTls = false, tls = {}, ...options } = given;
   checkTlsFlags(tls, isTls);
   return { kind: 'run', options: { ...options, ...(isTls ? { tls } : {}), command } };
+}
+
+/** What other programs call the flags that have only one letter here. */
+const LONG_NAMES: ReadonlyMap<string, string> = new Map([
+  ['host', '-h'],
+  ['port', '-p'],
+  ['password', '-a'],
+  ['auth', '-a'],
+  ['db', '-n'],
+  ['url', '-u'],
+  ['ssl', '--tls'],
+]);
+
+function closestFlag(word: string): string | undefined {
+  const long = FLAGS.flatMap(([usage]) => /^--(\S+)/.exec(usage)?.[1] ?? []);
+  const name = closestName(word.replace(/^-+|=.*/gs, ''), [...long, 'help', 'version', ...LONG_NAMES.keys()]);
+  if (name === undefined) return undefined;
+  const flag = LONG_NAMES.get(name) ?? `--${name}`;
+  return FLAGS.find(([usage]) => usage.startsWith(`${flag} `))?.[0] ?? flag;
 }
 
 function readNumber(flag: string, text: string, max: number, pattern = /^\d+$/): number {

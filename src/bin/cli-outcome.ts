@@ -10,6 +10,8 @@ export interface Output {
   warn(text: string): void;
   /** The connection has ended while no command was running. */
   lost?(text: string): void;
+  /** Calls `quit` for the key q, until the returned function is called. */
+  onQuitKey?(quit: () => void): () => void;
 }
 
 /** Ends a sub-command with a message and an exit code other than that of an error. */

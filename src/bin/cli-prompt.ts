@@ -1,6 +1,7 @@
 /**
  * kahuna-cli on a terminal: a prompt with the server's address, history, hints and completion. Ctrl-C ends the running
- * command, or clears the line, or exits if the line is empty; Ctrl-D exits.
+ * command, or clears the line, or exits if the line is empty, with a warning first if a transaction is open. Ctrl-D
+ * exits.
  */
 import { clearLine, createInterface, cursorTo, type Interface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
@@ -10,6 +11,7 @@ import { latin1 } from './cli-connection.ts';
 import { CommandDocs } from './cli-docs.ts';
 import { showHints } from './cli-hints.ts';
 import { keepInHistory, readHistory } from './cli-history.ts';
+import { isQuitKey } from './cli-keys.ts';
 import type { CliOptions } from './cli-options.ts';
 import { OUTCOME } from './cli-outcome.ts';
 import { CommandRunner } from './cli-runner.ts';
@@ -45,6 +47,8 @@ class Conversation {
   #isClosed = false;
   /** Ctrl-C ended the last command, and its connection. */
   #isInterrupted = false;
+  /** Since the last line, Ctrl-C was answered with a warning about the open transaction. */
+  #isWarned = false;
   /** Requested once per line, so that a server that refuses is not asked at every keystroke. */
   #docs: Promise<CommandDocs> | null = null;
 
@@ -59,6 +63,7 @@ class Conversation {
       },
       warn,
       lost: warn,
+      onQuitKey: (quit) => this.#onQuitKey(quit),
     });
     this.#lines = createInterface({
       input: terminal.input,
@@ -133,13 +138,14 @@ class Conversation {
   #ready(): void {
     this.#docs = null;
     this.#isBusy = false;
+    this.#isWarned = false;
     this.#lines.setPrompt(this.#runner.prompt);
     this.#lines.prompt();
   }
 
   /** Prints above the line that the user is typing. */
   #say(write: () => void): void {
-    if (this.#isBusy) {
+    if (this.#isBusy || this.#isClosed) {
       write();
       return;
     }
@@ -148,6 +154,30 @@ class Conversation {
     write();
     this.#lines.setPrompt(this.#runner.prompt);
     this.#lines.prompt(true);
+  }
+
+  #onQuitKey(quit: () => void): () => void {
+    const pressed = (key: string | undefined): void => {
+      if (isQuitKey(key)) quit();
+    };
+    this.#terminal.input.on('keypress', pressed);
+    return () => {
+      this.#terminal.input.off('keypress', pressed);
+      // readline has taken the keys for the beginning of the next line.
+      this.#lines.setPrompt('');
+      if (!this.#isClosed) this.#lines.write(null, { ctrl: true, name: 'u' });
+    };
+  }
+
+  #leaveUnlessInTransaction(): void {
+    const ends = this.#runner.transactionEnds;
+    if (ends === null || this.#isWarned) {
+      this.#lines.close();
+      return;
+    }
+    this.#isWarned = true;
+    const advice = `end it with ${ends.join(' or ')}, or press Ctrl-C again to discard it and exit`;
+    this.#say(() => this.#terminal.err.write(`kahuna-cli: a transaction is open; ${advice}\n`));
   }
 
   #interrupted(): void {
@@ -159,7 +189,7 @@ class Conversation {
       this.#isInterrupted = true;
       this.#runner.close();
     } else if (this.#lines.line === '') {
-      this.#lines.close();
+      this.#leaveUnlessInTransaction();
     } else {
       this.#lines.write(null, { ctrl: true, name: 'e' });
       this.#terminal.screen.write('^C\n');

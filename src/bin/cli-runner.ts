@@ -1,13 +1,16 @@
 /** Runs commands one after the other, on a connection that is opened when needed, and returns the outcome of each. */
+import { rethrowIfBug } from '../base/assert.ts';
 import { messageOf } from '../base/errors.ts';
+import { closestName, didYouMean } from '../base/similar-names.ts';
 import type { CommandClient } from '../node/command-client.ts';
 import { ErrorReply, type Reply } from '../resp/reply.ts';
-import { connectCli, LoginRefused, latin1, utf8 } from './cli-connection.ts';
+import { connectCli, isPasswordMissing, LoginRefused, latin1, PASSWORD_ADVICE, utf8 } from './cli-connection.ts';
 import { CommandDocs } from './cli-docs.ts';
 import { formatForPeople, formatJson, formatRaw } from './cli-format.ts';
 import { CLI_HELP, type CliOptions } from './cli-options.ts';
 import { OUTCOME, type Output } from './cli-outcome.ts';
 import { ConnectionState } from './cli-state.ts';
+import { WaitNotice } from './cli-waiting.ts';
 import { SubCommands } from './tools/sub-commands.ts';
 
 /** Commands that send replies until the connection ends. */
@@ -16,11 +19,14 @@ const ENDLESS: ReadonlySet<string> = new Set(['MONITOR', 'SUBSCRIBE', 'PSUBSCRIB
 export class CommandRunner {
   readonly subCommands: SubCommands;
   #options: CliOptions;
-  readonly #output: Output;
+  readonly #output: WaitNotice;
+  readonly #lost: (text: string) => void;
   readonly #show: (reply: Reply, argv?: readonly string[]) => string;
   readonly #state: ConnectionState;
   #connection: CommandClient | null = null;
   #docs: Promise<CommandDocs> | null = null;
+  /** The command that waits for its reply would commit the open transaction. */
+  #isCommitting = false;
   /** Ends the sub-command that is running. */
   #interruption = new AbortController();
   /** Called when the connection ends; null while a command waits for its reply, which then fails. */
@@ -28,10 +34,13 @@ export class CommandRunner {
 
   constructor(options: CliOptions, output: Output) {
     this.#options = options;
-    this.#output = output;
+    this.#output = new WaitNotice(output);
+    this.#lost = (text) => output.lost?.(text);
     this.#state = new ConnectionState(options.database);
     this.subCommands = new SubCommands({
-      output,
+      output: this.#output,
+      expect: (notice) => this.#output.expect(notice),
+      quitOnKey: () => output.onQuitKey?.(() => this.#interruption.abort()),
       options: () => ({ ...this.#options, database: this.#state.database }),
       signal: () => this.#interruption.signal,
       connection: () => this.#connect(),
@@ -55,8 +64,31 @@ export class CommandRunner {
     return this.#connection?.isClosed === true;
   }
 
+  /** The commands that commit and that discard the open transaction; null if none is open. */
+  get transactionEnds(): readonly [commit: string, discard: string] | null {
+    return this.isConnected && this.#state.isInTransaction ? this.#state.transactionEnds : null;
+  }
+
   /** Opens the connection if there is none. */
-  async connect(): Promise<number> {
+  connect(): Promise<number> {
+    return this.#withNotice(() => this.#tryToConnect());
+  }
+
+  /** `argv` has one character per byte. */
+  run(argv: readonly string[]): Promise<number> {
+    return this.#withNotice(() => this.#run(argv));
+  }
+
+  async #withNotice(work: () => Promise<number>): Promise<number> {
+    this.#output.expect(`waiting for a reply from ${this.#options.host}:${this.#options.port}`);
+    try {
+      return await work();
+    } finally {
+      this.#output.cancel();
+    }
+  }
+
+  async #tryToConnect(): Promise<number> {
     try {
       await this.#connect();
       return OUTCOME.done;
@@ -66,21 +98,26 @@ export class CommandRunner {
     }
   }
 
-  /** `argv` has one character per byte. */
-  async run(argv: readonly string[]): Promise<number> {
+  async #run(argv: readonly string[]): Promise<number> {
     const name = (argv[0] ?? '').toUpperCase();
     if (name === 'HELP') return this.#help(argv.slice(1));
     if (this.subCommands.takes(argv, this.#state)) return this.#runSubCommand(argv);
-    const connected = await this.connect();
+    const connected = await this.#tryToConnect();
     const connection = this.#connection;
-    if (connected !== OUTCOME.done || connection === null) return connected;
+    if (connected !== OUTCOME.done || connection === null) {
+      const meant = this.subCommands.resembling(argv[0] ?? '');
+      if (meant !== undefined) this.#output.warn(`did you mean ${meant}?`);
+      return connected;
+    }
     this.#onEnd = null;
+    this.#isCommitting = argv.slice(0, 2).join(' ').toUpperCase() === this.transactionEnds?.[0];
+    const isProvisional = this.#state.isInTransaction && !this.#isCommitting;
     try {
       const reply = await connection.call(argv);
       this.#state.answered(argv, reply);
       if (name === 'AUTH' && !(reply instanceof ErrorReply)) this.#rememberLogin(argv.slice(1));
       this.#output.print(this.#show(reply, argv));
-      if (reply instanceof ErrorReply) return OUTCOME.error;
+      if (reply instanceof ErrorReply) return await this.#explain(reply, argv);
       return ENDLESS.has(name) ? await this.#untilEnd(connection) : OUTCOME.done;
     } catch (error) {
       if (!connection.isClosed) {
@@ -93,11 +130,32 @@ export class CommandRunner {
         return OUTCOME.done;
       }
       const isEndedHere = this.#connection !== connection;
-      this.#output.warn(isEndedHere ? 'interrupted; the command may have been carried out' : messageOf(error));
+      const interrupted = isProvisional ? 'interrupted' : 'interrupted; the command may have been carried out';
+      this.#output.warn(isEndedHere ? interrupted : messageOf(error));
       return OUTCOME.disconnected;
     } finally {
+      this.#isCommitting = false;
       this.#onEnd = this.#ended;
     }
+  }
+
+  /** Adds advice to an error reply, and returns its outcome. */
+  async #explain(reply: ErrorReply, argv: readonly string[]): Promise<number> {
+    if (isPasswordMissing(reply)) {
+      this.#output.warn(PASSWORD_ADVICE);
+      return OUTCOME.loginRefused;
+    }
+    const unknown = /^ERR unknown (sub)?command/.exec(reply.text);
+    const meant = unknown === null ? undefined : await this.#closestCommand(argv.slice(0, unknown[1] ? 2 : 1));
+    if (meant !== undefined) this.#output.warn(`did you mean ${meant}?`);
+    return OUTCOME.error;
+  }
+
+  /** A user who may not list the server's commands still gets the sub-commands suggested. */
+  async #closestCommand(words: readonly string[]): Promise<string | undefined> {
+    const docs = await this.docs().catch(rethrowIfBug);
+    const own = words.length === 1 ? this.subCommands.names : [];
+    return closestName(words.join(' '), [...own, ...(docs?.names(words.length) ?? [])]);
   }
 
   /** The server's command documentation; read over a separate connection, since this one may be inside MULTI. */
@@ -111,6 +169,9 @@ export class CommandRunner {
 
   /** Closes the connection, which also ends a command that waits for its reply. */
   close(): void {
+    if (this.transactionEnds !== null && !this.#isCommitting) {
+      this.#output.warn('the open transaction is discarded; none of its commands took effect');
+    }
     this.#interruption.abort();
     const connection = this.#connection;
     this.#connection = null;
@@ -148,9 +209,7 @@ export class CommandRunner {
   readonly #ended = (): void => {
     // If it is null, this program has closed the connection.
     if (this.#connection !== null) {
-      this.#output.lost?.(
-        `the server closed the connection${this.#state.isInTransaction ? ', and so its transaction' : ''}`,
-      );
+      this.#lost(`the server closed the connection${this.#state.isInTransaction ? ', and so its transaction' : ''}`);
     }
   };
 
@@ -179,9 +238,14 @@ export class CommandRunner {
     }
     try {
       const text = (await this.docs()).help(words);
-      if (text === null) this.#output.warn(`the server has no command "${words.join(' ')}"`);
-      else this.#output.print(text);
-      return text === null ? OUTCOME.error : OUTCOME.done;
+      if (text !== null) {
+        this.#output.print(text);
+        return OUTCOME.done;
+      }
+      this.#output.warn(
+        `the server has no command "${words.join(' ')}"${didYouMean(await this.#closestCommand(words))}`,
+      );
+      return OUTCOME.error;
     } catch (error) {
       this.#output.warn(messageOf(error));
       return error instanceof LoginRefused ? OUTCOME.loginRefused : OUTCOME.disconnected;
@@ -189,7 +253,7 @@ export class CommandRunner {
   }
 
   async #readDocs(): Promise<CommandDocs> {
-    const connection = await connectCli(this.#options, { database: 0 });
+    const connection = await connectCli(this.#options, { database: 0, mustLogIn: true });
     try {
       const reply = await connection.call(['COMMAND', 'DOCS']);
       if (reply instanceof ErrorReply) throw new Error(reply.text);

@@ -16,6 +16,11 @@ export class ConnectionState {
     return this.#transaction !== 'none';
   }
 
+  /** The commands that commit and that discard the open transaction. */
+  get transactionEnds(): readonly [commit: string, discard: string] {
+    return this.#transaction === 'MULTI' ? ['EXEC', 'DISCARD'] : ['KAHUNA.TX COMMIT', 'KAHUNA.TX ROLLBACK'];
+  }
+
   /** `127.0.0.1:6379[3](TX)> ` */
   prompt(address: string): string {
     return `${address}${this.database === 0 ? '' : `[${this.database}]`}${this.isInTransaction ? '(TX)' : ''}> `;

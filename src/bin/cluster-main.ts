@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url';
 import pc from 'picocolors';
 import { KahunaError } from '../base/errors.ts';
 import { LocalCluster } from '../node/local-cluster.ts';
+import { readVersion } from '../node/version.ts';
 import { type ClusterArguments, readClusterArguments } from './cluster-options.ts';
 
 const USAGE = `Usage: kahuna-cluster [--ports 7001,7002,7003] [--dir data/cluster] [--name value]…
@@ -13,7 +14,8 @@ const USAGE = `Usage: kahuna-cluster [--ports 7001,7002,7003] [--dir data/cluste
 Starts one node per port on this machine, and stops all of them on Ctrl-C. Each node listens for the other nodes on its
 client port plus 100, and logs to <dir>/<node>.log. The data stays in <dir>, and the next start reuses it.
 
-All other flags are passed to every node; kahuna-server --help lists them.
+--help shows this text, and --version the version. All other flags are passed to every node; kahuna-server --help lists
+them.
 
 SIGHUP stops the nodes if the output goes to a terminal. Otherwise it makes them reopen their logs and reload their
 certificates.
@@ -59,6 +61,10 @@ async function main(): Promise<void> {
   const words = process.argv.slice(2);
   if (words.includes('--help') || words.includes('-h')) {
     process.stdout.write(USAGE);
+    return;
+  }
+  if (words.includes('--version') || words[0] === '-v') {
+    say(`kahuna-cluster ${readVersion()}`);
     return;
   }
   let given: ClusterArguments;

@@ -1,5 +1,6 @@
 /** The command line of kahuna-cluster. */
 import { KahunaError } from '../base/errors.ts';
+import { settingOfFlag } from '../config/parse.ts';
 
 const DEFAULT_PORTS = '7001,7002,7003';
 const DEFAULT_DIRECTORY = 'data/cluster';
@@ -10,7 +11,7 @@ export interface ClusterArguments {
   readonly flags: readonly string[];
 }
 
-/** Throws KahunaError 'USAGE'. */
+/** Throws KahunaError: 'USAGE', or a SettingError for a flag that no node would accept. */
 export function readClusterArguments(words: readonly string[]): ClusterArguments {
   let ports = DEFAULT_PORTS;
   let directory = DEFAULT_DIRECTORY;
@@ -21,7 +22,9 @@ export function readClusterArguments(words: readonly string[]): ClusterArguments
     const word = words[i] ?? '';
     const [name = '', ...rest] = word.split('=');
     if (name !== '--ports' && name !== '--dir') {
-      if (!word.startsWith('--') && !isValue) throw new KahunaError('USAGE', `unexpected argument "${word}"`);
+      if (!word.startsWith('--') && !isValue)
+        throw new KahunaError('USAGE', `unexpected argument "${word}" (see --help)`);
+      if (word.startsWith('--')) settingOfFlag(name.slice(2), { ownFlags: ['ports'] });
       isValue = true;
       flags.push(word);
       continue;

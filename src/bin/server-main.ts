@@ -20,7 +20,7 @@ import { createNodePlatform } from '../node/platform-node.ts';
 import { storeOpener } from '../node/platform-store.ts';
 import { readProcessFacts } from '../node/process-facts.ts';
 import { readyLine } from '../node/ready-line.ts';
-import { noticeDataOfRedis, noticeSettings } from '../node/setting-notices.ts';
+import { noticeDataOfRedis, noticeSettings, noticeUnknownVariables } from '../node/setting-notices.ts';
 import { PlatformTls } from '../node/tls/platform-tls.ts';
 import { readVersion } from '../node/version.ts';
 import { interruptibly, onSignal } from './server-thread.ts';
@@ -66,6 +66,7 @@ async function serve(request: StartRequest & { readonly kind: 'start' }): Promis
     setLevel(changed.loglevel);
   });
   noticeSettings(settings, request, logger);
+  noticeUnknownVariables(request.unknownVariables, logger);
   noticeDataOfRedis(values, logger);
   const platform = createNodePlatform(logger);
   process.on('uncaughtException', (error) => platform.process.fatal('invariant', error.message, error));

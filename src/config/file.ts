@@ -4,6 +4,7 @@
  * CONFIG REWRITE.
  */
 import { quoteWord, splitQuotedWords } from '../base/quoted-words.ts';
+import { closestName, didYouMean } from '../base/similar-names.ts';
 import { defaultValues, findSetting, joinWords, SettingError, SETTING_NAMES, textOf, withText } from './live.ts';
 import { isIgnored, refusalOf } from './foreign.ts';
 import type { Problems } from './problems.ts';
@@ -65,16 +66,24 @@ function readLine(
     if (depth > 0 && context.problems.concern('include')) return [];
     return readConfigFile(included, context, depth + 1);
   }
-  const name = maybeSetting(given, { location, ignored: context.ignored });
+  const name = maybeSetting(given, { location, ignored: context.ignored, others: ['include'] });
   if (name === undefined) return [];
   if (values.length === 0) throw new SettingError('invalid', given, `a value is missing (${location})`);
   return [{ name, text: joinWords(name, values, location), location }];
 }
 
+interface NamePlace {
+  readonly location: string;
+  readonly ignored: Set<string>;
+  /** For suggestions: what stands before a name there, and the names that are valid there besides those of settings. */
+  readonly prefix?: string;
+  readonly others?: readonly string[];
+}
+
 /** Undefined if the name is ignored. Throws SettingError if it is unknown or refused. */
 export function maybeSetting(
   given: string,
-  { location, ignored }: { readonly location: string; readonly ignored: Set<string> },
+  { location, ignored, prefix, others = [] }: NamePlace,
 ): SettingName | undefined {
   const name = findSetting(given);
   if (name !== undefined) return name;
@@ -84,7 +93,8 @@ export function maybeSetting(
   }
   const refusal = refusalOf(given);
   if (refusal !== undefined) throw new SettingError('invalid', given, `${refusal} (${location})`);
-  throw new SettingError('unknown', shownWord(given), `no such setting (${location})`);
+  const suggestion = didYouMean(closestName(given, [...others, ...SETTING_NAMES]), prefix);
+  throw new SettingError('unknown', shownWord(given), `no such setting (${location})${suggestion}`);
 }
 
 /** The word, made safe for a terminal: it may contain anything. */

@@ -1,8 +1,10 @@
 /**
  * Reads the settings at the start: defaults, then the file, then the environment (KAHUNA_NAME), then the command line.
  * A later source overrides an earlier one, whose value is then not checked. Unknown and invalid settings prevent the
- * start, and the error lists all of them with reasons.
+ * start, and the error lists all of them with reasons. Unknown variables do not, because applications that use Kahuna
+ * have variables with the same prefix, such as KAHUNA_URL.
  */
+import { closestName, didYouMean } from '../base/similar-names.ts';
 import { isOfOthers } from './foreign.ts';
 import { type FileContext, type FileLine, maybeSetting, readConfigFile } from './file.ts';
 import {
@@ -10,6 +12,7 @@ import {
   defaultValues,
   findSetting,
   joinWords,
+  SETTING_NAMES,
   specOf,
   SettingError,
   textOf,
@@ -38,21 +41,25 @@ export type StartRequest =
       readonly given: ReadonlySet<SettingName>;
       /** Ignored settings of other versions of Redis. */
       readonly ignored: ReadonlySet<string>;
+      /** The variables with Kahuna's prefix that are no settings, each with the one that it resembles, if any. */
+      readonly unknownVariables: ReadonlyMap<string, string | undefined>;
     };
 
 const ENVIRONMENT_PREFIX = 'KAHUNA_';
+const OWN_FLAGS = ['help', 'version'];
 
 /** Throws a SettingError that lists all problems. */
 export function readStartRequest(sources: SettingSources): StartRequest {
   const [first] = sources.arguments;
   if (sources.arguments.some((word) => word === '--help' || word === '-h')) return { kind: 'help' };
-  if (first === '--version' || first === '-v') return { kind: 'version' };
+  if (sources.arguments.includes('--version') || first === '-v') return { kind: 'version' };
   const configFile = first === undefined || first.startsWith('-') ? null : first;
   const problems = new Problems();
   const context: FileContext = { readFile: sources.readFile, problems, ignored: new Set() };
+  const environment = readEnvironment(sources.environment);
   const bySource = [
     configFile === null ? [] : readConfigFile(configFile, context),
-    readEnvironment(sources.environment, problems),
+    environment.given,
     readFlags(configFile === null ? sources.arguments : sources.arguments.slice(1), context),
   ];
   const read = merged(bySource, problems);
@@ -63,7 +70,7 @@ export function readStartRequest(sources: SettingSources): StartRequest {
   }
   problems.throwIfAny();
   const given = new Set(bySource.flat().map(({ name }) => name));
-  return { kind: 'start', values, configFile, given, ignored: context.ignored };
+  return { kind: 'start', values, configFile, given, ignored: context.ignored, unknownVariables: environment.unknown };
 }
 
 /** The text of a setting, and its source for error messages. */
@@ -111,12 +118,18 @@ function readFlags(words: readonly string[], { problems, ignored }: FileContext)
 
 /** Null for an ignored setting. */
 function readFlag(word: string, following: readonly string[], ignored: Set<string>): Omit<Given, 'location'> | null {
-  const unexpected = (stray: string): SettingError =>
-    new SettingError('malformed', null, `unexpected argument "${stray}": settings are given as --name value`);
-  if (!word.startsWith('--') || word === '--') throw unexpected(word);
+  const unexpected = (stray: string, suggestion = ''): SettingError =>
+    new SettingError(
+      'malformed',
+      null,
+      `unexpected argument "${stray}": settings are given as --name value${suggestion}`,
+    );
+  if (!word.startsWith('--') || word === '--') {
+    throw unexpected(word, didYouMean(closestName(word.replace(/^-/, ''), [...OWN_FLAGS, ...SETTING_NAMES]), '--'));
+  }
   const equals = word.indexOf('=');
   const flag = equals === -1 ? word.slice(2) : word.slice(2, equals);
-  const name = maybeSetting(flag, { location: 'see --help', ignored });
+  const name = settingOfFlag(flag, { ignored });
   if (name === undefined) return null;
   if (equals !== -1) {
     if (following[0] !== undefined) throw unexpected(following[0]);
@@ -126,18 +139,32 @@ function readFlag(word: string, following: readonly string[], ignored: Set<strin
   return { name, text: joinWords(name, following, 'command line') };
 }
 
-function readEnvironment(environment: Readonly<Record<string, string | undefined>>, problems: Problems): Given[] {
+/** As `maybeSetting`, for a flag without its dashes. `ownFlags` are those of the program that are no settings. */
+export function settingOfFlag(
+  flag: string,
+  { ignored = new Set(), ownFlags = [] }: { readonly ignored?: Set<string>; readonly ownFlags?: readonly string[] },
+): SettingName | undefined {
+  return maybeSetting(flag, { location: 'see --help', ignored, prefix: '--', others: [...ownFlags, ...OWN_FLAGS] });
+}
+
+function readEnvironment(environment: SettingSources['environment']): {
+  given: Given[];
+  unknown: Map<string, string | undefined>;
+} {
   const given: Given[] = [];
+  const unknown = new Map<string, string | undefined>();
   for (const [variable, text] of Object.entries(environment).sort(([a], [b]) => (a < b ? -1 : 1))) {
     if (!variable.startsWith(ENVIRONMENT_PREFIX) || text === undefined || isOfOthers(variable, text)) continue;
-    const name = findSetting(variable.slice(ENVIRONMENT_PREFIX.length).replaceAll('_', '-'));
+    const typed = variable.slice(ENVIRONMENT_PREFIX.length).replaceAll('_', '-');
+    const name = findSetting(typed);
     if (name === undefined) {
-      problems.add(new SettingError('unknown', variable, 'no such setting (environment variable)'));
+      const meant = closestName(typed, SETTING_NAMES);
+      unknown.set(variable, meant && ENVIRONMENT_PREFIX + meant.toUpperCase().replaceAll('-', '_'));
     } else {
       given.push({ name, text, location: `environment variable ${variable}` });
     }
   }
-  return given;
+  return { given, unknown };
 }
 
 function withSecretFile(values: SettingValues, readFile: ReadFile): SettingValues {

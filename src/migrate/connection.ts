@@ -28,16 +28,19 @@ export class Connection {
   readonly #name: string;
   readonly #options: RedisOptions;
   #client: Redis | null = null;
+  /** Tells the user why the work is delayed. */
+  readonly say: ((line: string) => void) | undefined;
 
   /** `name` stands for the server in messages. */
-  constructor(name: string, options: RedisOptions) {
+  constructor(name: string, options: RedisOptions, say?: (line: string) => void) {
+    this.say = say;
     this.#name = name;
     this.#options = options;
   }
 
   /** A further connection to the same server, not yet open. */
   another(): Connection {
-    return new Connection(this.#name, this.#options);
+    return new Connection(this.#name, this.#options, this.say);
   }
 
   /** Connects, or reconnects. Database 0 is selected. */

@@ -7,15 +7,20 @@ const GRACE_MS = 30_000;
 const PAUSE_MS = 250;
 
 /** Retries `work` while it fails for a reason that may be transient. */
-export async function retry<T>(work: (isRepeated: boolean) => Promise<T>, signal?: AbortSignal): Promise<T> {
+export async function retry<T>(
+  work: (isRepeated: boolean) => Promise<T>,
+  signal?: AbortSignal,
+  say?: (line: string) => void,
+): Promise<T> {
   let deadlineMs: number | undefined;
   for (;;) {
     try {
       return await work(deadlineMs !== undefined);
     } catch (error) {
-      deadlineMs ??= performance.now() + GRACE_MS;
       const isPassing = error instanceof InputEnded || (error instanceof RequestFailed && error.isPassing);
-      if (!isPassing || performance.now() > deadlineMs) throw error;
+      if (!isPassing || performance.now() > (deadlineMs ?? Infinity)) throw error;
+      if (deadlineMs === undefined) say?.(`${error.message}. Trying again for up to ${GRACE_MS / 1000} s.`);
+      deadlineMs ??= performance.now() + GRACE_MS;
     }
     await pause(PAUSE_MS, undefined, { signal });
   }
@@ -23,8 +28,12 @@ export async function retry<T>(work: (isRepeated: boolean) => Promise<T>, signal
 
 /** The same, on a new connection each time. Only for work that may be applied twice. */
 export function retryOn<T>(connection: Connection, work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
-  return retry(async (isRepeated) => {
-    if (isRepeated) await connection.open();
-    return work();
-  }, signal);
+  return retry(
+    async (isRepeated) => {
+      if (isRepeated) await connection.open();
+      return work();
+    },
+    signal,
+    connection.say,
+  );
 }

@@ -2,6 +2,7 @@
 import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Logger } from '../base/log.ts';
+import { didYouMean } from '../base/similar-names.ts';
 import { specOf, SETTING_NAMES, type Settings, textOf } from '../config/live.ts';
 import { SETTINGS, type SettingName, type SettingValues } from '../config/settings.ts';
 
@@ -19,6 +20,13 @@ export function noticeDataOfRedis(values: SettingValues, log: Logger): void {
 }
 
 const isFile = (path: string): boolean => existsSync(path) && statSync(path).isFile();
+
+/** A misspelt variable leaves its setting at the default, so it must be seen. The values may be secrets. */
+export function noticeUnknownVariables(unknown: ReadonlyMap<string, string | undefined>, log: Logger): void {
+  for (const [variable, meant] of unknown) {
+    log.warn(`an environment variable is ignored, because it is no setting${didYouMean(meant)}`, { variable });
+  }
+}
 
 export interface GivenSettings {
   readonly given: ReadonlySet<SettingName>;

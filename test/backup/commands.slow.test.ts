@@ -135,7 +135,7 @@ describe('kahuna-cli backup and restore', () => {
       .exitOverride()
       .configureOutput({ writeOut: (text) => (out += text), writeErr: () => undefined });
     const server = { host: '127.0.0.1', port: source.options.port, username: 'backup', password: 'secret' };
-    addBackupCommands(program, () => ({ server, signal: new AbortController().signal }));
+    addBackupCommands(program, async () => ({ server, signal: new AbortController().signal }));
     await program.parseAsync([...args, '--json'], { from: 'user' });
     return JSON.parse(out.trimEnd().split('\n').at(-1)!);
   }

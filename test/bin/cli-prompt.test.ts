@@ -174,7 +174,42 @@ describe('the prompt of kahuna-cli', () => {
     await typist.sees('get ');
     typist.type(CTRL_C);
     await typist.sees('^C');
+    typist.type(CTRL_D);
+    assert.equal(await typist.code, 0);
+  });
+
+  it('Ctrl-C warns of an open transaction, and the second one says that it is discarded', async () => {
+    const typist = new Typist(port);
+    typist.type('MULTI\r');
+    await typist.sees('(TX)> ');
     typist.type(CTRL_C);
+    await typist.sees('a transaction is open; end it with EXEC or DISCARD');
+    typist.type('PING\r');
+    await typist.sees('PONG');
+    await typist.sees('(TX)> ');
+    typist.type(CTRL_C);
+    await typist.sees('a transaction is open');
+    typist.type(CTRL_C);
+    await typist.sees('the open transaction is discarded');
+    assert.equal(await typist.code, 0);
+  });
+
+  it('q ends top, even if the server does not answer, and is not part of the next line', async () => {
+    const typist = new Typist(port);
+    await typist.sees('> ');
+    const { isTTY } = process.stdout;
+    process.stdout.isTTY = true;
+    try {
+      typist.type('top\r');
+      await once(server, 'connection');
+      typist.type('q');
+      await typist.sees(`${port}> \x1b[`);
+    } finally {
+      process.stdout.isTTY = isTTY;
+    }
+    typist.type('PING\r');
+    await typist.sees('PONG');
+    typist.type(CTRL_D);
     assert.equal(await typist.code, 0);
   });
 });

@@ -111,7 +111,7 @@ describe('kahuna-cli', () => {
 
   it('takes a flag only by its whole name, and the next word as its value', () => {
     for (const word of ['-help', '-auth', '-p7000', '--user=ann', '-2x', '--', '-', '-h host'])
-      assert.throws(() => readCliOptions([word, 'PING'], {}), { message: `unknown option ${word}` });
+      assert.throws(() => readCliOptions([word, 'PING'], {}), new RegExp(`^Error: unknown option ${word}(;|$)`));
     assert.throws(() => readCliOptions(['--user'], {}), { message: '--user needs a value' });
     const request = readCliOptions(['-c', '-e', '--no-auth-warning', '--pass', '--help', '--json', '--no-raw'], {});
     assert.equal(request.kind, 'run');

@@ -38,6 +38,11 @@ describe('kahuna-cluster arguments', () => {
     assert.equal(readClusterArguments(['--dir=--odd']).directory, '--odd');
   });
 
+  it('are refused with a suggestion if no node would accept them', () => {
+    assert.throws(() => readClusterArguments(['--prots', '8001']), /did you mean --ports\?/);
+    assert.throws(() => readClusterArguments(['--partitons=3']), /did you mean --partitions\?/);
+  });
+
   it('are refused if they are what each node has for itself', () => {
     for (const flag of ['--port', '--node-id=x', '--initial-cluster', '--cluster-port']) {
       assert.throws(() => readClusterArguments([flag, '1']), { code: 'USAGE' }, flag);

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -112,6 +112,23 @@ describe('the programs', function () {
       run('kahuna-cli', ['-p', String(port)], 'help\n'),
     ]);
     assert.equal(told.out, help.out);
+  });
+
+  it('each program prints its version, and starts nothing, wherever --version stands', async () => {
+    const unused = join(directory, 'unused');
+    for (const [program, ...args] of [
+      ['kahuna-server', '--dir', unused],
+      ['kahuna-cluster', '--dir', unused],
+      ['kahuna-cli', '--raw'],
+    ] as const) {
+      const { code, out } = await run(program, [...args, '--version']);
+      assert.match(`${code} ${out}`, new RegExp(`^0 ${program} \\d\\S+\n$`));
+    }
+    assert.equal(existsSync(unused), false);
+  });
+
+  it('kahuna-cli skips the byte-order mark of a pipe', async () => {
+    assert.equal((await run('kahuna-cli', ['-p', String(port)], '\ufeffPING\r\n')).out, 'PONG\n');
   });
 
   it('kahuna-cli reports that no server answers', async () => {

@@ -120,9 +120,9 @@ describe('sub-commands of kahuna-cli', () => {
     assert.notEqual(process.exitCode, 7);
   });
 
-  it('take only times that exist and have a zone', () => {
+  it('take only times that exist', () => {
     assert.equal(readTimestamp('1970-01-01T01:00:01+01:00'), '4096000');
-    for (const wrong of ['2026-02-30T00:00Z', '2026-01-01T00:00', 'now'])
+    for (const wrong of ['2026-02-30T00:00Z', '1969-12-30', 'now'])
       assert.throws(() => readTimestamp(wrong), /must be/);
   });
 

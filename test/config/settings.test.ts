@@ -192,7 +192,9 @@ describe('config: sources', () => {
   });
 
   it('an unknown or invalid setting stops the start, with its name and location', () => {
-    assert.equal(refusal({ args: ['--prot', '1'] }), 'prot: no such setting (see --help)');
+    assert.equal(refusal({ args: ['--prot', '1'] }), 'prot: no such setting (see --help); did you mean --port?');
+    assert.match(refusal({ args: ['-port', '1'] }), /did you mean --port\?$/);
+    assert.match(refusal({ args: ['f'], files: { f: 'maxmemroy 1' } }), /did you mean maxmemory\?$/);
     assert.equal(refusal({ args: ['--port'] }), 'port: a value is missing');
     assert.equal(refusal({ args: ['--port', '--timeout', '1'] }), 'port: a value is missing');
     assert.equal(
@@ -203,10 +205,6 @@ describe('config: sources', () => {
     assert.equal(
       refusal({ args: ['--port', '70000'] }),
       'port: argument must be between 0 and 65535 inclusive (command line)',
-    );
-    assert.equal(
-      refusal({ environment: { KAHUNA_PORTS: '1' } }),
-      'KAHUNA_PORTS: no such setting (environment variable)',
     );
     assert.equal(
       refusal({ environment: { KAHUNA_PORT: 'x' } }),
@@ -238,16 +236,15 @@ describe('config: sources', () => {
       f: 'port x\nfoo 1\n\\x1b[31m 1\nrename-command CONFIG ""\nuser a on\nsave 900\ndir "x\ntimeout 1\n',
     };
     assert.equal(
-      refusal({ args: ['f', '--prot', '1', '--timeout', '-1'], files, environment: { KAHUNA_X: '' } }),
+      refusal({ args: ['f', '--prot', '1', '--timeout', '-1'], files }),
       [
-        '10 settings cannot be used:',
+        '9 settings cannot be used:',
         'foo: no such setting (f:2)',
         '\\x1b[31m: no such setting (f:3)',
         'rename-command: commands cannot be renamed; set requirepass, and do not expose the port to untrusted clients (f:4)',
         'user: users are stored in the cluster; create them with ACL SETUSER (f:5)',
         'f:7: unbalanced quotes',
-        'KAHUNA_X: no such setting (environment variable)',
-        'prot: no such setting (see --help)',
+        'prot: no such setting (see --help); did you mean --port?',
         "port: argument couldn't be parsed into an integer (f:1)",
         'save: Invalid save parameters (f:6)',
         'timeout: argument must be between 0 and 2147483647 inclusive (command line)',
@@ -307,7 +304,17 @@ describe('config: sources', () => {
     };
     assert.deepEqual(start({ environment }), defaultValues());
     assert.equal(start({ environment: { ...environment, KAHUNA_CLUSTER_PORT: '7' } })['cluster-port'], 7);
-    assert.match(refusal({ environment: { KAHUNA_SERVICE: 'x' } }), /^KAHUNA_SERVICE: no such setting/);
+  });
+
+  it('an unknown variable does not stop the start, and is reported with the one that it resembles', () => {
+    const environment = { KAHUNA_URL: 'redis://db', KAHUNA_REQUIREPAS: 'x', KAHUNA_SERVICE_HOST: 'db' };
+    const request = readStartRequest({ arguments: [], environment, readFile: readFile({}) });
+    assert.equal(request.kind, 'start');
+    assert.deepEqual(request.values, defaultValues());
+    assert.deepEqual(Object.fromEntries(request.unknownVariables), {
+      KAHUNA_REQUIREPAS: 'KAHUNA_REQUIREPASS',
+      KAHUNA_URL: undefined,
+    });
   });
 
   it('files are read with a byte-order mark and any line ends; other encodings are named', () => {

@@ -12,7 +12,7 @@ export async function runTool(port: number, args: readonly string[], onText?: (t
     onText?.(text);
   };
   const program = new Command().exitOverride().configureOutput({ writeOut: write, writeErr: write });
-  addMigrateCommands(program, () => ({ host: '127.0.0.1', port }));
+  addMigrateCommands(program, async () => ({ host: '127.0.0.1', port }));
   await program.parseAsync(args, { from: 'user' });
   return printed;
 }

@@ -43,7 +43,10 @@ export async function openRestored(folder: URL, source: 'backup' | 'archive') {
   const program = new Command()
     .exitOverride()
     .configureOutput({ writeOut: () => undefined, writeErr: () => undefined });
-  addBackupCommands(program, () => ({ server: { host: '127.0.0.1', port: 0 }, signal: new AbortController().signal }));
+  addBackupCommands(program, async () => ({
+    server: { host: '127.0.0.1', port: 0 },
+    signal: new AbortController().signal,
+  }));
   await program.parseAsync(['restore', backups, directory, '--partitions', '2', '--json', ...options], {
     from: 'user',
   });

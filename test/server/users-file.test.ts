@@ -22,6 +22,11 @@ describe('a file of users', () => {
     assert.match(world.cluster.users.text, /^a \[.*\]\ndefault \[.*\]\n$/);
   });
 
+  it('may begin with a byte-order mark, and is refused with the cause if it is in UTF-16', async () => {
+    assert.deepEqual(list(await open('\ufeffuser a on\r\n')), ['a on', 'default on']);
+    await assert.rejects(open('u\0s\0'), /users\.acl contains zero bytes, as UTF-16 does: save it as UTF-8/);
+  });
+
   it('is not read again once the cluster has users', async () => {
     const world = await open('user a on\n');
     await world.server.context.users.set('b', ['on']);

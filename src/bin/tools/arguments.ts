@@ -2,6 +2,7 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { timestampFromMs } from '../../base/hlc.ts';
 import type { Word } from './context.ts';
+import { readTimeMs } from './times.ts';
 
 const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 const COUNT_MAX = 100_000;
@@ -36,14 +37,15 @@ export function readDuration(text: string): number {
   return Number(amount) * (UNIT_MS[unit] ?? refuse('a duration such as 500ms, 30s, 10m, 1h or 7d'));
 }
 
-/** A timestamp of the cluster, given as such or as a time with its zone. */
+/** A timestamp of the cluster, given as such or as a time. */
 export function readTimestamp(text: string): string {
   if (/^\d{1,16}$/.test(text)) return text;
-  const [, date = ''] = /^(\d{4}-\d\d-\d\d)T[\d:.]+(?:Z|[+-]\d\d:\d\d)$/.exec(text) ?? [];
-  const ms = Date.parse(text);
-  // Date takes 30 February for a day in March.
-  const isTime = date !== '' && ms > 0 && new Date(date).toISOString().startsWith(date);
-  return isTime ? String(timestampFromMs(ms)) : refuse('a timestamp, or a time such as 2026-01-31T12:00:00Z');
+  const ms = readTimeMs(text, Date.now());
+  if (ms > 0) return String(timestampFromMs(ms));
+  return refuse(
+    'a timestamp, or a time such as "5 minutes ago", "2030-01-31 12:00:00" (local) or 2030-01-31T12:00:00Z. ' +
+      'The hour in which the clocks change needs a zone',
+  );
 }
 
 function refuse(wanted: string): never {

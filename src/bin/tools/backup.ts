@@ -17,7 +17,7 @@ const DURATION_MS_MAX = 14 * 86_400_000;
 const actions = () => import('../../backup/actions.ts');
 
 /** Returns the group `backup`. */
-export function addBackupCommands(program: Command, session: () => Session): Command {
+export function addBackupCommands(program: Command, session: () => Promise<Session>): Command {
   const backup = program
     .command('backup')
     .description('make, list, verify and delete backups, and archive the changes between them');
@@ -28,11 +28,11 @@ export function addBackupCommands(program: Command, session: () => Session): Com
     .addOption(rateOption())
     .option(
       '--at <time>',
-      'a timestamp that the cluster still retains, or a time such as 2030-01-31T12:00:00Z',
+      'a timestamp that the cluster still retains, or a time such as "2030-01-31 12:00:00" or "5 minutes ago"',
       readSpan,
     );
   create.action(async (target: string, flags: CreateFlags) => {
-    await (await actions()).create(invocation(create, target), session(), flags);
+    await (await actions()).create(invocation(create, target), await session(), flags);
   });
 
   const archive = withTarget(backup.command('archive'))
@@ -47,7 +47,7 @@ export function addBackupCommands(program: Command, session: () => Session): Com
     .addOption(rateOption())
     .option('--once', 'store the changes up to now, and exit');
   archive.action(async (target: string, flags: ArchiveFlags) => {
-    await (await actions()).archive(invocation(archive, target), session(), flags);
+    await (await actions()).archive(invocation(archive, target), await session(), flags);
   });
 
   const list = withTarget(backup.command('list')).description(
@@ -83,7 +83,7 @@ export function addBackupCommands(program: Command, session: () => Session): Com
     .argument('<directory>', 'absent or empty')
     .option(
       '--at <time>',
-      'a timestamp, or a time such as 2030-01-31T12:00:00Z; default: the newest one in the target',
+      'a timestamp, or a time such as "2030-01-31 12:00:00" or "5 minutes ago"; default: the newest one in the target',
       readSpan,
     )
     .option('--backup <id>', 'this backup; with --at, the one to begin with');

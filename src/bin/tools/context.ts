@@ -4,7 +4,7 @@ import type { RedisOptions } from 'ioredis';
 import { messageOf } from '../../base/errors.ts';
 import type { CommandClient } from '../../node/command-client.ts';
 import { ErrorReply, NullArray, type Reply } from '../../resp/reply.ts';
-import { LoginRefused, latin1, utf8 } from '../cli-connection.ts';
+import { connectCli, isPasswordMissing, LoginRefused, latin1, PASSWORD_ADVICE, utf8 } from '../cli-connection.ts';
 import { fieldsOf } from '../cli-docs.ts';
 import { formatJson } from '../cli-format.ts';
 import type { CliOptions } from '../cli-options.ts';
@@ -16,9 +16,13 @@ export interface ToolHost {
   readonly output: Output;
   /** With the present login and database. */
   options(): CliOptions;
-  /** Aborted by Ctrl-C at the prompt. */
+  /** Aborted by Ctrl-C at the prompt, and by the key that `quitOnKey` waits for. */
   signal(): AbortSignal;
   connection(): Promise<CommandClient>;
+  /** Says what to print if the sub-command stays silent for long. */
+  expect?(notice: string): void;
+  /** Lets the key q abort the signal, until the returned function is called. Undefined without a keyboard. */
+  quitOnKey?(): (() => void) | undefined;
 }
 
 export type Word = string | number;
@@ -34,8 +38,14 @@ export class ToolContext {
     this.host = host;
   }
 
-  /** For sub-commands that connect with ioredis. */
-  readonly server = (): RedisOptions => {
+  /** For sub-commands that connect with ioredis. A trial connection gives them the advice and exit codes of the others. */
+  readonly reachServer = async (): Promise<RedisOptions> => {
+    const options = { database: 0, mustLogIn: true, signal: this.host.signal() };
+    (await connectCli(this.host.options(), options)).close();
+    return this.server();
+  };
+
+  server(): RedisOptions {
     const { host, port, user, password, tls } = this.host.options();
     return {
       host,
@@ -43,7 +53,7 @@ export class ToolContext {
       ...(password === '' ? {} : { username: user, password }),
       ...(tls === undefined ? {} : { tls: readTlsOptions(tls, host) }),
     };
-  };
+  }
 
   /** Sends the words as UTF-8. Throws if the reply is an error. */
   call(...words: readonly Word[]): Promise<Reply> {
@@ -92,6 +102,7 @@ export class ToolContext {
 }
 
 export function mustSucceed(reply: Reply): Reply {
+  if (isPasswordMissing(reply)) throw new LoginRefused(PASSWORD_ADVICE);
   if (reply instanceof ErrorReply) throw new Error(utf8(reply.text));
   return reply instanceof NullArray ? null : reply;
 }

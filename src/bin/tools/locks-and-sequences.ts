@@ -45,6 +45,7 @@ export function addLockCommands(program: Command, context: ToolContext): void {
     .action(async (resources: string[], flags: Lease) => {
       const { owner, ttl, wait } = flags;
       const verb = resources.length === 1 ? ['ACQUIRE'] : ['MACQUIRE', resources.length];
+      if (wait !== undefined) context.host.expect?.('waiting for the lock');
       const reply = await call(flags, ...verb, ...resources, owner, ...given({ PX: ttl, WAIT: wait }));
       context.show(unlessDeclined(reply, 'another owner holds the lock'));
     });

@@ -16,7 +16,7 @@ type Work = (job: ImportJob) => Promise<string>;
 
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 
-export function addMigrateCommands(program: Command, server: () => RedisOptions): void {
+export function addMigrateCommands(program: Command, server: () => Promise<RedisOptions>): void {
   program
     .command('import')
     .description('copy the data of a Redis into Kahuna, from its files or while it runs')
@@ -32,7 +32,8 @@ export function addMigrateCommands(program: Command, server: () => RedisOptions)
     .option('--until-quiet <seconds>', 'with --from: finish when Redis has not changed for this long', parseSeconds)
     .option('--resume-expiries', 'keep what an unfinished import has written: give its keys their real expiries')
     .action(async (path: string | undefined, options: ImportOptions, command: Command) => {
-      await run(command, server(), await chooseImport(path, options));
+      const work = await chooseImport(path, options);
+      await run(command, await server(), work);
     });
   program
     .command('export')
@@ -46,7 +47,7 @@ export function addMigrateCommands(program: Command, server: () => RedisOptions)
     .option('--force', 'replace the file if it exists', false)
     .action(async (path: string, options: ExportOptions, command: Command) => {
       const { exportFile } = await import('../../migrate/export.ts');
-      await run(command, server(), (job) => exportFile(job, path, options));
+      await run(command, await server(), (job) => exportFile(job, path, options));
     });
 }
 
@@ -80,7 +81,7 @@ async function run(command: Command, server: RedisOptions, work: Work): Promise<
   const { mustSeeAllOfKahuna } = await import('../../migrate/server-check.ts');
   const output = command.configureOutput();
   const progress = new Progress((text) => output.writeErr?.(text), process.stderr.isTTY);
-  const kahuna = new Connection('Kahuna', server);
+  const kahuna = new Connection('Kahuna', server, (line) => progress.say(line));
   const ending = new AbortController();
   const interrupt = (): void => {
     progress.say('Ending. A second Ctrl-C kills the program.');

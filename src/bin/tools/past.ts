@@ -18,9 +18,10 @@ interface SetFlags {
 }
 
 export function atOption(): Option {
-  return new Option('--at <timestamp>', 'a timestamp, or a time such as 2026-01-31T12:00:00Z (default: now)').argParser(
-    readTimestamp,
-  );
+  return new Option(
+    '--at <timestamp>',
+    'a timestamp, or a time such as "2030-01-31 12:00:00" or "5 minutes ago" (default: now)',
+  ).argParser(readTimestamp);
 }
 
 export function addVersionCommands(program: Command, context: ToolContext): void {

@@ -29,8 +29,11 @@ export function createProgram(context: ToolContext): Command {
   addHoldCommands(program, context);
   addWatchCommand(program, context);
   addTransactionCommand(program, context);
-  addMigrateCommands(program, context.server);
-  const backup = addBackupCommands(program, () => ({ server: context.server(), signal: context.host.signal() }));
+  addMigrateCommands(program, context.reachServer);
+  const backup = addBackupCommands(program, async () => ({
+    server: await context.reachServer(),
+    signal: context.host.signal(),
+  }));
   addNodeBackupCommands(backup, context);
   addRecoverCommand(program, context);
   addCompletionCommand(program, context);

@@ -4,6 +4,7 @@
  */
 import { type Command, CommanderError } from 'commander';
 import { KahunaError, messageOf } from '../../base/errors.ts';
+import { closestName } from '../../base/similar-names.ts';
 import { LoginRefused, latin1, utf8 } from '../cli-connection.ts';
 import { Failure, OUTCOME } from '../cli-outcome.ts';
 import { childOf, completeWords, flagsOf, hintFor, locate } from './command-tree.ts';
@@ -34,6 +35,15 @@ export class SubCommands {
     this.#host = host;
     this.#create = create;
     this.#tree = this.#program();
+  }
+
+  get names(): string[] {
+    return this.#tree.commands.map((one) => one.name());
+  }
+
+  /** For a name that the server could not be asked about. No command of Redis is this close to a sub-command. */
+  resembling(name: string): string | undefined {
+    return SHARED_NAMES.has(name.toLowerCase()) ? undefined : closestName(name, this.names, 1);
   }
 
   takes([name = '', ...args]: readonly string[], { isInTransaction = false } = {}): boolean {
@@ -97,6 +107,7 @@ export class SubCommands {
     const program = this.#create(context).hook('preAction', (_program, command) => {
       if (this.#host.options().output === 'json') command.setOptionValue('json', true);
       context.isJson = command.getOptionValue('json') === true;
+      this.#host.expect?.(`${pathOf(command)} is still running`);
     });
     this.#configure(program);
     return program;
@@ -121,6 +132,11 @@ export class SubCommands {
       });
     for (const child of command.commands) this.#configure(child);
   }
+}
+
+/** Such as `backup create`. */
+function pathOf(command: Command): string {
+  return command.parent?.parent ? `${pathOf(command.parent)} ${command.name()}` : command.name();
 }
 
 /** Only `status` may be written in capitals. */

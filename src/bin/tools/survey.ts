@@ -1,4 +1,5 @@
 /** Sends the same query to all nodes of a cluster, each on a connection of its own and with a time limit. */
+import { setMaxListeners } from 'node:events';
 import type { Command } from 'commander';
 import { messageOf } from '../../base/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
@@ -65,11 +66,14 @@ export async function survey<Answer>(
   ask: (node: Caller) => Promise<Answer>,
 ): Promise<Survey<Answer>> {
   const options = context.host.options();
-  const topology = await visit(options, readTopology);
+  const signal = context.host.signal();
+  // Each node that is being asked adds a listener.
+  setMaxListeners(0, signal);
+  const topology = await visit(options, signal, readTopology);
   const askMember = async (member: Row): Promise<Answer> => {
     if (member.get('connected') !== 1) throw new Error('it is not connected to the cluster');
     const address = member.get('self') === 1 ? options : { ...options, ...addressOf(member) };
-    return visit(address, async (node) => {
+    return visit(address, signal, async (node) => {
       // Behind a tunnel or a load balancer, an address may lead to another server.
       const isMeant = (await readInfo(node, 'kahuna')).get('node_hex_id') === member.get('hex-id');
       if (!isMeant) throw new Error(`another server answers at ${address.host}:${address.port}`);
@@ -84,6 +88,7 @@ export async function survey<Answer>(
     if (result.status === 'fulfilled') answers.set(name, result.value);
     else failures.set(name, messageOf(result.reason));
   }
+  signal.throwIfAborted();
   return { ...topology, answers, failures };
 }
 
@@ -94,14 +99,22 @@ function addressOf(member: Row): { host: string; port: number } {
   return { host, port: Number(port) };
 }
 
-async function visit<Answer>(options: CliOptions, ask: (node: Caller) => Promise<Answer>): Promise<Answer> {
+async function visit<Answer>(
+  options: CliOptions,
+  signal: AbortSignal,
+  ask: (node: Caller) => Promise<Answer>,
+): Promise<Answer> {
   const end = new AbortController();
   const timer = setTimeout(() => end.abort(new Error(`no answer within ${ANSWER_TIMEOUT_MS} ms`)), ANSWER_TIMEOUT_MS);
+  const interrupt = (): void => end.abort(signal.reason);
+  signal.addEventListener('abort', interrupt);
   try {
+    signal.throwIfAborted();
     const connection = await connectCli(options, { database: 0, signal: end.signal });
     return await ask({ call: async (...words) => mustSucceed(await connection.call(words)) });
   } finally {
     clearTimeout(timer);
+    signal.removeEventListener('abort', interrupt);
     end.abort();
   }
 }

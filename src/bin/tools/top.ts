@@ -23,12 +23,23 @@ type Readings = ReadonlyMap<string, Reading>;
 type TopFlags = SurveyFlags & { readonly interval: number; readonly count?: number };
 
 export function addTopCommand(program: Command, context: ToolContext): void {
-  addSurveyTool(program, 'top', 'show the load of nodes and commands, live, until Ctrl-C')
+  addSurveyTool(program, 'top', 'show the load of nodes and commands, live, until q or Ctrl-C')
     .addOption(
       new Option('--interval <duration>', 'time between refreshes').argParser(readDuration).default(1_000, '1s'),
     )
     .option('--count <count>', 'exit after this many refreshes', readCount)
-    .action((flags: TopFlags) => context.untilInterrupted(() => showLoad(context, flags)));
+    .action(async (flags: TopFlags) => {
+      const stopListening = fillsScreen(flags) ? context.host.quitOnKey?.() : undefined;
+      try {
+        await context.untilInterrupted(() => showLoad(context, flags));
+      } finally {
+        stopListening?.();
+      }
+    });
+}
+
+function fillsScreen({ count }: TopFlags): boolean {
+  return process.stdout.isTTY && count === undefined;
 }
 
 async function showLoad(context: ToolContext, flags: TopFlags): Promise<void> {
@@ -37,6 +48,7 @@ async function showLoad(context: ToolContext, flags: TopFlags): Promise<void> {
     throw new Failure('usage', '--interval must be from 100ms to 1h');
   let before = await survey(context, flags, read);
   if (before.answers.size === 0) throw new Error([...new Set(before.failures.values())].join('; '));
+  context.host.expect?.('measuring the first interval');
   for (let i = 0; i < count; i++) {
     await context.pause(interval);
     const now = await survey(context, flags, read);
@@ -50,12 +62,12 @@ async function showLoad(context: ToolContext, flags: TopFlags): Promise<void> {
     });
     context.show(mapOf(picture), () => {
       const text = [
-        time.toISOString(),
+        `${time.toISOString()}${fillsScreen(flags) ? '  (q quits)' : ''}`,
         rowTable(nodes, NODE_COLUMNS),
         ...(missing.length > 0 ? [rowTable(missing, ['node', 'missing'])] : []),
         rowTable(commands, ['command', 'calls/s', 'microseconds/call']),
       ].join('\n');
-      return process.stdout.isTTY && flags.count === undefined ? asScreen(text) : `${text}\n`;
+      return fillsScreen(flags) ? asScreen(text) : `${text}\n`;
     });
     before = now;
   }

@@ -144,6 +144,7 @@ function addChange(group: Command, usage: string, description: string): Command 
 async function change(context: ToolContext, words: readonly Word[], { wait, isDone, check }: Progress): Promise<void> {
   const reply = await context.call(CLUSTER, ...words);
   const startMs = performance.now();
+  context.host.expect?.('the change has begun; waiting for it to complete');
   while (wait !== undefined) {
     const topology = await readTopology(context);
     check?.(topology);

@@ -30,6 +30,7 @@ export function addWatchCommand(program: Command, context: ToolContext): void {
 async function follow(context: ToolContext, { key, prefix, since = '$', values, count }: WatchFlags): Promise<void> {
   if (key === undefined && prefix === undefined) throw new Failure('usage', 'watch needs --key or --prefix');
   const filter = given({ KEY: key, PREFIX: prefix, VALUES: values });
+  context.host.expect?.('waiting for changes');
   let position = since;
   let left = count ?? Number.POSITIVE_INFINITY;
   try {

@@ -7,6 +7,8 @@
  */
 import { KahunaError } from '../../base/errors.ts';
 import type { Disk, TimerHandle, Timers } from '../../base/platform.ts';
+import { SettingError } from '../../config/live.ts';
+import { readLines } from '../../config/text-file.ts';
 import { genericError } from '../../resp/errors.ts';
 import { ReplyError } from '../../resp/reply.ts';
 import { describeRules, hasBlanks, type RuleContext, rulesOfWords, type UserRules } from './rules.ts';
@@ -89,17 +91,26 @@ export class UsersFile {
       const reason = isMissing ? 'No such file or directory' : error instanceof Error ? error.message : String(error);
       throw new ReplyError(genericError(`Error loading ACLs, opening file '${path}': ${reason}`));
     }
-    return readUsers(content.toString('latin1'), path, this.#options.users.context);
+    return readUsers(linesOf(content, path), path, this.#options.users.context);
   }
 }
 
 const NOTHING_CHANGED = 'WARNING: ACL errors detected, no change to the previously active ACL rules was performed';
 
-/** The users in the text of a file. Throws ReplyError with all problems, each with its line. */
-function readUsers(text: string, path: string, context: RuleContext): ReadonlyMap<string, UserRules> {
+function linesOf(content: Buffer, path: string): string[] {
+  try {
+    return readLines(content, path);
+  } catch (error) {
+    if (error instanceof SettingError) throw new ReplyError(genericError(`Error loading ACLs: ${error.message}`));
+    throw error;
+  }
+}
+
+/** The users in the lines of a file. Throws ReplyError with all problems, each with its line. */
+function readUsers(lines: readonly string[], path: string, context: RuleContext): ReadonlyMap<string, UserRules> {
   const users = new Map<string, UserRules>();
   const problems: string[] = [];
-  text.split('\n').forEach((line, i) => {
+  lines.forEach((line, i) => {
     const location = `${path}:${i + 1}`;
     const trimmed = line.replace(/^[ \t\r]+|[ \t\r]+$/g, '');
     if (trimmed === '') return;
