@@ -2,7 +2,7 @@
 FROM node:20-slim AS build
 WORKDIR /kahuna
 COPY package.json package-lock.json tsconfig.json ./
-COPY tools/prepare.js tools/bundle.js tools/
+COPY tools tools
 COPY src src
 RUN npm ci && npm prune --omit=dev
 

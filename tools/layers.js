@@ -132,7 +132,8 @@ export const LAYERS = {
     ],
     node: null,
     npm: ['level', 'abstract-level', 'pino'],
-    advice: 'node/ builds a node from configuration and platform; only bin/, backup/ and recovery/ may import it.',
+    advice:
+      'node/ builds a node from configuration and platform; only bin/, embed/, backup/ and recovery/ may import it.',
   },
   migrate: {
     imports: ['values'],
@@ -157,6 +158,12 @@ export const LAYERS = {
     node: null,
     npm: ['ioredis'],
     advice: 'client/ runs in the programs of users: it loads nothing of the server, and takes only types from ioredis.',
+  },
+  embed: {
+    imports: ['node'],
+    node: null,
+    npm: [],
+    advice: 'embed/ runs in the programs of users: it starts nodes as child processes, and loads no server itself.',
   },
   bin: {
     imports: ['config', 'resp', 'node', 'migrate', 'backup', 'recovery'],

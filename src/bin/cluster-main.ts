@@ -21,9 +21,7 @@ SIGHUP stops the nodes if the output goes to a terminal. Otherwise it makes them
 certificates.
 `;
 
-const READY_TIMEOUT_MS = 30_000;
-/** Longer than the time that a node needs to stop (shutdown-timeout, 10 s by default). */
-const STOP_TIMEOUT_MS = 20_000;
+const CLUSTER_PORT_OFFSET = 100;
 const EXIT_USAGE = 64;
 
 function say(text: string): void {
@@ -77,25 +75,18 @@ async function main(): Promise<void> {
 }
 
 async function run({ ports, directory, flags }: ClusterArguments): Promise<void> {
-  const server = fileURLToPath(import.meta.resolve('./kahuna-server.js'));
-  let isUp = false;
   const cluster = new LocalCluster({
-    ports,
+    nodes: ports.map((port) => ({ port, clusterPort: port + CLUSTER_PORT_OFFSET, flags })),
     directory,
-    flags,
-    command: [process.execPath, server],
-    onLost: (node, how) => {
-      const end = cluster.lastLines(node).map((line) => `  ${line}\n`);
-      process.stderr.write(`${pc.red(`${node.name} ${how}`)}; the end of ${node.logFile}:\n${end.join('')}`);
-      if (!isUp || cluster.runningCount === 0) void stop(1);
-    },
+    program: [fileURLToPath(import.meta.resolve('./kahuna-server.js'))],
+    environment: process.env,
   });
 
   async function stop(code: number): Promise<void> {
     if (cluster.isStopping) return;
     if (cluster.runningCount === 0) process.exit(code);
     say(`\nstopping ${cluster.runningCount} nodes …`);
-    const killed = await cluster.stop(STOP_TIMEOUT_MS);
+    const killed = await cluster.stop();
     say(
       killed.length === 0 ? 'all stopped' : `stopped; these had to be killed: ${killed.join(', ')} (nothing is lost)`,
     );
@@ -107,21 +98,26 @@ async function run({ ports, directory, flags }: ClusterArguments): Promise<void>
   process.on('SIGHUP', () => (isOnTerminal ? void stop(0) : cluster.reload()));
   // Output fails when the terminal or the reader has gone; the nodes must still be stopped cleanly.
   for (const output of [process.stdout, process.stderr]) output.on('error', () => undefined);
-  process.on('exit', () => cluster.killAll());
 
   try {
     await cluster.start();
     say(`starting ${ports.length} nodes …`);
-    await cluster.ready(READY_TIMEOUT_MS);
+    await cluster.ready();
   } catch (error) {
     if (!(error instanceof KahunaError)) throw error;
-    process.stderr.write(`kahuna-cluster: ${error.message}\n`);
+    if (!cluster.isStopping) process.stderr.write(`kahuna-cluster: ${error.message}\n`);
     await stop(1);
     return;
   }
   if (cluster.isStopping) return;
-  isUp = true;
   say(describe(cluster, directory));
+  for (const node of cluster.nodes) {
+    void cluster.processOf(node).ended.then((reason) => {
+      if (reason === null) return;
+      process.stderr.write(`${reason.message.replace(/^[^;]*/, (how) => pc.red(how))}\n`);
+      if (cluster.runningCount === 0) void stop(1);
+    });
+  }
 }
 
 await main();

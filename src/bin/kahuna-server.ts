@@ -8,5 +8,5 @@ if (isMainThread) {
   mustBeSupported('kahuna-server');
   runServerThread(new URL(import.meta.url));
 } else {
-  void import('./server-main.ts');
+  void import('./server-main.ts').then(({ runServer }) => runServer());
 }

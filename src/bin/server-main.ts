@@ -14,6 +14,7 @@ import { optimizeEarly } from '../node/early-optimization.ts';
 import { boundHeapGrowth } from '../node/heap-growth.ts';
 import { watchMemory } from '../node/memory-ceiling.ts';
 import { waitForOwnName } from '../node/own-name.ts';
+import { openParentLink } from '../node/parent-link.ts';
 import { createLogger } from '../node/pino-log.ts';
 import { makeGlobalsPlain } from '../node/plain-globals.ts';
 import { createNodePlatform } from '../node/platform-node.ts';
@@ -25,7 +26,9 @@ import { PlatformTls } from '../node/tls/platform-tls.ts';
 import { readVersion } from '../node/version.ts';
 import { interruptibly, onSignal } from './server-thread.ts';
 
-async function main(): Promise<void> {
+export async function runServer(): Promise<void> {
+  makeGlobalsPlain();
+  boundHeapGrowth();
   const request = readRequest();
   if (request.kind === 'help') {
     process.stdout.write(helpText());
@@ -58,6 +61,7 @@ function orRefuse<T>(prepare: () => T): T {
 }
 
 async function serve(request: StartRequest & { readonly kind: 'start' }): Promise<void> {
+  const parent = openParentLink();
   const settings = new Settings(request.values, request.given);
   const { values } = settings;
   const isForPeople = isatty(1);
@@ -129,9 +133,11 @@ async function serve(request: StartRequest & { readonly kind: 'start' }): Promis
     node = await running;
     const { port } = node.server;
     internals.info('waiting for a leader of each partition', { port });
+    parent?.report('listening', settings.values, port);
     whenReady(node, (ready) => {
       if (isForPeople) logger.info(readyLine(settings.values, ready.server.port));
       else logger.info('ready', { port: ready.server.port });
+      parent?.report('ready', settings.values, ready.server.port);
       ready.warmUp();
       optimizeEarly();
     });
@@ -147,7 +153,7 @@ const START_EXIT_CODES: ReadonlyMap<unknown, number> = new Map([
   ['LOCKED', FATAL_EXIT_CODES.wrongDirectory],
 ]);
 
-const READY_CHECK_MS = 20;
+const READY_CHECK_MS = 5;
 
 /**
  * Calls back when all partitions have a leader. Clients are accepted earlier: their commands wait for the leader,
@@ -172,7 +178,3 @@ function refuse(error: unknown, code: number): never {
   process.stderr.write(`kahuna-server: ${error.message}\n`);
   process.exit(code);
 }
-
-makeGlobalsPlain();
-boundHeapGrowth();
-await main();

@@ -65,10 +65,10 @@ function dieOf(signal: Signal): void {
   process.kill(process.pid, signal);
 }
 
-/** Called on the server's thread. Signals that have arrived since the start of the process are delivered first. */
+/** Called on the server's thread. In a worker, signals that have arrived since the start are delivered first. */
 export function onSignal(handle: (signal: Signal) => void): void {
-  if (parentPort === null) throw new Error('the server runs in a thread');
-  parentPort.on('message', handle);
+  if (parentPort !== null) parentPort.on('message', handle);
+  else for (const signal of SIGNALS) process.on(signal, handle);
 }
 
 /** Called on the server's thread. If `call` blocks it, SIGTERM and SIGINT still end the process. */

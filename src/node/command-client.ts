@@ -1,5 +1,5 @@
 /**
- * A client for programs of this project (kahuna-cli and kahuna-cluster): one connection, with commands and replies in
+ * A client for the programs of this project, such as kahuna-cli: one connection, with commands and replies in
  * order. It retries nothing and does not reconnect by itself.
  */
 import { createConnection, type Socket } from 'node:net';

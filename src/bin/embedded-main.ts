@@ -1,0 +1,9 @@
+/**
+ * The server as embedded-loader.ts runs it. It runs on the main thread, which starts faster than a worker but has the
+ * default heap limit of Node.js.
+ */
+import { runServer } from './server-main.ts';
+
+// The title replaces the flags in the list of processes, where other users could read a password.
+process.title = 'kahuna-embedded';
+void runServer();
