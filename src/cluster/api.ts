@@ -1,7 +1,7 @@
 /**
  * What the server may ask of the cluster. work.ts describes its requests, and status.ts the reports that it gets.
  */
-import type { GroupId, Slot, Timestamp } from '../base/ids.ts';
+import type { GroupId, NodeId, Slot, Timestamp } from '../base/ids.ts';
 import type { FunctionSource } from '../commands/scripts/functions.ts';
 import type { Libraries } from '../commands/framework/libraries.ts';
 import type { Publication } from '../commands/framework/publication.ts';
@@ -23,6 +23,7 @@ import type {
   PartitionDescription,
   ReplicaStatus,
   ScrubReport,
+  SentinelStatus,
 } from './status.ts';
 import type { Call, QuickRead, Work, WriteMark } from './work.ts';
 
@@ -167,6 +168,14 @@ export interface PartitionCalls {
   historyFloor(deadlineMs: number): Promise<Timestamp>;
 }
 
+export interface Discovery {
+  /** The last status of a node. Undefined if it has sent none, like a node of an earlier release. */
+  statusOf(node: NodeId): SentinelStatus | undefined;
+  announce(status: SentinelStatus): void;
+  /** Called when a leader, a link, the member list or the status of another node may have changed. */
+  onChange: () => void;
+}
+
 export interface Cluster {
   readonly clusterId: string;
   readonly self: NodeDescription;
@@ -222,6 +231,7 @@ export interface Cluster {
   readonly users: TextCatalog;
   readonly functions: FunctionCatalog;
   readonly pubsub: PubSub;
+  readonly discovery: Discovery;
   readonly changes: KeyChanges;
   readonly feed: ChangeFeed;
 }

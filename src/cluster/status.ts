@@ -27,6 +27,20 @@ export interface NodeDescription {
   readonly newestVersion: number;
 }
 
+/** What a node tells the others, so that they can send Sentinel clients to it. A port of 0 is none. */
+export interface SentinelStatus {
+  /** False while the node starts or shuts down. */
+  readonly isAccepting: boolean;
+  /** A client of some node has used Sentinel. */
+  readonly isInUse: boolean;
+  readonly port: number;
+  readonly tlsPort: number;
+  /** Uses TLS if there is a `tlsPort`. */
+  readonly rolePort: number;
+  /** Only clients on the node's machine reach `rolePort`. */
+  readonly isRolePortLocal: boolean;
+}
+
 export interface PartitionDescription {
   readonly id: GroupId;
   /** Inclusive. */

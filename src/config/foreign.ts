@@ -33,7 +33,7 @@ const REFUSED: ReadonlyMap<string, string> = new Map([
   ['rename-command', 'commands cannot be renamed; set requirepass, and do not expose the port to untrusted clients'],
   ['loadmodule', 'Redis modules are not supported'],
   ['loadmodule-ex', 'Redis modules are not supported'],
-  ['sentinel', 'Sentinel is not supported: a Kahuna cluster elects its own leaders'],
+  ['sentinel', 'every node answers as a sentinel without this directive; sentinel-master-name sets the name'],
 ]);
 
 /** Undefined if the name is not a directive of Redis either. */

@@ -320,20 +320,21 @@ function writeOutputLimit({ hardBytes, softBytes, softSeconds }: OutputLimit): s
   return `${hardBytes} ${softBytes} ${softSeconds}`;
 }
 
-/**
- * Selects the clients that are treated as clients of Redis Cluster: none, all, or those that connect to a certain port.
- */
-export const clusterClients: ValueKind<'no' | 'all' | number> = {
-  description: 'no, all, or a port',
-  read: (value) => {
-    const lower = value.toLowerCase();
-    if (lower === 'no' || lower === 'all') return lower;
-    const port = /^[0-9]{1,5}$/.test(value) ? Number(value) : 0;
-    if (port < 1 || port > 65_535) throw new InvalidValue('argument must be no, all or a port (1 to 65535)');
-    return port;
-  },
-  write: String,
-};
+/** A port number, or one of these words. */
+export function portOr<const T extends string>(words: readonly T[]): ValueKind<T | number> {
+  const list = words.join(', ');
+  return {
+    description: `${list}, or a port`,
+    read: (value) => {
+      const word = words.find((one) => one === value.toLowerCase());
+      if (word !== undefined) return word;
+      const port = /^[0-9]{1,5}$/.test(value) ? Number(value) : 0;
+      if (port < 1 || port > 65_535) throw new InvalidValue(`argument must be ${list} or a port (1 to 65535)`);
+      return port;
+    },
+    write: String,
+  };
+}
 
 /**
  * A setting with a single possible value; the value itself and its synonyms are accepted. `advice` is the error text

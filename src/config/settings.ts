@@ -8,7 +8,6 @@ import { backupTargets } from './backup-targets.ts';
 import { INERT_SETTINGS } from './inert-settings.ts';
 import {
   addressList,
-  clusterClients,
   duration,
   fixed,
   hostPortList,
@@ -17,6 +16,7 @@ import {
   memory,
   NODE_NAME,
   oneOf,
+  portOr,
   outputLimits,
   text,
   yesNo,
@@ -309,7 +309,7 @@ export const SETTINGS = {
       'any key.',
   }),
   'cluster-clients': own<number | 'no' | 'all'>('cluster', {
-    kind: clusterClients,
+    kind: portOr(['no', 'all']),
     default: 'no',
     doc:
       'Selects the clients for which this node acts as a Redis Cluster master: `DBSIZE`, `KEYS`, `SCAN`, ' +
@@ -317,6 +317,27 @@ export const SETTINGS = {
       'master and combine the replies. A port number opens a second client port with this behavior, which the ' +
       'cluster map announces and which uses TLS if `tls-port` is set. `all` applies it to every client. With ' +
       '`no`, these commands cover all keys on every node.',
+  }),
+  'sentinel-master-name': own('cluster', {
+    kind: text({
+      description: 'name',
+      pattern: /^[!-~]*$/,
+      reason: 'the name may contain only printable ASCII characters, and no spaces',
+      max: 255,
+    }),
+    default: 'mymaster',
+    doc:
+      'Name under which Sentinel clients find the cluster. Use the same value on all nodes. If empty, the node ' +
+      'does not answer as a sentinel.',
+  }),
+  'role-port': own<number | 'no' | 'auto'>('cluster', {
+    kind: portOr(['no', 'auto']),
+    default: 'auto',
+    doc:
+      'A further client port, on which only the node that Sentinel names reports the role of a master, and the ' +
+      'others that of a replica. Sentinel sends clients there that ask for a replica. It uses TLS if `tls-port` ' +
+      'is set. With `auto`, a member with a loopback address opens a free port on that address, and any other ' +
+      'node opens none.',
   }),
   partitions: own('cluster', {
     kind: integer({ min: 1, max: 1024 }),

@@ -643,3 +643,14 @@ function cutBytes(bytes: Uint8Array | undefined, length: number): string {
 export function moved(slot: number, address: string): ErrorReply {
   return new ErrorReply(`MOVED ${slot} ${address}`);
 }
+
+export const NO_SUCH_MASTER = genericError('No such master with that name');
+export const SENTINEL_OFF = genericError('this node does not answer as a sentinel: sentinel-master-name is empty');
+export const SENTINEL_CUT_OFF = new ErrorReply('NOQUORUM this node reaches no majority; ask another sentinel');
+
+export function tooFewSentinels(usable: number): ErrorReply {
+  return new ErrorReply(
+    `NOQUORUM ${usable} usable Sentinels. Not enough available Sentinels to reach the specified quorum for this ` +
+      'master. Not enough available Sentinels to reach the majority and authorize a failover',
+  );
+}

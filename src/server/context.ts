@@ -98,6 +98,8 @@ export interface ServerContext {
   readonly startedWallMs: number;
   /** The port of the first listener; 0 before it is bound. */
   readonly port: () => number;
+  /** The port of `role-port`; 0 if there is none. */
+  readonly rolePort: () => number;
   /** Moves the listeners; rejects with KahunaError 'LISTEN', with nothing changed. */
   readonly listenOn: (wanted: ClientPorts) => Promise<void>;
   readonly onShutdown: (request: ShutdownRequest) => void;

@@ -209,3 +209,9 @@ export const HTTP_CONNECTIONS_MAX = 64;
 
 /** Commands that the slow log takes in one second. */
 export const SLOWLOG_RECORDS_PER_SECOND_MAX = 200;
+/** Time for which SENTINEL waits for an election, in ms: less than the timeout of common clients, which is 1 s. */
+export const SENTINEL_ELECTION_WAIT_MS = 500;
+/** Time for which a master that shuts down keeps its clients, so that they learn of its successor, in ms. */
+export const SENTINEL_HAND_OVER_MS = 1_000;
+/** Time for which a drained node waits for a connection to become idle, in ms. A connection that is still busy stays. */
+export const SENTINEL_DISCONNECT_MS = 10_000;

@@ -18,10 +18,10 @@ const HANDSHAKES_MIN = 16;
 interface PortKind {
   readonly isTls: boolean;
   readonly isForCluster: boolean;
+  readonly isRolePort?: boolean;
 }
 
-interface Bound {
-  readonly isTls: boolean;
+interface Bound extends PortKind {
   /** The address in the form that the operating system takes. */
   readonly host: string;
   readonly listener: Listener;
@@ -41,6 +41,11 @@ export class ClientListener {
   /** The port that was bound first; 0 before. */
   get port(): number {
     return this.#listeners[0]?.listener.port ?? 0;
+  }
+
+  /** 0 if there is none. */
+  get rolePort(): number {
+    return this.#listeners.find((bound) => bound.isRolePort === true)?.listener.port ?? 0;
   }
 
   /** Binds all addresses of `bind`. Rejects with KahunaError 'LISTEN' if one that is not optional cannot be bound. */
@@ -83,6 +88,10 @@ export class ClientListener {
         'tls-port must differ from port and cluster-clients; port 0 turns the plain port off',
       );
     }
+    const role = this.#roleAddress(bind);
+    if (role !== null && role.port !== 0 && [port, tlsPort, forCluster].includes(role.port)) {
+      throw new KahunaError('LISTEN', 'role-port must differ from port, tls-port and cluster-clients');
+    }
     const isForCluster = forCluster === 'all';
     const wanted: Bound[] = [];
     try {
@@ -91,6 +100,7 @@ export class ClientListener {
       if (isTls) await this.#bind({ bind, port: tlsPort, isTls, isForCluster }, wanted);
       if (typeof forCluster === 'number')
         await this.#bind({ bind, port: forCluster, isTls, isForCluster: true }, wanted);
+      if (role !== null) await this.#bind({ ...role, isTls, isForCluster: false, isRolePort: true }, wanted);
     } catch (error) {
       await Promise.all(wanted.filter((bound) => !before.includes(bound)).map(({ listener }) => listener.close()));
       throw error;
@@ -100,12 +110,27 @@ export class ClientListener {
     for (const bound of before) if (!wanted.includes(bound)) void bound.listener.close();
   }
 
+  /**
+   * Null if the node has no role port. A port that nobody has chosen is opened on a loopback address only, because no
+   * firewall would know it.
+   */
+  #roleAddress(bind: ClientPorts['bind']): Pick<ClientPorts, 'bind' | 'port'> | null {
+    const { cluster, settings } = this.#server;
+    const wanted = settings.values['role-port'];
+    if (wanted !== 'auto') return wanted === 'no' ? null : { bind, port: wanted };
+    const host = cluster.self.clientHost;
+    const isMember = cluster.nodes().length > 1 || settings.values['cluster-port'] !== 0;
+    if (!isMember || !isLoopback(host)) return null;
+    return { bind: host === 'localhost' ? ['127.0.0.1', '-::1'] : [host], port: this.rolePort };
+  }
+
   /** Adds the listeners to `all`, including those that are already bound. */
   async #bind(
-    { bind, port: wantedPort, isTls, isForCluster }: Pick<ClientPorts, 'bind' | 'port'> & PortKind,
+    { bind, port: wantedPort, ...kind }: Pick<ClientPorts, 'bind' | 'port'> & PortKind,
     all: Bound[],
   ): Promise<void> {
     const { log } = this.#server;
+    const { isTls, isForCluster, isRolePort = false } = kind;
     const countBefore = all.length;
     let port = wantedPort;
     for (const { host, isOptional } of listenAddresses(bind)) {
@@ -115,11 +140,11 @@ export class ClientListener {
         continue;
       }
       try {
-        const listener = await this.#listen({ host, port }, { isTls, isForCluster });
-        all.push({ host, listener, isTls });
+        const listener = await this.#listen({ host, port }, kind);
+        all.push({ host, listener, ...kind });
         // Port 0: all addresses share the one that the system chose for the first.
         ({ port } = listener);
-        log.info('clients are accepted', {
+        log.info(isRolePort ? 'the role port is open' : 'clients are accepted', {
           host,
           port,
           ...(isTls ? { isTls } : {}),
@@ -135,13 +160,13 @@ export class ClientListener {
     if (all.length === countBefore) throw new KahunaError('LISTEN', 'no address of bind could be bound');
   }
 
-  #listen(address: ListenOptions, { isTls, isForCluster }: PortKind): Promise<Listener> {
+  #listen(address: ListenOptions, kind: PortKind): Promise<Listener> {
     const { clients, platform, settings, tls } = this.#server;
     const keepAliveMs = (): number => settings.values['tcp-keepalive'] * 1000;
     const handshakesMax = (): number => Math.max(HANDSHAKES_MIN, clients.countMax - clients.openCount);
-    const network = isTls ? tls.network('clients') : platform.network;
+    const network = kind.isTls ? tls.network('clients') : platform.network;
     return network.listen({ ...address, keepAliveMs, handshakesMax }, (connection) => {
-      this.#accept(connection, isForCluster);
+      this.#accept(connection, kind);
     });
   }
 
@@ -152,7 +177,7 @@ export class ClientListener {
   }
 
   /** A client that cannot be served gets the reason as an error. A failure closes this connection only. */
-  #accept(connection: Connection, isForCluster: boolean): void {
+  #accept(connection: Connection, { isForCluster, isRolePort = false }: PortKind): void {
     const { clients, log, stats } = this.#server;
     stats.connectionsReceived++;
     try {
@@ -163,6 +188,7 @@ export class ClientListener {
       } else {
         const session = clients.open(connection);
         session.isClusterClient = isForCluster;
+        session.isOnRolePort = isRolePort;
         logInAtStart(session);
       }
     } catch (error) {

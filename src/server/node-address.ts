@@ -4,11 +4,15 @@
  * others name it, by its address in the list of members. A host name is passed on unresolved, because certificates
  * contain the name, and the address behind it may change.
  */
+import type { Connection } from '../base/platform.ts';
 import type { NodeDescription } from '../cluster/status.ts';
 import { hostOf, isHostName, isLoopback, isWildcard } from './addresses.ts';
-import type { SessionState } from './session/session-state.ts';
+import type { ServerContext } from './context.ts';
 
-type Client = Pick<SessionState, 'context' | 'connection'>;
+export interface AddressedClient {
+  readonly context: ServerContext;
+  readonly connection: Pick<Connection, 'localAddress' | 'tls'>;
+}
 
 export interface NodeAddress {
   /** Where the client should connect: `ip`, or the host name if `cluster-preferred-endpoint-type` asks for it. */
@@ -19,7 +23,7 @@ export interface NodeAddress {
   readonly port: number;
 }
 
-export function nodeAddressFor(client: Client, node: NodeDescription): NodeAddress {
+export function nodeAddressFor(client: AddressedClient, node: NodeDescription): NodeAddress {
   const ip = ipFor(client, node);
   const prefersName = client.context.settings.values['cluster-preferred-endpoint-type'] === 'hostname';
   return {
@@ -29,7 +33,7 @@ export function nodeAddressFor(client: Client, node: NodeDescription): NodeAddre
   };
 }
 
-function ipFor({ context, connection }: Client, { clientHost, isAnnounced }: NodeDescription): string {
+function ipFor({ context, connection }: AddressedClient, { clientHost, isAnnounced }: NodeDescription): string {
   const here = hostOf(connection.localAddress);
   if (isAnnounced || here === '?') return clientHost;
   // Such a member is on this machine, which a remote client reaches at the address that it has connected to.

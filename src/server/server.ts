@@ -39,6 +39,7 @@ import { ServerStats } from './observe/stats.ts';
 import { Pause } from './pause.ts';
 import { SubscriberRegistry } from './pubsub/subscribers.ts';
 import { ScriptDigests } from './script-digests.ts';
+import { Sentinel } from './sentinel/sentinel.ts';
 import type { ServerComponents } from './server-components.ts';
 import { ClientDrain } from './session/client-drain.ts';
 import { runOf } from './session/session-command.ts';
@@ -104,7 +105,11 @@ export interface Server {
 
 export function createServer(options: ServerOptions): Server {
   const { platform } = options;
-  const context = buildComponents(options, { port: () => listener.port, listenOn: (wanted) => listener.move(wanted) });
+  const context = buildComponents(options, {
+    port: () => listener.port,
+    rolePort: () => listener.rolePort,
+    listenOn: (wanted) => listener.move(wanted),
+  });
   const listener = new ClientListener(context);
   const admin = new AdminService(withAdminNetwork(context));
   const housekeeping = new Housekeeping(context);
@@ -127,14 +132,21 @@ export function createServer(options: ServerOptions): Server {
         throw error;
       }
       housekeeping.start();
+      context.sentinel.start();
     },
     finish: async (timeoutMs) => {
       // Connections that the operating system has accepted already reach the listener in this tick.
       platform.timers.endOfTick(() => void listener.close());
-      await Promise.all([context.backupJobs.close(), new ClientDrain(context).letAllGo(timeoutMs)]);
+      const deadlineMs = platform.clock.monotonicMs() + timeoutMs;
+      const drain = async (): Promise<void> => {
+        await context.sentinel.leave(timeoutMs);
+        await new ClientDrain(context).letAllGo(deadlineMs - platform.clock.monotonicMs());
+      };
+      await Promise.all([context.backupJobs.close(), drain()]);
     },
     close: async () => {
       housekeeping.stop();
+      context.sentinel.close();
       const stopping = context.backupJobs.close();
       context.usersFile.close();
       context.pause.end();
@@ -155,7 +167,7 @@ function withAdminNetwork(context: ServerComponents): ServerComponents {
 
 function buildComponents(
   options: ServerOptions,
-  listening: Pick<ServerComponents, 'port' | 'listenOn'>,
+  listening: Pick<ServerComponents, 'port' | 'rolePort' | 'listenOn'>,
 ): ServerComponents {
   const { platform, settings, auditOutput = null } = options;
   const monitors = new Monitors();
@@ -233,6 +245,7 @@ function buildComponents(
     allowances,
     scriptDigests: new ScriptDigests(),
     subscribers,
+    sentinel: new Sentinel({ ...options, ...listening, clients, subscribers }),
     tracking: new Tracking({
       cluster: options.cluster,
       timers: platform.timers,

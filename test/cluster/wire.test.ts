@@ -402,6 +402,11 @@ const RELEASED_COMMANDS = [
   .join(' ')
   .split(' ');
 
+function sentinelExamples(): void {
+  const ports = { port: 6379, tlsPort: 6390, rolePort: 6380, isRolePortLocal: false };
+  exampleOf('sentinelStatus', { isAccepting: true, isInUse: true, ...ports });
+}
+
 describe('messages between nodes', () => {
   before(async () => {
     const all = [
@@ -414,6 +419,7 @@ describe('messages between nodes', () => {
       partExamples,
       quiescenceExamples,
       sideExamples,
+      sentinelExamples,
       channelExamples,
     ];
     for (const add of all) await Promise.resolve(add());

@@ -24,6 +24,7 @@ const HEADINGS: Readonly<Record<string, string>> = {
   backups: 'Backups',
   interactive: 'Transactions',
   cluster: 'Cluster',
+  sentinel: 'Sentinel',
 };
 
 /** Kahuna's own commands, by the beginning of their names. */
@@ -131,7 +132,7 @@ export function renderCommandsPage(commands: readonly CommandSpec[], redisTable:
     '<!-- Generated from src/commands/ and src/server/session-commands/. To regenerate: REWRITE=1 npx mocha test/commands/docs.test.ts -->',
     '',
     wrap(
-      "This page gives the syntax of the commands that work on data, and of Kahuna's own commands, whose names " +
+      "This page gives the syntax of the commands that work on data, of `SENTINEL`, and of Kahuna's own commands, whose names " +
         'begin with `KAHUNA.`. The last section lists [every command of Redis 7.2](#all-commands-of-redis-72), ' +
         'including those for connections, scripts and administration, and says whether Kahuna supports it. See ' +
         'also the [differences from Redis](differences.md), the [limits](limits.md) and the [error ' +

@@ -19,7 +19,7 @@ const PAGE = new URL('../../docs/reference/commands.md', import.meta.url);
 
 describe('docs/reference/commands.md', () => {
   it('is generated from the specs (REWRITE=1 writes it)', () => {
-    const own = sessionCommands.filter(({ group }) => group === 'kahuna');
+    const own = sessionCommands.filter(({ group }) => group === 'kahuna' || group === 'sentinel');
     // They are shown, not run.
     const scripts = createScriptCommands({ host: NO_HOST, bodyOf: () => undefined, commandOf: () => undefined });
     const table = new CommandTable([...dataCommands, ...scripts], sessionCommands);

@@ -19,6 +19,7 @@ import type {
 import type { Call, QuickRead, WatchedKey, Work, WriteMark } from '../../src/cluster/work.ts';
 import type { HoldsApi } from '../../src/cluster/holds.ts';
 import { ReplicatedFunctions } from '../../src/cluster/metadata/function-catalog.ts';
+import { NodeDiscovery } from '../../src/cluster/members/discovery.ts';
 import { Messenger } from '../../src/cluster/messenger.ts';
 import { ClusterPubSub } from '../../src/cluster/pubsub/pubsub.ts';
 import type { DataCommand } from '../../src/commands/framework/spec.ts';
@@ -95,15 +96,18 @@ export class MemoryCluster implements Cluster {
   readonly #timers: Timers;
 
   readonly pubsub: ClusterPubSub;
+  readonly discovery: NodeDiscovery;
   readonly changes = new MemoryChanges();
 
   constructor(timers: Timers) {
     this.#timers = timers;
+    const messenger = new Messenger(
+      { timers, clock: { monotonicMs: () => 0, wallMs: () => 0 } },
+      { begin: () => null, end: () => undefined, flush: () => undefined },
+    );
+    this.discovery = new NodeDiscovery(messenger, 1);
     this.pubsub = new ClusterPubSub({
-      messenger: new Messenger(
-        { timers, clock: { monotonicMs: () => 0, wallMs: () => 0 } },
-        { begin: () => null, end: () => undefined, flush: () => undefined },
-      ),
+      messenger,
       log: silentLogger,
       node: 1,
       eventDemand: new EventDemand(),

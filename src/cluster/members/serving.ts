@@ -2,6 +2,7 @@
 import type { GroupId, NodeId, Term } from '../../base/ids.ts';
 import * as s from '../../base/schema.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
+import type { Discovery } from '../api.ts';
 import type { ClusterChanges } from '../changes/changes.ts';
 import { defineMessage } from '../message-table.ts';
 import type { Messenger } from '../messenger.ts';
@@ -26,6 +27,7 @@ export interface ServingHost {
   readonly router: Router;
   readonly forwarder: Forwarder;
   readonly changes: ClusterChanges;
+  readonly discovery: Pick<Discovery, 'onChange'>;
 }
 
 export class Serving {
@@ -47,6 +49,7 @@ export class Serving {
     if (!isServing) {
       router.ceasedHere(group);
       changes.ceasedHere(group);
+      this.#host.discovery.onChange();
       return;
     }
     for (const id of topology.others) this.#tell(id, replica);
@@ -63,5 +66,6 @@ export class Serving {
   #leaderServes(group: GroupId, leader: NodeId, term: Term): void {
     this.#host.router.leaderServes(group, leader, term);
     this.#host.changes.leaderServes(group);
+    this.#host.discovery.onChange();
   }
 }

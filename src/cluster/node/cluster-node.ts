@@ -37,6 +37,7 @@ export class ClusterNode implements Cluster {
   readonly transactionStats: Cluster['transactionStats'];
   readonly scrub: NodeComponents['scrub'];
   readonly pubsub: Cluster['pubsub'];
+  readonly discovery: Cluster['discovery'];
   readonly changes: Cluster['changes'];
   readonly feed: Cluster['feed'];
   readonly rebalancing: Cluster['rebalancing'];
@@ -58,6 +59,7 @@ export class ClusterNode implements Cluster {
     this.transactionStats = components.transactions.stats;
     this.scrub = components.scrub;
     this.pubsub = components.pubsub;
+    this.discovery = components.discovery;
     this.feed = components.feed;
     this.changes = components.changes.subscriptions;
     this.rebalancing = components.rebalancing.operations;

@@ -22,6 +22,7 @@ import { AppliedBarrier } from '../members/applied-barrier.ts';
 import { ClockCheck } from '../members/clock-check.ts';
 import { ClusterVersion } from '../members/cluster-version.ts';
 import { Colocation } from '../members/colocation.ts';
+import { NodeDiscovery } from '../members/discovery.ts';
 import { DiskReports } from '../members/disk-reports.ts';
 import { EarlyPreVote } from '../members/early-pre-vote.ts';
 import { Bootstrap } from '../members/bootstrap.ts';
@@ -79,6 +80,7 @@ export class NodeComponents {
   readonly colocation: Colocation;
   readonly leaderships: Leaderships;
   readonly peers: Peers;
+  readonly discovery: NodeDiscovery;
   readonly snapshotSender: SnapshotSender;
   readonly snapshotInstaller: SnapshotInstaller;
   readonly routes: RouteTable;
@@ -196,7 +198,8 @@ export class NodeComponents {
     this.leaderships = new Leaderships({ node, platform, log, topology, messenger, replicas, disks, colocation });
     const supports = (group: GroupId, term: Term): boolean => replicas.get(group)?.core.supports(term) ?? false;
     this.peers = new Peers({ messenger, node, bootEpoch });
-    const { peers } = this;
+    this.discovery = new NodeDiscovery(messenger, node);
+    const { peers, discovery } = this;
     this.progress = new WorkProgress({ clock, topology, transport, messenger, engine, routes });
     this.snapshotSender = new SnapshotSender({
       platform,
@@ -335,7 +338,7 @@ export class NodeComponents {
       changed: (repartitioned) => this.#listChanged(topology, repartitioned),
     });
     const { members, forwarder, changes, earlyPreVote } = this;
-    this.serving = new Serving({ topology, members, messenger, replicas, router, forwarder, changes });
+    this.serving = new Serving({ topology, members, messenger, replicas, router, forwarder, changes, discovery });
     // After the quiescer, which wakes the replicas before they learn that a link is lost.
     this.raftMessages = new RaftMessages({ messenger, transport, engine, earlyPreVote });
     messenger.onLinkDown((id) => this.transactions.nodeLost(id));
@@ -451,6 +454,7 @@ export class NodeComponents {
     this.transport.setPeers(peersOf(topology));
     this.replicas.listChanged();
     this.leaderships.preferenceChanged();
+    this.discovery.onChange();
     this.rebalancing.splitDefaults.listChanged();
     if (repartitioned.length > 0) {
       this.router.partitionsRepartitioned(repartitioned);

@@ -37,6 +37,7 @@ const GROUP_CATEGORIES: Readonly<Record<CommandGroup, string | null>> = {
   server: null,
   scripting: 'scripting',
   cluster: null,
+  sentinel: null,
   list: 'list',
   set: 'set',
   'sorted-set': 'sortedset',

@@ -15,6 +15,7 @@ export type CommandGroup =
   | 'server'
   | 'scripting'
   | 'cluster'
+  | 'sentinel'
   | 'list'
   | 'set'
   | 'sorted-set'

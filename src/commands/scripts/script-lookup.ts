@@ -96,6 +96,7 @@ const FORBIDDEN_COMMANDS = [
   'ROLE',
   'SAVE',
   'SCRIPT',
+  'SENTINEL',
   'SHUTDOWN',
   'SLAVEOF',
   'SLOWLOG',
@@ -123,6 +124,7 @@ const FORBIDDEN_CONTAINERS = new Set([
   'MEMORY',
   'MODULE',
   'SCRIPT',
+  'SENTINEL',
   'SLOWLOG',
 ]);
 

@@ -6,6 +6,7 @@ import type { Cluster } from '../../cluster/api.ts';
 import { clusterHealth } from '../cluster-view.ts';
 import { REDIS_VERSION } from '../context.ts';
 import type { ServerContext } from '../context.ts';
+import { type RoleAsker, roleFor, roleInfo } from '../sentinel/role.ts';
 import type { ServerComponents } from '../server-components.ts';
 import { memoryReport, percentage, ratio } from './memory-report.ts';
 
@@ -23,6 +24,7 @@ export type KeyspaceCounts = Awaited<ReturnType<Cluster['calls']['keyspaceCounts
 /** Facts for INFO that depend on the caller, or come from other nodes. */
 export interface InfoAsked {
   readonly isClusterMode: boolean;
+  readonly client: RoleAsker;
   /** Counts by database; empty if the keys were not counted. */
   readonly keyspaces: readonly KeyspaceCounts[];
 }
@@ -270,11 +272,9 @@ function stats({ cluster, stats: counters, subscribers, tracking }: ServerContex
   ];
 }
 
-/** Every node takes writes; its peers are not replicas in Redis's sense, and are shown in the section `kahuna`. */
-function replication({ facts }: ServerContext): InfoFields {
+function replication({ facts, sentinel }: ServerComponents, { client }: InfoAsked): InfoFields {
   return [
-    ['role', 'master'],
-    ['connected_slaves', 0],
+    ...roleInfo(roleFor(client, sentinel)),
     ['master_failover_state', 'no-failover'],
     ['master_replid', facts.runId],
     ['master_replid2', '0'.repeat(40)],

@@ -19,6 +19,8 @@ export interface Receiver {
 }
 
 export class SubscriberRegistry implements Subscribers {
+  /** Only the node itself publishes on this channel; messages of clients reach nobody. */
+  reservedChannel: string | null = null;
   readonly #channels = new Map<string, Set<Receiver>>();
   readonly #shardChannels = new Map<string, Set<Receiver>>();
   readonly #patterns = new PatternIndex<Receiver>();
@@ -85,6 +87,7 @@ export class SubscriberRegistry implements Subscribers {
 
   deliver({ channel, payload, isSharded }: Publication): number {
     const name = latin1(channel);
+    if (name === this.reservedChannel) return 0;
     const receivers = (isSharded ? this.#shardChannels : this.#channels).get(name);
     let count = 0;
     if (receivers !== undefined) {
@@ -102,6 +105,7 @@ export class SubscriberRegistry implements Subscribers {
   /** How many would get a message of this channel now. */
   countFor({ channel, isSharded }: Publication): number {
     const name = latin1(channel);
+    if (name === this.reservedChannel) return 0;
     let count = (isSharded ? this.#shardChannels : this.#channels).get(name)?.size ?? 0;
     if (!isSharded) for (const { receivers } of this.#patterns.matching(name)) count += receivers.size;
     return count;

@@ -21,6 +21,7 @@ import { memoryCommands } from './memory.ts';
 import { pubsubCommands } from './pubsub.ts';
 import { replicationCommands } from './replication.ts';
 import { scriptingCommands } from './scripting.ts';
+import { sentinelCommands } from './sentinel.ts';
 import { serverCommands } from './server.ts';
 import { slowLogCommands } from './slowlog.ts';
 import { transactionCommands } from './transactions.ts';
@@ -47,6 +48,7 @@ export const sessionCommands: readonly (SessionCommand | CommandSpec)[] = [
   ...pubsubCommands,
   ...replicationCommands,
   ...scriptingCommands,
+  ...sentinelCommands,
   ...serverCommands,
   ...slowLogCommands,
   ...transactionCommands,

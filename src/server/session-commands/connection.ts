@@ -21,6 +21,7 @@ import { DEFAULT_USER } from '../access/users.ts';
 import { GREETING_VERSION } from '../context.ts';
 import { CLIENT_TEXT_BYTES_MAX } from '../limits.ts';
 import { isClusterMode } from '../mode.ts';
+import { type Role, roleFor } from '../sentinel/role.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import type { Session } from '../session/session.ts';
 
@@ -118,7 +119,7 @@ const hello = sessionCommand({
     return at === -1 ? [] : [at + 1, at + 2];
   },
   credentialsOf: (argv) => helloOptions(argv).credentials,
-  run: (session, argv) => {
+  run: (session, argv, { sentinel }) => {
     let version: 2 | 3 | null = null;
     if (argv.length >= 2) {
       const asked = mustIntegerAt(argv, 1, PROTO_NOT_AN_INTEGER);
@@ -130,7 +131,7 @@ const hello = sessionCommand({
     if (!session.isAuthenticated) return fail(HELLO_NOAUTH);
     if (options.name !== null) session.name = options.name;
     if (version !== null) session.protocol = version;
-    return greeting(session);
+    return greeting(session, roleFor(session, sentinel));
   },
 });
 
@@ -154,14 +155,14 @@ function helloOptions(argv: readonly Buffer[]): HelloOptions {
   return { credentials, name };
 }
 
-function greeting(session: Session): Reply {
+function greeting(session: Session, role: Role): Reply {
   return new MapReply([
     ['server', 'redis'],
     ['version', GREETING_VERSION],
     ['proto', session.protocol],
     ['id', session.id],
     ['mode', isClusterMode(session) ? 'cluster' : 'standalone'],
-    ['role', 'master'],
+    ['role', role.name === 'master' ? 'master' : 'replica'],
     ['modules', []],
   ]);
 }

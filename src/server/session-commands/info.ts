@@ -22,12 +22,13 @@ const info = sessionCommand({
   run: async (session, argv, server) => {
     const chosen = chosenSections(argv);
     const keyspaces = chosen.has('keyspace') ? await countKeys(session, server) : [];
-    return infoReply(server, chosen, { isClusterMode: isClusterMode(session), keyspaces });
+    return infoReply(server, chosen, { isClusterMode: isClusterMode(session), keyspaces, client: session });
   },
   runInScript: (script, argv, server) => {
     const chosen = chosenSections(argv);
     const keyspaces = chosen.has('keyspace') ? countKeysSeen(script) : [];
-    return infoReply(server, chosen, { isClusterMode: isClusterMode(script), keyspaces });
+    const client = { context: server, connection: { localAddress: '?:0' }, isOnRolePort: false };
+    return infoReply(server, chosen, { isClusterMode: isClusterMode(script), keyspaces, client });
   },
 });
 

@@ -4,6 +4,7 @@ import { SYNTAX_ERROR, fail, genericError } from '../../resp/errors.ts';
 import { type ErrorReply, OK, VerbatimReply } from '../../resp/reply.ts';
 import { isKeyword, mustIntegerAt, upperAt } from '../arguments.ts';
 import { REDIS_VERSION } from '../context.ts';
+import { roleFor, roleReply } from '../sentinel/role.ts';
 import { sessionCommand, type SessionCommandSpec } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
 import { NO_REPLY } from '../session/session-reply.ts';
@@ -96,7 +97,7 @@ const role = sessionCommand({
   flags: ['noscript', 'loading', 'stale', 'fast'],
   categories: ['admin', 'dangerous'],
   args: [],
-  run: () => ['master', 0, []],
+  run: (session, _argv, { sentinel }) => roleReply(roleFor(session, sentinel)),
 });
 
 const NO_REPLICAOF = genericError(

@@ -77,6 +77,8 @@ export abstract class SessionState implements Asker {
   isReadOnly = false;
   /** The client is treated as a Redis Cluster client (own-slots.ts). */
   isClusterClient = false;
+  /** The client has connected to `role-port` (sentinel/role.ts). */
+  isOnRolePort = false;
   /** The partitions that its last SCAN began with, if it is a cluster client. */
   scanned: readonly PartitionDescription[] | null = null;
   /** EXEC is running its session commands: they must not wait. */

@@ -1,0 +1,109 @@
+/**
+ * The descriptions of the master, the replicas and the other sentinels, with the fields of Redis Sentinel in its order.
+ * Fields about its pings and its configuration have no counterpart, and hold the values of an idle sentinel.
+ */
+import type { NodeDescription } from '../../cluster/status.ts';
+import { MapReply } from '../../resp/reply.ts';
+import type { AddressedClient } from '../node-address.ts';
+import { type Endpoint, mainEndpoint, nameOf, replicaEndpoint } from './endpoints.ts';
+import { quorumOf } from './master-choice.ts';
+import type { SentinelView } from './sentinel.ts';
+
+type Fields = readonly (readonly [name: string, value: string | number])[];
+
+interface Instance {
+  readonly name: string;
+  readonly node: NodeDescription;
+  readonly endpoint: Endpoint;
+  readonly role: 'master' | 'slave' | 'sentinel';
+  readonly isUp: boolean;
+}
+
+export function describeMaster(client: AddressedClient, view: SentinelView): MapReply {
+  const { cluster, settings } = client.context;
+  const node = view.named;
+  const endpoint = mainEndpoint(client, node);
+  const name = settings.values['sentinel-master-name'];
+  const isUp = view.master !== null && endpoint.port !== 0;
+  return describe(client, { name, node, endpoint, role: 'master', isUp }, [
+    ...roleFields('master'),
+    ['config-epoch', view.term],
+    ['num-slaves', replicasOf(client, view).length],
+    ['num-other-sentinels', otherSentinels(client).length],
+    ['quorum', quorumOf(cluster.nodes()).quorum],
+    ['failover-timeout', 180_000],
+    ['parallel-syncs', 1],
+  ]);
+}
+
+export function describeReplicas(client: AddressedClient, view: SentinelView): readonly MapReply[] {
+  const master = mainEndpoint(client, view.named);
+  return replicasOf(client, view).map((node) => {
+    const endpoint = replicaEndpoint(client, node);
+    const isUp = view.healthy.has(node.id);
+    return describe(client, { name: nameOf(endpoint), node, endpoint, role: 'slave', isUp }, [
+      ...roleFields('slave'),
+      ['master-link-down-time', 0],
+      ['master-link-status', isUp ? 'ok' : 'err'],
+      ['master-host', master.host],
+      ['master-port', master.port],
+      ['slave-priority', 100],
+      ['slave-repl-offset', 0],
+      ['replica-announced', 1],
+    ]);
+  });
+}
+
+export function describeSentinels(client: AddressedClient): readonly MapReply[] {
+  return otherSentinels(client).map((node) => {
+    const endpoint = mainEndpoint(client, node);
+    const isUp = node.isConnected && client.context.cluster.discovery.statusOf(node.id)?.isAccepting === true;
+    return describe(client, { name: node.hexId, node, endpoint, role: 'sentinel', isUp }, [
+      ['last-hello-message', 0],
+      ['voted-leader', '?'],
+      ['voted-leader-epoch', 0],
+    ]);
+  });
+}
+
+/** Every node serves reads. A node that is cut off lists none, which makes clients ask the next sentinel. */
+function replicasOf(client: AddressedClient, { named, isCutOff }: SentinelView): readonly NodeDescription[] {
+  if (isCutOff) return [];
+  return client.context.cluster.nodes().filter((node) => node.id !== named.id && mainEndpoint(client, node).port !== 0);
+}
+
+/** A node of an earlier release has no status, and does not know the command. */
+function otherSentinels(client: AddressedClient): readonly NodeDescription[] {
+  const { cluster } = client.context;
+  return cluster
+    .nodes()
+    .filter((node) => !node.isSelf && cluster.discovery.statusOf(node.id) !== undefined)
+    .filter((node) => mainEndpoint(client, node).port !== 0);
+}
+
+function roleFields(role: 'master' | 'slave'): Fields {
+  return [
+    ['info-refresh', 0],
+    ['role-reported', role],
+    ['role-reported-time', 0],
+  ];
+}
+
+function describe(client: AddressedClient, { name, node, endpoint, role, isUp }: Instance, more: Fields): MapReply {
+  const fields: Fields = [
+    ['name', name],
+    ['ip', endpoint.host],
+    ['port', endpoint.port],
+    ['runid', node.hexId],
+    // Some clients look for only one of the two flags.
+    ['flags', isUp ? role : `s_down,${role},disconnected`],
+    ['link-pending-commands', 0],
+    ['link-refcount', 1],
+    ['last-ping-sent', 0],
+    ['last-ok-ping-reply', 0],
+    ['last-ping-reply', 0],
+    ['down-after-milliseconds', client.context.settings.values['election-timeout']],
+    ...more,
+  ];
+  return new MapReply(fields.map(([field, value]) => [field, String(value)]));
+}
