@@ -12,9 +12,9 @@ export function limitSpace({ disk, device }: Storage, capacityBytes: number): vo
   let [writeCount, bytes] = [-1, 0];
   disk.capacityBytes = capacityBytes;
   disk.storeBytes = () => {
-    // Counting takes long, so it is done again only after a write has been received or completed.
+    // Counting takes long while the store is closed, so it is done again only after a write has been received or completed.
     const count = device.writeCount + device.completedCount;
-    if (count !== writeCount) [writeCount, bytes] = [count, device.volume().bytes];
+    if (count !== writeCount) [writeCount, bytes] = [count, device.bytes];
     return bytes;
   };
   device.hasSpaceFor = (batchBytes) => batchBytes <= disk.freeBytes;

@@ -233,6 +233,11 @@ export class MemoryDevice {
     return keys;
   }
 
+  /** The size of all records. Unlike `volume`, it does not visit them while the store is open. */
+  get bytes(): number {
+    return (this.#store?.map ?? this.#whole()).bytes;
+  }
+
   /** What the store holds. */
   volume(range?: StoreRange): { readonly records: number; readonly bytes: number } {
     const map = this.#store === null ? this.#whole() : this.#store.map;

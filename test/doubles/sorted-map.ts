@@ -20,6 +20,8 @@ export interface SortedView {
 }
 
 export class SortedMap implements SortedView {
+  /** The total length of all keys and values. */
+  bytes = 0;
   #epoch = 0;
   #isShared = false;
   /** Never empty; only the only leaf may have no keys. */
@@ -42,9 +44,11 @@ export class SortedMap implements SortedView {
     const leaf = this.#writable(leafAt);
     const at = lowerBound(leaf.keys, key);
     if (leaf.keys[at] === key) {
+      this.bytes += value.length - (leaf.values[at]?.length ?? 0);
       leaf.values[at] = value;
       return;
     }
+    this.bytes += key.length + value.length;
     leaf.keys.splice(at, 0, key);
     leaf.values.splice(at, 0, value);
     if (leaf.keys.length > LEAF_COUNT_MAX) this.#split(leafAt, leaf);
@@ -56,6 +60,7 @@ export class SortedMap implements SortedView {
     if (found === undefined || found.keys[lowerBound(found.keys, key)] !== key) return;
     const leaf = this.#writable(leafAt);
     const at = lowerBound(leaf.keys, key);
+    this.bytes -= key.length + (leaf.values[at]?.length ?? 0);
     leaf.keys.splice(at, 1);
     leaf.values.splice(at, 1);
     if (leaf.keys.length === 0 && this.#leaves.length > 1) this.#leaves.splice(leafAt, 1);
@@ -77,6 +82,7 @@ export class SortedMap implements SortedView {
     this.#share();
     const copy = new SortedMap();
     copy.#leaves = this.#leaves;
+    copy.bytes = this.bytes;
     copy.#epoch = this.#epoch;
     copy.#isShared = true;
     return copy;
