@@ -5,7 +5,7 @@
 import type { Suite, Test } from 'mocha';
 
 function isSlow(test: Test): boolean {
-  return test.file?.endsWith('.slow.test.ts') === true || test.fullTitle().includes('@slow');
+  return test.file?.includes('.slow.test.') === true || test.fullTitle().includes('@slow');
 }
 
 /** Removes the other tests from the suite. Mocha does not run the hooks of a suite without tests. */
