@@ -23,6 +23,7 @@ const STEPS: readonly Step[] = [
   { name: 'queues', program: 'queues/run.ts', args: [] },
   { name: 'tls', program: 'tls/run.ts', args: [] },
   { name: 'cli', program: 'cli/run.ts', args: [] },
+  { name: 'package', program: 'package/run.ts', args: [] },
   { name: 'console', program: 'console/run.ts', args: [] },
   { name: 'migrate', program: 'migrate/run.ts', args: [] },
   { name: 'upgrade', program: 'upgrade/run.ts', args: [] },
