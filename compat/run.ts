@@ -21,6 +21,7 @@ const STEPS: readonly Step[] = [
   { name: 'oracle', program: 'oracle/run.ts', args: [] },
   { name: 'clients', program: 'clients/run.ts', args: [] },
   { name: 'queues', program: 'queues/run.ts', args: [] },
+  { name: 'failover', program: 'failover/run.ts', args: [] },
   { name: 'tls', program: 'tls/run.ts', args: [] },
   { name: 'cli', program: 'cli/run.ts', args: [] },
   { name: 'package', program: 'package/run.ts', args: [] },
@@ -34,7 +35,10 @@ const STEPS: readonly Step[] = [
   { name: 'blackout', program: 'powercut/servers.ts', args: ['--seed', '1'] },
 ];
 
-const CLIENT_TABLE: Step = { name: 'client table', program: 'clients/run.ts', args: ['--table'] };
+const CLIENT_TABLE: readonly Step[] = [
+  { name: 'client table', program: 'clients/run.ts', args: ['--table'] },
+  { name: 'failover column', program: 'failover/run.ts', args: ['--table'] },
+];
 
 const PROGRAM = 'npm run compat --';
 const NAMES = STEPS.map(({ name }) => name);
@@ -59,6 +63,7 @@ const TOOLS: readonly ToolName[] = [
   'libfaketime',
   'chromium',
   'promtool',
+  'haproxy',
 ];
 
 async function main(): Promise<void> {
@@ -70,7 +75,7 @@ async function main(): Promise<void> {
     console.log(`${tool.padEnd(16)} ${findTool(tool) ?? 'NOT FOUND: what needs it is skipped'}`);
   console.log(`kahuna-server    ${kahunaServer()}`);
   const results: StepResult[] = [];
-  for (const step of options.clients ? [CLIENT_TABLE] : chosen) {
+  for (const step of options.clients ? CLIENT_TABLE : chosen) {
     console.log(`\n== ${step.name}`);
     results.push(await runStep(step));
   }

@@ -15,7 +15,9 @@ export type ToolName =
   | 'python3-redis'
   | 'libfaketime'
   | 'chromium'
-  | 'promtool';
+  | 'promtool'
+  | 'haproxy'
+  | 'ip';
 
 const DEBIAN_PACKAGE: Readonly<Record<ToolName, string>> = {
   'redis-server': 'redis-server',
@@ -27,6 +29,8 @@ const DEBIAN_PACKAGE: Readonly<Record<ToolName, string>> = {
   chromium: 'chromium',
   promtool: 'prometheus',
   libfaketime: 'libfaketime',
+  haproxy: 'haproxy',
+  ip: 'iproute2',
 };
 
 /** The path of the program, or null. */
