@@ -64,6 +64,12 @@ const ALLOWANCES: readonly Allowance[] = [
         : exact(redis, kahuna),
   },
   {
+    why: 'Kahuna always counts accesses, and Redis only under an LFU policy.',
+    applies: (name) => name === 'OBJECT|FREQ',
+    compare: (redis, kahuna) =>
+      errorText(redis).startsWith('ERR An LFU') && kahuna.type === 'integer' ? null : sameKind(redis, kahuna),
+  },
+  {
     why: 'The order of keys is nobody’s promise.',
     applies: (name) => name === 'KEYS',
     compare: anyOrder,

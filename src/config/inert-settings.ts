@@ -87,8 +87,6 @@ export const INERT_SETTINGS = {
   ),
   'maxmemory-samples': live(upTo(INT, 1), 5, 'Values are dropped from memory in exact order, without sampling.'),
   'maxmemory-eviction-tenacity': live(upTo(100), 10, NO_EVICTION),
-  'lfu-log-factor': live(upTo(INT), 10, NO_EVICTION),
-  'lfu-decay-time': live(upTo(INT), 1, NO_EVICTION),
   'lazyfree-lazy-eviction': live(yesNo, true, LAZY),
   'lazyfree-lazy-expire': live(yesNo, true, LAZY),
   'lazyfree-lazy-server-del': live(yesNo, true, LAZY),

@@ -218,6 +218,18 @@ export const SETTINGS = {
       'Approximate trimming (`XADD` and `XTRIM` with `~`) removes entries in multiples of this number. 0 means ' +
       '100.',
   }),
+  'lfu-log-factor': redisLive('values', {
+    kind: integer({ min: 0, max: 2 ** 31 - 1 }),
+    default: 10,
+    doc:
+      'How slowly the counter of `OBJECT FREQ` grows. With 10, it reaches 10 after about 100 accesses, and its ' +
+      'maximum of 255 after about 310,000.',
+  }),
+  'lfu-decay-time': redisLive('values', {
+    kind: integer({ min: 0, max: 2 ** 31 - 1 }),
+    default: 1,
+    doc: 'The counter of `OBJECT FREQ` falls by one in each period of this many minutes. With 0, it never falls.',
+  }),
 
   // Cluster
   'node-id': own('cluster', {

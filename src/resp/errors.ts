@@ -347,10 +347,6 @@ export const INVALID_IDLETIME = error('ERR Invalid IDLETIME value, must be >= 0'
 export const INVALID_FREQ = error('ERR Invalid FREQ value, must be >= 0 and <= 255');
 export const BAD_DUMP = error('ERR DUMP payload version or checksum are wrong');
 export const BAD_DUMPED_VALUE = error('ERR Bad data format');
-export const LFU_NOT_SELECTED = error(
-  'ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching ' +
-    'between policies at runtime LRU and LFU data will take some time to adjust.',
-);
 
 // ---------------------------------------------------------------------------------------------------------------
 // Transactions (multi.c)

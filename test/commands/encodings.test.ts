@@ -5,6 +5,7 @@ import { SETTINGS } from '../../src/config/settings.ts';
 import { Client } from './client.ts';
 
 const LOW: EncodingLimits = {
+  ...DEFAULT_ENCODING_LIMITS,
   'hash-max-listpack-entries': 3,
   'hash-max-listpack-value': 5,
   'list-max-listpack-size': 4,

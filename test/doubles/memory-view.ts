@@ -10,6 +10,7 @@ import { assert } from '../../src/base/assert.ts';
 import { msOfTimestamp, nextTimestamp } from '../../src/base/hlc.ts';
 import type { Timestamp } from '../../src/base/ids.ts';
 import type { Random } from '../../src/base/platform.ts';
+import { type Accesses, countAfterAccess } from '../../src/commands/framework/access-frequency.ts';
 import type { Args } from '../../src/commands/framework/args.ts';
 import type { KeyEventName } from '../../src/commands/framework/key-events.ts';
 import type { Publication } from '../../src/commands/framework/publication.ts';
@@ -61,6 +62,7 @@ class StoredKey implements KeyObject {
   version: Timestamp;
   memoryBytes: number;
   accessedAtSeconds: number;
+  accessCount: number;
 
   constructor(fields: KeyObject) {
     this.value = fields.value;
@@ -68,6 +70,7 @@ class StoredKey implements KeyObject {
     this.version = fields.version;
     this.memoryBytes = fields.memoryBytes;
     this.accessedAtSeconds = fields.accessedAtSeconds;
+    this.accessCount = fields.accessCount;
   }
 
   /** Fills an outdated object with values that no command can expect. */
@@ -193,14 +196,16 @@ export class MemoryView implements View {
     const stored = this.#live(namespace, key);
     if (stored === undefined) return undefined;
     const handedOut = new StoredKey(stored);
-    stored.accessedAtSeconds = Math.floor(this.nowMs / 1000);
+    this.touch(namespace, key);
     return this.#track(namespace, key, handedOut);
   }
 
-  touch(namespace: Namespace, key: string, secondsAgo = 0): boolean {
+  touch(namespace: Namespace, key: string, restored?: Partial<Accesses>): boolean {
     const stored = this.#live(namespace, key);
     if (stored === undefined) return false;
-    stored.accessedAtSeconds = Math.floor(this.nowMs / 1000) - secondsAgo;
+    const accessedAtSeconds = Math.floor(this.nowMs / 1000);
+    const accessCount = countAfterAccess(stored, accessedAtSeconds, () => this.encodingLimits);
+    Object.assign(stored, { accessedAtSeconds, accessCount }, restored);
     return true;
   }
 
@@ -245,6 +250,7 @@ export class MemoryView implements View {
         version: this.#lastTimestamp,
         memoryBytes,
         accessedAtSeconds: Math.floor(this.nowMs / 1000),
+        accessCount: 5,
       }),
     );
   }

@@ -429,6 +429,41 @@ describe('leader state', () => {
       assert.equal(leader.answers.at(-1), 'touch: :1');
       assert.equal(await idle(leader), 1);
     });
+
+    /** Each access raises the counter by one. */
+    const counting = async (): Promise<TestLeader> => {
+      const leader = await TestLeader.create();
+      const settings = { ...leader.encodingLimits(), 'lfu-log-factor': 0 };
+      leader.encodingLimits = () => settings;
+      return leader;
+    };
+
+    it('count once for each command, and not for those that only inspect the key', async () => {
+      const leader = await counting();
+      const fields = Array.from({ length: 600 }, (_, i) => `f${i} v`).join(' ');
+      for (const commands of [
+        ['SET k 1', 'GET k', 'INCR k', 'SET k 2', 'TOUCH k'],
+        ['RPUSH k a', 'RPUSH k b c', 'LPOP k', 'LRANGE k 0 -1'],
+        [`HSET k ${fields}`, 'HSET k a 1 b 2', 'HGET k a', 'HDEL k a b', 'HLEN k'],
+      ]) {
+        for (const [i, command] of commands.entries()) {
+          await leader.ask(...command.split(' '));
+          await leader.ask('TYPE', 'k');
+          assert.equal(await leader.ask('OBJECT', 'FREQ', 'k'), `:${5 + i}`, command.slice(0, 20));
+        }
+        await leader.ask('DEL', 'k');
+      }
+    });
+
+    it('count less with each minute, and can be restored', async () => {
+      const leader = await counting();
+      await leader.ask('RESTORE', 'k', '0', '\x00\x01v\x09\x00A\xfa\x9f~M\xbe\xe9\x7f', 'FREQ', '100');
+      await idle(leader);
+      await idle(leader);
+      assert.equal(await leader.ask('OBJECT', 'FREQ', 'k'), ':98');
+      await leader.ask('GET', 'k');
+      assert.equal(await leader.ask('OBJECT', 'FREQ', 'k'), ':99');
+    });
   });
 
   describe('a tick that has taken long enough', () => {

@@ -20,6 +20,7 @@ import { clampToSafe, parseInt64 } from '../../values/integer.ts';
 import { isMalformed } from '../../values/rdb/malformed.ts';
 import { checkFooter, readDump } from '../../values/rdb/reader.ts';
 import { stringFromBytes } from '../../values/string.ts';
+import { type Accesses, countOfFrequency, FREQUENCY_MAX } from '../framework/access-frequency.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import { type KeyRef, readKeyRef } from '../collections/elements.ts';
@@ -31,12 +32,11 @@ import type { View } from '../framework/view.ts';
 import { REDIS_FORMS } from './forms.ts';
 import type { Dumped } from './redis-form.ts';
 
-const FREQUENCY_MAX = 255;
-
 interface RestoreOptions {
   readonly replaces: boolean;
   readonly isAbsolute: boolean;
-  readonly idleSeconds: number | null;
+  /** Null if the command gives neither IDLETIME nor FREQ. */
+  readonly accesses: Partial<Accesses> | null;
 }
 
 const restore = defineCommand({
@@ -61,31 +61,31 @@ const restore = defineCommand({
     const keyRef = readKeyRef(args);
     const ttl = args.bytes();
     const dump = args.bytes();
-    const options = readOptions(args);
+    const options = readOptions(view, args);
     if (!options.replaces && view.find(keyRef.namespace, keyRef.key) !== undefined) fail(BUSY_KEY);
     const expiresAtMs = readExpiry(view, keyRef, { argument: ttl, isAbsolute: options.isAbsolute });
-    return takeSteps(view, restoreSteps(view, keyRef, { dump, expiresAtMs, idleSeconds: options.idleSeconds }));
+    return takeSteps(view, restoreSteps(view, keyRef, { dump, expiresAtMs, accesses: options.accesses }));
   },
 });
 
-function readOptions(args: Args): RestoreOptions {
+function readOptions(view: View, args: Args): RestoreOptions {
   let replaces = false;
   let isAbsolute = false;
-  let idleSeconds: number | null = null;
-  let hasFrequency = false;
+  let accesses: Partial<Accesses> | null = null;
   while (args.remaining > 0) {
     if (args.maybeToken('REPLACE')) replaces = true;
     else if (args.maybeToken('ABSTTL')) isAbsolute = true;
-    else if (args.remaining >= 2 && !hasFrequency && args.maybeToken('IDLETIME')) {
-      idleSeconds = clampToSafe(args.integer());
+    else if (args.remaining >= 2 && accesses?.accessCount === undefined && args.maybeToken('IDLETIME')) {
+      const idleSeconds = clampToSafe(args.integer());
       if (idleSeconds < 0) fail(INVALID_IDLETIME);
-    } else if (args.remaining >= 2 && idleSeconds === null && args.maybeToken('FREQ')) {
-      const frequency = args.integer();
+      accesses = { accessedAtSeconds: Math.max(0, Math.floor(view.nowMs / 1_000) - idleSeconds) };
+    } else if (args.remaining >= 2 && accesses?.accessedAtSeconds === undefined && args.maybeToken('FREQ')) {
+      const frequency = clampToSafe(args.integer());
       if (frequency < 0 || frequency > FREQUENCY_MAX) fail(INVALID_FREQ);
-      hasFrequency = true;
+      accesses = { accessCount: countOfFrequency(frequency, view.encodingLimits) };
     } else fail(SYNTAX_ERROR);
   }
-  return { replaces, isAbsolute, idleSeconds };
+  return { replaces, isAbsolute, accesses };
 }
 
 /** 0 = never. The key's partition has its own time. */
@@ -104,10 +104,10 @@ function readExpiry(
 interface Restored {
   readonly dump: Buffer;
   readonly expiresAtMs: number;
-  readonly idleSeconds: number | null;
+  readonly accesses: RestoreOptions['accesses'];
 }
 
-function* restoreSteps(view: View, keyRef: KeyRef, { dump, expiresAtMs, idleSeconds }: Restored): InSteps<Reply> {
+function* restoreSteps(view: View, keyRef: KeyRef, { dump, expiresAtMs, accesses }: Restored): InSteps<Reply> {
   if (!(yield* checkFooter(dump))) fail(BAD_DUMP);
   const { namespace, key: name } = keyRef;
   try {
@@ -124,7 +124,7 @@ function* restoreSteps(view: View, keyRef: KeyRef, { dump, expiresAtMs, idleSeco
     if (isMalformed(error)) fail(BAD_DUMPED_VALUE);
     throw error;
   }
-  if (idleSeconds !== null) view.touch(namespace, name, idleSeconds);
+  if (accesses !== null) view.touch(namespace, name, accesses);
   view.notify('restore', namespace, name);
   return OK;
 }

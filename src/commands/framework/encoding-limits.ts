@@ -1,7 +1,9 @@
 /**
  * The settings by which Redis chooses the encoding of a collection; OBJECT ENCODING reports the encoding that Redis
- * would choose.
+ * would choose. The settings behind OBJECT FREQ reach commands along with them.
  */
+import { DEFAULT_FREQUENCY_SETTINGS } from './access-frequency.ts';
+
 export const DEFAULT_ENCODING_LIMITS = {
   'hash-max-listpack-entries': 512,
   'hash-max-listpack-value': 64,
@@ -12,6 +14,7 @@ export const DEFAULT_ENCODING_LIMITS = {
   'zset-max-listpack-entries': 128,
   'zset-max-listpack-value': 64,
   'stream-node-max-entries': 100,
+  ...DEFAULT_FREQUENCY_SETTINGS,
 };
 
 export type EncodingLimits = Readonly<typeof DEFAULT_ENCODING_LIMITS>;

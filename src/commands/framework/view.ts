@@ -16,12 +16,13 @@ import type { StoredApart } from '../../values/stored-ids.ts';
 import type { ByteRange } from '../../values/string.ts';
 import type { Namespace, Value } from '../../values/value.ts';
 import type { Args } from './args.ts';
+import type { Accesses } from './access-frequency.ts';
 import type { EncodingLimits } from './encoding-limits.ts';
 import type { KeyEventName } from './key-events.ts';
 import type { Publication } from './publication.ts';
 
 /** A live key as the view hands it out. Valid until the evaluation changes the key. */
-export interface KeyObject {
+export interface KeyObject extends Accesses {
   readonly value: Value;
   /** Partition time in ms at which the key expires; 0 = never. */
   readonly expiresAtMs: number;
@@ -29,8 +30,6 @@ export interface KeyObject {
   readonly version: Timestamp;
   /** Bytes that the resident key is charged for. */
   readonly memoryBytes: number;
-  /** Partition time of the last access before this evaluation, in whole seconds (OBJECT IDLETIME). */
-  readonly accessedAtSeconds: number;
 }
 
 /** The part of a large collection that a scan asks for; see LargeCollection.page. */
@@ -90,10 +89,10 @@ interface Keys {
   /** Like `find` with 'partial', without counting as an access (TTL, OBJECT, TYPE …: Redis's LOOKUP_NOTOUCH). */
   peek(namespace: Namespace, key: string): KeyObject | undefined;
   /**
-   * Counts as an access to the key, now or some seconds ago, whatever CLIENT NO-TOUCH says; false if there is no live
-   * key.
+   * Counts as an access to the key, whatever CLIENT NO-TOUCH says; false if there is no live key. `restored` then
+   * replaces what is known of its accesses.
    */
-  touch(namespace: Namespace, key: string, secondsAgo?: number): boolean;
+  touch(namespace: Namespace, key: string, restored?: Partial<Accesses>): boolean;
   /** Set if keys are fetched from other nodes: these keys, all different, will be looked up, and come together. */
   expect?(keys: () => readonly KeyRef[]): void;
   /**

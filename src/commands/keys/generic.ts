@@ -4,7 +4,6 @@ import {
   DB_OUT_OF_RANGE,
   INVALID_FIRST_DB,
   INVALID_SECOND_DB,
-  LFU_NOT_SELECTED,
   NO_SUCH_KEY,
   NOT_AN_INTEGER,
   SAME_OBJECT,
@@ -17,6 +16,7 @@ import { parseInt64, parseInt64Text } from '../../values/integer.ts';
 import { typeOf } from '../../values/codec.ts';
 import { absentBytes } from '../../values/memory.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace } from '../../values/value.ts';
+import { frequencyOf } from '../framework/access-frequency.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import type { DataCommand, Heading, CommandDefinition } from '../framework/spec.ts';
@@ -328,8 +328,8 @@ const objectSubcommands = [
   defineObject({
     name: 'OBJECT|FREQ',
     since: '4.0.0',
-    summary: 'Refused: access frequency is not tracked.',
-    of: () => fail(LFU_NOT_SELECTED),
+    summary: 'Returns a logarithmic counter of the recent accesses to the key.',
+    of: (object, view) => frequencyOf(object, Math.floor(view.nowMs / 1000), view.encodingLimits),
   }),
   defineObject({
     name: 'OBJECT|IDLETIME',

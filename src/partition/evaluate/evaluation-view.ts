@@ -14,6 +14,7 @@ import type { LogIndex, Slot, Timestamp } from '../../base/ids.ts';
 import { isPauseDue } from '../../base/pause.ts';
 import type { Random } from '../../base/platform.ts';
 import { slotOfId } from '../../base/subrecord-ids.ts';
+import { type Accesses, countAfterAccess } from '../../commands/framework/access-frequency.ts';
 import type { Args } from '../../commands/framework/args.ts';
 import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
 import type { KeyEventName } from '../../commands/framework/key-events.ts';
@@ -104,6 +105,8 @@ export class EvaluationView implements View {
   readonly #context: EvaluationContext;
   /** Monotonic ms at which this slice first checked whether to pause; -1 = none yet. */
   #sliceSinceMs = -1;
+  /** Hash of the key that the present command has accessed last. Unlike a reference, it needs no write barrier. */
+  #accessedHash = 0;
 
   constructor(context: EvaluationContext, budget: MemoryBudget) {
     this.#context = context;
@@ -164,6 +167,7 @@ export class EvaluationView implements View {
     this.hasPriority = false;
     this.isForCoordinator = false;
     this.#sliceSinceMs = -1;
+    this.#accessedHash = 0;
     this.script = null;
     this.isUnconfirmed = false;
     this.hits = 0;
@@ -274,20 +278,25 @@ export class EvaluationView implements View {
     if (this.countsLookups) this.events.emit('keymiss', namespace, key);
   }
 
-  touch(namespace: Namespace, key: string, secondsAgo = 0): boolean {
+  touch(namespace: Namespace, key: string, restored?: Partial<Accesses>): boolean {
     const resident = this.#counted(this.live.find(namespace, key, this.nowMs));
     if (resident === undefined) {
       this.#missed(namespace, key);
       return false;
     }
     this.#accessed(resident);
-    resident.accessedAtSeconds -= secondsAgo;
+    if (restored !== undefined) Object.assign(resident, restored);
     return true;
   }
 
+  /** A command that reads a key and then changes it, or many of its elements, makes one access. */
   #accessed(resident: ResidentKey): void {
+    const { nowSeconds } = this.clock;
+    if (resident.hash !== this.#accessedHash || resident.accessCount === 0)
+      resident.accessCount = countAfterAccess(resident, nowSeconds, this.#context.host.encodingLimits);
+    this.#accessedHash = resident.hash;
     resident.isReferenced = true;
-    resident.accessedAtSeconds = this.clock.nowSeconds;
+    resident.accessedAtSeconds = nowSeconds;
   }
 
   peek(namespace: Namespace, key: string): KeyObject | undefined {
@@ -348,6 +357,8 @@ export class EvaluationView implements View {
     const present = this.reads.resident(namespace, key);
     this.participants.passToChange(namespace, key, present);
     this.events.emitNew(namespace, key, present, this.nowMs);
+    // A new key does not inherit the accesses of a deleted one.
+    if (present !== undefined && present.value === undefined) present.accessCount = 0;
     return present ?? this.residents.add(namespace, key);
   }
 
@@ -436,6 +447,7 @@ export class EvaluationView implements View {
   }
 
   run(command: Runnable, args: Args): Reply {
+    this.#accessedHash = 0;
     return command.run(this, args);
   }
 

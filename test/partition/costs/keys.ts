@@ -68,7 +68,7 @@ export const keyCases: CaseGroup = {
     ...casesOn(set, [
       ...['EXISTS', 'TOUCH', 'TYPE', 'OBJECT ENCODING', 'OBJECT REFCOUNT', 'MEMORY USAGE'].map((name) => `${name} k`),
       { request: 'OBJECT IDLETIME k', reply: /^:/ },
-      { request: 'OBJECT FREQ k', reply: /^-ERR An LFU/ },
+      { request: 'OBJECT FREQ k', reply: /^:/ },
       'EXPIRE k 1000',
       'PEXPIRE k 1000000',
       'EXPIREAT k 1800000000',

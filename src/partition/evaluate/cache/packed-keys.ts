@@ -11,7 +11,8 @@
  *     4  i32  hash of the name                            34  u16  bytes of the value
  *     8  f64  version                                     36  u8   flags
  *    16  f64  changedIndex                                37  the name, the value, and with HAS_TIMES:
- *    24  f64  accessedAtSeconds                               f64 expiresAtMs, f64 scheduledAtMs
+ *    24  u32  accessedAtSeconds                               f64 expiresAtMs, f64 scheduledAtMs
+ *    28  u32  accessCount
  *
  * An *address* is the position of a record among those of its size, and the number of that size. It is valid until a
  * record is removed.
@@ -32,6 +33,7 @@ const HASH_AT = 4;
 const VERSION_AT = 8;
 const CHANGED_AT = 16;
 const ACCESSED_AT = 24;
+const ACCESS_COUNT_AT = 28;
 const NAME_BYTES_AT = 32;
 const VALUE_BYTES_AT = 34;
 const FLAGS_AT = 36;
@@ -108,7 +110,8 @@ export class PackedKeys {
     resident.hash = view.getInt32(at + HASH_AT, true);
     resident.version = view.getFloat64(at + VERSION_AT, true);
     resident.changedIndex = view.getFloat64(at + CHANGED_AT, true);
-    resident.accessedAtSeconds = view.getFloat64(at + ACCESSED_AT, true);
+    resident.accessedAtSeconds = view.getUint32(at + ACCESSED_AT, true);
+    resident.accessCount = view.getUint32(at + ACCESS_COUNT_AT, true);
     resident.isReferenced = (flags & IS_REFERENCED) !== 0;
     if ((flags & HAS_TIMES) !== 0) {
       resident.expiresAtMs = view.getFloat64(timesAt, true);
@@ -130,7 +133,8 @@ export class PackedKeys {
     const valueAt = at + NAME_AT + key.length;
     view.setFloat64(at + VERSION_AT, resident.version, true);
     view.setFloat64(at + CHANGED_AT, resident.changedIndex, true);
-    view.setFloat64(at + ACCESSED_AT, resident.accessedAtSeconds, true);
+    view.setUint32(at + ACCESSED_AT, resident.accessedAtSeconds, true);
+    view.setUint32(at + ACCESS_COUNT_AT, resident.accessCount, true);
     view.setUint16(at + VALUE_BYTES_AT, value.length, true);
     view.setUint8(at + FLAGS_AT, (resident.isReferenced ? IS_REFERENCED : 0) | (hasTimes ? HAS_TIMES : 0));
     if (value !== packedValue || (old & SIZE_MASK) !== size) writeLatin1(bytes, valueAt, value);

@@ -29,6 +29,8 @@ export class ResidentKey {
   memoryBytes = 0;
   /** Partition time in whole seconds: fits where milliseconds would need a boxed number. */
   accessedAtSeconds = 0;
+  /** See commands/framework/access-frequency.ts. */
+  accessCount = 0;
   /**
    * The content of its present record, if a new one is to be written when the batch closes (unsaved-keys.ts); null: the
    * record is up to date.

@@ -217,6 +217,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
       version,
       memoryBytes: residentBytes(name.key, value),
       accessedAtSeconds: Math.floor(this.nowMs / 1_000),
+      accessCount: 0,
     };
   }
 
