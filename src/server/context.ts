@@ -84,6 +84,8 @@ export interface ServerContext {
   readonly pausedScripts: ReadonlySet<RunningScript>;
   readonly facts: ProcessFacts;
   readonly memoryPeak: MemoryPeak;
+  /** The memory that the process had allocated when the server was built. */
+  readonly startupBytes: number;
   /** Path of the configuration file; empty without one. */
   readonly configPath: string;
   /** CONFIG REWRITE; null without a configuration file. Rejects with an Error that contains the reason. */

@@ -29,7 +29,7 @@ import { Housekeeping } from './housekeeping.ts';
 import { ClientListener } from './listener.ts';
 import { LiveSettings } from './live-settings.ts';
 import { AdminService } from './observe/admin-http.ts';
-import { unknownProcess } from './observe/process-info.ts';
+import { allocatedBytesOf, unknownProcess } from './observe/process-info.ts';
 import type { ProcessFacts } from './observe/process-info.ts';
 import { LatencyMonitor } from './observe/latency.ts';
 import { MemoryPeak } from './observe/memory-peak.ts';
@@ -258,6 +258,7 @@ function buildComponents(
     pausedScripts: options.pausedScripts ?? new Set(),
     facts: options.facts ?? unknownProcess,
     memoryPeak: new MemoryPeak(),
+    startupBytes: allocatedBytesOf((options.facts ?? unknownProcess).memory()),
     configPath: options.configPath ?? '',
     rewriteConfiguration: rewriterOf(options),
     log: options.log,

@@ -126,6 +126,20 @@ describe('monitoring of a node', () => {
     assert.ok(share > 0.8 && share < 0.9, `${share} of maxmemory is used`);
   });
 
+  it('counts the log entries that a follower holds as used memory', async () => {
+    world = new SmallCluster({ members: ['n1', 'n2'] });
+    await world.ready(await world.start('n1'), await world.start('n2'));
+    const clients = [await world.client('n1'), await world.client('n2')];
+    await clients[0]?.call('SET', 'k', 'x'.repeat(50_000));
+    const cached: boolean[] = [];
+    for (const one of clients) {
+      const memory = await infoOf(one, 'memory');
+      assert.ok(Number(memory.get('used_memory')) > 50_000 + Number(memory.get('resident_bytes')));
+      cached.push(Number(memory.get('resident_bytes')) > 50_000);
+    }
+    assert.deepEqual(cached.sort(), [false, true]);
+  });
+
   it('has the fields of MEMORY STATS that Redis 7.2 has, in its order', async () => {
     await begin();
     await client.call('SET', 'a', '1');

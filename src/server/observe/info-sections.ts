@@ -102,9 +102,9 @@ function memory(context: ServerContext): InfoFields {
     ['used_memory_peak_human', humanBytes(peakBytes)],
     ['used_memory_peak_perc', `${percentage(usedBytes, peakBytes).toFixed(2)}%`],
     ['used_memory_overhead', report.overheadBytes],
-    ['used_memory_startup', 0],
+    ['used_memory_startup', report.startupBytes],
     ['used_memory_dataset', datasetBytes],
-    ['used_memory_dataset_perc', `${percentage(datasetBytes, usedBytes).toFixed(2)}%`],
+    ['used_memory_dataset_perc', `${percentage(datasetBytes, report.cachedBytes).toFixed(2)}%`],
     ['allocator_allocated', allocatedBytes],
     ['allocator_active', activeBytes],
     ['allocator_resident', processBytes],
@@ -146,6 +146,7 @@ function memory(context: ServerContext): InfoFields {
     ['lazyfree_pending_objects', 0],
     ['lazyfreed_objects', 0],
     ['resident_keys', report.residentKeys],
+    ['resident_bytes', report.cachedBytes],
   ];
 }
 

@@ -1,24 +1,32 @@
 /**
  * The node's memory, as INFO, MEMORY STATS and the metrics show it.
  *
- * Used memory is the size of the keys in memory, which `maxmemory` bounds, because alarms compare the two. As in Redis
- * it is the sum of dataset and overhead. Other memory of the process is reported as allocated.
+ * As in Redis, used memory is the sum of the dataset and the overhead, which includes what the process needed at its
+ * start, the log entries in memory, clients and scripts. Only leaders cache keys, so a follower has only overhead.
+ *
+ * Alarms compare used memory with `maxmemory`, which here bounds only the cache, and a full cache is normal. So what
+ * lies outside the cache counts only up to the size at which the cache is full. All memory of the process is reported
+ * as allocated.
  */
-import { residentBytesMax } from '../../config/settings.ts';
+import { residentBytesGoal, residentBytesMax } from '../../config/settings.ts';
 import { PACKED_KEY_BYTES } from '../../values/memory.ts';
 import { DATABASE_COUNT } from '../../values/value.ts';
 import type { ServerContext } from '../context.ts';
+import { allocatedBytesOf } from './process-info.ts';
 
 /** Bytes, unless it says keys or a count. */
 export interface MemoryReport {
-  /** Keys in memory with their values, of all replicas on this node. */
   readonly usedBytes: number;
-  /** The parts of `usedBytes`: bookkeeping of the keys, and their names and values. */
+  /** Keys in memory with their values, of all replicas on this node. */
+  readonly cachedBytes: number;
+  /** Allocated when the node started. */
+  readonly startupBytes: number;
+  /** The parts of `usedBytes`: the names and values of the cached keys are the dataset. */
   readonly overheadBytes: number;
   readonly datasetBytes: number;
   /** Highest `usedBytes` that the node has noted. */
   readonly peakBytes: number;
-  /** Bound of `usedBytes`. */
+  /** Bound of `cachedBytes`. */
   readonly maxBytes: number;
   readonly residentKeys: number;
   /** Databases that have keys in memory, with the number of these. */
@@ -42,18 +50,23 @@ export interface MemoryReport {
   readonly functionBytes: number;
 }
 
-/** Notes the present use, so that a peak between two reports is seen. */
+/** Notes the present use, so that a peak between two reports is seen. It visits no replica, so it omits their logs. */
 export function seeMemory(context: ServerContext): void {
-  context.memoryPeak.see(context.cluster.residentBytes);
+  context.memoryPeak.see(usedBytesOf(context, context.cluster.residentBytes, 0));
+}
+
+function usedBytesOf(context: ServerContext, cachedBytes: number, otherBytes: number): number {
+  const allBytes = cachedBytes + otherBytes + context.startupBytes + context.clientMemory.heldBytes;
+  return Math.max(cachedBytes, Math.min(allBytes, residentBytesGoal(context.settings.values)));
 }
 
 export function memoryReport(context: ServerContext): MemoryReport {
   const { clientMemory, cluster, facts, memoryPeak, settings } = context;
   const memory = facts.memory();
-  const sums = { usedBytes: 0, residentKeys: 0, logBytes: 0, clientBytes: clientMemory.heldBytes };
+  const sums = { cachedBytes: 0, residentKeys: 0, logBytes: 0, clientBytes: clientMemory.heldBytes };
   const replicas = cluster.replicaStatus();
   for (const replica of replicas) {
-    sums.usedBytes += replica.residentBytes;
+    sums.cachedBytes += replica.residentBytes;
     sums.residentKeys += replica.residentKeys;
     sums.logBytes += replica.logBytes;
   }
@@ -61,21 +74,24 @@ export function memoryReport(context: ServerContext): MemoryReport {
     database,
     keys: replicas.reduce((sum, replica) => sum + (replica.residentKeyCounts[database] ?? 0), 0),
   }));
-  memoryPeak.see(sums.usedBytes);
-  const overheadBytes = Math.min(sums.usedBytes, sums.residentKeys * PACKED_KEY_BYTES);
-  const allocatedBytes = memory.heapUsedBytes + memory.externalBytes;
   const scripts = cluster.scripts.report;
   const { libraries } = cluster.functions;
+  const otherBytes = sums.logBytes + cluster.ephemeral.usedBytes + scripts.memoryBytes + libraries.codeBytes;
+  const usedBytes = usedBytesOf(context, sums.cachedBytes, otherBytes);
+  memoryPeak.see(usedBytes);
+  const datasetBytes = Math.max(0, sums.cachedBytes - sums.residentKeys * PACKED_KEY_BYTES);
   return {
     ...sums,
+    usedBytes,
+    startupBytes: context.startupBytes,
     databases: databases.filter(({ keys }) => keys > 0),
     peakBytes: memoryPeak.bytes,
     maxBytes: residentBytesMax(settings.values),
-    allocatedBytes,
+    allocatedBytes: allocatedBytesOf(memory),
     activeBytes: memory.heapTotalBytes + memory.externalBytes,
     processBytes: memory.residentBytes,
-    overheadBytes,
-    datasetBytes: sums.usedBytes - overheadBytes,
+    overheadBytes: usedBytes - datasetBytes,
+    datasetBytes,
     scriptCount: scripts.count,
     scriptBytes: scripts.memoryBytes,
     libraryCount: libraries.count,

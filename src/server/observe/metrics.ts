@@ -173,7 +173,7 @@ const METRICS: readonly Metric[] = [
       return [
         { labels: { kind: 'process' }, value: report.processBytes },
         { labels: { kind: 'used' }, value: report.allocatedBytes },
-        { labels: { kind: 'values' }, value: report.usedBytes },
+        { labels: { kind: 'values' }, value: report.cachedBytes },
         { labels: { kind: 'values-max' }, value: report.maxBytes },
         { labels: { kind: 'clients' }, value: report.clientBytes },
       ];

@@ -27,6 +27,10 @@ export interface ProcessMemory {
   readonly externalBytes: number;
 }
 
+export function allocatedBytesOf(memory: ProcessMemory): number {
+  return memory.heapUsedBytes + memory.externalBytes;
+}
+
 export interface ProcessCpu {
   readonly userSeconds: number;
   readonly systemSeconds: number;

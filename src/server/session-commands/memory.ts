@@ -16,11 +16,11 @@ const memoryDoctor = sessionCommand({
   args: [],
   run: (session) => {
     const report = memoryReport(session.context);
-    const isFull = report.maxBytes > 0 && report.usedBytes > report.maxBytes;
+    const isFull = report.maxBytes > 0 && report.cachedBytes > report.maxBytes;
     return new VerbatimReply(
       'txt',
       isFull
-        ? `Resident values take ${report.usedBytes} bytes, more than maxmemory (${report.maxBytes}): changed values ` +
+        ? `Resident values take ${report.cachedBytes} bytes, more than maxmemory (${report.maxBytes}): changed values ` +
             'cannot leave memory before they are on disk. Writes wait meanwhile.\n'
         : "Hi Sam, I can't find any memory issue in your instance. I can only account for what occurs on this base.\n",
     );
@@ -39,7 +39,7 @@ const memoryStats = sessionCommand({
     return new MapReply([
       ['peak.allocated', peakBytes],
       ['total.allocated', usedBytes],
-      ['startup.allocated', 0],
+      ['startup.allocated', report.startupBytes],
       ['replication.backlog', report.logBytes],
       ['clients.slaves', 0],
       ['clients.normal', report.clientBytes],
@@ -60,9 +60,9 @@ const memoryStats = sessionCommand({
       ),
       ['overhead.total', report.overheadBytes],
       ['keys.count', residentKeys],
-      ['keys.bytes-per-key', residentKeys === 0 ? 0 : Math.floor(usedBytes / residentKeys)],
+      ['keys.bytes-per-key', residentKeys === 0 ? 0 : Math.floor(report.cachedBytes / residentKeys)],
       ['dataset.bytes', report.datasetBytes],
-      ['dataset.percentage', new DoubleReply(percentage(report.datasetBytes, usedBytes))],
+      ['dataset.percentage', new DoubleReply(percentage(report.datasetBytes, report.cachedBytes))],
       ['peak.percentage', new DoubleReply(percentage(usedBytes, peakBytes))],
       ['allocator.allocated', allocatedBytes],
       ['allocator.active', activeBytes],
