@@ -1,4 +1,7 @@
-/** kahuna-cli with other programs: TLS with certificates of openssl, and completion in bash, zsh and fish. */
+/**
+ * kahuna-cli with other programs: TLS with certificates of openssl, and completion in bash, zsh and fish. Also the
+ * special modes of redis-cli.
+ */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,7 +12,9 @@ import { pipeline } from 'node:stream';
 import { createServer } from 'node:tls';
 import { PROJECT_FOLDER, startKahuna } from '../harness/kahuna.ts';
 import { readOptions } from '../harness/options.ts';
+import { freePorts } from '../harness/ports.ts';
 import { stepLine, type Verdict } from '../harness/report.ts';
+import { checkClusterModes, checkModes } from './redis-cli.ts';
 
 /** Each completes `nodes dr`. zsh completes only on a terminal, so its line is typed into one. */
 const SHELLS = {
@@ -23,7 +28,8 @@ const SHELLS = {
 };
 
 readOptions('npx tsx compat/cli/run.ts', {}, process.argv.slice(2));
-const cluster = await startKahuna({ nodes: 1, args: ['--bind', '127.0.0.1'] });
+const [clusterPort = 0] = await freePorts(1);
+const cluster = await startKahuna({ nodes: 1, args: ['--bind', '127.0.0.1', '--cluster-clients', `${clusterPort}`] });
 const { folder } = cluster;
 const env = { PATH: `${folder}${delimiter}${process.env['PATH']}`, HOME: folder, TERM: 'xterm' };
 
@@ -87,6 +93,8 @@ try {
   const script = `#!/bin/sh\nexec "${process.execPath}" "${join(PROJECT_FOLDER, 'dist/bin/kahuna-cli.js')}" "$@"\n`;
   writeFileSync(join(folder, 'kahuna-cli'), script, { mode: 0o755 });
   await step('TLS', 'openssl', checkTls);
+  await step('modes of redis-cli', 'redis-cli', () => checkModes(cluster));
+  await step('redis-cli --cluster', 'redis-cli', () => checkClusterModes(clusterPort));
   for (const [shell, lines] of Object.entries(SHELLS)) {
     await step(`completion in ${shell}`, shell, async () =>
       assert.match((await run(shell, ['-c', lines])).text, /drain/),

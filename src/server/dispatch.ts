@@ -30,7 +30,7 @@ import { callOf, refusalOf as accessRefusal } from './access/session-access.ts';
 import { ANY_SCRIPT, type CommandEntry, ENTRY, type OwnCommand } from './command-entry.ts';
 import type { CommandTable } from './command-table.ts';
 import type { ServerContext } from './context.ts';
-import { ephemeralRefusal, modeRefusal } from './mode-refusals.ts';
+import { ephemeralRefusal, MODE_GATES, modeRefusal } from './mode-refusals.ts';
 import { redirection } from './redirect.ts';
 import { SESSION_ARGUMENTS_MAX, SLOWLOG_ARGUMENTS_MAX } from './limits.ts';
 import type { Monitors } from './observe/monitor.ts';
@@ -284,7 +284,7 @@ export class Dispatcher {
       return false;
     }
     const refusal =
-      ((gate & (GATE.asOf | GATE.open | GATE.unbegun)) === 0 ? null : modeRefusal(session, entry, gate)) ??
+      ((gate & MODE_GATES) === 0 ? null : modeRefusal(session, entry, gate)) ??
       ((gate & (GATE.open | GATE.tracking)) === 0 ? null : ephemeralRefusal(session, entry, argv));
     if (refusal !== null) {
       this.#reject(session, entry, refusal);

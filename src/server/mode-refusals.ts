@@ -1,17 +1,33 @@
 /** The errors for commands that the mode of a session does not allow. */
 import { databaseOfCall } from '../commands/framework/ephemeral.ts';
-import { AS_OF_CHOSEN, AS_OF_READ_ONLY, NOT_BEGUN, NOT_IN_TRANSACTION, notEphemeral } from '../resp/errors.ts';
+import {
+  AS_OF_CHOSEN,
+  AS_OF_READ_ONLY,
+  NOT_BEGUN,
+  NOT_IN_TRANSACTION,
+  SCRIPT_DEBUG,
+  notEphemeral,
+} from '../resp/errors.ts';
 import type { ErrorReply } from '../resp/reply.ts';
 import { EPHEMERAL_DATABASE } from '../values/value.ts';
 import { type CommandEntry, ENTRY } from './command-entry.ts';
 import { GATE } from './session/session-state.ts';
 import type { Session } from './session/session.ts';
 
+/** The gates for which `modeRefusal` must be asked. */
+export const MODE_GATES = GATE.asOf | GATE.open | GATE.unbegun | GATE.debugging;
+
 /**
  * The error for a command that KAHUNA.TX or KAHUNA.ASOF does not allow: a transaction cannot begin inside another one,
- * and a connection that reads the past can neither write nor watch keys.
+ * and a connection that reads the past can neither write nor watch keys. Also the error for a script that was meant to
+ * run in a debugger.
  */
 export function modeRefusal(session: Session, entry: CommandEntry, gate: number): ErrorReply | null {
+  // `redis-cli --ldb` ignores that SCRIPT DEBUG was refused, and its user expects the script's writes to be discarded.
+  if ((gate & GATE.debugging) !== 0 && entry.fullName === 'eval') {
+    session.setDebugging(false);
+    return SCRIPT_DEBUG;
+  }
   const { unbegun } = session;
   const { session: own } = entry;
   if (unbegun !== null) {

@@ -32,6 +32,23 @@ describe('host names', () => {
     await Promise.all([start(0), start(1)].map((node) => node.logged(/"ready"/)));
   });
 
+  it('all nodes give clients the same names, also that of a node that has joined', async () => {
+    const [first = 0, second = 0] = await freePorts(2);
+    const start = (name: string, ...args: string[]): Program =>
+      processes.server(['--node-id', name, '--cluster-secret', 's', ...args], {
+        preload: resolver('setImmediate(found);'),
+      });
+    const nodes = [start('n1', '--initial-cluster', `n1=a.test:${first}`, '--cluster-port', `${first}`)];
+    await nodes[0]?.logged(/"ready"/);
+    nodes.push(start('n2', '--join', `a.test:${first}`, '--cluster-host', 'b.test', '--cluster-port', `${second}`));
+    for (const node of nodes.reverse()) {
+      const client = await node.client();
+      const lines = String(await client.call(['CLUSTER', 'NODES']));
+      client.close();
+      assert.deepEqual(lines.match(/(?<= )\S+(?=:\d+@)/g), ['a.test', 'b.test']);
+    }
+  });
+
   it('look-ups that take longer than a connection may do not keep links down', async () => {
     const start = await members(['a.test', 'b.test']);
     const slow = resolver('setTimeout(found, 2500);');

@@ -41,6 +41,7 @@ const DIFFERS: Readonly<Record<string, string>> = {
   'memory|usage': 'returns estimates',
   'module|list': 'always returns an empty list',
   'object|encoding': 'returns the encoding that Redis would choose',
+  'object|freq': 'works under any `maxmemory-policy`',
   pfcount: 'does not cache the count in the value',
   publish: 'counts the subscribers of all nodes',
   readonly: 'has no effect, because reads always see the latest write',
@@ -60,7 +61,6 @@ const MISSING: Readonly<Record<string, string>> = {
   migrate: 'use `DUMP` and `RESTORE` to move keys',
   pfdebug: "a tool for Redis's own tests",
   pfselftest: "a tool for Redis's own tests",
-  replconf: "Kahuna does not use Redis's replication protocol",
   'restore-asking': 'slots are not migrated key by key',
 };
 

@@ -281,6 +281,12 @@ describe('the rest of the server group', () => {
     assert.deepEqual(await client.call('MODULE', 'LIST'), []);
   });
 
+  it('points those who ask for a copy of the data to the export', async () => {
+    const client = await (await createWorld()).connect();
+    for (const request of [['SYNC'], ['PSYNC', '?', '-1'], ['REPLCONF', 'rdb-filter-only', 'functions']])
+      assert.match(await client.error(...request), /^ERR .*kahuna-cli export/);
+  });
+
   it('LOLWUT reads the numbers that the drawing of a version takes', async () => {
     const client = await (await createWorld()).connect();
     for (const words of [['VERSION'], ['x', 'y'], ['VERSION', '99', 'x'], ['VERSION', '6', '1', '1', 'x']]) {

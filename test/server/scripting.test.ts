@@ -99,6 +99,16 @@ describe('scripts at the entry node', () => {
     assert.deepEqual(await client.call('SCRIPT', 'EXISTS', sha1('bad')), [0]);
   });
 
+  it('the script that follows a refused SCRIPT DEBUG does not run', async () => {
+    const client = await (await createWorld()).connect();
+    const refusal = await client.error('SCRIPT', 'DEBUG', 'YES');
+    assert.equal(await client.error('EVAL', 'return 1', '0'), refusal);
+    assert.doesNotMatch(await client.send('EVAL x 0'), /DEBUG/);
+    await client.error('SCRIPT', 'DEBUG', 'SYNC');
+    await client.call('SCRIPT', 'DEBUG', 'NO');
+    assert.doesNotMatch(await client.send('EVAL x 0'), /DEBUG/);
+  });
+
   it('SCRIPT DEBUG is refused while replies are owed, as in Redis', async () => {
     const client = await (await createWorld()).connect();
     const refusal = '-ERR SCRIPT DEBUG must be called outside a pipeline\r\n';

@@ -225,6 +225,7 @@ const reset = sessionCommand({
     session.openTransaction?.rollback();
     session.setOpenTransaction(null);
     session.setUnbegun(null);
+    session.setDebugging(false);
     // CLIENT REPLY SKIP also suppresses the reply to RESET.
     if (session.replyMode !== 'skipping') session.setReplyMode('on');
     server.subscribers.leave(session);

@@ -93,9 +93,9 @@ const debug = sessionCommand({
       return fail(genericError('SCRIPT DEBUG must be called outside a pipeline'));
     }
     const mode = upperAt(argv, 2);
-    if (mode === 'NO') return OK;
-    if (mode === 'YES' || mode === 'SYNC') return fail(SCRIPT_DEBUG);
-    return fail(genericError('Use SCRIPT DEBUG YES/SYNC/NO'));
+    if (!['YES', 'SYNC', 'NO'].includes(mode)) return fail(genericError('Use SCRIPT DEBUG YES/SYNC/NO'));
+    session.setDebugging(mode !== 'NO');
+    return mode === 'NO' ? OK : fail(SCRIPT_DEBUG);
   },
 });
 

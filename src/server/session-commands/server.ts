@@ -103,7 +103,10 @@ const role = sessionCommand({
 const NO_REPLICAOF = genericError(
   'replication is built in: start nodes with initial-cluster or join instead of making this one a replica',
 );
-const NO_SYNC = genericError('replicas of Redis cannot follow this server; its nodes replicate among themselves');
+const NO_SYNC = genericError(
+  'Redis replication is not supported: for an RDB file with the keys and functions, run kahuna-cli export FILE; to ' +
+    'follow changes, use KAHUNA.WATCH',
+);
 
 /** Accepts only NO ONE: the node is never a replica in Redis's sense. */
 const REPLICA_OF: Omit<SessionCommandSpec, 'name' | 'since'> = {
@@ -137,6 +140,19 @@ const sync = sessionCommand({
   summary: 'Refused: nodes replicate with Raft, so Redis replicas cannot follow them.',
   complexity: 'O(1)',
   flags: ['admin', 'noscript', 'no_multi'],
+  args: [],
+  run: () => fail(NO_SYNC),
+});
+
+/** `redis-cli --functions-rdb` stops at this command, and shows its error. */
+const replConf = sessionCommand({
+  name: 'REPLCONF',
+  group: 'server',
+  since: '3.0.0',
+  summary: 'Refused: nodes replicate with Raft, so Redis replicas cannot follow them.',
+  complexity: 'O(1)',
+  flags: ['admin', 'noscript', 'loading', 'stale'],
+  arity: -1,
   args: [],
   run: () => fail(NO_SYNC),
 });
@@ -297,6 +313,7 @@ export const serverCommands = [
   lastSave,
   lolwut,
   psync,
+  replConf,
   replicaOf,
   role,
   save,

@@ -29,6 +29,8 @@ export const GATE = {
   tracking: 8192,
   /** Its user has a limit on commands per second. */
   rated: 16384,
+  /** SCRIPT DEBUG was refused, and no script has been sent since. */
+  debugging: 32768,
 } as const;
 
 const WATCHED_KEY_BYTES = COMMAND_BYTES + ARGUMENT_BYTES;
@@ -179,6 +181,10 @@ export abstract class SessionState implements Asker {
   setUnbegun(unbegun: SessionState['unbegun']): void {
     this.unbegun = unbegun;
     this.#setGate(GATE.unbegun, unbegun !== null);
+  }
+
+  setDebugging(isDebugging: boolean): void {
+    this.#setGate(GATE.debugging, isDebugging);
   }
 
   #setGate(bit: number, isShut: boolean): void {
