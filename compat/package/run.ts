@@ -41,10 +41,7 @@ let tarball = '';
 
 async function installTarball(): Promise<void> {
   await run(repository, 'npm', 'pack', '--pack-destination', root);
-  tarball = join(
-    root,
-    readdirSync(root).find((name) => name.endsWith('.tgz')),
-  );
+  tarball = join(root, readdirSync(root).find((name) => name.endsWith('.tgz')) ?? 'missing.tgz');
   writeFiles(project, { 'package.json': { private: true } });
   await npmInstall(project, tarball, `ioredis@${IOREDIS.newer}`, `older-ioredis@npm:ioredis@${IOREDIS.older}`);
   assert.ok(readdirSync(join(project, 'node_modules/kahuna/node_modules')).includes('ioredis'));

@@ -107,7 +107,9 @@ function checkNode(settings: Settings): void {
 
 function createNode(cluster: LocalCluster, node: LocalNode, address: NodeAddress): ClusterNode {
   const latest = (): NodeProcess => cluster.processOf(node);
-  const stop = async (): Promise<void> => void (await latest().stop());
+  const stop = async (): Promise<void> => {
+    await latest().stop();
+  };
   const start = (): Promise<void> => cluster.restart(node);
   return {
     name: node.name,

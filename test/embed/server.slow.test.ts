@@ -1,9 +1,10 @@
 /** `startServer`, with real processes. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { readdirSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { PROJECT_FOLDER } from '../../compat/harness/kahuna.ts';
 import { waitFor } from '../../compat/harness/wait.ts';
 import { startServer } from '../../src/embed/index.ts';
 import { ask, isAlive, startHost, useFolder } from './host.ts';
@@ -24,8 +25,8 @@ describe('startServer', () => {
       }
       assert.notDeepEqual(await ask(first.url, 'CONFIG', 'GET', 'maxclients'), ['maxclients', '77']);
       await ask(first.url, 'SET', 'kept', 'yes');
-      // The loader prints a line before this one if V8 rejects the saved bytecode.
-      assert.match(first.readLog(), /^\S+ info +starting /);
+      assert.ok(existsSync(join(PROJECT_FOLDER, 'dist/bin/embedded-main.cjs.bytecode')));
+      assert.doesNotMatch(first.readLog(), /built with another version/, 'V8 accepts the saved bytecode');
     } finally {
       await first.close();
     }
