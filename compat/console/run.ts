@@ -1,9 +1,12 @@
 /** Tries the console in headless Chromium, and the dashboard and the alerts with promtool. */
+import { allWhenSettled } from '../../src/base/when-settled.ts';
 import { readOptions } from '../harness/options.ts';
 import { type StepResult, stepLine } from '../harness/report.ts';
 import { findToolOrSay } from '../harness/tools.ts';
+import { checkCluster } from './cluster.ts';
 import { checkPage } from './page.ts';
 import { checkQueries } from './queries.ts';
+import { launchBrowser } from './visit.ts';
 
 const OPTIONS = {
   screenshots: { default: '', doc: 'folder for a picture of each view: phone and desktop, light and dark' },
@@ -13,8 +16,18 @@ const SKIPPED_CODE = 3;
 const { screenshots } = readOptions('npx tsx compat/console/run.ts', OPTIONS, process.argv.slice(2));
 const PARTS = [
   { name: 'queries', tool: 'promtool', check: checkQueries },
-  { name: 'page', tool: 'chromium', check: (path: string) => checkPage(path, screenshots) },
+  { name: 'page', tool: 'chromium', check: checkInBrowser },
 ] as const;
+
+/** Both checks mostly wait for the page to refresh, so they run side by side. */
+async function checkInBrowser(executablePath: string): Promise<string> {
+  const browser = await launchBrowser(executablePath);
+  try {
+    return (await allWhenSettled([checkPage(browser, screenshots), checkCluster(browser, screenshots)])).join('; ');
+  } finally {
+    await browser.close();
+  }
+}
 
 const results: StepResult[] = [];
 for (const { name, tool, check } of PARTS) {

@@ -20,7 +20,7 @@ import { makeGlobalsPlain } from '../node/plain-globals.ts';
 import { createNodePlatform } from '../node/platform-node.ts';
 import { storeOpener } from '../node/platform-store.ts';
 import { readProcessFacts } from '../node/process-facts.ts';
-import { readyLine } from '../node/ready-line.ts';
+import { consoleLine, readyLine } from '../node/ready-line.ts';
 import { noticeDataOfRedis, noticeSettings, noticeUnknownVariables } from '../node/setting-notices.ts';
 import { PlatformTls } from '../node/tls/platform-tls.ts';
 import { readVersion } from '../node/version.ts';
@@ -138,6 +138,11 @@ async function serve(request: StartRequest & { readonly kind: 'start' }): Promis
       if (isForPeople) logger.info(readyLine(settings.values, ready.server.port));
       else logger.info('ready', { port: ready.server.port });
       parent?.report('ready', settings.values, ready.server.port);
+      const isNpmStart = process.env['npm_lifecycle_event'] === 'start';
+      if (isForPeople || isNpmStart) {
+        const hasLogin = ready.server.context.users.all().some(({ rules }) => rules.isOn && rules.passwords.length > 0);
+        logger.info(consoleLine(settings.values, isNpmStart ? 'npm start --' : 'kahuna-server', hasLogin));
+      }
       ready.warmUp();
       optimizeEarly();
     });

@@ -176,6 +176,17 @@ export interface Discovery {
   onChange: () => void;
 }
 
+/** What a node says about its own state, by the names of fields. Texts have one character per byte. */
+export type NodeReport = ReadonlyMap<string, string>;
+
+/** Collects the reports of all nodes. It needs no leader and no majority. */
+export interface NodeReports {
+  /** Registers the source of this node's report. */
+  attach(report: () => NodeReport): void;
+  /** Null if the node is not connected, runs an earlier release, or does not answer in time. */
+  ask(node: NodeId, timeoutMs: number): Promise<NodeReport | null>;
+}
+
 export interface Cluster {
   readonly clusterId: string;
   readonly self: NodeDescription;
@@ -195,6 +206,7 @@ export interface Cluster {
   readonly scrub: { readonly report: ScrubReport };
   readonly ephemeral: EphemeralStatus;
   readonly disk: DiskStatus;
+  readonly reports: NodeReports;
 
   submit(work: Work): void;
   /**

@@ -21,6 +21,8 @@ export interface RebalancingApi {
   /** Makes a node lead a partition from now on. Resolves when it does. */
   transfer(partition: GroupId, node: string, deadlineMs: number): Promise<void>;
   placementOf(partition: GroupId): Placement;
+  /** Requests per second in the last seconds, of the partitions that this node leads. */
+  readonly requestRates: ReadonlyMap<GroupId, number>;
   balancePlan(): BalancePlan;
   pauseBalancer(isPaused: boolean): Promise<void>;
   /** Gives the partitions that `move` and `transfer` have placed back to the balancer. */
@@ -46,5 +48,6 @@ export interface BalancePlan {
 export interface PartitionLoad {
   /** On the leader's disk; an estimate. */
   readonly bytes: number;
+  /** A moving average over the balancer's rounds. */
   readonly requestsPerSecond: number;
 }

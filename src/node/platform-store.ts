@@ -62,6 +62,7 @@ export interface PlatformStoreOptions {
 const CACHE_BYTES = 64 * 1024 * 1024;
 const WRITE_BUFFER_BYTES = 16 * 1024 * 1024;
 const KEYS_PER_DELETION = 2_000;
+const KEYS_PER_COUNT = 500;
 
 /** The `openStore` of a node on the real disk, with the sizes of its settings. */
 export function storeOpener(
@@ -109,6 +110,7 @@ export async function openPlatformStore(
 class LevelStore implements KeyValueStore {
   readonly #database: Database;
   readonly #gate = new WriteGate();
+  #isClosing = false;
 
   constructor(database: Database) {
     this.#database = database;
@@ -158,7 +160,27 @@ class LevelStore implements KeyValueStore {
     return this.#database.approximateSize(range.start, range.end);
   }
 
+  /** LevelDB's own estimate omits the memtables, which hold all the data of a young database. */
+  async countBytes(range: StoreRange, bytesMax: number): Promise<number> {
+    const iterator = this.iterator(range);
+    let bytes = 0;
+    try {
+      while (bytes < bytesMax && !this.#isClosing) {
+        const entries = await iterator.nextv(KEYS_PER_COUNT);
+        if (entries.length === 0) break;
+        for (const [key, value] of entries) bytes += key.length + value.length;
+      }
+    } catch (error) {
+      // A size is only an estimate. Damage is reported by the scrub, or by the request that needs the record.
+      if (!isDataDamage(error) && !this.#isClosing) throw error;
+    } finally {
+      if (!this.#isClosing) await iterator.close();
+    }
+    return Math.min(bytes, bytesMax);
+  }
+
   async close(): Promise<void> {
+    this.#isClosing = true;
     await this.#gate.drained();
     await this.#database.close();
   }

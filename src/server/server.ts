@@ -25,6 +25,7 @@ import { CommandTable } from './command-table.ts';
 import type { CompileScript, LoadLibrary, ShutdownRequest } from './context.ts';
 import { Dispatcher } from './dispatch.ts';
 import { sessionCommands } from './session-commands/all.ts';
+import { ownReport } from './health/node-reports.ts';
 import { Housekeeping } from './housekeeping.ts';
 import { ClientListener } from './listener.ts';
 import { LiveSettings } from './live-settings.ts';
@@ -113,6 +114,7 @@ export function createServer(options: ServerOptions): Server {
   const listener = new ClientListener(context);
   const admin = new AdminService(withAdminNetwork(context));
   const housekeeping = new Housekeeping(context);
+  options.cluster.reports.attach(() => ownReport(context));
   return {
     context,
     get port() {

@@ -6,7 +6,7 @@ import { splitQuotedWords } from '../../src/base/quoted-words.ts';
 import { latin1, utf8 } from '../../src/bin/cli-connection.ts';
 import { DEFAULT_OPTIONS } from '../../src/bin/cli-options.ts';
 import { CommandRunner } from '../../src/bin/cli-runner.ts';
-import type { Finding } from '../../src/bin/tools/doctor-checks.ts';
+import type { Finding } from '../../src/server/health/checks.ts';
 
 describe('sub-commands of kahuna-cli on a cluster', () => {
   let cluster: KahunaCluster;

@@ -5,13 +5,14 @@ import { DEFAULT_OPTIONS } from '../../src/bin/cli-options.ts';
 import { readTimestamp } from '../../src/bin/tools/arguments.ts';
 import { completeLine } from '../../src/bin/tools/completion.ts';
 import { ToolContext, type ToolHost } from '../../src/bin/tools/context.ts';
-import { diagnose, type NodeFacts } from '../../src/bin/tools/doctor-checks.ts';
 import { createProgram } from '../../src/bin/tools/program.ts';
 import { SubCommands } from '../../src/bin/tools/sub-commands.ts';
 import { cell, mapOf, rowOf, table } from '../../src/bin/tools/tables.ts';
 import { type Reading, ratesSince } from '../../src/bin/tools/top.ts';
 import type { CommandClient } from '../../src/node/command-client.ts';
 import type { Reply } from '../../src/resp/reply.ts';
+import { diagnose } from '../../src/server/health/checks.ts';
+import type { NodeFacts } from '../../src/server/health/node-facts.ts';
 
 const HOST: ToolHost = {
   output: { print: () => undefined, warn: () => undefined },

@@ -389,6 +389,8 @@ function joinExamples(): void {
 function quiescenceExamples(): void {
   exampleOf('quiesced', { group: 2, term: 3, index: 9, timeMs: 1_500, monotonicMs: 700 });
   exampleOf('awake', [2, 5]);
+  exampleOf('reportQuery', { id: 7 });
+  exampleOf('reportAnswer', { id: 7, fields: [{ name: 'node_name', value: 'n1' }] });
   exampleOf('coalescedHeartbeat', { wallMs: 1_600, monotonicMs: 800, times: [{ group: 2, timeMs: 1_500 }] });
 }
 

@@ -34,6 +34,7 @@ const KAHUNA_SECTIONS: Readonly<Record<string, readonly string[]>> = {
     'KAHUNA.GET',
     'KAHUNA.SET',
     'KAHUNA.HISTORY',
+    'KAHUNA.REVISIONS',
     'KAHUNA.SCAN',
     'KAHUNA.WATCH',
     'KAHUNA.ASOF',

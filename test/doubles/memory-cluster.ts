@@ -163,6 +163,8 @@ export class MemoryCluster implements Cluster {
     return found;
   }
 
+  readonly reports: Cluster['reports'] = { attach: () => undefined, ask: () => Promise.resolve(null) };
+
   /** Its topology never changes; test/node tests that with complete nodes. */
   readonly rebalancing = {
     ...Object.fromEntries(
@@ -170,6 +172,7 @@ export class MemoryCluster implements Cluster {
         .split(' ')
         .map((change) => [change, () => Promise.resolve()]),
     ),
+    requestRates: new Map(),
     balancePlan: () => ({ state: 'balanced', steps: [] }),
     placementOf: () => ({ state: 'steady', factor: 3, isPinned: false, load: undefined }),
   } as unknown as Cluster['rebalancing'];

@@ -16,6 +16,7 @@ import type { KeyEventName } from '../../src/commands/framework/key-events.ts';
 import type { Publication } from '../../src/commands/framework/publication.ts';
 import type {
   KeyObject,
+  KeyWaiter,
   PastKey,
   PastView,
   Runnable,
@@ -398,6 +399,11 @@ export class MemoryView implements View {
 
   waiterCount(_namespace: Namespace, key: string): number {
     return this.waiters.get(key) ?? 0;
+  }
+
+  /** test/server/console.test.ts has real queues. */
+  firstWaiters(): readonly KeyWaiter[] {
+    return [];
   }
 
   /** Live keys in order. */

@@ -58,6 +58,15 @@ describe('platform-store', () => {
     assert.equal(store.getSync(Buffer.from('key 000003'))?.length, 100);
   });
 
+  it('counts the bytes that are in no file yet, up to a limit, and may be closed meanwhile', async () => {
+    const store = await open();
+    const range = { start: Buffer.from('key 000100'), end: Buffer.from('key 000200') };
+    await put(store, 0, 300);
+    assert.equal(await store.approximateSize(range), 0);
+    assert.deepEqual([await store.countBytes(range, 1e6), await store.countBytes(range, 500)], [11_000, 500]);
+    await Promise.all([store.countBytes(range, 1e6), close(store)]);
+  });
+
   it('refuses a database that another process has open, with a named error', async () => {
     await open();
     await assert.rejects(open(), { code: 'DATA_OPEN_FAILED', message: /cannot be opened/ });

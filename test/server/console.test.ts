@@ -5,7 +5,7 @@ import { shown } from '../../src/server/console/cells.ts';
 import type { ConsoleView } from '../../src/server/console/view.ts';
 import { type WatchedCluster, watchedCluster } from './watched-cluster.ts';
 
-const VIEWS = ['overview', 'slow', 'keys', 'locks', 'sequences'];
+const VIEWS = ['health', 'overview', 'slow', 'keys', 'key', 'locks', 'sequences', 'backups'];
 const bytesOf = (text: string): string => Buffer.from(text).toString('latin1');
 const login = (user = 'ada', password = 'secret') => ({ Authorization: `Kahuna ${btoa(user)}:${btoa(password)}` });
 
@@ -70,7 +70,7 @@ describe('the console', () => {
     await start();
     const types = { html: 'text/html', svg: 'image/svg+xml', css: 'text/css', js: 'text/javascript' };
     const files = readConsoleFiles();
-    assert.equal(files.size, 5);
+    assert.equal(files.size, 12);
     for (const [name, text] of files) {
       const { status, head, body } = await cluster.get(name === 'index.html' ? '/' : `/${name}`);
       assert.deepEqual([status, body], [200, text], name);

@@ -1,10 +1,11 @@
 /** `doctor`: collects facts from all nodes, and prints what the checks make of them. It changes nothing. */
 import type { Command } from 'commander';
+import { diagnose, type Finding } from '../../server/health/checks.ts';
+import { diskOf, type NodeFacts } from '../../server/health/node-facts.ts';
 import { latin1, utf8 } from '../cli-connection.ts';
 import { fieldsOf, itemsOf, rawText } from '../cli-docs.ts';
 import type { ToolContext } from './context.ts';
-import { diagnose, type Finding, type NodeFacts } from './doctor-checks.ts';
-import { addSurveyTool, type Caller, type InfoFields, readInfo, type SurveyFlags, survey } from './survey.ts';
+import { addSurveyTool, type Caller, readInfo, type SurveyFlags, survey } from './survey.ts';
 import { cell, mapOf, rowOf } from './tables.ts';
 
 export function addDoctorCommand(program: Command, context: ToolContext): void {
@@ -44,12 +45,4 @@ async function examine(node: Caller): Promise<NodeFacts> {
     balancer: cell(fieldsOf(await node.call('KAHUNA.CLUSTER', 'BALANCE', 'PLAN')).get('state')),
     disk: diskOf(fields),
   };
-}
-
-/** Null if the node is of an earlier release, or its file system reports no size. */
-function diskOf(fields: InfoFields): NodeFacts['disk'] {
-  const totalBytes = Number(fields.get('disk_total_bytes') ?? 0);
-  if (totalBytes === 0) return null;
-  const [freeBytes, reserveBytes] = [Number(fields.get('disk_free_bytes')), Number(fields.get('disk_reserve_bytes'))];
-  return { freeBytes, totalBytes, reserveBytes, isLow: fields.get('disk_status') !== 'ok' };
 }

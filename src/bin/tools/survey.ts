@@ -49,16 +49,6 @@ export async function readInfo(node: Caller, ...sections: string[]): Promise<Inf
   return new Map([...lines].map(([, name = '', value = '']) => [name, value]));
 }
 
-/** One number out of a field such as `calls=3,usec=20`; 0 if it is absent. */
-export function partOf(field: string | undefined, name: string): number {
-  return Number(
-    field
-      ?.split(',')
-      .find((part) => part.startsWith(`${name}=`))
-      ?.slice(name.length + 1) ?? 0,
-  );
-}
-
 /** Rejects only if the node of the command line does not list the members. All nodes get the same login and TLS. */
 export async function survey<Answer>(
   context: ToolContext,

@@ -4,7 +4,8 @@ import { latin1 } from '../cli-connection.ts';
 import { Failure } from '../cli-outcome.ts';
 import { readCount, readDuration } from './arguments.ts';
 import type { ToolContext } from './context.ts';
-import { addSurveyTool, type Caller, type InfoFields, partOf, readInfo, type SurveyFlags, survey } from './survey.ts';
+import { partOf } from '../../server/health/node-facts.ts';
+import { addSurveyTool, type Caller, type InfoFields, readInfo, type SurveyFlags, survey } from './survey.ts';
 import { mapOf, type Row, rowOf, rowTable } from './tables.ts';
 
 const INTERVAL_MIN_MS = 100;
@@ -93,7 +94,7 @@ export function ratesSince(
     for (const [name, field] of fields) {
       if (!hasRates || !name.startsWith(COMMAND_FIELD)) continue;
       const rise = (part: string): number =>
-        Math.max(0, partOf(field, part) - partOf(old?.fields.get(name), part)) / seconds;
+        Math.max(0, Number(partOf(field, part)) - Number(partOf(old?.fields.get(name), part))) / seconds;
       const { calls = 0, usec = 0 } = perSecond.get(name) ?? {};
       perSecond.set(name, { calls: calls + rise('calls'), usec: usec + rise('usec') });
     }

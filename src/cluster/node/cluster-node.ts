@@ -27,6 +27,7 @@ export class ClusterNode implements Cluster {
   readonly engine: Engine;
   readonly budget: ClusterNodeOptions['budget'];
   readonly disk: Cluster['disk'];
+  readonly reports: Cluster['reports'];
   readonly scripts: Cluster['scripts'];
   readonly users: Cluster['users'];
   readonly functions: Cluster['functions'];
@@ -49,6 +50,7 @@ export class ClusterNode implements Cluster {
     this.engine = components.engine;
     this.budget = options.budget;
     this.disk = options.space;
+    this.reports = components.reports;
     this.scripts = components.metadata.scripts;
     this.users = components.metadata.users;
     this.functions = components.metadata.functions;

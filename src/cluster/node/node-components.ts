@@ -40,6 +40,7 @@ import { Messenger } from '../messenger.ts';
 import { internalSpecs } from '../metadata/internal-specs.ts';
 import { ClusterMetadata } from '../metadata/cluster-metadata.ts';
 import { SnapshotHolds } from '../metadata/snapshot-holds.ts';
+import { ReportQueries } from '../members/report-queries.ts';
 import { ClusterPubSub } from '../pubsub/pubsub.ts';
 import { DistributedTransactions } from '../requests/distributed-transactions.ts';
 import { ForwardedReads } from '../requests/forwarded-reads.ts';
@@ -91,6 +92,7 @@ export class NodeComponents {
   readonly forwarder: Forwarder;
   readonly progress: WorkProgress;
   readonly pubsub: ClusterPubSub;
+  readonly reports: ReportQueries;
   readonly changes: ClusterChanges;
   readonly feed: ClusterChangeFeed;
   readonly groupReads: GroupReads;
@@ -218,6 +220,7 @@ export class NodeComponents {
       isFrozen: (replica) => isFrozen(replica, topology.list),
     });
     this.diskRelief = new DiskRelief({ clock, log, disks, replicas: durable.replicas, snapshots: this.snapshotSender });
+    this.reports = new ReportQueries(messenger);
     this.pubsub = new ClusterPubSub({ log, messenger, node, eventDemand: this.eventDemand });
     const remoteLeaders = new RemoteLeaders(messenger, supports);
     this.router = new Router(routes, {

@@ -53,6 +53,7 @@ export class NodeLifecycle {
     components.holds.runDue();
     components.replicas.look();
     rebalancing.splitDefaults.tick();
+    rebalancing.loadMetrics.tick();
     rebalancing.balancer.tick();
     rebalancing.splits.look();
     const againMs = Math.min(PERIODIC_MS, rebalancing.reconciler.look(), rebalancing.merges.look(), ephemeral.look());
@@ -65,6 +66,7 @@ export class NodeLifecycle {
     components.metadata.close();
     components.replicaWait.close();
     components.pubsub.close();
+    components.reports.close();
     components.feed.close();
     components.changes.close();
     components.transactions.close();

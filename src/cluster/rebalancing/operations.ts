@@ -38,7 +38,7 @@ export interface OperationsHost {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly topology: LiveTopology;
-  readonly loads: Pick<LoadMetrics, 'of'>;
+  readonly loads: Pick<LoadMetrics, 'of' | 'rates'>;
   readonly text: Pick<SharedText, 'refresh'>;
   readonly members: Pick<Members, 'change'>;
   readonly splits: Pick<Splits, 'begin'>;
@@ -158,6 +158,10 @@ export class Operations implements RebalancingApi {
       isPinned: list.pinned?.includes(partition) ?? false,
       load: found === undefined ? undefined : loads.of(found),
     };
+  }
+
+  get requestRates(): ReadonlyMap<GroupId, number> {
+    return this.#host.loads.rates.perSecond;
   }
 
   balancePlan(): BalancePlan {

@@ -218,6 +218,14 @@ interface Waiting {
   readonly firstRunMs: number;
   /** Number of requests that wait for the key; of those that came before this one, if it has waited for it itself. */
   waiterCount(namespace: Namespace, key: string): number;
+  /** The first requests in the queue of the key. */
+  firstWaiters(namespace: Namespace, key: string, countMax: number): readonly KeyWaiter[];
+}
+
+export interface KeyWaiter {
+  readonly condition: Condition | undefined;
+  /** Partition time at which it began to wait. */
+  readonly sinceMs: number;
 }
 
 /** A command, as far as a view needs to know it. */

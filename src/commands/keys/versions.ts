@@ -12,6 +12,7 @@ import { msOfTimestamp } from '../../base/hlc.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import { BAD_TIMESTAMP, BAD_REVISION, SYNTAX_ERROR, badHistoryCount, fail } from '../../resp/errors.ts';
 import { MapReply, NULL_ARRAY, type Reply } from '../../resp/reply.ts';
+import { typeOf } from '../../values/codec.ts';
 import { parseInt64 } from '../../values/integer.ts';
 import { equalsBytes, toReply } from '../../values/string.ts';
 import type { Args } from '../framework/args.ts';
@@ -157,19 +158,34 @@ const history = defineCommand({
   args: [key(), optional(after('COUNT', integer('count')))],
   run: (view, args): Reply => {
     const name = args.key();
-    let count = HISTORY_COUNT_DEFAULT;
-    if (args.remaining > 0) {
-      if (!args.maybeToken('COUNT')) fail(SYNTAX_ERROR);
-      count = readCount(args);
-      args.end();
-    }
-    return view.past.history(args.database, name, count).map(
+    return view.past.history(args.database, name, readHistoryCount(args)).map(
       ({ value, version, expiresAtMs }) =>
         new MapReply([
           ['revision', version],
           ['timestamp', version],
           ['kind', value === undefined ? 'deleted' : 'value'],
           ['value', value === undefined ? null : toReply(asString(value))],
+          ['expires-at', expiresAtMs === 0 ? -1 : toWall(view, expiresAtMs, { namespace: args.database, key: name })],
+        ]),
+    );
+  },
+});
+
+const revisions = defineCommand({
+  name: 'KAHUNA.REVISIONS',
+  group: 'kahuna',
+  since: '0.3.0',
+  summary: 'Lists the retained revisions of a key of any type, newest first, without their values.',
+  complexity: 'O(N) where N is the number of revisions returned.',
+  flags: ['readonly'],
+  args: [key(), optional(after('COUNT', integer('count')))],
+  run: (view, args): Reply => {
+    const name = args.key();
+    return view.past.history(args.database, name, readHistoryCount(args)).map(
+      ({ value, version, expiresAtMs }) =>
+        new MapReply([
+          ['revision', version],
+          ['type', value === undefined ? 'none' : typeOf(value)],
           ['expires-at', expiresAtMs === 0 ? -1 : toWall(view, expiresAtMs, { namespace: args.database, key: name })],
         ]),
     );
@@ -235,10 +251,15 @@ function readRevision(args: Args): number {
   return typeof revision === 'number' && revision >= 0 ? revision : fail(BAD_REVISION);
 }
 
-function readCount(args: Args): number {
+/** Parses `[COUNT count]` to the end. */
+function readHistoryCount(args: Args): number {
+  if (args.remaining === 0) return HISTORY_COUNT_DEFAULT;
+  if (!args.maybeToken('COUNT')) fail(SYNTAX_ERROR);
   const count = parseInt64(args.bytes());
   const isRight = typeof count === 'number' && count >= 1 && count <= HISTORY_COUNT_MAX;
-  return isRight ? count : fail(badHistoryCount(HISTORY_COUNT_MAX));
+  if (!isRight) return fail(badHistoryCount(HISTORY_COUNT_MAX));
+  args.end();
+  return count;
 }
 
-export const versionCommands = [watchVersions, get, set, history, scan];
+export const versionCommands = [watchVersions, get, set, history, revisions, scan];

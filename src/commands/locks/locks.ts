@@ -39,6 +39,7 @@ import type { View } from '../framework/view.ts';
 import { findLock, IS_FREE, isHeld, nextToken, putLock } from './lock-tokens.ts';
 
 const EPHEMERAL = optional(word('EPHEMERAL'));
+const WAITERS_SHOWN_MAX = 100;
 
 interface Claim {
   readonly owner: string;
@@ -162,6 +163,28 @@ const info = defineCommand({
       ['acquired-at', toWall(view, msOfTimestamp(lock.acquiredAt), { namespace: LOCK_NAMESPACE, key: resource })],
       ['waiters', view.waiterCount(LOCK_NAMESPACE, resource)],
     ]);
+  },
+});
+
+const waiters = defineCommand({
+  name: 'KAHUNA.LOCK|WAITERS',
+  group: 'kahuna',
+  since: '0.3.0',
+  summary: `Returns the first ${WAITERS_SHOWN_MAX} requests that wait for a lock, with their owners and the time that they have waited.`,
+  complexity: 'O(N) where N is the number of requests returned.',
+  flags: ['readonly'],
+  args: [key('resource'), EPHEMERAL],
+  ...mayEndInEphemeral(3),
+  run: (view, args): Reply => {
+    const resource = readResource(args);
+    const nowMs = view.nowOf(LOCK_NAMESPACE, resource);
+    return view.firstWaiters(LOCK_NAMESPACE, resource, WAITERS_SHOWN_MAX).map(
+      ({ condition, sinceMs }) =>
+        new MapReply([
+          ['owner', condition?.owner ?? null],
+          ['waited', Math.max(0, Math.floor(nowMs - sinceMs))],
+        ]),
+    );
   },
 });
 
@@ -364,7 +387,7 @@ const lockCommand = defineContainerWithHelp(
     summary: 'A container for commands on locks with fencing tokens.',
     groupCategory: 'kahuna',
   },
-  [acquire, macquire, extend, release, info, tokenCommand, list],
+  [acquire, macquire, extend, release, info, waiters, tokenCommand, list],
   '1.0.0',
 );
 

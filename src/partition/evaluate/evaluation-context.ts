@@ -2,7 +2,14 @@ import type { GroupId, LogIndex, Slot, Term } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Clock, Random } from '../../base/platform.ts';
 import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
-import type { DiskView, EphemeralView, PastView, ScanPage, ScanRequest } from '../../commands/framework/view.ts';
+import type {
+  DiskView,
+  EphemeralView,
+  KeyWaiter,
+  PastView,
+  ScanPage,
+  ScanRequest,
+} from '../../commands/framework/view.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { Namespace } from '../../values/value.ts';
@@ -91,6 +98,7 @@ export interface EvaluationContext {
     released(name: KeyName): void;
     /** Number of requests that wait for the key. If the present request is one of them, only those before it count. */
     waiterCount(namespace: Namespace, key: string): number;
+    firstWaiters(namespace: Namespace, key: string, countMax: number): readonly KeyWaiter[];
     /** True if a request that arrived before the present one waits until no participant is prepared. */
     isAllAwaited(): boolean;
     /** True if the present request takes something that others may wait for. */

@@ -22,6 +22,7 @@ import type { Publication } from '../../commands/framework/publication.ts';
 import type {
   AwaitedKey,
   KeyObject,
+  KeyWaiter,
   PastView,
   Runnable,
   RunningScript,
@@ -480,5 +481,9 @@ export class EvaluationView implements View {
 
   waiterCount(namespace: Namespace, key: string): number {
     return this.#context.waits.waiterCount(namespace, key);
+  }
+
+  firstWaiters(namespace: Namespace, key: string, countMax: number): readonly KeyWaiter[] {
+    return this.#context.waits.firstWaiters(namespace, key, countMax);
   }
 }

@@ -11,7 +11,7 @@
  */
 import { Deadlines } from '../../base/deadlines.ts';
 import { Queue } from '../../base/queue.ts';
-import type { Condition } from '../../commands/framework/view.ts';
+import type { Condition, KeyWaiter } from '../../commands/framework/view.ts';
 import { isCollection } from '../../values/codec.ts';
 import { Lock } from '../../values/locks/lock.ts';
 import { DATABASE_COUNT, LOCK_NAMESPACE, type Namespace } from '../../values/value.ts';
@@ -70,6 +70,10 @@ export class KeyWaits implements JobHolder, KeyChecks {
 
   waiterCount(namespace: Namespace, key: string): number {
     return this.parked.waitersBefore(this.#job, namespace, key);
+  }
+
+  firstWaiters(namespace: Namespace, key: string, countMax: number): readonly KeyWaiter[] {
+    return this.parked.queueOf({ namespace, key })?.waiters.slice(0, countMax) ?? [];
   }
 
   isAllAwaited(): boolean {

@@ -54,6 +54,11 @@ export class BackupJobs {
   failureCount = 0;
   /** By backup target: when the last successful CREATE began. That backup has every write acknowledged before then. */
   readonly createdWallMs = new Map<string, number>();
+  /**
+   * The time of the last snapshot that a client such as `kahuna-cli backup create` has read to its end; 0 if there was
+   * none. The node cannot know whether the client has stored it.
+   */
+  readWallMs = 0;
   readonly #options: BackupJobsOptions;
   readonly #jobs = new Map<Queue, BackupJob>();
   #isClosed = false;

@@ -1,6 +1,6 @@
 /** Takes replies apart, and formats their elements for display. */
 import { isUtf8 } from 'node:buffer';
-import { ErrorReply, MapReply, type Reply, Status, VerbatimReply } from '../../resp/reply.ts';
+import { DoubleReply, ErrorReply, MapReply, type Reply, Status, VerbatimReply } from '../../resp/reply.ts';
 
 const SHOWN_BYTES_MAX = 256;
 const NOTHING = '–';
@@ -8,12 +8,15 @@ const NOTHING = '–';
 const MISLEADING = /[\p{C}\p{Zl}\p{Zp}\\]/gu;
 const NOT_PLAIN_ASCII = /[^ -~]|\\/g;
 
+const DATE_MS_MAX = 8.64e15;
+
 type Part = Reply | undefined;
 
 /** One character per byte; empty for a reply that is neither text nor number. */
 export function textOf(reply: Part): string {
   if (typeof reply === 'string' || typeof reply === 'number' || typeof reply === 'bigint') return String(reply);
   if (reply instanceof Uint8Array) return Buffer.from(reply).toString('latin1');
+  if (reply instanceof DoubleReply) return String(reply.value);
   return reply instanceof Status || reply instanceof VerbatimReply ? reply.text : '';
 }
 
@@ -46,11 +49,24 @@ export function shown(reply: Part): string {
 }
 
 export function shownSize(bytes: Part): string {
-  return inUnits(bytes, { B: 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 });
+  return inUnits(bytes, { B: 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30, TiB: 2 ** 40 });
 }
 
 export function shownDuration(ms: Part): string {
   return inUnits(ms, { µs: 0.001, ms: 1, s: 1000, min: 60_000, h: 3_600_000, d: 86_400_000 });
+}
+
+/** In whole seconds at least, because the clocks of machines differ. */
+export function shownAge(ms: number): string {
+  return ms < 1000 ? '0 s' : shownDuration(ms - (ms % 1000));
+}
+
+/** In UTC, as the logs and the names of backups have it. */
+export function shownTime(wallMs: number): string {
+  if (Math.abs(wallMs) > DATE_MS_MAX) return NOTHING;
+  // Swedish has the notation of ISO 8601.
+  const format = new Intl.DateTimeFormat('sv', { dateStyle: 'short', timeStyle: 'medium', timeZone: 'UTC' });
+  return `${format.format(wallMs)} UTC`;
 }
 
 function inUnits(reply: Part, units: Readonly<Record<string, number>>): string {

@@ -12,9 +12,11 @@ import { missingRight } from '../access/refusals.ts';
 import type { ServerComponents } from '../server-components.ts';
 import type { Session } from '../session/session.ts';
 
-/** Limit on the total size of the replies for one request. Only names of enormous length reach it. */
+/** Limit on the total size of the replies for one request. Only names and elements of enormous length reach it. */
 const REPLY_BYTES_MAX = 16 * 1024 * 1024;
-const TOO_LARGE = genericError('the names are too long for the console; use a narrower pattern');
+const TOO_LARGE = genericError(
+  'the names or elements are too long for the console; use a narrower pattern, or another client',
+);
 const CLOSED = genericError('the node has closed the session');
 
 export interface Visitor {

@@ -2,7 +2,8 @@
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { errorIn, fieldsOf, itemsOf, shown, shownDuration, shownSize, textOf } from './cells.ts';
 import type { Words } from './console-client.ts';
-import type { ReadView, ConsoleView, ViewSources } from './view.ts';
+import { linkToKey } from './key.ts';
+import type { ConsoleView, Link, ReadView, Table, ViewSources } from './view.ts';
 
 /** A page ends with the step that reaches this many names, or at one of the bounds of the search. */
 const PAGE_NAMES = 50;
@@ -19,6 +20,16 @@ interface Listing {
   readonly questions: (name: string) => readonly Words[];
   /** The cells after the name, built from the replies to the queries about it; null if the name is gone by now. */
   readonly cells: (replies: readonly Reply[]) => readonly string[] | null;
+  /** What a name opens. */
+  readonly link?: (name: string, database: string) => Link | null;
+  /** Further tables about the names of the page. */
+  readonly details?: (listed: readonly Listed[], sources: ViewSources) => Promise<readonly Table[]>;
+}
+
+interface Listed {
+  readonly name: string;
+  readonly replies: readonly Reply[];
+  readonly cells: readonly string[];
 }
 
 export const keys = viewOf({
@@ -32,6 +43,7 @@ export const keys = viewOf({
   ],
   cells: ([type, size, ttl]) =>
     ttl === -2 ? null : [shown(type), shownSize(size), ttl === -1 ? 'never' : shownDuration(ttl)],
+  link: linkToKey,
 });
 
 export const locks = viewOf({
@@ -44,6 +56,7 @@ export const locks = viewOf({
     const lock = fieldsOf(reply);
     return [...['owner', 'token', 'waiters'].map((field) => shown(lock.get(field))), shownDuration(lock.get('ttl'))];
   },
+  details: waiterTables,
 });
 
 export const sequences = viewOf({
@@ -54,6 +67,28 @@ export const sequences = viewOf({
   cells: ([reply]) => ['current', 'increment', 'max'].map((field) => shown(fieldsOf(reply).get(field))),
 });
 
+/** None if nobody waits. */
+async function waiterTables(listed: readonly Listed[], { client }: ViewSources): Promise<readonly Table[]> {
+  const awaited = listed
+    .map(({ name, replies: [lock] }) => ({ name, lock: fieldsOf(lock) }))
+    .filter(({ lock }) => Number(lock.get('waiters')) > 0);
+  if (awaited.length === 0) return [];
+  const queues = await Promise.all(awaited.map(({ name }) => client.call(['KAHUNA.LOCK', 'WAITERS', name])));
+  const rows = awaited.flatMap(({ name, lock }, i) =>
+    itemsOf(queues[i])
+      .map(fieldsOf)
+      .map((waiter, position) => [
+        shown(name),
+        `${position + 1} of ${Math.max(position + 1, Number(lock.get('waiters')))}`,
+        shown(waiter.get('owner')),
+        shownDuration(waiter.get('waited')),
+        shown(lock.get('owner')),
+      ]),
+  );
+  const columns = ['Resource', 'Position', 'Waiting owner', 'Has waited', 'Held by'];
+  return [{ title: 'Waiters', columns, rows, note: errorIn(queues) ?? '' }];
+}
+
 function viewOf(listing: Listing): ReadView {
   const { title, columns } = listing;
   return async (sources): Promise<ConsoleView> => {
@@ -63,13 +98,16 @@ function viewOf(listing: Listing): ReadView {
     const replies = await Promise.all(
       names.map((name) => Promise.all(listing.questions(name).map((words) => sources.client.call(words)))),
     );
-    const rows = replies.flatMap((ofName, i) => {
-      const cells = listing.cells(ofName);
-      return cells === null ? [] : [[shown(names[i]), ...cells]];
+    const listed = names.flatMap((name, i): Listed[] => {
+      const cells = listing.cells(replies[i] ?? []);
+      return cells === null ? [] : [{ name, replies: replies[i] ?? [], cells }];
     });
+    const rows = listed.map(({ name, cells }) => [shown(name), ...cells]);
+    const links = listed.map(({ name }) => listing.link?.(name, sources.query.get('database') || '0') ?? null);
     const nothing =
       cursor === '0' ? 'Nothing found that this user may see.' : 'Nothing found so far. The next page searches on.';
-    const tables = [{ title, columns, rows, note: errorIn(replies.flat()) ?? (rows.length === 0 ? nothing : '') }];
+    const note = errorIn(replies.flat()) ?? (rows.length === 0 ? nothing : '');
+    const tables = [{ title, columns, rows, note, links }, ...((await listing.details?.(listed, sources)) ?? [])];
     return cursor === '0' ? { tables } : { tables, cursor };
   };
 }

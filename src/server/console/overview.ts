@@ -1,41 +1,51 @@
-/** The first view: this node's counters, and the health of nodes and partitions. None of its commands needs a majority. */
-import { ErrorReply, type Reply } from '../../resp/reply.ts';
-import type { CommandTable } from '../command-table.ts';
+/**
+ * The first view: the map of partitions, the history of this node, and the tables of nodes and partitions. None of its
+ * sources needs a majority. The history is included if the request has the parameter `after`.
+ */
+import { ErrorReply } from '../../resp/reply.ts';
+import { type Row, withServingLeaders } from '../health/checks.ts';
+import { type Reports, rateAt } from '../health/node-reports.ts';
 import { missingReplicas } from '../observe/partition-health.ts';
-import { HISTOGRAM_BUCKETS } from '../observe/stats.ts';
 import { errorIn, fieldsOf, itemsOf, shown, shownDuration, shownSize, textOf } from './cells.ts';
-import type { Cell, Table, ConsoleView, ViewSources } from './view.ts';
+import { reportsFor } from './health.ts';
+import { nodeHealth, partitionMap } from './partition-map.ts';
+import type { Cell, ConsoleView, Table, ViewSources } from './view.ts';
 
-type Fields = ReadonlyMap<string, Reply>;
-
-/** The charts leave these out, so that they do not show the console's own refreshes. */
-const OWN_COMMANDS = ['hello', 'info', 'latency|histogram', 'kahuna.cluster|nodes', 'kahuna.cluster|partitions'];
-
-export async function overview({ client, table, clock }: ViewSources): Promise<ConsoleView> {
-  const [report, histograms, nodes, partitions] = await Promise.all([
-    client.call(['INFO', 'server', 'clients', 'memory', 'stats', 'commandstats', 'kahuna']),
-    client.call(['LATENCY', 'HISTOGRAM']),
+export async function overview(sources: ViewSources): Promise<ConsoleView> {
+  const { client } = sources;
+  const reports = await reportsFor(sources);
+  const [info, nodeList, partitionList] = await Promise.all([
+    client.call(['INFO', 'server', 'clients', 'memory', 'kahuna']),
     client.call(['KAHUNA.CLUSTER', 'NODES']),
     client.call(['KAHUNA.CLUSTER', 'PARTITIONS']),
   ]);
-  const lines = [...textOf(report).matchAll(/^([^:\r\n]+):(.*)$/gm)];
-  const facts: Fields = new Map(lines.map(([, name = '', value = '']) => [name, value]));
-  const tables = [
-    ownTable(facts, errorIn([report, histograms]) ?? ''),
-    nodeTable(nodes),
-    partitionTable(partitions, itemsOf(nodes).map(fieldsOf)),
-  ];
-  if (report instanceof ErrorReply) return { tables };
-  const counters = {
-    atMs: clock.monotonicMs(),
-    commands: commandCount(facts),
-    errors: Number(facts.get('total_error_replies')),
-    latencies: histograms instanceof ErrorReply ? null : latencies(fieldsOf(histograms), table),
+  const lines = [...textOf(info).matchAll(/^([^:\r\n]+):(.*)$/gm)];
+  const facts: Row = new Map(lines.map(([, name = '', value = '']) => [name, value]));
+  const [nodes, listed] = [itemsOf(nodeList).map(fieldsOf), itemsOf(partitionList).map(fieldsOf)];
+  const partitions = nodes.length === 0 ? listed : withServingLeaders({ nodes, partitions: listed });
+  const latencyRefusal = client.refusalOf(['LATENCY', 'HISTOGRAM']);
+  return {
+    tables: [
+      ownTable(facts, errorIn([info, latencyRefusal]) ?? ''),
+      { ...nodeTable(nodes, partitions), note: errorIn([nodeList]) ?? '' },
+      { ...partitionTable(partitions, nodes, reports), note: errorIn([partitionList]) ?? '' },
+    ],
+    ...(nodes.length > 0 && partitions.length > 0 ? { map: partitionMap(nodes, partitions, reports) } : {}),
+    ...(info instanceof ErrorReply ? {} : loadOf(sources, latencyRefusal === null)),
   };
-  return { tables, counters };
 }
 
-function ownTable(facts: Fields, note: string): Table {
+function loadOf({ history, query }: ViewSources, mayKnowLatency: boolean): Pick<ConsoleView, 'counters' | 'history'> {
+  const counters = mayKnowLatency ? history.counters() : { ...history.counters(), latencies: null };
+  if (!query.has('after')) return { counters };
+  const page = history.page({ run: query.get('run') ?? '', afterMs: Number(query.get('after')) });
+  const samples = mayKnowLatency
+    ? page.samples
+    : page.samples.map((one) => ({ ...one, medianUsec: null, p99Usec: null }));
+  return { counters, history: { ...page, samples } };
+}
+
+function ownTable(facts: Row, note: string): Table {
   const row = [
     shown(facts.get('node_name')),
     shown(facts.get('kahuna_version')),
@@ -47,47 +57,40 @@ function ownTable(facts: Fields, note: string): Table {
   return { title: 'This node', columns, rows: facts.size === 0 ? [] : [row], note };
 }
 
-function nodeTable(reply: Reply): Table {
-  const rows = itemsOf(reply)
-    .map(fieldsOf)
-    .map((node) => [
-      shown(node.get('name')),
-      nodeHealth(node),
-      shown(node.get('client')),
-      shown(node.get('zone')),
-      String(itemsOf(node.get('leads')).length),
-    ]);
+function nodeTable(nodes: readonly Row[], partitions: readonly Row[]): Omit<Table, 'note'> {
+  const ledBy = (node: Row): number =>
+    partitions.length === 0
+      ? itemsOf(node.get('leads')).length
+      : partitions.filter((one) => textOf(one.get('leader')) === textOf(node.get('name'))).length;
+  const rows = nodes.map((node) => [
+    shown(node.get('name')),
+    nodeHealth(node),
+    shown(node.get('client')),
+    shown(node.get('zone')),
+    String(ledBy(node)),
+  ]);
   return {
     title: 'Nodes',
     columns: ['Node', 'Health', 'Address', 'Zone', 'Partitions led'],
     rows,
-    note: errorIn([reply]) ?? '',
   };
 }
 
-function nodeHealth(node: Fields): Cell {
-  if (node.get('connected') !== 1) return { text: 'not connected', tone: 'bad' };
-  const text = shown(node.get('state'));
-  return { text, tone: text === 'active' ? 'good' : 'warning' };
-}
-
-function partitionTable(reply: Reply, nodes: readonly Fields[]): Table {
-  const rows = itemsOf(reply)
-    .map(fieldsOf)
-    .map((partition) => [
-      shown(partition.get('id')),
-      partitionHealth(partition, nodes),
-      `${shown(partition.get('first-slot'))}–${shown(partition.get('last-slot'))}`,
-      shown(partition.get('leader')),
-      itemsOf(partition.get('replicas')).map(shown).join(', '),
-      shownSize(partition.get('bytes')),
-      shown(partition.get('requests-per-second')),
-    ]);
+function partitionTable(partitions: readonly Row[], nodes: readonly Row[], reports: Reports): Omit<Table, 'note'> {
+  const rows = partitions.map((partition) => [
+    shown(partition.get('id')),
+    partitionHealth(partition, nodes),
+    `${shown(partition.get('first-slot'))}–${shown(partition.get('last-slot'))}`,
+    shown(partition.get('leader')),
+    itemsOf(partition.get('replicas')).map(shown).join(', '),
+    shownSize(partition.get('bytes')),
+    requestRate(partition, reports),
+  ]);
   const columns = ['Partition', 'Health', 'Slots', 'Leader', 'Replicas', 'Size', 'Requests/s'];
-  return { title: 'Partitions', columns, rows, note: errorIn([reply]) ?? '' };
+  return { title: 'Partitions', columns, rows };
 }
 
-function partitionHealth(partition: Fields, nodes: readonly Fields[]): Cell {
+function partitionHealth(partition: Row, nodes: readonly Row[]): Cell {
   if (partition.get('leader') === null) return { text: 'no leader', tone: 'bad' };
   const state = shown(partition.get('state'));
   // A user who may not list the nodes cannot tell whether replicas are missing.
@@ -103,27 +106,10 @@ function partitionHealth(partition: Fields, nodes: readonly Fields[]): Cell {
   return { text: state, tone: state === 'steady' ? 'good' : 'warning' };
 }
 
-function commandCount(facts: Fields): number {
-  let count = 0;
-  for (const [field, value] of facts) {
-    const name = /^cmdstat_(.+)/.exec(field)?.[1];
-    if (name !== undefined && !OWN_COMMANDS.includes(name)) count += Number(/^calls=(\d+)/.exec(textOf(value))?.[1]);
-  }
-  return count;
-}
-
-/** Adds up the cumulative histograms of the commands, into one count for each bucket. */
-function latencies(histograms: Fields, table: CommandTable): readonly number[] {
-  const counts = new Array<number>(HISTOGRAM_BUCKETS).fill(0);
-  for (const [name, histogram] of histograms) {
-    const entry = table.findByFullName(name);
-    if (entry === undefined || entry.mayTakeLong || OWN_COMMANDS.includes(name)) continue;
-    let below = 0;
-    for (const [usec, total] of fieldsOf(fieldsOf(histogram).get('histogram_usec'))) {
-      const bucket = Math.round(Math.log2(Number(usec)));
-      counts[bucket] = (counts[bucket] ?? 0) + Number(total) - below;
-      below = Number(total);
-    }
-  }
-  return counts;
+/** Only a leader that has just answered knows the rate. An earlier release reports only the balancer's average. */
+function requestRate(partition: Row, { answers, earlier }: Reports): string {
+  const leader = textOf(partition.get('leader'));
+  if (earlier.includes(leader)) return shown(partition.get('requests-per-second'));
+  const report = answers.get(leader);
+  return shown(report && rateAt(report, Number(partition.get('id'))));
 }

@@ -8,7 +8,7 @@
 import { KahunaError } from '../../base/errors.ts';
 import type { Connection, ConnectionHandler, Listener, TimerHandle } from '../../base/platform.ts';
 import { listenAddresses } from '../../config/settings.ts';
-import { answerConsole } from '../console/routes.ts';
+import { WebConsole } from '../console/routes.ts';
 import { HTTP_CONNECTIONS_MAX, HTTP_HEAD_BYTES_MAX, HTTP_HEAD_MS_MAX } from '../limits.ts';
 import type { ServerComponents } from '../server-components.ts';
 import { type Answer, encodeAnswer, type HttpRequest, parseRequest, plain } from './http-messages.ts';
@@ -19,11 +19,13 @@ const ANSWER_MS_MAX = 15_000;
 
 export class AdminService {
   readonly #server: ServerComponents;
+  readonly #console: WebConsole;
   readonly #listeners: Listener[] = [];
   readonly #open = new Set<AdminConnection>();
 
   constructor(server: ServerComponents) {
     this.#server = server;
+    this.#console = new WebConsole(server);
   }
 
   /** The port that was bound; 0 if there is no service. */
@@ -51,9 +53,11 @@ export class AdminService {
         throw new KahunaError('LISTEN', `cannot serve the admin service on ${host}:${port}: ${reason}`, error);
       }
     }
+    this.#console.start();
   }
 
   async close(): Promise<void> {
+    this.#console.stop();
     for (const connection of this.#open) connection.abandon();
     await Promise.all(this.#listeners.splice(0).map((listener) => listener.close()));
   }
@@ -63,7 +67,7 @@ export class AdminService {
       connection.destroy();
       return;
     }
-    const handler = new AdminConnection(this.#server, connection, () => {
+    const handler = new AdminConnection({ server: this.#server, webConsole: this.#console }, connection, () => {
       this.#open.delete(handler);
     });
     this.#open.add(handler);
@@ -74,6 +78,7 @@ export class AdminService {
 /** One request and its answer. */
 class AdminConnection implements ConnectionHandler {
   readonly #server: ServerComponents;
+  readonly #console: WebConsole;
   readonly #connection: Connection;
   readonly #onGone: () => void;
   /**
@@ -85,8 +90,13 @@ class AdminConnection implements ConnectionHandler {
   /** Aborted when the answer is sent or the client has left: work for the request ends then. */
   readonly #done = new AbortController();
 
-  constructor(server: ServerComponents, connection: Connection, onGone: () => void) {
+  constructor(
+    { server, webConsole }: { readonly server: ServerComponents; readonly webConsole: WebConsole },
+    connection: Connection,
+    onGone: () => void,
+  ) {
     this.#server = server;
+    this.#console = webConsole;
     this.#connection = connection;
     this.#onGone = onGone;
     this.#timer = server.platform.timers.after(HTTP_HEAD_MS_MAX, () => {
@@ -142,7 +152,7 @@ class AdminConnection implements ConnectionHandler {
     this.#limit(ANSWER_MS_MAX, () => {
       this.#answer(plain(503, 'The node did not answer in time.'), request.method === 'GET');
     });
-    const answer = await answerConsole(this.#server, request, { peer: this.#connection, signal: this.#done.signal });
+    const answer = await this.#console.answer(request, { peer: this.#connection, signal: this.#done.signal });
     return answer ?? plain(404, 'there are /metrics, /healthz, /readyz, and the console at /');
   }
 

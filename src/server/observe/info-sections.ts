@@ -31,7 +31,7 @@ export interface InfoAsked {
 
 const SECONDS_A_DAY = 86_400;
 
-function server(context: ServerContext, { isClusterMode }: InfoAsked): InfoFields {
+function server(context: ServerContext, { isClusterMode }: Pick<InfoAsked, 'isClusterMode'>): InfoFields {
   const { facts, platform, settings } = context;
   const uptime = Math.floor((platform.clock.monotonicMs() - context.startedMs) / 1000);
   const wallMs = platform.clock.wallMs();
@@ -391,6 +391,12 @@ function kahuna(context: ServerContext): InfoFields {
         ] as const,
     ),
   ];
+}
+
+/** The sections that the checks of health/checks.ts read. They do not depend on who asks. */
+export function checkedFields(context: ServerComponents): InfoFields {
+  const sections = [clients, memory, persistence, kahuna];
+  return [...server(context, { isClusterMode: false }), ...sections.flatMap((fields) => fields(context))];
 }
 
 /** The number that is farthest from 0. */

@@ -266,6 +266,11 @@ const METRICS: readonly Metric[] = [
     read: perPartition(missingReplicas),
   },
   {
+    name: 'kahuna_partition_bytes',
+    help: 'Estimated size of one replica of the partition, as its leader has last reported it.',
+    read: (server) => perPartition(({ load }) => load?.bytes ?? -1)(server).filter(({ value }) => value >= 0),
+  },
+  {
     name: 'kahuna_partition_moving',
     help: '1 while a replica of the partition is being added, moved or removed.',
     read: perPartition(({ state }) => (state === 'moving' ? 1 : 0)),

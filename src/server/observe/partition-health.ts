@@ -1,5 +1,5 @@
 /** How many replicas a partition has and lacks, as this node sees it. Metrics and console share the rule. */
-import type { NodeDescription } from '../../cluster/status.ts';
+import type { NodeDescription, PartitionDescription } from '../../cluster/status.ts';
 
 /** A cluster with fewer nodes than the replication factor lacks nothing while each node has a replica. */
 export function missingReplicas(counts: {
@@ -12,4 +12,12 @@ export function missingReplicas(counts: {
 
 export function connectedReplicas(replicas: readonly number[], nodes: readonly NodeDescription[]): number {
   return nodes.filter(({ id, isSelf, isConnected }) => (isSelf || isConnected) && replicas.includes(id)).length;
+}
+
+/** A node that has no replica of a partition keeps naming its last leader after that one has lost its majority. */
+export function hasServingLeader(
+  { leader, replicas }: PartitionDescription,
+  nodes: readonly NodeDescription[],
+): boolean {
+  return leader !== 0 && 2 * connectedReplicas(replicas, nodes) > replicas.length;
 }

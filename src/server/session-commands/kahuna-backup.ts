@@ -2,6 +2,7 @@
  * KAHUNA.BACKUP: serves a snapshot of the whole cluster, and what has changed since. kahuna-backup-targets.ts has the
  * sub-commands that store it.
  */
+import { msOfTimestamp } from '../../base/hlc.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import { integer, text } from '../../commands/framework/grammar.ts';
 import { BAD_TIMESTAMP, fail, SYNTAX_ERROR } from '../../resp/errors.ts';
@@ -33,11 +34,9 @@ const page = sessionCommand({
   run: async (session, argv, server): Promise<Reply> => {
     mustReadAllKeys(session, argv, server);
     const deadlineMs = session.nowMs + session.commandTimeoutMs;
-    const { next, entries } = await session.context.cluster.backups.page(
-      timestampAt(argv, 2),
-      textAt(argv, 3),
-      deadlineMs,
-    );
+    const at = timestampAt(argv, 2);
+    const { next, entries } = await session.context.cluster.backups.page(at, textAt(argv, 3), deadlineMs);
+    if (next === '0') server.backupJobs.readWallMs = msOfTimestamp(at);
     return [next, entries];
   },
 });

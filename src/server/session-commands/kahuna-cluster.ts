@@ -12,6 +12,7 @@ import type { Reply } from '../../resp/reply.ts';
 import { ClusterView, leaderOf } from '../cluster-view.ts';
 import type { CommandEntry } from '../command-entry.ts';
 import type { ServerContext } from '../context.ts';
+import { hasServingLeader } from '../observe/partition-health.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
 import { helpCommand } from './help.ts';
@@ -119,7 +120,8 @@ const partitions = sessionCommand({
   flags: ['loading', 'stale'],
   args: [],
   run: ({ context: { cluster } }) => {
-    const names = new Map(cluster.nodes().map((node) => [node.id, node.name]));
+    const members = cluster.nodes();
+    const names = new Map(members.map((node) => [node.id, node.name]));
     return cluster
       .partitions()
       .map(
@@ -131,19 +133,23 @@ const partitions = sessionCommand({
             ['replicas', partition.replicas.map((id) => names.get(id) ?? String(id))],
             ['leader', partition.leader === 0 ? null : (names.get(partition.leader) ?? String(partition.leader))],
             ['term', partition.term],
-            ...placementFields(cluster.rebalancing.placementOf(partition.id)),
+            ...placementFields(cluster.rebalancing.placementOf(partition.id), hasServingLeader(partition, members)),
           ]),
       );
   },
 });
 
-function placementFields({ state, factor, isPinned, load }: Placement): readonly (readonly [string, Reply])[] {
+/** The last rate that a leader has reported says nothing about a partition that has lost its leader. */
+function placementFields(
+  { state, factor, isPinned, load }: Placement,
+  hasLeader: boolean,
+): readonly (readonly [string, Reply])[] {
   return [
     ['state', state],
     ['replication-factor', factor],
     ['pinned', isPinned ? 1 : 0],
     ['bytes', load?.bytes ?? null],
-    ['requests-per-second', load?.requestsPerSecond ?? null],
+    ['requests-per-second', hasLeader ? (load?.requestsPerSecond ?? null) : null],
   ];
 }
 

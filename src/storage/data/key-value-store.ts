@@ -30,6 +30,11 @@ export interface KeyValueStore {
    * count.
    */
   approximateSize(range: StoreRange): Promise<number>;
+  /**
+   * Reads a range, and returns the bytes of its keys and values, up to `bytesMax`. Absent in a store whose
+   * `approximateSize` includes the latest writes.
+   */
+  countBytes?(range: StoreRange, bytesMax: number): Promise<number>;
   /** Call this only after all writes have completed. Closes open iterators and snapshots. */
   close(): Promise<void>;
 }

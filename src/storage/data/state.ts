@@ -185,6 +185,10 @@ class KeyValueDataStore implements DataStore {
     return this.#isClosed ? Promise.resolve(0) : this.#store.approximateSize(range);
   }
 
+  async countBytes(range: RecordRange, bytesMax: number): Promise<number> {
+    return this.#isClosed ? 0 : ((await this.#store.countBytes?.(range, bytesMax)) ?? 0);
+  }
+
   scrubRange(snapshot: DataSnapshot, range: RecordRange, limits: ScrubLimits): Promise<ScrubbedRange> {
     return scrubRange(snapshot, range, limits, (records) => findMisread(this.#store, records));
   }

@@ -169,6 +169,8 @@ export interface DataStore extends RecordSource {
 
   /** See KeyValueStore.approximateSize; 0 once the store is closed. */
   sizeOf(range: RecordRange): Promise<number>;
+  /** See KeyValueStore.countBytes; 0 if the store does not need it, or is closed. */
+  countBytes(range: RecordRange, bytesMax: number): Promise<number>;
 
   /**
    * Order-independent hash and count of the newest records in as much of a range as the limits allow, for comparing

@@ -59,6 +59,10 @@ export class ReclaimingStore implements KeyValueStore {
     return this.#store.approximateSize(range);
   }
 
+  async countBytes(range: StoreRange, bytesMax: number): Promise<number> {
+    return (await this.#store.countBytes?.(range, bytesMax)) ?? 0;
+  }
+
   async close(): Promise<void> {
     await this.#compactor.close();
     await this.#store.close();

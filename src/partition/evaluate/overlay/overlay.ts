@@ -388,4 +388,8 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
   waiterCount(): number {
     return 0;
   }
+
+  firstWaiters(): readonly never[] {
+    return [];
+  }
 }

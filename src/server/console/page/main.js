@@ -1,119 +1,140 @@
-/** Runs in the browser: logs in, fetches a View (view.ts), and shows it. Text reaches the page only as text nodes. */
-import { drawCharts } from './charts.js';
+/**
+ * Runs in the browser: logs in, fetches the views (view.ts), and shows them. The fragment of the address names the view
+ * and its parameters, so the browser's back button and bookmarks work.
+ */
+import { drawCharts, historyParameters } from './charts.js';
+import { byId } from './dom.js';
+import { showHealth, showUnanswered } from './health.js';
+import { showMap } from './map.js';
+import { blankColumn, showTables } from './tables.js';
 
 const REFRESH_MS = 2000;
+/** The node answers these requests from memory, after it has waited up to two seconds for the other nodes. */
+const REFRESH_MS_MAX = 5000;
 const REQUEST_MS_MAX = 20_000;
-const byId = (id) => document.getElementById(id);
-const links = [...byId('views').children];
+const UNAUTHORIZED = 401;
+const tabs = [...byId('views').children];
 
-/** Kept only here, so that the password ends with the page. */
-let authorization = null;
-/** The view on the screen, with the parameters of its search. Answers for an earlier one are dropped. */
+/** Kept only here, so that the password ends with the page. Answers for an earlier login are dropped. */
+let login = null;
+/** The view on the screen. Answers for an earlier one are dropped. */
 let wanted = null;
 let nextCursor;
 
 byId('login').addEventListener('submit', (event) => {
   event.preventDefault();
-  authorization = `Kahuna ${base64(byId('user').value)}:${base64(byId('password').value)}`;
+  login = { authorization: `Kahuna ${base64(byId('user').value)}:${base64(byId('password').value)}`, isKnown: false };
   byId('password').value = '';
-  openView();
+  watchHealth(login);
 });
 byId('search').addEventListener('submit', (event) => {
   event.preventDefault();
-  openView();
+  go(wanted.name, { pattern: byId('pattern').value, database: byId('database').value });
 });
-byId('next').addEventListener('click', () => openView({ ...wanted.query, cursor: nextCursor }));
+byId('next').addEventListener('click', () => go(wanted.name, { ...wanted.query, cursor: nextCursor }));
 byId('logout').addEventListener('click', () => location.reload());
-byId('views').addEventListener('click', ({ target }) => {
-  if (target.hash === location.hash) openView();
+document.addEventListener('click', ({ target }) => {
+  if (target.getAttribute('href') === location.hash) openView();
 });
-addEventListener('hashchange', () => {
-  byId('search').reset();
-  if (authorization !== null) openView();
-});
+addEventListener('hashchange', openView);
 
-function openView(query = { pattern: byId('pattern').value, database: byId('database').value }) {
-  const link = links.find(({ hash }) => hash === location.hash) ?? links[0];
-  for (const other of links) other.setAttribute('aria-current', other === link);
-  wanted = { name: link.hash.slice(1), hasSearch: 'search' in link.dataset, query };
-  showView({ tables: [{ title: link.textContent, rows: [], note: 'Loading…' }] });
+function go(name, query) {
+  const hash = `#${name}?${new URLSearchParams(query)}`;
+  if (hash === location.hash) openView();
+  else location.hash = hash;
+}
+
+async function watchHealth(own) {
+  if (own !== login) return;
+  const { status, text } = await fetchView('health', {}, REFRESH_MS_MAX);
+  if (own !== login) return;
+  if (status === UNAUTHORIZED) return logOut(text);
+  document.body.classList.toggle('stale', status !== 200);
+  if (status === 200) showHealth(JSON.parse(text).health);
+  else {
+    showUnanswered(text);
+    dropRates();
+  }
+  if (status === 200 && !own.isKnown) {
+    own.isKnown = true;
+    openView();
+  }
+  setTimeout(() => watchHealth(own), REFRESH_MS);
+}
+
+function openView() {
+  if (!login?.isKnown) return;
+  const [, path, search] = /^#?([^?]*)\??(.*)$/s.exec(location.hash);
+  const tab = tabs.find(({ hash }) => hash === `#${path === 'key' ? 'keys' : path}`) ?? tabs[0];
+  for (const other of tabs) other.setAttribute('aria-current', other === tab);
+  const name = path === 'key' ? path : tab.hash.slice(1);
+  wanted = { name, query: Object.fromEntries(new URLSearchParams(search)) };
+  document.body.dataset.view = name;
+  byId('pattern').value = wanted.query.pattern ?? '';
+  byId('database').value = wanted.query.database ?? '0';
+  showControls(true);
+  byId('search').hidden = name === 'key' || !('search' in tab.dataset);
+  byId('database-field').hidden = name !== 'keys';
+  showView({ tables: [{ title: tab.textContent, rows: [], note: 'Loading…' }] });
   load(wanted);
 }
 
 async function load(request) {
   if (request !== wanted) return;
-  const { status, text } = await fetchView(request);
+  const isOverview = request.name === 'overview';
+  const { status, text } = await (isOverview
+    ? fetchView('overview', historyParameters(), REFRESH_MS_MAX)
+    : fetchView(request.name, request.query, REQUEST_MS_MAX));
   if (request !== wanted) return;
+  if (status === UNAUTHORIZED) return logOut(text);
+  // The health summary reports a node that does not answer at all.
   byId('problem').textContent = status === 200 ? '' : text;
-  document.body.classList.toggle('stale', status !== 200);
-  if (status === 401) {
-    authorization = null;
-    showControls(false);
-    showView({ tables: [] });
-    return;
-  }
-  if (status === 200) {
-    showControls(true);
-    showView(JSON.parse(text));
-  }
-  // Searches cost the cluster work, so only a failed one is repeated.
-  if (request.name === 'overview' || status !== 200) setTimeout(() => load(request), REFRESH_MS);
+  if (status === 200) showView(JSON.parse(text));
+  else dropRates();
+  // The other views cost the cluster work, so only a failed one is repeated.
+  if (isOverview || status !== 200) setTimeout(() => load(request), REFRESH_MS);
 }
 
-async function fetchView({ name, query }) {
+/** The status is 0, and the text is empty, if the node does not answer. */
+async function fetchView(name, query, timeoutMs) {
   try {
-    const options = { headers: { authorization }, signal: AbortSignal.timeout(REQUEST_MS_MAX) };
+    const options = { headers: { authorization: login.authorization }, signal: AbortSignal.timeout(timeoutMs) };
     const response = await fetch(`api/${name}?${new URLSearchParams(query)}`, options);
     return { status: response.status, text: await response.text() };
   } catch {
-    return { status: 0, text: 'The node does not answer. Trying again…' };
+    return { status: 0, text: '' };
   }
 }
 
+/** A rate claims to describe the present, so it does not outlast the answers of the node. */
+function dropRates() {
+  if (wanted?.name !== 'overview') return;
+  blankColumn('Requests/s');
+  if (!byId('charts').hidden) drawCharts(null);
+}
+
+function logOut(reason) {
+  login = wanted = null;
+  document.body.classList.remove('stale');
+  showControls(false);
+  showView({ tables: [] });
+  byId('health').hidden = byId('search').hidden = true;
+  byId('problem').textContent = reason;
+}
+
 function showControls(isLoggedIn) {
+  byId('problem').textContent = '';
   byId('login').hidden = isLoggedIn;
   byId('views').hidden = byId('logout').hidden = !isLoggedIn;
-  byId('search').hidden = !isLoggedIn || !wanted.hasSearch;
-  byId('database-field').hidden = wanted.name !== 'keys';
 }
 
-function showView({ tables, counters, cursor }) {
-  const shown = [...byId('tables').children];
-  // Tables that have not changed stay, and with them the text that the reader has selected.
-  tables.map(sectionOf).forEach((section, i) => {
-    if (i >= shown.length) byId('tables').append(section);
-    else if (!section.isEqualNode(shown[i])) shown[i].replaceWith(section);
-  });
-  for (const section of shown.slice(tables.length)) section.remove();
-  byId('charts').hidden = counters === undefined;
-  if (counters !== undefined) drawCharts(counters);
+function showView({ tables, map, history, cursor }) {
+  showMap(map);
+  showTables(tables);
+  byId('charts').hidden = history === undefined;
+  if (history !== undefined) drawCharts(history);
   byId('next').hidden = cursor === undefined;
   nextCursor = cursor;
-}
-
-function sectionOf({ title, columns, rows, note }) {
-  const section = element('section', [element('h2', [title]), element('p', [note], { class: 'note' })]);
-  if (rows.length === 0) return section;
-  const cellOf = (cell, i) => element('td', [cell.text ?? cell], { class: cell.tone ?? '', 'data-column': columns[i] });
-  const head = element('thead', [
-    element(
-      'tr',
-      columns.map((column) => element('th', [column])),
-    ),
-  ]);
-  const body = element(
-    'tbody',
-    rows.map((row) => element('tr', row.map(cellOf))),
-  );
-  section.append(element('table', [head, body], { 'aria-label': title }));
-  return section;
-}
-
-function element(tag, children, attributes = {}) {
-  const made = document.createElement(tag);
-  for (const [name, value] of Object.entries(attributes)) made.setAttribute(name, value);
-  made.append(...children);
-  return made;
 }
 
 function base64(text) {

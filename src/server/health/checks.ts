@@ -1,7 +1,10 @@
-/** The checks of `doctor`: pure functions from the facts of a cluster to findings with advice. */
-import { itemsOf } from '../cli-docs.ts';
-import { type InfoFields, partOf, type Survey } from './survey.ts';
-import { cell, type Row, size } from './tables.ts';
+/**
+ * The checks of `kahuna-cli doctor` and of the console: pure functions from the facts of a cluster to findings with
+ * advice.
+ */
+import type { Reply } from '../../resp/reply.ts';
+import { itemsOf, shown, shownSize } from '../console/cells.ts';
+import { type NodeFacts, partOf } from './node-facts.ts';
 
 const CLOCKS_APART_MAX_MS = 500;
 /** From here on the server's log warns too. */
@@ -25,22 +28,24 @@ const COMMON_SETTINGS = [
   'version-retention-count',
   'read-consistency',
   'election-timeout',
-];
+] as const;
 
-export interface NodeFacts {
-  readonly fields: InfoFields;
-  readonly settings: ReadonlyMap<string, string>;
-  /** Ahead of this machine's clock; the bounds are one round trip apart. */
-  readonly clockAheadMs: { readonly min: number; readonly max: number };
-  readonly needsNoPassword: boolean;
-  readonly balancer: string;
-  /** Null if the node does not report it. `isLow`: it is below its reserve. */
-  readonly disk: {
-    readonly freeBytes: number;
-    readonly totalBytes: number;
-    readonly reserveBytes: number;
-    readonly isLow: boolean;
-  } | null;
+/** The checks also ask whether `cluster-secret` is set. */
+export const CHECKED_SETTINGS = [...COMMON_SETTINGS, 'scrub-rate', 'bind', 'protected-mode'] as const;
+
+/** One item of the reply to KAHUNA.CLUSTER NODES or PARTITIONS. */
+export type Row = ReadonlyMap<string, Reply>;
+
+interface Topology {
+  readonly nodes: readonly Row[];
+  readonly partitions: readonly Row[];
+}
+
+interface Cluster extends Topology {
+  /** By the node's name. */
+  readonly answers: ReadonlyMap<string, NodeFacts>;
+  /** Why the other nodes gave none. */
+  readonly failures: ReadonlyMap<string, string>;
 }
 
 export interface Finding {
@@ -50,7 +55,6 @@ export interface Finding {
   readonly advice: string;
 }
 
-type Cluster = Survey<NodeFacts>;
 type Remark = readonly [level: Finding['level'], text: string, advice: string];
 type Remarks = Iterable<Remark>;
 
@@ -70,7 +74,7 @@ function* nodes(cluster: Cluster): Remarks {
   // Without a majority the cluster can neither change its members nor refill a replica.
   const canReplace = hasMajority(cluster, namesOf(cluster)) && withoutMajority(cluster).length === 0;
   for (const node of cluster.nodes) {
-    const name = cell(node.get('name'));
+    const name = shown(node.get('name'));
     const failure = cluster.failures.get(name);
     if (node.get('connected') !== 1) {
       const ifLost = canReplace
@@ -90,25 +94,26 @@ function* nodes(cluster: Cluster): Remarks {
 function* majority(cluster: Cluster): Remarks {
   const stopped = withoutMajority(cluster);
   if (!hasMajority(cluster, namesOf(cluster))) {
-    yield ['fault', `${namesUp(cluster).size} of ${cluster.nodes.length} nodes are no majority`, RECOVERY_ADVICE];
+    const text = `no majority of the nodes is connected: ${namesUp(cluster).size} of ${cluster.nodes.length}`;
+    yield ['fault', text, RECOVERY_ADVICE];
   } else if (stopped.length > 0) {
     yield ['fault', `no majority of the replicas is connected: partition ${stopped.join(', ')}`, RECOVERY_ADVICE];
   }
 }
 
 function namesOf({ nodes }: Cluster): readonly string[] {
-  return nodes.map((node) => cell(node.get('name')));
+  return nodes.map((node) => shown(node.get('name')));
 }
 
 function replicasOf(partition: Row): readonly string[] {
-  return itemsOf(partition.get('replicas')).map((name) => cell(name));
+  return itemsOf(partition.get('replicas')).map((name) => shown(name));
 }
 
-function namesUp({ nodes }: Cluster): ReadonlySet<string> {
-  return new Set(nodes.filter((node) => node.get('connected') === 1).map((node) => cell(node.get('name'))));
+function namesUp({ nodes }: Topology): ReadonlySet<string> {
+  return new Set(nodes.filter((node) => node.get('connected') === 1).map((node) => shown(node.get('name'))));
 }
 
-function hasMajority(cluster: Cluster, names: readonly string[]): boolean {
+function hasMajority(cluster: Topology, names: readonly string[]): boolean {
   const up = namesUp(cluster);
   return names.filter((name) => up.has(name)).length * 2 > names.length;
 }
@@ -116,22 +121,34 @@ function hasMajority(cluster: Cluster, names: readonly string[]): boolean {
 function withoutMajority(cluster: Cluster): readonly string[] {
   return cluster.partitions
     .filter((partition) => !hasMajority(cluster, replicasOf(partition)))
-    .map((partition) => cell(partition.get('id')));
+    .map((partition) => shown(partition.get('id')));
+}
+
+/**
+ * The partitions, without the leaders that cannot serve. A node that has no replica of a partition keeps naming its last
+ * leader after that one has lost its majority.
+ */
+export function withServingLeaders(cluster: Topology): readonly Row[] {
+  return cluster.partitions.map((partition) =>
+    hasMajority(cluster, replicasOf(partition)) ? partition : new Map(partition).set('leader', null),
+  );
 }
 
 function* partitions(cluster: Cluster): Remarks {
   const up = namesUp(cluster);
   const leaderless: string[] = [];
   const fragile: string[] = [];
-  for (const partition of cluster.partitions) {
+  for (const partition of withServingLeaders(cluster)) {
     const all = replicasOf(partition);
     const upCount = all.filter((name) => up.has(name)).length;
-    if (partition.get('leader') === null) leaderless.push(cell(partition.get('id')));
-    else if ((upCount - 1) * 2 <= all.length) fragile.push(cell(partition.get('id')));
+    if (partition.get('leader') === null) leaderless.push(shown(partition.get('id')));
+    else if ((upCount - 1) * 2 <= all.length) fragile.push(shown(partition.get('id')));
   }
   if (leaderless.length > 0) {
     const advice =
-      'Bring back a majority of the replicas. If their data is lost, follow docs/operations/disaster-recovery.md.';
+      withoutMajority(cluster).length > 0
+        ? 'Bring back a majority of the replicas. If their data is lost, follow docs/operations/disaster-recovery.md.'
+        : 'Wait a few seconds for the election, then see "Commands fail with CLUSTERDOWN" in docs/operations/troubleshooting.md.';
     yield ['fault', `no leader: partition ${leaderless.join(', ')}`, advice];
   }
   if (fragile.length > 0) {
@@ -153,7 +170,9 @@ function* replicas({ answers }: Cluster): Remarks {
       ];
     }
     const groups = [...fields].flatMap(([field, value]) => (/^replica\d+$/.test(field) ? [value] : []));
-    const behind = Math.max(...groups.map((group) => partOf(group, 'commit') - partOf(group, 'applied')));
+    const behind = Math.max(
+      ...groups.map((group) => Number(partOf(group, 'commit')) - Number(partOf(group, 'applied'))),
+    );
     if (behind > UNAPPLIED_ENTRIES_MAX) {
       yield ['warning', `${name} has ${behind} entries to apply`, 'If that lasts, give it a faster disk or less load.'];
     }
@@ -166,7 +185,7 @@ function* versions(cluster: Cluster): Remarks {
     yield ['warning', `versions differ: ${found}`, 'Finish the upgrade: docs/operations/upgrades.md.'];
   const known = cluster.nodes.filter((node) => typeof node.get('newest-version') === 'number');
   const newest = Math.max(...known.map((node) => Number(node.get('newest-version'))));
-  const behind = known.filter((node) => node.get('newest-version') !== newest).map((node) => cell(node.get('name')));
+  const behind = known.filter((node) => node.get('newest-version') !== newest).map((node) => shown(node.get('name')));
   if (behind.length > 0) {
     const text = `the cluster cannot reach version ${newest} with the build of ${behind.join(', ')}`;
     yield ['warning', text, 'Finish the upgrade: docs/operations/upgrades.md.'];
@@ -231,7 +250,11 @@ function* capacity({ answers }: Cluster): Remarks {
       yield ['warning', text, 'Raise maxclients and ulimit -n, or look for leaks with CLIENT LIST.'];
     }
     if (Math.max(value('maxmemory'), value('used_memory_rss')) > USED_SHARE_MAX * value('total_system_memory')) {
-      yield ['warning', `${name} may use up its ${size(value('total_system_memory'))} of memory`, 'Lower maxmemory.'];
+      yield [
+        'warning',
+        `${name} may use up its ${shownSize(value('total_system_memory'))} of memory`,
+        'Lower maxmemory.',
+      ];
     }
   }
 }
@@ -240,7 +263,7 @@ function* disks(cluster: Cluster): Remarks {
   for (const [name, { disk }] of cluster.answers) {
     if (disk === null) continue;
     const { freeBytes, totalBytes, reserveBytes, isLow } = disk;
-    const text = `${name} has ${size(freeBytes)} free of ${size(totalBytes)}, and its reserve is ${size(reserveBytes)}`;
+    const text = `${name} has ${shownSize(freeBytes)} free of ${shownSize(totalBytes)}, and its reserve is ${shownSize(reserveBytes)}`;
     if (isLow)
       yield ['fault', text, 'Delete keys or add space: see "A full disk" in docs/operations/troubleshooting.md.'];
     else if (freeBytes - reserveBytes < (1 - USED_SHARE_MAX) * totalBytes) {

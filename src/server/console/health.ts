@@ -1,0 +1,73 @@
+/** The summary at the top of each view: the checks of `kahuna-cli doctor`. None of its sources needs a majority. */
+import { diagnose, type Finding, type Row } from '../health/checks.ts';
+import { REPORT_TIMEOUT_MS, type Reports } from '../health/node-reports.ts';
+import { errorIn, fieldsOf, itemsOf, shown, textOf } from './cells.ts';
+import type { ConsoleView, Health, ViewSources } from './view.ts';
+
+/** These checks reveal settings. */
+const SETTING_CHECKS = ['settings', 'security'];
+const NO_REPORTS: Reports = { answers: new Map(), silent: [], earlier: [] };
+
+/** Without the right to run INFO, there are none. */
+export function reportsFor({ client, reports }: ViewSources): Promise<Reports> {
+  return client.refusalOf(['INFO']) === null ? reports.collect() : Promise.resolve(NO_REPORTS);
+}
+
+export async function health(sources: ViewSources): Promise<ConsoleView> {
+  const { client } = sources;
+  // First, because it may take seconds, in which a node may be lost.
+  const reports = await reportsFor(sources);
+  const replies = await Promise.all([
+    client.call(['KAHUNA.CLUSTER', 'NODES']),
+    client.call(['KAHUNA.CLUSTER', 'PARTITIONS']),
+  ]);
+  const error = errorIn(replies);
+  if (error !== null) {
+    const findings = [skipped('nodes', error, 'See "The console" in docs/operations/monitoring.md.')];
+    const headline = 'The health of the cluster is unknown';
+    return { tables: [], health: { node: '', level: 'skipped', headline, findings, others: [] } };
+  }
+  const [nodes = [], partitions = []] = replies.map((reply) => itemsOf(reply).map(fieldsOf));
+  const failures = new Map(reports.silent.map((name) => [name, `no answer within ${REPORT_TIMEOUT_MS} ms`]));
+  const mayReadSettings = client.refusalOf(['CONFIG', 'GET', '*']) === null;
+  const findings = diagnose({ nodes, partitions, answers: reports.answers, failures }).map((finding) =>
+    mayReadSettings || !SETTING_CHECKS.includes(finding.check)
+      ? finding
+      : skipped(finding.check, 'this user may not read settings', 'Grant +config|get, or run kahuna-cli doctor.'),
+  );
+  if (reports === NO_REPORTS) findings.push(skipped('nodes', 'this user may not examine nodes', 'Grant +info.'));
+  for (const name of reports.earlier)
+    findings.push(skipped('nodes', `${name} runs an earlier release`, 'Examine it with kahuna-cli doctor.'));
+  const distinct = [...new Map(findings.map((finding) => [`${finding.check} ${finding.text}`, finding])).values()];
+  const node = shown(nodes.find((one) => one.get('self') === 1)?.get('name'));
+  return {
+    tables: [],
+    health: { node, ...verdictOf(distinct), findings: distinct, others: consolesOf(nodes, reports) },
+  };
+}
+
+function skipped(check: string, text: string, advice: string): Finding {
+  return { check, level: 'skipped', text, advice };
+}
+
+function verdictOf(findings: readonly Finding[]): Pick<Health, 'level' | 'headline'> {
+  const faults = findings.filter(({ level }) => level === 'fault').map(({ check }) => check);
+  const fault = (headline: string) => ({ level: 'fault', headline }) as const;
+  // The other nodes may still have a majority among themselves, so the text speaks only for this one.
+  if (faults.includes('majority')) return fault('The majority is lost: this node cannot serve some or all keys');
+  if (faults.includes('partitions')) return fault('Some keys are unavailable, because a partition has no leader');
+  if (faults.length > 0) return fault('Every partition has a leader, but the cluster needs attention');
+  return findings.some(({ level }) => level === 'warning')
+    ? { level: 'warning', headline: 'The cluster works, with warnings' }
+    : { level: 'ok', headline: 'The cluster is healthy' };
+}
+
+function consolesOf(nodes: readonly Row[], { answers }: Reports): Health['others'] {
+  return nodes.flatMap((node) => {
+    const report = answers.get(textOf(node.get('name')));
+    const host = /^\[?([\w.:-]+?)\]?:\d+$/.exec(textOf(node.get('client')))?.[1];
+    if (node.get('self') === 1 || report === undefined || report.adminPort === 0 || host === undefined) return [];
+    const authority = `${host.includes(':') ? `[${host}]` : host}:${report.adminPort}`;
+    return [{ name: shown(node.get('name')), url: `${report.hasAdminTls ? 'https' : 'http'}://${authority}/` }];
+  });
+}

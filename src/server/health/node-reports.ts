@@ -1,0 +1,105 @@
+/**
+ * The report that a node gives about itself, and the collection of all reports. A report has fields of INFO, and the
+ * further fields that this file names. It contains no secret and nothing about keys.
+ */
+import type { GroupId } from '../../base/ids.ts';
+import type { NodeReport } from '../../cluster/api.ts';
+import type { NodeDescription } from '../../cluster/status.ts';
+import { textOf } from '../../config/live.ts';
+import { checkedFields, type InfoFields } from '../observe/info-sections.ts';
+import type { ServerComponents } from '../server-components.ts';
+import { CHECKED_SETTINGS } from './checks.ts';
+import { diskOf, type NodeFacts } from './node-facts.ts';
+
+export const REPORT_TIMEOUT_MS = 2_000;
+/** A build that knows this version of the cluster answers queries for its report. */
+const REPORTING_VERSION = 4;
+const SETTING = 'setting:';
+
+export interface ReportedNode extends NodeFacts {
+  /** 0 if the node has no console. */
+  readonly adminPort: number;
+  readonly hasAdminTls: boolean;
+  /** See BackupJobs.readWallMs. */
+  readonly backupReadWallMs: number;
+}
+
+export interface Reports {
+  /** By the node's name. */
+  readonly answers: ReadonlyMap<string, ReportedNode>;
+  /** Connected nodes that did not answer in time. */
+  readonly silent: readonly string[];
+  /** Connected nodes whose release gives no report. */
+  readonly earlier: readonly string[];
+}
+
+export function ownReport(server: ServerComponents): NodeReport {
+  const { values } = server.settings;
+  const fields: InfoFields = [
+    ...checkedFields(server),
+    ...CHECKED_SETTINGS.map((name) => [SETTING + name, textOf(values, name)] as const),
+    ...[...server.cluster.rebalancing.requestRates].map(([group, rate]) => [`rate${group}`, rate] as const),
+    [`${SETTING}cluster-secret`, values['cluster-secret'] === '' ? '' : 'set'],
+    ['needs_no_password', Number(server.users.default.isForAll)],
+    ['admin_port', values['admin-port']],
+    ['admin_tls', Number(values['admin-tls'])],
+    ['backup_read_ms', server.backupJobs.readWallMs],
+  ];
+  return new Map(fields.map(([name, value]) => [name, Buffer.from(String(value)).toString('latin1')]));
+}
+
+/** Requests per second of a partition; undefined unless the node has led it for some seconds. */
+export function rateAt({ fields }: NodeFacts, partition: GroupId): string | undefined {
+  return fields.get(`rate${partition}`);
+}
+
+export class ReportCollector {
+  readonly #server: ServerComponents;
+  #running: Promise<Reports> | null = null;
+
+  constructor(server: ServerComponents) {
+    this.#server = server;
+  }
+
+  /** Concurrent callers share one collection, so that each node gets one query at a time. */
+  collect(): Promise<Reports> {
+    this.#running ??= this.#collect().finally(() => {
+      this.#running = null;
+    });
+    return this.#running;
+  }
+
+  async #collect(): Promise<Reports> {
+    const connected = this.#server.cluster.nodes().filter(({ isSelf, isConnected }) => isSelf || isConnected);
+    const isEarlier = ({ isSelf, newestVersion }: NodeDescription): boolean =>
+      !isSelf && newestVersion < REPORTING_VERSION;
+    const asked = connected.filter((node) => !isEarlier(node));
+    const results = await Promise.all(asked.map(async (node) => [node.name, await this.#ask(node)] as const));
+    return {
+      answers: new Map(results.flatMap(([name, facts]) => (facts === null ? [] : [[name, facts]]))),
+      silent: results.flatMap(([name, facts]) => (facts === null ? [name] : [])),
+      earlier: connected.filter(isEarlier).map(({ name }) => name),
+    };
+  }
+
+  async #ask({ id, isSelf }: NodeDescription): Promise<ReportedNode | null> {
+    const { cluster, platform } = this.#server;
+    const sentMs = platform.clock.wallMs();
+    const fields = isSelf ? ownReport(this.#server) : await cluster.reports.ask(id, REPORT_TIMEOUT_MS);
+    if (fields === null) return null;
+    const clockMs = Number(fields.get('server_time_usec')) / 1000;
+    const settings = [...fields].filter(([name]) => name.startsWith(SETTING));
+    return {
+      fields,
+      settings: new Map(settings.map(([name, value]) => [name.slice(SETTING.length), value])),
+      clockAheadMs: { min: clockMs - platform.clock.wallMs(), max: clockMs - sentMs },
+      needsNoPassword: fields.get('needs_no_password') === '1',
+      // All nodes know the state of the balancer.
+      balancer: isSelf ? cluster.rebalancing.balancePlan().state : '',
+      disk: diskOf(fields),
+      adminPort: Number(fields.get('admin_port')),
+      hasAdminTls: fields.get('admin_tls') === '1',
+      backupReadWallMs: Number(fields.get('backup_read_ms')),
+    };
+  }
+}
