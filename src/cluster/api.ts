@@ -172,7 +172,7 @@ export interface Discovery {
   /** The last status of a node. Undefined if it has sent none, like a node of an earlier release. */
   statusOf(node: NodeId): SentinelStatus | undefined;
   announce(status: SentinelStatus): void;
-  /** Called when a leader, a link, the member list or the status of another node may have changed. */
+  /** Called for each change of a leader, a link, the member list or the status of another node. */
   onChange: () => void;
 }
 
@@ -218,6 +218,8 @@ export interface Cluster {
   beginTransaction(options: TransactionOptions, mark: WriteMark): OpenTransaction;
   /** The client is gone: waiting work is dropped, and the reply to running work is discarded. */
   cancel(work: Work): void;
+  /** For this time, no request is sent to a leader again. One that is cancelled meanwhile never is. */
+  delayRetries(delayMs: number): void;
   /**
    * CLIENT UNBLOCK: ends the wait of a command, whichever node leads. False if it does not wait for a key: nothing has
    * changed then.

@@ -79,9 +79,9 @@ export class Clients {
     return count;
   }
 
-  /** Resumes the sessions that CLIENT PAUSE has stopped. */
-  endPause(): void {
-    for (const session of this.#sessions.values()) session.unstall(STALL.paused);
+  /** Resumes the sessions that were stopped for this reason. */
+  resume(reason: 'paused' | 'thawing'): void {
+    for (const session of this.#sessions.values()) session.unstall(STALL[reason]);
   }
 
   /**

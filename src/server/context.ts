@@ -25,6 +25,7 @@ import type { ServerStats } from './observe/stats.ts';
 import type { Pause } from './pause.ts';
 import type { SubscriberRegistry } from './pubsub/subscribers.ts';
 import type { ScriptDigests } from './script-digests.ts';
+import type { FreezeWatch } from './sentinel/freeze-watch.ts';
 import type { TickQueue } from './session/tick-queue.ts';
 import type { Tls } from './tls.ts';
 import type { Tracking } from './tracking/tracking.ts';
@@ -65,6 +66,7 @@ export interface ServerContext {
   readonly tickQueue: TickQueue;
   readonly requestNames: RequestNames;
   readonly pause: Pause;
+  readonly freezeWatch: FreezeWatch;
   readonly slowLog: SlowLog;
   readonly latency: LatencyMonitor;
   readonly stats: ServerStats;

@@ -213,5 +213,9 @@ export const SLOWLOG_RECORDS_PER_SECOND_MAX = 200;
 export const SENTINEL_ELECTION_WAIT_MS = 500;
 /** Time for which a master that shuts down keeps its clients, so that they learn of its successor, in ms. */
 export const SENTINEL_HAND_OVER_MS = 1_000;
-/** Time for which a drained node waits for a connection to become idle, in ms. A connection that is still busy stays. */
+/** Time for which a drained node waits for a connection to become idle, in ms. One that is still busy stays. */
 export const SENTINEL_DISCONNECT_MS = 10_000;
+/** Interval at which a node with Sentinel clients notes that it runs, in ms. */
+export const FREEZE_CHECK_MS = 200;
+/** Time after a freeze in which requests are read but not run, in ms: enough to see which connections have ended. */
+export const THAW_MS = 100;

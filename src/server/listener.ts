@@ -88,7 +88,7 @@ export class ClientListener {
         'tls-port must differ from port and cluster-clients; port 0 turns the plain port off',
       );
     }
-    const role = this.#roleAddress(bind);
+    const role = this.#roleAddress(bind, isTls);
     if (role !== null && role.port !== 0 && [port, tlsPort, forCluster].includes(role.port)) {
       throw new KahunaError('LISTEN', 'role-port must differ from port, tls-port and cluster-clients');
     }
@@ -114,14 +114,16 @@ export class ClientListener {
    * Null if the node has no role port. A port that nobody has chosen is opened on a loopback address only, because no
    * firewall would know it.
    */
-  #roleAddress(bind: ClientPorts['bind']): Pick<ClientPorts, 'bind' | 'port'> | null {
+  #roleAddress(bind: ClientPorts['bind'], isTls: boolean): Pick<ClientPorts, 'bind' | 'port'> | null {
     const { cluster, settings } = this.#server;
     const wanted = settings.values['role-port'];
     if (wanted !== 'auto') return wanted === 'no' ? null : { bind, port: wanted };
     const host = cluster.self.clientHost;
     const isMember = cluster.nodes().length > 1 || settings.values['cluster-port'] !== 0;
     if (!isMember || !isLoopback(host)) return null;
-    return { bind: host === 'localhost' ? ['127.0.0.1', '-::1'] : [host], port: this.rolePort };
+    // A port cannot change between plain text and TLS while it is open, but this one may be replaced by another.
+    const present = this.#listeners.find((bound) => bound.isRolePort === true && bound.isTls === isTls);
+    return { bind: host === 'localhost' ? ['127.0.0.1', '-::1'] : [host], port: present?.listener.port ?? 0 };
   }
 
   /** Adds the listeners to `all`, including those that are already bound. */

@@ -40,6 +40,7 @@ import { ServerStats } from './observe/stats.ts';
 import { Pause } from './pause.ts';
 import { SubscriberRegistry } from './pubsub/subscribers.ts';
 import { ScriptDigests } from './script-digests.ts';
+import { FreezeWatch } from './sentinel/freeze-watch.ts';
 import { Sentinel } from './sentinel/sentinel.ts';
 import type { ServerComponents } from './server-components.ts';
 import { ClientDrain } from './session/client-drain.ts';
@@ -177,7 +178,12 @@ function buildComponents(
   const dispatcher = new Dispatcher((command, session, argv) => runOf(command)(session, argv, server));
   const pause = new Pause(platform.clock, platform.timers, () => {
     dispatcher.updateGate();
-    clients.endPause();
+    clients.resume('paused');
+  });
+  const freezeWatch = new FreezeWatch({
+    ...options,
+    outlasted: () => server.sentinel.dropClients(),
+    thawed: () => clients.resume('thawing'),
   });
   const table = new CommandTable(options.dataCommands, sessionCommands);
   const users = new Users({
@@ -224,6 +230,7 @@ function buildComponents(
     tickQueue,
     requestNames: new RequestNames(),
     pause,
+    freezeWatch,
     monitors,
     slowLog: new SlowLog(),
     latency: new LatencyMonitor(),
@@ -247,7 +254,7 @@ function buildComponents(
     allowances,
     scriptDigests: new ScriptDigests(),
     subscribers,
-    sentinel: new Sentinel({ ...options, ...listening, clients, subscribers }),
+    sentinel: new Sentinel({ ...options, ...listening, clients, subscribers, freezeWatch }),
     tracking: new Tracking({
       cluster: options.cluster,
       timers: platform.timers,

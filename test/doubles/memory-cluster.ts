@@ -122,6 +122,10 @@ export class MemoryCluster implements Cluster {
     return self;
   }
 
+  delayRetries(): void {
+    // The double never repeats a request.
+  }
+
   nodes(): readonly NodeDescription[] {
     return this.nodeList;
   }

@@ -174,6 +174,14 @@ class Run {
     await this.#within('the change indexes are read', checkChangeIndexes(world));
     if (world.isGrowing)
       await this.#within('records that have moved away are deleted', () => areStoresClean(world), REBUILDING_MS);
+    await this.#within('all sentinels name the same master', () => this.#isMasterAgreed());
+  }
+
+  #isMasterAgreed(): boolean {
+    const world = this.#world;
+    const nodes = world.machines.flatMap((machine) => world.running(machine) ?? []);
+    const named = new Set(nodes.map(({ server }) => server.context.sentinel.view().master?.id));
+    return named.size === 1 && nodes.some(({ cluster }) => named.has(cluster.self.id));
   }
 
   /** The other nodes join while the faults go on. */

@@ -64,8 +64,9 @@ export class Serving {
   }
 
   #leaderServes(group: GroupId, leader: NodeId, term: Term): void {
+    // First, because the server may want to delay the requests that the router repeats.
+    this.#host.discovery.onChange();
     this.#host.router.leaderServes(group, leader, term);
     this.#host.changes.leaderServes(group);
-    this.#host.discovery.onChange();
   }
 }

@@ -158,6 +158,10 @@ export class ClusterNode implements Cluster {
     this.#components.requests.cancel(work);
   }
 
+  delayRetries(delayMs: number): void {
+    this.#components.router.delayRetries(delayMs);
+  }
+
   unblock(work: Work, how: Unblocking): Promise<boolean> {
     return this.#components.requests.unblock(work, how);
   }

@@ -90,6 +90,10 @@ export class Router implements JobOwner {
   readonly #unblocking = new Set<EntryJob>();
   /** Monotonic ms of the earliest call of `runDue` that was asked for. */
   #wakeAtMs = Number.POSITIVE_INFINITY;
+  /** Monotonic ms before which no request is repeated. */
+  #retriesFromMs = Number.NEGATIVE_INFINITY;
+  /** Work that was cancelled before that time, and is never repeated. */
+  readonly #abandoned = new WeakSet<Work>();
   readonly #suspend: SuspendWatch;
   /** Greatest count of a request from before the last suspension of the machine. */
   #countBeforeSuspend = 0;
@@ -181,12 +185,19 @@ export class Router implements JobOwner {
 
   cancel(work: Work): void {
     const job = this.#blocking.get(work);
-    if (job === undefined) return;
+    if (job === undefined) {
+      if (this.#host.clock.monotonicMs() < this.#retriesFromMs) this.#abandoned.add(work);
+      return;
+    }
     this.#blocking.delete(work);
     job.isCancelled = true;
     const { route } = job;
     if (route.inflight.delete(job.counter)) this.#host.peers.sendCancel(job.sentTo, job.counter, job.sessionOrder);
     else this.#host.replicas.get(route.group)?.requests.cancel(job);
+  }
+
+  delayRetries(delayMs: number): void {
+    this.#retriesFromMs = this.#host.clock.monotonicMs() + delayMs;
   }
 
   /** See Cluster.unblock. A request that waits for a leader, not for a key, continues to wait: it ends by itself. */
@@ -229,11 +240,11 @@ export class Router implements JobOwner {
     const { route } = job;
     if (route.leader === 0) return false;
     if (job.isRetry) {
-      if (job.mayWrite && this.#isFromBeforeSuspend(job)) job.deadlineMs = 0;
+      if ((job.mayWrite && this.#isFromBeforeSuspend(job)) || this.#abandoned.has(job.work)) job.deadlineMs = 0;
       const now = this.#host.clock.monotonicMs();
       // The log keeps answers only until the deadline. A request that may have been applied is refused by the next
       // `runDue`.
-      if (job.deadlineMs <= now) return false;
+      if (job.deadlineMs <= now || now < this.#retriesFromMs) return false;
       if (job.takenMs >= 0) job.waitedMs = now - job.takenMs;
     }
     if (route.leader === this.#host.node) {

@@ -15,7 +15,10 @@ import { eventsBetween, type Published, publishTo, SWITCH_CHANNEL } from './even
 import { chooseMaster, type MasterChoice } from './master-choice.ts';
 
 export interface SentinelHost
-  extends Pick<ServerContext, 'platform' | 'settings' | 'cluster' | 'subscribers' | 'log' | 'port' | 'rolePort'> {
+  extends Pick<
+    ServerContext,
+    'platform' | 'settings' | 'cluster' | 'subscribers' | 'freezeWatch' | 'log' | 'port' | 'rolePort'
+  > {
   readonly clients: { all(): Iterable<Session> };
 }
 
@@ -39,9 +42,13 @@ export class Sentinel {
 
   /** Call it when the node accepts clients. */
   start(): void {
-    const { cluster, settings } = this.#host;
+    const { cluster, settings, freezeWatch, platform } = this.#host;
     this.#state = 'serving';
-    cluster.discovery.onChange = () => this.#updateSoon();
+    cluster.discovery.onChange = () => {
+      // The router is about to repeat requests at a new leader.
+      freezeWatch.isThawing(platform.clock.monotonicMs());
+      this.#updateSoon();
+    };
     for (const name of ['port', 'tls-port', 'cluster-announce-port', 'cluster-announce-tls-port'] as const) {
       settings.onChange(name, () => this.#announce());
     }
@@ -60,16 +67,23 @@ export class Sentinel {
 
   close(): void {
     this.#state = 'closed';
+    this.#host.freezeWatch.stop();
     for (const end of [...this.#waiting]) end();
   }
 
   /** A client relies on Sentinel. */
   markInUse(): void {
-    if (this.#isInUse) return;
+    if (this.#isInUse || this.#state === 'closed') return;
     this.#isInUse = true;
+    this.#host.freezeWatch.start();
     // Clients connect to the address in this message, so no client may publish one.
     this.#host.subscribers.reservedChannel = SWITCH_CHANNEL;
     this.#announce();
+  }
+
+  /** Closes connections without their replies. Clients recover from that, whereas an error ends a Celery worker. */
+  dropClients(): void {
+    for (const session of this.#movableClients()) session.kill();
   }
 
   view(): SentinelView {
@@ -152,8 +166,8 @@ export class Sentinel {
 
   /** redis-py and redis-rb subscribe to no events. They ask for the master again only when their connection ends. */
   #disconnectClients(): void {
-    const { platform, cluster, clients, log } = this.#host;
-    const leaving = [...clients.all()].filter((session) => !session.isClusterClient && !isOperator(session));
+    const { platform, cluster, log } = this.#host;
+    const leaving = this.#movableClients();
     const all = (): readonly Session[] => leaving.filter((session) => !session.isClosed);
     log.info('disconnects its clients, so that they ask Sentinel for another node', { clients: leaving.length });
     const remaining = {
@@ -163,6 +177,10 @@ export class Sentinel {
       },
     };
     void new ClientDrain({ platform, cluster, clients: remaining }).letAllGo(SENTINEL_DISCONNECT_MS);
+  }
+
+  #movableClients(): readonly Session[] {
+    return [...this.#host.clients.all()].filter((session) => !session.isClusterClient && !isOperator(session));
   }
 }
 

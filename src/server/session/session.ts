@@ -103,7 +103,8 @@ export class Session extends SessionState implements ConnectionHandler {
     const isOpen = server.users.default.isForAll;
     if (!isOpen) this.gate |= GATE.unauthenticated;
     this.#input = new ClientInput(connection, new RequestReader(server.live, isOpen, server.requestNames), (argv) => {
-      server.dispatcher.dispatch(this, argv);
+      if ((this.#stall & STALL.thawing) === 0) server.dispatcher.dispatch(this, argv);
+      else this.#input.park(argv);
       return this.#stall === 0 && !this.#isEnding;
     });
   }
@@ -216,6 +217,11 @@ export class Session extends SessionState implements ConnectionHandler {
     context.stats.inputBytes += chunk.length;
     this.nowMs = context.platform.clock.monotonicMs();
     this.lastActiveMs = this.nowMs;
+    if (context.freezeWatch.isThawing(this.nowMs)) {
+      // The end of a long freeze closes connections.
+      if (this.isClosed) return;
+      this.#stall |= STALL.thawing;
+    }
     this.#feed(chunk);
   }
 
@@ -227,8 +233,10 @@ export class Session extends SessionState implements ConnectionHandler {
 
   /** `printf 'SET a b' | nc` half-closes: its requests are answered, but a command that would wait ends at once. */
   onEnd(): void {
+    const { freezeWatch, platform, tickQueue } = this.context;
     this.#isPeerDone = true;
-    this.context.tickQueue.mark(this);
+    if (freezeWatch.isThawing(platform.clock.monotonicMs())) this.kill();
+    else tickQueue.mark(this);
   }
 
   onClose(error?: Error): void {

@@ -14,4 +14,6 @@ export const STALL = {
   tick: 32,
   /** Its user has sent more commands than `user-limits` allows. */
   rate: 64,
+  /** The process was frozen, and the client may have left (sentinel/freeze-watch.ts). */
+  thawing: 128,
 } as const;

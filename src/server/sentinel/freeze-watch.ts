@@ -1,0 +1,85 @@
+/**
+ * Notices that this process was frozen for so long that its clients may have moved to another node. Their sockets still
+ * hold the requests that they gave up on, followed by the end of the connection. If the node passed these requests on
+ * to the new leader, an old SET would overwrite a later one, and a BRPOP would take a job that nobody receives.
+ *
+ * So after a freeze the node reads its sockets for a moment without running or repeating any request. A connection that
+ * ends in this time is dropped with its requests, none of which has been acknowledged. The others continue.
+ *
+ * Hot path: sessions call `isThawing` for each chunk of input (bench: compat/bench, GET and SET).
+ */
+import type { Logger } from '../../base/log.ts';
+import type { Platform, TimerHandle } from '../../base/platform.ts';
+import type { Cluster } from '../../cluster/api.ts';
+import type { Settings } from '../../config/live.ts';
+import { FREEZE_CHECK_MS, THAW_MS } from '../limits.ts';
+
+export interface FreezeWatchHost {
+  readonly platform: Pick<Platform, 'clock' | 'timers'>;
+  readonly settings: Settings;
+  readonly cluster: Pick<Cluster, 'nodes' | 'delayRetries'>;
+  readonly log: Logger;
+  /** The freeze was longer than `command-timeout`, so the requests from before it can only fail. */
+  readonly outlasted: () => void;
+  /** Held requests may run again. */
+  readonly thawed: () => void;
+}
+
+export class FreezeWatch {
+  readonly #host: FreezeWatchHost;
+  #state: 'off' | 'watching' | 'thawing' = 'off';
+  /** If the clock has passed this time, in monotonic ms, the process was frozen. */
+  #dueMs = Number.POSITIVE_INFINITY;
+  /** When the process was last known to run, in monotonic ms. */
+  #ranMs = 0;
+  #timer: TimerHandle | null = null;
+
+  constructor(host: FreezeWatchHost) {
+    this.#host = host;
+  }
+
+  start(): void {
+    if (this.#state === 'off') this.#watch();
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#state = 'off';
+    this.#dueMs = Number.POSITIVE_INFINITY;
+  }
+
+  /** Input may be handled before the late timer, so whatever could run a request asks here first. */
+  isThawing(nowMs: number): boolean {
+    if (nowMs < this.#dueMs) return false;
+    if (this.#state === 'watching') this.#thaw(nowMs - this.#ranMs);
+    return true;
+  }
+
+  #watch(): void {
+    const { platform, settings, cluster } = this.#host;
+    const { clock, timers } = platform;
+    this.#state = 'watching';
+    // The clients of a single node have nowhere else to go.
+    const limitMs = cluster.nodes().length > 1 ? settings.values['election-timeout'] : Number.POSITIVE_INFINITY;
+    this.#ranMs = clock.monotonicMs();
+    this.#dueMs = this.#ranMs + FREEZE_CHECK_MS + limitMs;
+    this.#timer = timers.after(FREEZE_CHECK_MS, () => {
+      if (!this.isThawing(clock.monotonicMs())) this.#watch();
+    });
+  }
+
+  #thaw(frozenMs: number): void {
+    const { platform, settings, cluster, log, outlasted, thawed } = this.#host;
+    log.warn('the process was frozen; requests of clients that have left are dropped', {
+      frozenMs: Math.round(frozenMs),
+    });
+    this.#state = 'thawing';
+    this.#timer?.cancel();
+    cluster.delayRetries(THAW_MS);
+    this.#timer = platform.timers.after(THAW_MS, () => {
+      this.#watch();
+      thawed();
+    });
+    if (frozenMs >= settings.values['command-timeout']) outlasted();
+  }
+}
