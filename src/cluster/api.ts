@@ -194,6 +194,8 @@ export interface Cluster {
   readonly version: number;
   /** False until this node knows the leader of every group. Requests are answered with LOADING until then. */
   readonly isReady: boolean;
+  /** This node has lost its disk, or is new, and does not vote yet in a group that counts on it. */
+  readonly isRestoring: boolean;
   /** This node gives up its replicas, or has done so. */
   readonly isDrained: boolean;
   nodes(): readonly NodeDescription[];

@@ -102,12 +102,11 @@ export function contradictionsIn(values: SettingValues): readonly Contradiction[
     add(['heartbeat-interval', 'election-timeout'], 'must be at most a third of election-timeout');
   }
   const members = values['initial-cluster'];
-  if (members.length > 0) {
-    if (values.join.length > 0) add(['join', 'initial-cluster'], 'cannot be given with initial-cluster');
-    if (!members.some(({ name }) => name === values['node-id'])) {
-      add(['initial-cluster', 'node-id'], `does not name this node (node-id ${values['node-id']})`);
-    }
+  const hasContacts = values.join.length > 0;
+  if (members.length > 0 && !hasContacts && !members.some(({ name }) => name === values['node-id'])) {
+    add(['initial-cluster', 'node-id'], `does not name this node (node-id ${values['node-id']})`);
   }
+  if (values['rejoin-token'] !== '' && !hasContacts) add(['rejoin-token', 'join'], 'needs join');
   return found;
 }
 

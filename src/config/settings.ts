@@ -292,15 +292,25 @@ export const SETTINGS = {
     kind: memberList,
     default: [],
     doc:
-      'The initial members of the cluster, including this node, each as `name=address:cluster-port`. Use the ' +
-      'same names on all of them and at every start. If empty, the node forms a cluster by itself.',
+      'The initial members of the cluster, including this node unless it has `join`, each as ' +
+      '`name=address:cluster-port`. Use the same names on all of them and at every start. If empty, the node ' +
+      'forms a cluster by itself.',
   }),
   join: own('cluster', {
     kind: hostPortList,
     default: [],
     doc:
       'Addresses (`host:cluster-port`) of members of an existing cluster, which this node joins at its first ' +
-      'start. Later starts ignore the setting.',
+      'start. Later starts ignore the setting, and so does a node that `initial-cluster` names, so all nodes can ' +
+      'share both settings.',
+  }),
+  'rejoin-token': own('cluster', {
+    kind: text({ max: 256 }),
+    default: '',
+    doc:
+      'Lets a removed node delete its old replicas and `join` again, if it starts with another token than it had as ' +
+      'a member. Use a value that a mere restart does not change, such as the UID of a pod. If empty, a removed ' +
+      'node never joins again with its directory.',
   }),
   'cluster-secret': own('cluster', {
     kind: text({ max: 256 }),

@@ -5,6 +5,7 @@
 import { mustExist } from '../base/assert.ts';
 import { KahunaError, messageOf } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
+import { recordToken } from '../cluster/members/rejoining.ts';
 import { ClusterNode } from '../cluster/node/cluster-node.ts';
 import { NodeLifecycle } from '../cluster/node/node-lifecycle.ts';
 import type { ClusterNodeOptions } from '../cluster/node/node-options.ts';
@@ -137,6 +138,8 @@ async function buildNode(options: NodeOptions): Promise<RunningNode> {
     components.peers.announce(clientAddressOf(settings.values, port));
   };
   announce(values.port);
+  const token = values['rejoin-token'];
+  if (token !== '') recordToken({ disk: platform.disk, messenger: components.messenger, log }, directory, token);
   await listening(lifecycle.start());
   const server = createServer({
     platform,

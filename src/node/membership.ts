@@ -8,6 +8,7 @@ import type { Logger } from '../base/log.ts';
 import type { Platform } from '../base/platform.ts';
 import { join } from '../cluster/members/joining.ts';
 import { loadMembers, storeMembers } from '../cluster/members/members.ts';
+import { discardReplicas, mustRejoin } from '../cluster/members/rejoining.ts';
 import { firstMembers, LiveTopology, type Member, type MemberList } from '../cluster/topology.ts';
 import type { KnownVersions } from '../cluster/versions.ts';
 import type { SettingValues } from '../config/settings.ts';
@@ -33,9 +34,14 @@ function topologyOfSettings(values: SettingValues): LiveTopology {
   return new LiveTopology(firstMembers({ members, partitions, replicationFactor }), self.name, true, listed);
 }
 
+/** True if the node joins when it has no data. A node that `initial-cluster` names is a founder instead. */
+function isJoiner(values: SettingValues): boolean {
+  return values.join.length > 0 && !values['initial-cluster'].some(({ name }) => name === values['node-id']);
+}
+
 /** Throws KahunaError for settings with which the node cannot be a member of any cluster. */
 export function checkMembership(values: SettingValues): void {
-  if (values.join.length === 0) topologyOfSettings(values);
+  if (!isJoiner(values)) topologyOfSettings(values);
   else if (selfOf(values).port === 0)
     throw new KahunaError('JOIN', 'join: set cluster-port, where the others reach this node');
 }
@@ -48,27 +54,43 @@ function hasFirstTopology(list: MemberList): boolean {
   return isDeepStrictEqual({ ...list, ...added }, { ...first, ...added });
 }
 
+interface Components {
+  readonly platform: Platform;
+  readonly log: Logger;
+  readonly versions: KnownVersions;
+}
+
 /** The data directory must be locked. */
-export async function presentTopology(
-  values: SettingValues,
-  { platform, log, versions }: { readonly platform: Platform; readonly log: Logger; readonly versions: KnownVersions },
-): Promise<LiveTopology> {
-  const { dir, join: contacts } = values;
-  const known = await loadMembers(platform.disk, dir);
+export async function presentTopology(values: SettingValues, components: Components): Promise<LiveTopology> {
+  const { platform, log, versions } = components;
+  const { dir, 'rejoin-token': token, 'cluster-secret': secret } = values;
+  const topology = await knownTopology(values, platform);
+  if (topology !== null) {
+    const check = { platform, log, topology, secret, known: versions };
+    if (token === '' || !(await mustRejoin(check, dir, token))) return topology;
+    log.warn('this node was removed from the cluster; it deletes its old replicas, and joins again', { dir });
+    await discardReplicas(platform.disk, dir);
+  }
+  const member = selfOf(values);
+  const contacts = values.join;
+  log.info('joining a cluster', { by: contacts.map(({ host, port }) => `${host}:${port}`) });
+  const list = await join({ platform, log, secret, contacts, member, known: versions });
+  await storeMembers(platform.disk, dir, list);
+  return new LiveTopology(list, member.name, false, values['initial-cluster']);
+}
+
+/** Null if the node has to join first. */
+async function knownTopology(values: SettingValues, { disk }: Platform): Promise<LiveTopology | null> {
+  const known = await loadMembers(disk, values.dir);
   // A single node may be given its peer address only now.
   const initialMembers = known?.nodes.length === 1 ? [selfOf(values)] : values['initial-cluster'];
-  if (known !== null && known.nodes.length > 1 && hasFirstTopology(known) && contacts.length === 0) {
+  if (known !== null && known.nodes.length > 1 && hasFirstTopology(known) && !isJoiner(values)) {
     // Settings that describe another cluster are a mistake, for which the log refuses the node.
     const described = topologyOfSettings(values);
     if (described.clusterId !== known.clusterId) return described;
   }
   if (known !== null) return new LiveTopology(known, values['node-id'], false, initialMembers);
   // A node with a log, but without a list, is one of the first members, and the list has never changed.
-  const hasLog = (await platform.disk.list(`${dir}/log`)).length > 0;
-  if (contacts.length === 0 || hasLog) return topologyOfSettings(values);
-  const member = selfOf(values);
-  log.info('joining a cluster', { by: contacts.map(({ host, port }) => `${host}:${port}`) });
-  const list = await join({ platform, log, secret: values['cluster-secret'], contacts, member, known: versions });
-  await storeMembers(platform.disk, dir, list);
-  return new LiveTopology(list, member.name, false);
+  const hasLog = (await disk.list(`${values.dir}/log`)).length > 0;
+  return hasLog || !isJoiner(values) ? topologyOfSettings(values) : null;
 }

@@ -147,6 +147,15 @@ describe('sub-commands of kahuna-cli on a cluster', () => {
     assert.equal((await json('balancer plan')).state, 'paused');
   });
 
+  it('nodes keep changes nothing for a misspelt name, or if too few nodes would be left', async () => {
+    await run('nodes keep n1 n2 m3', 4);
+    assert.equal(err, 'there is no member m3');
+    await run('nodes keep n1', 4);
+    assert.match(err, /^2 replicas do not fit on 1 active nodes/);
+    assert.equal(await run('nodes keep n1 n2 n3 n4'), 'No node was removed.');
+    assert.deepEqual(await column('nodes', 'state'), ['active', 'active', 'active']);
+  });
+
   it('a lost node is named, and can be removed', async () => {
     await cluster.nodes[1]!.kill();
     await soon('n2 is missed', async () =>

@@ -257,7 +257,7 @@ describe('config: sources', () => {
 
   it('contradictions between settings, and missing files, are reported with all other problems', () => {
     const files = {
-      f: 'foo 1\ncluster-secret-file gone\nheartbeat-interval 500ms\ninitial-cluster n2=h:1\njoin h:2\n',
+      f: 'foo 1\ncluster-secret-file gone\nheartbeat-interval 500ms\ninitial-cluster n2=h:1\nrejoin-token a\n',
     };
     assert.equal(
       refusal({ args: ['f'], files }),
@@ -266,8 +266,8 @@ describe('config: sources', () => {
         'foo: no such setting (f:1)',
         'cluster-secret-file: cannot read gone: no such file',
         'heartbeat-interval: must be at most a third of election-timeout',
-        'join: cannot be given with initial-cluster',
         'initial-cluster: does not name this node (node-id n1)',
+        'rejoin-token: needs join',
       ].join('\n  '),
     );
     // Errors that only follow from an unreadable value are not reported.
@@ -356,7 +356,7 @@ describe('config: sources', () => {
   it('settings that contradict each other are refused', () => {
     assert.match(refusal({ args: ['--heartbeat-interval', '500'] }), /^heartbeat-interval: .*election-timeout/);
     assert.match(refusal({ args: ['--initial-cluster', 'n2=h:1'] }), /^initial-cluster: does not name this node/);
-    assert.match(refusal({ args: ['--initial-cluster', 'n1=h:1', '--join', 'h:2'] }), /^join: /);
+    assert.match(refusal({ args: ['--rejoin-token', 'a'] }), /^rejoin-token: needs join/);
   });
 
   it('the secret may come from a file, and from one source only', () => {

@@ -51,6 +51,7 @@ export class MemoryCluster implements Cluster {
   readonly clusterId = 'c'.repeat(40);
   readonly version = 3;
   isReady = true;
+  isRestoring = false;
   /** Submitted and not yet completed, in order of submission. */
   readonly held: { readonly work: Work; readonly reply: Reply }[] = [];
   readonly parked: Work[] = [];

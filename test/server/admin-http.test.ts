@@ -23,6 +23,9 @@ describe('the admin service', () => {
     const world = await withAdmin();
     assert.equal((await get(world, '/healthz')).status, 200);
     assert.equal((await get(world, '/readyz')).status, 200);
+    world.cluster.isRestoring = true;
+    assert.equal((await get(world, '/readyz')).status, 503);
+    world.cluster.isRestoring = false;
     world.cluster.isReady = false;
     assert.equal((await get(world, '/healthz')).status, 200);
     assert.equal((await get(world, '/readyz?verbose')).status, 503);

@@ -89,7 +89,8 @@ function addressOf(member: Row): { host: string; port: number } {
   return { host, port: Number(port) };
 }
 
-async function visit<Answer>(
+/** Runs `ask` on a new connection, with a time limit. */
+export async function visit<Answer>(
   options: CliOptions,
   signal: AbortSignal,
   ask: (node: Caller) => Promise<Answer>,

@@ -4,6 +4,7 @@ import { fieldsOf, itemsOf } from '../cli-docs.ts';
 import { Failure } from '../cli-outcome.ts';
 import { addTool, given, readDuration, readInteger } from './arguments.ts';
 import type { ToolContext, Word } from './context.ts';
+import { addKeepCommand } from './keep-nodes.ts';
 import { readTopology, type Topology } from './survey.ts';
 import { cell, mapOf, type Row, rowOf, rowsOf, rowTable } from './tables.ts';
 
@@ -55,6 +56,7 @@ function addNodeCommands(group: Command, context: ToolContext): void {
       await change(context, ['REMOVE', node], { wait, isDone: (topology) => nodeOf(topology, node) === undefined });
     },
   );
+  addKeepCommand(group, context);
   addTool(group, 'replace <node>', 'let a new machine join under the name of a lost node').action(
     async (node: string) => context.show(await context.call(CLUSTER, 'REPLACE', node)),
   );

@@ -10,11 +10,11 @@ import { messageOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Connection, Platform } from '../../base/platform.ts';
 import { Channel } from '../../transport/channel.ts';
-import { PURPOSES } from '../../transport/handshake.ts';
+import { type Purpose, PURPOSES } from '../../transport/handshake.ts';
 import { CLOSE_GRACE_MS } from '../../transport/limits.ts';
 import type { Topology, TopologyNode } from '../topology.ts';
 import type { KnownVersions } from '../versions.ts';
-import { type Greeting, incompatibilityOf, readGreeting, sendGreeting } from './greeting.ts';
+import { incompatibilityOf, readGreeting, sendGreeting } from './greeting.ts';
 
 /** Longest time for the answer of a member, and the pause before the next round, in ms. */
 const ANSWER_MS = 3_000;
@@ -38,9 +38,8 @@ export interface BuildCheck {
  */
 export async function checkBuilds(check: BuildCheck): Promise<readonly TopologyNode[]> {
   const { topology, known, platform } = check;
-  const others = topology.nodes.filter(({ id }) => id !== topology.self.id);
-  const greetings = await Promise.all(others.map((node) => ask(check, node)));
-  return others.filter(({ name, host, port }, i) => {
+  const greetings = await askOthers(check, (node) => dialMember(check, node, PURPOSES.link, readGreeting));
+  return othersOf(topology).filter(({ name, host, port }, i) => {
     const greeting = greetings[i] ?? null;
     if (greeting === null) return false;
     const found = incompatibilityOf(known, known[0].number, greeting);
@@ -78,25 +77,37 @@ export async function awaitUpgradedMajority(
   await listener.close();
 }
 
-/** Null if the member does not answer in time. */
-function ask(check: BuildCheck, node: TopologyNode): Promise<Greeting | null> {
-  return new Promise((resolve) => {
-    const timer = check.platform.timers.after(ANSWER_MS, () => resolve(null));
-    void greetingOf(check, node)
-      .then(resolve, (error: unknown) => {
-        if (error instanceof AssertionFailure) throw error;
-        check.log.debug('the build of a member is not known', { node: node.id, error: messageOf(error) });
-        resolve(null);
-      })
-      .finally(() => timer.cancel());
-  });
+function othersOf({ nodes, self }: Topology): readonly TopologyNode[] {
+  return nodes.filter(({ id }) => id !== self.id);
 }
 
-async function greetingOf(check: BuildCheck, { id, host, port }: TopologyNode): Promise<Greeting> {
+/** Asks all other members at once. An answer is null if the question fails, or takes too long. */
+export function askOthers<T>(check: BuildCheck, ask: (node: TopologyNode) => Promise<T>): Promise<(T | null)[]> {
+  const answerOf = (node: TopologyNode): Promise<T | null> =>
+    new Promise((resolve) => {
+      const timer = check.platform.timers.after(ANSWER_MS, () => resolve(null));
+      void ask(node)
+        .then(resolve, (error: unknown) => {
+          if (error instanceof AssertionFailure) throw error;
+          check.log.debug('a member has not answered', { node: node.id, error: messageOf(error) });
+          resolve(null);
+        })
+        .finally(() => timer.cancel());
+    });
+  return Promise.all(othersOf(check.topology).map(answerOf));
+}
+
+/** Connects to a member for the duration of `read`. */
+export async function dialMember<T>(
+  check: BuildCheck,
+  { id, host, port }: TopologyNode,
+  purpose: Purpose,
+  read: (channel: Channel) => Promise<T>,
+): Promise<T> {
   const channel = channelOf(check, await check.platform.network.connect({ host, port, timeoutMs: ANSWER_MS }));
   try {
-    await channel.dial(PURPOSES.link, { node: id });
-    return await readGreeting(channel);
+    await channel.dial(purpose, { node: id });
+    return await read(channel);
   } finally {
     channel.close();
   }

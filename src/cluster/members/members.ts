@@ -129,7 +129,7 @@ export class Members {
   removed(): never {
     return this.#host.process.fatal(
       'removed',
-      'this node was removed from the cluster; to join again, start it with an empty directory',
+      'this node was removed from the cluster; to join again, start it with an empty directory or another rejoin-token',
     );
   }
 

@@ -17,6 +17,7 @@ import type {
 } from '../status.ts';
 import type { QuickRead, Work, WriteMark } from '../work.ts';
 import { statusOf } from '../members/replica-status.ts';
+import { isMoving } from '../metadata/placement.ts';
 import { BackupRequests } from '../requests/backup-requests.ts';
 import { type LiveTopology, partitionOfSlot, type TopologyNode, type TopologyPartition } from '../topology.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
@@ -81,6 +82,15 @@ export class ClusterNode implements Cluster {
     if (!this.#components.metadata.users.isCurrent) return false;
     return [this.#topology.metadata, ...this.#topology.partitions].every(
       ({ id }) => this.#components.routes.route(id).leader !== 0,
+    );
+  }
+
+  get isRestoring(): boolean {
+    const { metadata, partitions, list, self } = this.#topology;
+    // While a partition moves here, its old replicas still vote.
+    return [metadata, ...partitions].some(
+      ({ id, replicas }) =>
+        replicas.includes(self.id) && !isMoving(list, id) && this.engine.replicas.get(id)?.core.isAmnesiac === true,
     );
   }
 

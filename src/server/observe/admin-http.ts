@@ -182,7 +182,11 @@ function probe(server: ServerComponents, path: string): Answer | null {
     case '/readyz':
       if (server.port() === 0) return plain(503, 'clients are not accepted');
       if (server.cluster.ephemeral.isRestoring) return plain(503, 'the ephemeral keys and locks are not restored yet');
-      return server.cluster.isReady ? plain(200, 'ready') : plain(503, 'a partition on this node has no leader yet');
+      if (!server.cluster.isReady) return plain(503, 'a partition on this node has no leader yet');
+      // A rolling restart must not stop the next node while this one cannot stand in for it.
+      return server.cluster.isRestoring
+        ? plain(503, 'a replica on this node is not restored yet')
+        : plain(200, 'ready');
     default:
       return null;
   }

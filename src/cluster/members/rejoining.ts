@@ -1,0 +1,75 @@
+/**
+ * How a removed node joins again although it still has its directory, as a pod does when its StatefulSet grows again.
+ *
+ * Problem: a supervisor restarts a removed node just as it starts one that is wanted again, and only the second may
+ * join. The setting `rejoin-token` tells the two apart: the directory records the token with which the node was last
+ * accepted as a member, and only a start with another token may join again.
+ *
+ * Data is deleted only after a member of the same cluster has proved that it knows the secret, and has said that this
+ * node was removed. Numbers of nodes are never used again, so that answer cannot become false. The file `members` stays
+ * until the new membership replaces it, so a start after a crash asks again and completes the deletion.
+ */
+import { AssertionFailure } from '../../base/assert.ts';
+import { messageOf } from '../../base/errors.ts';
+import type { Logger } from '../../base/log.ts';
+import type { Disk } from '../../base/platform.ts';
+import { PURPOSES } from '../../transport/handshake.ts';
+import { HandshakeRefused, REFUSALS } from '../../transport/refusals.ts';
+import type { Messenger } from '../messenger.ts';
+import type { TopologyNode } from '../topology.ts';
+import { askOthers, type BuildCheck, dialMember } from './build-check.ts';
+
+const TOKEN_FILE = 'rejoin-token';
+/** The entries of a data directory that belong to a membership. Others, such as an audit log, are left alone. */
+const FOLDERS = ['log', 'data', 'quarantine'];
+const FILES = ['removal', 'splits-by-default', 'time-lag', 'version'];
+
+/** True if the token differs from the recorded one, and a member says that this node was removed. */
+export async function mustRejoin(check: BuildCheck, directory: string, token: string): Promise<boolean> {
+  const { disk } = check.platform;
+  const isRecorded = (await disk.list(directory)).includes(TOKEN_FILE);
+  if (isRecorded && (await disk.readFile(`${directory}/${TOKEN_FILE}`)).toString('utf8') === token) return false;
+  return (await askOthers(check, (node) => saysRemoved(check, node))).includes(true);
+}
+
+async function saysRemoved(check: BuildCheck, node: TopologyNode): Promise<boolean> {
+  try {
+    return await dialMember(check, node, PURPOSES.inquiry, () => Promise.resolve(false));
+  } catch (error) {
+    if (error instanceof HandshakeRefused && error.isTold && error.refusal === REFUSALS.removed) return true;
+    throw error;
+  }
+}
+
+/** Deletes the replicas of a removed node. The directory must be locked, and its stores must not be open. */
+export async function discardReplicas(disk: Disk, directory: string): Promise<void> {
+  const stages = (await disk.list(`${directory}/snapshots`)).map((group) => `snapshots/${group}`);
+  for (const folder of [...FOLDERS, ...stages]) {
+    const path = `${directory}/${folder}`;
+    const names = await disk.list(path);
+    for (const name of names) await disk.remove(`${path}/${name}`);
+    if (names.length > 0) await disk.syncDirectory(path);
+  }
+  for (const name of FILES) await disk.remove(`${directory}/${name}`);
+  await disk.syncDirectory(directory);
+}
+
+export interface TokenHost {
+  readonly disk: Pick<Disk, 'writeFileAtomically'>;
+  readonly messenger: Pick<Messenger, 'onLinkUp'>;
+  readonly log: Logger;
+}
+
+/** Records the token at the first link, because a link shows that the node is a member. */
+export function recordToken({ disk, messenger, log }: TokenHost, directory: string, token: string): void {
+  let isDue = true;
+  messenger.onLinkUp(() => {
+    if (!isDue) return;
+    isDue = false;
+    disk.writeFileAtomically(`${directory}/${TOKEN_FILE}`, Buffer.from(token, 'utf8')).catch((error: unknown) => {
+      if (error instanceof AssertionFailure) throw error;
+      isDue = true;
+      log.warn('rejoin-token was not stored', { error: messageOf(error) });
+    });
+  });
+}
