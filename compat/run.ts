@@ -26,6 +26,7 @@ const STEPS: readonly Step[] = [
   { name: 'cli', program: 'cli/run.ts', args: [] },
   { name: 'package', program: 'package/run.ts', args: [] },
   { name: 'console', program: 'console/run.ts', args: [] },
+  { name: 'deploy', program: 'deploy/run.ts', args: [] },
   { name: 'migrate', program: 'migrate/run.ts', args: [] },
   { name: 'upgrade', program: 'upgrade/run.ts', args: [] },
   { name: 'chaos', program: 'chaos/run.ts', args: ['--minutes', '3', '--seed', '1'] },

@@ -48,7 +48,7 @@ export function findToolOrSay(name: ToolName, needed: string): string | null {
   return path;
 }
 
-function findInPath(name: string): string | null {
+export function findInPath(name: string): string | null {
   for (const folder of (process.env['PATH'] ?? '').split(delimiter)) {
     const path = join(folder, name);
     if (folder !== '' && isExecutable(path)) return path;
