@@ -13,6 +13,8 @@ import { cell } from './tables.ts';
 
 const POLL_MS = 200;
 const WAIT_MS = 3_600_000;
+/** A load balancer leads to another node within this time. An address that stays silent was that of a removed node. */
+const SILENCE_MS_MAX = 20_000;
 /** Errors after which the same step may succeed. */
 const PASSING = /^(TRYAGAIN|NOQUORUM|LOADING|UNCERTAIN|CLUSTERDOWN) |^no answer within /;
 
@@ -32,10 +34,16 @@ async function keep(context: ToolContext, kept: readonly string[], waitMs: numbe
   const signal = context.host.signal();
   const endMs = performance.now() + waitMs;
   const surplus = surplusOf(await visit(options, signal, readTopology), kept).map(({ name }) => name);
-  let obstacle = surplus.length === 0 ? null : 'nothing was tried';
-  while (obstacle !== null) {
-    obstacle = await visit(options, signal, (node) => advance(context, node, kept)).catch(passingReason);
+  let answeredMs = performance.now();
+  const attempt = (node: Caller): Promise<string | null> => {
+    answeredMs = performance.now();
+    return advance(context, node, kept);
+  };
+  while (surplus.length > 0) {
+    const obstacle = await visit(options, signal, attempt).catch(passingReason);
     if (obstacle === null) break;
+    if (performance.now() - answeredMs >= SILENCE_MS_MAX)
+      throw new Failure('disconnected', `${obstacle}; to continue, run the command again through a node that is kept`);
     if (performance.now() >= endMs)
       throw new Failure('declined', `not all nodes are removed yet: ${obstacle}; run the command again to continue`);
     await context.pause(POLL_MS);
