@@ -34,7 +34,7 @@ export class NamespaceChanges {
   }
 }
 
-/** Points past the end of the tables for locks and sequences, which are neither flushed nor swapped. */
+/** Points past the end of the tables for the namespaces of no database, which are neither flushed nor swapped. */
 function indexOf({ slot, namespace }: EntryName): number {
   return namespace * SLOTS + slot;
 }

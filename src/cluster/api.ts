@@ -25,6 +25,7 @@ import type {
   ScrubReport,
   SentinelStatus,
 } from './status.ts';
+import type { Feature } from './versions.ts';
 import type { Call, QuickRead, Work, WriteMark } from './work.ts';
 
 /** Shard channels are separate from the others, and have no patterns. */
@@ -192,6 +193,7 @@ export interface Cluster {
   readonly self: NodeDescription;
   /** The version of the cluster (versions.ts). */
   readonly version: number;
+  hasFeature(feature: Feature): boolean;
   /** False until this node knows the leader of every group. Requests are answered with LOADING until then. */
   readonly isReady: boolean;
   /** This node has lost its disk, or is new, and does not vote yet in a group that counts on it. */

@@ -33,6 +33,8 @@ export type Feature =
   | 'collectionParts'
   /** Leaders move to the coordinator of their contended transactions. */
   | 'colocatedLeaders'
+  /** KAHUNA.ONCE keeps records in a namespace of their own. */
+  | 'onceRecords'
   | 'ephemeral';
 
 export interface Version {
@@ -60,7 +62,14 @@ export const VERSIONS: KnownVersions = [
     number: 4,
     dataFormat: 7,
     layouts: 'dafe5a6a1367f5e7',
-    features: ['forwardedTransactions', 'idSlots', 'storedCounts', 'collectionParts', 'colocatedLeaders'],
+    features: [
+      'forwardedTransactions',
+      'idSlots',
+      'storedCounts',
+      'collectionParts',
+      'colocatedLeaders',
+      'onceRecords',
+    ],
   },
 ];
 

@@ -501,6 +501,13 @@ export const SETTINGS = {
       'automatically: 544 MB with the default file sizes, or less on a disk smaller than 4 GB. See ' +
       '[troubleshooting](../operations/troubleshooting.md#a-full-disk).',
   }),
+  'once-max-records': ownLive('storage', {
+    kind: integer({ min: 1, max: 1_000_000_000 }),
+    default: 10_000_000,
+    doc:
+      'The number of records of `KAHUNA.ONCE` that one partition may hold. At this number, new ids get `ONCEFULL` ' +
+      'until records expire; none is dropped early. Use the same value on all nodes.',
+  }),
   'version-retention': ownLive('storage', {
     kind: duration({ min: 0, max: 365 * DAY }),
     default: 0,

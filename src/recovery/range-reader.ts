@@ -35,7 +35,7 @@ import { decodeKeyRecord } from '../values/codec.ts';
 import { fieldExpiryOf, valueOf } from '../values/collections/field-ttl.ts';
 import { LargeCollection } from '../values/collections/large.ts';
 import { PagedString } from '../values/string.ts';
-import { DATABASE_COUNT, SEQUENCE_NAMESPACE, type Namespace } from '../values/value.ts';
+import { DATABASE_COUNT, ONCE_NAMESPACE, type Namespace } from '../values/value.ts';
 import type { ValueBlob } from '../values/blob.ts';
 
 export interface RangeSource {
@@ -94,7 +94,7 @@ export class RangeReader {
       for await (const [recordKey, sealed] of this.#records({ start: slotStart(first), end: keysEnd(slots.last) })) {
         const { namespace, key, kind } = decodeRecordKey(recordKey);
         slot = slotOfRecord(recordKey);
-        if (namespace > SEQUENCE_NAMESPACE) return slot + 1;
+        if (namespace > ONCE_NAMESPACE) return slot + 1;
         const name = { slot, namespace, key, subkey: '' };
         if (kind === 'key' && isInBackup(name)) yield* this.#key(name, [recordKey, sealed]);
       }

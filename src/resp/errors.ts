@@ -555,6 +555,31 @@ export const NOT_BEGUN = error(
   'ERR Not executed, because the MULTI or KAHUNA.TX BEGIN that was sent before it was refused',
 );
 export const conflict = (reason: string): ErrorReply => error(`CONFLICT ${reason}`);
+export const ID_REUSED = error('IDREUSED this id was used with other arguments; nothing was applied');
+export const ONCE_FULL = error(
+  "ONCEFULL the partition of this id holds 'once-max-records' records; nothing was applied. Try again when some have expired",
+);
+export const NOT_COMMITTED = conflict(
+  'no transaction has committed with this id, and none will. Begin a new one with a new id',
+);
+export const ONCE_TOO_EARLY = error(
+  'ERR KAHUNA.ONCE needs cluster version 4, which begins when all members are upgraded and connected',
+);
+export const ONCE_NEEDS_COMMAND = error('ERR KAHUNA.ONCE needs a command outside MULTI');
+export const ONCE_TWICE = error('ERR KAHUNA.ONCE covers the whole transaction, and can occur only once in it');
+export const ONCE_IN_TRANSACTION = error('ERR KAHUNA.ONCE takes only KAHUNA.TX COMMIT while a transaction is open');
+export const badOnceId = (bytesMax: number): ErrorReply =>
+  error(`ERR KAHUNA.ONCE needs an id of 1 to ${bytesMax} bytes`);
+export const badOnceTtl = (msMax: number): ErrorReply =>
+  error(`ERR KAHUNA.ONCE needs a PX of 1 to ${msMax} milliseconds`);
+export const onceNeedsWrite = (command: string): ErrorReply =>
+  error(`ERR KAHUNA.ONCE takes a command that writes keys, locks or sequences, which '${command}' does not`);
+export const onceCannotWait = (command: string): ErrorReply =>
+  error(`ERR KAHUNA.ONCE cannot wait; use a form of '${command}' that does not block`);
+export const onceWithout = (command: string): ErrorReply =>
+  error(`ERR KAHUNA.ONCE cannot cover '${command}' in a transaction, only data commands and SELECT`);
+export const onceReplyTooLarge = (bytesMax: number): ErrorReply =>
+  error(`ERR the reply is too large for KAHUNA.ONCE to record (at most ${bytesMax} bytes); nothing was applied`);
 
 // ---------------------------------------------------------------------------------------------------------------
 // The past of keys

@@ -31,6 +31,8 @@ export const ENTRY = {
   audited: 131072,
   /** EXEC. */
   exec: 262144,
+  /** KAHUNA.ONCE. The dispatcher uses this bit as a gate, so it is disjoint from all gates. */
+  wraps: 524288,
 } as const;
 
 export type TransactionKind = 'MULTI' | 'KAHUNA.TX';
@@ -66,6 +68,8 @@ export interface OwnCommand extends CommandSpec {
   readonly databaseOf?: (argv: readonly Buffer[]) => number | undefined;
   /** The command checks the number of its arguments against a limit of its own, instead of SESSION_ARGUMENTS_MAX. */
   readonly hasOwnLimit?: boolean;
+  /** Its last arguments are another command (wrapped-command.ts). */
+  readonly wraps?: boolean;
   /** Its duration says nothing about the node's speed: it waits for other nodes, or does long work by design. */
   readonly takesLong?: 'waiting' | 'working';
 }
@@ -154,5 +158,6 @@ function bitsOf(spec: CommandSpec, { data, session }: CommandRunner): number {
   if (session?.isAfterEarlier === true) bits |= ENTRY.afterEarlier;
   if (session?.isPublishing === true) bits |= ENTRY.publishing | ENTRY.mayWrite;
   if (session?.commits === true && session.ends === 'MULTI') bits |= ENTRY.exec;
+  if (session?.wraps === true) bits |= ENTRY.wraps;
   return bits;
 }

@@ -31,6 +31,7 @@ import { ANY_SCRIPT, type CommandEntry, ENTRY, type OwnCommand } from './command
 import type { CommandTable } from './command-table.ts';
 import type { ServerContext } from './context.ts';
 import { ephemeralRefusal, MODE_GATES, modeRefusal } from './mode-refusals.ts';
+import { admitOnce, holdsForVersion } from './once.ts';
 import { redirection } from './redirect.ts';
 import { SESSION_ARGUMENTS_MAX, SLOWLOG_ARGUMENTS_MAX } from './limits.ts';
 import type { Monitors } from './observe/monitor.ts';
@@ -41,6 +42,7 @@ import type { SessionReply } from './session/session-reply.ts';
 import { GATE, type SessionState } from './session/session-state.ts';
 import { STALL } from './session/stall.ts';
 import type { Session } from './session/session.ts';
+import { unwrapped } from './wrapped-command.ts';
 
 /** Server-wide reasons to leave the fast path; disjoint from GATE. */
 const SERVER_GATE = { loading: 256, paused: 512, monitored: 1024 } as const;
@@ -102,7 +104,7 @@ export class Dispatcher {
       return;
     }
     session.lastEntry = entry;
-    const gate = session.gate | this.#gate;
+    const gate = session.gate | this.#gate | (entry.bits & ENTRY.wraps);
     if ((entry.bits & ORDERED) !== 0 && (gate & GATE.multi) === 0 && session.isTooEarly(entry.bits)) {
       session.park(argv, STALL.earlier);
       return;
@@ -112,7 +114,7 @@ export class Dispatcher {
       return;
     }
     if (gate !== 0 && !this.#passes(session, entry, argv, gate)) return;
-    const moved = this.#context().cluster.isDrained ? redirection(session, entry, argv) : null;
+    const moved = this.#context().cluster.isDrained ? this.#redirection(session, entry, argv) : null;
     if (moved !== null) {
       this.#reject(session, entry, moved);
       return;
@@ -130,6 +132,11 @@ export class Dispatcher {
     } else {
       this.#submitSpecial(session, entry, argv);
     }
+  }
+
+  #redirection(session: Session, entry: CommandEntry, argv: readonly Buffer[]): ErrorReply | null {
+    const request = unwrapped(this.#context().table, { entry, argv });
+    return redirection(session, request.entry, request.argv);
   }
 
   /** True if the read needed no work of its own, because the cluster could answer it synchronously on this node. */
@@ -290,6 +297,7 @@ export class Dispatcher {
       this.#reject(session, entry, refusal);
       return false;
     }
+    if ((bits & ENTRY.wraps) !== 0) return this.#passesOnce(session, entry, argv, gate);
     session.beginReply();
     if (isInMulti && (bits & ENTRY.immediateInMulti) === 0) {
       session.answer(session.transaction?.queue(entry, argv, session.requestBytes) ?? QUEUED);
@@ -305,6 +313,36 @@ export class Dispatcher {
       return false;
     }
     return true;
+  }
+
+  /** The rest of `#passes` for KAHUNA.ONCE: the checks of the command that it wraps. */
+  #passesOnce(session: Session, entry: CommandEntry, argv: readonly Buffer[], gate: number): boolean {
+    const { transaction } = session;
+    // Its record is durable.
+    if (transaction === null && !session.tryEnterClass(0)) {
+      session.park(argv, STALL.earlier);
+      return false;
+    }
+    if (holdsForVersion(session, argv)) return false;
+    const once = admitOnce(session, this.#context().table, argv);
+    if (once instanceof ErrorReply) {
+      this.#reject(session, entry, once);
+      return false;
+    }
+    const request = once.wrapped ?? { entry, argv };
+    const refusal = modeRefusal(session, request.entry, gate);
+    if (refusal !== null) {
+      this.#reject(session, entry, refusal);
+      return false;
+    }
+    session.beginReply();
+    if (transaction === null) {
+      session.tracking?.begin(entry, false);
+      return true;
+    }
+    transaction.once = { id: once.id, ttlMs: once.ttlMs };
+    session.answer(transaction.queue(request.entry, request.argv, session.requestBytes) ?? QUEUED);
+    return false;
   }
 
   /** Inside KAHUNA.TX. */

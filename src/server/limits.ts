@@ -219,3 +219,8 @@ export const SENTINEL_DISCONNECT_MS = 10_000;
 export const FREEZE_CHECK_MS = 200;
 /** Time after a freeze in which requests are read but not run, in ms: enough to see which connections have ended. */
 export const THAW_MS = 100;
+
+/** The id of KAHUNA.ONCE, and how long its record is kept. */
+export const ONCE_ID_BYTES_MAX = 256;
+export const ONCE_TTL_DEFAULT_MS = 10 * 60 * 1000;
+export const ONCE_TTL_MAX_MS = 7 * 24 * 60 * 60 * 1000;

@@ -13,6 +13,7 @@
 import { assert, mustExist } from '../base/assert.ts';
 import { slotOfKey } from '../base/slots.ts';
 import type { Call, WatchedKey } from '../cluster/work.ts';
+import { guardSpec, placeholderSpec } from '../commands/once/once.ts';
 import { compactReply, encodeReply } from '../resp/encode.ts';
 import {
   EXEC_ABORT,
@@ -20,15 +21,17 @@ import {
   DISCARD_WITHOUT_MULTI,
   MULTI_NESTED,
   WATCH_INSIDE_MULTI,
+  execAbortBecause,
   fail,
   genericError,
 } from '../resp/errors.ts';
 import { EncodedReply, ErrorReply, NULL_ARRAY, OK, bulkBytes } from '../resp/reply.ts';
 import type { Reply } from '../resp/reply.ts';
 import { callOf, checkedQueue, isLogin } from './access/session-access.ts';
-import { ANY_SCRIPT } from './command-entry.ts';
+import { ANY_SCRIPT, ENTRY } from './command-entry.ts';
 import type { CommandEntry } from './command-entry.ts';
 import { ANSWER_BYTES_MIN, EXEC_ANSWER_BYTES_MAX, TICK_ANSWER_BYTES, WATCHED_KEYS_MAX } from './limits.ts';
+import { recordCall, transactionRefusal } from './once.ts';
 import { ensureScript, isScriptKnown, loadScript, scriptRefusal } from './script-bodies.ts';
 import type { ServerComponents } from './server-components.ts';
 import { TransactionWork } from './session/pending.ts';
@@ -68,6 +71,10 @@ export function execTransaction(
     queued = checkedQueue(session, queued);
     calls = callsOf(session, queued);
   }
+  const { once } = transaction;
+  const refusal = once === null ? null : transactionRefusal(queued, [...calls, ...watched]);
+  if (refusal !== null) return fail(execAbortBecause(new ErrorReply(refusal.text.replace(/^ERR /, ''))));
+  const guard = once === null ? null : recordCall(session, guardSpec, once, { commands: queued, isSingle: false });
   server.tracking.transaction(session, queued);
   if (server.audit !== null) {
     // The dispatcher records session commands when it runs them.
@@ -75,14 +82,14 @@ export function execTransaction(
   }
   if (calls.length < queued.length || !areScriptsKnown(session, queued)) {
     session.runningTransaction = transaction;
-    return execInSteps({ session, server }, queued, watched).finally(() => {
+    return execInSteps({ session, server }, queued, { guard, watched }).finally(() => {
       session.runningTransaction = null;
     });
   }
   if (calls.length === 0 && watched.length === 0) return [];
   const entry = mustExist(session.lastEntry, 'EXEC is the command being run');
   const work = new TransactionWork(session, entry, argv, {
-    calls,
+    calls: guarded(guard, calls),
     watched,
     entries: queued.map((command) => command.entry),
     counter: server.dispatcher,
@@ -115,9 +122,22 @@ function callsOf(session: Session, queued: readonly QueuedCommand[]): Call[] {
   for (const { entry, argv, user = session.user, refusal = null } of queued) {
     if (refusal !== null) continue;
     if (entry.data !== null) calls.push(callOf(session, { user, entry, argv }, database));
+    else if (isSent(entry)) calls.push(PLACEHOLDER);
     else database = entry.session?.databaseOf?.(argv) ?? database;
   }
   return calls;
+}
+
+/** A KAHUNA.ONCE without a command is answered by the cluster too, so that it does not stop a pipeline. */
+function isSent(entry: CommandEntry): boolean {
+  return entry.data !== null || (entry.bits & ENTRY.wraps) !== 0;
+}
+
+const PLACEHOLDER: Call = { command: placeholderSpec, argv: [Buffer.from(placeholderSpec.name)], database: 0 };
+
+/** The guard of KAHUNA.ONCE comes first, and has no reply. */
+function guarded(guard: Call | null, calls: readonly Call[]): readonly Call[] {
+  return guard === null ? calls : [guard, ...calls];
 }
 
 function areScriptsKnown(session: Session, queued: readonly QueuedCommand[]): boolean {
@@ -138,7 +158,7 @@ function isScript(entry: CommandEntry): boolean {
 async function execInSteps(
   { session, server }: { readonly session: Session; readonly server: ServerComponents },
   queued: readonly QueuedCommand[],
-  watched: TransactionCalls['watched'],
+  { guard, watched }: { readonly guard: Call | null; readonly watched: TransactionCalls['watched'] },
 ): Promise<Reply> {
   const { dispatcher } = server;
   // With HELLO among the commands, each reply takes the protocol in force at its position. RESP3 keeps the types that
@@ -156,7 +176,8 @@ async function execInSteps(
   // After this, the reply of EXEC has its slot in the queue.
   await Promise.resolve();
   showQueued(session, queued, server);
-  const transaction = { calls: callsOf(session, queued), watched };
+  const calls = callsOf(session, queued);
+  const transaction = { calls: guarded(guard, calls), watched };
   let answers: readonly Reply[] = [];
   if (transaction.calls.length > 0 || transaction.watched.length > 0) {
     if (session.isClosed) return null;
@@ -165,7 +186,7 @@ async function execInSteps(
     if (!Array.isArray(outcome)) return outcome;
     answers = outcome;
   }
-  assert(answers.length === transaction.calls.length, 'a transaction answers each of its commands');
+  assert(answers.length === calls.length, 'a transaction answers each of its commands');
   const replies: Reply[] = [];
   const add = (reply: Reply): void => {
     replies.push(isMixed ? new EncodedReply(encodeReply(reply, session.protocol)) : reply);
@@ -178,7 +199,7 @@ async function execInSteps(
       if (refusal !== null) {
         dispatcher.recordInExec(entry, refusal);
         add(refusal);
-      } else if (entry.data === null) {
+      } else if (!isSent(entry)) {
         add(await own.run(entry, argv));
       } else {
         const reply = answers[answered++] ?? null;

@@ -38,8 +38,8 @@ export function descriptorByNumber(number: number): Descriptor | undefined {
 
 /**
  * Keys belong to namespaces, so that they never collide: the sixteen databases of SELECT, and one namespace each for
- * names of locks, names of sequences, and records of open transactions. The number is part of each stored key:
- * append-only.
+ * names of locks, names of sequences, records of open transactions, and records of KAHUNA.ONCE. The number is part of
+ * each stored key: append-only.
  */
 export const DATABASE_COUNT = 16;
 export const LOCK_NAMESPACE = 16;
@@ -49,7 +49,9 @@ export const SEQUENCE_NAMESPACE = 17;
  * it.
  */
 export const TRANSACTION_NAMESPACE = 18;
-export const NAMESPACE_COUNT = 19;
+/** See commands/once/record.ts. Cluster version 3 does not know it. */
+export const ONCE_NAMESPACE = 19;
+export const NAMESPACE_COUNT = 20;
 export type Namespace = number;
 /** The number by which clients select the ephemeral keys. They are in namespace 0 of a group of their own. */
 export const EPHEMERAL_DATABASE = 255;

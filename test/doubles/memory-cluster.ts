@@ -16,6 +16,7 @@ import type {
   ReplicaStatus,
   ScrubReport,
 } from '../../src/cluster/status.ts';
+import { type Feature, VERSIONS, versionNumbered } from '../../src/cluster/versions.ts';
 import type { Call, QuickRead, WatchedKey, Work, WriteMark } from '../../src/cluster/work.ts';
 import type { HoldsApi } from '../../src/cluster/holds.ts';
 import { ReplicatedFunctions } from '../../src/cluster/metadata/function-catalog.ts';
@@ -115,6 +116,10 @@ export class MemoryCluster implements Cluster {
     });
     this.nodeList = [memoryNode(1, true)];
     this.partitionList = [{ id: 1, firstSlot: 0, lastSlot: 16_383, replicas: [1], leader: 1, term: 3 }];
+  }
+
+  hasFeature(feature: Feature): boolean {
+    return versionNumbered(VERSIONS, this.version).features.includes(feature);
   }
 
   get self(): NodeDescription {

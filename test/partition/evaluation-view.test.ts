@@ -94,6 +94,7 @@ class Bench implements EvaluationContext {
       data: { hasHistory: false, trimsVersions: false },
       eventDemand: new EventDemand(),
       encodingLimits: () => DEFAULT_ENCODING_LIMITS,
+      onceRecordsMax: () => Number.POSITIVE_INFINITY,
       log: silentLogger,
       random: new SeededRandom(1),
       reader: new RecordReader(data, { process: new MemoryProcess(), timers }, slotOfKey),

@@ -15,6 +15,7 @@ import type {
   PartitionDescription,
   ReplicaStatus,
 } from '../status.ts';
+import type { Feature } from '../versions.ts';
 import type { QuickRead, Work, WriteMark } from '../work.ts';
 import { statusOf } from '../members/replica-status.ts';
 import { isMoving } from '../metadata/placement.ts';
@@ -76,6 +77,10 @@ export class ClusterNode implements Cluster {
 
   get version(): number {
     return this.#components.version.current;
+  }
+
+  hasFeature(feature: Feature): boolean {
+    return this.#components.version.has(feature);
   }
 
   get isReady(): boolean {

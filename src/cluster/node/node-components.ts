@@ -7,6 +7,7 @@ import { floorSpec, holdSpec } from '../../partition/evaluate/hold-specs.ts';
 import { EventDemand } from '../../partition/evaluate/event-demand.ts';
 import { KeyspaceStats } from '../../partition/evaluate/keyspace-stats.ts';
 import { asOfSpecs } from '../../partition/evaluate/as-of-specs.ts';
+import { onceSpecs } from '../../commands/once/once.ts';
 import { participantSpecs } from '../../partition/evaluate/steps/participant.ts';
 import { ApplyPace } from '../../partition/replica/apply-pace.ts';
 import { Engine } from '../../partition/replica/engine.ts';
@@ -66,7 +67,15 @@ import { RebalancingComponents } from './rebalancing-components.ts';
 /** Minimum time between two runs of due work, in ms. */
 const WAKE_GAP_MS = 20;
 /** The commands that nodes send each other. */
-const INTERNAL_SPECS = [...internalSpecs, ...holdSpecs, ...participantSpecs, ...asOfSpecs, holdSpec, floorSpec];
+const INTERNAL_SPECS = [
+  ...internalSpecs,
+  ...holdSpecs,
+  ...participantSpecs,
+  ...asOfSpecs,
+  ...onceSpecs,
+  holdSpec,
+  floorSpec,
+];
 
 export class NodeComponents {
   readonly keyspaceStats = new KeyspaceStats();
@@ -415,6 +424,7 @@ export class NodeComponents {
       keyspaceStats: this.keyspaceStats,
       eventDemand: this.eventDemand,
       encodingLimits: () => settings.values,
+      onceRecordsMax: () => settings.values['once-max-records'],
       timeLagMs: () => (isDurable ? timeLag.ms : 0),
       hasFeature: (feature) => version.has(feature),
       publish: (announcements) => this.pubsub.publishAll(announcements),

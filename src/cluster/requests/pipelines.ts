@@ -12,6 +12,7 @@
  */
 import type { Timers } from '../../base/platform.ts';
 import { keyNamesIfValid } from '../../commands/framework/key-indices.ts';
+import { guardSpec } from '../../commands/once/once.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { KeySet } from '../../txn/attempt.ts';
 import { callsOf, isReadOnly } from '../../txn/evaluate.ts';
@@ -51,6 +52,8 @@ export function combinable(waiting: readonly QueuedWork[], isAcross: (work: Work
 /** Reads are left out: by themselves they take no locks, and never get `UNCERTAIN`. */
 function isSameWithinExec(work: Work): boolean {
   if (isReadOnly(work) || (work.transaction?.watched.length ?? 0) > 0) return false;
+  // The guard of KAHUNA.ONCE covers the whole transaction that it is in.
+  if (work.transaction?.calls[0]?.command === guardSpec) return false;
   return callsOf(work).every(
     ({ command, database }) =>
       !command.mayBlock && command.group !== 'kahuna' && command.allKeys === null && database !== EPHEMERAL_DATABASE,

@@ -159,7 +159,7 @@ export interface Keyspace {
 export interface Databases {
   /** Exchanges what two database numbers mean. */
   swap(first: number, second: number): void;
-  /** Deletes all keys of one database, or of all sixteen. Locks and sequences stay. */
+  /** Deletes all keys of one database, or of all sixteen. Locks, sequences and the records of KAHUNA.ONCE stay. */
   flush(namespace: Namespace | 'all'): void;
 }
 
@@ -292,6 +292,8 @@ export interface View extends Time, Keys, LargeElements, DatabaseNames, Capabili
   readonly ephemeral?: EphemeralView | undefined;
   /** Set if changes go to the disks of one partition. Those of other views are checked when they are prepared. */
   readonly disks?: DiskView | undefined;
+  /** Set at a leader: true if its partition takes no further record of KAHUNA.ONCE. */
+  readonly isOnceFull?: boolean;
 }
 
 export interface DiskView {

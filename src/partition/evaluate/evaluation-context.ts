@@ -47,6 +47,7 @@ export interface EvaluationHost {
   readonly keyspaceStats: KeyspaceStats;
   readonly eventDemand: EventDemand;
   readonly encodingLimits: () => EncodingLimits;
+  readonly onceRecordsMax: () => number;
   /** Set for the group of the ephemeral class. */
   readonly ephemeral?: EphemeralView | undefined;
   /** Set for all other groups. */

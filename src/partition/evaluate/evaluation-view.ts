@@ -36,7 +36,7 @@ import { isCollection } from '../../values/codec.ts';
 import { fitted, LargeCollection } from '../../values/collections/large.ts';
 import type { StoredApart } from '../../values/stored-ids.ts';
 import { ALL_BYTES, type ByteRange } from '../../values/string.ts';
-import { EPHEMERAL_DATABASE, type Namespace, type Value } from '../../values/value.ts';
+import { EPHEMERAL_DATABASE, type Namespace, ONCE_NAMESPACE, type Value } from '../../values/value.ts';
 import { PACKED_PER_EVALUATION } from '../limits.ts';
 import type { PartitionState } from '../records/partition-state.ts';
 import { isAcross } from '../records/separated-keys.ts';
@@ -232,6 +232,10 @@ export class EvaluationView implements View {
 
   abort(reply: ErrorReply): never {
     throw new RequestAborted(reply);
+  }
+
+  get isOnceFull(): boolean {
+    return this.namespaces.keyCount(ONCE_NAMESPACE) >= this.#context.host.onceRecordsMax();
   }
 
   get encodingLimits(): EncodingLimits {

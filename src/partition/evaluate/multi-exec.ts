@@ -1,29 +1,38 @@
 /**
- * MULTI/EXEC: runs all commands in one evaluation, if no watched key has changed.
+ * MULTI/EXEC: runs all commands in one evaluation, if no watched key has changed. A request of KAHUNA.ONCE is such a
+ * transaction too, with a guard as its first call (commands/once/once.ts).
  */
+import { assert } from '../../base/assert.ts';
 import type { InSteps } from '../../base/in-steps.ts';
 import { AnswerSize } from '../../commands/framework/answer-size.ts';
 import type { Args } from '../../commands/framework/args.ts';
 import { mustHaveHeadroom } from '../../commands/framework/capacity.ts';
 import { takeSteps, Unfinished } from '../../commands/framework/steps.ts';
 import type { Savepoint, View } from '../../commands/framework/view.ts';
+import { guardSpec, recording } from '../../commands/once/once.ts';
 import { NULL_ARRAY, type Reply, ReplyError, bulkBytes } from '../../resp/reply.ts';
 import { isSuspend } from './evaluation-interrupts.ts';
 import type { JobCall, JobTransaction } from './job.ts';
 
 /** Answers as EXEC does. A command that fails changes nothing and does not undo the others. May throw Unfinished. */
 export function runTransaction(view: View, args: Args, transaction: JobTransaction): Reply {
-  return takeSteps(view, transactionSteps(view, args, transaction));
+  const [first] = transaction.calls;
+  if (first?.command !== guardSpec) return takeSteps(view, transactionSteps(view, args, transaction, 0));
+  // A repetition is answered whatever has become of the watched keys and the free space since.
+  const recorded = runCall(view, args, first);
+  assert(!(recorded instanceof Unfinished), 'a guard takes one step');
+  return recorded ?? takeSteps(view, recording(view, first.argv, transactionSteps(view, args, transaction, 1)));
 }
 
-function* transactionSteps(view: View, args: Args, { watched, calls }: JobTransaction): InSteps<Reply> {
+/** Runs the calls from the index `from` on. */
+function* transactionSteps(view: View, args: Args, { watched, calls }: JobTransaction, from: number): InSteps<Reply> {
   for (const { database, key, version } of watched) {
     if (!view.isUnchanged(view.namespaceOf(database), key.toString('latin1'), version)) return NULL_ARRAY;
   }
   for (const { command } of calls) mustHaveHeadroom(view, command);
   const replies: Reply[] = [];
   const size = new AnswerSize(view);
-  for (const call of calls) {
+  for (const call of from === 0 ? calls : calls.slice(from)) {
     if (replies.length > 0) yield;
     const savepoint = view.savepoint();
     try {

@@ -19,6 +19,7 @@ import { type Steps, Unfinished } from '../../commands/framework/steps.ts';
 import type { Condition } from '../../commands/framework/view.ts';
 import { encodeReply } from '../../resp/encode.ts';
 import { bulkBytes, type Reply } from '../../resp/reply.ts';
+import { ONCE_NAMESPACE } from '../../values/value.ts';
 import type { Batch } from '../evaluate/batch.ts';
 import { RequestAborted } from '../evaluate/evaluation-interrupts.ts';
 import type { EvaluationView } from '../evaluate/evaluation-view.ts';
@@ -270,6 +271,10 @@ function eventsOf(job: Job | null, demand: EventDemand): number {
 
 /** The number of keys that are gone. A key is listed once for each time that it was found expired. */
 function distinctKeys(expired: readonly ExpiredKey[]): number {
-  if (expired.length === 1) return expired[0]?.isGone === true ? 1 : 0;
-  return new Set(expired.filter(({ isGone }) => isGone).map(({ namespace, key }) => `${namespace}:${key}`)).size;
+  if (expired.length === 1) return expired.some(isGoneKey) ? 1 : 0;
+  return new Set(expired.filter(isGoneKey).map(({ namespace, key }) => `${namespace}:${key}`)).size;
+}
+
+function isGoneKey({ isGone, namespace }: ExpiredKey): boolean {
+  return isGone && namespace !== ONCE_NAMESPACE;
 }

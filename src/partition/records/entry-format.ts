@@ -26,7 +26,7 @@ import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, NodeId, Term, Timestamp } from '../../base/ids.ts';
 import * as s from '../../base/schema.ts';
 import type { RecordChange } from '../../storage/data/types.ts';
-import { DATABASE_COUNT, NAMESPACE_COUNT } from '../../values/value.ts';
+import { DATABASE_COUNT, NAMESPACE_COUNT, ONCE_NAMESPACE } from '../../values/value.ts';
 import type { SwapChange } from './databases.ts';
 import { CHANGE_OPS, DELETE_HEADER_BYTES, EntryChanges, PUT_HEADER_BYTES } from './entry-changes.ts';
 
@@ -74,10 +74,22 @@ export interface HoldState {
   readonly revision: Timestamp;
 }
 
+/** The number of namespaces whose counts are written. Cluster version 3 reads only those before ONCE_NAMESPACE. */
+export function writtenNamespaces(keyCounts: readonly number[]): number {
+  return (keyCounts[ONCE_NAMESPACE] ?? 0) === 0 ? ONCE_NAMESPACE : NAMESPACE_COUNT;
+}
+
+/** Adds a zero for each namespace that was not written. */
+export function forAllNamespaces(written: readonly number[]): readonly number[] {
+  return Array.from({ length: NAMESPACE_COUNT }, (_, namespace) => written[namespace] ?? 0);
+}
+
 /** Keys in some slots. */
 const KEY_COUNTS = s.struct({
   /** By namespace. */
-  keys: s.list(s.u64, s.range(s.u8, NAMESPACE_COUNT, NAMESPACE_COUNT)),
+  keys: s.map(s.list(s.u64, s.range(s.u8, ONCE_NAMESPACE, NAMESPACE_COUNT)), forAllNamespaces, (counts) =>
+    counts.slice(0, writtenNamespaces(counts)),
+  ),
   /** By database: those that have an expiry. */
   expiring: s.list(s.u64, s.range(s.u8, DATABASE_COUNT, DATABASE_COUNT)),
 });

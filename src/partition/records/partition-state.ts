@@ -28,12 +28,14 @@ import { KahunaError } from '../../base/errors.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import { decodeConfState, encodeConfState } from '../../raft/conf-codec.ts';
 import type { ConfState } from '../../raft/types.ts';
-import { DATABASE_COUNT, NAMESPACE_COUNT, type Namespace } from '../../values/value.ts';
+import { DATABASE_COUNT, NAMESPACE_COUNT, type Namespace, ONCE_NAMESPACE } from '../../values/value.ts';
 import { afterSwap, type Databases, DATABASES, UNSWAPPED } from './databases.ts';
 import {
   ALL_DATABASES,
   type DecodedEntry,
   EXPIRING_COUNTER,
+  forAllNamespaces,
+  writtenNamespaces,
   type FlushChange,
   type Freeze,
   type HoldState,
@@ -246,8 +248,9 @@ function writeState(writer: ByteWriter, state: PartitionState): Uint8Array {
   const confState = encodeConfState(state.confState);
   writer.u32(confState.length);
   writer.bytes(confState);
-  writer.u8(NAMESPACE_COUNT);
-  for (let namespace = 0; namespace < NAMESPACE_COUNT; namespace++) {
+  const namespaceCount = writtenNamespaces(state.keyCounts);
+  writer.u8(namespaceCount);
+  for (let namespace = 0; namespace < namespaceCount; namespace++) {
     writer.u64(state.keyCounts[namespace] ?? 0);
     writer.u64(state.flushedAt[namespace] ?? 0);
   }
@@ -296,12 +299,12 @@ export function decodePartitionState(bytes: Uint8Array): PartitionState {
   const confState = decodeConfState(reader.bytes(reader.u32()));
   const keyCounts: number[] = [];
   const flushedAt: number[] = [];
-  for (let left = counted(reader, NAMESPACE_COUNT, 'spaces'); left > 0; left--) {
+  for (let left = counted(reader, [ONCE_NAMESPACE, NAMESPACE_COUNT], 'spaces'); left > 0; left--) {
     keyCounts.push(reader.u64());
     flushedAt.push(reader.u64());
   }
   const expiringCounts: number[] = [];
-  for (let left = counted(reader, DATABASE_COUNT, 'databases'); left > 0; left--) expiringCounts.push(reader.u64());
+  for (let left = counted(reader, [DATABASE_COUNT], 'databases'); left > 0; left--) expiringCounts.push(reader.u64());
   const holds = { floor: reader.u64(), passed: reader.u64(), revision: reader.u64() };
   const flushes: FlushChange[] = [];
   for (let left = reader.u8(); left > 0; left--) flushes.push({ namespace: reader.u8(), timestamp: reader.u64() });
@@ -322,9 +325,9 @@ export function decodePartitionState(bytes: Uint8Array): PartitionState {
     lastTimestamp,
     rollingHash,
     confState,
-    keyCounts,
+    keyCounts: forAllNamespaces(keyCounts),
     expiringCounts,
-    flushedAt,
+    flushedAt: forAllNamespaces(flushedAt),
     holds,
     flushes,
     earlierFlushes,
@@ -342,9 +345,9 @@ function readFormat(reader: ByteReader, newest: number): number {
 }
 
 /** A different number belongs to a format that this version does not know. */
-function counted(reader: ByteReader, expected: number, what: string): number {
+function counted(reader: ByteReader, expected: readonly number[], what: string): number {
   const count = reader.u8();
-  if (count !== expected)
-    throw new KahunaError('STATE_FORMAT', `partition state has ${count} ${what}, not ${expected}`);
+  if (!expected.includes(count))
+    throw new KahunaError('STATE_FORMAT', `partition state has ${count} ${what}, not ${expected.join(' or ')}`);
   return count;
 }

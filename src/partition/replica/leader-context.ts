@@ -58,6 +58,7 @@ export class LeaderContext implements LeadingReplica {
   readonly keyspaceStats: NodeServices['keyspaceStats'];
   readonly eventDemand: NodeServices['eventDemand'];
   readonly encodingLimits: NodeServices['encodingLimits'];
+  readonly onceRecordsMax: NodeServices['onceRecordsMax'];
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -88,6 +89,7 @@ export class LeaderContext implements LeadingReplica {
     this.keyspaceStats = services.keyspaceStats;
     this.eventDemand = services.eventDemand;
     this.encodingLimits = services.encodingLimits;
+    this.onceRecordsMax = services.onceRecordsMax;
     this.clock = services.clock;
     this.random = services.random;
     this.log = services.log;

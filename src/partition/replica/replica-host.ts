@@ -34,6 +34,8 @@ export interface NodeServices {
   readonly keyspaceStats: KeyspaceStats;
   readonly eventDemand: EventDemand;
   readonly encodingLimits: () => EncodingLimits;
+  /** The number of records of KAHUNA.ONCE that one partition may hold. */
+  readonly onceRecordsMax: () => number;
   readonly random: Random;
   /**
    * By how much partition time was behind the wall clock when this node last ran, in ms; 0 if other nodes can supply

@@ -11,6 +11,7 @@ import { ACL_CATEGORIES } from '../acl-categories.ts';
 import { mustIntegerAt, textAt, upperAt } from '../arguments.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
+import { unwrapped } from '../wrapped-command.ts';
 import { helpCommand } from './help.ts';
 
 /** The rules of ACL SETUSER that are certainly no password, not even one whose `>` was forgotten. */
@@ -150,8 +151,12 @@ const dryRun = sessionCommand({
     const request = argv.slice(3);
     const entry = table.resolveWhole(request) ?? fail(genericError(`Command '${cString(textAt(argv, 3))}' not found`));
     if (!acceptsArguments(entry.spec, request)) return fail(wrongArity(entry.fullName));
-    const denial = user.rights?.denial(entry, request) ?? null;
-    return denial === null ? OK : latin1(missingRight(denial, { user, entry, argv: request }, true));
+    const whole = { entry, argv: request };
+    for (const part of new Set([whole, unwrapped(table, whole)])) {
+      const denial = user.rights?.denial(part.entry, part.argv) ?? null;
+      if (denial !== null) return latin1(missingRight(denial, { user, ...part }, true));
+    }
+    return OK;
   },
 });
 

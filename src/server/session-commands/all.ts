@@ -14,6 +14,7 @@ import { kahunaAsofCommands } from './kahuna-asof.ts';
 import { kahunaBackupCommands } from './kahuna-backup.ts';
 import { kahunaClusterCommands } from './kahuna-cluster.ts';
 import { kahunaHoldsCommands } from './kahuna-holds.ts';
+import { kahunaOnceCommands } from './kahuna-once.ts';
 import { kahunaTxCommands } from './kahuna-tx.ts';
 import { kahunaWatchCommands } from './kahuna-watch.ts';
 import { latencyCommands } from './latency.ts';
@@ -41,6 +42,7 @@ export const sessionCommands: readonly (SessionCommand | CommandSpec)[] = [
   ...kahunaBackupCommands,
   ...kahunaClusterCommands,
   ...kahunaHoldsCommands,
+  ...kahunaOnceCommands,
   ...kahunaTxCommands,
   ...kahunaWatchCommands,
   ...latencyCommands,

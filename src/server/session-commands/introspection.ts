@@ -21,6 +21,7 @@ import type { CommandEntry } from '../command-entry.ts';
 import type { CommandTable } from '../command-table.ts';
 import { forScriptsToo, sessionCommand } from '../session/session-command.ts';
 import type { Asker } from '../session/session-state.ts';
+import { unwrapped } from '../wrapped-command.ts';
 import { helpCommand } from './help.ts';
 
 const COMMAND = { group: 'server', since: '2.8.13', flags: ['loading', 'stale'], categories: ['connection'] } as const;
@@ -146,22 +147,27 @@ const getKeysAndFlags = sessionCommand({
   arity: -3,
   args: [],
   ...forScriptsToo((_asker, argv, { table }) => {
-    const { entry, keys } = keysIn(table, argv);
-    const request = argv.slice(2);
+    const { entry, request, keys } = keysIn(table, argv);
     return keys.map((key, i) => [key, keyUseReply(keyUse(entry.spec, request, i))]);
   }),
 });
 
 /** The request begins at argv[2]. */
-function keysIn(table: CommandTable, argv: readonly Buffer[]): { entry: CommandEntry; keys: Buffer[] } {
-  const request = argv.slice(2);
-  const entry = table.resolveWhole(request) ?? fail(COMMAND_INVALID);
+function keysIn(
+  table: CommandTable,
+  argv: readonly Buffer[],
+): { entry: CommandEntry; request: readonly Buffer[]; keys: Buffer[] } {
+  const outer = argv.slice(2);
+  const { entry, argv: request } = unwrapped(table, {
+    entry: table.resolveWhole(outer) ?? fail(COMMAND_INVALID),
+    argv: outer,
+  });
   const { keys: places, keysOf, keyUses } = entry.spec;
   if ((places.first === 0 && keysOf === null) || keyUses[0] === NO_KEY) return fail(COMMAND_NO_KEYS);
   if (!acceptsArguments(entry.spec, request)) return fail(COMMAND_ARITY_INVALID);
   const keys = keyIndices(entry.spec, request).flatMap((i) => request[i] ?? []);
   if (keys.length === 0 && !entry.spec.flags.includes('no_mandatory_keys')) return fail(COMMAND_ARGUMENTS_INVALID);
-  return { entry, keys };
+  return { entry, request, keys };
 }
 
 const help = helpCommand('COMMAND', { group: 'server', since: '5.0.0', categories: ['connection'] });

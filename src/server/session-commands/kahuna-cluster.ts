@@ -1,4 +1,5 @@
 /** Kahuna's own commands about the cluster: its time, its map, and where a command would run. */
+import type { Slot } from '../../base/ids.ts';
 import { slotOfKey } from '../../base/slots.ts';
 import type { PartitionDescription } from '../../cluster/status.ts';
 import { slotWithoutKeys } from '../../cluster/requests/fan-out.ts';
@@ -9,12 +10,14 @@ import { acceptsArguments } from '../../commands/framework/spec.ts';
 import { fail, unknownCommand, wrongArity } from '../../resp/errors.ts';
 import { MapReply } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';
+import { textAt } from '../arguments.ts';
 import { ClusterView, leaderOf } from '../cluster-view.ts';
 import type { CommandEntry } from '../command-entry.ts';
 import type { ServerContext } from '../context.ts';
 import { hasServingLeader } from '../observe/partition-health.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
+import { type Request, unwrapped } from '../wrapped-command.ts';
 import { helpCommand } from './help.ts';
 import { topologyCommands } from './kahuna-topology.ts';
 
@@ -42,14 +45,18 @@ const explain = sessionCommand({
     const request = argv.slice(1);
     const entry = table.resolve(request) ?? fail(unknownCommand(request));
     if (!acceptsArguments(entry.spec, request)) return fail(wrongArity(entry.fullName));
-    return explanation(context, entry, request);
+    const inner = unwrapped(table, { entry, argv: request });
+    if (inner.entry === entry) return explanation(context, inner, []);
+    if (!acceptsArguments(inner.entry.spec, inner.argv)) return fail(wrongArity(inner.entry.fullName));
+    return explanation(context, inner, [slotOfKey(textAt(request, 1))]);
   },
 });
 
-function explanation(context: ServerContext, entry: CommandEntry, request: readonly Buffer[]): Reply {
+/** `recordSlots`: that of the id of KAHUNA.ONCE, if the command is wrapped. */
+function explanation(context: ServerContext, { entry, argv: request }: Request, recordSlots: readonly Slot[]): Reply {
   const { cluster } = context;
   const keys = keyIndices(entry.spec, request).flatMap((i) => request[i]?.toString('latin1') ?? []);
-  const slots = [...new Set(keys.map(slotOfKey))];
+  const slots = [...new Set([...keys.map(slotOfKey), ...recordSlots])];
   const withoutKeys = entry.data === null ? null : slotWithoutKeys({ command: entry.data, argv: request });
   const asked = slots.length === 0 && withoutKeys !== null ? [withoutKeys] : slots;
   const partitions = [...new Set(asked.map((slot) => cluster.partitionOfSlot(slot)))];

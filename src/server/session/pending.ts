@@ -153,6 +153,20 @@ export class CallWork extends ClusterSlot {
   }
 }
 
+/** KAHUNA.ONCE with one command: a transaction that is answered with the reply of that command. */
+export class OnceWork extends ClusterSlot {
+  readonly transaction: TransactionCalls;
+
+  constructor(session: SlotSession, entry: CommandEntry, argv: readonly Buffer[], transaction: TransactionCalls) {
+    super(session, entry, argv, 0);
+    this.transaction = transaction;
+  }
+
+  get call(): null {
+    return null;
+  }
+}
+
 /** A MULTI/EXEC of data commands only. */
 export class TransactionWork extends ClusterSlot {
   readonly transaction: TransactionCalls;

@@ -13,6 +13,12 @@ export interface QueuedCommand {
   readonly refusal?: ErrorReply | null;
 }
 
+/** The id of KAHUNA.ONCE, and how long its record is kept. */
+export interface OnceId {
+  readonly id: string;
+  readonly ttlMs: number;
+}
+
 /** The commands between MULTI and EXEC. */
 export class QueuedTransaction {
   /** The commands in order; empty once the transaction is aborted. */
@@ -23,6 +29,8 @@ export class QueuedTransaction {
   #isAborted = false;
   /** Some command publishes a message. */
   isPublishing = false;
+  /** Set if KAHUNA.ONCE was queued. */
+  once: OnceId | null = null;
 
   /** An error at queueing time: EXEC will refuse. */
   get isAborted(): boolean {

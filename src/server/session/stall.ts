@@ -16,4 +16,6 @@ export const STALL = {
   rate: 64,
   /** The process was frozen, and the client may have left (sentinel/freeze-watch.ts). */
   thawing: 128,
+  /** Its command needs the next version of the cluster, which is about to begin. */
+  version: 256,
 } as const;

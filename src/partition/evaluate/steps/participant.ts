@@ -26,9 +26,10 @@ import { decode, encode } from '../../../base/schema.ts';
 import { AnswerSize } from '../../../commands/framework/answer-size.ts';
 import type { DataCommand } from '../../../commands/framework/spec.ts';
 import { takeSteps } from '../../../commands/framework/steps.ts';
+import { mustHaveRoom } from '../../../commands/once/record.ts';
 import type { Reply } from '../../../resp/reply.ts';
 import { byteLength, isStringValue, stringFromBytes, toBytes } from '../../../values/string.ts';
-import { TRANSACTION_NAMESPACE } from '../../../values/value.ts';
+import { ONCE_NAMESPACE, TRANSACTION_NAMESPACE } from '../../../values/value.ts';
 import type { ValueBlob } from '../../../values/blob.ts';
 import { ABORT_KEPT_MS, LOCK_LEASE_MAX_MS, PREPARING_LEASE_MS } from '../../limits.ts';
 import { PARTS_ANSWER, PARTS_REQUEST, type PartsRequest } from '../../records/collection-parts.ts';
@@ -354,6 +355,7 @@ function* admit(view: EvaluationView, intent: Intent, bytes: number): InSteps<Pa
   if (!isRight) return refuse(view, intent.id);
   if (holdsGlobalLock) yield* loadAll(view, writes);
   mustFitOnDisk(view, writes, bytes);
+  if (writes.some(({ namespace, object }) => namespace === ONCE_NAMESPACE && object !== null)) mustHaveRoom(view);
   // It may have lost its locks meanwhile, but nobody else has taken them.
   return locks.participant(intent.id) ?? locks.open(intent.id, view.nowMs);
 }

@@ -7,6 +7,7 @@ import type { DecodedKey } from '../../../values/codec.ts';
 import { fieldExpiryOf, valueOf } from '../../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
 import { ZERO_PAGE } from '../../../values/string.ts';
+import { TRANSACTION_NAMESPACE } from '../../../values/value.ts';
 import type { EntryName, Head, Subrecord } from './entries.ts';
 import { shiftedTime, shiftedValue } from './times.ts';
 import { elementPayload } from '../subrecords.ts';
@@ -15,6 +16,7 @@ import { elementPayload } from '../subrecords.ts';
 const SHARED_TEXTS = /^(users|functions)(\/|$)/;
 
 export function isInBackup({ slot, namespace, key }: EntryName): boolean {
+  if (namespace === TRANSACTION_NAMESPACE) return false;
   return slot !== METADATA_SLOT || namespace === 0 || SHARED_TEXTS.test(key);
 }
 

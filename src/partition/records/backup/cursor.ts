@@ -4,7 +4,7 @@
  */
 import * as s from '../../../base/schema.ts';
 import { METADATA_SLOT } from '../../../storage/data/keys.ts';
-import { SEQUENCE_NAMESPACE } from '../../../values/value.ts';
+import { ONCE_NAMESPACE } from '../../../values/value.ts';
 
 export const BACKUP_CURSOR = s.struct({
   slot: s.range(s.slot, 0, METADATA_SLOT),
@@ -12,7 +12,7 @@ export const BACKUP_CURSOR = s.struct({
    * The last subrecord that was read; without a subkey, the entire key was read. Null: nothing of the slot was read.
    */
   after: s.map(
-    s.trailing(s.struct({ namespace: s.range(s.u8, 0, SEQUENCE_NAMESPACE), key: s.latin1, subkey: s.latin1 })),
+    s.trailing(s.struct({ namespace: s.range(s.u8, 0, ONCE_NAMESPACE), key: s.latin1, subkey: s.latin1 })),
     (after) => after ?? null,
     (after) => after ?? undefined,
   ),

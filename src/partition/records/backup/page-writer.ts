@@ -9,13 +9,15 @@ import {
   keyRange,
   keysEnd,
   METADATA_SLOT,
+  namespaceOfRecord,
+  namespaceRange,
   slotOfRecord,
   slotStart,
 } from '../../../storage/data/keys.ts';
 import { type Budget, isSpent, type Query, type VersionPages } from '../../../storage/data/mvcc-iterator.ts';
 import { selectKeys } from '../../../storage/data/selectors.ts';
 import { HistoryGone } from '../../../storage/data/versions.ts';
-import { type Namespace, SEQUENCE_NAMESPACE } from '../../../values/value.ts';
+import { type Namespace, ONCE_NAMESPACE, TRANSACTION_NAMESPACE } from '../../../values/value.ts';
 import { type Databases, namespaceAt } from '../databases.ts';
 import type { PastSource } from '../past-source.ts';
 import { isInBackup } from './contents.ts';
@@ -27,7 +29,7 @@ const ENTRIES_PER_PAGE = 8_000;
 const READ_BYTES_PER_PAGE = 4 * 1024 * 1024;
 const BYTES_PER_PAGE = 512 * 1024;
 
-const selectMainRecords = selectKeys(0, SEQUENCE_NAMESPACE);
+const selectMainRecords = selectKeys(0, ONCE_NAMESPACE);
 
 export interface BackupSource extends PastSource {
   readonly wallAheadMs: number;
@@ -70,7 +72,9 @@ export function cursorAfter({ cursor }: VersionPages, lastSlot: Slot): BackupCur
 }
 
 function selectBackupKeys(recordKey: Uint8Array): Uint8Array | null {
-  const isLeftOut = slotOfRecord(recordKey) === METADATA_SLOT && !isInBackup(nameOf(recordKey));
+  const slot = slotOfRecord(recordKey);
+  if (namespaceOfRecord(recordKey) === TRANSACTION_NAMESPACE) return namespaceRange(slot, TRANSACTION_NAMESPACE).end;
+  const isLeftOut = slot === METADATA_SLOT && !isInBackup(nameOf(recordKey));
   return selectMainRecords(recordKey) ?? (isLeftOut ? afterRecord(recordKey) : null);
 }
 

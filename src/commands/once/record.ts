@@ -1,0 +1,78 @@
+/**
+ * The record of a request that KAHUNA.ONCE has run: a string with a TTL in ONCE_NAMESPACE. So it is replicated, moved,
+ * backed up and expired like any key, and no command that lists or flushes keys sees it.
+ */
+import type { Timestamp } from '../../base/ids.ts';
+import * as s from '../../base/schema.ts';
+import { slotOfKey, tagOfSlot } from '../../base/slots.ts';
+import { assert } from '../../base/assert.ts';
+import { encodeReply } from '../../resp/encode.ts';
+import { fail, ID_REUSED, ONCE_FULL, onceReplyTooLarge } from '../../resp/errors.ts';
+import { bulkBytes, EncodedReply, type Reply } from '../../resp/reply.ts';
+import { isStringValue, stringFromBytes, toBytes } from '../../values/string.ts';
+import { ONCE_NAMESPACE } from '../../values/value.ts';
+import type { View } from '../framework/view.ts';
+
+/** The size of a recorded reply, encoded in either protocol. */
+const REPLY_BYTES_MAX = 64 * 1024;
+
+/** On disk and in backups: append-only. */
+export const ONCE_RECORD = s.struct({
+  /** Identifies the commands and their arguments. */
+  digest: s.latin1,
+  /** Empty for an interactive transaction that has committed: its reply is the version of the record. */
+  resp2: s.bytes,
+  /** Empty if it equals `resp2`. */
+  resp3: s.bytes,
+});
+
+/** What a request says about its record. */
+export interface RecordRequest {
+  readonly key: string;
+  readonly digest: string;
+  readonly ttlMs: number;
+}
+
+/** The key lies in the slot of the id. Each user has ids of its own. */
+export function recordKey(user: string, id: string): string {
+  return `{${tagOfSlot(slotOfKey(id))}}${user.length} ${user}${id}`;
+}
+
+/** Undefined if there is no record. Throws ReplyError if it belongs to another request. */
+export function recordedReply(view: View, { key, digest }: RecordRequest): EncodedReply | Timestamp | undefined {
+  const found = view.find(ONCE_NAMESPACE, key);
+  if (found === undefined) return undefined;
+  assert(isStringValue(found.value), 'a record is kept as bytes');
+  const { resp2, resp3, digest: recorded } = s.decode(ONCE_RECORD, toBytes(found.value));
+  if (recorded !== digest) return fail(ID_REUSED);
+  if (resp2.length === 0) return found.version;
+  return new EncodedReply(Buffer.from(view.protocol === 3 && resp3.length > 0 ? resp3 : resp2));
+}
+
+/** Throws ReplyError if the partition takes no further record. Other views learn that when they are prepared. */
+export function mustHaveRoom(view: View): void {
+  if (view.isOnceFull === true) fail(ONCE_FULL);
+}
+
+/** Aborts the whole request if the reply is too large, so that no write is left without its record. */
+export function recordReply(view: View, request: RecordRequest, reply: Reply): void {
+  const mustFit = (bytes: number): void => {
+    if (bytes > REPLY_BYTES_MAX) view.abort(onceReplyTooLarge(REPLY_BYTES_MAX));
+  };
+  mustFit(bulkBytes(reply));
+  const [resp2, resp3] = [encodeReply(reply, 2), encodeReply(reply, 3)];
+  mustFit(Math.max(resp2.length, resp3.length));
+  put(view, request, resp2, resp3.equals(resp2) ? NO_BYTES : resp3);
+}
+
+/** For an interactive transaction, whose commit timestamp is not known yet. */
+export function recordCommit(view: View, request: RecordRequest): void {
+  put(view, request, NO_BYTES, NO_BYTES);
+}
+
+const NO_BYTES = Buffer.alloc(0);
+
+function put(view: View, { key, digest, ttlMs }: RecordRequest, resp2: Uint8Array, resp3: Uint8Array): void {
+  const value = stringFromBytes(s.encode(ONCE_RECORD, { digest, resp2, resp3 }));
+  view.put(ONCE_NAMESPACE, key, value, view.nowOf(ONCE_NAMESPACE, key) + ttlMs);
+}

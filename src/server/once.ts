@@ -1,0 +1,175 @@
+/**
+ * KAHUNA.ONCE at the client's node: checks a request, and builds the guard that names its record.
+ * commands/once/once.ts describes the mechanism.
+ */
+import { createHash } from 'node:crypto';
+import { mustExist } from '../base/assert.ts';
+import { encode } from '../base/schema.ts';
+import type { Cluster } from '../cluster/api.ts';
+import type { Call } from '../cluster/work.ts';
+import { databaseOfCall } from '../commands/framework/ephemeral.ts';
+import { acceptsArguments, type DataCommand } from '../commands/framework/spec.ts';
+import { ONCE_REQUEST } from '../commands/once/once.ts';
+import { recordKey } from '../commands/once/record.ts';
+import {
+  badOnceId,
+  badOnceTtl,
+  fail,
+  notEphemeral,
+  ONCE_IN_TRANSACTION,
+  ONCE_NEEDS_COMMAND,
+  ONCE_TOO_EARLY,
+  ONCE_TWICE,
+  onceCannotWait,
+  onceNeedsWrite,
+  onceWithout,
+  unknownCommand,
+  unknownSubcommand,
+  wrongArity,
+} from '../resp/errors.ts';
+import { type ErrorReply, ReplyError } from '../resp/reply.ts';
+import { parseInt64 } from '../values/integer.ts';
+import { EPHEMERAL_DATABASE } from '../values/value.ts';
+import { refusalOf as accessRefusal } from './access/session-access.ts';
+import { textAt } from './arguments.ts';
+import { type CommandEntry, ENTRY } from './command-entry.ts';
+import type { CommandTable } from './command-table.ts';
+import { ONCE_ID_BYTES_MAX, ONCE_TTL_DEFAULT_MS, ONCE_TTL_MAX_MS } from './limits.ts';
+import type { OnceId, QueuedCommand } from './session/queued-transaction.ts';
+import type { Session } from './session/session.ts';
+import { STALL } from './session/stall.ts';
+import { type Request, wrappedAt } from './wrapped-command.ts';
+
+export interface OnceRequest extends OnceId {
+  /** Null if the request only gives its id to a MULTI. */
+  readonly wrapped: Request | null;
+}
+
+/** Throws ReplyError. */
+export function readOnce(table: CommandTable, argv: readonly Buffer[]): OnceRequest {
+  const idBytes = argv[1]?.length ?? 0;
+  if (idBytes < 1 || idBytes > ONCE_ID_BYTES_MAX) fail(badOnceId(ONCE_ID_BYTES_MAX));
+  const at = wrappedAt(argv);
+  const ttlMs = at === 2 ? ONCE_TTL_DEFAULT_MS : parseInt64(argv[3] ?? Buffer.alloc(0));
+  if (typeof ttlMs !== 'number' || ttlMs < 1 || ttlMs > ONCE_TTL_MAX_MS) return fail(badOnceTtl(ONCE_TTL_MAX_MS));
+  return { id: textAt(argv, 1), ttlMs, wrapped: at < argv.length ? resolved(table, argv.slice(at)) : null };
+}
+
+function resolved(table: CommandTable, argv: readonly Buffer[]): Request {
+  const entry = table.resolve(argv) ?? fail(unknownCommand(argv));
+  if (entry.subcommands !== null && argv[1] !== undefined) fail(unknownSubcommand(entry.fullName, argv[1]));
+  return acceptsArguments(entry, argv) ? { entry, argv } : fail(wrongArity(entry.fullName));
+}
+
+const VERSION_CHECK_MS = 10;
+
+/**
+ * A new cluster begins with the version of the last release, and raises it a moment after it is ready. Parks the
+ * request meanwhile, for at most the command timeout, and returns true if it has.
+ */
+export function holdsForVersion(session: Session, argv: readonly Buffer[]): boolean {
+  const { cluster, platform } = session.context;
+  if (cluster.hasFeature('onceRecords') || !isVersionRising(cluster)) return false;
+  if (platform.clock.monotonicMs() - session.lastActiveMs >= session.commandTimeoutMs) return false;
+  session.park(argv, STALL.version);
+  platform.timers.after(VERSION_CHECK_MS, () => session.unstall(STALL.version));
+  return true;
+}
+
+function isVersionRising(cluster: Cluster): boolean {
+  return cluster.nodes().every(({ newestVersion }) => newestVersion > cluster.version);
+}
+
+/** The request, or the error if this session may not send it now. */
+export function admitOnce(session: Session, table: CommandTable, argv: readonly Buffer[]): OnceRequest | ErrorReply {
+  try {
+    const once = readOnce(table, argv);
+    return refusalOf(session, once) ?? once;
+  } catch (error) {
+    if (error instanceof ReplyError) return error.reply;
+    throw error;
+  }
+}
+
+function refusalOf(session: Session, { wrapped }: OnceRequest): ErrorReply | null {
+  const { transaction } = session;
+  if (!session.context.cluster.hasFeature('onceRecords')) return ONCE_TOO_EARLY;
+  if (transaction !== null && transaction.once !== null) return ONCE_TWICE;
+  if (wrapped === null) return transaction === null ? ONCE_NEEDS_COMMAND : null;
+  const { entry, argv } = wrapped;
+  const denied = accessRefusal(session, entry, argv);
+  if (denied !== null) return denied;
+  if (transaction !== null) return entry.data === null ? onceWithout(entry.fullName) : null;
+  if (isInteractiveCommit(entry)) return null;
+  if (session.openTransaction !== null) return ONCE_IN_TRANSACTION;
+  if (entry.data === null || !entry.mayWrite) return onceNeedsWrite(entry.fullName);
+  if ((entry.spec.waitMsOf?.(argv) ?? 0) > 0) return onceCannotWait(entry.fullName);
+  return databaseOfCall(entry.data, argv, session.database) === EPHEMERAL_DATABASE ? NOT_EPHEMERAL : null;
+}
+
+const NOT_EPHEMERAL = notEphemeral('KAHUNA.ONCE');
+
+export function isInteractiveCommit({ session }: CommandEntry): boolean {
+  return session?.commits === true && session.ends === 'KAHUNA.TX';
+}
+
+/**
+ * The error if a transaction with KAHUNA.ONCE cannot be recorded as a whole. Session commands run on this node after
+ * the commit, and would run again with each repetition; only SELECT may.
+ */
+export function transactionRefusal(
+  queued: readonly QueuedCommand[],
+  used: readonly { readonly database: number }[],
+): ErrorReply | null {
+  for (const { entry, refusal = null } of queued) {
+    if (refusal !== null) return refusal;
+    const isAllowed =
+      entry.data !== null || (entry.bits & ENTRY.wraps) !== 0 || entry.session?.databaseOf !== undefined;
+    if (!isAllowed) return onceWithout(entry.fullName);
+  }
+  return used.some(({ database }) => database === EPHEMERAL_DATABASE) ? NOT_EPHEMERAL : null;
+}
+
+/** The call of `command` on the record of these commands. `isSingle`: they are not those of a MULTI. */
+export function recordCall(
+  session: Session,
+  command: DataCommand,
+  { id, ttlMs }: OnceId,
+  { commands, isSingle }: { readonly commands: readonly Request[]; readonly isSingle: boolean },
+): Call {
+  const key = Buffer.from(recordKey(session.user.name, id), 'latin1');
+  const request = encode(ONCE_REQUEST, { digest: digestOf(session, commands, isSingle), ttlMs, isSingle });
+  return { command, argv: [Buffer.from(command.name), key, request], database: 0 };
+}
+
+const DIGEST_BYTES = 16;
+
+/**
+ * Equal for requests that mean the same. It ignores the case of command names, the TTL of the record, and whether a
+ * script is named by its body or its SHA1, because clients fall back from one to the other. Records outlive the build
+ * that wrote them, so the input of the hash must never change.
+ */
+function digestOf(session: Session, commands: readonly Request[], isSingle: boolean): string {
+  const hash = createHash('sha256').update(isSingle ? 'command' : 'transaction');
+  let { database } = session;
+  for (const { entry, argv } of commands) {
+    const { data } = entry;
+    database = entry.session?.databaseOf?.(argv) ?? database;
+    // Locks and sequences belong to no database.
+    hash.update(`\n${data === null || data.asksEphemeral !== null ? '-' : database} `);
+    if (data === null) hash.update(entry.fullName);
+    else {
+      const isScript = data.script === 'body' || data.script === 'digest';
+      hash.update(isScript ? `script${data.isReadonly ? '_ro' : ''} ${shaOf(session, data, argv)}` : entry.fullName);
+      for (const word of argv.slice(isScript || entry.fullName.includes('|') ? 2 : 1))
+        hash.update(` ${word.length}:`).update(word);
+    }
+  }
+  return hash.digest().toString('latin1', 0, DIGEST_BYTES);
+}
+
+function shaOf({ context }: Session, { script }: DataCommand, argv: readonly Buffer[]): string {
+  const word = mustExist(argv[1], 'the arity was checked');
+  const sha = script === 'body' ? context.scriptDigests.of(word) : word.toString('latin1').toLowerCase();
+  return `${sha.length}:${sha}`;
+}
