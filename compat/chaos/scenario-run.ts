@@ -230,8 +230,8 @@ async function runOn(cluster: KahunaCluster, setup: Prepared): Promise<RunResult
   const draw = random.fork('workloads');
   const left = [...locking.toSpliced(Math.floor(draw.float() * locking.length), 1), disk === null ? '' : 'large'];
   // With several partitions, there are always transactions on hot keys.
-  const kept = setup.partitions > 1 ? 'jobs' : '';
-  for (const name of WORKLOADS) if (draw.float() < LEFT_OUT_CHANCE && name !== kept) left.push(name);
+  const kept = [setup.partitions > 1 ? 'jobs' : '', scenario.workload];
+  for (const name of WORKLOADS) if (draw.float() < LEFT_OUT_CHANCE && !kept.includes(name)) left.push(name);
   const shared = WORKLOADS.filter((name) => !left.includes(name)).map((name) => createWorkload(name, stage));
   const workloads: readonly Workload[] = [...shared, new WatcherWorkload(stage), new SpreadBankWorkload(stage)];
   const nemesis = new Nemesis({ cluster, network, random: random.fork('nemesis'), clocks, disk }, timeline, say);
@@ -321,12 +321,13 @@ async function strikeFor(
   const endMs = timeline.nowMs() + lengthMs;
   await pause(STEADY_MS);
   let left: string[] = [];
+  let requiredCount = scenario.hasAllFaults === true ? scenario.faults.length : 1;
   do {
     if (left.length === 0) left = shuffled(scenario.faults, random);
     const name = left.pop();
     if (name !== undefined) await nemesis.strike(name);
     await pause(STEADY_MS);
-  } while (timeline.nowMs() + FAULT_MS < endMs);
+  } while (--requiredCount > 0 || timeline.nowMs() + FAULT_MS < endMs);
 }
 
 interface Judged {

@@ -1,6 +1,7 @@
 /**
  * The combinations of faults. Each scenario runs on a cluster of its own.
  */
+import type { WorkloadName } from '../../test/simulation/workloads/names.ts';
 import type { ClockKind } from './fake-clocks.ts';
 
 export interface Scenario {
@@ -8,6 +9,10 @@ export interface Scenario {
   readonly nodes: 3 | 5;
   /** Drawn in rounds: each fault occurs once before one is repeated, in random order. */
   readonly faults: readonly string[];
+  /** The first round is completed even if the time is over. */
+  readonly hasAllFaults?: boolean;
+  /** A workload that always runs; the others are drawn. */
+  readonly workload?: WorkloadName;
   /** Least changes of leader, beyond the first election. */
   readonly leaderChangesMin: number;
   /** Nodes run under libfaketime. */
@@ -35,7 +40,14 @@ export const SCENARIOS: readonly Scenario[] = [
     leaderChangesMin: 0,
   },
   { name: 'all-at-once', nodes: 3, faults: ['kill-all', 'kill-majority'], leaderChangesMin: 1 },
-  { name: 'rolling', nodes: 3, faults: ['rolling-restart'], leaderChangesMin: 1 },
+  {
+    name: 'rolling',
+    nodes: 3,
+    faults: ['rolling-restart', 'kill-each'],
+    hasAllFaults: true,
+    leaderChangesMin: 1,
+    workload: 'once',
+  },
   {
     name: 'wipe',
     nodes: 3,

@@ -6,7 +6,7 @@
  *   error guarantees it. Checkers verify that guarantee.
  * - unknown: it may have been applied, or may still be.
  *
- * A client never repeats a request. After an unknown outcome it continues with a new connection.
+ * A client never repeats a request by itself. After an unknown outcome it continues with a new connection.
  */
 import type { Connection } from '../../src/base/platform.ts';
 import type { SimBoot } from '../doubles/sim-platform.ts';

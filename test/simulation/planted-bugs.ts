@@ -16,6 +16,7 @@ import { HISTORY_BUGS } from './planted/history.ts';
 import { MEMBER_BUGS } from './planted/members.ts';
 import { MERGE_BUGS } from './planted/merges.ts';
 import { MOVE_BUGS } from './planted/moves.ts';
+import { ONCE_BUGS } from './planted/once.ts';
 import { PARTITION_BUGS } from './planted/partition.ts';
 import { PUBSUB_BUGS } from './planted/pubsub.ts';
 import { RAFT_BUGS } from './planted/raft.ts';
@@ -53,6 +54,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...TRACKING_BUGS,
   ...TRANSACTION_BUGS,
   ...TRANSFER_BUGS,
+  ...ONCE_BUGS,
 ];
 
 /** Runs seeds with the bug until one breaks a rule; undefined if none does. */

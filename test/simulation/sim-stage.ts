@@ -10,7 +10,7 @@ import { idleLeftMs } from './quiescence.ts';
 import type { World } from './world.ts';
 
 /** Errors that workloads expect as answers. */
-const EXPECTED = /^(NOSEQ|HISTORYGONE|BUSYGROUP|NOGROUP) /;
+const EXPECTED = /^(NOSEQ|HISTORYGONE|BUSYGROUP|NOGROUP|IDREUSED) /;
 
 /** The trace keeps many thousand lines, and values may have megabytes. */
 const TRACED_LENGTH_MAX = 2_000;

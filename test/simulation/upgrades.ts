@@ -5,7 +5,7 @@ import { BUILD_3, BUILD_4, BUILD_5, formatOn } from '../doubles/builds.ts';
 import type { ProcessEnded } from '../doubles/memory-process.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import type { SimMachine } from '../doubles/sim-platform.ts';
-import type { Profile } from './profile.ts';
+import { type Profile, TEST_SEED_MAX } from './profile.ts';
 import type { World } from './world.ts';
 
 export const RISEN = 'log: the cluster has a new version';
@@ -13,10 +13,8 @@ export const REFUSED = 'outdated builds that were refused';
 const BUILDS = [BUILD_3, BUILD_4, BUILD_5];
 /** Share of the fresh seeds whose clusters are upgraded. */
 const UPGRADING_SHARE = 0.05;
-/** Tests name seeds up to this one, and a replay of theirs must be the same run. */
-const TEST_SEED_MAX = 10_000;
 /** They need features that the first build lacks. */
-const LATE_WORKLOADS: readonly string[] = ['ephemeral', 'census'];
+const LATE_WORKLOADS: readonly string[] = ['ephemeral', 'census', 'once'];
 /** A node that joins with an outdated build stays out, and clock steps cannot be combined with restarts. */
 const UNFIT_FAULTS: readonly string[] = ['leave', 'replace', 'stepClock'];
 

@@ -9,6 +9,7 @@ import { type FaultContext, type FaultPlan, type FaultRow, followers, minorityOf
 
 /** Times for which a node is down: long enough for an election, or so short that the others hardly notice. */
 const DOWN_MS = [0, 1_500, 3_000];
+const SHORT_DOWN_MS = 300;
 const PAUSE_MS = [1_000, 5_000] as const;
 
 export const PROCESS_FAULTS: readonly FaultRow[] = [
@@ -38,6 +39,11 @@ export const PROCESS_FAULTS: readonly FaultRow[] = [
     draw: (context) => kill(context, context.cluster.nodes, false),
   },
   {
+    name: 'kill-each',
+    doc: 'kill -9 and restart of each node, one after the other',
+    draw: (context) => context.cluster.nodes.map((node) => kill(context, [node], true, SHORT_DOWN_MS)),
+  },
+  {
     name: 'pause-leader',
     doc: 'SIGSTOP of the leader for 1 to 5 s',
     draw: (context) => stopFor(context, [context.leader], true),
@@ -55,8 +61,12 @@ export const PROCESS_FAULTS: readonly FaultRow[] = [
   { name: 'rolling-restart', doc: 'SIGTERM and restart of each node, one after the other', draw: rollingRestart },
 ];
 
-function kill({ random }: FaultContext, nodes: readonly KahunaNode[], keepsQuorum: boolean): FaultPlan {
-  const downMs = nodes.length > 1 ? 300 : random.pick(DOWN_MS);
+function kill(
+  { random }: FaultContext,
+  nodes: readonly KahunaNode[],
+  keepsQuorum: boolean,
+  downMs = nodes.length > 1 ? SHORT_DOWN_MS : random.pick(DOWN_MS),
+): FaultPlan {
   return {
     text: `kill -9 ${namesOf(nodes)}, down ${seconds(downMs)}`,
     nodes,

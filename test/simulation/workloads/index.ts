@@ -30,6 +30,7 @@ import { LockWorkload } from './lock.ts';
 import { LongWorkload } from './long.ts';
 import { LongStringWorkload } from './long-string.ts';
 import { MembersWorkload } from './members.ts';
+import { OnceWorkload } from './once.ts';
 import { OwnKeysWorkload } from './own-keys.ts';
 import { PairWorkload } from './pair.ts';
 import { PastWorkload } from './past.ts';
@@ -89,6 +90,7 @@ const CREATE: Readonly<Record<WorkloadName, new (stage: Stage) => Workload>> = {
   jobs: JobsWorkload,
   dispatch: DispatchWorkload,
   ownKeys: OwnKeysWorkload,
+  once: OnceWorkload,
 };
 
 export function createWorkload(name: WorkloadName, stage: Stage): Workload {

@@ -43,5 +43,6 @@ export const WORKLOADS = [
   'jobs',
   'dispatch',
   'ownKeys',
+  'once',
 ] as const;
 export type WorkloadName = (typeof WORKLOADS)[number];
