@@ -81,7 +81,8 @@ describe('KAHUNA.ONCE', () => {
         assert.match(await text(`KAHUNA.ONCE ${id} GETDEL ${key}`), /too large .* nothing was applied/);
         assert.match(String(await exec(`KAHUNA.ONCE ${id}`, `DEL ${key}2`, `GET ${key}`)), /too large/);
         assert.equal(await ask(`EXISTS ${key} ${key}2`), 2);
-        for (const _ of [1, 2]) assert.equal(await ask(`KAHUNA.ONCE ${id} GETDEL ${key}2`), 'y'.repeat(65_000));
+        for (let attempt = 0; attempt < 2; attempt++)
+          assert.equal(await ask(`KAHUNA.ONCE ${id} GETDEL ${key}2`), 'y'.repeat(65_000));
       });
 
       it('refuses new ids in a full partition, and still answers repetitions', async () => {
@@ -95,7 +96,7 @@ describe('KAHUNA.ONCE', () => {
       });
 
       it('covers a whole MULTI, wherever it stands and whether or not it has a command', async () => {
-        for (const _ of [1, 2]) {
+        for (let attempt = 0; attempt < 2; attempt++) {
           assert.deepEqual(await exec(`INCR ${key}`, `KAHUNA.ONCE ${id}1`, `INCR ${key}`, `GET ${key}`), [
             1,
             OK,
@@ -132,7 +133,7 @@ describe('KAHUNA.ONCE', () => {
         await scene.client.call('FUNCTION', 'LOAD', library);
         await ask(`KAHUNA.SEQ CREATE ${key}`);
         await ask(`RPUSH ${key}l ${Array.from({ length: 500 }, (_, i) => i).join(' ')}`);
-        for (const _ of [1, 2]) {
+        for (let attempt = 0; attempt < 2; attempt++) {
           assert.equal(await ask(`KAHUNA.ONCE ${id}f FCALL up 1 ${key}`), 1);
           assert.equal(await ask(`KAHUNA.ONCE ${id}s KAHUNA.SEQ NEXT ${key}`), 1);
           assert.equal(await ask(`KAHUNA.ONCE ${id}a KAHUNA.LOCK ACQUIRE ${key} me PX 9000`), 1);
