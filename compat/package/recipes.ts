@@ -39,15 +39,16 @@ function joined(path: string, prelude: CodeBlock, examples: readonly CodeBlock[]
   return recipeOf(path.replace(/^.*\/|\.md$/g, ''), [
     "import { startServer } from 'kahuna';",
     'const server = await startServer();',
-    ...prelude.lines.map((line) => line.replaceAll('6379', 'server.port')),
+    ...prelude.lines.map(withPortOfServer),
     ...examples.flatMap(({ lines }) => ['{', ...lines.map(withPortOfServer), '}']),
     'await redis.quit();',
     'await server.close();',
   ]);
 }
 
+/** Replaces port 6379, and the following ones that stand for other nodes, in strings and as numbers. */
 function withPortOfServer(line: string): string {
-  return line.replace(/'([^']*)6379([^']*)'/g, "('$1' + server.port + '$2')").replaceAll('6379', 'server.port');
+  return line.replace(/:63(?:79|8\d)'/g, ":' + server.port").replace(/\b63(?:79|8\d)\b/g, 'server.port');
 }
 
 function recipeOf(title: string, lines: readonly string[]): Recipe {

@@ -6,10 +6,10 @@ import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { PROJECT_FOLDER } from '../harness/kahuna.ts';
 import { readOptions } from '../harness/options.ts';
 import { temporaryFolder } from '../harness/process.ts';
 import { median, type StepResult, stepLine } from '../harness/report.ts';
-import { compile } from './compile.ts';
 import { copyWorkingTree, npmInstall, run, writeFiles } from './project.ts';
 import { type Recipe, readRecipes, sourceOf } from './recipes.ts';
 import { checkTestRunners } from './test-runners.ts';
@@ -20,6 +20,13 @@ const OPTIONS = {
 
 /** Both differ from the version that Kahuna pins, so npm nests another copy in the package. */
 const IOREDIS = { newer: '6.2.0', older: '5.11.1' };
+const COMPILER_OPTIONS = {
+  target: 'es2022',
+  lib: ['es2022'],
+  strict: true,
+  types: ['node'],
+  typeRoots: [join(PROJECT_FOLDER, 'node_modules/@types')],
+};
 /** As in Jest, which cannot `require` an ES module. */
 const ONLY_COMMON_JS = process.features.require_module ? ['--no-experimental-require-module'] : [];
 const START_COUNT = 5;
@@ -58,12 +65,16 @@ async function compileRecipes(): Promise<void> {
         sources[`${folder}/${recipe.name}.${extension}`] = sourceOf(recipe, extension);
     }
   }
-  writeFiles(project, sources);
   // Unlike `nodenext`, `node16` does not let CommonJS use the types of an ES module. Most recipes are JavaScript.
-  compile(project, Object.keys(sources), { module: 'node16', noImplicitAny: false });
+  const modern = { module: 'node16', noImplicitAny: false };
   // Many projects still resolve modules without `exports`.
   const legacy = { module: 'commonjs', moduleResolution: 'node10', ignoreDeprecations: '6.0', noEmit: true };
-  compile(project, [`${recipes[0].name}.cts`], legacy);
+  const configs = {
+    'tsconfig.json': { compilerOptions: { ...COMPILER_OPTIONS, ...modern }, files: Object.keys(sources) },
+    'tsconfig.legacy.json': { compilerOptions: { ...COMPILER_OPTIONS, ...legacy }, files: [`${recipes[0].name}.cts`] },
+  };
+  writeFiles(project, { ...sources, ...configs });
+  await run(project, process.execPath, join(PROJECT_FOLDER, 'compat/package/compile.mjs'), ...Object.keys(configs));
 }
 
 async function runRecipe(recipe: Recipe, folder: string): Promise<void> {
