@@ -6,20 +6,22 @@ const MIB = 1024 * 1024;
 describe('the sizes of partitions', () => {
   function scene() {
     const state = { nowMs: 0, fileBytes: 0, storedBytes: 5 * MIB, readBytes: 0 };
-    const perSecond = new Map<number, number>();
-    const replica = { group: 1, appliedIndex: 1, slots: { first: 0, last: 99 } };
+    const replica = {
+      group: 1,
+      appliedIndex: 1,
+      slots: { first: 0, last: 99 },
+      requests: { sample: { totalCount: 0 } },
+    };
     const countBytes = async (_range: unknown, bytesMax: number): Promise<number> => {
-      state.nowMs += 50;
       state.readBytes += Math.min(state.storedBytes, bytesMax);
       return Math.min(state.storedBytes, bytesMax);
     };
     const sizes = new PartitionSizes({
       clock: { monotonicMs: () => state.nowMs, wallMs: () => 0 },
       data: { sizeOf: async () => state.fileBytes, countBytes },
-      rates: { perSecond },
     });
     const measure = async () => (await sizes.measureChanged([replica as never])).map(({ bytes }) => bytes);
-    return { state, perSecond, replica, sizes, measure };
+    return { state, replica, sizes, measure };
   }
 
   it('include the writes that are in no file yet, until the partition is split', async () => {
@@ -32,7 +34,7 @@ describe('the sizes of partitions', () => {
   it('are counted only in a small partition that has changed, and after a rest', async () => {
     const { state, replica, sizes, measure } = scene();
     await measure();
-    state.nowMs += 4_999;
+    state.nowMs += 19_999;
     assert.equal(sizes.isDue, false);
     state.nowMs += 1;
     assert.equal(sizes.isDue, true);
@@ -42,11 +44,24 @@ describe('the sizes of partitions', () => {
     assert.deepEqual([await measure(), state.readBytes], [[100 * MIB], 5 * MIB]);
   });
 
+  it('are counted in turn if they are too large for one pass', async () => {
+    const { state, replica, sizes } = scene();
+    state.storedBytes = 16 * MIB;
+    const counted: number[][] = [];
+    for (let appliedIndex = 1; appliedIndex <= 4; appliedIndex++) {
+      state.nowMs += 100_000;
+      const led = [1, 2, 3].map((group) => ({ ...replica, group, appliedIndex }));
+      counted.push((await sizes.measureChanged(led as never)).map(({ group }) => group));
+    }
+    assert.deepEqual(counted, [[1], [2], [3], [1]]);
+  });
+
   it('are counted in part while the partition is busy, and completely afterwards', async () => {
-    const { perSecond, measure } = scene();
-    perSecond.set(1, 50_000);
+    const { state, replica, measure } = scene();
+    replica.requests.sample.totalCount = 50_000;
+    state.nowMs += 1_000;
     assert.deepEqual(await measure(), [64 * 1024]);
-    perSecond.set(1, 0);
+    state.nowMs += 1_000;
     assert.deepEqual(await measure(), [5 * MIB]);
   });
 });

@@ -91,7 +91,7 @@ export function table(heads: readonly string[], rows: readonly string[][], pageR
   return pages.join('\n');
 }
 
-export function size(bytes: number): string {
+function size(bytes: number): string {
   const units = ['kB', 'MB', 'GB', 'TB'];
   const power = Math.min(units.length, Math.floor(Math.log2(bytes) / 10));
   return bytes < 1024 ? `${bytes} B` : `${(bytes / 1024 ** power).toFixed(1)} ${units[power - 1] ?? ''}`;

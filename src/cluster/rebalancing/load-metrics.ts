@@ -78,7 +78,7 @@ export class LoadMetrics {
   constructor(host: LoadsHost) {
     this.#host = host;
     this.rates = new RequestRates(host.clock);
-    this.#sizes = new PartitionSizes({ clock: host.clock, data: host.data, rates: this.rates });
+    this.#sizes = new PartitionSizes(host);
     this.#measuredMs = host.clock.monotonicMs();
     host.messenger.onLinkUp((node) => {
       const known = this.#led().flatMap(({ group, slots }) => {

@@ -170,7 +170,9 @@ const waiters = defineCommand({
   name: 'KAHUNA.LOCK|WAITERS',
   group: 'kahuna',
   since: '0.3.0',
-  summary: `Returns the first ${WAITERS_SHOWN_MAX} requests that wait for a lock, with their owners and the time that they have waited.`,
+  summary:
+    `Returns the first ${WAITERS_SHOWN_MAX} requests that wait for a lock, with their ` +
+    'owners and the time that they have waited.',
   complexity: 'O(N) where N is the number of requests returned.',
   flags: ['readonly'],
   args: [key('resource'), EPHEMERAL],

@@ -125,8 +125,8 @@ function withoutMajority(cluster: Cluster): readonly string[] {
 }
 
 /**
- * The partitions, without the leaders that cannot serve. A node that has no replica of a partition keeps naming its last
- * leader after that one has lost its majority.
+ * The partitions, without the leaders that cannot serve. A node that has no replica of a partition keeps naming its
+ * last leader after that one has lost its majority.
  */
 export function withServingLeaders(cluster: Topology): readonly Row[] {
   return cluster.partitions.map((partition) =>
@@ -148,7 +148,8 @@ function* partitions(cluster: Cluster): Remarks {
     const advice =
       withoutMajority(cluster).length > 0
         ? 'Bring back a majority of the replicas. If their data is lost, follow docs/operations/disaster-recovery.md.'
-        : 'Wait a few seconds for the election, then see "Commands fail with CLUSTERDOWN" in docs/operations/troubleshooting.md.';
+        : 'Wait a few seconds for the election, then see "Commands fail with CLUSTERDOWN" in ' +
+          'docs/operations/troubleshooting.md.';
     yield ['fault', `no leader: partition ${leaderless.join(', ')}`, advice];
   }
   if (fragile.length > 0) {
@@ -263,7 +264,8 @@ function* disks(cluster: Cluster): Remarks {
   for (const [name, { disk }] of cluster.answers) {
     if (disk === null) continue;
     const { freeBytes, totalBytes, reserveBytes, isLow } = disk;
-    const text = `${name} has ${shownSize(freeBytes)} free of ${shownSize(totalBytes)}, and its reserve is ${shownSize(reserveBytes)}`;
+    const free = `${shownSize(freeBytes)} free of ${shownSize(totalBytes)}`;
+    const text = `${name} has ${free}, and its reserve is ${shownSize(reserveBytes)}`;
     if (isLow)
       yield ['fault', text, 'Delete keys or add space: see "A full disk" in docs/operations/troubleshooting.md.'];
     else if (freeBytes - reserveBytes < (1 - USED_SHARE_MAX) * totalBytes) {

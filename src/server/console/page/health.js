@@ -35,22 +35,16 @@ export function showHealth(health) {
 export function showUnanswered(reason) {
   const name = last?.health.node || 'The node';
   const since = last === null ? '' : ` Its last answer came at ${last.at.toLocaleTimeString()}.`;
-  const problem = reason.startsWith('LOADING')
-    ? {
-        headline: `${name} has started, and waits for a majority`,
-        text: 'It cannot check passwords until it has learned the current users from the cluster.',
-        advice: 'Start the other nodes. If they are lost for good, follow docs/operations/disaster-recovery.md.',
-      }
-    : {
-        headline: `${name} does not answer`,
-        text: reason || `The state of the cluster is unknown. Anything below is out of date.${since}`,
-        advice:
-          'Check the process, its log and the network. The other nodes may still be serving: run kahuna-cli doctor ' +
-          'on one of them. This page keeps trying.',
-      };
+  const problem = {
+    level: 'fault',
+    text: reason || `The state of the cluster is unknown. Anything below is out of date.${since}`,
+    advice:
+      'Check the process, its log and the network. The other nodes may still be serving: run kahuna-cli doctor on ' +
+      'one of them. This page keeps trying.',
+  };
   const links = (last?.health.others ?? []).map(({ name, url }) => element('a', [name], { href: url }));
-  show({ level: 'fault', headline: problem.headline, isAnswered: false }, [
-    listOf([{ level: 'fault', ...problem }]),
+  show({ level: 'fault', headline: `${name} does not answer`, isAnswered: false }, [
+    listOf([problem]),
     element('p', links.length === 0 ? [] : ['Consoles of the other nodes:', ...links], { class: 'others' }),
   ]);
 }

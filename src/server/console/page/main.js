@@ -87,7 +87,7 @@ async function load(request) {
     : fetchView(request.name, request.query, REQUEST_MS_MAX));
   if (request !== wanted) return;
   if (status === UNAUTHORIZED) return logOut(text);
-  // The health summary reports a node that does not answer at all.
+  // The text is empty if the node does not answer at all, which the health summary reports.
   byId('problem').textContent = status === 200 ? '' : text;
   if (status === 200) showView(JSON.parse(text));
   else dropRates();
