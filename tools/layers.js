@@ -157,7 +157,7 @@ export const LAYERS = {
     imports: [],
     node: null,
     npm: ['ioredis'],
-    advice: 'client/ runs in the programs of users: it loads nothing of the server, and takes only types from ioredis.',
+    advice: 'client/ runs in the programs of users: it loads nothing of the server, and loads ioredis only on demand.',
   },
   embed: {
     imports: ['node'],

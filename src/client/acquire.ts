@@ -1,11 +1,11 @@
 /**
  * Acquires a lock or a permit by retrying until a deadline. All attempts use the same owner, so that none counts twice.
  */
-import type { Redis } from 'ioredis';
-import { isOutcomeUnknown, isRefusedForNow, KahunaError } from './errors.ts';
+import { KahunaError } from './errors.ts';
 import { giveBack, type Grant, RENEWAL_SHARE, startStopwatch, type Stopwatch } from './lease.ts';
 import { ANSWER_TIMEOUT_MS, mustBeInteger, TTL_MS_MAX, TTL_MS_MIN, WAIT_ROUND_MS_MAX } from './limits.ts';
-import { answerOf, backOff } from './waiting.ts';
+import { mayPass, type Route } from './route.ts';
+import { answerOf, backOff, type WaitLimits } from './waiting.ts';
 
 export interface LeaseOptions {
   /** How long others must wait if the holder dies. Default 30,000. */
@@ -29,7 +29,7 @@ export function ttlOf({ ttlMs = 30_000 }: LeaseOptions): number {
 }
 
 /** Returns the age of the new lease. Rejects with BUSY, the signal's reason, or the error of the last attempt. */
-export async function acquire(redis: Redis, claim: Claim, options: AcquireOptions): Promise<Stopwatch> {
+export async function acquire(route: Route, claim: Claim, options: AcquireOptions): Promise<Stopwatch> {
   const { waitMs = 10_000, signal } = options;
   if (waitMs !== Infinity) mustBeInteger('waitMs', waitMs, { min: 0 });
   signal?.throwIfAborted();
@@ -49,8 +49,7 @@ export async function acquire(redis: Redis, claim: Claim, options: AcquireOption
       } catch (error) {
         doubtful = taking;
         signal?.throwIfAborted();
-        const mayPass = redis.status !== 'end' && (isRefusedForNow(error) || isOutcomeUnknown(error));
-        if (!mayPass || leftMs() === 0) throw error;
+        if (!mayPass(route, error) || leftMs() === 0) throw error;
       }
       await backOff(attempt, { timeoutMs: leftMs(), signal });
     }
@@ -60,6 +59,11 @@ export async function acquire(redis: Redis, claim: Claim, options: AcquireOption
     if (doubtful !== undefined) void Promise.allSettled([doubtful]).then(() => giveBack(claim));
     throw error;
   }
+}
+
+/** A renewal or release is pointless once the lease has ended, so it is not sent to further nodes after that. */
+export function limitsOf(ttlMs: number): WaitLimits {
+  return { timeoutMs: Math.min(ttlMs, ANSWER_TIMEOUT_MS) };
 }
 
 export function nullIfBusy(error: unknown): null {

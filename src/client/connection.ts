@@ -1,31 +1,31 @@
-/** Helpers around the user's connection. */
-import type { Redis } from 'ioredis';
-import { mustBeText } from './limits.ts';
+/** Connections that the library opens for itself. They are copies of the caller's, and so of the caller's ioredis. */
+import type { Redis, RedisOptions } from 'ioredis';
 import { answerOf } from './waiting.ts';
 
-/** The name of a lock or sequence at the server. ioredis applies `keyPrefix` only to commands that it knows. */
-export function prefixed(redis: Redis, name: string): string {
-  return (redis.options.keyPrefix ?? '') + mustBeText('name', name);
+export function databaseOf(redis: Redis): number {
+  return redis.condition?.select ?? redis.options.db ?? 0;
 }
 
 /**
- * Opens a connection with the same server, user and database. It never reconnects and never repeats a command, because
- * a repeated command would run outside its transaction. The caller disconnects it.
+ * A connection with the same server, user and database, not yet open. It never reconnects and never repeats a command,
+ * because a repeated command would run outside its transaction.
  */
-export async function openConnection(
-  redis: Redis,
-  { timeoutMs, signal }: { readonly timeoutMs: number; readonly signal: AbortSignal | undefined },
-): Promise<Redis> {
-  const connection = redis.duplicate({
-    db: redis.condition?.select ?? redis.options.db ?? 0,
+export function createConnection(redis: Redis, options: RedisOptions): Redis {
+  return redis.duplicate({
+    db: databaseOf(redis),
     lazyConnect: true,
     retryStrategy: () => null,
     reconnectOnError: null,
     enableAutoPipelining: false,
     enableReadyCheck: false,
-    commandTimeout: timeoutMs,
+    commandTimeout: undefined,
     socketTimeout: undefined,
+    ...options,
   });
+}
+
+/** Connects the result of `createConnection`. The caller closes it. */
+export async function openConnection(connection: Redis, signal?: AbortSignal): Promise<Redis> {
   // connect() only says that the connection is closed; the event has the reason.
   let reason: unknown;
   connection.on('error', (error) => (reason ??= error));

@@ -1,10 +1,8 @@
 /** Leader election: the leader is the holder of a lock, and the other candidates wait in the lock's queue. */
-import type { Redis } from 'ioredis';
 import type { LeaseOptions } from './acquire.ts';
-import { prefixed } from './connection.ts';
 import { mustBeText } from './limits.ts';
 import { acquireLock, labelOf, type Lock } from './lock.ts';
-import { answerOf } from './waiting.ts';
+import { ask, prefixed, type Route } from './route.ts';
 
 export interface Leader {
   readonly candidate: string;
@@ -13,11 +11,11 @@ export interface Leader {
 }
 
 export class Election {
-  readonly #redis: Redis;
+  readonly #route: Route;
   readonly #name: string;
 
-  constructor(redis: Redis, name: string) {
-    this.#redis = redis;
+  constructor(route: Route, name: string) {
+    this.#route = route;
     this.#name = `kahuna:election:${mustBeText('name', name)}`;
   }
 
@@ -27,12 +25,14 @@ export class Election {
    */
   async campaign(candidate: string, options: LeaseOptions = {}): Promise<Lock> {
     const label = mustBeText('candidate', candidate);
-    return acquireLock(this.#redis, this.#name, { ...options, waitMs: Infinity, label, isEphemeral: false });
+    return acquireLock(this.#route, this.#name, { ...options, waitMs: Infinity, label, isEphemeral: false });
   }
 
   /** Null while nobody leads. */
   async leader(): Promise<Leader | null> {
-    const reply = await answerOf(this.#redis.call('KAHUNA.LOCK', 'INFO', prefixed(this.#redis, this.#name)));
+    const reply = await ask(this.#route, (redis) =>
+      redis.call('KAHUNA.LOCK', 'INFO', prefixed(this.#route, this.#name)),
+    );
     if (reply === null) return null;
     // A map arrives as a flat array or as an object, depending on the connection's `replyMapping`.
     const words: readonly unknown[] = Array.isArray(reply) ? reply : Object.entries(reply as object).flat();

@@ -5,7 +5,7 @@
  * - LOST: the lease has expired, or may expire at any time.
  * - RELEASED: the holder gave the lease back.
  * - TIMEOUT: the server did not answer in time.
- * - UNCERTAIN: the transaction may or may not be committed.
+ * - UNCERTAIN: the transaction or write may or may not have been applied.
  */
 export type KahunaErrorCode = 'BUSY' | 'LOST' | 'RELEASED' | 'TIMEOUT' | 'UNCERTAIN';
 
@@ -26,7 +26,7 @@ export function replyCode(error: unknown): string | null {
 
 /** The server has applied nothing, and another attempt may succeed (docs/reference/guarantees.md, section 5). */
 export function isRefusedForNow(error: unknown): boolean {
-  return ['CONFLICT', 'TRYAGAIN', 'CLUSTERDOWN', 'LOADING'].includes(replyCode(error) ?? '');
+  return ['CONFLICT', 'TRYAGAIN', 'CLUSTERDOWN', 'LOADING', 'MOVED'].includes(replyCode(error) ?? '');
 }
 
 /** The command that failed with this error may have been applied. */

@@ -1,13 +1,19 @@
 /**
- * The package entry `kahuna/client` (docs/guides/node-client.md). It loads neither ioredis nor any part of the server.
+ * The package entry `kahuna/client` (docs/guides/node-client.md). It loads no part of the server, and loads ioredis
+ * only in `Kahuna.connect`.
  */
-import type { Redis } from 'ioredis';
+import type { Redis, RedisOptions } from 'ioredis';
 import { nullIfBusy } from './acquire.ts';
 import { Election } from './election.ts';
-import type { RedisConnection } from './ioredis-types.ts';
+import { Failover } from './failover.ts';
+import type { NodeOf, RedisConnection } from './ioredis-types.ts';
 import { holding } from './lease.ts';
 import { acquireLock, type Lock, type LockOptions } from './lock.ts';
+import { type Address, listOfAddresses } from './node-lists.ts';
+import { type OnceOptions, type OnceWrite, runOnce } from './once.ts';
 import { RateLimit, type RateLimitOptions } from './rate-limit.ts';
+import { ask, type Route } from './route.ts';
+import { routeFor } from './routes.ts';
 import { Semaphore, type SemaphoreOptions } from './semaphore.ts';
 import { openSequence, type Sequence, type SequenceOptions } from './sequence.ts';
 import { runTransaction, type TransactionOptions, type TransactionWork } from './transaction.ts';
@@ -18,6 +24,8 @@ export { KahunaError, type KahunaErrorCode } from './errors.ts';
 export type { RedisConnection } from './ioredis-types.ts';
 export type { Lease } from './lease.ts';
 export type { Fence, Lock, LockOptions } from './lock.ts';
+export type { Address } from './node-lists.ts';
+export type { OnceOptions, OnceWrite } from './once.ts';
 export type { RateDecision, RateLimit, RateLimitOptions } from './rate-limit.ts';
 export type { Semaphore, SemaphoreOptions } from './semaphore.ts';
 export type { DrawOptions, Sequence, SequenceOptions } from './sequence.ts';
@@ -28,19 +36,42 @@ export type { TransactionOptions, TransactionWork } from './transaction.ts';
  * instance can be assigned to a plain `Kahuna`.
  */
 export class Kahuna<Connection extends RedisConnection = Redis> {
-  readonly #redis: Redis;
+  #route: Route;
+  /** Set only by `connect`. */
+  #ownRoute: Failover | undefined;
 
   /** The connection still belongs to the caller, who may keep using it and must close it. */
   constructor(redis: Connection) {
-    if ((redis as Connection | undefined)?.isCluster !== false) {
-      throw new TypeError('Kahuna needs a `new Redis()` of ioredis, not a Cluster: any node serves any key');
-    }
-    this.#redis = redis as RedisConnection as Redis;
+    this.#route = routeFor(redis);
+  }
+
+  /**
+   * Connects to the first node that answers, and moves on to another one whenever that fails. `options` are those of
+   * ioredis, such as `password`, `tls` and `keyPrefix`. Call `close` at the end.
+   */
+  static async connect(
+    addresses: readonly Address[],
+    options: Omit<RedisOptions, 'replyMapping'> = {},
+  ): Promise<Kahuna> {
+    const route = new Failover(await listOfAddresses(addresses, options));
+    const redis = await ask(route, (node) => node.ping().then(() => node)).catch((error: unknown) => {
+      route.close();
+      throw error;
+    });
+    const kahuna = new Kahuna(redis);
+    kahuna.#route = route;
+    kahuna.#ownRoute = route;
+    return kahuna;
+  }
+
+  /** Closes the connections of an instance from `connect`. A connection of the caller is left open. */
+  close(): void {
+    this.#ownRoute?.close();
   }
 
   /** Waits for a lock, which renews itself until it is released. Rejects with BUSY after `waitMs`. */
   lock(name: string, options: LockOptions = {}): Promise<Lock> {
-    return acquireLock(this.#redis, name, options);
+    return acquireLock(this.#route, name, options);
   }
 
   /** Null if the lock is held. */
@@ -54,27 +85,35 @@ export class Kahuna<Connection extends RedisConnection = Redis> {
   }
 
   /** Commits the work at most once, and retries after a conflict. Rejects with UNCERTAIN if it cannot tell. */
-  transaction<T, Tx extends RedisConnection = Connection>(
+  transaction<T, Tx extends RedisConnection = NodeOf<Connection>>(
     work: TransactionWork<T, Tx>,
     options: TransactionOptions = {},
   ): Promise<T> {
-    return runTransaction(this.#redis, (tx) => work(tx as RedisConnection as Tx), options);
+    return runTransaction(this.#route, (tx) => work(tx as RedisConnection as Tx), options);
+  }
+
+  /** Applies one command, or one `multi()…exec()`, exactly once. Rejects with UNCERTAIN if no node can tell in time. */
+  once<T, Node extends RedisConnection = NodeOf<Connection>>(
+    write: OnceWrite<T, Node>,
+    options: OnceOptions = {},
+  ): Promise<T> {
+    return runOnce(this.#route, (redis) => write(redis as RedisConnection as Node), options);
   }
 
   /** Creates the sequence if it is new. Rejects with SEQEXISTS if it has other options. */
   sequence(name: string, options: SequenceOptions = {}): Promise<Sequence> {
-    return openSequence(this.#redis, name, options);
+    return openSequence(this.#route, name, options);
   }
 
   semaphore(name: string, options: SemaphoreOptions): Semaphore {
-    return new Semaphore(this.#redis, name, options);
+    return new Semaphore(this.#route, name, options);
   }
 
   rateLimit(name: string, options: RateLimitOptions): RateLimit {
-    return new RateLimit(this.#redis, name, options);
+    return new RateLimit(this.#route, name, options);
   }
 
   election(name: string): Election {
-    return new Election(this.#redis, name);
+    return new Election(this.#route, name);
   }
 }

@@ -1,9 +1,9 @@
 /**
- * The connections of ioredis, described by their shape. The classes of ioredis have private members, so TypeScript takes
- * those of two installed versions for unrelated types.
+ * The connections of ioredis, described by their shape. The classes of ioredis have private members, so TypeScript
+ * takes those of two installed versions for unrelated types.
  */
 
-/** A `Redis` of ioredis 5 or later. */
+/** A `Redis` or `Cluster` of ioredis 5 or later. */
 export interface RedisConnection {
   readonly isCluster: boolean;
   readonly status: string;
@@ -11,3 +11,8 @@ export interface RedisConnection {
   call(command: string, ...args: (string | number)[]): Promise<unknown>;
   duplicate(): unknown;
 }
+
+/** The type of a connection to one node. */
+export type NodeOf<Connection> = Connection extends { nodes(): (infer Node extends RedisConnection)[] }
+  ? Node
+  : Connection & RedisConnection;

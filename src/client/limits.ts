@@ -12,6 +12,10 @@ export const LIMIT_MAX = 100_000;
 export const COST_MAX = 1000;
 /** 366 days. */
 export const WINDOW_MS_MAX = 31_622_400_000;
+/** Twice the time for which a write is repeated. */
+export const ONCE_TTL_MS_MIN = 30_000;
+/** Seven days, the server's own limit. */
+export const ONCE_TTL_MS_MAX = 604_800_000;
 /** The server's own limit. */
 export const TRANSACTION_TIMEOUT_MS_MAX = 300_000;
 

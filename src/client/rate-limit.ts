@@ -7,9 +7,8 @@
  * first answer. Timestamps in a sorted set would not do, because TIME is the wall clock, which can be set.
  */
 import { randomUUID } from 'node:crypto';
-import type { Redis } from 'ioredis';
 import { COST_MAX, LIMIT_MAX, mustBeInteger, mustBeText, WINDOW_MS_MAX } from './limits.ts';
-import { answerOf } from './waiting.ts';
+import { ask, type Route } from './route.ts';
 
 /** Returns the remaining units, and the time to wait: 0 if the call is granted. */
 const TAKE = `
@@ -43,13 +42,13 @@ export interface RateDecision {
 }
 
 export class RateLimit {
-  readonly #redis: Redis;
+  readonly #route: Route;
   readonly #keys: readonly string[];
   readonly #limit: number;
   readonly #windowMs: number;
 
-  constructor(redis: Redis, name: string, { limit, windowMs }: RateLimitOptions) {
-    this.#redis = redis;
+  constructor(route: Route, name: string, { limit, windowMs }: RateLimitOptions) {
+    this.#route = route;
     this.#limit = mustBeInteger('limit', limit, { min: 1, max: LIMIT_MAX });
     this.#windowMs = mustBeInteger('windowMs', windowMs, { min: 1, max: WINDOW_MS_MAX });
     // The tag puts both keys under one partition's clock. With one window per key, units expire in order.
@@ -60,8 +59,10 @@ export class RateLimit {
   /** Takes `cost` units, or none. If it rejects, the units may have been taken. */
   async take(cost = 1): Promise<RateDecision> {
     mustBeInteger('cost', cost, { min: 1, max: Math.min(this.#limit, COST_MAX) });
-    const call = this.#redis.eval(TAKE, 2, ...this.#keys, randomUUID(), this.#windowMs, this.#limit, cost);
-    const [remaining, waitMs] = (await answerOf(call)) as readonly unknown[];
+    const words = [...this.#keys, randomUUID(), this.#windowMs, this.#limit, cost];
+    const [remaining, waitMs] = (await ask(this.#route, (redis) =>
+      redis.eval(TAKE, 2, ...words),
+    )) as readonly unknown[];
     return { isAllowed: Number(waitMs) === 0, remaining: Number(remaining), retryAfterMs: Number(waitMs) };
   }
 }

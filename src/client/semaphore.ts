@@ -3,10 +3,10 @@
  * it. A repeated command finds its own field, and takes no second permit.
  */
 import { randomUUID } from 'node:crypto';
-import type { Redis } from 'ioredis';
-import { acquire, type AcquireOptions, type Claim, type LeaseOptions, nullIfBusy, ttlOf } from './acquire.ts';
+import { acquire, type AcquireOptions, type Claim, type LeaseOptions, limitsOf, nullIfBusy, ttlOf } from './acquire.ts';
 import { holding, Lease } from './lease.ts';
 import { LIMIT_MAX, mustBeInteger, mustBeText } from './limits.ts';
+import type { Route } from './route.ts';
 
 const TAKE = `
 local holders, owner, ttl, limit = KEYS[1], ARGV[1], ARGV[2], tonumber(ARGV[3])
@@ -22,30 +22,32 @@ export interface SemaphoreOptions {
 }
 
 export class Semaphore {
-  readonly #redis: Redis;
+  readonly #route: Route;
   readonly #name: string;
   readonly #limit: number;
 
-  constructor(redis: Redis, name: string, { limit }: SemaphoreOptions) {
-    this.#redis = redis;
+  constructor(route: Route, name: string, { limit }: SemaphoreOptions) {
+    this.#route = route;
     this.#name = mustBeText('name', name);
     this.#limit = mustBeInteger('limit', limit, { min: 1, max: LIMIT_MAX });
   }
 
   /** Waits for a permit, which renews itself until it is released. Rejects with BUSY after `waitMs`. */
   async acquire(options: AcquireOptions = {}): Promise<Lease> {
-    const redis = this.#redis;
+    const route = this.#route;
     const key = `kahuna:semaphore:${this.#name}`;
     const owner = randomUUID();
     const ttlMs = ttlOf(options);
+    const limits = limitsOf(ttlMs);
     const claim: Claim = {
       title: `permit of ${JSON.stringify(this.#name)}`,
       ttlMs,
-      take: async () => Number(await redis.eval(TAKE, 1, key, owner, ttlMs, this.#limit)) === 1,
-      renew: async () => Number(await redis.eval(RENEW, 1, key, owner, ttlMs)) === 1,
-      release: () => redis.hdel(key, owner),
+      take: async (_waitMs, signal) =>
+        Number(await route.send((redis) => redis.eval(TAKE, 1, key, owner, ttlMs, this.#limit), { signal })) === 1,
+      renew: async () => Number(await route.send((redis) => redis.eval(RENEW, 1, key, owner, ttlMs), limits)) === 1,
+      release: () => route.send((redis) => redis.hdel(key, owner), limits),
     };
-    return new Lease(claim, await acquire(redis, claim, options));
+    return new Lease(claim, await acquire(route, claim, options));
   }
 
   /** Null if all permits are held. */

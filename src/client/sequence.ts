@@ -1,11 +1,10 @@
 /**
- * Sequences, by KAHUNA.SEQ. Calls have no id unless the caller gives one, because a sequence remembers only about 18
- * new ids a second. A repeated call without an id leaves a gap.
+ * Sequences, by KAHUNA.SEQ. A sequence remembers only about 18 new ids a second, so a call without an id of the caller
+ * is sent inside KAHUNA.ONCE instead. Where that is not available, a repeated call leaves a gap.
  */
-import type { Redis } from 'ioredis';
-import { prefixed } from './connection.ts';
 import { mustBeInteger, mustBeText } from './limits.ts';
-import { answerOf } from './waiting.ts';
+import { askOnce } from './once.ts';
+import { ask, prefixed, type Route } from './route.ts';
 
 /** A little below 2^53: ioredis already rounds while it reads the last digit of a number close to that. */
 const VALUE_MAX = 9e15;
@@ -23,22 +22,22 @@ export interface DrawOptions {
   readonly id?: string | undefined;
 }
 
-export async function openSequence(redis: Redis, name: string, options: SequenceOptions): Promise<Sequence> {
-  const fullName = prefixed(redis, name);
+export async function openSequence(route: Route, name: string, options: SequenceOptions): Promise<Sequence> {
+  const fullName = prefixed(route, name);
   const words = (['start', 'increment', 'max'] as const).flatMap((option) => {
     const value = options[option];
     return value === undefined ? [] : [option, mustBeInteger(option, value, { min: -VALUE_MAX, max: VALUE_MAX })];
   });
-  await answerOf(redis.call('KAHUNA.SEQ', 'CREATE', fullName, ...words));
-  return new Sequence(redis, fullName);
+  await ask(route, (redis) => redis.call('KAHUNA.SEQ', 'CREATE', fullName, ...words));
+  return new Sequence(route, fullName);
 }
 
 export class Sequence {
-  readonly #redis: Redis;
+  readonly #route: Route;
   readonly #name: string;
 
-  constructor(redis: Redis, name: string) {
-    this.#redis = redis;
+  constructor(route: Route, name: string) {
+    this.#route = route;
     this.#name = name;
   }
 
@@ -55,8 +54,9 @@ export class Sequence {
   }
 
   #draw(words: readonly (string | number)[], { id }: DrawOptions): Promise<unknown> {
-    const idWords = id === undefined ? [] : ['IDEMPOTENCY', mustBeText('id', id)];
-    return answerOf(this.#redis.call('KAHUNA.SEQ', ...words, ...idWords));
+    if (id === undefined) return askOnce(this.#route, ['KAHUNA.SEQ', ...words], this.#name);
+    mustBeText('id', id);
+    return ask(this.#route, (redis) => redis.call('KAHUNA.SEQ', ...words, 'IDEMPOTENCY', id));
   }
 }
 

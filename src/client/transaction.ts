@@ -3,10 +3,12 @@
  * COMMIT was never sent. Each attempt has a new connection, so a late command of one cannot become part of the next.
  */
 import type { Redis } from 'ioredis';
-import { closeConnection, openConnection } from './connection.ts';
-import { isOutcomeUnknown, isRefusedForNow, KahunaError, replyCode } from './errors.ts';
+import { prepareCommit } from './commit.ts';
+import { closeConnection } from './connection.ts';
+import { isRefusedForNow, KahunaError, replyCode } from './errors.ts';
 import { ANSWER_TIMEOUT_MS, mustBeInteger, mustBeText, TRANSACTION_TIMEOUT_MS_MAX } from './limits.ts';
 import type { Fence } from './lock.ts';
+import type { Route } from './route.ts';
 import { backOff, onAbort } from './waiting.ts';
 
 export interface TransactionOptions {
@@ -29,7 +31,7 @@ export type TransactionWork<T, Tx = Redis> = (tx: Tx) => T | Promise<T>;
 type Outcome<T> = { readonly result: T } | { readonly error: unknown; readonly mayRepeat: boolean };
 
 export async function runTransaction<T>(
-  redis: Redis,
+  route: Route,
   work: TransactionWork<T>,
   options: TransactionOptions,
 ): Promise<T> {
@@ -38,19 +40,26 @@ export async function runTransaction<T>(
   mustBeInteger('timeoutMs', timeoutMs, { min: 1, max: TRANSACTION_TIMEOUT_MS_MAX });
   if (fence !== undefined) mustBeText('fence.resource', fence.resource);
   if (fence?.isEphemeral === true) throw new TypeError('fence must be a durable lock');
+  let isRecorded = true;
   for (let attempt = 1; ; attempt++) {
     signal?.throwIfAborted();
-    const outcome = await runAttempt(redis, work, { ...options, timeoutMs });
+    const outcome = await runAttempt(route, work, { ...options, timeoutMs, isRecorded });
     if ('result' in outcome) return outcome.result;
+    if (isRecorded && replyCode(outcome.error) === 'ONCEFULL') {
+      // The transaction itself is not at fault, so this attempt does not count.
+      isRecorded = false;
+      attempt--;
+      continue;
+    }
     if (!outcome.mayRepeat || attempt === attemptsMax) throw outcome.error;
     await backOff(attempt, { signal });
   }
 }
 
 async function runAttempt<T>(
-  redis: Redis,
+  route: Route,
   work: TransactionWork<T>,
-  options: TransactionOptions & { readonly timeoutMs: number },
+  options: TransactionOptions & { readonly timeoutMs: number; readonly isRecorded: boolean },
 ): Promise<Outcome<T>> {
   const { mode = 'optimistic', isolation = 'serializable', isReadOnly = false, timeoutMs, fence, signal } = options;
   let tx: Redis | undefined;
@@ -60,7 +69,8 @@ async function runAttempt<T>(
   };
   const stopListening = onAbort(signal, close);
   try {
-    tx = await openConnection(redis, { timeoutMs: timeoutMs + ANSWER_TIMEOUT_MS, signal });
+    tx = await route.open({ timeoutMs: timeoutMs + ANSWER_TIMEOUT_MS, signal });
+    const commit = prepareCommit(route, tx, { isReadOnly, timeoutMs, isRecorded: options.isRecorded });
     await tx.call('KAHUNA.TX', 'BEGIN', mode, isolation, 'TIMEOUT', timeoutMs, ...(isReadOnly ? ['READONLY'] : []));
     const result = await work(tx);
     // The fence comes last: in a pessimistic transaction it blocks the renewals of its lock.
@@ -68,25 +78,17 @@ async function runAttempt<T>(
     signal?.throwIfAborted();
     if (tx.status !== 'ready') throw new Error('The connection ended before the commit; nothing was applied');
     stopListening();
-    return await commit(tx, result);
+    await commit();
+    return { result };
   } catch (error) {
-    // This may be the uncertain commit of another transaction that the work has run.
+    // This may also be the uncertain commit of another transaction that the work has run.
     if (error instanceof KahunaError && error.code === 'UNCERTAIN') return { error, mayRepeat: false };
     signal?.throwIfAborted();
+    if (tx !== undefined) route.report(tx, error);
     const isDisconnected = tx?.status !== 'ready' && replyCode(error) === null;
     return { error, mayRepeat: isDisconnected || isRefusedForNow(error) };
   } finally {
     stopListening();
     close();
   }
-}
-
-async function commit<T>(tx: Redis, result: T): Promise<Outcome<T>> {
-  // The server runs nothing after QUIT. Without it, a late command of the work would run outside the transaction.
-  const [committed] = await Promise.allSettled([tx.call('KAHUNA.TX', 'COMMIT'), tx.quit()]);
-  if (committed.status === 'fulfilled') return { result };
-  const error: unknown = committed.reason;
-  if (!isOutcomeUnknown(error)) return { error, mayRepeat: isRefusedForNow(error) };
-  const message = 'The transaction may have been committed; check its effect before you repeat it';
-  return { error: new KahunaError('UNCERTAIN', message, error), mayRepeat: false };
 }

@@ -6,7 +6,7 @@ import { ANSWER_TIMEOUT_MS } from './limits.ts';
 const PAUSE_MS_FIRST = 10;
 const PAUSE_MS_MAX = 250;
 
-interface WaitLimits {
+export interface WaitLimits {
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal | undefined;
 }

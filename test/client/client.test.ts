@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Cluster } from 'ioredis';
 import { Kahuna } from '../../src/client/index.ts';
 import { until, untilWaiters, useServers } from './servers.ts';
 
@@ -12,6 +11,13 @@ const many = <T>(length: number, run: (index: number) => Promise<T>) =>
 
 describe('client', () => {
   const { connect } = useServers({ nodes: 1, partitions: 3 });
+
+  /** The login of a user for whom the server is like one without KAHUNA.ONCE. */
+  async function withoutOnce() {
+    const { redis } = await connect();
+    await redis.acl('SETUSER', 'older', 'on', '>secret', '~*', '+@all', '-kahuna.once');
+    return { username: 'older', password: 'secret' };
+  }
 
   it('keeps an ephemeral lock apart from the durable one, and fences no transaction with it', async () => {
     const { kahuna } = await connect();
@@ -180,6 +186,82 @@ describe('client', () => {
     await assert.rejects(kahuna.sequence('high'), /SEQEXISTS/);
   });
 
+  it('a sequence has no gap after a lost reply without an id, and works without KAHUNA.ONCE', async () => {
+    const { kahuna, relay } = await connect();
+    const sequence = await kahuna.sequence('plain');
+    relay.loseReplyTo('NEXT');
+    assert.deepEqual([await sequence.next(), await sequence.next(), relay.lostReplies], [1, 2, 1]);
+    const older = await connect(await withoutOnce());
+    assert.equal(await (await older.kahuna.sequence('plain')).next(), 3);
+  });
+
+  describe('once', () => {
+    for (const instead of ['', '-UNCERTAIN too late\r\n']) {
+      it(`applies a command or a MULTI once if the reply is ${instead.trim() || 'lost'}`, async () => {
+        const { kahuna, redis, relay } = await connect({ keyPrefix: `once${instead.length}:` });
+        relay.loseReplyTo('INCRBY', instead);
+        assert.equal(await kahuna.once((own) => own.incrby('n', 5)), 5);
+        relay.loseReplyTo('INCRBY', instead);
+        const replies = await kahuna.once((own) =>
+          own.multi().incrby('n', 5).hset('h', { a: 'é' }).hgetall('h').exec(),
+        );
+        assert.deepEqual(replies, [
+          [null, 10],
+          [null, 1],
+          [null, { a: 'é' }],
+        ]);
+        assert.deepEqual([await redis.get('n'), relay.lostReplies], ['10', 2]);
+      });
+    }
+
+    it('gives a later call with the same id the same reply, and refuses other arguments', async () => {
+      const [{ kahuna }, other] = await many(2, () => connect());
+      assert.equal(await kahuna.once((own) => own.incr('paid'), { id: 'order-1' }), 1);
+      assert.equal(await other.kahuna.once((own) => own.incr('paid'), { id: 'order-1' }), 1);
+      await assert.rejects(
+        kahuna.once((own) => own.decr('paid'), { id: 'order-1' }),
+        /IDREUSED/,
+      );
+    });
+
+    it('keeps the conversions and errors of ioredis, and its defined commands', async () => {
+      const { kahuna, redis } = await connect({ enableAutoPipelining: true, keyPrefix: 'typed:' });
+      const bytes = Buffer.from([0xff, 0]);
+      await kahuna.once((own) => own.set('b', bytes));
+      assert.deepEqual(await kahuna.once((own) => own.getsetBuffer('b', 'x')), bytes);
+      await assert.rejects(
+        kahuna.once((own) => own.lpush('b', 1)),
+        { name: 'ReplyError', message: /^WRONGTYPE/ },
+      );
+      await assert.rejects(
+        kahuna.once((own) => own.multi().call('incrby', 'n').exec()),
+        /wrong number of arguments/,
+      );
+      redis.defineCommand('nameOf', { numberOfKeys: 1, lua: 'return KEYS[1]' });
+      assert.equal(await kahuna.once((own: any) => own.nameOf('k')), 'typed:k');
+    });
+
+    it('sends nothing unless the function makes one write, and never writes without a record', async () => {
+      const { kahuna, redis } = await connect(await withoutOnce());
+      for (const write of [
+        (own) => Promise.all([own.incr('stray'), own.incr('stray')]),
+        (own) => own.pipeline().incr('stray').incr('stray').exec(),
+        (own) => Promise.resolve().then(() => own.incr('stray')),
+      ]) {
+        await assert.rejects(kahuna.once(write), /must send one command/);
+      }
+      await assert.rejects(
+        kahuna.once((own) => own.incr('stray')),
+        /NOPERM/,
+      );
+      await assert.rejects(
+        kahuna.once((own) => own.multi().incr('stray').exec()),
+        /NOPERM/,
+      );
+      assert.equal(await redis.get('stray'), null);
+    });
+  });
+
   describe('a transaction', () => {
     it('begins again after a conflict, up to attemptsMax times', async () => {
       const { kahuna, redis } = await connect();
@@ -212,9 +294,16 @@ describe('client', () => {
       ['no reply', ''],
       ['UNCERTAIN', '-UNCERTAIN too late\r\n'],
     ]) {
-      it(`is not repeated if its commit gets ${what}`, async () => {
-        const { kahuna, redis, relay } = await connect({ reconnectOnError: () => 2 });
+      it(`asks for the outcome if its commit gets ${what}`, async () => {
+        const { kahuna, redis, relay } = await connect();
         relay.loseReplyTo('COMMIT', instead);
+        assert.equal(await kahuna.transaction((tx) => tx.incr(`asked ${what}`)), 1);
+        assert.deepEqual([await redis.get(`asked ${what}`), relay.lostReplies], ['1', 1]);
+      });
+
+      it(`is not repeated if its commit gets ${what}, and KAHUNA.ONCE is not available`, async () => {
+        const { kahuna, redis, relay } = await connect({ ...(await withoutOnce()), reconnectOnError: () => 2 });
+        relay.loseReplyTo('*2\r\n$9\r\nKAHUNA.TX\r\n$6\r\nCOMMIT', instead);
         await assert.rejects(
           kahuna.transaction((tx) => tx.incr(what)),
           { code: 'UNCERTAIN' },
@@ -222,6 +311,33 @@ describe('client', () => {
         assert.equal(await redis.get(what), '1');
       });
     }
+
+    it('begins again if its commit never arrived', async () => {
+      const { kahuna, redis } = await connect();
+      let runs = 0;
+      await kahuna.transaction(async (tx) => {
+        await tx.incr('unsent');
+        if (++runs === 1) tx.stream.write = () => Boolean(tx.stream.destroy());
+      });
+      assert.deepEqual([runs, await redis.get('unsent')], [2, '1']);
+    });
+
+    it('commits, as a sequence counts, although the server has no room for records', async () => {
+      const { kahuna, redis } = await connect();
+      await kahuna.once((own) => own.incr('{full}'));
+      const [, recordsMax] = await redis.config('GET', 'once-max-records');
+      await redis.config('SET', 'once-max-records', '1');
+      try {
+        assert.equal(await kahuna.transaction((tx) => tx.incr('{full}'), { attemptsMax: 1 }), 2);
+        assert.equal(await (await kahuna.sequence('{full}')).next(), 1);
+        await assert.rejects(
+          kahuna.once((own) => own.incr('{full}')),
+          /ONCEFULL/,
+        );
+      } finally {
+        await redis.config('SET', 'once-max-records', recordsMax);
+      }
+    });
 
     it('applies nothing, and runs once, if it throws, is cancelled, fenced or read-only', async () => {
       const { kahuna, redis } = await connect();
@@ -280,11 +396,16 @@ describe('client', () => {
   }
 
   it('refuses wrong arguments without the server', async () => {
-    const { kahuna, redis, relay } = await connect();
+    const { kahuna, relay } = await connect();
     relay.isSilent = true;
     for (const wrong of [
       () => new Kahuna(undefined),
-      () => new Kahuna(new Cluster([{ host: '127.0.0.1', port: redis.options.port }], { lazyConnect: true }) as any),
+      () => new Kahuna(['127.0.0.1:1'] as any),
+      () => Kahuna.connect([]),
+      () => Kahuna.connect(['127.0.0.1:1,127.0.0.1:2']),
+      () => Kahuna.connect(['127.0.0.1:0']),
+      () => Kahuna.connect(['redis://127.0.0.1:1/1', '127.0.0.1:2']),
+      () => kahuna.once((own) => own.incr('a'), { ttlMs: 1 }),
       () => kahuna.lock(''),
       () => kahuna.lock('a', { ttlMs: 30 }),
       () => kahuna.lock('a', { waitMs: NaN }),

@@ -1,9 +1,9 @@
 /** The timing of a lease, with clocks and timers that the test moves, and renewals that it answers. */
 import assert from 'node:assert/strict';
 import { mock } from 'node:test';
-import type { Redis } from 'ioredis';
 import { acquire } from '../../src/client/acquire.ts';
 import { holding, Lease, startStopwatch } from '../../src/client/lease.ts';
+import type { Route } from '../../src/client/route.ts';
 import { answerOf } from '../../src/client/waiting.ts';
 
 describe('client: a lease of 1000 ms', () => {
@@ -78,7 +78,7 @@ describe('client: a lease of 1000 ms', () => {
   it('is renewed before use if it was granted after a long wait', async () => {
     const slowly = async () => (monotonicMs += 5000) > 0;
     const take = (renew: () => Promise<boolean>) =>
-      acquire({} as Redis, { ...grant, take: slowly, renew }, { waitMs: 0 });
+      acquire({} as Route, { ...grant, take: slowly, renew }, { waitMs: 0 });
     assert.equal((await take(async () => true))(), 0);
     await assert.rejects(
       take(async () => false),

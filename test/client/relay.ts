@@ -10,6 +10,8 @@ export class Relay {
   lostReplies = 0;
   /** Requests vanish. */
   isSilent = false;
+  /** The answer to all requests, which do not reach the node. */
+  refusal: string | null = null;
 
   constructor(target: () => number) {
     this.#target = target;
@@ -42,7 +44,8 @@ export class Relay {
         instead = this.#trap.instead;
         this.#trap = null;
       }
-      if (!this.isSilent) node.write(bytes);
+      if (this.refusal !== null) client.write(this.refusal);
+      else if (!this.isSilent) node.write(bytes);
     });
     node.on('data', (bytes) => {
       client.write(instead ?? bytes);

@@ -38,7 +38,9 @@ export class ToolContext {
     this.host = host;
   }
 
-  /** For sub-commands that connect with ioredis. A trial connection gives them the advice and exit codes of the others. */
+  /**
+   * For sub-commands that connect with ioredis. A trial connection gives them the advice and exit codes of the others.
+   */
   readonly reachServer = async (): Promise<RedisOptions> => {
     const options = { database: 0, mustLogIn: true, signal: this.host.signal() };
     (await connectCli(this.host.options(), options)).close();

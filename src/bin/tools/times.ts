@@ -20,8 +20,7 @@ const CLOCK_CHANGES_MS = [1_800_000, 3_600_000];
 export function readTimeMs(text: string, nowMs: number): number {
   if (/ ago$/i.test(text)) return nowMs - readSpanMs(text.slice(0, -' ago'.length).toLowerCase());
   const [, date, time = '00:00', utc, hours, minutes = '00'] = DATE_AND_TIME.exec(text.toUpperCase()) ?? [];
-  // Date takes 30 February for a day in March.
-  if (date === undefined || new Date(date).toJSON()?.startsWith(date) !== true) return Number.NaN;
+  if (date === undefined || !isDay(date)) return Number.NaN;
   const written = `${date}T${time}`;
   if (hours !== undefined) return Date.parse(`${written}${hours}:${minutes}`);
   const writtenMs = Date.parse(`${written}Z`);
@@ -29,6 +28,12 @@ export function readTimeMs(text: string, nowMs: number): number {
   const ms = Date.parse(written);
   const isShownAt = (atMs: number): boolean => atMs - new Date(atMs).getTimezoneOffset() * 60_000 === writtenMs;
   return isShownAt(ms) && !CLOCK_CHANGES_MS.some((stepMs) => isShownAt(ms + stepMs)) ? ms : Number.NaN;
+}
+
+/** Date takes 30 February for a day in March. */
+function isDay(date: string): boolean {
+  const ms = Date.parse(date);
+  return !Number.isNaN(ms) && new Date(ms).toISOString().startsWith(date);
 }
 
 /** `90s`, `1 minute` or `2 hours 30 minutes`. */
