@@ -76,8 +76,14 @@ describe('layouts that never change', () => {
   });
 
   it('of a split', () => {
-    const counts = { keys: new Array<number>(19).fill(5), expiring: new Array<number>(16).fill(6) };
+    const counts = { keys: [...new Array<number>(19).fill(5), 0], expiring: new Array<number>(16).fill(6) };
     const hex = `0100020003000400000013${u64('05').repeat(19)}10${u64('06').repeat(16)}`;
+    assertLayout(SPLIT, { first: 1, at: 2, last: 3, group: 4, counts }, hex);
+  });
+
+  it('of a split with records of KAHUNA.ONCE', () => {
+    const counts = { keys: new Array<number>(20).fill(5), expiring: new Array<number>(16).fill(6) };
+    const hex = `0100020003000400000014${u64('05').repeat(20)}10${u64('06').repeat(16)}`;
     assertLayout(SPLIT, { first: 1, at: 2, last: 3, group: 4, counts }, hex);
   });
 

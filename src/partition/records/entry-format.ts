@@ -74,9 +74,12 @@ export interface HoldState {
   readonly revision: Timestamp;
 }
 
-/** The number of namespaces whose counts are written. Cluster version 3 reads only those before ONCE_NAMESPACE. */
-export function writtenNamespaces(keyCounts: readonly number[]): number {
-  return (keyCounts[ONCE_NAMESPACE] ?? 0) === 0 ? ONCE_NAMESPACE : NAMESPACE_COUNT;
+/**
+ * How many entries of these tables by namespace are written. Cluster version 3 reads only those before ONCE_NAMESPACE,
+ * whose own entries are all 0 at that version.
+ */
+export function writtenNamespaces(...tables: readonly (readonly number[])[]): number {
+  return tables.every((table) => (table[ONCE_NAMESPACE] ?? 0) === 0) ? ONCE_NAMESPACE : NAMESPACE_COUNT;
 }
 
 /** Adds a zero for each namespace that was not written. */

@@ -248,7 +248,7 @@ function writeState(writer: ByteWriter, state: PartitionState): Uint8Array {
   const confState = encodeConfState(state.confState);
   writer.u32(confState.length);
   writer.bytes(confState);
-  const namespaceCount = writtenNamespaces(state.keyCounts);
+  const namespaceCount = writtenNamespaces(state.keyCounts, state.flushedAt);
   writer.u8(namespaceCount);
   for (let namespace = 0; namespace < namespaceCount; namespace++) {
     writer.u64(state.keyCounts[namespace] ?? 0);
