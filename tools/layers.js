@@ -271,7 +271,8 @@ export default {
       severity: 'error',
       comment: 'The import cannot be resolved.',
       from: {},
-      to: { couldNotResolve: true },
+      // The node serves the console's chart library under this name (src/node/console-files.ts).
+      to: { couldNotResolve: true, pathNot: '^\\./uplot\\.js$' },
     },
   ],
   options: {

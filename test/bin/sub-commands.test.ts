@@ -217,6 +217,19 @@ describe('sub-commands of kahuna-cli', () => {
     );
   });
 
+  it('doctor does not believe in a leader whose replicas have no majority', () => {
+    const findings = diagnose({
+      nodes: [...'abcde'].map((name) => rowOf({ name, connected: Number('abc'.includes(name)) })),
+      partitions: [rowOf({ id: 1, leader: 'a', replicas: [...'ade'] })],
+      answers: new Map(),
+      failures: new Map(),
+    });
+    assert.deepEqual(
+      findings.flatMap(({ check, text }) => (check === 'partitions' ? text : [])),
+      ['no leader: partition 1'],
+    );
+  });
+
   it('doctor advises to replace a node only while that can work, and leads to the recovery otherwise', () => {
     const adviceWith = (up: string, replicas: string): string =>
       diagnose({

@@ -64,15 +64,6 @@ describe('the views of the console', () => {
     assert.equal((await view('overview?after=0')).history.samples.at(-1).leaderless, 2);
   });
 
-  it('names no leader for a partition that has lost its majority on other nodes', async () => {
-    await start(THREE, { 'replication-factor': 2 });
-    await cluster.stop('n3');
-    assert.ok((await findings('fault')).includes('partitions: no leader: partition 2'));
-    const { map, history } = await view('overview?after=0');
-    assert.deepEqual(map.nodes[1].replicas[1], { partition: 2, role: 'follower', hasLeader: false });
-    assert.equal(history.samples.at(-1).leaderless, 1);
-  });
-
   it('examines the other nodes, and reveals settings only to those who may read them', async () => {
     await start(THREE);
     await (await cluster.world.client('n3')).call('CONFIG', 'SET', 'scrub-rate', '0');

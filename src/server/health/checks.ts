@@ -125,8 +125,8 @@ function withoutMajority(cluster: Cluster): readonly string[] {
 }
 
 /**
- * The partitions, without the leaders that cannot serve. A node that has no replica of a partition keeps naming its
- * last leader after that one has lost its majority.
+ * The partitions, without the leaders that cannot serve. A node that has no replica of a partition may still name
+ * its last leader after that one has lost its majority.
  */
 export function withServingLeaders(cluster: Topology): readonly Row[] {
   return cluster.partitions.map((partition) =>

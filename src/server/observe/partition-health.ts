@@ -14,7 +14,7 @@ export function connectedReplicas(replicas: readonly number[], nodes: readonly N
   return nodes.filter(({ id, isSelf, isConnected }) => (isSelf || isConnected) && replicas.includes(id)).length;
 }
 
-/** A node that has no replica of a partition keeps naming its last leader after that one has lost its majority. */
+/** A node that has no replica of a partition may still name its last leader after that one has lost its majority. */
 export function hasServingLeader(
   { leader, replicas }: PartitionDescription,
   nodes: readonly NodeDescription[],
