@@ -355,7 +355,7 @@ describe('kahuna-cli backup and restore', () => {
   });
 
   it('refuse bad options', async () => {
-    for (const option of ['--rate=fast', '--at=0', '--at=2024-02-31T00:00:00Z', '--at=2024-02-01T00:00:00'])
+    for (const option of ['--rate=fast', '--at=0', '--at=2024-02-31T00:00:00Z', '--at=2024-02-01T25:00:00'])
       await assert.rejects(cli('backup', 'create', newPath(), option), /is invalid/);
     for (const option of ['--interval=10', '--interval=1ms', '--lease=1s', '--lease=99d'])
       await assert.rejects(cli('backup', 'archive', newPath(), option), /is invalid/);
