@@ -39,7 +39,7 @@ interface Program {
   readonly commands: readonly Command[];
 }
 
-function programOf({ workload }: Case, language: string): Program {
+function programOf({ name, workload }: Case, language: string): Program {
   const subject = workload === 'read' ? 'replica' : 'redis';
   const threads = String(WORKER_THREADS);
   switch (language) {
@@ -69,7 +69,7 @@ function programOf({ workload }: Case, language: string): Program {
     case 'ruby': {
       const main: Command = ['ruby', 'main.rb'];
       const ending = `require 'drive'\nDrive.${workload}${workload === 'jobs' ? '' : `(${subject})`}`;
-      const worker: Command = ['sidekiq', '-r', './main.rb', '-c', threads];
+      const worker: Command = ['sidekiq', '-r', './main.rb', '-c', threads, '-q', name];
       return { file: 'main.rb', ending, commands: workload === 'jobs' ? [main, worker] : [main] };
     }
     default:

@@ -43,6 +43,11 @@ export const CASES: readonly Case[] = [
   ...withReplica('ruby-redis', 'redis-rb'),
   caseOf('bullmq', 'Sentinel', 'bullmq', { workload: 'jobs' }),
   caseOf('sidekiq', 'Sentinel', 'sidekiq', { workload: 'jobs', fetchLoss: 'avoided' }),
+  caseOf('sidekiq', 'Sentinel', 'sidekiq', {
+    name: 'sidekiq-once',
+    blocks: ['sidekiq', 'sidekiq-once'],
+    workload: 'jobs',
+  }),
   caseOf('celery', 'Sentinel', 'celery', {
     blocks: ['celery', 'celery-step'],
     workload: 'jobs',

@@ -59,8 +59,8 @@ async function inflict(fault: Fault, victim: KahunaNode): Promise<void> {
   const held = applications.filter((application) => application.case.fetchLoss === 'avoided');
   for (const application of held) application.hold();
   await untilEach(held, 'all workers inside a job', OUTAGE_LIMIT_MS, ({ isHeld }) => isHeld);
-  await (fault === 'killed' ? victim.kill() : victim.process.freeze());
   const faultMs = Date.now();
+  await (fault === 'killed' ? victim.kill() : victim.process.freeze());
   for (const application of held) application.release();
 
   const expected = applications.filter((application) => fault === 'killed' || survivesFreeze(application.case));

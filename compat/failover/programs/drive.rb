@@ -55,6 +55,7 @@ end
 if defined?(Sidekiq)
   class SendMail
     include Sidekiq::Worker
+    sidekiq_options queue: ENV.fetch('CASE')
 
     def perform(id)
       if File.exist?('hold')
