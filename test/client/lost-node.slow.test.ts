@@ -15,7 +15,7 @@ const TTL_MS = 12_000;
 describe('client: its node is lost', () => {
   const { connect, cluster } = useServers({ nodes: 3 });
   const closers: (() => void)[] = [];
-  /** The counters run at full speed, so that the fault meets requests in flight. */
+  /** The counters hardly pause, so that the fault meets requests in flight. */
   let isBusy = false;
   afterEach(() => {
     for (const close of closers.splice(0)) close();
@@ -65,7 +65,7 @@ describe('client: its node is lost', () => {
         // The pauses only save CPU time.
         for (let count = 1; !isOver; count++) {
           assert.equal(await increment(), count);
-          if (!isBusy) await sleep(500);
+          await sleep(isBusy ? 20 : 2_000);
         }
       }),
     );
@@ -90,9 +90,9 @@ describe('client: its node is lost', () => {
         {},
         cluster().nodes.find((other) => other !== node),
       );
+      isBusy = true;
       const checks = await Promise.all((await clientsOf(node, fault)).map((each) => begin(each, redis)));
       await redis.call('KAHUNA.LOCK', 'ACQUIRE', fault, 'nobody', 'PX', TTL_MS);
-      isBusy = true;
       await until('counts', async () => Number(await redis.get(`${fault}:cluster:tx`)) >= 5);
 
       await (fault === 'frozen' ? node.process.freeze() : node.kill());
