@@ -235,6 +235,7 @@ describe('the topology of a cluster', () => {
     assert.equal(await special.call('GET', 'k0'), 'k0');
     await must('DRAIN n1');
     assert.equal((await special.call('GET', 'k0')).text, 'MOVED 8579 n2:7001');
+    assert.equal((await special.call('KAHUNA.ONCE', 'id', 'DEL', 'k0')).text, 'MOVED 8579 n2:7001');
     await restsAt('n2 n3 n4');
   });
 

@@ -19,7 +19,7 @@ import {
   PartitionStateEncoder,
 } from '../../src/partition/records/partition-state.ts';
 import { encodeConfState } from '../../src/raft/conf-codec.ts';
-import { DATABASE_COUNT, LOCK_NAMESPACE, NAMESPACE_COUNT } from '../../src/values/value.ts';
+import { DATABASE_COUNT, LOCK_NAMESPACE, NAMESPACE_COUNT, ONCE_NAMESPACE } from '../../src/values/value.ts';
 import { confState } from '../raft/arbitrary.ts';
 
 const MEMBERS = { voters: [1, 2, 3], votersOutgoing: [4], learners: [5], learnersNext: [] };
@@ -85,6 +85,11 @@ describe('partition state', () => {
       ].join(''),
     );
     assert.deepEqual(decodePartitionState(Buffer.from(hex, 'hex')), state);
+    const withRecords = { ...state, keyCounts: state.keyCounts.with(ONCE_NAMESPACE, 4) };
+    assert.equal(
+      Buffer.from(encodePartitionState(withRecords)).toString('hex'),
+      hex.replace('130700', '140700').replace(`09${zeros(31)}10`, `09${zeros(31)}04${zeros(15)}10`),
+    );
   });
 
   it('comes out of its bytes, and damaged ones are refused by name', () => {

@@ -54,6 +54,13 @@ describe('the audit log', () => {
     assert.deepEqual(taken(), ['command ops flushall', 'command ops config|set timeout x', 'failed config|set ERR']);
   });
 
+  it('has an administrative command that KAHUNA.ONCE wraps', async () => {
+    world.cluster.hasFeature = () => true;
+    world.cluster.submit = (work) => work.complete(OK);
+    await client.send('KAHUNA.ONCE a SET k v', 'KAHUNA.ONCE b FLUSHALL');
+    assert.deepEqual(taken(), ['command default flushall']);
+  });
+
   it('has refused logins and denied commands', async () => {
     await client.send('ACL SETUSER app on >pw', 'CONFIG SET user-limits "app 1 0 0"');
     taken();

@@ -3,15 +3,13 @@ import type { SettingValues } from '../../src/config/settings.ts';
 import { partitionRange } from '../../src/partition/records/ranges.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import type { SimMachine } from '../doubles/sim-platform.ts';
-import type { Profile } from './profile.ts';
+import { type Profile, TEST_SEED_MAX } from './profile.ts';
 import type { World } from './world.ts';
 
 const MOVING = ['leave', 'move', 'drain', 'replicate', 'replace', 'balance', 'merge'];
 /** Share of the fresh seeds whose clusters merge partitions. */
 const MERGING_SHARE = 0.1;
 const DAY_MS = 86_400_000;
-/** Tests name seeds up to this one, and a replay of theirs must be the same run. */
-export const TEST_SEED_MAX = 10_000;
 
 /** The run of a seed, with merges for some seeds. */
 export function withSomeMerges(profile: Profile): Profile {

@@ -4,8 +4,7 @@
  */
 import { fillDisk } from '../../doubles/limited-space.ts';
 import { SeededRandom } from '../../doubles/seeded-random.ts';
-import type { Profile } from '../profile.ts';
-import { TEST_SEED_MAX } from '../topology.ts';
+import { type Profile, TEST_SEED_MAX } from '../profile.ts';
 import type { Fault } from './fault.ts';
 
 const DISK_BYTES = 64 * 1024 * 1024;
