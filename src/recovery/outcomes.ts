@@ -13,7 +13,7 @@ import { DECISION, type Intent, INTENT } from '../partition/records/transaction-
 import { decodeRecordKey, isKeyRecord } from '../storage/data/keys.ts';
 import { openRecord } from '../storage/data/records.ts';
 import { decodeKeyRecord } from '../values/codec.ts';
-import { TRANSACTION_NAMESPACE } from '../values/value.ts';
+import { NAMESPACE_COUNT, TRANSACTION_NAMESPACE } from '../values/value.ts';
 
 /** Keys that are kept of each transaction, so that an operator can recognise it. */
 export const KEYS_SHOWN = 5;
@@ -84,7 +84,8 @@ export class LoggedOutcomes {
 function changedKeys({ records }: DecodedEntry): Map<Timestamp, string[]> {
   const changed = new Map<Timestamp, string[]>();
   for (const { key, timestamp } of records) {
-    if ((key[NAMESPACE_AT] ?? 0) >= TRANSACTION_NAMESPACE || !isKeyRecord(key)) continue;
+    const namespace = key[NAMESPACE_AT] ?? 0;
+    if (namespace === TRANSACTION_NAMESPACE || namespace >= NAMESPACE_COUNT || !isKeyRecord(key)) continue;
     const keys = changed.get(timestamp) ?? [];
     keys.push(decodeRecordKey(key).key);
     changed.set(timestamp, keys);

@@ -92,6 +92,26 @@ describe('a recovery with prepared transactions', () => {
     assert.deepEqual([...seen], expected);
   });
 
+  it('reports a record of KAHUNA.ONCE that has survived without its write', async () => {
+    let reportedCount = 0;
+    for (let delayMs = 0; delayMs < 12; delayMs++) {
+      const old = await Disaster.start();
+      const request = ['KAHUNA.ONCE', `${B}id`, 'INCR', `${A}key`];
+      const written = old.send(...request);
+      await old.pass(delayMs);
+      old.scene.cluster.network.cut('n1', 'n3');
+      await old.scene.cluster.finished(written);
+      await old.scene.cluster.time.until(() => decidedAt(old.scene.replicaAt('n1', 1)).length === 0);
+      await old.pass(50);
+      const { report, call } = await old.recover(['n3']);
+      await call(...request);
+      const isLost = (await call('GET', `${A}key`)) === null;
+      assert.equal(report.transactions.partial.count, isLost ? 1 : 0, `after ${delayMs} ms`);
+      if (isLost) reportedCount++;
+    }
+    assert.ok(reportedCount > 0);
+  });
+
   it('rolls back and reports a transaction whose decision may be lost', async () => {
     const old = await Disaster.start();
     old.scene.cluster.network.cut('n1', 'n3');
