@@ -572,6 +572,8 @@ export const badOnceId = (bytesMax: number): ErrorReply =>
   error(`ERR KAHUNA.ONCE needs an id of 1 to ${bytesMax} bytes`);
 export const badOnceTtl = (msMax: number): ErrorReply =>
   error(`ERR KAHUNA.ONCE needs a PX of 1 to ${msMax} milliseconds`);
+export const onceTtlTooShort = (timeoutMs: number): ErrorReply =>
+  error(`ERR KAHUNA.ONCE needs a PX above the transaction's timeout of ${timeoutMs} milliseconds; it was rolled back`);
 export const onceNeedsWrite = (command: string): ErrorReply =>
   error(`ERR KAHUNA.ONCE takes a command that writes keys, locks or sequences, which '${command}' does not`);
 export const onceCannotWait = (command: string): ErrorReply =>

@@ -80,6 +80,15 @@ describe('a disk that fills up', () => {
     assert.deepEqual(scene.cluster.failures, []);
   });
 
+  it('still tells the recorded outcome of a commit, but records no further one', async () => {
+    scene = await start([DISK_BYTES]);
+    const outcomeOf = (id: string): Promise<string> => said(scene.client, 'KAHUNA.ONCE', id, 'KAHUNA.TX', 'COMMIT');
+    assert.match(await outcomeOf('old'), /^CONFLICT /);
+    await fill(scene.client);
+    assert.match(await outcomeOf('new'), BELOW_RESERVE);
+    assert.match(await outcomeOf('old'), /^CONFLICT /);
+  });
+
   it('makes a node refuse more data, tell so, and resume by itself once keys are deleted', async () => {
     scene = await start([DISK_BYTES]);
     const { cluster, client } = scene;

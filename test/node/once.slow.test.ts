@@ -31,6 +31,24 @@ describe('KAHUNA.ONCE', () => {
   });
   afterEach(() => scene.close());
 
+  it('rolls back a transaction that could outlast the record of its outcome', async () => {
+    const commit = (ttlMs: number): Promise<Reply> =>
+      last(['KAHUNA.TX BEGIN TIMEOUT 5000', 'INCR k', `KAHUNA.ONCE id PX ${ttlMs} KAHUNA.TX COMMIT`]);
+    assert.match(String(await commit(5_000)), /needs a PX above the transaction's timeout of 5000 /);
+    assert.equal(typeof (await commit(5_001)), 'number');
+    assert.equal(await ask('GET k'), '1');
+  });
+
+  it('commits once if a transaction keeps its id after a conflict with an earlier attempt', async () => {
+    const other = await connect();
+    const [begin, commit] = ['KAHUNA.TX BEGIN SNAPSHOT', 'KAHUNA.ONCE id KAHUNA.TX COMMIT'];
+    await last([begin, 'INCR b'], other);
+    const timestamp = await last([begin, 'INCR a', commit]);
+    assert.match(await text(commit, other), /^CONFLICT (?!.*new id)/);
+    assert.equal(await last([begin, 'INCR b', commit], other), timestamp);
+    assert.deepEqual(await ask('MGET a b'), ['1', null]);
+  });
+
   for (const [where, id] of [
     ['the partition of its keys', `${LEFT}id`],
     ['another partition', `${RIGHT}id`],

@@ -16,6 +16,7 @@ import { KahunaError } from '../../base/errors.ts';
 import { fail, FUNCTION_NOT_FOUND, NOT_COMMITTED, stepMalformed } from '../../resp/errors.ts';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.ts';
 import { Args } from '../framework/args.ts';
+import { mustHaveHeadroom } from '../framework/capacity.ts';
 import { defineCommand } from '../framework/define.ts';
 import { key, text } from '../framework/grammar.ts';
 import type { CommandDefinition, DataCommand } from '../framework/spec.ts';
@@ -92,6 +93,8 @@ export const outcomeSpec = internal({
     const request = readRequest(args);
     const recorded = recordedReply(view, request);
     if (recorded !== undefined) return recorded;
+    // Only a new record needs disk space, so this command does not have the guard's flag `denyoom` itself.
+    mustHaveHeadroom(view, guardSpec);
     mustHaveRoom(view);
     recordReply(view, request, NOT_COMMITTED);
     return NOT_COMMITTED;

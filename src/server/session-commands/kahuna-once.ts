@@ -2,6 +2,7 @@
 import { mustExist } from '../../base/assert.ts';
 import { after, block, integer, many, optional, text } from '../../commands/framework/grammar.ts';
 import { commitSpec, guardSpec, outcomeSpec } from '../../commands/once/once.ts';
+import { onceTtlTooShort } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { callOf } from '../access/session-access.ts';
 import { ANY_SCRIPT } from '../command-entry.ts';
@@ -64,8 +65,10 @@ async function commitOnce(session: Session, id: OnceId, wrapped: Request): Promi
   const what = { commands: [wrapped], isSingle: true };
   if (transaction === null) return session.submitInBackground(recordCall(session, outcomeSpec, id, what));
   try {
-    const { state, isReadOnly } = transaction.status();
+    const { state, isReadOnly, timeoutMs } = transaction.status();
     if (state === 'open' && !isReadOnly) {
+      // The same request asks for the outcome, and the record of a "no" must outlast a commit that is still under way.
+      if (id.ttlMs <= timeoutMs) return onceTtlTooShort(timeoutMs);
       const recorded = await transaction.run(recordCall(session, commitSpec, id, what), session.protocol);
       if (recorded !== null) return recorded;
     }
