@@ -4,8 +4,11 @@
 import { KahunaError } from './errors.ts';
 import { giveBack, type Grant, RENEWAL_SHARE, startStopwatch, type Stopwatch } from './lease.ts';
 import { ANSWER_TIMEOUT_MS, mustBeInteger, TTL_MS_MAX, TTL_MS_MIN, WAIT_ROUND_MS_MAX } from './limits.ts';
-import { mayPass, type Route } from './route.ts';
-import { answerOf, backOff, type WaitLimits } from './waiting.ts';
+import { mayPass, type Route, type SendLimits } from './route.ts';
+import { answerOf, backOff } from './waiting.ts';
+
+/** A node that answers within this time is not left, however short the lease is. */
+const SLOW_MS_MIN = 250;
 
 export interface LeaseOptions {
   /** How long others must wait if the holder dies. Default 30,000. */
@@ -61,9 +64,16 @@ export async function acquire(route: Route, claim: Claim, options: AcquireOption
   }
 }
 
-/** A renewal or release is pointless once the lease has ended, so it is not sent to further nodes after that. */
-export function limitsOf(ttlMs: number): WaitLimits {
-  return { timeoutMs: Math.min(ttlMs, ANSWER_TIMEOUT_MS) };
+/**
+ * A renewal or release is pointless once the lease has ended, so it is not sent to further nodes after that. A node
+ * that is cut off from its peers answers PING, but holds a renewal for its command timeout, which may outlast the
+ * lease. So it is left before the next renewal is due.
+ */
+export function limitsOf(ttlMs: number): SendLimits {
+  return {
+    timeoutMs: Math.min(ttlMs, ANSWER_TIMEOUT_MS),
+    slowMs: Math.max(SLOW_MS_MIN, (ttlMs * RENEWAL_SHARE) / 2),
+  };
 }
 
 export function nullIfBusy(error: unknown): null {

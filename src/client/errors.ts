@@ -24,9 +24,12 @@ export function replyCode(error: unknown): string | null {
   return error instanceof Error && error.name === 'ReplyError' ? (error.message.split(' ', 1)[0] ?? '') : null;
 }
 
-/** The server has applied nothing, and another attempt may succeed (docs/reference/guarantees.md, section 5). */
+/**
+ * The server has applied nothing, and another attempt may succeed (docs/reference/guarantees.md, section 5). CONFLICT
+ * is not among these: outside an interactive transaction, it is the reply of a script.
+ */
 export function isRefusedForNow(error: unknown): boolean {
-  return ['CONFLICT', 'TRYAGAIN', 'CLUSTERDOWN', 'LOADING', 'MOVED'].includes(replyCode(error) ?? '');
+  return ['TRYAGAIN', 'CLUSTERDOWN', 'LOADING', 'MOVED'].includes(replyCode(error) ?? '');
 }
 
 /** The command that failed with this error may have been applied. */

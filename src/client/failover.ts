@@ -10,8 +10,7 @@ import { createConnection } from './connection.ts';
 import { isOutcomeUnknown, isRefusedForNow, replyCode } from './errors.ts';
 import { NodeLink } from './node-link.ts';
 import type { NodeList } from './node-lists.ts';
-import { type OpenLimits, persist, type Request, type Route } from './route.ts';
-import type { WaitLimits } from './waiting.ts';
+import { type OpenLimits, persist, type Request, type Route, type SendLimits } from './route.ts';
 
 const SILENCE_MS_MIN = 1_000;
 const SILENCE_MS_MAX = 8_000;
@@ -52,8 +51,14 @@ export class Failover implements Route {
     return this.#use((link) => link.send(request));
   }
 
-  send<T>(request: Request<T>, limits?: WaitLimits): Promise<T> {
-    return persist(this, () => this.attempt(request), limits);
+  send<T>(request: Request<T>, limits: SendLimits = {}): Promise<T> {
+    const { slowMs } = limits;
+    const sendOver = (link: NodeLink): Promise<T> => {
+      // The request stays in flight, because its node may only be waiting for an election.
+      const timer = slowMs === undefined ? undefined : setTimeout(() => this.#leave(link), slowMs);
+      return link.send(request).finally(() => clearTimeout(timer));
+    };
+    return persist(this, () => this.#use(sendOver), limits);
   }
 
   open(limits: OpenLimits): Promise<Redis> {
@@ -117,7 +122,7 @@ export class Failover implements Route {
 
   /** A node that is cut off from the others still answers, but only with errors that another node may not have. */
   #blame(link: NodeLink | undefined, error: unknown): void {
-    if (isOutcomeUnknown(error) || (isRefusedForNow(error) && replyCode(error) !== 'CONFLICT')) this.#leave(link);
+    if (isOutcomeUnknown(error) || isRefusedForNow(error)) this.#leave(link);
   }
 
   #leave(link: NodeLink | undefined): void {

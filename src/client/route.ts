@@ -14,6 +14,11 @@ export interface OpenLimits {
   readonly signal: AbortSignal | undefined;
 }
 
+export interface SendLimits extends WaitLimits {
+  /** If a node has not answered after this time, later requests go to another one. */
+  readonly slowMs?: number;
+}
+
 export interface Route {
   readonly keyPrefix: string;
   /** No request can succeed any more. */
@@ -21,7 +26,7 @@ export interface Route {
   /** Sends the request to one node. The answer may never come. */
   attempt<T>(request: Request<T>): Promise<T>;
   /** As `attempt`, but continues with other nodes, if there are any, within the limits. */
-  send<T>(request: Request<T>, limits?: WaitLimits): Promise<T>;
+  send<T>(request: Request<T>, limits?: SendLimits): Promise<T>;
   /** A connection for one wait or transaction, which the caller closes. It ends if its node fails. */
   open(limits: OpenLimits): Promise<Redis>;
   /** Takes an error from such a connection, so that the next one can go to a better node. */

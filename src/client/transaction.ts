@@ -45,8 +45,8 @@ export async function runTransaction<T>(
     signal?.throwIfAborted();
     const outcome = await runAttempt(route, work, { ...options, timeoutMs, isRecorded });
     if ('result' in outcome) return outcome.result;
-    if (isRecorded && replyCode(outcome.error) === 'ONCEFULL') {
-      // The transaction itself is not at fault, so this attempt does not count.
+    if (isRecorded && ['ONCEFULL', 'OOM'].includes(replyCode(outcome.error) ?? '')) {
+      // There may be room for the transaction without its record, so this attempt does not count.
       isRecorded = false;
       attempt--;
       continue;
@@ -86,7 +86,7 @@ async function runAttempt<T>(
     signal?.throwIfAborted();
     if (tx !== undefined) route.report(tx, error);
     const isDisconnected = tx?.status !== 'ready' && replyCode(error) === null;
-    return { error, mayRepeat: isDisconnected || isRefusedForNow(error) };
+    return { error, mayRepeat: isDisconnected || isRefusedForNow(error) || replyCode(error) === 'CONFLICT' };
   } finally {
     stopListening();
     close();

@@ -17,7 +17,7 @@ describe('client: several addresses', () => {
       [first, second].map(({ redis }) => `redis://127.0.0.1:${redis.options.port}`),
       options,
     );
-    return { kahuna, first: first.relay, redis: second.redis };
+    return { kahuna, first: first.relay, second: second.relay, redis: second.redis };
   }
 
   for (const refusal of ['CLUSTERDOWN no leader', 'MOVED 1 other:1']) {
@@ -35,6 +35,16 @@ describe('client: several addresses', () => {
       first.isSilent = true;
     });
     assert.equal(await redis.get('silent'), '1');
+  });
+
+  it('leave a node that answers PING but no renewal', async () => {
+    const { kahuna, first, second } = await connectToTwo();
+    first.ignoredWord = 'EXTEND';
+    second.loseReplyTo('EXTEND');
+    const lock = await kahuna.lock('cut off', { ttlMs: 10_000 });
+    await until('a renewal through the second node', () => second.lostReplies > 0 || lock.signal.aborted);
+    assert.equal(second.lostReplies, 1);
+    await lock.release();
   });
 
   it('report a wrong password at once', async () => {

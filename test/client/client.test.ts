@@ -241,6 +241,14 @@ describe('client', () => {
       assert.equal(await kahuna.once((own: any) => own.nameOf('k')), 'typed:k');
     });
 
+    it('does not repeat a script whose own error begins with CONFLICT', async () => {
+      const { kahuna } = await connect();
+      await assert.rejects(
+        kahuna.once((own) => own.eval("return redis.error_reply('CONFLICT stale version')", 1, 'stale')),
+        { name: 'ReplyError', message: /^CONFLICT stale version/ },
+      );
+    });
+
     it('sends nothing unless the function makes one write, and never writes without a record', async () => {
       const { kahuna, redis } = await connect(await withoutOnce());
       for (const write of [
@@ -336,6 +344,25 @@ describe('client', () => {
         );
       } finally {
         await redis.config('SET', 'once-max-records', recordsMax);
+      }
+    });
+
+    it('reads and deletes below the disk reserve, where nothing can be added', async () => {
+      const { kahuna, redis } = await connect();
+      const isWritable = () => redis.set('big', 'value').then(Boolean, () => false);
+      await redis.set('big', 'value');
+      await redis.config('SET', 'disk-reserve', String(2 ** 50));
+      try {
+        await until('the disk is low', async () => !(await isWritable()));
+        assert.equal(await kahuna.transaction((tx) => tx.get('big'), { attemptsMax: 1 }), 'value');
+        assert.equal(await kahuna.transaction((tx) => tx.del('big'), { attemptsMax: 1 }), 1);
+        await assert.rejects(
+          kahuna.transaction((tx) => tx.set('big', 'again')),
+          /OOM/,
+        );
+      } finally {
+        await redis.config('SET', 'disk-reserve', '0');
+        await until('the disk has room', isWritable);
       }
     });
 

@@ -10,6 +10,8 @@ export class Relay {
   lostReplies = 0;
   /** Requests vanish. */
   isSilent = false;
+  /** Requests with this word vanish. */
+  ignoredWord: string | null = null;
   /** The answer to all requests, which do not reach the node. */
   refusal: string | null = null;
 
@@ -44,6 +46,7 @@ export class Relay {
         instead = this.#trap.instead;
         this.#trap = null;
       }
+      if (this.ignoredWord !== null && bytes.includes(this.ignoredWord)) return;
       if (this.refusal !== null) client.write(this.refusal);
       else if (!this.isSilent) node.write(bytes);
     });
