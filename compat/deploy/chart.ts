@@ -116,7 +116,7 @@ async function checkNewAddress(release: Release): Promise<void> {
 }
 
 async function checkRollingRestart(release: Release, helm: Helm): Promise<void> {
-  const manifests = await helm.render('db', CHANGED);
+  const manifests = await helm.render('db', CHANGED, '--is-upgrade');
   assert.match(await release.runHooks(manifests, 'pre-upgrade'), /^No node was removed/);
   await release.apply(manifests);
   await hasMembers(release, 3);
@@ -135,7 +135,7 @@ async function grow(release: Release, helm: Helm): Promise<void> {
 }
 
 async function shrink(release: Release, helm: Helm): Promise<void> {
-  const manifests = await helm.render('db', CHANGED);
+  const manifests = await helm.render('db', CHANGED, '--is-upgrade');
   assert.match(await release.runHooks(manifests, 'pre-upgrade'), /Removed db-kahuna-[34], db-kahuna-[34]\./);
   const removed = [release.pod(3), release.pod(4)];
   await soon('a restarted container stays out', () => removed.some(({ exitCodes }) => exitCodes.length >= 2));
@@ -154,7 +154,7 @@ async function checkLostVolume(release: Release): Promise<void> {
 }
 
 async function checkRestore(helm: Helm, backups: string, keys: readonly string[]): Promise<void> {
-  const values = { settings: SMALL_FILES, restore: { target: '/backups', existingClaim: 'old-backups' } };
+  const values = { settings: SMALL_FILES, restore: { run: true, target: '/backups', existingClaim: 'old-backups' } };
   const manifests = await helm.render('kahuna-copy', values);
   const release = new Release(await Engine.open(), manifests);
   cpSync(backups, release.engine.volume('old-backups'), { recursive: true });

@@ -93,8 +93,8 @@ export class Helm {
     await this.#call(['lint', '--strict', CHART], values);
   }
 
-  async render(release: string, values: object): Promise<Manifest[]> {
-    const documents = parseAllDocuments(await this.#call(['template', release, CHART], values));
+  async render(release: string, values: object, ...flags: readonly string[]): Promise<Manifest[]> {
+    const documents = parseAllDocuments(await this.#call(['template', release, CHART, ...flags], values));
     return documents.flatMap((document) => {
       const [error] = document.errors;
       if (error !== undefined) throw error;

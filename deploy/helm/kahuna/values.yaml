@@ -81,9 +81,11 @@ backup:
   size: 20Gi
   storageClass: ""
 
-# Creates the cluster from a backup. Keep these values for as long as the release exists.
+# Creates the cluster from a backup.
 restore:
-  # s3://BUCKET/PREFIX, or /backups.
+  # Runs the restore. Pass it with --set to one `helm install`, and keep it out of your values file.
+  run: false
+  # s3://BUCKET/PREFIX, or /backups. Keep it for as long as the cluster exists.
   target: ""
   s3Secret: ""
   # The claim that has the backups, for the target /backups.

@@ -1,16 +1,26 @@
 {{- /*
 Fills the volume of the first pod before the StatefulSet exists. The other pods join that node.
 
-Helm deletes a hook's earlier object before it creates it again, unless the hook names another policy. The claim names
-one, and is left out if it exists, so a second installation deletes no data: its restore refuses the directory.
+Every hook has a policy by which it may be deleted. So the claim is rendered only if the API server has just said that
+it does not exist. Under `helm template`, lookup returns nothing at all, not even an empty list, and the user creates it.
 */}}
-{{- if .Values.restore.target }}
+{{- if and .Values.restore.run .Release.IsInstall }}
 {{- $name := include "kahuna.name" . }}
 {{- $restore := .Values.restore }}
+{{- if not $restore.target }}{{ fail "restore.run needs restore.target" }}{{ end }}
 {{- $isOnVolume := hasPrefix "/" $restore.target }}
 {{- if and $isOnVolume (not $restore.existingClaim) }}{{ fail "a restore from /backups needs restore.existingClaim" }}{{ end }}
 {{- if not (or $isOnVolume $restore.s3Secret) }}{{ fail "a restore from S3 needs restore.s3Secret" }}{{ end }}
-{{- if not (lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" $name)) }}
+{{- $claims := lookup "v1" "PersistentVolumeClaim" .Release.Namespace "" }}
+{{- $isAbsent := not (empty $claims) }}
+{{- range $claims.items }}
+{{- if eq .metadata.name (printf "data-%s-0" $name) }}
+{{- $isAbsent = false }}
+{{- else if regexMatch (printf "^data-%s-[0-9]+$" (regexQuoteMeta $name)) .metadata.name }}
+{{- fail (printf "restore.run: the claim %s belongs to an earlier cluster. Leave out restore.run to continue with its data, or restore under another release name" .metadata.name) }}
+{{- end }}
+{{- end }}
+{{- if $isAbsent }}
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

@@ -3,11 +3,12 @@ Removes the nodes whose pods are about to go. Pods cannot do that when they stop
 from a restart. The job runs again after the upgrade, in case a removed pod was recreated in between and has joined.
 
 An upgrade that is known to remove no pod skips the job, so that it also works while the cluster is down. A rollback
-uses the hooks of an earlier revision, which cannot know that.
+uses the hooks of an earlier revision, which cannot know that. What is rendered as an installation has no upgrade hooks,
+because tools that use `helm template` would run them before the first pod exists.
 */}}
 {{- $name := include "kahuna.name" . }}
 {{- $present := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
-{{- $mayShrink := or (not $present) (gt (int $present.spec.replicas) (int .Values.replicas)) }}
+{{- $mayShrink := and .Release.IsUpgrade (or (not $present) (gt (int $present.spec.replicas) (int .Values.replicas))) }}
 apiVersion: batch/v1
 kind: Job
 metadata:
