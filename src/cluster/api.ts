@@ -222,7 +222,7 @@ export interface Cluster {
   beginTransaction(options: TransactionOptions, mark: WriteMark): OpenTransaction;
   /** The client is gone: waiting work is dropped, and the reply to running work is discarded. */
   cancel(work: Work): void;
-  /** For this time, no request is sent to a leader again. One that is cancelled meanwhile never is. */
+  /** For this time, no request that waits for a leader is sent. One that is cancelled meanwhile never is. */
   delayRetries(delayMs: number): void;
   /**
    * CLIENT UNBLOCK: ends the wait of a command, whichever node leads. False if it does not wait for a key: nothing has

@@ -170,6 +170,26 @@ function told(reply: Reply): string {
 }
 
 describe('router', () => {
+  it('sends no held request while retries are delayed, and afterwards only those that were not cancelled', () => {
+    const world = new World();
+    const abandoned = Array.from({ length: 100 }, () => world.submit('INCR'));
+    world.submit('INCR');
+    world.router.delayRetries(100);
+    world.router.leaderServes(GROUP, 2, 1);
+    world.pass(50);
+    assert.deepEqual(world.taken(), []);
+    for (const work of abandoned) world.router.cancel(work);
+    world.pass(100);
+    assert.deepEqual(world.taken(), ['101→2']);
+  });
+
+  it('sends the held request of a client that has left if retries are not delayed', () => {
+    const world = new World();
+    world.router.cancel(world.submit('INCR'));
+    world.router.leaderServes(GROUP, 2, 1);
+    assert.deepEqual(world.taken(), ['1→2']);
+  });
+
   it('answers a read at once only where it leads, and behind no unanswered request of the session', () => {
     const world = new World();
     const { mark } = world;

@@ -90,9 +90,9 @@ export class Router implements JobOwner {
   readonly #unblocking = new Set<EntryJob>();
   /** Monotonic ms of the earliest call of `runDue` that was asked for. */
   #wakeAtMs = Number.POSITIVE_INFINITY;
-  /** Monotonic ms before which no request is repeated. */
+  /** Monotonic ms before which no request is repeated, and no held one is sent. */
   #retriesFromMs = Number.NEGATIVE_INFINITY;
-  /** Work that was cancelled before that time, and is never repeated. */
+  /** Work that was cancelled before that time, and is never sent after that. */
   readonly #abandoned = new WeakSet<Work>();
   readonly #suspend: SuspendWatch;
   /** Greatest count of a request from before the last suspension of the machine. */
@@ -240,11 +240,11 @@ export class Router implements JobOwner {
     const { route } = job;
     if (route.leader === 0) return false;
     if (job.isRetry) {
-      if ((job.mayWrite && this.#isFromBeforeSuspend(job)) || this.#abandoned.has(job.work)) job.deadlineMs = 0;
+      if (job.mayWrite && this.#isFromBeforeSuspend(job)) job.deadlineMs = 0;
       const now = this.#host.clock.monotonicMs();
       // The log keeps answers only until the deadline. A request that may have been applied is refused by the next
       // `runDue`.
-      if (job.deadlineMs <= now || now < this.#retriesFromMs) return false;
+      if (job.deadlineMs <= now) return false;
       if (job.takenMs >= 0) job.waitedMs = now - job.takenMs;
     }
     if (route.leader === this.#host.node) {
@@ -261,6 +261,11 @@ export class Router implements JobOwner {
     route.inflight.set(job.counter, job);
     this.#wakeAt(job.deadlineMs);
     return true;
+  }
+
+  /** See Cluster.delayRetries. The next `runDue` refuses a job whose client has left. */
+  #mayLeaveHold(job: EntryJob): boolean {
+    return !this.#abandoned.has(job.work) && this.#host.clock.monotonicMs() >= this.#retriesFromMs;
   }
 
   #isFromBeforeSuspend(job: EntryJob): boolean {
@@ -285,7 +290,7 @@ export class Router implements JobOwner {
     route.held = [];
     for (let i = 0; i < waiting.length; i++) {
       const job = waiting[i] as EntryJob;
-      if (job.isCancelled || (route.held.length === 0 && this.#send(job))) continue;
+      if (job.isCancelled || (route.held.length === 0 && this.#mayLeaveHold(job) && this.#send(job))) continue;
       this.#hold(job, job.heldSinceMs === 0 ? this.#host.clock.monotonicMs() : job.heldSinceMs);
     }
   }
@@ -414,7 +419,7 @@ export class Router implements JobOwner {
 
   #refuseHeld(route: Route, now: number): void {
     const late = (job: EntryJob): boolean =>
-      job.deadlineMs <= now || now - job.heldSinceMs > this.#host.commandTimeoutMs;
+      job.deadlineMs <= now || now - job.heldSinceMs > this.#host.commandTimeoutMs || this.#abandoned.has(job.work);
     if (!route.held.some(late)) return;
     const refused = route.held.filter(late);
     route.held = route.held.filter((job) => !late(job));
