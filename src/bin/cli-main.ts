@@ -81,6 +81,7 @@ async function runPipe(options: CliOptions): Promise<number> {
   const runner = new CommandRunner(options, OUTPUT);
   let worst: number = OUTCOME.done;
   let isFirst = true;
+  let isLoginMissing = false;
   for await (const line of inputLines()) {
     if (isFirst && UTF16_MARK.test(line)) {
       OUTPUT.warn('the input is in UTF-16: save it as UTF-8');
@@ -102,13 +103,15 @@ async function runPipe(options: CliOptions): Promise<number> {
       break;
     }
     const code = await runner.run(words);
-    worst = Math.max(worst, code);
-    // A later line may still log in.
+    // A later line may still log in, and then this was an ordinary error reply.
     const mayLogIn = code === OUTCOME.loginRefused && runner.isConnected;
-    if (code >= OUTCOME.disconnected && !mayLogIn) break;
+    if (mayLogIn) isLoginMissing = true;
+    else if (code === OUTCOME.done && /^(auth|hello)$/i.test(words[0] ?? '')) isLoginMissing = false;
+    worst = Math.max(worst, mayLogIn ? OUTCOME.error : code);
+    if (worst >= OUTCOME.disconnected) break;
   }
   runner.close();
-  return worst;
+  return isLoginMissing && worst === OUTCOME.error ? OUTCOME.loginRefused : worst;
 }
 
 /** One character per byte, because values may be binary. */

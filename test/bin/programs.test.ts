@@ -153,6 +153,21 @@ describe('the programs', function () {
     assert.deepEqual(piped, refused);
   });
 
+  it('kahuna-cli counts NOAUTH in a pipe as an error reply if a later line logs in', async () => {
+    const options = ['-p', String(port)];
+    await run('kahuna-cli', [...options, 'CONFIG', 'SET', 'requirepass', 'pw']);
+    try {
+      const inputs = ['PING\nAUTH pw\nPING\n', 'PING\nHELLO 3 AUTH default pw\n', 'PING\nAUTH wrong\n'];
+      const ends = await Promise.all(inputs.map((input) => run('kahuna-cli', options, input)));
+      assert.deepEqual(
+        ends.map(({ code }) => code),
+        [1, 1, 3],
+      );
+    } finally {
+      await run('kahuna-cli', [...options, '-a', 'pw', 'CONFIG', 'SET', 'requirepass', '']);
+    }
+  });
+
   it('kahuna-cli tells the state of the cluster as JSON, and the usage of a command', async () => {
     const [status, late, help] = await Promise.all([
       run('kahuna-cli', ['-p', String(port), '--json', 'status']),
