@@ -12,6 +12,7 @@ import { discardReplicas, mustRejoin } from '../cluster/members/rejoining.ts';
 import { firstMembers, LiveTopology, type Member, type MemberList } from '../cluster/topology.ts';
 import type { KnownVersions } from '../cluster/versions.ts';
 import type { SettingValues } from '../config/settings.ts';
+import { isLogFile } from '../storage/log/damage.ts';
 
 /** This node as its settings describe it. */
 function selfOf(values: SettingValues): Member {
@@ -91,6 +92,6 @@ async function knownTopology(values: SettingValues, { disk }: Platform): Promise
   }
   if (known !== null) return new LiveTopology(known, values['node-id'], false, initialMembers);
   // A node with a log, but without a list, is one of the first members, and the list has never changed.
-  const hasLog = (await disk.list(`${values.dir}/log`)).length > 0;
+  const hasLog = (await disk.list(`${values.dir}/log`)).some(isLogFile);
   return hasLog || !isJoiner(values) ? topologyOfSettings(values) : null;
 }

@@ -6,6 +6,7 @@ import { OK } from '../../src/resp/reply.ts';
 import { CLUSTER_PORT, joined, Machine, SmallCluster } from './small-cluster.ts';
 
 const FOUNDERS = ['n1', 'n2', 'n3'];
+const FOLDERS = ['/data', '/data/log', '/data/data', '/data/quarantine'];
 const DELETING = 'this node was removed from the cluster; it deletes its old replicas, and joins again';
 
 describe('nodes with shared settings', () => {
@@ -60,17 +61,23 @@ describe('nodes with shared settings', () => {
   for (const name of ['n4', 'n2']) {
     it(`${name} joins again after its removal if it has another token`, async () => {
       await stopAndRemove(name, 'n1');
-      cluster.machine(name).disk.put('/data/audit.log', Buffer.from('of the operator'));
+      const { disk } = cluster.machine(name);
+      for (const folder of FOLDERS) disk.put(`${folder}/audit.log`, Buffer.from('of the operator'));
       await start(name, 'second');
       await settled(name);
       assert.equal(nodeOf(name).cluster.self.id, 5);
       assert.equal(await (await cluster.client(name)).call('GET', 'k'), 'v');
-      assert.ok(cluster.machine(name).disk.names('/data').includes('audit.log'));
+      for (const folder of FOLDERS) assert.ok(disk.names(folder).includes('audit.log'), folder);
       await stop(name);
       assert.equal((await start(name, 'third')).cluster.self.id, 5);
       assert.deepEqual(cluster.failures, []);
     });
   }
+
+  it('a new node joins although the folder of its log has a file of the operator', async () => {
+    cluster.machine('n5').disk.put('/data/log/audit.log', Buffer.from('of the operator'));
+    assert.equal((await start('n5', 'first')).cluster.self.id, 5);
+  });
 
   it('a removed node stays out if it has the token that it had as a member', async () => {
     await stop('n4');

@@ -13,6 +13,7 @@ import { AssertionFailure } from '../../base/assert.ts';
 import { messageOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Disk } from '../../base/platform.ts';
+import { isLogFile } from '../../storage/log/damage.ts';
 import { PURPOSES } from '../../transport/handshake.ts';
 import { HandshakeRefused, REFUSALS } from '../../transport/refusals.ts';
 import type { Messenger } from '../messenger.ts';
@@ -20,8 +21,17 @@ import type { TopologyNode } from '../topology.ts';
 import { askOthers, type BuildCheck, dialMember } from './build-check.ts';
 
 const TOKEN_FILE = 'rejoin-token';
-/** The entries of a data directory that belong to a membership. Others, such as an audit log, are left alone. */
-const FOLDERS = ['log', 'data', 'quarantine'];
+/** LevelDB's files, and the marker of node/leveldb/repair.ts. */
+const STORE_FILE = /^(CURRENT|LOCK|LOG|LOG\.old|(REPAIRED-)?MANIFEST-\d+|\d{6,}\.(log|ldb|sst|dbtmp))$/;
+const GROUP_NAME = /^\d+$/;
+/** The ending of a file whose atomic write was interrupted. */
+const UNFINISHED = /\.tmp$/;
+/** The files of a data directory that belong to a membership. Others, such as an audit log, are left alone. */
+const FOLDERS: Readonly<Record<string, (name: string) => boolean>> = {
+  log: (name) => isLogFile(name.replace(UNFINISHED, '')),
+  data: (name) => STORE_FILE.test(name),
+  quarantine: (name) => GROUP_NAME.test(name.replace(UNFINISHED, '')),
+};
 const FILES = ['removal', 'splits-by-default', 'time-lag', 'version'];
 
 /** True if the token differs from the recorded one, and a member says that this node was removed. */
@@ -43,10 +53,14 @@ async function saysRemoved(check: BuildCheck, node: TopologyNode): Promise<boole
 
 /** Deletes the replicas of a removed node. The directory must be locked, and its stores must not be open. */
 export async function discardReplicas(disk: Disk, directory: string): Promise<void> {
-  const stages = (await disk.list(`${directory}/snapshots`)).map((group) => `snapshots/${group}`);
-  for (const folder of [...FOLDERS, ...stages]) {
+  const folders = Object.entries(FOLDERS);
+  for (const name of await disk.list(`${directory}/snapshots`)) {
+    // The folder of a group's snapshot is emptied for every transfer, so it holds nothing else.
+    if (GROUP_NAME.test(name)) folders.push([`snapshots/${name}`, () => true]);
+  }
+  for (const [folder, isOwn] of folders) {
     const path = `${directory}/${folder}`;
-    const names = await disk.list(path);
+    const names = (await disk.list(path)).filter(isOwn);
     for (const name of names) await disk.remove(`${path}/${name}`);
     if (names.length > 0) await disk.syncDirectory(path);
   }

@@ -17,6 +17,10 @@ export function segmentOfName(name: string): number | null {
   return number === 0 ? null : number;
 }
 
+export function isLogFile(name: string): boolean {
+  return name === IDENTITY_FILE || segmentOfName(name) !== null;
+}
+
 /** The node must stop, because acknowledged data may be missing. */
 export function damagedAt(file: string, offset: number, what: string): KahunaError<LogErrorCode> {
   return new KahunaError(
