@@ -46,8 +46,11 @@ export function slotOfPrefix(prefix: string): Slot | null {
   return open !== -1 && prefix.indexOf('}', open + 1) > open + 1 ? slotOfKey(prefix) : null;
 }
 
-/** The smallest number that lies in each slot, for the numbers below `triedNumbers`. */
-const FOUND_TAGS = new Map<Slot, string>();
+/**
+ * The smallest number that lies in each slot, for the numbers below `triedNumbers`. Every start needs that of slot 0,
+ * and the search for it would take 10 ms.
+ */
+const FOUND_TAGS = new Map<Slot, string>([[0, '3560']]);
 let triedNumbers = 0;
 
 /**

@@ -10,6 +10,9 @@ import { setFlagsFromString } from 'node:v8';
 import { Script } from 'node:vm';
 import { mustBeSupported } from './supported.ts';
 
+/** The modules of Node.js that a start needs. */
+const BUILT_IN = ['cluster', 'crypto', 'fs/promises', 'net', 'os', 'perf_hooks', 'tty', 'worker_threads', 'zlib'];
+
 mustBeSupported('kahuna');
 const filename = fileURLToPath(new URL('embedded-main.cjs', import.meta.url));
 const bytecodeFile = `${filename}.bytecode`;
@@ -22,11 +25,17 @@ if (script.cachedDataRejected === true) {
 }
 // V8 compiles a function at its first call, so the build runs a server, which saves the bytecode as it exits.
 if (process.env['_KAHUNA_SAVE_BYTECODE'] === 'yes') process.on('exit', saveBytecode);
+const load = createRequire(filename);
+// Once a flag has changed, Node.js loads its own modules without their saved bytecode, so they come first.
+for (const name of BUILT_IN) load(`node:${name}`);
+// The young generation reaches its full size in one step, which saves a dozen collections.
+setFlagsFromString('--semi-space-growth-factor=16');
 const run = script.runInThisContext() as (require: NodeJS.Require, filename: string) => void;
-run(createRequire(filename), filename);
+run(load, filename);
 
 function saveBytecode(): void {
-  // V8 accepts bytecode only under the flags with which it was saved, and node/heap-growth.ts has changed this one.
+  // V8 accepts bytecode only under the flags with which it was saved. node/heap-growth.ts changes the second one.
+  setFlagsFromString('--semi-space-growth-factor=2');
   setFlagsFromString('--heap-growing-percent=0');
   const partial = `${bytecodeFile}.${process.pid}`;
   writeFileSync(partial, script.createCachedData());

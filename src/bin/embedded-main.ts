@@ -6,4 +6,5 @@ import { runServer } from './server-main.ts';
 
 // The title replaces the flags in the list of processes, where other users could read a password.
 process.title = 'kahuna-embedded';
-void runServer();
+// A test waits for the start, and may never run a script.
+void runServer({ isLuaLazy: true });

@@ -8,7 +8,7 @@ import { helpText } from '../config/describe.ts';
 import { Settings } from '../config/live.ts';
 import { readStartRequest, type StartRequest } from '../config/parse.ts';
 import { openAuditFile, reopenAuditFile } from '../node/audit-file.ts';
-import { type RunningNode, startNode } from '../node/compose.ts';
+import { type NodeOptions, type RunningNode, startNode } from '../node/compose.ts';
 import { readConsoleFiles } from '../node/console-files.ts';
 import { optimizeEarly } from '../node/early-optimization.ts';
 import { boundHeapGrowth } from '../node/heap-growth.ts';
@@ -26,7 +26,7 @@ import { PlatformTls } from '../node/tls/platform-tls.ts';
 import { readVersion } from '../node/version.ts';
 import { interruptibly, onSignal } from './server-thread.ts';
 
-export async function runServer(): Promise<void> {
+export async function runServer(options: Pick<NodeOptions, 'isLuaLazy'> = {}): Promise<void> {
   makeGlobalsPlain();
   boundHeapGrowth();
   const request = readRequest();
@@ -38,7 +38,7 @@ export async function runServer(): Promise<void> {
     process.stdout.write(`kahuna-server ${readVersion()}\n`);
     return;
   }
-  await serve(request);
+  await serve(request, options);
 }
 
 function readRequest(): StartRequest {
@@ -60,7 +60,10 @@ function orRefuse<T>(prepare: () => T): T {
   }
 }
 
-async function serve(request: StartRequest & { readonly kind: 'start' }): Promise<void> {
+async function serve(
+  request: StartRequest & { readonly kind: 'start' },
+  options: Pick<NodeOptions, 'isLuaLazy'>,
+): Promise<void> {
   const parent = openParentLink();
   const settings = new Settings(request.values, request.given);
   const { values } = settings;
@@ -99,6 +102,7 @@ async function serve(request: StartRequest & { readonly kind: 'start' }): Promis
   };
   const tls = new PlatformTls(logger);
   const running = startNode({
+    ...options,
     platform,
     tls,
     settings,

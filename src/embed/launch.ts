@@ -7,8 +7,6 @@ import { fileURLToPath } from 'node:url';
 import type { Settings } from './types.ts';
 
 export const PROGRAM: readonly string[] = [
-  // What the start allocates then fits into the young generation, which saves a dozen collections.
-  '--min-semi-space-size=16',
   // This path leads to the program from both src/embed/ and dist/embed/.
   join(dirname(fileURLToPath(import.meta.url)), '../../dist/bin/embedded-loader.cjs'),
 ];

@@ -1,4 +1,7 @@
 /** Computes the maximum number of clients from the files and sockets that this process may open. */
+import { existsSync, readFileSync } from 'node:fs';
+
+const LINUX_LIMITS = '/proc/self/limits';
 
 /**
  * Descriptors that a node needs for other purposes: the log, links to its peers, snapshots, the admin service, and
@@ -9,7 +12,10 @@ const STORE_SHARE = 0.2;
 
 /** The limit of the operating system; Infinity if there is none or it is unknown. */
 export function readDescriptorsMax(): number {
-  const found = /"open_files":\{"soft":(\d+)/.exec(JSON.stringify(process.report.getReport()));
+  // The report has the limit on every system, but writing it delays the start.
+  const found = existsSync(LINUX_LIMITS)
+    ? /^Max open files +(\d+)/m.exec(readFileSync(LINUX_LIMITS, 'latin1'))
+    : /"open_files":\{"soft":(\d+)/.exec(JSON.stringify(process.report.getReport()));
   return found === null ? Number.POSITIVE_INFINITY : Number(found[1]);
 }
 

@@ -23,6 +23,8 @@ export interface ScriptingOptions {
   readonly log: Logger;
   /** Receives the output of redis.log; absent = `log`. */
   readonly scriptLog?: Logger;
+  /** See ScriptHostOptions.isLazy. */
+  readonly isLuaLazy?: boolean;
   /**
    * Creates the Lua host of this node; absent = a new engine. Loading takes real time, so a simulation passes a host
    * that is already loaded.
@@ -49,6 +51,7 @@ export async function startScripting(options: ScriptingOptions, isAlone: boolean
     unpausedMsMax: scriptUnpausedMsMax(settings.values, isAlone),
     instructionsMax: Number.POSITIVE_INFINITY,
     redisVersion: REDIS_VERSION,
+    isLazy: options.isLuaLazy ?? false,
   });
   settings.onChange('lua-time-max', (changed) => host.setTimeLimit(scriptTimeMsMax(changed)));
   const calls = new ScriptCalls(clock);

@@ -43,6 +43,8 @@ export interface ScriptHostOptions {
    * are short.
    */
   readonly instructionsPerCheck?: number;
+  /** The first script creates the engine, which takes about 20 ms. Default: the host creates it at once. */
+  readonly isLazy?: boolean;
   /** Value of redis.REDIS_VERSION. */
   readonly redisVersion: string;
 }
@@ -99,9 +101,10 @@ class LuaScriptHost implements ScriptHost {
       instructionsMax: INSTRUCTIONS_MAX,
       unpausedMsMax: Number.POSITIVE_INFINITY,
       instructionsPerCheck: INSTRUCTIONS_PER_CHECK,
+      isLazy: false,
       ...options,
     };
-    this.#usableEngine('scripts');
+    if (!this.#options.isLazy) this.#usableEngine('scripts');
   }
 
   run(run: ScriptRun, paused?: (script: PausedScript) => void): Reply | typeof PAUSED {
