@@ -45,5 +45,6 @@ function stemOf(name) {
   return name.replace(/\d+$/, '');
 }
 
+// Tests import this file, and Mocha cannot `require` a module with a top-level `await`.
 if (process.argv[1] === fileURLToPath(import.meta.url))
-  await bundle({ entryPoints: process.argv.slice(2), outdir: 'dist/bin', splitting: true });
+  void bundle({ entryPoints: process.argv.slice(2), outdir: 'dist/bin', splitting: true });
