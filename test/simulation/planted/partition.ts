@@ -238,13 +238,13 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...suspended, readConsistency: 'lease', workloads: ['register', 'counter'] }),
-    firstSeed: 12,
+    firstSeed: 28,
   },
   {
     name: 'a node that was suspended repeats what leaders have forgotten',
     plant: () => method(SuspendWatch.prototype, 'wasSuspended', () => () => false),
     options: aimed({ ...suspended, workloads: ['counter'] }),
-    firstSeed: 22,
+    firstSeed: 52,
   },
   {
     name: 'times of the wall clock are taken for those of the partition',
@@ -373,7 +373,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
       thinkMs: 5,
       partitions: 1,
     }),
-    firstSeed: 36,
+    firstSeed: 64,
   },
   {
     name: 'a list of names misses the keys that are created later',

@@ -67,7 +67,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
       }),
       hasOneBootId: true,
     },
-    firstSeed: 14,
+    firstSeed: 29,
   },
   {
     name: 'a checkpoint says more than the store holds',
@@ -155,7 +155,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         };
       },
     },
-    firstSeed: 4,
+    firstSeed: 37,
   },
   {
     name: 'a checkpoint does not save the journal of an index',

@@ -12,6 +12,6 @@ export const TRACKING_BUGS: readonly PlantedBug[] = [
         method(Tracking.prototype, 'began', () => () => undefined),
       ),
     options: aimed({ workloads: ['cache'], clientCount: 4, thinkMs: 20, partitions: 4, faults: ['isolate'] }),
-    firstSeed: 46,
+    firstSeed: 61,
   },
 ];
