@@ -3,6 +3,7 @@
  * numbers are those of a typical hundred seeds, or less. An event is required only if its absence cannot be chance.
  */
 import { FAULTS } from './faults/index.ts';
+import { TEST_SEED_MAX } from './profile.ts';
 import { WORKLOADS } from './workloads/names.ts';
 
 /** Each fault has an effect in about this many strikes per hundred seeds, unless it is listed below. */
@@ -49,6 +50,9 @@ const USUAL: ReadonlyMap<string, number> = new Map([
   ['fields that have expired', DRAWN_USUAL],
 ]);
 
+/** Only seeds above TEST_SEED_MAX draw these (draw-profile.ts). */
+const OF_HIGH_SEEDS: ReadonlySet<string> = new Set(['acknowledged by once']);
+
 /** A quarter of the usual number is required. */
 const SHARE = 0.25;
 /**
@@ -57,13 +61,15 @@ const SHARE = 0.25;
  */
 const CERTAIN = { fresh: 50, fixed: 10 } as const;
 
-/** The missing events after this many seeds, as text. */
+/** The missing events after this many consecutive seeds, as text. */
 export function missingEvidence(
   marks: ReadonlyMap<string, number>,
   seeds: number,
+  firstSeed: number,
   kind: keyof typeof CERTAIN = 'fresh',
 ): readonly string[] {
   return [...USUAL].flatMap(([mark, perHundred]) => {
+    if (firstSeed <= TEST_SEED_MAX && OF_HIGH_SEEDS.has(mark)) return [];
     const usual = (perHundred * seeds) / 100;
     const wanted = Math.floor(usual * SHARE);
     const times = marks.get(mark) ?? 0;

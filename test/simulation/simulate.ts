@@ -208,7 +208,8 @@ if (process.send !== undefined) {
 } else {
   print(summary);
   const isDrawn = flagsOf(variant) === '';
-  const missing = isDrawn && summary.seeds >= SEEDS_FOR_EVIDENCE ? missingEvidence(summary.marks, summary.seeds) : [];
+  const missing =
+    isDrawn && summary.seeds >= SEEDS_FOR_EVIDENCE ? missingEvidence(summary.marks, summary.seeds, first) : [];
   for (const text of missing) console.log(`not enough: ${text}`);
   process.exitCode = summary.exitCode || (missing.length > 0 ? EXIT.vacuous : 0);
 }

@@ -20,6 +20,6 @@ describe('a simulated cluster', function () {
       if (report.violations.length > 0) assert.fail(describeFailure(report));
       for (const [mark, times] of report.marks) marks.set(mark, (marks.get(mark) ?? 0) + times);
     }
-    assert.deepEqual(missingEvidence(marks, SEEDS, 'fixed'), []);
+    assert.deepEqual(missingEvidence(marks, SEEDS, FIRST_SEED, 'fixed'), []);
   });
 });
