@@ -172,6 +172,8 @@ function whenReady(node: RunningNode, say: (node: RunningNode) => void): void {
   const timer = setInterval(() => {
     if (!node.cluster.isReady) return;
     clearInterval(timer);
+    // A node that has said that it is ready must not answer LOADING if an election follows at once.
+    node.server.context.dispatcher.maybeEndLoading();
     say(node);
   }, READY_CHECK_MS);
   timer.unref();

@@ -21,6 +21,8 @@ describe('startCluster', () => {
       assert.deepEqual(await ask(n1.url, 'CONFIG', 'GET', 'zone'), ['zone', 'a']);
       assert.deepEqual(await ask(n2.url, 'CONFIG', 'GET', 'zone'), ['zone', 'b']);
       await n1.kill();
+      // This is the first request to n3, and it comes during the election.
+      assert.doesNotMatch(String(await ask(n3.url, 'GET', 'written').catch(String)), /LOADING/);
       assert.doesNotMatch(n1.readLog(), /shutting down/);
       await assert.rejects(ask(n1.url, 'PING'));
       await served(n2.url, 'SET', 'written', 'without n1');
