@@ -33,7 +33,6 @@ interface Group {
   readonly points: RegExp;
   readonly faults: readonly FaultName[];
   readonly change: Partial<Profile>;
-  readonly firstSeed?: number;
 }
 
 /** The conditions that points need; the first matching entry applies. */
@@ -43,8 +42,6 @@ const GROUPS: readonly Group[] = [
     points: /quarantine|copy|compared/,
     faults: ['strayRecord', 'loseSynced'],
     change: { scrubIntervalMs: 300, workloads: ['counter', 'register'] },
-    // Under seed 1, a disk loses nothing but synced index entries, which a node cannot detect (see the guarantees).
-    firstSeed: 2,
   },
   {
     name: 'of snapshots',
@@ -88,7 +85,7 @@ describe('the named points', function () {
   for (const group of GROUPS) {
     it(`${group.name} are passed and struck`, async () => {
       let left = pointsOf(group);
-      for (let seed = group.firstSeed ?? 1; left.length > 0 && seed <= SEEDS_MAX; seed++) {
+      for (let seed = 1; left.length > 0 && seed <= SEEDS_MAX; seed++) {
         const change = { ...COMMON, ...group.change, points: left, faults: ['atPoint', 'atPoint', ...group.faults] };
         const report = await runSeed(seed, { adjust: (profile) => ({ ...profile, ...change }) });
         if (report.violations.length > 0) assert.fail(describeFailure(report));

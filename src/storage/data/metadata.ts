@@ -6,6 +6,7 @@
  *     0x80 0x02                    boot id of the machine that opened it last
  *     0x80 0x03                    history
  *     0x80 0x04                    timestamp above which the change index lists all versions
+ *     0x80 0x05                    log entries that the saved indexes cover (indexes/coverage.ts)
  *     0x81 group (u64, big-endian) applied state of a group
  *     0x82 group (u64, big-endian) ranges of a group that are being replaced or removed
  *     0x83 group (u64, big-endian) index of a long entry of which only some chunks are in the store
@@ -40,6 +41,7 @@ export const IDENTITY_KEY = Buffer.from([NODE_PREFIX, 1]);
 export const BOOT_KEY = Buffer.from([NODE_PREFIX, 2]);
 export const HISTORY_KEY = Buffer.from([NODE_PREFIX, 3]);
 export const CHANGES_FROM_KEY = Buffer.from([NODE_PREFIX, 4]);
+export const INDEX_COVERAGE_KEY = Buffer.from([NODE_PREFIX, 5]);
 export const GROUP_RANGE: RecordRange = { start: Buffer.from([GROUP_PREFIX]), end: Buffer.from([GROUP_PREFIX + 1]) };
 export const REPLACEMENT_RANGE: RecordRange = {
   start: Buffer.from([REPLACEMENT_PREFIX]),

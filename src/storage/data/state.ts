@@ -14,12 +14,13 @@ import { ChangeIndex } from './change-index.ts';
 import { syncWriteAhead } from './checkpoint.ts';
 import { Garbage } from './garbage.ts';
 import { History } from './history.ts';
+import { readCoverage, saveCoverage } from './indexes/coverage.ts';
 import { INDEXES_FORMAT } from './indexes/format.ts';
 import { NodeIndexes } from './indexes/node-indexes.ts';
 import { Replacements } from './install.ts';
 import { JointBatch } from './joint-batch.ts';
 import type { KeyValueStore } from './key-value-store.ts';
-import { IDENTITY_KEY, sealMetadata, STORED_IDENTITY } from './metadata.ts';
+import { EMPTY_GROUP, IDENTITY_KEY, sealMetadata, STORED_IDENTITY } from './metadata.ts';
 import type { DataStoreOptions } from './options.ts';
 import { findMisread } from './point-reads.ts';
 import { openRecord } from './records.ts';
@@ -53,9 +54,10 @@ import type {
  */
 export async function openDataStore(options: DataStoreOptions): Promise<DataStore> {
   try {
-    const data = new KeyValueDataStore(options, await recoverStore(options));
+    const recovered = await recoverStore(options);
+    const data = new KeyValueDataStore(options, recovered);
     if ((storedFormat(options.store) ?? 0) >= INDEXES_FORMAT) {
-      await data.indexes.open({ isStale: hasLostSyncedData(data, options) });
+      await data.indexes.open({ isStale: hasLostSyncedData(recovered, options) });
       await data.indexes.completeIfEmpty();
     }
     return data;
@@ -70,11 +72,16 @@ export async function openDataStore(options: DataStoreOptions): Promise<DataStor
   }
 }
 
-/** True if a crash of the machine has left a group behind its checkpoint, which a sound disk never does. */
-function hasLostSyncedData({ isSameBoot, recovered }: DataStore, { checkpoints }: DataStoreOptions): boolean {
-  return (
-    !isSameBoot && [...(checkpoints ?? [])].some(([group, { index }]) => (recovered.get(group)?.index ?? 0) < index)
-  );
+/** True if a crash of the machine has left a group or the indexes behind a checkpoint, which no sound disk does. */
+function hasLostSyncedData({ isSameBoot, groups }: RecoveredStore, { store, checkpoints }: DataStoreOptions): boolean {
+  if (isSameBoot) return false;
+  const coverage = readCoverage(store);
+  return [...(checkpoints ?? [])].some(([group, checkpoint]) => {
+    const { index, installedIndex } = groups.get(group) ?? EMPTY_GROUP;
+    // An install syncs its index entries before it stores its applied state.
+    const indexedUpTo = Math.max(coverage.get(group) ?? 0, installedIndex);
+    return Math.min(index, indexedUpTo) < checkpoint.index;
+  });
 }
 
 class KeyValueDataStore implements DataStore {
@@ -308,7 +315,10 @@ class KeyValueDataStore implements DataStore {
     await this.#writer.settled();
     const deletionCount = this.#garbage.deletionCount;
     // An index receives the entries of a batch when that is written.
+    const { coverage } = this.#groups;
     this.indexes.save();
+    await this.#writer.settled();
+    if (this.indexes.isOpen) saveCoverage(this.#store, this.#writer, coverage);
     await this.#writer.settled();
     try {
       await syncWriteAhead(this.#options.disk, this.#options.directory);

@@ -28,6 +28,7 @@ import { isPauseDue } from '../../base/pause.ts';
 import type { BatchWriter } from './batch-writer.ts';
 import type { ChangeIndex } from './change-index.ts';
 import type { History } from './history.ts';
+import type { Coverage } from './indexes/coverage.ts';
 import type { NodeIndexes } from './indexes/node-indexes.ts';
 import type { JointBatch } from './joint-batch.ts';
 import type { KeyValueStore, StoreBatch } from './key-value-store.ts';
@@ -57,6 +58,8 @@ export interface GroupState {
   timestampMax: Timestamp;
   suspectUpTo: LogIndex;
   installedIndex: LogIndex;
+  /** The indexes have received the entries of all changes up to this log entry. */
+  indexedUpTo: LogIndex;
   /** A batch, an install or a removal is in progress; no other may begin. */
   isBusy: boolean;
 }
@@ -115,6 +118,7 @@ export class StoredGroups {
     this.addState(batch, { group, state, applied });
     const written = (): void => {
       for (const addEntries of indexed) addEntries?.();
+      state.indexedUpTo = applied.index;
       state.isBusy = false;
       done();
     };
@@ -181,6 +185,7 @@ export class StoredGroups {
       if (chunkCount > 0) batch.delete(chunkKey(group));
       this.addState(batch, { group, state, applied: applied() });
       write(() => {
+        state.indexedUpTo = state.index;
         state.isBusy = false;
         done();
       });
@@ -235,6 +240,10 @@ export class StoredGroups {
     return [...this.#groups.values()].some((state) => state.suspectUpTo > 0);
   }
 
+  get coverage(): Coverage {
+    return [...this.#groups].map(([group, { indexedUpTo }]) => ({ group, index: indexedUpTo }));
+  }
+
   forget(group: GroupId): void {
     this.#groups.delete(group);
   }
@@ -263,7 +272,7 @@ function addChange(batch: StoreBatch, { key, sealed }: RecordChange): void {
 
 function newGroupState(group: GroupId, stored: StoredGroup | null): GroupState {
   const { index, timestampMax, suspectUpTo, installedIndex } = stored ?? EMPTY_GROUP;
-  return { key: groupKey(group), index, timestampMax, suspectUpTo, installedIndex, isBusy: false };
+  return { key: groupKey(group), index, timestampMax, suspectUpTo, installedIndex, indexedUpTo: index, isBusy: false };
 }
 
 /** Copies field by field, because object spread would cost more than the encoding. */

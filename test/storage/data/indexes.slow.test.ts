@@ -374,6 +374,40 @@ describe('secondary indexes', () => {
     bench.assertComplete();
   });
 
+  it('are built again if the store has lost nothing but what the last sync wrote', async () => {
+    const bench = await new Bench().open();
+    await bench.write(['early']);
+    await bench.takeCheckpoint();
+    const { device } = bench.node;
+    await bench.write(range(10));
+    const before = new Map(device.keys().map((key) => [key.toString('hex'), device.read(key)]));
+    await bench.takeCheckpoint();
+    bench.node.crashMachine('machine');
+    for (const key of device.keys()) {
+      const value = before.get(key.toString('hex'));
+      if (value === undefined) device.loseKey(key);
+      else device.overwrite(key, value);
+    }
+    await bench.open();
+    await bench.time.until(() => bench.isComplete);
+    bench.assertComplete();
+  });
+
+  it('are complete at once after a power cut of a sound disk', async () => {
+    const bench = await new Bench().open();
+    await bench.write(range(10));
+    await bench.takeCheckpoint();
+    await bench.crash('machine');
+    assert.equal(bench.isComplete, true);
+    // These entries reach the indexes from the log, and no further entry is applied before the checkpoint.
+    await bench.write(['late']);
+    await bench.crash('process');
+    await bench.takeCheckpoint();
+    await bench.crash('machine');
+    assert.equal(bench.isComplete, true);
+    bench.assertComplete();
+  });
+
   it('keep their stored bytes', async () => {
     const bench = await new Bench().open();
     await bench.write(['a\0'], '258');

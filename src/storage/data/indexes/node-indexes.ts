@@ -149,6 +149,10 @@ export class NodeIndexes implements Indexes {
     };
   }
 
+  get isOpen(): boolean {
+    return this.#kept.length > 0;
+  }
+
   /** Begins to write the entries that are only in memory. */
   save(): void {
     for (const { index } of this.#kept) index.save();
