@@ -30,6 +30,7 @@ const STEPS: readonly Step[] = [
   { name: 'migrate', program: 'migrate/run.ts', args: [] },
   { name: 'upgrade', program: 'upgrade/run.ts', args: [] },
   { name: 'chaos', program: 'chaos/run.ts', args: ['--minutes', '3', '--seed', '1'] },
+  { name: 'rolling', program: 'chaos/run.ts', args: ['--scenario', 'rolling', '--seed', '1', '--partitions', '8'] },
   { name: 'store-soak', program: 'store-soak/run.ts', args: ['--seconds', '60', '--seed', '1'] },
   { name: 'full-disk', program: 'full-disk/run.ts', args: [] },
   { name: 'powercut', program: 'powercut/run.ts', args: [] },

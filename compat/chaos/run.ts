@@ -60,7 +60,8 @@ async function main(): Promise<void> {
   const lengthMs = lengthOf(options, scenarios.length);
   for (let round = 0; results.length === 0 || (options.minutes > 0 && !isOver(lengthMs)); round += 1) {
     for (const [index, scenario] of scenarios.entries()) {
-      if (results.length > 0 && isOver(lengthMs)) break;
+      // The first round runs overtime until it has its evidence, because a long scenario may have used up the time.
+      if (results.length > 0 && isOver(lengthMs) && (round > 0 || missingEvidence(results).length === 0)) break;
       // A single scenario with a given seed repeats an earlier one: the seed is then that of the scenario.
       const isRepetition = options.seed >= 0 && scenarios.length === 1 && round === 0;
       const inTurn = (index + round) % 2 === 0 ? PARTITIONS : 1;
@@ -71,16 +72,14 @@ async function main(): Promise<void> {
   }
   const left = scenarios.filter((scenario) => results.every((result) => result.scenario !== scenario));
   tell(results, left, performance.now() - startMs);
-  const idle = idleWorkloads(results);
-  if (idle.length > 0) console.log(`NO EVIDENCE  nothing succeeded in the whole run of ${idle.join(', ')}`);
-  const uncrossed = missingOfSeveralPartitions(results);
-  for (const text of uncrossed) console.log(`NO EVIDENCE  ${text}`);
+  const missing = missingEvidence(results);
+  for (const text of missing) console.log(`NO EVIDENCE  ${text}`);
   if (options.html !== '') {
     mkdirSync(dirname(resolve(options.html)), { recursive: true });
     writeFileSync(options.html, htmlReport(results, seed));
     console.log(`report: ${resolve(options.html)}`);
   }
-  const hasFailed = idle.length > 0 || uncrossed.length > 0 || results.some((result) => result.verdict === 'failed');
+  const hasFailed = missing.length > 0 || results.some((result) => result.verdict === 'failed');
   const hasRun = results.some((result) => result.verdict === 'passed');
   process.exit(hasFailed ? 1 : hasRun ? 0 : SKIPPED_CODE);
 }
@@ -159,6 +158,11 @@ function keep(result: RunResult, lengthMs: number): void {
   console.log(
     `  again: npm run chaos -- --scenario ${scenario.name} --seed ${seed} --partitions ${partitions} --seconds ${Math.round(lengthMs / 1000)}`,
   );
+}
+
+function missingEvidence(results: readonly RunResult[]): readonly string[] {
+  const idle = idleWorkloads(results).map((name) => `nothing succeeded in the whole run of ${name}`);
+  return [...idle, ...missingOfSeveralPartitions(results)];
 }
 
 /** Workloads without a successful operation. One scenario may be too short for a workload; a whole run may not. */
