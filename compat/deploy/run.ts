@@ -10,7 +10,7 @@ import { checkChart } from './chart.ts';
 import { check, results } from './checks.ts';
 import { checkCompose } from './compose.ts';
 import { Helm } from './manifests.ts';
-import { provide } from './programs.ts';
+import { provide } from '../harness/conda.ts';
 import { checkRendering } from './rendering.ts';
 
 const SKIPPED_CODE = 3;
