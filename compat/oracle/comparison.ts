@@ -272,6 +272,14 @@ export function compareFrames(redis: Frame, kahuna: Frame, compare: Comparison):
   return redis.raw.equals(kahuna.raw) ? null : compare(redis.value, kahuna.value);
 }
 
+/** Two errors agree if their first words do. */
+export function byErrorCode(compare: Comparison): Comparison {
+  return (redis, kahuna) => {
+    const [expected, actual] = [redis, kahuna].map((reply) => errorText(reply).split(' ')[0]);
+    return expected !== '' && expected === actual ? null : compare(redis, kahuna);
+  };
+}
+
 /** EXEC: each reply by the rule of its command. */
 export function inTransaction(comparisons: readonly Comparison[]): Comparison {
   return (redis, kahuna) => {

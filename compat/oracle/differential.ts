@@ -4,7 +4,7 @@ import type { Deployment } from '../harness/deployment.ts';
 import { type Frame, printable } from '../harness/resp.ts';
 import { differenceOf, EventListener } from './events.ts';
 import { SCRIPTS, sha1 } from './generators/scripts.ts';
-import { compareFrames, type Comparison, comparisonFor, inTransaction, sameKind } from './comparison.ts';
+import { byErrorCode, compareFrames, type Comparison, comparisonFor, inTransaction, sameKind } from './comparison.ts';
 import { NoReply, Side } from './side.ts';
 import { type ClientIndex, type CommandStep, formatArgs, type ScanStep, type Step, type Stream } from './steps.ts';
 
@@ -21,6 +21,8 @@ export interface Pair {
   readonly hasSeveralPartitions: boolean;
   /** The oracle is older than Redis 7.2. */
   readonly isOlder: boolean;
+  /** Valkey words many errors differently from Redis, whose words Kahuna uses. So only their codes are compared. */
+  readonly isValkey: boolean;
 }
 
 export class Difference extends Error {
@@ -88,7 +90,7 @@ async function runOnBoth(pair: Pair, stream: Stream): Promise<StreamCounts> {
     for (const side of isHeard ? [pair.oracle, pair.target] : []) {
       listeners.push(await EventListener.open(side, firstNode));
     }
-    const run = new StreamRun(oracle, target);
+    const run = new StreamRun(oracle, target, pair.isValkey);
     const isWhole = await runParts(run, stream, pair.hasSeveralPartitions);
     run.checkUnsolicited();
     if (isWhole && isHeard) {
@@ -178,6 +180,7 @@ function parts(stream: Stream, areScriptsAlone: boolean): Step[][] {
 class StreamRun {
   readonly #oracle: Side;
   readonly #target: Side;
+  readonly #comparesErrorCodes: boolean;
   /** The comparisons of the commands that MULTI has queued, by client; null outside of MULTI. */
   readonly #queued: [Comparison[] | null, Comparison[] | null] = [null, null];
   /** True if a queued command makes a key expire within milliseconds, by client. */
@@ -187,9 +190,10 @@ class StreamRun {
   commands = 0;
   errors = 0;
 
-  constructor(oracle: Side, target: Side) {
+  constructor(oracle: Side, target: Side, comparesErrorCodes: boolean) {
     this.#oracle = oracle;
     this.#target = target;
+    this.#comparesErrorCodes = comparesErrorCodes;
   }
 
   async part(steps: readonly Step[]): Promise<void> {
@@ -239,7 +243,7 @@ class StreamRun {
    * oracle's replies.
    */
   #comparison(client: ClientIndex, args: readonly string[], oracle: Frame): Comparison {
-    const own = comparisonFor(args);
+    const own = this.#comparesErrorCodes ? byErrorCode(comparisonFor(args)) : comparisonFor(args);
     const queued = this.#queued[client];
     const name = (args[0] ?? '').toUpperCase();
     if (queued === null) {

@@ -1,16 +1,28 @@
 /**
- * Compares the golden files of test/commands with a real Redis. Run by hand, never by the suite:
+ * Compares the golden files of test/commands with real servers, or records their replies. Run by hand, never by the
+ * suite:
  *
- *   redis-server --port 7999 --save '' &
- *   npx tsx compat/oracle/golden.ts 7999            prints every difference
- *   npx tsx compat/oracle/golden.ts 7999 --write    puts Redis's replies into the files
+ *   npx tsx compat/oracle/golden.ts                           prints every difference
+ *   npx tsx compat/oracle/golden.ts --only hashes --write     puts the server's replies into hashes.txt
  *
- * Scenarios marked !kahuna are skipped, and so are files whose first line names a newer Redis.
+ * The first line of a file names its server, as in `# Replies of valkey-server 9.1.0`. Redis 8 and Valkey 9 are
+ * installed if necessary, and an older Redis must be on PATH. Scenarios marked !kahuna are skipped.
  */
+import { execFileSync } from 'node:child_process';
 import { readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { type Socket, connect } from 'node:net';
 import { showBulk } from '../../test/commands/client.ts';
 import { type Target, linesOf, parseScenarios, preambleOf, replay } from '../../test/commands/golden.ts';
+import { provide } from '../harness/conda.ts';
+import { readNames, readOptions } from '../harness/options.ts';
+import { startRedis } from '../harness/redis.ts';
+import { findInPath } from '../harness/tools.ts';
+
+const PROGRAM = 'npx tsx compat/oracle/golden.ts';
+const OPTIONS = {
+  only: { default: '', doc: 'the files, without .txt, separated by commas; all if empty' },
+  write: { default: false, doc: 'record the replies instead of comparing them' },
+} as const;
 
 class Redis implements Target {
   readonly #socket: Socket;
@@ -93,27 +105,38 @@ function parseItems(bytes: Buffer, start: number, count: number): Parsed | null 
   return { text: `[${items.join(', ')}]`, end };
 }
 
-const [port = '7999', mode] = process.argv.slice(2);
-const redis = new Redis(Number(port));
-const folder = new URL('../../test/commands/golden/', import.meta.url);
-for (const file of readdirSync(folder).sort()) {
-  const path = new URL(file, folder);
+const FOLDER = new URL('../../test/commands/golden/', import.meta.url);
+const options = readOptions(PROGRAM, OPTIONS, process.argv.slice(2));
+const families = readdirSync(FOLDER).map((file) => file.replace(/\.txt$/, ''));
+for (const family of readNames(PROGRAM, options.only, families)) {
+  const path = new URL(`${family}.txt`, FOLDER);
   const text = readFileSync(path, 'latin1');
-  if (majorOf(text) > majorOf(await redis.run(['INFO', 'server']))) continue;
+  const binary = serverFor(family, text);
+  if (binary === null) continue;
+  const server = await startRedis({ binary, durable: false, args: ['--rdbcompression', 'no'] });
+  const redis = new Redis(server.endpoints[0]?.port ?? 0);
   const blocks: string[] = [];
   for (const scenario of parseScenarios(text)) {
     const known = linesOf(scenario);
     const lines = scenario.isOwn ? known : await replay(scenario, redis);
     blocks.push(lines.join('\n'));
-    if (mode !== '--write') reportDifferences(`${file}: ${scenario.title}`, lines, known);
+    if (!options.write) reportDifferences(`${family}: ${scenario.title}`, lines, known);
   }
-  if (mode === '--write') writeFileSync(path, `${preambleOf(text)}${blocks.join('\n').trimEnd()}\n`, 'latin1');
+  if (options.write) writeFileSync(path, `${preambleOf(text)}${blocks.join('\n').trimEnd()}\n`, 'latin1');
+  redis.close();
+  await server.stop();
 }
-redis.close();
 
-/** The first version that a text names. */
-function majorOf(text: string): number {
-  return Number(/redis(?:-server |_version:)(\d+)/.exec(text)?.[1] ?? 0);
+/** The program that the first line of a file names. Null if it names none, or if that version is not available. */
+function serverFor(family: string, text: string): string | null {
+  const [, name, version] = /^# Replies of (redis|valkey)-server (\d+\.\d+)/.exec(text) ?? [];
+  if (version === undefined) return null;
+  if (name === 'valkey') return provide('valkey-9', family);
+  if (version.startsWith('8.')) return provide('redis-8', family);
+  const binary = findInPath('redis-server');
+  if (binary !== null && execFileSync(binary, ['--version']).includes(`v=${version}.`)) return binary;
+  console.log(`SKIPPED: ${family}: the redis-server on PATH is not version ${version}`);
+  return null;
 }
 
 function reportDifferences(title: string, lines: readonly string[], known: readonly string[]): void {

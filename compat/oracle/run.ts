@@ -2,22 +2,27 @@
  * The differential test: sends the same generated commands to a real Redis and to Kahuna (one node, three, and three
  * with eight partitions; RESP2 and RESP3), and compares every reply. A failure prints the shrunk commands, both replies
  * and the command line that repeats it.
+ *
+ * The main oracle is the redis-server on PATH. Commands and options that it lacks are grouped into topics, which are
+ * compared with Redis 8.8 and Valkey 9.1.
  */
 import fc from 'fast-check';
 
 import { RespClient } from '../harness/client.ts';
+import { provide } from '../harness/conda.ts';
 import { attach, type Deployment } from '../harness/deployment.ts';
 import { startKahuna } from '../harness/kahuna.ts';
-import { type OptionValues, readOptions } from '../harness/options.ts';
+import { type OptionValues, readNames, readOptions } from '../harness/options.ts';
 import { startRedis } from '../harness/redis.ts';
 import { type StepResult, stepLine } from '../harness/report.ts';
-import { itemsOf, textOf } from '../harness/resp.ts';
+import { textOf } from '../harness/resp.ts';
 import { findToolOrSay } from '../harness/tools.ts';
 import { Difference, type Pair, runStream } from './differential.ts';
 import { runFrames } from './frames.ts';
-import { expiringFieldCommands } from './generators/hashes.ts';
 import { LIBRARY_SCRIPTS, SCRIPTS } from './generators/scripts.ts';
-import { dataStreams, sessionStreams, type StreamOptions } from './generators/streams.ts';
+import { dataStreams, sessionStreams, type StreamOptions, topicStreams } from './generators/streams.ts';
+import { NEWER_SERVERS, type NewerServer } from './generators/table.ts';
+import { TOPICS } from './generators/topics.ts';
 import { REGRESSIONS } from './regressions.ts';
 import { formatStream, type Stream } from './steps.ts';
 import { runTracking } from './tracking.ts';
@@ -27,7 +32,8 @@ const OPTIONS = {
   length: { default: 50, doc: 'longest stream, in steps' },
   seed: { default: -1, doc: 'only this seed instead of the fixed ones' },
   path: { default: '', doc: 'the shrink path that a failure printed; needs --seed, --kind, --protocol, --target' },
-  kind: { default: 'all', doc: 'data, session, frames, regressions, tracking or all' },
+  kind: { default: 'all', doc: 'data, session, frames, regressions, tracking, topics, the name of a topic, or all' },
+  oracle: { default: '', doc: 'redis (the one on PATH), redis-8 or valkey-9, separated by commas; all if empty' },
   protocol: { default: 0, doc: '2, 3, or 0 for both' },
   target: {
     default: 'all',
@@ -40,30 +46,50 @@ const OPTIONS = {
 
 type Options = OptionValues<typeof OPTIONS>;
 const FIXED_SEEDS: readonly number[] = [1, 20_260, 777_001];
+const TOPIC_SEED = 1;
 const SEVERAL_PARTITIONS = 'kahuna-3x8';
 const RUNS_OF_ONE_NODE = 30;
 const RUNS_OF_THREE = 20;
 
-type Kind = 'data' | 'session';
+const PROGRAM = 'npx tsx compat/oracle/run.ts';
+const MAIN_ORACLE = 'redis';
+const ORACLE_ARGS = ['--hz', '500', '--enable-debug-command', 'yes'];
 
 async function main(): Promise<void> {
-  const options = readOptions('npx tsx compat/oracle/run.ts', OPTIONS, process.argv.slice(2));
+  const options = readOptions(PROGRAM, OPTIONS, process.argv.slice(2));
+  const oracles = readNames(PROGRAM, options.oracle, [MAIN_ORACLE, ...NEWER_SERVERS]);
   const binary = findToolOrSay('redis-server', 'the differential test');
   if (binary === null) process.exit(3);
-  const oracle = await startRedis({ binary, durable: false, args: ['--hz', '500', '--enable-debug-command', 'yes'] });
+  const oracle = await startRedis({ binary, durable: false, args: ORACLE_ARGS });
+  const newer = await startNewerServers(NEWER_SERVERS.filter((name) => oracles.includes(name)));
   const results: StepResult[] = [];
   for (const name of options.target === 'all' ? ['kahuna-1', 'kahuna-3', SEVERAL_PARTITIONS] : [options.target]) {
     const target = await openTarget(name);
     try {
-      results.push(...(await compareWith(oracle, target, options)));
+      if (oracles.includes(MAIN_ORACLE)) results.push(...(await compareWith(oracle, target, options)));
+      for (const server of newer) results.push(...(await compareTopics(server, target, options)));
     } finally {
       await target.stop();
     }
   }
   console.log();
   for (const result of results) console.log(stepLine(result));
-  await oracle.stop();
+  for (const server of [oracle, ...newer]) await server.stop();
   process.exit(results.every((result) => result.verdict === 'passed') ? 0 : 1);
+}
+
+interface NewerOracle extends Deployment {
+  readonly name: NewerServer;
+}
+
+/** Omits a server that cannot be provided, which `provide` reports. */
+async function startNewerServers(names: readonly NewerServer[]): Promise<NewerOracle[]> {
+  const servers: NewerOracle[] = [];
+  for (const name of names) {
+    const binary = provide(name, 'the differential test of newer commands');
+    if (binary !== null) servers.push({ ...(await startRedis({ binary, durable: false, args: ORACLE_ARGS })), name });
+  }
+  return servers;
 }
 
 function openTarget(name: string): Promise<Deployment> {
@@ -88,13 +114,13 @@ async function compareWith(oracle: Deployment, target: Deployment, options: Opti
       firstNode: 0,
       hasSeveralPartitions,
       isOlder: !streamOptions.hasUsers,
+      isValkey: false,
     };
-    if (wanted('regressions')) results.push(await regressions(pair));
+    if (wanted('regressions')) results.push(await regressions(pair, 'regressions', REGRESSIONS));
     for (const kind of ['data', 'session'] as const) {
       for (const seed of wanted(kind) ? seeds : []) {
-        const result = await property({ pair, kind, seed, options, streamOptions });
-        console.log(stepLine(result));
-        results.push(result);
+        const streamsOfKind = kind === 'data' ? dataStreams(streamOptions) : sessionStreams(streamOptions);
+        results.push(await property({ pair, kind, streamsOfKind, seed, options }));
       }
     }
   }
@@ -103,19 +129,49 @@ async function compareWith(oracle: Deployment, target: Deployment, options: Opti
   return results;
 }
 
-interface PropertyRun {
-  readonly pair: Pair;
-  readonly kind: Kind;
-  readonly seed: number;
-  readonly options: Options;
-  readonly streamOptions: StreamOptions;
+/** To keep CI short, this uses one seed and only two of the deployments, each with one protocol, unless told otherwise. */
+async function compareTopics(oracle: NewerOracle, target: Deployment, options: Options): Promise<StepResult[]> {
+  if (options.target === 'all' && target.name === 'kahuna-3') return [];
+  const hasSeveralPartitions = target.name === SEVERAL_PARTITIONS;
+  const protocol = options.protocol === 2 || (options.protocol === 0 && hasSeveralPartitions) ? 2 : 3;
+  const isValkey = oracle.name === 'valkey-9';
+  const pair: Pair = { oracle, target, protocol, firstNode: 0, hasSeveralPartitions, isOlder: false, isValkey };
+  const seed = options.seed >= 0 ? options.seed : TOPIC_SEED;
+  const streamOptions = { ...namesChosenBy(options), scripts: [], hasUsers: true, lengthMax: options.length };
+  const results: StepResult[] = [];
+  for (const topic of TOPICS) {
+    if (!topic.servers.includes(oracle.name) || !['all', 'topics', topic.name].includes(options.kind)) continue;
+    if (topic.regressions !== undefined) {
+      results.push(await regressions(pair, `${topic.name} regressions`, topic.regressions));
+    }
+    const streamsOfKind = topicStreams(topic, streamOptions);
+    results.push(await property({ pair, kind: topic.name, streamsOfKind, seed, options }));
+  }
+  return results;
 }
 
-async function property({ pair, kind, seed, options, streamOptions }: PropertyRun): Promise<StepResult> {
+function titleOf({ oracle, target, protocol }: Pair): string {
+  return `${target.name}${oracle.name === MAIN_ORACLE ? '' : ` ${oracle.name}`} RESP${protocol}`;
+}
+
+interface PropertyRun {
+  readonly pair: Pair;
+  readonly kind: string;
+  readonly streamsOfKind: fc.Arbitrary<Stream>;
+  readonly seed: number;
+  readonly options: Options;
+}
+
+async function property(run: PropertyRun): Promise<StepResult> {
+  const result = await checkProperty(run);
+  console.log(stepLine(result));
+  return result;
+}
+
+async function checkProperty({ pair, kind, streamsOfKind, seed, options }: PropertyRun): Promise<StepResult> {
   const startMs = performance.now();
   let [streams, commands, errors] = [0, 0, 0];
   const runs = options.runs > 0 ? options.runs : pair.target.endpoints.length === 1 ? RUNS_OF_ONE_NODE : RUNS_OF_THREE;
-  const streamsOfKind = kind === 'data' ? dataStreams(streamOptions) : sessionStreams(streamOptions);
   const details = await fc.check(
     fc.asyncProperty(streamsOfKind, async (stream) => {
       const counts = await runStream({ ...pair, firstNode: streams }, stream);
@@ -130,7 +186,7 @@ async function property({ pair, kind, seed, options, streamOptions }: PropertyRu
       ...(options.seconds === 0 ? {} : { interruptAfterTimeLimit: options.seconds * 1000 }),
     },
   );
-  const name = `${pair.target.name} RESP${pair.protocol} ${kind} seed ${seed}`;
+  const name = `${titleOf(pair)} ${kind} seed ${seed}`;
   const tookMs = performance.now() - startMs;
   if (!details.failed || details.counterexample === null) {
     return {
@@ -141,28 +197,28 @@ async function property({ pair, kind, seed, options, streamOptions }: PropertyRu
     };
   }
   const [stream] = details.counterexample;
-  const replay = `npx tsx compat/oracle/run.ts --target ${pair.target.name} --protocol ${pair.protocol} --kind ${kind} --seed ${seed} --path ${details.counterexamplePath} --runs ${runs} --length ${options.length}`;
+  const replay = `${PROGRAM} --oracle ${pair.oracle.name} --target ${pair.target.name} --protocol ${pair.protocol} --kind ${kind} --seed ${seed} --path ${details.counterexamplePath} --runs ${runs} --length ${options.length}`;
   reportDifference(name, stream, details.errorInstance, replay);
   return { name, verdict: 'failed', tookMs, summary: `after ${streams} streams, ${commands} commands` };
 }
 
-async function regressions(pair: Pair): Promise<StepResult> {
+async function regressions(pair: Pair, kind: string, streams: Readonly<Record<string, Stream>>): Promise<StepResult> {
   const startMs = performance.now();
   let [failures, commands] = [0, 0];
-  for (const [name, stream] of Object.entries(REGRESSIONS)) {
+  for (const [name, stream] of Object.entries(streams)) {
     try {
       commands += (await runStream(pair, stream)).commands;
     } catch (error) {
       if (!(error instanceof Difference)) throw error;
       failures += 1;
-      reportDifference(`${pair.target.name} RESP${pair.protocol} regression "${name}"`, stream, error, '');
+      reportDifference(`${titleOf(pair)} regression "${name}"`, stream, error, '');
     }
   }
   const result: StepResult = {
-    name: `${pair.target.name} RESP${pair.protocol} regressions`,
+    name: `${titleOf(pair)} ${kind}`,
     verdict: failures === 0 ? 'passed' : 'failed',
     tookMs: performance.now() - startMs,
-    summary: `${Object.keys(REGRESSIONS).length - failures} of ${Object.keys(REGRESSIONS).length} streams, ${commands} commands agree`,
+    summary: `${Object.keys(streams).length - failures} of ${Object.keys(streams).length} streams, ${commands} commands agree`,
   };
   console.log(stepLine(result));
   return result;
@@ -177,10 +233,12 @@ function reportDifference(name: string, stream: Stream, error: unknown, replay: 
   console.log();
 }
 
-/**
- * Leaves out commands that the target refuses by design: SWAPDB, and Lua libraries that it does not have. Also those that
- * are newer than the oracle.
- */
+function namesChosenBy(options: Options): { readonly except: Set<string>; readonly only: Set<string> } {
+  const namesOf = (text: string): Set<string> => new Set(text.toUpperCase().split(',').filter(Boolean));
+  return { except: namesOf(options.except), only: namesOf(options.only) };
+}
+
+/** Leaves out commands that the target refuses by design: SWAPDB, and Lua libraries that it does not have. */
 async function streamOptionsFor(
   { oracle, target }: { readonly oracle: Deployment; readonly target: Deployment },
   options: Options,
@@ -188,8 +246,7 @@ async function streamOptionsFor(
   const [endpoint] = target.endpoints;
   if (endpoint === undefined) throw new Error(`${target.name} has no nodes`);
   const client = await RespClient.connect(endpoint);
-  const except = new Set(options.except.toUpperCase().split(',').filter(Boolean));
-  for (const name of await unknownTo(oracle)) except.add(name);
+  const { except, only } = namesChosenBy(options);
   const hasUsers = await showsRulesAsWe(oracle);
   const swap = await client.call('SWAPDB', '0', '1');
   if (swap.type === 'error') {
@@ -204,7 +261,6 @@ async function streamOptionsFor(
     else console.log(`note: ${target.name} has no ${library} in Lua; scripts with it are not drawn`);
   }
   client.close();
-  const only = new Set(options.only.toUpperCase().split(',').filter(Boolean));
   return { except, only, scripts, hasUsers, lengthMax: options.length };
 }
 
@@ -218,17 +274,6 @@ async function showsRulesAsWe({ endpoints: [endpoint] }: Deployment): Promise<bo
   if (!isLate)
     console.log('note: the oracle is older than 7.2 and shows users in another form; only default is compared');
   return isLate;
-}
-
-async function unknownTo({ endpoints: [endpoint] }: Deployment): Promise<readonly string[]> {
-  if (endpoint === undefined) return [];
-  const client = await RespClient.connect(endpoint);
-  const names = expiringFieldCommands.map(({ name }) => name);
-  const rows = itemsOf(await client.call('COMMAND', 'INFO', ...names));
-  client.close();
-  const unknown = names.filter((_, at) => rows[at]?.type !== 'array');
-  if (unknown.length > 0) console.log(`note: the oracle does not know ${unknown.join(' ')}; they are not drawn`);
-  return unknown;
 }
 
 await main();

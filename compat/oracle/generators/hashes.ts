@@ -1,4 +1,4 @@
-/** Hashes: every command of the group. Those for fields that expire are drawn if the oracle knows them. */
+/** Hashes: every command of the group. Those for fields that expire are drawn for the newer servers. */
 import fc from 'fast-check';
 
 import {
@@ -131,5 +131,4 @@ export const hashCommands: readonly CommandGenerator[] = [
     ),
   },
   { name: 'HSCAN', weight: 1, args: elementScan('COUNT', 'MATCH', 'TYPE') },
-  ...expiringFieldCommands,
 ];

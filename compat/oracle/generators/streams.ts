@@ -17,7 +17,7 @@ import { connectionCommands, serverCommands, transactionCommands, userCommands }
 import { sortedSetCommands } from './sorted-sets.ts';
 import { bitmapCommands, stringCommands } from './strings.ts';
 import { setCommands } from './sets.ts';
-import type { CommandGenerator } from './table.ts';
+import type { CommandGenerator, Topic } from './table.ts';
 
 export interface StreamOptions {
   /** Names that are excluded, in upper case; `CLIENT` excludes all of its subcommands. */
@@ -72,6 +72,21 @@ export function sessionStreams(streamOptions: StreamOptions): fc.Arbitrary<Strea
     [0.5, fullScan().map((drawn) => [drawn])],
   ]);
   return stream(step, ['one-by-one', 'one-by-one', 'pipelined'], streamOptions.lengthMax);
+}
+
+/** Streams of the commands of one topic and their companions, alone and in transactions. */
+export function topicStreams(topic: Topic, streamOptions: StreamOptions): fc.Arbitrary<Stream> {
+  const companions = topic.companions.map((name) => {
+    const found = valueCommands.find((row) => row.name === name);
+    if (found === undefined) throw new Error(`the topic ${topic.name} names ${name}, which has no generator`);
+    return found;
+  });
+  const commands = chosen([...topic.commands, ...companions], streamOptions);
+  const step = weighted([
+    [20, single(commands).map((drawn) => [drawn])],
+    [1, transaction(commands)],
+  ]);
+  return stream(step, ['one-by-one', 'pipelined'], streamOptions.lengthMax);
 }
 
 function stream(

@@ -1,6 +1,7 @@
 /**
  * The generator's table, one spec per command: its arguments, and its frequency.
  */
+import type { Stream } from '../steps.ts';
 import type { Words } from './arguments.ts';
 
 export interface CommandGenerator {
@@ -8,4 +9,19 @@ export interface CommandGenerator {
   readonly weight: number;
   /** The arguments behind the name. */
   readonly args: Words;
+}
+
+/** Redis 8.8 and Valkey 9.1, by their names in compat/harness/conda.ts. */
+export const NEWER_SERVERS = ['redis-8', 'valkey-9'] as const;
+export type NewerServer = (typeof NEWER_SERVERS)[number];
+
+/** Commands and options that only newer servers have. A stream has one topic, so that a short one reaches its cases. */
+export interface Topic {
+  readonly name: string;
+  readonly servers: readonly NewerServer[];
+  readonly commands: readonly CommandGenerator[];
+  /** The names of older commands on keys that are drawn beside them, to create data and to read the effects. */
+  readonly companions: readonly string[];
+  /** Fixed streams, by the rule that each one checks. */
+  readonly regressions?: Readonly<Record<string, Stream>>;
 }

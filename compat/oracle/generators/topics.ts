@@ -1,0 +1,12 @@
+/** What the differential test draws for the servers that are newer than its main oracle. */
+import { expiringFieldCommands } from './hashes.ts';
+import type { Topic } from './table.ts';
+
+export const TOPICS: readonly Topic[] = [
+  {
+    name: 'field-expiry',
+    servers: ['redis-8'],
+    commands: expiringFieldCommands,
+    companions: ['HSET', 'HDEL', 'HGET', 'HGETALL', 'HLEN', 'HINCRBY', 'RENAME', 'COPY', 'SETNX', 'DEL'],
+  },
+];
