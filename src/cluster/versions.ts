@@ -8,8 +8,10 @@
  *    names its version (message-table.ts), and sending it earlier fails an assertion.
  */
 import { mustExist } from '../base/assert.ts';
+import type { CommandFeature } from '../commands/framework/features.ts';
 
 export type Feature =
+  | CommandFeature
   /** Long strings are stored under an id, and large sorted sets with their order. */
   | 'indirectRecords'
   /** Operators and the balancer change the list of members. */
@@ -69,6 +71,7 @@ export const VERSIONS: KnownVersions = [
       'collectionParts',
       'colocatedLeaders',
       'onceRecords',
+      'sharedLocks',
     ],
   },
 ];

@@ -33,6 +33,8 @@ export const ENTRY = {
   exec: 262144,
   /** KAHUNA.ONCE. The dispatcher uses this bit as a gate, so it is disjoint from all gates. */
   wraps: 524288,
+  /** Some of its requests need a feature of a cluster version. A gate for those that lack it, like `wraps`. */
+  versioned: 1048576,
 } as const;
 
 export type TransactionKind = 'MULTI' | 'KAHUNA.TX';
@@ -151,6 +153,7 @@ function bitsOf(spec: CommandSpec, { data, session }: CommandRunner): number {
   for (const flag of spec.flags) bits |= FLAG_BITS[flag] ?? 0;
   // Redis flags scripts skip_monitor, because other code shows them, before the commands that they call (eval.c).
   if (data !== null && data.script !== null) bits &= ~ENTRY.unmonitored;
+  if (data !== null && data.featureOf !== null) bits |= ENTRY.versioned;
   if (spec.isAudited) bits |= ENTRY.audited;
   if (spec.waitMsOf !== null) bits |= ENTRY.blocking;
   if ((bits & ENTRY.write) === 0) bits |= ENTRY.longReply;

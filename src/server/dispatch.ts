@@ -10,6 +10,7 @@
 import { assert, mustExist } from '../base/assert.ts';
 import { latin1Of } from '../base/latin1.ts';
 import { databaseOfCall } from '../commands/framework/ephemeral.ts';
+import { lacksFeature, tooEarly } from '../commands/framework/features.ts';
 import { acceptsArguments } from '../commands/framework/spec.ts';
 import {
   execAbortBecause,
@@ -31,7 +32,7 @@ import { ANY_SCRIPT, type CommandEntry, ENTRY, type OwnCommand } from './command
 import type { CommandTable } from './command-table.ts';
 import type { ServerContext } from './context.ts';
 import { ephemeralRefusal, MODE_GATES, modeRefusal } from './mode-refusals.ts';
-import { admitOnce, holdsForVersion } from './once.ts';
+import { admitOnce } from './once.ts';
 import { redirection } from './redirect.ts';
 import { SESSION_ARGUMENTS_MAX, SLOWLOG_ARGUMENTS_MAX } from './limits.ts';
 import type { Monitors } from './observe/monitor.ts';
@@ -42,6 +43,7 @@ import type { SessionReply } from './session/session-reply.ts';
 import { GATE, type SessionState } from './session/session-state.ts';
 import { STALL } from './session/stall.ts';
 import type { Session } from './session/session.ts';
+import { holdsForVersion } from './version-wait.ts';
 import { unwrapped } from './wrapped-command.ts';
 
 /** Server-wide reasons to leave the fast path; disjoint from GATE. */
@@ -104,7 +106,12 @@ export class Dispatcher {
       return;
     }
     session.lastEntry = entry;
-    const gate = session.gate | this.#gate | (entry.bits & ENTRY.wraps);
+    let gate = session.gate | this.#gate | (entry.bits & ENTRY.wraps);
+    if (
+      (entry.bits & ENTRY.versioned) !== 0 &&
+      lacksFeature(this.#context().cluster, entry.data?.featureOf ?? null, argv)
+    )
+      gate |= ENTRY.versioned;
     if ((entry.bits & ORDERED) !== 0 && (gate & GATE.multi) === 0 && session.isTooEarly(entry.bits)) {
       session.park(argv, STALL.earlier);
       return;
@@ -270,6 +277,10 @@ export class Dispatcher {
       this.#reject(session, entry, LOADING);
       return false;
     }
+    if ((gate & ENTRY.versioned) !== 0) {
+      if (!holdsForVersion(session, argv)) this.#reject(session, entry, tooEarly(entry.spec.name));
+      return false;
+    }
     if ((gate & SERVER_GATE.paused) !== 0 && this.#isPaused(session, entry, argv)) {
       session.park(argv, STALL.paused);
       return false;
@@ -323,7 +334,7 @@ export class Dispatcher {
       session.park(argv, STALL.earlier);
       return false;
     }
-    if (holdsForVersion(session, argv)) return false;
+    if (!this.#context().cluster.hasFeature('onceRecords') && holdsForVersion(session, argv)) return false;
     const once = admitOnce(session, this.#context().table, argv);
     if (once instanceof ErrorReply) {
       this.#reject(session, entry, once);

@@ -5,7 +5,6 @@
 import { createHash } from 'node:crypto';
 import { mustExist } from '../base/assert.ts';
 import { encode } from '../base/schema.ts';
-import type { Cluster } from '../cluster/api.ts';
 import type { Call } from '../cluster/work.ts';
 import { databaseOfCall } from '../commands/framework/ephemeral.ts';
 import { acceptsArguments, type DataCommand } from '../commands/framework/spec.ts';
@@ -37,7 +36,6 @@ import type { CommandTable } from './command-table.ts';
 import { ONCE_ID_BYTES_MAX, ONCE_TTL_DEFAULT_MS, ONCE_TTL_MAX_MS } from './limits.ts';
 import type { OnceId, QueuedCommand } from './session/queued-transaction.ts';
 import type { Session } from './session/session.ts';
-import { STALL } from './session/stall.ts';
 import { type Request, wrappedAt } from './wrapped-command.ts';
 
 export interface OnceRequest extends OnceId {
@@ -59,25 +57,6 @@ function resolved(table: CommandTable, argv: readonly Buffer[]): Request {
   const entry = table.resolve(argv) ?? fail(unknownCommand(argv));
   if (entry.subcommands !== null && argv[1] !== undefined) fail(unknownSubcommand(entry.fullName, argv[1]));
   return acceptsArguments(entry, argv) ? { entry, argv } : fail(wrongArity(entry.fullName));
-}
-
-const VERSION_CHECK_MS = 10;
-
-/**
- * A new cluster begins with the version of the last release, and raises it a moment after it is ready. Parks the
- * request meanwhile, for at most the command timeout, and returns true if it has.
- */
-export function holdsForVersion(session: Session, argv: readonly Buffer[]): boolean {
-  const { cluster, platform } = session.context;
-  if (cluster.hasFeature('onceRecords') || !isVersionRising(cluster)) return false;
-  if (platform.clock.monotonicMs() - session.lastActiveMs >= session.commandTimeoutMs) return false;
-  session.park(argv, STALL.version);
-  platform.timers.after(VERSION_CHECK_MS, () => session.unstall(STALL.version));
-  return true;
-}
-
-function isVersionRising(cluster: Cluster): boolean {
-  return cluster.nodes().every(({ newestVersion }) => newestVersion > cluster.version);
 }
 
 /** The request, or the error if this session may not send it now. */

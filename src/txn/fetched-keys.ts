@@ -16,6 +16,7 @@ import { nextTimestamp } from '../base/hlc.ts';
 import type { Timestamp } from '../base/ids.ts';
 import type { Random } from '../base/platform.ts';
 import type { EncodingLimits } from '../commands/framework/encoding-limits.ts';
+import type { Features } from '../commands/framework/features.ts';
 import { type Databases, NotResident, type WantedElements } from '../commands/framework/view.ts';
 import type { KeySource, Refusable } from '../partition/evaluate/overlay/key-source.ts';
 import { isHead } from '../partition/evaluate/overlay/heads.ts';
@@ -92,6 +93,7 @@ export class FetchedKeys implements KnownKeys {
   readonly random: Random;
   readonly encodingLimits: EncodingLimits;
   readonly events: KeySource['events'];
+  readonly features: Features;
   /** Nothing expires in the course of a transaction. */
   readonly endedUntilMs = 0;
   changeable: KeySource['changeable'] = 'all';
@@ -124,9 +126,13 @@ export class FetchedKeys implements KnownKeys {
   #timestamp: Timestamp = 0;
 
   /** If the time is needed before any key was fetched, `clockKey` is fetched for it. */
-  constructor(node: Pick<Participants, 'random' | 'encodingLimits' | 'eventDemand'>, clockKey = ANY_KEY) {
+  constructor(
+    node: Pick<Participants, 'random' | 'encodingLimits' | 'eventDemand' | 'hasFeature'>,
+    clockKey = ANY_KEY,
+  ) {
     this.random = node.random;
     this.events = node.eventDemand;
+    this.features = node;
     this.encodingLimits = node.encodingLimits();
     this.#clockKey = clockKey;
   }

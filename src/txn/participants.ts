@@ -1,5 +1,6 @@
 /** The interface through which a coordinator reaches partitions; cluster/ implements it. */
 import type { EncodingLimits } from '../commands/framework/encoding-limits.ts';
+import type { Features } from '../commands/framework/features.ts';
 import type { GroupId, LogIndex, NodeId } from '../base/ids.ts';
 import type { Logger } from '../base/log.ts';
 import type { Clock, Random, TimerHandle } from '../base/platform.ts';
@@ -39,7 +40,7 @@ export interface Mark {
   wrote(group: GroupId, index: LogIndex): void;
 }
 
-export interface Participants {
+export interface Participants extends Features {
   readonly node: NodeId;
   readonly bootEpoch: number;
   readonly clock: Clock;

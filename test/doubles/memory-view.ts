@@ -397,6 +397,8 @@ export class MemoryView implements View {
     throw new Parked(first.namespace, first.key, Math.min(deadlineMs, metAtMs));
   }
 
+  hasFeature = (): boolean => true;
+
   waiterCount(_namespace: Namespace, key: string): number {
     return this.waiters.get(key) ?? 0;
   }

@@ -18,6 +18,7 @@ function overlayOn(keys: Readonly<Record<string, Value | null>>): Overlay<Fetche
   const eventDemand = Object.assign(new EventDemand(), { classes: KEY_EVENTS.set });
   const source = new FetchedKeys({
     random: new SeededRandom(1),
+    hasFeature: () => true,
     encodingLimits: () => DEFAULT_ENCODING_LIMITS,
     eventDemand,
   });

@@ -109,6 +109,7 @@ export class Partitions implements Participants {
   readonly mayLockGlobally = false;
   mayFetchParts = true;
   keepsHistory = false;
+  readonly hasFeature = (): boolean => true;
   mayForward = true;
   leaderOf: (group: GroupId) => NodeId = () => this.node;
   replicasOf: (group: GroupId) => readonly NodeId[] = () => [this.node];

@@ -264,6 +264,10 @@ export class DistributedTransactions implements Participants {
     return this.#host.version.has('globalLocks');
   }
 
+  hasFeature(feature: Feature): boolean {
+    return this.#host.version.has(feature);
+  }
+
   get mayForward(): boolean {
     return this.#host.version.has('forwardedTransactions');
   }

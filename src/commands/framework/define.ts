@@ -67,6 +67,7 @@ export function defineCommand(
     /** Only for exceptions: commands of the groups that work on collections do, unless they have hidden keys. */
     readonly runsAtElements?: false | ((argv: readonly Buffer[]) => boolean);
     readonly asksEphemeral?: (argv: readonly Buffer[]) => boolean;
+    readonly featureOf?: DataCommand['featureOf'];
     /** Only for exceptions: commands that read keys count, those that change them do not. */
     readonly countsLookups?: boolean;
     /** Only for exceptions: commands in O(1) never run long, all others may. */
@@ -109,6 +110,7 @@ export function defineCommand(
     byKey: byKey === 'one key' ? (argv, call, at) => call(name, withOneKey(spec, argv, at)) : byKey,
     runsAtElements: typeof runsAtElements === 'boolean' ? () => runsAtElements : runsAtElements,
     asksEphemeral: definition.asksEphemeral ?? null,
+    featureOf: definition.featureOf ?? null,
     subcommands: [],
     run: isSubcommand
       ? (view, args) => {

@@ -3,6 +3,7 @@ import type { Random } from '../../base/platform.ts';
 import type { Schema } from '../../base/schema.ts';
 import type { ErrorReply, Reply } from '../../resp/reply.ts';
 import type { Args } from './args.ts';
+import type { FeatureOf } from './features.ts';
 import type { KeyUse, KeyUses } from './key-uses.ts';
 import type { View } from './view.ts';
 
@@ -235,6 +236,8 @@ export interface DataCommand extends CommandSpec {
    * For locks and sequences, which ignore SELECT: whether a request names the ephemeral class. Null for other commands.
    */
   readonly asksEphemeral: ((argv: readonly Buffer[]) => boolean) | null;
+  /** Null if every cluster version knows all requests of the command. */
+  readonly featureOf: FeatureOf | null;
   readonly subcommands: readonly DataCommand[];
 }
 

@@ -18,6 +18,7 @@ import type { Namespace, Value } from '../../values/value.ts';
 import type { Args } from './args.ts';
 import type { Accesses } from './access-frequency.ts';
 import type { EncodingLimits } from './encoding-limits.ts';
+import type { Features } from './features.ts';
 import type { KeyEventName } from './key-events.ts';
 import type { Publication } from './publication.ts';
 
@@ -285,7 +286,16 @@ interface Request {
   abort(reply: ErrorReply): never;
 }
 
-export interface View extends Time, Keys, LargeElements, DatabaseNames, Capabilities, Waiting, Nesting, Request {
+export interface View
+  extends Time,
+    Keys,
+    LargeElements,
+    DatabaseNames,
+    Capabilities,
+    Waiting,
+    Nesting,
+    Request,
+    Features {
   readonly random: Random;
   readonly encodingLimits: EncodingLimits;
   /** Set if the view shows the ephemeral keys and locks (ephemeral.ts). */

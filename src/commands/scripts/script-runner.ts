@@ -46,6 +46,7 @@ import { Args } from '../framework/args.ts';
 import { acceptsArguments, type DataCommand } from '../framework/spec.ts';
 import { mustHaveHeadroom, mustHaveHeadroomToGoOn } from '../framework/capacity.ts';
 import { isOfOtherClass } from '../framework/ephemeral.ts';
+import { lacksFeature, tooEarly } from '../framework/features.ts';
 import { keyNamesIfValid } from '../framework/key-indices.ts';
 import type { ScriptCaller } from '../framework/script-caller.ts';
 import { type CommandCounter, CommandLookup, type NodeCommand, type ScriptEntry } from './script-lookup.ts';
@@ -346,6 +347,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
       if (entry.node !== null) return entry.node.run(view, argv);
       if (entry.spec === null) return this.#callOwn(entry.name, argv);
       if (isOfOtherClass(view, entry.spec, argv)) return CROSS_CLASS;
+      if (lacksFeature(view, entry.spec.featureOf, argv)) return tooEarly(entry.spec.name);
       if (entry.spec.allKeys !== null) view.beforeAllKeys();
       view.countsLookups = entry.spec.countsLookups;
       if (entry.isWrite) return this.#callWrite(entry.spec, argv);

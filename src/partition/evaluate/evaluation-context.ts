@@ -22,11 +22,12 @@ import type { KeyName } from '../records/transaction-parts.ts';
 import type { Batch } from './batch.ts';
 import type { EventDemand } from './event-demand.ts';
 import type { KeyspaceStats } from './keyspace-stats.ts';
+import type { CommandFeature } from '../../commands/framework/features.ts';
 import type { StagedContent } from './staged-content.ts';
 import type { ResidentKey } from './cache/resident-key.ts';
 
 /** The features of cluster versions that change what a leader writes. */
-export type RecordFeature = 'indirectRecords' | 'idSlots' | 'storedCounts';
+export type RecordFeature = CommandFeature | 'indirectRecords' | 'idSlots' | 'storedCounts';
 
 /** The disks of the replicas, as their leader sees them (replica/replica-disk.ts). */
 export interface PartitionDisks extends DiskView {

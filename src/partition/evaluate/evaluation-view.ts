@@ -17,6 +17,7 @@ import { slotOfId } from '../../base/subrecord-ids.ts';
 import { type Accesses, countAfterAccess } from '../../commands/framework/access-frequency.ts';
 import type { Args } from '../../commands/framework/args.ts';
 import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
+import type { CommandFeature } from '../../commands/framework/features.ts';
 import type { KeyEventName } from '../../commands/framework/key-events.ts';
 import type { Publication } from '../../commands/framework/publication.ts';
 import type {
@@ -240,6 +241,10 @@ export class EvaluationView implements View {
 
   get encodingLimits(): EncodingLimits {
     return this.#context.host.encodingLimits();
+  }
+
+  hasFeature(feature: CommandFeature): boolean {
+    return this.#context.host.hasFeature(feature);
   }
 
   nowOf(): number {

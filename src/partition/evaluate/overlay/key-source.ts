@@ -2,6 +2,7 @@
 import type { Timestamp } from '../../../base/ids.ts';
 import type { Random } from '../../../base/platform.ts';
 import type { EncodingLimits } from '../../../commands/framework/encoding-limits.ts';
+import type { Features } from '../../../commands/framework/features.ts';
 import type { Capabilities, DatabaseNames, Time, View, WantedElements } from '../../../commands/framework/view.ts';
 import type { LargeCollection } from '../../../values/collections/large.ts';
 import type { Namespace } from '../../../values/value.ts';
@@ -22,6 +23,8 @@ export interface KeySource extends Time, Partial<Capabilities>, Pick<View, 'ephe
   readonly changeable: 'all' | 'present' | 'none';
   /** Absent if the source names databases by their numbers. */
   readonly names?: DatabaseNames;
+  /** Absent if no script can commit a change through this source. */
+  readonly features?: Features;
   refuse(what: Refusable): never;
   /** See View. */
   beforeAllKeys?(): void;

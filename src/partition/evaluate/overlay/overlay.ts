@@ -10,6 +10,7 @@ import type { Timestamp } from '../../../base/ids.ts';
 import type { Random } from '../../../base/platform.ts';
 import type { Args } from '../../../commands/framework/args.ts';
 import type { EncodingLimits } from '../../../commands/framework/encoding-limits.ts';
+import type { CommandFeature } from '../../../commands/framework/features.ts';
 import { KEY_EVENTS, type KeyEventName } from '../../../commands/framework/key-events.ts';
 import type { Publication } from '../../../commands/framework/publication.ts';
 import type {
@@ -99,6 +100,10 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     this.writes.clear();
     this.#partials = null;
     this.outbox.clear();
+  }
+
+  hasFeature(feature: CommandFeature): boolean {
+    return this.source.features?.hasFeature(feature) ?? true;
   }
 
   get hasChanged(): boolean {

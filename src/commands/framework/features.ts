@@ -1,0 +1,28 @@
+/**
+ * Commands and options that the last release does not know, or whose values it would misread. They are refused until
+ * the cluster has the version that brings their feature (cluster/versions.ts): by the client's node, and in scripts.
+ */
+import { ErrorReply } from '../../resp/reply.ts';
+
+/** The features of cluster versions that commands ask for. */
+export type CommandFeature =
+  /** Locks with several holders, semaphores, and the order of waiters in the record of a lock. */
+  'sharedLocks';
+
+export interface Features {
+  hasFeature(feature: CommandFeature): boolean;
+}
+
+/** The feature that a request needs; null if it needs none. */
+export type FeatureOf = (argv: readonly Buffer[]) => CommandFeature | null;
+
+export function lacksFeature(features: Features, featureOf: FeatureOf | null, argv: readonly Buffer[]): boolean {
+  const feature = featureOf?.(argv) ?? null;
+  return feature !== null && !features.hasFeature(feature);
+}
+
+export function tooEarly(command: string): ErrorReply {
+  return new ErrorReply(
+    `ERR This call of ${command.replace('|', ' ')} needs cluster version 4, which begins when all members are upgraded and connected`,
+  );
+}

@@ -1,0 +1,23 @@
+/** Requests that need a later cluster version than the present one. */
+import type { Cluster } from '../cluster/api.ts';
+import type { Session } from './session/session.ts';
+import { STALL } from './session/stall.ts';
+
+const VERSION_CHECK_MS = 10;
+
+/**
+ * A new cluster begins with the version of the last release, and raises it a moment after it is ready. Parks the
+ * request meanwhile, for at most the command timeout, and returns true if it has.
+ */
+export function holdsForVersion(session: Session, argv: readonly Buffer[]): boolean {
+  const { cluster, platform } = session.context;
+  if (!isVersionRising(cluster)) return false;
+  if (platform.clock.monotonicMs() - session.lastActiveMs >= session.commandTimeoutMs) return false;
+  session.park(argv, STALL.version);
+  platform.timers.after(VERSION_CHECK_MS, () => session.unstall(STALL.version));
+  return true;
+}
+
+function isVersionRising(cluster: Cluster): boolean {
+  return cluster.nodes().every(({ newestVersion }) => newestVersion > cluster.version);
+}
