@@ -138,7 +138,7 @@ function claimEntry(
     return 'deleted';
   }
   if (pending === undefined ? !claim.isForced : claim.nowMs - pending.deliveredAtMs < claim.minIdleMs) return 'left';
-  const count = claim.count ?? (pending?.count ?? 1) + (claim.onlyIds ? 0 : 1);
+  const count = claim.count ?? Number(pending?.count ?? 1) + (claim.onlyIds ? 0 : 1);
   group.setPending(id, { deliveredAtMs: claim.deliveredAtMs, count, consumer: claim.consumer });
   return { reply: claim.onlyIds ? formatStreamId(id) : showEntry(claim.size, id, packed) };
 }

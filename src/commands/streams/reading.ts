@@ -359,7 +359,7 @@ function* repeatSteps({ stream, group, reader, count, size, nowMs }: Delivery, s
     else {
       entries.push(showEntry(size, id, packed));
       const times = group.pending(id)?.count ?? 0;
-      group.setPending(id, { deliveredAtMs: nowMs, count: times + 1, consumer });
+      group.setPending(id, { deliveredAtMs: nowMs, count: Number(times) + 1, consumer });
     }
     if (entries.length % ENTRIES_PER_STEP === 0) yield;
   }

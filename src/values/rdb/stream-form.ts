@@ -39,8 +39,14 @@ export interface DumpedPending {
   readonly id: StreamId;
   /** Wall-clock time, like all times here. */
   readonly deliveredAtMs: number;
-  readonly count: number;
+  readonly count: Int64;
   readonly consumer: string;
+}
+
+/** A pending entry that XNACK has released. It has no consumer and no time of delivery. */
+export interface DumpedReleased {
+  readonly id: StreamId;
+  readonly count: Int64;
 }
 
 export interface DumpedConsumer {
@@ -57,6 +63,23 @@ export interface DumpedGroup {
   readonly entriesRead: Int64;
   readonly pending: readonly DumpedPending[];
   readonly consumers: readonly DumpedConsumer[];
+  /** In the order of their release. They are not in `pending`. */
+  readonly released?: readonly DumpedReleased[];
+}
+
+export interface DumpedProducer {
+  readonly name: string;
+  /** The oldest first. */
+  readonly records: readonly { readonly idempotentId: string; readonly id: StreamId }[];
+}
+
+/** What a stream knows of idempotent XADD. */
+export interface DumpedIdempotence {
+  readonly durationSeconds: number;
+  readonly recordsMax: number;
+  readonly producers: readonly DumpedProducer[];
+  readonly addedCount: Int64;
+  readonly duplicateCount: Int64;
 }
 
 export interface DumpedStream {
@@ -66,6 +89,7 @@ export interface DumpedStream {
   readonly maxDeletedId: StreamId;
   readonly entriesAdded: Int64;
   readonly groups: readonly DumpedGroup[];
+  readonly idempotence?: DumpedIdempotence;
 }
 
 // ---------------------------------------------------------------------------------------------------------------
@@ -283,7 +307,7 @@ function writeGroup(
   for (const { id, deliveredAtMs, count, consumer } of pending) {
     writer.raw(id);
     writer.time(deliveredAtMs);
-    writer.length(count);
+    writer.u64(count);
     ids.get(consumer)?.push(id);
   }
   writer.length(consumers.length);

@@ -12,6 +12,7 @@ import type { ElementIndex, LargeCollection } from '../collections/large.ts';
 import { NAMES_END } from '../collections/name-ranges.ts';
 import { varint } from '../collections/packed.ts';
 import { SortedTable } from '../collections/sorted-table.ts';
+import { type Int64, parseInt64Text } from '../integer.ts';
 import { ID_BYTES, ID_MAX, ID_MIN, type StreamId } from './stream-id.ts';
 
 /** Estimated memory of an empty index, and of an entry besides the name of its consumer. */
@@ -20,7 +21,7 @@ const ENTRY_BYTES = 96;
 
 export interface PendingEntry {
   readonly deliveredAtMs: number;
-  readonly count: number;
+  readonly count: Int64;
   readonly consumer: string;
 }
 
@@ -34,7 +35,7 @@ export function readPending(payload: string): PendingEntry {
   const consumerAt = payload.indexOf(' ', countAt) + 1;
   return {
     deliveredAtMs: Number(payload.slice(0, countAt)),
-    count: Number(payload.slice(countAt, consumerAt)),
+    count: parseInt64Text(payload.slice(countAt, consumerAt - 1)) ?? 0,
     consumer: payload.slice(consumerAt),
   };
 }
