@@ -70,6 +70,8 @@ export const VERSIONS: KnownVersions = [
       'storedCounts',
       'collectionParts',
       'colocatedLeaders',
+      'throttle',
+      'sequenceUpdates',
       'onceRecords',
       'sharedLocks',
     ],

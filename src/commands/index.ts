@@ -23,6 +23,7 @@ import { stringCounterCommands } from './strings/string-counters.ts';
 import { stringListCommands } from './strings/string-lists.ts';
 import { stringRangeCommands } from './strings/string-ranges.ts';
 import { stringCommands } from './strings/strings.ts';
+import { throttleCommands } from './throttle/throttle.ts';
 import { versionCommands } from './keys/versions.ts';
 
 export const dataCommands: readonly DataCommand[] = [
@@ -48,6 +49,7 @@ export const dataCommands: readonly DataCommand[] = [
   ...expiryCommands,
   ...lockCommands,
   ...sequenceCommands,
+  ...throttleCommands,
   ...versionCommands,
 ];
 

@@ -4,7 +4,7 @@
  */
 import { FAULTS } from './faults/index.ts';
 import { TEST_SEED_MAX } from './profile.ts';
-import { WORKLOADS } from './workloads/names.ts';
+import { HIGH_SEED_WORKLOADS, WORKLOADS } from './workloads/names.ts';
 
 /** Each fault has an effect in about this many strikes per hundred seeds, unless it is listed below. */
 const FAULT_USUAL = 6;
@@ -50,8 +50,7 @@ const USUAL: ReadonlyMap<string, number> = new Map([
   ['fields that have expired', DRAWN_USUAL],
 ]);
 
-/** Only seeds above TEST_SEED_MAX draw these (draw-profile.ts). */
-const OF_HIGH_SEEDS: ReadonlySet<string> = new Set(['acknowledged by once']);
+const OF_HIGH_SEEDS: ReadonlySet<string> = new Set(HIGH_SEED_WORKLOADS.map((name) => `acknowledged by ${name}`));
 
 /** A quarter of the usual number is required. */
 const SHARE = 0.25;

@@ -25,6 +25,7 @@ import { SLEEP_BUGS } from './planted/quiescence.ts';
 import { SNAPSHOT_BUGS } from './planted/snapshots.ts';
 import { SPLIT_BUGS } from './planted/splits.ts';
 import { STORAGE_BUGS } from './planted/storage.ts';
+import { THROTTLE_BUGS } from './planted/throttle.ts';
 import { TRACKING_BUGS } from './planted/tracking.ts';
 import { TRANSACTION_BUGS } from './planted/transactions.ts';
 import { TRANSFER_BUGS } from './planted/transfers.ts';
@@ -55,6 +56,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...TRANSACTION_BUGS,
   ...TRANSFER_BUGS,
   ...ONCE_BUGS,
+  ...THROTTLE_BUGS,
 ];
 
 /** Runs seeds with the bug until one breaks a rule; undefined if none does. */

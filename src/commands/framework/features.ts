@@ -6,8 +6,12 @@ import { ErrorReply } from '../../resp/reply.ts';
 
 /** The features of cluster versions that commands ask for. */
 export type CommandFeature =
+  /** KAHUNA.THROTTLE and CL.THROTTLE. */
+  | 'throttle'
+  /** KAHUNA.SEQ UPDATE, and what it adds to the records of a sequence. */
+  | 'sequenceUpdates'
   /** Locks with several holders, semaphores, and the order of waiters in the record of a lock. */
-  'sharedLocks';
+  | 'sharedLocks';
 
 export interface Features {
   hasFeature(feature: CommandFeature): boolean;

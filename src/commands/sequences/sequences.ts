@@ -17,19 +17,22 @@ import {
   idempotencyWindowFull,
 } from '../../resp/errors.ts';
 import { MapReply, OK, type Reply } from '../../resp/reply.ts';
+import { MAX_BELOW_CURRENT, SEQUENCE_REVERSED } from '../../resp/sequence-errors.ts';
 import { int64 } from '../../values/integer.ts';
 import { IDEMPOTENCY_IDS_MAX, IDEMPOTENCY_ID_BYTES_MAX } from '../../values/sequences/idempotency.ts';
 import {
   Sequence,
+  type SequenceChange,
   type SequenceParameters,
   allocate,
   createSequence,
   hasParameters,
+  update,
 } from '../../values/sequences/sequence.ts';
 import { SEQUENCE_NAMESPACE } from '../../values/value.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
-import { after, integer, key, optional, pattern, text } from '../framework/grammar.ts';
+import { after, integer, key, oneOf, optional, pattern, text, token } from '../framework/grammar.ts';
 import { REMOVES } from '../framework/key-uses.ts';
 import { readScanOptions } from '../keys/scans.ts';
 import { defineContainerWithHelp } from '../framework/syntax.ts';
@@ -77,6 +80,47 @@ function readParameters(args: Args): SequenceParameters {
   if (max !== null && parameters.increment < 0n) fail(MAX_NEEDS_ASCENT);
   if (max !== null && max < parameters.start) fail(MAX_BELOW_START);
   return parameters;
+}
+
+const updateCommand = defineCommand({
+  name: 'KAHUNA.SEQ|UPDATE',
+  group: 'kahuna',
+  since: '0.3.0',
+  summary: 'Changes the increment or the maximum of a sequence, or moves it forward. No value can repeat.',
+  complexity: 'O(1)',
+  flags: ['write', 'fast'],
+  asksEphemeral: alwaysDurable,
+  featureOf: () => 'sequenceUpdates',
+  arity: -4,
+  args: [
+    key('name'),
+    optional(after('INCREMENT', integer('increment'))),
+    optional(oneOf('maximum', after('MAX', integer('max')), token('NOMAX'))),
+    optional(after('AFTER', integer('value'))),
+  ],
+  run: (view, args): Reply => {
+    const name = readName(args);
+    const change = readChange(args);
+    const sequence = findSequence(view, name) ?? fail(NO_SEQUENCE);
+    const updated = update(sequence, change, view.nowOf(SEQUENCE_NAMESPACE, name));
+    if (typeof updated === 'string') return fail(UPDATE_REFUSALS[updated]);
+    if (updated !== sequence) view.put(SEQUENCE_NAMESPACE, name, updated, 0);
+    return OK;
+  },
+});
+
+const UPDATE_REFUSALS = { reversed: SEQUENCE_REVERSED, descending: MAX_NEEDS_ASCENT, pastMax: MAX_BELOW_CURRENT };
+
+function readChange(args: Args): SequenceChange {
+  const change: SequenceChange = {};
+  while (args.remaining > 0) {
+    if (change.increment === undefined && args.maybeToken('INCREMENT')) change.increment = BigInt(args.integer());
+    else if (change.max === undefined && args.maybeToken('MAX')) change.max = BigInt(args.integer());
+    else if (change.max === undefined && args.maybeToken('NOMAX')) change.max = null;
+    else if (change.after === undefined && args.maybeToken('AFTER')) change.after = BigInt(args.integer());
+    else fail(SYNTAX_ERROR);
+  }
+  return change.increment === 0n ? fail(ZERO_INCREMENT) : change;
 }
 
 const next = defineCommand({
@@ -212,7 +256,7 @@ const sequenceCommand = defineContainerWithHelp(
     summary: 'A container for commands on durable sequences.',
     groupCategory: 'kahuna',
   },
-  [create, next, reserve, get, deleteCommand, list],
+  [create, updateCommand, next, reserve, get, deleteCommand, list],
   '1.0.0',
 );
 

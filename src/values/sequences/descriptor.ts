@@ -1,12 +1,16 @@
 /**
  * Sequences as a value type. The body of the key record is
  *
- *   i64 start | i64 increment | i64 current | u8 hasMax | if 1: i64 max | u64 revision | u64 createdAtMs |
- *   u64 updatedAtMs | u32 first page | u32 number of closed pages | varint number of open answers | answers
+ *   i64 start | i64 increment | i64 current | u8 HAS bits | [i64 max] | [i64 original increment] |
+ *   [i64 original max] | u64 revision | u64 createdAtMs | u64 updatedAtMs | u32 first page |
+ *   u32 number of closed pages | varint number of open answers | answers
  *
  * and a page record holds the answers of a closed page (idempotency.ts). An answer is
  *
- *   varint length and bytes of the id | i64 count (0 = NEXT) | i64 last | u64 atMs
+ *   varint length and bytes of the id | i64 count (0 = NEXT) | i64 last | u64 atMs | [i64 increment]
+ *
+ * where a negated count announces the increment. Original parameters and increments of answers exist only after
+ * KAHUNA.SEQ UPDATE, and so only from data format 7 on.
  */
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { varintSize } from '../../base/varint.ts';
@@ -21,6 +25,9 @@ import {
   IdempotencyWindow,
 } from './idempotency.ts';
 import { Sequence, type SequenceFields } from './sequence.ts';
+
+/** The optional fields that a key record has. */
+const HAS = { max: 1, original: 2, originalMax: 4 } as const;
 
 const SEQUENCE_BYTES = 256;
 /** An answer with its two bigints, without its id. */
@@ -57,9 +64,11 @@ export const sequenceDescriptor: TypeDescriptor<'sequence', Sequence> = {
   name: 'sequence',
   number: 17,
   allowedFlags: 0,
-  size({ max, window }) {
+  size({ max, original, window }) {
     let size = 25 + (max === null ? 0 : 8) + 32 + varintSize(window.open.length);
-    for (const answer of window.open) size += varintSize(answer.id.length) + answer.id.length + 24;
+    if (original !== undefined) size += original.max === null ? 8 : 16;
+    for (const { id, increment } of window.open)
+      size += varintSize(id.length) + id.length + (increment === undefined ? 24 : 32);
     return size;
   },
   write(target, offset, sequence) {
@@ -68,8 +77,7 @@ export const sequenceDescriptor: TypeDescriptor<'sequence', Sequence> = {
     writeInt64(writer, sequence.start);
     writeInt64(writer, sequence.increment);
     writeInt64(writer, sequence.current);
-    writer.u8(sequence.max === null ? 0 : 1);
-    if (sequence.max !== null) writeInt64(writer, sequence.max);
+    writeOptionalFields(writer, sequence);
     writer.u64(sequence.revision);
     writer.u64(sequence.createdAtMs);
     writer.u64(sequence.updatedAtMs);
@@ -89,10 +97,11 @@ export const sequenceDescriptor: TypeDescriptor<'sequence', Sequence> = {
     const id = closed[0]?.answers[0]?.id ?? '';
     return bytes + closed.length * ANSWERS_PER_PAGE * (ANSWER_BYTES + ANSWER_INDEX_BYTES + stringBytes(id));
   },
+  // The maximum does not stop it: it may have been raised since the backup, and may be raised again.
   advanced(sequence, count) {
     const fields: SequenceFields = sequence;
-    const { increment, max, current } = fields;
-    const left = ((increment > 0n ? (max ?? INT64_MAX) : INT64_MIN) - current) / increment;
+    const { increment, current } = fields;
+    const left = ((increment > 0n ? INT64_MAX : INT64_MIN) - current) / increment;
     if (left <= 0n) return sequence;
     return new Sequence({ ...fields, current: current + increment * (left < count ? left : BigInt(count)) });
   },
@@ -103,9 +112,7 @@ function readBody(reader: ByteReader, isPaged: boolean): { fields: SequenceField
   const start = readInt64(reader);
   const increment = readInt64(reader);
   const current = readInt64(reader);
-  const hasMax = reader.u8();
-  if (hasMax > 1) throw malformed(`${hasMax} is not a boolean`);
-  const max = hasMax === 1 ? readInt64(reader) : null;
+  const { max, original } = readOptionalFields(reader, start);
   const revision = reader.u64();
   const createdAtMs = reader.u64();
   const updatedAtMs = reader.u64();
@@ -113,10 +120,34 @@ function readBody(reader: ByteReader, isPaged: boolean): { fields: SequenceField
   const pageCount = reader.u32();
   const openCount = reader.varint();
   if (increment === 0n) throw malformed('a sequence with increment 0');
+  if (original !== undefined && original.increment * increment <= 0n) throw malformed('a sequence has turned around');
   if (openCount >= ANSWERS_PER_PAGE) throw malformed(`${openCount} open answers`);
   if (isPaged !== pageCount > 0) throw malformed('a sequence contradicts its flags');
   const window = new IdempotencyWindow({ firstPage, closed: [], open: readAnswers(reader, openCount) });
-  return { fields: { start, increment, max, current, revision, createdAtMs, updatedAtMs, window }, pageCount };
+  const fields = { start, increment, max, original, current, revision, createdAtMs, updatedAtMs, window };
+  return { fields, pageCount };
+}
+
+function writeOptionalFields(writer: ByteWriter, { max, original }: Sequence): void {
+  const originalBits = original === undefined ? 0 : HAS.original | (original.max === null ? 0 : HAS.originalMax);
+  writer.u8((max === null ? 0 : HAS.max) | originalBits);
+  if (max !== null) writeInt64(writer, max);
+  if (original === undefined) return;
+  writeInt64(writer, original.increment);
+  if (original.max !== null) writeInt64(writer, original.max);
+}
+
+function readOptionalFields(reader: ByteReader, start: bigint): Pick<SequenceFields, 'max' | 'original'> {
+  const bits = reader.u8();
+  const hasOriginal = (bits & HAS.original) !== 0;
+  const known = hasOriginal ? HAS.max | HAS.original | HAS.originalMax : HAS.max;
+  if ((bits & ~known) !== 0) throw malformed(`a sequence with the optional fields ${bits}`);
+  const readIf = (bit: number): bigint | null => ((bits & bit) === 0 ? null : readInt64(reader));
+  const max = readIf(HAS.max);
+  return {
+    max,
+    original: hasOriginal ? { start, increment: readInt64(reader), max: readIf(HAS.originalMax) } : undefined,
+  };
 }
 
 function readPage(reader: ByteReader): AnswerPage {
@@ -126,9 +157,11 @@ function readPage(reader: ByteReader): AnswerPage {
 function writeAnswers(writer: ByteWriter, answers: readonly Answer[]): void {
   for (const answer of answers) {
     writer.latin1(answer.id);
-    writeInt64(writer, answer.count ?? 0n);
+    const count = answer.count ?? 0n;
+    writeInt64(writer, answer.increment === undefined ? count : -count);
     writeInt64(writer, answer.last);
     writer.u64(answer.atMs);
+    if (answer.increment !== undefined) writeInt64(writer, answer.increment);
   }
 }
 
@@ -137,8 +170,12 @@ function readAnswers(reader: ByteReader, count: number): Answer[] {
     const id = latin1(reader.lengthPrefixed());
     if (id.length === 0 || id.length > IDEMPOTENCY_ID_BYTES_MAX) throw malformed(`an id of ${id.length} bytes`);
     const stored = readInt64(reader);
-    if (stored < 0n) throw malformed(`an answer for ${stored} values`);
-    return { id, count: stored === 0n ? null : stored, last: readInt64(reader), atMs: reader.u64() };
+    const answer = { id, count: stored === 0n ? null : stored, last: readInt64(reader), atMs: reader.u64() };
+    if (stored >= 0n) return answer;
+    const increment = readInt64(reader);
+    if (increment === 0n || stored === INT64_MIN)
+      throw malformed(`an answer for ${-stored} values, ${increment} apart`);
+    return { ...answer, count: -stored, increment };
   });
 }
 

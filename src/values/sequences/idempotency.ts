@@ -33,6 +33,8 @@ export interface Answer {
   /** Values reserved, at least 1; null = NEXT. */
   readonly count: bigint | null;
   readonly last: bigint;
+  /** The distance between its values, if the sequence was created with another increment. */
+  readonly increment?: bigint;
   /** Partition time of the call. */
   readonly atMs: number;
 }

@@ -2,7 +2,8 @@
  * A durable sequence (KAHUNA.SEQ): 64-bit values, each allocated at most once, with a window of idempotency ids (see
  * idempotency.ts). A full window never refuses calls without an id.
  *
- * Invariants: `current` only moves in the direction of `increment`, never past `max` or beyond 64 bits.
+ * Invariants: `current` only moves in the direction of `increment`, whose sign never changes, and stays within 64 bits.
+ * No value past `max` is allocated. Only a restore moves `current` past `max` (see `advanced` in descriptor.ts).
  */
 import { assert } from '../../base/assert.ts';
 import { type Answer, EMPTY_WINDOW, type IdempotencyWindow } from './idempotency.ts';
@@ -17,9 +18,11 @@ export interface SequenceParameters {
 }
 
 export interface SequenceFields extends SequenceParameters {
-  /** The last allocated value; `start` before the first allocation. */
+  /** The parameters at its creation, once an update has changed one of them. */
+  readonly original?: SequenceParameters | undefined;
+  /** The last value that was allocated or skipped; `start` at first. */
   readonly current: bigint;
-  /** 1 at creation; rises by one with each allocation. */
+  /** 1 at creation; rises by one with each allocation and each update. */
   readonly revision: number;
   /** Partition times. */
   readonly createdAtMs: number;
@@ -32,6 +35,7 @@ export class Sequence implements SequenceFields {
   readonly start: bigint;
   readonly increment: bigint;
   readonly max: bigint | null;
+  readonly original: SequenceParameters | undefined;
   readonly current: bigint;
   readonly revision: number;
   readonly createdAtMs: number;
@@ -42,6 +46,7 @@ export class Sequence implements SequenceFields {
     this.start = fields.start;
     this.increment = fields.increment;
     this.max = fields.max;
+    this.original = fields.original;
     this.current = fields.current;
     this.revision = fields.revision;
     this.createdAtMs = fields.createdAtMs;
@@ -66,8 +71,46 @@ export function createSequence(parameters: SequenceParameters, nowMs: number): S
   });
 }
 
+/** The original parameters count too, so that an update does not fail the programs that create it at their start. */
 export function hasParameters(sequence: Sequence, wanted: SequenceParameters): boolean {
-  return sequence.start === wanted.start && sequence.increment === wanted.increment && sequence.max === wanted.max;
+  return areEqual(sequence, wanted) || areEqual(sequence.original ?? sequence, wanted);
+}
+
+function areEqual(one: SequenceParameters, other: SequenceParameters): boolean {
+  return one.start === other.start && one.increment === other.increment && one.max === other.max;
+}
+
+/** What is absent stays as it is. */
+export interface SequenceChange {
+  /** Not 0. */
+  increment?: bigint;
+  max?: bigint | null;
+  /** Later values come after this one. It has no effect if the sequence is already there. */
+  after?: bigint;
+}
+
+/**
+ * The changed sequence (the same reference if nothing changes), or a reason: 'reversed' for an increment of the other
+ * sign, 'descending' for a maximum of a sequence that counts down, 'pastMax' if it would stand past its maximum.
+ */
+export function update(
+  sequence: Sequence,
+  change: Readonly<SequenceChange>,
+  nowMs: number,
+): Sequence | 'reversed' | 'descending' | 'pastMax' {
+  const fields: SequenceFields = sequence;
+  const { start } = fields;
+  const { increment = fields.increment, max = fields.max, after = fields.current } = change;
+  if (increment * fields.increment < 0n) return 'reversed';
+  if (max !== null && increment < 0n) return 'descending';
+  const current = (after - fields.current) * increment > 0n ? after : fields.current;
+  const hasSameParameters = areEqual(fields, { start, increment, max });
+  if (hasSameParameters && current === fields.current) return sequence;
+  if (max !== null && current > max) return 'pastMax';
+  const original =
+    fields.original ?? (hasSameParameters ? undefined : { start, increment: fields.increment, max: fields.max });
+  const revision = fields.revision + 1;
+  return new Sequence({ ...fields, increment, max, original, current, revision, updatedAtMs: nowMs });
 }
 
 export interface AllocationRequest {
@@ -103,15 +146,23 @@ export function allocate(sequence: Sequence, request: AllocationRequest): Alloca
     start: sequence.start,
     increment,
     max,
+    original: sequence.original,
     current: last,
     revision: sequence.revision + 1,
     createdAtMs: sequence.createdAtMs,
     updatedAtMs: nowMs,
-    window: id === null ? window : window.add({ id, count, last, atMs: nowMs }),
+    window: id === null ? window : window.add(withIncrement(sequence, { id, count, last, atMs: nowMs })),
   });
   return { first: sequence.current + increment, last, sequence: next };
 }
 
+/** A repeated range must begin where it did, whatever the increment is by then. */
+function withIncrement({ increment, original }: Sequence, answer: Answer): Answer {
+  const isImplied = answer.count === null || original === undefined || original.increment === increment;
+  return isImplied ? answer : { ...answer, increment };
+}
+
 function repeated(sequence: Sequence, answer: Answer): Allocation {
-  return { first: answer.last - sequence.increment * ((answer.count ?? 1n) - 1n), last: answer.last, sequence };
+  const increment = answer.increment ?? (sequence.original ?? sequence).increment;
+  return { first: answer.last - increment * ((answer.count ?? 1n) - 1n), last: answer.last, sequence };
 }

@@ -1,6 +1,6 @@
 /** Histories of sequences: correct ones pass, planted violations are found. */
 import { strict as assert } from 'node:assert';
-import { type Allocation, checkGaps, checkSequence } from './sequence.ts';
+import { type Allocation, checkGaps, checkMoves, checkSequence } from './sequence.ts';
 import { cpuTimeMs } from '../../support/cpu-time.ts';
 
 const take = (
@@ -35,6 +35,12 @@ describe('the checker of sequences', () => {
 
   it('finds a replay with another answer', () => {
     assert.match(checkSequence('s', [take(1, 1, [0, 1], 'a'), take(2, 2, [2, 3], 'a')]).join(), /id a got/);
+  });
+
+  it('finds a value that an earlier move has skipped', () => {
+    const moves = [{ after: 5, endMs: 10 }];
+    assert.deepEqual(checkMoves('s', [take(5, 5, [9, 12]), take(6, 6, [11, 12])], moves), []);
+    assert.match(checkMoves('s', [take(5, 5, [11, 12])], moves).join(), /after a move to 5/);
   });
 
   it('finds unexplained gaps, and values beyond the end', () => {

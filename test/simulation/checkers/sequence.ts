@@ -35,6 +35,25 @@ export function checkSequence(name: string, allocations: readonly Allocation[]):
   return [...broken, ...checkOrder(name, originals)];
 }
 
+/** An acknowledged KAHUNA.SEQ UPDATE with AFTER. */
+export interface Move {
+  readonly after: number;
+  readonly endMs: number;
+}
+
+/** A request without an id gets values beyond every move that was acknowledged before it began. */
+export function checkMoves(
+  name: string,
+  allocations: readonly Allocation[],
+  moves: readonly Move[],
+): readonly string[] {
+  return allocations.flatMap((allocation) => {
+    if (allocation.id !== null) return [];
+    const lost = moves.find(({ after, endMs }) => endMs < allocation.startMs && after >= allocation.first);
+    return lost === undefined ? [] : [`sequence ${name}: ${told(allocation)} after a move to ${lost.after}`];
+  });
+}
+
 /** The final state of the sequence, and the number of values that unknown requests may have taken. */
 export interface SequenceEnd {
   readonly current: number;

@@ -41,6 +41,8 @@ import { DispatchWorkload } from './dispatch.ts';
 import { DiscoveryWorkload } from './discovery.ts';
 import { ScriptWorkload } from './script.ts';
 import { SequenceWorkload } from './sequence.ts';
+import { SequenceUpdateWorkload } from './sequence-update.ts';
+import { ThrottleWorkload } from './throttle.ts';
 import { TransactionWorkload } from './transaction.ts';
 import { TrimWorkload } from './trim.ts';
 import { VaultWorkload } from './vault.ts';
@@ -51,6 +53,8 @@ const CREATE: Readonly<Record<WorkloadName, new (stage: Stage) => Workload>> = {
   register: RegisterWorkload,
   lock: LockWorkload,
   sequence: SequenceWorkload,
+  sequenceUpdate: SequenceUpdateWorkload,
+  throttle: ThrottleWorkload,
   expiry: ExpiryWorkload,
   transaction: TransactionWorkload,
   scan: ScanWorkload,

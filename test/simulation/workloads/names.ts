@@ -44,5 +44,10 @@ export const WORKLOADS = [
   'dispatch',
   'ownKeys',
   'once',
+  'throttle',
+  'sequenceUpdate',
 ] as const;
 export type WorkloadName = (typeof WORKLOADS)[number];
+
+/** Only seeds above TEST_SEED_MAX draw these, so that the runs of the seeds that tests name stay as they are. */
+export const HIGH_SEED_WORKLOADS: readonly WorkloadName[] = ['once', 'throttle', 'sequenceUpdate'];

@@ -1,0 +1,47 @@
+/** Rate limits and updates of sequences on complete nodes, in virtual time. */
+import { strict as assert } from 'node:assert';
+import { OK, type Reply } from '../../src/resp/reply.ts';
+import { BUILD_3, BUILD_4 } from '../doubles/builds.ts';
+import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
+
+const limitOf = (key: string): string => `KAHUNA.THROTTLE ${key} 1 1 3600`;
+
+describe('rate limits and updates of sequences', () => {
+  let scene: Scene;
+  const last = async (...requests: readonly string[]): Promise<Reply> => {
+    let reply: Reply = null;
+    for (const words of requests) reply = await scene.ask(words);
+    return reply;
+  };
+  const remaining = async (key: string): Promise<unknown> => (await scene.ask(`${limitOf(key)} 0`))[2];
+  afterEach(() => scene.close());
+
+  it('commit and roll back with a transaction across partitions, and count once under KAHUNA.ONCE', async () => {
+    scene = await Scene.start();
+    const writes = [limitOf(LEFT), limitOf(RIGHT), `KAHUNA.SEQ UPDATE ${RIGHT} AFTER 10`];
+    await last(`KAHUNA.SEQ CREATE ${RIGHT}`, 'KAHUNA.TX BEGIN', ...writes, 'KAHUNA.TX ROLLBACK');
+    const state = async () => [await remaining(LEFT), await remaining(RIGHT), await last(`KAHUNA.SEQ NEXT ${RIGHT}`)];
+    assert.deepEqual(await state(), [2, 2, 1]);
+    await last('MULTI', ...writes, 'EXEC');
+    assert.deepEqual(await state(), [1, 1, 11]);
+    await last(`KAHUNA.ONCE id ${limitOf('k')}`, `KAHUNA.ONCE id ${limitOf('k')}`);
+    assert.equal(await remaining('k'), 1);
+  });
+
+  it('need the right to write the name', async () => {
+    scene = await Scene.start();
+    await last('KAHUNA.SEQ CREATE own', 'ACL SETUSER ada on >secret ~own %R~seen +@kahuna', 'AUTH ada secret');
+    assert.equal(await remaining('own'), 2);
+    assert.deepEqual(await scene.ask('KAHUNA.SEQ UPDATE own NOMAX'), OK);
+    for (const words of [limitOf('seen'), 'CL.THROTTLE seen 1 1 1', 'KAHUNA.SEQ UPDATE seen NOMAX'])
+      assert.match(String(await scene.ask(words)), /^NOPERM .*key/);
+  });
+
+  it('are refused while a member runs the last release', async () => {
+    scene = await Scene.start({ members: THREE, builds: { n1: BUILD_4, n2: BUILD_4, n3: BUILD_3 } });
+    await scene.ask('KAHUNA.SEQ CREATE s');
+    const script = "EVAL return(redis.call('KAHUNA.SEQ','UPDATE',KEYS[1],'MAX',5)) 1 s";
+    for (const words of [limitOf('k'), 'CL.THROTTLE k 1 1 1', 'KAHUNA.SEQ UPDATE s MAX 5', script])
+      assert.match(String(await scene.ask(words)), /needs cluster version 4/);
+  });
+});

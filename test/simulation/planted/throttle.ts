@@ -1,0 +1,39 @@
+/** Bugs of rate limits, and of updates of sequences. */
+import { EvaluationView } from '../../../src/partition/evaluate/evaluation-view.ts';
+import { IdempotencyWindow } from '../../../src/values/sequences/idempotency.ts';
+import { aimed, type PlantedBug } from './bug.ts';
+import { method } from './patch.ts';
+
+const brief = { partitions: 1, clientCount: 2, thinkMs: 30, faultTimeMs: 2_000, faults: [] };
+
+export const THROTTLE_BUGS: readonly PlantedBug[] = [
+  {
+    name: 'the state of a rate limit expires before its bucket is full',
+    plant: () =>
+      method(
+        EvaluationView.prototype,
+        'put',
+        (put) =>
+          function (this: EvaluationView, namespace, key, value, expiresAtMs, forgetsPast) {
+            const earlyMs = key.startsWith('throttle:') ? Math.min(expiresAtMs, this.nowMs + 500) : expiresAtMs;
+            put.call(this, namespace, key, value, earlyMs, forgetsPast);
+          },
+      ),
+    options: aimed({ ...brief, workloads: ['throttle'] }),
+    firstSeed: 1,
+  },
+  {
+    name: 'a repeated reservation forgets the increment that it was made with',
+    plant: () =>
+      method(
+        IdempotencyWindow.prototype,
+        'add',
+        (add) =>
+          function (this: IdempotencyWindow, { id, count, last, atMs }) {
+            return add.call(this, { id, count, last, atMs });
+          },
+      ),
+    options: aimed({ ...brief, workloads: ['sequenceUpdate'] }),
+    firstSeed: 1,
+  },
+];
