@@ -5,6 +5,7 @@
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 
+import { argumentsFor } from '../tools/launcher.js';
 import { kahunaServer, PROJECT_FOLDER } from './harness/kahuna.ts';
 import { readNames, readOptions } from './harness/options.ts';
 import { type StepResult, stepLine, type Verdict } from './harness/report.ts';
@@ -86,11 +87,11 @@ async function main(): Promise<void> {
   process.exit(results.some((result) => result.verdict === 'failed') ? 1 : 0);
 }
 
-function runStep(step: Step): Promise<StepResult> {
-  const program = join(PROJECT_FOLDER, 'compat', step.program);
+async function runStep(step: Step): Promise<StepResult> {
+  const program = await argumentsFor(join(PROJECT_FOLDER, 'compat', step.program));
   const startMs = performance.now();
   return new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, ['--import', 'tsx', program, ...step.args], {
+    const child = spawn(process.execPath, [...program, ...step.args], {
       stdio: ['ignore', 'pipe', 'inherit'],
       cwd: PROJECT_FOLDER,
     });

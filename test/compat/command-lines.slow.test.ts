@@ -1,19 +1,23 @@
 /** Each test program that package.json names explains itself, and refuses a wrong argument in one line. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
+import { join } from 'node:path';
 import { PROJECT_FOLDER } from '../../compat/harness/kahuna.ts';
+import { bundleTemporarily } from '../../tools/launcher.js';
 import { readProjectFile } from '../tidy/tree.ts';
 
 const { scripts } = JSON.parse(readProjectFile('package.json')) as { readonly scripts: Record<string, string> };
 const programs = new Map(
   Object.entries(scripts).flatMap(([name, command]) => {
-    const [, path] = /\btsx (\S+\.ts)$/.exec(command) ?? [];
-    return path === undefined ? [] : [[name, path] as const];
+    const [, path] = / (\S+\.ts)$/.exec(command) ?? [];
+    return path === undefined ? [] : [[name, join(PROJECT_FOLDER, path)] as const];
   }),
 );
 
+let bundled: (file: string) => string;
+
 function run(name: string, ...args: readonly string[]) {
-  const argv = ['--import', 'tsx', programs.get(name) as string, ...args];
+  const argv = [bundled(programs.get(name) as string), ...args];
   return spawnSync(process.execPath, argv, { cwd: PROJECT_FOLDER, encoding: 'utf8', timeout: 100_000 });
 }
 
@@ -24,6 +28,10 @@ function assertRefused(name: string, ...args: readonly string[]): void {
 }
 
 describe('the command line', () => {
+  before(async () => {
+    bundled = await bundleTemporarily([...programs.values()]);
+  });
+
   for (const name of programs.keys()) {
     it(`of npm run ${name} has --help, and refuses an unknown option`, () => {
       const { status, stdout, stderr } = run(name, '--help');

@@ -25,11 +25,12 @@ export interface Reading {
 
 export class Coverage {
   readonly #session = new Session();
-  readonly #covers: (url: string) => boolean;
+  readonly #covers: (url: string, offset: number) => boolean;
   /** By function: its parts that have never run. */
   readonly #missing = new Map<string, readonly Interval[]>();
 
-  constructor(covers: (url: string) => boolean) {
+  /** `covers` chooses the functions that count, by their script and the offset at which they begin. */
+  constructor(covers: (url: string, offset: number) => boolean) {
     this.#covers = covers;
     this.#session.connect();
     this.#session.post('Profiler.enable');
@@ -47,7 +48,6 @@ export class Coverage {
     this.#session.post('Profiler.takePreciseCoverage', (error, coverage) => {
       if (error !== null) throw new Error(`no coverage: ${error.message}`);
       for (const { url, functions } of coverage.result) {
-        if (!this.#covers(url)) continue;
         for (const one of functions) this.#compare(url, one, changes);
       }
     });
@@ -67,7 +67,7 @@ export class Coverage {
 
   #compare(url: string, { ranges }: FunctionCoverage, changes: Map<string, readonly Interval[]>): void {
     const [whole] = ranges;
-    if (whole === undefined || whole.count === 0) return;
+    if (whole === undefined || whole.count === 0 || !this.#covers(url, whole.startOffset)) return;
     const name = `${url}:${whole.startOffset}:${whole.endOffset}`;
     const now = unreached(ranges);
     const before = this.#missing.get(name);

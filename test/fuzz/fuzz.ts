@@ -12,6 +12,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { endWithUsageError, readNames, readOptions } from '../../compat/harness/options.ts';
 import { freshSeed } from '../../compat/harness/random.ts';
+import { bundleTemporarily } from '../../tools/launcher.js';
 import { Judge } from './judge.ts';
 import { targets } from './targets.ts';
 import { DEFAULTS, type FuzzTarget } from './target.ts';
@@ -20,11 +21,7 @@ import { FuzzThread, type WorkOrder, type WorkResult } from './thread.ts';
 const FAILURES = fileURLToPath(new URL('./failures', import.meta.url));
 /** An input that takes longer than this many of its own bounds counts as endless. */
 const STUCK_FACTOR = 40;
-/** A thread does not inherit the loader for TypeScript, so it registers the loader before it loads its work. */
-const WORKER = `import('tsx/esm/api').then(({ register }) => {
-  register();
-  return import(${JSON.stringify(new URL('./work.ts', import.meta.url).href)});
-}).catch((error) => { throw error; });`;
+const WORK = fileURLToPath(new URL('./work.ts', import.meta.url));
 
 const PROGRAM = 'npm run fuzz --';
 const OPTIONS = {
@@ -85,7 +82,8 @@ async function main(): Promise<void> {
   console.log(
     `seed ${seed}, ${'ms' in limit ? `${(limit.ms / 1_000).toFixed(1)} s` : `up to ${limit.inputs} new inputs`} a target`,
   );
-  const thread = new FuzzThread(WORKER);
+  const bundled = await bundleTemporarily([WORK]);
+  const thread = new FuzzThread(bundled(WORK));
   const order = { seed, limit, keepsFound: options.keep };
   for (const target of list) {
     const { runs, found, functions, failure } = await runTarget(thread, target, order);

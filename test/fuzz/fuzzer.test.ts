@@ -3,10 +3,14 @@
  * its inputs.
  */
 import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { Coverage } from './coverage.ts';
 import { fuzz, type FuzzReport } from './fuzzer.ts';
 import { Mutator } from './mutator.ts';
+import { productCodeIn } from './product-code.ts';
 import type { FuzzTarget } from './target.ts';
 import { FuzzThread } from './thread.ts';
 
@@ -42,11 +46,26 @@ async function look(
 }
 
 describe('the fuzzer', () => {
+  let folder = '';
+  before(() => {
+    folder = mkdtempSync(join(tmpdir(), 'kahuna-fuzzer-'));
+  });
+  after(() => rmSync(folder, { recursive: true }));
+
   it('finds its way through conditions with the help of coverage, and not without it @slow', async () => {
     const guided = await look(target(maze, { words: ['K', 'a', 'h', 'u'] }), { runs: 100_000, isGuided: true });
     assert.match(String(guided.failure?.error), /the middle of the maze/);
     const blind = await look(target(maze, { words: ['K', 'a', 'h', 'u'] }), { runs: 100_000, isGuided: false });
     assert.equal(blind.failure, null);
+  });
+
+  it('is guided only by the code of the product in a bundle', () => {
+    const bundle =
+      '// test/a.ts\nfirst();\n// src/b.ts\nsecond();\n// test/src/c.ts\nthird();\n// src/d.ts\nfourth();\n';
+    const isProduct = productCodeIn(bundle);
+    const names = ['first', 'second', 'third', 'fourth'].filter((name) => isProduct(bundle.indexOf(name)));
+    assert.deepEqual(names, ['second', 'fourth']);
+    assert.throws(() => productCodeIn('first();'), /names no file of src/);
   });
 
   it('shrinks an input to the part that breaks the rule', async () => {
@@ -104,11 +123,13 @@ describe('the fuzzer', () => {
       { end: "throw new Error('out of the blue');", stuckMs: 20_000, text: /died: [^]*out of the blue/ },
     ];
     for (const { end, stuckMs, text } of ends) {
-      const program = `
+      const program = join(folder, 'thread.cjs');
+      const code = `
         const { shared } = require('node:worker_threads').workerData;
         new Uint8Array(shared, 8).set([1, 2, 3]);
         new Uint32Array(shared, 0, 2).set([7, 3]);
         ${end}`;
+      writeFileSync(program, code);
       const order = { target: 'toy', seed: 1, limit: { ms: 0 }, keepsFound: false };
       const { runs, failure } = await new FuzzThread(program).run(order, stuckMs);
       assert.deepEqual([runs, [...(failure?.input ?? [])]], [7, [1, 2, 3]]);

@@ -14,6 +14,8 @@ export interface WorkOrder {
 export interface ThreadData {
   /** u32 number of the run, u32 bytes of its input, the input. */
   readonly shared: SharedArrayBuffer;
+  /** The path of the thread's own code. */
+  readonly program: string;
 }
 
 export interface WorkResult {
@@ -35,7 +37,7 @@ export class FuzzThread {
   readonly #numbers = new Uint32Array(this.#shared, 0, 2);
   #worker: Worker | null = null;
 
-  /** `program` is JavaScript that answers each WorkOrder with a WorkResult. */
+  /** `program` is the path of a JavaScript file that answers each WorkOrder with a WorkResult. */
   constructor(program: string) {
     this.#program = program;
   }
@@ -43,8 +45,8 @@ export class FuzzThread {
   /** Ends the thread if one input takes longer than `stuckMs`. Rejects if the thread ends before its first input. */
   async run(order: WorkOrder, stuckMs: number): Promise<WorkResult> {
     this.#numbers.fill(0);
-    const workerData: ThreadData = { shared: this.#shared };
-    this.#worker ??= new Worker(this.#program, { eval: true, workerData });
+    const workerData: ThreadData = { shared: this.#shared, program: this.#program };
+    this.#worker ??= new Worker(this.#program, { workerData });
     this.#worker.postMessage(order);
     const outcome = await this.#outcomeOf(this.#worker, stuckMs);
     if (typeof outcome !== 'string' && outcome.failure === null && outcome.functions <= FUNCTIONS_MAX) return outcome;

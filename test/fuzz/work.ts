@@ -1,9 +1,12 @@
-/** The code of the thread that fuzzes targets for fuzz.ts; see thread.ts. */
+/** The code of the thread that fuzzes targets for fuzz.ts; see thread.ts. It runs as one bundle. */
+import { readFileSync, realpathSync } from 'node:fs';
+import { pathToFileURL } from 'node:url';
 import { parentPort, workerData } from 'node:worker_threads';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { keep, readCorpus } from './corpus.ts';
 import { Coverage } from './coverage.ts';
 import { fuzz } from './fuzzer.ts';
+import { productCodeIn } from './product-code.ts';
 import { runCountOf } from './target.ts';
 import { targets } from './targets.ts';
 import type { ThreadData, WorkOrder, WorkResult } from './thread.ts';
@@ -11,12 +14,10 @@ import type { ThreadData, WorkOrder, WorkResult } from './thread.ts';
 /** Inputs between two readings of the coverage, in a run that must not depend on time. */
 const BATCH_COUNT = 50;
 
-function isOurs(url: string): boolean {
-  return url.includes('/src/') && !url.includes('/node_modules/');
-}
-
-const { shared } = workerData as ThreadData;
-const coverage = new Coverage(isOurs);
+const { shared, program } = workerData as ThreadData;
+const programUrl = pathToFileURL(realpathSync(program)).href;
+const isProduct = productCodeIn(readFileSync(program, 'utf8'));
+const coverage = new Coverage((url, offset) => url === programUrl && isProduct(offset));
 
 async function work(order: WorkOrder): Promise<WorkResult> {
   const target = targets.find(({ name }) => name === order.target);

@@ -7,6 +7,7 @@ import { strict as assert } from 'node:assert';
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { argumentsFor } from '../../tools/launcher.js';
 import { runSeed } from './run.ts';
 
 const FIRST_SEED = 7;
@@ -16,13 +17,12 @@ const CHANGES = { faultTimeMs: 3_000 };
 const SIMULATE = fileURLToPath(new URL('simulate.ts', import.meta.url));
 
 /** Trace hashes of the seeds from another process. */
-async function elsewhere(nodeOptions: readonly string[], environment: NodeJS.ProcessEnv): Promise<string[]> {
+async function elsewhere(nodeArgs: readonly string[], environment: NodeJS.ProcessEnv): Promise<string[]> {
   const words = ['--seed', String(FIRST_SEED), '--seeds', String(SEEDS), '--with', JSON.stringify(CHANGES)];
-  const { stdout } = await promisify(execFile)(
-    process.execPath,
-    [...nodeOptions, '--import', 'tsx', SIMULATE, ...words],
-    { env: { ...process.env, ...environment }, maxBuffer: 64 * 1024 * 1024 },
-  );
+  const { stdout } = await promisify(execFile)(process.execPath, [...nodeArgs, ...words], {
+    env: { ...process.env, ...environment },
+    maxBuffer: 64 * 1024 * 1024,
+  });
   return [...stdout.matchAll(/trace ([0-9a-f]+),/g)].map(([, hash]) => hash ?? '');
 }
 
@@ -30,9 +30,14 @@ describe('a simulated run', function () {
   this.timeout(600_000);
 
   it('is the same for the same seed, in any process, and another for another seed', async () => {
+    const program = await argumentsFor(SIMULATE);
     const others = Promise.all([
-      elsewhere(['--max-semi-space-size=1'], { TZ: 'Asia/Kathmandu', LANG: 'tr_TR.UTF-8', LC_ALL: 'tr_TR.UTF-8' }),
-      elsewhere(['--max-old-space-size=300'], { TZ: 'America/St_Johns' }),
+      elsewhere(['--max-semi-space-size=1', ...program], {
+        TZ: 'Asia/Kathmandu',
+        LANG: 'tr_TR.UTF-8',
+        LC_ALL: 'tr_TR.UTF-8',
+      }),
+      elsewhere(['--max-old-space-size=300', ...program], { TZ: 'America/St_Johns' }),
     ]);
     const here: string[] = [];
     for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {

@@ -60,6 +60,11 @@ const REBUILDING_MS = 180_000;
 /** Long, because some workloads read a hundred keys, one after the other. */
 const FINAL_READS_MS = 60_000;
 const COMPARISONS_MAX = 50;
+/**
+ * Short buffers share blocks of this size. With Node's default of 8 KiB, a simulated cluster would need new blocks all
+ * the time.
+ */
+const POOL_BYTES = 128 * 1024;
 /** Beginning of a violation that is an error of the simulation itself. */
 export const BROKEN_OFF = 'the run broke off';
 
@@ -84,6 +89,8 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<R
     // other kill.
     if (!boot.isAlive && !isPromise) throw new ProcessEnded('invariant', `the process died when ${point}`, undefined);
   });
+  const { poolSize } = Buffer;
+  Buffer.poolSize = POOL_BYTES;
   try {
     // An error of the simulation itself; report it as a violation, because the seed is needed too.
     await new Run(world).play().catch((error: unknown) => {
@@ -93,6 +100,7 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<R
   } finally {
     // A process that ended last has rejected promises, which Node.js reports at the end of its tick.
     await yieldTick();
+    Buffer.poolSize = poolSize;
     unwatch();
     process.off('unhandledRejection', onRejection);
     for (const other of others) process.on('unhandledRejection', other);

@@ -1,5 +1,5 @@
 /**
- * Runs simulated clusters by seed. `npm run simulate` starts it in a faster form (start.ts).
+ * `npm run simulate`: runs simulated clusters by seed.
  *
  * Exit codes: 1 a rule was broken, 2 no progress after the end of the faults, 3 equal seeds gave unequal runs, 4 the
  * runs contained too few events to prove anything. A failure prints all details and the command that replays it.
@@ -17,14 +17,9 @@ import { type Variant, adjustmentOf, flagsOf } from './variant.ts';
 import { watchSeeds } from './watch.ts';
 
 const EXIT = { violation: 1, noProgress: 2, nonDeterminism: 3, vacuous: 4 } as const;
-/** The path of this program: its source, or a bundle (start.ts). */
+/** The path of this program: its source, or its bundle. */
 const [, PROGRAM = ''] = process.argv;
 const FAILURES_MAX = 5;
-/**
- * Short buffers share blocks of this size. With Node's default of 8 KiB, a simulated cluster would need new blocks all
- * the time.
- */
-const POOL_BYTES = 128 * 1024;
 /** Up to this number of seeds, the hash of each is printed. */
 const SEEDS_TOLD = 3;
 
@@ -195,7 +190,6 @@ function print(summary: Summary): void {
   );
 }
 
-Buffer.poolSize = POOL_BYTES;
 const variant = readVariant();
 const isFresh = options.seed < 0 && options.minutes > 0;
 const first = isFresh ? freshSeed() : options.seed < 0 ? 1 : options.seed;
