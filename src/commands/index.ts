@@ -9,6 +9,7 @@ import { hashCommands } from './hashes/index.ts';
 import { hyperloglogCommands } from './hyperloglogs/hyperloglogs.ts';
 import { listCommands } from './lists/index.ts';
 import { lockCommands } from './locks/locks.ts';
+import { semaphoreCommand } from './locks/semaphores.ts';
 import { scanCommands } from './keys/scans.ts';
 import { sequenceCommands } from './sequences/sequences.ts';
 import { setCommands } from './sets/index.ts';
@@ -48,6 +49,7 @@ export const dataCommands: readonly DataCommand[] = [
   ...scanCommands,
   ...expiryCommands,
   ...lockCommands,
+  semaphoreCommand,
   ...sequenceCommands,
   ...throttleCommands,
   ...versionCommands,

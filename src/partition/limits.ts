@@ -89,6 +89,10 @@ export const APPLY_EXTENSION = { bytesMin: 32 * 1024, countMax: 9, hurriedMs: 5_
 export const APPLY_EARLY_BYTES = 256 * 1024;
 /** Requests waiting for a key, a load or a range scan in one partition. */
 export const PARKED_REQUESTS_MAX = 100_000;
+/** A changed queue of a lock is copied into its record after this time, so shorter waits cost no write. */
+export const QUEUE_COPY_DELAY_MS = 50;
+/** A lock waits this long for a waiter to come back, after a change of leader or the loss of the link to its node. */
+export const PLACE_KEPT_MS = 2_000;
 /**
  * Length of a background task's slice in ms. It is shorter than that of requests (base/pause.ts), because another
  * client's write takes several ticks until its reply, and is delayed by a slice in each.

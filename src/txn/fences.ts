@@ -16,11 +16,9 @@ import { declaredKeys, evaluateAtOnce } from './evaluate.ts';
 import type { TransactionView } from './transaction-view.ts';
 
 export class Fences {
-  /**
-   * By name of the lock: the call with the smallest token. So the limit on a transaction's keys also bounds the number
-   * of calls.
-   */
+  /** By token and name of the lock. Each token counts, because several may hold a shared lock or a semaphore. */
   readonly #calls = new Map<string, JobCall>();
+  readonly #fenced = new Set<string>();
 
   /** Locks that a command other than KAHUNA.FENCE has read. */
   readonly #shown = new Set<string>();
@@ -38,8 +36,13 @@ export class Fences {
   }
 
   #noteFence(call: JobCall, key: string): void {
-    const present = this.#calls.get(key);
-    if (present === undefined || tokenOf(call) < tokenOf(present)) this.#calls.set(key, call);
+    this.#calls.set(`${call.argv[2]?.toString('latin1') ?? ''} ${key}`, call);
+    this.#fenced.add(key);
+  }
+
+  /** The number of different fences. */
+  get count(): number {
+    return this.#calls.size;
   }
 
   /**
@@ -50,7 +53,7 @@ export class Fences {
     if (this.#calls.size === 0 || this.#hasScript) return () => false;
     const written = new Set(writes.filter(({ namespace }) => namespace === LOCK_NAMESPACE).map(({ key }) => key));
     return ({ namespace, key }) =>
-      namespace === LOCK_NAMESPACE && this.#calls.has(key) && !this.#shown.has(key) && !written.has(key);
+      namespace === LOCK_NAMESPACE && this.#fenced.has(key) && !this.#shown.has(key) && !written.has(key);
   }
 
   /** The names of the fenced locks. */
@@ -66,9 +69,4 @@ export class Fences {
     }
     return null;
   }
-}
-
-/** The last argument of the call, which was accepted as a token. */
-function tokenOf({ argv }: JobCall): bigint {
-  return BigInt(argv.at(-1)?.toString('latin1') ?? '');
 }

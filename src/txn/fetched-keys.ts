@@ -321,7 +321,7 @@ export class FetchedKeys implements KnownKeys {
 
   /**
    * True if one of the keys had ended for this transaction but not for `now`, which has fetched them again. A key has
-   * ended if it is absent at the transaction's read timestamp; a lock, if it is free. Clocks differ.
+   * ended if it is absent at the transaction's read timestamp; a lock, if a grant has lapsed. Clocks differ.
    */
   hasSeenEndOf(names: readonly KeyName[], now: FetchedKeys): boolean {
     return names.some((name) => {
@@ -329,8 +329,8 @@ export class FetchedKeys implements KnownKeys {
       if (!this.has(name) || value === undefined) return false;
       if (this.objectAt(name) === null) return true;
       if (!(value instanceof Lock)) return false;
-      const endMs = value.owner === null ? 0 : value.expiresAtMs;
-      return endMs <= this.nowOf(name.namespace, name.key) && endMs > now.nowOf(name.namespace, name.key);
+      const seen = value.grantsAt(this.nowOf(name.namespace, name.key));
+      return seen.length < value.grantsAt(now.nowOf(name.namespace, name.key)).length;
     });
   }
 

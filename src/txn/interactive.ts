@@ -285,7 +285,7 @@ export class InteractiveTransaction {
   #exceededLimit(): ErrorReply | null {
     const { source, writes } = this.#view;
     const isWithin = this.#readBytes + source.elementBytes <= READ_BYTES_MAX && writes.bytes <= WRITTEN_BYTES_MAX;
-    if (Math.max(source.count, writes.keyCount) <= TRANSACTION_KEYS_MAX && isWithin) return null;
+    if (Math.max(source.count, writes.keyCount, this.#fences.count) <= TRANSACTION_KEYS_MAX && isWithin) return null;
     return this.#fail(
       genericError(
         `a transaction may touch at most ${TRANSACTION_KEYS_MAX} keys, read ${READ_BYTES_MAX} bytes and write ${WRITTEN_BYTES_MAX}; ` +

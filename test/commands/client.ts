@@ -73,7 +73,7 @@ export class Client {
 
   /** Sets the key to a value that no string command accepts. */
   putOther(key: string): void {
-    this.view.put(this.database, key, new Lock({ token: 1, owner: null, expiresAtMs: 0, acquiredAt: 0 }), 0);
+    this.view.put(this.database, key, new Lock(1), 0);
   }
 }
 

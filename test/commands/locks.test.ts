@@ -20,6 +20,26 @@ function woken(client: Client, afterMs: number, line: string): string {
 
 describe('locks', () => {
   goldenSuite('locks');
+  goldenSuite('semaphores');
+
+  it('a request for permits is woken when enough leases have ended', () => {
+    const client = new Client();
+    for (const ttlMs of [300, 100, 200]) client.line(`KAHUNA.SEMAPHORE ACQUIRE s o${ttlMs} PX ${ttlMs} LIMIT 4`);
+    const line = 'KAHUNA.SEMAPHORE ACQUIRE s bob PX 50 WAIT 1000';
+    assert.equal(client.line(`${line} LIMIT 4 PERMITS 2`), 'parked until +100');
+    assert.equal(client.line(`${line} LIMIT 4 PERMITS 3`), 'parked until +200');
+    assert.equal(client.line(`${line} LIMIT 1`), 'parked until +300');
+  });
+
+  it('the number of holders and the length of their names are limited', () => {
+    const client = new Client();
+    const share = (owner: string): string => client.line(`KAHUNA.LOCK ACQUIRE r ${owner} PX 100 SHARED`);
+    assert.match(share('x'.repeat(257)), /at most 256 bytes/);
+    assert.equal(share('x'.repeat(256)), ':1');
+    for (let i = 2; i <= 1_000; i++) assert.equal(share(`o${i}`), `:${i}`);
+    assert.match(share('late'), /at most 1000 holders/);
+    assert.equal(share('o7'), ':7');
+  });
 
   it('a wait ends at the lapse of the grant, if that comes before its own end', () => {
     const client = new Client();

@@ -399,6 +399,10 @@ export class MemoryView implements View {
 
   hasFeature = (): boolean => true;
 
+  hasEarlierWaiter(key: string): boolean {
+    return this.waits === 0 && (this.waiters.get(key) ?? 0) > 0;
+  }
+
   waiterCount(_namespace: Namespace, key: string): number {
     return this.waiters.get(key) ?? 0;
   }

@@ -68,7 +68,7 @@ export class ScriptClient {
 
   /** A key of another type than string. */
   putOther(key: string): void {
-    this.view.put(this.database, key, new Lock({ token: 1, owner: null, expiresAtMs: 0, acquiredAt: 0 }), 0);
+    this.view.put(this.database, key, new Lock(1), 0);
   }
 
   eval(script: string, keys: readonly string[] = [], args: readonly string[] = []): Reply {

@@ -5,6 +5,7 @@ import { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
 import { KahunaError } from '../../src/base/errors.ts';
 import { ANSWERS_PER_PAGE } from '../../src/values/sequences/idempotency.ts';
 import { Lock } from '../../src/values/locks/lock.ts';
+import { exclusiveLock, semaphore } from './locks.ts';
 import { type Sequence, allocate, createSequence } from '../../src/values/sequences/sequence.ts';
 import { PAGE_BYTES, setRange, stringFromBytes } from '../../src/values/string.ts';
 import type { Value } from '../../src/values/value.ts';
@@ -46,8 +47,9 @@ const values: readonly Value[] = [
   stringFromBytes(Buffer.alloc(2 * PAGE_BYTES + 5, 7)),
   // Pages of zeros in between, which take no space.
   setRange('start', 4 * PAGE_BYTES, Buffer.from('end')),
-  new Lock({ token: 7, owner: 'me\xff', expiresAtMs: EXPIRY, acquiredAt: 6_963_200_000_000_000 }),
-  new Lock({ token: 258, owner: null, expiresAtMs: 0, acquiredAt: 0 }),
+  exclusiveLock({ token: 7, owner: 'me\xff', expiresAtMs: EXPIRY, acquiredAt: 6_963_200_000_000_000 }),
+  new Lock(258),
+  semaphore(EXPIRY),
   createSequence({ start: -1n, increment: 1n, max: 5n }, 1_000),
   sequenceWithAnswers(2 * ANSWERS_PER_PAGE + 3),
 ];

@@ -20,7 +20,8 @@ import { withFieldExpiry } from '../../src/values/collections/field-ttl.ts';
 import { ORDER_END } from '../../src/values/collections/element-table.ts';
 import { LargeCollection } from '../../src/values/collections/large.ts';
 import { emptyCollection } from '../../src/values/collections/packed.ts';
-import { Lock } from '../../src/values/locks/lock.ts';
+import { Lock, waiterId } from '../../src/values/locks/lock.ts';
+import { exclusiveLock, semaphore } from './locks.ts';
 import { residentBytes, valueBytes } from '../../src/values/memory.ts';
 import { ANSWERS_PER_PAGE } from '../../src/values/sequences/idempotency.ts';
 import { type Sequence, allocate, createSequence } from '../../src/values/sequences/sequence.ts';
@@ -76,15 +77,15 @@ function assertMalformed(run: () => unknown, what: string): void {
   assert.throws(run, (error) => error instanceof KahunaError && error.code === 'VALUE_MALFORMED', what);
 }
 
-const lock = new Lock({ token: 7, owner: 'me\xff', expiresAtMs: EXPIRY, acquiredAt: 6_963_200_000_000_000 });
-const passedLock = new Lock({
+const lock = exclusiveLock({ token: 7, owner: 'me\xff', expiresAtMs: EXPIRY, acquiredAt: 6_963_200_000_000_000 });
+const passedLock = exclusiveLock({
   token: 7,
   highestToken: 6_963_200_000_000_001,
   owner: 'me',
   expiresAtMs: EXPIRY,
   acquiredAt: 6_963_200_000_000_000,
 });
-const freeLock = new Lock({ token: 258, owner: null, expiresAtMs: 0, acquiredAt: 0 });
+const freeLock = new Lock(258);
 const smallHash = emptyCollection('hash').with('a', 'one').with('b\0', '').withState('\x01');
 const largeList = new LargeCollection('list', {
   id: '\x80\x81\x82\x83\x84\x85\x86\x87\x88\xff',
@@ -159,6 +160,14 @@ describe('stored values', () => {
     );
     assert.equal(hex(new LargeCollection('stream', orderedSet)), `06${hex(orderedSet).slice(2)}`);
     assert.equal(hex(freeLock), '100002010000000000000000000000000000000000000000000000');
+    assert.equal(
+      hex(semaphore(EXPIRY)),
+      '100007000000000000000200000000000000020000000000000003' +
+        '03000000000000007b68e5cf8b0100000800000000000000020000000500000002010100000061' +
+        '06000000000000007b68e5cf8b0100000900000000000000010000000500000002000200000062ff' +
+        '00000000000008000400000000000000',
+    );
+    assert.equal(waiterId('me'), 1057591081179650);
     assert.equal(hex(lock), '100007000000000000007b68e5cf8b01000000008056febc1800016d65ff');
     assert.equal(hex(passedLock), '100007000000000000007b68e5cf8b01000000008056febc18000201008056febc18006d65');
     assert.equal(
@@ -250,10 +259,10 @@ describe('stored values', () => {
     for (const value of values.filter((one) => typeof one !== 'string')) {
       const record = encodeKeyRecord(value, EXPIRY);
       for (let length = 0; length < record.length; length++) {
-        if (value instanceof Lock && value.owner !== null && length >= record.length - 3) continue; // a shorter owner is an owner
+        if (value instanceof Lock && value.grants.length > 0 && length >= record.length - 3) continue; // a shorter owner is an owner
         assertMalformed(() => decodeKeyRecord(record.subarray(0, length)), `${typeOf(value)} cut to ${length}`);
       }
-      if (!(value instanceof Lock) || value.owner === null)
+      if (!(value instanceof Lock) || value.grants.length === 0)
         assertMalformed(() => decodeKeyRecord(Buffer.concat([record, Buffer.of(0)])), typeOf(value));
     }
     for (let length = 0; length < 10; length++)
@@ -297,7 +306,7 @@ describe('stored values', () => {
     assertMalformed(() => decodeKeyRecord(record('1002')), 'a lock with pages');
     const passed = '100007000000000000007b68e5cf8b01000000008056febc180002';
     assertMalformed(() => decodeKeyRecord(record(`${passed}07000000000000006d65`)), 'a token that was not passed');
-    assertMalformed(() => decodeKeyRecord(record(`${passed.slice(0, -2)}03`)), 'a lock in an unknown state');
+    assertMalformed(() => decodeKeyRecord(record(`${passed.slice(0, -2)}04`)), 'a lock in an unknown state');
   });
 
   it('refuse pages that do not fit', () => {

@@ -16,6 +16,7 @@ import { type CollectionHead, LargeCollection, unpack } from '../../src/values/c
 import { emptyCollection } from '../../src/values/collections/packed.ts';
 import { COLLECTION_TYPES, type CollectionType } from '../../src/values/collections/types.ts';
 import { Lock } from '../../src/values/locks/lock.ts';
+import { exclusiveLock, semaphore } from './locks.ts';
 import { valueBytes } from '../../src/values/memory.ts';
 import { ANSWERS_PER_PAGE } from '../../src/values/sequences/idempotency.ts';
 import { allocate, createSequence, type Sequence } from '../../src/values/sequences/sequence.ts';
@@ -58,8 +59,10 @@ const EXAMPLES: Readonly<Record<ValueType, readonly Value[]>> = {
   ],
   stream: collections('stream'),
   lock: [
-    new Lock({ token: 3, owner: null, expiresAtMs: 0, acquiredAt: 0 }),
-    new Lock({ token: 3, highestToken: 5, owner: 'me', expiresAtMs: AT_MS, acquiredAt: 9 }),
+    new Lock(3),
+    new Lock(3, [], [5]),
+    semaphore(AT_MS),
+    exclusiveLock({ token: 3, highestToken: 5, owner: 'me', expiresAtMs: AT_MS, acquiredAt: 9 }),
   ],
   sequence: [sequenceWithIds(0), sequenceWithIds(2 * ANSWERS_PER_PAGE + 1)],
 };
@@ -163,7 +166,7 @@ for (const [name, number] of Object.entries(VALUE_TYPES)) {
 
     it('converts every time of expiry for a backup, and back', () => {
       const hasExpiry = (value: Value): boolean =>
-        value instanceof Lock ? value.owner !== null : value === EXAMPLES.hash[2];
+        value instanceof Lock ? value.grants.length > 0 : value === EXAMPLES.hash[2];
       for (const value of objects) {
         const descriptor = descriptorOf(value);
         const later = descriptor.withExpiries?.(value, (ms) => ms && ms + 1000) ?? value;

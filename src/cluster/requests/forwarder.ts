@@ -185,7 +185,10 @@ export class Forwarder implements JobOwner {
   #nodeLost(node: NodeId): void {
     const jobs = this.#jobs.get(node);
     this.#jobs.delete(node);
-    for (const job of jobs?.values() ?? []) this.#cancel(job);
+    for (const job of jobs?.values() ?? []) {
+      job.isLinkLost = true;
+      this.#cancel(job);
+    }
   }
 
   #cancel(job: RemoteJob): void {

@@ -58,7 +58,8 @@ export function keyUse(spec: CommandSpec, argv: readonly Uint8Array[], i: number
 
 /** The namespace of the keys that a command names, if the session has selected `database`. */
 export function keyNamespace({ name }: CommandSpec, database: Namespace): Namespace {
-  if (name.startsWith('KAHUNA.LOCK|') || name === 'KAHUNA.FENCE') return LOCK_NAMESPACE;
+  if (name.startsWith('KAHUNA.LOCK|') || name.startsWith('KAHUNA.SEMAPHORE|') || name === 'KAHUNA.FENCE')
+    return LOCK_NAMESPACE;
   if (name.startsWith('%ONCE')) return ONCE_NAMESPACE;
   return name.startsWith('KAHUNA.SEQ|') ? SEQUENCE_NAMESPACE : database;
 }

@@ -12,6 +12,7 @@ import type { LargeCollection } from '../../values/collections/large.ts';
 import type { WantedRange } from '../../values/collections/name-ranges.ts';
 import type { WantedSample } from '../../values/collections/samples.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
+import type { Lock, Terms } from '../../values/locks/lock.ts';
 import type { StoredApart } from '../../values/stored-ids.ts';
 import type { ByteRange } from '../../values/string.ts';
 import type { Namespace, Value } from '../../values/value.ts';
@@ -177,7 +178,7 @@ export interface Capabilities {
  * once for all commands that wait for it, and evaluates them only while it is met.
  */
 export interface Condition {
-  /** Not empty. Conditions with the same name are equal, except for their `owner`. */
+  /** Not empty. Conditions with the same name are equal, except for their `owner` and their claimant. */
   readonly name: string;
   /** True if the command changes the key, so that it cannot continue while a transaction holds it. */
   readonly takes: boolean;
@@ -187,6 +188,8 @@ export interface Condition {
   readonly group?: string;
   /** The command can also continue if the key is a lock with this owner. */
   readonly owner?: string;
+  /** What the command asks of a lock. The claimant names its place in the queue, also at a later leader. */
+  readonly claim?: { readonly claimant: string; readonly terms: Terms };
   /** Partition time from which the condition is met, unless the key changes: 0 if it is met, Infinity if never. */
   metAtMs(view: View, keyRef: KeyRef): number;
 }
@@ -219,6 +222,8 @@ interface Waiting {
   readonly firstRunMs: number;
   /** Number of requests that wait for the key; of those that came before this one, if it has waited for it itself. */
   waiterCount(namespace: Namespace, key: string): number;
+  /** True if a grant of this lock, whose record the caller has found, would overtake a request that waits for it. */
+  hasEarlierWaiter(key: string, lock: Lock | undefined, claimant: string): boolean;
   /** The first requests in the queue of the key. */
   firstWaiters(namespace: Namespace, key: string, countMax: number): readonly KeyWaiter[];
 }

@@ -21,11 +21,13 @@
  */
 import { Lock } from '../../values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
-import type { Condition, View } from '../framework/view.ts';
+import type { View } from '../framework/view.ts';
 
 const HOUR_MS = 3_600_000;
 /** The record of a token that SET NX granted is kept for this time after the end of its lease. */
 const TOKEN_KEPT_MS = 24 * HOUR_MS;
+/** The record of an ephemeral lock with waiters outlives its last lease by this time, for the sake of their order. */
+const QUEUE_KEPT_MS = 60_000;
 
 /** The record with the last token of the ephemeral class. No lock can have this name. */
 const COUNTER = '';
@@ -35,33 +37,18 @@ export function findLock(view: View, name: string): Lock | undefined {
   return value instanceof Lock ? value : undefined;
 }
 
-/** Its lease is measured by the time of its own partition. */
-export function isHeld(view: View, name: string, lock: Lock): boolean {
-  return lock.owner !== null && lock.expiresAtMs > view.nowOf(LOCK_NAMESPACE, name);
-}
-
-/** The condition for which a request waits: the lock is free, now or when its grant lapses. */
-export const IS_FREE: Condition = {
-  name: 'free',
-  type: null,
-  takes: true,
-  metAtMs: (view, { key }) => {
-    const lock = findLock(view, key);
-    return lock !== undefined && isHeld(view, key, lock) ? lock.expiresAtMs : 0;
-  },
-};
-
 export function putLock(view: View, name: string, lock: Lock): void {
   if (view.ephemeral === undefined) view.put(LOCK_NAMESPACE, name, lock, 0);
-  else if (lock.owner === null) view.remove(LOCK_NAMESPACE, name);
-  else view.put(LOCK_NAMESPACE, name, lock, lock.expiresAtMs);
+  else if (lock.queue.length > 0) view.put(LOCK_NAMESPACE, name, lock, afterLease(view, lock.endMs, QUEUE_KEPT_MS));
+  else if (lock.grants.length === 0) view.remove(LOCK_NAMESPACE, name);
+  else view.put(LOCK_NAMESPACE, name, lock, lock.endMs);
 }
 
 /** The token of a new grant; `lock` is the present record of its name. */
 export function nextToken(view: View, lock: Lock | undefined): number {
   if (view.ephemeral === undefined) return (lock?.highestToken ?? 0) + 1;
-  const token = view.ephemeral.tokenAfter(findLock(view, COUNTER)?.token ?? 0);
-  view.put(LOCK_NAMESPACE, COUNTER, new Lock({ token, owner: null, expiresAtMs: 0, acquiredAt: 0 }), 0);
+  const token = view.ephemeral.tokenAfter(findLock(view, COUNTER)?.highestToken ?? 0);
+  view.put(LOCK_NAMESPACE, COUNTER, new Lock(token), 0);
   return token;
 }
 
@@ -75,25 +62,15 @@ export function grantByKey(view: View, name: string, expiresAtMs: number): void 
   const lock = found?.value instanceof Lock ? found.value : undefined;
   const token = Math.max((lock?.highestToken ?? 0) + 1, view.timestamp);
   const granted =
-    lock !== undefined && isHeld(view, name, lock)
-      ? new Lock({
-          token: lock.token,
-          highestToken: token,
-          owner: lock.owner,
-          expiresAtMs: lock.expiresAtMs,
-          acquiredAt: lock.acquiredAt,
-        })
-      : new Lock({ token, owner: null, expiresAtMs: 0, acquiredAt: 0 });
-  view.put(
-    LOCK_NAMESPACE,
-    name,
-    granted,
-    found?.expiresAtMs === 0 ? 0 : keptUntil(view, found?.expiresAtMs ?? 0, expiresAtMs),
-  );
+    lock === undefined
+      ? new Lock(token)
+      : new Lock(lock.highestToken, lock.grantsAt(view.nowOf(LOCK_NAMESPACE, name)), lock.queue).passedBy(token);
+  const keptUntilMs =
+    found?.expiresAtMs === 0 ? 0 : Math.max(found?.expiresAtMs ?? 0, afterLease(view, expiresAtMs, TOKEN_KEPT_MS));
+  view.put(LOCK_NAMESPACE, name, granted, keptUntilMs);
   view.countsLookups = countsLookups;
 }
 
-function keptUntil(view: View, presentMs: number, expiresAtMs: number): number {
-  const lastMs = Math.max(expiresAtMs, view.nowMs) + TOKEN_KEPT_MS;
-  return Math.min(Number.MAX_SAFE_INTEGER, Math.max(presentMs, lastMs));
+function afterLease(view: View, leaseEndMs: number, keptMs: number): number {
+  return Math.min(Number.MAX_SAFE_INTEGER, Math.max(leaseEndMs, view.nowMs) + keptMs);
 }

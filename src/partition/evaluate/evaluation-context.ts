@@ -23,6 +23,7 @@ import type { Batch } from './batch.ts';
 import type { EventDemand } from './event-demand.ts';
 import type { KeyspaceStats } from './keyspace-stats.ts';
 import type { CommandFeature } from '../../commands/framework/features.ts';
+import type { Lock } from '../../values/locks/lock.ts';
 import type { StagedContent } from './staged-content.ts';
 import type { ResidentKey } from './cache/resident-key.ts';
 
@@ -100,6 +101,7 @@ export interface EvaluationContext {
     released(name: KeyName): void;
     /** Number of requests that wait for the key. If the present request is one of them, only those before it count. */
     waiterCount(namespace: Namespace, key: string): number;
+    hasEarlierWaiter(key: string, lock: Lock | undefined, claimant: string): boolean;
     firstWaiters(namespace: Namespace, key: string, countMax: number): readonly KeyWaiter[];
     /** True if a request that arrived before the present one waits until no participant is prepared. */
     isAllAwaited(): boolean;

@@ -35,6 +35,7 @@ import { CROSS_CLASS, fail } from '../../resp/errors.ts';
 import type { ErrorReply, Protocol, Reply } from '../../resp/reply.ts';
 import { isCollection } from '../../values/codec.ts';
 import { fitted, LargeCollection } from '../../values/collections/large.ts';
+import type { Lock } from '../../values/locks/lock.ts';
 import type { StoredApart } from '../../values/stored-ids.ts';
 import { ALL_BYTES, type ByteRange } from '../../values/string.ts';
 import { EPHEMERAL_DATABASE, type Namespace, ONCE_NAMESPACE, type Value } from '../../values/value.ts';
@@ -490,6 +491,10 @@ export class EvaluationView implements View {
 
   waiterCount(namespace: Namespace, key: string): number {
     return this.#context.waits.waiterCount(namespace, key);
+  }
+
+  hasEarlierWaiter(key: string, lock: Lock | undefined, claimant: string): boolean {
+    return this.#context.waits.hasEarlierWaiter(key, lock, claimant);
   }
 
   firstWaiters(namespace: Namespace, key: string, countMax: number): readonly KeyWaiter[] {

@@ -21,7 +21,8 @@ import { encodeReply } from '../../resp/encode.ts';
 import { bulkBytes, type Reply } from '../../resp/reply.ts';
 import { ONCE_NAMESPACE } from '../../values/value.ts';
 import type { Batch } from '../evaluate/batch.ts';
-import { RequestAborted } from '../evaluate/evaluation-interrupts.ts';
+import { ReplicaDamaged } from '../damage.ts';
+import { RequestAborted, Suspend } from '../evaluate/evaluation-interrupts.ts';
 import type { EvaluationView } from '../evaluate/evaluation-view.ts';
 import type { ExpiredKey } from '../evaluate/live-keys.ts';
 import type { ReadResults } from '../evaluate/read-results.ts';
@@ -151,6 +152,25 @@ export class Evaluator {
     } finally {
       view.undoAll();
     }
+  }
+
+  /**
+   * Makes a short change that belongs to no request. False, and nothing changes, if it would have to wait: for the disk,
+   * a transaction or the log.
+   */
+  changeInBackground(change: (view: EvaluationView) => void): boolean {
+    const { view } = this;
+    if (this.#host.isBackedUp || view.participants.locks.exclusiveHolder !== null) return false;
+    this.beginInBackground();
+    try {
+      change(view);
+    } catch (thrown) {
+      view.undoAll();
+      if (thrown instanceof Suspend || thrown instanceof ReplicaDamaged) return false;
+      throw thrown;
+    }
+    if (view.hasChanged) this.keepChanges();
+    return true;
   }
 
   /** Runs a read. Undoes it and returns undefined if the answer cannot leave now. */

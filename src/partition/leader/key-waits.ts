@@ -13,7 +13,7 @@ import { Deadlines } from '../../base/deadlines.ts';
 import { Queue } from '../../base/queue.ts';
 import type { Condition, KeyWaiter } from '../../commands/framework/view.ts';
 import { isCollection } from '../../values/codec.ts';
-import { Lock } from '../../values/locks/lock.ts';
+import { type Grant, Lock } from '../../values/locks/lock.ts';
 import { DATABASE_COUNT, LOCK_NAMESPACE, type Namespace } from '../../values/value.ts';
 import type { ChangeNeed, ReleaseNeed } from '../evaluate/evaluation-interrupts.ts';
 import type { Job } from '../evaluate/job.ts';
@@ -23,25 +23,28 @@ import { ALL_PARTICIPANTS, type KeyLock, type KeyLocks } from '../records/key-lo
 import type { KeyName } from '../records/transaction-parts.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { LeaderTime } from './leader-time.ts';
-import { type KeyQueue, Parked } from './parked.ts';
+import { LockOrder, type LockOrderParts } from './lock-order.ts';
+import { type KeyQueue, Parked, type Waiter } from './parked.ts';
 import { type JobHolder, TOO_MANY_WAITING, type WaitTable } from './wait-table.ts';
 import { type KeyChecks, WakeRound } from './wake-round.ts';
 
 interface KeyWaitsParts {
   readonly waitTable: WaitTable;
-  readonly time: Pick<LeaderTime, 'wakeAtTime'>;
+  readonly time: Pick<LeaderTime, 'now' | 'wakeAtTime'>;
   readonly residents: ResidentTable;
   readonly locks: KeyLocks;
   /** Called when a transaction has released a key. */
   readonly onRelease: () => void;
   /** See Evaluator.check. */
   readonly check: (condition: Condition, name: KeyName) => number;
+  readonly change: LockOrderParts['change'];
 }
 
 export class KeyWaits implements JobHolder, KeyChecks {
-  readonly parked = new Parked((queue) => {
-    this.#left(queue);
+  readonly parked = new Parked((queue, waiter) => {
+    this.#left(queue, waiter);
   });
+  readonly lockOrder: LockOrder;
   readonly #host: LeaderHost;
   readonly #parts: KeyWaitsParts;
   /** The queues that are due for a pass, in the order of their changes. */
@@ -59,6 +62,15 @@ export class KeyWaits implements JobHolder, KeyChecks {
   constructor(host: LeaderHost, parts: KeyWaitsParts) {
     this.#host = host;
     this.#parts = parts;
+    this.lockOrder = new LockOrder(host, {
+      parked: this.parked,
+      time: parts.time,
+      change: parts.change,
+      residentLock: (key) => this.#residentLock(key),
+      wake: (queue) => {
+        this.#schedule(queue);
+      },
+    });
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -72,8 +84,13 @@ export class KeyWaits implements JobHolder, KeyChecks {
     return this.parked.waitersBefore(this.#job, namespace, key);
   }
 
+  hasEarlierWaiter(key: string, lock: Lock | undefined, claimant: string): boolean {
+    return this.lockOrder.hasEarlier(this.#job, key, lock, claimant);
+  }
+
   firstWaiters(namespace: Namespace, key: string, countMax: number): readonly KeyWaiter[] {
-    return this.parked.queueOf({ namespace, key })?.waiters.slice(0, countMax) ?? [];
+    const waiters = this.parked.queueOf({ namespace, key })?.waiters.slice(0, countMax) ?? [];
+    return waiters.map(({ condition, job }) => ({ condition, sinceMs: job.firstRunMs }));
   }
 
   isAllAwaited(): boolean {
@@ -117,6 +134,7 @@ export class KeyWaits implements JobHolder, KeyChecks {
   /** A transaction has released the key. */
   released(name: KeyName): void {
     this.touched(name);
+    if (name.namespace === LOCK_NAMESPACE) this.lockOrder.released(name.key);
     if (this.#behindPartitionLock.size !== 0 && !this.#parts.locks.isPartitionLocked) {
       for (const queue of this.#behindPartitionLock) this.#schedule(queue);
       this.#behindPartitionLock.clear();
@@ -124,18 +142,20 @@ export class KeyWaits implements JobHolder, KeyChecks {
     this.#parts.onRelease();
   }
 
-  #left(queue: KeyQueue): void {
+  #left(queue: KeyQueue, waiter: Waiter): void {
+    this.lockOrder.left(queue, waiter);
     if (queue.waiters.length === 0) {
       this.#lapses.delete(queue);
       this.#behindPartitionLock.delete(queue);
     } else if (queue.namespace === LOCK_NAMESPACE) {
-      // A request may wait for a free lock only because this one came before it.
+      // A request may wait only because this one came before it.
       this.#schedule(queue);
     }
   }
 
   /** Takes up the queues whose lock has lapsed, and asks to be woken for the others. */
   runDue(): void {
+    this.lockOrder.runDue();
     if (this.#lapses.nextMs === Number.POSITIVE_INFINITY) return;
     for (const queue of this.#lapses.takeDue(this.#host.time.now())) this.#schedule(queue);
     this.#parts.time.wakeAtTime(this.#lapses.nextMs);
@@ -149,7 +169,7 @@ export class KeyWaits implements JobHolder, KeyChecks {
   }
 
   get hasWoken(): boolean {
-    return this.#round !== null || this.#changed.length !== 0;
+    return this.#round !== null || this.#changed.length !== 0 || this.lockOrder.hasDue;
   }
 
   /** The next request to evaluate because its key has changed; undefined if there is none. */
@@ -174,14 +194,20 @@ export class KeyWaits implements JobHolder, KeyChecks {
     // If a transaction is in the way, its release of the key begins the next pass.
     const lock = this.#lockOf(queue);
     if (lock !== undefined && (condition.takes || !lock.admits(null, false))) return false;
+    // Nobody passes the first waiter of a lock. Its departure begins the next pass.
+    if (condition.claim !== undefined && this.lockOrder.nextOf(queue)?.condition?.name !== condition.name) return false;
     const metAtMs = this.#parts.check(condition, queue);
     if (metAtMs !== 0) this.#scheduleAt(queue, metAtMs);
     return metAtMs === 0;
   }
 
-  ownerOf(queue: KeyQueue): string | null {
-    const value = this.#parts.residents.get(queue.namespace, queue.key)?.value;
-    return value instanceof Lock && this.#lockOf(queue) === undefined ? value.owner : null;
+  holdersOf(queue: KeyQueue): readonly Grant[] {
+    return this.#lockOf(queue) === undefined ? (this.#residentLock(queue.key)?.grants ?? []) : [];
+  }
+
+  #residentLock(key: string): Lock | undefined {
+    const value = this.#parts.residents.get(LOCK_NAMESPACE, key)?.value;
+    return value instanceof Lock ? value : undefined;
   }
 
   #lockOf({ namespace, key }: KeyName): KeyLock | undefined {
@@ -218,6 +244,9 @@ export class KeyWaits implements JobHolder, KeyChecks {
   awaitChange(job: Job, { keys, deadlineMs, metAtMs }: ChangeNeed): void {
     for (const queue of this.#block(job, keys, deadlineMs)) {
       this.#scheduleAt(queue, metAtMs);
+      // A request that has waited at an earlier leader may go before those to which it has just given way.
+      if (queue.namespace === LOCK_NAMESPACE && this.lockOrder.joined(job, queue) && job.waitedMs > 0)
+        this.#schedule(queue);
       if (this.#parts.locks.isPartitionLocked) this.#behindPartitionLock.add(queue);
     }
   }

@@ -95,6 +95,7 @@ export class LeaderState implements EvaluationContext {
       locks,
       onRelease,
       check: (condition, name) => this.#evaluator.check(condition, name),
+      change: (change) => this.#evaluator.changeInBackground(change),
     });
     const evaluator = new Evaluator(host, { view, batch, time, scheduler, answers, waits, scans, results });
     const blockSplits = new BlockSplits(host, { evaluator, scheduler, past });

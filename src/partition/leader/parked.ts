@@ -13,12 +13,17 @@ import type { Job } from '../evaluate/job.ts';
 import { ALL_PARTICIPANTS } from '../records/key-locks.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
 
-/** A job in the queue of one key. */
-export interface Waiter {
-  readonly job: Job;
+export interface Position {
   /** Queues are sorted by this partition time, and then by `number`. */
   readonly sinceMs: number;
   readonly number: number;
+}
+
+/** A job in the queue of one key. */
+export interface Waiter extends Position {
+  readonly job: Job;
+  /** Set once the job has asked for the lock of this queue, also while a transaction holds it up (lock-order.ts). */
+  waiterId: number | null;
   /** Undefined: any change of the key may end the wait. */
   condition: Condition | undefined;
 }
@@ -68,11 +73,11 @@ export class Parked {
   entryCount = 0;
   readonly #byKey = new Map<string, KeyQueue>();
   readonly #byJob = new Map<Job, Map<KeyQueue, Waiter>>();
-  readonly #onLeave: (queue: KeyQueue) => void;
+  readonly #onLeave: (queue: KeyQueue, waiter: Waiter) => void;
   #lastNumber = 0;
 
   /** `onLeave` is called when a job has left a queue. A queue that has become empty is never used again. */
-  constructor(onLeave: (queue: KeyQueue) => void) {
+  constructor(onLeave: (queue: KeyQueue, waiter: Waiter) => void) {
     this.#onLeave = onLeave;
   }
 
@@ -94,8 +99,20 @@ export class Parked {
   waitersBefore(job: Job | null, namespace: Namespace, key: string): number {
     const queue = this.queueOf({ namespace, key });
     if (queue === undefined) return 0;
-    const own = job === null ? undefined : this.#byJob.get(job)?.get(queue);
+    const own = this.waiterOf(job, queue);
     return own === undefined ? queue.waiters.length : countBefore(queue.waiters, own);
+  }
+
+  waiterOf(job: Job | null, queue: KeyQueue): Waiter | undefined {
+    return job === null ? undefined : this.#byJob.get(job)?.get(queue);
+  }
+
+  /** Moves a waiter to a position that was kept for it. */
+  move(waiter: Waiter, queue: KeyQueue, { sinceMs, number }: Position): void {
+    const moved = { ...waiter, sinceMs, number };
+    queue.remove(waiter);
+    queue.add(moved);
+    this.#byJob.get(waiter.job)?.set(queue, moved);
   }
 
   isParked(job: Job): boolean {
@@ -137,7 +154,7 @@ export class Parked {
   #enqueue(job: Job, queue: KeyQueue, condition: Condition | undefined): Waiter {
     const lastMs = job.waitedMs > 0 ? undefined : queue.waiters.at(-1)?.sinceMs;
     const sinceMs = Math.max(job.firstRunMs, lastMs ?? job.firstRunMs);
-    const waiter = { job, sinceMs, number: ++this.#lastNumber, condition };
+    const waiter = { job, sinceMs, number: ++this.#lastNumber, condition, waiterId: null };
     queue.add(waiter);
     this.entryCount++;
     return waiter;
@@ -152,7 +169,7 @@ export class Parked {
     for (const [queue, waiter] of own) {
       queue.remove(waiter);
       if (queue.waiters.length === 0) this.#byKey.delete(nameOf(queue.namespace, queue.key));
-      this.#onLeave(queue);
+      this.#onLeave(queue, waiter);
     }
     return true;
   }
@@ -167,7 +184,7 @@ export class Parked {
   }
 }
 
-export function isBefore(a: Waiter, b: Waiter): boolean {
+export function isBefore(a: Position, b: Position): boolean {
   return a.sinceMs === b.sinceMs ? a.number < b.number : a.sinceMs < b.sinceMs;
 }
 

@@ -150,6 +150,10 @@ export class RequestRunner {
     if ((!scheduler.hasReady && !waits.hasWoken) || this.#isRunningReady) return;
     this.#isRunningReady = true;
     while (!evaluator.isOpen && !evaluator.isOver && this.#host.isActive) {
+      if (waits.lockOrder.hasDue) {
+        waits.lockOrder.copyNext();
+        continue;
+      }
       const job = waits.takeWoken() ?? scheduler.takeReady();
       if (job === undefined) break;
       this.#takeUp(job);

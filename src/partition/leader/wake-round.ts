@@ -16,8 +16,8 @@ export interface KeyChecks {
   mayServe(queue: KeyQueue, condition: Condition): boolean;
   /** The same for one waiter without a condition. */
   mayContinue(queue: KeyQueue, job: Job): boolean;
-  /** The owner in the key's lock record; null if there is none, or if a transaction holds the key. */
-  ownerOf(queue: KeyQueue): string | null;
+  /** The grants in the key's lock record; none if a transaction holds the key. */
+  holdersOf(queue: KeyQueue): readonly { readonly owner: string }[];
 }
 
 interface Cursor {
@@ -82,9 +82,10 @@ export class WakeRound {
       if (condition !== undefined && this.#checks.mayServe(queue, condition))
         cursors.push({ waiters, isChecked: true, last: null });
     }
-    const owner = queue.byOwner.size === 0 ? null : this.#checks.ownerOf(queue);
-    const owners = owner === null ? undefined : queue.byOwner.get(owner);
-    if (owners !== undefined) cursors.push({ waiters: owners, isChecked: false, last: null });
+    for (const { owner } of queue.byOwner.size === 0 ? [] : this.#checks.holdersOf(queue)) {
+      const waiters = queue.byOwner.get(owner);
+      if (waiters !== undefined) cursors.push({ waiters, isChecked: false, last: null });
+    }
     return cursors;
   }
 }

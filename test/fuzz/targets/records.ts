@@ -42,7 +42,7 @@ import { assembleValue, decodeKeyRecord, encodeKeyRecord } from '../../../src/va
 import { ANSWERS_PER_PAGE } from '../../../src/values/sequences/idempotency.ts';
 import { LargeCollection } from '../../../src/values/collections/large.ts';
 import { OrderCounts } from '../../../src/values/collections/order-counts.ts';
-import { Lock } from '../../../src/values/locks/lock.ts';
+import { exclusiveLock, semaphore } from '../../values/locks.ts';
 import { createSequence } from '../../../src/values/sequences/sequence.ts';
 import { stringFromBytes } from '../../../src/values/string.ts';
 import type { FuzzTarget } from '../target.ts';
@@ -277,7 +277,8 @@ export const recordTargets: readonly FuzzTarget[] = [
       encodeKeyRecord('text', 0),
       encodeKeyRecord('text', 1_700_000_000_000),
       encodeKeyRecord(stringFromBytes(Buffer.alloc(40_000)), 0),
-      encodeKeyRecord(new Lock({ token: 3, owner: 'me', expiresAtMs: 9, acquiredAt: 8 }), 0),
+      encodeKeyRecord(exclusiveLock({ token: 3, owner: 'me', expiresAtMs: 9, acquiredAt: 8 }), 0),
+      encodeKeyRecord(semaphore(9), 0),
       encodeKeyRecord(sequence(), 0),
       encodeKeyRecord(new LargeCollection('stream', RENAMED_HEAD), 0),
     ],

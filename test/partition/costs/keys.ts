@@ -20,6 +20,7 @@ const RETAINED: Exception = {
   reason: 'If the elements stayed in their slot, a split would have to wait for the end of the retention.',
 };
 
+const permits = ['KAHUNA.SEMAPHORE ACQUIRE pool$run owner PX 60000 LIMIT 3'];
 const held = ['KAHUNA.LOCK ACQUIRE lock$run owner PX 60000'];
 const sequence = ['KAHUNA.SEQ CREATE sequence$run'];
 
@@ -50,6 +51,16 @@ export const keyCases: CaseGroup = {
       ].map((request) => ({ request, before: held })),
       { request: 'KAHUNA.LOCK WAITERS lock$run', before: held, reply: /^\*0/ },
       'KAHUNA.LOCK LIST 0',
+      ...permits,
+      ...['EXTEND pool$run owner PX 90000', 'RELEASE pool$run owner', 'INFO pool$run', 'TOKEN pool$run'].map(
+        (words) => ({
+          request: `KAHUNA.SEMAPHORE ${words}`,
+          before: permits,
+        }),
+      ),
+      { request: 'KAHUNA.SEMAPHORE WAITERS pool$run', before: permits, reply: /^\*0/ },
+      'KAHUNA.SEMAPHORE LIST 0',
+      'KAHUNA.SEMAPHORE HELP',
       'KAHUNA.SEQ LIST 0',
       'KAHUNA.LOCK HELP',
       ...sequence,

@@ -27,7 +27,8 @@ import type { ErrorReply, Protocol, Reply } from '../../../resp/reply.ts';
 import type { ValueBlob } from '../../../values/blob.ts';
 import { fitted, LargeCollection } from '../../../values/collections/large.ts';
 import { residentBytes } from '../../../values/memory.ts';
-import { DATABASE_COUNT, type Namespace, type Value } from '../../../values/value.ts';
+import type { Lock } from '../../../values/locks/lock.ts';
+import { LOCK_NAMESPACE, DATABASE_COUNT, type Namespace, type Value } from '../../../values/value.ts';
 import type { KeyName } from '../../records/transaction-parts.ts';
 import { RequestAborted, untilChanged } from '../evaluation-interrupts.ts';
 import { Outbox } from '../outbox.ts';
@@ -392,6 +393,14 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
   /** Only leaders know who waits. */
   waiterCount(): number {
     return 0;
+  }
+
+  /**
+   * The record tells whether anybody waits, but not who is next. A lock without holders is granted, because the leader
+   * serves its waiters before it hands such a lock to a transaction, or has given this request the turn.
+   */
+  hasEarlierWaiter(key: string, lock: Lock | undefined): boolean {
+    return lock !== undefined && lock.queue.length > 0 && lock.endMs > this.nowOf(LOCK_NAMESPACE, key);
   }
 
   firstWaiters(): readonly never[] {

@@ -13,9 +13,11 @@
  */
 import { hasElements } from '../../../commands/framework/blocking.ts';
 import type { AwaitedKey, Condition } from '../../../commands/framework/view.ts';
-import { IS_FREE } from '../../../commands/locks/lock-tokens.ts';
+import { hasRoomFor } from '../../../commands/locks/grants.ts';
+import { findLock } from '../../../commands/locks/lock-tokens.ts';
 import { hasLaterEntry, hasNewsFor } from '../../../commands/streams/conditions.ts';
 import { isCollection } from '../../../values/codec.ts';
+import { EXCLUSIVE } from '../../../values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../../values/value.ts';
 import { GRANT_LEASE_MS } from '../../limits.ts';
 import { AWAIT_REQUEST, type AwaitRequest, KEY_NAMES } from '../../records/transaction-messages.ts';
@@ -27,27 +29,23 @@ import { located, spec } from './transaction-steps.ts';
  * Waits until one of the keys is ready, and answers with its index and version. A caller that wants to take an element
  * also gets the grant. Answers null on timeout.
  */
-export const awaitSpec = spec(
-  '%TXAWAIT',
-  ['readonly', 'blocking'],
-  AWAIT_REQUEST,
-  (view, { id, takes, ...request }) => {
-    view.participants.passExclusiveHolder();
-    const keys = located(view, request.keys);
-    const untilMs = view.firstRunMs + request.waitMs;
-    let nextMs = Number.POSITIVE_INFINITY;
-    // The answer may leave before the change has committed: what is taken next commits after it.
-    view.isUnconfirmed = true;
-    for (const [at, key] of keys.entries()) {
-      const readyMs = readyAt(view, key, request);
-      if (readyMs > view.nowMs) nextMs = Math.min(nextMs, readyMs);
-      else if (!takes || claim(view, id, key)) return [at, view.version(key.namespace, key.key)];
-    }
-    if (view.nowMs >= untilMs) return null;
-    const awaited = keys.map((key): AwaitedKey => ({ ...key, condition: conditionOf(view, key, request) }));
-    return view.waitFor(awaited, untilMs, nextMs);
-  },
-);
+export const awaitSpec = spec('%TXAWAIT', ['readonly', 'blocking'], AWAIT_REQUEST, (view, request) => {
+  const { id, takes } = request;
+  view.participants.passExclusiveHolder();
+  const keys = located(view, request.keys);
+  const untilMs = view.firstRunMs + request.waitMs;
+  let nextMs = Number.POSITIVE_INFINITY;
+  // The answer may leave before the change has committed: what is taken next commits after it.
+  view.isUnconfirmed = true;
+  for (const [at, key] of keys.entries()) {
+    const readyMs = readyAt(view, key, request);
+    if (readyMs > view.nowMs) nextMs = Math.min(nextMs, readyMs);
+    else if (!takes || claim(view, id, key)) return [at, view.version(key.namespace, key.key)];
+  }
+  if (view.nowMs >= untilMs) return null;
+  const awaited = keys.map((key): AwaitedKey => ({ ...key, condition: conditionOf(view, key, request) }));
+  return view.waitFor(awaited, untilMs, nextMs);
+});
 
 /** Answers with the position of the first key that exists, or -1. */
 export const findSpec = spec('%TXFIND', 'readonly', KEY_NAMES, (view, keys) => {
@@ -59,9 +57,9 @@ export const findSpec = spec('%TXFIND', 'readonly', KEY_NAMES, (view, keys) => {
 function readyAt(
   view: EvaluationView,
   { namespace, key, version }: KeyCheck,
-  { type, group }: Pick<AwaitRequest, 'type' | 'group'>,
+  { id, type, group }: AwaitRequest,
 ): number {
-  if (namespace === LOCK_NAMESPACE) return IS_FREE.metAtMs(view, { namespace, key });
+  if (namespace === LOCK_NAMESPACE) return turnAt(view, key, id);
   if (group !== '') return hasNewsFor(group).metAtMs(view, { namespace, key });
   if (view.isUnchanged(namespace, key, version)) return Number.POSITIVE_INFINITY;
   const value = view.peek(namespace, key)?.value;
@@ -69,16 +67,28 @@ function readyAt(
   return isAwaited ? 0 : Number.POSITIVE_INFINITY;
 }
 
+/** The request does not carry the mode of a MACQUIRE, so it waits until the lock has no holder. */
+function isFreeFor(id: TransactionId): Condition {
+  return hasRoomFor(EXCLUSIVE, claimantOf(id));
+}
+
+function claimantOf({ node, epoch, counter }: TransactionId): string {
+  return `%TXAWAIT ${node} ${epoch} ${counter}`;
+}
+
+function turnAt(view: EvaluationView, key: string, id: TransactionId): number {
+  const freeAtMs = isFreeFor(id).metAtMs(view, { namespace: LOCK_NAMESPACE, key });
+  // A request that is repeated may have received the grant before.
+  if (freeAtMs !== 0 || (view.participants.locks.participant(id)?.grant ?? null) !== null) return freeAtMs;
+  return view.hasEarlierWaiter(key, findLock(view, key), claimantOf(id)) ? Number.POSITIVE_INFINITY : 0;
+}
+
 /**
  * The request does not carry the ids of an XREAD. But the stream has had nothing for it so far, so only a later entry
  * can serve it.
  */
-function conditionOf(
-  view: EvaluationView,
-  key: KeyName,
-  { type, group }: Pick<AwaitRequest, 'type' | 'group'>,
-): Condition | undefined {
-  if (key.namespace === LOCK_NAMESPACE) return IS_FREE;
+function conditionOf(view: EvaluationView, key: KeyName, { id, type, group }: AwaitRequest): Condition | undefined {
+  if (key.namespace === LOCK_NAMESPACE) return isFreeFor(id);
   if (group !== '') return hasNewsFor(group);
   if (type === null) return undefined;
   return type === 'stream' ? hasLaterEntry(view, key) : hasElements(type);

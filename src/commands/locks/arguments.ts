@@ -1,0 +1,125 @@
+/** The arguments of the commands on locks and semaphores. */
+import {
+  BAD_RESOURCE_COUNT,
+  BAD_WAIT,
+  EMPTY_OWNER,
+  EMPTY_RESOURCE,
+  NOT_AN_INTEGER,
+  SYNTAX_ERROR,
+  fail,
+  invalidExpireTime,
+} from '../../resp/errors.ts';
+import { BAD_PERMITS, badLimit, LIMIT_MISSING, ownerTooLong } from '../../resp/lock-errors.ts';
+import { ReplyError } from '../../resp/reply.ts';
+import { clampToSafe, parseInt64 } from '../../values/integer.ts';
+import { EXCLUSIVE, PERMITS_MAX, SHARED, type Terms } from '../../values/locks/lock.ts';
+import { LOCK_NAMESPACE } from '../../values/value.ts';
+import { Args, isToken } from '../framework/args.ts';
+import { optional, token } from '../framework/grammar.ts';
+import type { Claim } from './grants.ts';
+
+export const EPHEMERAL = optional(token('EPHEMERAL'));
+/** Of an owner that shares the record with others. */
+const OWNER_BYTES_MAX = 256;
+const BAD_LIMIT = badLimit(PERMITS_MAX);
+/** The name, the subcommand, a resource, the owner, PX and its value. */
+const CLAIM_WORDS_MIN = 6;
+
+export function readResource(args: Args): string {
+  const resource = args.key();
+  return resource === '' ? fail(EMPTY_RESOURCE) : resource;
+}
+
+/** Parses `numkeys resource [resource …]`. */
+export function readResources(args: Args): readonly string[] {
+  const count = parseInt64(args.bytes());
+  if (typeof count !== 'number' || count < 1) fail(BAD_RESOURCE_COUNT);
+  if (count > args.remaining) fail(SYNTAX_ERROR);
+  const resources: string[] = [];
+  for (let i = 0; i < count; i++) resources.push(readResource(args));
+  return resources;
+}
+
+export function readOwner(args: Args): string {
+  const owner = args.text();
+  return owner === '' ? fail(EMPTY_OWNER) : owner;
+}
+
+/**
+ * For a command of `count` words, after which only EPHEMERAL may follow. A misspelt option must not let a MULTI pass.
+ */
+export function mayEndInEphemeral(
+  count: number,
+): Record<'asksEphemeral' | 'hasExtraWords', (argv: readonly Buffer[]) => boolean> {
+  const asksEphemeral = (argv: readonly Buffer[]): boolean => hasWord(argv, count, 'EPHEMERAL');
+  return { asksEphemeral, hasExtraWords: (argv) => argv.length > (asksEphemeral(argv) ? count + 1 : count) };
+}
+
+export function hasWord(argv: readonly Buffer[], index: number, word: string): boolean {
+  const argument = argv.at(index);
+  return argument !== undefined && isToken(argument, word);
+}
+
+/** True if the word is among the options of a claim, which follow PX. Its resources and its owner may be any word. */
+export function hasOption(argv: readonly Buffer[], word: string): boolean {
+  for (let i = argv.length - 1; i >= CLAIM_WORDS_MIN && !hasWord(argv, i, 'PX'); i--) {
+    if (hasWord(argv, i, word)) return true;
+  }
+  return false;
+}
+
+/** Parses `owner PX ttl` and the options of the command to the end, in any order. */
+export function readClaim(args: Args, command: string, nowMs: number): Claim {
+  const owner = readOwner(args);
+  const expiresAtMs = readExpiry(args, command, nowMs);
+  const isSemaphore = command === 'KAHUNA.SEMAPHORE|ACQUIRE';
+  let waitMs: number | undefined;
+  let limit: number | undefined;
+  let permits: number | undefined;
+  let isShared = false;
+  let isEphemeral = false;
+  while (args.remaining > 0) {
+    if (waitMs === undefined && args.maybeToken('WAIT')) waitMs = readWait(args);
+    else if (isSemaphore && limit === undefined && args.maybeToken('LIMIT')) limit = args.atLeast(1, BAD_LIMIT);
+    else if (isSemaphore && permits === undefined && args.maybeToken('PERMITS')) permits = args.atLeast(1, BAD_PERMITS);
+    else if (!isSemaphore && !isShared && args.maybeToken('SHARED')) isShared = true;
+    else if (!isEphemeral && args.maybeToken('EPHEMERAL')) isEphemeral = true;
+    else fail(SYNTAX_ERROR);
+  }
+  const terms = isSemaphore ? semaphoreTerms(permits ?? 1, limit) : isShared ? SHARED : EXCLUSIVE;
+  if (terms !== EXCLUSIVE && owner.length > OWNER_BYTES_MAX) fail(ownerTooLong(OWNER_BYTES_MAX));
+  return { owner, terms, expiresAtMs, waitMs: waitMs ?? 0 };
+}
+
+function semaphoreTerms(permits: number, limit: number | undefined): Terms {
+  if (limit === undefined) return fail(LIMIT_MISSING);
+  if (limit > PERMITS_MAX) fail(BAD_LIMIT);
+  return permits > limit ? fail(BAD_PERMITS) : { mode: 'semaphore', permits, limit };
+}
+
+export function readExpiry(args: Args, command: string, nowMs: number): number {
+  if (!args.maybeToken('PX')) fail(SYNTAX_ERROR);
+  const ttlMs = parseInt64(args.bytes()) ?? fail(NOT_AN_INTEGER);
+  const expiresAtMs = clampToSafe(ttlMs) + nowMs;
+  if (ttlMs < 1 || !Number.isSafeInteger(expiresAtMs)) fail(invalidExpireTime(command));
+  return expiresAtMs;
+}
+
+function readWait(args: Args): number {
+  const waitMs = parseInt64(args.bytes());
+  return typeof waitMs !== 'number' || waitMs < 0 ? fail(BAD_WAIT) : waitMs;
+}
+
+/** See CommandSpec.waitMsOf. `readNames` reads the arguments before the owner. */
+export function waitMsOf(argv: readonly Buffer[], command: string, readNames: (args: Args) => unknown): number {
+  if (!hasOption(argv, 'WAIT')) return 0;
+  const args = new Args().reset(argv, LOCK_NAMESPACE);
+  args.skip(1);
+  try {
+    readNames(args);
+    return readClaim(args, command, 0).waitMs;
+  } catch (error) {
+    if (error instanceof ReplyError) return 0;
+    throw error;
+  }
+}

@@ -1,0 +1,72 @@
+/**
+ * KAHUNA.SEMAPHORE. A semaphore is a lock whose grants take some of a limited number of permits (grants.ts). Each
+ * request states the limit, so a semaphore need not be created, and takes no more space than a lock while it is free.
+ */
+import { after, integer, optional } from '../framework/grammar.ts';
+import { defineContainerWithHelp } from '../framework/syntax.ts';
+import {
+  defineAcquire,
+  defineExtend,
+  defineInfo,
+  defineList,
+  defineRelease,
+  defineToken,
+  defineWaiters,
+  type Family,
+  holdersReply,
+  WAITERS_SHOWN_MAX,
+} from './subcommands.ts';
+
+const SEMAPHORES: Family = {
+  name: 'KAHUNA.SEMAPHORE',
+  since: '0.3.0',
+  featureOf: () => 'sharedLocks',
+  owns: ({ terms }) => terms.mode === 'semaphore',
+};
+
+const info = defineInfo(
+  SEMAPHORES,
+  'Returns the limit, the used and available permits, the number of waiters and the holders, or nil if there are none.',
+  (holders) => {
+    const { oldest, grants, waiterCount } = holders;
+    if (!SEMAPHORES.owns(oldest)) return null;
+    const limit = Math.min(...grants.map(({ terms }) => terms.limit));
+    const used = grants.reduce((sum, { terms }) => sum + terms.permits, 0);
+    return [
+      ['limit', limit],
+      ['used', used],
+      ['available', limit - used],
+      ['waiters', waiterCount],
+      ['holders', holdersReply(holders)],
+    ];
+  },
+);
+
+export const semaphoreCommand = defineContainerWithHelp(
+  {
+    name: SEMAPHORES.name,
+    group: 'kahuna',
+    since: SEMAPHORES.since,
+    summary: 'A container for commands on semaphores with fencing tokens.',
+    groupCategory: 'kahuna',
+  },
+  [
+    defineAcquire(
+      SEMAPHORES,
+      'Acquires or renews permits of a semaphore. Returns a fencing token, or nil if too few are available or others wait.',
+      [after('LIMIT', integer('limit')), optional(after('PERMITS', integer('permits')))],
+    ),
+    defineExtend(
+      SEMAPHORES,
+      "Extends the lease of an owner's permits. Returns its fencing token, or nil if it holds none.",
+    ),
+    defineRelease(SEMAPHORES, 'Releases all permits of an owner. Returns 1, or 0 if it holds none.'),
+    info,
+    defineWaiters(
+      SEMAPHORES,
+      `Returns the first ${WAITERS_SHOWN_MAX} requests that wait for permits, with their owners and the time that they have waited.`,
+    ),
+    defineToken(SEMAPHORES, 'Returns the highest fencing token granted for a resource, or 0.'),
+    defineList(SEMAPHORES, 'Iterates over the semaphores that have holders.'),
+  ],
+);

@@ -1,0 +1,245 @@
+/**
+ * The order of the requests that wait for a lock or a semaphore, and how it survives a change of leader.
+ *
+ * The queue is in the leader's memory (parked.ts), so waiting costs no round of replication. Shortly after a queue has
+ * changed, the leader copies the ids of its first waiters into the lock's record. The nodes of the clients repeat their
+ * requests at the next leader, but in any order, and a release may arrive before them. So that leader keeps a *place*
+ * for each id in the record: it stands in the queue for its absent waiter, until a request of that owner takes it or
+ * PLACE_KEPT_MS have passed. A place is also kept if the link to a waiter's node breaks.
+ *
+ * Invariants:
+ * - Only the first of all waiters and places gets a new grant.
+ * - A place counts only while its id is in the record. A grant removes the id in the same write.
+ * - During the first PLACE_KEPT_MS of a term, the leader notes a key in `#places` before it writes the queue of that
+ *   key. So the queue in the record of any other key is that of an earlier leader.
+ */
+import { Deadlines } from '../../base/deadlines.ts';
+import type { View } from '../../commands/framework/view.ts';
+import { findLock, putLock } from '../../commands/locks/lock-tokens.ts';
+import { Lock, QUEUE_MAX, waiterId } from '../../values/locks/lock.ts';
+import { LOCK_NAMESPACE } from '../../values/value.ts';
+import type { Job } from '../evaluate/job.ts';
+import { PLACE_KEPT_MS, QUEUE_COPY_DELAY_MS } from '../limits.ts';
+import type { LeaderHost } from './leader-host.ts';
+import type { LeaderTime } from './leader-time.ts';
+import { isBefore, type KeyQueue, type Parked, type Position, type Waiter } from './parked.ts';
+
+interface Place extends Position {
+  readonly waiterId: number;
+  /** Partition time. */
+  readonly untilMs: number;
+}
+
+interface KeptPlaces {
+  /** In the order of the queue. */
+  places: readonly Place[];
+  /** The queue of the record with which they were last compared. */
+  recorded: readonly number[] | null;
+}
+
+export interface LockOrderParts {
+  readonly parked: Parked;
+  readonly time: Pick<LeaderTime, 'now' | 'wakeAtTime'>;
+  /** The record, if it is in memory. */
+  readonly residentLock: (key: string) => Lock | undefined;
+  /** See Evaluator.changeInBackground. */
+  readonly change: (change: (view: View) => void) => boolean;
+  /** Begins a pass over the queue. */
+  readonly wake: (queue: KeyQueue) => void;
+}
+
+const NO_PLACES: readonly Place[] = [];
+
+export class LockOrder {
+  readonly #host: Pick<LeaderHost, 'time' | 'wake'>;
+  readonly #parts: LockOrderParts;
+  /** Partition time until which the places of earlier leaders are kept. */
+  readonly #inheritedUntilMs: number;
+  readonly #places = new Map<string, KeptPlaces>();
+  /** By partition time: the keys whose queue must be copied, or which have a place that ends. */
+  readonly #copies = new Deadlines<string>();
+  readonly #due = new Set<string>();
+  /** Keys whose last copy has failed. */
+  readonly #overdue = new Set<string>();
+
+  constructor(host: Pick<LeaderHost, 'time' | 'wake'>, parts: LockOrderParts) {
+    this.#host = host;
+    this.#parts = parts;
+    this.#inheritedUntilMs = host.time.now() + PLACE_KEPT_MS;
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Whose turn it is
+
+  /** See View.hasEarlierWaiter. Hot path: without waiters, it compares two numbers. */
+  hasEarlier(job: Job | null, key: string, lock: Lock | undefined, claimant: string): boolean {
+    const { parked, time } = this.#parts;
+    const queue = parked.count === 0 ? undefined : parked.queueOf({ namespace: LOCK_NAMESPACE, key });
+    if (queue === undefined && (lock === undefined || lock.queue.length === 0)) return false;
+    // The record names waiters that may be gone for good.
+    if (queue === undefined) this.#copySoon(key);
+    const places = this.#placesOf(key, lock);
+    const id = places.length === 0 ? null : waiterId(claimant);
+    const own = places.find((place) => place.waiterId === id) ?? (queue && parked.waiterOf(job, queue));
+    const isAhead = (other: Position | undefined): boolean =>
+      other !== undefined && (own === undefined || isBefore(other, own));
+    if (isAhead(places[0])) return true;
+    // A MACQUIRE that has waited for another lock takes a free one. Two that gave way to each other would never end.
+    const hasWaitedElsewhere = own === undefined && job !== null && job.waits > 0 && parked.isParked(job);
+    if (hasWaitedElsewhere && (lock?.endMs ?? 0) <= time.now()) return false;
+    return isAhead(queue && firstClaimant(queue));
+  }
+
+  /** The only waiter that may get a new grant; undefined if it is the turn of an absent one. */
+  nextOf(queue: KeyQueue): Waiter | undefined {
+    const first = firstClaimant(queue);
+    const [place] = this.#placesOf(queue.key, this.#parts.residentLock(queue.key));
+    if (first === undefined || place === undefined) return first;
+    return place.waiterId === first.waiterId || isBefore(first, place) ? first : undefined;
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Places
+
+  /** The job has been parked because it cannot have the lock. Returns false if that has happened before. */
+  joined(job: Job, queue: KeyQueue): boolean {
+    const { parked, residentLock } = this.#parts;
+    const waiter = parked.waiterOf(job, queue);
+    if (waiter?.waiterId !== null) return false;
+    const id = waiterId(waiter.condition?.claim?.claimant ?? '');
+    waiter.waiterId = id;
+    this.#copySoon(queue.key);
+    const places = this.#placesOf(queue.key, residentLock(queue.key));
+    const own = places.find((place) => place.waiterId === id);
+    if (own !== undefined) {
+      this.#keep(
+        queue.key,
+        places.filter((place) => place !== own),
+      );
+      parked.move(waiter, queue, own);
+    }
+    return true;
+  }
+
+  left({ key }: KeyQueue, { job, waiterId: id, sinceMs, number }: Waiter): void {
+    if (id === null) return;
+    this.#copySoon(key);
+    if (!job.isLinkLost) return;
+    const lock = this.#parts.residentLock(key);
+    const places = this.#placesOf(key, lock);
+    if (lock?.queue.includes(id) === false || places.length >= QUEUE_MAX) return;
+    if (places.some((place) => place.waiterId === id)) return;
+    const untilMs = this.#host.time.now() + PLACE_KEPT_MS;
+    this.#keep(key, [...places, { waiterId: id, sinceMs, number, untilMs }].sort(byPosition));
+  }
+
+  #keep(key: string, places: readonly Place[]): void {
+    this.#places.set(key, { places, recorded: null });
+    this.#copySoon(key);
+  }
+
+  /** The places that count now. Without the record, some of them may have been served. */
+  #placesOf(key: string, lock: Lock | undefined): readonly Place[] {
+    if (this.#places.size === 0 && (lock === undefined || lock.queue.length === 0)) return NO_PLACES;
+    const nowMs = this.#parts.time.now();
+    const untilMs = this.#inheritedUntilMs;
+    if (nowMs < untilMs && lock !== undefined && lock.queue.length > 0 && !this.#places.has(key)) {
+      // They come before all that begin to wait in this term.
+      this.#keep(
+        key,
+        lock.queue.map((id, number) => ({ waiterId: id, sinceMs: -1, number, untilMs })),
+      );
+    }
+    const kept = this.#places.get(key);
+    if (kept === undefined) return NO_PLACES;
+    if (lock !== undefined && lock.queue !== kept.recorded && kept.places.length > 0) {
+      const recorded = new Set(lock.queue);
+      kept.places = kept.places.filter((place) => recorded.has(place.waiterId));
+      kept.recorded = lock.queue;
+    }
+    if (kept.places.some((place) => place.untilMs <= nowMs))
+      kept.places = kept.places.filter((place) => place.untilMs > nowMs);
+    return kept.places;
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // The copy in the record
+
+  /** A transaction has released the key. The copy goes first, or a series of transactions could prevent it. */
+  released(key: string): void {
+    if (this.#overdue.has(key)) {
+      this.#due.add(key);
+      this.#host.wake();
+    } else if ((this.#parts.residentLock(key)?.queue.length ?? 0) > 0) {
+      // Transactions give way to the waiters in the record, which may be gone for good.
+      this.#copySoon(key);
+    }
+  }
+
+  #copySoon(key: string): void {
+    this.#copyAt(key, this.#parts.time.now() + QUEUE_COPY_DELAY_MS);
+  }
+
+  #copyAt(key: string, atMs: number): void {
+    if (atMs >= this.#copies.get(key)) return;
+    this.#copies.set(key, atMs);
+    this.#parts.time.wakeAtTime(atMs);
+  }
+
+  runDue(): void {
+    if (this.#copies.nextMs === Number.POSITIVE_INFINITY) return;
+    for (const key of this.#copies.takeDue(this.#host.time.now())) this.#due.add(key);
+    this.#parts.time.wakeAtTime(this.#copies.nextMs);
+  }
+
+  get hasDue(): boolean {
+    return this.#due.size !== 0;
+  }
+
+  /** Copies one queue that is due. Call it between evaluations. */
+  copyNext(): void {
+    const [key] = this.#due;
+    if (key === undefined) return;
+    this.#due.delete(key);
+    const { parked, time, change, wake } = this.#parts;
+    const queue = parked.queueOf({ namespace: LOCK_NAMESPACE, key });
+    const isCopied = change((view) => {
+      this.#copy(view, key, queue);
+    });
+    const places = this.#placesOf(key, undefined);
+    if (places.length > 0) this.#copyAt(key, Math.min(...places.map(({ untilMs }) => untilMs)));
+    else if (time.now() >= this.#inheritedUntilMs) this.#places.delete(key);
+    else if (this.#places.has(key)) this.#copyAt(key, this.#inheritedUntilMs);
+    this.#overdue.delete(key);
+    if (queue === undefined) return;
+    // A place may have ended. And if the record has left memory, the first waiter loads it.
+    wake(queue);
+    if (isCopied) return;
+    this.#overdue.add(key);
+    this.#copySoon(key);
+  }
+
+  #copy(view: View, key: string, queue: KeyQueue | undefined): void {
+    const lock = findLock(view, key);
+    if (lock === undefined || !view.hasFeature('sharedLocks')) return;
+    const places = this.#placesOf(key, lock);
+    const all: (Place | Waiter)[] = [...places];
+    for (const waiter of queue?.waiters ?? []) {
+      if (all.length === places.length + QUEUE_MAX) break;
+      if (waiter.waiterId !== null) all.push(waiter);
+    }
+    const ids = [...new Set(all.sort(byPosition).flatMap((one) => one.waiterId ?? []))].slice(0, QUEUE_MAX);
+    if (ids.length === lock.queue.length && ids.every((id, i) => id === lock.queue[i])) return;
+    this.#places.set(key, { places, recorded: null });
+    putLock(view, key, new Lock(lock.highestToken, lock.grants, ids));
+  }
+}
+
+/** Other requests in the queue, such as a release, only wait for a transaction. */
+function firstClaimant(queue: KeyQueue): Waiter | undefined {
+  return queue.waiters.find((waiter) => waiter.waiterId !== null);
+}
+
+function byPosition(a: Position, b: Position): number {
+  return isBefore(a, b) ? -1 : 1;
+}
