@@ -9,6 +9,7 @@ import { readOptions } from '../harness/options.ts';
 import { keepEvidence } from '../harness/process.ts';
 import { stepLine, type StepResult } from '../harness/report.ts';
 import { within } from '../harness/wait.ts';
+import { mixClients } from './clients.ts';
 import { stopAndUpgrade, upgradeSingleNode } from './full-stop.ts';
 import { createNodes, TIMEOUT_MS } from './nodes.ts';
 import { adviceIfMissing, buildRelease, FIRST_RELEASE, LAST_RELEASE } from './releases.ts';
@@ -51,6 +52,7 @@ const CHECKS: Readonly<Record<string, () => Promise<void>>> = {
     console.log(await rollThrough({ released, current }));
   },
   [`joining across ${LAST_RELEASE}`]: () => joinAcrossBuilds(released, current),
+  [`clients of ${LAST_RELEASE} beside this build's`]: () => mixClients(released),
   [`refusal and full stop from ${FIRST_RELEASE}`]: () => stopAndUpgrade(first, current),
   [`single node from ${FIRST_RELEASE}`]: () => upgradeSingleNode(first, current),
 };

@@ -6,6 +6,7 @@ import type { Redis, RedisOptions } from 'ioredis';
 import { nullIfBusy } from './acquire.ts';
 import { Election } from './election.ts';
 import { Failover } from './failover.ts';
+import { FairSemaphore, type FairSemaphoreOptions } from './fair-semaphore.ts';
 import type { NodeOf, RedisConnection } from './ioredis-types.ts';
 import { holding } from './lease.ts';
 import { acquireLock, type Lock, type LockOptions } from './lock.ts';
@@ -16,11 +17,13 @@ import { ask, type Route } from './route.ts';
 import { routeFor } from './routes.ts';
 import { Semaphore, type SemaphoreOptions } from './semaphore.ts';
 import { openSequence, type Sequence, type SequenceOptions } from './sequence.ts';
+import { Throttle, type ThrottleOptions } from './throttle.ts';
 import { runTransaction, type TransactionOptions, type TransactionWork } from './transaction.ts';
 
 export type { AcquireOptions, LeaseOptions } from './acquire.ts';
 export type { Election, Leader } from './election.ts';
 export { KahunaError, type KahunaErrorCode } from './errors.ts';
+export type { FairSemaphore, FairSemaphoreOptions, PermitOptions } from './fair-semaphore.ts';
 export type { RedisConnection } from './ioredis-types.ts';
 export type { Lease } from './lease.ts';
 export type { Fence, Lock, LockOptions } from './lock.ts';
@@ -28,7 +31,8 @@ export type { Address } from './node-lists.ts';
 export type { OnceOptions, OnceWrite } from './once.ts';
 export type { RateDecision, RateLimit, RateLimitOptions } from './rate-limit.ts';
 export type { Semaphore, SemaphoreOptions } from './semaphore.ts';
-export type { DrawOptions, Sequence, SequenceOptions } from './sequence.ts';
+export type { DrawOptions, Sequence, SequenceChange, SequenceOptions } from './sequence.ts';
+export type { Throttle, ThrottleOptions } from './throttle.ts';
 export type { TransactionOptions, TransactionWork } from './transaction.ts';
 
 /**
@@ -103,6 +107,16 @@ export class Kahuna<Connection extends RedisConnection = Redis> {
   /** Creates the sequence if it is new. Rejects with SEQEXISTS if it has other options. */
   sequence(name: string, options: SequenceOptions = {}): Promise<Sequence> {
     return openSequence(this.#route, name, options);
+  }
+
+  /** A semaphore of the server, with a queue, weights and tokens. It is distinct from `semaphore` of the same name. */
+  fairSemaphore(name: string, options: FairSemaphoreOptions): FairSemaphore {
+    return new FairSemaphore(this.#route, name, options);
+  }
+
+  /** A rate limit of the server, in the key `name`. It is distinct from `rateLimit` of the same name. */
+  throttle(name: string, options: ThrottleOptions): Throttle {
+    return new Throttle(this.#route, name, options);
   }
 
   semaphore(name: string, options: SemaphoreOptions): Semaphore {

@@ -10,6 +10,9 @@ export const WAIT_ROUND_MS_MAX = 600_000;
 /** Each permit, and each unit of a rate limit, is a field of a hash. */
 export const LIMIT_MAX = 100_000;
 export const COST_MAX = 1000;
+/** The server's own limits, for KAHUNA.SEMAPHORE and KAHUNA.THROTTLE. */
+export const PERMITS_MAX = 2_147_483_647;
+export const UNITS_MAX = 1e15;
 /** 366 days. */
 export const WINDOW_MS_MAX = 31_622_400_000;
 /** Twice the time for which a write is repeated. */

@@ -1,4 +1,7 @@
-/** Fenced locks, by KAHUNA.LOCK. Each acquisition has an owner of its own, so locks are not reentrant. */
+/**
+ * Leases with fencing tokens, by KAHUNA.LOCK and KAHUNA.SEMAPHORE. Each acquisition has an owner of its own, so locks
+ * are not reentrant.
+ */
 import { randomUUID } from 'node:crypto';
 import { acquire, type AcquireOptions, type Claim, limitsOf, ttlOf } from './acquire.ts';
 import { closeConnection } from './connection.ts';
@@ -6,6 +9,8 @@ import { Lease } from './lease.ts';
 import { ANSWER_TIMEOUT_MS } from './limits.ts';
 import { prefixed, type Route } from './route.ts';
 import { onAbort } from './waiting.ts';
+
+type Words = readonly [command: string, ...(string | number)[]];
 
 /** The arguments of KAHUNA.FENCE. */
 export interface Fence {
@@ -16,18 +21,42 @@ export interface Fence {
   readonly isEphemeral?: boolean | undefined;
 }
 
-export interface LockOptions extends AcquireOptions {
+export interface FencedOptions extends AcquireOptions {
   /** The lock is kept in memory only, and is distinct from the durable lock of the same name. */
   readonly isEphemeral?: boolean | undefined;
 }
 
+export interface LockOptions extends FencedOptions {
+  /** Others may hold the lock meanwhile, if they also ask for it shared. */
+  readonly isShared?: boolean | undefined;
+}
+
+/** How a name is to be held. */
+interface Mode {
+  readonly command: string;
+  /** For messages. */
+  readonly noun: string;
+  /** The options of ACQUIRE. */
+  readonly words: readonly (string | number)[];
+}
+
 export interface Lock extends Lease, Fence {}
 
-/** `label` becomes part of the owner, where others can read it. */
-export async function acquireLock(
+interface Labelled {
+  /** Becomes part of the owner, where others can read it. */
+  readonly label?: string;
+}
+
+export async function acquireLock(route: Route, name: string, options: LockOptions & Labelled): Promise<Lock> {
+  const words = options.isShared === true ? ['SHARED'] : [];
+  return acquireFenced(route, name, { command: 'KAHUNA.LOCK', noun: 'lock', words }, options);
+}
+
+export async function acquireFenced(
   route: Route,
   name: string,
-  options: LockOptions & { readonly label?: string },
+  { command, noun, words: modeWords }: Mode,
+  options: FencedOptions & Labelled,
 ): Promise<Lock> {
   const resource = prefixed(route, name);
   const owner = options.label === undefined ? randomUUID() : `${options.label}/${randomUUID()}`;
@@ -35,16 +64,17 @@ export async function acquireLock(
   const { isEphemeral = false } = options;
   const inClass = isEphemeral ? ['EPHEMERAL'] : [];
   const terms = [resource, owner, 'PX', ttlMs, ...inClass];
+  const request: Words = [command, 'ACQUIRE', ...terms, ...modeWords];
   const call = (...words: (string | number)[]): Promise<unknown> =>
-    route.send((redis) => redis.call('KAHUNA.LOCK', ...words), limitsOf(ttlMs));
+    route.send((redis) => redis.call(command, ...words), limitsOf(ttlMs));
   let token = 0;
   const claim: Claim = {
-    title: `lock ${JSON.stringify(resource)}`,
+    title: `${noun} ${JSON.stringify(resource)}`,
     ttlMs,
     take: async (waitMs, signal) => {
       const reply = await (waitMs === 0
-        ? route.send((redis) => redis.call('KAHUNA.LOCK', 'ACQUIRE', ...terms), { signal })
-        : queueUp(route, terms, { waitMs, signal }));
+        ? route.send((redis) => redis.call(...request), { signal })
+        : queueUp(route, request, { waitMs, signal }));
       if (reply === null) return false;
       // The reply to an attempt that was given up may come after that of a later one.
       token = Math.max(token, Number(reply));
@@ -64,13 +94,13 @@ export function labelOf(owner: string): string {
 /** Waits on a connection of its own: on the user's, it would hold up all commands, renewals too. */
 async function queueUp(
   route: Route,
-  terms: readonly (string | number)[],
+  request: Words,
   { waitMs, signal }: { readonly waitMs: number; readonly signal: AbortSignal | undefined },
 ): Promise<unknown> {
   const connection = await route.open({ timeoutMs: waitMs + ANSWER_TIMEOUT_MS, signal });
   const stopListening = onAbort(signal, () => closeConnection(connection));
   try {
-    return await connection.call('KAHUNA.LOCK', 'ACQUIRE', ...terms, 'WAIT', waitMs);
+    return await connection.call(...request, 'WAIT', waitMs);
   } catch (error) {
     if (signal?.aborted !== true) route.report(connection, error);
     throw error;

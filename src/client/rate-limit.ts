@@ -5,6 +5,8 @@
  * usage. Units are numbered in order, so the one that a refused call must wait for is found without a search. The hash
  * `calls` has the last number, and the id of each granted call for as long as its units count: a repeated call gets its
  * first answer. Timestamps in a sorted set would not do, because TIME is the wall clock, which can be set.
+ *
+ * Clients of earlier releases count their units in the same hashes, so their names and their content must not change.
  */
 import { randomUUID } from 'node:crypto';
 import { COST_MAX, LIMIT_MAX, mustBeInteger, mustBeText, WINDOW_MS_MAX } from './limits.ts';

@@ -1,6 +1,8 @@
 /**
  * A semaphore is a hash with a field for each holder. The field's expiry is the lease, so the partition's clock expires
  * it. A repeated command finds its own field, and takes no second permit.
+ *
+ * Clients of earlier releases count their permits in the same hash, so its name and its content must not change.
  */
 import { randomUUID } from 'node:crypto';
 import { acquire, type AcquireOptions, type Claim, type LeaseOptions, limitsOf, nullIfBusy, ttlOf } from './acquire.ts';

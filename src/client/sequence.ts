@@ -17,6 +17,16 @@ export interface SequenceOptions {
   readonly max?: number | undefined;
 }
 
+/** What is left out stays as it is. */
+export interface SequenceChange {
+  /** Its sign cannot change. */
+  readonly increment?: number | undefined;
+  /** Null removes the maximum. */
+  readonly max?: number | null | undefined;
+  /** Later values come after this one. It has no effect if the sequence is already there. */
+  readonly after?: number | undefined;
+}
+
 export interface DrawOptions {
   /** Calls with the same id get the same values, for at least an hour. */
   readonly id?: string | undefined;
@@ -24,10 +34,7 @@ export interface DrawOptions {
 
 export async function openSequence(route: Route, name: string, options: SequenceOptions): Promise<Sequence> {
   const fullName = prefixed(route, name);
-  const words = (['start', 'increment', 'max'] as const).flatMap((option) => {
-    const value = options[option];
-    return value === undefined ? [] : [option, mustBeInteger(option, value, { min: -VALUE_MAX, max: VALUE_MAX })];
-  });
+  const words = wordsOf({ start: options.start, increment: options.increment, max: options.max });
   await ask(route, (redis) => redis.call('KAHUNA.SEQ', 'CREATE', fullName, ...words));
   return new Sequence(route, fullName);
 }
@@ -53,11 +60,24 @@ export class Sequence {
     return { first: mustBeExact(first), last: mustBeExact(last) };
   }
 
+  /** No change can make a value repeat. */
+  async update({ increment, max, after }: SequenceChange): Promise<void> {
+    const words = [...wordsOf({ increment, max: max ?? undefined, after }), ...(max === null ? ['NOMAX'] : [])];
+    if (words.length === 0) throw new TypeError('update needs increment, max or after');
+    await ask(this.#route, (redis) => redis.call('KAHUNA.SEQ', 'UPDATE', this.#name, ...words));
+  }
+
   #draw(words: readonly (string | number)[], { id }: DrawOptions): Promise<unknown> {
     if (id === undefined) return askOnce(this.#route, ['KAHUNA.SEQ', ...words], this.#name);
     mustBeText('id', id);
     return ask(this.#route, (redis) => redis.call('KAHUNA.SEQ', ...words, 'IDEMPOTENCY', id));
   }
+}
+
+function wordsOf(options: Readonly<Record<string, number | undefined>>): readonly (string | number)[] {
+  return Object.entries(options).flatMap(([option, value]) =>
+    value === undefined ? [] : [option, mustBeInteger(option, value, { min: -VALUE_MAX, max: VALUE_MAX })],
+  );
 }
 
 /** A rounded value could equal that of another call. */

@@ -39,6 +39,12 @@ describe('client', () => {
       'HEXISTS',
       (kahuna: Kahuna, name: string, options) => kahuna.semaphore(name, { limit: 1 }).acquire(options),
     ],
+    [
+      'permit of a fair semaphore',
+      'ACQUIRE',
+      (kahuna: Kahuna, name: string, options) =>
+        kahuna.fairSemaphore(`fair:${name}`, { limit: 3 }).acquire({ ...options, permits: 2 }),
+    ],
   ] as const) {
     describe(`a ${kind}`, () => {
       it('has told a holder that is cut off before the next one gets it', async () => {
