@@ -57,6 +57,10 @@ async function fill(visit: Visit): Promise<void> {
   await run(`HSET user:${'long'.repeat(100)} name Ada`);
   await run('HSET user:1 name Ada city London photo \x01\x02\x03');
   await run(`KAHUNA.LOCK ACQUIRE invoices ${MARKUP} PX 3600000`);
+  for (const owner of ['report-1', MARKUP]) {
+    await run(`KAHUNA.LOCK ACQUIRE prices ${owner} PX 3600000 SHARED`);
+    await run(`KAHUNA.SEMAPHORE ACQUIRE encoders ${owner} PX 3600000 LIMIT 8 PERMITS 3`);
+  }
   await run(`KAHUNA.SEQ CREATE ${MARKUP} START 1000`);
   await run('CONFIG SET slowlog-log-slower-than -1');
 }
@@ -121,6 +125,10 @@ async function checkWaiters(visit: Visit, node: KahunaNode): Promise<void> {
   assert.deepEqual(await column(page, 'Waiters', 'Waiting owner'), owners);
   await checkLayout(visit, 'locks');
   for (const waiter of waiters) waiter.close();
+  await page.getByRole('link', { name: 'Semaphores' }).click();
+  await page.getByRole('table', { name: 'Semaphores' }).waitFor();
+  assert.deepEqual(await column(page, 'Holders', 'Owner'), ['report-1', MARKUP]);
+  await checkLayout(visit, 'semaphores');
 }
 
 async function checkBackups(visit: Visit): Promise<void> {

@@ -73,12 +73,34 @@ describe('sub-commands of kahuna-cli on a cluster', () => {
     assert.deepEqual(await column('locks', 'name'), ['b', 'c']);
   });
 
+  it('shared locks', async () => {
+    for (const owner of ['ann', 'bob']) await run(`locks acquire shared --owner ${owner} --ttl 1h --shared`);
+    await run('locks acquire shared --owner eve --ttl 1h', 4);
+    assert.match(await run('locks --match shared'), /\nshared +ann +1 .* shared +2$/);
+    assert.match(await run('locks info shared'), /^holders +2\n\nowner +token.*\nann +1 .*\nbob +2 /m);
+  });
+
+  it('semaphores', async () => {
+    assert.equal(await run('semaphores acquire pool --owner ann --ttl 1h --limit 3 --permits 2'), '1');
+    await run('semaphores acquire pool --owner bob --ttl 1h --limit 3 --permits 2 --wait 10ms', 4);
+    assert.equal(await run('semaphores extend pool --owner ann --ttl 2h'), '1');
+    assert.match(await run('semaphores'), /^name +limit +used +available +holders +waiters\npool +3 +2 +1 +1 +0$/);
+    const [{ owner, permits }] = (await json('semaphores info pool')).holders;
+    assert.deepEqual([owner, permits], ['ann', 2]);
+    await run('semaphores release pool --owner ann');
+    await run('semaphores info pool', 4);
+    assert.equal(await run('semaphores token pool'), '1');
+  });
+
   it('sequences, with all 64 bits', async () => {
     await run('sequences create s --start 9007199254740993 --increment 2 --max 9007199254740999');
     for (let i = 0; i < 2; i++) assert.equal(await run('sequences next s --idempotency x'), '9007199254740995');
     assert.equal(await run('sequences reserve s 2 --json'), '[9007199254740997,9007199254740999]');
     await run('sequences next s', 1);
     assert.match(await run('sequences'), /^s +9007199254740999 +2 /m);
+    await run('sequences update s', 64);
+    await run('sequences update s --max none --increment 3 --after 9007199254741000');
+    assert.equal(await run('sequences next s'), '9007199254741003');
     await run('sequences delete s');
     await run('sequences get s', 4);
   });

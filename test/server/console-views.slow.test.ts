@@ -204,9 +204,26 @@ describe('the views of the console', () => {
       await cluster.world.time.pass(60_000);
     }
     assert.deepEqual((await table('locks', 'Waiters')).rows, [
-      ['printer', '1 of 2', 'at-n3', '2 min', 'w1'],
-      ['printer', '2 of 2', 'at-n2', '1 min', 'w1'],
+      ['printer', '1 of 2', 'at-n3', '2 min', 'w1', 'exclusive'],
+      ['printer', '2 of 2', 'at-n2', '1 min', 'w1', 'exclusive'],
     ]);
+  });
+
+  it('names the holders of shared locks and semaphores, and those who wait for permits', async () => {
+    await start();
+    for (let i = 1; i <= 21; i++) await run(`KAHUNA.LOCK ACQUIRE catalog r${i} PX 661000 SHARED`);
+    await run('KAHUNA.SEMAPHORE ACQUIRE pool big PX 661000 LIMIT 4 PERMITS 3');
+    const waiting = 'KAHUNA.SEMAPHORE ACQUIRE pool late PX 1000 LIMIT 4 PERMITS 2 WAIT 600000';
+    (await cluster.world.client('n1')).send(...waiting.split(' '));
+    await cluster.world.time.pass(61_000);
+    assert.deepEqual((await table('locks', 'Locks')).rows, [['catalog', 'shared by 21', '–', '0', '–']]);
+    const { rows, note } = await table('locks', 'Holders');
+    assert.deepEqual([rows.length, rows[1]], [20, ['catalog', 'r2', '2', '10 min']]);
+    assert.match(note, /oldest 20/);
+    assert.deepEqual(
+      (await view('semaphores')).tables.map((one) => one.rows),
+      [[['pool', '4', '3', '1', '1']], [['pool', 'big', '1', '3', '10 min']], [['pool', '1 of 1', 'late', '1 min', '2']]],
+    );
   });
 
   it('shows the age of an archive, and of a backup that a client has read', async () => {

@@ -5,7 +5,7 @@ import { shown } from '../../src/server/console/cells.ts';
 import type { ConsoleView } from '../../src/server/console/view.ts';
 import { type WatchedCluster, watchedCluster } from './watched-cluster.ts';
 
-const VIEWS = ['health', 'overview', 'slow', 'keys', 'key', 'locks', 'sequences', 'backups'];
+const VIEWS = ['health', 'overview', 'slow', 'keys', 'key', 'locks', 'semaphores', 'sequences', 'backups'];
 const bytesOf = (text: string): string => Buffer.from(text).toString('latin1');
 const login = (user = 'ada', password = 'secret') => ({ Authorization: `Kahuna ${btoa(user)}:${btoa(password)}` });
 

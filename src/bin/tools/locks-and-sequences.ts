@@ -1,16 +1,17 @@
-/** `locks` and `sequences`: KAHUNA.LOCK and KAHUNA.SEQ. */
+/** `locks`, `semaphores` and `sequences`: KAHUNA.LOCK, KAHUNA.SEMAPHORE and KAHUNA.SEQ. */
 import type { Command } from 'commander';
 import { messageOf } from '../../base/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { fieldsOf } from '../cli-docs.ts';
 import { addTool, given, readDuration, readInteger } from './arguments.ts';
-import { type ToolContext, unlessDeclined } from './context.ts';
+import { type ToolContext, unlessDeclined, type Word } from './context.ts';
 import { limitOption, listNames, PAGE_COUNT } from './listing.ts';
-import type { Row } from './tables.ts';
+import { fieldTable, mapOf, type Row, rowsOf, rowTable } from './tables.ts';
 
 const LOCK = 'KAHUNA.LOCK';
+const SEMAPHORE = 'KAHUNA.SEMAPHORE';
 const SEQ = 'KAHUNA.SEQ';
-const NOT_HELD = 'this owner does not hold the lock';
+const HOLDER_COLUMNS = ['owner', 'token', 'permits', 'ttl', 'acquired-at'];
 /** Commands at the end of a longer pipeline wait so long that they fill the slow log. */
 const PIPELINE_COUNT = 16;
 
@@ -24,43 +25,105 @@ interface Lease extends LockFlags {
   readonly wait?: number;
 }
 
+interface LeaseFamily {
+  readonly family: string;
+  readonly noun: string;
+  readonly argument: string;
+  /** The fields of INFO that the list shows. */
+  readonly columns: readonly string[];
+}
+
+const LOCKS: LeaseFamily = {
+  family: LOCK,
+  noun: 'lock',
+  argument: '<resource>',
+  columns: ['owner', 'token', 'ttl', 'waiters', 'acquired-at', 'mode', 'holders'],
+};
+
+const SEMAPHORES: LeaseFamily = {
+  family: SEMAPHORE,
+  noun: 'semaphore',
+  argument: '<name>',
+  columns: ['limit', 'used', 'available', 'holders', 'waiters'],
+};
+
 export function addLockCommands(program: Command, context: ToolContext): void {
   const group = program.command('locks').description('list, take and release locks');
-  const call = ({ ephemeral }: LockFlags, ...words: readonly (string | number)[]): Promise<Reply> =>
-    context.call(LOCK, ...words, ...classWords(ephemeral));
+  addLeaseTools(group, context, LOCKS, (addLeased) =>
+    addLeased('acquire <resource...>', 'take all of the locks or none, and print their fencing tokens')
+      .option('--shared', 'share the locks with others who also ask for that')
+      .action(async (resources: string[], flags: Lease & { readonly shared?: true }) => {
+        const verb = resources.length === 1 ? ['ACQUIRE'] : ['MACQUIRE', resources.length];
+        const mode = flags.shared ? ['SHARED'] : [];
+        if (flags.wait !== undefined) context.host.expect?.('waiting for the lock');
+        const reply = await context.call(LOCK, ...verb, ...resources, ...claimWords(flags), ...mode);
+        context.show(unlessDeclined(reply, 'another owner holds the lock'));
+      }),
+  );
+}
+
+export function addSemaphoreCommands(program: Command, context: ToolContext): void {
+  const group = program.command('semaphores').description('list semaphores, and take and release their permits');
+  addLeaseTools(group, context, SEMAPHORES, (addLeased) =>
+    addLeased('acquire <name>', 'take permits, and print their fencing token')
+      .requiredOption('--limit <n>', 'how many permits the semaphore has', readInteger)
+      .option('--permits <n>', 'how many to take (default: 1)', readInteger)
+      .action(async (name: string, flags: Lease & { readonly limit: string; readonly permits?: string }) => {
+        const counts = given({ LIMIT: flags.limit, PERMITS: flags.permits });
+        if (flags.wait !== undefined) context.host.expect?.('waiting for the permits');
+        const reply = await context.call(SEMAPHORE, 'ACQUIRE', name, ...claimWords(flags), ...counts);
+        context.show(unlessDeclined(reply, 'too few permits are free, or others wait for them'));
+      }),
+  );
+}
+
+/** Adds what locks and semaphores have in common. `addAcquire` adds the subcommand in which they differ. */
+function addLeaseTools(
+  group: Command,
+  context: ToolContext,
+  { family, noun, argument, columns }: LeaseFamily,
+  addAcquire: (addLeased: (usage: string, description: string) => Command) => Command,
+): void {
+  const notHeld = `this owner does not hold the ${noun}`;
+  const call = ({ ephemeral }: LockFlags, ...words: readonly Word[]): Promise<Reply> =>
+    context.call(family, ...words, ...classWords(ephemeral));
   const addOwned = (usage: string, description: string): Command =>
-    addTool(group, usage, description).requiredOption('--owner <name>', 'who holds the lock');
+    addTool(group, usage, description).requiredOption('--owner <name>', `who holds the ${noun}`);
   const addLeased = (usage: string, description: string): Command =>
     addOwned(usage, description).requiredOption('--ttl <duration>', 'the lease, such as 30s', readDuration);
-  addList(group, context, {
-    family: LOCK,
-    detail: 'INFO',
-    columns: ['owner', 'token', 'ttl', 'waiters', 'acquired-at'],
+  addList(group, context, { family, detail: 'INFO', columns });
+  addTool(group, `info ${argument}`, `show who holds a ${noun}`).action(async (name: string, flags: LockFlags) => {
+    const row = fieldsOf(unlessDeclined(await call(flags, 'INFO', name), `the ${noun} is free`));
+    const holders = row.has('holders') ? `\n${rowTable(rowsOf(row.get('holders')), HOLDER_COLUMNS)}` : '';
+    context.show(forJson(row), () => fieldTable(forTable(row)) + holders);
   });
-  addTool(group, 'info <resource>', 'show who holds a lock').action(async (resource: string, flags: LockFlags) => {
-    context.showFields(unlessDeclined(await call(flags, 'INFO', resource), 'the lock is free'));
+  addAcquire(addLeased).option('--wait <duration>', 'wait in the queue for at most this long', readDuration);
+  addLeased(`extend ${argument}`, 'renew a lease').action(async (name: string, flags: Lease) => {
+    context.show(unlessDeclined(await call(flags, 'EXTEND', name, flags.owner, 'PX', flags.ttl), notHeld));
   });
-  addLeased('acquire <resource...>', 'take all of the locks or none, and print their fencing tokens')
-    .option('--wait <duration>', 'wait in the queue for at most this long', readDuration)
-    .action(async (resources: string[], flags: Lease) => {
-      const { owner, ttl, wait } = flags;
-      const verb = resources.length === 1 ? ['ACQUIRE'] : ['MACQUIRE', resources.length];
-      if (wait !== undefined) context.host.expect?.('waiting for the lock');
-      const reply = await call(flags, ...verb, ...resources, owner, ...given({ PX: ttl, WAIT: wait }));
-      context.show(unlessDeclined(reply, 'another owner holds the lock'));
-    });
-  addLeased('extend <resource>', 'renew a lease').action(async (resource: string, flags: Lease) => {
-    context.show(unlessDeclined(await call(flags, 'EXTEND', resource, flags.owner, 'PX', flags.ttl), NOT_HELD));
+  addOwned(`release ${argument}`, `release a ${noun}`).action(async (name: string, flags: Omit<Lease, 'ttl'>) => {
+    context.show(unlessDeclined(await call(flags, 'RELEASE', name, flags.owner), notHeld));
   });
-  addOwned('release <resource>', 'release a lock').action(async (resource: string, flags: Omit<Lease, 'ttl'>) => {
-    context.show(unlessDeclined(await call(flags, 'RELEASE', resource, flags.owner), NOT_HELD));
-  });
-  addTool(group, 'token <resource>', 'print the highest token ever granted').action(
-    async (resource: string, flags: LockFlags) => {
-      context.show(await call(flags, 'TOKEN', resource));
+  addTool(group, `token ${argument}`, 'print the highest token ever granted').action(
+    async (name: string, flags: LockFlags) => {
+      context.show(await call(flags, 'TOKEN', name));
     },
   );
-  for (const tool of group.commands) tool.option('--ephemeral', 'use the locks that are kept in memory only');
+  for (const tool of group.commands) tool.option('--ephemeral', `use the ${group.name()} that are kept in memory only`);
+}
+
+function claimWords({ owner, ttl, wait, ephemeral }: Lease): readonly Word[] {
+  return [owner, ...given({ PX: ttl, WAIT: wait }), ...classWords(ephemeral)];
+}
+
+/** JSON has an object for each holder, although RESP2 sends its fields as an array. */
+function forJson(row: Row): Reply {
+  return mapOf(row.has('holders') ? new Map([...row, ['holders', rowsOf(row.get('holders')).map(mapOf)]]) : row);
+}
+
+/** A table has only the number of holders. */
+function forTable(row: Row): Row {
+  return row.has('holders') ? new Map([...row, ['holders', rowsOf(row.get('holders')).length]]) : row;
 }
 
 function classWords(ephemeral: true | undefined): readonly string[] {
@@ -86,6 +149,16 @@ export function addSequenceCommands(program: Command, context: ToolContext): voi
     .option('--max <n>', 'the highest value', readInteger)
     .action(async (name: string, { start, increment, max }: { start?: string; increment?: string; max?: string }) => {
       context.show(await context.call(SEQ, 'CREATE', name, ...given({ START: start, INCREMENT: increment, MAX: max })));
+    });
+  addTool(group, 'update <name>', 'change a sequence, or move it forward')
+    .option('--increment <n>', 'the step', readInteger)
+    .option('--max <n>', 'the highest value, or none', (text) => (text === 'none' ? text : readInteger(text)))
+    .option('--after <n>', 'later values come after this one', readInteger)
+    .action(async (name: string, flags: { increment?: string; max?: string; after?: string }, tool: Command) => {
+      const max = flags.max === 'none' ? ['NOMAX'] : given({ MAX: flags.max });
+      const words = [...given({ INCREMENT: flags.increment, AFTER: flags.after }), ...max];
+      if (words.length === 0) tool.error('error: give --increment, --max or --after');
+      context.show(await context.call(SEQ, 'UPDATE', name, ...words));
     });
   addDraw('next <name>', 'take the next value').action(async (name: string, flags: { idempotency?: string }) => {
     context.show(await context.call(SEQ, 'NEXT', name, ...given({ IDEMPOTENCY: flags.idempotency })));
@@ -123,7 +196,7 @@ function addList(
         rows.push(
           ...(await Promise.all(names.splice(0, PIPELINE_COUNT).map((name) => describe(name, inClass)))).flat(),
         );
-      context.showRows(rows, ['name', ...columns]);
+      context.show(rows.map(forJson), () => rowTable(rows.map(forTable), ['name', ...columns]));
     });
 }
 

@@ -4,7 +4,7 @@ import { addBackupCommands } from './backup.ts';
 import { addCompletionCommand } from './completion.ts';
 import type { ToolContext } from './context.ts';
 import { addDoctorCommand } from './doctor.ts';
-import { addLockCommands, addSequenceCommands } from './locks-and-sequences.ts';
+import { addLockCommands, addSemaphoreCommands, addSequenceCommands } from './locks-and-sequences.ts';
 import { addMigrateCommands } from './migrate.ts';
 import { addNodeBackupCommands } from './node-backups.ts';
 import { addHoldCommands, addVersionCommands } from './past.ts';
@@ -24,6 +24,7 @@ export function createProgram(context: ToolContext): Command {
   addSlowlogCommand(program, context);
   addTopologyCommands(program, context);
   addLockCommands(program, context);
+  addSemaphoreCommands(program, context);
   addSequenceCommands(program, context);
   addVersionCommands(program, context);
   addHoldCommands(program, context);

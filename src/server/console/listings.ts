@@ -1,4 +1,4 @@
-/** The views of keys, locks and sequences: names that match a pattern, page by page, and some facts about each. */
+/** Views that list names, such as those of keys and sequences: the matches of a pattern, page by page, with some facts. */
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { errorIn, fieldsOf, itemsOf, shown, shownDuration, shownSize, textOf } from './cells.ts';
 import type { Words } from './console-client.ts';
@@ -26,7 +26,7 @@ interface Listing {
   readonly details?: (listed: readonly Listed[], sources: ViewSources) => Promise<readonly Table[]>;
 }
 
-interface Listed {
+export interface Listed {
   readonly name: string;
   readonly replies: readonly Reply[];
   readonly cells: readonly string[];
@@ -46,19 +46,6 @@ export const keys = viewOf({
   link: linkToKey,
 });
 
-export const locks = viewOf({
-  title: 'Locks',
-  columns: ['Resource', 'Owner', 'Token', 'Waiters', 'Lease ends in'],
-  scan: ['KAHUNA.LOCK', 'LIST'],
-  questions: (name) => [['KAHUNA.LOCK', 'INFO', name]],
-  cells: ([reply]) => {
-    if (reply === null) return null;
-    const lock = fieldsOf(reply);
-    return [...['owner', 'token', 'waiters'].map((field) => shown(lock.get(field))), shownDuration(lock.get('ttl'))];
-  },
-  details: waiterTables,
-});
-
 export const sequences = viewOf({
   title: 'Sequences',
   columns: ['Name', 'Current', 'Increment', 'Maximum'],
@@ -67,29 +54,7 @@ export const sequences = viewOf({
   cells: ([reply]) => ['current', 'increment', 'max'].map((field) => shown(fieldsOf(reply).get(field))),
 });
 
-/** None if nobody waits. */
-async function waiterTables(listed: readonly Listed[], { client }: ViewSources): Promise<readonly Table[]> {
-  const awaited = listed
-    .map(({ name, replies: [lock] }) => ({ name, lock: fieldsOf(lock) }))
-    .filter(({ lock }) => Number(lock.get('waiters')) > 0);
-  if (awaited.length === 0) return [];
-  const queues = await Promise.all(awaited.map(({ name }) => client.call(['KAHUNA.LOCK', 'WAITERS', name])));
-  const rows = awaited.flatMap(({ name, lock }, i) =>
-    itemsOf(queues[i])
-      .map(fieldsOf)
-      .map((waiter, position) => [
-        shown(name),
-        `${position + 1} of ${Math.max(position + 1, Number(lock.get('waiters')))}`,
-        shown(waiter.get('owner')),
-        shownDuration(waiter.get('waited')),
-        shown(lock.get('owner')),
-      ]),
-  );
-  const columns = ['Resource', 'Position', 'Waiting owner', 'Has waited', 'Held by'];
-  return [{ title: 'Waiters', columns, rows, note: errorIn(queues) ?? '' }];
-}
-
-function viewOf(listing: Listing): ReadView {
+export function viewOf(listing: Listing): ReadView {
   const { title, columns } = listing;
   return async (sources): Promise<ConsoleView> => {
     const found = await search(listing, sources);

@@ -8,10 +8,11 @@ import type { ServerComponents } from '../server-components.ts';
 import { isForThisNode, logIn } from './admission.ts';
 import { backups } from './backups.ts';
 import { ConsoleClient, type Visitor } from './console-client.ts';
+import { locks, semaphores } from './grants.ts';
 import { health } from './health.ts';
 import { History } from './history.ts';
 import { key } from './key.ts';
-import { keys, locks, sequences } from './listings.ts';
+import { keys, sequences } from './listings.ts';
 import { overview } from './overview.ts';
 import { slowCommands } from './slow-commands.ts';
 import type { ReadView } from './view.ts';
@@ -31,6 +32,7 @@ const VIEWS: ReadonlyMap<string, ReadView> = new Map([
   ['/api/keys', keys],
   ['/api/key', key],
   ['/api/locks', locks],
+  ['/api/semaphores', semaphores],
   ['/api/sequences', sequences],
   ['/api/backups', backups],
 ]);
