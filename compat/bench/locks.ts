@@ -1,5 +1,5 @@
 /**
- * Compares locks and sequences with plain SETs: commands a second of clients that wait for each answer.
+ * Compares locks, semaphores, rate limits and sequences with plain SETs: commands a second of clients that wait for each answer.
  */
 import { RespClient } from '../harness/client.ts';
 import type { Endpoint } from '../harness/deployment.ts';
@@ -8,17 +8,19 @@ import { COMPARE_AND_DELETE } from './load.ts';
 import { encoded, type LoadClient } from './load-client.ts';
 import { measure, type Operation, type Sizes } from './operations.ts';
 
-/** Commands a second, as a share of the SETs that the same clients make. */
-export interface LockRates {
-  /** KAHUNA.LOCK ACQUIRE and RELEASE. */
-  readonly kahuna: number;
-  /** SET NX PX and a script that compares and deletes, as lock libraries send them. */
-  readonly library: number;
-  /** KAHUNA.SEQ NEXT. */
-  readonly sequence: number;
-}
+/**
+ * - kahuna, shared, semaphore: ACQUIRE and RELEASE of an exclusive lock, a shared lock and a permit.
+ * - library: SET NX PX and a script that compares and deletes, as lock libraries send them.
+ * - sequence: KAHUNA.SEQ NEXT.
+ * - throttle: KAHUNA.THROTTLE. Every call is allowed, and so writes.
+ */
+export const LOCK_LOADS = ['kahuna', 'library', 'sequence', 'shared', 'semaphore', 'throttle'] as const;
+type LockLoad = (typeof LOCK_LOADS)[number];
 
-export const LOCK_LOADS = ['kahuna', 'library', 'sequence'] as const;
+/** This many clients use one shared lock or one semaphore, and none of them has to wait. */
+const HOLDERS = 5;
+/** No run uses up the burst, and the key does not expire between two calls. */
+const RATE = ['1000000000', '7', '1'];
 
 async function must(client: LoadClient, ...words: readonly string[]): Promise<boolean> {
   const error = await client.call(encoded(words));
@@ -26,14 +28,29 @@ async function must(client: LoadClient, ...words: readonly string[]): Promise<bo
   return true;
 }
 
-export async function measureLocks(endpoint: Endpoint, rounds: number, sizes: Sizes): Promise<LockRates> {
+function sharing(command: string, prefix: string, ...options: readonly string[]): Operation {
+  return (client, i) => {
+    const holder = [`${prefix}:${Math.floor(i / HOLDERS)}`, `owner:${i}`];
+    return must(client, command, 'ACQUIRE', ...holder, 'PX', '30000', ...options).then(() =>
+      must(client, command, 'RELEASE', ...holder),
+    );
+  };
+}
+
+/** Returns the commands a second of each wanted load, as a share of the SETs that the same clients make. */
+export async function measureLocks(
+  endpoint: Endpoint,
+  wanted: readonly LockLoad[],
+  rounds: number,
+  sizes: Sizes,
+): Promise<readonly number[]> {
   const admin = await RespClient.connect(endpoint);
   const loaded = await admin.must('SCRIPT', 'LOAD', COMPARE_AND_DELETE);
   for (let i = 0; i < sizes.clients; i++) await admin.must('KAHUNA.SEQ', 'CREATE', `sequence:${i}`);
   admin.close();
   if (loaded.type !== 'bulk') throw new Error('SCRIPT LOAD did not answer with a digest');
   const sha = loaded.bytes.toString();
-  const loads: Readonly<Record<'set' | keyof LockRates, Operation>> = {
+  const loads: Readonly<Record<'set' | LockLoad, Operation>> = {
     set: (client, i) => must(client, 'SET', `own:${i}`, 'value').then(() => must(client, 'SET', `own:${i}`, 'other')),
     kahuna: (client, i) =>
       must(client, 'KAHUNA.LOCK', 'ACQUIRE', `lock:${i}`, 'owner', 'PX', '30000').then(() =>
@@ -47,16 +64,22 @@ export async function measureLocks(endpoint: Endpoint, rounds: number, sizes: Si
       must(client, 'KAHUNA.SEQ', 'NEXT', `sequence:${i}`).then(() =>
         must(client, 'KAHUNA.SEQ', 'NEXT', `sequence:${i}`),
       ),
+    shared: sharing('KAHUNA.LOCK', 'shared', 'SHARED'),
+    semaphore: sharing('KAHUNA.SEMAPHORE', 'semaphore', 'LIMIT', String(HOLDERS)),
+    throttle: (client, i) =>
+      must(client, 'KAHUNA.THROTTLE', `rate:${i}`, ...RATE).then(() =>
+        must(client, 'KAHUNA.THROTTLE', `rate:${i}`, ...RATE),
+      ),
   };
-  const ratios = { kahuna: [] as number[], library: [] as number[], sequence: [] as number[] };
+  const ratios = wanted.map((): number[] => []);
   // Round 0 does not count: code is compiled meanwhile.
   for (let round = 0; round <= rounds; round++) {
     const rateOf = async (load: Operation): Promise<number> => (await measure([endpoint], load, sizes)).perSecond;
     const set = await rateOf(loads.set);
-    for (const name of LOCK_LOADS) {
+    for (const [i, name] of wanted.entries()) {
       const rate = await rateOf(loads[name]);
-      if (round > 0) ratios[name].push(rate / set);
+      if (round > 0) ratios[i]?.push(rate / set);
     }
   }
-  return { kahuna: median(ratios.kahuna), library: median(ratios.library), sequence: median(ratios.sequence) };
+  return ratios.map(median);
 }

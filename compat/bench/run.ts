@@ -228,8 +228,8 @@ async function lockRows(options: Options): Promise<Row[]> {
     const [endpoint] = cluster.endpoints;
     if (endpoint === undefined) throw new Error('no node');
     const sizes = { clients: 50, seconds: options.quick ? 1 : options.seconds };
-    const ratios = await measureLocks(endpoint, options.quick ? 1 : options.rounds, sizes);
-    return wanted.map((name) => ratioRow(LOCK_GOALS[name], ratios[name], `${ratios[name].toFixed(2)} ×`));
+    const ratios = await measureLocks(endpoint, wanted, options.quick ? 1 : options.rounds, sizes);
+    return wanted.map((name, i) => ratioRow(LOCK_GOALS[name], ratios[i], `${ratios[i].toFixed(2)} ×`));
   } finally {
     await cluster.stop();
   }
