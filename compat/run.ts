@@ -22,6 +22,7 @@ const STEPS: readonly Step[] = [
   { name: 'oracle', program: 'oracle/run.ts', args: [] },
   { name: 'clients', program: 'clients/run.ts', args: [] },
   { name: 'queues', program: 'queues/run.ts', args: [] },
+  { name: 'coordination', program: 'coordination/run.ts', args: [] },
   { name: 'failover', program: 'failover/run.ts', args: [] },
   { name: 'tls', program: 'tls/run.ts', args: [] },
   { name: 'cli', program: 'cli/run.ts', args: [] },

@@ -25,7 +25,13 @@ export class Election {
    */
   async campaign(candidate: string, options: LeaseOptions = {}): Promise<Lock> {
     const label = mustBeText('candidate', candidate);
-    return acquireLock(this.#route, this.#name, { ...options, waitMs: Infinity, label, isEphemeral: false, isShared: false });
+    return acquireLock(this.#route, this.#name, {
+      ...options,
+      waitMs: Infinity,
+      label,
+      isEphemeral: false,
+      isShared: false,
+    });
   }
 
   /** Null while nobody leads. */

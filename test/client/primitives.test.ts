@@ -16,7 +16,10 @@ describe('the client, with the primitives of the server,', () => {
     const writing = kahuna.lock('document', { waitMs: 60_000 });
     await Promise.all([first.release(), second.release()]);
     await (await writing).release();
-    await assert.rejects(kahuna.transaction((tx) => tx.get('k'), { fence: second }), /FENCED/);
+    await assert.rejects(
+      kahuna.transaction((tx) => tx.get('k'), { fence: second }),
+      /FENCED/,
+    );
   });
 
   it('takes permits by weight, and lets nobody pass a waiter', async () => {
@@ -24,7 +27,10 @@ describe('the client, with the primitives of the server,', () => {
     const pool = kahuna.fairSemaphore('pool', { limit: 3 });
     const first = await pool.acquire({ permits: 2 });
     const heavy = pool.acquire({ permits: 3, waitMs: 60_000 });
-    await until('the waiter', async () => ((await redis.call('KAHUNA.SEMAPHORE', 'WAITERS', 'pool')) as unknown[]).length === 1);
+    await until(
+      'the waiter',
+      async () => ((await redis.call('KAHUNA.SEMAPHORE', 'WAITERS', 'pool')) as unknown[]).length === 1,
+    );
     assert.equal(await pool.tryAcquire(), null);
     await first.release();
     assert.ok((await heavy).token > first.token);

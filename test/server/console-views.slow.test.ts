@@ -222,7 +222,11 @@ describe('the views of the console', () => {
     assert.match(note, /oldest 20/);
     assert.deepEqual(
       (await view('semaphores')).tables.map((one) => one.rows),
-      [[['pool', '4', '3', '1', '1']], [['pool', 'big', '1', '3', '10 min']], [['pool', '1 of 1', 'late', '1 min', '2']]],
+      [
+        [['pool', '4', '3', '1', '1']],
+        [['pool', 'big', '1', '3', '10 min']],
+        [['pool', '1 of 1', 'late', '1 min', '2']],
+      ],
     );
   });
 

@@ -67,12 +67,23 @@ function holderTables(
     holders
       .slice(0, HOLDERS_SHOWN_MAX)
       .map(fieldsOf)
-      .map((holder) => [shown(name), ...fields.map((field) => shown(holder.get(field))), shownDuration(holder.get('ttl'))]),
+      .map((holder) => [
+        shown(name),
+        ...fields.map((field) => shown(holder.get(field))),
+        shownDuration(holder.get('ttl')),
+      ]),
   );
   if (rows.length === 0) return [];
   const isCut = lists.some(({ holders }) => holders.length > HOLDERS_SHOWN_MAX);
   const columns = [nameColumn, 'Owner', 'Token', ...extra.map(([title]) => title), 'Lease ends in'];
-  return [{ title: 'Holders', columns, rows, note: isCut ? `Only the oldest ${HOLDERS_SHOWN_MAX} holders of each are shown.` : '' }];
+  return [
+    {
+      title: 'Holders',
+      columns,
+      rows,
+      note: isCut ? `Only the oldest ${HOLDERS_SHOWN_MAX} holders of each are shown.` : '',
+    },
+  ];
 }
 
 interface Queues {
