@@ -59,4 +59,4 @@ export const dataCommands: readonly DataCommand[] = [
 export const dataCommandsByName: ReadonlyMap<string, DataCommand> = commandsByName(dataCommands);
 
 /** Commands of Redis 7.2 that Kahuna lacks. ACL rules that were written for Redis may name them, without effect. */
-export const MISSING_COMMANDS: readonly string[] = ['migrate', 'pfdebug', 'pfselftest', 'restore-asking'];
+export const MISSING_COMMANDS: readonly string[] = ['pfdebug', 'pfselftest', 'restore-asking'];

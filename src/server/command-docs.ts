@@ -78,11 +78,12 @@ function keySpecs(spec: CommandSpec): readonly Reply[] {
   }
   if (first === 0) return [];
   if (spec.keyWords !== null) {
-    const { words, from: startfrom } = spec.keyWords;
+    const { words, from: startfrom, takesRest = false } = spec.keyWords;
+    const use: KeyUse = takesRest ? [...firstUse, 'incomplete'] : (othersUse ?? firstUse);
     const behind = words.map((keyword) => keySearch('keyword', { keyword, startfrom }));
     return [
       keySpec(spec, firstUse, first, range(first, last)),
-      ...behind.map((search) => keySpec(spec, othersUse ?? firstUse, search, range(first, first))),
+      ...behind.map((search) => keySpec(spec, use, search, range(first, takesRest ? -1 : first))),
     ];
   }
   if (othersUse === null || spec.hiddenKeys.length > 0) {

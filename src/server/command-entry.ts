@@ -52,6 +52,8 @@ export interface OwnCommand extends CommandSpec {
    * processCommand).
    */
   readonly isImmediateInMulti?: boolean;
+  /** Has the effect of the flag `no_multi`, for a command to which Redis does not give it. */
+  readonly isRefusedInMulti?: boolean;
   /** Runs only when all earlier requests of the session are answered, since its reply depends on them (WAIT). */
   readonly isAfterEarlier?: boolean;
   /** Publishes a message: it counts as a write, and leaves after the session's earlier changes. */
@@ -158,6 +160,7 @@ function bitsOf(spec: CommandSpec, { data, session }: CommandRunner): number {
   if (spec.waitMsOf !== null) bits |= ENTRY.blocking;
   if ((bits & ENTRY.write) === 0) bits |= ENTRY.longReply;
   if (session?.isImmediateInMulti === true) bits |= ENTRY.immediateInMulti;
+  if (session?.isRefusedInMulti === true) bits |= ENTRY.noMulti;
   if (session?.isAfterEarlier === true) bits |= ENTRY.afterEarlier;
   if (session?.isPublishing === true) bits |= ENTRY.publishing | ENTRY.mayWrite;
   if (session?.commits === true && session.ends === 'MULTI') bits |= ENTRY.exec;

@@ -58,7 +58,6 @@ const DIFFERS: Readonly<Record<string, string>> = {
 
 /** Why Kahuna does not have the others. */
 const MISSING: Readonly<Record<string, string>> = {
-  migrate: 'use `DUMP` and `RESTORE` to move keys',
   pfdebug: "a tool for Redis's own tests",
   pfselftest: "a tool for Redis's own tests",
   'restore-asking': 'slots are not migrated key by key',

@@ -6,6 +6,7 @@
  *   RO  looks at the key        RW  looks at it and changes it      OW  replaces it unseen     RM  removes it unseen
  *   access  reveals the value to the user     insert, update, delete  what becomes of the value
  *   variable_flags  the arguments decide; the other flags are the most that may happen
+ *   incomplete  the key specification may miss keys, so clients must ask COMMAND GETKEYS
  *   not_key  is in a key's position: the name of a shard channel
  */
 export type KeyFlag =
@@ -18,6 +19,7 @@ export type KeyFlag =
   | 'insert'
   | 'delete'
   | 'variable_flags'
+  | 'incomplete'
   | 'not_key';
 
 export type KeyUse = readonly KeyFlag[];

@@ -74,6 +74,8 @@ export interface HiddenKeys {
 export interface KeyWords {
   readonly words: readonly string[];
   readonly from: number;
+  /** All arguments after the keyword are keys. Such a command needs `keysOf`, since a key may equal the keyword. */
+  readonly takesRest?: true;
 }
 
 export interface CommandSpec {

@@ -46,7 +46,7 @@ const OWN_COMMANDS: Readonly<Record<string, number>> = {
 
 /**
  * Commands that need a connection, the node or the whole cluster: the leader that runs a script has none of these.
- * Redis forbids most of them too; it answers MEMORY, SLOWLOG, LASTSAVE and LOLWUT.
+ * Redis forbids most of them too; it answers MEMORY, MIGRATE, SLOWLOG, LASTSAVE and LOLWUT.
  */
 const FORBIDDEN_COMMANDS = [
   'ACL',
@@ -83,6 +83,7 @@ const FORBIDDEN_COMMANDS = [
   'LOLWUT',
   'MEMORY',
   'MODULE',
+  'MIGRATE',
   'MONITOR',
   'MULTI',
   'PSUBSCRIBE',

@@ -19,6 +19,7 @@ import { kahunaTxCommands } from './kahuna-tx.ts';
 import { kahunaWatchCommands } from './kahuna-watch.ts';
 import { latencyCommands } from './latency.ts';
 import { memoryCommands } from './memory.ts';
+import { migrateCommands } from './migrate.ts';
 import { pubsubCommands } from './pubsub.ts';
 import { replicationCommands } from './replication.ts';
 import { scriptingCommands } from './scripting.ts';
@@ -47,6 +48,7 @@ export const sessionCommands: readonly (SessionCommand | CommandSpec)[] = [
   ...kahunaWatchCommands,
   ...latencyCommands,
   ...memoryCommands,
+  ...migrateCommands,
   ...pubsubCommands,
   ...replicationCommands,
   ...scriptingCommands,
