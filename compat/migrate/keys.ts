@@ -1,6 +1,7 @@
 /** Keys of all types and encodings, changes to them, and the comparison of two servers by what clients read. */
 import assert from 'node:assert/strict';
 import type { Redis } from 'ioredis';
+import { hashOf } from '../../test/migrate/redis-contents.ts';
 
 const DATABASES = [3, 0];
 /** Kahuna reports times of expiry by a clock that may be set. */
@@ -9,10 +10,16 @@ const READS: Readonly<Record<string, (client: Redis, key: Buffer) => Promise<unk
   string: (client, key) => (String(key) === 'hll' ? client.pfcount(key) : client.getBuffer(key)),
   list: (client, key) => client.lrange(key, 0, -1),
   set: async (client, key) => (await client.smembers(key)).sort(),
-  hash: (client, key) => client.hgetall(key),
+  hash: hashOf,
   zset: (client, key) => client.call('ZRANGE', key, 0, -1, 'WITHSCORES'),
-  stream: (client, key) => Promise.all([client.xrange(key, '-', '+'), client.xpending(key, 'group')]),
+  stream: (client, key) => Promise.all([client.xrange(key, '-', '+'), pendingOf(client, key)]),
 };
+
+/** Without their idle times. */
+async function pendingOf(client: Redis, key: Buffer): Promise<unknown> {
+  const entries = (await client.xpending(key, 'group', '-', '+', 1_000_000)) as unknown[][];
+  return entries.map(([id, consumer]) => [id, consumer]);
+}
 
 export async function send(client: Redis, lines: readonly string[]): Promise<void> {
   await Promise.all(lines.map((line) => line.split(' ')).map(([name, ...args]) => client.call(name!, args)));

@@ -1,5 +1,5 @@
 /**
- * Lets the redis-server on the PATH (6.0 or later) write the files in test/migrate/written-by/VERSION/: `dump.rdb` and `dump.json`
+ * Lets the redis-server on the PATH (6.0 or later, or Valkey's) write the files in test/migrate/written-by/VERSION/: `dump.rdb` and `dump.json`
  * with all types in all encodings; after more changes `preamble` and `commands`, its two kinds of append-only files, and `log.json`.
  * The JSON files have what a client read of that Redis.
  */
@@ -14,9 +14,8 @@ import { startRedis } from '../harness/redis.ts';
 import { findToolOrSay } from '../harness/tools.ts';
 import { waitFor } from '../harness/wait.ts';
 import { send } from './keys.ts';
+import { FUTURE_MS, NEWER_SERVERS } from './newer-commands.ts';
 
-/** A full hour in the year 2128. */
-const FUTURE_MS = 1_388_888 * 3_600_000;
 /** One for each width in which ziplists, listpacks and RDB files store integers. */
 const INTEGERS = '0 12 13 -1 127 128 -4096 4096 32768 -8388608 8388608 2147483648 -9223372036854775808'.split(' ');
 /** Low limits give the encodings of large values to small ones, so that the files stay small. */
@@ -70,6 +69,7 @@ const BEFORE_6_2: readonly (readonly [RegExp, string])[] = [
 
 const binary = findToolOrSay('redis-server', 'files for the tests of import') ?? process.exit(3);
 const [, version = ''] = /v=(\S+)/.exec(execFileSync(binary, ['--version'], { encoding: 'utf8' })) ?? [];
+const newer = Object.values(NEWER_SERVERS).find((each) => version.startsWith(each.version));
 const isRedis6 = version.startsWith('6.');
 const known = (lines: readonly string[]): readonly string[] =>
   version.startsWith('6.0.')
@@ -92,6 +92,7 @@ for (const kind of ['preamble', 'commands']) {
     await redis.function('LOAD', "#!lua name=lib\nredis.register_function('seven', function() return 7 end)");
     await send(redis, ['DEBUG QUICKLIST-PACKED-THRESHOLD 100', `RPUSH list:plain a ${'p'.repeat(9000)} b`]);
   }
+  await send(redis, newer?.commands('early') ?? []);
   await redis.save();
   cpSync(join(directory, 'dump.rdb'), target('dump.rdb'));
   await writeContents('dump.json');
@@ -104,7 +105,7 @@ for (const kind of ['preamble', 'commands']) {
     { what: 'the rewrite', timeoutMs: 60_000 },
     async () => !/aof_rewrite_(in_progress|scheduled):1/.test(await redis.info()),
   );
-  await send(redis, [...known(CHANGES), 'CONFIG SET appendonly no']);
+  await send(redis, [...known(CHANGES), ...(newer?.commands('late') ?? []), 'CONFIG SET appendonly no']);
   rmSync(target(kind), { recursive: true, force: true });
   cpSync(join(directory, isRedis6 ? 'appendonly.aof' : 'appendonlydir'), target(kind), { recursive: true });
   await writeContents('log.json');

@@ -13,12 +13,13 @@ import { findToolOrSay } from '../harness/tools.ts';
 import { pause, waitFor, within } from '../harness/wait.ts';
 import { clusterSteps } from './cluster.ts';
 import { assertEqual, change, fill, send } from './keys.ts';
+import { newerSteps } from './newer.ts';
 
 const OPTIONS = {
   keys: { default: 1100, doc: 'strings in Redis, besides some keys of each type' },
   only: {
     default: '',
-    doc: 'steps to run, separated by commas: rdb, aof, live, lag, gap, stranger, expiring, replica, cluster, resharding, failover, refusals',
+    doc: 'steps to run, separated by commas: rdb, aof, live, lag, gap, stranger, expiring, replica, cluster, resharding, failover, redis-8, valkey-9, refusals',
   },
   partitions: { default: 2, doc: 'partitions of Kahuna' },
   verbose: { default: false, doc: 'show what import and export print' },
@@ -204,6 +205,16 @@ const STEPS: Readonly<Record<string, () => Promise<string>>> = {
     binary,
     kahuna,
     userRule: `ACL SETUSER mover on >${PASSWORD} ${RIGHTS} +cluster|nodes +cluster|slots`,
+    tool,
+    follow,
+    untilPrinted,
+    emptyKahuna,
+  }),
+
+  ...newerSteps({
+    kahuna,
+    userRule: `ACL SETUSER mover on >${PASSWORD} ${RIGHTS}`,
+    urlOf,
     tool,
     follow,
     untilPrinted,

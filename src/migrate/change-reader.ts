@@ -4,6 +4,7 @@
  */
 import { malformed } from '../values/rdb/malformed.ts';
 import type { Input, Parsing } from './input.ts';
+import { wordOf } from './words.ts';
 
 export interface LoggedCommand {
   /** Upper case. */
@@ -11,7 +12,15 @@ export interface LoggedCommand {
   readonly args: readonly Buffer[];
 }
 
-const WITHOUT_EFFECT_ON_DATA: ReadonlySet<string> = new Set(['PING', 'REPLCONF', 'PUBLISH', 'SPUBLISH', 'SCRIPT']);
+const WITHOUT_EFFECT_ON_DATA: ReadonlySet<string> = new Set([
+  'PING',
+  'REPLCONF',
+  'PUBLISH',
+  'SPUBLISH',
+  'SCRIPT',
+  // It changes only the encoding of a HyperLogLog.
+  'PFDEBUG',
+]);
 const LINE_END = 0x0d0a;
 
 /** One command, or all of one transaction without MULTI and EXEC. Leaves out what changes no data. */
@@ -24,9 +33,15 @@ export function* readChange(input: Input): Parsing<readonly LoggedCommand[]> {
     if (line.startsWith('#')) continue;
     const command = yield* readCommand(input, numberAfter('*', line));
     if (command.name === 'MULTI' || command.name === 'EXEC') isInTransaction = command.name === 'MULTI';
-    else if (!WITHOUT_EFFECT_ON_DATA.has(command.name)) commands.push(command);
+    else if (hasEffectOnData(command)) commands.push(command);
   } while (isInTransaction);
   return commands;
+}
+
+/** CLUSTER SYNCSLOTS tells replicas how far a migration of slots has come. */
+function hasEffectOnData({ name, args: [first] }: LoggedCommand): boolean {
+  if (name === 'CLUSTER') return wordOf(first) !== 'SYNCSLOTS';
+  return !WITHOUT_EFFECT_ON_DATA.has(name);
 }
 
 function* readCommand(input: Input, count: number): Parsing<LoggedCommand> {

@@ -3,17 +3,16 @@ import { messageOf } from '../base/errors.ts';
 import type { LoggedCommand } from './change-reader.ts';
 import type { Membership } from './cluster-map.ts';
 import type { Connection } from './connection.ts';
-import type { Suspension } from './expiries.ts';
-import { type ImportJob, Loader } from './loader.ts';
+import { type ImportJob, Loader, type SharedState } from './loader.ts';
 import type { SnapshotRecord } from './snapshot-reader.ts';
-import { printable } from './words.ts';
+import { printable, wordOf } from './words.ts';
 
 export class ClusterLoader extends Loader {
   readonly #kahuna: Connection;
   readonly #membership: Membership;
 
-  constructor(job: ImportJob, suspension: Suspension, membership: Membership) {
-    super(job, { expectsChanges: true, suspension });
+  constructor(job: ImportJob, shared: SharedState, membership: Membership) {
+    super(job, { ...shared, expectsChanges: true });
     this.#kahuna = job.kahuna;
     this.#membership = membership;
   }
@@ -25,23 +24,16 @@ export class ClusterLoader extends Loader {
 
   override async replay(commands: readonly LoggedCommand[]): Promise<void> {
     for (const command of commands) {
-      if (command.name === 'FLUSHALL' || command.name === 'FLUSHDB') await this.#deleteOwnKeys(command.name);
-      else if (command.name === 'FUNCTION') await this.#changeLibraries(command.args);
+      if (command.name === 'FUNCTION') await this.#changeLibraries(command.args);
+      else if (command.name === 'FLUSHALL') await this.deleteKeys(() => true);
+      else if (command.name === 'FLUSHDB') await this.deleteKeys((_, database) => database === this.database);
       else await super.replay([command]);
     }
   }
 
   /** A flush empties only the primary that gets it. */
-  async #deleteOwnKeys(command: 'FLUSHALL' | 'FLUSHDB'): Promise<void> {
-    this.changeCount++;
-    await this.flush();
-    for (const [database, size] of (await this.#kahuna.databaseSizes()).entries()) {
-      if (size === 0 || (command === 'FLUSHDB' && database !== this.database)) continue;
-      await this.#kahuna.call('SELECT', database);
-      for await (const keys of this.#kahuna.scan(['SCAN'])) {
-        await this.#kahuna.pipeline(keys.filter((key) => this.#membership.serves(key)).map((key) => ['UNLINK', key]));
-      }
-    }
+  protected override deleteKeys(isChosen: (key: Buffer, database: number) => boolean): Promise<void> {
+    return super.deleteKeys((key, database) => this.#membership.serves(key) && isChosen(key, database));
   }
 
   /**
@@ -51,7 +43,7 @@ export class ClusterLoader extends Loader {
   async #changeLibraries(args: readonly Buffer[]): Promise<void> {
     this.changeCount++;
     await this.flush();
-    const words = args.map((word) => word.toString('latin1', 0, 16).toUpperCase());
+    const words = args.map(wordOf);
     let repeatable: readonly (Buffer | string)[] = args;
     if (words[0] === 'LOAD') repeatable = ['LOAD', 'REPLACE', ...args.slice(-1)];
     if (words[0] === 'RESTORE' && words[2] !== 'FLUSH') repeatable = [...args.slice(0, 2), 'REPLACE'];

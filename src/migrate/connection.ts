@@ -71,13 +71,16 @@ export class Connection {
     }
   }
 
-  /** The replies, with texts as buffers and integers as strings. Throws the first error, once all have arrived. */
-  async pipeline<T>(requests: readonly Request[]): Promise<T[]> {
+  /**
+   * The replies, with texts as buffers and integers as strings. Throws the first error that is not harmless, once all
+   * have arrived.
+   */
+  async pipeline<T>(requests: readonly Request[], isHarmless?: (error: Error, at: number) => boolean): Promise<T[]> {
     if (this.#client === null) throw new RequestFailed(this.#name, 'not connected');
     const pipeline = this.#client.pipeline();
     for (const [name, ...args] of requests) pipeline.callBuffer(name, args);
     return ((await pipeline.exec()) ?? []).map(([error, reply], at) => {
-      if (error === null) return reply as T;
+      if (error === null || isHarmless?.(error, at) === true) return reply as T;
       const words = (requests[at] ?? [])
         .slice(0, 2)
         .map((word) => printable(Buffer.isBuffer(word) ? word : String(word)));

@@ -8,7 +8,8 @@ import { open, rename, rm } from 'node:fs/promises';
 import { messageOf } from '../base/errors.ts';
 import { atOnce } from '../base/in-steps.ts';
 import { Crc64 } from '../values/rdb/crc64.ts';
-import { FOOTER_BYTES, OPCODES, VERSION, VERSION_OF_FIELD_TTL } from '../values/rdb/format.ts';
+import { FOOTER_BYTES, OPCODES, VERSION, VERSION_MAX, VERSION_OF_FIELD_TTL } from '../values/rdb/format.ts';
+import { versionOf } from '../values/rdb/reader.ts';
 import { hasExpiringFields, inFormsOf7_0, VERSION_7_0 } from '../values/rdb/rewrite.ts';
 import { DumpWriter } from '../values/rdb/writer.ts';
 import { type Connection, sumOf } from './connection.ts';
@@ -17,7 +18,7 @@ import { choosePointInTime, withoutRepeats } from './point-in-time.ts';
 import { openSourceFile, readSourceFile } from './source-files.ts';
 import { counted, printable } from './words.ts';
 
-const VERSIONS = { '7.0': VERSION_7_0, '7.2': VERSION, '7.4': VERSION_OF_FIELD_TTL } as const;
+const VERSIONS = { '7.0': VERSION_7_0, '7.2': VERSION, '7.4': VERSION_OF_FIELD_TTL, '8.8': VERSION_MAX } as const;
 
 export interface ExportOptions {
   /** The oldest Redis that is to load the file. */
@@ -142,6 +143,9 @@ async function recordsOf(kahuna: Connection, keys: readonly Buffer[], version: n
     if (found === null) return [];
     if (hasExpiringFields(found) && version < VERSION_OF_FIELD_TTL) {
       throw new Error(`The hash "${printable(key)}" has fields that expire, which need --redis 7.4`);
+    }
+    if (versionOf(found) > Math.max(version, VERSION_OF_FIELD_TTL)) {
+      throw new Error(`The stream "${printable(key)}" has the state of IDMP or XNACK, which needs --redis 8.8`);
     }
     const dump = version === VERSION_7_0 ? inFormsOf7_0(found) : found;
     const atMs = Number(times[at]);

@@ -1,6 +1,7 @@
 /**
  * Copies a running Redis and replays its changes. After a lost connection it continues after the last complete change.
  */
+import { mustExist } from '../base/assert.ts';
 import { type LoggedCommand, readChange } from './change-reader.ts';
 import { InputEnded } from './input.ts';
 import type { ImportJob, Loader } from './loader.ts';
@@ -22,7 +23,8 @@ export class Follower {
   readonly #address: SourceAddress;
   readonly #loader: Loader;
   readonly #closing = new AbortController();
-  #link: ReplicaLink;
+  /** Null before the copy, so that Redis's `timeout` finds no idle connection to close. */
+  #link: ReplicaLink | null = null;
   #sink: ChangeSink;
   #offsetMax = Infinity;
   #wake: (() => void) | null = null;
@@ -32,7 +34,6 @@ export class Follower {
     this.#address = address;
     this.#loader = loader;
     this.#sink = loader;
-    this.#link = new ReplicaLink(address);
   }
 
   /** Loads the snapshot, and calls `onRecord` after each of its records. */
@@ -42,10 +43,11 @@ export class Follower {
     signal.throwIfAborted();
     signal.addEventListener('abort', interrupt);
     try {
-      const position = await this.#link.begin();
+      const link = this.#connect();
+      const position = await link.begin();
       // A Redis that is a replica itself passes its stream on without a first SELECT.
       let streamDatabase = 0;
-      for await (const record of this.#link.snapshot()) {
+      for await (const record of link.snapshot()) {
         if (record.kind === 'property' && record.name === 'repl-stream-db')
           streamDatabase = Math.max(0, Number(record.value));
         await this.#loader.load(record);
@@ -68,7 +70,7 @@ export class Follower {
       if (lost === null || signal.aborted) return;
       this.#job.progress.say(`${lost.message}. Connecting again.`);
       try {
-        this.applied = await retry(() => this.#reconnect(), signal);
+        this.applied = await retry(() => this.#connect().resume(this.applied), signal);
       } catch (error) {
         if (this.#closing.signal.aborted) return;
         throw error;
@@ -85,14 +87,14 @@ export class Follower {
 
   close(): void {
     this.#closing.abort();
-    this.#link.close();
+    this.#link?.close();
     this.#wake?.();
   }
 
-  #reconnect(): Promise<ReplicationPosition> {
-    this.#link.close();
+  #connect(): ReplicaLink {
+    this.#link?.close();
     this.#link = new ReplicaLink(this.#address);
-    return this.#link.resume(this.applied);
+    return this.#link;
   }
 
   /**
@@ -100,12 +102,13 @@ export class Follower {
    * wait. Returns null if the follower is closed at its limit.
    */
   async #replay(): Promise<InputEnded | null> {
-    const { input } = this.#link;
+    const link = mustExist(this.#link, 'the copy comes first');
+    const { input } = link;
     let { offset } = this.applied;
     const settle = async (): Promise<void> => {
       await this.#sink.flush();
       this.applied = { id: this.applied.id, offset };
-      this.#link.acknowledge(offset);
+      link.acknowledge(offset);
     };
     try {
       for (;;) {

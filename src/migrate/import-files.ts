@@ -4,11 +4,14 @@
  */
 import { messageOf } from '../base/errors.ts';
 import { isMalformed } from '../values/rdb/malformed.ts';
+import type { LoggedCommand } from './change-reader.ts';
 import { Comparison } from './comparison.ts';
 import { type Connection, sumOf } from './connection.ts';
 import { resumeExpiries, Suspension } from './expiries.ts';
 import { checkTarget, incomplete, type ImportJob, Loader } from './loader.ts';
+import { Progress } from './progress.ts';
 import { SlotCoverage } from './slot-coverage.ts';
+import { flushedSlotsOf } from './slot-flushes.ts';
 import type { SnapshotRecord } from './snapshot-reader.ts';
 import {
   type FileItem,
@@ -20,51 +23,60 @@ import {
   Truncated,
 } from './source-files.ts';
 import { translate } from './translate.ts';
+import { UnsupportedData } from './unsupported.ts';
 import { counted, printable } from './words.ts';
 
 export interface FileOptions {
   readonly merge: boolean;
   readonly allowTruncated: boolean;
+  readonly skipUnsupported: boolean;
 }
 
 /** The findings of the check so far. */
 interface Findings {
   /** Without an unfinished last change. */
   readonly files: SourceFile[];
-  readonly commandNames: Set<string>;
+  readonly unsupported: UnsupportedData;
   readonly slots: SlotCoverage;
   /** What the user must know about data that the import does not have. */
   readonly warnings: string[];
+  hasChanges: boolean;
+  /** The database that is selected at this point of the files, and the highest so far. */
+  database: number;
   lastDatabase: number;
 }
-
-/** Redis logs these, although they have no flag `write`. */
-const LOGGED_WITHOUT_FLAG: readonly string[] = ['FUNCTION', 'XGROUP', 'PFCOUNT'];
 
 /** Returns a human-readable summary. */
 export async function importFiles(job: ImportJob, path: string, options: FileOptions): Promise<string> {
   const files: SourceFile[] = [];
   try {
+    const unsupported = new UnsupportedData(job.progress, { isSkipped: options.skipUnsupported });
     const findings: Findings = {
       files,
-      commandNames: new Set(),
+      unsupported,
       slots: new SlotCoverage(),
       warnings: [],
+      hasChanges: false,
+      database: 0,
       lastDatabase: 0,
     };
     try {
       for (const each of await findSourceFiles(path)) files.push(await openSourceFile(each));
       if (files.every(({ size }) => size === 0)) throw new Error(`${path} is empty`);
       await checkFiles(job, findings, options);
+      unsupported.mustBeAllowed();
+      findings.warnings.push(...unsupported.warnings);
       checkExtent(path, findings);
     } catch (error) {
       throw new Error(`${messageOf(error)}. Nothing was imported.`, { cause: error });
     }
-    const expectsChanges = findings.commandNames.size > 0;
+    const expectsChanges = findings.hasChanges;
     if (expectsChanges && options.merge)
       throw new Error('--merge takes only RDB files: logged commands would change other keys.');
     await checkTarget(job.kahuna, { lastDatabase: findings.lastDatabase, merge: options.merge });
-    const loader = new Loader(job, { expectsChanges });
+    // The check has named the unsupported keys already.
+    const skipped = new UnsupportedData(new Progress(() => undefined, false), unsupported);
+    const loader = new Loader(job, { expectsChanges, suspension: new Suspension(), unsupported: skipped });
     await load(job, files, loader).catch((error: unknown) => {
       throw incomplete(error, options);
     });
@@ -82,6 +94,7 @@ async function checkFiles(job: ImportJob, findings: Findings, { allowTruncated }
   const { files } = findings;
   const advance = meter(job, 'Checking', files);
   for (const [at, file] of files.entries()) {
+    findings.database = 0;
     try {
       for await (const { content, end } of readSourceFile(file)) {
         await checkItem(job.kahuna, content, findings);
@@ -113,24 +126,28 @@ function checkExtent(path: string, { slots, lastDatabase, warnings }: Findings):
 }
 
 async function checkItem(kahuna: Connection, content: FileItem['content'], findings: Findings): Promise<void> {
-  if (content.kind === 'database') findings.lastDatabase = Math.max(findings.lastDatabase, content.database);
-  if (content.kind === 'key') findings.slots.add(content.name);
-  if (content.kind !== 'change') return;
-  for (const command of content.commands) {
-    const [name, first] = translate(command, new Suspension());
-    if (name === 'SELECT') findings.lastDatabase = Math.max(findings.lastDatabase, Number(String(first)));
-    else if (!findings.commandNames.has(name)) {
-      await checkCommand(kahuna, name);
-      findings.commandNames.add(name);
+  const select = (database: number): void => {
+    findings.database = database;
+    findings.lastDatabase = Math.max(findings.lastDatabase, database);
+  };
+  if (content.kind === 'database') select(content.database);
+  else if (content.kind === 'key') findings.slots.add(content.name);
+  else if (content.kind !== 'change') findings.unsupported.noteRecord(findings.database, content);
+  else {
+    for (const command of content.commands) {
+      if (command.name === 'SELECT') select(Number(String(command.args[0])));
+      else {
+        findings.hasChanges = true;
+        await checkCommand(kahuna, command, findings);
+      }
     }
   }
 }
 
-/** Refuses the commands of modules, and those that are not about data, such as CONFIG. */
-async function checkCommand(kahuna: Connection, name: string): Promise<void> {
-  const [row] = await kahuna.call<([name: Buffer, arity: string, flags: Buffer[]] | null)[]>('COMMAND', 'INFO', name);
-  if (row?.[2].map(String).includes('write') === true || LOGGED_WITHOUT_FLAG.includes(name)) return;
-  throw new Error(`The files have the command ${printable(name)}, which is none of Kahuna's commands that write data`);
+async function checkCommand(kahuna: Connection, command: LoggedCommand, findings: Findings): Promise<void> {
+  if (flushedSlotsOf(command) !== null) return;
+  translate(command, new Suspension());
+  await findings.unsupported.admits(kahuna, findings.database, command);
 }
 
 async function load(job: ImportJob, files: readonly SourceFile[], loader: Loader): Promise<void> {

@@ -1,7 +1,7 @@
 /**
  * Imports from a running Redis, or from all primaries of a Redis Cluster:
  *
- *   copy -> follow until the user ends it -> compare -> resume expiries -> look for changes since the comparison
+ *   survey -> copy -> follow until the user ends it -> compare -> resume expiries -> look for later changes
  *
  * It reports "equal" only after the last step. Any other outcome is an error.
  */
@@ -16,6 +16,7 @@ import { checkTarget, incomplete, type ImportJob } from './loader.ts';
 import type { SourceAddress } from './replica-link.ts';
 import { Shard } from './shard.ts';
 import { type SourceState, stateOf } from './source-state.ts';
+import { UnsupportedData } from './unsupported.ts';
 import { counted, printable } from './words.ts';
 
 interface LiveImport extends ImportJob {
@@ -23,8 +24,14 @@ interface LiveImport extends ImportJob {
   /** The states of the shards before the copy. */
   readonly states: readonly SourceState[];
   readonly suspension: Suspension;
+  readonly unsupported: UnsupportedData;
   readonly quietMs: number;
   readonly startMs: number;
+}
+
+interface LiveOptions {
+  readonly quietMs: number;
+  readonly skipUnsupported: boolean;
 }
 
 const LOOK_INTERVAL_MS = 200;
@@ -34,9 +41,10 @@ const CAUGHT_UP_AFTER_MS = 1000;
 const STILL_CHANGING = 'Redis was still changing: Kahuna lacks the later changes.';
 
 /** Finishes when the user asks for it, or when Redis has not changed for `quietMs`. Returns a summary for people. */
-export async function importLive(job: ImportJob, address: SourceAddress, quietMs: number): Promise<string> {
-  const suspension = new Suspension();
-  const shards = (await findSourceNodes(job, address)).map((node) => new Shard(job, node, suspension));
+export async function importLive(job: ImportJob, address: SourceAddress, options: LiveOptions): Promise<string> {
+  const unsupported = new UnsupportedData(job.progress, { isSkipped: options.skipUnsupported });
+  const shared = { suspension: new Suspension(), unsupported };
+  const shards = (await findSourceNodes(job, address)).map((node) => new Shard(job, node, shared));
   const keepalive = setInterval(() => {
     // Keeps Kahuna's `timeout` from closing idle connections. Their next use reports a failure.
     void Promise.allSettled([job, ...shards].map(({ kahuna }) => kahuna.call('PING')));
@@ -46,15 +54,16 @@ export async function importLive(job: ImportJob, address: SourceAddress, quietMs
     for (const shard of shards) states.push(await shard.open());
     const lastDatabase = Math.max(0, ...states.flatMap(({ sizes }) => [...sizes.keys()]));
     await checkTarget(job.kahuna, { lastDatabase, merge: false });
-    const live = { ...job, shards, states, suspension, quietMs, startMs: performance.now() };
+    const live = { ...job, ...shared, shards, states, quietMs: options.quietMs, startMs: performance.now() };
     const problem = await run(live).catch((error: unknown) => {
       throw keyCountOf(live) + changeCountOf(live) > 0
         ? incomplete(error)
         : new Error(`${messageOf(error)}. No key was imported.`);
     });
     const summary = `Imported ${counted(keyCountOf(live), 'key')} and ${counted(changeCountOf(live), 'change')}.`;
-    if (problem !== null) throw new Error(`${summary} ${problem}`);
-    return `${summary} Compared all keys, values and expiries. Kahuna is equal to Redis: switch the clients over.`;
+    const warnings = unsupported.warnings.map((warning) => `\nWarning: ${warning}`).join('');
+    if (problem !== null) throw new Error(`${summary} ${problem}${warnings}`);
+    return `${summary} Compared all keys, values and expiries. Kahuna is equal to Redis: switch the clients over.${warnings}`;
   } finally {
     clearInterval(keepalive);
     for (const shard of shards) shard.close();
@@ -87,6 +96,7 @@ async function run(live: LiveImport): Promise<string | null> {
   const ended = new AbortController();
   // Each shard listens, and Node.js takes more than ten listeners for a leak.
   setMaxListeners(0, live.signal, ended.signal);
+  await survey(live);
   progress.say('Waiting for a snapshot from Redis.');
   const report = progress.step('Copying', 'key');
   const total = sumOf(live.states.flatMap(({ sizes }) => [...sizes.values()]));
@@ -123,6 +133,21 @@ async function run(live: LiveImport): Promise<string | null> {
     ended.abort();
     await stopFollowing();
   }
+}
+
+/**
+ * Throws if the source has unsupported keys. That takes a snapshot of its own, because the copy writes each key as it
+ * arrives. One source after the other is surveyed, so that a failure leaves no work behind.
+ */
+async function survey({ shards, states, unsupported, progress, signal }: LiveImport): Promise<void> {
+  if (unsupported.isSkipped || !states.some(({ mayHaveOtherTypes }) => mayHaveOtherTypes)) return;
+  progress.say('Looking for unsupported keys in a snapshot of Redis.');
+  try {
+    for (const shard of shards) await shard.survey(unsupported, signal);
+  } finally {
+    signal.throwIfAborted();
+  }
+  unsupported.mustBeAllowed();
 }
 
 /** Reports the replication lag until it is time to finish. */
@@ -169,7 +194,7 @@ async function catchUp(live: LiveImport, ended: AbortSignal): Promise<void> {
 async function compare(live: LiveImport, ended: AbortSignal): Promise<string | null> {
   const { shards, progress } = live;
   const states = await look(live, ended);
-  progress.say('Waiting for a second snapshot from Redis, to compare Kahuna with it.');
+  progress.say('Waiting for another snapshot from Redis, to compare Kahuna with it.');
   const comparison = new Comparison(progress, {
     keyCount: sumOf(states.flatMap(({ sizes }) => [...sizes.values()])),
     isSuspended: true,

@@ -56,6 +56,11 @@ export class Input {
     return this.#memory.subarray(position - this.#base, this.#at - this.#base);
   }
 
+  /** Frees the bytes that have been parsed: the present item begins here. */
+  discard(): void {
+    this.#item = this.#at;
+  }
+
   *skip(count: number): Parsing<void> {
     const end = this.#at + count;
     if (end - this.#item > ITEM_BYTES_MAX) throw malformed('a key or transaction is longer than 1 GB');

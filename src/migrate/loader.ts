@@ -6,14 +6,17 @@
  * meanwhile.
  */
 import { messageOf } from '../base/errors.ts';
+import { slotOfKey } from '../base/slots.ts';
 import { whenSettled } from '../base/when-settled.ts';
 import type { LoggedCommand } from './change-reader.ts';
 import { type Connection, type Request, sumOf } from './connection.ts';
-import { Suspension } from './expiries.ts';
+import type { Suspension } from './expiries.ts';
 import type { Progress } from './progress.ts';
 import { retryOn } from './retry.ts';
 import { dumpOf, type KeyRecord, type SnapshotRecord } from './snapshot-reader.ts';
-import { translate } from './translate.ts';
+import { flushedSlotsOf } from './slot-flushes.ts';
+import { replacedKeyOf, translate } from './translate.ts';
+import type { UnsupportedData } from './unsupported.ts';
 import { counted } from './words.ts';
 
 /** The context of an import or export. */
@@ -24,10 +27,10 @@ export interface ImportJob {
   readonly signal: AbortSignal;
 }
 
-interface LoaderOptions {
-  readonly expectsChanges: boolean;
-  /** Shared by the loaders of one import. */
-  readonly suspension?: Suspension;
+/** Shared by the loaders of one import. */
+export interface SharedState {
+  readonly suspension: Suspension;
+  readonly unsupported: UnsupportedData;
 }
 
 const BATCH_COUNT_MAX = 1000;
@@ -39,6 +42,7 @@ export class Loader {
   changeCount = 0;
   readonly #job: ImportJob;
   readonly #expectsChanges: boolean;
+  readonly #unsupported: UnsupportedData;
   #database = 0;
   /** Begins with SELECT, so that it can go to a new connection. */
   #batch: Request[] = [];
@@ -46,10 +50,11 @@ export class Loader {
   /** The batch in flight. Once it has failed, nothing more is sent. */
   #sent: Promise<unknown> = Promise.resolve();
 
-  constructor(job: ImportJob, { expectsChanges, suspension = new Suspension() }: LoaderOptions) {
-    this.suspension = suspension;
+  constructor(job: ImportJob, options: SharedState & { readonly expectsChanges: boolean }) {
+    this.suspension = options.suspension;
+    this.#unsupported = options.unsupported;
     this.#job = job;
-    this.#expectsChanges = expectsChanges;
+    this.#expectsChanges = options.expectsChanges;
   }
 
   /** The database to which keys and changes go at present. */
@@ -68,16 +73,18 @@ export class Loader {
     else if (record.kind === 'key') {
       this.keyCount++;
       await this.#add(this.#restoring(record));
+    } else {
+      this.#unsupported.noteRecord(this.#database, record);
+      this.#unsupported.mustBeAllowed();
     }
   }
 
   async replay(commands: readonly LoggedCommand[]): Promise<void> {
     for (const command of commands) {
+      const isFlushed = flushedSlotsOf(command);
       if (command.name === 'SELECT') await this.select(Number(String(command.args[0])));
-      else {
-        this.changeCount++;
-        await this.#add(translate(command, this.suspension));
-      }
+      else if (isFlushed !== null) await this.deleteKeys((key) => isFlushed(slotOfKey(key.toString('latin1'))));
+      else await this.#change(command);
     }
   }
 
@@ -85,6 +92,35 @@ export class Loader {
   async flush(): Promise<void> {
     await this.#send();
     await this.#sent;
+  }
+
+  /** Counts as one change. */
+  protected async deleteKeys(isChosen: (key: Buffer, database: number) => boolean): Promise<void> {
+    const { kahuna } = this.#job;
+    this.changeCount++;
+    await this.flush();
+    for (const [database, size] of (await kahuna.databaseSizes()).entries()) {
+      if (size === 0) continue;
+      await kahuna.call('SELECT', database);
+      for await (const keys of kahuna.scan(['SCAN'])) {
+        await kahuna.pipeline(keys.filter((key) => isChosen(key, database)).map((key) => ['UNLINK', key]));
+      }
+    }
+  }
+
+  async #change(command: LoggedCommand): Promise<void> {
+    const database = this.#database;
+    const isAdmitted = await this.#unsupported.admits(this.#job.kahuna, database, command);
+    this.#unsupported.mustBeAllowed();
+    this.changeCount++;
+    // If the new value is one that was left out, nothing else removes the old one.
+    const replaced = this.#unsupported.isSkipped ? replacedKeyOf(command, database) : null;
+    if (replaced !== null) {
+      await this.select(replaced.database);
+      await this.#add(['UNLINK', replaced.key]);
+      await this.select(database);
+    }
+    if (isAdmitted) for (const request of translate(command, this.suspension)) await this.#add(request);
   }
 
   #restoring(record: KeyRecord): Request {
@@ -117,7 +153,10 @@ export class Loader {
     this.#batch = [];
     this.#batchSize = 0;
     const { kahuna, signal } = this.#job;
-    this.#sent = this.#expectsChanges ? kahuna.pipeline(batch) : retryOn(kahuna, () => kahuna.pipeline(batch), signal);
+    const renamesSkippedKey = ({ message }: Error, at: number): boolean =>
+      this.#unsupported.isSkipped && message === 'ERR no such key' && batch[at]?.[0].startsWith('RENAME') === true;
+    const send = (): Promise<unknown> => kahuna.pipeline(batch, renamesSkippedKey);
+    this.#sent = this.#expectsChanges ? send() : retryOn(kahuna, send, signal);
     // The next batch, or flush, reports the failure.
     void whenSettled(this.#sent);
   }

@@ -24,6 +24,8 @@ export interface ReplicationPosition {
 /** Redis's `repl-timeout`; it sends a PING every 10 s. */
 const SILENCE_MS_MAX = 60_000;
 const HEARTBEAT_MS = 1000;
+/** Valkey sends a replica that names no version the format of Redis 7.2, and fails if hash fields expire. */
+const VALKEY_VERSION = '9.1.0';
 
 /** `password` is used if the URL has none. The error does not repeat the URL, which may have one. */
 export function parseSource(text: string, password = ''): SourceAddress {
@@ -114,6 +116,9 @@ export class ReplicaLink {
     else if (password !== '') await this.#call('AUTH', password);
     // Port 0 stays, so that Sentinel cannot reach this replica, and never promotes it.
     await this.#call('REPLCONF', 'capa', 'eof', 'capa', 'psync2');
+    this.#send(['REPLCONF', 'version', VALKEY_VERSION]);
+    // Redis answers with an error, because only Valkey has this option.
+    await this.input.read(this.input.line());
     const reply = await this.#call('PSYNC', id, String(offset));
     this.#heartbeat = setInterval(() => {
       if (this.#acknowledged === null) this.#socket.write('\n');

@@ -10,14 +10,14 @@ import { ClusterLoader, mustBeServed } from './cluster-loader.ts';
 import type { SourceNode } from './cluster-map.ts';
 import type { Comparison } from './comparison.ts';
 import { Connection } from './connection.ts';
-import type { Suspension } from './expiries.ts';
 import { Follower } from './follower.ts';
 import { LaterChanges } from './later-changes.ts';
-import { type ImportJob, Loader } from './loader.ts';
+import { type ImportJob, Loader, type SharedState } from './loader.ts';
 import { ReplicaLink } from './replica-link.ts';
 import { retryOn } from './retry.ts';
 import type { SnapshotRecord } from './snapshot-reader.ts';
 import { type SourceState, stateOf, stateOfPrimary } from './source-state.ts';
+import type { UnsupportedData } from './unsupported.ts';
 
 const POLL_INTERVAL_MS = 50;
 /** How long Redis may report another stream than the follower's, or lag behind its own primary. */
@@ -31,15 +31,15 @@ export class Shard {
   readonly #redis: Connection;
 
   /** Begins to connect; `close` must follow. */
-  constructor(job: ImportJob, node: SourceNode, suspension: Suspension) {
+  constructor(job: ImportJob, node: SourceNode, shared: SharedState) {
     this.#node = node;
     this.#redis = new Connection(node.name, node.address);
     this.kahuna = job.kahuna.another();
     const own = { ...job, kahuna: this.kahuna };
     this.loader =
       node.membership === null
-        ? new Loader(own, { expectsChanges: true, suspension })
-        : new ClusterLoader(own, suspension, node.membership);
+        ? new Loader(own, { ...shared, expectsChanges: true })
+        : new ClusterLoader(own, shared, node.membership);
     this.follower = new Follower(own, node.address, this.loader);
   }
 
@@ -47,6 +47,18 @@ export class Shard {
     await this.#redis.open();
     await this.kahuna.open();
     return this.#checkedState();
+  }
+
+  /** Names the unsupported keys in a snapshot that is taken only for this purpose. */
+  async survey(unsupported: UnsupportedData, ended: AbortSignal): Promise<void> {
+    await this.#withLink(ended, async (link) => {
+      await link.begin();
+      let database = 0;
+      for await (const record of link.snapshot()) {
+        if (record.kind === 'database') database = record.database;
+        unsupported.noteRecord(database, record);
+      }
+    });
   }
 
   /** Redis's state, with an offset in the follower's stream. Throws if the slot map of its cluster has changed. */
@@ -66,12 +78,8 @@ export class Shard {
   /** Afterwards the follower stands at the compared snapshot. */
   async compare(comparison: Comparison, ended: AbortSignal): Promise<void> {
     const { follower } = this;
-    ended.throwIfAborted();
     follower.limitTo(0);
-    const link = new ReplicaLink(this.#node.address);
-    const close = (): void => link.close();
-    ended.addEventListener('abort', close);
-    try {
+    await this.#withLink(ended, async (link) => {
       const { id, offset } = await link.begin();
       // Redis lets a replica share a snapshot that it began earlier for another one.
       if (id !== follower.applied.id || offset < follower.changedOffset) {
@@ -80,10 +88,7 @@ export class Shard {
       follower.limitTo(offset);
       await this.#reach(offset, ended);
       await comparison.compareSnapshot(this.kahuna, this.#served(link.snapshot()));
-    } finally {
-      ended.removeEventListener('abort', close);
-      close();
-    }
+    });
   }
 
   /** True if Redis, or the primary whose replica it is, has changed since the compared snapshot. */
@@ -104,6 +109,19 @@ export class Shard {
     this.follower.close();
     this.#redis.close();
     this.kahuna.close();
+  }
+
+  async #withLink(ended: AbortSignal, work: (link: ReplicaLink) => Promise<void>): Promise<void> {
+    ended.throwIfAborted();
+    const link = new ReplicaLink(this.#node.address);
+    const close = (): void => link.close();
+    ended.addEventListener('abort', close);
+    try {
+      await work(link);
+    } finally {
+      ended.removeEventListener('abort', close);
+      close();
+    }
   }
 
   async #checkedState(): Promise<SourceState> {

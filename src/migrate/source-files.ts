@@ -68,8 +68,8 @@ export async function* readSourceFile(file: SourceFile): AsyncGenerator<FileItem
   let changeStart: number | undefined;
   try {
     const first = String.fromCharCode(await input.read(input.peek()));
-    if (!'R*#'.includes(first)) throw malformed('it is neither an RDB file nor an append-only file');
-    if (first === 'R') for await (const content of readSnapshot(input)) yield { content, end: input.position };
+    if (!'RV*#'.includes(first)) throw malformed('it is neither an RDB file nor an append-only file');
+    if ('RV'.includes(first)) for await (const content of readSnapshot(input)) yield { content, end: input.position };
     while (input.position < file.size) {
       changeStart = input.position;
       const commands = await input.read(readChange(input));

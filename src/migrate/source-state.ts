@@ -10,6 +10,8 @@ export interface SourceState extends ReplicationPosition {
   readonly isClusterNode: boolean;
   /** Before version 7, Redis sends replicas the time that is left, and not the time of expiry. */
   readonly sendsRelativeTimes: boolean;
+  /** It has modules, or is recent enough to have types of its own that Kahuna lacks. */
+  readonly mayHaveOtherTypes: boolean;
   /** Null unless this Redis is a replica. */
   readonly primary: { readonly host: string; readonly port: number; readonly isConnected: boolean } | null;
 }
@@ -33,6 +35,7 @@ export async function stateOf(redis: Connection): Promise<SourceState> {
   if (id === undefined || offset === undefined)
     throw new Error('The INFO of the source has no replication id or offset');
   const host = field('master_host');
+  const majorOf = (name: string): number => Number.parseInt(field(name) ?? '', 10);
   return {
     id,
     offset: Number(offset),
@@ -40,7 +43,8 @@ export async function stateOf(redis: Connection): Promise<SourceState> {
       Array.from(text.matchAll(/^db(\d+):keys=(\d+)/gm), ([, database, size]) => [Number(database), Number(size)]),
     ),
     isClusterNode: field('cluster_enabled') === '1',
-    sendsRelativeTimes: Number.parseInt(field('redis_version') ?? '', 10) < 7,
+    sendsRelativeTimes: majorOf('redis_version') < 7,
+    mayHaveOtherTypes: field('module') !== undefined || majorOf('redis_version') >= 8 || majorOf('valkey_version') >= 9,
     primary:
       host === undefined
         ? null

@@ -2,8 +2,8 @@
  * Compares two dumps by what clients can read of them, since equal values have many encodings.
  *
  * Of a stream's consumer groups, only what Redis replicates exactly is compared: the last delivered id, and the pending
- * entries with their consumers. Delivery counts, idle times and consumers without entries also differ between a Redis
- * and its own replicas.
+ * entries with their consumers, if they have one. Delivery counts, idle times and consumers without entries also differ between a Redis
+ * and its own replicas. The records of idempotent XADD are not compared, because each server lets them expire by itself.
  */
 import { assert } from '../base/assert.ts';
 import { atOnce } from '../base/in-steps.ts';
@@ -105,6 +105,8 @@ function* textsOfStream({ entries, lastId, groups }: DumpedStream): Generator<st
   for (const [name, group] of byName(groups.map((each) => [each.name, each] as const))) {
     yield* [name, group.lastId, group.pending.length];
     yield* byName(group.pending.map(({ id, consumer }) => [id, consumer] as const)).flat();
+    yield* (group.released ?? []).map(({ id }) => id).sort();
+    yield 0;
   }
 }
 

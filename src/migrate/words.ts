@@ -1,5 +1,12 @@
-/** Fragments of human-readable messages. */
+/** Words of logged commands, and fragments of human-readable messages. */
 const SHOWN_MAX = 200;
+/** Longer than any option and any number. */
+const WORD_BYTES_MAX = 32;
+
+/** An argument in upper case, for comparisons with options. */
+export function wordOf(argument: Buffer | undefined): string {
+  return argument?.toString('latin1', 0, WORD_BYTES_MAX).toUpperCase() ?? '';
+}
 
 /** Untrusted text, truncated, and without anything that a terminal would interpret. */
 export function printable(text: Buffer | string): string {

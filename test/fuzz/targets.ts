@@ -8,6 +8,7 @@ import { linkTargets } from './targets/links.ts';
 import { momentTargets } from './targets/as-of-reads.ts';
 import { peerTargets } from './targets/peers.ts';
 import { recordTargets } from './targets/records.ts';
+import { redisFileTargets } from './targets/redis-files.ts';
 import { startTargets } from './targets/starting.ts';
 import { streamTargets } from './targets/streams.ts';
 import { transactionTargets } from './targets/transactions.ts';
@@ -20,6 +21,7 @@ export const targets: readonly FuzzTarget[] = [
   ...transactionTargets,
   ...momentTargets,
   ...recordTargets,
+  ...redisFileTargets,
   ...logTargets,
   ...startTargets,
 ];

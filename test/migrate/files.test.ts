@@ -8,6 +8,7 @@ import { type KahunaCluster, startKahuna } from '../../compat/harness/kahuna.ts'
 import { removeFolder, temporaryFolder } from '../../compat/harness/process.ts';
 import { waitFor } from '../../compat/harness/wait.ts';
 import { slotOfKey } from '../../src/base/slots.ts';
+import { ARRAY_DUMP, FOREIGN_RDB } from './foreign-types.ts';
 import { contentsOf } from './redis-contents.ts';
 import { rdbOf } from './redis-stand-in.ts';
 import { logOf, runTool, type Trap, withTrap } from './tool.ts';
@@ -115,7 +116,7 @@ describe('importing and exporting files @slow', () => {
       ['preamble', 'log.json'],
       ['commands', 'log.json'],
     ] as const) {
-      it(`imports all types and encodings as Redis ${version} wrote them (${name})`, async () => {
+      it(`imports all types and encodings as version ${version} wrote them (${name})`, async () => {
         await tool('import', join(WRITTEN_BY, version, name));
         const expected = JSON.parse(readFileSync(join(WRITTEN_BY, version, contents), 'utf8'));
         const reader = new Redis(port, '127.0.0.1', { protocol: 2 });
@@ -133,7 +134,8 @@ describe('importing and exporting files @slow', () => {
       ['hello', /neither/],
       [`${many}junk\r\n`, /at byte \d+: it is damaged/],
       [`${many}*2\r\n$3`, /--allow-truncated/],
-      [many + logOf('JSON.SET k . 1'), /JSON.SET/],
+      [many + logOf('JSON.SET k . 1'), /--skip-unsupported/],
+      [many + logOf('MIGRATE 127.0.0.1 1 n 0 1'), /MIGRATE, which no Redis logs/],
       [many + logOf('CONFIG SET timeout 0'), /CONFIG/],
       [many + logOf('EVAL return 0'), /script/],
       [many + logOf('SELECT 99'), /database 99/],
@@ -141,6 +143,48 @@ describe('importing and exporting files @slow', () => {
       await assert.rejects(tool('import', file('bad', content)), reason);
       assert.equal(await client.dbsize(), 0);
     }
+  });
+
+  it('names all unsupported keys before it writes, and skips them only on request', async () => {
+    const path = file('foreign', Buffer.concat([FOREIGN_RDB, Buffer.from(logOf('BF.ADD f 1', 'BF.ADD f 2'))]));
+    let printed = '';
+    await assert.rejects(
+      runTool(port, ['import', path], (text) => (printed += text)),
+      /does not support 4 keys.*Nothing was imported/,
+    );
+    assert.deepEqual(printed.trim().split('\n'), [
+      'Unsupported: key "array" of database 0 is an array.',
+      'Unsupported: key "vectors" of database 0 is a vector set.',
+      'Unsupported: key "json\\x1b" of database 2 has the module type ReJSON-RL.',
+      'Unsupported: key "f" of database 2 is changed by the unknown command BF.ADD.',
+    ]);
+    assert.equal(await client.dbsize(), 0);
+    const summary = await tool('import', '--skip-unsupported', file('foreign', FOREIGN_RDB));
+    assert.match(summary, /Imported 2 keys. Compared.*\nWarning: Left out 3 unsupported keys.\nWarning: .*ReJSON-RL/);
+  });
+
+  it('leaves no earlier value where a skipped key has moved to', async () => {
+    const log = Buffer.concat([
+      Buffer.from(
+        logOf('MSET a 1 b 1 c 1 same 1', 'COPY a a DB 1', 'ARSET x 0 v', 'PEXPIREAT x 5', 'COPY x a DB 1 REPLACE'),
+      ),
+      Buffer.from(logOf('COPY x b REPLACE', 'RENAMENX x y', 'RENAME y a', 'RENAME same same', 'SET a 2 XX')),
+      Buffer.from(`*4\r\n$7\r\nRESTORE\r\n$1\r\nc\r\n$1\r\n0\r\n$${ARRAY_DUMP.length}\r\n`),
+      ARRAY_DUMP,
+      Buffer.from('\r\n'),
+    ]);
+    await tool('import', '--skip-unsupported', file('log', log));
+    assert.deepEqual(await client.mget('a', 'b', 'c', 'same'), ['2', null, null, '1']);
+    assert.doesNotMatch(await client.info('keyspace'), /db1/);
+    await client.flushall();
+    await assert.rejects(tool('import', file('log', logOf('RENAME x y'))), /no such key/);
+  });
+
+  it('empties the slots that a node of a cluster has flushed', async () => {
+    const [a, b] = [slotOfKey('a'), slotOfKey('b')];
+    const flushes = [`TRIMSLOTS RANGES 2 0 0 ${a} ${a}`, `CLUSTER FLUSHSLOT ${b} ASYNC`, 'CLUSTER SYNCSLOTS FINISH'];
+    await tool('import', file('log', logOf('MSET a 1 b 1 c 1 {a}2 1', ...flushes, 'INCR {b}2')));
+    assert.deepEqual((await client.keys('*')).sort(), ['c', '{b}2']);
   });
 
   it('leaves out the whole of an unfinished transaction', async () => {

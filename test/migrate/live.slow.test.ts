@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { Redis } from 'ioredis';
 import { type KahunaCluster, startKahuna } from '../../compat/harness/kahuna.ts';
+import { FOREIGN_RDB } from './foreign-types.ts';
 import { RedisStandIn } from './redis-stand-in.ts';
 import { pressCtrlC, runTool } from './tool.ts';
 
@@ -240,6 +241,28 @@ describe('importing from a running Redis', () => {
       redis.onSnapshot = { before: (count) => expire(count, 'key0'), after: (count) => expire(count, 'key1') };
       assert.match(await importFrom(redis), EQUAL);
       assert.deepEqual(await kahuna.mget('key0', 'key1', 'key2'), [null, null, 'key2']);
+    });
+  });
+
+  describe('unsupported keys', () => {
+    for (const info of ['redis_version:8.8.0', 'module:name=ReJSON,ver=20000']) {
+      it(`are all named before anything is written (${info})`, async () => {
+        const redis = await startRedis();
+        redis.info = [info];
+        redis.snapshot = FOREIGN_RDB;
+        await assertFails(importFrom(redis), /does not support 3 keys.*No key was imported/);
+        assert.equal(printed.match(/^Unsupported: key/gm)?.length, 3);
+        assert.equal(await kahuna.dbsize(), 0);
+      });
+    }
+
+    it('end the import if they appear later', async () => {
+      const redis = await startFilled();
+      await assertFails(
+        importFrom(redis, () => redis.log('VADD late VALUES 1 1 e')),
+        /does not support 1 key.*incomplete/,
+      );
+      assert.match(printed, /"late" of database 0 is changed by the unknown command VADD/);
     });
   });
 

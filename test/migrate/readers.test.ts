@@ -10,6 +10,7 @@ import { parseSource } from '../../src/migrate/replica-link.ts';
 import { readSnapshot, type SnapshotRecord } from '../../src/migrate/snapshot-reader.ts';
 import { translate } from '../../src/migrate/translate.ts';
 import { isMalformed } from '../../src/values/rdb/malformed.ts';
+import { FOREIGN_RDB, JSON_TYPE } from './foreign-types.ts';
 import { logOf } from './tool.ts';
 
 const FILE = readFileSync(new URL('redis-7.2.rdb', import.meta.url));
@@ -41,8 +42,49 @@ describe('the components of import and export', () => {
     }
   });
 
-  it('names the key of a module, without its control characters', async () => {
-    await assert.rejects(recordsOf(inputOf(Buffer.from('REDIS0009\x07\x02k\x1b'))), /"k\\x1b" belongs to a module/);
+  it('finds the end of arrays, of the data of modules and of key metadata', async () => {
+    const records = await recordsOf(inputOf(FOREIGN_RDB));
+    assert.deepEqual(await recordsOf(inputOf(FOREIGN_RDB, 1)), records);
+    assert.deepEqual(
+      records.map((record) =>
+        Object.values(record)
+          .slice(0, record.kind === 'key' ? 2 : 3)
+          .join(' '),
+      ),
+      [
+        'remark Left out the auxiliary data of the module type ReJSON-RL.',
+        'key first',
+        'unsupported array is an array',
+        'unsupported vectors is a vector set',
+        'database 2',
+        'unsupported json\x1b has the module type ReJSON-RL',
+        'key last',
+      ],
+    );
+  });
+
+  it('skips the value of a module without keeping it in memory', async () => {
+    const piece = Buffer.concat([Buffer.from('0543e8', 'hex'), Buffer.alloc(1000)]);
+    const parts = [
+      Buffer.from('REDIS0012\x07\x01k'),
+      JSON_TYPE,
+      ...Array(2000).fill(piece),
+      Buffer.of(0, 0, 1, 97, 1, 98),
+    ];
+    const [, key] = await recordsOf(inputOf(Buffer.concat([...parts, Buffer.of(255), Buffer.alloc(8)]), 10_000));
+    assert.ok(key?.kind === 'key' && key.value.buffer.byteLength < 100_000);
+  });
+
+  it('gives the numbers above those of Redis 7.2 the meaning that the header calls for', async () => {
+    const read = (header: string, hex: string): Promise<SnapshotRecord[]> =>
+      recordsOf(inputOf(Buffer.concat([Buffer.from(header), Buffer.from(`${hex}ff`, 'hex'), Buffer.alloc(8)])));
+    const hash = '1601680101610162ffffffffffffffff';
+    const [remark, key] = await read('VALKEY080', `f3036a6f62010005${hash}`);
+    assert.match(remark?.kind === 'remark' ? remark.text : '', /receiving slots/);
+    assert.equal(key?.kind, 'key');
+    await assert.rejects(read('REDIS0012', hash), /22 is no known type/);
+    await assert.rejects(read('VALKEY080', '1c0168'), /28 is no known type/);
+    await assert.rejects(read('VALKEY081', ''), /version 81, and the newest known one is 80/);
   });
 
   it('keeps no more than the present change in memory', async () => {
@@ -63,10 +105,19 @@ describe('the components of import and export', () => {
       ['MSETEX 1 EX 1 PXAT 5000000000000', `MSETEX 1 EX 1 PXAT ${later}`],
       ['XADD k MAXLEN = 5 LIMIT 9 1-1 LIMIT 2', 'XADD k MAXLEN = 5 1-1 LIMIT 2'],
       ['XADD k 1-1 LIMIT 2', 'XADD k 1-1 LIMIT 2'],
+      ['XADD k acked minid = 1-0 limit 5 2-0 f v', 'XADD k minid = 1-0 acked 2-0 f v'],
+      ['XTRIM k maxlen = 6 limit 100 delref', 'XTRIM k maxlen = 6 delref'],
+      ['XADD k idmp p i maxlen = 0 1-1 f v', 'XADD k 1-1 f v; XIDMPRECORD k p i 1-1; XTRIM k maxlen = 0'],
+      ['XADD k idmp p i * f v', ''],
+      ['SET k v IFEQ XX XX', 'SET k v IFEQ XX'],
+      ['HSETEX k fields 1 XX 5 PXAT 5000000000000', `HSETEX k PXAT ${later} fields 1 XX 5`],
+      ['HPEXPIREAT k 5000000000000 fields 1 a gt', `HPEXPIREAT k ${later} gt fields 1 a`],
     ] as const) {
       const [name = '', ...args] = logged.split(' ');
       assert.equal(
-        translate({ name, args: args.map((word) => Buffer.from(word)) }, new Suspension()).join(' '),
+        translate({ name, args: args.map((word) => Buffer.from(word)) }, new Suspension())
+          .map((request) => request.join(' '))
+          .join('; '),
         expected,
       );
     }

@@ -9,7 +9,7 @@ const READS: Readonly<Record<string, (client: Redis, key: Buffer) => Promise<unk
     String(key).startsWith('hll') ? client.pfcount(key) : (await client.getBuffer(key))!.toString('latin1'),
   list: (client, key) => client.lrange(key, 0, -1),
   set: async (client, key) => (await client.smembers(key)).sort(),
-  hash: async (client, key) => Object.entries(await client.hgetall(key)).sort(),
+  hash: hashOf,
   // Versions differ in the digits that they print.
   zset: async (client, key) =>
     ((await client.call('ZRANGE', key, 0, -1, 'WITHSCORES')) as string[]).map((word, i) =>
@@ -32,6 +32,20 @@ export async function contentsOf(client: Redis): Promise<Record<string, string>>
     }
   }
   return contents;
+}
+
+/** Fields expire only in the hashes that say so in their name, because Redis before 7.4 cannot be asked. */
+export async function hashOf(client: Redis, key: Buffer): Promise<unknown> {
+  const fields = Object.entries(await client.hgetall(key)).sort();
+  if (!String(key).includes('expiring')) return fields;
+  const times = (await client.call(
+    'HPEXPIRETIME',
+    key,
+    'FIELDS',
+    fields.length,
+    ...fields.map(([name]) => name),
+  )) as number[];
+  return [fields, times.map((atMs) => Math.round(atMs / HOUR_MS))];
 }
 
 async function streamOf(client: Redis, key: Buffer): Promise<unknown> {

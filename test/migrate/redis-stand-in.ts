@@ -41,6 +41,8 @@ export class RedisStandIn {
   readonly keys = new Map<string, StoredString>();
   port = 0;
   libraries: string[] = [];
+  /** Is sent in place of `keys` and `libraries`. */
+  snapshot: Buffer | null = null;
   /** Lines of INFO, which replace the usual ones. */
   info: string[] = [];
   offset = 0;
@@ -136,7 +138,7 @@ export class RedisStandIn {
     this.#snapshotCount++;
     const refusal = this.onSnapshot.before?.(this.#snapshotCount);
     if (refusal !== undefined) return `-${refusal}\r\n`;
-    const rdb = rdbOf(this.keys, this.libraries);
+    const rdb = this.snapshot ?? rdbOf(this.keys, this.libraries);
     socket.write(`+FULLRESYNC ${STREAM_ID} ${this.offset}\r\n$${rdb.length}\r\n`);
     socket.write(rdb);
     this.#replicas.add(socket);

@@ -16,7 +16,8 @@ describe('MIGRATE', () => {
   let target: Redis;
   let port = 0;
 
-  const migrate = (to: number, ...args: (string | number)[]): Promise<unknown> => source.call('MIGRATE', HOST, to, ...args);
+  const migrate = (to: number, ...args: (string | number)[]): Promise<unknown> =>
+    source.call('MIGRATE', HOST, to, ...args);
 
   /** A target that calls `answer` for each chunk that it receives. */
   async function withTarget(answer: (socket: Socket, text: string) => void, use: (port: number) => Promise<unknown>) {
@@ -66,7 +67,10 @@ describe('MIGRATE', () => {
     assert.equal(await migrate(port, 'a', 0, LONG_MS, 'copy'), 'OK');
     await assert.rejects(migrate(port, '', 0, LONG_MS, 'KEYS', 'a', 'b'), /replied with error: BUSYKEY/);
     assert.deepEqual(await source.mget('a', 'b'), ['1', null]);
-    await assert.rejects(migrate(port, 'a', 99, LONG_MS, 'REPLACE'), /replied with error: ERR DB index is out of range/);
+    await assert.rejects(
+      migrate(port, 'a', 99, LONG_MS, 'REPLACE'),
+      /replied with error: ERR DB index is out of range/,
+    );
     assert.equal(await migrate(port, '', 0, LONG_MS, 'REPLACE', 'KEYS', 'a', 'a'), 'OK');
     assert.equal(await source.dbsize(), 0);
   });
@@ -168,8 +172,17 @@ describe('MIGRATE', () => {
   it('is refused in transactions and scripts', async () => {
     const args = [HOST, port, 'a', 0, LONG_MS];
     await source.set('a', 1);
-    await assert.rejects(source.multi().call('MIGRATE', ...args).exec(), /EXECABORT/);
-    await assert.rejects(source.eval("return redis.call('MIGRATE', unpack(ARGV))", 0, ...args), /not allowed from script/);
+    await assert.rejects(
+      source
+        .multi()
+        .call('MIGRATE', ...args)
+        .exec(),
+      /EXECABORT/,
+    );
+    await assert.rejects(
+      source.eval("return redis.call('MIGRATE', unpack(ARGV))", 0, ...args),
+      /not allowed from script/,
+    );
     await assert.rejects(source.call('KAHUNA.ONCE', 'id', 'MIGRATE', ...args), /KAHUNA.ONCE/);
     await source.call('KAHUNA.TX', 'BEGIN');
     await assert.rejects(source.call('MIGRATE', ...args), /cannot be part of a transaction/);

@@ -10,6 +10,8 @@ import { ListpackWriter, readListpack } from '../../src/values/rdb/listpack.ts';
 import { decompress } from '../../src/values/rdb/lzf.ts';
 import { checkFooter, readDump } from '../../src/values/rdb/reader.ts';
 import { DumpWriter } from '../../src/values/rdb/writer.ts';
+import { streamId } from '../../src/values/streams/stream-id.ts';
+import { HASH_OF_VALKEY_9, STREAM_OF_REDIS_8 } from '../migrate/newer-dumps.ts';
 
 const EDGES = ['', '0', '127', '128', '-1', '4095', '4096', '-4096', '-4097', '32767', '32768', '-8388608', '8388608'];
 const LONG_EDGES = ['2147483647', '2147483648', '-9223372036854775808', '9223372036854775807', '9223372036854775808'];
@@ -39,7 +41,60 @@ function contentOf(dump: Uint8Array): unknown {
   }
 }
 
+function dumpOf(hex: string, version?: number): Uint8Array {
+  const writer = new DumpWriter(null, 0, version);
+  writer.bytes(Buffer.from(hex, 'hex'));
+  return atOnce(writer.finish());
+}
+
 describe('a dump', () => {
+  it('of Redis 8.8 has released entries and idempotent producers', () => {
+    assert.ok(atOnce(checkFooter(STREAM_OF_REDIS_8)));
+    const value = atOnce(readDump(STREAM_OF_REDIS_8));
+    assert.ok(value.type === 'stream');
+    const [group] = value.stream.groups;
+    assert.deepEqual(
+      [...group!.pending, ...group!.released!].map(({ id, count }) => [id, count]),
+      [
+        [streamId(5, 1), 2],
+        [streamId(1, 1), 1],
+        [streamId(2, 1), 2n ** 63n - 1n],
+      ],
+    );
+    assert.deepEqual(value.stream.idempotence, {
+      durationSeconds: 100,
+      recordsMax: 100,
+      producers: [{ name: 'pp', records: [] }],
+      addedCount: 1,
+      duplicateCount: 0,
+    });
+  });
+
+  it('of Valkey 9 has the times of its fields, in a form that means something else in Redis', () => {
+    assert.ok(atOnce(checkFooter(HASH_OF_VALKEY_9)));
+    assert.deepEqual((contentOf(HASH_OF_VALKEY_9) as unknown[]).slice(1, 3), [
+      ['b', '2', 0],
+      ['e3', '2', 1798362958555],
+    ]);
+    assert.equal(contentOf(dumpOf(HASH_OF_VALKEY_9.subarray(0, -FOOTER_BYTES).toString('hex'), 12)), 'malformed');
+    for (const version of [15, 79, 81]) assert.ok(!atOnce(checkFooter(dumpOf('000161', version))));
+  });
+
+  it('loses the metadata of its key, unless the module forbids that', () => {
+    assert.equal(contentOf(dumpOf('f30101000000010500000161', 13)), 'a');
+    assert.equal(contentOf(dumpOf('f30100000001010500000161', 13)), 'malformed');
+  });
+
+  it('of a stream has the entries of its nodes, whatever length it states', () => {
+    const body = STREAM_OF_REDIS_8.subarray(0, -FOOTER_BYTES).toString('hex');
+    // The length, three ids, and the number of entries ever added.
+    for (const numbers of ['0905010101040109', '0005010101040101']) {
+      const value = atOnce(readDump(dumpOf(body.replace('ff0305010101040105', `ff${numbers}`))));
+      assert.ok(value.type === 'stream' && value.stream.entriesAdded >= 3 && value.stream.entriesAdded !== 5);
+      assert.equal([...value.stream.entries].length, 3);
+    }
+  });
+
   it('has the checksum of Redis (crc64.c)', () => {
     const sum = new Crc64();
     const bytes = Buffer.from('123456789');

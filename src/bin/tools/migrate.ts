@@ -23,6 +23,7 @@ export function addMigrateCommands(program: Command, server: () => Promise<Redis
     .argument('[path]', 'an RDB file, an append-only file, or an appendonlydir')
     .option('--merge', 'add an RDB file to present data, replacing keys of the same name', false)
     .option('--allow-truncated', 'leave out an unfinished last change of an append-only file', false)
+    .option('--skip-unsupported', 'leave out arrays, vector sets and the keys of modules, and name them', false)
     .addOption(
       new Option(
         '--from <url>',
@@ -41,7 +42,7 @@ export function addMigrateCommands(program: Command, server: () => Promise<Redis
     .argument('<file>', 'the file to write')
     .addOption(
       new Option('--redis <version>', 'the oldest Redis that is to load it')
-        .choices(['7.0', '7.2', '7.4'])
+        .choices(['7.0', '7.2', '7.4', '8.8'])
         .default('7.0'),
     )
     .option('--force', 'replace the file if it exists', false)
@@ -52,7 +53,7 @@ export function addMigrateCommands(program: Command, server: () => Promise<Redis
 }
 
 async function chooseImport(path: string | undefined, options: ImportOptions): Promise<Work> {
-  const { from, untilQuiet } = options;
+  const { from, untilQuiet, skipUnsupported } = options;
   if ([path, from, options.resumeExpiries].filter((each) => each !== undefined).length !== 1) {
     throw new Error('import takes exactly one of: a path, --from, --resume-expiries.');
   }
@@ -60,7 +61,7 @@ async function chooseImport(path: string | undefined, options: ImportOptions): P
     const { parseSource } = await import('../../migrate/replica-link.ts');
     const { importLive } = await import('../../migrate/import-live.ts');
     const address = parseSource(from, process.env['KAHUNACLI_SOURCE_AUTH']);
-    return (job) => importLive(job, address, 1000 * (untilQuiet ?? Infinity));
+    return (job) => importLive(job, address, { quietMs: 1000 * (untilQuiet ?? Infinity), skipUnsupported });
   }
   if (untilQuiet !== undefined) throw new Error('--until-quiet needs --from.');
   if (path !== undefined) {

@@ -24,7 +24,11 @@ const migrate = sessionCommand({
     optional(token('COPY')),
     optional(token('REPLACE')),
     optional(
-      oneOf('authentication', after('AUTH', text('auth')), after('AUTH2', block('auth2', text('username'), text('password')))),
+      oneOf(
+        'authentication',
+        after('AUTH', text('auth')),
+        after('AUTH2', block('auth2', text('username'), text('password'))),
+      ),
     ),
     optional(after('KEYS', many(key('keys')))),
   ],

@@ -63,7 +63,10 @@ export class TargetLink {
     const request = Buffer.concat([Buffer.from(`*${words.length}\r\n`), ...parts]);
     this.#sentCount++;
     for (let at = 0; at < request.length; at += PIECE_BYTES) {
-      await this.#until(() => !this.#isClosed && (this.#connection?.bufferedBytes ?? 0) < PIECE_BYTES, TARGET_NOT_WRITABLE);
+      await this.#until(
+        () => !this.#isClosed && (this.#connection?.bufferedBytes ?? 0) < PIECE_BYTES,
+        TARGET_NOT_WRITABLE,
+      );
       this.#connection?.write(request.subarray(at, at + PIECE_BYTES));
     }
   }

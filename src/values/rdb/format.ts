@@ -1,5 +1,5 @@
 /**
- * Numbers of Redis's dump format (rdb.h, Redis 7.2). A dump is
+ * Numbers of Redis's dump format (rdb.h of Redis 8.8 and of Valkey 9.1). A dump is
  *
  *   u8 form | the value in that form | u16 version | u64 CRC-64 of all before it
  *
@@ -15,6 +15,8 @@ export const VERSION = 11;
 export const VERSION_OF_FIELD_TTL = 12;
 /** The newest version whose dumps can be read: Redis 8.8. Kinds of values that it added have forms of their own. */
 export const VERSION_MAX = 14;
+/** Valkey 9. Its numbers of forms and opcodes are those of Redis 7.2, and then go their own way. */
+export const VERSION_OF_VALKEY = 80;
 /** Version and checksum. */
 export const FOOTER_BYTES = 10;
 
@@ -33,10 +35,12 @@ export const FORMS = {
   hashZiplist: 13,
   /** A sequence of ziplists. */
   listOfZiplists: 14,
-  /** Streams of Redis 5 and 6, of 7.0, and of 7.2 (stream-form.ts). */
+  /** Streams of Redis 5 and 6, of 7.0, of 7.2, of 8.6, and of 8.8 (stream-form.ts). */
   stream5: 15,
   stream7: 19,
   stream: 21,
+  stream86: 26,
+  stream88: 27,
   hashListpack: 16,
   zsetListpack: 17,
   /** A sequence of listpacks, and of texts that are too long for them. */
@@ -48,7 +52,36 @@ export const FORMS = {
    */
   hashEnding: 24,
   hashEndingListpack: 25,
+  /** Each field with its value and an i64 time (-1 = never). */
+  hashEndingOfValkey: 22,
 } as const;
+
+/** Values of types that Kahuna lacks. An import finds their end, to skip them. */
+export const UNSUPPORTED_FORMS = {
+  /** The id of the type, and the values of a module. Vector sets have this form. */
+  module: 7,
+  array: 28,
+} as const;
+
+/** The values of a module are a sequence of tags, each followed by a length, a text or that many bytes. */
+export const MODULE_VALUES: Readonly<Record<number, 'length' | 'text' | number>> = {
+  1: 'length',
+  2: 'length',
+  3: 4,
+  4: 8,
+  5: 'text',
+};
+export const MODULE_VALUES_END = 0;
+export const METADATA_CLASS_BYTES = 4;
+
+export function hasValkeyNumbers(version: number): boolean {
+  return version === VERSION_OF_VALKEY;
+}
+
+/** False if a dump or file of this version means something else by the number. */
+export function hasForm(version: number, form: number): boolean {
+  return hasValkeyNumbers(version) ? form <= FORMS.hashEndingOfValkey : form !== FORMS.hashEndingOfValkey;
+}
 
 export const LENGTH_32 = 0x80;
 export const LENGTH_64 = 0x81;
@@ -66,9 +99,13 @@ export const NODE_LISTPACK = 2;
  *
  *   "REDIS" | version in four digits | records | `end` | u64 CRC-64 of all before it (0 = not computed)
  *
+ * Valkey 9 begins with "VALKEY" and three digits instead.
+ *
  * A record is one of these opcodes with its arguments, or a key: u8 form | name as a text | value as in a dump.
  */
 export const OPCODES = {
+  /** See key-metadata.ts. In Valkey, it is a migration of slots to this node: its name, and ranges of slots. */
+  keyMetadata: 243,
   slotSizes: 244,
   library: 245,
   moduleState: 247,

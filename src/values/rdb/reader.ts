@@ -4,8 +4,9 @@ import type { InSteps } from '../../base/in-steps.ts';
 import { latin1 } from '../string.ts';
 import { Crc64 } from './crc64.ts';
 import { checkScore, DumpReader, readScore } from './dump-reader.ts';
-import { FOOTER_BYTES, FORMS, NODE_LISTPACK, NODE_TEXT, VERSION_MAX } from './format.ts';
+import { FOOTER_BYTES, FORMS, hasForm, hasValkeyNumbers, NODE_LISTPACK, NODE_TEXT, VERSION_MAX } from './format.ts';
 import { readIntset } from './intset.ts';
+import { readForm } from './key-metadata.ts';
 import { readListpack } from './listpack.ts';
 import { malformed } from './malformed.ts';
 import { type DumpedStream, readStream } from './stream-form.ts';
@@ -28,12 +29,14 @@ export type DumpedValue =
   | { readonly type: 'zset'; readonly members: Iterable<readonly [member: string, score: number]> }
   | { readonly type: 'stream'; readonly stream: DumpedStream };
 
+/** The latest time at which a field of Redis can expire. */
+const FIELD_TIME_MS_MAX = 2 ** 46 - 1;
 const CHECKED_PER_STEP = 256 * 1024;
 
 /** True if version and checksum are correct; long dumps take several steps. */
 export function* checkFooter(dump: Uint8Array): InSteps<boolean> {
   const end = dump.length - FOOTER_BYTES;
-  if (end < 0 || (dump[end] ?? 0) + 0x100 * (dump[end + 1] ?? 0) > VERSION_MAX) return false;
+  if (end < 0 || (versionOf(dump) > VERSION_MAX && !hasValkeyNumbers(versionOf(dump)))) return false;
   const sum = new Crc64();
   for (let at = 0; at < end + 2; at += CHECKED_PER_STEP) {
     if (at > 0) yield;
@@ -42,10 +45,23 @@ export function* checkFooter(dump: Uint8Array): InSteps<boolean> {
   return sum.low === getU32(dump, end + 2) && sum.high === getU32(dump, end + 6);
 }
 
+export function versionOf(dump: Uint8Array): number {
+  const end = dump.length - FOOTER_BYTES;
+  return (dump[end] ?? 0) + 0x100 * (dump[end + 1] ?? 0);
+}
+
+/** The form of a dump, and a reader of the value after it. */
+export function openDump(dump: Uint8Array): { readonly form: number; readonly reader: DumpReader } {
+  const reader = new DumpReader(dump.subarray(0, -FOOTER_BYTES));
+  const version = versionOf(dump);
+  const form = readForm(reader, version);
+  if (!hasForm(version, form)) throw malformed(`unknown form ${form} in version ${version}`);
+  return { form, reader };
+}
+
 /** The value in a dump with a correct footer. Shares its memory. A long text takes several steps. */
 export function* readDump(dump: Uint8Array): InSteps<DumpedValue> {
-  const reader = new DumpReader(dump.subarray(0, dump.length - FOOTER_BYTES));
-  const form = reader.u8();
+  const { form, reader } = openDump(dump);
   if (form !== FORMS.string) return readCollection(reader, form);
   const text = reader.textOrSteps();
   return { type: 'string', bytes: text instanceof Uint8Array ? text : yield* text };
@@ -79,6 +95,8 @@ function readCollection(reader: DumpReader, form: number): DumpedValue {
     case FORMS.hashEndingListpack:
       reader.time();
       return { type: 'hash', fields: triples(some(readListpack(reader.text()))) };
+    case FORMS.hashEndingOfValkey:
+      return { type: 'hash', fields: fieldsOfValkey(reader) };
     case FORMS.zset:
     case FORMS.zsetOfTexts:
       return { type: 'zset', members: scored(reader, form === FORMS.zset) };
@@ -89,6 +107,8 @@ function readCollection(reader: DumpReader, form: number): DumpedValue {
     case FORMS.stream5:
     case FORMS.stream7:
     case FORMS.stream:
+    case FORMS.stream86:
+    case FORMS.stream88:
       return { type: 'stream', stream: readStream(reader, form) };
     default:
       throw malformed(`unknown form ${form}`);
@@ -124,6 +144,17 @@ function* endingFields(reader: DumpReader): Generator<Field, void, undefined> {
     const after = reader.length();
     const field = latin1(reader.text());
     yield [field, latin1(reader.text()), after === 0 ? 0 : checkTime(firstMs + after - 1)];
+  }
+}
+
+function* fieldsOfValkey(reader: DumpReader): Generator<Field, void, undefined> {
+  const count = reader.count();
+  for (let i = 0; i < count; i++) {
+    const field = latin1(reader.text());
+    const value = latin1(reader.text());
+    const atMs = reader.time();
+    // Valkey allows any time of 63 bits.
+    yield [field, value, atMs === -1 ? 0 : Math.max(1, checkTime(Math.min(atMs, FIELD_TIME_MS_MAX)))];
   }
 }
 

@@ -3,15 +3,21 @@ import { assert } from '../../base/assert.ts';
 import { atOnce } from '../../base/in-steps.ts';
 import { ID_MIN } from '../streams/stream-id.ts';
 import { FORMS, VERSION_OF_FIELD_TTL } from './format.ts';
-import { readDump } from './reader.ts';
+import { openDump, readDump } from './reader.ts';
 import { StreamNodes, writeStream } from './stream-form.ts';
 import { DumpWriter } from './writer.ts';
 
 /** Redis 7.0. */
 export const VERSION_7_0 = 10;
 
+const FORMS_WITH_EXPIRING_FIELDS: readonly number[] = [
+  FORMS.hashEnding,
+  FORMS.hashEndingListpack,
+  FORMS.hashEndingOfValkey,
+];
+
 export function hasExpiringFields(dump: Uint8Array): boolean {
-  return dump[0] === FORMS.hashEnding || dump[0] === FORMS.hashEndingListpack;
+  return FORMS_WITH_EXPIRING_FIELDS.includes(openDump(dump).form);
 }
 
 /** The same hash with other times for the fields that expire. */

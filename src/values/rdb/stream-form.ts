@@ -1,11 +1,15 @@
 /**
- * Streams in a dump (t_stream.c, rdb.c rdbSaveObject, Redis 7.2).
+ * Streams in a dump (t_stream.c, rdb.c rdbSaveObject, Redis 8.8).
  *
  *   nodes: 16 bytes id, listpack of up to 100 entries | number of entries | last id
  *   since 7.0: first id, greatest deleted id, entries ever added
  *   groups: name, last id, entries read (since 7.0; 2^64 - 1 = unknown)
  *           pending entries: 16 bytes id, time of delivery, deliveries
  *           consumers: name, last seen, last active (since 7.2), 16 bytes id of each of their pending entries
+ *           since 8.8: 16 bytes id of each pending entry that XNACK has released, and that no consumer has
+ *   since 8.6: duration and size of the records of idempotent XADD
+ *              producers: name, and for each record its idempotent id and the id of its entry
+ *              entries added with such a record, duplicates refused
  *
  * The listpack of a node begins with its live and deleted entries, the number of fields of its first entry, these
  * fields, and 0. An entry is: flags (1 deleted, 2 with the fields of the first), ms and sequence number minus those of
@@ -102,14 +106,39 @@ interface Node {
 
 export function readStream(reader: DumpReader, form: number): DumpedStream {
   const nodes = times(reader.length(), () => ({ id: readNodeId(reader), listpack: reader.text() }));
-  const length = reader.length();
+  // Early releases of Redis 5 stored wrong lengths, which later ones carry along. The nodes have the truth.
+  reader.u64();
+  const length = nodes.reduce((count, node) => count + liveCountOf(node), 0);
   const lastId = readId(reader);
   const isSince7 = form !== FORMS.stream5;
   if (isSince7) readId(reader);
   const maxDeletedId = isSince7 ? readId(reader) : ID_MIN;
   const entriesAdded = isSince7 ? reader.u64() : length;
   const groups = times(reader.length(), () => readGroup(reader, form));
-  return { entries: entriesOf(nodes, { length, lastId }), lastId, maxDeletedId, entriesAdded, groups };
+  return {
+    entries: entriesOf(nodes, lastId),
+    lastId,
+    maxDeletedId,
+    entriesAdded: entriesAdded < length ? length : entriesAdded,
+    groups,
+    ...(form >= FORMS.stream86 && { idempotence: readIdempotence(reader) }),
+  };
+}
+
+function readIdempotence(reader: DumpReader): DumpedIdempotence {
+  const durationSeconds = reader.length();
+  const recordsMax = reader.length();
+  const producers = times(reader.length(), () => ({
+    name: latin1(reader.text()),
+    records: times(reader.length(), () => ({ idempotentId: latin1(reader.text()), id: readId(reader) })),
+  }));
+  return { durationSeconds, recordsMax, producers, addedCount: reader.u64(), duplicateCount: reader.u64() };
+}
+
+/** `entriesIn` checks this number. */
+function liveCountOf({ listpack }: Node): number {
+  const [count] = readListpack(listpack);
+  return Number(count);
 }
 
 function times<T>(count: number, read: (at: number) => T): readonly T[] {
@@ -137,42 +166,39 @@ function readGroup(reader: DumpReader, form: number): DumpedGroup {
   const delivered = new Map(
     times(
       reader.length(),
-      () => [reader.raw(ID_BYTES), { deliveredAtMs: reader.time(), count: reader.length() }] as const,
+      () => [reader.raw(ID_BYTES), { deliveredAtMs: reader.time(), count: reader.u64() }] as const,
     ),
   );
+  const takeNext = (): Omit<DumpedPending, 'consumer'> => {
+    const id = reader.raw(ID_BYTES);
+    const found = delivered.get(id);
+    if (found === undefined) throw malformed('an entry is not pending, or has two owners');
+    delivered.delete(id);
+    return { id, ...found };
+  };
   const pending: DumpedPending[] = [];
   const consumers = times(reader.length(), () => {
     const consumer = latin1(reader.text());
     const seenAtMs = reader.time();
-    const activeAtMs = form === FORMS.stream ? reader.time() : seenAtMs;
-    for (const id of times(reader.length(), () => reader.raw(ID_BYTES))) {
-      const found = delivered.get(id);
-      if (found === undefined) throw malformed('a consumer has an entry that is not pending');
-      delivered.delete(id);
-      pending.push({ id, ...found, consumer });
-    }
+    const activeAtMs = form >= FORMS.stream ? reader.time() : seenAtMs;
+    for (const entry of times(reader.length(), takeNext)) pending.push({ ...entry, consumer });
     return { name: consumer, seenAtMs, activeAtMs };
   });
+  const released = form >= FORMS.stream88 ? times(reader.length(), takeNext) : [];
   if (delivered.size > 0) throw malformed('a pending entry has no consumer');
-  return { name, lastId, entriesRead: read === UNKNOWN_COUNT ? -1 : read, pending, consumers };
+  return { name, lastId, entriesRead: read === UNKNOWN_COUNT ? -1 : read, pending, consumers, released };
 }
 
-function* entriesOf(
-  nodes: readonly Node[],
-  { length, lastId }: { readonly length: number; readonly lastId: StreamId },
-): Generator<StreamEntry, void, undefined> {
-  let count = 0;
+function* entriesOf(nodes: readonly Node[], lastId: StreamId): Generator<StreamEntry, void, undefined> {
   let before: StreamId | undefined;
   for (const node of nodes) {
     for (const entry of entriesIn(node)) {
       if ((before !== undefined && entry.id <= before) || entry.id > lastId)
         throw malformed('ids of a stream do not rise');
       before = entry.id;
-      count++;
       yield entry;
     }
   }
-  if (count !== length) throw malformed(`${count} entries where ${length} were announced`);
 }
 
 function* entriesIn({ id, listpack }: Node): Generator<StreamEntry, void, undefined> {
