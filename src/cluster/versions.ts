@@ -73,6 +73,7 @@ export const VERSIONS: KnownVersions = [
       'throttle',
       'sequenceUpdates',
       'onceRecords',
+      'newerOptions',
       'sharedLocks',
     ],
   },

@@ -9,7 +9,10 @@ import { assert } from '../base/assert.ts';
 import { PAGE_BYTES, byteAt, byteLength, pagesOf, setRange, stringFromPages } from './string.ts';
 import type { StringValue } from './value.ts';
 
-export type BitOperation = 'AND' | 'OR' | 'XOR' | 'NOT';
+/** These compare the first source with the union of the others. */
+export const COMPARING_OPERATIONS = ['DIFF', 'DIFF1', 'ANDOR'] as const;
+export const BIT_OPERATIONS = ['AND', 'OR', 'XOR', 'NOT', ...COMPARING_OPERATIONS, 'ONE'] as const;
+export type BitOperation = (typeof BIT_OPERATIONS)[number];
 
 const NO_BYTES = new Uint8Array(0);
 const NO_WORDS = new Int32Array(0);
@@ -89,7 +92,7 @@ export function bitOperation(operation: BitOperation, sources: readonly StringVa
     const result = Buffer.alloc(Math.min(PAGE_BYTES, length - at));
     combinePage(
       operation,
-      sourcePages.map((list) => list[index]),
+      sourcePages.map((list) => list[index] ?? NO_BYTES),
       result,
     );
     pages.push(result);
@@ -128,16 +131,49 @@ export function setBits(
   return setRange(value, first, patch);
 }
 
-function combinePage(operation: BitOperation, sources: readonly (Uint8Array | undefined)[], result: Uint8Array): void {
-  const first = sources[0];
-  if (first !== undefined) result.set(first);
-  if (operation === 'NOT') {
-    const words = wordsIn(result);
-    for (let i = 0; i < words.length; i++) words[i] = ~(words[i] ?? 0);
-    for (let i = words.length * 4; i < result.length; i++) result[i] = ~(result[i] ?? 0);
-    return;
+/** `result` starts as zeros. */
+function combinePage(operation: BitOperation, sources: readonly Uint8Array[], result: Uint8Array): void {
+  const [first = NO_BYTES, ...others] = sources;
+  result.set(first);
+  switch (operation) {
+    case 'AND':
+    case 'OR':
+    case 'XOR':
+      for (const source of others) combineSource(operation, source, result);
+      return;
+    case 'NOT':
+      invert(result);
+      return;
+    case 'ONE':
+      keepSingleBits(others, result);
+      return;
+    case 'DIFF':
+    case 'DIFF1':
+    case 'ANDOR': {
+      const union = new Uint8Array(result.length);
+      for (const source of others) combineSource('OR', source, union);
+      if (operation !== 'ANDOR') invert(operation === 'DIFF' ? union : result);
+      combineSource('AND', union, result);
+    }
   }
-  for (let s = 1; s < sources.length; s++) combineSource(operation, sources[s] ?? NO_BYTES, result);
+}
+
+function invert(bytes: Uint8Array): void {
+  const words = wordsIn(bytes);
+  for (let i = 0; i < words.length; i++) words[i] = ~(words[i] ?? 0);
+  for (let i = words.length * 4; i < bytes.length; i++) bytes[i] = ~(bytes[i] ?? 0);
+}
+
+/** Leaves the bits that are set in exactly one of `result` and the other sources. */
+function keepSingleBits(others: readonly Uint8Array[], result: Uint8Array): void {
+  const [repeated, overlap] = [new Uint8Array(result.length), new Uint8Array(result.length)];
+  for (const source of others) {
+    overlap.set(result);
+    combineSource('AND', source, overlap);
+    combineSource('OR', overlap, repeated);
+    combineSource('OR', source, result);
+  }
+  combineSource('XOR', repeated, result);
 }
 
 /** Bits beyond the end of the source are zeros. */

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import {
+  BIT_OPERATIONS,
   type BitOperation,
   bitCount,
   bitOperation,
@@ -77,24 +78,29 @@ describe('bits', () => {
   });
 
   it('combine as their definition says, shorter sources padded with zeros', () => {
-    const byteOf: Readonly<Record<Exclude<BitOperation, 'NOT'>, (a: number, b: number) => number>> = {
-      AND: (a, b) => a & b,
-      OR: (a, b) => a | b,
-      XOR: (a, b) => a ^ b,
+    const union = (bytes: readonly number[]): number => bytes.reduce((a, b) => a | b, 0);
+    const byteOf: Readonly<Record<Exclude<BitOperation, 'NOT'>, (bytes: readonly number[]) => number>> = {
+      AND: (bytes) => bytes.reduce((a, b) => a & b),
+      OR: union,
+      XOR: (bytes) => bytes.reduce((a, b) => a ^ b),
+      DIFF: ([first = 0, ...others]) => first & ~union(others),
+      DIFF1: ([first = 0, ...others]) => ~first & union(others),
+      ANDOR: ([first = 0, ...others]) => first & union(others),
+      ONE: (bytes) => union(bytes.map((byte, at) => byte & ~union(bytes.toSpliced(at, 1)))),
     };
     fc.assert(
       fc.property(
-        fc.constantFrom('AND' as const, 'OR' as const, 'XOR' as const),
+        fc.constantFrom(...BIT_OPERATIONS.filter((operation) => operation !== 'NOT')),
         fc.array(content, { minLength: 1, maxLength: 4 }),
         (operation, sources) => {
           const length = Math.max(...sources.map((source) => source.length));
           const expected = Buffer.from(
-            Array.from({ length }, (_, i) => sources.map((source) => source[i] ?? 0).reduce(byteOf[operation])),
+            Array.from({ length }, (_, i) => byteOf[operation](sources.map((source) => source[i] ?? 0))),
           );
           assert.ok(toBytes(bitOperation(operation, sources.map(stringFromBytes))).equals(expected));
         },
       ),
-      { numRuns: 30 },
+      { numRuns: 70 },
     );
     fc.assert(
       fc.property(content, (bytes) => {

@@ -3,6 +3,7 @@ import type { Reply } from '../../resp/reply.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import type { Args } from '../framework/args.ts';
 import { readScanCursor, readScanFilters } from '../keys/scans.ts';
+import type { FeatureOf } from '../framework/features.ts';
 import { takeEach } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
 import type { CommandDefinition, DataCommand } from '../framework/spec.ts';
@@ -12,9 +13,11 @@ import { type ElementList, type Elements, findElements, readKeyRef } from './ele
 
 interface ElementScan extends Pick<CommandDefinition, 'name' | 'group' | 'summary'> {
   readonly type: CollectionType;
-  readonly takesNoValues: boolean;
+  /** The option that asks for the names of the elements alone. */
+  readonly namesOnlyWord?: string;
+  readonly featureOf?: FeatureOf;
   /** Formats one element for the reply. */
-  readonly shown: (name: string, payload: string, noValues: boolean, elements: Elements) => readonly Reply[];
+  readonly shown: (name: string, payload: string, elements: Elements) => readonly Reply[];
 }
 
 export function defineScan(scan: ElementScan): DataCommand {
@@ -28,7 +31,7 @@ export function defineScan(scan: ElementScan): DataCommand {
       integer('cursor'),
       optional(after('MATCH', pattern())),
       optional(after('COUNT', integer('count'))),
-      ...(scan.takesNoValues ? [optional(token('NOVALUES'))] : []),
+      ...(scan.namesOnlyWord === undefined ? [] : [optional(token(scan.namesOnlyWord))]),
     ],
     run: (view, args) => scanElements(view, args, scan),
   });
@@ -38,20 +41,20 @@ export function defineScan(scan: ElementScan): DataCommand {
  * Reads `key cursor [MATCH pattern] [COUNT count]` and replies with a page of elements. A small collection is returned
  * in one page, as in Redis.
  */
-function scanElements(view: View, args: Args, { type, takesNoValues, shown }: ElementScan): Reply {
+function scanElements(view: View, args: Args, { type, namesOnlyWord, shown }: ElementScan): Reply {
   const keyRef = readKeyRef(args);
   const cursor = readScanCursor(args);
   const elements = findElements(view, keyRef, type);
   // Redis checks the options only if the key exists.
   if (elements === undefined) return ['0', []];
-  const { count, matches, noValues } = readScanFilters(args, { takesType: false, takesNoValues });
+  const { count, matches, isNamesOnly } = readScanFilters(args, { takesType: false, namesOnlyWord });
   const page = elements.isSmall ? null : elements.page(Number(cursor), count);
   const list: ElementList = page?.list ?? elements.all();
   const found: Reply[] = [];
   const take = (i: number): void => {
     const at = page === null ? i : (page.indexes[i] ?? 0);
     const name = list.nameAt(at);
-    if (matches(name)) found.push(...shown(name, list.payloadAt(at), noValues, elements));
+    if (matches(name)) found.push(...(isNamesOnly ? [name] : shown(name, list.payloadAt(at), elements)));
   };
   return takeEach(view, page === null ? list.count : page.indexes.length, take, () => [String(page?.next ?? 0), found]);
 }

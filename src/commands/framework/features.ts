@@ -6,6 +6,8 @@ import { ErrorReply } from '../../resp/reply.ts';
 
 /** The features of cluster versions that commands ask for. */
 export type CommandFeature =
+  /** Options of Redis 8 and Valkey for bitmaps, hashes, sorted sets and geo searches. */
+  | 'newerOptions'
   /** KAHUNA.THROTTLE and CL.THROTTLE. */
   | 'throttle'
   /** KAHUNA.SEQ UPDATE, and what it adds to the records of a sequence. */

@@ -1,4 +1,4 @@
-/** The arguments of a search for members in an area (geo.c georadiusGeneric, Redis 7.2). */
+/** The arguments of a search for members in an area (geo.c georadiusGeneric, Redis 7.2; polygons of Valkey 9). */
 import {
   ANY_WITHOUT_COUNT,
   BOX_NEGATIVE,
@@ -15,9 +15,11 @@ import {
   UNKNOWN_MEMBER,
   WIDTH_NOT_A_NUMBER,
 } from '../../resp/errors.ts';
+import { TOO_FEW_VERTICES, VERTEX_COUNT_INVALID } from '../../resp/newer-errors.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
-import type { Area } from '../../values/geo/area.ts';
+import type { Area, CenteredArea } from '../../values/geo/area.ts';
 import type { Position } from '../../values/geo/cell.ts';
+import { polygonOf } from '../../values/geo/polygon.ts';
 import { parseInt64Text } from '../../values/integer.ts';
 import { parseScore } from '../../values/score.ts';
 import type { Args } from '../framework/args.ts';
@@ -63,7 +65,7 @@ type Draft = { -readonly [Name in keyof Query]: Query[Name] } & {
   size: Size | null;
 };
 
-type Size = Omit<Area, 'center'>;
+type Size = Omit<CenteredArea, 'center'>;
 
 /** `target`: the destination that the command names before the source. */
 export function readQuery(
@@ -100,8 +102,10 @@ function checkQuery(args: Args, form: QueryForm, draft: Draft): void {
     fail(storesNoDetails(form === 'search' ? 'GEOSEARCHSTORE' : 'STORE option in GEORADIUS'));
   }
   const command = args.argv[0]?.toString('latin1') ?? '';
-  if (form === 'search' && draft.centerBy === null) fail(noSearchCenter(command));
-  if (form === 'search' && draft.size === null) fail(noSearchArea(command));
+  if (form === 'search' && draft.area === null) {
+    if (draft.centerBy === null) fail(noSearchCenter(command));
+    if (draft.size === null) fail(noSearchArea(command));
+  }
   if (draft.isAny && draft.count === Number.POSITIVE_INFINITY) fail(ANY_WITHOUT_COUNT);
   if (draft.count !== Number.POSITIVE_INFINITY && draft.order === 'none' && !draft.isAny) draft.order = 'nearest first';
 }
@@ -135,9 +139,23 @@ function readTarget(args: Args, draft: Draft): boolean {
 }
 
 function readArea(args: Args, zset: Elements | undefined, draft: Draft): boolean {
-  const { remaining } = args;
+  const mayBePolygon = draft.centerBy === null && draft.size === null;
   if (draft.target !== null && args.maybeToken('STOREDIST')) draft.storesDistances = true;
-  else if (remaining > 1 && draft.centerBy !== 'position' && args.maybeToken('FROMMEMBER')) {
+  else if (mayBePolygon && args.remaining > 2 && args.maybeToken('BYPOLYGON')) draft.area = readPolygon(args);
+  else return draft.area === null && readCenteredArea(args, zset, draft);
+  return true;
+}
+
+function readPolygon(args: Args): Area {
+  const count = Number(parseInt64Text(args.text()) ?? fail(VERTEX_COUNT_INVALID));
+  if (count !== (count | 0)) fail(VERTEX_COUNT_INVALID);
+  if (count < 3 || count * 2 > args.remaining) fail(TOO_FEW_VERTICES);
+  return polygonOf(Array.from({ length: count }, () => readPosition(args)));
+}
+
+function readCenteredArea(args: Args, zset: Elements | undefined, draft: Draft): boolean {
+  const { remaining } = args;
+  if (remaining > 1 && draft.centerBy !== 'position' && args.maybeToken('FROMMEMBER')) {
     draft.center = readMember(args, zset);
     draft.centerBy = 'member';
   } else if (remaining > 2 && draft.centerBy !== 'member' && args.maybeToken('FROMLONLAT')) {

@@ -3,10 +3,11 @@ import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { type Area, distanceInside, scoresAround } from '../../values/geo/area.ts';
 import { type Position, positionOf } from '../../values/geo/cell.ts';
+import { hasOption } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import type { ArgSpec, DataCommand } from '../framework/spec.ts';
 import { type Elements, type KeyRef, readKeyRef } from '../collections/elements.ts';
-import { after, block, double, integer, key, oneOf, optional, text, token } from '../framework/grammar.ts';
+import { after, block, double, integer, key, many, oneOf, optional, text, token } from '../framework/grammar.ts';
 import { READS, REPLACES } from '../framework/key-uses.ts';
 import { scoresBetween } from '../sorted-sets/ranges.ts';
 import { findSortedSet, type Member, membersIn, membersInOrder, storeMembers } from '../sorted-sets/sorted-set.ts';
@@ -17,6 +18,9 @@ import type { View } from '../framework/view.ts';
 import { distanceReply, positionReply, UNIT } from './position.ts';
 import { type Query, type QueryForm, readQuery } from './queries.ts';
 
+/** This many edges of a polygon take about as long as the distance to one member. */
+const EDGES_PER_ELEMENT = 32;
+
 interface Found extends Member {
   readonly position: Position;
   /** In metres. */
@@ -25,6 +29,9 @@ interface Found extends Member {
 
 function* membersInside(zset: Elements, area: Area, countMax: number): InSteps<Found[]> {
   const found: Found[] = [];
+  // Each member is tested against every edge of a polygon.
+  const cost = area.shape === 'polygon' ? Math.ceil(area.vertices.length / EDGES_PER_ELEMENT) : 1;
+  const membersPerStep = Math.ceil(ELEMENTS_PER_STEP / cost);
   // The order of a small sorted set is built for each use, so the cells share it.
   const all = zset.isSmall ? yield* membersInOrder(zset) : null;
   for (const { from, to } of scoresAround(area)) {
@@ -32,7 +39,7 @@ function* membersInside(zset: Elements, area: Area, countMax: number): InSteps<F
     const { tree, ranks } = all === null ? yield* membersIn(zset, cell) : { tree: all, ranks: cell.ranks(all) };
     for (let rank = ranks.from; rank < ranks.to; rank++) {
       if (found.length === countMax) return found;
-      if (rank % ELEMENTS_PER_STEP === 0) yield;
+      if (rank % membersPerStep === 0) yield;
       const score = tree.numberAt(rank);
       const position = positionOf(score);
       const distance = distanceInside(area, position);
@@ -83,15 +90,22 @@ function* answerFound(view: View, found: readonly Found[], query: Query): InStep
 // ---------------------------------------------------------------------------------------------------------------
 // Commands
 
-const CENTER = oneOf(
-  'from',
-  after('FROMMEMBER', text('member')),
-  after('FROMLONLAT', block('fromlonlat', double('longitude'), double('latitude'))),
+const CENTER = optional(
+  oneOf(
+    'from',
+    after('FROMMEMBER', text('member')),
+    after('FROMLONLAT', block('fromlonlat', double('longitude'), double('latitude'))),
+  ),
 );
 const SHAPE = oneOf(
   'by',
   block('circle', after('BYRADIUS', double('radius')), UNIT),
   block('box', after('BYBOX', double('width')), double('height'), UNIT),
+  block(
+    'polygon',
+    after('BYPOLYGON', integer('num-vertices')),
+    many(block('vertices', double('longitude'), double('latitude'))),
+  ),
 );
 const ORDER = optional(oneOf('order', token('ASC'), token('DESC')));
 const COUNT = optional(block('count-block', after('COUNT', integer('count')), optional(token('ANY'))));
@@ -103,10 +117,12 @@ const geosearch = defineCommand({
   name: 'GEOSEARCH',
   group: 'geo',
   since: '6.2.0',
-  summary: 'Finds the members in a circle or a box.',
+  summary: 'Finds the members in a circle, a box or a polygon.',
   complexity: SEARCHED,
   flags: ['readonly'],
   args: [key(), CENTER, SHAPE, ORDER, COUNT, ...DETAILS],
+  arity: -7,
+  featureOf: (argv) => (hasOption(argv, 2, 'BYPOLYGON', 'FROMMEMBER') ? 'newerOptions' : null),
   run: (view, args): Reply => {
     const source = readKeyRef(args);
     const query = readQuery(args, findSortedSet(view, source), { form: 'search', mayStore: false });
@@ -118,11 +134,13 @@ const geosearchstore = defineCommand({
   name: 'GEOSEARCHSTORE',
   group: 'geo',
   since: '6.2.0',
-  summary: 'Stores the members in a circle or a box in another key.',
+  summary: 'Stores the members in a circle, a box or a polygon in another key.',
   complexity: SEARCHED,
   flags: ['write', 'denyoom'],
   keyUses: [REPLACES, READS],
   args: [key('destination'), key('source'), CENTER, SHAPE, ORDER, COUNT, optional(token('STOREDIST'))],
+  arity: -8,
+  featureOf: (argv) => (hasOption(argv, 3, 'BYPOLYGON', 'FROMMEMBER') ? 'newerOptions' : null),
   run: (view, args): Reply => {
     const target = { ...readKeyRef(args), event: 'geosearchstore' } as const;
     const source = readKeyRef(args);

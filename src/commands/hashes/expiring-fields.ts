@@ -1,10 +1,11 @@
-/** Reading and setting fields together with their time to live (t_hash.c, Redis 8.8). */
+/** Reading and setting fields together with their time to live (t_hash.c, Redis 8.8; NX and XX of Valkey 9.1). */
 import {
   FIELD_COUNT_INVALID,
   FIELDS_MISSING,
   FIELDS_TWICE,
   FXX_FNX_CONFLICT,
   MISSING_EXPIRE_TIME,
+  SYNTAX_ERROR,
   TOO_FEW_FIELDS,
   expirationsConflict,
   fail,
@@ -12,8 +13,9 @@ import {
   wrongArity,
 } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
+import { parseInt64 } from '../../values/integer.ts';
 import { AnswerSize } from '../framework/answer-size.ts';
-import type { Args } from '../framework/args.ts';
+import { type Args, isToken } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import { type Elements, openElements, readElement, readKeyRef } from '../collections/elements.ts';
 import { UNITS } from '../framework/expiry-time.ts';
@@ -121,20 +123,23 @@ const hsetex = defineCommand({
   name: 'HSETEX',
   group: 'hash',
   since: '8.0.0',
-  summary: 'Sets fields of a hash with a time to live, optionally only if all or none of them exist.',
+  summary: 'Sets fields of a hash with a time to live, optionally only if the key or the fields exist, or do not.',
   complexity: 'O(N) for N fields.',
   flags: ['write', 'denyoom', 'fast'],
   keyUses: [UPDATES],
   args: [
     key(),
+    optional(oneOf('key-condition', token('NX'), token('XX'))),
     optional(oneOf('condition', token('FNX'), token('FXX'))),
     expiration(token('KEEPTTL')),
     fieldsGrammar(block('data', text('field'), text('value'))),
   ],
+  featureOf: (argv) => (hasKeyPresence(argv) ? 'newerOptions' : null),
   run: (view, args): Reply => {
     const keyRef = readKeyRef(args);
-    const { presence, time, isKept, fields } = readOptions(view, args, 'HSETEX');
+    const { keyPresence, presence, time, isKept, fields } = readOptions(view, args, 'HSETEX');
     const hash = openElements(view, keyRef, 'hash');
+    if (keyPresence !== null && hash.count > 0 !== (keyPresence === 'XX')) return 0;
     if (presence !== null && !isPresence(args, hash, fields, presence)) return 0;
     const fieldExpiresAtMs = time === null ? 0 : expiryOfField(view, keyRef, time);
     const take = (): void => {
@@ -156,6 +161,19 @@ const hsetex = defineCommand({
 });
 
 type Presence = 'FNX' | 'FXX';
+type KeyPresence = 'NX' | 'XX';
+
+/** True if NX or XX is an option of this HSETEX, rather than one of its fields or values. */
+function hasKeyPresence(argv: readonly Buffer[]): boolean {
+  for (let at = 2, word = argv[at]; word !== undefined; word = argv[++at]) {
+    if (isToken(word, 'NX') || isToken(word, 'XX')) return true;
+    if (!isToken(word, 'FIELDS')) continue;
+    const count = parseInt64(argv[at + 1] ?? word);
+    if (typeof count !== 'number' || count < 1) return false;
+    at += 1 + 2 * count;
+  }
+  return false;
+}
 
 /** True if none of the fields is there (FNX), or all are (FXX). */
 function isPresence(args: Args, hash: Elements, { at, count }: FieldBlock, presence: Presence): boolean {
@@ -168,8 +186,12 @@ function isPresence(args: Args, hash: Elements, { at, count }: FieldBlock, prese
   return true;
 }
 
-interface FieldOptions {
-  readonly presence: Presence | null;
+interface Conditions {
+  keyPresence: KeyPresence | null;
+  presence: Presence | null;
+}
+
+interface FieldOptions extends Readonly<Conditions> {
   readonly time: FieldTime | null;
   /** PERSIST or KEEPTTL. */
   readonly isKept: boolean;
@@ -178,17 +200,14 @@ interface FieldOptions {
 
 function readOptions(view: View, args: Args, command: 'HGETEX' | 'HSETEX'): FieldOptions {
   const [keeps, words] = command === 'HSETEX' ? ['KEEPTTL', 2] : ['PERSIST', 1];
-  let presence: Presence | null = null;
+  const conditions: Conditions = { keyPresence: null, presence: null };
   let time: FieldTime | null = null;
   let isKept = false;
   let fields: FieldBlock | null = null;
   while (args.remaining > 0) {
+    if (command === 'HSETEX' && takeCondition(args, conditions)) continue;
     const unit = UNITS.find((word) => args.maybeToken(word));
-    const condition = unit === undefined && command === 'HSETEX' ? maybePresence(args) : null;
-    if (condition !== null) {
-      if (presence !== null) fail(FXX_FNX_CONFLICT);
-      presence = condition;
-    } else if (unit !== undefined || args.maybeToken(keeps)) {
+    if (unit !== undefined || args.maybeToken(keeps)) {
       if (time !== null || isKept) fail(expirationsConflict(keeps));
       if (unit === undefined) isKept = true;
       else if (args.remaining === 0) fail(MISSING_EXPIRE_TIME);
@@ -201,12 +220,19 @@ function readOptions(view: View, args: Args, command: 'HGETEX' | 'HSETEX'): Fiel
       fields = blockHere(args, count, words);
     } else fail(unknownArgument(args.text()));
   }
-  return { presence, time, isKept, fields: fields ?? fail(FIELDS_MISSING) };
+  return { ...conditions, time, isKept, fields: fields ?? fail(FIELDS_MISSING) };
 }
 
-function maybePresence(args: Args): Presence | null {
-  if (args.maybeToken('FXX')) return 'FXX';
-  return args.maybeToken('FNX') ? 'FNX' : null;
+/** False if the next argument is no condition. */
+function takeCondition(args: Args, conditions: Conditions): boolean {
+  const word = (['FNX', 'FXX', 'NX', 'XX'] as const).find((condition) => args.maybeToken(condition));
+  if (word === undefined) return false;
+  if (word === 'FNX' || word === 'FXX') {
+    conditions.presence = conditions.presence === null ? word : fail(FXX_FNX_CONFLICT);
+  } else {
+    conditions.keyPresence = (conditions.keyPresence ?? word) === word ? word : fail(SYNTAX_ERROR);
+  }
+  return true;
 }
 
 export const expiringFieldCommands = [hgetdel, hgetex, hsetex];

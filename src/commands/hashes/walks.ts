@@ -22,8 +22,8 @@ const hscan = defineScan({
   group: 'hash',
   summary: 'Iterates over the fields of a hash with their values.',
   type: 'hash',
-  takesNoValues: true,
-  shown: (field, value, noValues) => (noValues ? [field] : [field, value]),
+  namesOnlyWord: 'NOVALUES',
+  shown: (field, value) => [field, value],
 });
 
 export const walkCommands = [hrandfield, hscan];

@@ -32,21 +32,21 @@ export interface ScanOptions {
 /** Reads `cursor [MATCH pattern] [COUNT count] [TYPE type]`, the last one only if `takesType`. */
 export function readScanOptions(args: Args, takesType: boolean): ScanOptions {
   const cursor = readCursor(args.bytes());
-  return { cursor, ...readScanFilters(args, { takesType, takesNoValues: false }) };
+  return { cursor, ...readScanFilters(args, { takesType }) };
 }
 
-/** Reads the options after the cursor. */
+/** Reads the options after the cursor. `namesOnlyWord` is the option that asks for names without their values. */
 export function readScanFilters(
   args: Args,
-  { takesType, takesNoValues }: { readonly takesType: boolean; readonly takesNoValues: boolean },
-): Omit<ScanOptions, 'cursor'> & { readonly noValues: boolean } {
-  let noValues = false;
+  { takesType, namesOnlyWord }: { readonly takesType: boolean; readonly namesOnlyWord?: string | undefined },
+): Omit<ScanOptions, 'cursor'> & { readonly isNamesOnly: boolean } {
+  let isNamesOnly = false;
   let count = SCAN_COUNT_DEFAULT;
   let glob = ANY_KEY;
   let type: number | undefined;
   while (args.remaining > 0) {
-    if (takesNoValues && args.maybeToken('NOVALUES')) {
-      noValues = true;
+    if (namesOnlyWord !== undefined && args.maybeToken(namesOnlyWord)) {
+      isNamesOnly = true;
       continue;
     }
     if (args.remaining < 2) fail(SYNTAX_ERROR);
@@ -55,7 +55,7 @@ export function readScanFilters(
     else if (takesType && args.maybeToken('TYPE')) type = typeNumber(args.text());
     else fail(SYNTAX_ERROR);
   }
-  return { count, matches: globOf(glob), filter: glob, type, noValues };
+  return { count, matches: globOf(glob), filter: glob, type, isNamesOnly };
 }
 
 export function readScanCursor(args: Args): bigint {
@@ -94,7 +94,7 @@ function typeNumber(name: string): number {
   return known === undefined ? NO_TYPE : VALUE_TYPES[known];
 }
 
-const scan = defineCommand({
+export const scan = defineCommand({
   name: 'SCAN',
   group: 'generic',
   since: '2.8.0',

@@ -81,7 +81,6 @@ const sscan = defineScan({
   group: 'set',
   summary: 'Iterates over the members of a set.',
   type: 'set',
-  takesNoValues: false,
   shown: (member) => [member],
 });
 

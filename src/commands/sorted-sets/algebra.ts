@@ -1,5 +1,5 @@
 /**
- * Unions, intersections and differences of sorted sets and sets (t_zset.c zunionInterDiffGenericCommand, Redis 7.2). A
+ * Unions, intersections and differences of sorted sets and sets (t_zset.c zunionInterDiffGenericCommand, Redis 8.8). A
  * member of a set has the score 1.
  */
 import { mustExist } from '../../base/assert.ts';
@@ -16,8 +16,9 @@ import {
 import type { Reply } from '../../resp/reply.ts';
 import { parseInt64Text } from '../../values/integer.ts';
 import { parseScore, scoreOf } from '../../values/score.ts';
-import type { Args } from '../framework/args.ts';
+import { type Args, hasOption } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
+import type { FeatureOf } from '../framework/features.ts';
 import type { ArgSpec, DataCommand, Heading } from '../framework/spec.ts';
 import { type Elements, findElements, readKeyRef } from '../collections/elements.ts';
 import { after, integer, key, many, oneOf, optional, token } from '../framework/grammar.ts';
@@ -47,17 +48,27 @@ interface Sum {
 
 interface Combination {
   readonly sources: readonly Source[];
-  readonly aggregate: (a: number, b: number) => number;
+  readonly aggregate: Aggregate;
   readonly withScores: boolean;
   /** Of ZINTERCARD. */
   readonly limit: number;
 }
 
+interface Aggregate {
+  /** What one source adds to the score of a member. */
+  readonly weighted: (weight: number, score: number) => number;
+  readonly joined: (a: number, b: number) => number;
+}
+
+const product = (weight: number, score: number): number => weight * score;
+const sum = (a: number, b: number): number => orZero(a + b);
+
 const AGGREGATES = {
-  SUM: (a: number, b: number): number => orZero(a + b),
-  MIN: (a: number, b: number): number => (b < a ? b : a),
-  MAX: (a: number, b: number): number => (b > a ? b : a),
-};
+  SUM: { weighted: product, joined: sum },
+  MIN: { weighted: product, joined: (a, b) => (b < a ? b : a) },
+  MAX: { weighted: product, joined: (a, b) => (b > a ? b : a) },
+  COUNT: { weighted: (weight) => weight, joined: sum },
+} satisfies Record<string, Aggregate>;
 
 /** Infinities of both signs, and infinity times 0, give 0. */
 function orZero(score: number): number {
@@ -80,7 +91,7 @@ function readCombination(view: View, args: Args, accepted: Accepted): Combinatio
   while (sources.length < keyCount) {
     sources.push({ elements: findElements(view, readKeyRef(args), 'zset', 'set'), weight: 1 });
   }
-  let aggregate = AGGREGATES.SUM;
+  let aggregate: Aggregate = AGGREGATES.SUM;
   let withScores = false;
   let limit = 0;
   while (args.remaining > 0) {
@@ -96,10 +107,17 @@ function readCombination(view: View, args: Args, accepted: Accepted): Combinatio
   return { sources, aggregate, withScores, limit: limit === 0 ? Number.POSITIVE_INFINITY : limit };
 }
 
-function readAggregate(args: Args): (a: number, b: number) => number {
-  if (args.maybeToken('SUM')) return AGGREGATES.SUM;
-  if (args.maybeToken('MIN')) return AGGREGATES.MIN;
-  return args.maybeToken('MAX') ? AGGREGATES.MAX : fail(SYNTAX_ERROR);
+function readAggregate(args: Args): Aggregate {
+  for (const [word, aggregate] of Object.entries(AGGREGATES)) if (args.maybeToken(word)) return aggregate;
+  return fail(SYNTAX_ERROR);
+}
+
+/** For a command with `numkeys` at this index. After the keys, COUNT is valid only as the aggregate. */
+function featureOfAggregate(keyCountAt: number): FeatureOf {
+  return (argv) => {
+    const keyCount = Number(parseInt64Text(argv[keyCountAt]?.toString('latin1') ?? '') ?? 0);
+    return keyCount > 0 && hasOption(argv, keyCountAt + 1 + keyCount, 'COUNT') ? 'newerOptions' : null;
+  };
 }
 
 // ---------------------------------------------------------------------------------------------------------------
@@ -130,18 +148,18 @@ function* eachMember(source: Source, take: (name: string, score: number) => bool
 
 function* union({ sources, aggregate }: Combination): InSteps<Member[]> {
   const members: Sum[] = [];
-  const total = sources.reduce((sum, { elements }) => sum + (elements?.count ?? 0), 0);
+  const total = sources.reduce((count, { elements }) => count + (elements?.count ?? 0), 0);
   const maps = Array.from({ length: Math.ceil(total / MEMBERS_PER_MAP) }, () => new Map<string, Sum>());
   for (const source of smallestFirst(sources)) {
     yield* eachMember(source, (name, score) => {
-      const weighted = orZero(source.weight * score);
+      const weighted = orZero(aggregate.weighted(source.weight, score));
       const byName = mustExist(maps[(hashOfName(name, 0) >>> 0) % maps.length], 'each member has a map');
       const known = byName.get(name);
       if (known === undefined) {
         const member = { name, score: weighted };
         byName.set(name, member);
         members.push(member);
-      } else known.score = aggregate(known.score, weighted);
+      } else known.score = aggregate.joined(known.score, weighted);
       return true;
     });
   }
@@ -153,11 +171,11 @@ function* intersection({ sources, aggregate, limit }: Combination): InSteps<Memb
   const [first, ...others] = smallestFirst(sources);
   if (first === undefined) return members;
   yield* eachMember(first, (name, score) => {
-    let total = orZero(first.weight * score);
+    let total = orZero(aggregate.weighted(first.weight, score));
     for (const other of others) {
       const payload = other.elements?.get(name);
       if (payload === undefined) return true;
-      total = aggregate(total, other.weight * scoreFrom(other, payload));
+      total = aggregate.joined(total, aggregate.weighted(other.weight, scoreFrom(other, payload)));
     }
     members.push({ name, score: total });
     return members.length < limit;
@@ -181,7 +199,7 @@ function* difference({ sources }: Combination): InSteps<Member[]> {
 
 const WEIGHTS = [
   optional(after('WEIGHTS', many(integer('weight')))),
-  optional(after('AGGREGATE', oneOf('aggregate', token('SUM'), token('MIN'), token('MAX')))),
+  optional(after('AGGREGATE', oneOf('aggregate', ...Object.keys(AGGREGATES).map((word) => token(word))))),
 ];
 const WITHSCORES = optional(token('WITHSCORES'));
 const COMPLEXITIES = {
@@ -200,6 +218,7 @@ function defineAnswer(operation: Operation, name: string, summary: string): Data
     complexity: COMPLEXITIES[operation],
     flags: ['readonly'],
     args: [integer('numkeys'), many(key()), ...(weights ? WEIGHTS : []), WITHSCORES],
+    ...(weights && { featureOf: featureOfAggregate(1) }),
     run: (view, args): Reply => {
       const combination = readCombination(view, args, { command: name, weights, scores: true, limit: false });
       return takeSteps(view, answerSteps(view, operation, combination));
@@ -224,6 +243,7 @@ function defineStore(operation: Operation, spec: Heading & { readonly event: Key
     flags: ['write', 'denyoom'],
     keyUses: [REPLACES, READS],
     args,
+    ...(weights && { featureOf: featureOfAggregate(2) }),
     run: (view, args): Reply => {
       const target = { ...readKeyRef(args), event };
       const combination = readCombination(view, args, { command: name, weights, scores: false, limit: false });

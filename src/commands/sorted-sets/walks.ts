@@ -1,7 +1,8 @@
-/** ZRANDMEMBER and ZSCAN (t_zset.c and db.c, Redis 7.2). */
+/** ZRANDMEMBER and ZSCAN (t_zset.c and db.c, Redis 7.2; NOSCORES of Valkey 8). */
 import { formatDigits, formatDouble } from '../../resp/double.ts';
 import { DoubleReply, type Reply } from '../../resp/reply.ts';
 import { scoreOf } from '../../values/score.ts';
+import { hasOption } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import { drawElements } from '../collections/element-draws.ts';
 import { defineScan } from '../collections/element-scans.ts';
@@ -29,8 +30,9 @@ const zscan = defineScan({
   group: 'sorted-set',
   summary: 'Iterates over the members of a sorted set with their scores.',
   type: 'zset',
-  takesNoValues: false,
-  shown: (name, payload, _, zset) => {
+  namesOnlyWord: 'NOSCORES',
+  featureOf: (argv) => (hasOption(argv, 3, 'NOSCORES', 'MATCH') ? 'newerOptions' : null),
+  shown: (name, payload, zset) => {
     const format = sortedSetEncoding(zset) === 'skiplist' ? formatDigits : formatDouble;
     return [name, format(scoreOf(payload))];
   },

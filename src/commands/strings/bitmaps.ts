@@ -1,4 +1,4 @@
-/** Single bits and bit ranges of strings (bitops.c, Redis 7.2). BITFIELD has a file of its own. */
+/** Single bits and bit ranges of strings (bitops.c, Redis 7.2; BITOP of 8.2). BITFIELD has a file of its own. */
 import {
   BITOP_NOT_SINGLE,
   BIT_ARGUMENT,
@@ -7,8 +7,18 @@ import {
   SYNTAX_ERROR,
   fail,
 } from '../../resp/errors.ts';
+import { bitopNeedsTwoSources } from '../../resp/newer-errors.ts';
 import type { Reply } from '../../resp/reply.ts';
-import { type BitOperation, bitCount, bitOperation, bitPosition, getBit, setBit } from '../../values/bits.ts';
+import {
+  BIT_OPERATIONS,
+  type BitOperation,
+  bitCount,
+  bitOperation,
+  bitPosition,
+  COMPARING_OPERATIONS,
+  getBit,
+  setBit,
+} from '../../values/bits.ts';
 import { clampToSafe, parseInt64 } from '../../values/integer.ts';
 import { byteLength } from '../../values/string.ts';
 import type { StringValue } from '../../values/value.ts';
@@ -159,21 +169,25 @@ function bitsOf(range: IndexRange, value: StringValue): { readonly start: number
   return start > end ? null : { start: start * scale, end: (end + 1) * scale };
 }
 
-const OPERATIONS: readonly BitOperation[] = ['AND', 'OR', 'XOR', 'NOT'];
+const NEWER_OPERATIONS: readonly BitOperation[] = [...COMPARING_OPERATIONS, 'ONE'];
 
 const bitop = defineCommand({
   name: 'BITOP',
   group: 'bitmap',
   since: '2.6.0',
-  summary: 'Combines strings bit by bit (AND, OR, XOR, NOT) and stores the result.',
+  summary: 'Combines strings bit by bit and stores the result.',
   complexity: 'O(N)',
   flags: ['write', 'denyoom'],
   keyUses: [REPLACES, READS],
-  args: [oneOf('operation', token('AND'), token('OR'), token('XOR'), token('NOT')), key('destkey'), many(key('key'))],
+  args: [oneOf('operation', ...BIT_OPERATIONS.map((word) => token(word))), key('destkey'), many(key('key'))],
+  featureOf: ([, word]) =>
+    word !== undefined && NEWER_OPERATIONS.some((operation) => isToken(word, operation)) ? 'newerOptions' : null,
   run: (view, args): Reply => {
     const operation = readOperation(args);
     const destination = args.key();
     if (operation === 'NOT' && args.remaining !== 1) fail(BITOP_NOT_SINGLE);
+    const isComparing = COMPARING_OPERATIONS.some((comparing) => comparing === operation);
+    if (isComparing && args.remaining < 2) fail(bitopNeedsTwoSources(operation));
     const sources: StringValue[] = [];
     view.countsLookups = true;
     while (args.remaining > 0) sources.push(findString(view, args.database, args.key()) ?? '');
@@ -187,7 +201,7 @@ const bitop = defineCommand({
 });
 
 function readOperation(args: Args): BitOperation {
-  for (const operation of OPERATIONS) if (args.maybeToken(operation)) return operation;
+  for (const operation of BIT_OPERATIONS) if (args.maybeToken(operation)) return operation;
   return fail(SYNTAX_ERROR);
 }
 

@@ -15,9 +15,12 @@ import {
   cellIndexOf,
 } from './cell.ts';
 import { distanceBetween, EARTH_RADIUS, latitudeDistance, toDegrees, toRadians } from './distance.ts';
+import { type Bounds, isInPolygon, type Polygon } from './polygon.ts';
+
+export type Area = CenteredArea | Polygon;
 
 /** A circle has one radius; a box has one extent to the east and west, and one to the north and south. In metres. */
-export interface Area {
+export interface CenteredArea {
   readonly center: Position;
   readonly shape: 'circle' | 'box';
   readonly eastward: number;
@@ -28,14 +31,6 @@ export interface Area {
 export interface ScoreRange {
   readonly from: number;
   readonly to: number;
-}
-
-/** In degrees. The longitudes may lie beyond the edges of the map, which continues on its other side. */
-interface Bounds {
-  readonly west: number;
-  readonly east: number;
-  readonly south: number;
-  readonly north: number;
 }
 
 interface Square {
@@ -66,6 +61,7 @@ const EDGES: ScoreRange = { from: 2 ** 52, to: 2 ** 54 };
 
 /** The distance from the centre in metres; undefined if the position is outside. */
 export function distanceInside(area: Area, position: Position): number | undefined {
+  if (area.shape === 'polygon') return isInPolygon(area, position) ? distanceBetween(area.center, position) : undefined;
   const { center, shape, eastward, northward } = area;
   if (shape === 'box') {
     if (latitudeDistance(center, position) > northward) return undefined;
@@ -81,7 +77,7 @@ export function distanceInside(area: Area, position: Position): number | undefin
 
 /** The scores of all members inside, and of some others. */
 export function scoresAround(area: Area): ScoreRange[] {
-  const bounds = boundsOf(area);
+  const bounds = area.shape === 'polygon' ? area.bounds : boundsOf(area);
   const square = squareFor(area, bounds);
   const { divisions } = square;
   const count = 2 ** divisions;
@@ -108,39 +104,57 @@ function squareAt({ longitude, latitude }: Position, divisions: number): Square 
   const last = 2 ** divisions - 1;
   return {
     column: Math.min(last, cellIndexOf(longitude, LONGITUDE_MAX, divisions)),
-    row: Math.min(last, cellIndexOf(latitude, LATITUDE_MAX, divisions)),
+    // The centre of a polygon may be nearer to a pole than the map reaches.
+    row: Math.min(last, cellIndexOf(Math.max(-LATITUDE_MAX, latitude), LATITUDE_MAX, divisions)),
     divisions,
   };
 }
 
 /** Redis's choice. */
 function usualDivisions(area: Area): number {
-  const { center, shape, eastward, northward } = area;
-  const radius = shape === 'circle' ? eastward : Math.hypot(eastward, northward);
+  const { center } = area;
+  const radius = radiusOf(area);
   let divisions = radius === 0 ? DIVISIONS_MAX : Math.ceil(Math.log2(MAP_RADIUS / radius)) - 1;
   if (radius > 0 && Math.abs(center.latitude) > 66) divisions -= Math.abs(center.latitude) > 80 ? 2 : 1;
   divisions = Math.max(1, Math.min(DIVISIONS_MAX, divisions));
-  return divisions > 1 && isBeyondNeighbours(area, squareAt(center, divisions)) ? divisions - 1 : divisions;
+  const bounds = area.shape === 'polygon' ? area.bounds : usualBounds(area);
+  return divisions > 1 && isBeyondNeighbours(bounds, squareAt(center, divisions)) ? divisions - 1 : divisions;
+}
+
+/** The distance from the centre to the farthest corner, in metres. */
+function radiusOf(area: Area): number {
+  if (area.shape !== 'polygon')
+    return area.shape === 'circle' ? area.eastward : Math.hypot(area.eastward, area.northward);
+  const { west, east, south, north } = area.bounds;
+  const corners = [west, east].flatMap((longitude) => [south, north].map((latitude) => ({ longitude, latitude })));
+  const radius = Math.max(...corners.map((corner) => distanceBetween(area.center, corner)));
+  // Rounding can make the distance to the opposite side of the earth undefined.
+  return Number.isNaN(radius) ? MAP_RADIUS : radius;
+}
+
+/** The bounds as Redis estimates them. */
+function usualBounds({ center: { longitude, latitude }, eastward, northward }: CenteredArea): Bounds {
+  const height = toDegrees(northward / EARTH_RADIUS);
+  const highest = latitude + (latitude < 0 ? -height : height);
+  const width = toDegrees(eastward / EARTH_RADIUS / Math.cos(toRadians(highest)));
+  return { west: longitude - width, east: longitude + width, south: latitude - height, north: latitude + height };
 }
 
 /** As Redis measures it: a neighbour beyond the edge of the map is the square on the other side. */
-function isBeyondNeighbours({ center, eastward, northward }: Area, { column, row, divisions }: Square): boolean {
+function isBeyondNeighbours({ west, east, south, north }: Bounds, { column, row, divisions }: Square): boolean {
   const last = 2 ** divisions - 1;
-  const height = toDegrees(northward / EARTH_RADIUS);
-  const highest = center.latitude + (center.latitude < 0 ? -height : height);
-  const width = toDegrees(eastward / EARTH_RADIUS / Math.cos(toRadians(highest)));
   return (
-    beginningOf(((row + 1) & last) + 1, LATITUDE_MAX, divisions) < center.latitude + height ||
-    beginningOf((row - 1) & last, LATITUDE_MAX, divisions) > center.latitude - height ||
-    beginningOf(((column + 1) & last) + 1, LONGITUDE_MAX, divisions) < center.longitude + width ||
-    beginningOf((column - 1) & last, LONGITUDE_MAX, divisions) > center.longitude - width
+    beginningOf(((row + 1) & last) + 1, LATITUDE_MAX, divisions) < north ||
+    beginningOf((row - 1) & last, LATITUDE_MAX, divisions) > south ||
+    beginningOf(((column + 1) & last) + 1, LONGITUDE_MAX, divisions) < east ||
+    beginningOf((column - 1) & last, LONGITUDE_MAX, divisions) > west
   );
 }
 
 // ---------------------------------------------------------------------------------------------------------------
 // Bounds
 
-function boundsOf({ center, eastward, northward }: Area): Bounds {
+function boundsOf({ center, eastward, northward }: CenteredArea): Bounds {
   const height = toDegrees(northward / EARTH_RADIUS);
   const south = center.latitude - height;
   const north = center.latitude + height;

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { type Area, distanceInside, scoresAround } from '../../../src/values/geo/area.ts';
 import { cellAt, LATITUDE_MAX, LONGITUDE_MAX, type Position, positionOf } from '../../../src/values/geo/cell.ts';
+import { polygonOf } from '../../../src/values/geo/polygon.ts';
 import { SeededRandom } from '../../doubles/seeded-random.ts';
 
 const AREAS = 3_000;
@@ -43,6 +44,30 @@ describe('the cells around an area', () => {
       }
     }
     assert.ok(insideCount > (AREAS * MEMBERS_EACH) / 5, `only ${insideCount} members lay inside`);
+  });
+
+  it('hold every member inside a polygon of any size, once', () => {
+    const random = new SeededRandom(2);
+    const near = (degrees: number, spread: number, max: number): number =>
+      Math.max(-max, Math.min(max, degrees + (random.u32() / 2 ** 31 - 1) * spread));
+    const around = ({ longitude, latitude }: Position, spread: number): Position => ({
+      longitude: near(longitude, spread * 2, LONGITUDE_MAX),
+      latitude: near(latitude, spread, LATITUDE_MAX),
+    });
+    let insideCount = 0;
+    for (let i = 0; i < AREAS; i++) {
+      const [middle, spread] = [around({ longitude: 0, latitude: 0 }, 95), 200 / 4 ** (i % 8)];
+      const area = polygonOf(Array.from({ length: 3 + (i % 5) }, () => around(middle, spread)));
+      const ranges = scoresAround(area);
+      for (let j = 0; j < MEMBERS_EACH / 3; j++) {
+        const score = cellAt(around(middle, spread));
+        if (distanceInside(area, positionOf(score)) === undefined) continue;
+        insideCount++;
+        const foundCount = ranges.filter(({ from, to }) => score >= from && score < to).length;
+        if (foundCount !== 1) assert.fail(JSON.stringify({ area, score, foundCount }));
+      }
+    }
+    assert.ok(insideCount > AREAS, `only ${insideCount} members lay inside`);
   });
 
   it('are few for a small area', () => {
