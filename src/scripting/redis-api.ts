@@ -85,7 +85,7 @@ export class RedisApi {
 
   /**
    * Entries of `redis` for a library that is being loaded, besides `register_function`. `version` is the value of
-   * redis.REDIS_VERSION, for example 7.2.5.
+   * redis.REDIS_VERSION, for example 7.4.0.
    */
   loadingEntries(version: string): LibraryEntries {
     return {

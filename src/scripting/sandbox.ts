@@ -127,19 +127,17 @@ export class Sandbox {
     this.#setGlobal(library);
   }
 
-  /**
-   * The table `redis` as a library sees it while it is loaded: with these entries, and as the only global (function_lua.c
-   * luaEngineInitEngine).
-   */
+  /** The table `redis` as a library sees it while it is loaded: with these entries, and as the only global. */
   defineLoading(entries: LibraryEntries): void {
     const { api, main: L } = this.#lua;
-    api.lua_createtable(L, 0, 1);
+    api.lua_createtable(L, 0, 2);
     this.#lua.pushLatin1(L, 'redis');
     api.lua_createtable(L, 0, 16);
     fillTable(this.#lua, L, entries);
     this.#refuseAbsentFields();
     this.#wrap();
     api.lua_rawset(L, -3);
+    this.#addServerAlias();
     this.#refuseAbsentFields();
     this.#loadingGlobals = api.luaL_ref(L, REGISTRY);
   }
@@ -180,6 +178,7 @@ export class Sandbox {
     api.lua_rawset(L, 2);
     // Only in the global scope, reading a missing field is an error.
     this.pushGlobals(L);
+    this.#addServerAlias();
     this.#refuseAbsentFields();
     api.lua_getmetatable(L, -1);
     this.#wrap();
@@ -196,6 +195,15 @@ export class Sandbox {
   /** Pushes the hidden table of globals, into which the host writes KEYS and ARGV. */
   pushGlobals(L: LuaState): void {
     this.#lua.api.lua_rawgeti(L, REGISTRY, this.#globals);
+  }
+
+  /** Valkey's scripts know `redis` also as `server`. Adds that name to the globals on the top of the main stack. */
+  #addServerAlias(): void {
+    const { api, main: L } = this.#lua;
+    this.#lua.pushLatin1(L, 'server');
+    this.#lua.pushLatin1(L, 'redis');
+    api.lua_rawget(L, -3);
+    api.lua_rawset(L, -3);
   }
 
   /** Replaces the table on the top of the main stack by its read-only proxy. */

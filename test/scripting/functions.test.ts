@@ -92,6 +92,10 @@ describe('a library of functions', () => {
     assert.equal(loaded.text, 'ERR Error registering functions: ERR FUNCTION LOAD timeout');
   });
 
+  it('may register its functions through server', () => {
+    assert.equal(problemOf("#!lua name=l\nserver.register_function('f', function() end)"), '');
+  });
+
   it('tells names, descriptions and flags of its functions, and writes to the log', () => {
     const lines: string[] = [];
     const code = `#!lua name=l

@@ -332,6 +332,11 @@ describe('script host', () => {
     assert.deepEqual(run('return {redis.REDIS_VERSION, redis.REDIS_VERSION_NUM}'), [Buffer.from('7.2.5'), 0x070205]);
   });
 
+  it('server is another name of redis, and as read-only', () => {
+    assert.equal(run('return server == redis and rawget(_G, "server") == redis'), 1);
+    assert.equal(run('return not pcall(function() server.call = nil end)'), 1);
+  });
+
   it('os has a clock and nothing else', () => {
     assert.deepEqual(run('local n = 0 for k in pairs(os) do n = n + 1 end return {n, type(os.clock())}'), [
       1,
