@@ -5,6 +5,7 @@
  * Settings that exist in Redis keep their name, unit and meaning. Times of Kahuna's own settings are in milliseconds.
  */
 import { backupTargets } from './backup-targets.ts';
+import { COMMAND_LOG_SETTINGS } from './command-log-settings.ts';
 import { INERT_SETTINGS } from './inert-settings.ts';
 import {
   addressList,
@@ -335,8 +336,8 @@ export const SETTINGS = {
     default: 'no',
     doc:
       'Selects the clients for which this node acts as a Redis Cluster master: `DBSIZE`, `KEYS`, `SCAN`, ' +
-      '`RANDOMKEY` and `INFO keyspace` then cover only its own slots, because cluster clients query every ' +
-      'master and combine the replies. A port number opens a second client port with this behavior, which the ' +
+      '`RANDOMKEY`, `CLUSTER SLOT-STATS` and `INFO keyspace` then cover only its own slots, because cluster clients ' +
+      'query every master and combine the replies. A port number opens a second client port with this behavior, which the ' +
       'cluster map announces and which uses TLS if `tls-port` is set. `all` applies it to every client. With ' +
       '`no`, these commands cover all keys on every node.',
   }),
@@ -604,18 +605,7 @@ export const SETTINGS = {
     default: ['127.0.0.1'],
     doc: 'Addresses on which the HTTP service listens, in the notation of `bind`.',
   }),
-  'slowlog-log-slower-than': redisLive('monitoring', {
-    kind: integer({ min: -1, max: LONG_MAX }, 'µs'),
-    default: 10_000,
-    doc:
-      'Commands that take longer than this are recorded in the slow log (`SLOWLOG`). 0 records all commands, ' +
-      'and -1 records none.',
-  }),
-  'slowlog-max-len': redisLive('monitoring', {
-    kind: integer({ min: 0, max: LONG_MAX }),
-    default: 128,
-    doc: 'Number of entries that the slow log retains. Values above 100,000 count as 100,000.',
-  }),
+  ...COMMAND_LOG_SETTINGS,
   'latency-monitor-threshold': redisLive('monitoring', {
     kind: integer({ min: 0, max: LONG_MAX }, 'ms'),
     default: 0,

@@ -1,4 +1,4 @@
-/** One client as CLIENT LIST and CLIENT INFO show it (networking.c catClientInfoString, 7.2). */
+/** One client as CLIENT LIST and CLIENT INFO show it (networking.c catClientInfoString, 7.4). */
 import type { Session } from './session/session.ts';
 
 /** Without the line end. Fields that have no counterpart here hold the values of an idle Redis. */
@@ -19,6 +19,7 @@ export function describeClient(session: Session): string {
     ['psub', subscriptions?.patterns.size ?? 0],
     ['ssub', subscriptions?.shardChannels.size ?? 0],
     ['multi', transaction === null ? -1 : transaction.queued.length],
+    ['watch', session.watched.length],
     ...Object.entries(session.bufferSizes),
     ['cmd', session.lastEntry?.fullName ?? 'NULL'],
     ['user', session.user.name],
@@ -30,7 +31,7 @@ export function describeClient(session: Session): string {
   return fields.map(([name, value]) => `${name}=${value}`).join(' ');
 }
 
-function flagsOf(session: Session): string {
+export function flagsOf(session: Session): string {
   let flags = '';
   if (session.isMonitor) flags += 'O';
   if (session.subscriptions !== null) flags += 'P';

@@ -20,7 +20,7 @@ import type { LiveSettings } from './live-settings.ts';
 import type { ProcessFacts } from './observe/process-info.ts';
 import type { LatencyMonitor } from './observe/latency.ts';
 import type { MemoryPeak } from './observe/memory-peak.ts';
-import type { SlowLog } from './observe/slowlog.ts';
+import type { CommandLog } from './observe/command-log.ts';
 import type { ServerStats } from './observe/stats.ts';
 import type { Pause } from './pause.ts';
 import type { SubscriberRegistry } from './pubsub/subscribers.ts';
@@ -30,10 +30,12 @@ import type { TickQueue } from './session/tick-queue.ts';
 import type { Tls } from './tls.ts';
 import type { Tracking } from './tracking/tracking.ts';
 
-/** The Redis version whose behaviour and texts the server follows, as INFO reports. */
-export const REDIS_VERSION = '7.2.5';
-/** The version that HELLO reports: clients with a cache (redis-py, Jedis) refuse to use it with an earlier one. */
-export const GREETING_VERSION = '7.4.0';
+/**
+ * The version that INFO, HELLO and scripts report. Clients infer features from it, so it is the newest one of which
+ * Kahuna has all data types: Redis 8 includes JSON, search and vector sets. It must not be lower either, because redis-py
+ * and Jedis refuse to use their caches with an earlier one.
+ */
+export const REDIS_VERSION = '7.4.0';
 
 export interface ShutdownRequest {
   /** SHUTDOWN NOW: connections are not drained, leaderships not handed over. */
@@ -67,7 +69,9 @@ export interface ServerContext {
   readonly requestNames: RequestNames;
   readonly pause: Pause;
   readonly freezeWatch: FreezeWatch;
-  readonly slowLog: SlowLog;
+  readonly slowLog: CommandLog;
+  readonly largeRequestLog: CommandLog;
+  readonly largeReplyLog: CommandLog;
   readonly latency: LatencyMonitor;
   readonly stats: ServerStats;
   readonly users: Users;

@@ -34,7 +34,8 @@ import type { ServerContext } from './context.ts';
 import { ephemeralRefusal, MODE_GATES, modeRefusal } from './mode-refusals.ts';
 import { admitOnce } from './once.ts';
 import { redirection } from './redirect.ts';
-import { SESSION_ARGUMENTS_MAX, SLOWLOG_ARGUMENTS_MAX } from './limits.ts';
+import { SESSION_ARGUMENTS_MAX } from './limits.ts';
+import { replyBytes } from './observe/command-log.ts';
 import type { Monitors } from './observe/monitor.ts';
 import { ensureScript, isScriptKnown, mayWrite, scriptRefusal } from './script-bodies.ts';
 import { CallWork, type ClusterSlot, CommandWork, ReplySlot } from './session/pending.ts';
@@ -477,7 +478,26 @@ export class Dispatcher {
       this.#context().audit?.failed(session, entry, error);
     }
     if (usec >= live.slowestOrdinaryUsec) this.#recordSlow(session, entry, argv, usec);
+    this.#recordIfLarge(session, entry, argv, reply);
     return tookMs;
+  }
+
+  #recordIfLarge(client: SessionState, entry: CommandEntry, argv: readonly Buffer[], reply: Reply): void {
+    const { live } = this.#context();
+    let sentBytes = 0;
+    for (const word of argv) sentBytes += word.length;
+    const receivedBytes = replyBytes(reply);
+    if (sentBytes < live.largeRequestBytes && receivedBytes < live.largeReplyBytes) return;
+    // The pages of one backup would fill a whole log.
+    if (entry.session?.takesLong === 'working') return;
+    const { platform, settings, largeRequestLog, largeReplyLog } = this.#context();
+    const command = { wallSeconds: Math.floor(platform.clock.wallMs() / 1000), entry, argv, client };
+    if (sentBytes >= live.largeRequestBytes) {
+      largeRequestLog.record({ ...command, amount: sentBytes }, settings.values['commandlog-large-request-max-len']);
+    }
+    if (receivedBytes >= live.largeReplyBytes) {
+      largeReplyLog.record({ ...command, amount: receivedBytes }, settings.values['commandlog-large-reply-max-len']);
+    }
   }
 
   #recordSlow(session: SessionState, entry: CommandEntry, argv: readonly Buffer[], usec: number): void {
@@ -486,13 +506,7 @@ export class Dispatcher {
     const { live, platform, slowLog, latency } = this.#context();
     const wallSeconds = Math.floor(platform.clock.wallMs() / 1000);
     const isLogged = live.slowLogUsec >= 0 && usec >= live.slowLogUsec;
-    if (isLogged && slowLog.takes(wallSeconds)) {
-      slowLog.record(
-        { wallSeconds, usec, argv, clientAddress: session.connection.remoteAddress, clientName: session.name },
-        live.slowLogLengthMax,
-        entry.session?.secretsOf?.(argv.slice(0, SLOWLOG_ARGUMENTS_MAX)) ?? [],
-      );
-    }
+    if (isLogged) slowLog.record({ wallSeconds, amount: usec, entry, argv, client: session }, live.slowLogLengthMax);
     if (live.latencyThresholdMs > 0 && usec >= live.latencyThresholdMs * 1000) {
       latency.record('command', usec / 1000, wallSeconds);
     }

@@ -5,7 +5,7 @@
 import { SETTING_NAMES, type Settings } from '../config/live.ts';
 import { type SettingValues, clientBytesMax } from '../config/settings.ts';
 import type { RequestLimits } from '../resp/requests.ts';
-import { CLIENTS_BYTES_DEFAULT, SLOWLOG_ENTRIES_MAX } from './limits.ts';
+import { CLIENTS_BYTES_DEFAULT } from './limits.ts';
 import type { OutputLimit } from './output-guard.ts';
 
 export class LiveSettings implements RequestLimits {
@@ -21,6 +21,9 @@ export class LiveSettings implements RequestLimits {
   /** Commands that take at least this long are logged, µs; -1 = none. */
   slowLogUsec = -1;
   slowLogLengthMax = 0;
+  /** Requests and replies of at least this size are logged; Infinity = none. */
+  largeRequestBytes = Number.POSITIVE_INFINITY;
+  largeReplyBytes = Number.POSITIVE_INFINITY;
   /** 0 = the latency monitor is off. */
   latencyThresholdMs = 0;
   /** The slow log and the latency monitor ignore commands below this: one comparison a command. */
@@ -44,11 +47,18 @@ export class LiveSettings implements RequestLimits {
     this.outputLimitNormal = values['client-output-buffer-limit'].normal;
     this.outputLimitPubsub = values['client-output-buffer-limit'].pubsub;
     this.slowLogUsec = values['slowlog-log-slower-than'];
-    this.slowLogLengthMax = Math.min(values['slowlog-max-len'], SLOWLOG_ENTRIES_MAX);
+    this.slowLogLengthMax = values['slowlog-max-len'];
+    this.largeRequestBytes = thresholdOf(values['commandlog-request-larger-than']);
+    this.largeReplyBytes = thresholdOf(values['commandlog-reply-larger-than']);
     this.latencyThresholdMs = values['latency-monitor-threshold'];
     this.slowestOrdinaryUsec = Math.min(
-      this.slowLogUsec < 0 ? Number.POSITIVE_INFINITY : this.slowLogUsec,
+      thresholdOf(this.slowLogUsec),
       this.latencyThresholdMs === 0 ? Number.POSITIVE_INFINITY : this.latencyThresholdMs * 1000,
     );
   }
+}
+
+/** -1 turns a log off. */
+function thresholdOf(setting: number): number {
+  return setting < 0 ? Number.POSITIVE_INFINITY : setting;
 }

@@ -1,9 +1,9 @@
 /**
  * Clients of Redis Cluster ask every master for its keys and join the answers. For clients that the setting
- * `cluster-clients` counts as such, DBSIZE, KEYS, SCAN, RANDOMKEY and the keyspace in INFO cover only the slots that
- * the map shows for this node. All other clients see all keys on any node. The requests of a client do not reveal its
- * kind: cluster clients read the map through one connection and scan through others. A plain client that was mistaken
- * for a cluster client would silently miss keys.
+ * `cluster-clients` counts as such, DBSIZE, KEYS, SCAN, RANDOMKEY, CLUSTER SLOT-STATS and the keyspace in INFO cover
+ * only the slots that the map shows for this node. All other clients see all keys on any node. The requests of a client
+ * do not reveal its kind: cluster clients read the map through one connection and scan through others. A plain client
+ * that was mistaken for a cluster client would silently miss keys.
  */
 import type { PartitionDescription } from '../cluster/status.ts';
 import { ClusterView } from './cluster-view.ts';

@@ -35,7 +35,7 @@ import type { ProcessFacts } from './observe/process-info.ts';
 import { LatencyMonitor } from './observe/latency.ts';
 import { MemoryPeak } from './observe/memory-peak.ts';
 import { Monitors } from './observe/monitor.ts';
-import { SlowLog } from './observe/slowlog.ts';
+import { CommandLog } from './observe/command-log.ts';
 import { ServerStats } from './observe/stats.ts';
 import { Pause } from './pause.ts';
 import { SubscriberRegistry } from './pubsub/subscribers.ts';
@@ -232,7 +232,9 @@ function buildComponents(
     pause,
     freezeWatch,
     monitors,
-    slowLog: new SlowLog(),
+    slowLog: new CommandLog(),
+    largeRequestLog: new CommandLog(),
+    largeReplyLog: new CommandLog(),
     latency: new LatencyMonitor(),
     stats,
     users,

@@ -18,6 +18,8 @@ const DIFFERS: Readonly<Record<string, string>> = {
   asking: 'has no effect, because any node serves any key',
   'client|tracking': 'invalidates all keys after `SWAPDB` and leader changes',
   'cluster|count-failure-reports': 'always returns 0',
+  'cluster|countkeysinslot': 'reads the keys of the slot, whichever node leads it',
+  'cluster|getkeysinslot': 'answers for any slot, whichever node leads it',
   'cluster|saveconfig': 'has no effect, because the configuration is already on disk',
   'command|docs': 'the descriptions are worded differently',
   'config|get': 'Kahuna has its own [settings](settings.md)',

@@ -80,7 +80,7 @@ describe('INFO', () => {
     await client.send('SET a 1', 'SELECT 2', 'SET b 1');
     const info = String(plain(await client.call('INFO')));
     for (const field of [
-      '# Server\r\nredis_version:7.2.5',
+      '# Server\r\nredis_version:7.4.0',
       'redis_mode:standalone',
       'kahuna_version:0.1.0',
       'tcp_port:6379',

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createWorld, plain } from './harness.ts';
 
 describe('CLIENT', () => {
-  it('LIST and INFO show one line a client with the fields of Redis 7.2', async () => {
+  it('LIST and INFO show one line a client with the fields of Redis 7.4', async () => {
     const world = await createWorld();
     const [client, other] = [await world.connect(), await world.connect()];
     await other.send(
@@ -19,7 +19,7 @@ describe('CLIENT', () => {
     assert.equal(
       lines[1],
       `id=2 addr=${other.address} laddr=127.0.0.1:6379 fd=2 name=other age=3 idle=3 flags=x db=2 sub=0 psub=0 ssub=0 ` +
-        'multi=0 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=25 obl=0 oll=0 omem=0 tot-mem=8192 events=r cmd=multi ' +
+        'multi=0 watch=0 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=25 obl=0 oll=0 omem=0 tot-mem=8192 events=r cmd=multi ' +
         'user=default redir=-1 resp=2 lib-name=ioredis lib-ver=5.3',
     );
     assert.match(String(plain(await client.call('CLIENT', 'INFO'))), /^id=1 .*cmd=client\|info .*\n$/);
@@ -40,6 +40,15 @@ describe('CLIENT', () => {
     assert.equal(await client.error('CLIENT', 'LIST', 'TYPE', 'constructor'), "ERR Unknown client type 'constructor'");
     assert.equal(await client.error('CLIENT', 'LIST', 'ID', 'x'), 'ERR Invalid client ID');
     assert.equal(await client.error('CLIENT', 'LIST', 'x'), 'ERR syntax error');
+  });
+
+  it('INFO counts subscribers, watchers and the distinct keys that they watch', async () => {
+    const world = await createWorld();
+    const [one, two, three] = [await world.connect(), await world.connect(), await world.connect()];
+    await Promise.all([one.send('WATCH a b'), two.send('WATCH b c'), three.send('SUBSCRIBE news')]);
+    const info = String(plain(await one.call('INFO', 'clients')));
+    assert.match(info, /pubsub_clients:1\r.*watching_clients:2\r.*total_watched_keys:3\r/s);
+    assert.match(String(plain(await one.call('CLIENT', 'INFO'))), / watch=2 /);
   });
 
   it('PAUSE: who waits for its end counts as blocked', async () => {

@@ -51,6 +51,16 @@ describe('scripts at the entry node', () => {
     assert.equal(await client.error('SCRIPT', 'KILL'), 'NOTBUSY No scripts in execution right now.');
   });
 
+  it('SCRIPT SHOW returns a script, also one that has not reached this node yet', async () => {
+    const world = await createWorld();
+    const client = await world.connect();
+    for (const unknown of [sha1('body'), 'short']) {
+      assert.equal(await client.error('SCRIPT', 'SHOW', unknown), 'NOSCRIPT No matching script.');
+    }
+    world.cluster.remoteScripts.set(sha1('body'), Buffer.from('body'));
+    assert.equal(plain(await client.call('SCRIPT', 'SHOW', sha1('body').toUpperCase())), 'body');
+  });
+
   it('EXEC loads the scripts inside it first; an unknown digest is an error in its place', async () => {
     const world = await createWorld();
     const client = await world.connect();

@@ -6,7 +6,7 @@
 const TIPS: readonly (readonly [tips: string, commands: string])[] = [
   [
     'nondeterministic_output',
-    'client|info client|list cluster|bumpepoch cluster|count-failure-reports cluster|getkeysinslot cluster|info cluster|links cluster|myshardid cluster|nodes cluster|replicas cluster|shards cluster|slaves cluster|slots dump hrandfield hscan lastsave migrate object|encoding object|freq object|idletime object|refcount pttl spop srandmember sscan time ttl xadd xautoclaim xclaim xinfo|consumers xpending xtrim zrandmember zscan',
+    'client|info client|list clusterscan cluster|bumpepoch cluster|count-failure-reports cluster|getkeysinslot cluster|info cluster|links cluster|myshardid cluster|nodes cluster|replicas cluster|shards cluster|slaves cluster|slots dump hrandfield hscan lastsave migrate object|encoding object|freq object|idletime object|refcount pttl spop srandmember sscan time ttl xadd xautoclaim xclaim xinfo|consumers xpending xtrim zrandmember zscan',
   ],
   [
     'nondeterministic_output_order',
@@ -14,7 +14,7 @@ const TIPS: readonly (readonly [tips: string, commands: string])[] = [
   ],
   [
     'request_policy:all_nodes response_policy:all_succeeded',
-    'acl|deluser acl|save acl|setuser client|setinfo client|setname config|resetstat config|rewrite config|set script|flush script|load slowlog|reset',
+    'acl|deluser acl|save acl|setuser client|setinfo client|setname commandlog|reset config|resetstat config|rewrite config|set script|flush script|load slowlog|reset',
   ],
   [
     'request_policy:all_shards response_policy:all_succeeded',
@@ -32,9 +32,10 @@ const TIPS: readonly (readonly [tips: string, commands: string])[] = [
   ['request_policy:all_shards response_policy:agg_min', 'wait waitaof'],
   ['request_policy:all_shards response_policy:one_succeeded', 'function|kill script|kill'],
   ['nondeterministic_output request_policy:special response_policy:special', 'scan'],
-  ['request_policy:all_nodes nondeterministic_output', 'slowlog|get'],
+  ['request_policy:all_nodes nondeterministic_output', 'commandlog|get slowlog|get'],
+  ['nondeterministic_output request_policy:all_shards', 'cluster|slot-stats'],
   ['request_policy:all_nodes response_policy:agg_sum', 'latency|reset'],
-  ['request_policy:all_nodes response_policy:agg_sum nondeterministic_output', 'slowlog|len'],
+  ['request_policy:all_nodes response_policy:agg_sum nondeterministic_output', 'commandlog|len slowlog|len'],
   ['request_policy:all_shards nondeterministic_output_order', 'keys'],
   ['request_policy:all_shards response_policy:agg_logical_and', 'script|exists'],
   ['request_policy:all_shards response_policy:agg_sum', 'dbsize'],
@@ -51,7 +52,7 @@ const BY_COMMAND: ReadonlyMap<string, readonly string[]> = new Map(
  * Commands that cover the keys of all nodes, whichever node runs them, except for clients of Redis Cluster
  * (own-slots.ts).
  */
-const OF_ALL_KEYS: ReadonlySet<string> = new Set(['dbsize', 'keys', 'randomkey', 'scan']);
+const OF_ALL_KEYS: ReadonlySet<string> = new Set(['cluster|slot-stats', 'dbsize', 'keys', 'randomkey', 'scan']);
 
 /**
  * `isPart`: each master covers its own keys only. Otherwise a client that added up several answers would count keys

@@ -66,7 +66,13 @@ function server(context: ServerContext, { isClusterMode }: Pick<InfoAsked, 'isCl
 function clients({ clients: open, tracking }: ServerComponents): InfoFields {
   let inputMax = 0;
   let outputMax = 0;
+  let subscribers = 0;
+  let watchers = 0;
+  const watched = new Set<string>();
   for (const session of open.all()) {
+    if (session.subscriptions !== null) subscribers++;
+    if (session.watched.length > 0) watchers++;
+    for (const { database, key } of session.watched) watched.add(`${database} ${key.toString('latin1')}`);
     inputMax = Math.max(inputMax, session.inputBytes);
     outputMax = Math.max(outputMax, session.outputBytes);
   }
@@ -78,7 +84,10 @@ function clients({ clients: open, tracking }: ServerComponents): InfoFields {
     ['client_recent_max_output_buffer', outputMax],
     ['blocked_clients', open.blockedCount()],
     ['tracking_clients', tracking.clientCount],
+    ['pubsub_clients', subscribers],
+    ['watching_clients', watchers],
     ['clients_in_timeout_table', 0],
+    ['total_watched_keys', watched.size],
     ['total_blocking_keys', 0],
     ['total_blocking_keys_on_nokey', 0],
   ];

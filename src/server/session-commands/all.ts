@@ -4,6 +4,7 @@ import type { SessionCommand } from '../session/session-command.ts';
 import { aclCommands } from './acl.ts';
 import { clientCommands } from './client.ts';
 import { clusterCommands } from './cluster.ts';
+import { commandLogCommands } from './commandlog.ts';
 import { configCommands } from './config.ts';
 import { connectionCommands } from './connection.ts';
 import { debugCommands } from './debug.ts';
@@ -33,6 +34,7 @@ export const sessionCommands: readonly (SessionCommand | CommandSpec)[] = [
   ...aclCommands,
   ...clientCommands,
   ...clusterCommands,
+  ...commandLogCommands,
   ...configCommands,
   ...connectionCommands,
   ...debugCommands,

@@ -1,42 +1,19 @@
 /** CLIENT LIST, KILL, PAUSE, UNBLOCK: the other connections of this node. */
-import { after, block, integer, many, oneOf, optional, text, token } from '../../commands/framework/grammar.ts';
+import { integer, many, oneOf, optional, text, token } from '../../commands/framework/grammar.ts';
 import {
-  CLIENT_ID_NOT_POSITIVE,
   CLIENT_PAUSE_MODE,
   CLIENT_UNBLOCK_REASON,
-  INVALID_CLIENT_ID,
   NO_SUCH_CLIENT,
-  SYNTAX_ERROR,
   fail,
-  noSuchUser,
-  unknownClientType,
   unknownSubcommandOrArity,
 } from '../../resp/errors.ts';
 import { OK, VerbatimReply } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';
-import { isKeyword, maybeInteger, mustIntegerAt, mustTimeoutAt, textAt, upperAt } from '../arguments.ts';
+import { isKeyword, mustIntegerAt, mustTimeoutAt, textAt, upperAt } from '../arguments.ts';
+import { chosenClients, FILTER_GRAMMAR } from '../client-filters.ts';
 import { describeClient } from '../client-line.ts';
-import type { Users } from '../access/users.ts';
 import type { ServerComponents } from '../server-components.ts';
 import { sessionCommand } from '../session/session-command.ts';
-import type { Session } from '../session/session.ts';
-
-type ClientType = 'normal' | 'master' | 'replica' | 'pubsub';
-
-const CLIENT_TYPES: ReadonlyMap<string, ClientType> = new Map([
-  ['normal', 'normal'],
-  ['master', 'master'],
-  ['replica', 'replica'],
-  ['slave', 'replica'],
-  ['pubsub', 'pubsub'],
-]);
-
-function mustClientType(argv: readonly Buffer[], index: number): ClientType {
-  return CLIENT_TYPES.get(textAt(argv, index).toLowerCase()) ?? fail(unknownClientType(textAt(argv, index)));
-}
-
-/** Connections between nodes are not client connections of this server. */
-const typeOf = (session: Session): ClientType => (session.subscriptions === null ? 'normal' : 'pubsub');
 
 const CLIENT_ADMIN = { group: 'connection', flags: ['admin', 'noscript', 'loading', 'stale'] } as const;
 
@@ -46,43 +23,13 @@ const list = sessionCommand({
   since: '2.4.0',
   summary: 'Describes the connected clients.',
   complexity: 'O(N) where N is the number of client connections',
-  args: [
-    optional(
-      after(
-        'TYPE',
-        oneOf('normal_master_replica_pubsub', token('NORMAL'), token('MASTER'), token('REPLICA'), token('PUBSUB')),
-      ),
-    ),
-    optional(after('ID', block('id', many(integer('client-id'))))),
-  ],
+  args: FILTER_GRAMMAR,
   isAudited: false,
-  run: (_session, argv, { clients }) => {
-    let chosen: Iterable<Session> = clients.all();
-    if (argv.length === 4 && upperAt(argv, 2) === 'TYPE') {
-      const type = mustClientType(argv, 3);
-      chosen = [...chosen].filter((client) => typeOf(client) === type);
-    } else if (argv.length > 3 && upperAt(argv, 2) === 'ID') {
-      const ids = new Set(argv.slice(3).map((_, i) => mustIntegerAt(argv, i + 3, INVALID_CLIENT_ID)));
-      chosen = [...ids].flatMap((wanted) => clients.get(wanted) ?? []);
-    } else if (argv.length !== 2) {
-      return fail(SYNTAX_ERROR);
-    }
-    let lines = '';
-    for (const client of chosen) lines += `${describeClient(client)}\n`;
-    return new VerbatimReply('txt', lines);
+  run: (session, argv, { clients }) => {
+    const lines = chosenClients(session, 'LIST', argv, clients.all()).map((client) => `${describeClient(client)}\n`);
+    return new VerbatimReply('txt', lines.join(''));
   },
 });
-
-interface KillFilter {
-  id: number | null;
-  type: ClientType | null;
-  address: string | null;
-  localAddress: string | null;
-  user: string | null;
-  skipsMe: boolean;
-}
-
-const ANY_CLIENT: KillFilter = { id: null, type: null, address: null, localAddress: null, user: null, skipsMe: true };
 
 const kill = sessionCommand({
   ...CLIENT_ADMIN,
@@ -91,41 +38,12 @@ const kill = sessionCommand({
   summary: 'Closes connections of other clients.',
   complexity: 'O(N) where N is the number of client connections',
   arity: -3,
-  args: [
-    oneOf(
-      'filter',
-      text('ip:port'),
-      many(
-        oneOf(
-          'new-format',
-          optional(after('ID', integer('client-id'))),
-          optional(
-            after(
-              'TYPE',
-              oneOf(
-                'normal_master_slave_pubsub',
-                token('NORMAL'),
-                token('MASTER'),
-                token('SLAVE'),
-                token('REPLICA'),
-                token('PUBSUB'),
-              ),
-            ),
-          ),
-          optional(after('USER', text('username'))),
-          optional(after('ADDR', text('ip:port'))),
-          optional(after('LADDR', text('ip:port'))),
-          optional(after('SKIPME', text('yes/no'))),
-        ),
-      ),
-    ),
-  ],
-  run: (session, argv, { clients, users }) => {
+  args: [oneOf('filter', text('ip:port'), many(oneOf('new-format', ...FILTER_GRAMMAR)))],
+  run: (session, argv, { clients }) => {
     const isOldForm = argv.length === 3;
-    const filter: KillFilter = isOldForm
-      ? { ...ANY_CLIENT, address: textAt(argv, 2), skipsMe: false }
-      : killFilter(argv, users);
-    const victims = [...clients.all()].filter((client) => isVictim(session, client, filter));
+    const victims = isOldForm
+      ? [...clients.all()].filter(({ connection }) => connection.remoteAddress === textAt(argv, 2))
+      : chosenClients(session, 'KILL', argv, clients.all());
     for (const client of victims) {
       // The calling client gets its answer before it is closed.
       if (client === session) session.endAfterReplies();
@@ -135,53 +53,6 @@ const kill = sessionCommand({
     return victims.length === 0 ? fail(NO_SUCH_CLIENT) : OK;
   },
 });
-
-function killFilter(argv: readonly Buffer[], users: Users): KillFilter {
-  const filter: KillFilter = { ...ANY_CLIENT };
-  for (let i = 2; i < argv.length; i += 2) {
-    if (i + 1 >= argv.length) return fail(SYNTAX_ERROR);
-    switch (upperAt(argv, i)) {
-      case 'ID':
-        filter.id = maybeInteger(textAt(argv, i + 1)) ?? fail(CLIENT_ID_NOT_POSITIVE);
-        if (filter.id < 1) return fail(CLIENT_ID_NOT_POSITIVE);
-        break;
-      case 'TYPE':
-        filter.type = mustClientType(argv, i + 1);
-        break;
-      case 'ADDR':
-        filter.address = textAt(argv, i + 1);
-        break;
-      case 'LADDR':
-        filter.localAddress = textAt(argv, i + 1);
-        break;
-      case 'USER':
-        if (users.get(textAt(argv, i + 1)) === undefined) return fail(noSuchUser(textAt(argv, i + 1)));
-        filter.user = textAt(argv, i + 1);
-        break;
-      case 'SKIPME':
-        filter.skipsMe = mustYesNo(argv, i + 1);
-        break;
-      default:
-        return fail(SYNTAX_ERROR);
-    }
-  }
-  return filter;
-}
-
-function mustYesNo(argv: readonly Buffer[], index: number): boolean {
-  const word = upperAt(argv, index);
-  if (word !== 'YES' && word !== 'NO') return fail(SYNTAX_ERROR);
-  return word === 'YES';
-}
-
-function isVictim(session: Session, client: Session, filter: KillFilter): boolean {
-  if (filter.skipsMe && client === session) return false;
-  if (filter.id !== null && client.id !== filter.id) return false;
-  if (filter.type !== null && typeOf(client) !== filter.type) return false;
-  if (filter.user !== null && client.user.name !== filter.user) return false;
-  if (filter.address !== null && client.connection.remoteAddress !== filter.address) return false;
-  return filter.localAddress === null || client.connection.localAddress === filter.localAddress;
-}
 
 const pause = sessionCommand({
   ...CLIENT_ADMIN,

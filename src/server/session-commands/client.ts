@@ -1,8 +1,8 @@
 /** CLIENT: the name, description and modes of the connection. */
-import { after, oneOf, text, token } from '../../commands/framework/grammar.ts';
+import { after, many, oneOf, text, token } from '../../commands/framework/grammar.ts';
 import { SYNTAX_ERROR, clientAttributeInvalid, clientAttributeUnknown, fail } from '../../resp/errors.ts';
 import { OK, VerbatimReply } from '../../resp/reply.ts';
-import { mustOnOff, textAt, upperAt } from '../arguments.ts';
+import { isKeyword, mustOnOff, textAt, upperAt } from '../arguments.ts';
 import { describeClient } from '../client-line.ts';
 import { CLIENT_TEXT_BYTES_MAX } from '../limits.ts';
 import { sessionCommand } from '../session/session-command.ts';
@@ -76,6 +76,21 @@ const setInfo = sessionCommand({
   },
 });
 
+/** Unknown capabilities are ignored, so that a client can announce them to any server. */
+const capa = sessionCommand({
+  ...CLIENT,
+  name: 'CLIENT|CAPA',
+  since: '8.0.0',
+  summary: 'Announces the capabilities of this client.',
+  complexity: 'O(N) for N capabilities.',
+  flags: [...CLIENT.flags, 'allow_busy'],
+  args: [many(text('capability'))],
+  run: (session, argv) => {
+    session.followsRedirects ||= argv.slice(2).some((word) => isKeyword(word, 'REDIRECT'));
+    return OK;
+  },
+});
+
 const reply = sessionCommand({
   ...CLIENT,
   name: 'CLIENT|REPLY',
@@ -137,6 +152,19 @@ export const clientCommands = [
       since: '2.4.0',
       summary: 'Commands about client connections.',
     },
-    [...otherClientsCommands, ...trackingCommands, getName, help, id, info, noEvict, noTouch, reply, setInfo, setName],
+    [
+      ...otherClientsCommands,
+      ...trackingCommands,
+      capa,
+      getName,
+      help,
+      id,
+      info,
+      noEvict,
+      noTouch,
+      reply,
+      setInfo,
+      setName,
+    ],
   ),
 ] as const;

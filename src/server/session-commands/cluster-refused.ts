@@ -25,10 +25,6 @@ const BY_BALANCER: Reason = {
   summary: 'Refused: the balancer assigns replicas. Use KAHUNA.CLUSTER MOVE or REPLICATION.',
   error: 'the balancer assigns replicas, see KAHUNA.CLUSTER MOVE and REPLICATION',
 };
-const BY_SLOT: Reason = {
-  summary: 'Refused: keys are not indexed by slot.',
-  error: 'keys are not indexed by slot',
-};
 
 function refused(subcommand: string, reason: Reason, definition: Partial<CommandDefinition> = {}): SessionCommand {
   return sessionCommand({
@@ -55,10 +51,6 @@ export const refusedClusterCommands = [
   refused('ADDSLOTS', BY_PARTITION, SLOTS),
   refused('ADDSLOTSRANGE', BY_PARTITION, SLOT_RANGES),
   refused('BUMPEPOCH', BY_ELECTION),
-  refused('COUNTKEYSINSLOT', BY_SLOT, {
-    flags: ['stale'],
-    args: [integer('slot')],
-  }),
   refused('DELSLOTS', BY_PARTITION, SLOTS),
   refused('DELSLOTSRANGE', BY_PARTITION, SLOT_RANGES),
   refused('FAILOVER', BY_ELECTION, {
@@ -67,11 +59,6 @@ export const refusedClusterCommands = [
   }),
   refused('FLUSHSLOTS', BY_PARTITION),
   refused('FORGET', BY_MEMBERSHIP, { args: [text('node-id')] }),
-  refused('GETKEYSINSLOT', BY_SLOT, {
-    complexity: 'O(log(N)) where N is the number of requested keys',
-    flags: ['stale'],
-    args: [integer('slot'), integer('count')],
-  }),
   refused('MEET', BY_MEMBERSHIP, {
     summary: 'Refused: start the new node with the setting join instead.',
     args: [text('ip'), integer('port'), optional(integer('cluster_bus_port'))],

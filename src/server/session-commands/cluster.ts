@@ -12,6 +12,7 @@ import { isClusterMode } from '../mode.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
 import type { Session } from '../session/session.ts';
+import { clusterScan, slotKeyCommands } from './cluster-keys.ts';
 import { refusedClusterCommands } from './cluster-refused.ts';
 import { helpCommand } from './help.ts';
 
@@ -299,6 +300,7 @@ const asking = sessionCommand({
 
 export const clusterCommands = [
   asking,
+  clusterScan,
   readOnly,
   readWrite,
   sessionContainer({ ...CLUSTER, name: 'CLUSTER', summary: 'Commands about the nodes and slots of the cluster.' }, [
@@ -315,6 +317,7 @@ export const clusterCommands = [
     saveConfig,
     shards,
     slaves,
+    ...slotKeyCommands,
     slots,
   ]),
 ] as const;

@@ -18,7 +18,7 @@ import type { Reply } from '../../resp/reply.ts';
 import { isKeyword, mustDatabase, mustIntegerAt, selectedDatabase, textAt } from '../arguments.ts';
 import { hasHeadroom, logIn, noteRefusedLogin } from '../access/logins.ts';
 import { DEFAULT_USER } from '../access/users.ts';
-import { GREETING_VERSION } from '../context.ts';
+import { REDIS_VERSION } from '../context.ts';
 import { CLIENT_TEXT_BYTES_MAX } from '../limits.ts';
 import { isClusterMode } from '../mode.ts';
 import { type Role, roleFor } from '../sentinel/role.ts';
@@ -158,7 +158,7 @@ function helloOptions(argv: readonly Buffer[]): HelloOptions {
 function greeting(session: Session, role: Role): Reply {
   return new MapReply([
     ['server', 'redis'],
-    ['version', GREETING_VERSION],
+    ['version', REDIS_VERSION],
     ['proto', session.protocol],
     ['id', session.id],
     ['mode', isClusterMode(session) ? 'cluster' : 'standalone'],

@@ -3,6 +3,7 @@ import { mostTelling } from '../../cluster/requests/group-calls.ts';
 import { many, oneOf, optional, text, token } from '../../commands/framework/grammar.ts';
 import type { ScriptKind } from '../../commands/framework/view.ts';
 import { SCRIPT_DEBUG, SCRIPT_FLUSH_OPTION, fail, genericError } from '../../resp/errors.ts';
+import { NO_SCRIPT_TO_SHOW } from '../../resp/newer-errors.ts';
 import { OK } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { textAt, upperAt } from '../arguments.ts';
@@ -37,6 +38,21 @@ const exists = sessionCommand({
   run: async ({ context }, argv): Promise<Reply> => {
     const digests = argv.slice(2).map((_, i) => textAt(argv, i + 2).toLowerCase());
     return (await context.cluster.scripts.exists(digests)).map((isKnown) => (isKnown ? 1 : 0));
+  },
+});
+
+const show = sessionCommand({
+  ...SCRIPT,
+  name: 'SCRIPT|SHOW',
+  since: '8.0.0',
+  summary: 'Returns the source of a stored script.',
+  complexity: 'O(1)',
+  flags: ['noscript', 'stale'],
+  args: [text('sha1')],
+  run: async ({ context }, argv): Promise<Reply> => {
+    const digest = textAt(argv, 2).toLowerCase();
+    const body = /^[\da-f]{40}$/.test(digest) ? await context.cluster.scripts.find(digest) : undefined;
+    return body ?? fail(NO_SCRIPT_TO_SHOW);
   },
 });
 
@@ -104,6 +120,6 @@ const help = helpCommand('SCRIPT', { group: 'scripting', since: '5.0.0' });
 export const scriptingCommands = [
   sessionContainer(
     { name: 'SCRIPT', group: 'scripting', since: '2.6.0', summary: 'Commands about stored Lua scripts.' },
-    [debug, exists, flush, help, kill, load],
+    [debug, exists, flush, help, kill, load, show],
   ),
 ] as const;

@@ -52,6 +52,8 @@ export abstract class SessionState implements Asker {
   hasFailedAuthentication = false;
   libraryName = '';
   libraryVersion = '';
+  /** CLIENT CAPA REDIRECT. Any node serves any request, so only the filters of CLIENT LIST and KILL use it. */
+  followsRedirects = false;
   transaction: QueuedTransaction | null = null;
   #watched: readonly WatchedKey[] = [];
   #watchedBytes = 0;

@@ -1,0 +1,120 @@
+/**
+ * A log of the latest commands that passed a threshold, newest first, in memory only: the slow log, or the log of large
+ * requests or large replies.
+ */
+import { bulkBytes, MapReply, type Reply, SetReply, VerbatimReply } from '../../resp/reply.ts';
+import type { CommandEntry } from '../command-entry.ts';
+import {
+  SLOWLOG_ARGUMENTS_MAX,
+  SLOWLOG_ARGUMENT_BYTES_MAX,
+  SLOWLOG_ENTRIES_MAX,
+  SLOWLOG_RECORDS_PER_SECOND_MAX,
+} from '../limits.ts';
+
+export interface LoggedCommand {
+  readonly wallSeconds: number;
+  /** Microseconds in the slow log, and bytes in the others. */
+  readonly amount: number;
+  readonly entry: Pick<CommandEntry, 'session'>;
+  readonly argv: readonly Buffer[];
+  readonly client: { readonly name: string; readonly connection: { readonly remoteAddress: string } };
+}
+
+interface Entry {
+  readonly id: number;
+  readonly wallSeconds: number;
+  readonly amount: number;
+  readonly argv: readonly string[];
+  readonly clientAddress: string;
+  readonly clientName: string;
+}
+
+export class CommandLog {
+  /** Newest first; at most `lengthMax` of the latest call of `record`. */
+  #entries: Entry[] = [];
+  #nextId = 0;
+  /** The second of the latest record, and how many were kept in it. */
+  #second = 0;
+  #keptInSecond = 0;
+
+  get length(): number {
+    return this.#entries.length;
+  }
+
+  /**
+   * Keeps a truncated copy of the arguments, without secrets. It keeps only SLOWLOG_RECORDS_PER_SECOND_MAX commands a
+   * second: logging must not slow down a node on which every command is slow.
+   */
+  record({ wallSeconds, amount, entry, argv, client }: LoggedCommand, lengthMax: number): void {
+    if (wallSeconds !== this.#second) this.#keptInSecond = 0;
+    this.#second = wallSeconds;
+    if (this.#keptInSecond >= SLOWLOG_RECORDS_PER_SECOND_MAX) return;
+    if (lengthMax <= 0) {
+      this.#entries = [];
+      return;
+    }
+    this.#keptInSecond++;
+    this.#entries.unshift({
+      id: this.#nextId++,
+      wallSeconds,
+      amount: Math.round(amount),
+      argv: cutArguments(argv, entry.session?.secretsOf?.(argv.slice(0, SLOWLOG_ARGUMENTS_MAX)) ?? []),
+      clientAddress: client.connection.remoteAddress,
+      clientName: client.name,
+    });
+    this.#entries.length = Math.min(this.#entries.length, lengthMax, SLOWLOG_ENTRIES_MAX);
+  }
+
+  reset(): void {
+    this.#entries = [];
+  }
+
+  /** The newest `count` entries as SLOWLOG GET answers them; -1 = all. */
+  reply(count: number): Reply {
+    const entries = count === -1 ? this.#entries : this.#entries.slice(0, count);
+    return entries.map((entry) => [
+      entry.id,
+      entry.wallSeconds,
+      entry.amount,
+      [...entry.argv],
+      entry.clientAddress,
+      entry.clientName,
+    ]);
+  }
+}
+
+/** The size of a reply, for which short parts such as integers do not count. Hot path: runs for each reply. */
+export function replyBytes(reply: Reply): number {
+  if (typeof reply !== 'object') return typeof reply === 'string' ? reply.length : 0;
+  if (reply instanceof VerbatimReply) return reply.text.length;
+  if (reply instanceof MapReply) return replyBytes(reply.entries);
+  if (reply instanceof SetReply) return replyBytes(reply.items);
+  if (!Array.isArray(reply)) return bulkBytes(reply);
+  let bytes = 0;
+  for (const item of reply as readonly Reply[]) bytes += replyBytes(item);
+  return bytes;
+}
+
+/** As slowlogCreateEntry of Redis 7: at most 32 arguments of at most 128 bytes, and notes on what was left out. */
+function cutArguments(argv: readonly Uint8Array[], secrets: readonly number[]): string[] {
+  const count = Math.min(argv.length, SLOWLOG_ARGUMENTS_MAX);
+  const cut: string[] = [];
+  for (let i = 0; i < count; i++) {
+    if (count !== argv.length && i === count - 1) {
+      cut.push(`... (${argv.length - count + 1} more arguments)`);
+    } else if (secrets.includes(i)) {
+      cut.push('(redacted)');
+    } else {
+      cut.push(cutArgument(argv[i] ?? new Uint8Array(0)));
+    }
+  }
+  return cut;
+}
+
+function cutArgument(bytes: Uint8Array): string {
+  const text = Buffer.from(bytes.buffer, bytes.byteOffset, Math.min(bytes.length, SLOWLOG_ARGUMENT_BYTES_MAX)).toString(
+    'latin1',
+  );
+  const left = bytes.length - SLOWLOG_ARGUMENT_BYTES_MAX;
+  return left > 0 ? `${text}... (${left} more bytes)` : text;
+}
