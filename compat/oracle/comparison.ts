@@ -70,8 +70,13 @@ const ALLOWANCES: readonly Allowance[] = [
       errorText(redis).startsWith('ERR An LFU') && kahuna.type === 'integer' ? null : sameKind(redis, kahuna),
   },
   {
+    why: 'If a slot has more keys than were asked for, each server chooses among them.',
+    applies: (name, args) => name === 'CLUSTER|GETKEYSINSLOT' && args[3] === '1',
+    compare: sameLength,
+  },
+  {
     why: 'The order of keys is nobody’s promise.',
-    applies: (name) => name === 'KEYS',
+    applies: (name) => name === 'KEYS' || name === 'CLUSTER|GETKEYSINSLOT',
     compare: anyOrder,
   },
   {
@@ -106,7 +111,7 @@ const ALLOWANCES: readonly Allowance[] = [
   },
   {
     why: 'As for SCAN.',
-    applies: (name) => isScan(name) && name !== 'SCAN',
+    applies: (name) => (isScan(name) && name !== 'SCAN') || name === 'CLUSTERSCAN',
     compare: (redis, kahuna) => (isWholeScan(redis) && isWholeScan(kahuna) ? anyOrder : sameKind)(redis, kahuna),
   },
   {
@@ -133,6 +138,8 @@ const ALLOWANCES: readonly Allowance[] = [
           'COMMAND|LIST',
           'COMMAND|DOCS',
           'COMMAND|INFO',
+          'COMMANDLOG|GET',
+          'COMMANDLOG|LEN',
           'SLOWLOG|GET',
           'SLOWLOG|LEN',
           'LATENCY|LATEST',
@@ -180,7 +187,7 @@ const ALLOWANCES: readonly Allowance[] = [
     compare: sameKind,
   },
   {
-    why: `HELLO names the server, its version and its connection ids; Kahuna says 7.2 where the oracle is 7.0. Since 7.2
+    why: `HELLO names the server, its version and its connection ids; Kahuna says 7.4 where the oracle is 7.0. Since 7.2
       (redis#11659) it reads all its arguments before it authenticates.`,
     applies: (name) => name === 'HELLO',
     compare: (redis, kahuna) =>
@@ -229,7 +236,9 @@ const CONTAINERS: ReadonlySet<string> = new Set([
   'OBJECT',
   'MEMORY',
   'CLIENT',
+  'CLUSTER',
   'COMMAND',
+  'COMMANDLOG',
   'SLOWLOG',
   'LATENCY',
   'SCRIPT',

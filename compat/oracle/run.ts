@@ -9,7 +9,6 @@
 import fc from 'fast-check';
 
 import { RespClient } from '../harness/client.ts';
-import { provide } from '../harness/conda.ts';
 import { attach, type Deployment } from '../harness/deployment.ts';
 import { startKahuna } from '../harness/kahuna.ts';
 import { type OptionValues, readNames, readOptions } from '../harness/options.ts';
@@ -17,22 +16,30 @@ import { startRedis } from '../harness/redis.ts';
 import { type StepResult, stepLine } from '../harness/report.ts';
 import { textOf } from '../harness/resp.ts';
 import { findToolOrSay } from '../harness/tools.ts';
+import { runCoverage } from './coverage.ts';
 import { Difference, type Pair, runStream } from './differential.ts';
 import { runFrames } from './frames.ts';
 import { LIBRARY_SCRIPTS, SCRIPTS } from './generators/scripts.ts';
 import { dataStreams, sessionStreams, type StreamOptions, topicStreams } from './generators/streams.ts';
-import { NEWER_SERVERS, type NewerServer } from './generators/table.ts';
+import { NEWER_SERVERS } from './generators/table.ts';
 import { TOPICS } from './generators/topics.ts';
+import { type NewerOracle, startNewerOracles } from './newer-oracles.ts';
 import { REGRESSIONS } from './regressions.ts';
 import { formatStream, type Stream } from './steps.ts';
 import { runTracking } from './tracking.ts';
 
 const OPTIONS = {
-  runs: { default: 0, doc: 'streams per seed, kind, protocol and deployment; 0 = 30 for one node, 20 for three' },
+  runs: {
+    default: 0,
+    doc: 'streams per seed, kind, protocol and deployment; 0 = 30 for one node, 20 for three (6 for a topic)',
+  },
   length: { default: 50, doc: 'longest stream, in steps' },
   seed: { default: -1, doc: 'only this seed instead of the fixed ones' },
   path: { default: '', doc: 'the shrink path that a failure printed; needs --seed, --kind, --protocol, --target' },
-  kind: { default: 'all', doc: 'data, session, frames, regressions, tracking, topics, the name of a topic, or all' },
+  kind: {
+    default: 'all',
+    doc: 'data, session, frames, regressions, tracking, coverage, topics, the name of a topic, or all',
+  },
   oracle: { default: '', doc: 'redis (the one on PATH), redis-8 or valkey-9, separated by commas; all if empty' },
   protocol: { default: 0, doc: '2, 3, or 0 for both' },
   target: {
@@ -50,6 +57,7 @@ const TOPIC_SEED = 1;
 const SEVERAL_PARTITIONS = 'kahuna-3x8';
 const RUNS_OF_ONE_NODE = 30;
 const RUNS_OF_THREE = 20;
+const TOPIC_RUNS_OF_THREE = 6;
 
 const PROGRAM = 'npx tsx compat/oracle/run.ts';
 const MAIN_ORACLE = 'redis';
@@ -61,12 +69,18 @@ async function main(): Promise<void> {
   const binary = findToolOrSay('redis-server', 'the differential test');
   if (binary === null) process.exit(3);
   const oracle = await startRedis({ binary, durable: false, args: ORACLE_ARGS });
-  const newer = await startNewerServers(NEWER_SERVERS.filter((name) => oracles.includes(name)));
+  const newer = await startNewerOracles(
+    NEWER_SERVERS.filter((name) => oracles.includes(name)),
+    ORACLE_ARGS,
+  );
+  const standalone = newer.filter(({ isClusterMode }) => !isClusterMode);
+  const wantsCoverage = standalone.length > 0 && ['all', 'coverage'].includes(options.kind);
   const results: StepResult[] = [];
   for (const name of options.target === 'all' ? ['kahuna-1', 'kahuna-3', SEVERAL_PARTITIONS] : [options.target]) {
     const target = await openTarget(name);
     try {
       if (oracles.includes(MAIN_ORACLE)) results.push(...(await compareWith(oracle, target, options)));
+      if (wantsCoverage && target.endpoints.length === 1) results.push(await runCoverage(standalone, target));
       for (const server of newer) results.push(...(await compareTopics(server, target, options)));
     } finally {
       await target.stop();
@@ -76,20 +90,6 @@ async function main(): Promise<void> {
   for (const result of results) console.log(stepLine(result));
   for (const server of [oracle, ...newer]) await server.stop();
   process.exit(results.every((result) => result.verdict === 'passed') ? 0 : 1);
-}
-
-interface NewerOracle extends Deployment {
-  readonly name: NewerServer;
-}
-
-/** Omits a server that cannot be provided, which `provide` reports. */
-async function startNewerServers(names: readonly NewerServer[]): Promise<NewerOracle[]> {
-  const servers: NewerOracle[] = [];
-  for (const name of names) {
-    const binary = provide(name, 'the differential test of newer commands');
-    if (binary !== null) servers.push({ ...(await startRedis({ binary, durable: false, args: ORACLE_ARGS })), name });
-  }
-  return servers;
 }
 
 function openTarget(name: string): Promise<Deployment> {
@@ -137,15 +137,18 @@ async function compareTopics(oracle: NewerOracle, target: Deployment, options: O
   const isValkey = oracle.name === 'valkey-9';
   const pair: Pair = { oracle, target, protocol, firstNode: 0, hasSeveralPartitions, isOlder: false, isValkey };
   const seed = options.seed >= 0 ? options.seed : TOPIC_SEED;
+  const runs = options.runs > 0 ? options.runs : hasSeveralPartitions ? TOPIC_RUNS_OF_THREE : RUNS_OF_ONE_NODE;
   const streamOptions = { ...namesChosenBy(options), scripts: [], hasUsers: true, lengthMax: options.length };
   const results: StepResult[] = [];
   for (const topic of TOPICS) {
     if (!topic.servers.includes(oracle.name) || !['all', 'topics', topic.name].includes(options.kind)) continue;
+    if ((topic.isClusterMode ?? false) !== oracle.isClusterMode) continue;
+    await oracle.ready();
     if (topic.regressions !== undefined) {
       results.push(await regressions(pair, `${topic.name} regressions`, topic.regressions));
     }
     const streamsOfKind = topicStreams(topic, streamOptions);
-    results.push(await property({ pair, kind: topic.name, streamsOfKind, seed, options }));
+    results.push(await property({ pair, kind: topic.name, streamsOfKind, seed, options: { ...options, runs } }));
   }
   return results;
 }

@@ -3,6 +3,7 @@
  */
 import fc from 'fast-check';
 
+import { dataCommandsByName } from '../../../src/commands/index.ts';
 import { type ClientIndex, type Delivery, numbered, type Step, type Stream } from '../steps.ts';
 import { integerText, junk, key, list, options, pattern, value, weighted, words, type Words } from './arguments.ts';
 import { functionCommands } from './functions.ts';
@@ -84,7 +85,7 @@ export function topicStreams(topic: Topic, streamOptions: StreamOptions): fc.Arb
   const commands = chosen([...topic.commands, ...companions], streamOptions);
   const step = weighted([
     [20, single(commands).map((drawn) => [drawn])],
-    [1, transaction(commands)],
+    [topic.isClusterMode === true ? 0 : 1, transaction(commands)],
   ]);
   return stream(step, ['one-by-one', 'pipelined'], streamOptions.lengthMax);
 }
@@ -131,8 +132,15 @@ function command(commands: readonly CommandGenerator[]): Words {
   const damaged = fc.tuple(whole, fc.constantFrom('drop', 'double', 'insert', 'replace', 'cut'), fc.nat(20), junk);
   return weighted([
     [12, whole],
-    [1, damaged.map(([args, damage, place, word]) => damageArgs(args, damage, place, word))],
+    [1, damaged.map(([args, damage, place, word]) => withoutNewOption(args, damageArgs(args, damage, place, word)))],
   ]).map(asBothCount);
+}
+
+/** Damage must not add an option of a newer server, which Kahuna has and the oracle may lack. */
+function withoutNewOption(whole: readonly string[], damaged: readonly string[]): readonly string[] {
+  const featureOf = dataCommandsByName.get(whole[0]?.toUpperCase() ?? '')?.featureOf;
+  const [before, after] = [whole, damaged].map((args) => featureOf?.(args.map((arg) => Buffer.from(arg, 'latin1'))));
+  return before === null && after !== null ? whole : damaged;
 }
 
 /** Redis 7.2 takes other numbers of arguments than 7.0 here: both get one on which they agree. */

@@ -19,6 +19,8 @@ export type NewerServer = (typeof NEWER_SERVERS)[number];
 export interface Topic {
   readonly name: string;
   readonly servers: readonly NewerServer[];
+  /** The servers run as clusters of one node. Such a topic has no transactions, whose keys would have to share a slot. */
+  readonly isClusterMode?: true;
   readonly commands: readonly CommandGenerator[];
   /** The names of older commands on keys that are drawn beside them, to create data and to read the effects. */
   readonly companions: readonly string[];
