@@ -111,6 +111,8 @@ describe('a backup of a running cluster', () => {
     }
     await call('KAHUNA.LOCK', 'ACQUIRE', 'over', 'a', 'PX', hourMs);
     await call('KAHUNA.LOCK', 'ACQUIRE', 'held', 'a', 'PX', 3 * hourMs);
+    for (const hours of [1, 3])
+      await call('KAHUNA.SEMAPHORE', 'ACQUIRE', 'pool', hours, 'PX', hours * hourMs, 'LIMIT', 2);
     const target = await restored(backupTarget, (await backup()).id, 7 * hourMs);
     assert.equal(await target.call('DBSIZE'), 4);
     for (const key of ['small', 'large']) {
@@ -123,6 +125,8 @@ describe('a backup of a running cluster', () => {
     }
     assert.equal(await target.call('KAHUNA.LOCK', 'ACQUIRE', 'over', 'b', 'PX', 1), 2);
     assert.equal(await target.call('KAHUNA.LOCK', 'ACQUIRE', 'held', 'b', 'PX', 1), null);
+    assert.equal(await target.call('KAHUNA.SEMAPHORE', 'ACQUIRE', 'pool', 'b', 'PX', hourMs, 'LIMIT', 2), 3);
+    assert.equal(await target.call('KAHUNA.SEMAPHORE', 'ACQUIRE', 'pool', 'c', 'PX', hourMs, 'LIMIT', 2), null);
   });
 
   it('keeps to its rate, and holds its timestamp for longer than one lease', async () => {

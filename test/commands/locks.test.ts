@@ -3,6 +3,9 @@
  */
 import assert from 'node:assert/strict';
 import { dataCommandsByName } from '../../src/commands/index.ts';
+import { findLock } from '../../src/commands/locks/lock-tokens.ts';
+import { lockDescriptor } from '../../src/values/locks/descriptor.ts';
+import { LOCK_NAMESPACE } from '../../src/values/value.ts';
 import { Parked } from '../doubles/memory-view.ts';
 import { Client } from './client.ts';
 import { goldenSuite } from './golden-suite.ts';
@@ -29,6 +32,15 @@ describe('locks', () => {
     assert.equal(client.line(`${line} LIMIT 4 PERMITS 2`), 'parked until +100');
     assert.equal(client.line(`${line} LIMIT 4 PERMITS 3`), 'parked until +200');
     assert.equal(client.line(`${line} LIMIT 1`), 'parked until +300');
+  });
+
+  it('a restore that advances tokens leaves the holders their permits, and fences all of them', () => {
+    const client = new Client();
+    const acquire = (owner: string): string => client.line(`KAHUNA.SEMAPHORE ACQUIRE s ${owner} PX 100 LIMIT 3`);
+    for (const owner of ['a', 'b']) acquire(owner);
+    client.view.put(LOCK_NAMESPACE, 's', lockDescriptor.advanced(findLock(client.view, 's'), 10, 0), 0);
+    assert.deepEqual(['c', 'd'].map(acquire), [':13', 'nil']);
+    for (const token of [1, 2, 12]) assert.match(client.line(`KAHUNA.FENCE s ${token}`), /FENCED/);
   });
 
   it('the number of holders and the length of their names are limited', () => {

@@ -16,6 +16,7 @@ import { HISTORY_BUGS } from './planted/history.ts';
 import { MEMBER_BUGS } from './planted/members.ts';
 import { MERGE_BUGS } from './planted/merges.ts';
 import { MOVE_BUGS } from './planted/moves.ts';
+import { LOCK_BUGS } from './planted/locks.ts';
 import { ONCE_BUGS } from './planted/once.ts';
 import { PARTITION_BUGS } from './planted/partition.ts';
 import { PUBSUB_BUGS } from './planted/pubsub.ts';
@@ -56,6 +57,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...TRANSACTION_BUGS,
   ...TRANSFER_BUGS,
   ...ONCE_BUGS,
+  ...LOCK_BUGS,
   ...THROTTLE_BUGS,
 ];
 

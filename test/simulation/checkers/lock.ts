@@ -31,18 +31,28 @@ export function checkLock(resource: string, grants: readonly Grant[]): readonly 
       if (other.owner !== one.owner) broken.push(`lock ${resource}: ${told(other)} while ${told(one)}`);
     }
   }
+  return [...broken, ...checkTokens(resource, byEnd)];
+}
+
+/** No token is given to two owners, and in real time tokens never fall. */
+export function checkTokens(resource: string, grants: readonly Grant[]): readonly string[] {
+  const broken: string[] = [];
   const byToken = new Map<number, Grant>();
-  for (const grant of byEnd) {
+  for (const grant of grants) {
     const known = byToken.get(grant.token);
     if (known !== undefined && known.owner !== grant.owner) {
       broken.push(`lock ${resource}: token ${grant.token} was given to ${known.owner} and to ${grant.owner}`);
     }
     byToken.set(grant.token, grant);
   }
-  return [...broken, ...checkTokens(resource, byEnd)];
+  const isHigher = (one: Grant, other: Grant): boolean => one.token > other.token;
+  afterWhatEnded(grants, isHigher, (later, highest) => {
+    if (later.token < highest.token) broken.push(`lock ${resource}: ${told(later)} after ${told(highest)}`);
+  });
+  return broken;
 }
 
-function surelyUntil(grant: Grant): number {
+export function surelyUntil(grant: Grant): number {
   return Math.min(grant.releaseMs, grant.leaseEndMs);
 }
 
@@ -56,7 +66,7 @@ export interface Attempt {
 
 /**
  * A request that came later by more than `marginMs` (more than any delay to the leader) must not be served first. Only
- * for runs without faults: if a leader dies, the order of its queue is lost.
+ * for runs without faults; permits.ts checks the order under faults.
  */
 export function checkFairness(resource: string, attempts: readonly Attempt[], marginMs: number): readonly string[] {
   const broken: string[] = [];
@@ -77,16 +87,6 @@ export function checkFairness(resource: string, attempts: readonly Attempt[], ma
   return broken;
 }
 
-/** In real time tokens never fall. */
-function checkTokens(resource: string, grants: readonly Grant[]): readonly string[] {
-  const broken: string[] = [];
-  const isHigher = (one: Grant, other: Grant): boolean => one.token > other.token;
-  afterWhatEnded(grants, isHigher, (later, highest) => {
-    if (later.token < highest.token) broken.push(`lock ${resource}: ${told(later)} after ${told(highest)}`);
-  });
-  return broken;
-}
-
-function told(grant: Grant): string {
+export function told(grant: Grant): string {
   return `${grant.owner} got token ${grant.token} (${when(grant)})`;
 }

@@ -34,6 +34,7 @@ import { OnceWorkload } from './once.ts';
 import { OwnKeysWorkload } from './own-keys.ts';
 import { PairWorkload } from './pair.ts';
 import { PastWorkload } from './past.ts';
+import { SemaphoreWorkload, SharedLockWorkload } from './permits.ts';
 import { PoolWorkload } from './pool.ts';
 import { RegisterWorkload } from './register.ts';
 import { ScanWorkload } from './scan.ts';
@@ -52,6 +53,8 @@ const CREATE: Readonly<Record<WorkloadName, new (stage: Stage) => Workload>> = {
   counter: CounterWorkload,
   register: RegisterWorkload,
   lock: LockWorkload,
+  semaphore: SemaphoreWorkload,
+  sharedLock: SharedLockWorkload,
   sequence: SequenceWorkload,
   sequenceUpdate: SequenceUpdateWorkload,
   throttle: ThrottleWorkload,

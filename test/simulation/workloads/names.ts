@@ -46,8 +46,16 @@ export const WORKLOADS = [
   'once',
   'throttle',
   'sequenceUpdate',
+  'semaphore',
+  'sharedLock',
 ] as const;
 export type WorkloadName = (typeof WORKLOADS)[number];
 
 /** Only seeds above TEST_SEED_MAX draw these, so that the runs of the seeds that tests name stay as they are. */
-export const HIGH_SEED_WORKLOADS: readonly WorkloadName[] = ['once', 'throttle', 'sequenceUpdate'];
+export const HIGH_SEED_WORKLOADS: readonly WorkloadName[] = [
+  'once',
+  'throttle',
+  'sequenceUpdate',
+  'semaphore',
+  'sharedLock',
+];

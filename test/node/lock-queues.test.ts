@@ -1,0 +1,181 @@
+/** Waiting for semaphores and shared locks on complete nodes: the order of waiters, also across a change of leader. */
+import { strict as assert } from 'node:assert';
+import { PLACE_KEPT_MS, QUEUE_COPY_DELAY_MS } from '../../src/partition/limits.ts';
+import { OK, type Reply } from '../../src/resp/reply.ts';
+import { BUILD_3, BUILD_4 } from '../doubles/builds.ts';
+import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
+import type { SmallClusterOptions, TestClient } from './small-cluster.ts';
+
+const R = `${LEFT}r`;
+const SETTLED_MS = 2 * QUEUE_COPY_DELAY_MS;
+const lock = (owner: string, options = ''): string => `KAHUNA.LOCK ACQUIRE ${R} ${owner} PX 60000 ${options}`.trim();
+const permits = (owner: string, count: number): string =>
+  `KAHUNA.SEMAPHORE ACQUIRE ${R} ${owner} PX 60000 LIMIT 3 PERMITS ${count}`;
+
+describe('the queue of a lock or a semaphore', () => {
+  let scene: Scene;
+  afterEach(() => scene.close());
+
+  async function start(options: SmallClusterOptions = {}): Promise<void> {
+    scene = await Scene.start({ members: THREE, ...options });
+    await scene.lead('n2', 1);
+  }
+
+  const pass = (ms = SETTLED_MS): Promise<void> => scene.cluster.time.pass(ms);
+  const tokens = (...clients: readonly TestClient[]): Reply[] => clients.map(({ replies }) => replies[0] ?? 'waits');
+
+  async function waiter(node: string, request: string): Promise<TestClient> {
+    const client = await scene.cluster.client(node);
+    client.send(...`${request} WAIT 60000`.split(' '));
+    await pass();
+    return client;
+  }
+
+  async function release(owner: string, command = 'KAHUNA.LOCK', options = ''): Promise<void> {
+    assert.equal(await scene.ask(`${command} RELEASE ${R} ${owner} ${options}`.trim()), 1);
+    await pass();
+  }
+
+  async function exec(...requests: readonly string[]): Promise<Reply> {
+    for (const words of ['MULTI', ...requests]) await scene.ask(words);
+    return scene.ask('EXEC');
+  }
+
+  it('lets no reader pass a writer, not even in a transaction across partitions', async () => {
+    await start();
+    assert.equal(await scene.ask(lock('a', 'SHARED')), 1);
+    assert.deepEqual(await exec(lock('b', 'SHARED'), `GET ${RIGHT}k`), [2, null]);
+    const all = [await waiter('n3', lock('w'))];
+    for (const owner of ['c', 'd']) all.push(await waiter('n1', lock(owner, 'SHARED')));
+    assert.equal(await scene.ask(lock('e', 'SHARED')), null);
+    assert.deepEqual(await exec(lock('e', 'SHARED'), `GET ${RIGHT}k`), [null, null]);
+    assert.equal(await scene.ask(lock('a', 'SHARED')), 1);
+    for (const owner of ['a', 'b']) await release(owner);
+    assert.deepEqual(tokens(...all), [3, 'waits', 'waits']);
+    await release('w');
+    assert.deepEqual(tokens(...all), [3, 4, 5]);
+    assert.deepEqual(await exec(lock('e', 'SHARED'), `GET ${RIGHT}k`), [6, null]);
+  });
+
+  it('lets no small request pass a large one, until that leaves', async () => {
+    await start();
+    assert.equal(await scene.ask(permits('a', 2)), 1);
+    const [large, small] = [await waiter('n3', permits('b', 2)), await waiter('n1', permits('c', 1))];
+    assert.deepEqual(tokens(large, small), ['waits', 'waits']);
+    const [first] = (await scene.ask(`KAHUNA.SEMAPHORE WAITERS ${R}`)) as Reply[][];
+    assert.deepEqual(first.toSpliced(2, 2), ['owner', 'b', 'mode', 'semaphore', 'permits', 2, 'replicated', 1]);
+    large.connection.destroy();
+    await pass();
+    assert.deepEqual(tokens(small), [2]);
+  });
+
+  for (const options of ['', 'EPHEMERAL']) {
+    it(`keeps the place of an owner whose node was lost with the leader ${options}`.trim(), async () => {
+      await start();
+      const first = Number(await scene.ask(lock('a', options)));
+      const leads = (name: string): boolean =>
+        [...scene.nodes.get(name).cluster.engine.replicas].some(
+          ([group, replica]) => replica.isServing && (options === '' ? group === 1 : group > 2),
+        );
+      const [lost = '', ...others] = THREE.toSorted((a, b) => Number(leads(b)) - Number(leads(a)));
+      scene.client = await scene.cluster.client(others[0]);
+      await waiter(lost, lock('b', options));
+      const c = await waiter(others[1], lock('c', options));
+      scene.isolate(lost);
+      await scene.cluster.time.until(() => others.some(leads));
+      await release('a', 'KAHUNA.LOCK', options);
+      assert.equal(await scene.ask(lock('d', options)), null);
+      const b = await waiter(others[0], lock('b', options));
+      assert.deepEqual(tokens(b, c), [first + 1, 'waits']);
+      await release('b', 'KAHUNA.LOCK', options);
+      assert.deepEqual(tokens(c), [first + 2]);
+      await scene.heal();
+    });
+  }
+
+  for (const lost of ['n2', 'n3']) {
+    it(`gives up the place of a waiter that does not come back from a lost ${lost === 'n2' ? 'leader' : 'follower'}`, async () => {
+      await start();
+      await scene.ask(permits('a', 3));
+      await waiter(lost, permits('b', 3));
+      const c = await waiter('n1', permits('c', 1));
+      scene.isolate(lost);
+      const waiters = (): number =>
+        THREE.filter((name) => name !== lost)
+          .map((name) => scene.replicaAt(name, 1)?.leadership.leaderState?.waits.parked.count ?? 0)
+          .reduce((a, b) => a + b);
+      // Each further leader would keep the place anew, so the preferred one must have taken over.
+      await scene.cluster.time.until(() => waiters() === 1 && (lost === 'n3' || scene.leadersOf(1).includes('n1')));
+      await release('a', 'KAHUNA.SEMAPHORE');
+      await pass(PLACE_KEPT_MS / 2);
+      assert.deepEqual(tokens(c), ['waits']);
+      await pass(PLACE_KEPT_MS / 2);
+      assert.deepEqual(tokens(c), [2]);
+      await scene.heal();
+    });
+  }
+
+  it('keeps its order and its holders through a merge and a split', async () => {
+    await start();
+    await scene.ask(permits('a', 3));
+    const all: TestClient[] = [];
+    for (const node of ['n3', 'n1', 'n2']) all.push(await waiter(node, permits(node, 2)));
+    await scene.merge();
+    await release('a', 'KAHUNA.SEMAPHORE');
+    assert.deepEqual(tokens(...all), [2, 'waits', 'waits']);
+    assert.deepEqual(await scene.ask('KAHUNA.CLUSTER SPLIT 3'), OK);
+    await scene.cluster.time.until(() => scene.nodes.get('n1').cluster.partitions().length === 2);
+    for (const owner of ['n3', 'n1']) await release(owner, 'KAHUNA.SEMAPHORE');
+    assert.deepEqual(tokens(...all), [2, 3, 4]);
+  });
+
+  it('serves a MACQUIRE across partitions in its turn', async () => {
+    await start();
+    await scene.ask(lock('a', 'SHARED'));
+    const both = await waiter('n3', `KAHUNA.LOCK MACQUIRE 2 ${R} ${RIGHT}r b PX 60000`);
+    const reader = await waiter('n1', lock('c', 'SHARED'));
+    await scene.lead('n1', 1);
+    await release('a');
+    assert.deepEqual(tokens(both, reader), [[2, 1], 'waits']);
+    await release('b');
+    assert.deepEqual(tokens(reader), [3]);
+  });
+
+  it('checks each fence of an interactive transaction at the commit', async () => {
+    scene = await Scene.start();
+    const other = await scene.cluster.client('n1');
+    for (const owner of ['a', 'b']) await scene.ask(permits(owner, 1));
+    for (const words of ['KAHUNA.TX BEGIN', `KAHUNA.FENCE ${R} 1`, `KAHUNA.FENCE ${R} 2`, `SET ${RIGHT}k v`])
+      await scene.ask(words);
+    for (const words of [`KAHUNA.SEMAPHORE RELEASE ${R} b`, permits('c', 1)]) await scene.ask(words, other);
+    assert.match(String(await scene.ask('KAHUNA.TX COMMIT')), /^FENCED/);
+  });
+
+  it('shows the holders of the past, and only to users who may use the name', async () => {
+    scene = await Scene.start({ values: { 'version-retention': 60_000 } });
+    await scene.ask(permits('a', 2));
+    const then = await scene.ask('KAHUNA.TIME');
+    await release('a', 'KAHUNA.SEMAPHORE');
+    await scene.ask('ACL SETUSER ann on nopass ~mine +@kahuna');
+    assert.deepEqual(await scene.ask(`KAHUNA.ASOF ${String(then)}`), OK);
+    const info = `KAHUNA.SEMAPHORE INFO ${R}`;
+    assert.deepEqual(((await scene.ask(info)) as Reply[]).slice(0, 4), ['limit', 3, 'used', 2]);
+    for (const words of ['KAHUNA.ASOF OFF', 'AUTH ann x']) await scene.ask(words);
+    for (const words of [info, permits('b', 1)]) assert.match(String(await scene.ask(words)), /^NOPERM/);
+    assert.equal(await scene.ask('KAHUNA.SEMAPHORE ACQUIRE mine b PX 9 LIMIT 1'), 1);
+  });
+
+  it('is not written, and nothing is shared, while a member runs the last release', async () => {
+    await start({ builds: { n1: BUILD_4, n2: BUILD_4, n3: BUILD_3 } });
+    const script = (keys: string): string =>
+      `EVAL return(redis.call('KAHUNA.LOCK','ACQUIRE',KEYS[1],'a','PX',9,'SHARED')) ${keys}`;
+    for (const words of [permits('a', 1), lock('a', 'SHARED'), script(`1 ${R}`), script(`2 ${R} ${RIGHT}k`)])
+      assert.match(String(await scene.ask(words)), /needs cluster version 4/);
+    assert.match(String(await exec(permits('a', 1))), /^EXECABORT/);
+    assert.equal(await scene.ask(lock('a')), 1);
+    const b = await waiter('n1', lock('b'));
+    assert.equal(((await scene.ask(`KAHUNA.LOCK WAITERS ${R}`)) as Reply[][])[0].at(-1), 0);
+    await release('a');
+    assert.deepEqual(tokens(b), [2]);
+  });
+});
