@@ -5,6 +5,7 @@
 import type { Redis, RedisOptions } from 'ioredis';
 import { nullIfBusy } from './acquire.ts';
 import { Election } from './election.ts';
+import { replyCode } from './errors.ts';
 import { Failover } from './failover.ts';
 import { FairSemaphore, type FairSemaphoreOptions } from './fair-semaphore.ts';
 import type { NodeOf, RedisConnection } from './ioredis-types.ts';
@@ -58,7 +59,7 @@ export class Kahuna<Connection extends RedisConnection = Redis> {
     options: Omit<RedisOptions, 'replyMapping'> = {},
   ): Promise<Kahuna> {
     const route = new Failover(await listOfAddresses(addresses, options));
-    const redis = await ask(route, (node) => node.ping().then(() => node)).catch((error: unknown) => {
+    const redis = await ask(route, reach).catch((error: unknown) => {
       route.close();
       throw error;
     });
@@ -130,4 +131,14 @@ export class Kahuna<Connection extends RedisConnection = Redis> {
   election(name: string): Election {
     return new Election(this.#route, name);
   }
+}
+
+/** A node that runs a slow script is there, and may serve other partitions. */
+async function reach(node: Redis): Promise<Redis> {
+  try {
+    await node.ping();
+  } catch (error) {
+    if (replyCode(error) !== 'BUSY') throw error;
+  }
+  return node;
 }

@@ -10,7 +10,7 @@ import { ask, persist, type Request, type Route } from './route.ts';
 /** Leaves room for the rest of an id, which has at most 256 bytes. */
 const TAG_BYTES_MAX = 200;
 /** Errors of a request that did not get as far as the record of its id, and so say nothing about earlier attempts. */
-const UNRECORDED = /^(MISCONF|BUSY|NOSCRIPT|NOPERM|NOAUTH|WRONGPASS|ERR max number of clients)/;
+const UNRECORDED = /^(MISCONF|BUSY|NOREPLICAS|NOSCRIPT|NOPERM|NOAUTH|WRONGPASS|ERR max number of clients)/;
 
 export interface OnceOptions {
   /** Calls with the same id write once, and get the same reply. By default, each call has an id of its own. */

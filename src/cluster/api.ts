@@ -4,7 +4,7 @@
 import type { GroupId, NodeId, Slot, Timestamp } from '../base/ids.ts';
 import type { FunctionSource } from '../commands/scripts/functions.ts';
 import type { Libraries } from '../commands/framework/libraries.ts';
-import type { Publication } from '../commands/framework/publication.ts';
+import type { Publication, ScriptReads } from '../commands/framework/publication.ts';
 import type { ScriptKind } from '../commands/framework/view.ts';
 import type { Unblocking } from '../partition/evaluate/job.ts';
 import type { KeyspaceCounts, KeyspaceStats } from '../partition/evaluate/keyspace-stats.ts';
@@ -59,6 +59,8 @@ export interface PubSub {
   wantEvents(bits: number): Promise<void>;
   names(of: Subscribed): Promise<ReadonlySet<string>>;
   counts(of: Subscribed, names: readonly string[]): Promise<readonly number[]>;
+  /** Gets the keys that a script of this node's clients has read, before the script is answered. */
+  onScriptReads: (reads: ScriptReads) => void;
   /** Messages of transactions and scripts that another node has missed, because it consumed them too slowly. */
   readonly dropped: number;
 }
@@ -177,6 +179,15 @@ export interface Discovery {
   onChange: () => void;
 }
 
+/** The scripts that have run for longer than `lua-time-limit`, as the nodes tell each other. */
+export interface SlowScripts {
+  /** The kind of one that runs on this node, or null if none does. */
+  readonly here: ScriptKind | null;
+  /** The same for the other connected nodes. */
+  readonly elsewhere: ScriptKind | null;
+  announce(here: ScriptKind | null): void;
+}
+
 /** What a node says about its own state, by the names of fields. Texts have one character per byte. */
 export type NodeReport = ReadonlyMap<string, string>;
 
@@ -250,6 +261,7 @@ export interface Cluster {
   readonly functions: FunctionCatalog;
   readonly pubsub: PubSub;
   readonly discovery: Discovery;
+  readonly slowScripts: SlowScripts;
   readonly changes: KeyChanges;
   readonly feed: ChangeFeed;
 }

@@ -37,6 +37,8 @@ export type Feature =
   | 'colocatedLeaders'
   /** KAHUNA.ONCE keeps records in a namespace of their own. */
   | 'onceRecords'
+  /** The answer to a script names the keys that it has read, if its client tracks them. */
+  | 'scriptReads'
   | 'ephemeral';
 
 export interface Version {
@@ -74,6 +76,7 @@ export const VERSIONS: KnownVersions = [
       'sequenceUpdates',
       'onceRecords',
       'newerOptions',
+      'scriptReads',
       'sharedLocks',
     ],
   },

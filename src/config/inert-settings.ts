@@ -44,11 +44,6 @@ export const INERT_SETTINGS = {
     instead: 'no dump.rdb is written: every write is in the Raft log on disk, and kahuna-cli backup creates backups',
   }),
   'stop-writes-on-bgsave-error': live(yesNo, true, 'A node always stops when its disk fails.'),
-  'min-replicas-to-write': live(upTo(INT), 0, 'A write always needs a majority of its replicas.', {
-    aliases: ['min-slaves-to-write'],
-    instead: 'a write needs a majority of its replicas, whose number replication-factor sets',
-  }),
-  'min-replicas-max-lag': live(upTo(INT), 10, REPLICATION, { aliases: ['min-slaves-max-lag'] }),
 
   // Files
   appendfilename: atStart(text(), 'appendonly.aof', NO_FILES),

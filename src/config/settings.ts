@@ -376,6 +376,22 @@ export const SETTINGS = {
       'Initial number of replicas of each partition, limited by the number of nodes. Use the same value on all ' +
       'nodes. `KAHUNA.CLUSTER REPLICATION` changes the number later.',
   }),
+  'min-replicas-to-write': redisLive('cluster', {
+    kind: integer({ min: 0, max: 2 ** 31 - 1 }),
+    default: 0,
+    aliases: ['min-slaves-to-write'],
+    doc:
+      'A partition that this node leads refuses writes with `NOREPLICAS` while fewer of its other replicas are ' +
+      'connected and taking writes. Use the same value on all nodes. With 0, a majority is enough.',
+  }),
+  'min-replicas-max-lag': redisLive('cluster', {
+    kind: integer({ min: 0, max: 2 ** 31 - 1 }),
+    default: 10,
+    aliases: ['min-slaves-max-lag'],
+    doc:
+      'Seconds of silence after which a replica no longer counts for `min-replicas-to-write`. 0 turns that ' +
+      'setting off.',
+  }),
   zone: ownLive('cluster', {
     kind: text({
       description: 'name',

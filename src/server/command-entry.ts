@@ -25,7 +25,7 @@ export const ENTRY = {
   publishing: 8192,
   /** A short read, which may be answered at once. */
   quickRead: 16384,
-  /** CLIENT TRACKING remembers its keys: it only reads, or is a script, which may read. */
+  /** CLIENT TRACKING remembers its keys: it only reads, or is a script, whose answer names them. */
   tracked: 32768,
   functionCall: 65536,
   audited: 131072,

@@ -27,7 +27,7 @@ import {
 } from '../resp/errors.ts';
 import { EncodedReply, ErrorReply, QUEUED, ReplyError } from '../resp/reply.ts';
 import type { Reply } from '../resp/reply.ts';
-import { callOf, refusalOf as accessRefusal } from './access/session-access.ts';
+import { callOf, hasSender, refusalOf as accessRefusal } from './access/session-access.ts';
 import { ANY_SCRIPT, type CommandEntry, ENTRY, type OwnCommand } from './command-entry.ts';
 import type { CommandTable } from './command-table.ts';
 import type { ServerContext } from './context.ts';
@@ -45,7 +45,7 @@ import { GATE, type SessionState } from './session/session-state.ts';
 import { STALL } from './session/stall.ts';
 import type { Session } from './session/session.ts';
 import { holdsForVersion } from './version-wait.ts';
-import { unwrapped } from './wrapped-command.ts';
+import { type Request, unwrapped } from './wrapped-command.ts';
 
 /** Server-wide reasons to leave the fast path; disjoint from GATE. */
 const SERVER_GATE = { loading: 256, paused: 512, monitored: 1024 } as const;
@@ -371,11 +371,11 @@ export class Dispatcher {
 
   #isPaused(session: Session, entry: CommandEntry, argv: readonly Buffer[]): boolean {
     if (this.#context().pause.mode === 'all') return true;
-    if ((entry.bits & ENTRY.exec) !== 0) {
-      return session.transaction?.queued.some((call) => mayWrite(this.#context(), call.entry, call.argv)) === true;
-    }
+    const isWrite = (call: Request): boolean =>
+      call.entry.spec.mayReplicate || mayWrite(this.#context(), call.entry, call.argv);
+    if ((entry.bits & ENTRY.exec) !== 0) return session.transaction?.queued.some(isWrite) === true;
     if (entry.session?.commits === true) return (session.openTransaction?.status().writes ?? 0) > 0;
-    return mayWrite(this.#context(), entry, argv);
+    return isWrite({ entry, argv });
   }
 
   #submitSpecial(session: Session, entry: CommandEntry, argv: readonly Buffer[]): void {
@@ -389,9 +389,8 @@ export class Dispatcher {
       }
     }
     const waitMs = entry.spec.waitMsOf?.(argv) ?? 0;
-    const needsSender = (entry.bits & ENTRY.functionCall) !== 0;
     const work =
-      needsSender || (session.user.rights !== null && data.group === 'scripting')
+      (entry.bits & ANY_SCRIPT) !== 0 && hasSender(session, entry)
         ? new CallWork(session, entry, argv, callOf(session, { user: session.user, entry, argv }, session.database))
         : new CommandWork(session, entry, data, argv, waitMs);
     session.appendWork(work);
@@ -500,9 +499,11 @@ export class Dispatcher {
     }
   }
 
-  #recordSlow(session: SessionState, entry: CommandEntry, argv: readonly Buffer[], usec: number): void {
-    // The wait of a blocking command is no slowness, and the pages of one backup would fill the whole slow log.
-    if ((entry.spec.waitMsOf?.(argv) ?? 0) > 0 || entry.session?.takesLong === 'working') return;
+  #recordSlow(session: SessionState, entry: CommandEntry, argv: readonly Buffer[], tookUsec: number): void {
+    // The pages of one backup would fill the whole slow log.
+    if (entry.session?.takesLong === 'working') return;
+    // The wait of a blocking command is no slowness, and this node cannot tell it from the rest.
+    const usec = (entry.spec.waitMsOf?.(argv) ?? 0) > 0 ? 0 : tookUsec;
     const { live, platform, slowLog, latency } = this.#context();
     const wallSeconds = Math.floor(platform.clock.wallMs() / 1000);
     const isLogged = live.slowLogUsec >= 0 && usec >= live.slowLogUsec;

@@ -34,7 +34,7 @@ import { ANSWER_BYTES_MIN, EXEC_ANSWER_BYTES_MAX, TICK_ANSWER_BYTES, WATCHED_KEY
 import { recordCall, transactionRefusal } from './once.ts';
 import { ensureScript, isScriptKnown, loadScript, scriptRefusal } from './script-bodies.ts';
 import type { ServerComponents } from './server-components.ts';
-import { TransactionWork } from './session/pending.ts';
+import { asExecRefusal, TransactionWork } from './session/pending.ts';
 import type { TransactionCalls } from './session/pending.ts';
 import { type QueuedCommand, QueuedTransaction } from './session/queued-transaction.ts';
 import { ANSWERED_LATER } from './session/session-reply.ts';
@@ -75,7 +75,11 @@ export function execTransaction(
   const refusal = once === null ? null : transactionRefusal(queued, [...calls, ...watched]);
   if (refusal !== null) return fail(execAbortBecause(new ErrorReply(refusal.text.replace(/^ERR /, ''))));
   const guard = once === null ? null : recordCall(session, guardSpec, once, { commands: queued, isSingle: false });
-  server.tracking.transaction(session, queued);
+  if (session.tracking !== null) {
+    server.tracking.transaction(session, queued);
+    // Its scripts have readers now.
+    calls = callsOf(session, queued);
+  }
   if (server.audit !== null) {
     // The dispatcher records session commands when it runs them.
     for (const one of queued) if (one.entry.data !== null && !one.refusal) server.audit.command(session, one);
@@ -183,7 +187,7 @@ async function execInSteps(
     if (session.isClosed) return null;
     const outcome = await session.submitInBackground(transaction, isMixed ? 3 : session.protocol);
     if (outcome === null) return NULL_ARRAY;
-    if (!Array.isArray(outcome)) return outcome;
+    if (!Array.isArray(outcome)) return asExecRefusal(transaction, outcome);
     answers = outcome;
   }
   assert(answers.length === calls.length, 'a transaction answers each of its commands');

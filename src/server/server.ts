@@ -280,6 +280,8 @@ function buildComponents(
     ...listening,
     onShutdown: options.onShutdown,
   };
+  options.cluster.pubsub.onScriptReads = (reads) => server.tracking.scriptHasRead(reads);
+  settings.onChange('tracking-table-max-keys', () => server.tracking.limitChanged());
   dispatcher.attach(server);
   clients.attach(server);
   return server;

@@ -407,6 +407,7 @@ const RELEASED_COMMANDS = [
 function sentinelExamples(): void {
   const ports = { port: 6379, tlsPort: 6390, rolePort: 6380, isRolePortLocal: false };
   exampleOf('sentinelStatus', { isAccepting: true, isInUse: true, ...ports });
+  exampleOf('slowScript', 'FUNCTION');
 }
 
 describe('messages between nodes', () => {

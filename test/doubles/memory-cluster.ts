@@ -20,6 +20,7 @@ import { type Feature, VERSIONS, versionNumbered } from '../../src/cluster/versi
 import type { Call, QuickRead, WatchedKey, Work, WriteMark } from '../../src/cluster/work.ts';
 import type { HoldsApi } from '../../src/cluster/holds.ts';
 import { ReplicatedFunctions } from '../../src/cluster/metadata/function-catalog.ts';
+import { SlowScriptReports } from '../../src/cluster/members/slow-scripts.ts';
 import { NodeDiscovery } from '../../src/cluster/members/discovery.ts';
 import { Messenger } from '../../src/cluster/messenger.ts';
 import { ClusterPubSub } from '../../src/cluster/pubsub/pubsub.ts';
@@ -99,6 +100,7 @@ export class MemoryCluster implements Cluster {
 
   readonly pubsub: ClusterPubSub;
   readonly discovery: NodeDiscovery;
+  readonly slowScripts: SlowScriptReports;
   readonly changes = new MemoryChanges();
 
   constructor(timers: Timers) {
@@ -108,6 +110,7 @@ export class MemoryCluster implements Cluster {
       { begin: () => null, end: () => undefined, flush: () => undefined },
     );
     this.discovery = new NodeDiscovery(messenger, 1);
+    this.slowScripts = new SlowScriptReports(messenger);
     this.pubsub = new ClusterPubSub({
       messenger,
       log: silentLogger,
@@ -272,7 +275,7 @@ export class MemoryCluster implements Cluster {
 
   keyspaceCounts({ database }: { readonly database: number }): Promise<KeyspaceCounts> {
     const keys = [...this.#values.keys()].filter((key) => key.startsWith(`${database}/`)).length;
-    return Promise.resolve({ keys, expiring: 0, averageTtlMs: 0 });
+    return Promise.resolve({ keys, expiring: 0, averageTtlMs: 0, expiringHashes: 0 });
   }
 
   readonly keyspaceStats = new KeyspaceStats();

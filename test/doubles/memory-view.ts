@@ -15,6 +15,7 @@ import type { Args } from '../../src/commands/framework/args.ts';
 import type { KeyEventName } from '../../src/commands/framework/key-events.ts';
 import type { Publication } from '../../src/commands/framework/publication.ts';
 import type {
+  ExpiringKeys,
   KeyObject,
   KeyWaiter,
   PastKey,
@@ -311,12 +312,12 @@ export class MemoryView implements View {
     return this.#namespace(namespace).size;
   }
 
-  expiring(database: Namespace): { readonly count: number; readonly averageTtlMs: number } {
+  expiring(database: Namespace): ExpiringKeys {
     const left = [...this.#namespace(database).values()].flatMap(({ expiresAtMs }) =>
       expiresAtMs === 0 ? [] : [expiresAtMs - this.nowMs],
     );
     const sum = left.reduce((a, b) => a + b, 0);
-    return { count: left.length, averageTtlMs: left.length === 0 ? 0 : Math.round(sum / left.length) };
+    return { count: left.length, averageTtlMs: left.length === 0 ? 0 : Math.round(sum / left.length), hashes: 0 };
   }
 
   scan(request: ScanRequest): ScanPage {

@@ -72,6 +72,7 @@ class Bench implements EvaluationContext {
   readonly expiries = {
     schedule: nothing,
     averageTtlMs: () => 7,
+    hashCount: () => 0,
     expiredFields: () => null,
     mustHaveCaughtUp: nothing,
   };
@@ -153,7 +154,7 @@ class Bench implements EvaluationContext {
       const averageTtlMs = expiring === 0 ? 0 : 7;
       assert.deepEqual(
         view.keyspace.expiring(namespace),
-        { count: expiring, averageTtlMs },
+        { count: expiring, averageTtlMs, hashes: 0 },
         `keys of namespace ${namespace} that expire`,
       );
     }

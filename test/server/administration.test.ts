@@ -100,7 +100,7 @@ describe('INFO', () => {
       '# Replication\r\nrole:master\r\nconnected_slaves:0',
       '# CPU\r\nused_cpu_sys:',
       '# Cluster\r\ncluster_enabled:0',
-      '# Keyspace\r\ndb0:keys=1,expires=0,avg_ttl=0\r\ndb2:keys=1',
+      '# Keyspace\r\ndb0:keys=1,expires=0,avg_ttl=0,subexpiry=0\r\ndb2:keys=1',
       '# Kahuna\r\n',
       'node_name:n1',
       'replica1:role=leader',

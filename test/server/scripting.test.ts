@@ -176,7 +176,7 @@ describe('scripts at the entry node', () => {
     it('INFO, with the keys that the script sees if there is one partition', async () => {
       const { world, partition, run } = await scripted();
       const keyspace = "redis.call('SET', 'a', '1') return redis.call('INFO', 'keyspace')";
-      assert.equal(run(keyspace), '# Keyspace\r\ndb0:keys=1,expires=0,avg_ttl=0\r\n');
+      assert.equal(run(keyspace), '# Keyspace\r\ndb0:keys=1,expires=0,avg_ttl=0,subexpiry=0\r\n');
       assert.match(String(run("return redis.call('INFO')")), /^# Server\r\nredis_version:7\..*# Keyspace\r\ndb0/s);
       world.cluster.partitionList = [partition, partition];
       assert.equal(run(keyspace), '# Keyspace\r\n');

@@ -123,11 +123,11 @@ describe('CLIENT TRACKING', () => {
     assert.match(await client.send('KAHUNA.ASOF 5', 'GET a'), /invalidate\r\n\*1\r\n\$1\r\na\r\n$/);
   });
 
-  it('counts what MULTI and scripts read', async () => {
+  it('counts what MULTI reads', async () => {
     const { client, other } = await reader();
-    await client.send('MULTI', 'GET a', 'GET b', 'EXEC', 'EVAL script 1 c');
+    await client.send('MULTI', 'GET a', 'GET b', 'EXEC');
     await other.send('SET a 1', 'SET b 1', 'SET c 1');
-    assert.equal(client.take(), outdated('a') + outdated('b') + outdated('c'));
+    assert.equal(client.take(), outdated('a') + outdated('b'));
     // Redis begins in the middle of EXEC. Here the read came first, and was not remembered.
     await client.send('CLIENT TRACKING OFF');
     assert.ok((await client.send('MULTI', 'CLIENT TRACKING ON', 'GET a', 'EXEC')).endsWith(`$1\r\n1\r\n${ALL}`));
@@ -217,6 +217,13 @@ describe('CLIENT TRACKING', () => {
     assert.equal(client.take(), '>2\r\n$21\r\ntracking-redir-broken\r\n:3\r\n');
     assert.match(await client.send('CLIENT TRACKINGINFO'), /broken_redirect/);
     assert.match(await client.send('CLIENT LIST'), /flags=tR .* redir=3 /);
+  });
+
+  it('forgets keys as soon as tracking-table-max-keys is lowered', async () => {
+    const { client, other } = await reader();
+    await client.send('GET a', 'GET b', 'GET c');
+    await other.send('CONFIG SET tracking-table-max-keys 1');
+    assert.equal(client.take(), outdated('a') + outdated('b'));
   });
 
   it('forgets the oldest keys beyond tracking-table-max-keys, and says so', async () => {

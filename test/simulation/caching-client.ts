@@ -3,10 +3,13 @@ import type { Reply } from '../../src/resp/reply.ts';
 import type { SimClient } from './client.ts';
 import type { CachingConnection, Outcome, Request } from './workloads/stage.ts';
 
+const READ = "return redis.call('GET', KEYS[1])";
+
 export async function openCache(client: SimClient, options: Request): Promise<CachingConnection | null> {
   const values = new Map<string, Reply>();
   /** The keys of the requests that are not answered; null for those that read none. */
   const asked: (string | null)[] = [];
+  let readCount = 0;
   client.cache = {
     answered: (outcome) => {
       const key = asked.shift() ?? null;
@@ -34,7 +37,7 @@ export async function openCache(client: SimClient, options: Request): Promise<Ca
       return values;
     },
     read: async (key) => {
-      if (client.isConnected) await send(key, ['GET', key]);
+      if (client.isConnected) await send(key, ++readCount % 3 === 0 ? ['EVAL', READ, 1, key] : ['GET', key]);
       return client.isConnected;
     },
     ping: async () => {

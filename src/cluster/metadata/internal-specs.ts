@@ -26,23 +26,24 @@ export const keyspaceSpec: DataCommand = defineCommand({
   args: [],
   arity: -1,
   run: (view, args): Reply => {
-    const { count, averageTtlMs } = evaluationOf(view).keyspace.expiring(args.database);
-    return [view.keyspace.keyCount(args.database), count, averageTtlMs];
+    const { count, averageTtlMs, hashes } = evaluationOf(view).keyspace.expiring(args.database);
+    return [view.keyspace.keyCount(args.database), count, averageTtlMs, hashes];
   },
 });
 
 /** Throws ReplyError if the partition answered with an error. */
 export function keyspaceOf(reply: Reply): KeyspaceCounts {
   if (reply instanceof ErrorReply) throw new ReplyError(reply);
-  const [keys = 0, expiring = 0, averageTtlMs = 0] = Array.isArray(reply) ? reply.map(Number) : [];
-  return { keys, expiring, averageTtlMs };
+  const [keys = 0, expiring = 0, averageTtlMs = 0, expiringHashes = 0] = Array.isArray(reply) ? reply.map(Number) : [];
+  return { keys, expiring, averageTtlMs, expiringHashes };
 }
 
 /** Adds the counts of two partitions; each key with an expiry has the same weight in the average. */
 export function joinKeyspaces(a: KeyspaceCounts, b: KeyspaceCounts): KeyspaceCounts {
   const expiring = a.expiring + b.expiring;
   const ttls = a.averageTtlMs * a.expiring + b.averageTtlMs * b.expiring;
-  return { keys: a.keys + b.keys, expiring, averageTtlMs: expiring === 0 ? 0 : Math.round(ttls / expiring) };
+  const averageTtlMs = expiring === 0 ? 0 : Math.round(ttls / expiring);
+  return { keys: a.keys + b.keys, expiring, averageTtlMs, expiringHashes: a.expiringHashes + b.expiringHashes };
 }
 
 /** Answers with a timestamp after everything that the partition has acknowledged. */

@@ -41,6 +41,7 @@ export class ClusterNode implements Cluster {
   readonly scrub: NodeComponents['scrub'];
   readonly pubsub: Cluster['pubsub'];
   readonly discovery: Cluster['discovery'];
+  readonly slowScripts: Cluster['slowScripts'];
   readonly changes: Cluster['changes'];
   readonly feed: Cluster['feed'];
   readonly rebalancing: Cluster['rebalancing'];
@@ -64,6 +65,7 @@ export class ClusterNode implements Cluster {
     this.scrub = components.scrub;
     this.pubsub = components.pubsub;
     this.discovery = components.discovery;
+    this.slowScripts = components.slowScripts;
     this.feed = components.feed;
     this.changes = components.changes.subscriptions;
     this.rebalancing = components.rebalancing.operations;

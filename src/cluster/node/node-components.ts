@@ -24,6 +24,7 @@ import { ClockCheck } from '../members/clock-check.ts';
 import { ClusterVersion } from '../members/cluster-version.ts';
 import { Colocation } from '../members/colocation.ts';
 import { NodeDiscovery } from '../members/discovery.ts';
+import { SlowScriptReports } from '../members/slow-scripts.ts';
 import { DiskReports } from '../members/disk-reports.ts';
 import { EarlyPreVote } from '../members/early-pre-vote.ts';
 import { Bootstrap } from '../members/bootstrap.ts';
@@ -91,6 +92,7 @@ export class NodeComponents {
   readonly leaderships: Leaderships;
   readonly peers: Peers;
   readonly discovery: NodeDiscovery;
+  readonly slowScripts: SlowScriptReports;
   readonly snapshotSender: SnapshotSender;
   readonly snapshotInstaller: SnapshotInstaller;
   readonly routes: RouteTable;
@@ -210,6 +212,7 @@ export class NodeComponents {
     const supports = (group: GroupId, term: Term): boolean => replicas.get(group)?.core.supports(term) ?? false;
     this.peers = new Peers({ messenger, node, bootEpoch });
     this.discovery = new NodeDiscovery(messenger, node);
+    this.slowScripts = new SlowScriptReports(messenger);
     const { peers, discovery } = this;
     this.progress = new WorkProgress({ clock, topology, transport, messenger, engine, routes });
     this.snapshotSender = new SnapshotSender({
@@ -425,6 +428,7 @@ export class NodeComponents {
       eventDemand: this.eventDemand,
       encodingLimits: () => settings.values,
       onceRecordsMax: () => settings.values['once-max-records'],
+      replicaMinimum: isDurable ? { settings, transport: this.transport } : undefined,
       timeLagMs: () => (isDurable ? timeLag.ms : 0),
       hasFeature: (feature) => version.has(feature),
       publish: (announcements) => this.pubsub.publishAll(announcements),

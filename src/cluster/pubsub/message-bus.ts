@@ -16,7 +16,7 @@ import type { NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import * as s from '../../base/schema.ts';
 import { KEYEVENT, KEYSPACE, type KeyEvent } from '../../commands/framework/key-events.ts';
-import { type Announcement, isKeyEvent, type Publication } from '../../commands/framework/publication.ts';
+import { type Broadcast, isKeyEvent, type Publication } from '../../commands/framework/publication.ts';
 import type { EventDemand } from '../../partition/evaluate/event-demand.ts';
 import { readAnnouncement, writeAnnouncement } from '../../partition/records/publications.ts';
 import { tryAgain } from '../../resp/errors.ts';
@@ -84,7 +84,7 @@ export class MessageBus {
   #peers: readonly Peer[] = [];
   #subscribers: Pick<Subscribers, 'deliver'> = { deliver: () => 0 };
   /** Messages for later ticks, in order. */
-  #backlog: (readonly Announcement[])[] = [];
+  #backlog: (readonly Broadcast[])[] = [];
   #isGoingOn = false;
   #isClosed = false;
   /** Messages that a slow node has missed. */
@@ -142,7 +142,7 @@ export class MessageBus {
    * Publishes the messages of a committed transaction or script, and events. A very large batch is spread over several
    * ticks of the event loop, and later messages queue behind it.
    */
-  publishAll(publications: readonly Announcement[]): void {
+  publishAll(publications: readonly Broadcast[]): void {
     if (this.#backlog.length === 0 && publications.length <= SENT_PER_TICK) {
       this.#publishNow(publications);
       return;
@@ -171,7 +171,7 @@ export class MessageBus {
     for (const publications of waiting) this.#publishNow(publications);
   }
 
-  #publishNow(publications: readonly Announcement[]): void {
+  #publishNow(publications: readonly Broadcast[]): void {
     const { eventDemand } = this.#host;
     for (const publication of publications) {
       for (const peer of this.#peers) {
@@ -184,7 +184,7 @@ export class MessageBus {
   }
 
   /** Returns the number of receivers. Each node delivers only the events that its own setting enables. */
-  #deliver(publication: Announcement): number {
+  #deliver(publication: Broadcast): number {
     if (!isKeyEvent(publication)) return this.#subscribers.deliver(publication);
     const { eventDemand, node } = this.#host;
     if (!eventDemand.isWantedBy(node, publication.eventClass)) return 0;
@@ -254,7 +254,7 @@ export class MessageBus {
 
 const SLOW_NODE = tryAgain('a node takes its messages too slowly; nothing was published');
 
-function sizeOf(announcement: Announcement): number {
+function sizeOf(announcement: Broadcast): number {
   if (isKeyEvent(announcement)) return announcement.key.length + MESSAGE_BYTES;
   return announcement.channel.length + announcement.payload.length + MESSAGE_BYTES;
 }

@@ -3,7 +3,7 @@
  * it, and the server uses it through cluster/api.ts. The server of each node knows the subscriptions of its clients.
  */
 import { KahunaError } from '../../base/errors.ts';
-import type { Announcement, Publication } from '../../commands/framework/publication.ts';
+import { type Announcement, type Broadcast, isScriptReads, type Publication } from '../../commands/framework/publication.ts';
 import { hasPublications, splitPublications } from '../../partition/records/publications.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { Publisher, PubSub, Subscribed, Subscribers } from '../api.ts';
@@ -12,6 +12,7 @@ import { MessageBus, type MessageBusHost } from './message-bus.ts';
 import { SubscriptionQueries } from './subscription-queries.ts';
 
 export class ClusterPubSub implements PubSub {
+  onScriptReads: PubSub['onScriptReads'] = () => undefined;
   readonly #bus: MessageBus;
   readonly #queries: SubscriptionQueries;
 
@@ -33,9 +34,14 @@ export class ClusterPubSub implements PubSub {
     this.#bus.publish(publication, publisher);
   }
 
-  /** Publishes the messages of a committed transaction or script, and events. */
+  /** Publishes the messages of a committed transaction or script, and events. Reads stay on this node. */
   publishAll(publications: readonly Announcement[]): void {
-    this.#bus.publishAll(publications);
+    const broadcasts: Broadcast[] = [];
+    for (const one of publications) {
+      if (isScriptReads(one)) this.onScriptReads(one);
+      else broadcasts.push(one);
+    }
+    if (broadcasts.length > 0) this.#bus.publishAll(broadcasts);
   }
 
   wantEvents(bits: number): Promise<void> {
@@ -47,7 +53,7 @@ export class ClusterPubSub implements PubSub {
     if (!hasPublications(reply)) return reply;
     try {
       const { publications, reply: inner } = splitPublications(reply);
-      this.#bus.publishAll(publications);
+      this.publishAll(publications);
       return inner;
     } catch (error) {
       if (error instanceof KahunaError) return UNREADABLE;

@@ -7,7 +7,7 @@ import { encode, type Schema } from '../../base/schema.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import type { ScriptKind } from '../../commands/framework/view.ts';
 import { floorSpec } from '../../partition/evaluate/hold-specs.ts';
-import type { KeyspaceCounts } from '../../partition/evaluate/keyspace-stats.ts';
+import { type KeyspaceCounts, NO_KEYS } from '../../partition/evaluate/keyspace-stats.ts';
 import { changesSpec, closeSpec, keysAtSpec, revisionsSpec } from '../../partition/evaluate/as-of-specs.ts';
 import type { Step } from '../../partition/evaluate/steps/transaction-steps.ts';
 import { KEYS_AT } from '../../partition/records/as-of-codec.ts';
@@ -97,7 +97,7 @@ export class GroupCalls {
 
   async keyspaceCounts(options: CallOptions): Promise<KeyspaceCounts> {
     const counts = (await this.#each(keyspaceSpec, [], options)).map(keyspaceOf);
-    return counts.reduce(joinKeyspaces, { keys: 0, expiring: 0, averageTtlMs: 0 });
+    return counts.reduce(joinKeyspaces, NO_KEYS);
   }
 
   /**

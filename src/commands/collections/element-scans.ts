@@ -13,6 +13,8 @@ import { type ElementList, type Elements, findElements, readKeyRef } from './ele
 
 interface ElementScan extends Pick<CommandDefinition, 'name' | 'group' | 'summary'> {
   readonly type: CollectionType;
+  /** True if OBJECT ENCODING reports an encoding that Redis scans in one call. */
+  readonly isCompact: (elements: Elements) => boolean;
   /** The option that asks for the names of the elements alone. */
   readonly namesOnlyWord?: string;
   readonly featureOf?: FeatureOf;
@@ -38,17 +40,17 @@ export function defineScan(scan: ElementScan): DataCommand {
 }
 
 /**
- * Reads `key cursor [MATCH pattern] [COUNT count]` and replies with a page of elements. A small collection is returned
- * in one page, as in Redis.
+ * Reads `key cursor [MATCH pattern] [COUNT count]` and replies with a page of elements. A compact collection is
+ * returned in one page, as in Redis, however it is stored here.
  */
-function scanElements(view: View, args: Args, { type, namesOnlyWord, shown }: ElementScan): Reply {
+function scanElements(view: View, args: Args, { type, namesOnlyWord, isCompact, shown }: ElementScan): Reply {
   const keyRef = readKeyRef(args);
   const cursor = readScanCursor(args);
   const elements = findElements(view, keyRef, type);
   // Redis checks the options only if the key exists.
   if (elements === undefined) return ['0', []];
   const { count, matches, isNamesOnly } = readScanFilters(args, { takesType: false, namesOnlyWord });
-  const page = elements.isSmall ? null : elements.page(Number(cursor), count);
+  const page = elements.isSmall || isCompact(elements) ? null : elements.page(Number(cursor), count);
   const list: ElementList = page?.list ?? elements.all();
   const found: Reply[] = [];
   const take = (i: number): void => {

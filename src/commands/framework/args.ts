@@ -19,9 +19,15 @@ const UPPER_Z = 0x5a;
 const NO_ARGUMENTS: readonly Buffer[] = [];
 
 export class Args {
+  /** True if a script calls the commands. */
+  readonly isInScript: boolean;
   #argv: readonly Buffer[] = NO_ARGUMENTS;
   #next = 1;
   #database: Namespace = 0;
+
+  constructor(isInScript = false) {
+    this.isInScript = isInScript;
+  }
 
   /**
    * Starts over with another command. `argv[0]` is its name; the buffers are only read, and valid until the next reset.

@@ -35,7 +35,7 @@ export function waitForKeys(
   { timeoutMs, atOnce = NULL_ARRAY }: Timeout,
 ): Reply {
   const untilMs = view.firstRunMs + timeoutMs;
-  if (view.nowMs >= untilMs) return NULL_ARRAY;
+  if (view.nowMs >= untilMs || view.isUnblocked === true) return NULL_ARRAY;
   return view.mayWait ? view.waitFor(distinct(keys), untilMs) : atOnce;
 }
 

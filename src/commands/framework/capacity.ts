@@ -1,14 +1,16 @@
 /**
  * Refuses writes for lack of disk space, or of memory in the ephemeral class. Redis does so for the commands with the
- * flag `denyoom`.
+ * flag `denyoom`. A lack of replicas refuses all writes of clients.
  */
 import { EPHEMERAL_FULL, fail } from '../../resp/errors.ts';
+import { NO_REPLICAS } from '../../resp/replica-errors.ts';
 import type { DataCommand } from './spec.ts';
 import type { View } from './view.ts';
 
 /** Throws ReplyError if the command needs more headroom than is left. */
 export function mustHaveHeadroom(view: View, command: DataCommand): void {
   const { ephemeral, disks } = view;
+  if (command.origin === 'client' && command.flags.includes('write')) mustHaveReplicas(view);
   if (ephemeral?.isFull === true && command.flags.includes('denyoom')) fail(EPHEMERAL_FULL);
   const refusal = disks?.refusalOf(command, view.nowMs) ?? null;
   if (refusal !== null) fail(refusal);
@@ -22,4 +24,9 @@ export function mustHaveHeadroomToGoOn(view: View, command: DataCommand): void {
   const { disks } = view;
   const refusal = disks?.refusalOf(command, view.nowMs) ?? null;
   if (refusal !== null) disks?.abort(refusal);
+}
+
+/** Throws ReplyError if `min-replicas-to-write` forbids writes. */
+export function mustHaveReplicas(view: View): void {
+  if (view.lacksReplicas === true) fail(NO_REPLICAS);
 }

@@ -174,6 +174,7 @@ export function deriveSpec(definition: CommandDefinition): CommandSpec {
     waitMsOf: definition.waitMsOf ?? null,
     aboutOne:
       definition.aboutOne === 'one key' ? (argv, at) => withOneKey(spec, argv, at) : (definition.aboutOne ?? null),
+    mayReplicate: definition.mayReplicate ?? false,
     isAudited: definition.isAudited ?? flags.includes('admin'),
     readsPrefix: definition.readsPrefix ?? false,
     categories: deriveCategories(definition),

@@ -129,6 +129,8 @@ export interface CommandSpec {
    * for all other commands.
    */
   readonly aboutOne: ((argv: readonly Buffer[], at: number) => readonly Buffer[]) | null;
+  /** Redis may replicate it although it lacks the flag `write`, so CLIENT PAUSE WRITE and read-only scripts stop it. */
+  readonly mayReplicate: boolean;
   /** The audit log records its requests. */
   readonly isAudited: boolean;
   /** It reads the keys that begin with the argument after PREFIX, and the user needs the right to all of them. */
@@ -274,6 +276,7 @@ export interface CommandDefinition {
    */
   readonly isAudited?: boolean;
   readonly readsPrefix?: true;
+  readonly mayReplicate?: true;
   /** Categories besides those of flags and group. */
   readonly categories?: readonly string[];
   /** Instead of the group's own category; Redis leaves some commands without one. */

@@ -21,7 +21,7 @@ import type { Accesses } from './access-frequency.ts';
 import type { EncodingLimits } from './encoding-limits.ts';
 import type { Features } from './features.ts';
 import type { KeyEventName } from './key-events.ts';
-import type { Publication } from './publication.ts';
+import type { Publication, ScriptReads } from './publication.ts';
 
 /** A live key as the view hands it out. Valid until the evaluation changes the key. */
 export interface KeyObject extends Accesses {
@@ -153,8 +153,17 @@ export interface Keyspace {
   scan(request: ScanRequest): ScanPage;
   /** Some live key of the namespace, each about as likely as any other; undefined if there is none. */
   randomKey(namespace: Namespace): string | undefined;
-  /** Set at a leader: the number of keys with an expiry, and their average time to live in ms, from a sample. */
-  expiring?(database: Namespace): { readonly count: number; readonly averageTtlMs: number };
+  /** Set at a leader. */
+  expiring?(database: Namespace): ExpiringKeys;
+}
+
+export interface ExpiringKeys {
+  /** The number of keys with an expiry. */
+  readonly count: number;
+  /** Their average time to live in ms, from a sample. */
+  readonly averageTtlMs: number;
+  /** The number of hashes in memory that have a field with an expiry. */
+  readonly hashes: number;
 }
 
 /** Changes of whole databases, in O(1). */
@@ -203,6 +212,8 @@ export interface AwaitedKey extends KeyRef {
 interface Waiting {
   /** False inside EXEC and scripts: a command that would wait replies there as if it had timed out. */
   mayWait: boolean;
+  /** True if `mayWait` is false because CLIENT UNBLOCK has ended the wait. */
+  readonly isUnblocked?: boolean;
   /**
    * Parks the command until one of these keys, which are all different, meets its condition, or until `deadlineMs`
    * passes, then evaluates it again. `metAtMs`: when a condition will be met without a change. Both are partition
@@ -281,7 +292,7 @@ interface Request {
   /** The evaluation has held the thread for long enough: it continues in a later tick (steps.ts). */
   readonly isPauseDue: boolean;
   /** The message is sent once the changes of the request have committed; never if they are undone. */
-  publish(publication: Publication): void;
+  publish(publication: Publication | ScriptReads): void;
   /**
    * Notifies subscribers of what has happened to a key (key-events.ts), as `publish` does. Costs one comparison while
    * nobody wants such events. The view itself emits `new`, `expired` and `keymiss`.
@@ -309,6 +320,8 @@ export interface View
   readonly disks?: DiskView | undefined;
   /** Set at a leader: true if its partition takes no further record of KAHUNA.ONCE. */
   readonly isOnceFull?: boolean;
+  /** Set at a leader: true if its partition has fewer followers than `min-replicas-to-write`. */
+  readonly lacksReplicas?: boolean;
 }
 
 export interface DiskView {

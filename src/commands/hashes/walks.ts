@@ -4,6 +4,7 @@ import { defineCommand } from '../framework/define.ts';
 import { key, integer, optional, token, block } from '../framework/grammar.ts';
 import { defineScan } from '../collections/element-scans.ts';
 import { drawElements } from '../collections/element-draws.ts';
+import { hashEncoding } from './hash.ts';
 
 const hrandfield = defineCommand({
   name: 'HRANDFIELD',
@@ -22,6 +23,7 @@ const hscan = defineScan({
   group: 'hash',
   summary: 'Iterates over the fields of a hash with their values.',
   type: 'hash',
+  isCompact: (hash) => hashEncoding(hash) !== 'hashtable',
   namesOnlyWord: 'NOVALUES',
   shown: (field, value) => [field, value],
 });

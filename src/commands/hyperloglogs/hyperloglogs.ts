@@ -43,6 +43,7 @@ const pfcount = defineCommand({
   summary: 'Estimates the number of distinct elements in the union of HyperLogLogs.',
   complexity: 'O(N) for N keys.',
   flags: ['readonly'],
+  mayReplicate: true,
   keyUses: [READS_AND_REWRITES],
   keyNotes: 'RW because it may change the internal representation of the key, and propagate to replicas',
   args: [many(key())],

@@ -125,5 +125,5 @@ export function* recording(view: View, guard: readonly Buffer[], calls: InSteps<
 /** True for the errors that promise that nothing was applied, and that the same request may succeed later. */
 function invitesRepetition(reply: Reply): boolean {
   if (!(reply instanceof ErrorReply)) return false;
-  return reply === FUNCTION_NOT_FOUND || /^(NOSCRIPT|TRYAGAIN|LOADING|BUSY|OOM) /.test(reply.text);
+  return reply === FUNCTION_NOT_FOUND || /^(NOSCRIPT|TRYAGAIN|LOADING|BUSY|OOM|NOREPLICAS) /.test(reply.text);
 }

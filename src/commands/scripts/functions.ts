@@ -12,6 +12,7 @@ import { integer, key, many, optional, text } from '../framework/grammar.ts';
 import { READS_AND_UPDATES } from '../framework/key-uses.ts';
 import type { FoundFunction } from '../framework/libraries.ts';
 import type { ScriptCaller } from '../framework/script-caller.ts';
+import { clientOf, PLAIN_CLIENT, type ScriptClient } from './read-keys.ts';
 import { keyCountOf, type ScriptRunners, WORST_READ, WORST_WRITE } from './script-runner.ts';
 import type { View } from '../framework/view.ts';
 
@@ -33,14 +34,14 @@ export function createFunctionCommands(
   source: FunctionSource,
   callerOf: CallerOf,
 ): readonly DataCommand[] {
-  const run = (view: View, args: Args, readOnly: boolean, caller: ScriptCaller | null): Reply => {
+  const run = (view: View, args: Args, readOnly: boolean, client: ScriptClient): Reply => {
     const { argv } = args;
     const found = source.find(argv[1]?.toString('latin1') ?? '');
     if (found === undefined) return FUNCTION_NOT_FOUND;
     const { library, called } = found;
     // As fcallCommandGeneric in functions.c: the function is looked for first.
     const keyCount = keyCountOf(argv, FUNCTION_KEY_COUNT);
-    const script = { name: called.name, body: NO_BYTES, library, argv, keyCount, readOnly, caller };
+    const script = { name: called.name, body: NO_BYTES, library, argv, keyCount, readOnly, client };
     return runners.run(view, args.database, script);
   };
   const shared = {
@@ -59,7 +60,7 @@ export function createFunctionCommands(
       flags,
       keyUses: [READS_AND_UPDATES],
       keyNotes: WORST_WRITE,
-      run: (view, args) => run(view, args, false, null),
+      run: (view, args) => run(view, args, false, PLAIN_CLIENT),
     }),
     defineCommand({
       ...shared,
@@ -67,7 +68,7 @@ export function createFunctionCommands(
       summary: 'Runs a read-only function.',
       flags: [...flags, 'readonly'],
       keyNotes: WORST_READ,
-      run: (view, args) => run(view, args, true, null),
+      run: (view, args) => run(view, args, true, PLAIN_CLIENT),
     }),
   ];
   const sent = specs.map((spec): DataCommand => {
@@ -78,7 +79,7 @@ export function createFunctionCommands(
       run: (view, args) => {
         const { revision, rights } = decodeSender(args.argv[0] ?? NO_BYTES);
         if (revision > source.revision) fail(BEHIND);
-        return run(view, args, spec.isReadonly, rights.length === 0 ? null : callerOf(rights));
+        return run(view, args, spec.isReadonly, clientOf(rights, callerOf));
       },
     };
   });
@@ -89,7 +90,7 @@ const BEHIND = tryAgain('the leader of the keys does not have the latest functio
 
 export interface Sender {
   readonly revision: number;
-  /** Empty if the user may do everything. */
+  /** The rights of the user, and the reader: see read-keys.ts. */
   readonly rights: Uint8Array;
 }
 

@@ -157,8 +157,10 @@ export class CommandLookup {
   find(argv: readonly Buffer[]): ScriptEntry | undefined {
     const spelling = latin1Of(argv[0] as Buffer);
     const entry = this.#bySpelling.get(spelling) ?? this.#findByName(spelling);
-    if (entry?.hasSubcommands !== true || argv.length < 2) return entry;
-    return this.#named(`${entry.name}|${(argv[1] as Buffer).toString('latin1').toUpperCase()}`);
+    if (entry === undefined || !(entry.hasSubcommands || entry.isForbidden) || argv.length < 2) return entry;
+    const subcommand = this.#named(`${entry.name}|${(argv[1] as Buffer).toString('latin1').toUpperCase()}`);
+    // A forbidden container may have a subcommand that needs only its key: MEMORY USAGE.
+    return entry.hasSubcommands || (subcommand?.spec ?? null) !== null ? subcommand : entry;
   }
 
   #findByName(spelling: string): ScriptEntry | undefined {

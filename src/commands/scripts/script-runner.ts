@@ -49,6 +49,7 @@ import { isOfOtherClass } from '../framework/ephemeral.ts';
 import { lacksFeature, tooEarly } from '../framework/features.ts';
 import { keyNamesIfValid } from '../framework/key-indices.ts';
 import type { ScriptCaller } from '../framework/script-caller.ts';
+import { ReadKeys, type ScriptClient } from './read-keys.ts';
 import { type CommandCounter, CommandLookup, type NodeCommand, type ScriptEntry } from './script-lookup.ts';
 import { type Steps, Unfinished } from '../framework/steps.ts';
 import { NotResident, type RunningScript, type ScriptKind, type View } from '../framework/view.ts';
@@ -68,8 +69,11 @@ export interface ScriptCallCounter {
 
 export interface ScriptRunnerOptions {
   readonly host: ScriptHost;
-  /** When a script is slow (RunningScript); absent = never. `limitMs` 0: never. */
-  readonly slow?: { readonly clock: Clock; readonly limitMs: () => number };
+  /**
+   * When a script is slow (RunningScript); absent = never. `limitMs` 0: never. `changed` is called when a script
+   * becomes slow, and when such a script has ended.
+   */
+  readonly slow?: { readonly clock: Clock; readonly limitMs: () => number; readonly changed?: () => void };
   /** A data command by upper-case name; subcommands as 'OBJECT|ENCODING', containers too. */
   readonly commandOf: (name: string) => DataCommand | undefined;
   /** The same for commands that a node answers, where there is one. */
@@ -133,17 +137,18 @@ export interface Script {
   readonly argv: readonly Buffer[];
   readonly keyCount: number;
   readonly readOnly: boolean;
-  /** Null if the user is unrestricted. */
-  readonly caller: ScriptCaller | null;
+  readonly client: ScriptClient;
 }
 
 class ScriptRunner implements ScriptRun, Steps, RunningScript {
   readonly #options: ScriptRunnerOptions;
-  readonly #args = new Args();
+  readonly #args = new Args(true);
   readonly #entries: CommandLookup;
   #request: View | null = null;
   #caller: ScriptCaller | null = null;
+  #readKeys: ReadKeys | null = null;
   #paused: PausedScript | null = null;
+  #isSlow = false;
   #isKilled = false;
   #hasWritten = false;
   #startedMs = 0;
@@ -183,7 +188,9 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     this.args = argv.slice(FIRST_KEY + keyCount);
     this.readOnly = script.readOnly;
     this.isSpeculative = view.fetching?.isSpeculative === true;
-    this.#caller = script.caller;
+    const { caller, reader } = script.client;
+    this.#caller = caller;
+    this.#readKeys = reader === null || this.isSpeculative ? null : new ReadKeys(reader);
     this.isPauseDue = view.mayPause ? this.#mayPause : null;
     this.#isKilled = false;
     this.#hasWritten = false;
@@ -202,6 +209,8 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     let outcome: Reply | typeof PAUSED = null;
     try {
       outcome = step();
+      const reads = outcome === PAUSED ? null : (this.#readKeys?.reads ?? null);
+      if (reads !== null) this.#view().publish(reads);
       // Other scripts run during a pause: what this one has called is counted now.
       if (outcome === PAUSED) this.#options.calls?.endRun(true);
       else this.#endRun(true);
@@ -219,6 +228,8 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     if (this.#request !== null) this.#request.script = null;
     this.#request = null;
     this.#paused = null;
+    this.#readKeys = null;
+    if (this.#isSlow) this.#setSlow(false);
     if (this.#lines.length > 0) this.#lines = [];
     this.keys = NO_VALUES;
     this.args = NO_VALUES;
@@ -234,6 +245,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
   next(): IteratorResult<undefined, Reply> {
     const paused = mustExist(this.#paused, 'the script has paused');
     const outcome = this.#view().fetching?.isSuspended === true ? PAUSED : this.#guarded(() => paused.goOn());
+    this.#noticeSlow();
     return outcome === PAUSED ? { done: false, value: undefined } : { done: true, value: outcome };
   }
 
@@ -248,9 +260,21 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
   }
 
   get isSlow(): boolean {
+    // The change is reported before anybody is refused because of it.
+    this.#noticeSlow();
+    return this.#isSlow;
+  }
+
+  #noticeSlow(): void {
     const { slow } = this.#options;
-    const limitMs = slow?.limitMs() ?? 0;
-    return slow !== undefined && limitMs !== 0 && slow.clock.monotonicMs() - this.#startedMs > limitMs;
+    if (slow === undefined || this.#isSlow || !this.isPaused) return;
+    const limitMs = slow.limitMs();
+    if (limitMs !== 0 && slow.clock.monotonicMs() - this.#startedMs > limitMs) this.#setSlow(true);
+  }
+
+  #setSlow(isSlow: boolean): void {
+    this.#isSlow = isSlow;
+    this.#options.slow?.changed?.();
   }
 
   get kind(): ScriptKind {
@@ -351,6 +375,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
       if (entry.spec.allKeys !== null) view.beforeAllKeys();
       view.countsLookups = entry.spec.countsLookups;
       if (entry.isWrite) return this.#callWrite(entry.spec, argv);
+      this.#readKeys?.note(entry.spec, argv);
       return view.run(entry.spec, this.#args.reset(argv, view.namespaceOf(this.#database)));
     } finally {
       view.protocol = protocol;
@@ -433,7 +458,7 @@ function refusalOf(
   if (entry.isForbidden) return SCRIPT_NOT_ALLOWED;
   const denied = caller === null ? null : caller.refusal(entry.name, argv);
   if (denied !== null) return denied;
-  return entry.isWrite && readOnly ? SCRIPT_READ_ONLY : null;
+  return readOnly && (entry.isWrite || entry.spec?.mayReplicate === true) ? SCRIPT_READ_ONLY : null;
 }
 
 /** `numkeys` of a request. Throws ReplyError, `notANumber` if it is not a number. */

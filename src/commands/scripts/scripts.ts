@@ -1,6 +1,6 @@
 /**
- * EVAL and its variants. For a user with limited rights, the node of the client sends `%EVAL` and its variants: the
- * same requests, with the rights in place of the name.
+ * EVAL and its variants. For a user with limited rights or a client with CLIENT TRACKING, the node of the client sends
+ * `%EVAL` and its variants: the same requests, with the reader and the rights (read-keys.ts) in place of the name.
  */
 import { latin1Of } from '../../base/latin1.ts';
 import { fail, NO_SCRIPT, NOT_AN_INTEGER, SCRIPT_NOT_ALLOWED } from '../../resp/errors.ts';
@@ -13,6 +13,7 @@ import { createFunctionCommands, type FunctionSource } from './functions.ts';
 import { integer, key, many, optional, text } from '../framework/grammar.ts';
 import { READS_AND_UPDATES } from '../framework/key-uses.ts';
 import type { ScriptCaller } from '../framework/script-caller.ts';
+import { clientOf, PLAIN_CLIENT } from './read-keys.ts';
 import { keyCountOf, type ScriptRunnerOptions, ScriptRunners, WORST_READ, WORST_WRITE } from './script-runner.ts';
 import type { View } from '../framework/view.ts';
 
@@ -91,7 +92,7 @@ export function createScriptCommands(options: ScriptCommandOptions): readonly Da
   ];
 }
 
-/** `%EVAL`: the same spec for a user with limited rights. */
+/** `%EVAL`: the same spec for a user with limited rights, or a client that tracks its reads. */
 function forUsers(
   spec: DataCommand,
   runner: StoredScripts,
@@ -99,8 +100,8 @@ function forUsers(
 ): DataCommand {
   const run: DataCommand['run'] =
     spec.script === 'digest'
-      ? (view, args) => runner.runDigest(view, args, spec.isReadonly, callerOf(args.argv[0] ?? NO_BYTES))
-      : (view, args) => runner.runBody(view, args, spec.isReadonly, callerOf(args.argv[0] ?? NO_BYTES));
+      ? (view, args) => runner.runDigest(view, args, spec.isReadonly, clientOf(args.argv[0] ?? NO_BYTES, callerOf))
+      : (view, args) => runner.runBody(view, args, spec.isReadonly, clientOf(args.argv[0] ?? NO_BYTES, callerOf));
   return { ...spec, name: `%${spec.name}`, origin: 'node for client', run };
 }
 
@@ -118,15 +119,15 @@ class StoredScripts {
     this.#bodyOf = bodyOf;
   }
 
-  runBody(view: View, args: Args, readOnly: boolean, caller: ScriptCaller | null = null): Reply {
+  runBody(view: View, args: Args, readOnly: boolean, client = PLAIN_CLIENT): Reply {
     const { argv } = args;
     const keyCount = scriptKeyCount(argv);
     const body = argv[1] as Buffer;
     const name = this.#shas.of(body);
-    return this.#runners.run(view, args.database, { name, body, library: null, argv, keyCount, readOnly, caller });
+    return this.#runners.run(view, args.database, { name, body, library: null, argv, keyCount, readOnly, client });
   }
 
-  runDigest(view: View, args: Args, readOnly: boolean, caller: ScriptCaller | null = null): Reply {
+  runDigest(view: View, args: Args, readOnly: boolean, client = PLAIN_CLIENT): Reply {
     const { argv } = args;
     const digest = argv[1] as Buffer;
     if (digest.length !== SHA_LENGTH) return NO_SCRIPT;
@@ -134,7 +135,7 @@ class StoredScripts {
     const name = latin1Of(digest).toLowerCase();
     const body = this.#bodyOf(name);
     if (body === undefined) return NO_SCRIPT;
-    return this.#runners.run(view, args.database, { name, body, library: null, argv, keyCount, readOnly, caller });
+    return this.#runners.run(view, args.database, { name, body, library: null, argv, keyCount, readOnly, client });
   }
 }
 

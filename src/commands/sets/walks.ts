@@ -12,6 +12,7 @@ import { randomElements, randomName } from '../collections/random-elements.ts';
 import { eachInSteps, takeSteps } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
 import { defineScan } from '../collections/element-scans.ts';
+import { setEncoding } from './set.ts';
 
 const srandmember = defineCommand({
   name: 'SRANDMEMBER',
@@ -81,6 +82,7 @@ const sscan = defineScan({
   group: 'set',
   summary: 'Iterates over the members of a set.',
   type: 'set',
+  isCompact: (set) => setEncoding(set) !== 'hashtable',
   shown: (member) => [member],
 });
 

@@ -30,6 +30,7 @@ const zscan = defineScan({
   group: 'sorted-set',
   summary: 'Iterates over the members of a sorted set with their scores.',
   type: 'zset',
+  isCompact: (zset) => sortedSetEncoding(zset) === 'listpack',
   namesOnlyWord: 'NOSCORES',
   featureOf: (argv) => (hasOption(argv, 3, 'NOSCORES', 'MATCH') ? 'newerOptions' : null),
   shown: (name, payload, zset) => {

@@ -66,16 +66,16 @@ function defineSort(spec: {
     ],
     run: (view, args): Reply => {
       const keyRef = readKeyRef(args);
-      return takeSteps(view, sortSteps(view, keyRef, readSortOptions(args, spec.isWrite)));
+      return takeSteps(view, sortSteps(view, keyRef, readSortOptions(args, spec.isWrite), args.isInScript));
     },
   });
 }
 
-function* sortSteps(view: View, keyRef: KeyRef, options: SortOptions): InSteps<Reply> {
+function* sortSteps(view: View, keyRef: KeyRef, options: SortOptions, isInScript: boolean): InSteps<Reply> {
   const { type, texts } = yield* elementsOf(view, keyRef);
   const { gets, destination } = options;
-  // When it stores an unsorted set, Redis orders the elements lexicographically.
-  const isUnordered = !options.isSorted && type === 'set' && destination !== null;
+  // When it stores an unsorted set or gives it to a script, Redis orders the elements lexicographically.
+  const isUnordered = !options.isSorted && type === 'set' && (destination !== null || isInScript);
   const order = isUnordered ? { ...options, isSorted: true, isAlphabetic: true, by: null } : options;
   const { first, end } = rangeOf(texts.length, options);
   let chosen: readonly string[];

@@ -50,6 +50,8 @@ export interface EvaluationHost {
   readonly eventDemand: EventDemand;
   readonly encodingLimits: () => EncodingLimits;
   readonly onceRecordsMax: () => number;
+  /** See View. */
+  readonly lacksReplicas?: boolean;
   /** Set for the group of the ephemeral class. */
   readonly ephemeral?: EphemeralView | undefined;
   /** Set for all other groups. */
@@ -125,6 +127,8 @@ export interface EvaluationContext {
     mustHaveCaughtUp(): void;
     /** Average time to live of a database's keys, in ms, from a sample of those in memory. */
     averageTtlMs(database: Namespace, nowMs: number): number;
+    /** The number of a database's hashes in memory that have a field with an expiry. */
+    hashCount(database: Namespace): number;
   };
   readonly staged: {
     /** True if the elements of this collection were staged, and no key owns it yet. */

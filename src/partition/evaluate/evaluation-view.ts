@@ -19,7 +19,7 @@ import type { Args } from '../../commands/framework/args.ts';
 import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
 import type { CommandFeature } from '../../commands/framework/features.ts';
 import type { KeyEventName } from '../../commands/framework/key-events.ts';
-import type { Publication } from '../../commands/framework/publication.ts';
+import type { Publication, ScriptReads } from '../../commands/framework/publication.ts';
 import type {
   AwaitedKey,
   KeyObject,
@@ -70,6 +70,7 @@ export class EvaluationView implements View {
   remembered = '';
   firstRunMs = 0;
   mayWait = false;
+  isUnblocked = false;
   isNoTouch = false;
   countsLookups = false;
   /** True if the evaluation may continue in a later tick. */
@@ -164,6 +165,7 @@ export class EvaluationView implements View {
     this.remembered = '';
     this.firstRunMs = nowMs;
     this.mayWait = false;
+    this.isUnblocked = false;
     this.isNoTouch = false;
     this.countsLookups = false;
     this.mayPause = false;
@@ -224,7 +226,7 @@ export class EvaluationView implements View {
     this.reads.forgetUndone();
   }
 
-  publish(publication: Publication): void {
+  publish(publication: Publication | ScriptReads): void {
     this.outbox.add(publication);
   }
 
@@ -234,6 +236,10 @@ export class EvaluationView implements View {
 
   abort(reply: ErrorReply): never {
     throw new RequestAborted(reply);
+  }
+
+  get lacksReplicas(): boolean {
+    return this.#context.host.lacksReplicas === true;
   }
 
   get isOnceFull(): boolean {

@@ -283,17 +283,19 @@ export class KeyChanges {
 
   /**
    * Deletes expired elements. In a large collection it deletes some of those in memory, and only if others are left.
-   * Like the deletion of an expired key, this is accepted however full the log is.
+   * Like the deletion of an expired key, this is accepted however full the log is. Returns the number of elements left.
    */
-  dropEnded(resident: ResidentKey, value: Collection, nowMs: number): void {
+  dropEnded(resident: ResidentKey, value: Collection, nowMs: number): number {
     const { isDecided } = this;
     this.isDecided = true;
-    if (value instanceof PackedCollection) {
-      this.put(resident, value.withoutEnded(nowMs), resident.expiresAtMs, false);
+    const left = value instanceof PackedCollection ? value.withoutEnded(nowMs) : value;
+    if (left instanceof PackedCollection) {
+      this.put(resident, left, resident.expiresAtMs, false);
     } else {
-      for (const name of value.ended(nowMs, EXPIRED_PER_LOOKUP)) this.setElement(resident, value, [name, undefined]);
+      for (const name of left.ended(nowMs, EXPIRED_PER_LOOKUP)) this.setElement(resident, left, [name, undefined]);
     }
     this.isDecided = isDecided;
+    return left.count;
   }
 
   /**

@@ -10,6 +10,8 @@ export class KeyspaceStats {
   misses = 0;
   /** Keys that were deleted because they had expired. */
   expiredKeys = 0;
+  /** The same for fields of hashes. */
+  expiredFields = 0;
   /** Values that were evicted from memory; they stay in the database. */
   residentEvictions = 0;
   /** Commit timestamps of other partitions that were refused because they were too far ahead of the local time. */
@@ -25,6 +27,7 @@ export class KeyspaceStats {
     this.hits = 0;
     this.misses = 0;
     this.expiredKeys = 0;
+    this.expiredFields = 0;
     this.residentEvictions = 0;
     this.refusedTimestamps = 0;
   }
@@ -38,4 +41,8 @@ export interface KeyspaceCounts {
   readonly expiring: number;
   /** Average time to live in ms, from a sample of the keys in memory; 0 if there is none. */
   readonly averageTtlMs: number;
+  /** The hashes in memory that have a field with an expiry; from a sample if many keys expire. */
+  readonly expiringHashes: number;
 }
+
+export const NO_KEYS: KeyspaceCounts = { keys: 0, expiring: 0, averageTtlMs: 0, expiringHashes: 0 };

@@ -17,6 +17,8 @@ import type { LocalParticipants } from './local-participants.ts';
 export interface ExpiredKey extends KeyName {
   /** False if only some of its elements have expired. */
   readonly isGone: boolean;
+  /** Set if expired fields were deleted: the number of fields before and after that. */
+  readonly fields?: { readonly before: number; readonly after: number };
 }
 
 interface LiveKeysParts {
@@ -63,21 +65,23 @@ export class LiveKeys {
     const { expiresAtMs, value } = resident;
     if (expiresAtMs !== 0 && expiresAtMs <= nowMs) return this.#expire(resident);
     if (typeof value === 'string' || !isCollection(value) || !hasFieldExpired(value.nextDueMs, nowMs)) return resident;
-    if (hasFieldExpired(value.lastFieldExpiryMs, nowMs)) return this.#expire(resident, true);
+    if (hasFieldExpired(value.lastFieldExpiryMs, nowMs)) return this.#expire(resident, value.count);
     if (resident.lock !== null) this.#participants.pass(resident.lock, true);
-    this.expired.push({ namespace, key, isGone: false });
-    this.#changes.dropEnded(resident, value, nowMs);
+    const before = value.count;
+    const after = this.#changes.dropEnded(resident, value, nowMs);
+    this.expired.push({ namespace, key, isGone: false, fields: { before, after } });
     this.#events.emit('hexpired', namespace, key);
     this.#reads.observe(resident.changedIndex);
     // A large collection that is not fully loaded may only now prove to be empty.
-    return value.count === 0 ? this.#expire(resident, true) : resident;
+    return value.count === 0 ? this.#expire(resident, 0) : resident;
   }
 
-  /** `isByFields`: the last of its fields has expired. */
-  #expire(resident: ResidentKey, isByFields = false): undefined {
+  /** `fieldCount` is given if the key ends because its last fields, this many, have expired. */
+  #expire(resident: ResidentKey, fieldCount?: number): undefined {
+    const isByFields = fieldCount !== undefined;
     const { namespace, key, lock } = resident;
     if (lock !== null) this.#participants.pass(lock, true);
-    this.expired.push({ namespace, key, isGone: true });
+    this.expired.push({ namespace, key, isGone: true, ...(isByFields ? { fields: { before: fieldCount, after: 0 } } : null) });
     this.#delete(resident);
     if (isByFields) this.#events.emit('hexpired', namespace, key);
     this.#events.emit(isByFields ? 'del' : 'expired', namespace, key);

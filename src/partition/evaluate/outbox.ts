@@ -3,7 +3,7 @@
  * discarded if the evaluation is undone.
  */
 import type { KeyEvent } from '../../commands/framework/key-events.ts';
-import { type Announcement, isKeyEvent } from '../../commands/framework/publication.ts';
+import { type Announcement, isKeyEvent, isScriptReads } from '../../commands/framework/publication.ts';
 import { changesTooLarge } from '../../resp/errors.ts';
 import { CHANGES_BYTES_MAX } from '../limits.ts';
 import { RequestAborted } from './evaluation-interrupts.ts';
@@ -29,6 +29,11 @@ export class Outbox {
   add(announcement: Announcement): void {
     if (isKeyEvent(announcement)) {
       this.addEvent(announcement);
+      return;
+    }
+    if (isScriptReads(announcement)) {
+      this.#take((announcement.keys ?? []).reduce((sum, key) => sum + key.length + EVENT_BYTES, MESSAGE_BYTES));
+      this.#publications.push(announcement);
       return;
     }
     const { channel, payload, isSharded } = announcement;

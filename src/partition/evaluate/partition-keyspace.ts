@@ -1,6 +1,6 @@
 /** The commands that concern all keys of a database, as far as these keys lie in the leader's partition. */
 import { SLOT_COUNT } from '../../base/ids.ts';
-import type { Databases, Keyspace, ScanPage, ScanRequest } from '../../commands/framework/view.ts';
+import type { Databases, ExpiringKeys, Keyspace, ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import type { Namespace } from '../../values/value.ts';
 import { hasAllSlots } from '../records/slot-spans.ts';
 import type { EvaluationContext } from './evaluation-context.ts';
@@ -42,10 +42,12 @@ export class PartitionKeyspace implements Keyspace, Databases {
     return this.#namespaces.keyCount(namespace);
   }
 
-  expiring(database: Namespace): { readonly count: number; readonly averageTtlMs: number } {
+  expiring(database: Namespace): ExpiringKeys {
     this.#reads.observeAll();
     const count = this.#namespaces.expiringCount(database);
-    return { count, averageTtlMs: count === 0 ? 0 : this.#context.expiries.averageTtlMs(database, this.#nowMs()) };
+    const { expiries } = this.#context;
+    const averageTtlMs = count === 0 ? 0 : expiries.averageTtlMs(database, this.#nowMs());
+    return { count, averageTtlMs, hashes: this.#namespaces.keyCount(database) === 0 ? 0 : expiries.hashCount(database) };
   }
 
   /** See View.beforeAllKeys. */

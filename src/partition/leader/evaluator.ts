@@ -109,6 +109,7 @@ export class Evaluator {
     view.reads.related.begin(true);
     view.mayPause = true;
     view.mayWait = job.call !== null && !job.isUnblocked;
+    view.isUnblocked = job.isUnblocked;
     view.isNoTouch = job.isNoTouch;
     if (job.firstRunMs === 0) job.firstRunMs = view.nowMs - Math.floor(job.waitedMs);
     view.firstRunMs = job.firstRunMs;
@@ -243,7 +244,10 @@ export class Evaluator {
     if (job !== null) answers.addWrite(job, reply);
     if (this.#host.isReported) this.#noteAuthor(job);
     batch.timeMs = view.clock.nowMs;
-    if (view.live.expired.length !== 0) this.#host.keyspaceStats.expiredKeys += distinctKeys(view.live.expired);
+    if (view.live.expired.length !== 0) {
+      this.#host.keyspaceStats.expiredKeys += distinctKeys(view.live.expired);
+      this.#host.keyspaceStats.expiredFields += distinctFields(view.live.expired);
+    }
     for (const resident of view.changes.touched) waits.touched(resident);
     if (view.changes.hasSwapped) waits.databasesSwapped();
     if (view.changes.flushedBits !== 0) waits.databasesFlushed(view.changes.flushedBits);
@@ -293,6 +297,15 @@ function eventsOf(job: Job | null, demand: EventDemand): number {
 function distinctKeys(expired: readonly ExpiredKey[]): number {
   if (expired.length === 1) return expired.some(isGoneKey) ? 1 : 0;
   return new Set(expired.filter(isGoneKey).map(({ namespace, key }) => `${namespace}:${key}`)).size;
+}
+
+/** The number of fields that are gone. A deletion that was undone and repeated is listed twice, with the same counts. */
+function distinctFields(expired: readonly ExpiredKey[]): number {
+  const deletions = new Map<string, number>();
+  for (const { namespace, key, fields } of expired) {
+    if (fields !== undefined) deletions.set(`${namespace}:${fields.before}:${key}`, fields.before - fields.after);
+  }
+  return [...deletions.values()].reduce((sum, count) => sum + count, 0);
 }
 
 function isGoneKey({ isGone, namespace }: ExpiredKey): boolean {

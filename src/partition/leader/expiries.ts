@@ -205,6 +205,11 @@ export class Expiries {
     return this.#heap.averageTtlMs(namespace, nowMs);
   }
 
+  /** See ExpiryHeap.hashCount. */
+  hashCount(namespace: Namespace): number {
+    return this.#heap.hashCount(namespace);
+  }
+
   /** Removes keys that have left memory from the heap, once they are the majority. */
   compact(residentCount: number): void {
     this.#heap.compact(residentCount);

@@ -5,13 +5,14 @@
  * A key whose expiry moves to a later time keeps its node, and is scheduled again when that node comes up. So setting a
  * new expiry again and again costs nothing here.
  */
+import { isCollection } from '../../values/codec.ts';
 import type { Namespace } from '../../values/value.ts';
 import type { ResidentKey } from '../evaluate/cache/resident-key.ts';
 import type { ResidentTable } from '../evaluate/cache/resident.ts';
 import { KeyMap } from '../records/key-map.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
 
-/** Sample size for the average time to live; a few more keys may be read. */
+/** Sample size for the figures of INFO; a few more keys may be read. */
 const TTL_SAMPLES = 1_000;
 
 export class ExpiryHeap {
@@ -139,6 +140,17 @@ export class ExpiryHeap {
       count++;
     }
     return count === 0 ? 0 : Math.round(sum / count);
+  }
+
+  /** The number of a namespace's hashes that have a field with an expiry. It is an estimate if the heap is large. */
+  hashCount(namespace: Namespace): number {
+    const step = Math.max(1, Math.floor(this.size / TTL_SAMPLES));
+    const hashes = new Set<string>();
+    for (let i = 0; i < this.size; i += step) {
+      const { key = '', value } = (this.#namespaces[i] === namespace ? this.#keyAt(i) : undefined) ?? {};
+      if (value !== undefined && isCollection(value) && value.nextFieldExpiryMs !== 0) hashes.add(key);
+    }
+    return hashes.size * step;
   }
 
   #pop(): void {

@@ -10,6 +10,7 @@
  */
 import { AssertionFailure, assert } from '../../base/assert.ts';
 import type { NodeId } from '../../base/ids.ts';
+import type { DataCommand } from '../../commands/framework/spec.ts';
 import { type Steps, takeSteps, Unfinished } from '../../commands/framework/steps.ts';
 import { NotResident, type ScriptKind } from '../../commands/framework/view.ts';
 import { INTERNAL_ERROR, SCRIPT_LEFT, UNBLOCKED, WRONG_PARTITION } from '../../resp/errors.ts';
@@ -17,6 +18,8 @@ import { type ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import { ReplicaDamaged } from '../damage.ts';
 import { type Need, RequestAborted, Suspend, WrongPartition } from '../evaluate/evaluation-interrupts.ts';
 import type { DirectCall, Job, JobCall, Unblocking } from '../evaluate/job.ts';
+import { findSpec } from '../evaluate/steps/grants.ts';
+import { commitSpec, lockSpec, prepareSpec, readSpec } from '../evaluate/steps/participant.ts';
 import type { DetachedEvaluations } from './detached-evaluations.ts';
 import type { DiskReads } from './disk-reads.ts';
 import type { Evaluator, OpenEvaluation } from './evaluator.ts';
@@ -387,7 +390,16 @@ function killedKind({ argv }: JobCall): ScriptKind {
   return argv[1]?.toString('latin1') === 'FUNCTION' ? 'FUNCTION' : 'SCRIPT';
 }
 
-/** True for a client's request of which nothing was done at any node. Others wait for the end of a slow script. */
+/** The steps that a transaction takes before its decision. If one is refused, its client gets that error. */
+const UNDECIDED_STEPS: ReadonlySet<DataCommand | undefined> = new Set([
+  lockSpec,
+  readSpec,
+  findSpec,
+  prepareSpec,
+  commitSpec,
+]);
+
+/** True if a client's request can still fail without any effect. Other jobs wait for the end of a slow script. */
 function mayRefuse(job: Job): boolean {
-  return !job.isRetry && job.origin === 'client';
+  return !job.isRetry && (job.origin !== 'node' || UNDECIDED_STEPS.has(job.call?.command));
 }

@@ -6,17 +6,19 @@
  *   u8 1 (no reply begins so) | varint number of messages | messages | reply
  *   message: u8 (1 = for a shard channel) | channel | payload (both after their lengths, as varints)
  *   event: u8 2 | u16 class | u8 database | name | key
+ *   reads of a script: u8 3 | reader | varint number of keys, 0 if they are too many to list | keys
  */
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
 import { readLatin1 } from '../../base/latin1.ts';
-import { type Announcement, isKeyEvent } from '../../commands/framework/publication.ts';
+import { type Announcement, type Broadcast, isKeyEvent, isScriptReads, type ScriptReads } from '../../commands/framework/publication.ts';
 import { EncodedReply, type Reply } from '../../resp/reply.ts';
 
 const CARRIER = 1;
 const EVENT = 2;
+const SCRIPT_READS = 3;
 
-export function writeAnnouncement(writer: ByteWriter, announcement: Announcement): void {
+export function writeAnnouncement(writer: ByteWriter, announcement: Broadcast): void {
   if (isKeyEvent(announcement)) {
     writer.u8(EVENT);
     writer.u16(announcement.eventClass);
@@ -33,8 +35,7 @@ export function writeAnnouncement(writer: ByteWriter, announcement: Announcement
 }
 
 /** The result refers to the reader's bytes. Throws KahunaError 'BYTES_MALFORMED' or 'PUBLICATION_MALFORMED'. */
-export function readAnnouncement(reader: ByteReader): Announcement {
-  const kind = reader.u8();
+export function readAnnouncement(reader: ByteReader, kind = reader.u8()): Broadcast {
   if (kind === EVENT) {
     return { eventClass: reader.u16(), database: reader.u8(), name: readLatin1(reader), key: readLatin1(reader) };
   }
@@ -42,11 +43,28 @@ export function readAnnouncement(reader: ByteReader): Announcement {
   return { isSharded: kind === 1, channel: reader.lengthPrefixed(), payload: reader.lengthPrefixed() };
 }
 
+function writeScriptReads(writer: ByteWriter, { reader, keys }: ScriptReads): void {
+  writer.u8(SCRIPT_READS);
+  writer.latin1(reader);
+  writer.varint(keys?.length ?? 0);
+  for (const key of keys ?? []) writer.latin1(key);
+}
+
+function readScriptReads(bytes: ByteReader): ScriptReads {
+  const reader = readLatin1(bytes);
+  const keys: string[] = [];
+  for (let left = bytes.varint(); left > 0; left--) keys.push(readLatin1(bytes));
+  return { reader, keys: keys.length === 0 ? null : keys };
+}
+
 export function withPublications(publications: readonly Announcement[], reply: Uint8Array): EncodedReply {
   const writer = new ByteWriter(256);
   writer.u8(CARRIER);
   writer.varint(publications.length);
-  for (const publication of publications) writeAnnouncement(writer, publication);
+  for (const one of publications) {
+    if (isScriptReads(one)) writeScriptReads(writer, one);
+    else writeAnnouncement(writer, one);
+  }
   writer.bytes(reply);
   return new EncodedReply(writer.finish());
 }
@@ -64,6 +82,9 @@ export function splitPublications({ bytes }: EncodedReply): {
   const reader = new ByteReader(bytes);
   reader.u8();
   const publications: Announcement[] = [];
-  for (let left = reader.varint(); left > 0; left--) publications.push(readAnnouncement(reader));
+  for (let left = reader.varint(); left > 0; left--) {
+    const kind = reader.u8();
+    publications.push(kind === SCRIPT_READS ? readScriptReads(reader) : readAnnouncement(reader, kind));
+  }
   return { publications, reply: new EncodedReply(reader.rest()) };
 }

@@ -26,6 +26,7 @@ import type { LogWindow } from './log-window.ts';
 import { isSoleMember } from './member-changes.ts';
 import type { Quiescence } from './quiescence.ts';
 import type { ReplicaDisk } from './replica-disk.ts';
+import { lacksReplicas } from './replica-minimum.ts';
 import type { NodeServices, ReplicaOptions } from './replica-host.ts';
 
 interface LeaderParts {
@@ -98,6 +99,11 @@ export class LeaderContext implements LeadingReplica {
     this.disks = parts.disks;
     this.wake = parts.wake;
     this.leadership = new Leadership(this, options);
+  }
+
+  get lacksReplicas(): boolean {
+    const { replicaMinimum } = this.#services;
+    return replicaMinimum !== undefined && lacksReplicas(replicaMinimum, this.core);
   }
 
   get term(): Term {

@@ -19,6 +19,7 @@ import type { Scanner } from '../records/scanner.ts';
 import type { SplitEntry } from '../records/splits.ts';
 import type { ApplyPace } from './apply-pace.ts';
 import type { ClusterDisks } from './replica-disk.ts';
+import type { ReplicaMinimum } from './replica-minimum.ts';
 
 /** What all replicas of a node share. */
 export interface NodeServices {
@@ -36,6 +37,8 @@ export interface NodeServices {
   readonly encodingLimits: () => EncodingLimits;
   /** The number of records of KAHUNA.ONCE that one partition may hold. */
   readonly onceRecordsMax: () => number;
+  /** Absent: writes need only a majority. */
+  readonly replicaMinimum?: ReplicaMinimum | undefined;
   readonly random: Random;
   /**
    * By how much partition time was behind the wall clock when this node last ran, in ms; 0 if other nodes can supply

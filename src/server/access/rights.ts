@@ -109,6 +109,8 @@ function namedIn(entry: CommandEntry, argv: readonly Buffer[]): Named {
 
 /** None if they cannot be found: the command itself refuses such a request. */
 function keysIn({ spec }: CommandEntry, argv: readonly Buffer[]): Named['keys'] {
+  // Shard channels have the positions of keys only because they are routed like keys.
+  if (spec.keyUses[0].includes('not_key')) return [];
   try {
     return keyIndices(spec, argv).map((at, i) => ({ at, uses: usesOf(keyUse(spec, argv, i)) }));
   } catch (error) {

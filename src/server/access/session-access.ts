@@ -3,6 +3,7 @@ import { mustExist } from '../../base/assert.ts';
 import type { Call } from '../../cluster/work.ts';
 import { databaseOfCall } from '../../commands/framework/ephemeral.ts';
 import { encodeSender } from '../../commands/scripts/functions.ts';
+import { withReader } from '../../commands/scripts/read-keys.ts';
 import { noPermission, rulesChanged, UNBLOCKED } from '../../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import { decodedReply } from '../../cluster/requests/decoded-reply.ts';
@@ -77,17 +78,24 @@ function userAfter(session: Session, entry: CommandEntry, argv: readonly Buffer[
   }
 }
 
+/** False if `callOf` leaves the session's requests for this script command as they are. Hot path. */
+export function hasSender({ user, tracking }: Session, entry: CommandEntry): boolean {
+  return (entry.bits & ENTRY.functionCall) !== 0 || user.rights !== null || tracking !== null;
+}
+
 /**
- * The call as a leader runs it: a script of a user with limited rights comes with these, and a function with the
- * revision of the libraries.
+ * The call as a leader runs it: a script of a user with limited rights comes with these, one whose reads are tracked
+ * with its reader, and a function with the revision of the libraries.
  */
 export function callOf({ context }: Pick<Session, 'context'>, { user, entry, argv }: Request, selected: number): Call {
   const command = mustExist(entry.data, 'a leader runs data commands');
   const database = databaseOfCall(command, argv, selected);
   const isFunction = (entry.bits & ENTRY.functionCall) !== 0;
-  if (!isFunction && (user.rights === null || command.group !== 'scripting')) return { command, argv, database };
+  if (command.script === null) return { command, argv, database };
+  const reader = context.tracking.readerOf(argv);
+  if (!isFunction && user.rights === null && reader === null) return { command, argv, database };
   const forUsers = mustExist(entry.forUsers, `${entry.fullName} can be limited to the rights of its user`);
-  const rights = user.rights === null ? NO_BYTES : encodeRights(user);
+  const rights = withReader(reader, user.rights === null ? NO_BYTES : encodeRights(user));
   const sender = isFunction ? encodeSender({ revision: context.cluster.functions.revision, rights }) : rights;
   return { command: forUsers, argv: [sender, ...argv.slice(1)], database };
 }

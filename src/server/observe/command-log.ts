@@ -67,6 +67,8 @@ export class CommandLog {
 
   reset(): void {
     this.#entries = [];
+    // Whoever resets the log wants to see the next commands.
+    this.#keptInSecond = 0;
   }
 
   /** The newest `count` entries as SLOWLOG GET answers them; -1 = all. */

@@ -8,6 +8,7 @@ import { REDIS_VERSION } from '../context.ts';
 import type { ServerContext } from '../context.ts';
 import { type RoleAsker, roleFor, roleInfo } from '../sentinel/role.ts';
 import type { ServerComponents } from '../server-components.ts';
+import { countBlocked } from './blocked-clients.ts';
 import { memoryReport, percentage, ratio } from './memory-report.ts';
 
 export type InfoFields = readonly (readonly [name: string, value: string | number])[];
@@ -76,6 +77,7 @@ function clients({ clients: open, tracking }: ServerComponents): InfoFields {
     inputMax = Math.max(inputMax, session.inputBytes);
     outputMax = Math.max(outputMax, session.outputBytes);
   }
+  const blocked = countBlocked(open.all());
   return [
     ['connected_clients', open.count],
     ['cluster_connections', 0],
@@ -86,10 +88,10 @@ function clients({ clients: open, tracking }: ServerComponents): InfoFields {
     ['tracking_clients', tracking.clientCount],
     ['pubsub_clients', subscribers],
     ['watching_clients', watchers],
-    ['clients_in_timeout_table', 0],
+    ['clients_in_timeout_table', blocked.timed],
     ['total_watched_keys', watched.size],
-    ['total_blocking_keys', 0],
-    ['total_blocking_keys_on_nokey', 0],
+    ['total_blocking_keys', blocked.keys],
+    ['total_blocking_keys_on_nokey', blocked.keysOfGroups],
   ];
 }
 
@@ -234,6 +236,7 @@ function stats({ cluster, stats: counters, subscribers, tracking }: ServerContex
     ['sync_full', 0],
     ['sync_partial_ok', 0],
     ['sync_partial_err', 0],
+    ['expired_subkeys', keyspaceStats.expiredFields],
     ['expired_keys', keyspaceStats.expiredKeys],
     ['expired_stale_perc', '0.00'],
     ['expired_time_cap_reached_count', 0],
@@ -346,8 +349,9 @@ function cluster(_context: ServerContext, { isClusterMode }: InfoAsked): InfoFie
 }
 
 function keyspace(_context: ServerContext, { keyspaces }: InfoAsked): InfoFields {
-  return keyspaces.flatMap(({ keys, expiring, averageTtlMs }, database) => {
-    return keys === 0 ? [] : [[`db${database}`, `keys=${keys},expires=${expiring},avg_ttl=${averageTtlMs}`] as const];
+  return keyspaces.flatMap(({ keys, expiring, averageTtlMs, expiringHashes }, database) => {
+    const counts = `keys=${keys},expires=${expiring},avg_ttl=${averageTtlMs},subexpiry=${expiringHashes}`;
+    return keys === 0 ? [] : [[`db${database}`, counts] as const];
   });
 }
 

@@ -22,6 +22,7 @@ import { REDIS_VERSION } from '../context.ts';
 import { CLIENT_TEXT_BYTES_MAX } from '../limits.ts';
 import { isClusterMode } from '../mode.ts';
 import { type Role, roleFor } from '../sentinel/role.ts';
+import { busyRefusal } from '../busy-scripts.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import type { Session } from '../session/session.ts';
 
@@ -34,8 +35,11 @@ const ping = sessionCommand({
   flags: ['fast'],
   args: [optional(text('message'))],
   runsWhileSubscribed: true,
-  run: (session, argv) => {
+  run: (session, argv, server) => {
     if (argv.length > 2) return fail(wrongArity('ping'));
+    // Within EXEC it runs after the transaction, which no script has held up.
+    const refusal = session.isInExec ? null : busyRefusal(server);
+    if (refusal !== null) return fail(refusal);
     const { subscriptions, protocol } = session;
     if (subscriptions !== null && protocol === 2) return ['pong', argv[1] ?? ''];
     return argv[1] ?? PONG;

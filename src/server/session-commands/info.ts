@@ -49,7 +49,7 @@ function chosenSections(argv: readonly Buffer[]): ReadonlySet<string> {
 
 /** A partition without a leader must not delay INFO: databases that are not counted in this time are left out. Milliseconds. */
 const KEYSPACE_TIMEOUT_MS = 500;
-const NO_KEYS: KeyspaceCounts = { keys: 0, expiring: 0, averageTtlMs: 0 };
+const NO_KEYS: KeyspaceCounts = { keys: 0, expiring: 0, averageTtlMs: 0, expiringHashes: 0 };
 const databases = Array.from({ length: DATABASES }, (_, database) => database);
 
 async function countKeys(
@@ -82,8 +82,8 @@ function countKeysSeen({ context, view }: AskingScript): readonly KeyspaceCounts
   view.beforeAllKeys();
   return databases.map((database) => {
     const namespace = view.namespaceOf(database);
-    const { count, averageTtlMs } = view.keyspace.expiring?.(namespace) ?? { count: 0, averageTtlMs: 0 };
-    return { keys: view.keyspace.keyCount(namespace), expiring: count, averageTtlMs };
+    const { count = 0, averageTtlMs = 0, hashes = 0 } = view.keyspace.expiring?.(namespace) ?? {};
+    return { keys: view.keyspace.keyCount(namespace), expiring: count, averageTtlMs, expiringHashes: hashes };
   });
 }
 

@@ -12,7 +12,9 @@ import type { Call, WatchedKey, Work, WriteMark } from '../../cluster/work.ts';
 import { decodedReply } from '../../cluster/requests/decoded-reply.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import { databaseOfCall } from '../../commands/framework/ephemeral.ts';
-import { EncodedReply, NULL_ARRAY } from '../../resp/reply.ts';
+import { guardSpec } from '../../commands/once/once.ts';
+import { execAbortBecause } from '../../resp/errors.ts';
+import { EncodedReply, ErrorReply, NULL_ARRAY } from '../../resp/reply.ts';
 import type { Protocol, Reply } from '../../resp/reply.ts';
 import type { CommandEntry } from '../command-entry.ts';
 import { partitionsForCommand } from '../own-slots.ts';
@@ -199,10 +201,21 @@ export class TransactionWork extends ClusterSlot {
     else if (reply instanceof EncodedReply && reply.bytes[0] === ARRAY)
       this.#counter.recordAllInExec(this.#entries, []);
     // A watched key has changed: Redis replies with a null array.
-    this.session.completed(this, isNull(reply) ? NULL_ARRAY : reply);
+    this.session.completed(this, isNull(reply) ? NULL_ARRAY : asExecRefusal(this.transaction, reply));
   }
 }
 
+/**
+ * Redis checks for a busy script and for missing replicas before it runs EXEC, and says that it has discarded it. With
+ * KAHUNA.ONCE the error stays as it is: an earlier attempt may have been applied, and clients tell by its first word.
+ */
+export function asExecRefusal({ calls }: TransactionCalls, reply: Reply): Reply {
+  if (calls[0]?.command === guardSpec) return reply;
+  const error = reply instanceof EncodedReply && reply.bytes[0] === MINUS ? decodedReply(reply) : reply;
+  return error instanceof ErrorReply && /^(BUSY|NOREPLICAS) /.test(error.text) ? execAbortBecause(error) : reply;
+}
+
+const MINUS = 0x2d;
 const ARRAY = 0x2a;
 /** `_` of RESP3; the null bulk string of RESP2 is the only reply of five bytes that begins with `$-`. */
 const RESP3_NULL = 0x5f;

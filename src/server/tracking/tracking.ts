@@ -6,6 +6,9 @@
  * change. So a report may come before the reply that it invalidates. Therefore each message is queued after the replies
  * to the requests that the client has sent.
  *
+ * The keys that a script reads come with its answer (commands/scripts/read-keys.ts). Those that have changed since the
+ * script left are invalidated at once, and the others are remembered.
+ *
  * While the reports of a partition are incomplete, nothing that is read there is remembered, and the key is invalidated
  * at once. When reports may have been missed, the keys that were remembered before are invalidated. BCAST clients may
  * cache keys that the node has not seen them read, so they get repeated invalidations while reports are incomplete.
@@ -17,8 +20,9 @@ import type { Timers } from '../../base/platform.ts';
 import { slotOfKey } from '../../base/slots.ts';
 import type { ChangeListener, Cluster, KeyChange } from '../../cluster/api.ts';
 import { keyIndices } from '../../commands/framework/key-indices.ts';
+import type { ScriptReads } from '../../commands/framework/publication.ts';
 import { PushReply, ReplyError } from '../../resp/reply.ts';
-import { type CommandEntry, ENTRY } from '../command-entry.ts';
+import { ANY_SCRIPT, type CommandEntry, ENTRY } from '../command-entry.ts';
 import {
   TRACKED_BYTES_MAX,
   TRACKED_KEYS_LISTED_MAX,
@@ -30,13 +34,14 @@ import type { TickMember } from '../session/tick-queue.ts';
 import { ClientTracking, type TrackingClient, type TrackingOptions } from './client-tracking.ts';
 import { ALL_OUTDATED, Invalidation } from './invalidation.ts';
 import { Prefixes } from './prefixes.ts';
+import { RecentChanges } from './recent-changes.ts';
 import { TrackedKeys } from './tracked-keys.ts';
 
 /** Time that CLIENT TRACKING ON waits until the reports of all partitions are complete, in ms. */
 const COMPLETE_MS = 1_000;
 
 export interface TrackingHost {
-  readonly cluster: Pick<Cluster, 'changes' | 'partitions' | 'partitionOfSlot' | 'self'>;
+  readonly cluster: Pick<Cluster, 'changes' | 'hasFeature' | 'partitions' | 'partitionOfSlot' | 'self'>;
   readonly timers: Timers;
   readonly tickQueue: { mark(member: TickMember): void };
   /** `tracking-table-max-keys`; 0 = no limit. */
@@ -59,6 +64,9 @@ export class Tracking implements ChangeListener, TickMember {
   /** Partitions of the keys that were remembered since everything was last forgotten. */
   readonly #partitions = new Set<GroupId>();
   readonly #prefixes = new Prefixes();
+  readonly #recent = new RecentChanges();
+  /** By the request of a script: the id of its client, and the moment at which it left. */
+  readonly #readers = new WeakMap<readonly Buffer[], string>();
   readonly #node: NodeId;
   #detach: (() => void) | null = null;
   /** No client was tracking at the last call of `tick`. */
@@ -169,7 +177,31 @@ export class Tracking implements ChangeListener, TickMember {
    */
   command(client: TrackingClient, { entry, argv }: QueuedCommand, isPresent: boolean): void {
     if ((entry.bits & ENTRY.tracked) === 0 || client.tracking?.isReading !== true) return;
-    for (const key of keysOf(entry, argv)) this.#read(client, key, isPresent);
+    const isScript = (entry.bits & ANY_SCRIPT) !== 0;
+    if (isScript && !isPresent) this.outdateAll(client);
+    else if (isScript && this.#host.cluster.hasFeature('scriptReads'))
+      this.#readers.set(argv, `${client.id} ${this.#recent.now()}`);
+    else for (const key of keysOf(entry, argv)) this.#read(client, key, isPresent);
+  }
+
+  /** What must be sent with a script that `command` has seen; null if its answer need not name the keys that it read. */
+  readerOf(argv: readonly Buffer[]): string | null {
+    return this.#readers.get(argv) ?? null;
+  }
+
+  /** A script is about to be answered. */
+  scriptHasRead({ reader, keys }: ScriptReads): void {
+    const [id = 0, since = 0] = reader.split(' ').map(Number);
+    const client = this.#host.client(id);
+    if (client?.tracking?.options.isBroadcast !== false) return;
+    if (keys === null) this.outdateAll(client);
+    const isOwn = (by: number): boolean => this.#isOwn(client, by);
+    for (const key of keys ?? []) this.#read(client, key, !this.#recent.hasChanged(key, since, isOwn));
+  }
+
+  /** `tracking-table-max-keys` has changed. */
+  limitChanged(): void {
+    this.#host.tickQueue.mark(this);
   }
 
   /** EXEC runs these commands. */
@@ -251,6 +283,7 @@ export class Tracking implements ChangeListener, TickMember {
 
   /** If few keys are tracked, they are invalidated one by one, so that clients keep those of other partitions. */
   #missed(partition: GroupId): void {
+    this.#recent.allChanged();
     this.#outdateBroadcasts();
     if (!this.#partitions.delete(partition)) return;
     if (this.#keys.keyCount > TRACKED_KEYS_LISTED_MAX) {
@@ -265,6 +298,7 @@ export class Tracking implements ChangeListener, TickMember {
   }
 
   #keyChanged(key: string, by: number): void {
+    this.#recent.changed(key, by);
     if (this.#prefixes.size > 0) {
       this.#prefixes.changed(key, by);
       this.#host.tickQueue.mark(this);
@@ -297,6 +331,7 @@ export class Tracking implements ChangeListener, TickMember {
   }
 
   #forget(): void {
+    this.#recent.allChanged();
     this.#keys.clear();
     this.#partitions.clear();
     this.#prefixes.forgetChanges();

@@ -12,7 +12,7 @@ import type { Args } from '../../../commands/framework/args.ts';
 import type { EncodingLimits } from '../../../commands/framework/encoding-limits.ts';
 import type { CommandFeature } from '../../../commands/framework/features.ts';
 import { KEY_EVENTS, type KeyEventName } from '../../../commands/framework/key-events.ts';
-import type { Publication } from '../../../commands/framework/publication.ts';
+import type { Publication, ScriptReads } from '../../../commands/framework/publication.ts';
 import type {
   AwaitedKey,
   Fetching,
@@ -129,7 +129,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     this.outbox.truncate(savepoint.publicationCount);
   }
 
-  publish(publication: Publication): void {
+  publish(publication: Publication | ScriptReads): void {
     if (this.source.changeable === 'none') this.source.refuse('changes');
     this.outbox.add(publication);
   }

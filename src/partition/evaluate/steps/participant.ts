@@ -26,6 +26,7 @@ import { decode, encode } from '../../../base/schema.ts';
 import { AnswerSize } from '../../../commands/framework/answer-size.ts';
 import type { DataCommand } from '../../../commands/framework/spec.ts';
 import { takeSteps } from '../../../commands/framework/steps.ts';
+import { mustHaveReplicas } from '../../../commands/framework/capacity.ts';
 import { mustHaveRoom } from '../../../commands/once/record.ts';
 import type { Reply } from '../../../resp/reply.ts';
 import { byteLength, isStringValue, stringFromBytes, toBytes } from '../../../values/string.ts';
@@ -354,6 +355,7 @@ function* admit(view: EvaluationView, intent: Intent, bytes: number): InSteps<Pa
     (yield* everyOf(checks, isUnchanged));
   if (!isRight) return refuse(view, intent.id);
   if (holdsGlobalLock) yield* loadAll(view, writes);
+  if (writes.length > 0) mustHaveReplicas(view);
   mustFitOnDisk(view, writes, bytes);
   if (writes.some(({ namespace, object }) => namespace === ONCE_NAMESPACE && object !== null)) mustHaveRoom(view);
   // It may have lost its locks meanwhile, but nobody else has taken them.
