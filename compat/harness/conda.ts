@@ -27,6 +27,12 @@ const PROGRAMS = {
     versionArgs: ['version', '--short'],
     suitable: /^(?!1\.)/,
   },
+  'redis-7': {
+    file: 'redis-server',
+    condaPackage: 'redis-server=7.2',
+    versionArgs: ['--version'],
+    suitable: /^Redis server v=7\.2\./,
+  },
   'redis-8': {
     file: 'redis-server',
     condaPackage: 'redis-server=8.8.0',

@@ -4,11 +4,12 @@
  * and the command line that repeats it.
  *
  * The main oracle is the redis-server on PATH. Commands and options that it lacks are grouped into topics, which are
- * compared with Redis 8.8 and Valkey 9.1.
+ * compared with Redis 8.8 and Valkey 9.1. Scenes of several connections (scenes/) are compared with Redis 7.2.
  */
 import fc from 'fast-check';
 
 import { RespClient } from '../harness/client.ts';
+import { provide } from '../harness/conda.ts';
 import { attach, type Deployment } from '../harness/deployment.ts';
 import { startKahuna } from '../harness/kahuna.ts';
 import { type OptionValues, readNames, readOptions } from '../harness/options.ts';
@@ -25,6 +26,7 @@ import { NEWER_SERVERS } from './generators/table.ts';
 import { TOPICS } from './generators/topics.ts';
 import { type NewerOracle, startNewerOracles } from './newer-oracles.ts';
 import { REGRESSIONS } from './regressions.ts';
+import { runScenes, SCENE_KINDS } from './scenes/run.ts';
 import { formatStream, type Stream } from './steps.ts';
 import { runTracking } from './tracking.ts';
 
@@ -38,9 +40,12 @@ const OPTIONS = {
   path: { default: '', doc: 'the shrink path that a failure printed; needs --seed, --kind, --protocol, --target' },
   kind: {
     default: 'all',
-    doc: 'data, session, frames, regressions, tracking, coverage, topics, the name of a topic, or all',
+    doc: 'data, session, frames, regressions, tracking, coverage, topics, scenes, the name of a topic or kind of scene, or all',
   },
-  oracle: { default: '', doc: 'redis (the one on PATH), redis-8 or valkey-9, separated by commas; all if empty' },
+  oracle: {
+    default: '',
+    doc: 'redis (the one on PATH), redis-7, redis-8 or valkey-9, separated by commas; all if empty',
+  },
   protocol: { default: 0, doc: '2, 3, or 0 for both' },
   target: {
     default: 'all',
@@ -61,11 +66,12 @@ const TOPIC_RUNS_OF_THREE = 6;
 
 const PROGRAM = 'npx tsx compat/oracle/run.ts';
 const MAIN_ORACLE = 'redis';
+const SCENE_ORACLE = 'redis-7';
 const ORACLE_ARGS = ['--hz', '500', '--enable-debug-command', 'yes'];
 
 async function main(): Promise<void> {
   const options = readOptions(PROGRAM, OPTIONS, process.argv.slice(2));
-  const oracles = readNames(PROGRAM, options.oracle, [MAIN_ORACLE, ...NEWER_SERVERS]);
+  const oracles = readNames(PROGRAM, options.oracle, [MAIN_ORACLE, SCENE_ORACLE, ...NEWER_SERVERS]);
   const binary = findToolOrSay('redis-server', 'the differential test');
   if (binary === null) process.exit(3);
   const oracle = await startRedis({ binary, durable: false, args: ORACLE_ARGS });
@@ -75,6 +81,7 @@ async function main(): Promise<void> {
   );
   const standalone = newer.filter(({ isClusterMode }) => !isClusterMode);
   const wantsCoverage = standalone.length > 0 && ['all', 'coverage'].includes(options.kind);
+  const forScenes = await startSceneOracle(oracles.includes(SCENE_ORACLE));
   const results: StepResult[] = [];
   for (const name of options.target === 'all' ? ['kahuna-1', 'kahuna-3', SEVERAL_PARTITIONS] : [options.target]) {
     const target = await openTarget(name);
@@ -82,14 +89,21 @@ async function main(): Promise<void> {
       if (oracles.includes(MAIN_ORACLE)) results.push(...(await compareWith(oracle, target, options)));
       if (wantsCoverage && target.endpoints.length === 1) results.push(await runCoverage(standalone, target));
       for (const server of newer) results.push(...(await compareTopics(server, target, options)));
+      for (const server of forScenes) results.push(...(await compareScenes(server, target, options)));
     } finally {
       await target.stop();
     }
   }
   console.log();
   for (const result of results) console.log(stepLine(result));
-  for (const server of [oracle, ...newer]) await server.stop();
+  for (const server of [oracle, ...newer, ...forScenes]) await server.stop();
   process.exit(results.every((result) => result.verdict === 'passed') ? 0 : 1);
+}
+
+/** None if it is not wanted, or cannot be provided, which `provide` reports. */
+async function startSceneOracle(isWanted: boolean): Promise<readonly Deployment[]> {
+  const binary = isWanted ? provide(SCENE_ORACLE, 'the differential test of scenes') : null;
+  return binary === null ? [] : [await startRedis({ binary, durable: false, args: ORACLE_ARGS })];
 }
 
 function openTarget(name: string): Promise<Deployment> {
@@ -149,6 +163,19 @@ async function compareTopics(oracle: NewerOracle, target: Deployment, options: O
     }
     const streamsOfKind = topicStreams(topic, streamOptions);
     results.push(await property({ pair, kind: topic.name, streamsOfKind, seed, options: { ...options, runs } }));
+  }
+  return results;
+}
+
+/** As for topics, a usual run leaves out the deployment with three nodes and one partition. */
+async function compareScenes(oracle: Deployment, target: Deployment, options: Options): Promise<StepResult[]> {
+  if (options.target === 'all' && target.name === 'kahuna-3') return [];
+  const seed = options.seed >= 0 ? options.seed : target.endpoints.length;
+  const results: StepResult[] = [];
+  for (const kind of SCENE_KINDS) {
+    if (['all', 'scenes', kind.name].includes(options.kind)) {
+      results.push(await runScenes({ oracle, target, kind, seed, runs: options.runs }));
+    }
   }
   return results;
 }

@@ -88,8 +88,18 @@ describe('a request to all partitions', () => {
     const calls = callsTo((group, { call }) => [group, call?.database ?? 0, 10]);
     const asked = { database: 2, deadlineMs: 1 };
     assert.deepEqual(await calls.keyspaceCounts(asked), { keys: 6, expiring: 6, averageTtlMs: 10, expiringHashes: 0 });
-    assert.deepEqual(await calls.keyspaceCounts({ ...asked, groups: [3] }), { keys: 3, expiring: 2, averageTtlMs: 10, expiringHashes: 0 });
-    assert.deepEqual(await calls.keyspaceCounts({ ...asked, groups: [] }), { keys: 0, expiring: 0, averageTtlMs: 0, expiringHashes: 0 });
+    assert.deepEqual(await calls.keyspaceCounts({ ...asked, groups: [3] }), {
+      keys: 3,
+      expiring: 2,
+      averageTtlMs: 10,
+      expiringHashes: 0,
+    });
+    assert.deepEqual(await calls.keyspaceCounts({ ...asked, groups: [] }), {
+      keys: 0,
+      expiring: 0,
+      averageTtlMs: 0,
+      expiringHashes: 0,
+    });
   });
 
   it('for a moment makes all of them pass it', async () => {

@@ -56,7 +56,8 @@ for (const partitions of [1, 2]) {
         await (await Kahuna.connect([`127.0.0.1:${cluster.endpoints[node].port}`])).close();
         assert.equal(await other.script('KILL'), 'OK');
         assert.match(await script, /Script killed by user/);
-        for (const client of clients) await until('an idle node', async () => (await outcome(client.ping())) === 'PONG');
+        for (const client of clients)
+          await until('an idle node', async () => (await outcome(client.ping())) === 'PONG');
         assert.deepEqual(await other.mget(LEFT, RIGHT), [null, null]);
       });
     }

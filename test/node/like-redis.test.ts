@@ -19,7 +19,8 @@ describe('a node, like Redis,', () => {
   afterEach(() => scene.close());
 
   it('ends a wait whose timeout is too small for a double', async () => {
-    for (const timeout of ['5e-324', '1e-310', '1e-4000']) assert.deepEqual(await ask(`BLPOP k ${timeout}`), NULL_ARRAY);
+    for (const timeout of ['5e-324', '1e-310', '1e-4000'])
+      assert.deepEqual(await ask(`BLPOP k ${timeout}`), NULL_ARRAY);
   });
 
   it('answers an unblocked BLMOVE as one that has timed out', async () => {
@@ -109,14 +110,18 @@ describe('a node, like Redis,', () => {
       (await scene.cluster.client('n1')).send(...words.split(' '));
     }
     await scene.cluster.time.pass(100);
-    assert.match(await info('clients'), /timeout_table:1\r[^]*total_blocking_keys:3\r\ntotal_blocking_keys_on_nokey:1\r/);
+    assert.match(
+      await info('clients'),
+      /timeout_table:1\r[^]*total_blocking_keys:3\r\ntotal_blocking_keys_on_nokey:1\r/,
+    );
     await ask('RPUSH a 1 2');
     await scene.cluster.time.pass(100);
     assert.match(await info('clients'), /timeout_table:0\r[^]*total_blocking_keys:1\r/);
   });
 
   it('counts hashes with expiring fields, and the fields that have expired', async () => {
-    for (const words of ['HSET part a 1 b 1 c 1', 'HSET whole a 1 b 1', 'HSET plain a 1', 'SET text 1 EX 100']) await ask(words);
+    for (const words of ['HSET part a 1 b 1 c 1', 'HSET whole a 1 b 1', 'HSET plain a 1', 'SET text 1 EX 100'])
+      await ask(words);
     await ask(`HSET large ${numbered(1_000, (i) => `${i} 1`)}`);
     await ask(`HPEXPIRE large 500 FIELDS 250 ${numbered(250, String)}`);
     for (const key of ['part', 'whole']) await ask(`HPEXPIRE ${key} 500 FIELDS 2 a b`);

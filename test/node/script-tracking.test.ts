@@ -53,7 +53,8 @@ describe('CLIENT TRACKING of scripts', () => {
       await scene.client.call('FUNCTION', 'LOAD', code);
       await scene.ask(`ACL SETUSER limited on nopass +@all ~${LEFT}*`);
       await reader.call('AUTH', 'limited', 'any');
-      for (const argv of [['MULTI'], ['FCALL', 'f', '0', A], ['EVAL', READ, '0', B], ['EXEC']]) await reader.call(...argv);
+      for (const argv of [['MULTI'], ['FCALL', 'f', '0', A], ['EVAL', READ, '0', B], ['EXEC']])
+        await reader.call(...argv);
       assert.deepEqual(await changeAll(), [A, B]);
       assert.match(String(await scene.ask(`FCALL f 0 ${C}`, reader)), /ACL failure/);
       await reader.call('AUTH', 'default', 'any');

@@ -14,7 +14,10 @@ describe('RecentChanges', () => {
         const since = recent.now();
         later.forEach(apply);
         const expected = later.some(({ key, by }) => key === null || (key === 'a' && by !== 1));
-        assert.equal(recent.hasChanged('a', since, (by) => by === 1), expected);
+        assert.equal(
+          recent.hasChanged('a', since, (by) => by === 1),
+          expected,
+        );
       }),
     );
   });

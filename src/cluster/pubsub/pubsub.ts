@@ -3,7 +3,12 @@
  * it, and the server uses it through cluster/api.ts. The server of each node knows the subscriptions of its clients.
  */
 import { KahunaError } from '../../base/errors.ts';
-import { type Announcement, type Broadcast, isScriptReads, type Publication } from '../../commands/framework/publication.ts';
+import {
+  type Announcement,
+  type Broadcast,
+  isScriptReads,
+  type Publication,
+} from '../../commands/framework/publication.ts';
 import { hasPublications, splitPublications } from '../../partition/records/publications.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { Publisher, PubSub, Subscribed, Subscribers } from '../api.ts';

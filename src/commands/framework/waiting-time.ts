@@ -30,7 +30,8 @@ export function readTimeoutMs(argument: Buffer): number {
   if (seconds === 'infinity') fail(TIMEOUT_OUT_OF_RANGE);
   if (seconds === '-infinity') fail(NEGATIVE_TIMEOUT);
   // A long double can be too small for a number, and must not become the 0 that waits indefinitely.
-  const amount = seconds.mantissa === 0n ? 0 : Math.max(Number.MIN_VALUE, Number(seconds.mantissa) * 2 ** seconds.exponent * 1000);
+  const amount =
+    seconds.mantissa === 0n ? 0 : Math.max(Number.MIN_VALUE, Number(seconds.mantissa) * 2 ** seconds.exponent * 1000);
   const timeoutMs = Math.ceil(seconds.isNegative ? -amount : amount);
   if (timeoutMs < 0) fail(NEGATIVE_TIMEOUT);
   if (timeoutMs >= TIMEOUT_MS_MAX) fail(TIMEOUT_OUT_OF_RANGE);

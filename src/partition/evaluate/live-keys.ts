@@ -81,7 +81,12 @@ export class LiveKeys {
     const isByFields = fieldCount !== undefined;
     const { namespace, key, lock } = resident;
     if (lock !== null) this.#participants.pass(lock, true);
-    this.expired.push({ namespace, key, isGone: true, ...(isByFields ? { fields: { before: fieldCount, after: 0 } } : null) });
+    this.expired.push({
+      namespace,
+      key,
+      isGone: true,
+      ...(isByFields ? { fields: { before: fieldCount, after: 0 } } : null),
+    });
     this.#delete(resident);
     if (isByFields) this.#events.emit('hexpired', namespace, key);
     this.#events.emit(isByFields ? 'del' : 'expired', namespace, key);

@@ -47,7 +47,11 @@ export class PartitionKeyspace implements Keyspace, Databases {
     const count = this.#namespaces.expiringCount(database);
     const { expiries } = this.#context;
     const averageTtlMs = count === 0 ? 0 : expiries.averageTtlMs(database, this.#nowMs());
-    return { count, averageTtlMs, hashes: this.#namespaces.keyCount(database) === 0 ? 0 : expiries.hashCount(database) };
+    return {
+      count,
+      averageTtlMs,
+      hashes: this.#namespaces.keyCount(database) === 0 ? 0 : expiries.hashCount(database),
+    };
   }
 
   /** See View.beforeAllKeys. */

@@ -11,7 +11,13 @@
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
 import { readLatin1 } from '../../base/latin1.ts';
-import { type Announcement, type Broadcast, isKeyEvent, isScriptReads, type ScriptReads } from '../../commands/framework/publication.ts';
+import {
+  type Announcement,
+  type Broadcast,
+  isKeyEvent,
+  isScriptReads,
+  type ScriptReads,
+} from '../../commands/framework/publication.ts';
 import { EncodedReply, type Reply } from '../../resp/reply.ts';
 
 const CARRIER = 1;
