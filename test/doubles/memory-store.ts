@@ -78,13 +78,19 @@ interface WriteAheadFile {
   durableCount: number;
 }
 
+/** Only an opening reads the tables. Most keys are overwritten or deleted before that, so they are sorted late. */
+const UNSORTED_COUNT_MAX = 20_000;
+/** Copying a short key here is cheaper than creating a Buffer for it. */
+const SCRATCH = Buffer.alloc(1_024);
+
 export class MemoryDevice {
   readonly #random: Random;
   readonly #schedule: (callback: () => void) => void;
   readonly #rotationBytes: number;
   readonly #isTableEarly: boolean;
-  /** The content of the tables, which is durable. */
-  #tables = new SortedMap();
+  /** The content of the tables, which is durable, is `#sorted` with the changes in `#unsorted`. */
+  readonly #sorted = new SortedMap();
+  readonly #unsorted = new Map<string, Uint8Array | null>();
   /** The oldest file first; the last one receives the writes. Never more than two, as in LevelDB. */
   #files: WriteAheadFile[] = [];
   #fileNumber = 3;
@@ -395,7 +401,20 @@ export class MemoryDevice {
 
   #makeTable(): void {
     const oldest = this.#files.shift();
-    for (const batch of oldest?.batches ?? []) applyTo(this.#tables, batch.operations);
+    for (const batch of oldest?.batches ?? []) {
+      for (const { key, value } of batch.operations) this.#unsorted.set(key, value);
+    }
+    if (this.#unsorted.size > UNSORTED_COUNT_MAX) this.#sort();
+  }
+
+  get #tables(): SortedMap {
+    this.#sort();
+    return this.#sorted;
+  }
+
+  #sort(): void {
+    for (const [key, value] of this.#unsorted) applyOne(this.#sorted, key, value);
+    this.#unsorted.clear();
   }
 
   #replace(key: Uint8Array, change: (value: Uint8Array) => Uint8Array | null): void {
@@ -671,13 +690,17 @@ class MemoryIterator implements StoreIterator {
 }
 
 function applyTo(map: SortedMap, operations: readonly Operation[]): void {
-  for (const { key, value } of operations) {
-    if (value === null) map.delete(key);
-    else map.set(key, value);
-  }
+  for (const { key, value } of operations) applyOne(map, key, value);
+}
+
+function applyOne(map: SortedMap, key: string, value: Uint8Array | null): void {
+  if (value === null) map.delete(key);
+  else map.set(key, value);
 }
 
 /** One character a byte: compared by JavaScript in the order of the bytes. */
 function nameOf(key: Uint8Array): string {
-  return Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString('latin1');
+  if (key.length > SCRATCH.length) return Buffer.from(key).toString('latin1');
+  SCRATCH.set(key);
+  return SCRATCH.toString('latin1', 0, key.length);
 }

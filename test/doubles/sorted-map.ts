@@ -56,10 +56,10 @@ export class SortedMap implements SortedView {
 
   delete(key: string): void {
     const leafAt = leafIndex(this.#leaves, key);
-    const found = this.#leaves[leafAt];
-    if (found === undefined || found.keys[lowerBound(found.keys, key)] !== key) return;
+    const keys = this.#leaves[leafAt]?.keys ?? [];
+    const at = lowerBound(keys, key);
+    if (keys[at] !== key) return;
     const leaf = this.#writable(leafAt);
-    const at = lowerBound(leaf.keys, key);
     this.bytes -= key.length + (leaf.values[at]?.length ?? 0);
     leaf.keys.splice(at, 1);
     leaf.values.splice(at, 1);
