@@ -79,7 +79,7 @@ def basic(ports):
 
 def messages(at):
     """Whatever is published at any node reaches the subscribers at all."""
-    listener = at(0).pubsub(ignore_subscribe_messages=True)
+    listener = at(0).pubsub()
     listener.subscribe("news")
     listener.psubscribe("n?ws")
     heard = []
@@ -91,6 +91,10 @@ def messages(at):
             if message is not None:
                 heard.append((message["type"], message["data"]))
 
+    # redis-py does not wait for the confirmations, and a message on another connection could overtake them.
+    listen(2)
+    assert heard == [("subscribe", 1), ("psubscribe", 2)], heard
+    heard.clear()
     assert at(1).publish("news", "one") == 2
     assert at(2).pipeline().set("k", 1).publish("news", "two").execute() == [True, 2]
     assert at(1).pubsub_numsub("news", "none") == [(b"news", 1), (b"none", 0)]
