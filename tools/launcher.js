@@ -14,6 +14,11 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url));
 /** A folder from which packages are found as from the sources. */
 const CACHE = join(ROOT, 'node_modules', '.cache');
 
+const temporaryFolders = [];
+process.once('exit', () => {
+  for (const folder of temporaryFolders) rmSync(folder, { recursive: true, force: true });
+});
+
 /** Tests find their data and their programs relative to their source files. */
 const sourceLocations = {
   name: 'source-locations',
@@ -36,7 +41,7 @@ const sourceLocations = {
 export async function bundleTemporarily(files) {
   mkdirSync(CACHE, { recursive: true });
   const outdir = mkdtempSync(join(CACHE, 'bundle-'));
-  process.once('exit', () => rmSync(outdir, { recursive: true, force: true }));
+  temporaryFolders.push(outdir);
   await bundle({
     entryPoints: files.map((file) => resolve(file)),
     outdir,
