@@ -8,6 +8,7 @@ import { atOnce } from '../../src/base/in-steps.ts';
 import { readDump } from '../../src/values/rdb/reader.ts';
 import { type Frame, itemsOf, printable, type RespValue, textOf } from '../harness/resp.ts';
 import { TIMED_SCRIPTS, sha1 } from './generators/scripts.ts';
+import { comparableStreamInfo, withoutIdleTimes } from './stream-replies.ts';
 
 /** Null if the replies agree, else the difference. */
 export type Comparison = (redis: RespValue, kahuna: RespValue) => string | null;
@@ -201,12 +202,30 @@ const ALLOWANCES: readonly Allowance[] = [
     compare: (redis, kahuna) => (errorText(kahuna) === 'ERR timeout is out of range' ? null : exact(redis, kahuna)),
   },
   {
+    why: 'Since Redis 7.4 `+` names the last entry; an older oracle refuses it.',
+    applies: (name, args) => (name === 'XREAD' || name === 'XREADGROUP') && args.includes('+'),
+    compare: (redis, kahuna) =>
+      errorText(redis).startsWith('ERR Invalid stream ID') || UNBALANCED_STREAMS.test(errorText(redis))
+        ? null
+        : exact(redis, kahuna),
+  },
+  {
     why: 'Since Redis 7.2 the error about ids that are missing names the command and the id that it takes.',
     applies: (name) => name === 'XREAD' || name === 'XREADGROUP',
     compare: (redis, kahuna) =>
       UNBALANCED_STREAMS.test(errorText(redis)) && UNBALANCED_STREAMS.test(errorText(kahuna))
         ? null
-        : exact(redis, kahuna),
+        : exact(withoutIdleTimes(redis), withoutIdleTimes(kahuna)),
+  },
+  {
+    why: 'Idle times depend on the moment, here and in the replies of XREADGROUP with CLAIM.',
+    applies: (name) => name === 'XPENDING',
+    compare: (redis, kahuna) => exact(withoutIdleTimes(redis), withoutIdleTimes(kahuna)),
+  },
+  {
+    why: 'Kahuna has no radix tree, and omits the fields of idempotent XADD until a stream uses it.',
+    applies: (name, args) => name === 'XINFO' && args[1]?.toUpperCase() === 'STREAM',
+    compare: (redis, kahuna) => exact(comparableStreamInfo(redis), comparableStreamInfo(kahuna)),
   },
   {
     why: 'WAIT counts voters that have the write; a single Redis has none.',
@@ -402,10 +421,11 @@ function dumpedContent(dump: Buffer): RespValue {
   const value = atOnce(readDump(dump));
   if (value.type === 'string') return { type: 'bulk', bytes: Buffer.from(value.bytes) };
   if (value.type === 'stream') {
-    const { entries } = value.stream;
+    const { entries, idempotence } = value.stream;
+    const producers = idempotence?.producers ?? [];
     return {
       type: 'simple',
-      text: JSON.stringify([...entries, String(value.stream.lastId), value.stream.groups.length]),
+      text: JSON.stringify([...entries, String(value.stream.lastId), value.stream.groups.length, producers]),
     };
   }
   const texts =

@@ -72,6 +72,7 @@ export const VERSIONS: KnownVersions = [
       'storedCounts',
       'collectionParts',
       'colocatedLeaders',
+      'streamState',
       'throttle',
       'sequenceUpdates',
       'onceRecords',

@@ -102,7 +102,6 @@ export const INERT_SETTINGS = {
   databases: atStart(databaseCount, 16, 'The durable databases are always numbered 0 to 15.'),
   'list-compress-depth': live(upTo(INT), 0, STORAGE),
   'hll-sparse-max-bytes': live(size, 3000, STORAGE),
-  'stream-node-max-bytes': live(size, 4 * KB, STORAGE),
 
   // Replication and cluster
   masterauth: live(text(), '', REPLICATION, { isSecret: true }),

@@ -216,8 +216,23 @@ export const SETTINGS = {
     kind: integer({ min: 0, max: LONG_MAX }),
     default: 100,
     doc:
-      'Approximate trimming (`XADD` and `XTRIM` with `~`) removes entries in multiples of this number. 0 means ' +
-      '100.',
+      'Maximum number of entries in a node of a stream. Approximate trimming (`XADD` and `XTRIM` with `~`) removes ' +
+      'whole nodes. 0 means no limit.',
+  }),
+  'stream-node-max-bytes': redisLive('values', {
+    kind: memory({ min: 0, max: LONG_MAX }),
+    default: 4096,
+    doc: 'Maximum size of a node of a stream, as Redis would encode it. 0 means no limit.',
+  }),
+  'stream-idmp-duration': redisLive('values', {
+    kind: integer({ min: 1, max: 86_400 }),
+    default: 100,
+    doc: 'Seconds for which a new stream remembers an idempotent id of `XADD`. `XCFGSET` changes it for one stream.',
+  }),
+  'stream-idmp-maxsize': redisLive('values', {
+    kind: integer({ min: 1, max: 10_000 }),
+    default: 100,
+    doc: 'Number of idempotent ids that a new stream remembers for each producer. `XCFGSET` changes it for one stream.',
   }),
   'lfu-log-factor': redisLive('values', {
     kind: integer({ min: 0, max: 2 ** 31 - 1 }),

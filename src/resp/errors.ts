@@ -273,14 +273,15 @@ export const lastIdSmall = (what: string): ErrorReply =>
 /** `command` in lower case; `special` is the id that is not a number. */
 export const unbalancedStreams = (command: string, special: string): ErrorReply =>
   error(`ERR Unbalanced '${command}' list of streams: for each stream key an ID or '${special}' must be specified.`);
-/** `option` is GROUP or NOACK. */
+/** `option` is GROUP, NOACK or CLAIM. */
 export const onlyForGroups = (option: string): ErrorReply =>
   error(`ERR The ${option} option is only supported by XREADGROUP. You called XREAD instead.`);
 export const GROUP_MISSING = error('ERR Missing GROUP option for XREADGROUP');
-export const DOLLAR_IN_GROUP = error(
-  'ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by ' +
-    'specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.',
-);
+export const meaninglessInGroup = (id: '$' | '+'): ErrorReply =>
+  error(
+    `ERR The ${id} ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by ` +
+      `specifying a proper ID, or use the > ID to get new messages. The ${id} ID would just return an empty result set.`,
+  );
 export const NEW_WITHOUT_GROUP = error(
   'ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.',
 );

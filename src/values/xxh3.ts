@@ -1,11 +1,13 @@
 /**
- * XXH3, 64 bits, seed 0, default secret (Yann Collet; "xxHash fast digest algorithm", XXH3 specification in
- * doc/xxhash_spec.md of xxHash 0.8.2). DIGEST returns this hash, and IFDEQ/IFDNE compare it.
+ * XXH3, 64 and 128 bits, seed 0, default secret (Yann Collet; "xxHash fast digest algorithm", XXH3 specification in
+ * doc/xxhash_spec.md of xxHash 0.8.2). DIGEST returns the shorter hash, and IFDEQ/IFDNE compare it. `XADD … IDMPAUTO`
+ * uses the longer one.
  *
  * JavaScript has no fast 64-bit integers. Inputs up to 240 bytes take only a few steps, so their code follows the
  * specification, with bigints. For longer inputs nearly all the time goes into the stripe loop, which therefore works
  * on pairs of 32-bit halves: an accumulator is `low[i]`, `high[i]`. Its arithmetic is modulo 2^64 throughout.
  */
+import { assert } from '../base/assert.ts';
 import { asBuffer } from './string.ts';
 
 const PRIME32_1 = 0x9e3779b1n;
@@ -133,6 +135,10 @@ class Accumulators {
 }
 
 function hashLong(input: Buffer): bigint {
+  return merge(accumulateAll(input), MERGE_SECRET, BigInt(input.length) * PRIME64_1);
+}
+
+function accumulateAll(input: Buffer): Accumulators {
   const acc = new Accumulators();
   const blocks = Math.floor((input.length - 1) / BLOCK_BYTES);
   for (let block = 0; block < blocks; block++) {
@@ -147,10 +153,13 @@ function hashLong(input: Buffer): bigint {
     accumulate(acc, input, { at: rest + stripe * STRIPE_BYTES, secretAt: stripe * SECRET_STEP });
   }
   accumulate(acc, input, { at: input.length - STRIPE_BYTES, secretAt: LAST_STRIPE_SECRET });
+  return acc;
+}
 
-  let h = BigInt(input.length) * PRIME64_1;
+function merge(acc: Accumulators, secretFrom: number, start: bigint): bigint {
+  let h = start;
   for (let pair = 0; pair < LANES / 2; pair++) {
-    const secretAt = MERGE_SECRET + 16 * pair;
+    const secretAt = secretFrom + 16 * pair;
     h += mulFold(acc.at(2 * pair) ^ secret64(secretAt), acc.at(2 * pair + 1) ^ secret64(secretAt + 8));
   }
   return avalancheXxh3(u64(h));
@@ -200,6 +209,72 @@ function multiplyHigh(a: number, b: number): number {
   const cross = aHigh * bLow + ((aLow * bLow) >>> 16);
   const carried = aLow * bHigh + (cross % 0x1_0000);
   return aHigh * bHigh + Math.floor(cross / 0x1_0000) + Math.floor(carried / 0x1_0000);
+}
+
+// ---------------------------------------------------------------------------------------------------------------
+// 128 bits
+
+interface Hash128 {
+  readonly low: bigint;
+  readonly high: bigint;
+}
+
+/** The hash of at least 4 bytes. */
+export function xxh128(input: Buffer): Hash128 {
+  const { length } = input;
+  assert(length >= 4, 'shorter inputs have a formula of their own');
+  if (length <= 16) return length > 8 ? wide9To16(input) : wide4To8(input);
+  if (length <= 240) return wide17To240(input);
+  const acc = accumulateAll(input);
+  return {
+    low: merge(acc, MERGE_SECRET, BigInt(length) * PRIME64_1),
+    high: merge(acc, SECRET.length - STRIPE_BYTES - MERGE_SECRET, ~(BigInt(length) * PRIME64_2)),
+  };
+}
+
+function wide4To8(input: Buffer): Hash128 {
+  const { length } = input;
+  const word = BigInt(input.readUInt32LE(0)) | (BigInt(input.readUInt32LE(length - 4)) << 32n);
+  const product = (word ^ secret64(16) ^ secret64(24)) * (PRIME64_1 + BigInt(4 * length));
+  const high = u64((product >> 64n) + (product << 1n));
+  let low = u64(product) ^ (high >> 3n);
+  low = u64((low ^ (low >> 35n)) * PRIME_MX2);
+  return { low: low ^ (low >> 28n), high: avalancheXxh3(high) };
+}
+
+function wide9To16(input: Buffer): Hash128 {
+  const { length } = input;
+  const last = input.readBigUInt64LE(length - 8);
+  const product = (input.readBigUInt64LE(0) ^ last ^ secret64(32) ^ secret64(40)) * PRIME64_1;
+  const keyed = last ^ secret64(48) ^ secret64(56);
+  const high = u64((product >> 64n) + keyed + (keyed & 0xffff_ffffn) * (PRIME32_2 - 1n));
+  const low = u64(product + (BigInt(length - 1) << 54n)) ^ swapBytes(high);
+  const result = ((high << 64n) | low) * PRIME64_2;
+  return { low: avalancheXxh3(u64(result)), high: avalancheXxh3(u64(result >> 64n)) };
+}
+
+function wide17To240(input: Buffer): Hash128 {
+  const { length } = input;
+  let low = BigInt(length) * PRIME64_1;
+  let high = 0n;
+  const sumAt = (at: number): bigint => input.readBigUInt64LE(at) + input.readBigUInt64LE(at + 8);
+  const mix32 = (first: number, second: number, secretAt: number): void => {
+    low = u64((low + mix16(input, first, secretAt)) ^ sumAt(second));
+    high = u64((high + mix16(input, second, secretAt + 16)) ^ sumAt(first));
+  };
+  if (length <= 128) {
+    for (let i = Math.floor((length - 1) / 32); i >= 0; i--) mix32(16 * i, length - 16 * (i + 1), 32 * i);
+  } else {
+    for (let at = 0; at < 128; at += 32) mix32(at, at + 16, at);
+    low = avalancheXxh3(low);
+    high = avalancheXxh3(high);
+    for (let at = 128; at + 32 <= length; at += 32) mix32(at, at + 16, at - 128 + 3);
+    mix32(length - 16, length - 32, 136 - 17 - 16);
+  }
+  return {
+    low: avalancheXxh3(u64(low + high)),
+    high: u64(-avalancheXxh3(u64(low * PRIME64_1 + high * PRIME64_4 + BigInt(length) * PRIME64_2))),
+  };
 }
 
 // ---------------------------------------------------------------------------------------------------------------

@@ -47,6 +47,68 @@ for (const partitions of [1, 8]) {
       assert.deepEqual(reader.replies.map(shown)[1], [['b', [['1-0', ['first', '3']]]]]);
     });
 
+    it('give a reader with CLAIM an entry as soon as it is idle or released', async () => {
+      for (const key of ['a', 'b']) await run('XGROUP', 'CREATE', key, 'g', '$', 'MKSTREAM');
+      await run('XADD', 'b', '1', 'f', 'v');
+      await run('XREADGROUP', 'GROUP', 'g', 'first', 'STREAMS', 'b', '>');
+      const claim = (minIdleMs: string): void =>
+        reader.send('XREADGROUP', 'GROUP', 'g', 'me', 'BLOCK', '0', 'CLAIM', minIdleMs, 'STREAMS', 'a', 'b', '>', '>');
+      claim('2000');
+      await world.time.pass(1_500);
+      assert.equal(reader.replies.length, 0);
+      await world.time.pass(700);
+      assert.match(String(reader.replies.map(shown)), /^b,1-0,f,v,2[01]\d\d,1$/);
+      claim('1000000000000');
+      await world.time.pass(SOON_MS);
+      assert.equal(reader.replies.length, 1);
+      await run('XNACK', 'b', 'g', 'SILENT', 'IDS', '1', '1');
+      await world.time.pass(SOON_MS);
+      assert.match(String(reader.replies.map(shown)[1]), /^b,1-0,f,v,\d+,1$/);
+    });
+
+    it('tell a waiting group reader of every way in which its stream can go', async () => {
+      const removals = ['FLUSHDB', 'FLUSHALL', 'SWAPDB 0 1', 'RENAME b c', 'MOVE b 2', 'PEXPIRE b 50', 'SET b v'];
+      for (const [i, removal] of removals.entries()) {
+        for (const key of ['a', 'b']) await run('XGROUP', 'CREATE', key, 'g', '$', 'MKSTREAM');
+        const claim = i % 2 === 0 ? [] : ['CLAIM', '1'];
+        reader.send('XREADGROUP', 'GROUP', 'g', 'me', 'BLOCK', '0', ...claim, 'STREAMS', 'a', 'b', '>', '>');
+        await world.time.pass(SOON_MS);
+        assert.equal(reader.replies.length, i);
+        await run(...removal.split(' '));
+        await world.time.pass(SOON_MS);
+        assert.match(String(reader.replies.map(shown)[i]), removal === 'SET b v' ? /^WRONGTYPE/ : /^NOGROUP/, removal);
+      }
+    });
+
+    it('keep producers and releases through transactions, copies and dumps of a large stream', async () => {
+      const fill = "for i = 1, 300 do redis.call('XADD', KEYS[1], 'IDMP', 'p' .. i % 5, i, '*', 'f', i) end";
+      await run('EVAL', fill, '1', 'a');
+      await run('XGROUP', 'CREATE', 'a', 'g', '0');
+      await run('XREADGROUP', 'GROUP', 'g', 'me', 'STREAMS', 'a', '>');
+      const id = String(await run('XADD', 'a', 'IDMP', 'p0', '200', '*', 'f', 'again'));
+      await run('MULTI');
+      await run('XNACK', 'a', 'g', 'FATAL', 'IDS', '1', id);
+      await run('XADD', 'a', 'IDMP', 'p0', '200', '*', 'f', 'again');
+      await run('SET', 'b', 'other');
+      assert.deepEqual(await run('EXEC'), [1, id, 'OK']);
+      await run('COPY', 'a', 'c');
+      await run('EVAL', "return redis.call('RESTORE', KEYS[2], 0, redis.call('DUMP', KEYS[1]))", '2', 'a', 'd');
+      for (const key of ['a', 'c', 'd']) {
+        assert.equal(await run('XADD', key, 'IDMP', 'p0', '200', '*', 'f', 'again'), id);
+        const claimed = await run('XREADGROUP', 'GROUP', 'g', 'you', 'CLAIM', '3600000', 'STREAMS', key, '>');
+        assert.match(String(claimed), new RegExp(`^${key},${id},f,200,\\d+,922337203685477\\d{4}$`));
+      }
+    });
+
+    it('refuse BLOCK in scripts, as Redis 7.2 does', async () => {
+      const call = (...words: readonly string[]): Promise<unknown> =>
+        run('EVAL', 'return redis.pcall(unpack(ARGV))', '1', 'BLOCK', ...words, 'STREAMS', 'BLOCK', '0');
+      const refusal = 'command is not allowed with BLOCK option from scripts';
+      assert.equal(await call('XREAD', 'BLOCK', '0'), `ERR xread ${refusal}`);
+      assert.equal(await call('XREADGROUP', 'GROUP', 'g', 'c', 'BLOCK', 'x'), `ERR xreadgroup ${refusal}`);
+      assert.equal(await call('XREAD'), null);
+    });
+
     it('end the wait when its time is over, or when the group is gone', async () => {
       await run('XGROUP', 'CREATE', 'a', 'g', '$', 'MKSTREAM');
       await run('XGROUP', 'CREATE', 'b', 'g', '$', 'MKSTREAM');

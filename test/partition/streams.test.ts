@@ -19,7 +19,19 @@ function randomCommand(random: SeededRandom, ids: { last: number }): readonly st
   const from = pick(4) === 0 ? '-' : id();
   const to = pick(4) === 0 ? '+' : id();
   const counted = pick(8) === 0 ? [] : ['COUNT', count()];
-  switch (pick(15)) {
+  const policy = random.pick(['KEEPREF', 'DELREF', 'ACKED']);
+  switch (pick(19)) {
+    case 15:
+      return ['XNACK', 's', group, 'FAIL', 'IDS', '3', id(), id(), id(), 'FORCE'];
+    case 16:
+    case 17:
+      return ['XREADGROUP', 'GROUP', group, consumer, ...counted, 'CLAIM', '0', 'STREAMS', 's', '>'];
+    case 18:
+      return random.pick([
+        ['XACKDEL', 's', group, policy, 'IDS', '2', id(), id()],
+        ['XDELEX', 's', policy, 'IDS', '2', id(), id()],
+        ['XTRIM', 's', policy, 'MAXLEN', '200'],
+      ]);
     case 0:
     case 1:
     case 2:

@@ -60,7 +60,8 @@ function writeCollection(view: View, keyRef: KeyRef, value: KeyObject['value']):
   view.countsLookups = false;
   const elements = findElements(view, keyRef, type) ?? fail(WRONG_TYPE);
   const size = new AnswerSize(view);
-  return REDIS_FORMS[type].dump(elements, size, view.wallAheadOf(keyRef.namespace, keyRef.key));
+  const { namespace, key: name } = keyRef;
+  return REDIS_FORMS[type].dump(elements, size, view.wallAheadOf(namespace, name), view.nowOf(namespace, name));
 }
 
 export const dumpCommands = [dump];

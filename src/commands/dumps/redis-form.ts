@@ -16,8 +16,8 @@ export type Dumped<Type extends CollectionType> = DumpedValue & { readonly type:
 export interface RedisForm<Type extends CollectionType> {
   /** The reply of OBJECT ENCODING: the encoding that Redis 7.2 would use. */
   encoding(collection: Collection): string;
-  /** `wallAheadMs`: the wall clock minus the time of the key's partition. All times in a dump are wall-clock times. */
-  dump(elements: Elements, size: AnswerSize, wallAheadMs: number): Writing;
+  /** `wallAheadMs`: the wall clock minus `nowMs`, the time of the key's partition. A dump has wall-clock times. */
+  dump(elements: Elements, size: AnswerSize, wallAheadMs: number, nowMs: number): Writing;
   /** Fills a key that is absent. */
   restore(view: View, keyRef: KeyRef, dumped: Dumped<Type>): InSteps<void>;
 }

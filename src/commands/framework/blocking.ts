@@ -13,6 +13,8 @@ interface Timeout {
   readonly timeoutMs: number;
   /** The answer within EXEC and scripts, where nothing waits. */
   readonly atOnce?: Reply;
+  /** The partition time at which a condition will be met without a change. */
+  readonly metAtMs?: number;
 }
 
 /** Waits until one of the keys holds a collection of the type, or answers that there was nothing. */
@@ -32,11 +34,11 @@ export function waitForElements(
 export function waitForKeys(
   view: View,
   keys: readonly AwaitedKey[],
-  { timeoutMs, atOnce = NULL_ARRAY }: Timeout,
+  { timeoutMs, atOnce = NULL_ARRAY, metAtMs }: Timeout,
 ): Reply {
   const untilMs = view.firstRunMs + timeoutMs;
   if (view.nowMs >= untilMs || view.isUnblocked === true) return NULL_ARRAY;
-  return view.mayWait ? view.waitFor(distinct(keys), untilMs) : atOnce;
+  return view.mayWait ? view.waitFor(distinct(keys), untilMs, metAtMs) : atOnce;
 }
 
 function distinct(keys: readonly AwaitedKey[]): readonly AwaitedKey[] {

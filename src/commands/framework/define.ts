@@ -68,6 +68,7 @@ export function defineCommand(
     readonly runsAtElements?: false | ((argv: readonly Buffer[]) => boolean);
     readonly asksEphemeral?: (argv: readonly Buffer[]) => boolean;
     readonly featureOf?: DataCommand['featureOf'];
+    readonly refusalInScript?: DataCommand['refusalInScript'];
     /** Only for exceptions: commands that read keys count, those that change them do not. */
     readonly countsLookups?: boolean;
     /** Only for exceptions: commands in O(1) never run long, all others may. */
@@ -111,6 +112,7 @@ export function defineCommand(
     runsAtElements: typeof runsAtElements === 'boolean' ? () => runsAtElements : runsAtElements,
     asksEphemeral: definition.asksEphemeral ?? null,
     featureOf: definition.featureOf ?? null,
+    refusalInScript: definition.refusalInScript ?? null,
     subcommands: [],
     run: isSubcommand
       ? (view, args) => {

@@ -1,6 +1,6 @@
 /**
  * The settings by which Redis chooses the encoding of a collection; OBJECT ENCODING reports the encoding that Redis
- * would choose. The settings behind OBJECT FREQ reach commands along with them.
+ * would choose. The settings of streams and those behind OBJECT FREQ reach commands along with them.
  */
 import { DEFAULT_FREQUENCY_SETTINGS } from './access-frequency.ts';
 
@@ -14,6 +14,9 @@ export const DEFAULT_ENCODING_LIMITS = {
   'zset-max-listpack-entries': 128,
   'zset-max-listpack-value': 64,
   'stream-node-max-entries': 100,
+  'stream-node-max-bytes': 4096,
+  'stream-idmp-duration': 100,
+  'stream-idmp-maxsize': 100,
   ...DEFAULT_FREQUENCY_SETTINGS,
 };
 

@@ -10,6 +10,8 @@ export type CommandFeature =
   | 'newerOptions'
   /** KAHUNA.THROTTLE and CL.THROTTLE. */
   | 'throttle'
+  /** The stream commands and options of Redis 8, and what streams store for them and for their nodes. */
+  | 'streamState'
   /** KAHUNA.SEQ UPDATE, and what it adds to the records of a sequence. */
   | 'sequenceUpdates'
   /** Locks with several holders, semaphores, and the order of waiters in the record of a lock. */

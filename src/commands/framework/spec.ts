@@ -242,6 +242,8 @@ export interface DataCommand extends CommandSpec {
   readonly asksEphemeral: ((argv: readonly Buffer[]) => boolean) | null;
   /** Null if every cluster version knows all requests of the command. */
   readonly featureOf: FeatureOf | null;
+  /** For a command with options that scripts may not use: the error of a request that has one, or else null. */
+  readonly refusalInScript: ((argv: readonly Buffer[]) => ErrorReply | null) | null;
   readonly subcommands: readonly DataCommand[];
 }
 

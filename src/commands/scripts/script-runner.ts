@@ -372,6 +372,8 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
       if (entry.spec === null) return this.#callOwn(entry.name, argv);
       if (isOfOtherClass(view, entry.spec, argv)) return CROSS_CLASS;
       if (lacksFeature(view, entry.spec.featureOf, argv)) return tooEarly(entry.spec.name);
+      const refusal = entry.spec.refusalInScript?.(argv) ?? null;
+      if (refusal !== null) return refusal;
       if (entry.spec.allKeys !== null) view.beforeAllKeys();
       view.countsLookups = entry.spec.countsLookups;
       if (entry.isWrite) return this.#callWrite(entry.spec, argv);

@@ -1,8 +1,11 @@
 /** The conditions for which XREAD and XREADGROUP wait (framework/blocking.ts). */
+import { atOnce } from '../../base/in-steps.ts';
+import type { CollectionType } from '../../values/collections/types.ts';
 import { nextStreamId, ID_MIN, type StreamId } from '../../values/streams/stream-id.ts';
 import type { KeyRef } from '../collections/elements.ts';
 import { holds, nowOrNever } from '../framework/blocking.ts';
 import type { Condition, View } from '../framework/view.ts';
+import { findIdle } from './delivery-order.ts';
 import { findMembership } from './group.ts';
 import { findStream, type Stream } from './stream.ts';
 
@@ -33,6 +36,30 @@ export function hasNewsFor(group: string): Condition {
       return nowOrNever(found === undefined || hasAfter(found.stream, found.group.lastId));
     },
   };
+}
+
+/** The same for a reader with CLAIM, who also takes a pending entry once it has been idle for this long. */
+export function hasNewsOrIdleFor(group: string, minIdleMs: number): Condition {
+  const description = `${minIdleMs} ${group}`;
+  return {
+    name: `claim ${description}`,
+    type: 'stream',
+    group: description,
+    takes: true,
+    metAtMs: (view, keyRef) => {
+      const found = findMembership(view, keyRef, group);
+      if (found === undefined || hasAfter(found.stream, found.group.lastId)) return 0;
+      const metAtMs = atOnce(findIdle(found, Number.NEGATIVE_INFINITY, 1)).nextDeliveredAtMs + minIdleMs;
+      return metAtMs <= view.nowOf(keyRef.namespace, keyRef.key) ? 0 : metAtMs;
+    },
+  };
+}
+
+/** One of the last two conditions, from the two of its fields that other nodes are sent. */
+export function groupConditionOf(type: CollectionType | null, group: string): Condition {
+  if (type === null) return hasNewsFor(group);
+  const space = group.indexOf(' ');
+  return hasNewsOrIdleFor(group.slice(space + 1), Number(group.slice(0, space)) || 0);
 }
 
 export function hasFrom(stream: Stream, from: StreamId): boolean {

@@ -1,7 +1,8 @@
 /**
- * Adding, reading and removing the entries of streams (t_stream.c, Redis 7.2). A hot path: XADD (benchmark:
+ * Adding, reading and trimming the entries of streams (t_stream.c, Redis 8.8). A hot path: XADD (benchmark:
  * compat/bench).
  */
+import type { InSteps } from '../../base/in-steps.ts';
 import {
   ENTRIES_ADDED_NEGATIVE,
   ENTRIES_ADDED_SMALL,
@@ -15,8 +16,9 @@ import {
   wrongArity,
 } from '../../resp/errors.ts';
 import { NULL_ARRAY, OK, type Reply } from '../../resp/reply.ts';
+import { IDEMPOTENT_WITH_ID } from '../../resp/stream-errors.ts';
 import { clampToSafe, type Int64 } from '../../values/integer.ts';
-import { packEntry } from '../../values/streams/entry.ts';
+import { autoIdempotentId } from '../../values/streams/auto-idempotent-id.ts';
 import {
   formatStreamId,
   generatedStreamId,
@@ -28,18 +30,28 @@ import {
   type WrittenId,
 } from '../../values/streams/stream-id.ts';
 import { AnswerSize } from '../framework/answer-size.ts';
-import type { Args } from '../framework/args.ts';
+import { type Args, isToken } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
+import type { CommandFeature } from '../framework/features.ts';
 import type { DataCommand } from '../framework/spec.ts';
-import { readElement, readKeyRef } from '../collections/elements.ts';
+import { type KeyRef, readElement, readKeyRef } from '../collections/elements.ts';
 import { after, block, integer, key, many, oneOf, optional, text, token } from '../framework/grammar.ts';
 import { INSPECTS, REMOVES_FROM, UPDATES } from '../framework/key-uses.ts';
-import { takeEach, takeSteps } from '../framework/steps.ts';
+import { takeSteps } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
-import { exactId, readIds, readRange, writtenId } from './ids.ts';
+import {
+  idempotenceGrammar,
+  type IdempotenceOption,
+  maybeIdempotence,
+  producersOf,
+  recordTimeOf,
+} from './idempotence.ts';
+import { exactId, readRange, writtenId } from './ids.ts';
 import { findStream, openStream, type Stream } from './stream.ts';
 import { entrySteps } from './listing.ts';
-import { readOnlyTrim, readTrim, trimGrammar, trimStream } from './trimming.ts';
+import { policyGrammar, REFERENCE_POLICIES } from './references.ts';
+import type { Trim } from './trimmed-entries.ts';
+import { readOnlyTrim, readTrim, trimGrammar, trimSteps } from './trimming.ts';
 
 const xadd = defineCommand({
   name: 'XADD',
@@ -50,42 +62,102 @@ const xadd = defineCommand({
   flags: ['write', 'denyoom', 'fast'],
   keyUses: [UPDATES],
   keyNotes: 'UPDATE instead of INSERT because of the optional trimming feature',
+  featureOf: featureOfOptions,
   args: [
     key(),
     optional(token('NOMKSTREAM')),
+    optional(policyGrammar),
+    optional(idempotenceGrammar),
     optional(trimGrammar),
     oneOf('id-selector', token('*', 'auto-id'), text('id')),
     many(block('data', text('field'), text('value'))),
   ],
   run: (view, args): Reply => {
     const keyRef = readKeyRef(args);
-    const options = { isCreated: true };
-    let written: WrittenId | null = null;
-    const trim = readTrim(args, () => {
-      if (args.maybeToken('*')) return false;
-      if (args.maybeToken('NOMKSTREAM')) {
-        options.isCreated = false;
-        return true;
-      }
-      written = writtenId(args.text());
-      return false;
-    });
-    if (args.remaining < 2 || args.remaining % 2 !== 0) fail(wrongArity('XADD'));
-    if (isZero(written)) fail(STREAM_ID_ZERO);
-    const stream = options.isCreated ? openStream(view, keyRef) : findStream(view, keyRef);
+    const addition = readAddition(args);
+    const stream = addition.isCreated ? openStream(view, keyRef) : findStream(view, keyRef);
     if (stream === undefined) return null;
-    if (stream.lastId === ID_MAX) fail(STREAM_IDS_EXHAUSTED);
-    const id = newId(stream, written, view);
-    stream.append(id, readFields(args));
-    const end = (trimmed: number): Reply => {
-      stream.save();
-      stream.notify('xadd');
-      if (trimmed > 0) stream.notify('xtrim');
-      return formatStreamId(id);
-    };
-    return trim === null ? end(0) : trimStream(view, stream, trim, end);
+    if (addition.trim !== null || addition.idempotence !== null || stream.idempotence !== null)
+      return takeSteps(view, additionSteps(view, keyRef, stream, addition));
+    return endAddition(stream, append(view, stream, addition), 0);
   },
 });
+
+interface Addition {
+  isCreated: boolean;
+  /** Null for `*`. */
+  written: WrittenId | null;
+  idempotence: IdempotenceOption | null;
+  trim: Trim | null;
+  readonly texts: string[];
+}
+
+function readAddition(args: Args): Readonly<Addition> {
+  const addition: Addition = { isCreated: true, written: null, idempotence: null, trim: null, texts: [] };
+  addition.trim = readTrim(args, () => {
+    if (args.maybeToken('*')) return false;
+    const idempotence = maybeIdempotence(args, addition.idempotence);
+    if (idempotence !== null) addition.idempotence = idempotence;
+    else if (args.maybeToken('NOMKSTREAM')) addition.isCreated = false;
+    else {
+      addition.written = writtenId(args.text());
+      return addition.idempotence === null ? false : fail(IDEMPOTENT_WITH_ID);
+    }
+    return true;
+  });
+  if (args.remaining < 2 || args.remaining % 2 !== 0) fail(wrongArity('XADD'));
+  if (isZero(addition.written)) fail(STREAM_ID_ZERO);
+  while (args.remaining > 0) addition.texts.push(readElement(args));
+  return addition;
+}
+
+function* additionSteps(view: View, keyRef: KeyRef, stream: Stream, addition: Addition): InSteps<Reply> {
+  const { idempotence, trim, texts } = addition;
+  const producers = producersOf(view, keyRef, stream);
+  const idempotentKey = idempotence && {
+    producer: idempotence.producer,
+    idempotentId: idempotence.idempotentId ?? (yield* autoIdempotentId(texts)),
+  };
+  const earlierId = idempotentKey === null ? undefined : yield* producers.find(idempotentKey);
+  if (earlierId !== undefined) {
+    producers.countDuplicate();
+    stream.save();
+    return formatStreamId(earlierId);
+  }
+  const id = append(view, stream, addition);
+  if (idempotentKey !== null) producers.add(idempotentKey, id, recordTimeOf(view, keyRef, id));
+  producers.sweep();
+  return endAddition(stream, id, trim === null ? 0 : yield* trimSteps(stream, trim));
+}
+
+function append(view: View, stream: Stream, { written, texts }: Addition): StreamId {
+  if (stream.lastId === ID_MAX) fail(STREAM_IDS_EXHAUSTED);
+  const id = newId(stream, written, view);
+  stream.append(id, texts);
+  return id;
+}
+
+function endAddition(stream: Stream, id: StreamId, trimmedCount: number): Reply {
+  stream.save();
+  stream.notify('xadd');
+  if (trimmedCount > 0) stream.notify('xtrim');
+  return formatStreamId(id);
+}
+
+const OPTIONS_SINCE_8 = [...REFERENCE_POLICIES, 'IDMP', 'IDMPAUTO'];
+const OPTIONS_WITH_VALUE = ['MAXLEN', 'MINID', 'LIMIT'];
+
+/** Looks at the options of XADD or XTRIM, up to the first word that is none. */
+function featureOfOptions(argv: readonly Buffer[]): CommandFeature | null {
+  const isAt = (at: number, words: readonly string[]): boolean => {
+    const word = argv[at];
+    return word !== undefined && words.some((option) => isToken(word, option));
+  };
+  for (let at = 2; ; at++) {
+    if (isAt(at, OPTIONS_WITH_VALUE)) at += isAt(at + 1, ['~', '=']) ? 2 : 1;
+    else if (!isAt(at, ['NOMKSTREAM'])) return isAt(at, OPTIONS_SINCE_8) ? 'streamState' : null;
+  }
+}
 
 function isZero(written: WrittenId | null): boolean {
   return written !== null && written.hasSequence && written.id === ID_MIN;
@@ -96,12 +168,6 @@ function newId({ lastId }: Stream, written: WrittenId | null, view: View): Strea
   const { id, hasSequence } = written;
   const next = hasSequence || !isSameMs(id, lastId) ? id : nextStreamId(lastId);
   return next === undefined || next <= lastId || !(hasSequence || isSameMs(next, id)) ? fail(STREAM_ID_SMALL) : next;
-}
-
-function readFields(args: Args): string {
-  const texts: string[] = [];
-  while (args.remaining > 0) texts.push(readElement(args));
-  return packEntry(texts);
 }
 
 const xlen = defineCommand({
@@ -150,36 +216,6 @@ const xrevrange = defineRange(
   true,
 );
 
-const xdel = defineCommand({
-  name: 'XDEL',
-  group: 'stream',
-  since: '5.0.0',
-  summary: 'Deletes entries of a stream and returns how many existed.',
-  complexity: 'O(N) for N ids.',
-  flags: ['write', 'fast'],
-  keyUses: [REMOVES_FROM],
-  args: [key(), many(text('id'))],
-  run: (view, args): Reply => {
-    const stream = findStream(view, readKeyRef(args));
-    if (stream === undefined) return 0;
-    const ids = readIds(args);
-    let count = 0;
-    const take = (i: number): void => {
-      const id = ids[i] ?? ID_MIN;
-      if (!stream.drop(id)) return;
-      count++;
-      if (id > stream.maxDeletedId) stream.maxDeletedId = id;
-    };
-    return takeEach(view, ids.length, take, () => {
-      if (count > 0) {
-        stream.save();
-        stream.notify('xdel');
-      }
-      return count;
-    });
-  },
-});
-
 const xtrim = defineCommand({
   name: 'XTRIM',
   group: 'stream',
@@ -188,21 +224,24 @@ const xtrim = defineCommand({
   complexity: 'O(N) for N entries that are removed.',
   flags: ['write'],
   keyUses: [REMOVES_FROM],
-  args: [key(), trimGrammar],
+  featureOf: featureOfOptions,
+  args: [key(), trimGrammar, optional(policyGrammar)],
   run: (view, args): Reply => {
     const keyRef = readKeyRef(args);
     const trim = readOnlyTrim(args);
     const stream = findStream(view, keyRef);
-    if (stream === undefined) return 0;
-    return trimStream(view, stream, trim, (count) => {
-      if (count > 0) {
-        stream.save();
-        stream.notify('xtrim');
-      }
-      return count;
-    });
+    return stream === undefined ? 0 : takeSteps(view, xtrimSteps(stream, trim));
   },
 });
+
+function* xtrimSteps(stream: Stream, trim: Trim): InSteps<Reply> {
+  const count = yield* trimSteps(stream, trim);
+  if (count > 0) {
+    stream.save();
+    stream.notify('xtrim');
+  }
+  return count;
+}
 
 const xsetid = defineCommand({
   name: 'XSETID',
@@ -247,4 +286,4 @@ const xsetid = defineCommand({
   },
 });
 
-export const entryCommands = [xadd, xlen, xrange, xrevrange, xdel, xtrim, xsetid];
+export const entryCommands = [xadd, xlen, xrange, xrevrange, xtrim, xsetid];

@@ -6,31 +6,32 @@ import { mustExist } from '../../base/assert.ts';
 import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { NAMES_END } from '../../values/collections/name-ranges.ts';
 import { varint } from '../../values/collections/packed.ts';
-import { type Int64, parseInt64Text } from '../../values/integer.ts';
+import { addInt64, type Int64, parseInt64Text } from '../../values/integer.ts';
 import {
   consumerPrefix,
+  hasPlace,
   type PendingEntry,
   type PendingIndex,
   readPending,
   writePending,
 } from '../../values/streams/pending-index.ts';
 import { PENDING } from '../../values/streams/pending-order.ts';
-import { ID_BYTES, ID_MAX, ID_MIN, type StreamId } from '../../values/streams/stream-id.ts';
+import { ID_BYTES, ID_MAX, ID_MIN, type StreamId, streamId } from '../../values/streams/stream-id.ts';
 import type { ElementList, KeyRef } from '../collections/elements.ts';
 import type { View } from '../framework/view.ts';
 import type { IdRange } from './ids.ts';
-import { idOf, type Stream, findStream, withPrefix } from './stream.ts';
+import { FIRST_PAGE, idOf, type Stream, findStream, withPrefix } from './stream.ts';
 
+const PLACE = '\0\x01';
 const GROUP = '\x01';
 const CONSUMER = '\x02';
 const ALL = Number.POSITIVE_INFINITY;
-/** Pending entries in the first page of a walk. Each further page has twice as many, up to ELEMENTS_PER_STEP. */
-const FIRST_PAGE = 16;
 
 export interface Pending extends PendingEntry {
   readonly id: StreamId;
 }
 
+type Delivered = Pick<PendingEntry, 'deliveredAtMs' | 'count'> & { readonly consumer: string };
 type ByConsumer = Pick<PendingIndex, 'count' | 'countOf' | 'idsOf'>;
 
 export interface ConsumerTimes {
@@ -50,6 +51,13 @@ export class Group {
   lastId: StreamId;
   /** Entries between the first that the stream ever had and `lastId`; or UNKNOWN. */
   entriesRead: Int64;
+  /** The places that it has given out so far. For this and `skippedId`, see delivery-order.ts. */
+  placeCount = 0;
+  skippedId: StreamId = ID_MIN;
+  /** The highest `lastId` from which it was set back while entries were pending. */
+  rewoundFromId: StreamId = ID_MIN;
+  /** XNACK has been used on it. */
+  hasReleased = false;
   readonly #stream: Stream;
   readonly #prefix: string;
 
@@ -65,9 +73,38 @@ export class Group {
     this.#prefix = varint(name.length) + name;
   }
 
-  /** Keeps `lastId` and `entriesRead`. Creates the group if it was absent. */
+  /**
+   * Keeps its fields, and creates the group if it was absent. The payload is `lastId` and `entriesRead`. From cluster
+   * version 4 on, a space, `placeCount`, a space, `hasReleased` as a digit, `skippedId` and `rewoundFromId` may follow.
+   */
   save(): void {
-    this.#stream.putElement(GROUP + this.name, `${this.lastId}${this.entriesRead}`);
+    const order = this.#hasOrder
+      ? ` ${this.placeCount} ${Number(this.hasReleased)}${this.skippedId}${this.rewoundFromId}`
+      : '';
+    this.#stream.putElement(GROUP + this.name, `${this.lastId}${this.entriesRead}${order}`);
+  }
+
+  get #hasOrder(): boolean {
+    return this.placeCount > 0 || this.skippedId !== ID_MIN || this.rewoundFromId !== ID_MIN;
+  }
+
+  get #isExtensible(): boolean {
+    return this.#hasOrder || this.#stream.isExtensible;
+  }
+
+  /** No pending entry above this id lacks a place. */
+  get highestId(): StreamId {
+    return this.lastId > this.rewoundFromId ? this.lastId : this.rewoundFromId;
+  }
+
+  /** Sets `lastId`, also to a lower id. */
+  moveTo(id: StreamId): void {
+    if (id < this.lastId && this.#isExtensible) {
+      const isEmpty = this.allPending({ count: 1 }).count === 0;
+      this.rewoundFromId = isEmpty ? ID_MIN : this.highestId;
+      if (isEmpty) this.skippedId = ID_MIN;
+    }
+    this.lastId = id;
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -78,12 +115,61 @@ export class Group {
     return payload === undefined ? undefined : readPending(payload);
   }
 
-  setPending(id: StreamId, entry: PendingEntry): void {
-    this.#stream.putElement(PENDING + this.#prefix + id, writePending(entry));
+  /**
+   * Makes an entry pending that follows all earlier deliveries in its id and its time. After this and the next two
+   * methods, the group must be saved.
+   */
+  deliverInOrder(id: StreamId, entry: Delivered): void {
+    if (id <= this.rewoundFromId) this.deliver(id, entry);
+    else this.#setPending(id, entry);
+  }
+
+  /** Makes any entry pending. Among deliveries of the same time, it follows the first ones up to `afterId`. */
+  deliver(id: StreamId, entry: Delivered, afterId = this.highestId): void {
+    if (this.#isExtensible) this.#place(id, entry, afterId);
+    else this.#setPending(id, entry);
+  }
+
+  /** Makes an entry pending without a consumer. */
+  release(id: StreamId, count: Int64): void {
+    this.hasReleased = true;
+    this.#place(id, { deliveredAtMs: 0, count, consumer: null }, ID_MIN);
+  }
+
+  #place(id: StreamId, { deliveredAtMs, count, consumer }: PendingEntry, afterId: StreamId): void {
+    const entry = { deliveredAtMs, count, consumer, place: this.placeCount };
+    this.#setPending(id, entry);
+    this.#stream.putElement(this.#placeName(entry, this.placeCount++), id + afterId);
+  }
+
+  #setPending(id: StreamId, entry: PendingEntry): void {
+    const name = PENDING + this.#prefix + id;
+    this.#dropPlaceOf(name);
+    this.#stream.putElement(name, writePending(entry));
   }
 
   dropPending(id: StreamId): boolean {
-    return this.#stream.dropElement(PENDING + this.#prefix + id);
+    const name = PENDING + this.#prefix + id;
+    this.#dropPlaceOf(name);
+    return this.#stream.dropElement(name);
+  }
+
+  #dropPlaceOf(name: string): void {
+    const payload = this.placeCount === 0 ? undefined : this.#stream.element(name);
+    if (payload !== undefined && hasPlace(payload)) this.dropPlace(readPending(payload));
+  }
+
+  dropPlace(entry: PendingEntry): void {
+    if (entry.place !== undefined) this.#stream.dropElement(this.#placeName(entry, entry.place));
+  }
+
+  /** The payload of a place is the entry's id and `afterId`. */
+  get placePrefix(): string {
+    return PLACE + this.#prefix;
+  }
+
+  #placeName({ deliveredAtMs, consumer }: PendingEntry, place: number): string {
+    return this.placePrefix + streamId(consumer === null ? 0 : Math.max(0, deliveredAtMs) + 1, place);
   }
 
   /** The first pending entries between two ids, for `pendingAt`. Valid until the stream changes. */
@@ -94,12 +180,9 @@ export class Group {
 
   /** The pending entries between two ids, loaded as they are needed. The stream must not change meanwhile. */
   *walkPending({ from, to }: IdRange): Generator<Pending, void> {
-    for (let next = from, count = FIRST_PAGE; ; count = Math.min(2 * count, ELEMENTS_PER_STEP)) {
-      // The entry after the page begins the next one.
-      const page = this.allPending({ from: next, to, count: count + 1 });
-      for (let at = 0; at < Math.min(count, page.count); at++) yield pendingAt(page, at);
-      if (page.count <= count) return;
-      next = idOf(page.nameAt(count));
+    const prefix = PENDING + this.#prefix;
+    for (const [name, payload] of this.#stream.walk({ from: prefix + from, to: prefix + to })) {
+      yield { id: idOf(name), ...readPending(payload) };
     }
   }
 
@@ -124,7 +207,7 @@ export class Group {
     const prefix = PENDING + this.#prefix;
     const counts = this.#stream.pendingCounts();
     if (counts === null) return yield* this.#index();
-    const countOf = (consumer: string): number => counts.countOf(prefix + consumerPrefix(consumer));
+    const countOf = (consumer: string | null): number => counts.countOf(prefix + consumerPrefix(consumer));
     return {
       count: counts.countOf(prefix),
       countOf,
@@ -211,7 +294,7 @@ export class Group {
   /** Names of all elements that are the group's. */
   elementNames(): readonly string[] {
     const names = [GROUP + this.name];
-    for (const list of [this.#allConsumers(), this.allPending()]) {
+    for (const list of [this.#allConsumers(), this.allPending(), this.#stream.range(withPrefix(this.placePrefix))]) {
       for (let at = 0; at < list.count; at++) names.push(list.nameAt(at));
     }
     return names;
@@ -227,9 +310,14 @@ export function groupCountOf(stream: Stream): number {
   return stream.countIn(withPrefix(GROUP));
 }
 
-/** In the order of their names. Their consumers, and pending entries that must be counted, are loaded with them. */
-export function groupsOf(stream: Stream): readonly Group[] {
+/** Like `groupsOf`. Their consumers, and pending entries that must be counted, are loaded with them. */
+export function loadedGroupsOf(stream: Stream): readonly Group[] {
   stream.countIn({ from: GROUP, to: (stream.hasPendingOrder ? CONSUMER : PENDING) + NAMES_END, count: ALL });
+  return groupsOf(stream);
+}
+
+/** In the order of their names. */
+export function groupsOf(stream: Stream): readonly Group[] {
   const all = stream.range(withPrefix(GROUP));
   return Array.from({ length: all.count }, (_, i) =>
     groupOf(stream, all.nameAt(i).slice(GROUP.length), all.payloadAt(i)),
@@ -237,10 +325,23 @@ export function groupsOf(stream: Stream): readonly Group[] {
 }
 
 function groupOf(stream: Stream, name: string, payload: string): Group {
-  return new Group(stream, name, {
+  const space = payload.indexOf(' ', ID_BYTES);
+  const group = new Group(stream, name, {
     lastId: payload.slice(0, ID_BYTES),
-    entriesRead: parseInt64Text(payload.slice(ID_BYTES)) ?? UNKNOWN,
+    entriesRead: parseInt64Text(payload.slice(ID_BYTES, space === -1 ? payload.length : space)) ?? UNKNOWN,
   });
+  if (space === -1) return group;
+  const idsAt = payload.length - 2 * ID_BYTES;
+  group.placeCount = Number(payload.slice(space, idsAt - 1));
+  group.hasReleased = payload[idsAt - 1] === '1';
+  group.skippedId = payload.slice(idsAt, -ID_BYTES);
+  group.rewoundFromId = payload.slice(-ID_BYTES);
+  return group;
+}
+
+/** The number of deliveries after a further one. */
+export function oneMore(count: Int64): Int64 {
+  return addInt64(count, 1) ?? count;
 }
 
 export function pendingAt(list: ElementList, at: number): Pending {

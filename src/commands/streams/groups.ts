@@ -75,7 +75,7 @@ const setId = defineCommand({
     const { entriesRead } = readOptions(args, 'setid');
     const { stream, group } = mustFind(view, keyRef, name);
     refuseMoreThan(args, 7);
-    group.lastId = id === '$' ? stream.lastId : looseId(id);
+    group.moveTo(id === '$' ? stream.lastId : looseId(id));
     group.entriesRead = entriesRead;
     group.save();
     stream.notify('xgroup-setid');

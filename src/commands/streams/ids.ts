@@ -1,5 +1,6 @@
 /** Ids as arguments (t_stream.c, Redis 7.2). */
 import { BAD_INTERVAL_END, BAD_INTERVAL_START, BAD_STREAM_ID, fail } from '../../resp/errors.ts';
+import type { ErrorReply } from '../../resp/reply.ts';
 import {
   ID_MAX,
   ID_MIN,
@@ -10,6 +11,7 @@ import {
   type WrittenId,
 } from '../../values/streams/stream-id.ts';
 import type { Args } from '../framework/args.ts';
+import { after, block, integer, many, text as textArgument } from '../framework/grammar.ts';
 
 const TEXT_MAX = 127;
 
@@ -67,4 +69,12 @@ export function readIds(args: Args): readonly StreamId[] {
   const ids: StreamId[] = [];
   while (args.remaining > 0) ids.push(exactId(args.text()));
   return ids;
+}
+
+export const idsGrammar = after('IDS', block('ids', integer('numids'), many(textArgument('id'))));
+
+/** Reads what follows IDS: a number, and that many ids as they were written. */
+export function readCountedIds(args: Args, badCount: ErrorReply, tooFew: ErrorReply): readonly string[] {
+  const count = args.atLeast(1, badCount);
+  return count > args.remaining ? fail(tooFew) : Array.from({ length: count }, () => args.text());
 }

@@ -1,8 +1,12 @@
-/** XINFO (t_stream.c, Redis 7.2). */
+/**
+ * XINFO (t_stream.c, Redis 7.2). The fields that Redis 8 has added appear only for streams and groups that use what
+ * they describe, because clients from before Redis 8 may reject a reply with further fields.
+ */
 import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { fail, noGroupOf, NO_SUCH_KEY, unknownSubcommandOrArity } from '../../resp/errors.ts';
 import { MapReply, type Reply } from '../../resp/reply.ts';
 import { clampToSafe } from '../../values/integer.ts';
+import { nodeOf } from '../../values/streams/entry.ts';
 import { formatStreamId, ID_MAX, ID_MIN, type StreamId } from '../../values/streams/stream-id.ts';
 import { AnswerSize } from '../framework/answer-size.ts';
 import type { Args } from '../framework/args.ts';
@@ -13,7 +17,8 @@ import { after, block, integer, key, optional, text, token } from '../framework/
 import { takeSteps } from '../framework/steps.ts';
 import { defineContainerWithHelp } from '../framework/syntax.ts';
 import type { View } from '../framework/view.ts';
-import { findGroup, type Group, groupCountOf, groupsOf, lagOf, type Pending, UNKNOWN } from './group.ts';
+import { findGroup, type Group, groupCountOf, lagOf, loadedGroupsOf, type Pending, UNKNOWN } from './group.ts';
+import { producersOf } from './idempotence.ts';
 import { entrySteps } from './listing.ts';
 import { findStream, showEntry, type Stream, USUAL_NODE_ENTRIES } from './stream.ts';
 
@@ -33,18 +38,25 @@ const streamInfo = defineCommand({
   args: [key(), optional(block('full-block', token('FULL'), optional(after('COUNT', integer('count')))))],
   run: (view, args): Reply => {
     const keyRef = readKeyRef(args);
-    const count = args.remaining === 0 ? null : readFull(args);
     const stream = findStream(view, keyRef) ?? fail(NO_SUCH_KEY);
-    if (count !== null) return takeSteps(view, fullSteps(view, { keyRef, stream, count }));
-    const size = new AnswerSize(view);
-    return new MapReply([
-      ...headOf(stream),
-      ['groups', groupCountOf(stream)],
-      ['first-entry', entryAt(stream, stream.firstId, size)],
-      ['last-entry', entryAt(stream, stream.topId, size)],
-    ]);
+    const count = args.remaining === 0 ? null : readFull(args);
+    return takeSteps(
+      view,
+      count === null ? briefSteps(view, keyRef, stream) : fullSteps(view, { keyRef, stream, count }),
+    );
   },
 });
+
+function* briefSteps(view: View, keyRef: KeyRef, stream: Stream): InSteps<Reply> {
+  const size = new AnswerSize(view);
+  return new MapReply([
+    ...headOf(stream),
+    ...(yield* idempotenceOf(view, keyRef, stream)),
+    ['groups', groupCountOf(stream)],
+    ['first-entry', entryAt(stream, stream.firstId, size)],
+    ['last-entry', entryAt(stream, stream.topId, size)],
+  ]);
+}
 
 /** How many entries of each kind are wanted; Infinity for 0. */
 function readFull(args: Args): number {
@@ -59,7 +71,7 @@ function readFull(args: Args): number {
 
 function headOf(stream: Stream): Field[] {
   // Redis groups entries into nodes; the size of its radix tree follows from that.
-  const nodes = Math.ceil(stream.length / (stream.nodeEntriesMax || USUAL_NODE_ENTRIES));
+  const nodes = nodeCountOf(stream);
   return [
     ['length', stream.length],
     ['radix-tree-keys', nodes],
@@ -68,6 +80,29 @@ function headOf(stream: Stream): Field[] {
     ['max-deleted-entry-id', formatStreamId(stream.maxDeletedId)],
     ['entries-added', stream.entriesAdded],
     ['recorded-first-entry-id', formatStreamId(stream.firstId ?? ID_MIN)],
+  ];
+}
+
+/** An estimate, if nodes in the middle have become empty or the oldest entries have no node. */
+function nodeCountOf(stream: Stream): number {
+  const { firstId, lastNode, length } = stream;
+  const first = firstId === undefined ? undefined : nodeOf(stream.entry(firstId) ?? '');
+  if (first === undefined || lastNode === null)
+    return Math.ceil(length / (stream.nodeEntriesMax || USUAL_NODE_ENTRIES));
+  return Math.min(length, lastNode.number - first + Math.min(1, lastNode.liveCount));
+}
+
+function* idempotenceOf(view: View, keyRef: KeyRef, stream: Stream): InSteps<Field[]> {
+  const { idempotence } = stream;
+  if (idempotence === null) return [];
+  const { producerCount, recordCount } = yield* producersOf(view, keyRef, stream).count();
+  return [
+    ['idmp-duration', idempotence.durationSeconds],
+    ['idmp-maxsize', idempotence.recordsMax],
+    ['pids-tracked', producerCount],
+    ['iids-tracked', recordCount],
+    ['iids-added', idempotence.addedCount],
+    ['iids-duplicates', idempotence.duplicateCount],
   ];
 }
 
@@ -84,7 +119,7 @@ interface FullInfo {
 function* fullSteps(view: View, { keyRef, stream, count }: FullInfo): InSteps<Reply> {
   const entries = yield* entrySteps(stream, { from: ID_MIN, to: ID_MAX, count }, new AnswerSize(view));
   const groups: Reply[] = [];
-  for (const group of groupsOf(stream)) {
+  for (const group of loadedGroupsOf(stream)) {
     const index = yield* group.byConsumer();
     const pending = yield* firstOf(group.walkPending({ from: ID_MIN, to: ID_MAX }), count);
     const consumers: Reply[] = [];
@@ -107,16 +142,18 @@ function* fullSteps(view: View, { keyRef, stream, count }: FullInfo): InSteps<Re
         ['entries-read', group.entriesRead === UNKNOWN ? null : group.entriesRead],
         ['lag', lagOf(group, stream)],
         ['pel-count', index.count],
-        ['pending', pending.map((one) => [formatStreamId(one.id), one.consumer, ...timesOf(view, one, keyRef)])],
+        ...(group.hasReleased ? [['nacked-count', index.countOf(null)] as const] : []),
+        ['pending', pending.map((one) => [formatStreamId(one.id), one.consumer ?? '', ...timesOf(view, one, keyRef)])],
         ['consumers', consumers],
       ]),
     );
   }
-  return new MapReply([...headOf(stream), ['entries', entries], ['groups', groups]]);
+  const idempotence = yield* idempotenceOf(view, keyRef, stream);
+  return new MapReply([...headOf(stream), ...idempotence, ['entries', entries], ['groups', groups]]);
 }
 
-function timesOf(view: View, { deliveredAtMs, count }: Pending, keyRef: KeyRef): readonly Reply[] {
-  return [toWall(view, deliveredAtMs, keyRef), count];
+function timesOf(view: View, { deliveredAtMs, count, consumer }: Pending, keyRef: KeyRef): readonly Reply[] {
+  return [consumer === null ? 0 : toWall(view, deliveredAtMs, keyRef), count];
 }
 
 /** `count` is at least 1. */
@@ -139,7 +176,7 @@ const groupsInfo = defineCommand({
   args: [key()],
   run: (view, args): Reply => {
     const stream = findStream(view, readKeyRef(args)) ?? fail(NO_SUCH_KEY);
-    return groupsOf(stream).map(
+    return loadedGroupsOf(stream).map(
       (group) =>
         new MapReply([
           ['name', group.name],

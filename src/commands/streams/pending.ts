@@ -2,7 +2,8 @@
 import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { badClaimArgument, CLAIM_COUNT, fail, noGroup, SYNTAX_ERROR, unknownClaimOption } from '../../resp/errors.ts';
 import { NULL_ARRAY, type Reply } from '../../resp/reply.ts';
-import { clampToSafe, parseInt64 } from '../../values/integer.ts';
+import { CLAIM_COUNT_TOO_HIGH } from '../../resp/stream-errors.ts';
+import { clampToSafe, type Int64, parseInt64 } from '../../values/integer.ts';
 import { formatStreamId, ID_MIN, type StreamId } from '../../values/streams/stream-id.ts';
 import { AnswerSize } from '../framework/answer-size.ts';
 import type { Args } from '../framework/args.ts';
@@ -13,14 +14,16 @@ import { after, block, integer, key, many, optional, text, token, unixTime } fro
 import { REMOVES_FROM, UPDATES } from '../framework/key-uses.ts';
 import { takeSteps } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
-import { type Group, findMembership, type Membership } from './group.ts';
+import { skipPlaced } from './delivery-order.ts';
+import { type Group, findMembership, type Membership, oneMore } from './group.ts';
 import { endId, exactId, type IdRange, maybeId, startId } from './ids.ts';
 import { idOf, showEntry } from './stream.ts';
 
 /** XAUTOCLAIM looks at this many entries for each one that it may return. */
 const ATTEMPTS_PER_ENTRY = 10;
-/** Greatest COUNT of XAUTOCLAIM: 2^63 / 128. */
-const CLAIM_COUNT_MAX = 2 ** 56;
+/** Redis reserves 16 bytes for each entry of COUNT: this many overflow its integers, or exceed its address space. */
+const OVERFLOWING_COUNT = 2n ** 59n;
+const UNALLOCATABLE_COUNT = 2 ** 43;
 
 function mustFind(view: View, keyRef: KeyRef, name: string): Membership {
   return findMembership(view, keyRef, name) ?? fail(noGroup(keyRef.key, name));
@@ -101,8 +104,9 @@ function* pendingSteps(
       : group.pendingWith((yield* group.byConsumer()).idsOf(consumer, { from, to }));
   let looked = 0;
   for (const entry of entries) {
-    const idleMs = Math.max(0, nowMs - entry.deliveredAtMs);
-    if (idleMs >= minIdleMs) found.push([formatStreamId(entry.id), entry.consumer, idleMs, entry.count]);
+    const idleMs = entry.consumer === null ? -1 : Math.max(0, nowMs - entry.deliveredAtMs);
+    if (idleMs >= minIdleMs || entry.consumer === null)
+      found.push([formatStreamId(entry.id), entry.consumer ?? '', idleMs, entry.count]);
     if (found.length === count) break;
     if (++looked % ELEMENTS_PER_STEP === 0) yield;
   }
@@ -117,7 +121,7 @@ interface Claim {
   readonly minIdleMs: number;
   readonly deliveredAtMs: number;
   /** Null: one more than before, unless only ids are wanted. */
-  readonly count: number | null;
+  readonly count: Int64 | null;
   /** Entries that are not pending become so. */
   readonly isForced: boolean;
   readonly onlyIds: boolean;
@@ -137,9 +141,12 @@ function claimEntry(
     group.dropPending(id);
     return 'deleted';
   }
-  if (pending === undefined ? !claim.isForced : claim.nowMs - pending.deliveredAtMs < claim.minIdleMs) return 'left';
-  const count = claim.count ?? Number(pending?.count ?? 1) + (claim.onlyIds ? 0 : 1);
-  group.setPending(id, { deliveredAtMs: claim.deliveredAtMs, count, consumer: claim.consumer });
+  if (pending === undefined && !claim.isForced) return 'left';
+  // A released entry need not be idle.
+  if (typeof pending?.consumer === 'string' && claim.nowMs - pending.deliveredAtMs < claim.minIdleMs) return 'left';
+  const before = pending?.count ?? 1;
+  const count = claim.count ?? (claim.onlyIds ? before : oneMore(before));
+  group.deliver(id, { deliveredAtMs: claim.deliveredAtMs, count, consumer: claim.consumer });
   return { reply: claim.onlyIds ? formatStreamId(id) : showEntry(claim.size, id, packed) };
 }
 
@@ -206,18 +213,19 @@ function readClaimOptions(
 ): Pick<Claim, 'deliveredAtMs' | 'count' | 'isForced' | 'onlyIds'> & { readonly lastId: StreamId } {
   const { nowMs } = keyRef;
   let deliveredAtMs = nowMs;
-  let count: number | null = null;
+  let count: Int64 | null = null;
   let isForced = false;
   let onlyIds = false;
   let lastId = ID_MIN;
-  const readOption = (name: string): number =>
-    clampToSafe(parseInt64(args.bytes()) ?? fail(badClaimArgument(`${name} option`, 'XCLAIM')));
+  const readOption = (name: string): Int64 =>
+    parseInt64(args.bytes()) ?? fail(badClaimArgument(`${name} option`, 'XCLAIM'));
   while (args.remaining > 0) {
     const hasValue = args.remaining > 1;
     if (args.maybeToken('FORCE')) isForced = true;
     else if (args.maybeToken('JUSTID')) onlyIds = true;
-    else if (hasValue && args.maybeToken('IDLE')) deliveredAtMs = nowMs - readOption('IDLE');
-    else if (hasValue && args.maybeToken('TIME')) deliveredAtMs = fromWall(view, readOption('TIME'), keyRef);
+    else if (hasValue && args.maybeToken('IDLE')) deliveredAtMs = nowMs - clampToSafe(readOption('IDLE'));
+    else if (hasValue && args.maybeToken('TIME'))
+      deliveredAtMs = fromWall(view, clampToSafe(readOption('TIME')), keyRef);
     else if (hasValue && args.maybeToken('RETRYCOUNT')) {
       const given = readOption('RETRYCOUNT');
       count = given < 0 ? null : given;
@@ -240,6 +248,7 @@ function* claimSteps(
     if (typeof claimed !== 'string') found.push(claimed.reply);
     if (i % ELEMENTS_PER_STEP === ELEMENTS_PER_STEP - 1) yield;
   }
+  skipPlaced(membership.group, found.length);
   membership.group.saw(claim.consumer, claim.nowMs, found.length > 0);
   return found;
 }
@@ -271,12 +280,13 @@ const xautoclaim = defineCommand({
     let onlyIds = false;
     while (args.remaining > 0) {
       if (args.remaining > 1 && args.maybeToken('COUNT')) {
-        count = clampToSafe(parseInt64(args.bytes()) ?? fail(CLAIM_COUNT));
-        if (count < 1 || count > CLAIM_COUNT_MAX) fail(CLAIM_COUNT);
+        const given = parseInt64(args.bytes()) ?? fail(CLAIM_COUNT);
+        count = given < 1 || given >= OVERFLOWING_COUNT ? fail(CLAIM_COUNT) : clampToSafe(given);
       } else if (args.maybeToken('JUSTID')) onlyIds = true;
       else fail(SYNTAX_ERROR);
     }
     const membership = mustFind(view, keyRef, name);
+    if (count >= UNALLOCATABLE_COUNT) fail(CLAIM_COUNT_TOO_HIGH);
     const nowMs = view.nowOf(keyRef.namespace, keyRef.key);
     const size = new AnswerSize(view);
     const claim = { consumer, minIdleMs, deliveredAtMs: nowMs, count: null, isForced: false, onlyIds, nowMs, size };
@@ -303,6 +313,7 @@ function* autoclaimSteps(
     else if (claimed !== 'left') found.push(claimed.reply);
     if (looked % ELEMENTS_PER_STEP === 0) yield;
   }
+  skipPlaced(group, found.length);
   group.saw(claim.consumer, claim.nowMs, found.length > 0);
   return [formatStreamId(ids[looked] ?? ID_MIN), found, deleted];
 }

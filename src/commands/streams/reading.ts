@@ -1,10 +1,10 @@
-/** XREAD and XREADGROUP (t_stream.c, Redis 7.2). */
-import { ENTRIES_PER_STEP, type InSteps } from '../../base/in-steps.ts';
+/** XREAD and XREADGROUP (t_stream.c, Redis 8.8). */
+import type { InSteps } from '../../base/in-steps.ts';
 import {
-  DOLLAR_IN_GROUP,
   fail,
   GROUP_MISSING,
   INVALID_TIMEOUT,
+  meaninglessInGroup,
   NEGATIVE_TIMEOUT,
   NEW_WITHOUT_GROUP,
   noGroup,
@@ -12,7 +12,8 @@ import {
   SYNTAX_ERROR,
   unbalancedStreams,
 } from '../../resp/errors.ts';
-import { MapReply, NULL_ARRAY, type Reply, ReplyError } from '../../resp/reply.ts';
+import { type ErrorReply, MapReply, NULL_ARRAY, type Reply, ReplyError } from '../../resp/reply.ts';
+import { blockInScript, MIN_IDLE_NEGATIVE, MIN_IDLE_NOT_INTEGER } from '../../resp/stream-errors.ts';
 import { clampToSafe, parseInt64 } from '../../values/integer.ts';
 import {
   formatStreamId,
@@ -28,16 +29,18 @@ import { AnswerSize } from '../framework/answer-size.ts';
 import { Args, isToken } from '../framework/args.ts';
 import { waitForKeys } from '../framework/blocking.ts';
 import { defineCommand } from '../framework/define.ts';
+import type { CommandFeature } from '../framework/features.ts';
 import type { KeyRef } from '../collections/elements.ts';
 import { after, block, integer, key, many, optional, text, token } from '../framework/grammar.ts';
 import { READS } from '../framework/key-uses.ts';
 import { takeSteps } from '../framework/steps.ts';
-import type { View } from '../framework/view.ts';
-import { hasEntryAfter, hasFrom, hasNewsFor } from './conditions.ts';
-import { advance, findMembership, type Membership } from './group.ts';
+import type { Condition, View } from '../framework/view.ts';
+import { hasEntryAfter, hasFrom, hasNewsFor, hasNewsOrIdleFor } from './conditions.ts';
+import { type Delivery, newSteps, type Reader, repeatSteps } from './delivering.ts';
+import { findMembership, type Membership } from './group.ts';
 import { exactId } from './ids.ts';
 import { entrySteps } from './listing.ts';
-import { findStream, idOf, showEntry, type Stream } from './stream.ts';
+import { findStream, type Stream } from './stream.ts';
 
 interface Request {
   readonly sources: readonly Source[];
@@ -46,13 +49,6 @@ interface Request {
   /** Null: the command does not wait. Infinity: it waits indefinitely. */
   readonly timeoutMs: number | null;
   readonly reader: Reader | null;
-}
-
-interface Reader {
-  readonly group: string;
-  readonly consumer: string;
-  /** NOACK: delivered entries do not become pending. */
-  readonly isTrusted: boolean;
 }
 
 interface Source extends KeyRef {
@@ -70,7 +66,9 @@ const xread = defineCommand({
   complexity: 'O(N) where N is the number of entries returned.',
   flags: ['readonly', 'blocking'],
   keysOf: (argv) => streamKeys(argv, 1),
-  waitMsOf: (argv) => waitMsOf(argv, false),
+  waitMsOf: (argv) => validRequest(argv, false)?.timeoutMs ?? 0,
+  featureOf: (argv) => featureOf(validRequest(argv, false)),
+  refusalInScript: (argv) => refusalInScript(argv, false),
   args: [optional(after('COUNT', integer('count'))), optional(after('BLOCK', integer('milliseconds'))), streams],
   run: (view, args): Reply => {
     const request = readRequest(args, false);
@@ -81,8 +79,14 @@ const xread = defineCommand({
     requests: (view, args) => {
       const { sources, count } = readRequest(args, false);
       const starts = startsOf(view, sources);
-      return sources.map(({ key: name }, i) =>
-        wordsOf(['XREAD', ...countWords(count), 'STREAMS', name, formatStreamId(starts[i] ?? ID_MIN)]),
+      return sources.map(({ key: name, id }, i) =>
+        wordsOf([
+          'XREAD',
+          ...countWords(count),
+          'STREAMS',
+          name,
+          id === '+' ? id : formatStreamId(starts[i] ?? ID_MIN),
+        ]),
       );
     },
     join: (view, args, replies) => {
@@ -97,17 +101,20 @@ const xreadgroup = defineCommand({
   name: 'XREADGROUP',
   group: 'stream',
   since: '5.0.0',
-  summary: 'Delivers new entries of streams to a consumer of a group, or redelivers its pending entries.',
+  summary: 'Delivers new or idle entries of streams to a consumer of a group, or redelivers its pending entries.',
   complexity: 'O(N) for N entries in the reply.',
   flags: ['write', 'blocking'],
   keyUses: [READS],
   keysOf: (argv) => streamKeys(argv, 4),
-  waitMsOf: (argv) => waitMsOf(argv, true),
+  waitMsOf: (argv) => validRequest(argv, true)?.timeoutMs ?? 0,
+  featureOf: (argv) => featureOf(validRequest(argv, true)),
+  refusalInScript: (argv) => refusalInScript(argv, true),
   aboutOne: oneStream,
   args: [
     after('GROUP', block('group-block', text('group'), text('consumer'))),
     optional(after('COUNT', integer('count'))),
     optional(after('BLOCK', integer('milliseconds'))),
+    optional(after('CLAIM', integer('min-idle-time'))),
     optional(token('NOACK')),
     streams,
   ],
@@ -118,17 +125,21 @@ const xreadgroup = defineCommand({
     // Redis looks at all of them before it delivers anything.
     const starts = sources.map((source) => {
       mustFind(view, source, reader);
-      if (source.id === '$') fail(DOLLAR_IN_GROUP);
-      return source.id === '>' ? null : exactId(source.id);
+      if (source.id === '$' || source.id === '+') fail(meaninglessInGroup(source.id));
+      // To Redis, the greatest id means the same as `>`.
+      const id = source.id === '>' ? ID_MAX : exactId(source.id);
+      return id === ID_MAX ? null : id;
     });
+    if (reader.minIdleMs !== null) return takeSteps(view, claimingSteps(view, request, reader, starts));
     // A wait is an exception, which is much more expensive if it leaves a generator.
     return takeSteps(view, deliverySteps(view, request, reader, starts)) ?? nothingToDeliver(view, request);
   },
   perKey: {
     requests: (_view, args) => {
       const { sources, count, reader } = readRequest(args, true);
-      const { group, consumer, isTrusted } = reader ?? fail(GROUP_MISSING);
+      const { group, consumer, isTrusted, minIdleMs } = reader ?? fail(GROUP_MISSING);
       const options = [...countWords(count), ...(isTrusted ? ['NOACK'] : [])];
+      if (minIdleMs !== null) options.push('CLAIM', String(minIdleMs));
       return sources.map(({ key: name, id }) =>
         wordsOf(['XREADGROUP', 'GROUP', group, consumer, ...options, 'STREAMS', name, id]),
       );
@@ -173,13 +184,17 @@ function streamKeys(argv: readonly Uint8Array[], from: number): readonly number[
 // ---------------------------------------------------------------------------------------------------------------
 // Arguments
 
-function readRequest(args: Args, isGroup: boolean): Request {
-  let named: Omit<Reader, 'isTrusted'> | null = null;
+function readRequest(args: Args, isGroup: boolean, onBlock?: () => void): Request {
+  let named: Pick<Reader, 'group' | 'consumer'> | null = null;
+  let minIdleMs: number | null = null;
   let isTrusted = false;
   let count = 0;
   let timeoutMs: number | null = null;
   for (;;) {
-    if (args.remaining > 1 && args.maybeToken('BLOCK')) timeoutMs = readTimeout(args);
+    if (args.remaining > 1 && args.maybeToken('BLOCK')) {
+      onBlock?.();
+      timeoutMs = readTimeout(args);
+    } else if (args.remaining > 1 && args.maybeToken('CLAIM')) minIdleMs = readMinIdle(args, isGroup);
     else if (args.remaining > 1 && args.maybeToken('COUNT')) count = Math.max(0, clampToSafe(args.integer()));
     else if (args.remaining > 2 && args.maybeToken('GROUP')) {
       if (!isGroup) fail(onlyForGroups('GROUP'));
@@ -195,7 +210,7 @@ function readRequest(args: Args, isGroup: boolean): Request {
     sources,
     count: count === 0 ? Number.POSITIVE_INFINITY : count,
     timeoutMs,
-    reader: named === null ? null : { group: named.group, consumer: named.consumer, isTrusted },
+    reader: named === null ? null : { group: named.group, consumer: named.consumer, isTrusted, minIdleMs },
   };
 }
 
@@ -208,13 +223,35 @@ function readSources(args: Args, isGroup: boolean): readonly Source[] {
   return keys.map((name) => ({ namespace: args.database, key: name, id: args.text() }));
 }
 
-function waitMsOf(argv: readonly Buffer[], isGroup: boolean): number {
+/** Null if the arguments are wrong. */
+function validRequest(argv: readonly Buffer[], isGroup: boolean, onBlock?: () => void): Request | null {
   try {
-    return readRequest(new Args().reset(argv, 0), isGroup).timeoutMs ?? 0;
+    return readRequest(new Args().reset(argv, 0), isGroup, onBlock);
   } catch (error) {
-    if (error instanceof ReplyError) return 0;
+    if (error instanceof ReplyError) return null;
     throw error;
   }
+}
+
+function featureOf(request: Request | null): CommandFeature | null {
+  if (request === null) return null;
+  const { reader, sources } = request;
+  return (reader === null ? sources.some(({ id }) => id === '+') : reader.minIdleMs !== null) ? 'streamState' : null;
+}
+
+/** Redis 7.2 refuses BLOCK as soon as it meets the word. */
+function refusalInScript(argv: readonly Buffer[], isGroup: boolean): ErrorReply | null {
+  let refusal: ErrorReply | null = null;
+  validRequest(argv, isGroup, () => {
+    refusal = blockInScript(isGroup ? 'xreadgroup' : 'xread');
+  });
+  return refusal;
+}
+
+function readMinIdle(args: Args, isGroup: boolean): number {
+  if (!isGroup) fail(onlyForGroups('CLAIM'));
+  const minIdleMs = parseInt64(args.bytes()) ?? fail(MIN_IDLE_NOT_INTEGER);
+  return minIdleMs < 0 ? fail(MIN_IDLE_NEGATIVE) : clampToSafe(minIdleMs);
 }
 
 /** Infinity for 0. */
@@ -234,6 +271,8 @@ function startsOf(view: View, sources: readonly Source[]): readonly StreamId[] {
   return sources.map((source) => {
     const stream = findStream(view, source);
     if (source.id === '$') return lastIdAtFirst(view, stream);
+    // Any entry ends the wait of `+`.
+    if (source.id === '+') return ID_MIN;
     return source.id === '>' ? fail(NEW_WITHOUT_GROUP) : exactId(source.id);
   });
 }
@@ -255,7 +294,7 @@ function* readSteps(view: View, request: Request, starts: readonly StreamId[]): 
   const size = new AnswerSize(view);
   for (const [i, source] of request.sources.entries()) {
     const stream = findStream(view, source);
-    const from = nextStreamId(starts[i] ?? ID_MIN);
+    const from = source.id === '+' ? stream?.topId : nextStreamId(starts[i] ?? ID_MIN);
     if (stream === undefined || from === undefined || !hasFrom(stream, from)) continue;
     found.push([source.key, yield* entrySteps(stream, { from, to: ID_MAX, count: request.count }, size)]);
   }
@@ -291,7 +330,7 @@ function mustFind(view: View, source: Source, { group }: Reader): Membership {
 
 /**
  * `starts`: what is pending after these ids is repeated; null: new entries are wanted. Returns null if there is nothing
- * to deliver, and never pauses then.
+ * to deliver. Without CLAIM it never pauses then.
  */
 function* deliverySteps(
   view: View,
@@ -303,7 +342,8 @@ function* deliverySteps(
   const size = new AnswerSize(view);
   for (const [i, source] of sources.entries()) {
     const { stream, group } = mustFind(view, source, reader);
-    const delivery: Delivery = { stream, group, reader, count, size, nowMs: view.nowOf(source.namespace, source.key) };
+    const nowMs = view.nowOf(source.namespace, source.key);
+    const delivery: Delivery = { stream, group, reader, count, size, nowMs, wallMs: view.wallMs };
     const start = starts[i] ?? null;
     const entries = start === null ? yield* newSteps(delivery) : yield* repeatSteps(delivery, start);
     if (entries !== null) found.push([source.key, entries]);
@@ -311,60 +351,30 @@ function* deliverySteps(
   return found.length > 0 ? shown(view, found) : null;
 }
 
+/** A reader with CLAIM also waits for the time at which a pending entry will have been idle for long enough. */
+function* claimingSteps(
+  view: View,
+  request: Request,
+  reader: Reader,
+  starts: readonly (StreamId | null)[],
+): InSteps<Reply> {
+  const reply = yield* deliverySteps(view, request, reader, starts);
+  if (reply !== null || request.timeoutMs === null) return reply ?? NULL_ARRAY;
+  const condition = conditionFor(reader);
+  const metAtMs = request.sources.reduce((first, source) => Math.min(first, condition.metAtMs(view, source)), Infinity);
+  return nothingToDeliver(view, request, metAtMs);
+}
+
 /** Waits, if the request says so. A waiting client must also learn that the stream or the group is gone. */
-function nothingToDeliver(view: View, { sources, timeoutMs, reader }: Request): Reply {
+function nothingToDeliver(view: View, { sources, timeoutMs, reader }: Request, metAtMs = Infinity): Reply {
   if (timeoutMs === null) return NULL_ARRAY;
-  const condition = hasNewsFor(reader?.group ?? '');
+  const condition = conditionFor(reader ?? fail(GROUP_MISSING));
   const keys = sources.map(({ namespace, key: name }) => ({ namespace, key: name, condition }));
-  return waitForKeys(view, keys, { timeoutMs });
+  return waitForKeys(view, keys, { timeoutMs, metAtMs });
 }
 
-interface Delivery extends Membership {
-  readonly reader: Reader;
-  readonly count: number;
-  readonly size: AnswerSize;
-  readonly nowMs: number;
-}
-
-/** Null if there is nothing new. */
-function* newSteps({ stream, group, reader, count, size, nowMs }: Delivery): InSteps<Reply | null> {
-  const from = nextStreamId(group.lastId);
-  if (from === undefined || !hasFrom(stream, from)) {
-    group.saw(reader.consumer, nowMs, false);
-    return null;
-  }
-  const found = stream.entries({ from, to: ID_MAX, count });
-  const ids: StreamId[] = [];
-  for (let i = 0; i < found.count; i++) ids.push(idOf(found.nameAt(i)));
-  const entries: Reply[] = [];
-  for (const id of ids) {
-    entries.push(showEntry(size, id, stream.entry(id) ?? ''));
-    advance(group, stream, id);
-    if (!reader.isTrusted) group.setPending(id, { deliveredAtMs: nowMs, count: 1, consumer: reader.consumer });
-    if (entries.length % ENTRIES_PER_STEP === 0) yield;
-  }
-  group.save();
-  group.saw(reader.consumer, nowMs, !reader.isTrusted);
-  return entries;
-}
-
-/** Repeats the entries that are pending for the consumer; one that was deleted since has no fields. */
-function* repeatSteps({ stream, group, reader, count, size, nowMs }: Delivery, start: StreamId): InSteps<Reply> {
-  const { consumer } = reader;
-  const pending = [...(yield* group.byConsumer()).idsOf(consumer, { from: nextStreamId(start) ?? ID_MAX, count })];
-  const entries: Reply[] = [];
-  for (const id of pending) {
-    const packed = stream.entry(id);
-    if (packed === undefined) entries.push([formatStreamId(id), NULL_ARRAY]);
-    else {
-      entries.push(showEntry(size, id, packed));
-      const times = group.pending(id)?.count ?? 0;
-      group.setPending(id, { deliveredAtMs: nowMs, count: Number(times) + 1, consumer });
-    }
-    if (entries.length % ENTRIES_PER_STEP === 0) yield;
-  }
-  group.saw(consumer, nowMs, false);
-  return entries;
+function conditionFor({ group, minIdleMs }: Reader): Condition {
+  return minIdleMs === null ? hasNewsFor(group) : hasNewsOrIdleFor(group, minIdleMs);
 }
 
 export const readingCommands = [xread, xreadgroup];

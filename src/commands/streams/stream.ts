@@ -3,24 +3,31 @@
  * begin with their kind, so that each kind lies together, in order:
  *
  *   0                                         the stream itself, which may have no entries
- *   1 group                                   16 characters last delivered id, entries read in decimals
+ *   0 1 …                                     the place of a pending entry: delivery-order.ts
+ *   0 2 … to 0 5 …                            what idempotent XADD remembers: producers.ts
+ *   1 group                                   see `Group.save`
  *   2 varint length of the group, group, consumer    last seen and last active, ms in decimals
- *   3 varint length of the group, group, id   a pending entry: delivered at (ms), times delivered, consumer
+ *   3 varint length of the group, group, id   a pending entry: values/streams/pending-index.ts
  *   4 id                                      an entry: values/streams/entry.ts
  *
- * The collection's state is: last id, greatest deleted id, then length and entries ever added as decimal numbers.
+ * values/streams/stream-state.ts describes the collection's state.
  */
 import { assert } from '../../base/assert.ts';
-import { addInt64, type Int64, parseInt64Text } from '../../values/integer.ts';
-import { NAMES_END, type WantedRange } from '../../values/collections/name-ranges.ts';
-import { unpackEntry } from '../../values/streams/entry.ts';
+import { ELEMENTS_PER_STEP } from '../../base/in-steps.ts';
+import { addInt64, type Int64 } from '../../values/integer.ts';
+import { type NameRange, NAMES_END, type WantedRange } from '../../values/collections/name-ranges.ts';
+import { packEntry, unpackEntry } from '../../values/streams/entry.ts';
+import { type LastNode, withEntry } from '../../values/streams/last-node.ts';
 import { PendingIndex, pendingIndexOf } from '../../values/streams/pending-index.ts';
 import { PendingCounts } from '../../values/streams/pending-order.ts';
 import { ID_BYTES, ID_MAX, ID_MIN, type StreamId, formatStreamId } from '../../values/streams/stream-id.ts';
+import { decodeState, encodeState, type IdempotenceState } from '../../values/streams/stream-state.ts';
 import type { AnswerSize } from '../framework/answer-size.ts';
 import { type ElementList, type Elements, findElements, type KeyRef, openElements } from '../collections/elements.ts';
 import { elementsIn, elementsOf } from '../collections/name-order.ts';
 import type { Reply } from '../../resp/reply.ts';
+import { DEFAULT_ENCODING_LIMITS } from '../framework/encoding-limits.ts';
+import type { FeatureOf, Features } from '../framework/features.ts';
 import type { KeyEventName } from '../framework/key-events.ts';
 import type { View } from '../framework/view.ts';
 
@@ -32,23 +39,21 @@ const SHOWN_BYTES = 64;
 /** Entries of a node if their number is not limited: about as many fit. */
 export const USUAL_NODE_ENTRIES = 100;
 
-interface DecodedState extends Readonly<Pick<Stream, 'lastId' | 'maxDeletedId' | 'length' | 'entriesAdded'>> {
-  readonly state: string;
-}
+/** Elements in the first page of a walk. Each further page has twice as many, up to ELEMENTS_PER_STEP. */
+export const FIRST_PAGE = 16;
 
-/** The state that was read or written last. The next command often uses the same stream. */
-let known: DecodedState | null = null;
+/** What applies to a stream that stores nothing about idempotent XADD. */
+export const UNUSED_IDEMPOTENCE: IdempotenceState = {
+  durationSeconds: DEFAULT_ENCODING_LIMITS['stream-idmp-duration'],
+  recordsMax: DEFAULT_ENCODING_LIMITS['stream-idmp-maxsize'],
+  producerCount: 0,
+  recordCount: 0,
+  addedCount: 0,
+  duplicateCount: 0,
+  dueMs: 0,
+};
 
-function decodeState(state: string): DecodedState {
-  const space = state.indexOf(' ', 2 * ID_BYTES);
-  return {
-    state,
-    lastId: state.slice(0, ID_BYTES),
-    maxDeletedId: state.slice(ID_BYTES, 2 * ID_BYTES),
-    length: Number(state.slice(2 * ID_BYTES, space)),
-    entriesAdded: parseInt64Text(state.slice(space + 1)) ?? 0,
-  };
-}
+export const needsStreamState: FeatureOf = () => 'streamState';
 
 export class Stream {
   lastId: StreamId = ID_MIN;
@@ -57,19 +62,34 @@ export class Stream {
   length = 0;
   /** Entries that were ever added, as far as is known. */
   entriesAdded: Int64 = 0;
+  idempotence: IdempotenceState | null = null;
+  /** Null if no entry has been added since cluster version 4. */
+  lastNode: LastNode | null = null;
+  /** See StreamState. */
+  firstNodeCount = 0;
   readonly #elements: Elements;
+  readonly #features: Features | null;
   /** All elements of a small stream, until it changes. */
   #all: ElementList | null = null;
 
-  constructor(elements: Elements) {
+  /** A stream that is only read needs no `features`. */
+  constructor(elements: Elements, features: Features | null = null) {
     this.#elements = elements;
-    const { state } = elements;
-    if (state === '') return;
-    if (known?.state !== state) known = decodeState(state);
-    this.lastId = known.lastId;
-    this.maxDeletedId = known.maxDeletedId;
-    this.length = known.length;
-    this.entriesAdded = known.entriesAdded;
+    this.#features = features;
+    if (elements.state === '') return;
+    const state = decodeState(elements.state);
+    this.lastId = state.lastId;
+    this.maxDeletedId = state.maxDeletedId;
+    this.length = state.length;
+    this.entriesAdded = state.entriesAdded;
+    this.idempotence = state.idempotence;
+    this.lastNode = state.lastNode;
+    this.firstNodeCount = state.firstNodeCount;
+  }
+
+  /** True if it may store what cluster version 4 has added. Another node may have learned of that version first. */
+  get isExtensible(): boolean {
+    return this.lastNode !== null || this.#features?.hasFeature('streamState') === true;
   }
 
   /** Entries that Redis keeps in a node at most; 0 = as many as fit. */
@@ -83,13 +103,15 @@ export class Stream {
   }
 
   /** Adds an entry after all others. `save` must follow. */
-  append(id: StreamId, packed: string): void {
+  append(id: StreamId, texts: readonly string[]): void {
     assert(id > this.lastId, 'ids rise');
     this.#all = null;
     if (this.#elements.count === 0) this.#elements.put(SELF, '');
-    this.#elements.add(ENTRY + id, packed);
+    if (this.isExtensible) this.lastNode = withEntry(this.lastNode, id, texts, this.#elements.limits);
+    this.#elements.add(ENTRY + id, packEntry(texts, this.lastNode?.number));
     this.lastId = id;
     this.length++;
+    if (this.lastNode?.liveCount === this.length) this.firstNodeCount = this.length;
     this.entriesAdded = addInt64(this.entriesAdded, 1) ?? this.entriesAdded;
   }
 
@@ -97,16 +119,20 @@ export class Stream {
   drop(id: StreamId): boolean {
     if (!this.dropElement(ENTRY + id)) return false;
     this.length--;
+    this.firstNodeCount = Math.max(0, this.firstNodeCount - 1);
+    const { lastNode } = this;
+    if (lastNode !== null && lastNode.liveCount > 0 && id >= lastNode.firstId)
+      this.lastNode = { ...lastNode, liveCount: lastNode.liveCount - 1 };
     return true;
   }
 
   /** Keeps ids and counts. Creates the stream if it was absent. */
   save(): void {
     if (this.#elements.count === 0) this.#elements.put(SELF, '');
-    const { lastId, maxDeletedId, length, entriesAdded } = this;
-    const state = `${lastId}${maxDeletedId}${length} ${entriesAdded}`;
-    known = { state, lastId, maxDeletedId, length, entriesAdded };
-    this.#elements.setState(state);
+    const { lastId, maxDeletedId, length, entriesAdded, idempotence, lastNode, firstNodeCount } = this;
+    this.#elements.setState(
+      encodeState({ lastId, maxDeletedId, length, entriesAdded, idempotence, lastNode, firstNodeCount }),
+    );
   }
 
   /** See Elements. */
@@ -117,6 +143,11 @@ export class Stream {
   /** The first or last entries between two ids, in order. Valid until the stream changes. */
   entries({ from, to, count, isReverse }: WantedRange): ElementList {
     return this.range({ from: ENTRY + from, to: ENTRY + to, count, isReverse: isReverse === true });
+  }
+
+  /** See `walk`. */
+  walkEntries(): Iterable<readonly [name: string, packed: string]> {
+    return this.walk({ from: ENTRY + ID_MIN, to: ENTRY + ID_MAX });
   }
 
   /** The number of entries that `entries` would return. */
@@ -138,13 +169,24 @@ export class Stream {
   }
 
   // -------------------------------------------------------------------------------------------------------------
-  // For group.ts
+  // For the other kinds of elements
 
   /** Elements whose names lie in a range, in order. Valid until the stream changes. */
   range(wanted: WantedRange): ElementList {
     if (!this.#elements.isSmall) return elementsOf(this.#elements, wanted);
     this.#all ??= this.#elements.all();
     return elementsIn(this.#all, wanted);
+  }
+
+  /** The elements in a range, loaded as they are needed. The stream must not change meanwhile. */
+  *walk({ from, to }: NameRange): Generator<readonly [name: string, payload: string], void> {
+    for (let next = from, count = FIRST_PAGE; ; count = Math.min(2 * count, ELEMENTS_PER_STEP)) {
+      // The element after the page begins the next one.
+      const page = this.range({ from: next, to, count: count + 1 });
+      for (let at = 0; at < Math.min(count, page.count); at++) yield [page.nameAt(at), page.payloadAt(at)];
+      if (page.count <= count) return;
+      next = page.nameAt(count);
+    }
   }
 
   /** The number of elements that `range` would return. It loads them, but does not visit them. */
@@ -195,12 +237,20 @@ export class Stream {
 /** Undefined if the key is absent; WRONGTYPE if it holds something else. */
 export function findStream(view: View, keyRef: KeyRef): Stream | undefined {
   const elements = findElements(view, keyRef, 'stream');
-  return elements === undefined ? undefined : new Stream(elements);
+  return elements === undefined ? undefined : new Stream(elements, view);
 }
 
 /** To be changed: without entries if the key is absent; `save` creates it. */
 export function openStream(view: View, keyRef: KeyRef): Stream {
-  return new Stream(openElements(view, keyRef, 'stream'));
+  const elements = openElements(view, keyRef, 'stream');
+  const stream = new Stream(elements, view);
+  if (elements.heldCount > 0) return stream;
+  // As in Redis, a stream keeps the settings with which it was created.
+  const { 'stream-idmp-duration': durationSeconds, 'stream-idmp-maxsize': recordsMax } = view.encodingLimits;
+  const isUsual =
+    durationSeconds === UNUSED_IDEMPOTENCE.durationSeconds && recordsMax === UNUSED_IDEMPOTENCE.recordsMax;
+  if (!isUsual && stream.isExtensible) stream.idempotence = { ...UNUSED_IDEMPOTENCE, durationSeconds, recordsMax };
+  return stream;
 }
 
 /** All elements whose names begin with the prefix. */
@@ -214,7 +264,7 @@ export function idOf(name: string): StreamId {
 }
 
 /** An entry as commands answer with it. */
-export function showEntry(size: AnswerSize, id: StreamId, packed: string): Reply {
+export function showEntry(size: AnswerSize, id: StreamId, packed: string): readonly Reply[] {
   size.add(SHOWN_BYTES + packed.length);
   return [formatStreamId(id), unpackEntry(packed)];
 }

@@ -70,7 +70,7 @@ export const AWAIT_REQUEST = s.struct({
     (ms) => (ms === Number.MAX_SAFE_INTEGER ? Number.POSITIVE_INFINITY : ms),
     (ms) => Math.min(Math.ceil(ms), Number.MAX_SAFE_INTEGER),
   ),
-  /** The consumer group that waits for new entries; empty: none. */
+  /** The consumer group that waits for entries (`groupConditionOf` in commands/streams/conditions.ts); empty: none. */
   group: s.latin1,
   /** The keys, with the versions at which they had nothing for the client. */
   keys: KEY_CHECKS,

@@ -16,6 +16,7 @@
  * the node's id, its own number of fields and the fields unless flag 2 is set, the values after their fields, and the
  * number of texts of all this.
  */
+import { mustExist } from '../../base/assert.ts';
 import { type Int64, parseInt64Text } from '../integer.ts';
 import { ID_BYTES, ID_MIN, msOf, sequenceOf, type StreamId, streamId } from '../streams/stream-id.ts';
 import { latin1 } from '../string.ts';
@@ -23,7 +24,7 @@ import type { DumpReader } from './dump-reader.ts';
 import { FORMS } from './format.ts';
 import { ListpackWriter, readListpack } from './listpack.ts';
 import { malformed } from './malformed.ts';
-import type { DumpWriter } from './writer.ts';
+import { DumpWriter } from './writer.ts';
 
 const DELETED = 1;
 const SAME_FIELDS = 2;
@@ -292,6 +293,21 @@ function difference(a: Int64, b: Int64): string {
   return String(BigInt.asIntN(64, BigInt(a) - BigInt(b)));
 }
 
+/** The versions of dumps of Redis 8.6 and 8.8. */
+const VERSION_8_6 = 13;
+const VERSION_8_8 = 14;
+
+/** Begins a dump in the form of Redis 7.2, or in the oldest later one that loses nothing. */
+export function writerFor(stream: { readonly groups: readonly DumpedGroup[]; readonly isIdempotent: boolean }): {
+  readonly writer: DumpWriter;
+  readonly form: number;
+} {
+  if (stream.groups.some(({ released = [] }) => released.length > 0))
+    return { writer: new DumpWriter(FORMS.stream88, 0, VERSION_8_8), form: FORMS.stream88 };
+  if (stream.isIdempotent) return { writer: new DumpWriter(FORMS.stream86, 0, VERSION_8_6), form: FORMS.stream86 };
+  return { writer: new DumpWriter(FORMS.stream, 0), form: FORMS.stream };
+}
+
 /** All but the entries, which are in `nodes`. */
 export function writeStream(
   writer: DumpWriter,
@@ -299,9 +315,10 @@ export function writeStream(
   stream: Omit<DumpedStream, 'entries'> & {
     readonly length: number;
     readonly firstId: StreamId;
-    readonly form?: typeof FORMS.stream7;
+    readonly form?: number;
   },
 ): void {
+  const { form = FORMS.stream } = stream;
   writer.length(nodes.length);
   for (const { id, listpack } of nodes) {
     writer.length(ID_BYTES);
@@ -312,7 +329,24 @@ export function writeStream(
   for (const id of [stream.lastId, stream.firstId, stream.maxDeletedId]) writeId(writer, id);
   writer.u64(stream.entriesAdded);
   writer.length(stream.groups.length);
-  for (const group of stream.groups) writeGroup(writer, group, stream.form ?? FORMS.stream);
+  for (const group of stream.groups) writeGroup(writer, group, form);
+  if (form >= FORMS.stream86) writeIdempotence(writer, mustExist(stream.idempotence, 'the form has this part'));
+}
+
+function writeIdempotence(writer: DumpWriter, idempotence: DumpedIdempotence): void {
+  writer.length(idempotence.durationSeconds);
+  writer.length(idempotence.recordsMax);
+  writer.length(idempotence.producers.length);
+  for (const { name, records } of idempotence.producers) {
+    writer.text(name);
+    writer.length(records.length);
+    for (const { idempotentId, id } of records) {
+      writer.text(idempotentId);
+      writeId(writer, id);
+    }
+  }
+  writer.u64(idempotence.addedCount);
+  writer.u64(idempotence.duplicateCount);
 }
 
 function writeId(writer: DumpWriter, id: StreamId): void {
@@ -322,27 +356,31 @@ function writeId(writer: DumpWriter, id: StreamId): void {
 
 function writeGroup(
   writer: DumpWriter,
-  { name, lastId, entriesRead, pending, consumers }: DumpedGroup,
+  { name, lastId, entriesRead, pending, consumers, released = [] }: DumpedGroup,
   form: number,
 ): void {
   writer.text(name);
   writeId(writer, lastId);
   writer.u64(entriesRead === -1 ? UNKNOWN_COUNT : entriesRead);
-  writer.length(pending.length);
+  writer.length(pending.length + released.length);
   const ids = new Map<string, StreamId[]>(consumers.map((consumer) => [consumer.name, []]));
-  for (const { id, deliveredAtMs, count, consumer } of pending) {
+  const all = [...pending, ...released.map((entry) => ({ ...entry, deliveredAtMs: 0, consumer: null }))];
+  for (const { id, deliveredAtMs, count, consumer } of all.sort((a, b) => (a.id < b.id ? -1 : 1))) {
     writer.raw(id);
     writer.time(deliveredAtMs);
     writer.u64(count);
-    ids.get(consumer)?.push(id);
+    if (consumer !== null) ids.get(consumer)?.push(id);
   }
   writer.length(consumers.length);
   for (const consumer of consumers) {
     const own = ids.get(consumer.name) ?? [];
     writer.text(consumer.name);
     writer.time(consumer.seenAtMs);
-    if (form === FORMS.stream) writer.time(consumer.activeAtMs);
+    if (form >= FORMS.stream) writer.time(consumer.activeAtMs);
     writer.length(own.length);
     for (const id of own) writer.raw(id);
   }
+  if (form < FORMS.stream88) return;
+  writer.length(released.length);
+  for (const { id } of released) writer.raw(id);
 }

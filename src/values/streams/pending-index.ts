@@ -20,24 +20,42 @@ const INDEX_BYTES = 2_400;
 const ENTRY_BYTES = 96;
 
 export interface PendingEntry {
+  /** 0 if it is released. */
   readonly deliveredAtMs: number;
   readonly count: Int64;
-  readonly consumer: string;
+  /** Null if XNACK has released it. */
+  readonly consumer: string | null;
+  /** The serial number of its place, if it has one (commands/streams/delivery-order.ts). */
+  readonly place?: number | undefined;
 }
 
-/** The payload of the element of a pending entry. */
-export function writePending({ deliveredAtMs, count, consumer }: PendingEntry): string {
-  return `${deliveredAtMs} ${count} ${consumer}`;
+/** Stands for the time of a released entry. */
+const RELEASED = 'R';
+/** Stands for the consumer of released entries in names. No varint is written in this way. */
+const NO_CONSUMER = '\x80\0';
+
+/** The payload of the element of a pending entry. Releases and places exist from cluster version 4 on. */
+export function writePending({ deliveredAtMs, count, consumer, place }: PendingEntry): string {
+  if (place === undefined) return `${deliveredAtMs} ${count} ${consumer ?? ''}`;
+  return `${consumer === null ? RELEASED : deliveredAtMs}/${place} ${count} ${consumer ?? ''}`;
 }
 
 export function readPending(payload: string): PendingEntry {
   const countAt = payload.indexOf(' ') + 1;
   const consumerAt = payload.indexOf(' ', countAt) + 1;
+  const placeAt = payload.lastIndexOf('/', countAt - 1) + 1;
+  const isReleased = payload.startsWith(RELEASED);
   return {
-    deliveredAtMs: Number(payload.slice(0, countAt)),
+    deliveredAtMs: isReleased ? 0 : Number(payload.slice(0, (placeAt || countAt) - 1)),
     count: parseInt64Text(payload.slice(countAt, consumerAt - 1)) ?? 0,
-    consumer: payload.slice(consumerAt),
+    consumer: isReleased ? null : payload.slice(consumerAt),
+    place: placeAt === 0 ? undefined : Number(payload.slice(placeAt, countAt)),
   };
+}
+
+/** A quick test for hot paths. */
+export function hasPlace(payload: string): boolean {
+  return payload.lastIndexOf('/', payload.indexOf(' ')) !== -1;
 }
 
 /** The index of one group. */
@@ -52,7 +70,7 @@ export class PendingIndex {
     return this.#table.size;
   }
 
-  countOf(consumer: string): number {
+  countOf(consumer: string | null): number {
     const prefix = consumerPrefix(consumer);
     return this.#table.countBelow(prefix + NAMES_END) - this.#table.countBelow(prefix);
   }
@@ -74,12 +92,12 @@ export class PendingIndex {
     if (before !== undefined) {
       const { consumer } = readPending(before);
       this.#table.delete(consumerPrefix(consumer) + id);
-      this.memoryBytes -= ENTRY_BYTES + consumer.length;
+      this.memoryBytes -= ENTRY_BYTES + (consumer?.length ?? 0);
     }
     if (after !== undefined) {
       const { consumer } = readPending(after);
       this.#table.set(consumerPrefix(consumer) + id, '');
-      this.memoryBytes += ENTRY_BYTES + consumer.length;
+      this.memoryBytes += ENTRY_BYTES + (consumer?.length ?? 0);
     }
   }
 
@@ -92,8 +110,8 @@ export class PendingIndex {
   }
 }
 
-export function consumerPrefix(consumer: string): string {
-  return varint(consumer.length) + consumer;
+export function consumerPrefix(consumer: string | null): string {
+  return consumer === null ? NO_CONSUMER : varint(consumer.length) + consumer;
 }
 
 /** The indexes of a stream's groups, by what precedes the id in the names of their pending entries. */

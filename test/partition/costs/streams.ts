@@ -28,6 +28,11 @@ const backlogCases = [
     { request: 'XPENDING k group IDLE 1 - + 5', waitMs: 10 },
     'XCLAIM k group reader 0 $middle-0',
     'XAUTOCLAIM k group reader 0 $middle COUNT 2',
+    'XREADGROUP GROUP group reader CLAIM 0 COUNT 2 STREAMS k >',
+    { request: 'XREADGROUP GROUP group reader CLAIM 100000000 STREAMS k >', reply: /^\*-1/ },
+    { request: 'XNACK k group FAIL IDS 1 $middle-0', after: ['XCLAIM k group reader 0 $middle-0'] },
+    { request: 'XDELEX k ACKED IDS 1 $middle-0', reply: /:2/ },
+    { request: 'XTRIM k ACKED MAXLEN 10', reply: /^:0/ },
     { request: 'XACK k group $middle-0', after: ['XCLAIM k group reader 0 $middle-0 FORCE'] },
     { request: 'XREADGROUP GROUP group reader STREAMS k >', before: ['XADD k 9000000000000-$run field value'] },
   ]),
@@ -42,9 +47,24 @@ const backlogCases = [
   ]),
 ];
 
+const producers: Fixture = {
+  name: 'the idempotent producers of a stream',
+  build: (size) => [
+    'XADD k 1-0 field value',
+    'XCFGSET k IDMP-DURATION 86400',
+    ...Array.from({ length: size }, (_, i) => `XADD k IDMP p${i} first * field value`),
+  ],
+};
+
 export const streamCases: CaseGroup = {
   cases: [
     ...backlogCases,
+    ...casesOn(producers, [
+      'XADD k IDMP p$middle $run * field value',
+      'XADD k IDMP p1 first * field value',
+      'XIDMPRECORD k p$middle again$run 1-0',
+      'XINFO STREAM k',
+    ]),
     ...casesOn(stream, [
       'XADD k 9000000000000-$run field value',
       'XLEN k',
@@ -58,6 +78,11 @@ export const streamCases: CaseGroup = {
       'XAUTOCLAIM k group other 0 0 COUNT 2',
       { request: 'XACK k group 1-0', before: ['XCLAIM k group reader 0 1-0 FORCE'] },
       { request: 'XDEL k 9000000000000-$run', before: ['XADD k 9000000000000-$run field value'] },
+      { request: 'XDELEX k DELREF IDS 1 9000000000000-$run', before: ['XADD k 9000000000000-$run field value'] },
+      {
+        request: 'XACKDEL k group IDS 1 9000000000000-$run',
+        before: ['XADD k 9000000000000-$run field value', 'XCLAIM k group reader 0 9000000000000-$run FORCE'],
+      },
       { request: 'XTRIM k MINID 1', reply: /^:0/ },
       'XSETID k 9000000000000-$run',
       'XGROUP CREATE k new$run $',
@@ -75,5 +100,5 @@ export const streamCases: CaseGroup = {
       { request: 'XTRIM k MINID ~ $middle LIMIT 10', reply: /^:0/ },
     ]),
   ],
-  dependOnSize: ['XGROUP|DESTROY'],
+  dependOnSize: ['XGROUP|DESTROY', 'XCFGSET'],
 };

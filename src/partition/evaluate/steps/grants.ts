@@ -15,7 +15,7 @@ import { hasElements } from '../../../commands/framework/blocking.ts';
 import type { AwaitedKey, Condition } from '../../../commands/framework/view.ts';
 import { hasRoomFor } from '../../../commands/locks/grants.ts';
 import { findLock } from '../../../commands/locks/lock-tokens.ts';
-import { hasLaterEntry, hasNewsFor } from '../../../commands/streams/conditions.ts';
+import { groupConditionOf, hasLaterEntry } from '../../../commands/streams/conditions.ts';
 import { isCollection } from '../../../values/codec.ts';
 import { EXCLUSIVE } from '../../../values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../../values/value.ts';
@@ -60,7 +60,7 @@ function readyAt(
   { id, type, group }: AwaitRequest,
 ): number {
   if (namespace === LOCK_NAMESPACE) return turnAt(view, key, id);
-  if (group !== '') return hasNewsFor(group).metAtMs(view, { namespace, key });
+  if (group !== '') return groupConditionOf(type, group).metAtMs(view, { namespace, key });
   if (view.isUnchanged(namespace, key, version)) return Number.POSITIVE_INFINITY;
   const value = view.peek(namespace, key)?.value;
   const isAwaited = type === null || (value !== undefined && isCollection(value) && value.type === type);
@@ -89,7 +89,7 @@ function turnAt(view: EvaluationView, key: string, id: TransactionId): number {
  */
 function conditionOf(view: EvaluationView, key: KeyName, { id, type, group }: AwaitRequest): Condition | undefined {
   if (key.namespace === LOCK_NAMESPACE) return isFreeFor(id);
-  if (group !== '') return hasNewsFor(group);
+  if (group !== '') return groupConditionOf(type, group);
   if (type === null) return undefined;
   return type === 'stream' ? hasLaterEntry(view, key) : hasElements(type);
 }
