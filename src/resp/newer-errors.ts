@@ -6,6 +6,11 @@ export function bitopNeedsTwoSources(operation: string): ErrorReply {
   return genericError(`BITOP ${operation} must be called with at least two source keys.`);
 }
 
+export const INCREMENT_INFINITE = genericError('BYFLOAT increment cannot be Infinity');
+export const VALUE_INFINITE = genericError('value cannot be Infinity');
+export const APPLIED_INFINITE = genericError('applied increment would be Infinity');
+export const APPLIED_OVERFLOW = genericError('applied increment would overflow');
+
 export const VERTEX_COUNT_INVALID = genericError('invalid number of vertices');
 export const TOO_FEW_VERTICES = genericError('GEOSEARCH BYPOLYGON must have at least 3 vertices');
 

@@ -57,7 +57,7 @@ const redisOptions: Topic = {
   commands: [
     setKnown,
     msetex,
-    { name: 'SET', weight: 2, args: words(key, known, comparison, options('GET', 'KEEPTTL')) },
+    { name: 'SET', weight: 2, args: words(key, known, comparison, options('GET', 'KEEPTTL', 'NX', 'XX')) },
     { name: 'DELEX', weight: 1, args: words(key, maybe(comparison)) },
     { name: 'DIGEST', weight: 1, args: words(key) },
     {

@@ -21,7 +21,7 @@ export interface Condition {
 }
 
 const KINDS: readonly ConditionKind[] = ['IFEQ', 'IFNE', 'IFDEQ', 'IFDNE'];
-const DIGEST = /^[\da-f]{16}$/i;
+const DIGEST_LENGTH = 16;
 
 /** Takes `IFEQ value` and the like if they come next; a word without its operand is left for the caller to refuse. */
 export function maybeCondition(args: Args): Condition | null {
@@ -30,10 +30,10 @@ export function maybeCondition(args: Args): Condition | null {
   return null;
 }
 
-/** A malformed digest is an error, whatever the key holds. */
-export function checkCondition(condition: Condition): void {
-  const comparesDigest = condition.kind === 'IFDEQ' || condition.kind === 'IFDNE';
-  if (comparesDigest && !DIGEST.test(condition.operand.toString('latin1'))) fail(BAD_DIGEST);
+/** As in Redis, a digest of another length is an error only if there is a string to compare. */
+function hasDigest(value: StringValue, digest: Buffer): boolean {
+  if (digest.length !== DIGEST_LENGTH) fail(BAD_DIGEST);
+  return xxh3Hex(toBytes(value)) === digest.toString('latin1').toLowerCase();
 }
 
 /** An absent key equals nothing, so it fails IFEQ and IFDEQ and passes IFNE and IFDNE. */
@@ -41,9 +41,7 @@ export function holds(condition: Condition, value: StringValue | undefined): boo
   const { kind, operand } = condition;
   const isEqual =
     value !== undefined &&
-    (kind === 'IFEQ' || kind === 'IFNE'
-      ? equalsBytes(value, operand)
-      : xxh3Hex(toBytes(value)) === operand.toString('latin1').toLowerCase());
+    (kind === 'IFEQ' || kind === 'IFNE' ? equalsBytes(value, operand) : hasDigest(value, operand));
   return kind === 'IFEQ' || kind === 'IFDEQ' ? isEqual : !isEqual;
 }
 
@@ -92,7 +90,6 @@ function deleteIf(view: View, args: Args, name: string): Reply {
   if (object === undefined) return 0;
   if (!isString(object.value)) fail(CONDITION_NEEDS_STRING);
   const wanted = maybeCondition(args) ?? fail(BAD_CONDITION);
-  checkCondition(wanted);
   if (!holds(wanted, object.value)) return 0;
   deleteKey(view, args.database, name);
   return 1;

@@ -15,6 +15,7 @@ import {
   notAFloat,
   notAnInteger,
 } from '../../resp/errors.ts';
+import { APPLIED_INFINITE, APPLIED_OVERFLOW, INCREMENT_INFINITE, VALUE_INFINITE } from '../../resp/newer-errors.ts';
 import { DoubleReply, type Reply } from '../../resp/reply.ts';
 import {
   type FiniteFloat,
@@ -43,7 +44,7 @@ import type { Args } from '../framework/args.ts';
 import { defineCommand, NEEDS_NO_CLOCK } from '../framework/define.ts';
 import { type ExpiryOption, expiryOf, maybeExpiryOption, notifyExpiry } from '../framework/expiry-time.ts';
 import { after, double, expiration, integer, key, oneOf, optional, text, token } from '../framework/grammar.ts';
-import { asString } from '../framework/lookup.ts';
+import { asString, deleteKey } from '../framework/lookup.ts';
 import type { KeyObject, View } from '../framework/view.ts';
 
 const COUNTER = {
@@ -149,27 +150,30 @@ const increx = defineCommand({
   run: (view, args): Reply => {
     const name = args.key();
     const options = readIncrexOptions(args);
-    const step = options.isFloat ? floatStep(options) : integerStep(options);
+    const by = options.by ?? 1n;
+    const step = typeof by === 'bigint' ? integerStep(by, options) : floatStep(by, options);
+    if (options.onlyIfNone && options.expiry === null) fail(ENX_ALONE);
     const expiring = { namespace: args.database, key: name, command: 'INCREX' };
     const expiresAtMs = options.expiry === null ? 0 : expiryOf(view, options.expiry, expiring);
 
     const object = view.find(args.database, name);
     const result = step(object);
-    if (result.digits !== null) {
-      const before = object?.expiresAtMs ?? 0;
-      const after = newExpiry(options, expiresAtMs, before);
+    const before = object?.expiresAtMs ?? 0;
+    const after = newExpiry(options, expiresAtMs, before);
+    const isPast = after !== 0 && after <= view.nowOf(args.database, name);
+    if (result.digits !== null && isPast) deleteKey(view, args.database, name);
+    else if (result.digits !== null) {
       view.put(args.database, name, result.digits, after);
-      view.notify(options.isFloat ? 'incrbyfloat' : 'incrby', args.database, name);
+      view.notify(typeof by === 'bigint' ? 'incrby' : 'incrbyfloat', args.database, name);
       if (options.persists && before !== 0) view.notify('persist', args.database, name);
-      if (options.expiry !== null && after === expiresAtMs) notifyExpiry(view, expiring, after);
+      if (options.expiry !== null && !(options.onlyIfNone && before !== 0)) notifyExpiry(view, expiring, after);
     }
     return [toNumberReply(view, result.value), toNumberReply(view, result.applied)];
   },
 });
 
 interface IncrexOptions {
-  isFloat: boolean;
-  by: Buffer | null;
+  by: bigint | FiniteFloat | null;
   lower: Buffer | null;
   upper: Buffer | null;
   saturates: boolean;
@@ -188,7 +192,6 @@ interface StepResult {
 /** Unlike SET, each option may come once only. */
 function readIncrexOptions(args: Args): IncrexOptions {
   const options: IncrexOptions = {
-    isFloat: false,
     by: null,
     lower: null,
     upper: null,
@@ -199,7 +202,6 @@ function readIncrexOptions(args: Args): IncrexOptions {
   };
   while (args.remaining > 0) if (!readIncrexFlag(args, options) && !readIncrexNumber(args, options)) fail(SYNTAX_ERROR);
   if (options.onlyIfNone && options.persists) fail(SYNTAX_ERROR);
-  if (options.onlyIfNone && options.expiry === null) fail(ENX_ALONE);
   return options;
 }
 
@@ -214,10 +216,10 @@ function readIncrexFlag(args: Args, options: IncrexOptions): boolean {
 function readIncrexNumber(args: Args, options: IncrexOptions): boolean {
   if (args.remaining < 2) return false;
   if (options.by === null && args.maybeToken('BYINT')) {
-    options.by = args.bytes();
+    options.by = integerNamed(args.bytes(), 'Increment');
   } else if (options.by === null && args.maybeToken('BYFLOAT')) {
-    options.by = args.bytes();
-    options.isFloat = true;
+    const by = floatNamed(args.bytes(), 'Increment');
+    options.by = typeof by === 'string' ? fail(INCREMENT_INFINITE) : by;
   } else if (options.lower === null && args.maybeToken('LBOUND')) {
     options.lower = args.bytes();
   } else if (options.upper === null && args.maybeToken('UBOUND')) {
@@ -231,39 +233,42 @@ function readIncrexNumber(args: Args, options: IncrexOptions): boolean {
   return true;
 }
 
-function integerStep(options: IncrexOptions): (object: KeyObject | undefined) => StepResult {
-  const read = (bytes: Buffer, name: string): bigint => BigInt(parseInt64(bytes) ?? fail(notAnInteger(name)));
-  const by = options.by === null ? 1n : read(options.by, 'Increment');
-  const lower = options.lower === null ? INT64_MIN : read(options.lower, 'LBOUND');
-  const upper = options.upper === null ? INT64_MAX : read(options.upper, 'UBOUND');
+function integerNamed(bytes: Buffer, name: string): bigint {
+  return BigInt(parseInt64(bytes) ?? fail(notAnInteger(name)));
+}
+
+function floatNamed(bytes: Buffer, name: string): LongDouble {
+  return parseLongDouble(bytes.toString('latin1')) ?? fail(notAFloat(name));
+}
+
+function integerStep(by: bigint, options: IncrexOptions): (object: KeyObject | undefined) => StepResult {
+  const lower = options.lower === null ? INT64_MIN : integerNamed(options.lower, 'LBOUND');
+  const upper = options.upper === null ? INT64_MAX : integerNamed(options.upper, 'UBOUND');
   if (lower > upper) fail(LBOUND_ABOVE_UBOUND);
   return (object) => {
     const old = integerIn(object);
     const exact = BigInt(old) + by;
     const value = exact > upper ? upper : exact < lower ? lower : exact;
     if (value !== exact && !options.saturates) return { value: old, applied: 0, digits: null };
-    // Far apart bounds could be more than 64 bits apart; the reply then shows the nearest integer that it can.
-    const applied = int64(value - BigInt(old)) ?? (value > BigInt(old) ? INT64_MAX : INT64_MIN);
+    const applied = int64(value - BigInt(old)) ?? fail(APPLIED_OVERFLOW);
     return { value: int64(value) ?? 0, applied, digits: String(value) };
   };
 }
 
-function floatStep(options: IncrexOptions): (object: KeyObject | undefined) => StepResult {
-  const read = (bytes: Buffer, name: string): LongDouble =>
-    parseLongDouble(bytes.toString('latin1')) ?? fail(notAFloat(name));
-  const by = options.by === null ? ZERO : read(options.by, 'Increment');
-  const lower = options.lower === null ? negateLongDouble(LONG_DOUBLE_MAX) : read(options.lower, 'LBOUND');
-  const upper = options.upper === null ? LONG_DOUBLE_MAX : read(options.upper, 'UBOUND');
+function floatStep(by: FiniteFloat, options: IncrexOptions): (object: KeyObject | undefined) => StepResult {
+  const lower = options.lower === null ? negateLongDouble(LONG_DOUBLE_MAX) : floatNamed(options.lower, 'LBOUND');
+  const upper = options.upper === null ? LONG_DOUBLE_MAX : floatNamed(options.upper, 'UBOUND');
   if (compareLongDoubles(lower, upper) > 0) fail(LBOUND_ABOVE_UBOUND);
   return (object) => {
     const old = floatIn(object);
-    if (typeof old === 'string') fail(INCREMENT_NAN);
+    if (typeof old === 'string') fail(VALUE_INFINITE);
     const exact = addLongDoubles(old, by) ?? (isUpward(by) ? 'infinity' : '-infinity');
     const value = compareLongDoubles(exact, upper) > 0 ? upper : compareLongDoubles(exact, lower) < 0 ? lower : exact;
-    if (value !== exact && !options.saturates) return { value: old, applied: ZERO, digits: null };
+    const isOutside = value !== exact || typeof exact === 'string';
+    if (isOutside && !options.saturates) return { value: old, applied: ZERO, digits: null };
     // Only an infinite bound that was asked for can leave an infinite value.
-    if (typeof value === 'string') fail(INCREMENT_NAN);
-    const applied = addLongDoubles(value, negateLongDouble(old)) ?? fail(INCREMENT_NAN);
+    if (typeof value === 'string') fail(APPLIED_INFINITE);
+    const applied = addLongDoubles(value, negateLongDouble(old)) ?? fail(APPLIED_INFINITE);
     return { value, applied, digits: formatLongDouble(value) };
   };
 }

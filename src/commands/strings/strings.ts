@@ -22,7 +22,7 @@ import { grantByKey } from '../locks/lock-tokens.ts';
 import { asString, findString, deleteKey } from '../framework/lookup.ts';
 import type { View } from '../framework/view.ts';
 import type { Heading, DataCommand } from '../framework/spec.ts';
-import { type Condition, checkCondition, holds, maybeCondition, COMPARISONS } from './string-conditions.ts';
+import { type Condition, holds, maybeCondition, COMPARISONS } from './string-conditions.ts';
 
 const get = defineCommand({
   name: 'GET',
@@ -75,7 +75,10 @@ interface SetOptions extends ExpiryChoice {
   wantsOld: boolean;
 }
 
-/** A word may come twice, and then counts once; words that exclude each other are a syntax error. */
+/**
+ * A word may come twice, and then counts once; words that exclude each other are a syntax error. As in Redis, NX or XX
+ * may follow a condition, but not precede it.
+ */
 function readSetOptions(args: Args): SetOptions {
   const options: SetOptions = { presence: null, condition: null, wantsOld: false, hasWord: false, expiry: null };
   while (args.remaining > 0) if (!readSetOption(args, options)) fail(SYNTAX_ERROR);
@@ -83,9 +86,9 @@ function readSetOptions(args: Args): SetOptions {
 }
 
 function readSetOption(args: Args, options: SetOptions): boolean {
-  if (options.presence !== 'XX' && options.condition === null && args.maybeToken('NX')) {
+  if (options.presence !== 'XX' && args.maybeToken('NX')) {
     options.presence = 'NX';
-  } else if (options.presence !== 'NX' && options.condition === null && args.maybeToken('XX')) {
+  } else if (options.presence !== 'NX' && args.maybeToken('XX')) {
     options.presence = 'XX';
   } else if (args.maybeToken('GET')) {
     options.wantsOld = true;
@@ -110,19 +113,12 @@ function setWithOptions(view: View, args: Args, target: { readonly name: string;
     options.expiry === null
       ? 0
       : expiryOf(view, options.expiry, { namespace: args.database, key: target.name, command: 'SET' });
-  if (condition !== null) checkCondition(condition);
 
   view.countsLookups = options.wantsOld;
   const old = view.find(args.database, target.name, options.wantsOld || condition !== null ? undefined : 'partial');
-  const oldString = old !== undefined && (options.wantsOld || condition !== null) ? asString(old.value) : undefined;
-  const oldReply = oldString === undefined || !options.wantsOld ? null : toReply(oldString);
-  const isWanted =
-    presence === 'NX'
-      ? old === undefined
-      : presence === 'XX'
-        ? old !== undefined
-        : condition === null || holds(condition, oldString);
-  if (!isWanted) return oldReply;
+  const oldReply = old === undefined || !options.wantsOld ? null : toReply(asString(old.value));
+  if (presence === (old === undefined ? 'XX' : 'NX')) return oldReply;
+  if (condition !== null && !holds(condition, old === undefined ? undefined : asString(old.value))) return oldReply;
 
   if (options.hasWord && old !== undefined) expiresAtMs = old.expiresAtMs;
   view.put(args.database, target.name, target.value, expiresAtMs);
