@@ -101,6 +101,7 @@ export const LAYERS = {
       'rebalancing',
       'snapshots',
       'members',
+      'eviction',
       'scrub',
       'pubsub',
       'changes',

@@ -199,6 +199,15 @@ export interface NodeReports {
   ask(node: NodeId, timeoutMs: number): Promise<NodeReport | null>;
 }
 
+/** The data of the whole cluster, as far as this node knows it. */
+export interface DataSizeStatus {
+  /** `upgrading`: the bound waits for the cluster version. `counting`: the size of some partition is not known yet. */
+  readonly state: 'off' | 'upgrading' | 'counting' | 'ok';
+  /** Both are 0 unless a bound is in force. */
+  readonly bytes: number;
+  readonly limitBytes: number;
+}
+
 export interface Cluster {
   readonly clusterId: string;
   readonly self: NodeDescription;
@@ -241,6 +250,7 @@ export interface Cluster {
    */
   unblock(work: Work, how: Unblocking): Promise<boolean>;
 
+  readonly dataSize: DataSizeStatus;
   /** Counters of the leaders on this node. */
   readonly keyspaceStats: KeyspaceStats;
   readonly transactionStats: TransactionStats;

@@ -39,6 +39,8 @@ export type Feature =
   | 'onceRecords'
   /** The answer to a script names the keys that it has read, if its client tracks them. */
   | 'scriptReads'
+  /** Records mark the strings that were created with NX, and leaders report their sizes for `max-data-size`. */
+  | 'eviction'
   | 'ephemeral';
 
 export interface Version {
@@ -65,7 +67,7 @@ export const VERSIONS: KnownVersions = [
   {
     number: 4,
     dataFormat: 7,
-    layouts: 'dafe5a6a1367f5e7',
+    layouts: '79c17504219a21a8',
     features: [
       'forwardedTransactions',
       'idSlots',
@@ -79,6 +81,7 @@ export const VERSIONS: KnownVersions = [
       'newerOptions',
       'scriptReads',
       'sharedLocks',
+      'eviction',
     ],
   },
 ];

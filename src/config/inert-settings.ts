@@ -27,7 +27,7 @@ const STORAGE = 'The storage format of values is fixed.';
 const REPLICATION = 'Nodes replicate with Raft, which the cluster settings configure.';
 const LAZY = 'Deletions never block clients for long.';
 const NO_DEFRAG = 'Kahuna needs no memory defragmentation.';
-const NO_EVICTION = 'Keys are never evicted from the database.';
+const NO_EVICTION = 'Leaders evict keys through the log, as fast as writes require.';
 const SYSTEM = 'Process management is left to the operating system.';
 const OUTPUT = 'The log goes to standard output.';
 const SLOTS = 'Any node serves any key.';
@@ -62,25 +62,6 @@ export const INERT_SETTINGS = {
   'sanitize-dump-payload': live(oneOf(['no', 'yes', 'clients']), 'no', 'The payload of `RESTORE` is always validated.'),
 
   // Memory
-  'maxmemory-policy': live(
-    oneOf([
-      'volatile-lru',
-      'volatile-lfu',
-      'volatile-random',
-      'volatile-ttl',
-      'allkeys-lru',
-      'allkeys-lfu',
-      'allkeys-random',
-      'noeviction',
-    ]),
-    'noeviction',
-    'Values are dropped from memory, but never evicted from the database.',
-    {
-      instead:
-        'no key is ever evicted: values beyond maxmemory stay on disk, so set TTLs and monitor the free disk space',
-    },
-  ),
-  'maxmemory-samples': live(upTo(INT, 1), 5, 'Values are dropped from memory in exact order, without sampling.'),
   'maxmemory-eviction-tenacity': live(upTo(100), 10, NO_EVICTION),
   'lazyfree-lazy-eviction': live(yesNo, true, LAZY),
   'lazyfree-lazy-expire': live(yesNo, true, LAZY),

@@ -6,6 +6,7 @@
  */
 import { backupTargets } from './backup-targets.ts';
 import { COMMAND_LOG_SETTINGS } from './command-log-settings.ts';
+import { EVICTION_SETTINGS } from './eviction-settings.ts';
 import { INERT_SETTINGS } from './inert-settings.ts';
 import {
   addressList,
@@ -141,9 +142,10 @@ export const SETTINGS = {
     default: 256 * MB,
     doc:
       'Memory for cached values. Above seven eighths of this size, the least used values are dropped from ' +
-      'memory and remain on disk. No key is ever evicted from the database, so the data may be larger than ' +
-      'memory. 0 selects the default, and values below 8 MB count as 8 MB.',
+      'memory and remain on disk. It never deletes data, so the data may be larger than memory; ' +
+      '`max-data-size` bounds that. 0 selects the default, and values below 8 MB count as 8 MB.',
   }),
+  ...EVICTION_SETTINGS,
   'ephemeral-memory': ownLive('memory', {
     kind: memory({ min: 0, max: GB }),
     default: 128 * MB,

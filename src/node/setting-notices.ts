@@ -53,4 +53,22 @@ export function noticeSettings(settings: Settings, { given, ignored }: GivenSett
     tell();
     settings.onChange(name, tell);
   }
+  noticePolicyWithoutBound(settings, log);
+}
+
+/** In Redis the policy applies at `maxmemory`, so a cache that has moved in with its redis.conf would grow forever. */
+function noticePolicyWithoutBound(settings: Settings, log: Logger): void {
+  let isTold = false;
+  const tell = (): void => {
+    const value = settings.values['maxmemory-policy'];
+    const isIdle = value !== 'noeviction' && settings.values['max-data-size'] === 0;
+    if (isIdle && !isTold) {
+      const fields = { setting: 'maxmemory-policy', value };
+      log.warn('no key is evicted until max-data-size is set, because maxmemory never deletes data', fields);
+    }
+    isTold = isIdle;
+  };
+  tell();
+  settings.onChange('maxmemory-policy', tell);
+  settings.onChange('max-data-size', tell);
 }

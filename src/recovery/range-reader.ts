@@ -112,9 +112,9 @@ export class RangeReader {
     try {
       const { timestamp, payload } = openRecord(recordKey, sealed);
       if (timestamp <= (this.#flushedAt[name.namespace] ?? 0)) return;
-      const { expiresAtMs, value = await this.#longValue(name) } = decodeKeyRecord(payload);
+      const { expiresAtMs, isClaimed, value = await this.#longValue(name) } = decodeKeyRecord(payload);
       if (value instanceof LargeCollection) await this.#mustBeIntact(name.slot, value);
-      yield* this.#value(name, write?.object ?? { value, expiresAtMs });
+      yield* this.#value(name, write?.object ?? { value, expiresAtMs, isClaimed });
       if (value instanceof LargeCollection) yield* this.#elements(name, value, write?.elements ?? new Map());
     } catch (error) {
       if (!isDamage(error)) throw error;
@@ -132,10 +132,13 @@ export class RangeReader {
   }
 
   /** The head of a key, and the pieces of a long string. */
-  *#value(name: EntryName, { value, expiresAtMs }: ValueBlob): Generator<Entry> {
+  *#value(name: EntryName, { value, expiresAtMs, isClaimed = false }: ValueBlob): Generator<Entry> {
     const database = name.namespace < DATABASE_COUNT ? this.#namespaces.indexOf(name.namespace) : name.namespace;
     const isLong = value instanceof PagedString;
-    yield entryOf(name, headOf({ value: isLong ? undefined : value, expiresAtMs }, database, this.#source.wallAheadMs));
+    yield entryOf(
+      name,
+      headOf({ value: isLong ? undefined : value, expiresAtMs, isClaimed }, database, this.#source.wallAheadMs),
+    );
     if (isLong) for (const [i, page] of value.pages.entries()) yield entryOf(name, pieceOf(page), u32Text(i));
   }
 

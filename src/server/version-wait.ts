@@ -18,6 +18,6 @@ export function holdsForVersion(session: Session, argv: readonly Buffer[]): bool
   return true;
 }
 
-function isVersionRising(cluster: Cluster): boolean {
+export function isVersionRising(cluster: Cluster): boolean {
   return cluster.nodes().every(({ newestVersion }) => newestVersion > cluster.version);
 }

@@ -187,8 +187,8 @@ export class FetchedKeys implements KnownKeys {
     this.elementBytes += collection.bytes;
   }
 
-  #held({ value, expiresAtMs }: ValueBlob): ValueBlob {
-    return { value: fitted(value, this.random), expiresAtMs };
+  #held({ value, expiresAtMs, isClaimed = false }: ValueBlob): ValueBlob {
+    return isClaimed ? { value, expiresAtMs, isClaimed } : { value: fitted(value, this.random), expiresAtMs };
   }
 
   /** Forgets keys that earlier steps fetched and no evaluation has read, so that later steps do not compare them. */

@@ -13,7 +13,14 @@ import { assert } from '../base/assert.ts';
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { KahunaError } from '../base/errors.ts';
 import type { Schema } from '../base/schema.ts';
-import { assembleValue, changedPages, decodeKeyRecord, encodedSize, encodeKeyRecordInto } from './codec.ts';
+import {
+  assembleValue,
+  changedPages,
+  decodeKeyRecord,
+  encodedSize,
+  encodeKeyRecordInto,
+  markClaimed,
+} from './codec.ts';
 import { valueBytes } from './memory.ts';
 import { descriptorOf, type Value } from './value.ts';
 
@@ -23,17 +30,20 @@ export interface ValueBlob {
   readonly value: Value;
   /** Partition time in ms; 0 = never. */
   readonly expiresAtMs: number;
+  /** See claims.ts. */
+  readonly isClaimed?: boolean;
 }
 
 export const BLOB: Schema<ValueBlob> = { write: writeBlob, read: readBlob };
 
-export function writeBlob(writer: ByteWriter, { value: held, expiresAtMs }: ValueBlob): void {
+export function writeBlob(writer: ByteWriter, { value: held, expiresAtMs, isClaimed }: ValueBlob): void {
   const value = typeof held === 'string' ? held : (descriptorOf(held).detached?.(held) ?? held);
   const size = encodedSize(value, expiresAtMs);
   writer.varint(size);
   const start = writer.reserve(size);
   const end = encodeKeyRecordInto(writer.memory, start, value, expiresAtMs);
   assert(end === start + size, `a record of ${end - start} bytes was sized as ${size}`);
+  if (isClaimed === true) markClaimed(writer.memory, start);
   if (typeof value === 'string') {
     writer.varint(0);
     return;
@@ -60,7 +70,6 @@ export function readBlob(reader: ByteReader): ValueBlob {
   }
   const pages: Uint8Array[] = [];
   for (let left = count; left > 0; left--) pages.push(Uint8Array.from(reader.lengthPrefixed()));
-  const { expiresAtMs } = decoded;
-  if (decoded.value !== undefined) return { value: decoded.value, expiresAtMs };
-  return { value: assembleValue(decoded, pages), expiresAtMs };
+  const { expiresAtMs, isClaimed, value = assembleValue(decoded, pages) } = decoded;
+  return isClaimed ? { value, expiresAtMs, isClaimed } : { value, expiresAtMs };
 }

@@ -5,7 +5,8 @@
  * Key record (integers little-endian; u64 at most 2^53 - 1; i64 two's complement; varint as in base/varint.ts):
  *
  *   0  u8   the number of the type
- *   1  u8   flags: 1 = the key expires, 2 = it has pages, and the RECORD_FLAGS of descriptor.ts
+ *   1  u8   flags: 1 = the key expires, 2 = it has pages, and the RECORD_FLAGS of descriptor.ts;
+ *           for a string, 64 = it is claimed (claims.ts)
  *   2  u64  time of expiry in ms, at least 1                        (only with flag 1)
  *   …  the body, which the type's descriptor writes, to the end of the record
  *
@@ -30,6 +31,7 @@ export { readPayload } from './collections/descriptor.ts';
 
 const FLAG_EXPIRES = 1;
 const FLAG_PAGED = 2;
+const FLAG_CLAIMED = 64;
 const HEADER_BYTES = 2;
 const EXPIRY_BYTES = 8;
 const STRING_NUMBER = stringDescriptor.number;
@@ -39,6 +41,7 @@ export interface DecodedKey {
   readonly type: ValueType;
   /** 0 = never. */
   readonly expiresAtMs: number;
+  readonly isClaimed: boolean;
   readonly value: Value | undefined;
   /** Page records of the value: numbers from `firstPage` up to, not including, `firstPage + pageCount`. */
   readonly firstPage: number;
@@ -95,11 +98,18 @@ export function encodeKeyRecordInto(target: Uint8Array, offset: number, value: V
   return descriptor.write(target, at, value);
 }
 
+/** Marks the record of a string, which begins at `offset`, as claimed. */
+export function markClaimed(target: Uint8Array, offset: number): void {
+  assert(target[offset] === STRING_NUMBER, 'only a string is claimed');
+  target[offset + 1] = (target[offset + 1] ?? 0) | FLAG_CLAIMED;
+}
+
 /** The key record in newly allocated memory. */
-export function encodeKeyRecord(value: Value, expiresAtMs: number): Uint8Array {
+export function encodeKeyRecord(value: Value, expiresAtMs: number, isClaimed = false): Uint8Array {
   const bytes = new Uint8Array(encodedSize(value, expiresAtMs));
   const end = encodeKeyRecordInto(bytes, 0, value, expiresAtMs);
   assert(end === bytes.length, `a record of ${end} bytes was sized as ${bytes.length}`);
+  if (isClaimed) markClaimed(bytes, 0);
   return bytes;
 }
 
@@ -111,8 +121,10 @@ export function hasIdSlots(payload: Uint8Array): boolean {
 /** Copies the data that it keeps, so `payload` may be reused. Throws KahunaError 'VALUE_MALFORMED'. */
 export function decodeKeyRecord(payload: Uint8Array): DecodedKey {
   const number = payload[0];
-  const flags = payload[1];
-  if (number === undefined || flags === undefined) throw malformed('a key record is cut');
+  const allFlags = payload[1];
+  if (number === undefined || allFlags === undefined) throw malformed('a key record is cut');
+  const isClaimed = number === STRING_NUMBER && (allFlags & FLAG_CLAIMED) !== 0;
+  const flags = isClaimed ? allFlags & ~FLAG_CLAIMED : allFlags;
   let at = HEADER_BYTES;
   let expiresAtMs = 0;
   if ((flags & FLAG_EXPIRES) !== 0) {
@@ -123,7 +135,7 @@ export function decodeKeyRecord(payload: Uint8Array): DecodedKey {
       throw malformed(`${expiresAtMs} is not a time of expiry`);
   }
   if (number === STRING_NUMBER && (flags & ~FLAG_EXPIRES) === 0 && payload.length - at <= STRING_INLINE_BYTES_MAX)
-    return unpaged('string', expiresAtMs, asBuffer(payload).toString('latin1', at));
+    return unpaged('string', expiresAtMs, asBuffer(payload).toString('latin1', at), isClaimed);
 
   const descriptor = descriptorByNumber(number);
   if (descriptor === undefined) throw malformed(`unknown type ${number} in a key record`);
@@ -134,11 +146,12 @@ export function decodeKeyRecord(payload: Uint8Array): DecodedKey {
   const reader = new ByteReader(payload, at);
   if ((flags & FLAG_PAGED) === 0) {
     const value = readAll(reader, () => descriptor.read(reader, typeFlags));
-    return unpaged(type, expiresAtMs, value);
+    return unpaged(type, expiresAtMs, value, isClaimed);
   }
   if (paging === undefined) throw malformed(`a ${type} has no pages`);
   const header = readAll(reader, () => paging.readHeader(reader, typeFlags));
-  return { type, expiresAtMs, value: undefined, firstPage: header.firstPage, pageCount: header.pageCount, header };
+  const { firstPage, pageCount } = header;
+  return { type, expiresAtMs, isClaimed, value: undefined, firstPage, pageCount, header };
 }
 
 /**
@@ -153,8 +166,8 @@ export function firstExpiryIn(bytes: Uint8Array, offset: number): number {
   return earlierOf(expiresAtMs, firstFieldExpiryIn(bytes, offset + HEADER_BYTES + (expires ? EXPIRY_BYTES : 0)));
 }
 
-function unpaged(type: ValueType, expiresAtMs: number, value: Value): DecodedKey {
-  return { type, expiresAtMs, value, firstPage: 0, pageCount: 0, header: undefined };
+function unpaged(type: ValueType, expiresAtMs: number, value: Value, isClaimed: boolean): DecodedKey {
+  return { type, expiresAtMs, isClaimed, value, firstPage: 0, pageCount: 0, header: undefined };
 }
 
 /** The value of a paged key, from its pages in order (one for each number given by `decoded`). Copies the pages. */

@@ -391,6 +391,11 @@ function quiescenceExamples(): void {
   exampleOf('awake', [2, 5]);
   exampleOf('reportQuery', { id: 7 });
   exampleOf('reportAnswer', { id: 7, fields: [{ name: 'node_name', value: 'n1' }] });
+  exampleOf('dataSizes', {
+    limitBytes: 4_096,
+    rank: 300,
+    partitions: [{ group: 2, term: 3, first: 0, last: 99, bytes: 512 }],
+  });
   exampleOf('coalescedHeartbeat', { wallMs: 1_600, monotonicMs: 800, times: [{ group: 2, timeMs: 1_500 }] });
 }
 

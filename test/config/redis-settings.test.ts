@@ -68,7 +68,8 @@ describe('config: the settings of Redis 7.2', () => {
         }
       };
       assert.equal(attempt(shown.get(name) ?? ''), change === 'live' ? 'OK' : `can't set ${change} config`);
-      for (const [text, answer] of answers) assert.equal(attempt(text), answer, text);
+      // Redis 8.6 has added two eviction policies.
+      for (const [text, answer] of answers) assert.equal(attempt(text).replaceAll(/\w+-lrm, /g, ''), answer, text);
     });
   }
 

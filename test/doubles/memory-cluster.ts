@@ -279,6 +279,7 @@ export class MemoryCluster implements Cluster {
   }
 
   readonly keyspaceStats = new KeyspaceStats();
+  readonly dataSize = { state: 'off', bytes: 0, limitBytes: 0 } as const;
 
   waitForReplicas(mark: WriteMark, count: number, timeoutMs: number): Promise<number> {
     this.waits.push({ mark, count, timeoutMs });

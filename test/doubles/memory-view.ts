@@ -224,7 +224,7 @@ export class MemoryView implements View {
     return this.version(namespace, key) === version;
   }
 
-  put(namespace: Namespace, key: string, given: Value, expiresAtMs: number, forgetsPast = false): void {
+  put(namespace: Namespace, key: string, given: Value, expiresAtMs: number, { forgetsPast = false } = {}): void {
     const value = fitted(given, this.random);
     assert(Number.isSafeInteger(expiresAtMs), `${expiresAtMs} is no time of expiry`);
     assert(typeof value !== 'string' || value.length <= STRING_INLINE_BYTES_MAX, 'a long string must be paged');

@@ -53,8 +53,18 @@ describe('notices of settings', () => {
   it('tell, once for each setting, where Kahuna does something else', () => {
     const { lines, settings } = start('appendonly yes\nsave 900 1\n');
     assert.deepEqual(lines, ['warn save=900 1']);
-    for (const policy of ['allkeys-lru', 'noeviction', 'allkeys-lfu']) settings.set([['maxmemory-policy', policy]]);
+    for (const value of ['no', 'always', 'everysec']) settings.set([['appendfsync', value]]);
     settings.set([['save', '5 5']]);
-    assert.deepEqual(lines.slice(1), ['warn maxmemory-policy=allkeys-lru']);
+    assert.deepEqual(lines.slice(1), ['warn appendfsync=no']);
+  });
+
+  it('warn whenever an eviction policy comes to be without max-data-size', () => {
+    assert.deepEqual(start('maxmemory-policy allkeys-lru\n').lines, ['warn maxmemory-policy=allkeys-lru']);
+    const { lines, settings } = start('maxmemory-policy allkeys-lru\nmax-data-size 1gb\n');
+    settings.set([['maxmemory-policy', 'allkeys-lfu']]);
+    assert.deepEqual(lines, []);
+    settings.set([['max-data-size', '0']]);
+    for (const policy of ['allkeys-lru', 'noeviction', 'volatile-ttl']) settings.set([['maxmemory-policy', policy]]);
+    assert.deepEqual(lines, ['warn maxmemory-policy=allkeys-lfu', 'warn maxmemory-policy=volatile-ttl']);
   });
 });

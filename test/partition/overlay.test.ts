@@ -98,7 +98,7 @@ describe('an overlay', () => {
 
   it('keeps NOHISTORY in force over later changes of the key', () => {
     const view = overlayOn({});
-    view.put(0, 'a', 'secret', 0, true);
+    view.put(0, 'a', 'secret', 0, { forgetsPast: true });
     view.remove(0, 'a');
     assert.equal(view.writes.at(0, 'a')?.forgetsPast, true);
   });

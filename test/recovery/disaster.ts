@@ -63,7 +63,7 @@ export class Disaster {
     );
     await time.pass(500);
     assert.deepEqual(fresh.cluster.failures, []);
-    return { report, call: fresh.call as Call };
+    return { report, call: fresh.call as Call, time };
   }
 }
 

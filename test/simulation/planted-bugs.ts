@@ -7,6 +7,7 @@ import { ALL_KEYS_BUGS } from './planted/all-keys.ts';
 import type { PlantedBug } from './planted/bug.ts';
 import { COLLECTION_BUGS } from './planted/collections.ts';
 import { EPHEMERAL_BUGS } from './planted/ephemeral.ts';
+import { EVICTION_BUGS } from './planted/eviction.ts';
 import { EXPIRY_BUGS } from './planted/expiry.ts';
 import { FUNCTION_BUGS } from './planted/functions.ts';
 import { FEED_BUGS } from './planted/feed.ts';
@@ -58,6 +59,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...TRANSFER_BUGS,
   ...ONCE_BUGS,
   ...LOCK_BUGS,
+  ...EVICTION_BUGS,
   ...THROTTLE_BUGS,
 ];
 

@@ -1,4 +1,5 @@
 /** The options of `npm run simulate` that, together with the seed, determine a run. */
+import { withSomeEviction } from './eviction.ts';
 import { withSomeSmallDisks } from './faults/space.ts';
 import type { Profile } from './profile.ts';
 import { withMerges, withSomeColocation, withSomeMerges, withSomeSlowSnapshots } from './topology.ts';
@@ -23,7 +24,8 @@ export function adjustmentOf({
 }: Variant): (drawn: Profile) => Profile {
   const merging = merges
     ? withMerges
-    : (drawn: Profile) => withSomeColocation(withSomeMerges(withSomeSlowSnapshots(withSomeSmallDisks(drawn))));
+    : (drawn: Profile) =>
+        withSomeColocation(withSomeMerges(withSomeSlowSnapshots(withSomeSmallDisks(withSomeEviction(drawn)))));
   const idling = idle ? withIdlePhases : withSomeIdlePhases;
   return (drawn) => ({
     ...(size === '' ? withSomeUpgrades(idling(merging(drawn))) : { ...drawn, ...SIZES[size] }),

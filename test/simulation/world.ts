@@ -28,6 +28,7 @@ import { rebuild } from './rebuild.ts';
 import { INDEX_JOURNAL_BYTES } from './indexes.ts';
 import { Punctuality } from './punctuality.ts';
 import { Recounts } from './recount.ts';
+import { evictionSettings } from './eviction.ts';
 import { balancerSettings, isAtRest, movesReplicas } from './topology.ts';
 import { SimNetwork } from './sim-network.ts';
 import { Strays } from './strays.ts';
@@ -511,6 +512,7 @@ export class World {
       'scrub-rate': profile.scrubIntervalMs === 0 ? 0 : SCRUB_RATE,
       'scrub-interval': profile.scrubIntervalMs,
       ...balancerSettings(this, machine),
+      ...evictionSettings(profile),
     };
   }
 

@@ -151,7 +151,8 @@ for (const [name, number] of Object.entries(VALUE_TYPES)) {
             assert.equal((error as { code?: string }).code, MALFORMED.code);
             continue;
           }
-          assert.deepEqual(recordsOf(value, decodeKeyRecord(record!).expiresAtMs)[0], record);
+          const { expiresAtMs, isClaimed } = decodeKeyRecord(record!);
+          assert.deepEqual(Buffer.from(encodeKeyRecord(value, expiresAtMs, isClaimed)), record);
         }
       }
     });

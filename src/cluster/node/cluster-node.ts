@@ -155,6 +155,10 @@ export class ClusterNode implements Cluster {
     return this.budget.usedBytes;
   }
 
+  get dataSize(): Cluster['dataSize'] {
+    return this.#components.dataBound.status;
+  }
+
   get ephemeral(): EphemeralStatus {
     return this.#components.ephemeral.status;
   }

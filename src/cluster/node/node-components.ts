@@ -18,6 +18,7 @@ import { type Peer, Transport } from '../../transport/transport.ts';
 import { ClusterChangeFeed } from '../changes/change-feed.ts';
 import { ClusterChanges } from '../changes/changes.ts';
 import { EphemeralClass } from '../ephemeral/ephemeral-class.ts';
+import { DataBound } from '../eviction/data-bound.ts';
 import { holdSpecs, Holds } from '../holds.ts';
 import { AppliedBarrier } from '../members/applied-barrier.ts';
 import { ClockCheck } from '../members/clock-check.ts';
@@ -87,6 +88,7 @@ export class NodeComponents {
   readonly transport: Transport;
   readonly messenger: Messenger;
   readonly disks: DiskReports;
+  readonly dataBound: DataBound;
   readonly diskRelief: DiskRelief;
   readonly colocation: Colocation;
   readonly leaderships: Leaderships;
@@ -196,6 +198,15 @@ export class NodeComponents {
     this.messenger = messenger;
     this.disks = new DiskReports(options.space, messenger);
     const { disks } = this;
+    this.dataBound = new DataBound({
+      node,
+      platform,
+      settings,
+      topology,
+      messenger,
+      isAllowed: () => version.has('eviction'),
+      isVersionRising: () => topology.nodes.every(({ id }) => version.newestAt(id) > version.current),
+    });
     this.colocation = new Colocation({
       node,
       clock,
@@ -422,6 +433,7 @@ export class NodeComponents {
       raftLog: storage.raftLog,
       data: storage.data,
       disks: isDurable ? this.disks : undefined,
+      dataLimit: isDurable ? this.dataBound : undefined,
       budget,
       applyPace: new ApplyPace(clock, timers, mayCollect),
       keyspaceStats: this.keyspaceStats,

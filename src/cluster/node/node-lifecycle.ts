@@ -63,6 +63,7 @@ export class NodeLifecycle {
   async close(): Promise<void> {
     const { components } = this;
     components.alarm.close();
+    components.dataBound.close();
     components.metadata.close();
     components.replicaWait.close();
     components.pubsub.close();

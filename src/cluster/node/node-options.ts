@@ -22,7 +22,7 @@ import type { SnapshotInstaller } from '../snapshots/snapshot-installer.ts';
 import type { LiveTopology } from '../topology.ts';
 
 export interface ClusterNodeOptions {
-  readonly settings: CurrentSettings & Pick<Settings, 'setDefaults'>;
+  readonly settings: CurrentSettings & Pick<Settings, 'setDefaults' | 'onChange'>;
   readonly dataDirectory: string;
   readonly platform: Platform;
   readonly topology: LiveTopology;

@@ -10,7 +10,7 @@
  */
 export const DEFAULT_FREQUENCY_SETTINGS = { 'lfu-log-factor': 10, 'lfu-decay-time': 1 };
 
-type FrequencySettings = Readonly<typeof DEFAULT_FREQUENCY_SETTINGS>;
+export type FrequencySettings = Readonly<typeof DEFAULT_FREQUENCY_SETTINGS>;
 
 export const FREQUENCY_MAX = 255;
 /** The counter of a new key. Up to here, each access raises the counter by one. */
@@ -55,7 +55,7 @@ function frequencyOfCount(count: number, settings: FrequencySettings): number {
   return frequency;
 }
 
-function decayedCount(accesses: Accesses, nowSeconds: number, settings: FrequencySettings): number {
+export function decayedCount(accesses: Accesses, nowSeconds: number, settings: FrequencySettings): number {
   const { accessedAtSeconds, accessCount } = accesses;
   const periodSeconds = settings['lfu-decay-time'] * 60;
   if (periodSeconds === 0) return accessCount;

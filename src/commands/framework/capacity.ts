@@ -1,24 +1,32 @@
 /**
- * Refuses writes for lack of disk space, or of memory in the ephemeral class. Redis does so for the commands with the
- * flag `denyoom`. A lack of replicas refuses all writes of clients.
+ * Refuses writes for lack of disk space or of memory in the ephemeral class, and at `max-data-size`. Redis does so for
+ * the commands with the flag `denyoom`. A lack of replicas refuses all writes of clients.
  */
 import { EPHEMERAL_FULL, fail } from '../../resp/errors.ts';
 import { NO_REPLICAS } from '../../resp/replica-errors.ts';
 import type { DataCommand } from './spec.ts';
 import type { View } from './view.ts';
 
-/** Throws ReplyError if the command needs more headroom than is left. */
+/** What these commands store is outside the databases, and does not count towards `max-data-size`. */
+const OUTSIDE_DATABASES = /^KAHUNA\.(LOCK|SEMAPHORE|SEQ)\b/;
+
+/** Throws ReplyError if the command needs more headroom than is left, or NotResident if it must wait for eviction. */
 export function mustHaveHeadroom(view: View, command: DataCommand): void {
-  const { ephemeral, disks } = view;
+  const { ephemeral, disks, dataLimit } = view;
   if (command.origin === 'client' && command.flags.includes('write')) mustHaveReplicas(view);
   if (ephemeral?.isFull === true && command.flags.includes('denyoom')) fail(EPHEMERAL_FULL);
   const refusal = disks?.refusalOf(command, view.nowMs) ?? null;
   if (refusal !== null) fail(refusal);
+  if (dataLimit?.isFull === true && mayAddKeys(command)) dataLimit.mustHaveRoom();
+}
+
+function mayAddKeys({ flags, origin, name }: DataCommand): boolean {
+  return flags.includes('denyoom') && origin !== 'node' && !OUTSIDE_DATABASES.test(name);
 }
 
 /**
- * The same for a script that has already written and must not stop halfway. Redis lets it finish, and so does the
- * ephemeral class. A full disk cannot be overcommitted, so in that case the whole request is rolled back.
+ * The same for a script that has already written and must not stop halfway. Redis lets it finish, and so do the
+ * ephemeral class and `max-data-size`. A full disk cannot be overcommitted, so then the whole request is rolled back.
  */
 export function mustHaveHeadroomToGoOn(view: View, command: DataCommand): void {
   const { disks } = view;

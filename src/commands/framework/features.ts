@@ -14,6 +14,8 @@ export type CommandFeature =
   | 'streamState'
   /** KAHUNA.SEQ UPDATE, and what it adds to the records of a sequence. */
   | 'sequenceUpdates'
+  /** Records mark the strings that were created with NX (values/claims.ts). No command is refused for it. */
+  | 'eviction'
   /** Locks with several holders, semaphores, and the order of waiters in the record of a lock. */
   | 'sharedLocks';
 

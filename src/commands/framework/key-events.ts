@@ -84,6 +84,7 @@ export const KEY_EVENTS = {
   'xgroup-createconsumer': STREAM,
   'xgroup-delconsumer': STREAM,
   expired: bitOf('x'),
+  evicted: bitOf('e'),
   keymiss: bitOf('m'),
   new: bitOf('n'),
 } as const satisfies Record<string, number>;

@@ -28,11 +28,22 @@ export interface KeyObject extends Accesses {
   readonly value: Value;
   /** Partition time in ms at which the key expires; 0 = never. */
   readonly expiresAtMs: number;
+  /** See values/claims.ts. */
+  readonly isClaimed?: boolean;
   /** Commit timestamp of the last change; what WATCH remembers. */
   readonly version: Timestamp;
   /** Bytes that the resident key is charged for. */
   readonly memoryBytes: number;
 }
+
+export interface PutOptions {
+  /** What the key was before is not kept for readers of the past, unless history is held. */
+  readonly forgetsPast?: boolean;
+  /** The string is claimed from now on (values/claims.ts). Otherwise it may keep a claim that it has. */
+  readonly isClaimed?: boolean;
+}
+
+export const CLAIMED: PutOptions = { isClaimed: true };
 
 /** The part of a large collection that a scan asks for; see LargeCollection.page. */
 export interface ElementPage {
@@ -106,10 +117,9 @@ interface Keys {
   isUnchanged(namespace: Namespace, key: string, version: Timestamp): boolean;
   /**
    * Creates or replaces the key. A collection that is not small becomes a large one. `expiresAtMs` 0 = no expiry; a
-   * time not after `nowMs` deletes the key at once. `forgetsPast`: what the key was before is not kept for readers of
-   * the past, unless history is held.
+   * time not after `nowMs` deletes the key at once.
    */
-  put(namespace: Namespace, key: string, value: Value, expiresAtMs: number, forgetsPast?: boolean): void;
+  put(namespace: Namespace, key: string, value: Value, expiresAtMs: number, options?: PutOptions): void;
   /** Deletes the key; false if there was none. */
   remove(namespace: Namespace, key: string): boolean;
 }
@@ -318,6 +328,8 @@ export interface View
   readonly ephemeral?: EphemeralView | undefined;
   /** Set if changes go to the disks of one partition. Those of other views are checked when they are prepared. */
   readonly disks?: DiskView | undefined;
+  /** As `disks`, for `max-data-size`. */
+  readonly dataLimit?: DataLimitView | undefined;
   /** Set at a leader: true if its partition takes no further record of KAHUNA.ONCE. */
   readonly isOnceFull?: boolean;
   /** Set at a leader: true if its partition has fewer followers than `min-replicas-to-write`. */
@@ -329,6 +341,13 @@ export interface DiskView {
   refusalOf(command: { readonly name: string; readonly flags: readonly string[] }, nowMs?: number): ErrorReply | null;
   /** Aborts the whole request with this error, and rolls back all its changes. */
   abort(refusal: ErrorReply): never;
+}
+
+export interface DataLimitView {
+  /** True if `mustHaveRoom` would throw. */
+  readonly isFull: boolean;
+  /** Throws NotResident while eviction is making room, and ReplyError if it cannot. */
+  mustHaveRoom(): void;
 }
 
 export interface EphemeralView {

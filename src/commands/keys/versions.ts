@@ -111,7 +111,8 @@ const set = defineCommand({
     const expiresAtMs = options.ttl === null ? 0 : expiryOf(view, { unit: 'PX', argument: options.ttl }, expiring);
     if (!isAsExpected(view, args, { name, options })) return null;
     const { revision } = view;
-    view.put(args.database, name, value, expiresAtMs, options.forgetsPast);
+    const isClaimed = options.presence === 'NX';
+    view.put(args.database, name, value, expiresAtMs, { forgetsPast: options.forgetsPast, isClaimed });
     view.notify('set', args.database, name);
     if (options.ttl !== null) notifyExpiry(view, { namespace: args.database, key: name }, expiresAtMs);
     if (options.presence === 'NX' && options.ttl !== null) grantByKey(view, name, expiresAtMs);

@@ -33,6 +33,7 @@ import {
 import { ErrorReply, OK, PONG, type Reply, ReplyError } from '../../resp/reply.ts';
 import { PAUSED, type PausedScript, type ScriptHost } from '../../scripting/host.ts';
 import type { Library } from '../../scripting/library.ts';
+import { parseShebang } from '../../scripting/shebang.ts';
 import {
   type CallMode,
   type ScriptLog,
@@ -412,7 +413,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
   /** A command that replies with an error has changed nothing. */
   #callWrite(spec: DataCommand, argv: Buffer[]): Reply {
     const view = this.#view();
-    if (this.#hasWritten) mustHaveHeadroomToGoOn(view, spec);
+    if (this.#hasWritten || (view.dataLimit?.isFull === true && this.#allowsOom())) mustHaveHeadroomToGoOn(view, spec);
     else mustHaveHeadroom(view, spec);
     this.#hasWritten = true;
     const savepoint = view.savepoint();
@@ -424,6 +425,11 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
       if (error instanceof ReplyError) view.rollback(savepoint);
       throw error;
     }
+  }
+
+  #allowsOom(): boolean {
+    const head = this.library?.functions.find(({ name }) => name === this.name) ?? parseShebang(this.body);
+    return !(head instanceof ErrorReply) && head.flags?.includes('allow-oom') === true;
   }
 
   /** Commands of the session that make sense within a script; SELECT is the last of them. */

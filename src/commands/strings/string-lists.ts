@@ -12,7 +12,7 @@ import { block, expiration, integer, key, many, oneOf, optional, text, token } f
 import { CREATES, REPLACES } from '../framework/key-uses.ts';
 import { isString } from '../framework/lookup.ts';
 import { takeArguments, takeSteps } from '../framework/steps.ts';
-import type { View } from '../framework/view.ts';
+import { CLAIMED, type View } from '../framework/view.ts';
 
 const KEY_COUNT_MAX = 2_147_483_647;
 
@@ -140,7 +140,7 @@ function* setPairs(view: View, args: Args, set: PairsToSet): InSteps<Reply> {
     const expiresAtMs = set.keepsTtl
       ? (view.find(args.database, name, 'partial')?.expiresAtMs ?? 0)
       : set.expiresAtMs(name);
-    view.put(args.database, name, args.value(), expiresAtMs);
+    view.put(args.database, name, args.value(), expiresAtMs, set.presence === 'NX' ? CLAIMED : undefined);
     // In Redis's order.
     if (set.isExpiring) notifyExpiry(view, { namespace: args.database, key: name }, expiresAtMs);
     view.notify('set', args.database, name);

@@ -20,7 +20,7 @@ import { expiration, key, oneOf, optional, text, token } from '../framework/gram
 import { CREATES, READS_AND_UPDATES, REPLACES, TAKES } from '../framework/key-uses.ts';
 import { grantByKey } from '../locks/lock-tokens.ts';
 import { asString, findString, deleteKey } from '../framework/lookup.ts';
-import type { View } from '../framework/view.ts';
+import { CLAIMED, type View } from '../framework/view.ts';
 import type { Heading, DataCommand } from '../framework/spec.ts';
 import { type Condition, holds, maybeCondition, COMPARISONS } from './string-conditions.ts';
 
@@ -121,7 +121,9 @@ function setWithOptions(view: View, args: Args, target: { readonly name: string;
   if (condition !== null && !holds(condition, old === undefined ? undefined : asString(old.value))) return oldReply;
 
   if (options.hasWord && old !== undefined) expiresAtMs = old.expiresAtMs;
-  view.put(args.database, target.name, target.value, expiresAtMs);
+  // A conditional write of a claimed key renews a lock.
+  const isClaimed = presence === 'NX' || (old?.isClaimed === true && (presence === 'XX' || condition !== null));
+  view.put(args.database, target.name, target.value, expiresAtMs, isClaimed ? CLAIMED : undefined);
   view.notify('set', args.database, target.name);
   if (options.expiry !== null) notifyExpiry(view, { namespace: args.database, key: target.name }, expiresAtMs);
   if (presence === 'NX' && options.expiry !== null) grantByKey(view, target.name, expiresAtMs);
@@ -141,7 +143,7 @@ const setnx = defineCommand({
   run: (view, args): Reply => {
     const name = args.key();
     if (view.find(args.database, name, 'partial') !== undefined) return 0;
-    view.put(args.database, name, args.value(), 0);
+    view.put(args.database, name, args.value(), 0, CLAIMED);
     view.notify('set', args.database, name);
     return 1;
   },

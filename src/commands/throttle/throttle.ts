@@ -12,7 +12,7 @@ import { type Args, isToken } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import { integer, key, optional, token } from '../framework/grammar.ts';
 import { asString } from '../framework/lookup.ts';
-import type { KeyObject, View } from '../framework/view.ts';
+import { CLAIMED, type KeyObject, type View } from '../framework/view.ts';
 import { decide, type ExactTime, type Rate } from './gcra.ts';
 
 const SECOND_MS = 1000;
@@ -75,7 +75,8 @@ function take(view: View, args: Args, isInMs: boolean): Reply {
     nowMs,
   );
   if (fullAt !== null) {
-    view.put(database, name, `${fullAt.ms}+${fullAt.ticks}/${fullAt.ticksPerMs}`, nowMs + resetAfterMs);
+    // Evicting the key would let more through than the rate allows.
+    view.put(database, name, `${fullAt.ms}+${fullAt.ticks}/${fullAt.ticksPerMs}`, nowMs + resetAfterMs, CLAIMED);
     view.notify('set', database, name);
     view.notify('expire', database, name);
   }

@@ -59,20 +59,23 @@ function load(view: View, { key, head, subrecords }: LoadedKey): void {
   if (hasFieldExpired(expiresAtMs, view.nowMs)) return;
   if (head.kind === 'whole') {
     const shifted = shiftedValue(head.value, byMs);
-    if (!(shifted instanceof PackedCollection)) view.put(namespace, key, shifted, expiresAtMs);
+    if (!(shifted instanceof PackedCollection))
+      view.put(namespace, key, shifted, expiresAtMs, { isClaimed: head.isClaimed === true });
     else if (!hasFieldExpired(shifted.lastFieldExpiryMs, view.nowMs))
       view.put(namespace, key, shifted.withoutEnded(view.nowMs), expiresAtMs);
     return;
   }
   let value = view.find(namespace, key)?.value;
-  if (head.kind === 'string') {
+  if (head.kind !== 'collection') {
     value ??= '';
     assert(isStringValue(value), 'pieces are added to a string');
     const pieces = subrecords.map((subrecord) => {
       assert(subrecord.kind === 'piece', 'a string has pieces');
       return subrecord.bytes;
     });
-    view.put(namespace, key, append(value, Buffer.concat(pieces)), expiresAtMs);
+    view.put(namespace, key, append(value, Buffer.concat(pieces)), expiresAtMs, {
+      isClaimed: head.kind === 'claimedString',
+    });
     return;
   }
   for (const subrecord of subrecords) {

@@ -20,6 +20,7 @@ import type { PartitionState } from '../records/partition-state.ts';
 import type { RecordReader } from '../records/record-reader.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
 import type { Batch } from './batch.ts';
+import type { DataLimit } from './data-size.ts';
 import type { EventDemand } from './event-demand.ts';
 import type { KeyspaceStats } from './keyspace-stats.ts';
 import type { CommandFeature } from '../../commands/framework/features.ts';
@@ -56,6 +57,8 @@ export interface EvaluationHost {
   readonly ephemeral?: EphemeralView | undefined;
   /** Set for all other groups. */
   readonly disks?: PartitionDisks | undefined;
+  /** Set for the partitions, whose keys count towards `max-data-size`. */
+  readonly dataLimit?: DataLimit | undefined;
   readonly data: Pick<DataStore, 'hasHistory' | 'hasRetention' | 'trimsVersions'>;
   readonly log: Logger;
   readonly transactionTag: string;

@@ -25,6 +25,7 @@ import type {
   KeyObject,
   KeyWaiter,
   PastView,
+  PutOptions,
   Runnable,
   RunningScript,
   Savepoint,
@@ -33,6 +34,7 @@ import type {
 } from '../../commands/framework/view.ts';
 import { CROSS_CLASS, fail } from '../../resp/errors.ts';
 import type { ErrorReply, Protocol, Reply } from '../../resp/reply.ts';
+import { keepsClaim } from '../../values/claims.ts';
 import { isCollection } from '../../values/codec.ts';
 import { fitted, LargeCollection } from '../../values/collections/large.ts';
 import type { Lock } from '../../values/locks/lock.ts';
@@ -94,6 +96,7 @@ export class EvaluationView implements View {
   readonly random: Random;
   readonly ephemeral: View['ephemeral'];
   readonly disks: EvaluationContext['host']['disks'];
+  readonly dataLimit: EvaluationContext['host']['dataLimit'];
   readonly residents: ResidentTable;
   readonly namespaces: Namespaces;
   readonly clock: CommitClock;
@@ -117,6 +120,7 @@ export class EvaluationView implements View {
     this.random = context.host.random;
     this.ephemeral = context.host.ephemeral;
     this.disks = context.host.disks;
+    this.dataLimit = context.host.dataLimit;
     const residents = new ResidentTable(budget, context.locks, this.random.fork('resident keys').u32());
     const namespaces = new Namespaces(context.batch, residents);
     const clock = new CommitClock(context.host, context.batch);
@@ -343,13 +347,13 @@ export class EvaluationView implements View {
   // -------------------------------------------------------------------------------------------------------------
   // Changing
 
-  put(namespace: Namespace, key: string, value: Value, expiresAtMs: number, forgetsPast = false): void {
+  put(namespace: Namespace, key: string, value: Value, expiresAtMs: number, options?: PutOptions): void {
     if (expiresAtMs !== 0 && expiresAtMs <= this.nowMs) {
       if (this.events.classes !== 0)
         this.events.emitNew(namespace, key, this.reads.resident(namespace, key), this.nowMs);
       this.erase(namespace, key);
     } else {
-      this.store(namespace, key, value, expiresAtMs, forgetsPast);
+      this.store(namespace, key, value, expiresAtMs, options);
     }
   }
 
@@ -358,16 +362,26 @@ export class EvaluationView implements View {
    * key is still stored and then expires like any other, with the usual notifications. Point-in-time reads find it
    * until its expiry.
    */
-  store(namespace: Namespace, key: string, value: Value, expiresAtMs: number, forgetsPast = false): void {
+  store(namespace: Namespace, key: string, value: Value, expiresAtMs: number, options?: PutOptions): void {
     const resident = this.#toReplace(namespace, key);
-    const forgets = forgetsPast && this.changes.holds.floor === 0;
-    if (typeof value === 'string' || !isCollection(value)) this.changes.put(resident, value, expiresAtMs, forgets);
-    else {
+    const forgets = options?.forgetsPast === true && this.changes.holds.floor === 0;
+    if (typeof value === 'string' || !isCollection(value)) {
+      const isClaimed =
+        options?.isClaimed === true
+          ? this.#context.host.hasFeature('eviction')
+          : resident.isClaimed && this.#keepsClaim(resident, value, expiresAtMs);
+      this.changes.put(resident, value, expiresAtMs, forgets, isClaimed);
+    } else {
       // The record of a collection is written later, and does not drop the key's history.
       if (forgets) this.changes.put(resident, '', 0, true);
       this.changes.put(resident, fitted(value, this.random), expiresAtMs, false);
     }
     this.#accessed(resident);
+  }
+
+  #keepsClaim(resident: ResidentKey, value: Value, expiresAtMs: number): boolean {
+    const hasExpired = resident.expiresAtMs !== 0 && resident.expiresAtMs <= this.nowMs;
+    return !hasExpired && keepsClaim(resident, value, expiresAtMs);
   }
 
   #toReplace(namespace: Namespace, key: string): ResidentKey {

@@ -24,6 +24,7 @@ import { ALL_DATABASES, type HoldState } from '../records/entry-format.ts';
 import { NO_HOLDS } from '../records/partition-state.ts';
 import type { Batch } from './batch.ts';
 import type { CommitClock } from './commit-clock.ts';
+import type { DataSize } from './data-size.ts';
 import type { EvaluationContext, EvaluationHost } from './evaluation-context.ts';
 import { MovedCollections } from './moved-collections.ts';
 import type { PreparedChanges } from './prepared-changes.ts';
@@ -60,6 +61,8 @@ export class KeyChanges {
   /** The namespaces that were flushed, one bit for each. */
   flushedBits = 0;
   holds: HoldState = NO_HOLDS;
+  /** Null unless `max-data-size` is set. It is replaced only between evaluations. */
+  size: DataSize | null = null;
   readonly undoLog = new UndoLog();
   readonly moved = new MovedCollections();
   readonly unsaved: UnsavedKeys;
@@ -91,6 +94,7 @@ export class KeyChanges {
 
   begin(): void {
     this.undoLog.count = 0;
+    this.size?.begin();
     this.#startUnsaved = this.unsaved.keys.length;
     this.#startPosition = this.#batch.position;
     this.#isAlone = this.#batch.isEmpty;
@@ -140,24 +144,28 @@ export class KeyChanges {
   // Changing
 
   /** `forgetsPast`: point-in-time reads find no earlier version. */
-  put(resident: ResidentKey, given: Value, expiresAtMs: number, forgetsPast: boolean): void {
+  put(resident: ResidentKey, given: Value, expiresAtMs: number, forgetsPast: boolean, isClaimed = false): void {
     if (!this.isDecided) this.#batch.mustTakeChange(this.unsaved.bytesMax);
     this.#put(
       resident,
       given instanceof PagedString ? this.owners.placed(resident, given) : given,
       expiresAtMs,
       forgetsPast,
+      isClaimed,
     );
   }
 
-  #put(resident: ResidentKey, value: Value, expiresAtMs: number, forgetsPast: boolean): void {
+  #put(resident: ResidentKey, value: Value, expiresAtMs: number, forgetsPast: boolean, isClaimed: boolean): void {
     const { value: old } = resident;
     const { timestamp } = this.#clock;
     const undo = this.undoLog.remember(resident);
     if (old === undefined) this.#namespaces.count(resident, 1);
     this.#namespaces.countExpiring(resident, resident.expiresAtMs, expiresAtMs);
+    this.size?.remove(resident);
     resident.value = value;
     resident.expiresAtMs = expiresAtMs;
+    resident.isClaimed = isClaimed;
+    this.size?.add(resident);
     resident.version = timestamp;
     resident.changedIndex = this.#batch.index;
     if (old instanceof LargeCollection && old !== value) this.owners.leave(resident, old);
@@ -191,8 +199,10 @@ export class KeyChanges {
     this.unsaved.delete(resident, timestamp);
     this.#namespaces.count(resident, -1);
     this.#namespaces.countExpiring(resident, resident.expiresAtMs, 0);
+    this.size?.remove(resident);
     resident.value = undefined;
     resident.expiresAtMs = 0;
+    resident.isClaimed = false;
     resident.version = timestamp;
     resident.changedIndex = this.#batch.index;
     if (isStoredApart(old) && !isMoved) this.owners.leave(resident, old);
@@ -224,6 +234,7 @@ export class KeyChanges {
     const last = namespace === 'all' ? DATABASE_COUNT - 1 : namespace;
     for (let flushed = first; flushed <= last; flushed++) {
       this.undoLog.add().restore = this.#namespaces.flush(flushed, timestamp);
+      if (this.size !== null) this.undoLog.add().restore = this.size.flush(flushed);
       this.flushedBits |= 1 << flushed;
     }
     // The flush kills records up to its own timestamp, so later changes of this evaluation need a greater one.
@@ -259,7 +270,9 @@ export class KeyChanges {
   ): void {
     const undo = this.#change(resident);
     const counts = collection.isOrdered(name) ? openCounts(this.#host, resident, collection) : null;
+    this.size?.remove(resident);
     const before = collection.set(name, payload);
+    this.size?.add(resident);
     undo.element = name;
     undo.payload = before;
     const target = this.owners.elementTarget(
@@ -317,7 +330,9 @@ export class KeyChanges {
       const order = original instanceof LargeCollection ? original.storedOrder : null;
       if (order?.isComplete === true) this.owners.disown(resident, order.id, resident.version);
     }
+    this.size?.remove(resident);
     resident.value = copy;
+    this.size?.add(resident);
     changes.addTo(this.#batch, this.#clock.timestamp);
     this.#residents.charge(resident);
     this.schedule(resident);
@@ -331,7 +346,7 @@ export class KeyChanges {
     // This need not be undone: the new ids are valid for the old key too.
     const value = withIds(held, (id) => (isSameSlot ? id : withSlot(id, slot)));
     for (const id of idsOf(value)) this.undoLog.add().restore = this.moved.add(id, this.#batch.index);
-    this.#put(to, value, from.expiresAtMs, false);
+    this.#put(to, value, from.expiresAtMs, false, false);
     this.delete(from, true);
   }
 
@@ -341,7 +356,7 @@ export class KeyChanges {
    */
   relocate(resident: ResidentKey, held: StoredApart, copyOf: (id: string) => string): void {
     if (held instanceof PagedString) {
-      this.#put(resident, withIds(held, copyOf), resident.expiresAtMs, false);
+      this.#put(resident, withIds(held, copyOf), resident.expiresAtMs, false, resident.isClaimed);
       return;
     }
     this.#change(resident);
@@ -412,8 +427,10 @@ export class KeyChanges {
     const isNowPresent = resident.value !== undefined;
     if (wasPresent !== isNowPresent) this.#namespaces.count(resident, wasPresent ? 1 : -1);
     this.#namespaces.countExpiring(resident, resident.expiresAtMs, undo.expiresAtMs);
+    this.size?.remove(resident);
     resident.value = undo.value;
     resident.expiresAtMs = undo.expiresAtMs;
+    resident.isClaimed = undo.isClaimed;
     resident.version = undo.version;
     resident.changedIndex = undo.changedIndex;
     resident.unsaved = undo.unsaved;
@@ -421,6 +438,7 @@ export class KeyChanges {
       if (undo.element !== null) undo.value.set(undo.element, undo.payload);
       if (undo.state !== null) undo.value.state = undo.state;
     }
+    this.size?.add(resident);
     // The key was created here, and it is not known whether it was absent before: forgets it rather than guess.
     if (!wasPresent && undo.changedIndex === 0) this.#residents.drop(resident);
     else this.#residents.charge(resident);

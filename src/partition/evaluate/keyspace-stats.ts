@@ -12,6 +12,8 @@ export class KeyspaceStats {
   expiredKeys = 0;
   /** The same for fields of hashes. */
   expiredFields = 0;
+  /** Keys that were deleted because of `max-data-size`. */
+  evictedKeys = 0;
   /** Values that were evicted from memory; they stay in the database. */
   residentEvictions = 0;
   /** Commit timestamps of other partitions that were refused because they were too far ahead of the local time. */
@@ -28,6 +30,7 @@ export class KeyspaceStats {
     this.misses = 0;
     this.expiredKeys = 0;
     this.expiredFields = 0;
+    this.evictedKeys = 0;
     this.residentEvictions = 0;
     this.refusedTimestamps = 0;
   }

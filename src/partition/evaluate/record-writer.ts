@@ -19,7 +19,14 @@ import {
   writeRecordKey,
 } from '../../storage/data/keys.ts';
 import { markHistoryStart, SEAL_BYTES } from '../../storage/data/records.ts';
-import { changedPages, encodedSize, encodeKeyRecordInto, hasPages, type PageChange } from '../../values/codec.ts';
+import {
+  changedPages,
+  encodedSize,
+  encodeKeyRecordInto,
+  hasPages,
+  markClaimed,
+  type PageChange,
+} from '../../values/codec.ts';
 import { fieldExpiryOf, storedPayload } from '../../values/collections/field-ttl.ts';
 import { orderKeyIn } from '../../values/collections/stored-order.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
@@ -55,6 +62,7 @@ export interface KeyPut extends KeyTarget {
   readonly old: Value | undefined;
   readonly value: Value;
   readonly expiresAtMs: number;
+  readonly isClaimed?: boolean;
   /** True if the replaced record, if any, was committed at or before `replaces`: a flush has left it. */
   readonly isReplacedUnknown: boolean;
   /** Point-in-time reads find no earlier version. */
@@ -68,6 +76,7 @@ export function putKeyRecords(batch: Batch, put: KeyPut): void {
   const { buffer, offset } = batch.put(recordKeyBytes(put.key), SEAL_BYTES + size, timestamp, put.replaces, op);
   const sealAt = writeRecordKey(buffer, offset, put);
   const end = encodeKeyRecordInto(buffer, sealAt + SEAL_BYTES, value, expiresAtMs);
+  if (put.isClaimed === true) markClaimed(buffer, sealAt + SEAL_BYTES);
   putU64(buffer, sealAt + 4, timestamp);
   if (put.forgetsPast) markHistoryStart(buffer, sealAt);
   putU32(buffer, sealAt, crc32Between(buffer, sealAt + 4, end, crc32Between(buffer, offset, sealAt)));

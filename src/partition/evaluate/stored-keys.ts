@@ -86,11 +86,12 @@ export class StoredKeys {
     namespace: Namespace,
     key: string,
     value: Value,
-    fields: { readonly expiresAtMs: number; readonly timestamp: Timestamp },
+    fields: Pick<LoadedKey, 'expiresAtMs' | 'isClaimed' | 'timestamp'>,
   ): ResidentKey {
     const resident = this.#residents.add(namespace, key);
     resident.value = value;
     resident.expiresAtMs = fields.expiresAtMs;
+    resident.isClaimed = fields.isClaimed;
     resident.version = fields.timestamp;
     resident.accessedAtSeconds = this.#clock.nowSeconds;
     this.#residents.charge(resident);

@@ -17,6 +17,7 @@ import { mustHaveHeadroom } from '../../commands/framework/capacity.ts';
 import { KEY_EVENTS } from '../../commands/framework/key-events.ts';
 import { type Steps, Unfinished } from '../../commands/framework/steps.ts';
 import type { Condition } from '../../commands/framework/view.ts';
+import { DATA_TOO_LARGE } from '../../resp/data-size-errors.ts';
 import { encodeReply } from '../../resp/encode.ts';
 import { bulkBytes, type Reply } from '../../resp/reply.ts';
 import { ONCE_NAMESPACE } from '../../values/value.ts';
@@ -206,7 +207,7 @@ export class Evaluator {
     const isCarrying = outbox.count !== 0 && job.origin !== 'node';
     const answer = isCarrying ? withPublications(outbox.takeAll(), encodeReply(reply, job.protocol)) : reply;
     this.#countAnswer(answer);
-    this.#mustFitOnDisk(job);
+    this.#mustFit(job);
     return answer;
   }
 
@@ -218,10 +219,14 @@ export class Evaluator {
   }
 
   /** A short request may make long changes. Steps of transactions are checked before they are decided. */
-  #mustFitOnDisk(job: Job): void {
+  #mustFit(job: Job): void {
     if (!job.mayWrite || !this.view.hasChanged) return;
     const refusal = this.#host.disks?.refusalOfSize(this.batch.sizeBytes + this.view.changes.unsaved.bytesMax) ?? null;
     if (refusal !== null && !job.isStep) throw new RequestAborted(refusal);
+    // It would evict all other keys, and then its own.
+    const limitBytes = this.view.dataLimit?.limitBytes ?? 0;
+    if (limitBytes !== 0 && !job.isStep && (this.view.changes.size?.growthBytes ?? 0) > limitBytes)
+      throw new RequestAborted(DATA_TOO_LARGE);
   }
 
   countLookups(): void {

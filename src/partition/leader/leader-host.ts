@@ -1,12 +1,13 @@
 import type { LogIndex, NodeId, Term } from '../../base/ids.ts';
 import type { Announcement } from '../../commands/framework/publication.ts';
-import type { DataStore, RecordRange } from '../../storage/data/types.ts';
+import type { DataSnapshot, DataStore, RecordRange } from '../../storage/data/types.ts';
 import type { EvaluationHost } from '../evaluate/evaluation-context.ts';
 import type { MemoryBudget } from '../evaluate/cache/resident.ts';
 import type { PartitionTime } from '../partition-time.ts';
 import type { RequestLedger } from '../records/request-ledger.ts';
 import type { Scanner } from '../records/scanner.ts';
 import type { WallTime } from '../wall-time.ts';
+import type { NodeDataLimit } from './eviction.ts';
 
 /** The replica, as the leader state uses it. */
 export interface LeaderHost extends EvaluationHost {
@@ -19,6 +20,7 @@ export interface LeaderHost extends EvaluationHost {
   /** The record keys of the partition. */
   readonly range: RecordRange;
   readonly budget: MemoryBudget;
+  readonly dataLimit?: NodeDataLimit | undefined;
   /**
    * True if the group has no other member, so that leadership needs no confirmation, and only this node repeats
    * requests.
@@ -55,6 +57,8 @@ export interface LeaderHost extends EvaluationHost {
   wake(): void;
   /** Asks for `runDue` at this monotonic time (ms), or soon after. */
   wakeAt(atMs: number): void;
+  /** Calls back once with the data as of this entry, which the receiver must release, or with null if there is none. */
+  snapshotAt(index: LogIndex, taken: (snapshot: DataSnapshot | null) => void): void;
   /** Fills a new ledger from the log and from the answers that came with a snapshot. */
   fillLedger(ledger: RequestLedger): void;
 }

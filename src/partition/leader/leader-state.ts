@@ -29,6 +29,7 @@ import type { ChangeAuthors } from './change-authors.ts';
 import { DetachedEvaluations } from './detached-evaluations.ts';
 import { DiskReads } from './disk-reads.ts';
 import { Evaluator } from './evaluator.ts';
+import { Eviction } from './eviction.ts';
 import { ExpiredRecords } from './expired-records.ts';
 import { Expiries } from './expiries.ts';
 import { JobScans } from './job-scans.ts';
@@ -67,6 +68,8 @@ export class LeaderState implements EvaluationContext {
   readonly relocations: Relocations;
   /** A split must wait until the history floor has reached this timestamp (replica/splitting.ts). */
   splitFloor: Timestamp = 0;
+  /** Null for a group without databases on disk. */
+  readonly #eviction: Eviction | null;
   readonly #scheduler: Scheduler;
   readonly #evaluator: Evaluator;
   readonly #results: ReadResults;
@@ -129,13 +132,20 @@ export class LeaderState implements EvaluationContext {
     this.#evaluator = evaluator;
     this.#results = results;
     this.#diskReads = diskReads;
-    view.residents.onEvicted = ({ dueAtMs }) => {
-      expiries.expectStored(dueAtMs);
+    const { dataLimit } = host;
+    const failed = (error: unknown): void => diskReads.failed(error);
+    const isBusy = (): boolean => evaluator.isOver || this.swept.isBusy;
+    const eviction = dataLimit === undefined ? null : new Eviction(host, dataLimit, { evaluator, isBusy, failed });
+    this.#eviction = eviction;
+    view.residents.onEvicted = (resident) => {
+      expiries.expectStored(resident.dueAtMs);
+      eviction?.stored.dropped(resident);
     };
     view.reset(state);
     if (state.keyCounts.some((count) => count > 0)) expiries.takeUpStored();
     time.wakeAt(this.sweeper.nextMs);
     view.participants.takeUp(open, host.time.now());
+    if (eviction !== null) dataLimit?.join(eviction);
   }
 
   get residentKeys(): number {
@@ -346,6 +356,7 @@ export class LeaderState implements EvaluationContext {
   end(): readonly Job[] {
     this.#evaluator.isOver = true;
     this.#evaluator.open?.steps.return(null);
+    if (this.#eviction !== null) this.host.dataLimit?.leave(this.#eviction);
     const jobs = [...this.answers.clear(), ...this.waitTable.clear()];
     for (const job of jobs) job.enter('outside');
     this.#scheduler.clear();

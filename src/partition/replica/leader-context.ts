@@ -3,14 +3,14 @@
  *
  * Hot path: the leader reads these getters for each request and each batch.
  */
-import { type GroupId, type LogIndex, type NodeId, SLOT_COUNT, type Term } from '../../base/ids.ts';
+import { type GroupId, type LogIndex, METADATA_GROUP, type NodeId, SLOT_COUNT, type Term } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Clock, Random } from '../../base/platform.ts';
 import { tagOfSlot } from '../../base/slots.ts';
 import type { Announcement } from '../../commands/framework/publication.ts';
 import type { RaftCore } from '../../raft/core.ts';
 import type { ConfState } from '../../raft/types.ts';
-import type { DataStore, RecordRange } from '../../storage/data/types.ts';
+import type { DataSnapshot, DataStore, RecordRange } from '../../storage/data/types.ts';
 import type { RecordFeature } from '../evaluate/evaluation-context.ts';
 import { Leadership, type LeadingReplica } from '../leader/leadership.ts';
 import { LOG_BYTES_MAX, UNAPPLIED_BYTES_MAX } from '../limits.ts';
@@ -28,6 +28,7 @@ import type { Quiescence } from './quiescence.ts';
 import type { ReplicaDisk } from './replica-disk.ts';
 import { lacksReplicas } from './replica-minimum.ts';
 import type { NodeServices, ReplicaOptions } from './replica-host.ts';
+import { whenAppliedExactly } from './scrub-point.ts';
 
 interface LeaderParts {
   readonly applier: Applier;
@@ -56,6 +57,7 @@ export class LeaderContext implements LeadingReplica {
   readonly ephemeral: ReplicaOptions['ephemeral'];
   readonly data: DataStore;
   readonly budget: NodeServices['budget'];
+  readonly dataLimit: NodeServices['dataLimit'];
   readonly keyspaceStats: NodeServices['keyspaceStats'];
   readonly eventDemand: NodeServices['eventDemand'];
   readonly encodingLimits: NodeServices['encodingLimits'];
@@ -87,6 +89,7 @@ export class LeaderContext implements LeadingReplica {
     this.ephemeral = options.ephemeral;
     this.data = services.data;
     this.budget = services.budget;
+    this.dataLimit = options.group === METADATA_GROUP ? undefined : services.dataLimit;
     this.keyspaceStats = services.keyspaceStats;
     this.eventDemand = services.eventDemand;
     this.encodingLimits = services.encodingLimits;
@@ -222,6 +225,12 @@ export class LeaderContext implements LeadingReplica {
 
   transactionOpened(): void {
     this.#services.transactionOpened();
+  }
+
+  snapshotAt(index: LogIndex, taken: (snapshot: DataSnapshot | null) => void): void {
+    const { group, data, isQuarantined } = this;
+    const replica = { group, data, isQuarantined, applier: this.#parts.applier };
+    whenAppliedExactly(replica, index, (found) => taken(found?.snapshot ?? null));
   }
 
   fillLedger(ledger: RequestLedger): void {

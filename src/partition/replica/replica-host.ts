@@ -12,6 +12,7 @@ import type { EventDemand } from '../evaluate/event-demand.ts';
 import type { RecordFeature } from '../evaluate/evaluation-context.ts';
 import type { KeyspaceStats } from '../evaluate/keyspace-stats.ts';
 import type { MemoryBudget } from '../evaluate/cache/resident.ts';
+import type { NodeDataLimit } from '../leader/eviction.ts';
 import type { HoldState, Split } from '../records/entry-format.ts';
 import type { PartitionState } from '../records/partition-state.ts';
 import type { RecordReader } from '../records/record-reader.ts';
@@ -30,6 +31,8 @@ export interface NodeServices {
   readonly data: DataStore;
   /** Absent for the group of the ephemeral class. */
   readonly disks?: ClusterDisks | undefined;
+  /** As `disks`. */
+  readonly dataLimit?: NodeDataLimit | undefined;
   readonly budget: MemoryBudget;
   readonly applyPace: ApplyPace;
   readonly keyspaceStats: KeyspaceStats;

@@ -9,10 +9,10 @@
  * There is no such snapshot if the replica is past the index, if its data is damaged or being replaced, or if it is
  * replaying entries after a crash of the machine and therefore holds effects of later ones.
  */
-import type { LogIndex } from '../../base/ids.ts';
-import type { DataSnapshot } from '../../storage/data/types.ts';
+import type { GroupId, LogIndex } from '../../base/ids.ts';
+import type { DataSnapshot, DataStore } from '../../storage/data/types.ts';
 import { encodePartitionState } from '../records/partition-state.ts';
-import type { Replica } from './replica.ts';
+import type { Applier } from './applier.ts';
 
 export interface DataAtIndex {
   /** The receiver must release it. */
@@ -26,7 +26,12 @@ export interface DataAtIndex {
  * call for the same replica cancels an earlier one; so does `applier.endStop`.
  */
 export function whenAppliedExactly(
-  replica: Pick<Replica, 'group' | 'applier' | 'data' | 'isQuarantined'>,
+  replica: {
+    readonly group: GroupId;
+    readonly applier: Applier;
+    readonly data: DataStore;
+    readonly isQuarantined: boolean;
+  },
   index: LogIndex,
   taken: (data: DataAtIndex | null) => void,
 ): void {

@@ -104,6 +104,7 @@ function memory(context: ServerContext): InfoFields {
   const { activeBytes, allocatedBytes, datasetBytes, maxBytes, peakBytes, processBytes, scriptBytes, usedBytes } =
     report;
   const total = context.facts.totalMemoryBytes;
+  const { dataSize } = context.cluster;
   return [
     ['used_memory', usedBytes],
     ['used_memory_human', humanBytes(usedBytes)],
@@ -136,7 +137,10 @@ function memory(context: ServerContext): InfoFields {
     ['used_memory_scripts_human', humanBytes(scriptBytes + report.functionBytes)],
     ['maxmemory', maxBytes],
     ['maxmemory_human', humanBytes(maxBytes)],
-    ['maxmemory_policy', 'noeviction'],
+    ['maxmemory_policy', context.settings.values['maxmemory-policy']],
+    ['data_size', dataSize.bytes],
+    ['data_size_status', dataSize.state],
+    ['max_data_size', dataSize.limitBytes],
     ['allocator_frag_ratio', ratio(activeBytes, allocatedBytes).toFixed(2)],
     ['allocator_frag_bytes', activeBytes - allocatedBytes],
     ['allocator_rss_ratio', ratio(processBytes, activeBytes).toFixed(2)],
@@ -241,7 +245,7 @@ function stats({ cluster, stats: counters, subscribers, tracking }: ServerContex
     ['expired_stale_perc', '0.00'],
     ['expired_time_cap_reached_count', 0],
     ['expire_cycle_cpu_milliseconds', 0],
-    ['evicted_keys', 0],
+    ['evicted_keys', keyspaceStats.evictedKeys],
     ['evicted_clients', counters.evictedClients],
     ['total_eviction_exceeded_time', 0],
     ['current_eviction_exceeded_time', 0],

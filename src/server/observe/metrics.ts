@@ -226,6 +226,21 @@ const METRICS: readonly Metric[] = [
     read: ({ cluster }) => cluster.keyspaceStats.refusedTimestamps,
   },
   {
+    name: 'kahuna_data_size_bytes',
+    help: 'Size of the keys and values of the whole cluster, as this node knows it. 0 without max-data-size.',
+    read: ({ cluster }) => cluster.dataSize.bytes,
+  },
+  {
+    name: 'kahuna_data_size_max_bytes',
+    help: 'The max-data-size that is in force. 0 if there is none.',
+    read: ({ cluster }) => cluster.dataSize.limitBytes,
+  },
+  {
+    name: 'kahuna_evicted_keys_total',
+    help: 'Keys that leaders on this node have deleted because of max-data-size.',
+    read: ({ cluster }) => cluster.keyspaceStats.evictedKeys,
+  },
+  {
     name: 'kahuna_resident_evictions_total',
     help: 'Values dropped from memory by leaders on this node to make room for others. They remain on disk.',
     read: ({ cluster }) => cluster.keyspaceStats.residentEvictions,

@@ -19,6 +19,7 @@ import type { ErrorReply, Reply } from '../../resp/reply.ts';
 import { MapReply, OK } from '../../resp/reply.ts';
 import { textAt } from '../arguments.ts';
 import type { ServerContext } from '../context.ts';
+import { isVersionRising } from '../version-wait.ts';
 import { CONFIG_PARAMETER_BYTES_MAX, CONFIG_PARAMETERS_MAX } from '../limits.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
@@ -86,6 +87,7 @@ const set = sessionCommand({
     try {
       const wanted = settings.after(changes);
       checkEncryption(settings.values, { wanted, changes });
+      checkDataSize(session.context, wanted);
       const moved = (['port', 'tls-port', 'bind'] as const).find(
         (name) => textOf(wanted, name) !== textOf(settings.values, name),
       );
@@ -153,6 +155,13 @@ function checkEncryption(present: SettingValues, { wanted, changes }: Omit<Move,
   if (!hasPlainPort(present) && wanted.port === 0 && wanted['tls-port'] === 0) {
     throw new SettingError('invalid', 'tls-port', 'it is the only port for clients; set port first');
   }
+}
+
+/** Nodes of the last release neither report their sizes nor mark the keys that must not be evicted. */
+function checkDataSize({ cluster, settings }: ServerContext, wanted: SettingValues): void {
+  const isNew = wanted['max-data-size'] !== 0 && settings.values['max-data-size'] === 0;
+  if (isNew && !cluster.hasFeature('eviction') && !isVersionRising(cluster))
+    throw new SettingError('invalid', 'max-data-size', 'it needs cluster version 4; upgrade all nodes first');
 }
 
 /** Naming a TLS setting reads the files again, even if its value stays. Throws SettingError, with nothing changed. */

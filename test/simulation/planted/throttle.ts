@@ -14,9 +14,9 @@ export const THROTTLE_BUGS: readonly PlantedBug[] = [
         EvaluationView.prototype,
         'put',
         (put) =>
-          function (this: EvaluationView, namespace, key, value, expiresAtMs, forgetsPast) {
+          function (this: EvaluationView, namespace, key, value, expiresAtMs, options) {
             const earlyMs = key.startsWith('throttle:') ? Math.min(expiresAtMs, this.nowMs + 500) : expiresAtMs;
-            put.call(this, namespace, key, value, earlyMs, forgetsPast);
+            put.call(this, namespace, key, value, earlyMs, options);
           },
       ),
     options: aimed({ ...brief, workloads: ['throttle'] }),

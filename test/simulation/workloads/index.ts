@@ -8,6 +8,7 @@ import { CacheWorkload } from './cache.ts';
 import { CatalogWorkload } from './catalog.ts';
 import { CensusWorkload } from './census.ts';
 import { EphemeralWorkload } from './ephemeral.ts';
+import { EvictionWorkload } from './eviction.ts';
 import { FeedWorkload } from './feed.ts';
 import { FenceWorkload } from './fence.ts';
 import { FlushWorkload } from './flush.ts';
@@ -98,6 +99,7 @@ const CREATE: Readonly<Record<WorkloadName, new (stage: Stage) => Workload>> = {
   dispatch: DispatchWorkload,
   ownKeys: OwnKeysWorkload,
   once: OnceWorkload,
+  eviction: EvictionWorkload,
 };
 
 export function createWorkload(name: WorkloadName, stage: Stage): Workload {

@@ -13,6 +13,14 @@ const DENSE = 1 / 2;
 /** A table shrinks below this number of keys per bucket. */
 const SPARSE = 1 / 8;
 
+/** A part of a table, in fractions from 0 to 1. Its keys are a random sample, because they lie in hash order. */
+export interface Part {
+  readonly from: number;
+  readonly to: number;
+}
+
+export const WHOLE: Part = { from: 0, to: 1 };
+
 export class BucketRange {
   count = BUCKETS_MIN;
   /** The least 2^n - 1 that is not below the greatest bucket number. */
@@ -21,6 +29,12 @@ export class BucketRange {
   bucketOf(hash: number): number {
     const bucket = hash & this.#mask;
     return bucket < this.count ? bucket : bucket & (this.#mask >>> 1);
+  }
+
+  /** Adjacent parts have no bucket in common, and leave none out. */
+  *within({ from, to }: Part): Generator<number, void> {
+    const end = Math.floor(to * this.count);
+    for (let bucket = Math.floor(from * this.count); bucket < end; bucket++) yield bucket;
   }
 
   isDense(keyCount: number): boolean {

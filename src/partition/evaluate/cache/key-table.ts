@@ -8,7 +8,7 @@
  */
 import { assert } from '../../../base/assert.ts';
 import { hashOfName } from '../../../base/name-hash.ts';
-import { BucketRange, BUCKETS_MIN } from './bucket-range.ts';
+import { BucketRange, BUCKETS_MIN, WHOLE } from './bucket-range.ts';
 import type { ResidentKey } from './resident-key.ts';
 
 const SEGMENT_BITS = 10;
@@ -91,9 +91,9 @@ export class KeyTable {
     return found;
   }
 
-  /** All keys, in no particular order. The table must not change during the iteration. */
-  *values(): Generator<ResidentKey, void> {
-    for (let bucket = 0; bucket < this.#buckets.count; bucket++) {
+  /** The keys of a part, in no particular order. The table must not change during the iteration. */
+  *values(part = WHOLE): Generator<ResidentKey, void> {
+    for (const bucket of this.#buckets.within(part)) {
       for (let at = this.#head(bucket); at !== undefined; at = at.next) yield at;
     }
   }

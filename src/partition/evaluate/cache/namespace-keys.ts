@@ -9,6 +9,7 @@
  */
 import { isPackable, residentBytes } from '../../../values/memory.ts';
 import type { Namespace } from '../../../values/value.ts';
+import type { Part } from './bucket-range.ts';
 import { KeyTable } from './key-table.ts';
 import { NO_RECORD, PackedKeys } from './packed-keys.ts';
 import type { ResidentKey } from './resident-key.ts';
@@ -98,10 +99,10 @@ export class NamespaceKeys {
     return undefined;
   }
 
-  /** All keys, or copies of them, in no particular order. The table must not change during the iteration. */
-  *values(): Generator<ResidentKey, void> {
-    yield* this.objects.values();
-    for (const address of this.#packed.addresses()) {
+  /** All keys or a part, or copies of them, in no particular order. The table must not change during the iteration. */
+  *values(part?: Part): Generator<ResidentKey, void> {
+    yield* this.objects.values(part);
+    for (const address of part === undefined ? this.#packed.addresses() : this.#packed.addressesIn(part)) {
       const copy = this.#read(address);
       if (this.objects.get(copy.key) === undefined) yield copy;
     }

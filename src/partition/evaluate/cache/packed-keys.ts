@@ -22,7 +22,7 @@
 import { sliceLatin1, writeLatin1 } from '../../../base/latin1.ts';
 import { PACKED_BYTES_MAX } from '../../../values/memory.ts';
 import type { Namespace } from '../../../values/value.ts';
-import { BUCKETS_MIN, BucketRange } from './bucket-range.ts';
+import { BUCKETS_MIN, BucketRange, type Part } from './bucket-range.ts';
 import { RecordPages } from './record-pages.ts';
 import { ResidentKey } from './resident-key.ts';
 
@@ -41,6 +41,7 @@ const NAME_AT = 37;
 const TIMES_BYTES = 16;
 const IS_REFERENCED = 1;
 const HAS_TIMES = 2;
+const IS_CLAIMED = 4;
 
 const SIZE_STEP = 16;
 const SIZE_BITS = 5;
@@ -113,6 +114,7 @@ export class PackedKeys {
     resident.accessedAtSeconds = view.getUint32(at + ACCESSED_AT, true);
     resident.accessCount = view.getUint32(at + ACCESS_COUNT_AT, true);
     resident.isReferenced = (flags & IS_REFERENCED) !== 0;
+    resident.isClaimed = (flags & IS_CLAIMED) !== 0;
     if ((flags & HAS_TIMES) !== 0) {
       resident.expiresAtMs = view.getFloat64(timesAt, true);
       resident.scheduledAtMs = view.getFloat64(timesAt + 8, true);
@@ -136,7 +138,8 @@ export class PackedKeys {
     view.setUint32(at + ACCESSED_AT, resident.accessedAtSeconds, true);
     view.setUint32(at + ACCESS_COUNT_AT, resident.accessCount, true);
     view.setUint16(at + VALUE_BYTES_AT, value.length, true);
-    view.setUint8(at + FLAGS_AT, (resident.isReferenced ? IS_REFERENCED : 0) | (hasTimes ? HAS_TIMES : 0));
+    const marks = (resident.isReferenced ? IS_REFERENCED : 0) | (resident.isClaimed ? IS_CLAIMED : 0);
+    view.setUint8(at + FLAGS_AT, marks | (hasTimes ? HAS_TIMES : 0));
     if (value !== packedValue || (old & SIZE_MASK) !== size) writeLatin1(bytes, valueAt, value);
     if (!hasTimes) return;
     view.setFloat64(valueAt + value.length, resident.expiresAtMs, true);
@@ -184,6 +187,14 @@ export class PackedKeys {
       if (this.#handSize === 0) return NO_RECORD;
     }
     return (this.#handPosition++ << SIZE_BITS) | this.#handSize;
+  }
+
+  /** The addresses in a part of the buckets. The table must not change during the iteration. */
+  *addressesIn(part: Part): Generator<number, void> {
+    if (this.size === 0) return;
+    for (const bucket of this.#buckets.within(part)) {
+      for (let at = this.#head(bucket); at !== NO_RECORD; at = this.#field(at, NEXT_AT)) yield at;
+    }
   }
 
   /** All addresses. The table must not change during the iteration. */

@@ -18,6 +18,7 @@ import { residentBytes } from '../../../values/memory.ts';
 import { NAMESPACE_COUNT, type Namespace, TRANSACTION_NAMESPACE } from '../../../values/value.ts';
 import type { KeyLocks } from '../../records/key-locks.ts';
 import { APPLY_EARLY_BYTES } from '../../limits.ts';
+import type { Part } from './bucket-range.ts';
 import { NamespaceKeys } from './namespace-keys.ts';
 import { ResidentKey } from './resident-key.ts';
 import { Tombstones } from './tombstones.ts';
@@ -199,8 +200,8 @@ export class ResidentTable {
   }
 
   /** Packed keys are copies. */
-  keysOf(namespace: Namespace): IterableIterator<ResidentKey> {
-    return this.#namespaceOf(namespace).values();
+  keysOf(namespace: Namespace, part?: Part): IterableIterator<ResidentKey> {
+    return this.#namespaceOf(namespace).values(part);
   }
 
   /** Removes all keys of a namespace, for a flush; `restore` undoes it. O(1). */

@@ -17,6 +17,7 @@ import type {
   AwaitedKey,
   Fetching,
   KeyObject,
+  PutOptions,
   Runnable,
   RunningScript,
   Savepoint,
@@ -25,10 +26,12 @@ import type {
 } from '../../../commands/framework/view.ts';
 import type { ErrorReply, Protocol, Reply } from '../../../resp/reply.ts';
 import type { ValueBlob } from '../../../values/blob.ts';
+import { keepsClaim } from '../../../values/claims.ts';
 import { fitted, LargeCollection } from '../../../values/collections/large.ts';
 import { residentBytes } from '../../../values/memory.ts';
 import type { Lock } from '../../../values/locks/lock.ts';
 import { LOCK_NAMESPACE, DATABASE_COUNT, type Namespace, type Value } from '../../../values/value.ts';
+import { KeyMap } from '../../records/key-map.ts';
 import type { KeyName } from '../../records/transaction-parts.ts';
 import { RequestAborted, untilChanged } from '../evaluation-interrupts.ts';
 import { Outbox } from '../outbox.ts';
@@ -75,6 +78,8 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
   /** Time of the first attempt of the request; 0 = this is the first. */
   firstAttemptMs = 0;
   #partials: PartialCollections | null = null;
+  /** The claimed keys that were read. If one is replaced unread, its leader decides whether it stays claimed. */
+  #claimed: KeyMap<ValueBlob> | null = null;
 
   constructor(source: Source, writes = new WriteSet()) {
     this.source = source;
@@ -100,6 +105,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     this.next(protocol);
     this.writes.clear();
     this.#partials = null;
+    this.#claimed = null;
     this.outbox.clear();
   }
 
@@ -179,13 +185,23 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     return !this.#isWritten(namespace, key) && this.source.isUnchanged(namespace, key, version);
   }
 
-  put(namespace: Namespace, key: string, value: Value, expiresAtMs: number, forgetsPast = false): void {
+  put(namespace: Namespace, key: string, value: Value, expiresAtMs: number, options?: PutOptions): void {
+    const forgetsPast = options?.forgetsPast === true;
     const isOver = expiresAtMs !== 0 && expiresAtMs <= this.nowOf(namespace, key);
     const elements = isOver || forgetsPast ? null : this.#changedElements(namespace, key, value);
     if (isHead(value) && !isOver && elements === null) this.source.refuse('elements');
     if (this.source.events.hasNew && this.#live(namespace, key) === undefined) this.notify('new', namespace, key);
-    const object = isOver ? null : { value: fitted(value, this.random), expiresAtMs };
-    this.#change(namespace, key, { object, forgetsPast, elements });
+    const object = { value: fitted(value, this.random), expiresAtMs };
+    const isClaimed =
+      options?.isClaimed === true ? this.hasFeature('eviction') : this.#keepsClaim(namespace, key, object);
+    const kept = isClaimed ? { ...object, isClaimed } : object;
+    this.#change(namespace, key, { object: isOver ? null : kept, forgetsPast, elements });
+  }
+
+  #keepsClaim(namespace: Namespace, key: string, { value, expiresAtMs }: ValueBlob): boolean {
+    const written = this.writes.at(namespace, key);
+    const before = written === null ? this.#claimed?.get(namespace, key) : written.object;
+    return before?.isClaimed === true && keepsClaim(before, value, expiresAtMs);
   }
 
   remove(namespace: Namespace, key: string): boolean {
@@ -203,6 +219,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     const written = this.writes.at(namespace, key);
     if (written === null) {
       const { object, version } = this.source.read(namespace, key);
+      if (object?.isClaimed === true) (this.#claimed ??= new KeyMap()).set(namespace, key, object);
       return this.#shown({ namespace, key }, object, version);
     }
     const { object } = written;
@@ -220,6 +237,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     return {
       value: isHead(value) ? this.#collectionAt(name) : value,
       expiresAtMs,
+      isClaimed: object.isClaimed === true,
       version,
       memoryBytes: residentBytes(name.key, value),
       accessedAtSeconds: Math.floor(this.nowMs / 1_000),

@@ -99,7 +99,7 @@ function* fetch(view: EvaluationView, { keys, neededCount, bytes: bytesMax }: Fe
       objects.push({ version: view.reads.absentSince(namespace, key), object: null });
       continue;
     }
-    const object = { value: found.value, expiresAtMs: found.expiresAtMs };
+    const object = { value: found.value, expiresAtMs: found.expiresAtMs, isClaimed: found.isClaimed === true };
     objects.push({ version: found.version, object, namedAt: view.namespaces.namedAt(namespace) });
     // A large collection is sent without its elements.
     if (found.value instanceof LargeCollection) continue;

@@ -63,7 +63,7 @@ import { callSpec } from './transaction-calls.ts';
 import { copySpec } from './collection-copies.ts';
 import { readParts } from './part-reads.ts';
 import { stageSpec } from './staged-values.ts';
-import { mustFitOnDisk } from './disk-check.ts';
+import { mustHaveSpace } from './space-check.ts';
 import { apply, everyFew, everyOf, fetchedIn, located, mustBeWritable, spec } from './transaction-steps.ts';
 import type { LocalParticipants } from '../local-participants.ts';
 import { awaitSpec, findSpec } from './grants.ts';
@@ -315,9 +315,9 @@ function* fetch(view: EvaluationView, keys: readonly KeyName[], isConfirmed: boo
     if (isStepDue()) yield;
     const found = view.find(namespace, key);
     if (found === undefined) continue;
-    const { version, expiresAtMs, value } = found;
+    const { version, expiresAtMs, isClaimed = false, value } = found;
     size.add(isStringValue(value) ? byteLength(value) : 0);
-    present[i] = { version, expiresAtMs, value };
+    present[i] = { version, expiresAtMs, isClaimed, value };
   }
   const objects = keys.map(({ namespace, key }, i): FetchedObject => {
     const object = present[i];
@@ -356,7 +356,7 @@ function* admit(view: EvaluationView, intent: Intent, bytes: number): InSteps<Pa
   if (!isRight) return refuse(view, intent.id);
   if (holdsGlobalLock) yield* loadAll(view, writes);
   if (writes.length > 0) mustHaveReplicas(view);
-  mustFitOnDisk(view, writes, bytes);
+  mustHaveSpace(view, writes, bytes);
   if (writes.some(({ namespace, object }) => namespace === ONCE_NAMESPACE && object !== null)) mustHaveRoom(view);
   // It may have lost its locks meanwhile, but nobody else has taken them.
   return locks.participant(intent.id) ?? locks.open(intent.id, view.nowMs);

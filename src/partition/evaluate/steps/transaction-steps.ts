@@ -123,13 +123,17 @@ export function* apply(view: EvaluationView, writes: readonly KeyWrite[]): InSte
     else if (elements !== undefined)
       yield* applyElements(view, { namespace, key }, mustExist(object, 'the head comes along'), elements);
     else if (object !== null && isStaged === true)
-      view.store(namespace, key, stagedValueFor(view, { namespace, key }), object.expiresAtMs, forgetsPast);
+      view.store(namespace, key, stagedValueFor(view, { namespace, key }), object.expiresAtMs, { forgetsPast });
     else if (object !== null && object.value instanceof PackedCollection && object.value.count > PUT_AT_ONCE_MAX)
       yield* putElements(view, { namespace, key }, { ...object, value: object.value, forgetsPast });
-    else if (object !== null) view.store(namespace, key, object.value, object.expiresAtMs, forgetsPast);
+    else if (object !== null)
+      view.store(namespace, key, object.value, object.expiresAtMs, {
+        forgetsPast,
+        isClaimed: object.isClaimed === true,
+      });
     else {
       // The key was set in a way that forgets its past, and then deleted.
-      if (forgetsPast) view.put(namespace, key, '', 0, forgetsPast);
+      if (forgetsPast) view.put(namespace, key, '', 0, { forgetsPast });
       view.erase(namespace, key);
     }
   }
@@ -154,7 +158,7 @@ function* putElements(
 ): InSteps<void> {
   const { type, state } = value;
   const collection = new LargeCollection(type, { id: '', seed: view.random.u32(), count: 0, bytes: 0, state });
-  view.store(namespace, key, collection, expiresAtMs, forgetsPast);
+  view.store(namespace, key, collection, expiresAtMs, { forgetsPast });
   const isStepDue = everyFew();
   for (const [name, payload] of value.entries()) {
     if (isStepDue()) yield;

@@ -1,0 +1,40 @@
+/** The bound on the data set, and what happens at it (cluster/eviction/data-bound.ts). */
+import { integer, memory, oneOf } from './kinds.ts';
+import { ownLive, redisLive } from './specs.ts';
+
+export const EVICTION_SETTINGS = {
+  'max-data-size': ownLive('memory', {
+    kind: memory({ min: 0, max: Number.MAX_SAFE_INTEGER }),
+    default: 0,
+    doc:
+      'Bound on the keys and values of the whole cluster, without replicas, locks and sequences. At the bound, ' +
+      '`maxmemory-policy` applies. 0 means no bound. Use the same value on all nodes.',
+  }),
+  'maxmemory-policy': redisLive('memory', {
+    kind: {
+      ...oneOf([
+        'volatile-lru',
+        'volatile-lfu',
+        'volatile-random',
+        'volatile-ttl',
+        'volatile-lrm',
+        'allkeys-lru',
+        'allkeys-lfu',
+        'allkeys-random',
+        'allkeys-lrm',
+        'noeviction',
+      ]),
+      description: 'policy',
+    },
+    default: 'noeviction',
+    doc:
+      'Which keys are evicted at `max-data-size`: `volatile-ttl`, or `allkeys-` or `volatile-` followed by `lru`, ' +
+      '`lfu`, `lrm` or `random`. With `noeviction`, writes that add data are rejected. Without `max-data-size`, no ' +
+      'key is ever evicted. Use the same value on all nodes. See [Kahuna as a cache](../guides/caching.md).',
+  }),
+  'maxmemory-samples': redisLive('memory', {
+    kind: integer({ min: 1, max: 2 ** 31 - 1 }),
+    default: 5,
+    doc: 'A higher value makes eviction more exact, and costs more CPU time. Values above 64 count as 64.',
+  }),
+};

@@ -1,0 +1,101 @@
+/**
+ * The size of the keys in the databases of one partition, at its leader, including uncommitted changes.
+ *
+ * It is the sum of a count of the keys as of one log entry (leader/eviction.ts) and of the changes since. Nothing of it
+ * is stored, so it costs nothing without `max-data-size`, and no split, merge, snapshot or restore can make it wrong.
+ *
+ * Hot path while `max-data-size` is set: each change of a key removes its old size and adds the new one.
+ */
+import type { DataLimitView } from '../../commands/framework/view.ts';
+import { storedSize } from '../../values/stored-size.ts';
+import { DATABASE_COUNT, type Namespace } from '../../values/value.ts';
+import type { ResidentKey } from './cache/resident-key.ts';
+
+/** The node's view of `max-data-size` (cluster/eviction/data-bound.ts). */
+export interface DataLimit extends DataLimitView {
+  /** 0 = there is no bound. */
+  readonly limitBytes: number;
+  /** The data has grown, or shrunk, by this many bytes. */
+  changed(bytes: number): void;
+  /** A database was flushed, or that was undone. */
+  flushed(): void;
+}
+
+interface DatabaseSize {
+  countedBytes: number;
+  changedBytes: number;
+}
+
+export class DataSize {
+  isCounted = false;
+  /** What the present evaluation has added. */
+  growthBytes = 0;
+  /** The numbers of changes that have left a key which may be evicted, and of those among them with a TTL. */
+  writeCount = 0;
+  volatileWriteCount = 0;
+  readonly #limit: Pick<DataLimit, 'changed' | 'flushed'>;
+  readonly #databases = Array.from({ length: DATABASE_COUNT }, emptyDatabase);
+  /** The databases as of the count. A flush replaces one in `#databases`, so that the rest of its count is ignored. */
+  readonly #counted = [...this.#databases];
+
+  constructor(limit: Pick<DataLimit, 'changed' | 'flushed'>) {
+    this.#limit = limit;
+  }
+
+  /** Until the count is complete, `earlierBytes` stands in for it: the last size that an earlier leader has reported. */
+  bytes(earlierBytes: number): number {
+    let countedBytes = 0;
+    let changedBytes = 0;
+    for (const database of this.#databases) {
+      countedBytes += database.countedBytes;
+      changedBytes += database.changedBytes;
+    }
+    const isEstimate = !this.isCounted && this.#databases.every((database, i) => database === this.#counted[i]);
+    return Math.max(0, (isEstimate ? Math.max(countedBytes, earlierBytes) : countedBytes) + changedBytes);
+  }
+
+  /** The count has found a key of this size. */
+  count(namespace: Namespace, bytes: number): void {
+    const database = this.#counted[namespace];
+    if (database !== undefined) database.countedBytes += bytes;
+  }
+
+  begin(): void {
+    this.growthBytes = 0;
+  }
+
+  /** The key is about to change. */
+  remove({ namespace, key, value }: ResidentKey): void {
+    if (value !== undefined && namespace < DATABASE_COUNT) this.#change(namespace, -storedSize(key, value));
+  }
+
+  /** The key has changed. */
+  add({ namespace, key, value, expiresAtMs, isClaimed }: ResidentKey): void {
+    if (value === undefined || namespace >= DATABASE_COUNT) return;
+    this.#change(namespace, storedSize(key, value));
+    if (isClaimed) return;
+    this.writeCount++;
+    if (expiresAtMs !== 0) this.volatileWriteCount++;
+  }
+
+  #change(namespace: Namespace, bytes: number): void {
+    (this.#databases[namespace] as DatabaseSize).changedBytes += bytes;
+    this.growthBytes += bytes;
+    this.#limit.changed(bytes);
+  }
+
+  /** Returns a function that undoes it. */
+  flush(namespace: Namespace): () => void {
+    const before = this.#databases[namespace] as DatabaseSize;
+    const replace = (database: DatabaseSize): void => {
+      this.#databases[namespace] = database;
+      this.#limit.flushed();
+    };
+    replace(emptyDatabase());
+    return () => replace(before);
+  }
+}
+
+function emptyDatabase(): DatabaseSize {
+  return { countedBytes: 0, changedBytes: 0 };
+}

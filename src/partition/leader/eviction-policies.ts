@@ -1,0 +1,70 @@
+/**
+ * The values of `maxmemory-policy`: which keys may be evicted, and in which order. A key's *coldness* is a positive
+ * number, and the greatest goes first. It does not depend on the partition, so keys of all nodes can be compared.
+ */
+import { msOfTimestamp } from '../../base/hlc.ts';
+import type { Timestamp } from '../../base/ids.ts';
+import { type Accesses, decayedCount, type FrequencySettings } from '../../commands/framework/access-frequency.ts';
+import type { KeyName } from '../records/transaction-parts.ts';
+
+/** A key that was created with NX and has no TTL is protected for this long, in ms: an EXPIRE may follow. */
+export const CLAIM_GRACE_MS = 60_000;
+/** Makes a key that is not in memory colder than those that are. */
+const STORED_FACTOR = 2 ** 30;
+
+export interface EvictionPolicy {
+  /** True if only keys with a TTL are evicted. */
+  readonly isVolatile: boolean;
+  readonly order: 'lru' | 'lfu' | 'lrm' | 'ttl' | 'random';
+  readonly frequency: FrequencySettings;
+}
+
+const ORDERS = ['lru', 'lfu', 'lrm', 'ttl', 'random'] as const;
+
+/** Null for `noeviction`. */
+export function policyOf(name: string, frequency: FrequencySettings): EvictionPolicy | null {
+  const order = ORDERS.find((one) => name.endsWith(`-${one}`));
+  return order === undefined ? null : { isVolatile: name.startsWith('volatile-'), order, frequency };
+}
+
+export interface KeyFacts {
+  readonly expiresAtMs: number;
+  readonly isClaimed: boolean;
+  readonly version: Timestamp;
+}
+
+/** A key that may be evicted, unless it has been used or changed since it was seen. */
+export interface Candidate extends KeyName {
+  readonly coldness: number;
+  readonly version: Timestamp;
+  /** Null if it was not in memory. */
+  readonly accesses: Accesses | null;
+}
+
+export function mayEvict({ isVolatile }: EvictionPolicy, key: KeyFacts, nowMs: number): boolean {
+  if (key.expiresAtMs !== 0) return !key.isClaimed;
+  return !isVolatile && (!key.isClaimed || nowMs - msOfTimestamp(key.version) > CLAIM_GRACE_MS);
+}
+
+/** `accesses`: null for a key that is not in memory. `nowMs`: partition time. */
+export function coldnessOf(policy: EvictionPolicy, key: KeyFacts, accesses: Accesses | null, nowMs: number): number {
+  if (policy.order === 'ttl') return 1 / (1 + Math.max(0, key.expiresAtMs - nowMs));
+  const unchangedMs = 1 + Math.max(0, nowMs - msOfTimestamp(key.version));
+  if (policy.order === 'lrm') return unchangedMs;
+  if (accesses === null) return STORED_FACTOR * unchangedMs;
+  const nowSeconds = Math.floor(nowMs / 1_000);
+  const idleSeconds = Math.max(0, nowSeconds - accesses.accessedAtSeconds);
+  // Each measure breaks the ties of the other. Within a node, random keys are not ranked, but between nodes they are.
+  if (policy.order === 'lfu') return 1 / (decayedCount(accesses, nowSeconds, policy.frequency) + 1 / (2 + idleSeconds));
+  return 1 + idleSeconds + 1 / (2 + accesses.accessCount);
+}
+
+/** The coldest of a sample, one in `ratio`, with the coldest last. */
+export function coldestOf<T extends Pick<Candidate, 'coldness'>>(
+  policy: EvictionPolicy,
+  sample: T[],
+  ratio: number,
+): T[] {
+  if (policy.order === 'random') return sample;
+  return sample.sort((a, b) => a.coldness - b.coldness).slice(-Math.ceil(sample.length / ratio));
+}
