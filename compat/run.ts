@@ -30,6 +30,7 @@ const STEPS: readonly Step[] = [
   { name: 'console', program: 'console/run.ts', args: [] },
   { name: 'deploy', program: 'deploy/run.ts', args: [] },
   { name: 'migrate', program: 'migrate/run.ts', args: [] },
+  { name: 'settings', program: 'migrate/settings.ts', args: [] },
   { name: 'upgrade', program: 'upgrade/run.ts', args: [] },
   { name: 'chaos', program: 'chaos/run.ts', args: ['--minutes', '3', '--seed', '1'] },
   { name: 'rolling', program: 'chaos/run.ts', args: ['--scenario', 'rolling', '--seed', '1', '--partitions', '8'] },

@@ -57,6 +57,3 @@ export const dataCommands: readonly DataCommand[] = [
 
 /** Specs by upper-case name: subcommands as 'OBJECT|ENCODING', containers too. */
 export const dataCommandsByName: ReadonlyMap<string, DataCommand> = commandsByName(dataCommands);
-
-/** Commands of Redis 7.2 that Kahuna lacks. ACL rules that were written for Redis may name them, without effect. */
-export const MISSING_COMMANDS: readonly string[] = ['pfdebug', 'pfselftest', 'restore-asking'];

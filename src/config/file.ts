@@ -6,7 +6,7 @@
 import { quoteWord, splitQuotedWords } from '../base/quoted-words.ts';
 import { closestName, didYouMean } from '../base/similar-names.ts';
 import { defaultValues, findSetting, joinWords, SettingError, SETTING_NAMES, textOf, withText } from './live.ts';
-import { isIgnored, refusalOf } from './foreign.ts';
+import { isIgnored, isStockLine, refusalOf } from './foreign.ts';
 import type { Problems } from './problems.ts';
 import type { SettingName, SettingValues } from './settings.ts';
 import { decodeUtf8, type ReadFile, readLines, trimBytes } from './text-file.ts';
@@ -65,6 +65,10 @@ function readLine(
     // A file that includes itself n times would be read n to the power of INCLUDE_DEPTH_MAX times.
     if (depth > 0 && context.problems.concern('include')) return [];
     return readConfigFile(included, context, depth + 1);
+  }
+  if (isStockLine(words)) {
+    context.ignored.add(given);
+    return [];
   }
   const name = maybeSetting(given, { location, ignored: context.ignored, others: ['include'] });
   if (name === undefined) return [];

@@ -2,9 +2,10 @@
 
 /**
  * Settings of other versions of Redis and of Valkey that have no meaning here. CONFIG does not know them, like that of
- * Redis 7.2.
+ * Redis 7.2. compat/migrate/settings.ts compares the list with real servers.
  */
 const IGNORED: ReadonlySet<string> = new Set([
+  // Earlier versions of Redis
   'list-max-ziplist-entries',
   'list-max-ziplist-value',
   'hash-max-zipmap-entries',
@@ -13,19 +14,81 @@ const IGNORED: ReadonlySet<string> = new Set([
   'gopher-enabled',
   'glueoutputbuf',
   'vm-enabled',
+  // Redis 8 and Valkey
+  'aof-rewrite-cpulist',
+  'bgsave-cpulist',
+  'bio-cpulist',
+  'cluster-slot-stats-enabled',
   'hide-user-data-from-log',
   'max-new-connections-per-cycle',
   'max-new-tls-connections-per-cycle',
-  'events-per-io-thread',
   'prefetch-batch-max-size',
-  'extended-redis-compatibility',
-  'dual-channel-replication-enabled',
-  'cluster-slot-stats-enabled',
+  'server-cpulist',
+  // Redis 8
+  'aof-load-broken',
+  'aof-load-broken-max-size',
+  'aof-load-corrupt-tail-max-size',
+  'array-slice-size',
+  'array-sparse-kmax',
+  'array-sparse-kmin',
+  'cluster-compatibility-sample-ratio',
+  'cluster-slot-migration-handoff-max-lag-bytes',
+  'cluster-slot-migration-write-pause-timeout',
+  'key-memory-histograms',
+  'lookahead',
   'repl-rdb-channel',
+  'replica-full-sync-buffer-limit',
+  'slowlog-entry-max-argc',
+  'slowlog-entry-max-string-len',
+  'stream-idmp-duration',
+  'stream-idmp-maxsize',
+  'vset-force-single-threaded-execution',
+  // Valkey
+  'active-defrag-cycle-us',
+  'availability-zone',
+  'cluster-announce-client-ipv4',
+  'cluster-announce-client-ipv6',
+  'cluster-announce-client-port',
+  'cluster-announce-client-tls-port',
+  'cluster-blacklist-ttl',
+  'cluster-config-save-behavior',
+  'cluster-databases',
+  'cluster-manual-failover-timeout',
+  'cluster-slot-migration-log-max-len',
+  'dual-channel-replication-enabled',
+  'events-per-io-thread',
+  'extended-redis-compatibility',
+  'hash-seed',
+  'import-mode',
+  'log-format',
+  'log-timestamp-format',
+  'mptcp',
+  'primaryauth',
+  'primaryuser',
   'rdb-version-check',
+  'rdma-bind',
+  'rdma-completion-vector',
+  'rdma-port',
+  'rdma-rx-size',
+  'repl-mptcp',
+  'slot-migration-max-failover-repl-bytes',
+  'tls-auto-reload-interval',
+  'unixsocketgroup',
 ]);
 
 export const isIgnored = (name: string): boolean => IGNORED.has(name.toLowerCase());
+
+/**
+ * Lines that would be refused, but that no operator has written: the packages of Redis 8 load four modules, and
+ * CONFIG REWRITE adds the default user even if it is unchanged.
+ */
+const STOCK_LINES: readonly RegExp[] = [
+  /^loadmodule (.*\/)?(redisbloom|redisearch|redistimeseries|rejson)\.so$/,
+  /^user default on nopass( sanitize-payload)? ~\* &\*( alldbs)? \+@all$/,
+];
+
+export const isStockLine = (words: readonly string[]): boolean =>
+  STOCK_LINES.some((line) => line.test(words.join(' ')));
 
 /** Directives that users rely on, with an alternative. */
 const REFUSED: ReadonlyMap<string, string> = new Map([

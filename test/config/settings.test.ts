@@ -353,6 +353,21 @@ describe('config: sources', () => {
     assert.deepEqual([[...request.ignored], [...request.given]], [['list-max-ziplist-entries'], ['hz']]);
   });
 
+  it('the stock lines of Redis 8 and Valkey are ignored, but not a module or a user that an operator has added', () => {
+    const lines = [
+      'array-slice-size 4096',
+      'primaryauth x',
+      'loadmodule /usr/lib/redis/modules/rejson.so',
+      'user default on nopass sanitize-payload ~* &* alldbs +@all',
+    ];
+    const files = { f: lines.join('\n') };
+    const request = readStartRequest({ arguments: ['f'], environment: {}, readFile: readFile(files) });
+    assert.ok(request.kind === 'start');
+    assert.deepEqual([...request.ignored], ['array-slice-size', 'primaryauth', 'loadmodule', 'user']);
+    assert.match(refusal({ args: ['f'], files: { f: 'loadmodule /opt/myrejson.so' } }), /modules are not supported/);
+    assert.match(refusal({ args: ['f'], files: { f: 'user default on >secret ~* &* +@all' } }), /ACL SETUSER/);
+  });
+
   it('settings that contradict each other are refused', () => {
     assert.match(refusal({ args: ['--heartbeat-interval', '500'] }), /^heartbeat-interval: .*election-timeout/);
     assert.match(refusal({ args: ['--initial-cluster', 'n2=h:1'] }), /^initial-cluster: does not name this node/);

@@ -27,6 +27,20 @@ describe('a file of users', () => {
     await assert.rejects(open('u\0s\0'), /users\.acl contains zero bytes, as UTF-16 does: save it as UTF-8/);
   });
 
+  it('may come from Redis 8 or Valkey 9, and name commands that Kahuna lacks', async () => {
+    const world = await open('user a on nopass ~k* alldbs +@all -@array -vadd -json.set -set (~x alldbs +set)\n');
+    const client = await world.connect();
+    await client.call('AUTH', 'a', 'any');
+    assert.match(await client.error('SET', 'k', 'v'), /^NOPERM /);
+    assert.equal(plain(await client.call('SET', 'x', 'v')), 'OK');
+  });
+
+  it('is refused if it limits a user to databases, rather than giving that user all of them', async () => {
+    for (const rules of ['db=0,1', 'resetdbs', '(db=2 +get)']) {
+      await assert.rejects(open(`user a on ${rules}\n`), /users\.acl:1: Users cannot be limited to databases/);
+    }
+  });
+
   it('is not read again once the cluster has users', async () => {
     const world = await open('user a on\n');
     await world.server.context.users.set('b', ['on']);

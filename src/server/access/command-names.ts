@@ -1,13 +1,26 @@
 /** The commands and categories that the rules of users may name. */
-import { MISSING_COMMANDS } from '../../commands/index.ts';
 import { ACL_CATEGORIES } from '../acl-categories.ts';
 import type { CommandTable } from '../command-table.ts';
 import type { CommandNames } from './rules.ts';
 
+/**
+ * Commands of Redis, of its bundled modules and of Valkey that Kahuna lacks. Rules that were written for those servers
+ * may name them, without effect. compat/migrate/settings.ts compares the list with real servers.
+ */
+const MISSING_COMMANDS: readonly RegExp[] = [
+  /^(pfdebug|pfselftest|restore-asking|trimslots|xidmprecord|client\|import-source)$/,
+  /^hotkeys(\|(get|help|reset|start|stop))?$/,
+  /^cluster\|(cancelslotmigrations|flushslot|getslotmigrations|migrateslots|migration|syncslots)$/,
+  /^ar(count|del|delrange|get|getrange|grep|info|insert|lastitems|len|mget|mset|next|op|ring|scan|seek|set)$/,
+  /^v(add|card|dim|emb|getattr|info|ismember|links|randmember|range|rem|setattr|sim)$/,
+  /^(bf|cf|cms|ft|json|tdigest|topk|ts)\.\w{1,32}$/,
+];
+const MISSING_CATEGORIES = ['array', 'bloom', 'cms', 'cuckoo', 'json', 'search', 'tdigest', 'timeseries', 'topk'];
+
 export function commandNames(table: CommandTable): CommandNames {
   return {
-    has: (name) => table.findByFullName(name) !== undefined || MISSING_COMMANDS.includes(name),
+    has: (name) => table.findByFullName(name) !== undefined || MISSING_COMMANDS.some((names) => names.test(name)),
     hasSubcommands: (name) => (table.findByFullName(name)?.subcommands ?? null) !== null,
-    hasCategory: (name) => ACL_CATEGORIES.some((category) => category === name),
+    hasCategory: (name) => [...ACL_CATEGORIES, ...MISSING_CATEGORIES].some((category) => category === name),
   };
 }

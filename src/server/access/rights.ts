@@ -215,7 +215,7 @@ function commandsOf({ isAllCommands, commands }: Selector, table: CommandTable):
     }
     const entry = table.findByFullName(name);
     if (entry !== undefined) set(entry, isAllowed);
-    else firstArguments.add(name);
+    else if (isAllowed) firstArguments.add(name);
   }
   return { allowed, firstArguments };
 }

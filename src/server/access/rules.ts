@@ -72,6 +72,7 @@ export class RuleError extends Error {
 
 const UNKNOWN_NAME = 'Unknown command or category name in ACL';
 const SYNTAX = 'Syntax error';
+const NO_DATABASE_RULES = 'Users cannot be limited to databases; limit them with key patterns instead';
 const BAD_DIGEST = 'The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters';
 const KEYS_USELESS =
   "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have any effect. " +
@@ -237,8 +238,12 @@ function changedSelector(selector: Selector, word: string, names: CommandNames):
     case 'nocommands':
     case '-@all':
       return { ...selector, isAllCommands: false, commands: [] };
+    // Valkey 9.1 saves this word for each user that may use all databases, as every user does here.
+    case 'alldbs':
+      return selector;
     default:
   }
+  if (/^(resetdbs$|db=)/i.test(word)) throw new RuleError(NO_DATABASE_RULES);
   const [first] = word;
   if (first === '~' || first === '%') {
     if (selector.isAllKeys) throw new RuleError(KEYS_USELESS);
