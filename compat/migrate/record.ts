@@ -70,6 +70,11 @@ const BEFORE_6_2: readonly (readonly [RegExp, string])[] = [
 const binary = findToolOrSay('redis-server', 'files for the tests of import') ?? process.exit(3);
 const [, version = ''] = /v=(\S+)/.exec(execFileSync(binary, ['--version'], { encoding: 'utf8' })) ?? [];
 const newer = Object.values(NEWER_SERVERS).find((each) => version.startsWith(each.version));
+/** The two runs must end with the same contents, so a stream whose ids Redis chooses begins far in the future. */
+const newerCommands = (prefix: string): string[] =>
+  (newer?.commands(prefix) ?? []).flatMap((line) =>
+    line.startsWith('XCFGSET') ? [line, `XSETID ${line.split(' ')[1]} ${FUTURE_MS}-0`] : [line],
+  );
 const isRedis6 = version.startsWith('6.');
 const known = (lines: readonly string[]): readonly string[] =>
   version.startsWith('6.0.')
@@ -92,7 +97,7 @@ for (const kind of ['preamble', 'commands']) {
     await redis.function('LOAD', "#!lua name=lib\nredis.register_function('seven', function() return 7 end)");
     await send(redis, ['DEBUG QUICKLIST-PACKED-THRESHOLD 100', `RPUSH list:plain a ${'p'.repeat(9000)} b`]);
   }
-  await send(redis, newer?.commands('early') ?? []);
+  await send(redis, newerCommands('early'));
   await redis.save();
   cpSync(join(directory, 'dump.rdb'), target('dump.rdb'));
   await writeContents('dump.json');
@@ -105,7 +110,7 @@ for (const kind of ['preamble', 'commands']) {
     { what: 'the rewrite', timeoutMs: 60_000 },
     async () => !/aof_rewrite_(in_progress|scheduled):1/.test(await redis.info()),
   );
-  await send(redis, [...known(CHANGES), ...(newer?.commands('late') ?? []), 'CONFIG SET appendonly no']);
+  await send(redis, [...known(CHANGES), ...newerCommands('late'), 'CONFIG SET appendonly no']);
   rmSync(target(kind), { recursive: true, force: true });
   cpSync(join(directory, isRedis6 ? 'appendonly.aof' : 'appendonlydir'), target(kind), { recursive: true });
   await writeContents('log.json');

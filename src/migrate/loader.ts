@@ -146,6 +146,13 @@ export class Loader {
     if (this.#batch.length >= BATCH_COUNT_MAX || this.#batchSize >= BATCH_BYTES_MAX) await this.#send();
   }
 
+  #isHarmless(command: string | undefined, { message }: Error): boolean {
+    // Redis had forgotten this idempotent id and has used it again. Kahuna's settings or clock may keep it for longer.
+    if (command === 'XIDMPRECORD') return message.startsWith('ERR IID already exists');
+    const isRename = command === 'RENAME' || command === 'RENAMENX';
+    return isRename && this.#unsupported.isSkipped && message === 'ERR no such key';
+  }
+
   async #send(): Promise<void> {
     await this.#sent;
     const batch = this.#batch;
@@ -153,9 +160,7 @@ export class Loader {
     this.#batch = [];
     this.#batchSize = 0;
     const { kahuna, signal } = this.#job;
-    const renamesSkippedKey = ({ message }: Error, at: number): boolean =>
-      this.#unsupported.isSkipped && message === 'ERR no such key' && batch[at]?.[0].startsWith('RENAME') === true;
-    const send = (): Promise<unknown> => kahuna.pipeline(batch, renamesSkippedKey);
+    const send = (): Promise<unknown> => kahuna.pipeline(batch, (error, at) => this.#isHarmless(batch[at]?.[0], error));
     this.#sent = this.#expectsChanges ? send() : retryOn(kahuna, send, signal);
     // The next batch, or flush, reports the failure.
     void whenSettled(this.#sent);

@@ -1,5 +1,7 @@
 /** Rewrites the forms of XADD and XTRIM that Redis logs, but accepts only from its primary or its own files. */
+import { atOnce } from '../base/in-steps.ts';
 import { malformed } from '../values/rdb/malformed.ts';
+import { autoIdempotentId } from '../values/streams/auto-idempotent-id.ts';
 import type { Request } from './connection.ts';
 import { wordOf } from './words.ts';
 
@@ -25,7 +27,7 @@ export function translateXadd(key: Buffer, args: readonly Buffer[]): Request[] {
   const [producer, idempotentId] = idempotence;
   if (producer === undefined) return [['XADD', key, ...trim, ...rest]];
   const [id, ...content] = rest;
-  if (id === undefined) throw malformed('XADD lacks an argument');
+  if (id === undefined || content.length % 2 !== 0) throw malformed('XADD lacks an argument');
   // A duplicate is logged as it was sent, and adds nothing.
   if (wordOf(id) === '*') return [];
   const requests: Request[] = [
@@ -38,8 +40,8 @@ export function translateXadd(key: Buffer, args: readonly Buffer[]): Request[] {
     : [...requests, ['XTRIM', key, ...trim]];
 }
 
-function autoIdOf(_content: readonly Buffer[]): Buffer {
-  throw malformed('IDMPAUTO cannot be replayed');
+function autoIdOf(content: readonly Buffer[]): Buffer {
+  return Buffer.from(atOnce(autoIdempotentId(content.map((text) => text.toString('latin1')))), 'latin1');
 }
 
 function optionsOf(args: readonly Buffer[]): Options {

@@ -180,6 +180,22 @@ describe('importing and exporting files @slow', () => {
     await assert.rejects(tool('import', file('log', logOf('RENAME x y'))), /no such key/);
   });
 
+  it('adds an entry whose idempotent id Redis had forgotten', async () => {
+    const ids = [`${FUTURE}-1`, `${FUTURE}-2`];
+    await tool('import', file('log', logOf(...ids.map((id) => `XADD s IDMP producer i ${id} f v`))));
+    assert.equal(await client.xlen('s'), 2);
+  });
+
+  it('exports the state of IDMP and XNACK only for a Redis that has them', async () => {
+    const path = join(folder, 'streams.rdb');
+    const id = await client.call('XADD', 's', 'IDMP', 'producer', 'i', '*', 'f', 'v');
+    await assert.rejects(tool('export', path, '--redis', '7.4'), /stream "s" .* needs --redis 8.8/);
+    await tool('export', path, '--redis', '8.8');
+    await client.flushall();
+    await tool('import', path);
+    assert.equal(await client.call('XADD', 's', 'IDMP', 'producer', 'i', '*', 'f', 'v'), id);
+  });
+
   it('empties the slots that a node of a cluster has flushed', async () => {
     const [a, b] = [slotOfKey('a'), slotOfKey('b')];
     const flushes = [`TRIMSLOTS RANGES 2 0 0 ${a} ${a}`, `CLUSTER FLUSHSLOT ${b} ASYNC`, 'CLUSTER SYNCSLOTS FINISH'];
