@@ -39,7 +39,7 @@ export class Input {
   }
 
   /** Parses one item. `beforeWait` runs whenever the received bytes are used up. */
-  async read<T>(parsing: Parsing<T>, beforeWait?: () => Promise<void>): Promise<T> {
+  async read<T>(parsing: Parsing<T>, beforeWait?: () => Promise<void> | void): Promise<T> {
     this.#item = this.#at;
     for (;;) {
       const step = parsing.next();

@@ -60,7 +60,7 @@ export async function* readSnapshot(input: Input): AsyncGenerator<SnapshotRecord
     summedTo = input.position;
   };
   // The data of a module may be larger than memory.
-  const discard = async (): Promise<void> => {
+  const discard = (): void => {
     addToSum();
     input.discard();
   };

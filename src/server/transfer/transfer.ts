@@ -109,7 +109,7 @@ export class Transfer {
       const transaction = { calls: [this.#callOf('DEL', key)], watched: [{ database, key, version }] };
       const reply = await this.#session.submitInBackground(transaction);
       // Like EXEC, the transaction has no replies if the watched key has changed.
-      return firstErrorOf(reply) ?? (Array.isArray(reply) ? null : changedInTransit(key.toString('latin1')));
+      return firstErrorOf(reply) ?? (isList(reply) ? null : changedInTransit(key.toString('latin1')));
     };
     let failure: ErrorReply | null = null;
     for (let at = 0; at < keys.length && !this.#session.isClosed; at += DELETIONS_AT_ONCE) {
@@ -130,8 +130,12 @@ export class Transfer {
   }
 }
 
+function isList(reply: Reply): reply is readonly Reply[] {
+  return Array.isArray(reply);
+}
+
 function firstErrorOf(reply: Reply): ErrorReply | null {
-  const replies: readonly unknown[] = Array.isArray(reply) ? reply : [reply];
+  const replies = isList(reply) ? reply : [reply];
   return replies.find((each) => each instanceof ErrorReply) ?? null;
 }
 
@@ -139,6 +143,6 @@ function firstErrorOf(reply: Reply): ErrorReply | null {
 function repliesOf(reply: Reply): readonly Reply[] {
   const error = firstErrorOf(reply);
   if (error !== null) fail(error);
-  assert(Array.isArray(reply), 'the reply is an array');
+  assert(isList(reply), 'the reply is an array');
   return reply;
 }
