@@ -33,6 +33,20 @@ describe('a node, like Redis,', () => {
     assert.deepEqual(waiter.take(), [NULL_ARRAY]);
   });
 
+  it('ends a wait with a null reply although its key has got another type', async () => {
+    const waiter = await scene.cluster.client('n1');
+    const id = await waiter.call('CLIENT', 'ID');
+    for (const words of ['BLPOP k 1', 'BZPOPMIN k 1', 'XREAD BLOCK 1000 STREAMS k $', 'BLPOP k 0']) {
+      waiter.send(...words.split(' '));
+      await scene.cluster.time.pass(100);
+      await ask('SET k text');
+      await scene.cluster.time.pass(2_000);
+      await ask(`CLIENT UNBLOCK ${id}`);
+      await ask('DEL k');
+      assert.deepEqual(waiter.take(), [NULL_ARRAY], words);
+    }
+  });
+
   it('lets a script call MEMORY USAGE', async () => {
     await ask('SET k v');
     assert.equal(await ask("EVAL return(redis.call('memory','usage','k')) 0"), await ask('MEMORY USAGE k'));

@@ -13,8 +13,8 @@ import type { NodeId } from '../../base/ids.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import { type Steps, takeSteps, Unfinished } from '../../commands/framework/steps.ts';
 import { NotResident, type ScriptKind } from '../../commands/framework/view.ts';
-import { INTERNAL_ERROR, SCRIPT_LEFT, UNBLOCKED, WRONG_PARTITION } from '../../resp/errors.ts';
-import { type ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
+import { INTERNAL_ERROR, SCRIPT_LEFT, UNBLOCKED, WRONG_PARTITION, WRONG_TYPE } from '../../resp/errors.ts';
+import { type ErrorReply, NULL_ARRAY, type Reply, ReplyError } from '../../resp/reply.ts';
 import { ReplicaDamaged } from '../damage.ts';
 import { type Need, RequestAborted, Suspend, WrongPartition } from '../evaluate/evaluation-interrupts.ts';
 import type { DirectCall, Job, JobCall, Unblocking } from '../evaluate/job.ts';
@@ -253,7 +253,9 @@ export class RequestRunner {
     } else if (thrown instanceof ReplyError || thrown instanceof RequestAborted) {
       evaluator.countLookups();
       job.observedIndex = Math.max(job.observedIndex, expiries.deleteSeen());
-      waitTable.answer(job, thrown.reply);
+      // A key that got another type did not end the wait, so it does not change the answer at its end either.
+      const isLate = thrown.reply === WRONG_TYPE && hasWaitedOut(job, evaluator.view.nowMs);
+      waitTable.answer(job, isLate ? NULL_ARRAY : thrown.reply);
     } else if (thrown instanceof WrongPartition) {
       waitTable.refuse(job, WRONG_PARTITION);
     } else if (thrown instanceof ReplicaDamaged) {
@@ -383,6 +385,12 @@ export class RequestRunner {
     if (isSlow && mayRefuse(job) && !job.isCancelled) waitTable.refuse(job, SCRIPT_LEFT);
     else waitTable.resume(job);
   }
+}
+
+/** True if the job has waited for a key until its timeout, or until CLIENT UNBLOCK. */
+function hasWaitedOut({ call, waits, isUnblocked, firstRunMs }: Job, nowMs: number): boolean {
+  const waitMs = waits === 0 ? undefined : call?.command.waitMsOf?.(call.argv);
+  return waitMs !== undefined && (isUnblocked || nowMs >= firstRunMs + waitMs);
 }
 
 /** Nodes without support for functions send no second argument. */
