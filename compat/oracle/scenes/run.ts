@@ -23,7 +23,7 @@ const ATTEMPTS_MAX = 5;
 const SHOWN_STEPS = 25;
 const DIFFERENCES_MAX = 10;
 
-export interface SceneRun {
+interface SceneRun {
   readonly oracle: Deployment;
   readonly target: Deployment;
   readonly kind: SceneKind;

@@ -23,7 +23,7 @@ interface Actor {
 }
 
 /** What a step has led to. */
-export interface Outcome {
+interface Outcome {
   readonly answered: ReadonlySet<Who>;
   readonly text: string;
 }
