@@ -13,7 +13,7 @@
  */
 import { fail } from '../../resp/errors.ts';
 import { OTHER_TERMS, tooManyHolders } from '../../resp/lock-errors.ts';
-import { type Grant, HOLDERS_MAX, Lock, type Terms, waiterId } from '../../values/locks/lock.ts';
+import { type Grant, HOLDERS_MAX, Lock, NO_GRANTS, type Terms, waiterId } from '../../values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
 import type { Condition, View } from '../framework/view.ts';
 import { findLock, nextToken, putLock } from './lock-tokens.ts';
@@ -26,8 +26,6 @@ export interface Claim {
   /** Time that the request may wait, from its first run; 0 = not at all. */
   readonly waitMs: number;
 }
-
-const NO_GRANTS: readonly Grant[] = [];
 
 /** Leases are measured by the time of the lock's own partition. */
 export function liveGrants(view: View, resource: string, lock: Lock | undefined): readonly Grant[] {
@@ -102,14 +100,19 @@ export function grant(view: View, resource: string, lock: Lock | undefined, clai
   const grants = liveGrants(view, resource, lock);
   const own = grantOf(grants, owner);
   if (lock !== undefined && own !== undefined) {
-    replaceGrant(view, resource, lock, [own, { ...own, expiresAtMs }]);
+    putLock(view, resource, withGrant(lock, grants, owner, renewed(own, expiresAtMs)));
     return own.token;
   }
   const token = nextToken(view, lock);
   const granted = { owner, terms, token, expiresAtMs, acquiredAt: view.timestamp, isOutdated: false };
-  const all = grants.length === 0 ? [granted] : grants.concat(granted);
+  const all = grants.length === 0 ? [granted] : [...grants, granted];
   putLock(view, resource, new Lock(token, all, lock && without(lock.queue, owner)));
   return token;
+}
+
+/** The new lease may also be shorter. A spread would take several times as long. */
+export function renewed({ owner, terms, token, acquiredAt, isOutdated }: Grant, expiresAtMs: number): Grant {
+  return { owner, terms, token, expiresAtMs, acquiredAt, isOutdated };
 }
 
 function without(queue: readonly number[], owner: string): readonly number[] {
@@ -118,12 +121,13 @@ function without(queue: readonly number[], owner: string): readonly number[] {
   return queue.filter((other) => other !== id);
 }
 
-/** Replaces a live grant, or removes it (null). */
-export function replaceGrant(view: View, resource: string, lock: Lock, [old, next]: [Grant, Grant | null]): void {
+/** The record with the live grant of this owner replaced, or removed (null). */
+export function withGrant(lock: Lock, live: readonly Grant[], owner: string, next: Grant | null): Lock {
+  if (live.length === 1) return new Lock(lock.highestToken, next === null ? NO_GRANTS : [next], lock.queue);
   const grants: Grant[] = [];
-  for (const present of liveGrants(view, resource, lock)) {
-    if (present !== old) grants.push(present);
+  for (const present of live) {
+    if (present.owner !== owner) grants.push(present);
     else if (next !== null) grants.push(next);
   }
-  putLock(view, resource, new Lock(lock.highestToken, grants, lock.queue));
+  return new Lock(lock.highestToken, grants, lock.queue);
 }

@@ -20,8 +20,8 @@ import {
   readResource,
   waitMsOf,
 } from './arguments.ts';
-import { grant, grantOf, liveGrants, maybeWait, obstacle, replaceGrant } from './grants.ts';
-import { findLock } from './lock-tokens.ts';
+import { grant, grantOf, liveGrants, maybeWait, obstacle, renewed, withGrant } from './grants.ts';
+import { findLock, putLock } from './lock-tokens.ts';
 
 export const WAITERS_SHOWN_MAX = 100;
 
@@ -85,10 +85,10 @@ export function defineExtend(family: Family, summary: string): DataCommand {
       const owner = readOwner(args);
       const expiresAtMs = readExpiry(args, heading.name, view.nowMs);
       const lock = findLock(view, resource);
-      const own = grantOf(liveGrants(view, resource, lock), owner);
+      const live = liveGrants(view, resource, lock);
+      const own = grantOf(live, owner);
       if (lock === undefined || own === undefined || !family.owns(own)) return null;
-      // The new lease may also be shorter.
-      replaceGrant(view, resource, lock, [own, { ...own, expiresAtMs }]);
+      putLock(view, resource, withGrant(lock, live, owner, renewed(own, expiresAtMs)));
       return own.token;
     },
   });
@@ -105,9 +105,10 @@ export function defineRelease(family: Family, summary: string): DataCommand {
       const resource = readResource(args);
       const owner = readOwner(args);
       const lock = findLock(view, resource);
-      const own = grantOf(liveGrants(view, resource, lock), owner);
+      const live = liveGrants(view, resource, lock);
+      const own = grantOf(live, owner);
       if (lock === undefined || own === undefined || !family.owns(own)) return 0;
-      replaceGrant(view, resource, lock, [own, null]);
+      putLock(view, resource, withGrant(lock, live, owner, null));
       return 1;
     },
   });

@@ -32,8 +32,11 @@ export const lockDescriptor: TypeDescriptor<'lock', Lock> = {
   allowedFlags: 0,
   size(lock) {
     const state = stateOf(lock);
-    let bytes = HEADER_BYTES + 8 * (state === STATES.passed ? 1 : lock.queue.length);
-    for (const { owner } of lock.grants) bytes += owner.length + (state === STATES.general ? STORED_GRANT_BYTES : 0);
+    if (state === STATES.free) return HEADER_BYTES;
+    if (state !== STATES.general)
+      return HEADER_BYTES + (state === STATES.passed ? 8 : 0) + (lock.grants[0]?.owner.length ?? 0);
+    let bytes = HEADER_BYTES + 8 * lock.queue.length;
+    for (const { owner } of lock.grants) bytes += STORED_GRANT_BYTES + owner.length;
     return bytes;
   },
   write(target, offset, lock) {

@@ -34,7 +34,8 @@ export interface Grant {
   readonly isOutdated: boolean;
 }
 
-const NONE: readonly never[] = [];
+export const NO_GRANTS: readonly Grant[] = [];
+const NO_QUEUE: readonly number[] = [];
 
 /**
  * A fenced lock (KAHUNA.LOCK) or a semaphore. The record also counts successful calls of SET NX with an expiry for the
@@ -49,10 +50,10 @@ export class Lock {
   /** The first waiters in their order, by `waiterId`: a copy for the next leader (partition/leader/lock-order.ts). */
   readonly queue: readonly number[];
 
-  constructor(highestToken: number, grants: readonly Grant[] = NONE, queue: readonly number[] = NONE) {
+  constructor(highestToken: number, grants: readonly Grant[] = NO_GRANTS, queue: readonly number[] = NO_QUEUE) {
     this.highestToken = highestToken;
-    this.grants = grants.length === 0 ? NONE : grants;
-    this.queue = queue.length === 0 ? NONE : queue;
+    this.grants = grants.length === 0 ? NO_GRANTS : grants;
+    this.queue = queue.length === 0 ? NO_QUEUE : queue;
   }
 
   get type(): 'lock' {
