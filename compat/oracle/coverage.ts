@@ -21,12 +21,7 @@ const LEFT_OUT: Readonly<Record<string, readonly string[]>> = {
   'Kahuna refuses the whole command.': ['bgsave CANCEL', 'cluster\\|replicate (NO|ONE)', 'cluster\\|setslot TIMEOUT'],
   'SHUTDOWN always hands over its leaderships.': ['shutdown (SAFE|FAILOVER)'],
   'redis-cli --hotkeys finds the keys that are used most.': ['hotkeys(\\|\\w+)?'],
-  "They serve the servers' own tests and replication.": [
-    'pfdebug',
-    'pfselftest',
-    'client\\|import-source',
-    'xidmprecord',
-  ],
+  "They serve the servers' own tests and replication.": ['pfdebug', 'pfselftest', 'client\\|import-source'],
 };
 
 export async function runCoverage(oracles: readonly Deployment[], target: Deployment): Promise<StepResult> {
@@ -74,7 +69,8 @@ function namesIn(commands: RespValue | undefined): readonly string[] {
 
 function keywordsIn(docs: RespValue): readonly string[] {
   const [keyword, args] = ['token', 'arguments'].map((name) => fieldsOf(docs).get(name));
-  const own = keyword === undefined ? [] : [textOf(keyword) ?? ''];
+  // The empty string that MIGRATE takes in place of a key is documented as a keyword too.
+  const own = keyword === undefined ? [] : [textOf(keyword) ?? ''].filter((word) => word !== '');
   return [...own, ...(args === undefined ? [] : itemsOf(args).flatMap(keywordsIn))];
 }
 

@@ -22,11 +22,9 @@ import type { CommandGenerator, Topic } from './table.ts';
 const VALUES = ['x', '12', '\xf0\x0f\xaa', '\x3c\xff\x55\x01\x02\x03\x04\x05\x06', ''];
 /** Few, so that conditions often hold. */
 const known = fc.constantFrom(...VALUES);
-const digest = fc.constantFrom(...VALUES.map((text) => xxh3Hex(Buffer.from(text, 'latin1'))), 'abc');
-const comparison = fc.oneof(
-  words(fc.constantFrom('IFEQ', 'IFNE'), known),
-  words(fc.constantFrom('IFDEQ', 'IFDNE'), digest),
-);
+const digest = fc.constantFrom(...VALUES.map((text) => xxh3Hex(Buffer.from(text, 'latin1'))));
+const byValue = words(fc.constantFrom('IFEQ', 'IFNE'), known);
+const byDigest = words(fc.constantFrom('IFDEQ', 'IFDNE'), digest);
 const member = fc.constantFrom('a', 'b', 'c', 'NX', 'NOSCORES');
 const setKnown: CommandGenerator = { name: 'SET', weight: 5, args: words(key, known) };
 
@@ -57,8 +55,10 @@ const redisOptions: Topic = {
   commands: [
     setKnown,
     msetex,
-    { name: 'SET', weight: 2, args: words(key, known, comparison, options('GET', 'KEEPTTL', 'NX', 'XX')) },
-    { name: 'DELEX', weight: 1, args: words(key, maybe(comparison)) },
+    { name: 'SET', weight: 1, args: words(key, known, byValue, options('GET', 'KEEPTTL', 'NX', 'XX')) },
+    // With GET, Redis does not report a digest that damage has made invalid (docs/reference/differences.md).
+    { name: 'SET', weight: 1, args: words(key, known, byDigest, options('KEEPTTL', 'NX', 'XX')) },
+    { name: 'DELEX', weight: 1, args: words(key, maybe(fc.oneof(byValue, byDigest, words('IFDEQ', 'abc')))) },
     { name: 'DIGEST', weight: 1, args: words(key) },
     {
       name: 'INCREX',
