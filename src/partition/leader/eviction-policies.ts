@@ -8,7 +8,7 @@ import { type Accesses, decayedCount, type FrequencySettings } from '../../comma
 import type { KeyName } from '../records/transaction-parts.ts';
 
 /** A key that was created with NX and has no TTL is protected for this long, in ms: an EXPIRE may follow. */
-export const CLAIM_GRACE_MS = 60_000;
+const CLAIM_GRACE_MS = 60_000;
 /** Makes a key that is not in memory colder than those that are. */
 const STORED_FACTOR = 2 ** 30;
 

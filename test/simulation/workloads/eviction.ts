@@ -66,6 +66,10 @@ export class EvictionWorkload implements Workload {
 
   /** Half of the locks are taken in a transaction with a key of another partition. */
   async #lock(actor: Actor): Promise<void> {
+    // Keys are marked from cluster version 4 on, which faults may keep a new cluster from reaching.
+    const { outcome } = await actor.call('INFO', 'memory');
+    if (outcome.kind !== 'ok' || typeof outcome.reply !== 'string' || !outcome.reply.includes('data_size_status:ok'))
+      return;
     const key = `lock:${this.#lockCount++}`;
     const requests: Request[] = actor.random.chance(0.5)
       ? [['SET', key, valueOf(key), 'NX', 'EX', LOCK_TTL_S]]
