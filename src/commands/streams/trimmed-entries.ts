@@ -15,9 +15,7 @@ const USUAL_LIMIT = 10_000;
 const USUAL_LIMIT_MAX = 1_000_000;
 /** The oldest entries that MINID looks at first. If all of them are too old, it looks at twice as many. */
 const COUNTED_MIN = 16;
-/** ACKED passes over this many pending entries before it finds out whether any others are left to remove. */
-const PASSED_MAX = 200;
-/** For that, it counts up to this many entries that a group has not read. */
+/** To find out how many entries are acknowledged, ACKED counts up to this many that a group has not read. */
 const UNREAD_MAX = 1_000;
 
 export interface Trim {
@@ -125,7 +123,6 @@ export function* idsToTrim(stream: Stream, trim: Trim, keeping: readonly Group[]
   const excess = 'lengthMax' in threshold ? stream.length - threshold.lengthMax : stream.length;
   const trimmed: StreamId[] = [];
   if (excess <= 0 || !isOld(stream.firstId ?? ID_MAX)) return trimmed;
-  let passed = 0;
   let acknowledgedMax: number | undefined;
   for (const ids of nodesOf(stream)) {
     const countWithNode = trimmed.length + ids.length;
@@ -133,8 +130,8 @@ export function* idsToTrim(stream: Stream, trim: Trim, keeping: readonly Group[]
     const old = ids.filter(isOld);
     const free = withoutPending(keeping, old);
     for (const id of free.slice(0, excess - trimmed.length)) trimmed.push(id);
-    passed += old.length - free.length;
-    if (passed > PASSED_MAX)
+    // Without this bound, each call would pass over the whole backlog of a group.
+    if (free.length < old.length)
       acknowledgedMax ??= keeping.reduce((least, group) => Math.min(least, acknowledgedIn(stream, group)), Infinity);
     const isEnd = old.length < ids.length || countWithNode > excess;
     if (isEnd || trimmed.length >= Math.min(excess, acknowledgedMax ?? excess)) break;
