@@ -24,3 +24,21 @@ describe('a backup of collections with a stored order', () => {
     assert.deepEqual([...source.cluster.failures, ...target.cluster.failures], []);
   });
 });
+
+describe('a backup of a stream', () => {
+  it('restores its idempotent producers and its released entries', async () => {
+    const source = await open(OPTIONS);
+    await source.cluster.finished(Promise.all(range(150).map((i) => source.send('XADD', 's', `${i + 1}-0`, 'f', 'v'))));
+    const add = ['XADD', 's', 'IDMP', 'p', 'i', '*', 'f', 'v'] as const;
+    const entryId = await source.call(...add);
+    await source.call('XGROUP', 'CREATE', 's', 'g', '$');
+    await source.call('XNACK', 's', 'g', 'FAIL', 'IDS', 2, 9, 3, 'FORCE');
+    const { id } = await source.backup({});
+    const target = await open(OPTIONS);
+    const entries = readBackup(source.target, await mustFindChain(source.target, id));
+    await target.cluster.finished(loadEntries(target.node.backups, entries));
+    assert.equal(await target.call(...add), entryId);
+    const claimed = await target.call('XREADGROUP', 'GROUP', 'g', 'c', 'CLAIM', 60_000, 'STREAMS', 's', '>');
+    assert.match(String(claimed), /^s,9-0,f,v,\d+,0,3-0,f,v,\d+,0$/);
+  });
+});

@@ -42,6 +42,7 @@ function randomRequest(random: SeededRandom): string {
     `XACK s ${group} ${id()} ${id()}`,
     `XCLAIM s ${group} ${consumer} 0 ${id()} ${id()} FORCE`,
     `XAUTOCLAIM s ${group} ${consumer} 0 ${id()} COUNT 20`,
+    `XNACK s ${group} FAIL IDS 2 ${id()} ${id()}`,
     `XPENDING s ${group}`,
     `XPENDING s ${group} ${id()} + ${random.below(90)} ${consumer}`,
     `XGROUP DELCONSUMER s ${group} b`,

@@ -21,7 +21,7 @@ import { withPrefix } from './stream.ts';
 const CATCH_UP = 8;
 
 /** The result of a search for idle entries. */
-export interface Idle {
+interface Idle {
   /** The longest idle first. */
   readonly entries: readonly Pending[];
   /** When the next one after them was delivered; Infinity if there is none, or if enough were found. */

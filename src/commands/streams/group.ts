@@ -78,18 +78,18 @@ export class Group {
    * version 4 on, a space, `placeCount`, a space, `hasReleased` as a digit, `skippedId` and `rewoundFromId` may follow.
    */
   save(): void {
-    const order = this.#hasOrder
+    const order = this.#hasOrder()
       ? ` ${this.placeCount} ${Number(this.hasReleased)}${this.skippedId}${this.rewoundFromId}`
       : '';
     this.#stream.putElement(GROUP + this.name, `${this.lastId}${this.entriesRead}${order}`);
   }
 
-  get #hasOrder(): boolean {
+  #hasOrder(): boolean {
     return this.placeCount > 0 || this.skippedId !== ID_MIN || this.rewoundFromId !== ID_MIN;
   }
 
-  get #isExtensible(): boolean {
-    return this.#hasOrder || this.#stream.isExtensible;
+  #isExtensible(): boolean {
+    return this.#hasOrder() || this.#stream.isExtensible;
   }
 
   /** No pending entry above this id lacks a place. */
@@ -99,7 +99,7 @@ export class Group {
 
   /** Sets `lastId`, also to a lower id. */
   moveTo(id: StreamId): void {
-    if (id < this.lastId && this.#isExtensible) {
+    if (id < this.lastId && this.#isExtensible()) {
       const isEmpty = this.allPending({ count: 1 }).count === 0;
       this.rewoundFromId = isEmpty ? ID_MIN : this.highestId;
       if (isEmpty) this.skippedId = ID_MIN;
@@ -126,7 +126,7 @@ export class Group {
 
   /** Makes any entry pending. Among deliveries of the same time, it follows the first ones up to `afterId`. */
   deliver(id: StreamId, entry: Delivered, afterId = this.highestId): void {
-    if (this.#isExtensible) this.#place(id, entry, afterId);
+    if (this.#isExtensible()) this.#place(id, entry, afterId);
     else this.#setPending(id, entry);
   }
 

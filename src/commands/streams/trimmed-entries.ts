@@ -27,7 +27,7 @@ export interface Trim {
   readonly policy: ReferencePolicy;
 }
 
-export interface OldestEntries {
+interface OldestEntries {
   readonly count: number;
   /** See StreamState; it applies after they are removed. */
   readonly firstNodeCount: number;

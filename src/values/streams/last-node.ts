@@ -21,7 +21,7 @@ export interface LastNode {
 }
 
 /** 0 = no limit. */
-export interface NodeLimits {
+interface NodeLimits {
   readonly 'stream-node-max-entries': number;
   readonly 'stream-node-max-bytes': number;
 }

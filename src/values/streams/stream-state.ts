@@ -30,7 +30,7 @@ export interface IdempotenceState {
   readonly dueMs: number;
 }
 
-export interface StreamState {
+interface StreamState {
   readonly lastId: StreamId;
   readonly maxDeletedId: StreamId;
   readonly length: number;
