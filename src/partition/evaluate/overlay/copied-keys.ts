@@ -8,6 +8,7 @@
 import type { Timestamp } from '../../../base/ids.ts';
 import type { Random } from '../../../base/platform.ts';
 import type { EncodingLimits } from '../../../commands/framework/encoding-limits.ts';
+import type { Features } from '../../../commands/framework/features.ts';
 import { KEY_EVENTS } from '../../../commands/framework/key-events.ts';
 import { keyIndices, keyNamespace, keyUse } from '../../../commands/framework/key-indices.ts';
 import { type DatabaseNames, type KeyObject, NotResident, type View } from '../../../commands/framework/view.ts';
@@ -31,6 +32,7 @@ const NAMES: DatabaseNames = { namespaceOf: refuse, databaseOf: (namespace) => n
 export class CopiedKeys extends Snapshot implements KeySource {
   readonly random: Random;
   readonly encodingLimits: EncodingLimits;
+  readonly features: Features;
   readonly ephemeral: View['ephemeral'];
   readonly endedUntilMs = this.nowMs;
   readonly events = EVENTS;
@@ -49,6 +51,7 @@ export class CopiedKeys extends Snapshot implements KeySource {
     super(view);
     this.random = view.random;
     this.encodingLimits = view.encodingLimits;
+    this.features = view;
     this.ephemeral = view.ephemeral;
     this.namespace = view.namespaceOf(database);
     const namespace = keyNamespace(command, this.namespace);
