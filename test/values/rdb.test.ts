@@ -95,6 +95,14 @@ describe('a dump', () => {
     }
   });
 
+  it('of a stream may not have two groups of one name', () => {
+    // No entries, and groups without pending entries or consumers.
+    const withGroups = (...names: string[]): Uint8Array =>
+      dumpOf(`15${'00'.repeat(9)}02${names.map((name) => `01${name}${'00'.repeat(5)}`).join('')}`);
+    assert.deepEqual(contentOf(withGroups('67', '68')), []);
+    assert.equal(contentOf(withGroups('67', '67')), 'malformed');
+  });
+
   it('has the checksum of Redis (crc64.c)', () => {
     const sum = new Crc64();
     const bytes = Buffer.from('123456789');

@@ -116,6 +116,7 @@ export function readStream(reader: DumpReader, form: number): DumpedStream {
   const maxDeletedId = isSince7 ? readId(reader) : ID_MIN;
   const entriesAdded = isSince7 ? reader.u64() : length;
   const groups = times(reader.length(), () => readGroup(reader, form));
+  if (new Set(groups.map(({ name }) => name)).size < groups.length) throw malformed('two groups have the same name');
   return {
     entries: entriesOf(nodes, lastId),
     lastId,
