@@ -40,8 +40,6 @@ const IGNORED: ReadonlySet<string> = new Set([
   'replica-full-sync-buffer-limit',
   'slowlog-entry-max-argc',
   'slowlog-entry-max-string-len',
-  'stream-idmp-duration',
-  'stream-idmp-maxsize',
   'vset-force-single-threaded-execution',
   // Valkey
   'active-defrag-cycle-us',

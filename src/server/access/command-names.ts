@@ -8,7 +8,7 @@ import type { CommandNames } from './rules.ts';
  * may name them, without effect. compat/migrate/settings.ts compares the list with real servers.
  */
 const MISSING_COMMANDS: readonly RegExp[] = [
-  /^(pfdebug|pfselftest|restore-asking|trimslots|xidmprecord|client\|import-source)$/,
+  /^(pfdebug|pfselftest|restore-asking|trimslots|client\|import-source)$/,
   /^hotkeys(\|(get|help|reset|start|stop))?$/,
   /^cluster\|(cancelslotmigrations|flushslot|getslotmigrations|migrateslots|migration|syncslots)$/,
   /^ar(count|del|delrange|get|getrange|grep|info|insert|lastitems|len|mget|mset|next|op|ring|scan|seek|set)$/,
