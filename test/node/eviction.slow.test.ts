@@ -64,10 +64,14 @@ async function takeLocks(call: Call): Promise<readonly string[]> {
   await call('PEXPIRE', 'renewed', '9000000');
   await call('SET', 'set-again', '1', 'EX', '9000');
   await call('SET', 'set-xx', '2', 'XX', 'EX', '9000');
+  await call('KAHUNA.SET', 'own', '1', 'NX', 'PX', '5000');
+  await call('KAHUNA.SET', 'own', '2', 'XX', 'PX', '6000');
+  const revision = await call('KAHUNA.SET', 'own', '3', 'IFEQ', '2', 'PX', '7000');
+  await call('KAHUNA.SET', 'own', '4', 'IFREV', String(revision), 'PX', '9000000');
   await across('INCR renewed-across', 'EXPIRE renewed-across 9000');
   await across('SETNX across a', 'EXPIRE across 9000');
   await call('KAHUNA.THROTTLE', 'rate', '1', '1', '9000');
-  return ['plain', 'long', 'old', 'renewed', 'set-again', 'set-xx', 'renewed-across', 'across', 'rate'];
+  return ['plain', 'long', 'old', 'renewed', 'set-again', 'set-xx', 'own', 'renewed-across', 'across', 'rate'];
 }
 
 /** With a bound of one byte, everything is evicted that may be. */
@@ -105,6 +109,8 @@ describe('max-data-size', () => {
       assert.equal(await scene.ask(`EXPIRE ${LEFT}0 100`), 1);
       assert.equal(typeof (await scene.ask('KAHUNA.LOCK ACQUIRE resource owner PX 1000')), 'number');
       assert.deepEqual(await scene.ask('KAHUNA.SEQ CREATE ids'), OK);
+      assert.equal(await scene.ask('KAHUNA.ONCE draw KAHUNA.SEQ NEXT ids'), 1);
+      assert.equal(await scene.ask(`KAHUNA.ONCE delete DEL ${LEFT}absent`), 0);
       assert.equal(await scene.ask(`DEL ${LEFT}1 ${LEFT}2`), 2);
       assert.deepEqual(await scene.ask(`SET ${RIGHT} v`), OK);
       await scene.close();

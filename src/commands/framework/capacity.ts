@@ -8,7 +8,7 @@ import type { DataCommand } from './spec.ts';
 import type { View } from './view.ts';
 
 /** What these commands store is outside the databases, and does not count towards `max-data-size`. */
-const OUTSIDE_DATABASES = /^KAHUNA\.(LOCK|SEMAPHORE|SEQ)\b/;
+const OUTSIDE_DATABASES = /^(KAHUNA\.(LOCK|SEMAPHORE|SEQ)|%ONCE)\b/;
 
 /** Throws ReplyError if the command needs more headroom than is left, or NotResident if it must wait for eviction. */
 export function mustHaveHeadroom(view: View, command: DataCommand): void {

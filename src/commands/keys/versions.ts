@@ -22,7 +22,7 @@ import { after, integer, key, many, oneOf, optional, text, token } from '../fram
 import { grantByKey } from '../locks/lock-tokens.ts';
 import { asString } from '../framework/lookup.ts';
 import { readScanCount, readScanCursor, SCAN_COUNT_DEFAULT } from './scans.ts';
-import type { PastKey, View } from '../framework/view.ts';
+import type { KeyObject, PastKey } from '../framework/view.ts';
 
 /** Versions that HISTORY replies with by default, and at most. */
 const HISTORY_COUNT_DEFAULT = 10;
@@ -109,9 +109,12 @@ const set = defineCommand({
     const options = readSetOptions(args);
     const expiring = { namespace: args.database, key: name, command: 'KAHUNA.SET' };
     const expiresAtMs = options.ttl === null ? 0 : expiryOf(view, { unit: 'PX', argument: options.ttl }, expiring);
-    if (!isAsExpected(view, args, { name, options })) return null;
+    const isConditional = hasCondition(options);
+    const present = isConditional ? view.find(args.database, name) : undefined;
+    if (isConditional && !isAsExpected(present, options)) return null;
     const { revision } = view;
-    const isClaimed = options.presence === 'NX';
+    // As with SET, a conditional write of a claimed key renews a lock.
+    const isClaimed = options.presence === 'NX' || present?.isClaimed === true;
     view.put(args.database, name, value, expiresAtMs, { forgetsPast: options.forgetsPast, isClaimed });
     view.notify('set', args.database, name);
     if (options.ttl !== null) notifyExpiry(view, { namespace: args.database, key: name }, expiresAtMs);
@@ -123,7 +126,7 @@ const set = defineCommand({
 function readSetOptions(args: Args): SetOptions {
   const options: SetOptions = { presence: null, equals: null, revision: null, ttl: null, forgetsPast: false };
   while (args.remaining > 0) {
-    const isFree = options.presence === null && options.equals === null && options.revision === null;
+    const isFree = !hasCondition(options);
     if (isFree && args.maybeToken('NX')) options.presence = 'NX';
     else if (isFree && args.maybeToken('XX')) options.presence = 'XX';
     else if (isFree && args.maybeToken('IFEQ')) options.equals = args.bytes();
@@ -135,14 +138,11 @@ function readSetOptions(args: Args): SetOptions {
   return options;
 }
 
-function isAsExpected(
-  view: View,
-  args: Args,
-  { name, options }: { readonly name: string; readonly options: SetOptions },
-): boolean {
-  const { presence, equals, revision } = options;
-  if (presence === null && equals === null && revision === null) return true;
-  const present = view.find(args.database, name);
+function hasCondition({ presence, equals, revision }: SetOptions): boolean {
+  return presence !== null || equals !== null || revision !== null;
+}
+
+function isAsExpected(present: KeyObject | undefined, { presence, equals, revision }: SetOptions): boolean {
   if (presence !== null) return (present === undefined) === (presence === 'NX');
   if (equals !== null) return present !== undefined && equalsBytes(asString(present.value), equals);
   // A key that the same transaction has set has no revision yet, if the transaction covers several partitions.
