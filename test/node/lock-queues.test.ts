@@ -115,6 +115,47 @@ describe('the queue of a lock or a semaphore', () => {
     });
   }
 
+  it('gives its place to an owner that has asked again before the leader has noticed the loss of its node', async () => {
+    await start();
+    await scene.lead('n1', 1);
+    await scene.ask(lock('a'));
+    await waiter('n3', lock('b'));
+    const c = await waiter('n1', lock('c'));
+    scene.isolate('n3');
+    const b = await waiter('n1', lock('b'));
+    const waiters = (): number => scene.replicaAt('n1', 1).leadership.leaderState.waits.parked.count;
+    assert.equal(waiters(), 3);
+    await scene.cluster.time.until(() => waiters() === 2);
+    await release('a');
+    assert.deepEqual(tokens(b, c), [2, 'waits']);
+    await release('b');
+    assert.deepEqual(tokens(c), [3]);
+    await scene.heal();
+  });
+
+  for (const kind of ['MULTI', 'KAHUNA.TX', 'EVAL']) {
+    it(`does not keep ${kind} from joining the holders because of a waiter that was lost with the leader`, async () => {
+      await start();
+      await scene.ask(permits('a', 1));
+      await waiter('n2', permits('b', 3));
+      scene.isolate('n2');
+      await scene.cluster.time.until(() => scene.leadersOf(1).includes('n1'));
+      const attempt = async (): Promise<Reply> => {
+        if (kind === 'MULTI') return ((await exec(permits('c', 1), `GET ${RIGHT}k`)) as Reply[])[0];
+        const script = "return(redis.call('KAHUNA.SEMAPHORE','ACQUIRE',KEYS[1],'c','PX',9000,'LIMIT',3))";
+        if (kind === 'EVAL') return scene.ask(`EVAL ${script} 2 ${R} ${RIGHT}k`);
+        await scene.ask('KAHUNA.TX BEGIN');
+        const token = await scene.ask(permits('c', 1));
+        await scene.ask('KAHUNA.TX COMMIT');
+        return token;
+      };
+      await attempt();
+      await pass(PLACE_KEPT_MS + SETTLED_MS);
+      assert.equal(await attempt(), 2);
+      await scene.heal();
+    });
+  }
+
   it('keeps its order and its holders through a merge and a split', async () => {
     await start();
     await scene.ask(permits('a', 3));

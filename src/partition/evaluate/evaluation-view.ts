@@ -517,6 +517,10 @@ export class EvaluationView implements View {
     return this.#context.waits.hasEarlierWaiter(key, lock, claimant);
   }
 
+  queueFetched(key: string): void {
+    this.#context.waits.queueFetched(key);
+  }
+
   firstWaiters(namespace: Namespace, key: string, countMax: number): readonly KeyWaiter[] {
     return this.#context.waits.firstWaiters(namespace, key, countMax);
   }

@@ -88,6 +88,10 @@ export class KeyWaits implements JobHolder, KeyChecks {
     return this.lockOrder.hasEarlier(this.#job, key, lock, claimant);
   }
 
+  queueFetched(key: string): void {
+    this.lockOrder.fetched(key);
+  }
+
   firstWaiters(namespace: Namespace, key: string, countMax: number): readonly KeyWaiter[] {
     const waiters = this.parked.queueOf({ namespace, key })?.waiters.slice(0, countMax) ?? [];
     return waiters.map(({ condition, job }) => ({ condition, sinceMs: job.firstRunMs }));

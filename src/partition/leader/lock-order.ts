@@ -121,7 +121,9 @@ export class LockOrder {
     return true;
   }
 
-  left({ key }: KeyQueue, { job, waiterId: id, sinceMs, number }: Waiter): void {
+  left(queue: KeyQueue, waiter: Waiter): void {
+    const { key } = queue;
+    const { job, waiterId: id, condition, sinceMs, number } = waiter;
     if (id === null) return;
     this.#copySoon(key);
     if (!job.isLinkLost) return;
@@ -129,6 +131,12 @@ export class LockOrder {
     const places = this.#placesOf(key, lock);
     if (lock?.queue.includes(id) === false || places.length >= QUEUE_MAX) return;
     if (places.some((place) => place.waiterId === id)) return;
+    // The client may notice the loss before the leader does, and then waits twice for a while.
+    const [again] = (condition?.owner === undefined ? undefined : queue.byOwner.get(condition.owner)) ?? [];
+    if (again !== undefined) {
+      if (isBefore(waiter, again)) this.#parts.parked.move(again, queue, waiter);
+      return;
+    }
     const untilMs = this.#host.time.now() + PLACE_KEPT_MS;
     this.#keep(key, [...places, { waiterId: id, sinceMs, number, untilMs }].sort(byPosition));
   }
@@ -174,6 +182,11 @@ export class LockOrder {
       // Transactions give way to the waiters in the record, which may be gone for good.
       this.#copySoon(key);
     }
+  }
+
+  /** An interactive transaction that gives way to the waiters in the record holds no key, and so releases none. */
+  fetched(key: string): void {
+    this.#copySoon(key);
   }
 
   #copySoon(key: string): void {

@@ -29,6 +29,7 @@ import { takeSteps } from '../../../commands/framework/steps.ts';
 import { mustHaveReplicas } from '../../../commands/framework/capacity.ts';
 import { mustHaveRoom } from '../../../commands/once/record.ts';
 import type { Reply } from '../../../resp/reply.ts';
+import { Lock } from '../../../values/locks/lock.ts';
 import { byteLength, isStringValue, stringFromBytes, toBytes } from '../../../values/string.ts';
 import { ONCE_NAMESPACE, TRANSACTION_NAMESPACE } from '../../../values/value.ts';
 import type { ValueBlob } from '../../../values/blob.ts';
@@ -317,6 +318,7 @@ function* fetch(view: EvaluationView, keys: readonly KeyName[], isConfirmed: boo
     if (found === undefined) continue;
     const { version, expiresAtMs, isClaimed = false, value } = found;
     size.add(isStringValue(value) ? byteLength(value) : 0);
+    if (value instanceof Lock && value.queue.length > 0) view.queueFetched(key);
     present[i] = { version, expiresAtMs, isClaimed, value };
   }
   const objects = keys.map(({ namespace, key }, i): FetchedObject => {
