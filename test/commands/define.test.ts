@@ -120,7 +120,7 @@ describe('command specs', () => {
     const lines = [...dataCommandsByName.values()].map(syntaxOf);
     assert.ok(lines.includes('MSET key value [key value ...]'));
     assert.ok(lines.includes('EXPIRE key seconds [NX | XX | GT | LT]'));
-    assert.ok(lines.includes('BITOP <AND | OR | XOR | NOT> destkey key [key ...]'));
+    assert.ok(lines.includes('BITOP <AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE> destkey key [key ...]'));
     assert.ok(lines.includes('BITCOUNT key [start end [BYTE | BIT]]'));
     assert.ok(lines.includes('KAHUNA.LOCK ACQUIRE resource owner PX ttl [SHARED] [WAIT milliseconds] [EPHEMERAL]'));
     assert.equal(

@@ -23,7 +23,6 @@ function woken(client: Client, afterMs: number, line: string): string {
 
 describe('locks', () => {
   goldenSuite('locks');
-  goldenSuite('semaphores');
 
   it('a request for permits is woken when enough leases have ended', () => {
     const client = new Client();

@@ -1,6 +1,7 @@
 /**
- * Data of format 7 opens without loss: test/node/format-7/ holds a directory with indexes, renamed values and stored
- * counts, a backup and an archive. The script make.sh there describes them, and writes them again.
+ * Data of format 7 opens without loss: test/node/format-7/ holds a directory with indexes, renamed values, stored
+ * counts and the values of the coordination commands, a backup and an archive. The script make.sh there describes them,
+ * and writes them again.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -26,6 +27,18 @@ async function expectRenamed(redis: Redis): Promise<void> {
   assert.deepEqual(await redis.zrange('{f}ranked', '998', '-1'), ['1998', '2000']);
   assert.equal(String(await redis.xpending('{f}pending', 'group')), '100,1-0,100-0,first,90,second,10');
   assert.equal(await redis.get('{f}paged'), `${'\0'.repeat(299_999)}end`);
+}
+
+async function expectCoordination(redis: Redis): Promise<void> {
+  const acquire = (permits: number) =>
+    redis.call('KAHUNA.SEMAPHORE', 'ACQUIRE', 'pool', 'second', 'PX', 1_000, 'LIMIT', 3, 'PERMITS', permits);
+  assert.deepEqual([await acquire(2), await acquire(1)], [null, 2]);
+  assert.equal(await redis.call('KAHUNA.LOCK', 'ACQUIRE', 'report', 'writer', 'PX', 1_000), null);
+  assert.equal(await redis.call('KAHUNA.LOCK', 'ACQUIRE', 'report', 'second', 'PX', 1_000, 'SHARED'), 2);
+  assert.equal((await redis.call('KAHUNA.THROTTLE', 'calls', 0, 1, 86_400))[0], 1);
+  assert.equal(await redis.call('KAHUNA.SEQ', 'NEXT', 'updated'), 105);
+  await redis.call('XADD', 'produced', 'IDMP', 'producer', 'repeated', '*', 'field', 'value');
+  assert.equal(await redis.xlen('produced'), 2);
 }
 
 describe('what a build of format 7 wrote', () => {
@@ -59,6 +72,8 @@ describe('what a build of format 7 wrote', () => {
       );
     }
     await expectRenamed(redis);
+    await expectCoordination(redis);
+    assert.equal(await redis.call('KAHUNA.ONCE', 'request', 'PX', 86_400_000, 'INCR', 'once'), 1);
     for (const suffix of ['a', 'b']) await expectFilled(redis, suffix);
     assert.deepEqual(await redis.mget('key1a', 'key1b'), [null, '1']);
   });
@@ -66,6 +81,7 @@ describe('what a build of format 7 wrote', () => {
   it('a backup is restored', async () => {
     stored = await openRestored(FOLDER, 'backup');
     await expectRenamed(stored.redis);
+    await expectCoordination(stored.redis);
     await expectFilled(stored.redis, 'a');
     assert.deepEqual(await stored.redis.mget('key1a', 'key1b'), ['1', null]);
   });
@@ -73,6 +89,7 @@ describe('what a build of format 7 wrote', () => {
   it('an archive is restored', async () => {
     stored = await openRestored(FOLDER, 'archive');
     await expectRenamed(stored.redis);
+    await expectCoordination(stored.redis);
     for (const suffix of ['a', 'b']) await expectFilled(stored.redis, suffix);
     assert.deepEqual(await stored.redis.mget('key1a', 'key1b'), [null, '1']);
   });

@@ -12,11 +12,7 @@ const SLOW_SCRIPT = defineMessage({
   name: 'slowScript',
   kind: 110,
   since: 'advisory',
-  schema: s.map(
-    s.u8,
-    (at) => KINDS[at] ?? null,
-    (kind) => KINDS.indexOf(kind),
-  ),
+  schema: s.enumeration(KINDS),
 });
 
 export class SlowScriptReports implements SlowScripts {

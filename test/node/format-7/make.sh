@@ -24,6 +24,15 @@ run XREADGROUP GROUP group first COUNT 90 STREAMS '{b}pending' '>' > /dev/null
 run XREADGROUP GROUP group second STREAMS '{b}pending' '>' > /dev/null
 run XPENDING '{b}pending' group
 run SETRANGE '{b}paged' 299999 end
+run KAHUNA.SEMAPHORE ACQUIRE pool first PX 86400000 LIMIT 3 PERMITS 2
+for reader in first second; do run KAHUNA.LOCK ACQUIRE report $reader PX 86400000 SHARED; done
+run KAHUNA.THROTTLE calls 0 1 86400
+run KAHUNA.SEQ CREATE updated
+run KAHUNA.SEQ UPDATE updated INCREMENT 5 AFTER 100
+run XADD produced IDMP producer message '*' field value
+run XCFGSET produced IDMP-DURATION 86400
+run XADD produced IDMP producer repeated '*' field value
+run KAHUNA.ONCE request PX 86400000 INCR once
 # The orders are stored and the indexes are sorted in the background.
 sleep 3
 # Both hash tags are in the first partition.
