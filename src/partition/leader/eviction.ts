@@ -30,6 +30,11 @@ export interface NodeDataLimit extends DataLimit {
   wake(): void;
 }
 
+/** The metadata group has no limit. */
+export interface EvictingHost extends LeaderHost {
+  readonly dataLimit?: NodeDataLimit | undefined;
+}
+
 interface EvictionParts {
   readonly evaluator: Evaluator;
   /** True while nothing may be deleted in the background. */

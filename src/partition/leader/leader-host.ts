@@ -7,7 +7,6 @@ import type { PartitionTime } from '../partition-time.ts';
 import type { RequestLedger } from '../records/request-ledger.ts';
 import type { Scanner } from '../records/scanner.ts';
 import type { WallTime } from '../wall-time.ts';
-import type { NodeDataLimit } from './eviction.ts';
 
 /** The replica, as the leader state uses it. */
 export interface LeaderHost extends EvaluationHost {
@@ -20,7 +19,6 @@ export interface LeaderHost extends EvaluationHost {
   /** The record keys of the partition. */
   readonly range: RecordRange;
   readonly budget: MemoryBudget;
-  readonly dataLimit?: NodeDataLimit | undefined;
   /**
    * True if the group has no other member, so that leadership needs no confirmation, and only this node repeats
    * requests.

@@ -29,12 +29,11 @@ import type { ChangeAuthors } from './change-authors.ts';
 import { DetachedEvaluations } from './detached-evaluations.ts';
 import { DiskReads } from './disk-reads.ts';
 import { Evaluator } from './evaluator.ts';
-import { Eviction } from './eviction.ts';
+import { Eviction, type EvictingHost } from './eviction.ts';
 import { ExpiredRecords } from './expired-records.ts';
 import { Expiries } from './expiries.ts';
 import { JobScans } from './job-scans.ts';
 import { KeyWaits } from './key-waits.ts';
-import type { LeaderHost } from './leader-host.ts';
 import { LeaderTime } from './leader-time.ts';
 import { LongWrites } from './long-writes.ts';
 import { PendingAnswers } from './pending-answers.ts';
@@ -48,7 +47,7 @@ import { SweptKeys } from './swept-keys.ts';
 import { WaitTable } from './wait-table.ts';
 
 export class LeaderState implements EvaluationContext {
-  readonly host: LeaderHost;
+  readonly host: EvictingHost;
   readonly batch = new Batch();
   readonly locks = new KeyLocks();
   readonly decisions = new Map<string, OpenDecision>();
@@ -76,7 +75,7 @@ export class LeaderState implements EvaluationContext {
   readonly #diskReads: DiskReads;
   readonly #requests: RequestRunner;
 
-  constructor(host: LeaderHost, state: PartitionState, open: StoredTransactions) {
+  constructor(host: EvictingHost, state: PartitionState, open: StoredTransactions) {
     const { batch, locks } = this;
     this.host = host;
     const time = new LeaderTime(host);

@@ -21,11 +21,11 @@ import { isDamage } from '../damage.ts';
 import type { Split } from '../records/entry-format.ts';
 import { NO_TRANSACTIONS, readOpenTransactions, type StoredTransactions } from '../records/open-transactions.ts';
 import { Lease } from './lease.ts';
-import type { LeaderHost } from './leader-host.ts';
+import type { EvictingHost } from './eviction.ts';
 import { LeaderState } from './leader-state.ts';
 
 /** The replica, as its leadership uses it. */
-export interface LeadingReplica extends LeaderHost {
+export interface LeadingReplica extends EvictingHost {
   readonly core: RaftCore;
   readonly isQuarantined: boolean;
   /** The cluster metadata says that the partition has these slots, and no merge keeps it frozen. */
