@@ -22,7 +22,7 @@ import { after, integer, key, many, oneOf, optional, text, token } from '../fram
 import { grantByKey } from '../locks/lock-tokens.ts';
 import { asString } from '../framework/lookup.ts';
 import { readScanCount, readScanCursor, SCAN_COUNT_DEFAULT } from './scans.ts';
-import type { KeyObject, PastKey } from '../framework/view.ts';
+import type { KeyObject, PastKey, View } from '../framework/view.ts';
 
 /** Versions that HISTORY replies with by default, and at most. */
 const HISTORY_COUNT_DEFAULT = 10;
@@ -157,19 +157,12 @@ const history = defineCommand({
   complexity: 'O(N) where N is the number of revisions returned.',
   flags: ['readonly'],
   args: [key(), optional(after('COUNT', integer('count')))],
-  run: (view, args): Reply => {
-    const name = args.key();
-    return view.past.history(args.database, name, readHistoryCount(args)).map(
-      ({ value, version, expiresAtMs }) =>
-        new MapReply([
-          ['revision', version],
-          ['timestamp', version],
-          ['kind', value === undefined ? 'deleted' : 'value'],
-          ['value', value === undefined ? null : toReply(asString(value))],
-          ['expires-at', expiresAtMs === 0 ? -1 : toWall(view, expiresAtMs, { namespace: args.database, key: name })],
-        ]),
-    );
-  },
+  run: (view, args): Reply =>
+    listRevisions(view, args, ({ value, version }) => [
+      ['timestamp', version],
+      ['kind', value === undefined ? 'deleted' : 'value'],
+      ['value', value === undefined ? null : toReply(asString(value))],
+    ]),
 });
 
 const revisions = defineCommand({
@@ -180,18 +173,18 @@ const revisions = defineCommand({
   complexity: 'O(N) where N is the number of revisions returned.',
   flags: ['readonly'],
   args: [key(), optional(after('COUNT', integer('count')))],
-  run: (view, args): Reply => {
-    const name = args.key();
-    return view.past.history(args.database, name, readHistoryCount(args)).map(
-      ({ value, version, expiresAtMs }) =>
-        new MapReply([
-          ['revision', version],
-          ['type', value === undefined ? 'none' : typeOf(value)],
-          ['expires-at', expiresAtMs === 0 ? -1 : toWall(view, expiresAtMs, { namespace: args.database, key: name })],
-        ]),
-    );
-  },
+  run: (view, args): Reply =>
+    listRevisions(view, args, ({ value }) => [['type', value === undefined ? 'none' : typeOf(value)]]),
 });
+
+/** Parses `key [COUNT count]`. `describe` gives the fields between the number of a revision and its expiry. */
+function listRevisions(view: View, args: Args, describe: (past: PastKey) => (readonly [string, Reply])[]): Reply {
+  const name = { namespace: args.database, key: args.key() };
+  return view.past.history(name.namespace, name.key, readHistoryCount(args)).map((past) => {
+    const expiresAt = past.expiresAtMs === 0 ? -1 : toWall(view, past.expiresAtMs, name);
+    return new MapReply([['revision', past.version], ...describe(past), ['expires-at', expiresAt]]);
+  });
+}
 
 const scan = defineCommand({
   name: 'KAHUNA.SCAN',
