@@ -75,10 +75,13 @@ export async function measureLocks(
   // Round 0 does not count: code is compiled meanwhile.
   for (let round = 0; round <= rounds; round++) {
     const rateOf = async (load: Operation): Promise<number> => (await measure([endpoint], load, sizes)).perSecond;
-    const set = await rateOf(loads.set);
+    // The speed of a machine drifts, so each load is compared with the SETs just before and after it.
+    let before = await rateOf(loads.set);
     for (const [i, name] of wanted.entries()) {
       const rate = await rateOf(loads[name]);
-      if (round > 0) ratios[i]?.push(rate / set);
+      const after = await rateOf(loads.set);
+      if (round > 0) ratios[i]?.push(rate / ((before + after) / 2));
+      before = after;
     }
   }
   return ratios.map(median);
