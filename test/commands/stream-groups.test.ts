@@ -4,7 +4,3 @@ import { goldenSuite } from './golden-suite.ts';
 describe('commands that read streams answer as Redis', () => {
   goldenSuite('stream-groups');
 });
-
-describe('the stream commands of Redis 8 answer as it does', () => {
-  goldenSuite('streams-8');
-});

@@ -29,7 +29,7 @@ import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';
 import { type KeyspaceCounts, KeyspaceStats } from '../../src/partition/evaluate/keyspace-stats.ts';
 import { encodeReply } from '../../src/resp/encode.ts';
 import { NOT_BUSY, UNBLOCKED } from '../../src/resp/errors.ts';
-import { EncodedReply, NULL_ARRAY, type Reply, ReplyError } from '../../src/resp/reply.ts';
+import { EncodedReply, ErrorReply, NULL_ARRAY, type Reply, ReplyError } from '../../src/resp/reply.ts';
 import type { TransactionOptions } from '../../src/txn/interactive.ts';
 import { TransactionStats } from '../../src/txn/transaction-stats.ts';
 import { MemoryChanges } from './memory-changes.ts';
@@ -440,6 +440,7 @@ export function memoryNode(id: number, isSelf: boolean): NodeDescription {
 
 function memoryCommandOf(call: Call): MemoryCommand {
   const { command } = call;
-  if (!('onMap' in command)) throw new Error(`${command.name} is no command of the double`);
-  return command as MemoryCommand;
+  if ('onMap' in command) return command as MemoryCommand;
+  // Some session commands send real data commands, such as SCAN. test/node tests them with complete nodes.
+  return { ...command, onMap: () => new ErrorReply(`ERR ${command.name} is no command of the double`) };
 }
