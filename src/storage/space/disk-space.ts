@@ -60,9 +60,11 @@ const SPENT_UNMEASURED = 1 / 64;
 const HYSTERESIS = { share: 0.125, smallShare: 0.5, smallBytes: 16 * 1024 * 1024, ms: 1_000 } as const;
 /**
  * Shares of the ballast: the free space at which its first file is released, the output of a compaction, and the space
- * that the node leaves alone. The second file is released below the size of the first.
+ * that the node leaves alone. The second file is released a little below the size of the first, so that the few bytes
+ * of a checkpoint do not cost it.
  */
 const RELEASE = 0.25;
+const RELEASE_LAST = 0.98;
 const COMPACTION = 1.125;
 const FLOOR = 0.1;
 /** A write is in the log, and in LevelDB's write-ahead file or in a table; a compaction may copy it once more. */
@@ -227,7 +229,7 @@ export class DiskSpace implements DiskReport {
     this.#spentBytes = 0;
     let space = platform.disk.space(directory);
     const isLast = releases === 'all' && !this.#ballast.hasFirst && this.level !== 'ok';
-    const releaseBytes = (isLast ? 1 : RELEASE) * this.#ballastBytes;
+    const releaseBytes = (isLast ? RELEASE_LAST : RELEASE) * this.#ballastBytes;
     if (space !== null && space.freeBytes < releaseBytes && this.#ballast.release(releases)) {
       space = platform.disk.space(directory);
     }
