@@ -126,9 +126,7 @@ describe('a user with ~app:* +@read', () => {
         assert.match(written[i] ?? '', DENIED, `${entry.fullName} ${way}`);
       });
       apart.forEach((entry, i) => {
-        // Scripts cannot call MEMORY at all.
-        const isMissing = entry.fullName === 'memory|usage' && steps.isInScript === true;
-        assert.match(others[i] ?? '', isMissing ? /not allowed/ : DENIED, `${entry.fullName} of another key ${way}`);
+        assert.match(others[i] ?? '', DENIED, `${entry.fullName} of another key ${way}`);
       });
     }
     assert.equal(await admin.call('GET', 'app:1'), 'kept');

@@ -51,7 +51,8 @@ class Twin {
 }
 
 async function settle(leader: TestLeader, name: string): Promise<string> {
-  for (let rounds = 0; rounds < 400; rounds++) {
+  // While the store is writing, each page of a long string takes a round.
+  for (let rounds = 0; rounds < 4_000; rounds++) {
     leader.leaderState.nextSlice();
     leader.endTurn();
     leader.commit();

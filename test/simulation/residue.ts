@@ -64,8 +64,8 @@ function bounds(clients: number): readonly (readonly [kind: Kind, most: number])
     // One for each present leadership.
     [LeaderState, GROUPS],
     [RequestLedger, GROUPS],
-    // The engine's, the node's, and one for each of the nine kinds of calls to peers.
-    [Alarm, NODES * 11],
+    // The engine's, the node's, the data bound's, and one for each of the nine kinds of calls to peers.
+    [Alarm, NODES * 12],
     [Channel, LINKS],
     [KeepAlive, 0],
     [SnapshotReception, 0],

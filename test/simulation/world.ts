@@ -499,6 +499,8 @@ export class World {
       'command-timeout': profile.commandTimeoutMs,
       'election-timeout': profile.electionTimeoutMs,
       'heartbeat-interval': profile.heartbeatMs,
+      // HSCAN returns smaller hashes in one page.
+      'hash-max-listpack-entries': 128,
       // Stores the order of sorted sets from 128 members on.
       'zset-max-listpack-entries': 1,
       // Stores the order of pending entries from 80 on.

@@ -238,7 +238,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...suspended, readConsistency: 'lease', workloads: ['register', 'counter'] }),
-    firstSeed: 28,
+    firstSeed: 52,
   },
   {
     name: 'a node that was suspended repeats what leaders have forgotten',
