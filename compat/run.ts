@@ -17,6 +17,9 @@ interface Step {
   readonly args: readonly string[];
 }
 
+/** They are named, so that a slow machine runs the same ones. `npm run soak` runs the others too. */
+const CHAOS_SCENARIOS = 'partitions,pause,one-way,all-at-once,rolling';
+
 /** A step that would draw a seed gets a fixed one, so that a failure does not vanish in the next run. */
 const STEPS: readonly Step[] = [
   { name: 'oracle', program: 'oracle/run.ts', args: [] },
@@ -32,8 +35,7 @@ const STEPS: readonly Step[] = [
   { name: 'migrate', program: 'migrate/run.ts', args: [] },
   { name: 'settings', program: 'migrate/settings.ts', args: [] },
   { name: 'upgrade', program: 'upgrade/run.ts', args: [] },
-  { name: 'chaos', program: 'chaos/run.ts', args: ['--minutes', '3', '--seed', '1'] },
-  { name: 'rolling', program: 'chaos/run.ts', args: ['--scenario', 'rolling', '--seed', '1', '--partitions', '8'] },
+  { name: 'chaos', program: 'chaos/run.ts', args: ['--scenario', CHAOS_SCENARIOS, '--seconds', '12', '--seed', '1'] },
   { name: 'store-soak', program: 'store-soak/run.ts', args: ['--seconds', '60', '--seed', '1'] },
   { name: 'full-disk', program: 'full-disk/run.ts', args: [] },
   { name: 'powercut', program: 'powercut/run.ts', args: [] },

@@ -1,13 +1,14 @@
 /** Real nodes that speak TLS to each other and to real clients. One node joins later, and is filled by a snapshot. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { once } from 'node:events';
 import { Cluster } from 'ioredis';
 
 import { makeCertificate } from '../../test/support/certificates.ts';
+import { CLIENTS, isPresent } from '../clients/clients.ts';
 import { kahunaServer, PROJECT_FOLDER } from '../harness/kahuna.ts';
 import { readOptions } from '../harness/options.ts';
 import { freePorts } from '../harness/ports.ts';
@@ -19,8 +20,7 @@ import { waitFor, within } from '../harness/wait.ts';
 const host = '127.0.0.1';
 const timeoutMs = 60_000;
 const SKIPPED_CODE = 3;
-/** The step `clients` installs it. */
-const NODE_REDIS = join(PROJECT_FOLDER, 'compat/clients/node-redis6');
+const NODE_REDIS = 'node-redis6';
 
 readOptions('npx tsx compat/tls/run.ts', {}, process.argv.slice(2));
 const redisCli = findTool('redis-cli') ?? process.exit(SKIPPED_CODE);
@@ -134,10 +134,11 @@ cluster = redis.RedisCluster('${host}', int(port), ssl=True, ssl_ca_certs=ca, ss
 print(*(cluster.get(name).decode() for name in 'abc'))`;
 const target = [`${tlsPort(1)}`, ca.certFile, app.certFile, app.keyFile];
 
+const nodeRedisFolder = join(PROJECT_FOLDER, 'compat/clients', NODE_REDIS);
 await step(
   'node-redis',
-  () => assert.equal(output(process.execPath, ['-e', NODE_PROGRAM, ...target], NODE_REDIS), 'a b c'),
-  existsSync(join(NODE_REDIS, 'node_modules')),
+  () => assert.equal(output(process.execPath, ['-e', NODE_PROGRAM, ...target], nodeRedisFolder), 'a b c'),
+  CLIENTS.some((client) => client.folder === NODE_REDIS && isPresent(client, true)),
 );
 await step(
   'redis-py',

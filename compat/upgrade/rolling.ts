@@ -103,7 +103,10 @@ async function restart(node: UpgradableNode, server: string, isWiped: boolean): 
   if (isWiped) node.wipe();
   node.startWith(server);
   await node.untilVoting();
-  if (isWiped) assert.ok(node.logged(/snapshot/).length > 0, `${node.name} was refilled without a snapshot`);
+  if (!isWiped) return;
+  // A replica votes once its snapshot is on disk, and installs it afterwards.
+  const hasInstalled = (): boolean => node.logged(/installed a snapshot/).length > 0;
+  await waitFor({ what: `${node.name} is refilled by a snapshot`, timeoutMs: TIMEOUT_MS }, hasInstalled);
 }
 
 /** The cluster has the new version, but keeps the defaults with which it was created. */

@@ -53,7 +53,7 @@ for (const partitions of [1, 2]) {
           assert.equal(await other.get(RIGHT), null);
           assert.ok((await Promise.all(clients.map((client) => outcome(client.ping())))).includes('PONG'));
         }
-        await (await Kahuna.connect([`127.0.0.1:${cluster.endpoints[node].port}`])).close();
+        (await Kahuna.connect([`127.0.0.1:${cluster.endpoints[node].port}`])).close();
         assert.equal(await other.script('KILL'), 'OK');
         assert.match(await script, /Script killed by user/);
         for (const client of clients)
