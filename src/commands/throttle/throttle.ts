@@ -76,7 +76,7 @@ function take(view: View, args: Args, isInMs: boolean): Reply {
   );
   if (fullAt !== null) {
     // Evicting the key would let more through than the rate allows.
-    view.put(database, name, `${fullAt.ms}+${fullAt.ticks}/${fullAt.ticksPerMs}`, nowMs + resetAfterMs, CLAIMED);
+    view.put(database, name, textOfState(fullAt), nowMs + resetAfterMs, CLAIMED);
     view.notify('set', database, name);
     view.notify('expire', database, name);
   }
@@ -107,9 +107,14 @@ function stateOf({ value, expiresAtMs }: KeyObject): ExactTime {
   const text = asString(value);
   const match = typeof text === 'string' ? (STATE.exec(text) ?? REDIS_CELL_STATE.exec(text)) : null;
   const [, ms, ticks = '', ticksPerMs = NANOSECONDS_PER_MS] = match ?? fail(NOT_A_RATE_LIMIT);
-  const state = { ms: Number(ms), ticks: BigInt(ticks), ticksPerMs: BigInt(ticksPerMs) };
+  const state = { ms: Number(ms), ticks: BigInt(Number(ticks)), ticksPerMs: BigInt(Number(ticksPerMs)) };
   if (state.ticks >= state.ticksPerMs) fail(NOT_A_RATE_LIMIT);
   return expiresAtMs === 0 || state.ms < expiresAtMs ? state : { ms: expiresAtMs, ticks: 0n, ticksPerMs: 1n };
+}
+
+/** The ticks do not exceed ARGUMENT_MAX, and numbers are formatted and parsed faster than big integers. */
+function textOfState({ ms, ticks, ticksPerMs }: ExactTime): string {
+  return `${ms}+${Number(ticks)}/${Number(ticksPerMs)}`;
 }
 
 export const throttleCommands = [throttle, cellThrottle];
