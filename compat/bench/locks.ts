@@ -5,7 +5,7 @@ import { RespClient } from '../harness/client.ts';
 import type { Endpoint } from '../harness/deployment.ts';
 import { median } from '../harness/report.ts';
 import { COMPARE_AND_DELETE } from './load.ts';
-import { encoded, type LoadClient } from './load-client.ts';
+import { encoded, type Pipeline } from './load-client.ts';
 import { measure, type Operation, type Sizes } from './operations.ts';
 
 /**
@@ -22,19 +22,30 @@ const HOLDERS = 5;
 /** No run uses up the burst, and the key does not expire between two calls. */
 const RATE = ['1000000000', '7', '1'];
 
-async function must(client: LoadClient, ...words: readonly string[]): Promise<boolean> {
-  const error = await client.call(encoded(words));
-  if (error !== null) throw new Error(error);
-  return true;
+type Words = readonly string[];
+
+/** Each client encodes its two requests once, because it shares the CPU with the server. */
+function inTurn(wordsOf: (client: number) => readonly [Words, Words]): Operation {
+  const requests: Pipeline[][] = [];
+  return async (client, i) => {
+    for (const request of (requests[i] ??= wordsOf(i).map((words) => encoded(words)))) {
+      const error = await client.call(request);
+      if (error !== null) throw new Error(error);
+    }
+    return true;
+  };
 }
 
-function sharing(command: string, prefix: string, ...options: readonly string[]): Operation {
-  return (client, i) => {
+const twice = (wordsOf: (client: number) => Words): Operation => inTurn((i) => [wordsOf(i), wordsOf(i)]);
+
+function sharing(command: string, prefix: string, ...options: Words): Operation {
+  return inTurn((i) => {
     const holder = [`${prefix}:${Math.floor(i / HOLDERS)}`, `owner:${i}`];
-    return must(client, command, 'ACQUIRE', ...holder, 'PX', '30000', ...options).then(() =>
-      must(client, command, 'RELEASE', ...holder),
-    );
-  };
+    return [
+      [command, 'ACQUIRE', ...holder, 'PX', '30000', ...options],
+      [command, 'RELEASE', ...holder],
+    ];
+  });
 }
 
 /** Returns the commands a second of each wanted load, as a share of the SETs that the same clients make. */
@@ -51,25 +62,22 @@ export async function measureLocks(
   if (loaded.type !== 'bulk') throw new Error('SCRIPT LOAD did not answer with a digest');
   const sha = loaded.bytes.toString();
   const loads: Readonly<Record<'set' | LockLoad, Operation>> = {
-    set: (client, i) => must(client, 'SET', `own:${i}`, 'value').then(() => must(client, 'SET', `own:${i}`, 'other')),
-    kahuna: (client, i) =>
-      must(client, 'KAHUNA.LOCK', 'ACQUIRE', `lock:${i}`, 'owner', 'PX', '30000').then(() =>
-        must(client, 'KAHUNA.LOCK', 'RELEASE', `lock:${i}`, 'owner'),
-      ),
-    library: (client, i) =>
-      must(client, 'SET', `library:${i}`, 'owner', 'NX', 'PX', '30000').then(() =>
-        must(client, 'EVALSHA', sha, '1', `library:${i}`, 'owner'),
-      ),
-    sequence: (client, i) =>
-      must(client, 'KAHUNA.SEQ', 'NEXT', `sequence:${i}`).then(() =>
-        must(client, 'KAHUNA.SEQ', 'NEXT', `sequence:${i}`),
-      ),
+    set: inTurn((i) => [
+      ['SET', `own:${i}`, 'value'],
+      ['SET', `own:${i}`, 'other'],
+    ]),
+    kahuna: inTurn((i) => [
+      ['KAHUNA.LOCK', 'ACQUIRE', `lock:${i}`, 'owner', 'PX', '30000'],
+      ['KAHUNA.LOCK', 'RELEASE', `lock:${i}`, 'owner'],
+    ]),
+    library: inTurn((i) => [
+      ['SET', `library:${i}`, 'owner', 'NX', 'PX', '30000'],
+      ['EVALSHA', sha, '1', `library:${i}`, 'owner'],
+    ]),
+    sequence: twice((i) => ['KAHUNA.SEQ', 'NEXT', `sequence:${i}`]),
     shared: sharing('KAHUNA.LOCK', 'shared', 'SHARED'),
     semaphore: sharing('KAHUNA.SEMAPHORE', 'semaphore', 'LIMIT', String(HOLDERS)),
-    throttle: (client, i) =>
-      must(client, 'KAHUNA.THROTTLE', `rate:${i}`, ...RATE).then(() =>
-        must(client, 'KAHUNA.THROTTLE', `rate:${i}`, ...RATE),
-      ),
+    throttle: twice((i) => ['KAHUNA.THROTTLE', `rate:${i}`, ...RATE]),
   };
   const ratios = wanted.map((): number[] => []);
   // Round 0 does not count: code is compiled meanwhile.
