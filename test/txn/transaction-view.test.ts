@@ -69,7 +69,7 @@ const specs = [...stringCommands, ...bitmapCommands, ...genericCommands, ...kahu
   ({ name }) => !OF_ALL_KEYS.has(name),
 );
 const command: Words = weighted(specs.map(({ name, weight, args }) => [weight, words(name, args)] as const)).filter(
-  isWhole,
+  (argv) => isWhole(argv) && !readsAccesses(argv),
 );
 const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 8, arbitrary: command.map((argv): Step => ({ kind: 'run', calls: [argv] })) },
@@ -84,6 +84,11 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 function isWhole(argv: readonly string[]): boolean {
   const { arity } = callOf(argv).command;
   return arity >= 0 ? argv.length === arity : argv.length >= -arity;
+}
+
+/** Only a leader counts the accesses to a key, so these return 0 across partitions (docs/operations/topology.md). */
+function readsAccesses([name, subcommand]: readonly string[]): boolean {
+  return name === 'OBJECT' && (subcommand === 'FREQ' || subcommand === 'IDLETIME');
 }
 
 /** Each relative time to live a number of its own. */
