@@ -22,29 +22,33 @@ const CHAOS_SCENARIOS = 'partitions,pause,one-way,all-at-once,rolling';
 
 /** A step that would draw a seed gets a fixed one, so that a failure does not vanish in the next run. */
 const STEPS: readonly Step[] = [
-  { name: 'oracle', program: 'oracle/run.ts', args: [] },
-  { name: 'clients', program: 'clients/run.ts', args: [] },
-  { name: 'queues', program: 'queues/run.ts', args: [] },
-  { name: 'coordination', program: 'coordination/run.ts', args: [] },
-  { name: 'failover', program: 'failover/run.ts', args: [] },
-  { name: 'tls', program: 'tls/run.ts', args: [] },
-  { name: 'cli', program: 'cli/run.ts', args: [] },
-  { name: 'package', program: 'package/run.ts', args: [] },
-  { name: 'console', program: 'console/run.ts', args: [] },
-  { name: 'deploy', program: 'deploy/run.ts', args: [] },
-  { name: 'migrate', program: 'migrate/run.ts', args: [] },
-  { name: 'settings', program: 'migrate/settings.ts', args: [] },
-  { name: 'upgrade', program: 'upgrade/run.ts', args: [] },
-  { name: 'chaos', program: 'chaos/run.ts', args: ['--scenario', CHAOS_SCENARIOS, '--seconds', '12', '--seed', '1'] },
-  { name: 'store-soak', program: 'store-soak/run.ts', args: ['--seconds', '60', '--seed', '1'] },
-  { name: 'full-disk', program: 'full-disk/run.ts', args: [] },
-  { name: 'powercut', program: 'powercut/run.ts', args: [] },
-  { name: 'blackout', program: 'powercut/servers.ts', args: ['--seed', '1'] },
+  { name: 'oracle', program: 'comparisons/oracle/run.ts', args: [] },
+  { name: 'clients', program: 'comparisons/clients/run.ts', args: [] },
+  { name: 'queues', program: 'comparisons/queues/run.ts', args: [] },
+  { name: 'coordination', program: 'comparisons/coordination/run.ts', args: [] },
+  { name: 'failover', program: 'faults/failover/run.ts', args: [] },
+  { name: 'tls', program: 'comparisons/tls/run.ts', args: [] },
+  { name: 'cli', program: 'packaging/cli/run.ts', args: [] },
+  { name: 'package', program: 'packaging/package/run.ts', args: [] },
+  { name: 'console', program: 'packaging/console/run.ts', args: [] },
+  { name: 'deploy', program: 'packaging/deploy/run.ts', args: [] },
+  { name: 'migrate', program: 'comparisons/migrate/run.ts', args: [] },
+  { name: 'settings', program: 'comparisons/migrate/settings.ts', args: [] },
+  { name: 'upgrade', program: 'packaging/upgrade/run.ts', args: [] },
+  {
+    name: 'chaos',
+    program: 'faults/chaos/run.ts',
+    args: ['--scenario', CHAOS_SCENARIOS, '--seconds', '12', '--seed', '1'],
+  },
+  { name: 'store-soak', program: 'faults/store-soak/run.ts', args: ['--seconds', '60', '--seed', '1'] },
+  { name: 'full-disk', program: 'faults/full-disk/run.ts', args: [] },
+  { name: 'powercut', program: 'faults/powercut/run.ts', args: [] },
+  { name: 'blackout', program: 'faults/powercut/servers.ts', args: ['--seed', '1'] },
 ];
 
 const CLIENT_TABLE: readonly Step[] = [
-  { name: 'client table', program: 'clients/run.ts', args: ['--table'] },
-  { name: 'failover column', program: 'failover/run.ts', args: ['--table'] },
+  { name: 'client table', program: 'comparisons/clients/run.ts', args: ['--table'] },
+  { name: 'failover column', program: 'faults/failover/run.ts', args: ['--table'] },
 ];
 
 const PROGRAM = 'npm run compat --';

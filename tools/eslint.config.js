@@ -9,7 +9,9 @@ import { noIgnoredError, noPrivateAccessor } from './eslint-rules.js';
 import { layerLintConfigs } from './layers.js';
 
 export default tseslint.config(
-  { ignores: ['dist/', 'node_modules/', 'coverage/', 'compat/clients/', '**/*.js', '**/*.cjs', '**/*.mjs'] },
+  {
+    ignores: ['dist/', 'node_modules/', 'coverage/', 'compat/comparisons/clients/', '**/*.js', '**/*.cjs', '**/*.mjs'],
+  },
   ...tseslint.configs.strictTypeChecked,
   {
     languageOptions: { parserOptions: { projectService: true, tsconfigRootDir: dirname(import.meta.dirname) } },

@@ -2,7 +2,7 @@
 
 /**
  * Settings of other versions of Redis and of Valkey that have no meaning here. CONFIG does not know them, like that of
- * Redis 7.2. compat/migrate/settings.ts compares the list with real servers.
+ * Redis 7.2. compat/comparisons/migrate/settings.ts compares the list with real servers.
  */
 const IGNORED: ReadonlySet<string> = new Set([
   // Earlier versions of Redis

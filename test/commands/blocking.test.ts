@@ -1,6 +1,6 @@
 /**
  * The replies of blocking commands that find something at once, as a real Redis gives them: see golden/blocking.txt and
- * compat/oracle/golden.ts. test/node/blocking.test.ts lets them wait.
+ * compat/comparisons/oracle/golden.ts. test/node/blocking.test.ts lets them wait.
  */
 import { strict as assert } from 'node:assert';
 import { dataCommands } from '../../src/commands/index.ts';

@@ -1,4 +1,4 @@
-/** The replies of the hash commands, as a real Redis gives them: see golden/hashes.txt and compat/oracle/golden.ts. */
+/** The replies of the hash commands, as a real Redis gives them: see golden/hashes.txt and compat/comparisons/oracle/golden.ts. */
 import { goldenSuite } from './golden-suite.ts';
 
 describe('hash commands answer as Redis', () => {

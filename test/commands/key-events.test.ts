@@ -1,5 +1,5 @@
 /**
- * What commands report about keys, as Redis 7.2 does (fields that expire: Redis 8.8). compat/oracle/run.ts compares the
+ * What commands report about keys, as Redis 7.2 does (fields that expire: Redis 8.8). compat/comparisons/oracle/run.ts compares the
  * events of random commands with a real Redis; here are those of each group of commands, and of what the oracle lacks.
  */
 import { strict as assert } from 'node:assert';

@@ -1,4 +1,4 @@
-/** The replies of the list commands, as a real Redis gives them: see golden/lists.txt and compat/oracle/golden.ts. */
+/** The replies of the list commands, as a real Redis gives them: see golden/lists.txt and compat/comparisons/oracle/golden.ts. */
 import { goldenSuite } from './golden-suite.ts';
 
 describe('list commands answer as Redis', () => {

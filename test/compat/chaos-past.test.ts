@@ -3,7 +3,7 @@
  */
 import { strict as assert } from 'node:assert';
 import { checkBank } from '../simulation/checkers/bank.ts';
-import { bankReads, checkPast, type Moment, type PastRead } from '../../compat/chaos/workloads/past-check.ts';
+import { bankReads, checkPast, type Moment, type PastRead } from '../../compat/faults/chaos/workloads/past-check.ts';
 
 const SPAN = { client: 'c', startMs: 100, endMs: 110 };
 const KEYS = { accounts: ['a', 'b'], counters: ['n'] };

@@ -8,16 +8,16 @@ import { join } from 'node:path';
 
 import { Level } from 'level';
 
-import { htmlReport } from '../../compat/chaos/html-report.ts';
-import { ChaosStage } from '../../compat/chaos/stage.ts';
-import type { RunResult } from '../../compat/chaos/scenario-run.ts';
-import { SCENARIOS } from '../../compat/chaos/scenarios.ts';
-import { chart, summaryLine } from '../../compat/chaos/text-report.ts';
-import { differencesOf, recordsIn } from '../../compat/chaos/replica-content.ts';
+import { htmlReport } from '../../compat/faults/chaos/html-report.ts';
+import { ChaosStage } from '../../compat/faults/chaos/stage.ts';
+import type { RunResult } from '../../compat/faults/chaos/scenario-run.ts';
+import { SCENARIOS } from '../../compat/faults/chaos/scenarios.ts';
+import { chart, summaryLine } from '../../compat/faults/chaos/text-report.ts';
+import { differencesOf, recordsIn } from '../../compat/faults/chaos/replica-content.ts';
 import { carriedAnswersKey } from '../../src/partition/records/carried-answers.ts';
 import { encodeRecordKey, METADATA_SLOT } from '../../src/storage/data/keys.ts';
-import { faultNamed } from '../../compat/chaos/faults/index.ts';
-import { type FaultRecord, Timeline, type Told, type Trouble, unexcused } from '../../compat/chaos/timeline.ts';
+import { faultNamed } from '../../compat/faults/chaos/faults/index.ts';
+import { type FaultRecord, Timeline, type Told, type Trouble, unexcused } from '../../compat/faults/chaos/timeline.ts';
 
 const fault = (change: Partial<FaultRecord>): FaultRecord => ({
   name: 'kill-leader',

@@ -5,7 +5,7 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { waitFor } from '../../compat/harness/wait.ts';
-import { soak, type SoakOptions, type SoakTest, summaryOf } from '../../compat/soak/soak.ts';
+import { soak, type SoakOptions, type SoakTest, summaryOf } from '../../compat/faults/soak/soak.ts';
 
 const FOREVER = 'setInterval(() => {}, 1000);';
 

@@ -1,4 +1,4 @@
-/** Import and export of files, with one server process. compat/migrate does the same with a real Redis, and live. */
+/** Import and export of files, with one server process. compat/comparisons/migrate does the same with a real Redis, and live. */
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ import { rdbOf } from './redis-stand-in.ts';
 import { logOf, runTool, type Trap, withTrap } from './tool.ts';
 
 const RDB = fileURLToPath(new URL('redis-7.2.rdb', import.meta.url));
-/** A folder for each version of Redis. compat/migrate/record.ts lets that version write it. */
+/** A folder for each version of Redis. compat/comparisons/migrate/record.ts lets that version write it. */
 const WRITTEN_BY = fileURLToPath(new URL('written-by', import.meta.url));
 const PAST = 1_000_000_000_000;
 const FUTURE = 5_000_000_000_000;

@@ -1,6 +1,6 @@
 /**
  * As much of a Redis as a live import talks to, with strings in database 0. A test can make it do what a real one does only
- * by rare chance. compat/migrate runs the import against real ones.
+ * by rare chance. compat/comparisons/migrate runs the import against real ones.
  */
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';

@@ -1,4 +1,4 @@
-/** Complete nodes on disks of a few megabytes. The same on a real file system is in compat/full-disk. */
+/** Complete nodes on disks of a few megabytes. The same on a real file system is in compat/faults/full-disk. */
 import { strict as assert } from 'node:assert';
 import type { SettingValues } from '../../src/config/settings.ts';
 import type { RunningNode } from '../../src/node/compose.ts';

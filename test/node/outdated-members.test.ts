@@ -1,4 +1,4 @@
-/** Nodes that meet release 0.1.0, which is played here; compat/upgrade runs the real one. */
+/** Nodes that meet release 0.1.0, which is played here; compat/packaging/upgrade runs the real one. */
 import { strict as assert } from 'node:assert';
 import { firstMembers } from '../../src/cluster/topology.ts';
 import { VERSIONS } from '../../src/cluster/versions.ts';

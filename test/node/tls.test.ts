@@ -1,4 +1,4 @@
-/** TLS on real sockets, in front of a cluster in memory. compat/tls/ has real nodes and client libraries. */
+/** TLS on real sockets, in front of a cluster in memory. compat/comparisons/tls/ has real nodes and client libraries. */
 import assert from 'node:assert/strict';
 import { createPrivateKey } from 'node:crypto';
 import { once } from 'node:events';

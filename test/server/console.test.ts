@@ -1,4 +1,4 @@
-/** The console's server side, over HTTP against whole nodes. compat/console tries its page in a browser. */
+/** The console's server side, over HTTP against whole nodes. compat/packaging/console tries its page in a browser. */
 import assert from 'node:assert/strict';
 import { readConsoleFiles } from '../../src/node/console-files.ts';
 import { shown } from '../../src/server/console/cells.ts';

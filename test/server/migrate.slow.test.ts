@@ -1,4 +1,4 @@
-/** MIGRATE between two server processes, and to targets that misbehave. compat/migrate runs it against Redis. */
+/** MIGRATE between two server processes, and to targets that misbehave. compat/comparisons/migrate runs it against Redis. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';

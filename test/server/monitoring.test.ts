@@ -1,4 +1,4 @@
-/** The metrics of whole nodes, and the files that use them. compat/console evaluates the queries with promtool. */
+/** The metrics of whole nodes, and the files that use them. compat/packaging/console evaluates the queries with promtool. */
 import assert from 'node:assert/strict';
 import { readProjectFile } from '../tidy/tree.ts';
 import { exportedMetrics, watchedCluster } from './watched-cluster.ts';

@@ -1,6 +1,6 @@
 /**
  * CLIENT TRACKING at one node. The bytes are those of redis-server 7.2.6 for the same requests, unless the test says
- * why not. `compat/oracle` compares more of them.
+ * why not. `compat/comparisons/oracle` compares more of them.
  */
 import assert from 'node:assert/strict';
 import { TRACKED_PREFIXES_MAX } from '../../src/server/limits.ts';

@@ -5,8 +5,8 @@
  */
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
-import { bitmapCommands, stringCommands } from '../../compat/oracle/generators/strings.ts';
-import { genericCommands } from '../../compat/oracle/generators/generic.ts';
+import { bitmapCommands, stringCommands } from '../../compat/comparisons/oracle/generators/strings.ts';
+import { genericCommands } from '../../compat/comparisons/oracle/generators/generic.ts';
 import {
   integerText,
   key,
@@ -16,9 +16,9 @@ import {
   weighted,
   type Words,
   words,
-} from '../../compat/oracle/generators/arguments.ts';
-import type { CommandGenerator } from '../../compat/oracle/generators/table.ts';
-import { numbered } from '../../compat/oracle/steps.ts';
+} from '../../compat/comparisons/oracle/generators/arguments.ts';
+import type { CommandGenerator } from '../../compat/comparisons/oracle/generators/table.ts';
+import { numbered } from '../../compat/comparisons/oracle/steps.ts';
 import { notAcrossPartitions } from '../../src/resp/errors.ts';
 import { TestLeader } from '../partition/leader.ts';
 import { callOf, Partitions, shown } from './partitions.ts';

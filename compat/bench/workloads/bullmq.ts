@@ -1,5 +1,5 @@
-/** BullMQ, in the version that compat/clients tests. Its scripts compute most of their keys. */
-import { type JobSpec, loadBullMq, type Part, type Queue, type Worker } from '../../clients/bullmq.ts';
+/** BullMQ, in the version that compat/comparisons/clients tests. Its scripts compute most of their keys. */
+import { type JobSpec, loadBullMq, type Part, type Queue, type Worker } from '../../comparisons/clients/bullmq.ts';
 import { CLIENTS, Jobs, mustEqual, PAYLOAD, type Run, type Workload } from './workload.ts';
 
 const QUEUE = 'jobs';

@@ -5,7 +5,7 @@ import type { CommandNames } from './rules.ts';
 
 /**
  * Commands of Redis, of its bundled modules and of Valkey that Kahuna lacks. Rules that were written for those servers
- * may name them, without effect. compat/migrate/settings.ts compares the list with real servers.
+ * may name them, without effect. compat/comparisons/migrate/settings.ts compares the list with real servers.
  */
 const MISSING_COMMANDS: readonly RegExp[] = [
   /^(pfdebug|pfselftest|restore-asking|trimslots|client\|import-source)$/,

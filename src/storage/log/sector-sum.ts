@@ -1,5 +1,5 @@
 /**
- * Computes a 32-bit sum of one sector. Hot path: it runs over every byte of every flush (compat/powercut/flush-cost.ts
+ * Computes a 32-bit sum of one sector. Hot path: it runs over every byte of every flush (compat/faults/powercut/flush-cost.ts
  * measures it).
  *
  * With the sums, recovery can distinguish three kinds of sectors in an unfinished flush: written, not yet written, and

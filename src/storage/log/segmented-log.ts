@@ -1,5 +1,5 @@
 /**
- * Hot path: staging and flushing (compat/powercut/flush-cost.ts measures them).
+ * Hot path: staging and flushing (compat/faults/powercut/flush-cost.ts measures them).
  *
  * All groups stage their records into one buffer, in the order of the calls. `flush` seals the buffer and writes it,
  * while a second one takes new records. The state of the groups in memory always includes everything staged. So when

@@ -1,5 +1,5 @@
 /**
- * Hot path: the buffer in which a flush is composed (compat/powercut/flush-cost.ts measures it).
+ * Hot path: the buffer in which a flush is composed (compat/faults/powercut/flush-cost.ts measures it).
  *
  * Records are written after space that is reserved for the headers. `seal` then adds padding, table and headers, so the
  * flush is one contiguous piece, and the bytes of an entry are copied only once. The first sector is reserved for a

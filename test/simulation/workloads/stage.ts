@@ -61,7 +61,7 @@ export interface Load {
 
 export interface Stage {
   readonly load: Load;
-  /** Set on a stage that slows its clients down while the machine is busy (compat/chaos/pacing.ts). */
+  /** Set on a stage that slows its clients down while the machine is busy (compat/faults/chaos/pacing.ts). */
   readonly pacing?: { readonly thinkMs: number; backOffMs(latencyMs: number): number };
   /** Faults occur in this run, so conditions that hold only without them are not checked. */
   readonly hasFaults: boolean;

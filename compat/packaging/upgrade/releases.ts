@@ -1,0 +1,60 @@
+/** Builds released commits from the git history, each in a temporary folder. */
+import { execFile, spawnSync } from 'node:child_process';
+import { existsSync, readFileSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { PROJECT_FOLDER } from '../../harness/kahuna.ts';
+import { temporaryFolder } from '../../harness/process.ts';
+
+/** A cluster of this release must upgrade node by node. Change it with each release. */
+export const LAST_RELEASE = 'c1ec5471';
+/** Release 0.1.0, which needs a full stop. */
+export const FIRST_RELEASE = '2d4627e';
+
+const run = promisify(execFile);
+
+interface Manifest {
+  readonly version: string;
+  readonly dependencies?: Readonly<Record<string, string>>;
+  readonly devDependencies?: Readonly<Record<string, string>>;
+}
+
+/** What to do if this checkout lacks the commit; null if it has it. */
+export function adviceIfMissing(commit: string): string | null {
+  const git = (...args: readonly string[]) => spawnSync('git', args, { cwd: PROJECT_FOLDER, encoding: 'utf8' });
+  if (git('cat-file', '-e', `${commit}^{commit}`).status === 0) return null;
+  const isShallow = git('rev-parse', '--is-shallow-repository').output?.[1]?.trim() === 'true';
+  return isShallow
+    ? `this clone is shallow and lacks commit ${commit}: run git fetch --unshallow`
+    : `commit ${commit} cannot be found: this check needs git, and a clone with the history of the project`;
+}
+
+/** Returns the entry file of the server. */
+export async function buildRelease(commit: string): Promise<string> {
+  const cwd = temporaryFolder(`release-${commit}`);
+  await run('git', ['archive', '--output', join(cwd, 'source.tar'), commit], { cwd: PROJECT_FOLDER });
+  await run('tar', ['-xf', 'source.tar'], { cwd });
+  if (hasDependenciesOf(cwd)) {
+    symlinkSync(join(PROJECT_FOLDER, 'node_modules'), join(cwd, 'node_modules'));
+    await run('npm', ['run', '--silent', 'build'], { cwd });
+  } else {
+    console.log(`${commit} has other dependencies: npm ci …`);
+    // Its `prepare` script builds it.
+    await run('npm', ['ci', '--no-audit', '--no-fund'], { cwd });
+  }
+  return join(cwd, 'dist/bin/kahuna-server.js');
+}
+
+/** True if this checkout has installed what the release needs to be built and to run, in the same versions. */
+function hasDependenciesOf(release: string): boolean {
+  const { dependencies = {}, devDependencies = {} } = manifestIn(release);
+  const tools = Object.entries(devDependencies).filter(([name]) => /^(typescript|esbuild|@types\/.*)$/.test(name));
+  return [...Object.entries(dependencies), ...tools].every(([name, version]) => {
+    const folder = join(PROJECT_FOLDER, 'node_modules', name);
+    return existsSync(folder) && manifestIn(folder).version === version;
+  });
+}
+
+function manifestIn(folder: string): Manifest {
+  return JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as Manifest;
+}
