@@ -65,6 +65,7 @@ export const VERSIONS: KnownVersions = [
     features: ['indirectRecords', 'moves', 'splits', 'merges', 'quiescence', 'globalLocks', 'ephemeral'],
   },
   {
+    // Release 0.3.0.
     number: 4,
     dataFormat: 7,
     layouts: '79c17504219a21a8',

@@ -6,8 +6,8 @@ import { STALL } from './session/stall.ts';
 const VERSION_CHECK_MS = 10;
 
 /**
- * A new cluster begins with the version of the last release, and raises it a moment after it is ready. Parks the
- * request meanwhile, for at most the command timeout, and returns true if it has.
+ * A new cluster begins with the oldest version that its build knows, and raises it a moment after it is ready. Parks
+ * the request meanwhile, for at most the command timeout, and returns true if it has.
  */
 export function holdsForVersion(session: Session, argv: readonly Buffer[]): boolean {
   const { cluster, platform } = session.context;

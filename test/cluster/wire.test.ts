@@ -399,7 +399,7 @@ function quiescenceExamples(): void {
   exampleOf('coalescedHeartbeat', { wallMs: 1_600, monotonicMs: 800, times: [{ group: 2, timeMs: 1_500 }] });
 }
 
-/** The commands that nodes of the last release send to each other's leaders. */
+/** The commands that nodes of a release send to each other's leaders. */
 const RELEASED_COMMANDS = [
   '%KEYSPACE %TIMESTAMP %KILL %SCRIPT-LOAD %SCRIPT-FIND %SCRIPT-FLUSH %USERS-REPLACE %USERS-READ %FUNCTIONS-REPLACE',
   '%FUNCTIONS-READ %MEMBERS-REPLACE %MEMBERS-READ %HOLD-ACQUIRE %HOLD-RENEW %HOLD-MOVE %HOLD-RELEASE %HOLD-EXPIRE',

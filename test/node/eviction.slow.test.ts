@@ -346,7 +346,7 @@ describe('max-data-size', () => {
     });
   });
 
-  it('waits until no member runs the last release, and marks no key before', async () => {
+  it('waits until no member runs release 0.2.0, and marks no key before', async () => {
     const values = { 'maxmemory-policy': 'allkeys-lru' } as const;
     const scene = await Scene.start({ members: THREE, values, builds: { n1: BUILD_4, n2: BUILD_4, n3: BUILD_3 } });
     assert.match(String(await scene.ask('CONFIG SET max-data-size 1')), /needs cluster version 4/);

@@ -206,7 +206,7 @@ describe('the queue of a lock or a semaphore', () => {
     assert.equal(await scene.ask('KAHUNA.SEMAPHORE ACQUIRE mine b PX 9 LIMIT 1'), 1);
   });
 
-  it('is not written, and nothing is shared, while a member runs the last release', async () => {
+  it('is not written, and nothing is shared, while a member runs release 0.2.0', async () => {
     await start({ builds: { n1: BUILD_4, n2: BUILD_4, n3: BUILD_3 } });
     const script = (keys: string): string =>
       `EVAL return(redis.call('KAHUNA.LOCK','ACQUIRE',KEYS[1],'a','PX',9,'SHARED')) ${keys}`;

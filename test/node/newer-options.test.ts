@@ -26,7 +26,7 @@ const OLDER = [
   'GEOSEARCHSTORE d BYPOLYGON FROMLONLAT 1 1 BYRADIUS 1 km',
 ];
 
-describe('options that the last release does not know', () => {
+describe('options that release 0.2.0 does not know', () => {
   it('are refused until all members are upgraded, and requests without them are not', async () => {
     const scene = await Scene.start({ members: THREE, builds: { n1: BUILD_4, n2: BUILD_4, n3: BUILD_3 } });
     for (const request of NEWER)

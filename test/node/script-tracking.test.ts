@@ -76,7 +76,7 @@ describe('CLIENT TRACKING of scripts', () => {
     });
   });
 
-  it('follows the declared keys while a node runs the last release', async () => {
+  it('follows the declared keys while a node runs release 0.2.0', async () => {
     await start({ builds: { n2: [VERSIONS[0]] } });
     await reader.call('EVAL', READ, '1', A, B);
     assert.deepEqual(await changeAll(), [A]);

@@ -37,7 +37,7 @@ describe('rate limits and updates of sequences', () => {
       assert.match(String(await scene.ask(words)), /^NOPERM .*key/);
   });
 
-  it('are refused while a member runs the last release', async () => {
+  it('are refused while a member runs release 0.2.0', async () => {
     scene = await Scene.start({ members: THREE, builds: { n1: BUILD_4, n2: BUILD_4, n3: BUILD_3 } });
     await scene.ask('KAHUNA.SEQ CREATE s');
     const script = "EVAL return(redis.call('KAHUNA.SEQ','UPDATE',KEYS[1],'MAX',5)) 1 s";

@@ -99,7 +99,7 @@ describe('SENTINEL', () => {
     assert.match(await client.error('SENTINEL', 'CKQUORUM', 'mymaster'), /^NOQUORUM 1 usable Sentinels\. Not enough/);
   });
 
-  it('names a leader of the previous release, but not as a sentinel', async () => {
+  it('names a leader of release 0.2.0, but not as a sentinel', async () => {
     const client = await (await threeNodes([])).connect();
     assert.deepEqual(await client.call('SENTINEL', 'GET-MASTER-ADDR-BY-NAME', 'mymaster'), ['n2', '7002']);
     assert.deepEqual(await instances(client, 'SENTINELS', 'mymaster'), []);

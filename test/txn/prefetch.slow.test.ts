@@ -109,7 +109,7 @@ describe('a group on large collections', () => {
     assert.ok(runCount <= 3 * 10 + 2, `${runCount} runs`);
   });
 
-  it('sends no step that the previous release lacks while the cluster may contain it', async () => {
+  it('sends no step that release 0.2.0 lacks while the cluster may contain it', async () => {
     world.mayFetchParts = false;
     await fillQueue();
     assert.deepEqual(

@@ -1,5 +1,5 @@
 /**
- * Commands and options that the last release does not know, or whose values it would misread. They are refused until
+ * Commands and options that an earlier release does not know, or whose values it would misread. They are refused until
  * the cluster has the version that brings their feature (cluster/versions.ts): by the client's node, and in scripts.
  */
 import { ErrorReply } from '../../resp/reply.ts';

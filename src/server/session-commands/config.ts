@@ -157,7 +157,7 @@ function checkEncryption(present: SettingValues, { wanted, changes }: Omit<Move,
   }
 }
 
-/** Nodes of the last release neither report their sizes nor mark the keys that must not be evicted. */
+/** Nodes of release 0.2.0 neither report their sizes nor mark the keys that must not be evicted. */
 function checkDataSize({ cluster, settings }: ServerContext, wanted: SettingValues): void {
   const isNew = wanted['max-data-size'] !== 0 && settings.values['max-data-size'] === 0;
   if (isNew && !cluster.hasFeature('eviction') && !isVersionRising(cluster))

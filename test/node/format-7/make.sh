@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Makes the data directory, the backup and the archive of this folder with a built checkout that writes format 7:
+# Makes the data directory, the backup and the archive of this folder with a built checkout of commit 64b5a4e0, which
+# is release 0.3.0:
 #   test/node/format-7/make.sh CHECKOUT
-# Run it again whenever the format changes before its release, and never afterwards.
+# The format is released, so the stored files must not be written again.
 source "$(dirname "$0")/../stored-directory.sh"
 
 # With these limits, little data is enough for the runs of indexes and for stored orders.
