@@ -10,7 +10,7 @@ import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 
-/** Takes options of esbuild, which must name the entries and the output. Returns the paths of the sources. */
+/** Takes options of esbuild, which must name the entries and the output. */
 export async function bundle(options) {
   const { outputFiles, metafile } = await build({
     bundle: true,
@@ -28,7 +28,6 @@ export async function bundle(options) {
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, withConstants(text, variables), { mode: text.startsWith('#!') ? 0o755 : 0o644 });
   }
-  return Object.keys(metafile.inputs);
 }
 
 /** The names that a source file declares with `let` at its top level. The linter allows one name in a declaration. */

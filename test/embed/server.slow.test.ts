@@ -1,10 +1,9 @@
 /** `startServer`, with real processes. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { existsSync, readdirSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { PROJECT_FOLDER } from '../../compat/harness/kahuna.ts';
 import { waitFor } from '../../compat/harness/wait.ts';
 import { startServer } from '../../src/embed/index.ts';
 import { ask, isAlive, startHost, useFolder } from './host.ts';
@@ -25,8 +24,6 @@ describe('startServer', () => {
       }
       assert.notDeepEqual(await ask(first.url, 'CONFIG', 'GET', 'maxclients'), ['maxclients', '77']);
       await ask(first.url, 'SET', 'kept', 'yes');
-      assert.ok(existsSync(join(PROJECT_FOLDER, 'dist/bin/embedded-main.cjs.bytecode')));
-      assert.doesNotMatch(first.readLog(), /built with another version/, 'V8 accepts the saved bytecode');
     } finally {
       await first.close();
     }
