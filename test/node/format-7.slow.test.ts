@@ -1,7 +1,7 @@
 /**
- * Data of format 7 opens without loss: test/node/format-7/ holds a directory with indexes, renamed values, stored
- * counts and the values of the coordination commands, a backup and an archive. The script make.sh there describes them,
- * and writes them again.
+ * What release 0.3.0 stored opens without loss: test/node/format-7/ holds a directory with indexes, renamed values, stored
+ * counts and the values of the coordination commands, a backup and an archive. Commit 64b5a4e0 wrote them (make.sh there
+ * describes them).
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
