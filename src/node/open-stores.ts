@@ -15,6 +15,7 @@ import type { DataStore } from '../storage/data/types.ts';
 import type { Checkpoints } from '../storage/data/wal-holes.ts';
 import { openRaftLog } from '../storage/log/open.ts';
 import type { RaftLog } from '../storage/log/types.ts';
+import { WHOLE_STORE } from '../storage/space/compactor.ts';
 import { DiskSpace } from '../storage/space/disk-space.ts';
 import { ReclaimingStore } from '../storage/space/reclaiming-store.ts';
 import { listenAddressOf, listening } from './cluster-port.ts';
@@ -86,6 +87,7 @@ export async function openStores(
   const { store, isTailTorn } = await options.openStore(dataDirectory, checkpoints, space.sizes.writeBufferBytes);
   if ((storedFormat(store) ?? Number.POSITIVE_INFINITY) < known[0].dataFormat)
     await listening(awaitUpgradedMajority(check, listenAddressOf(settings.values, topology)));
+  space.storeBytes = await store.approximateSize(WHOLE_STORE);
   const data = await openDataStore({
     formats: { current: versionNumbered(known, current).dataFormat, newest: newestOf(known).dataFormat },
     store: space.isKnown ? new ReclaimingStore({ store, space, platform, log }) : store,

@@ -255,6 +255,24 @@ describe('a disk that fills up', () => {
     await cluster.time.until(() => levelsOf(scene) === 'ok ok ok' && haveCaughtUp(scene));
   });
 
+  it('on a follower keeps room for a compaction of all its data, beside entries and snapshots', async () => {
+    scene = await start([3 * DISK_BYTES, 16 * DISK_BYTES, 16 * DISK_BYTES], { 'log-memory-size': MB });
+    const { cluster, client } = scene;
+    const { disk } = cluster.machine('n1');
+    // LevelDB may begin such a compaction at any time, and is faster than any measurement of the disk.
+    const mustHaveRoom = (): void => {
+      const storeBytes = disk.storeBytes();
+      assert.ok(storeBytes <= disk.freeBytes, `${storeBytes} bytes are stored, and ${disk.freeBytes} are free`);
+    };
+    const value = VALUE.repeat(5);
+    for (let i = 0; i < (3 * DISK_BYTES) / value.length; i++) {
+      assert.equal(await said(client, 'SET', `key:${i}`, value), 'OK');
+      await cluster.time.pass(200);
+      mustHaveRoom();
+    }
+    assert.notEqual(levelsOf(scene), 'ok ok ok');
+  });
+
   it('refuses a snapshot that does not fit, and takes it when there is space', async () => {
     scene = await start([8 * DISK_BYTES, 8 * DISK_BYTES, DISK_BYTES], { 'log-memory-size': MB });
     const { cluster, nodes } = scene;

@@ -19,7 +19,8 @@ const MB = 1024 * 1024;
 const VALUE_BYTES = 100_000;
 const timeoutMs = 60_000;
 
-readOptions('npx tsx compat/faults/full-disk/run.ts', {}, process.argv.slice(2));
+const OPTIONS = { only: { default: '', doc: 'runs only the checks whose names contain this text' } } as const;
+const { only } = readOptions('npx tsx compat/faults/full-disk/run.ts', OPTIONS, process.argv.slice(2));
 
 interface Scene {
   readonly cluster: KahunaCluster;
@@ -29,6 +30,7 @@ interface Scene {
 }
 
 async function check(name: string, nodes: 1 | 3, run: (scene: Scene) => Promise<string>): Promise<void> {
+  if (!name.includes(only)) return;
   const startedMs = performance.now();
   const disks: SmallDisk[] = [];
   const cluster = await startKahuna({

@@ -15,6 +15,7 @@ import type { Replica } from '../../partition/replica/replica.ts';
 import type { StorageClass } from '../../partition/replica/storage-class.ts';
 import type { Message } from '../../raft/types.ts';
 import type { LogCheckpoint } from '../../storage/log/types.ts';
+import type { SnapshotSize } from '../../storage/space/disk-space.ts';
 import type { Channel } from '../../transport/channel.ts';
 import { KeepAlive } from '../members/keep-alive.ts';
 import { SNAPSHOT_PURPOSES, type SnapshotPurpose } from './snapshot-format.ts';
@@ -30,9 +31,6 @@ const REBUILD_WAIT_MS = 30_000;
 const REBUILD_POLL_MS = 50;
 /** Longest time that a staged snapshot waits for the decision of Raft's core, in ms. */
 const DECISION_MS = 1_000;
-
-/** Disk space that an installation takes for each staged byte: compactions keep some records twice for a while. */
-const INSTALLED_PER_STAGED = 1.25;
 
 export interface SnapshotInstallerOptions {
   readonly platform: Platform;
@@ -107,24 +105,18 @@ export class SnapshotInstaller implements SnapshotDestination {
    * Throws, and deletes what is staged, if the disk cannot take another chunk and then the installation of all chunks.
    * An installation cannot be aborted, so one that does not fit would crash the node again at each start.
    */
-  async mustHaveSpace(
-    group: GroupId,
-    { chunkBytes, stagedBytes }: { readonly chunkBytes: number; readonly stagedBytes: number },
-  ): Promise<void> {
+  async mustHaveSpace(group: GroupId, size: SnapshotSize): Promise<void> {
     const replica = this.#options.engine.replicas.get(group);
     const disks = replica?.disks;
     if (replica === undefined || disks === undefined) return;
     const { space } = disks;
     space.refresh();
-    space.spend(chunkBytes);
-    const installedBytes = INSTALLED_PER_STAGED * (stagedBytes + chunkBytes);
-    if (chunkBytes + installedBytes <= space.usableBytes) return;
-    // The space of the old data is freed before the new data is written.
-    const oldBytes = await this.#options.engine.durable.data.sizeOf(replica.range);
-    if (2 * chunkBytes + Math.max(0, installedBytes - oldBytes) <= space.usableBytes) return;
+    space.spend(size.chunkBytes);
+    if (space.fitsSnapshot(size, 0)) return;
+    if (space.fitsSnapshot(size, await this.#options.engine.durable.data.sizeOf(replica.range))) return;
     disks.pause();
     await this.#stage(group).clear();
-    throw new Error(`the disk has too little free space for a snapshot of more than ${stagedBytes} bytes`);
+    throw new Error(`the disk has too little free space for a snapshot of more than ${size.stagedBytes} bytes`);
   }
 
   release(group: GroupId): void {

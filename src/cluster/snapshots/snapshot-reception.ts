@@ -19,6 +19,7 @@ import type { Message } from '../../raft/types.ts';
 import { isWithin, recordKeyLength } from '../../storage/data/keys.ts';
 import type { RecordRange } from '../../storage/data/types.ts';
 import { checkRawRecord } from '../../storage/data/versions.ts';
+import type { SnapshotSize } from '../../storage/space/disk-space.ts';
 import type { Channel } from '../../transport/channel.ts';
 import { KEEP_ALIVE_KIND } from '../../transport/frames.ts';
 import type { KeepAlive } from '../members/keep-alive.ts';
@@ -49,7 +50,7 @@ interface Received {
 export interface SnapshotDestination {
   /** The group's stage, which the caller alone may use until `release`; null if no snapshot is wanted now. */
   claim(header: CheckedHeader): { readonly stage: SnapshotStage; readonly slots: SlotRange } | null;
-  mustHaveSpace(group: GroupId, size: { readonly chunkBytes: number; readonly stagedBytes: number }): Promise<void>;
+  mustHaveSpace(group: GroupId, size: SnapshotSize): Promise<void>;
   /** The snapshot is staged completely. Resolves with true when it is installed, or with false if it is not needed. */
   offer(group: GroupId, message: Message, purpose: SnapshotPurpose): Promise<boolean>;
   release(group: GroupId): void;

@@ -104,12 +104,13 @@ export class ReplicaDisk implements PartitionDisks {
     let bytes = 0;
     for (const { type, data } of entries) if (type === ENTRY_TYPES.normal) bytes += data.length;
     if (bytes === 0) return true;
+    // This comes first, so that a measurement includes all earlier messages before this one is judged.
+    this.space.spend(bytes);
     if (this.isPaused) return false;
     if (bytes >= LONG_WRITE_BYTES && bytes > this.space.writeBytesMax) {
       this.pause();
       return false;
     }
-    this.space.spend(bytes);
     return true;
   }
 

@@ -2,8 +2,8 @@
  * Files of zeros that a node deletes when another program has filled its disk, so that it can still start and delete
  * keys. Nothing reads them, and an operator may delete them too.
  *
- * There are two, because the other program may go on writing. The first one is deleted as soon as the disk is nearly
- * full, which protects a running compaction. The second one is deleted only when the node itself has to write.
+ * There are two, because the other program may go on writing. The first one is deleted as soon as a compaction may
+ * not fit. The second one is deleted only when the node itself has to write.
  */
 import type { Logger } from '../../base/log.ts';
 import type { Disk } from '../../base/platform.ts';
@@ -34,8 +34,8 @@ export class Ballast {
     return this.#files.reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
-  get hasFirst(): boolean {
-    return (this.#files[0]?.bytes ?? 0) > 0;
+  get firstBytes(): number {
+    return this.#files[0]?.bytes ?? 0;
   }
 
   get missingBytes(): number {

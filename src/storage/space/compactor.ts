@@ -56,10 +56,14 @@ const SIZE_ERROR_BYTES = 8 * KB;
  */
 const FOLLOW_UP_ROUNDS = 2;
 const NO_KEYS: StoreRange = { start: Buffer.of(0xff, 0xfe), end: Buffer.of(0xff, 0xff) };
+export const WHOLE_STORE: StoreRange = { start: Buffer.of(0), end: NO_KEYS.start };
 
 export interface CompactorOptions {
   readonly store: KeyValueStore;
-  readonly space: Pick<DiskSpace, 'level' | 'isTight' | 'beforeWrite' | 'beforeCompaction' | 'mayCompact'>;
+  readonly space: Pick<
+    DiskSpace,
+    'level' | 'isTight' | 'storeBytes' | 'beforeWrite' | 'beforeCompaction' | 'mayCompact'
+  >;
   readonly platform: Pick<Platform, 'clock' | 'timers'>;
   readonly log: Logger;
 }
@@ -151,6 +155,7 @@ export class Compactor {
     const { clock } = this.#options.platform;
     if (this.#isClosed || clock.monotonicMs() - this.#lastRoundMs < this.#pace().roundMs) return;
     this.#lastRoundMs = clock.monotonicMs();
+    await this.#correctStoreSize();
     if (!this.#isSampled) await this.#sample();
     if (this.#followUps > 0 && (await this.#mayCompact())) {
       this.#followUps--;
@@ -164,6 +169,14 @@ export class Compactor {
       // What was deleted meanwhile still counts.
       for (const [i, bytes] of noted.entries()) this.#note(first + i, -bytes);
     }
+  }
+
+  async #correctStoreSize(): Promise<void> {
+    const { space } = this.#options;
+    const estimatedBytes = space.storeBytes;
+    const bytes = await this.#sizeOf(WHOLE_STORE);
+    // What was written meanwhile still counts.
+    space.storeBytes += bytes - estimatedBytes;
   }
 
   /** The regions to compact. Neighbours are joined, because they share files. */

@@ -15,12 +15,16 @@
  * on, and again after each small share of the reserve was spent, so no rate of writes can outrun the check. A
  * measurement is one system call of a few microseconds. If the file system reports no size, the disk always counts as
  * ok, and nothing in this folder does any work.
+ *
+ * LevelDB also compacts without notice, and writes faster than any timer can measure. So the space for its largest
+ * possible compaction must be free beforehand. The first ballast file is released when that space is lacking, and
+ * neither entries nor snapshots may take it: on a small disk, the default reserve grows with the store.
  */
 import { messageOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Platform, TimerHandle } from '../../base/platform.ts';
 import { Ballast } from './ballast.ts';
-import { ballastFor, type FileSizes, fileSizesFor, inUnits, reserveFor } from './sizes.ts';
+import { ballastFor, compactionBytesMax, type FileSizes, fileSizesFor, inUnits, reserveFor } from './sizes.ts';
 
 /** On the wire, by position: append-only. */
 export const DISK_LEVELS = ['ok', 'low', 'critical'] as const;
@@ -31,6 +35,12 @@ export interface DiskReport {
   readonly level: DiskLevel;
   /** Size of the longest write that fits. */
   readonly writeBytesMax: number;
+}
+
+export interface SnapshotSize {
+  readonly chunkBytes: number;
+  /** Size of the earlier chunks. */
+  readonly stagedBytes: number;
 }
 
 export interface DiskSpaceOptions {
@@ -70,6 +80,10 @@ const FLOOR = 0.1;
 /** A write is in the log, and in LevelDB's write-ahead file or in a table; a compaction may copy it once more. */
 const COPIES_AT_ONCE = 2;
 const COPIES_MAX = 3;
+/** A write up to this size may take the space of a compaction: a follower must get any ordinary batch of deletions. */
+const ORDINARY_WRITE_BYTES = 1024 * 1024;
+/** Disk space that an installation takes for each staged byte: compactions keep some records twice for a while. */
+const INSTALLED_PER_STAGED = 1.25;
 /** The share of the free space that a new segment of the log may take. */
 const SEGMENT_SHARE_OF_FREE = 1 / 8;
 /**
@@ -87,6 +101,8 @@ export class DiskSpace implements DiskReport {
   level: DiskLevel = 'ok';
   totalBytes = 0;
   freeBytes = 0;
+  /** An upper bound of the size of the store. The compactor lowers it to the true size. */
+  storeBytes = 0;
   /** Returns the size of the entries that LevelDB has not taken yet. */
   pendingBytes: () => number = () => 0;
   /** Called after the level has changed, never within a call of this object. */
@@ -96,6 +112,7 @@ export class DiskSpace implements DiskReport {
   readonly #ballastBytes: number;
   /** The free space that is left when the pending entries are written. */
   #availableBytes = Number.POSITIVE_INFINITY;
+  #pendingBytes = 0;
   #measuredMs = Number.NEGATIVE_INFINITY;
   #spentBytes = 0;
   #lowSinceMs = 0;
@@ -135,7 +152,9 @@ export class DiskSpace implements DiskReport {
 
   get reserveBytes(): number {
     if (!this.isKnown) return 0;
-    return this.#options.reserveBytes() || reserveFor(this.totalBytes, this.sizes);
+    // The margin is for the last entries that a follower takes before its disk is critical.
+    const neededBytes = Math.ceil((this.#uncoveredBytes() + RELEASE * this.#ballastBytes) / CRITICAL);
+    return this.#options.reserveBytes() || Math.max(reserveFor(this.totalBytes, this.sizes), neededBytes);
   }
 
   get ballastBytes(): number {
@@ -156,12 +175,39 @@ export class DiskSpace implements DiskReport {
   }
 
   /** The space that the node may use up, the reserve included. */
-  get usableBytes(): number {
+  #usableBytes(): number {
     return Math.max(0, this.#availableBytes - RELEASE * this.#ballastBytes);
   }
 
   get writeBytesMax(): number {
-    return Math.floor(this.usableBytes / COPIES_MAX);
+    const spareBytes = Math.max(this.#availableBytes - this.#uncoveredBytes(), COPIES_MAX * ORDINARY_WRITE_BYTES);
+    return Math.floor(Math.min(this.#usableBytes(), spareBytes) / COPIES_MAX);
+  }
+
+  /**
+   * True if a snapshot can stage another chunk, and then be installed in place of `replacedBytes` of the store, whose
+   * space is freed first. A compaction must fit all the while. A very small snapshot need not leave room for one,
+   * because it is how a full follower learns that its data was deleted.
+   */
+  fitsSnapshot({ chunkBytes, stagedBytes }: SnapshotSize, replacedBytes: number): boolean {
+    const bytes = stagedBytes + chunkBytes;
+    const grownBytes = Math.max(0, INSTALLED_PER_STAGED * bytes - replacedBytes);
+    if (2 * chunkBytes + grownBytes > this.#usableBytes()) return false;
+    if (bytes <= FLOOR * this.#ballastBytes) return true;
+    const addedBytes = Math.max(0, bytes - replacedBytes);
+    return chunkBytes + addedBytes + this.#headroomBytes(addedBytes) <= this.#availableBytes + this.#ballast.firstBytes;
+  }
+
+  /** The free space for the largest compaction that LevelDB may begin by itself, once the store has grown by so much. */
+  #headroomBytes(addedBytes = 0): number {
+    const storeBytes = Math.min(this.storeBytes, this.totalBytes - this.freeBytes - this.#ballast.bytes);
+    const laterBytes = storeBytes + this.#pendingBytes + addedBytes;
+    return Math.min(laterBytes, compactionBytesMax(this.sizes)) + FLOOR * this.#ballastBytes;
+  }
+
+  /** The part of the headroom that the first ballast file does not provide. */
+  #uncoveredBytes(): number {
+    return this.#headroomBytes() - this.#ballast.firstBytes;
   }
 
   /** The free space from which a low disk is ok again. */
@@ -184,14 +230,15 @@ export class DiskSpace implements DiskReport {
       this.#measure('first');
   }
 
-  /** The log has accepted entries of this size. */
+  /** The log has accepted entries of this size, or is about to. */
   spend(bytes: number): void {
     this.#spentBytes += bytes;
     if (this.isKnown && this.#spentBytes > SPENT_UNMEASURED * this.reserveBytes) this.#measure('first');
   }
 
-  /** A write that cannot be refused any more is about to begin. */
-  beforeWrite(): void {
+  /** A write that cannot be refused any more is about to begin. It adds at most `storedBytes` to the store. */
+  beforeWrite(storedBytes = 0): void {
+    this.storeBytes += storedBytes;
     if (this.isKnown) this.#measure('all');
   }
 
@@ -228,7 +275,7 @@ export class DiskSpace implements DiskReport {
     this.#measuredMs = platform.clock.monotonicMs();
     this.#spentBytes = 0;
     let space = platform.disk.space(directory);
-    const isLast = releases === 'all' && !this.#ballast.hasFirst && this.level !== 'ok';
+    const isLast = releases === 'all' && this.#ballast.firstBytes === 0 && this.level !== 'ok';
     const releaseBytes = (isLast ? RELEASE_LAST : RELEASE) * this.#ballastBytes;
     if (space !== null && space.freeBytes < releaseBytes && this.#ballast.release(releases)) {
       space = platform.disk.space(directory);
@@ -236,7 +283,10 @@ export class DiskSpace implements DiskReport {
     if (space === null) return;
     this.totalBytes = space.totalBytes;
     this.freeBytes = space.freeBytes;
-    this.#availableBytes = space.freeBytes - COPIES_AT_ONCE * this.pendingBytes();
+    this.#pendingBytes = this.pendingBytes();
+    if (this.freeBytes < this.#headroomBytes() && this.#ballast.release('first'))
+      this.freeBytes = platform.disk.space(directory)?.freeBytes ?? this.freeBytes;
+    this.#availableBytes = this.freeBytes - COPIES_AT_ONCE * this.#pendingBytes;
     this.#setLevel(this.#presentLevel());
   }
 
@@ -269,7 +319,7 @@ export class DiskSpace implements DiskReport {
     if (this.#restoring !== null || this.level !== 'ok' || this.#measuredMs < this.#ballastDueMs) return;
     this.#ballast.look();
     const { missingBytes } = this.#ballast;
-    const neededBytes = missingBytes + Math.max(this.#resumeBytes(), this.#ballastBytes);
+    const neededBytes = missingBytes + Math.max(this.#resumeBytes(), this.#ballastBytes, this.#headroomBytes());
     if (missingBytes === 0 || this.#availableBytes < neededBytes) return;
     this.#restoring = this.#ballast
       .restore()

@@ -73,6 +73,7 @@ class CountingBatch implements StoreBatch {
   readonly #options: CompactorOptions;
   readonly #compactor: Compactor;
   readonly #batch: StoreBatch;
+  #putBytes = 0;
   #deletedCount = 0;
   #sampledCount = 0;
   #sampledBytes = 0;
@@ -84,6 +85,7 @@ class CountingBatch implements StoreBatch {
   }
 
   put(key: Uint8Array, value: Uint8Array): void {
+    this.#putBytes += key.length + value.length;
     this.#batch.put(key, value);
   }
 
@@ -97,7 +99,7 @@ class CountingBatch implements StoreBatch {
   }
 
   write(done: (error: Error | null) => void): void {
-    this.#options.space.beforeWrite();
+    this.#options.space.beforeWrite(this.#putBytes);
     this.#batch.write(done);
   }
 

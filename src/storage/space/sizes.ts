@@ -32,11 +32,17 @@ export function fileSizesFor(totalBytes: number, wanted: FileSizes): FileSizes {
 }
 
 /**
- * The default of `disk-reserve`. Level 0 of LevelDB has up to twelve files of the write buffer's size, and two more are
- * write-ahead files. A compaction of the other levels reads some 30 MB.
+ * The output of one compaction in a large store. Level 0 of LevelDB has up to twelve files of the write buffer's size,
+ * and a compaction of the other levels reads some 30 MB.
  */
-export function reserveFor(totalBytes: number, { segmentBytes, writeBufferBytes }: FileSizes): number {
-  return Math.min(inUnits(totalBytes * RESERVE_SHARE), 32 * MB + 4 * segmentBytes + 16 * writeBufferBytes);
+export function compactionBytesMax({ writeBufferBytes }: FileSizes): number {
+  return 32 * MB + 12 * writeBufferBytes;
+}
+
+/** The default of `disk-reserve`. Two write buffers are write-ahead files, and as many become tables. */
+export function reserveFor(totalBytes: number, sizes: FileSizes): number {
+  const wantedBytes = compactionBytesMax(sizes) + 4 * sizes.segmentBytes + 4 * sizes.writeBufferBytes;
+  return Math.min(inUnits(totalBytes * RESERVE_SHARE), wantedBytes);
 }
 
 /** Enough for LevelDB to turn its write-ahead files into tables, and for an ordinary compaction of level 0. */

@@ -9,14 +9,16 @@ import { VirtualTime } from '../../doubles/virtual-time.ts';
 
 const MB = 1024 * 1024;
 
-/** Clears 8 MB of records on a disk of 50 MB, and returns the ballast that was left when the deletion began. */
-async function ballastAtClear(freeBytes: number): Promise<number> {
+const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0);
+
+/** A disk of 50 MB with a complete ballast, whose files give their space back. */
+function smallDisk(freeBytes: number) {
   const files = new Map([
     ['d/ballast-1', 10 * MB],
     ['d/ballast-2', 3.75 * MB],
   ]);
   const disk = {
-    space: () => ({ totalBytes: 50 * MB, freeBytes }),
+    space: () => ({ totalBytes: 50 * MB, freeBytes: freeBytes + 13.75 * MB - sum([...files.values()]) }),
     fileBytes: (path) => files.get(path) ?? 0,
     removeNow: (path) => files.delete(path),
   };
@@ -26,6 +28,12 @@ async function ballastAtClear(freeBytes: number): Promise<number> {
   const sizes = { segmentBytes: MB, writeBufferBytes: MB };
   const space = new DiskSpace({ platform, directory: 'd', log, sizes, reserveBytes: () => 0 });
   const inner = new MemoryDevice({ random: { u32: () => 1 }, schedule: setImmediate }).open();
+  return { space, inner, store: new ReclaimingStore({ store: inner, space, platform, log }) };
+}
+
+/** Clears 8 MB of records, and returns the ballast that was left when the deletion began. */
+async function ballastAtClear(freeBytes: number): Promise<number> {
+  const { space, inner, store } = smallDisk(freeBytes);
   const batch = inner.batch();
   for (let i = 0; i < 8; i++) batch.put(encodeRecordKey(i, 0, 'key'), Buffer.alloc(MB));
   await writeBatch(batch);
@@ -35,7 +43,6 @@ async function ballastAtClear(freeBytes: number): Promise<number> {
   inner.clear = async () => {
     ballastBytes = space.ballastBytes;
   };
-  const store = new ReclaimingStore({ store: inner, space, platform, log });
   await store.clear(allRecords());
   await store.close();
   return ballastBytes;
@@ -44,6 +51,18 @@ async function ballastAtClear(freeBytes: number): Promise<number> {
 describe('the ballast', () => {
   it('is released before a range is cleared whose compaction may not fit', async () => {
     assert.equal(await ballastAtClear(6 * MB), 0);
+  });
+
+  it('is released before a write after which a compaction may not fit, and its space is not given to clients', async () => {
+    const { space, store } = smallDisk(14 * MB);
+    const batch = store.batch();
+    batch.put(encodeRecordKey(0, 0, 'key'), Buffer.alloc(20 * MB));
+    await writeBatch(batch);
+    await store.close();
+    assert.equal(space.ballastBytes, 3.75 * MB);
+    assert.ok(space.freeBytes < space.reserveBytes);
+    assert.equal(space.fitsSnapshot({ chunkBytes: 4 * MB, stagedBytes: 0 }, 20 * MB), false);
+    assert.equal(space.fitsSnapshot({ chunkBytes: 1_000, stagedBytes: 0 }, 20 * MB), true);
   });
 
   it('stays if the compaction fits', async () => {

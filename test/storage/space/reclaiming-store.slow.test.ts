@@ -48,6 +48,7 @@ describe('a reclaiming store', () => {
     const space = {
       level: 'ok',
       isTight: false,
+      storeBytes: 0,
       beforeWrite: () => undefined,
       beforeCompaction: () => undefined,
       mayCompact: () => true,
