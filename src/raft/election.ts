@@ -8,12 +8,14 @@
  *   Otherwise a grant to an earlier start of this node could elect it with a shorter log.
  * - Only voters campaign and are counted, but every node answers a request, because a learner may have been
  *   promoted by an entry that it has not received.
+ * - Pre-candidates whose requests cross would grant each other's prevotes, and then split the vote. So the one with the
+ *   shorter log, or else the higher id, withdraws.
  */
 import type { NodeId } from '../base/ids.ts';
 import { isVoterOf, membersOf } from './membership.ts';
 import { isFromLeader, VOTE_FOR_TRANSFER } from './messages.ts';
 import { jointVote } from './quorum.ts';
-import { becomeCandidate, becomeFollower, becomeLeader, becomePreCandidate, setLeader } from './roles.ts';
+import { becomeCandidate, becomeFollower, becomeLeader, becomePreCandidate, setLeader, withdraw } from './roles.ts';
 import type { RaftState } from './state.ts';
 import { MESSAGE_TYPES } from './types.ts';
 import type { Message, MessageType } from './types.ts';
@@ -138,6 +140,7 @@ export function handleVote(s: RaftState, m: Message): void {
     if (isGranted) {
       response.term = m.term;
       s.send(response);
+      if (s.role === 'preCandidate' && isBetterCandidate(s, m)) withdraw(s);
     } else if (s.term > 0) {
       // A node without a term sends no refusal, because it has no term to report.
       s.sendDurable(response, 0);
@@ -149,6 +152,11 @@ export function handleVote(s: RaftState, m: Message): void {
     s.electionElapsed = 0;
   }
   s.sendDurable(response, 0);
+}
+
+/** The log of the sender is known to be at least as up to date as this node's. */
+function isBetterCandidate(s: RaftState, m: Message): boolean {
+  return m.from < s.id || m.logTerm !== s.log.lastTerm || m.index !== s.log.lastIndex;
 }
 
 export function handleVoteResponse(s: RaftState, m: Message): void {

@@ -59,6 +59,12 @@ export function becomePreCandidate(s: RaftState): void {
   s.electionTimeout = Math.ceil(s.electionTimeout / 2);
 }
 
+/** A pre-candidate stops counting prevotes. Its timer goes on, so it asks again soon if no leader appears. */
+export function withdraw(s: RaftState): void {
+  if (s.role !== 'preCandidate') violated(`a ${s.role} withdraws`);
+  s.role = 'follower';
+}
+
 /** Enters a new term with the vote given to itself; that vote counts once it is durable. */
 export function becomeCandidate(s: RaftState): void {
   if (s.role === 'leader') violated('a leader cannot stand for election');
