@@ -213,6 +213,8 @@ export interface Cluster {
   readonly self: NodeDescription;
   /** The version of the cluster (versions.ts). */
   readonly version: number;
+  /** All members know a later version, as in the first moment of a new cluster. */
+  readonly isVersionRising: boolean;
   hasFeature(feature: Feature): boolean;
   /** False until this node knows the leader of every group. Requests are answered with LOADING until then. */
   readonly isReady: boolean;

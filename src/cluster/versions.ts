@@ -35,12 +35,12 @@ export type Feature =
   | 'collectionParts'
   /** Leaders move to the coordinator of their contended transactions. */
   | 'colocatedLeaders'
-  /** KAHUNA.ONCE keeps records in a namespace of their own. */
-  | 'onceRecords'
   /** The answer to a script names the keys that it has read, if its client tracks them. */
   | 'scriptReads'
   /** Records mark the strings that were created with NX, and leaders report their sizes for `max-data-size`. */
   | 'eviction'
+  /** A node answers queries for its health report, whatever the version of the cluster is. */
+  | 'nodeReports'
   | 'ephemeral';
 
 export interface Version {
@@ -83,12 +83,18 @@ export const VERSIONS: KnownVersions = [
       'scriptReads',
       'sharedLocks',
       'eviction',
+      'nodeReports',
     ],
   },
 ];
 
 export function newestOf(known: KnownVersions): Version {
   return known.at(-1) ?? known[0];
+}
+
+/** True if a build whose newest version has this number knows the feature. */
+export function knowsFeature(newestVersion: number, feature: Feature): boolean {
+  return VERSIONS.some(({ number, features }) => number <= newestVersion && features.includes(feature));
 }
 
 export function versionNumbered(known: KnownVersions, number: number): Version {

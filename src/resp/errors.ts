@@ -145,8 +145,6 @@ export const LOADING = error('LOADING Redis is loading the dataset in memory');
 export const BUSY_SCRIPT = error(
   'BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.',
 );
-export const CLUSTER_DOWN = error('CLUSTERDOWN The cluster is down');
-export const CROSS_SLOT = error("CROSSSLOT Keys in request don't hash to the same slot");
 export const CLUSTER_DISABLED = error('ERR This instance has cluster support disabled');
 
 /** The cluster would lose its quorum through the change. */
@@ -562,9 +560,6 @@ export const ONCE_FULL = error(
 );
 export const NOT_COMMITTED = conflict(
   'no transaction has committed with this id, and none will. Begin a new one with a new id',
-);
-export const ONCE_TOO_EARLY = error(
-  'ERR KAHUNA.ONCE needs cluster version 4, which begins when all members are upgraded and connected',
 );
 export const ONCE_NEEDS_COMMAND = error('ERR KAHUNA.ONCE needs a command outside MULTI');
 export const ONCE_TWICE = error('ERR KAHUNA.ONCE covers the whole transaction, and can occur only once in it');

@@ -137,3 +137,13 @@ export function bulkBytes(reply: Reply): number {
   for (const item of reply as readonly Reply[]) bytes += bulkBytes(item);
   return bytes;
 }
+
+const MINUS = 0x2d;
+
+/** The reply as an error, even if a remote leader has already encoded it; null if it is none. */
+export function errorOf(reply: Reply): ErrorReply | null {
+  if (reply instanceof ErrorReply) return reply;
+  if (!(reply instanceof EncodedReply) || reply.bytes[0] !== MINUS) return null;
+  const { bytes } = reply;
+  return new ErrorReply(Buffer.from(bytes.buffer, bytes.byteOffset + 1, bytes.byteLength - 3).toString('latin1'));
+}

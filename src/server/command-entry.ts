@@ -1,6 +1,7 @@
 /**
  * One command of the table: its spec, its statistics, and the properties that the dispatcher tests, as bits.
  */
+import type { FeatureOf } from '../commands/framework/features.ts';
 import type { CommandFlag, CommandSpec, DataCommand } from '../commands/framework/spec.ts';
 import { CommandStats } from './observe/stats.ts';
 
@@ -72,6 +73,8 @@ export interface OwnCommand extends CommandSpec {
   readonly databaseOf?: (argv: readonly Buffer[]) => number | undefined;
   /** The command checks the number of its arguments against a limit of its own, instead of SESSION_ARGUMENTS_MAX. */
   readonly hasOwnLimit?: boolean;
+  /** As for a data command. */
+  readonly featureOf?: FeatureOf;
   /** Its last arguments are another command (wrapped-command.ts). */
   readonly wraps?: boolean;
   /** Its duration says nothing about the node's speed: it waits for other nodes, or does long work by design. */
@@ -155,7 +158,7 @@ function bitsOf(spec: CommandSpec, { data, session }: CommandRunner): number {
   for (const flag of spec.flags) bits |= FLAG_BITS[flag] ?? 0;
   // Redis flags scripts skip_monitor, because other code shows them, before the commands that they call (eval.c).
   if (data !== null && data.script !== null) bits &= ~ENTRY.unmonitored;
-  if (data !== null && data.featureOf !== null) bits |= ENTRY.versioned;
+  if (((data ?? session)?.featureOf ?? null) !== null) bits |= ENTRY.versioned;
   if (spec.isAudited) bits |= ENTRY.audited;
   if (spec.waitMsOf !== null) bits |= ENTRY.blocking;
   if ((bits & ENTRY.write) === 0) bits |= ENTRY.longReply;

@@ -25,7 +25,7 @@ import {
   unknownSubcommand,
   wrongArity,
 } from '../resp/errors.ts';
-import { EncodedReply, ErrorReply, QUEUED, ReplyError } from '../resp/reply.ts';
+import { errorOf, ErrorReply, QUEUED, ReplyError } from '../resp/reply.ts';
 import type { Reply } from '../resp/reply.ts';
 import { callOf, hasSender, refusalOf as accessRefusal } from './access/session-access.ts';
 import { ANY_SCRIPT, type CommandEntry, ENTRY, type OwnCommand } from './command-entry.ts';
@@ -110,7 +110,7 @@ export class Dispatcher {
     let gate = session.gate | this.#gate | (entry.bits & ENTRY.wraps);
     if (
       (entry.bits & ENTRY.versioned) !== 0 &&
-      lacksFeature(this.#context().cluster, entry.data?.featureOf ?? null, argv)
+      lacksFeature(this.#context().cluster, (entry.data ?? entry.session)?.featureOf ?? null, argv)
     )
       gate |= ENTRY.versioned;
     if ((entry.bits & ORDERED) !== 0 && (gate & GATE.multi) === 0 && session.isTooEarly(entry.bits)) {
@@ -335,7 +335,6 @@ export class Dispatcher {
       session.park(argv, STALL.earlier);
       return false;
     }
-    if (!this.#context().cluster.hasFeature('onceRecords') && holdsForVersion(session, argv)) return false;
     const once = admitOnce(session, this.#context().table, argv);
     if (once instanceof ErrorReply) {
       this.#reject(session, entry, once);
@@ -518,13 +517,3 @@ const ORDERED = ENTRY.afterEarlier | ENTRY.publishing;
 const SPECIAL_DATA = ENTRY.blocking | ENTRY.audited | ANY_SCRIPT;
 
 const TOO_MANY_ARGUMENTS = genericError(`too many arguments for this command (at most ${SESSION_ARGUMENTS_MAX})`);
-
-/** The reply as an error, even if a remote leader has already encoded it; null if it is none. */
-function errorOf(reply: Reply): ErrorReply | null {
-  if (reply instanceof ErrorReply) return reply;
-  if (!(reply instanceof EncodedReply) || reply.bytes[0] !== MINUS) return null;
-  const { bytes } = reply;
-  return new ErrorReply(Buffer.from(bytes.buffer, bytes.byteOffset + 1, bytes.byteLength - 3).toString('latin1'));
-}
-
-const MINUS = 0x2d;

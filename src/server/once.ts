@@ -17,7 +17,6 @@ import {
   notEphemeral,
   ONCE_IN_TRANSACTION,
   ONCE_NEEDS_COMMAND,
-  ONCE_TOO_EARLY,
   ONCE_TWICE,
   onceCannotWait,
   onceNeedsWrite,
@@ -72,7 +71,6 @@ export function admitOnce(session: Session, table: CommandTable, argv: readonly 
 
 function refusalOf(session: Session, { wrapped }: OnceRequest): ErrorReply | null {
   const { transaction } = session;
-  if (!session.context.cluster.hasFeature('onceRecords')) return ONCE_TOO_EARLY;
   if (transaction !== null && transaction.once !== null) return ONCE_TWICE;
   if (wrapped === null) return transaction === null ? ONCE_NEEDS_COMMAND : null;
   const { entry, argv } = wrapped;

@@ -1,5 +1,4 @@
 /** Requests that need a later cluster version than the present one. */
-import type { Cluster } from '../cluster/api.ts';
 import type { Session } from './session/session.ts';
 import { STALL } from './session/stall.ts';
 
@@ -11,13 +10,9 @@ const VERSION_CHECK_MS = 10;
  */
 export function holdsForVersion(session: Session, argv: readonly Buffer[]): boolean {
   const { cluster, platform } = session.context;
-  if (!isVersionRising(cluster)) return false;
+  if (!cluster.isVersionRising) return false;
   if (platform.clock.monotonicMs() - session.lastActiveMs >= session.commandTimeoutMs) return false;
   session.park(argv, STALL.version);
   platform.timers.after(VERSION_CHECK_MS, () => session.unstall(STALL.version));
   return true;
-}
-
-export function isVersionRising(cluster: Cluster): boolean {
-  return cluster.nodes().every(({ newestVersion }) => newestVersion > cluster.version);
 }

@@ -10,13 +10,14 @@
 import { type GroupId, type Slot, SLOT_COUNT, type Timestamp } from '../base/ids.ts';
 import type { ScanPage } from '../commands/framework/view.ts';
 import { keysAtSpec, pageAtSpec } from '../partition/evaluate/as-of-specs.ts';
+import { callsOf } from '../partition/evaluate/job.ts';
 import { Overlay } from '../partition/evaluate/overlay/overlay.ts';
 import { FOUND_KEYS, type ObjectAt, OBJECTS_AT } from '../partition/records/as-of-codec.ts';
 import { cursorAtSlot, slotOfCursor } from '../partition/records/scanner.ts';
 import type { KeyName } from '../partition/records/transaction-parts.ts';
 import { tryAgain } from '../resp/errors.ts';
 import { type Reply, ReplyError } from '../resp/reply.ts';
-import { callsOf, declaredKeys } from './evaluate.ts';
+import { declaredKeys } from './evaluate.ts';
 import { Evaluator } from './evaluator.ts';
 import { keysByGroup } from './keys-by-group.ts';
 import { PageNotFetched, type PageRequest, PastKeys } from './past-keys.ts';
@@ -57,7 +58,7 @@ export class AsOfReads {
 
   async #run(request: Request, at: Timestamp): Promise<Reply> {
     const participants = this.#participants;
-    const keys = new PastKeys(at, participants.random);
+    const keys = new PastKeys(at, participants.random, participants);
     const view = new Overlay(keys);
     const mark = participants.newMark();
     await this.#fetch(keys, declaredKeys(request), { deadlineMs: request.deadlineMs, mark });

@@ -7,7 +7,7 @@ import { keyNames } from '../commands/framework/key-indices.ts';
 import { takeSteps, Unfinished } from '../commands/framework/steps.ts';
 import { NotResident, type View } from '../commands/framework/view.ts';
 import { type ChangeNeed, isSuspend, RequestAborted } from '../partition/evaluate/evaluation-interrupts.ts';
-import type { JobCall, JobTransaction } from '../partition/evaluate/job.ts';
+import { callsOf, type JobCall, type JobTransaction } from '../partition/evaluate/job.ts';
 import { runTransaction } from '../partition/evaluate/multi-exec.ts';
 import type { Overlay } from '../partition/evaluate/overlay/overlay.ts';
 import type { KeyName } from '../partition/records/transaction-parts.ts';
@@ -92,10 +92,6 @@ export function endOf(thrown: unknown, { call }: Evaluated, log: Logger): Evalua
   if (thrown instanceof RequestAborted) return { reply: thrown.reply, isAborted: true };
   log.error('evaluation failed', { command: call?.command.name ?? 'EXEC', error: thrown });
   return { reply: INTERNAL_ERROR };
-}
-
-export function callsOf({ call, transaction }: Evaluated): readonly JobCall[] {
-  return call === null ? (transaction?.calls ?? []) : [call];
 }
 
 export function isReadOnly(request: Evaluated): boolean {

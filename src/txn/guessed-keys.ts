@@ -7,6 +7,7 @@ import { nextTimestamp } from '../base/hlc.ts';
 import type { Timestamp } from '../base/ids.ts';
 import type { Random } from '../base/platform.ts';
 import type { EncodingLimits } from '../commands/framework/encoding-limits.ts';
+import type { Features } from '../commands/framework/features.ts';
 import { NotResident, type WantedElements } from '../commands/framework/view.ts';
 import { isHead } from '../partition/evaluate/overlay/heads.ts';
 import type { KeySource } from '../partition/evaluate/overlay/key-source.ts';
@@ -64,6 +65,7 @@ export interface Known {
 export class GuessedKeys implements KeySource {
   readonly random: Random = new FixedNumbers();
   readonly encodingLimits: EncodingLimits;
+  readonly features: Features;
   readonly events = { classes: 0, hasNew: false };
   readonly changeable = 'all';
   readonly endedUntilMs = 0;
@@ -89,6 +91,7 @@ export class GuessedKeys implements KeySource {
     this.parts = parts;
     this.#horizon = horizon;
     this.encodingLimits = source.encodingLimits;
+    this.features = source.features;
   }
 
   /** A source with the same time, in which all keys are absent. */

@@ -9,10 +9,11 @@
  *   each contended key would cost an attempt.
  */
 import type { ChangeNeed } from '../partition/evaluate/evaluation-interrupts.ts';
+import { callsOf } from '../partition/evaluate/job.ts';
 import type { KeyName } from '../partition/records/transaction-parts.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { Attempt, KeySet } from './attempt.ts';
-import { callsOf, type Evaluation, isReadOnly } from './evaluate.ts';
+import { type Evaluation, isReadOnly } from './evaluate.ts';
 import { Evaluator } from './evaluator.ts';
 import { ANY_KEY } from './fetched-keys.ts';
 import { DISCOVERY_TIMEOUTS_MAX, ROUNDS_BEFORE_RECONNAISSANCE } from './limits.ts';

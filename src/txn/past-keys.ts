@@ -7,6 +7,7 @@ import { msOfTimestamp } from '../base/hlc.ts';
 import { SLOT_COUNT, type Timestamp } from '../base/ids.ts';
 import type { Random } from '../base/platform.ts';
 import { DEFAULT_ENCODING_LIMITS } from '../commands/framework/encoding-limits.ts';
+import type { Features } from '../commands/framework/features.ts';
 import { type Keyspace, NotResident, type ScanPage, type ScanRequest } from '../commands/framework/view.ts';
 import type { Refusable } from '../partition/evaluate/overlay/key-source.ts';
 import { Snapshot } from '../partition/evaluate/overlay/snapshot.ts';
@@ -36,6 +37,7 @@ const RANDOM_PAGE_KEYS = 64;
 
 export class PastKeys extends Snapshot implements KnownKeys, Keyspace {
   readonly random: Random;
+  readonly features: Features;
   readonly encodingLimits = DEFAULT_ENCODING_LIMITS;
   /** Expired elements were not fetched. */
   readonly endedUntilMs = 0;
@@ -47,10 +49,11 @@ export class PastKeys extends Snapshot implements KnownKeys, Keyspace {
   /** Stays the same in every evaluation of a request. */
   readonly #randomCursor: bigint;
 
-  constructor(at: Timestamp, random: Random) {
+  constructor(at: Timestamp, random: Random, features: Features) {
     // For the past, only the partition's own time is known.
     super({ nowMs: msOfTimestamp(at), wallMs: msOfTimestamp(at), timestamp: at });
     this.random = random;
+    this.features = features;
     this.#randomCursor = cursorAtSlot(random.u32() % SLOT_COUNT);
   }
 

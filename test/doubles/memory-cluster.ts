@@ -121,6 +121,10 @@ export class MemoryCluster implements Cluster {
     this.partitionList = [{ id: 1, firstSlot: 0, lastSlot: 16_383, replicas: [1], leader: 1, term: 3 }];
   }
 
+  get isVersionRising(): boolean {
+    return this.nodeList.every(({ newestVersion }) => newestVersion > this.version);
+  }
+
   hasFeature(feature: Feature): boolean {
     return versionNumbered(VERSIONS, this.version).features.includes(feature);
   }

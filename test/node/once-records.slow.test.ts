@@ -88,7 +88,10 @@ describe('the records of KAHUNA.ONCE', () => {
 
   it('are written only once no member runs release 0.2.0', async () => {
     const scene = await Scene.start({ members: THREE, builds: { n1: BUILD_4, n2: BUILD_4, n3: BUILD_3 } });
-    assert.match(String(await scene.ask('KAHUNA.ONCE id INCR k')), /^ERR KAHUNA.ONCE needs cluster version 4/);
+    assert.match(
+      String(await scene.ask('KAHUNA.ONCE id INCR k')),
+      /^ERR This call of KAHUNA.ONCE needs cluster version 4/,
+    );
     await scene.stop('n3');
     scene.cluster.builds.set('n3', BUILD_4);
     await scene.start('n3');

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
-import { CLUSTER_DOWN, CROSS_SLOT } from '../../src/resp/errors.ts';
+import { clusterDown } from '../../src/resp/errors.ts';
 import { createWorld as createWorldWith, plain, type World } from './harness.ts';
+import { ErrorReply } from '../../src/resp/reply.ts';
 
 const NESTED = 'ERR MULTI calls can not be nested';
 
@@ -140,7 +141,7 @@ for (const isRemote of [false, true]) {
       const world = await createWorld();
       const client = await world.connect();
       await client.pipeline([['MULTI'], ['SET', 'a', '1'], ['PING']]);
-      world.cluster.failure = CROSS_SLOT;
+      world.cluster.failure = new ErrorReply("CROSSSLOT Keys in request don't hash to the same slot");
       assert.match(await client.error('EXEC'), /^CROSSSLOT /);
     });
 
@@ -225,7 +226,7 @@ for (const isRemote of [false, true]) {
       const client = await world.connect();
       await client.send('WATCH a b c d e f');
       assert.equal(world.cluster.submitted, 2);
-      world.cluster.failure = CLUSTER_DOWN;
+      world.cluster.failure = clusterDown('The cluster is down');
       assert.match(await client.error('WATCH', 'z'), /^CLUSTERDOWN/);
       assert.equal(world.server.context.clients.get(1)?.watched.length, 6);
     });

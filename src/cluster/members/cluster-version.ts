@@ -97,6 +97,11 @@ export class ClusterVersion implements LinkVersion {
     return this.#host.transport().isUp(node) ? (this.#newest.get(node) ?? 0) : 0;
   }
 
+  /** True if all members know a later version, as in the first moment of a new cluster. */
+  get isRising(): boolean {
+    return this.#host.topology.list.nodes.every(({ id }) => this.newestAt(id) > this.#current);
+  }
+
   start(): void {
     void this.#store();
   }

@@ -7,7 +7,7 @@
 import { whenSettled } from '../../base/when-settled.ts';
 import { decodeSender } from '../../commands/scripts/functions.ts';
 import { type FoundFunction, Libraries } from '../../commands/framework/libraries.ts';
-import type { Job } from '../../partition/evaluate/job.ts';
+import { callsOf, type Job } from '../../partition/evaluate/job.ts';
 import { FUNCTIONS_BUSY } from '../../resp/errors.ts';
 import { ReplyError } from '../../resp/reply.ts';
 import type { FunctionCatalog } from '../api.ts';
@@ -71,9 +71,8 @@ export class ReplicatedFunctions implements FunctionCatalog {
    * Returns false if this node knows the libraries that the calls of the job were sent with; otherwise calls `then`
    * after an attempt to learn them.
    */
-  mustFetch({ call, transaction }: Pick<Job, 'call' | 'transaction'>, then: () => void): boolean {
-    const calls = call === null ? (transaction?.calls ?? []) : [call];
-    const isBehind = calls.some(
+  mustFetch(request: Pick<Job, 'call' | 'transaction'>, then: () => void): boolean {
+    const isBehind = callsOf(request).some(
       ({ command, argv: [sender] }) =>
         command.script === 'function' &&
         command.origin !== 'client' &&

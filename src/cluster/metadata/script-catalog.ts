@@ -11,7 +11,7 @@ import type { LogIndex, Timestamp } from '../../base/ids.ts';
 import { defineCommand } from '../../commands/framework/define.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import { ReplicaDamaged } from '../../partition/damage.ts';
-import type { Job } from '../../partition/evaluate/job.ts';
+import { callsOf, type Job } from '../../partition/evaluate/job.ts';
 import type { PartitionState } from '../../partition/records/partition-state.ts';
 import type { LoadedKey, RecordReader } from '../../partition/records/record-reader.ts';
 import { SCRIPTS_FULL } from '../../resp/errors.ts';
@@ -145,9 +145,8 @@ export class ReplicatedScripts implements ScriptCatalog {
    * request is evaluated. Returns false if none is missing; otherwise calls `then` after the attempt, successful or
    * not.
    */
-  mustFetch({ call, transaction }: Pick<Job, 'call' | 'transaction'>, then: () => void): boolean {
-    const calls = call === null ? (transaction?.calls ?? []) : [call];
-    const missing = calls
+  mustFetch(request: Pick<Job, 'call' | 'transaction'>, then: () => void): boolean {
+    const missing = callsOf(request)
       .filter(({ command }) => /^%?EVALSHA/.test(command.name))
       .map(({ argv }) => (argv[1]?.toString('latin1') ?? '').toLowerCase())
       .filter((sha) => this.get(sha) === undefined);

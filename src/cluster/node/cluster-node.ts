@@ -81,6 +81,10 @@ export class ClusterNode implements Cluster {
     return this.#components.version.current;
   }
 
+  get isVersionRising(): boolean {
+    return this.#components.version.isRising;
+  }
+
   hasFeature(feature: Feature): boolean {
     return this.#components.version.has(feature);
   }

@@ -205,7 +205,7 @@ export class NodeComponents {
       topology,
       messenger,
       isAllowed: () => version.has('eviction'),
-      isVersionRising: () => topology.nodes.every(({ id }) => version.newestAt(id) > version.current),
+      isVersionRising: () => version.isRising,
     });
     this.colocation = new Colocation({
       node,

@@ -13,9 +13,10 @@
 import type { Timers } from '../../base/platform.ts';
 import { keyNamesIfValid } from '../../commands/framework/key-indices.ts';
 import { guardSpec } from '../../commands/once/once.ts';
+import { callsOf } from '../../partition/evaluate/job.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { KeySet } from '../../txn/attempt.ts';
-import { callsOf, isReadOnly } from '../../txn/evaluate.ts';
+import { isReadOnly } from '../../txn/evaluate.ts';
 import { commitDelay, type LastCommit } from '../../txn/group-commit/commit-delay.ts';
 import { MEMBER_BYTES_MAX, MEMBER_KEYS_MAX } from '../../txn/group-commit/limits.ts';
 import type { Request } from '../../txn/participants.ts';

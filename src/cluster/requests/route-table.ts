@@ -7,6 +7,7 @@ import { AssertionFailure, mustExist } from '../../base/assert.ts';
 import { EPHEMERAL_GROUP, type GroupId, METADATA_GROUP } from '../../base/ids.ts';
 import { latin1Of } from '../../base/latin1.ts';
 import { keyIndices } from '../../commands/framework/key-indices.ts';
+import { callsOf } from '../../partition/evaluate/job.ts';
 import { type ErrorReply, ReplyError } from '../../resp/reply.ts';
 import { EPHEMERAL_DATABASE } from '../../values/value.ts';
 import type { Call, Work } from '../work.ts';
@@ -83,9 +84,8 @@ export class RouteTable {
 
   #groupOf(work: Work): GroupId | ErrorReply | 'several' {
     let group: GroupId = NO_KEYS;
-    const calls = work.call === null ? (work.transaction?.calls ?? []) : [work.call];
     try {
-      for (const call of calls) {
+      for (const call of callsOf(work)) {
         for (const i of keyIndices(call.command, call.argv)) {
           const next = this.#topology.groupOf(latin1Of(mustExist(call.argv[i], 'a key is an argument')));
           if (group !== NO_KEYS && group !== next) return 'several';

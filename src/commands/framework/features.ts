@@ -8,6 +8,8 @@ import { ErrorReply } from '../../resp/reply.ts';
 export type CommandFeature =
   /** Options of Redis 8 and Valkey for bitmaps, hashes, sorted sets and geo searches. */
   | 'newerOptions'
+  /** KAHUNA.ONCE keeps records in a namespace of their own. */
+  | 'onceRecords'
   /** KAHUNA.THROTTLE and CL.THROTTLE. */
   | 'throttle'
   /** The stream commands and options of Redis 8, and what streams store for them and for their nodes. */

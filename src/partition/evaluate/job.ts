@@ -35,6 +35,14 @@ export interface JobTransaction {
   readonly watched: readonly JobWatch[];
 }
 
+/** The single command of a request, or the commands of its transaction. */
+export function callsOf<Call>(request: {
+  readonly call: Call | null;
+  readonly transaction: { readonly calls: readonly Call[] } | null;
+}): readonly Call[] {
+  return request.call === null ? (request.transaction?.calls ?? []) : [request.call];
+}
+
 /** Receives the outcome of a job: exactly one of the two methods is called, once. */
 export interface JobOwner {
   /** The job is done. Its changes are committed at `index` (0 if it changed nothing). */

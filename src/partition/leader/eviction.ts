@@ -7,7 +7,6 @@ import { MvccIterator } from '../../storage/data/mvcc-iterator.ts';
 import type { DataSnapshot } from '../../storage/data/types.ts';
 import { storedSize } from '../../values/stored-size.ts';
 import { DATABASE_COUNT, type Namespace } from '../../values/value.ts';
-import { ReplicaDamaged } from '../damage.ts';
 import type { Part } from '../evaluate/cache/bucket-range.ts';
 import type { ResidentKey } from '../evaluate/cache/resident-key.ts';
 import { type DataLimit, DataSize } from '../evaluate/data-size.ts';
@@ -158,8 +157,7 @@ export class Eviction {
     const { namespace, key } = candidate;
     if (this.isBusy || view.participants.locks.find(namespace, key) !== undefined) return;
     if (!isAsSeen(policy, candidate, view.residents.peek(namespace, key))) return;
-    evaluator.beginInBackground();
-    try {
+    evaluator.changeInBackground(() => {
       // This loads a key that is not in memory, and deletes one that has expired.
       const resident = view.live.find(namespace, key, view.nowMs);
       const isSame = resident?.value !== undefined && resident.version === candidate.version;
@@ -168,11 +166,7 @@ export class Eviction {
         view.notify('evicted', namespace, key);
         this.#host.keyspaceStats.evictedKeys++;
       }
-    } catch (thrown) {
-      if (!(thrown instanceof ReplicaDamaged)) throw thrown;
-      view.undoAll();
-    }
-    if (view.hasChanged) evaluator.keepChanges();
+    });
   }
 }
 

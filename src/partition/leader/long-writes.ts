@@ -14,7 +14,7 @@ import { tryAgain } from '../../resp/errors.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
 import { newCollectionId } from '../../values/collections/large.ts';
 import { latin1, mayShare } from '../../values/string.ts';
-import type { Job } from '../evaluate/job.ts';
+import { callsOf, type Job } from '../evaluate/job.ts';
 import { recordBytes } from '../evaluate/record-writer.ts';
 import { type StagedString, stagedString } from '../evaluate/staged-content.ts';
 import { CHANGES_BYTES_MAX, LONG_UNCOMMITTED_BYTES, LONG_WRITE_BYTES, PREPARED_BYTES_MIN } from '../limits.ts';
@@ -140,7 +140,7 @@ function stringsToStage(job: Job, host: LeaderHost): readonly StagedString[] {
   if (!host.hasFeature('indirectRecords') || data.trimsVersions) return NO_STRINGS;
   const strings: StagedString[] = [];
   let stagedBytes = 0;
-  for (const { command, argv } of job.transaction?.calls ?? (job.call === null ? [] : [job.call])) {
+  for (const { command, argv } of callsOf(job)) {
     if (!command.storesArgument) continue;
     const at = argv.reduce((best, one, i) => (one.length > (argv[best]?.length ?? 0) ? i : best), 0);
     const key = argv[keyIndices(command, argv).findLast((i) => i <= at) ?? at];

@@ -6,7 +6,7 @@
  * write still checks at its commit that its keys are unchanged.
  */
 import { keyNamesIfValid } from '../../commands/framework/key-indices.ts';
-import type { Job } from '../evaluate/job.ts';
+import { callsOf, type Job } from '../evaluate/job.ts';
 import { KeyMap } from '../records/key-map.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
 import type { Task } from './scheduler.ts';
@@ -54,7 +54,6 @@ export class ReservedKeys implements JobHolder {
   }
 }
 
-function keysOf({ call, transaction }: Job): readonly KeyName[] {
-  const calls = call === null ? (transaction?.calls ?? []) : [call];
-  return calls.flatMap(({ command, argv, database }) => keyNamesIfValid(command, argv, database));
+function keysOf(job: Job): readonly KeyName[] {
+  return callsOf(job).flatMap(({ command, argv, database }) => keyNamesIfValid(command, argv, database));
 }

@@ -4,6 +4,7 @@
  */
 import type { GroupId } from '../../base/ids.ts';
 import { ENTRY_TYPES } from '../../raft/types.ts';
+import { durableIndex } from '../../storage/data/recovery.ts';
 import type { DataStore, RecordChange } from '../../storage/data/types.ts';
 import type { RecoveredGroup } from '../../storage/log/types.ts';
 import { decodeEntry } from '../records/entry-format.ts';
@@ -19,7 +20,7 @@ export async function restoreIndexes(data: DataStore, logs: ReadonlyMap<GroupId,
     const stored = data.recovered.get(group);
     if (stored === undefined) continue;
     // Entries that a snapshot has replaced may never have been committed.
-    const savedIndex = Math.max(checkpoint.index, stored.installedIndex);
+    const savedIndex = durableIndex(checkpoint, stored);
     for (const { index, type, data: bytes } of entries) {
       if (index <= savedIndex || index > stored.index || type !== ENTRY_TYPES.normal || bytes.length === 0) continue;
       for (const record of decodeEntry(bytes).records) records.push(record);

@@ -5,6 +5,7 @@
 import type { GroupId } from '../../base/ids.ts';
 import type { NodeReport } from '../../cluster/api.ts';
 import type { NodeDescription } from '../../cluster/status.ts';
+import { knowsFeature } from '../../cluster/versions.ts';
 import { textOf } from '../../config/live.ts';
 import { checkedFields, type InfoFields } from '../observe/info-sections.ts';
 import type { ServerComponents } from '../server-components.ts';
@@ -12,8 +13,6 @@ import { CHECKED_SETTINGS } from './checks.ts';
 import { diskOf, type NodeFacts } from './node-facts.ts';
 
 export const REPORT_TIMEOUT_MS = 2_000;
-/** A build that knows this version of the cluster answers queries for its report. */
-const REPORTING_VERSION = 4;
 const SETTING = 'setting:';
 
 export interface ReportedNode extends NodeFacts {
@@ -72,7 +71,7 @@ export class ReportCollector {
   async #collect(): Promise<Reports> {
     const connected = this.#server.cluster.nodes().filter(({ isSelf, isConnected }) => isSelf || isConnected);
     const isEarlier = ({ isSelf, newestVersion }: NodeDescription): boolean =>
-      !isSelf && newestVersion < REPORTING_VERSION;
+      !isSelf && !knowsFeature(newestVersion, 'nodeReports');
     const asked = connected.filter((node) => !isEarlier(node));
     const results = await Promise.all(asked.map(async (node) => [node.name, await this.#ask(node)] as const));
     return {

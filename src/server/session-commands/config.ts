@@ -19,7 +19,6 @@ import type { ErrorReply, Reply } from '../../resp/reply.ts';
 import { MapReply, OK } from '../../resp/reply.ts';
 import { textAt } from '../arguments.ts';
 import type { ServerContext } from '../context.ts';
-import { isVersionRising } from '../version-wait.ts';
 import { CONFIG_PARAMETER_BYTES_MAX, CONFIG_PARAMETERS_MAX } from '../limits.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
@@ -160,7 +159,7 @@ function checkEncryption(present: SettingValues, { wanted, changes }: Omit<Move,
 /** Nodes of release 0.2.0 neither report their sizes nor mark the keys that must not be evicted. */
 function checkDataSize({ cluster, settings }: ServerContext, wanted: SettingValues): void {
   const isNew = wanted['max-data-size'] !== 0 && settings.values['max-data-size'] === 0;
-  if (isNew && !cluster.hasFeature('eviction') && !isVersionRising(cluster))
+  if (isNew && !cluster.hasFeature('eviction') && !cluster.isVersionRising)
     throw new SettingError('invalid', 'max-data-size', 'it needs cluster version 4; upgrade all nodes first');
 }
 

@@ -1,5 +1,6 @@
 /** INFO: chooses the sections and joins them. */
 import { many, optional, text } from '../../commands/framework/grammar.ts';
+import { NO_KEYS } from '../../partition/evaluate/keyspace-stats.ts';
 import { VerbatimReply } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { DATABASES, textAt } from '../arguments.ts';
@@ -49,7 +50,6 @@ function chosenSections(argv: readonly Buffer[]): ReadonlySet<string> {
 
 /** A partition without a leader must not delay INFO: databases that are not counted in this time are left out. Milliseconds. */
 const KEYSPACE_TIMEOUT_MS = 500;
-const NO_KEYS: KeyspaceCounts = { keys: 0, expiring: 0, averageTtlMs: 0, expiringHashes: 0 };
 const databases = Array.from({ length: DATABASES }, (_, database) => database);
 
 async function countKeys(

@@ -14,7 +14,7 @@ import type { DataCommand } from '../../commands/framework/spec.ts';
 import { databaseOfCall } from '../../commands/framework/ephemeral.ts';
 import { guardSpec } from '../../commands/once/once.ts';
 import { execAbortBecause } from '../../resp/errors.ts';
-import { EncodedReply, ErrorReply, NULL_ARRAY } from '../../resp/reply.ts';
+import { EncodedReply, errorOf, NULL_ARRAY } from '../../resp/reply.ts';
 import type { Protocol, Reply } from '../../resp/reply.ts';
 import type { CommandEntry } from '../command-entry.ts';
 import { partitionsForCommand } from '../own-slots.ts';
@@ -211,11 +211,10 @@ export class TransactionWork extends ClusterSlot {
  */
 export function asExecRefusal({ calls }: TransactionCalls, reply: Reply): Reply {
   if (calls[0]?.command === guardSpec) return reply;
-  const error = reply instanceof EncodedReply && reply.bytes[0] === MINUS ? decodedReply(reply) : reply;
-  return error instanceof ErrorReply && /^(BUSY|NOREPLICAS) /.test(error.text) ? execAbortBecause(error) : reply;
+  const error = errorOf(reply);
+  return error !== null && /^(BUSY|NOREPLICAS) /.test(error.text) ? execAbortBecause(error) : reply;
 }
 
-const MINUS = 0x2d;
 const ARRAY = 0x2a;
 /** `_` of RESP3; the null bulk string of RESP2 is the only reply of five bytes that begins with `$-`. */
 const RESP3_NULL = 0x5f;

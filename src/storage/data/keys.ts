@@ -327,14 +327,6 @@ export function afterRecord(prefix: Uint8Array): Uint8Array {
   return end;
 }
 
-/** The range of a record's older versions. */
-export function versionRange(recordKey: Uint8Array): RecordRange {
-  const start = Buffer.allocUnsafe(recordKey.length + 1);
-  start.set(recordKey);
-  start[recordKey.length] = 0;
-  return { start, end: afterRecord(recordKey) };
-}
-
 /** Every key that begins with `prefix`, which must contain a byte below 0xFF. */
 export function prefixRange(prefix: Uint8Array): RecordRange {
   return { start: Buffer.from(prefix), end: afterRecord(prefix) };

@@ -177,7 +177,8 @@ function isBootUnchanged(options: DataStoreOptions): boolean {
 
 /** True if a group was suspect before, and neither the log nor an install has confirmed its data since. */
 function hasSuspects(groups: ReadonlyMap<GroupId, StoredGroup>, options: DataStoreOptions): boolean {
-  for (const [group, stored] of groups) if (stored.suspectUpTo > durableIndex(options, group, stored)) return true;
+  for (const [group, stored] of groups)
+    if (stored.suspectUpTo > durableIndex(options.checkpoints?.get(group), stored)) return true;
   return false;
 }
 
@@ -190,14 +191,18 @@ function withDoubts(
   const result = new Map<GroupId, StoredGroup>();
   for (const [group, stored] of groups) {
     const doubtful = isSameBoot ? 0 : Math.max(stored.index, stored.suspectUpTo);
-    const suspectUpTo = doubtful > durableIndex(options, group, stored) ? doubtful : 0;
+    const suspectUpTo = doubtful > durableIndex(options.checkpoints?.get(group), stored) ? doubtful : 0;
     result.set(group, { ...stored, suspectUpTo });
   }
   return result;
 }
 
-function durableIndex(options: DataStoreOptions, group: GroupId, stored: StoredGroup): LogIndex {
-  return Math.max(options.checkpoints?.get(group)?.index ?? 0, stored.installedIndex);
+/** The entry up to which a group's data and indexes were synced: by its checkpoint, or by the last snapshot. */
+export function durableIndex(
+  checkpoint: { readonly index: LogIndex } | undefined,
+  stored: { readonly installedIndex: LogIndex },
+): LogIndex {
+  return Math.max(checkpoint?.index ?? 0, stored.installedIndex);
 }
 
 /**

@@ -11,8 +11,8 @@
  * - and after a request was returned or was slow, so that few requests depend on a coordinator that is in trouble.
  */
 import type { GroupId, NodeId } from '../../base/ids.ts';
+import { callsOf } from '../../partition/evaluate/job.ts';
 import type { Result } from '../attempt-result.ts';
-import { callsOf } from '../evaluate.ts';
 import type { Participants } from '../participants.ts';
 import { forward, mayForward } from './forwarding.ts';
 import {

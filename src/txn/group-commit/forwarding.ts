@@ -17,6 +17,7 @@
 import type { GroupId } from '../../base/ids.ts';
 import { encode } from '../../base/schema.ts';
 import type { Announcement } from '../../commands/framework/publication.ts';
+import { callsOf } from '../../partition/evaluate/job.ts';
 import { forwardSpec } from '../../partition/evaluate/steps/participant.ts';
 import type { RecordedAnswer } from '../../partition/records/entry-format.ts';
 import { withPublications } from '../../partition/records/publications.ts';
@@ -29,7 +30,6 @@ import { encodeReply } from '../../resp/encode.ts';
 import { uncertain } from '../../resp/errors.ts';
 import { EncodedReply, ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import type { Result } from '../attempt-result.ts';
-import { callsOf } from '../evaluate.ts';
 import type { Participants } from '../participants.ts';
 import { answerOf, isUncertain } from '../step-replies.ts';
 import { CONFLICT } from '../two-phase-client.ts';

@@ -11,6 +11,7 @@
  */
 import type { GroupId } from '../../base/ids.ts';
 import { allWhenSettled } from '../../base/when-settled.ts';
+import { callsOf } from '../../partition/evaluate/job.ts';
 import { KeyMap } from '../../partition/records/key-map.ts';
 import type { KeyName, KeyWrite } from '../../partition/records/transaction-parts.ts';
 import { transactionTooLarge } from '../../resp/errors.ts';
@@ -18,7 +19,6 @@ import { ErrorReply, ReplyError } from '../../resp/reply.ts';
 import { isWrongPartition } from '../../resp/wrong-partition.ts';
 import { type Attempt, KeySet } from '../attempt.ts';
 import type { Forwarded } from '../committer.ts';
-import { callsOf } from '../evaluate.ts';
 import { FetchedKeys } from '../fetched-keys.ts';
 import type { Participants } from '../participants.ts';
 import { isUncertain } from '../step-replies.ts';

@@ -14,8 +14,8 @@
  */
 import type { GroupId } from '../../base/ids.ts';
 import type { TimerHandle } from '../../base/platform.ts';
+import { callsOf } from '../../partition/evaluate/job.ts';
 import type { Result } from '../attempt-result.ts';
-import { callsOf } from '../evaluate.ts';
 import { commitDelay } from './commit-delay.ts';
 import type { CommonCoordinator } from './common-coordinator.ts';
 import { GroupAttempt } from './group-attempt.ts';

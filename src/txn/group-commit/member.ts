@@ -1,10 +1,10 @@
 /** A request that may be committed together with others (group-commit.ts), and the rules for which requests may. */
 import { mustExist } from '../../base/assert.ts';
 import type { GroupId, Term } from '../../base/ids.ts';
+import { callsOf } from '../../partition/evaluate/job.ts';
 import type { RequestId } from '../../partition/records/entry-format.ts';
 import type { KeySet } from '../attempt.ts';
 import type { FirstAttempt, Result } from '../attempt-result.ts';
-import { callsOf } from '../evaluate.ts';
 import type { Request } from '../participants.ts';
 import { MEMBER_BYTES_MAX, MEMBER_KEYS_MAX } from './limits.ts';
 

@@ -25,7 +25,6 @@ import {
   slotRange,
   namespaceRange,
   versionOf,
-  versionRange,
 } from '../../../src/storage/data/keys.ts';
 
 /** Mostly bytes that the escape treats specially. */
@@ -140,8 +139,7 @@ describe('data store: keys', () => {
           assert.equal(isWithin(stored, allRecords()), true);
         }
         assert.ok(Buffer.compare(afterRecord(record), encodeVersionKey(record, t)) > 0);
-        assert.equal(isWithin(encodeVersionKey(record, t), versionRange(record)), true);
-        assert.equal(isWithin(record, versionRange(record)), false);
+        assert.ok(Buffer.compare(record, encodeVersionKey(record, t)) < 0);
       }),
     );
     assert.equal(isWithin(Buffer.of(0x80), allRecords()), false);

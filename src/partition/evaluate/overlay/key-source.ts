@@ -23,8 +23,7 @@ export interface KeySource extends Time, Partial<Capabilities>, Pick<View, 'ephe
   readonly changeable: 'all' | 'present' | 'none';
   /** Absent if the source names databases by their numbers. */
   readonly names?: DatabaseNames;
-  /** Absent only if no change that is made over this source is ever committed. */
-  readonly features?: Features;
+  readonly features: Features;
   refuse(what: Refusable): never;
   /** See View. */
   beforeAllKeys?(): void;

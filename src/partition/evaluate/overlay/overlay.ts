@@ -110,7 +110,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
   }
 
   hasFeature(feature: CommandFeature): boolean {
-    return this.source.features?.hasFeature(feature) ?? true;
+    return this.source.features.hasFeature(feature);
   }
 
   get hasChanged(): boolean {
