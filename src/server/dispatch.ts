@@ -155,13 +155,19 @@ export class Dispatcher {
     const reply = this.#context().cluster.answerAtOnce({ command, argv, database, protocol, isNoTouch, mark });
     if (reply === undefined) return false;
     this.#account(session, entry, argv, session.nowMs, reply);
-    session.answerRead(reply);
+    const { requestBytes } = session;
+    if (this.#mayBeLarge(requestBytes, session.answerRead(reply))) this.#recordIfLarge(session, entry, argv, reply);
     return true;
   }
 
   /** Counts a command that the cluster has answered. Returns how long it took, in ms. */
   record(slot: ClusterSlot, reply: Reply): number {
     return this.#account(slot.session, slot.entry, slot.argv, slot.startedMs, reply);
+  }
+
+  /** Follows `record`, once the reply is known to take at most `encodedBytes` on the wire. */
+  recordSizes(slot: ClusterSlot, reply: Reply, encodedBytes: number): void {
+    if (this.#mayBeLarge(slot.bytes, encodedBytes)) this.#recordIfLarge(slot.session, slot.entry, slot.argv, reply);
   }
 
   /** Counts a command that ran inside EXEC, without a time of its own. */
@@ -423,10 +429,13 @@ export class Dispatcher {
       this.#await(session, entry, argv, outcome);
       return;
     }
-    if (typeof outcome !== 'symbol') session.answer(outcome);
+    const { requestBytes } = session;
+    const encodedBytes = typeof outcome === 'symbol' ? 0 : session.answer(outcome);
     this.feedMonitors(session, entry, argv);
     if (outcome === ANSWERED_LATER) return;
-    this.#account(session, entry, argv, startedMs, outcome === NO_REPLY ? null : outcome);
+    const reply = outcome === NO_REPLY ? null : outcome;
+    this.#account(session, entry, argv, startedMs, reply);
+    if (this.#mayBeLarge(requestBytes, encodedBytes)) this.#recordIfLarge(session, entry, argv, reply);
   }
 
   #runOwn(session: Session, entry: CommandEntry, argv: readonly Buffer[]): SessionReply | Promise<Reply> {
@@ -445,6 +454,7 @@ export class Dispatcher {
     session.stall(STALL.barrier);
     const settle = (reply: Reply): void => {
       this.#account(session, entry, argv, startedMs, reply);
+      this.#recordIfLarge(session, entry, argv, reply);
       session.settleBarrier(slot, reply);
       if (entry.data === null) this.feedMonitors(session, entry, argv);
     };
@@ -476,10 +486,16 @@ export class Dispatcher {
       this.#context().audit?.failed(session, entry, error);
     }
     if (usec >= live.slowestOrdinaryUsec) this.#recordSlow(session, entry, argv, usec);
-    this.#recordIfLarge(session, entry, argv, reply);
     return tookMs;
   }
 
+  /** COMMANDLOG measures the strings of a request or reply, which are never longer than its bytes on the wire. */
+  #mayBeLarge(requestBytes: number, encodedBytes: number): boolean {
+    const { live } = this.#context();
+    return requestBytes >= live.largeRequestBytes || encodedBytes >= live.largeReplyBytes;
+  }
+
+  /** Walks the request and the reply, so the hot path asks `#mayBeLarge` first. */
   #recordIfLarge(client: SessionState, entry: CommandEntry, argv: readonly Buffer[], reply: Reply): void {
     const { live } = this.#context();
     let sentBytes = 0;

@@ -33,6 +33,34 @@ describe('COMMANDLOG', () => {
     assert.notEqual(await client.call('COMMANDLOG', 'LEN', 'large-reply'), 0);
   });
 
+  it('does not walk a reply whose encoding is small', async () => {
+    const world = await createWorld();
+    const client = await world.connect();
+    let readCount = 0;
+    const items = Object.defineProperty([''], 0, { get: () => `item ${++readCount}` });
+    world.cluster.failure = items;
+    await client.call('GET', 'a');
+    assert.equal(readCount, 1);
+  });
+
+  it('records large replies however they are answered', async () => {
+    const world = await createWorld({ values: { 'commandlog-reply-larger-than': 100 } });
+    const client = await world.connect();
+    const value = 'v'.repeat(100);
+    await client.send(`SET a ${value}`, `SET b ${value}`, `ECHO ${value}`);
+    world.cluster.answersAtOnce = true;
+    await client.send('GET a');
+    world.cluster.answersAtOnce = false;
+    world.cluster.isHolding = true;
+    await client.send('GET none', 'GET b');
+    world.cluster.release([1, 0]);
+    assert.deepEqual(await entriesOf(await world.connect(), 'large-reply'), [
+      [100, ['GET', 'b']],
+      [100, ['GET', 'a']],
+      [100, ['ECHO', value]],
+    ]);
+  });
+
   it('keeps no passwords', async () => {
     const client = await (await createWorld({ values: { 'commandlog-request-larger-than': 0 } })).connect();
     await client.send('AUTH default secret');

@@ -85,7 +85,7 @@ export class CommandLog {
   }
 }
 
-/** The size of a reply, for which short parts such as integers do not count. Hot path: runs for each reply. */
+/** The size of a reply, for which short parts such as integers do not count. */
 export function replyBytes(reply: Reply): number {
   if (typeof reply !== 'object') return typeof reply === 'string' ? reply.length : 0;
   if (reply instanceof VerbatimReply) return reply.text.length;

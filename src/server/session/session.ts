@@ -40,12 +40,16 @@ import { ReplyQueue } from './reply-queue.ts';
 import { GATE, SessionState } from './session-state.ts';
 import { STALL } from './stall.ts';
 
+/** The size of a reply that has not been encoded. */
+const UNKNOWN_BYTES = Number.POSITIVE_INFINITY;
+
 /** The server as a session calls it. */
 export interface SessionServer extends ServerContext {
   readonly dispatcher: {
     dispatch(session: Session, argv: readonly Buffer[]): void;
     /** Counts a command that the cluster has answered. */
     record(slot: ClusterSlot, reply: Reply): number;
+    recordSizes(slot: ClusterSlot, reply: Reply, encodedBytes: number): void;
   };
   readonly clients: {
     /** The session handles nothing more. */
@@ -251,36 +255,42 @@ export class Session extends SessionState implements ConnectionHandler {
   // -------------------------------------------------------------------------------------------------------------
   // From the dispatcher and from session commands
 
-  /** Answers the command that is being dispatched, now. */
-  answer(reply: Reply): void {
-    if (this.#isClosed) return;
+  /** Answers the command that is being dispatched, now. Returns an upper bound of the reply's size. */
+  answer(reply: Reply): number {
+    if (this.#isClosed) return UNKNOWN_BYTES;
     if (!this.#replies.isEmpty) {
       const slot = new ReplySlot(this);
       this.append(slot);
       const kept = slot.isSilent ? null : compactReply(reply, slot.protocol);
       this.settle(slot, kept);
-      this.#countAnswer(bulkBytes(kept));
-    } else if (this.isSilent) {
-      this.#countAnswer(0);
-    } else {
-      const { buffer } = this.#output;
-      const before = buffer.byteLength;
-      buffer.write(reply, this.protocol);
-      this.#countAnswer(buffer.byteLength - before);
-      this.context.tickQueue.mark(this);
+      const keptBytes = bulkBytes(kept);
+      this.#countAnswer(keptBytes);
+      return slot.isSilent ? UNKNOWN_BYTES : keptBytes;
     }
+    if (this.isSilent) {
+      this.#countAnswer(0);
+      return UNKNOWN_BYTES;
+    }
+    const bytes = this.#write(reply);
+    this.#countAnswer(bytes);
+    this.context.tickQueue.mark(this);
+    return bytes;
   }
 
   /** As `answer`, for a data command: its reply counts like one that comes later. */
-  answerRead(reply: Reply): void {
-    if (!this.#replies.isEmpty) {
-      this.answer(reply);
-      return;
-    }
+  answerRead(reply: Reply): number {
+    if (!this.#replies.isEmpty) return this.answer(reply);
+    const bytes = this.#write(reply);
+    this.#answered(1, bytes);
+    return bytes;
+  }
+
+  /** Returns the size of the encoded reply. */
+  #write(reply: Reply): number {
     const { buffer } = this.#output;
     const before = buffer.byteLength;
     buffer.write(reply, this.protocol);
-    this.#answered(1, buffer.byteLength - before);
+    return buffer.byteLength - before;
   }
 
   #countAnswer(bytes: number): void {
@@ -302,18 +312,24 @@ export class Session extends SessionState implements ConnectionHandler {
     if (slot.isBarrier) this.#stall |= STALL.barrier;
   }
 
-  /** Fills a slot of this session and sends what is in order. Called exactly once per slot. */
-  settle(slot: ReplySlot, reply: Reply): void {
+  /**
+   * Fills a slot of this session and sends what is in order. Called exactly once per slot. Returns an upper bound of the
+   * reply's size.
+   */
+  settle(slot: ReplySlot, reply: Reply): number {
     assert(!slot.isDone, 'a reply slot was filled twice');
     slot.isDone = true;
     slot.reply = reply;
-    if (this.#isClosed) return;
+    if (this.#isClosed) return UNKNOWN_BYTES;
     if (this.#replies.filled(slot)) {
-      this.#drain();
-    } else if (this.#replies.waitingBytes > EARLY_FLUSH_BYTES) {
+      const bytes = this.#drain();
+      return slot.isSilent ? UNKNOWN_BYTES : bytes;
+    }
+    if (this.#replies.waitingBytes > EARLY_FLUSH_BYTES) {
       if (this.#replies.waitingBytes > this.context.clientMemory.outputStallBytes) this.#stall |= STALL.output;
       this.context.tickQueue.mark(this);
     }
+    return UNKNOWN_BYTES;
   }
 
   /** As `settle`, for a session command that held back the session's later commands. */
@@ -327,7 +343,7 @@ export class Session extends SessionState implements ConnectionHandler {
     try {
       this.#pending.remove(slot, this.#server.dispatcher.record(slot, reply));
       if (slot.isBarrier) this.unstall(STALL.barrier);
-      this.settle(slot, reply);
+      this.#server.dispatcher.recordSizes(slot, reply, this.settle(slot, reply));
       if (slot.isBarrier) for (const reached of this.#behindBlocked.splice(0)) this.afterReplies(reached);
       if ((this.#stall & STALL.pending) !== 0 && this.#pending.isHalfAnswered(this.context.clientMemory.windowShift))
         this.unstall(STALL.pending);
@@ -587,12 +603,15 @@ export class Session extends SessionState implements ConnectionHandler {
   }
 
   /** Moves the replies that are in order into the output. */
-  #drain(): void {
+  /** Returns the size of the replies that it has encoded. */
+  #drain(): number {
     const output = this.#output.buffer;
     const before = output.byteLength;
     const count = this.#replies.drain(output);
     if (this.#replies.isEmpty) this.unstall(STALL.earlier);
-    this.#answered(count, output.byteLength - before);
+    const bytes = output.byteLength - before;
+    this.#answered(count, bytes);
+    return bytes;
   }
 
   /** The replies to `count` data commands are in the output, and take `bytes` there. */
