@@ -16,6 +16,7 @@ import {
   writePending,
 } from '../../values/streams/pending-index.ts';
 import { PENDING } from '../../values/streams/pending-order.ts';
+import { entriesUpTo, hasGapFrom, UNKNOWN } from '../../values/streams/read-counter.ts';
 import { ID_BYTES, ID_MAX, ID_MIN, type StreamId, streamId } from '../../values/streams/stream-id.ts';
 import type { ElementList, KeyRef } from '../collections/elements.ts';
 import type { View } from '../framework/view.ts';
@@ -41,8 +42,6 @@ export interface ConsumerTimes {
   readonly activeAtMs: number;
 }
 
-/** The number of entries that a group has read is not known. */
-export const UNKNOWN = -1;
 /** The record of a consumer that receives nothing is written at most this often. */
 const SEEN_EVERY_MS = 1_000;
 
@@ -356,39 +355,18 @@ function readTimes(payload: string): ConsumerTimes {
 // ---------------------------------------------------------------------------------------------------------------
 // How far a group is
 
-/** Something was deleted at or after this id. */
-function hasGapFrom({ length, maxDeletedId }: Stream, id: StreamId): boolean {
-  return length > 0 && maxDeletedId !== ID_MIN && id <= maxDeletedId;
-}
-
-/** How many entries the stream had up to this id, from its first ever on; UNKNOWN if that cannot be determined. */
-function entriesUpTo(stream: Stream, id: StreamId): Int64 {
-  const { length, lastId, maxDeletedId, entriesAdded } = stream;
-  if (entriesAdded === 0) return 0;
-  if (length === 0 && id <= lastId) return entriesAdded;
-  if (id !== ID_MIN && id < maxDeletedId) return UNKNOWN;
-  if (id === lastId) return entriesAdded;
-  if (id > lastId) return UNKNOWN;
-  const firstId = stream.firstId ?? ID_MIN;
-  if (maxDeletedId !== ID_MIN && maxDeletedId >= firstId) return UNKNOWN;
-  if (id > firstId) return UNKNOWN;
-  return Number(entriesAdded) - length + (id === firstId ? 1 : 0);
-}
-
 /** Records that the group was delivered this entry, which comes after all that it had before. */
 export function advance(group: Group, stream: Stream, id: StreamId): void {
-  if (group.entriesRead !== UNKNOWN && !hasGapFrom(stream, id)) group.entriesRead = Number(group.entriesRead) + 1;
+  const { entriesRead, lastId } = group;
+  if (entriesRead !== UNKNOWN && !hasGapFrom(stream, lastId) && !isBeforeFirst(stream, lastId))
+    group.entriesRead = Number(entriesRead) + 1;
   else if (stream.entriesAdded !== 0) group.entriesRead = entriesUpTo(stream, id);
   group.lastId = id;
 }
 
-/** Entries that the group has not read yet; null if that cannot be determined. */
-export function lagOf(group: Group, stream: Stream): number | null {
-  const { entriesAdded } = stream;
-  if (entriesAdded === 0) return 0;
-  const isKnown = group.entriesRead !== UNKNOWN && !hasGapFrom(stream, group.lastId);
-  const read = isKnown ? group.entriesRead : entriesUpTo(stream, group.lastId);
-  return read === UNKNOWN ? null : Number(entriesAdded) - Number(read);
+/** Entries after such an id may have been trimmed. The entry with the id is likelier in memory than the first one. */
+function isBeforeFirst(stream: Stream, id: StreamId): boolean {
+  return stream.entry(id) === undefined && id < (stream.firstId ?? ID_MIN);
 }
 
 export interface Membership {

@@ -10,6 +10,7 @@ import {
 } from '../../resp/errors.ts';
 import { OK, type Reply } from '../../resp/reply.ts';
 import type { Int64 } from '../../values/integer.ts';
+import { UNKNOWN } from '../../values/streams/read-counter.ts';
 import { ID_MIN } from '../../values/streams/stream-id.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
@@ -19,9 +20,9 @@ import { EXTENDS, REMOVES_FROM, UPDATES } from '../framework/key-uses.ts';
 import { eachInSteps, takeEach, takeSteps } from '../framework/steps.ts';
 import { defineContainerWithHelp } from '../framework/syntax.ts';
 import type { View } from '../framework/view.ts';
-import { findGroup, Group, UNKNOWN, findMembership, type Membership } from './group.ts';
+import { findGroup, Group, findMembership, type Membership } from './group.ts';
 import { exactId, looseId, readIds } from './ids.ts';
-import { findStream, openStream } from './stream.ts';
+import { findStream, openStream, type Stream } from './stream.ts';
 
 const NO_BYTES = new Uint8Array(0);
 const idSelector = oneOf('id-selector', text('id'), token('$', 'new-id'));
@@ -53,7 +54,7 @@ const create = defineCommand({
     const stream = found ?? openStream(view, keyRef);
     if (found === undefined) stream.save();
     if (findGroup(stream, name) !== undefined) fail(GROUP_EXISTS);
-    new Group(stream, name, { lastId, entriesRead }).save();
+    new Group(stream, name, { lastId, entriesRead: atMostAdded(stream, entriesRead) }).save();
     stream.notify('xgroup-create');
     return OK;
   },
@@ -76,7 +77,7 @@ const setId = defineCommand({
     const { stream, group } = mustFind(view, keyRef, name);
     refuseMoreThan(args, 7);
     group.moveTo(id === '$' ? stream.lastId : looseId(id));
-    group.entriesRead = entriesRead;
+    group.entriesRead = atMostAdded(stream, entriesRead);
     group.save();
     stream.notify('xgroup-setid');
     return OK;
@@ -172,6 +173,10 @@ function readOptions(
     } else refuseMoreThan(args, 0);
   }
   return { makesStream, entriesRead };
+}
+
+function atMostAdded({ entriesAdded }: Stream, entriesRead: Int64): Int64 {
+  return entriesRead > entriesAdded ? entriesAdded : entriesRead;
 }
 
 /** Options may come twice as long as the command has no more words than with each once. */

@@ -7,6 +7,7 @@ import { fail, noGroupOf, NO_SUCH_KEY, unknownSubcommandOrArity } from '../../re
 import { MapReply, type Reply } from '../../resp/reply.ts';
 import { clampToSafe } from '../../values/integer.ts';
 import { nodeOf } from '../../values/streams/entry.ts';
+import { lagOf, UNKNOWN } from '../../values/streams/read-counter.ts';
 import { formatStreamId, ID_MAX, ID_MIN, type StreamId } from '../../values/streams/stream-id.ts';
 import { AnswerSize } from '../framework/answer-size.ts';
 import type { Args } from '../framework/args.ts';
@@ -17,7 +18,7 @@ import { after, block, integer, key, optional, text, token } from '../framework/
 import { takeSteps } from '../framework/steps.ts';
 import { defineContainerWithHelp } from '../framework/syntax.ts';
 import type { View } from '../framework/view.ts';
-import { findGroup, type Group, groupCountOf, lagOf, loadedGroupsOf, type Pending, UNKNOWN } from './group.ts';
+import { findGroup, type Group, groupCountOf, loadedGroupsOf, type Pending } from './group.ts';
 import { producersOf } from './idempotence.ts';
 import { entrySteps } from './listing.ts';
 import { findStream, showEntry, type Stream, USUAL_NODE_ENTRIES } from './stream.ts';

@@ -18,6 +18,7 @@
  */
 import { mustExist } from '../../base/assert.ts';
 import { type Int64, parseInt64Text } from '../integer.ts';
+import { entriesUpTo } from '../streams/read-counter.ts';
 import { ID_BYTES, ID_MIN, msOf, sequenceOf, type StreamId, streamId } from '../streams/stream-id.ts';
 import { latin1 } from '../string.ts';
 import type { DumpReader } from './dump-reader.ts';
@@ -122,9 +123,19 @@ export function readStream(reader: DumpReader, form: number): DumpedStream {
     lastId,
     maxDeletedId,
     entriesAdded: entriesAdded < length ? length : entriesAdded,
-    groups,
+    groups: isSince7 ? groups : withEntriesRead(groups, { nodes, length, lastId }),
     ...(form >= FORMS.stream86 && { idempotence: readIdempotence(reader) }),
   };
+}
+
+/** Before Redis 7.0, neither streams nor groups counted their entries. */
+function withEntriesRead(
+  groups: readonly DumpedGroup[],
+  { nodes, length, lastId }: { readonly nodes: readonly Node[]; readonly length: number; readonly lastId: StreamId },
+): readonly DumpedGroup[] {
+  const [first] = entriesOf(nodes, lastId);
+  const counts = { length, entriesAdded: length, lastId, maxDeletedId: ID_MIN, firstId: first?.id };
+  return groups.map((group) => ({ ...group, entriesRead: entriesUpTo(counts, group.lastId) }));
 }
 
 function readIdempotence(reader: DumpReader): DumpedIdempotence {
