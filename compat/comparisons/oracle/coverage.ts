@@ -1,28 +1,20 @@
 /**
  * Does Kahuna have the commands and options of the newer servers? Compares the names and keywords in COMMAND DOCS. What
- * it lacks must be in the list below, which docs/reference/differences.md repeats for users.
+ * it lacks must be in MISSING_COMMANDS or MISSING_KEYWORDS, which docs/reference/differences.md repeats for users.
  */
+import { MISSING_COMMANDS } from '../../../src/server/access/command-names.ts';
 import { RespClient } from '../../harness/client.ts';
 import type { Deployment } from '../../harness/deployment.ts';
 import type { StepResult } from '../../harness/report.ts';
 import { itemsOf, type RespValue, textOf } from '../../harness/resp.ts';
 
-/** Patterns for a command (`cluster|migration`), or for a command and one of its keywords (`bgsave CANCEL`). */
-const LEFT_OUT: Readonly<Record<string, readonly string[]>> = {
-  'Arrays and vector sets are not supported.': [
-    'ar(count|del|delrange|get|getrange|grep|info|insert|lastitems|len|mget|mset|next|op|ring|scan|seek|set)',
-    'v(add|card|dim|emb|getattr|info|ismember|links|randmember|range|rem|setattr|sim)',
-  ],
-  'Slots belong to partitions, and move with them.': [
-    'cluster\\|(migration|syncslots|migrateslots|getslotmigrations|cancelslotmigrations|flushslot)',
-    'trimslots',
-    'restore-asking',
-  ],
-  'Kahuna refuses the whole command.': ['bgsave CANCEL', 'cluster\\|replicate (NO|ONE)', 'cluster\\|setslot TIMEOUT'],
-  'SHUTDOWN always hands over its leaderships.': ['shutdown (SAFE|FAILOVER)'],
-  'redis-cli --hotkeys finds the keys that are used most.': ['hotkeys(\\|\\w+)?'],
-  "They serve the servers' own tests and replication.": ['pfdebug', 'pfselftest', 'client\\|import-source'],
-};
+/** Keywords, each after its command. */
+const MISSING_KEYWORDS: readonly RegExp[] = [
+  // Kahuna refuses the whole command.
+  /^(bgsave CANCEL|cluster\|replicate (NO|ONE)|cluster\|setslot TIMEOUT)$/,
+  // SHUTDOWN always hands over its leaderships.
+  /^shutdown (SAFE|FAILOVER)$/,
+];
 
 export async function runCoverage(oracles: readonly Deployment[], target: Deployment): Promise<StepResult> {
   const startMs = performance.now();
@@ -32,7 +24,7 @@ export async function runCoverage(oracles: readonly Deployment[], target: Deploy
   const lacking = [...wanted].filter(
     (name) => !present.has(name) && (!name.includes(' ') || present.has(commandOf(name))),
   );
-  const patterns = Object.values(LEFT_OUT).flatMap((sources) => sources.map((source) => new RegExp(`^(${source})$`)));
+  const patterns = [...MISSING_COMMANDS, ...MISSING_KEYWORDS];
   const problems = [
     ...lacking.filter((name) => !patterns.some((one) => one.test(name))).map((name) => `${name} is missing`),
     ...[...present].filter((name) => patterns.some((one) => one.test(name))).map((name) => `${name} is not left out`),

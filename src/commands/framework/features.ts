@@ -5,21 +5,27 @@
 import { ErrorReply } from '../../resp/reply.ts';
 
 /** The features of cluster versions that commands ask for. */
-export type CommandFeature =
+export const COMMAND_FEATURES = [
   /** Options of Redis 8 and Valkey for bitmaps, hashes, sorted sets and geo searches. */
-  | 'newerOptions'
+  'newerOptions',
   /** KAHUNA.ONCE keeps records in a namespace of their own. */
-  | 'onceRecords'
+  'onceRecords',
   /** KAHUNA.THROTTLE and CL.THROTTLE. */
-  | 'throttle'
+  'throttle',
   /** The stream commands and options of Redis 8, and what streams store for them and for their nodes. */
-  | 'streamState'
+  'streamState',
   /** KAHUNA.SEQ UPDATE, and what it adds to the records of a sequence. */
-  | 'sequenceUpdates'
+  'sequenceUpdates',
   /** Records mark the strings that were created with NX (values/claims.ts). No command is refused for it. */
-  | 'eviction'
+  'eviction',
   /** Locks with several holders, semaphores, and the order of waiters in the record of a lock. */
-  | 'sharedLocks';
+  'sharedLocks',
+] as const;
+
+export type CommandFeature = (typeof COMMAND_FEATURES)[number];
+
+/** A cluster that has this feature has all of them. A feature of a later cluster version must take its place here. */
+export const NEWEST_COMMAND_FEATURE: CommandFeature = 'sharedLocks';
 
 export interface Features {
   hasFeature(feature: CommandFeature): boolean;
@@ -28,8 +34,10 @@ export interface Features {
 /** The feature that a request needs; null if it needs none. */
 export type FeatureOf = (argv: readonly Buffer[]) => CommandFeature | null;
 
+/** Hot path: `featureOf` may parse the whole request, so it runs only during an upgrade. */
 export function lacksFeature(features: Features, featureOf: FeatureOf | null, argv: readonly Buffer[]): boolean {
-  const feature = featureOf?.(argv) ?? null;
+  if (featureOf === null || features.hasFeature(NEWEST_COMMAND_FEATURE)) return false;
+  const feature = featureOf(argv);
   return feature !== null && !features.hasFeature(feature);
 }
 

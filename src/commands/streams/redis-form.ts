@@ -20,7 +20,7 @@ import { tooEarly } from '../framework/features.ts';
 import { skipPlaced } from './delivery-order.ts';
 import { Group, loadedGroupsOf, pendingAt } from './group.ts';
 import { DURATION_SECONDS_MAX, Producers, RECORDS_MAX, timeOfId } from './producers.ts';
-import { idOf, openStream, Stream, UNUSED_IDEMPOTENCE } from './stream.ts';
+import { hasDefaultLimits, idOf, openStream, Stream } from './stream.ts';
 import type { Dumped, RedisForm } from '../dumps/redis-form.ts';
 import type { View } from '../framework/view.ts';
 
@@ -48,10 +48,9 @@ function* dumpStream(elements: Elements, size: AnswerSize, aheadMs: number, nowM
 }
 
 /** True if the stream loses nothing without it. */
-function isUnused({ durationSeconds, recordsMax, producers, addedCount, duplicateCount }: DumpedIdempotence): boolean {
-  const isUsual =
-    durationSeconds === UNUSED_IDEMPOTENCE.durationSeconds && recordsMax === UNUSED_IDEMPOTENCE.recordsMax;
-  return isUsual && producers.length === 0 && addedCount === 0 && duplicateCount === 0;
+function isUnused(idempotence: DumpedIdempotence): boolean {
+  const { producers, addedCount, duplicateCount } = idempotence;
+  return hasDefaultLimits(idempotence) && producers.length === 0 && addedCount === 0 && duplicateCount === 0;
 }
 
 function dumpedGroup(group: Group, aheadMs: number): DumpedGroup {

@@ -53,6 +53,11 @@ export const UNUSED_IDEMPOTENCE: IdempotenceState = {
   dueMs: 0,
 };
 
+export function hasDefaultLimits(limits: Pick<IdempotenceState, 'durationSeconds' | 'recordsMax'>): boolean {
+  const { durationSeconds, recordsMax } = UNUSED_IDEMPOTENCE;
+  return limits.durationSeconds === durationSeconds && limits.recordsMax === recordsMax;
+}
+
 export const needsStreamState: FeatureOf = () => 'streamState';
 
 export class Stream {
@@ -247,9 +252,8 @@ export function openStream(view: View, keyRef: KeyRef): Stream {
   if (elements.heldCount > 0) return stream;
   // As in Redis, a stream keeps the settings with which it was created.
   const { 'stream-idmp-duration': durationSeconds, 'stream-idmp-maxsize': recordsMax } = view.encodingLimits;
-  const isUsual =
-    durationSeconds === UNUSED_IDEMPOTENCE.durationSeconds && recordsMax === UNUSED_IDEMPOTENCE.recordsMax;
-  if (!isUsual && stream.isExtensible) stream.idempotence = { ...UNUSED_IDEMPOTENCE, durationSeconds, recordsMax };
+  const idempotence = { ...UNUSED_IDEMPOTENCE, durationSeconds, recordsMax };
+  if (!hasDefaultLimits(idempotence) && stream.isExtensible) stream.idempotence = idempotence;
   return stream;
 }
 

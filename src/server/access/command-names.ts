@@ -5,12 +5,18 @@ import type { CommandNames } from './rules.ts';
 
 /**
  * Commands of Redis, of its bundled modules and of Valkey that Kahuna lacks. Rules that were written for those servers
- * may name them, without effect. compat/comparisons/migrate/settings.ts compares the list with real servers.
+ * may name them, without effect. compat/comparisons/migrate/settings.ts and compat/comparisons/oracle/coverage.ts
+ * compare the list with real servers.
  */
-const MISSING_COMMANDS: readonly RegExp[] = [
-  /^(pfdebug|pfselftest|restore-asking|trimslots|client\|import-source)$/,
+export const MISSING_COMMANDS: readonly RegExp[] = [
+  // They serve the servers' own tests and replication.
+  /^(pfdebug|pfselftest|client\|import-source)$/,
+  // redis-cli --hotkeys finds the keys that are used most.
   /^hotkeys(\|(get|help|reset|start|stop))?$/,
+  // Slots belong to partitions, and move with them.
+  /^(restore-asking|trimslots)$/,
   /^cluster\|(cancelslotmigrations|flushslot|getslotmigrations|migrateslots|migration|syncslots)$/,
+  // Arrays, vector sets and the types of modules.
   /^ar(count|del|delrange|get|getrange|grep|info|insert|lastitems|len|mget|mset|next|op|ring|scan|seek|set)$/,
   /^v(add|card|dim|emb|getattr|info|ismember|links|randmember|range|rem|setattr|sim)$/,
   /^(bf|cf|cms|ft|json|tdigest|topk|ts)\.\w{1,32}$/,
