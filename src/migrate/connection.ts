@@ -16,11 +16,15 @@ const SCAN_COUNT = 1000;
 export class RequestFailed extends Error {
   /** The connection was lost, or the server is temporarily unable to answer. The request may have been applied. */
   readonly isPassing: boolean;
+  /** The first word of the server's error reply; null if there was no reply. */
+  readonly replyCode: string | null;
 
   constructor(what: string, error: unknown) {
     // Without a cause: the errors of ioredis carry arguments, including passwords.
     super(`${what}: ${printable(messageOf(error)).replace(/\.$/, '')}`);
-    this.isPassing = !(error instanceof Error && error.name === 'ReplyError') || TRANSIENT_REPLY.test(error.message);
+    const isReply = error instanceof Error && error.name === 'ReplyError';
+    this.isPassing = !isReply || TRANSIENT_REPLY.test(error.message);
+    this.replyCode = isReply ? (error.message.split(' ')[0] ?? null) : null;
   }
 }
 
@@ -90,6 +94,15 @@ export class Connection {
 
   async call<T>(...request: Request): Promise<T> {
     return (await this.pipeline<T>([request]))[0] as T;
+  }
+
+  /** Throws unless the server answers. One that runs a slow script answers with BUSY. */
+  async mustBeAlive(): Promise<void> {
+    try {
+      await this.call('PING');
+    } catch (error) {
+      if (!(error instanceof RequestFailed && error.replyCode === 'BUSY')) throw error;
+    }
   }
 
   /** The pages of SCAN, or of `HSCAN key`. */

@@ -7,7 +7,7 @@
  * them would not.
  */
 import { atOnce } from '../base/in-steps.ts';
-import { checkFooter } from '../values/rdb/reader.ts';
+import { footerProblemOf } from '../values/rdb/reader.ts';
 import { hasExpiringFields, withFieldExpiries } from '../values/rdb/rewrite.ts';
 import { asBuffer } from '../values/string.ts';
 import { type Connection, type Request, sumOf } from './connection.ts';
@@ -45,7 +45,7 @@ export class Suspension implements Suspended {
 
   ofDump(dump: Buffer): Buffer {
     // A damaged dump must not get a new checksum.
-    if (!hasExpiringFields(dump) || !atOnce(checkFooter(dump))) return dump;
+    if (!hasExpiringFields(dump) || atOnce(footerProblemOf(dump)) !== null) return dump;
     return asBuffer(withFieldExpiries(dump, (atMs) => Number(this.ofField(BigInt(atMs)))));
   }
 }

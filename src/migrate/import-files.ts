@@ -9,7 +9,6 @@ import { Comparison } from './comparison.ts';
 import { type Connection, sumOf } from './connection.ts';
 import { resumeExpiries, Suspension } from './expiries.ts';
 import { checkTarget, incomplete, type ImportJob, Loader } from './loader.ts';
-import { Progress } from './progress.ts';
 import { SlotCoverage } from './slot-coverage.ts';
 import { flushedSlotsOf } from './slot-flushes.ts';
 import type { SnapshotRecord } from './snapshot-reader.ts';
@@ -65,7 +64,6 @@ export async function importFiles(job: ImportJob, path: string, options: FileOpt
       if (files.every(({ size }) => size === 0)) throw new Error(`${path} is empty`);
       await checkFiles(job, findings, options);
       unsupported.mustBeAllowed();
-      findings.warnings.push(...unsupported.warnings);
       checkExtent(path, findings);
     } catch (error) {
       throw new Error(`${messageOf(error)}. Nothing was imported.`, { cause: error });
@@ -74,9 +72,8 @@ export async function importFiles(job: ImportJob, path: string, options: FileOpt
     if (expectsChanges && options.merge)
       throw new Error('--merge takes only RDB files: logged commands would change other keys.');
     await checkTarget(job.kahuna, { lastDatabase: findings.lastDatabase, merge: options.merge });
-    // The check has named the unsupported keys already.
-    const skipped = new UnsupportedData(new Progress(() => undefined, false), unsupported);
-    const loader = new Loader(job, { expectsChanges, suspension: new Suspension(), unsupported: skipped });
+    unsupported.readAgain();
+    const loader = new Loader(job, { expectsChanges, suspension: new Suspension(), unsupported });
     await load(job, files, loader).catch((error: unknown) => {
       throw incomplete(error, options);
     });
@@ -84,7 +81,8 @@ export async function importFiles(job: ImportJob, path: string, options: FileOpt
       ? `Imported ${counted(loader.keyCount, 'key')} and ${counted(loader.changeCount, 'change')}. ` +
         'The result was not compared: logged commands do not say what the keys hold in the end.'
       : await compare(job, files, { ...options, keyCount: loader.keyCount });
-    return [summary, ...findings.warnings.map((warning) => `Warning: ${warning}`)].join('\n');
+    const warnings = [...unsupported.warnings, ...findings.warnings];
+    return [summary, ...warnings.map((warning) => `Warning: ${warning}`)].join('\n');
   } finally {
     await Promise.all(files.map(({ handle }) => handle.close()));
   }

@@ -11,6 +11,7 @@ import { whenSettled } from '../base/when-settled.ts';
 import type { LoggedCommand } from './change-reader.ts';
 import { type Connection, type Request, sumOf } from './connection.ts';
 import type { Suspension } from './expiries.ts';
+import { type KeyAt, LeftOutKeys } from './left-out-keys.ts';
 import type { Progress } from './progress.ts';
 import { retryOn } from './retry.ts';
 import { dumpOf, type KeyRecord, type SnapshotRecord } from './snapshot-reader.ts';
@@ -38,6 +39,7 @@ const BATCH_BYTES_MAX = 1024 * 1024;
 
 export class Loader {
   readonly suspension: Suspension;
+  readonly leftOut = new LeftOutKeys();
   keyCount = 0;
   changeCount = 0;
   readonly #job: ImportJob;
@@ -76,6 +78,8 @@ export class Loader {
     } else {
       this.#unsupported.noteRecord(this.#database, record);
       this.#unsupported.mustBeAllowed();
+      if (record.kind === 'unsupported' && record.isTooLarge === true)
+        this.leftOut.add({ database: this.#database, key: record.name });
     }
   }
 
@@ -98,6 +102,7 @@ export class Loader {
   protected async deleteKeys(isChosen: (key: Buffer, database: number) => boolean): Promise<void> {
     const { kahuna } = this.#job;
     this.changeCount++;
+    this.leftOut.forget(isChosen);
     await this.flush();
     for (const [database, size] of (await kahuna.databaseSizes()).entries()) {
       if (size === 0) continue;
@@ -113,14 +118,23 @@ export class Loader {
     const isAdmitted = await this.#unsupported.admits(this.#job.kahuna, database, command);
     this.#unsupported.mustBeAllowed();
     this.changeCount++;
+    const dependents = isAdmitted ? await this.leftOut.follow(this.#job.kahuna, database, command) : null;
+    for (const dependent of dependents ?? []) {
+      this.#unsupported.noteDependent(dependent, command);
+      await this.#unlink(dependent);
+    }
+    if (dependents !== null) return;
     // If the new value is one that was left out, nothing else removes the old one.
     const replaced = this.#unsupported.isSkipped ? replacedKeyOf(command, database) : null;
-    if (replaced !== null) {
-      await this.select(replaced.database);
-      await this.#add(['UNLINK', replaced.key]);
-      await this.select(database);
-    }
+    if (replaced !== null) await this.#unlink(replaced);
     if (isAdmitted) for (const request of translate(command, this.suspension)) await this.#add(request);
+  }
+
+  async #unlink({ database, key }: KeyAt): Promise<void> {
+    const selected = this.#database;
+    await this.select(database);
+    await this.#add(['UNLINK', key]);
+    await this.select(selected);
   }
 
   #restoring(record: KeyRecord): Request {

@@ -9,7 +9,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { ClusterLoader, mustBeServed } from './cluster-loader.ts';
 import type { SourceNode } from './cluster-map.ts';
 import type { Comparison } from './comparison.ts';
-import { Connection, RequestFailed } from './connection.ts';
+import { Connection } from './connection.ts';
 import { Follower } from './follower.ts';
 import { LaterChanges } from './later-changes.ts';
 import { type ImportJob, Loader, type SharedState } from './loader.ts';
@@ -64,10 +64,7 @@ export class Shard {
   /** Redis's state, with an offset in the follower's stream. Throws if the slot map of its cluster has changed. */
   async look(ended: AbortSignal): Promise<SourceState> {
     // Detects the loss of the connection while Redis is quiet.
-    await this.kahuna.call('PING').catch((error: unknown) => {
-      // A node that runs a slow script has answered all the same.
-      if (!(error instanceof RequestFailed && error.message.includes(': BUSY '))) throw error;
-    });
+    await this.kahuna.mustBeAlive();
     const deadlineMs = performance.now() + GRACE_MS;
     while (performance.now() < deadlineMs) {
       const state = await retryOn(this.#redis, () => this.#checkedState(), ended);
@@ -137,11 +134,14 @@ export class Shard {
     while (this.follower.applied.offset < offset) await pause(POLL_INTERVAL_MS, undefined, { signal: ended });
   }
 
+  /** The records that Kahuna must have. */
   async *#served(records: AsyncIterable<SnapshotRecord>): AsyncGenerator<SnapshotRecord, void, void> {
     const { membership } = this.#node;
+    let database = 0;
     for await (const record of records) {
       if (membership !== null) mustBeServed(record, membership);
-      yield record;
+      if (record.kind === 'database') database = record.database;
+      if (record.kind !== 'key' || !this.loader.leftOut.has(database, record.name)) yield record;
     }
   }
 }

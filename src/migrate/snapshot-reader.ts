@@ -32,7 +32,7 @@ export interface KeyRecord {
 export type SnapshotRecord =
   | KeyRecord
   /** A key that Kahuna cannot hold. The reason continues a sentence that begins with the key. */
-  | { readonly kind: 'unsupported'; readonly name: Buffer; readonly reason: string }
+  | { readonly kind: 'unsupported'; readonly name: Buffer; readonly reason: string; readonly isTooLarge?: true }
   /** A sentence for the user about something in the snapshot that is not a key. */
   | { readonly kind: 'remark'; readonly text: string }
   | { readonly kind: 'database'; readonly database: number }
@@ -103,12 +103,26 @@ export function unsupportedTypeOf(dump: Buffer): string | null {
   }
 }
 
+/** Throws 'BYTES_MALFORMED' if a logged RESTORE has a dump of a later Redis. */
+export function mustKnowVersionOf(dump: Buffer): void {
+  const version = dump.length < FOOTER_BYTES ? 0 : dump.readUInt16LE(dump.length - FOOTER_BYTES);
+  if (version > VERSION_MAX && !hasValkeyNumbers(version)) throw tooNew('it restores a dump of', version, VERSION_MAX);
+}
+
+function tooNew(subject: string, version: number, newest: number): Error {
+  return malformed(
+    `${subject} RDB version ${version}, and the newest known one is ${newest}. Let the source write its data as ` +
+      'commands: stop its writers, run CONFIG SET aof-use-rdb-preamble no appendonly yes and BGREWRITEAOF, ' +
+      'and import its appendonlydir when the rewrite has ended',
+  );
+}
+
 function versionOf(header: Buffer): number {
   const [, ofRedis, ofValkey] = /^(?:REDIS(\d{4})|VALKEY(\d{3}))$/.exec(header.toString('latin1')) ?? [];
   const version = Number(ofRedis ?? ofValkey ?? 0);
   if (version === 0) throw malformed('it does not begin as an RDB file does');
   const newest = ofRedis === undefined ? VERSION_OF_VALKEY : VERSION_MAX;
-  if (version > newest) throw malformed(`it has RDB version ${version}, and the newest known one is ${newest}`);
+  if (version > newest) throw tooNew('it has', version, newest);
   return version;
 }
 
@@ -176,7 +190,8 @@ function* readKey(
   const start = input.position;
   yield* skipParts(input, layout);
   const value = input.since(start);
-  if (value.length > VALUE_BYTES_MAX) return [{ kind: 'unsupported', name, reason: 'takes more than 512 MB' }];
+  if (value.length > VALUE_BYTES_MAX)
+    return [{ kind: 'unsupported', name, reason: 'takes more than 512 MB', isTooLarge: true }];
   return [{ kind: 'key', name, form, value, expiresAtMs }];
 }
 

@@ -3,6 +3,7 @@ import { malformed } from '../values/rdb/malformed.ts';
 import type { LoggedCommand } from './change-reader.ts';
 import type { Argument, Request } from './connection.ts';
 import type { Suspension } from './expiries.ts';
+import { mustKnowVersionOf } from './snapshot-reader.ts';
 import { translateXadd, translateXtrim } from './translate-streams.ts';
 import { wordOf } from './words.ts';
 
@@ -67,6 +68,7 @@ function requestOf(command: LoggedCommand, suspension: Suspension): Request {
       return [name, argument(0), suspension.ofField(timeOf('PXAT', argument(1))), ...withFieldsLast(args.slice(2), 1)];
     case 'RESTORE':
     case 'RESTORE-ASKING': {
+      mustKnowVersionOf(argument(2));
       const unit = args.slice(3).map(wordOf).includes('ABSTTL') ? 'PXAT' : 'PX';
       const atMs = wordOf(argument(1)) === '0' ? 0 : suspension.ofKey(timeOf(unit, argument(1)));
       return ['RESTORE', argument(0), atMs, suspension.ofDump(argument(2)), 'REPLACE', 'ABSTTL'];

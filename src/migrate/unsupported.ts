@@ -5,6 +5,7 @@
 import { createHash } from 'node:crypto';
 import type { LoggedCommand } from './change-reader.ts';
 import type { Connection } from './connection.ts';
+import type { KeyAt } from './left-out-keys.ts';
 import type { Progress } from './progress.ts';
 import { type SnapshotRecord, unsupportedTypeOf } from './snapshot-reader.ts';
 import { counted, printable } from './words.ts';
@@ -24,6 +25,7 @@ export class UnsupportedData {
   readonly #knownCommands = new Map<string, boolean>();
   readonly #notes = new Set<string>();
   #keyCount = 0;
+  #isReadAgain = false;
 
   constructor(progress: Progress, { isSkipped }: { readonly isSkipped: boolean }) {
     this.isSkipped = isSkipped;
@@ -36,9 +38,19 @@ export class UnsupportedData {
     return [...(this.#keyCount > 0 ? [skipped] : []), ...this.#notes];
   }
 
+  /** The source is read once more. Its keys are named already, except for those that depend on others. */
+  readAgain(): void {
+    this.#isReadAgain = true;
+  }
+
   noteRecord(database: number, record: SnapshotRecord): void {
     if (record.kind === 'unsupported') this.#name(database, record.name, record.reason);
     else if (record.kind === 'remark' && this.#notes.size < NOTES_MAX) this.#notes.add(record.text);
+  }
+
+  /** The command has changed this key by what a key that was left out holds. */
+  noteDependent({ database, key }: KeyAt, { name }: LoggedCommand): void {
+    this.#nameOnce(database, key, `depends on an unsupported key through ${printable(name)}`);
   }
 
   /** False, after naming its key, if Kahuna cannot replay the command. Throws if it is not about data, like CONFIG. */
@@ -73,6 +85,10 @@ export class UnsupportedData {
   }
 
   #name(database: number, key: Buffer, reason: string): void {
+    if (!this.#isReadAgain) this.#nameOnce(database, key, reason);
+  }
+
+  #nameOnce(database: number, key: Buffer, reason: string): void {
     const id = `${database} ${createHash('sha1').update(key).digest('base64')}`;
     if (this.#named.has(id)) return;
     if (this.#named.size < REMEMBERED_MAX) this.#named.add(id);

@@ -345,6 +345,9 @@ export const UNSORTABLE = error("ERR One or more scores can't be converted into 
 export const INVALID_IDLETIME = error('ERR Invalid IDLETIME value, must be >= 0');
 export const INVALID_FREQ = error('ERR Invalid FREQ value, must be >= 0 and <= 255');
 export const BAD_DUMP = error('ERR DUMP payload version or checksum are wrong');
+/** It begins with Redis's text, by which tools recognize that they must copy in another way. */
+export const newerDump = (version: number, advice: string): ErrorReply =>
+  error(`${BAD_DUMP.text}: RDB version ${version} is newer than those of Redis 8.8 and Valkey 9.1; ${advice}`);
 export const BAD_DUMPED_VALUE = error('ERR Bad data format');
 
 // ---------------------------------------------------------------------------------------------------------------

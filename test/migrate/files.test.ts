@@ -8,6 +8,12 @@ import { type KahunaCluster, startKahuna } from '../../compat/harness/kahuna.ts'
 import { removeFolder, temporaryFolder } from '../../compat/harness/process.ts';
 import { waitFor } from '../../compat/harness/wait.ts';
 import { slotOfKey } from '../../src/base/slots.ts';
+import { Connection } from '../../src/migrate/connection.ts';
+import { Suspension } from '../../src/migrate/expiries.ts';
+import { Loader } from '../../src/migrate/loader.ts';
+import { Progress } from '../../src/migrate/progress.ts';
+import { UnsupportedData } from '../../src/migrate/unsupported.ts';
+import { SESSION_ARGUMENTS_MAX } from '../../src/server/limits.ts';
 import { ARRAY_DUMP, FOREIGN_RDB } from './foreign-types.ts';
 import { contentsOf } from './redis-contents.ts';
 import { rdbOf } from './redis-stand-in.ts';
@@ -178,6 +184,50 @@ describe('importing and exporting files @slow', () => {
     assert.doesNotMatch(await client.info('keyspace'), /db1/);
     await client.flushall();
     await assert.rejects(tool('import', file('log', logOf('RENAME x y'))), /no such key/);
+  });
+
+  it('replays no change that needs a key which was too large', async () => {
+    const kahuna = new Connection('Kahuna', { host: '127.0.0.1', port });
+    let printed = '';
+    const progress = new Progress((text) => (printed += text), false);
+    const unsupported = new UnsupportedData(progress, { isSkipped: true });
+    const job = { kahuna, progress, signal: new AbortController().signal };
+    const loader = new Loader(job, { expectsChanges: true, suspension: new Suspension(), unsupported });
+    const keysAfter = async (...lines: string[]): Promise<string> => {
+      await client.flushall();
+      await loader.load({ kind: 'unsupported', name: Buffer.from('big'), reason: 'is large', isTooLarge: true });
+      const commands = [...lines, 'SELECT 0'].map((line) => line.split(' '));
+      await loader.replay(commands.map(([name, ...args]) => ({ name, args: args.map((word) => Buffer.from(word)) })));
+      await loader.flush();
+      assert.doesNotMatch(await client.info('keyspace'), /db1/);
+      const keys = (await client.keys('*')).sort().join(' ');
+      await loader.replay([{ name: 'FLUSHALL', args: [] }]);
+      await loader.flush();
+      return keys;
+    };
+    await kahuna.open();
+    try {
+      assert.equal(await keysAfter('RPUSH big x', 'LSET big 9 x', 'APPEND big x', 'RPUSH other big'), 'other');
+      assert.equal(await keysAfter(`RPUSH big${' x'.repeat(SESSION_ARGUMENTS_MAX)}`), '');
+      for (const line of ['DEL big', 'SET big 1', 'MSET big 1', 'FLUSHDB', 'FLUSHALL'])
+        assert.equal(await keysAfter(line, 'APPEND big x'), 'big', line);
+      assert.equal(await keysAfter('SET a 1', 'RENAME a big', 'APPEND big x'), 'big');
+      assert.equal(await keysAfter('SET a 1', 'RENAME big a', 'RPUSH a x', 'RPUSH big x'), 'big');
+      assert.equal(await keysAfter('SADD a x', 'SADD sum y', 'SUNIONSTORE sum a big', 'SADD sum z'), 'a');
+      assert.match(printed, /key "sum" of database 0 depends on an unsupported key through SUNIONSTORE/);
+      for (const line of ['MOVE big 1', 'SWAPDB 0 1'])
+        assert.equal(await keysAfter(line, 'RPUSH big x', 'SELECT 1', 'RPUSH big x'), 'big', line);
+      assert.equal(await keysAfter('COPY big a DB 1', 'RPUSH big x', 'RPUSH a x', 'SELECT 1', 'RPUSH a x'), 'a');
+    } finally {
+      kahuna.close();
+    }
+  });
+
+  it('refuses the data of a later Redis before it writes, and names the way out', async () => {
+    const wayOut = /RDB version 15.*aof-use-rdb-preamble no.*Nothing was imported/;
+    await assert.rejects(tool('import', file('newer', 'REDIS0015\xff')), wayOut);
+    await assert.rejects(tool('import', file('log', logOf('SET a 1', 'RESTORE k 0 x\x0f\x00checksum'))), wayOut);
+    assert.equal(await client.dbsize(), 0);
   });
 
   it('adds an entry whose idempotent id Redis had forgotten', async () => {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { atOnce } from '../../src/base/in-steps.ts';
 import { dumpLibraries, readLibraries } from '../../src/values/rdb/functions.ts';
-import { checkFooter } from '../../src/values/rdb/reader.ts';
+import { footerProblemOf } from '../../src/values/rdb/reader.ts';
 
 describe('a dump of libraries', () => {
   const code =
@@ -10,7 +10,7 @@ describe('a dump of libraries', () => {
 
   it('of Redis can be read', () => {
     const dump = Buffer.from(DUMPED, 'base64');
-    assert.ok(atOnce(checkFooter(dump)));
+    assert.equal(atOnce(footerProblemOf(dump)), null);
     assert.deepEqual(readLibraries(dump), [code]);
   });
 
@@ -18,7 +18,7 @@ describe('a dump of libraries', () => {
     const codes = [code, `#!lua name=b\n${'\0\xff'.repeat(10_000)}`];
     const dump = dumpLibraries(codes);
     assert.equal(dump[dump.length - 10], 10);
-    assert.ok(atOnce(checkFooter(dump)));
+    assert.equal(atOnce(footerProblemOf(dump)), null);
     assert.deepEqual(readLibraries(dump), codes);
     assert.deepEqual(readLibraries(dumpLibraries([])), []);
   });

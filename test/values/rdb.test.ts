@@ -8,7 +8,7 @@ import { FOOTER_BYTES, FORMS } from '../../src/values/rdb/format.ts';
 import { intsetOf, readIntset } from '../../src/values/rdb/intset.ts';
 import { ListpackWriter, readListpack } from '../../src/values/rdb/listpack.ts';
 import { decompress } from '../../src/values/rdb/lzf.ts';
-import { checkFooter, readDump } from '../../src/values/rdb/reader.ts';
+import { footerProblemOf, readDump } from '../../src/values/rdb/reader.ts';
 import { DumpWriter } from '../../src/values/rdb/writer.ts';
 import { streamId } from '../../src/values/streams/stream-id.ts';
 import { HASH_OF_VALKEY_9, STREAM_OF_REDIS_8 } from '../migrate/newer-dumps.ts';
@@ -49,7 +49,7 @@ function dumpOf(hex: string, version?: number): Uint8Array {
 
 describe('a dump', () => {
   it('of Redis 8.8 has released entries and idempotent producers', () => {
-    assert.ok(atOnce(checkFooter(STREAM_OF_REDIS_8)));
+    assert.equal(atOnce(footerProblemOf(STREAM_OF_REDIS_8)), null);
     const value = atOnce(readDump(STREAM_OF_REDIS_8));
     assert.ok(value.type === 'stream');
     const [group] = value.stream.groups;
@@ -71,13 +71,13 @@ describe('a dump', () => {
   });
 
   it('of Valkey 9 has the times of its fields, in a form that means something else in Redis', () => {
-    assert.ok(atOnce(checkFooter(HASH_OF_VALKEY_9)));
+    assert.equal(atOnce(footerProblemOf(HASH_OF_VALKEY_9)), null);
     assert.deepEqual((contentOf(HASH_OF_VALKEY_9) as unknown[]).slice(1, 3), [
       ['b', '2', 0],
       ['e3', '2', 1798362958555],
     ]);
     assert.equal(contentOf(dumpOf(HASH_OF_VALKEY_9.subarray(0, -FOOTER_BYTES).toString('hex'), 12)), 'malformed');
-    for (const version of [15, 79, 81]) assert.ok(!atOnce(checkFooter(dumpOf('000161', version))));
+    for (const version of [15, 79, 81]) assert.equal(atOnce(footerProblemOf(dumpOf('000161', version))), 'newer');
   });
 
   it('loses the metadata of its key, unless the module forbids that', () => {
@@ -122,7 +122,7 @@ describe('a dump', () => {
         writer.length(texts.length);
         for (const each of texts) writer.text(each);
         const dump = atOnce(writer.finish());
-        assert.ok(atOnce(checkFooter(dump)));
+        assert.equal(atOnce(footerProblemOf(dump)), null);
         assert.deepEqual(contentOf(dump), texts);
       }),
     );

@@ -13,12 +13,13 @@ import {
   NOT_AN_INTEGER,
   SYNTAX_ERROR,
   fail,
+  newerDump,
 } from '../../resp/errors.ts';
 import { OK, type Reply } from '../../resp/reply.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import { clampToSafe, parseInt64 } from '../../values/integer.ts';
 import { isMalformed } from '../../values/rdb/malformed.ts';
-import { checkFooter, readDump } from '../../values/rdb/reader.ts';
+import { footerProblemOf, readDump, versionOf } from '../../values/rdb/reader.ts';
 import { stringFromBytes } from '../../values/string.ts';
 import { type Accesses, countOfFrequency, FREQUENCY_MAX } from '../framework/access-frequency.ts';
 import type { Args } from '../framework/args.ts';
@@ -108,7 +109,10 @@ interface Restored {
 }
 
 function* restoreSteps(view: View, keyRef: KeyRef, { dump, expiresAtMs, accesses }: Restored): InSteps<Reply> {
-  if (!(yield* checkFooter(dump))) fail(BAD_DUMP);
+  const problem = yield* footerProblemOf(dump);
+  if (problem === 'newer')
+    fail(newerDump(versionOf(dump), 'copy the value with the commands of its type, such as HGETALL and HSET'));
+  if (problem === 'damaged') fail(BAD_DUMP);
   const { namespace, key: name } = keyRef;
   try {
     const dumped = yield* readDump(dump);

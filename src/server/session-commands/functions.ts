@@ -2,13 +2,13 @@
 import { atOnce } from '../../base/in-steps.ts';
 import { after, oneOf, optional, text, token } from '../../commands/framework/grammar.ts';
 import { Libraries } from '../../commands/framework/libraries.ts';
-import { BAD_DUMP, cString, fail, genericError, unknownSubcommandOrArity } from '../../resp/errors.ts';
+import { BAD_DUMP, cString, fail, genericError, newerDump, unknownSubcommandOrArity } from '../../resp/errors.ts';
 import { ErrorReply, MapReply, OK, SetReply, Status } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { type Library, parseLibraryHead } from '../../scripting/library.ts';
 import { matchesGlob } from '../../resp/glob.ts';
 import { dumpLibraries, readLibraries } from '../../values/rdb/functions.ts';
-import { checkFooter } from '../../values/rdb/reader.ts';
+import { footerProblemOf, versionOf } from '../../values/rdb/reader.ts';
 import { textAt, upperAt } from '../arguments.ts';
 import type { ServerContext } from '../context.ts';
 import { sessionCommand } from '../session/session-command.ts';
@@ -164,7 +164,10 @@ const WRONG_POLICY = genericError('Wrong restore policy given, value should be e
 const NO_BYTES = Buffer.alloc(0);
 
 async function restoredLibraries({ platform, loadLibrary }: ServerContext, payload: Buffer): Promise<Libraries> {
-  if (!atOnce(checkFooter(payload))) return fail(BAD_DUMP);
+  const problem = atOnce(footerProblemOf(payload));
+  if (problem === 'newer')
+    return fail(newerDump(versionOf(payload), 'copy the code with FUNCTION LIST WITHCODE and FUNCTION LOAD'));
+  if (problem === 'damaged') return fail(BAD_DUMP);
   const codes = readLibraries(payload);
   if ('problem' in codes) return fail(genericError(codes.problem));
   const libraries: Library[] = [];

@@ -33,16 +33,17 @@ export type DumpedValue =
 const FIELD_TIME_MS_MAX = 2 ** 46 - 1;
 const CHECKED_PER_STEP = 256 * 1024;
 
-/** True if version and checksum are correct; long dumps take several steps. */
-export function* checkFooter(dump: Uint8Array): InSteps<boolean> {
+/** What is wrong with the checksum or the version; null if nothing is. Long dumps take several steps. */
+export function* footerProblemOf(dump: Uint8Array): InSteps<'damaged' | 'newer' | null> {
   const end = dump.length - FOOTER_BYTES;
-  if (end < 0 || (versionOf(dump) > VERSION_MAX && !hasValkeyNumbers(versionOf(dump)))) return false;
+  if (end < 0) return 'damaged';
   const sum = new Crc64();
   for (let at = 0; at < end + 2; at += CHECKED_PER_STEP) {
     if (at > 0) yield;
     sum.add(dump, at, Math.min(end + 2, at + CHECKED_PER_STEP));
   }
-  return sum.low === getU32(dump, end + 2) && sum.high === getU32(dump, end + 6);
+  if (sum.low !== getU32(dump, end + 2) || sum.high !== getU32(dump, end + 6)) return 'damaged';
+  return versionOf(dump) > VERSION_MAX && !hasValkeyNumbers(versionOf(dump)) ? 'newer' : null;
 }
 
 export function versionOf(dump: Uint8Array): number {
