@@ -246,6 +246,8 @@ export interface Cluster {
   cancel(work: Work): void;
   /** For this time, no request that waits for a leader is sent. One that is cancelled meanwhile never is. */
   delayRetries(delayMs: number): void;
+  /** CLIENT PAUSE: the leaders on this node hide expired keys, but leave their deletion for later. */
+  pauseExpiry(isPaused: boolean): void;
   /**
    * CLIENT UNBLOCK: ends the wait of a command, whichever node leads. False if it does not wait for a key: nothing has
    * changed then.

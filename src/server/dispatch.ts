@@ -458,7 +458,7 @@ export class Dispatcher {
       session.settleBarrier(slot, reply);
       if (entry.data === null) this.feedMonitors(session, entry, argv);
     };
-    outcome
+    const settled = outcome
       .then(settle, (error: unknown) => {
         if (error instanceof ReplyError) settle(error.reply);
         else session.fail(error);
@@ -466,6 +466,7 @@ export class Dispatcher {
       .catch((error: unknown) => {
         session.fail(error);
       });
+    if ((entry.bits & ENTRY.exec) !== 0) this.#context().slowLog.noteExec(settled);
   }
 
   #account(
@@ -518,11 +519,14 @@ export class Dispatcher {
     // The pages of one backup would fill the whole slow log.
     if (entry.session?.takesLong === 'working') return;
     // The wait of a blocking command is no slowness, and this node cannot tell it from the rest.
-    const usec = (entry.spec.waitMsOf?.(argv) ?? 0) > 0 ? 0 : tookUsec;
+    const mayWait = (entry.spec.waitMsOf?.(argv) ?? 0) > 0;
+    const usec = mayWait ? 0 : tookUsec;
     const { live, platform, slowLog, latency } = this.#context();
     const wallSeconds = Math.floor(platform.clock.wallMs() / 1000);
     const isLogged = live.slowLogUsec >= 0 && usec >= live.slowLogUsec;
-    if (isLogged) slowLog.record({ wallSeconds, amount: usec, entry, argv, client: session }, live.slowLogLengthMax);
+    const command = { wallSeconds, amount: usec, entry, argv, client: session };
+    if (isLogged && mayWait) slowLog.recordWoken(command, live.slowLogLengthMax);
+    else if (isLogged) slowLog.record(command, live.slowLogLengthMax);
     if (live.latencyThresholdMs > 0 && usec >= live.latencyThresholdMs * 1000) {
       latency.record('command', usec / 1000, wallSeconds);
     }

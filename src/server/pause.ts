@@ -4,16 +4,16 @@ import type { Clock, TimerHandle, Timers } from '../base/platform.ts';
 export class Pause {
   readonly #clock: Clock;
   readonly #timers: Timers;
-  readonly #onEnd: () => void;
+  readonly #onChange: () => void;
   #mode: 'none' | 'write' | 'all' = 'none';
   #untilMs = 0;
   #timer: TimerHandle | null = null;
 
-  /** `onEnd` is called whenever a pause ends, by time or by `end`. */
-  constructor(clock: Clock, timers: Timers, onEnd: () => void) {
+  /** `onChange` is called whenever a pause begins or ends, by time or by `end`. */
+  constructor(clock: Clock, timers: Timers, onChange: () => void) {
     this.#clock = clock;
     this.#timers = timers;
-    this.#onEnd = onEnd;
+    this.#onChange = onChange;
   }
 
   get mode(): 'none' | 'write' | 'all' {
@@ -24,6 +24,7 @@ export class Pause {
   begin(mode: 'write' | 'all', durationMs: number): void {
     const untilMs = this.#clock.monotonicMs() + durationMs;
     if (this.#mode === 'none' || mode === 'all') this.#mode = mode;
+    this.#onChange();
     if (untilMs <= this.#untilMs) return;
     this.#untilMs = untilMs;
     this.#timer?.cancel();
@@ -38,6 +39,6 @@ export class Pause {
     if (this.#mode === 'none') return;
     this.#mode = 'none';
     this.#untilMs = 0;
-    this.#onEnd();
+    this.#onChange();
   }
 }

@@ -178,7 +178,8 @@ function buildComponents(
   const dispatcher = new Dispatcher((command, session, argv) => runOf(command)(session, argv, server));
   const pause = new Pause(platform.clock, platform.timers, () => {
     dispatcher.updateGate();
-    clients.resume('paused');
+    options.cluster.pauseExpiry(pause.mode !== 'none');
+    if (pause.mode === 'none') clients.resume('paused');
   });
   const freezeWatch = new FreezeWatch({
     ...options,

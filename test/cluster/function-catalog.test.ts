@@ -1,7 +1,7 @@
 /** The libraries of the cluster at one node, over a shared text that the test changes as another node would. */
 import assert from 'node:assert/strict';
 import { ReplicatedFunctions } from '../../src/cluster/metadata/function-catalog.ts';
-import { encodeSender } from '../../src/commands/scripts/functions.ts';
+import { encodeSender } from '../../src/commands/scripts/sender.ts';
 import { Libraries } from '../../src/commands/framework/libraries.ts';
 import type { Job } from '../../src/partition/evaluate/job.ts';
 import type { Library } from '../../src/scripting/library.ts';
@@ -80,7 +80,7 @@ describe('the catalogue of functions', () => {
     text.revision = 2;
     const functions = new ReplicatedFunctions(text);
     const isFetched = (name: string, revision: number): boolean => {
-      const sender = encodeSender({ revision, rights: Buffer.alloc(0) });
+      const sender = encodeSender(Buffer.from('FCALL'), { revision, rights: Buffer.alloc(0) });
       const command =
         name === 'GET' ? { script: null, origin: 'client' } : { script: 'function', origin: 'node for client' };
       const job = { call: { command, argv: [sender] }, transaction: null } as unknown as Job;

@@ -139,6 +139,10 @@ export class MemoryCluster implements Cluster {
     // The double never repeats a request.
   }
 
+  pauseExpiry(): void {
+    // The double deletes nothing in the background.
+  }
+
   nodes(): readonly NodeDescription[] {
     return this.nodeList;
   }

@@ -1,6 +1,7 @@
 /** A script that never ends, on real nodes. Virtual time cannot pass while one runs. */
 import assert from 'node:assert/strict';
 import { Redis } from 'ioredis';
+import { RespClient } from '../../compat/harness/client.ts';
 import { type KahunaCluster, startKahuna } from '../../compat/harness/kahuna.ts';
 import { Kahuna } from '../../src/client/index.ts';
 import { until } from '../client/servers.ts';
@@ -30,6 +31,26 @@ for (const partitions of [1, 2]) {
     after(async () => {
       for (const client of opened) client.disconnect();
       await cluster.stop();
+    });
+
+    it('is shown by FUNCTION STATS with the words of its client, if it is a function', async () => {
+      const code =
+        "redis.register_function{function_name='Loop', flags={'no-writes'}, callback=function() while true do end end}";
+      await clients[0].function('LOAD', `#!lua name=looping\n${code}`);
+      for (const [node, name] of ['fcall', 'FCALL', 'fCall_Ro'].entries()) {
+        const words = [name, 'lOOp', '1', LEFT, 'a'];
+        const caller = await RespClient.connect(cluster.endpoints[node]);
+        const ended = caller.call(...words);
+        let shown: unknown;
+        await until('a running function', async () => {
+          for (const client of clients) shown ??= (await client.function('STATS'))[1]?.[3];
+          return shown !== undefined;
+        });
+        await until('the kill', async () => (await outcome(clients[node].function('KILL'))) === 'OK');
+        await ended;
+        caller.close();
+        assert.deepEqual(shown, words);
+      }
     });
 
     // At least two of the nodes do not run the script.

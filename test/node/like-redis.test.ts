@@ -1,7 +1,10 @@
 /** Rules of Redis that involve a connection and the data together, on a complete node. */
 import assert from 'node:assert/strict';
-import { NULL_ARRAY, OK, type Reply } from '../../src/resp/reply.ts';
+import { atOnce } from '../../src/base/in-steps.ts';
+import { type ErrorReply, NULL_ARRAY, OK, type Reply } from '../../src/resp/reply.ts';
 import { SLOWLOG_RECORDS_PER_SECOND_MAX } from '../../src/server/limits.ts';
+import { FORMS, VERSION_MAX } from '../../src/values/rdb/format.ts';
+import { DumpWriter } from '../../src/values/rdb/writer.ts';
 import { plain } from '../server/harness.ts';
 import { Scene } from './scene.ts';
 
@@ -109,6 +112,24 @@ describe('a node, like Redis,', () => {
     await ask('CONFIG SET slowlog-log-slower-than 0');
     await ask('BLPOP k 1');
     assert.deepEqual(await logged(), [0]);
+  });
+
+  it('logs a blocked command after the whole transaction that woke it', async () => {
+    const waiter = await scene.cluster.client('n1');
+    await ask('CONFIG SET slowlog-log-slower-than 0');
+    waiter.send('BLPOP', 'k', '0');
+    await scene.cluster.time.pass(100);
+    for (const words of ['MULTI', 'LPUSH k x', 'PING', 'PING', 'SLOWLOG RESET', 'EXEC']) await ask(words);
+    assert.deepEqual((await ask('SLOWLOG GET 1'))[0][3], ['BLPOP', 'k', '0']);
+  });
+
+  it('refuses a dump of a later Redis, and says how to copy its content', async () => {
+    const dump = Buffer.from(atOnce(new DumpWriter(FORMS.string, 0, VERSION_MAX + 1).finish())).toString('latin1');
+    const refusalOf = async (...argv: readonly string[]): Promise<string> =>
+      ((await scene.client.call(...argv)) as ErrorReply).text;
+    assert.match(await refusalOf('RESTORE', 'k', '0', dump), /^ERR DUMP payload version .* RDB version 15 .*HGETALL/);
+    assert.match(await refusalOf('FUNCTION', 'RESTORE', dump), /^ERR DUMP payload version .*FUNCTION LOAD$/);
+    assert.equal(await refusalOf('RESTORE', 'k', '0', `x${dump}`), 'ERR DUMP payload version or checksum are wrong');
   });
 
   it('logs commands after SLOWLOG RESET, however many it has logged in that second', async () => {

@@ -1,6 +1,6 @@
 /** `min-replicas-to-write` on complete nodes. */
 import assert from 'node:assert/strict';
-import { OK } from '../../src/resp/reply.ts';
+import { ErrorReply, OK, type Reply } from '../../src/resp/reply.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
 
 const REFUSAL = 'NOREPLICAS Not enough good replicas to write.';
@@ -33,6 +33,26 @@ describe('min-replicas-to-write', () => {
     assert.deepEqual(await scene.ask('SET k v'), OK);
     await scene.ask('CONFIG SET min-replicas-max-lag 10 min-replicas-to-write 0');
     assert.deepEqual(await scene.ask('SET k v'), OK);
+    await scene.close();
+  });
+
+  it('refuses a script or function that declares flags without `no-writes`, even if it writes nothing', async () => {
+    const scene = await Scene.start();
+    const call = async (...argv: readonly string[]): Promise<Reply> => {
+      const reply = await scene.client.call(...argv);
+      return reply instanceof ErrorReply ? reply.text : reply;
+    };
+    await call('FUNCTION', 'LOAD', "#!lua name=l\nredis.register_function('f', function() return 1 end)");
+    const sha = String(await call('SCRIPT', 'LOAD', '#!lua\nreturn 1'));
+    await scene.ask('CONFIG SET min-replicas-to-write 1');
+    assert.equal(await call('EVAL', '#!lua\nreturn 1', '0'), REFUSAL);
+    assert.equal(await call('EVAL', '#!lua flags=allow-oom\nreturn 1', '1', LEFT), REFUSAL);
+    for (const words of [`EVALSHA ${sha} 0`, 'FCALL f 0', 'KAHUNA.ONCE id FCALL f 0'])
+      assert.equal(await scene.ask(words), REFUSAL, words);
+    for (const words of ['MULTI', 'FCALL f 0']) await scene.ask(words);
+    assert.equal(await scene.ask('EXEC'), `EXECABORT Transaction discarded because of: ${REFUSAL}`);
+    assert.equal(await call('EVAL', '#!lua flags=no-writes\nreturn 1', '0'), 1);
+    assert.equal(await call('EVAL', 'return 1', '0'), 1);
     await scene.close();
   });
 });

@@ -60,6 +60,17 @@ describe('CLIENT TRACKING of scripts', () => {
       await reader.call('AUTH', 'default', 'any');
     });
 
+    it('does so in KAHUNA.ONCE, whose repetition invalidates everything', async () => {
+      for (const [id, keys] of Object.entries({ one: [A], several: [A, C] })) {
+        const request = ['KAHUNA.ONCE', id, 'EVAL', READ, '0', ...keys];
+        await reader.call(...request);
+        assert.deepEqual(await changeAll(), keys.toSorted());
+        reader.send(...request);
+        await scene.cluster.time.pass(500);
+        assert.deepEqual(await invalidated(), ['everything']);
+      }
+    });
+
     it('invalidates a key whose change is reported before the script is answered', async () => {
       // The script reads at n2, whose report of the change comes before the commit's answer.
       reader.send('EVAL', "redis.call('get', KEYS[1]) redis.call('incr', KEYS[1])", '1', A);

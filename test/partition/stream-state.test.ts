@@ -1,9 +1,11 @@
 /** What streams store from cluster version 4 on: the order of deliveries, idempotent producers, and nodes. */
 import { strict as assert } from 'node:assert';
 import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/framework/encoding-limits.ts';
+import { Stream } from '../../src/commands/streams/stream.ts';
 import { isCollection } from '../../src/values/codec.ts';
 import { PackedCollection } from '../../src/values/collections/packed.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
+import { oldStreamDump } from '../values/old-stream-dump.ts';
 import { TestLeader } from './leader.ts';
 
 function ask(leader: TestLeader, request: string): Promise<string> {
@@ -74,6 +76,74 @@ describe('XREADGROUP with CLAIM', () => {
     }
     await ask(leader, 'XGROUP DESTROY s g');
     assert.equal(await elementCount(leader), 1 + 400 - deleted.size);
+  });
+
+  it('passes over deleted pending entries only once while it waits', async () => {
+    const leader = await TestLeader.create();
+    await askAll(leader, 100, (i) => `XADD s ${i} f v`);
+    await ask(leader, 'XGROUP CREATE s g 0');
+    await ask(leader, 'XREADGROUP GROUP g c STREAMS s >');
+    await askAll(leader, 50, (i) => `XCLAIM s g d 0 ${2 * i}`);
+    leader.submit('waiter', 'XREADGROUP GROUP g e BLOCK 0 CLAIM 5000 STREAMS s >'.split(' '));
+    await askAll(leader, 98, (i) => `XDEL s ${i + 1}`);
+    const { entry } = Stream.prototype;
+    let lookUps = 0;
+    Stream.prototype.entry = function (id) {
+      lookUps++;
+      return entry.call(this, id);
+    };
+    try {
+      await ask(leader, 'XGROUP CREATECONSUMER s g other');
+    } finally {
+      Stream.prototype.entry = entry;
+    }
+    assert.ok(lookUps < 20, `${lookUps} entries were looked up`);
+    assert.match(await ask(leader, 'XPENDING s g'), /^\*4 :100 /);
+  });
+});
+
+describe('the lag of a group', () => {
+  /** Returns `entries-read` and `lag`. */
+  async function countsAfter(
+    entryCount: number,
+    ...requests: readonly (string | readonly string[])[]
+  ): Promise<string> {
+    const leader = await TestLeader.create();
+    await askAll(leader, entryCount, (i) => `XADD s ${i} f v`);
+    for (const request of requests) await leader.ask(...(typeof request === 'string' ? request.split(' ') : request));
+    const counts = /entries-read (\S+) \S+ lag (\S+)/.exec(await ask(leader, 'XINFO GROUPS s')) ?? [];
+    assert.ok((await ask(leader, 'XINFO STREAM s FULL')).includes(counts[0] ?? 'nothing'));
+    return counts.slice(1).join(' ');
+  }
+  const CREATE = 'XGROUP CREATE s g 0';
+  const READ = 'XREADGROUP GROUP g c COUNT 1 STREAMS s >';
+
+  it('does not count entries that were trimmed or deleted before the group read them', async () => {
+    assert.equal(await countsAfter(5, CREATE, READ, 'XTRIM s MAXLEN 1'), ':1 :1');
+    assert.equal(await countsAfter(5, CREATE, READ, 'XTRIM s MAXLEN 0'), ':1 :0');
+    assert.equal(await countsAfter(3, CREATE, READ, 'XDEL s 1 2'), ':1 :1');
+  });
+
+  it('stays right when the group reads on after them', async () => {
+    assert.equal(await countsAfter(5, CREATE, READ, 'XTRIM s MAXLEN 2', READ), ':4 :1');
+    assert.equal(await countsAfter(3, CREATE, READ, 'XDEL s 2', READ), ':3 :0');
+  });
+
+  it('takes ENTRIESREAD as at most the number of entries that were added', async () => {
+    assert.equal(await countsAfter(3, `${CREATE} ENTRIESREAD 100`), ':3 :3');
+    assert.equal(await countsAfter(3, CREATE, 'XGROUP SETID s g $ ENTRIESREAD 100'), ':3 :0');
+  });
+
+  it('is derived for a dump of Redis 6, where that is possible', async () => {
+    for (const [delivered, counts] of [
+      [0, ':0 :3'],
+      [2, ':1 :2'],
+      [3, '$-1 $-1'],
+      [4, ':3 :0'],
+    ] as const) {
+      const dump = oldStreamDump([2, 3, 4], 4, delivered).toString('latin1');
+      assert.equal(await countsAfter(0, ['RESTORE', 's', '0', dump]), counts);
+    }
   });
 });
 

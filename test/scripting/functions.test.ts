@@ -3,7 +3,7 @@
  */
 import assert from 'node:assert/strict';
 import { Libraries } from '../../src/commands/framework/libraries.ts';
-import { encodeSender } from '../../src/commands/scripts/functions.ts';
+import { encodeSender } from '../../src/commands/scripts/sender.ts';
 import { ErrorReply, ReplyError } from '../../src/resp/reply.ts';
 import type { ScriptHost } from '../../src/scripting/host.ts';
 import { createTestHost, encode, ScriptClient, SteppingClock } from './script-client.ts';
@@ -217,7 +217,7 @@ describe('a function', () => {
   it('does not run at a node that lags behind the one which sent the call', () => {
     load("#!lua name=l\nredis.register_function('f', function() return 1 end)");
     const sent = (revision: number): string => {
-      const sender = encodeSender({ revision, rights: Buffer.alloc(0) });
+      const sender = encodeSender(Buffer.from('FCALL'), { revision, rights: Buffer.alloc(0) });
       return encode(client.send('%FCALL', sender, Buffer.from('f'), Buffer.from('0')));
     };
     assert.equal(sent(3), ':1\r\n');
@@ -257,5 +257,12 @@ describe('all libraries', () => {
       () => Libraries.none.with([long]).toText(),
       refusal('ERR all libraries together take at most 900000 bytes'),
     );
+  });
+
+  it('sends the case of the name as white space before the revision, which release 0.3.0 skips', () => {
+    const sent = (name: string): Buffer => encodeSender(Buffer.from(name), { revision: 12, rights: Buffer.from('r') });
+    assert.equal(String(sent('FCALL')), '12 r');
+    assert.equal(String(sent('fcalL')), '\t\t\t\t\n12 r');
+    assert.equal(Number(String(sent('fcalL')).split(' ')[0]), 12);
   });
 });

@@ -1,6 +1,6 @@
 /** FUNCTION and FCALL at the node of the client. What functions do is in test/scripting/functions.test.ts. */
 import assert from 'node:assert/strict';
-import { decodeSender } from '../../src/commands/scripts/functions.ts';
+import { decodeSender } from '../../src/commands/scripts/sender.ts';
 import type { ScriptHost } from '../../src/scripting/host.ts';
 import { createTestHost } from '../scripting/script-client.ts';
 import { type Client, createWorld, plain, type World } from './harness.ts';

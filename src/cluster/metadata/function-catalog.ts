@@ -5,7 +5,7 @@
  * that lags behind asks for the current ones before it evaluates the call.
  */
 import { whenSettled } from '../../base/when-settled.ts';
-import { decodeSender } from '../../commands/scripts/functions.ts';
+import { decodeSender } from '../../commands/scripts/sender.ts';
 import { type FoundFunction, Libraries } from '../../commands/framework/libraries.ts';
 import { callsOf, type Job } from '../../partition/evaluate/job.ts';
 import { FUNCTIONS_BUSY } from '../../resp/errors.ts';

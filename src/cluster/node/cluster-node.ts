@@ -187,6 +187,10 @@ export class ClusterNode implements Cluster {
     this.#components.router.delayRetries(delayMs);
   }
 
+  pauseExpiry(isPaused: boolean): void {
+    this.#components.isExpiryPaused = isPaused;
+  }
+
   unblock(work: Work, how: Unblocking): Promise<boolean> {
     return this.#components.requests.unblock(work, how);
   }

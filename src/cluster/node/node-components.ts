@@ -81,6 +81,8 @@ const INTERNAL_SPECS = [
 
 export class NodeComponents {
   readonly keyspaceStats = new KeyspaceStats();
+  /** See Cluster.pauseExpiry. */
+  isExpiryPaused = false;
   readonly eventDemand = new EventDemand();
   readonly earlyPreVote = new EarlyPreVote();
   readonly alarm: Alarm;
@@ -440,6 +442,7 @@ export class NodeComponents {
       eventDemand: this.eventDemand,
       encodingLimits: () => settings.values,
       onceRecordsMax: () => settings.values['once-max-records'],
+      isExpiryPaused: () => this.isExpiryPaused,
       replicaMinimum: isDurable ? { settings, transport: this.transport } : undefined,
       timeLagMs: () => (isDurable ? timeLag.ms : 0),
       hasFeature: (feature) => version.has(feature),

@@ -20,6 +20,19 @@ export function mustHaveHeadroom(view: View, command: DataCommand): void {
   if (dataLimit?.isFull === true && mayAddKeys(command)) dataLimit.mustHaveRoom();
 }
 
+/** The same before a request runs. As in Redis, a script that declares flags is judged by them, whatever it does. */
+export function mustAdmit(view: View, call: { readonly command: DataCommand; readonly argv: readonly Buffer[] }): void {
+  const { command } = call;
+  mustHaveHeadroom(view, command);
+  if (command.scriptRequests === null) return;
+  const { dataLimit } = view;
+  if (view.lacksReplicas !== true && dataLimit?.isFull !== true) return;
+  const flags = command.scriptRequests.flagsOf(call.argv);
+  if (flags === null || flags.includes('no-writes')) return;
+  mustHaveReplicas(view);
+  if (!flags.includes('allow-oom')) dataLimit?.mustHaveRoom();
+}
+
 function mayAddKeys({ flags, origin, name }: DataCommand): boolean {
   return flags.includes('denyoom') && origin !== 'node' && !OUTSIDE_DATABASES.test(name);
 }

@@ -61,6 +61,7 @@ export function defineCommand(
     readonly storesArgument?: true;
     readonly allKeys?: DataCommand['allKeys'];
     readonly script?: DataCommand['script'];
+    readonly scriptRequests?: DataCommand['scriptRequests'];
     readonly patternDenial?: DataCommand['patternDenial'];
     /** 'one key': the same request without the other keys. */
     readonly byKey?: 'one key' | ByKey;
@@ -107,6 +108,7 @@ export function defineCommand(
     perKey: definition.perKey ?? null,
     allKeys: definition.allKeys ?? null,
     script: definition.script ?? null,
+    scriptRequests: definition.scriptRequests ?? null,
     patternDenial: definition.patternDenial ?? null,
     byKey: byKey === 'one key' ? (argv, call, at) => call(name, withOneKey(spec, argv, at)) : byKey,
     runsAtElements: typeof runsAtElements === 'boolean' ? () => runsAtElements : runsAtElements,

@@ -240,11 +240,21 @@ export interface DataCommand extends CommandSpec {
    * For locks and sequences, which ignore SELECT: whether a request names the ephemeral class. Null for other commands.
    */
   readonly asksEphemeral: ((argv: readonly Buffer[]) => boolean) | null;
+  /** Null unless the command runs a script or a function. */
+  readonly scriptRequests: ScriptRequests | null;
   /** Null if every cluster version knows all requests of the command. */
   readonly featureOf: FeatureOf | null;
   /** For a command with options that scripts may not use: the error of a request that has one, or else null. */
   readonly refusalInScript: ((argv: readonly Buffer[]) => ErrorReply | null) | null;
   readonly subcommands: readonly DataCommand[];
+}
+
+/** What a request says about its script, without running it. */
+export interface ScriptRequests {
+  /** The flags that the script declares. Null if it is unknown, or has no line `#!lua`. */
+  flagsOf(argv: readonly Buffer[]): readonly string[] | null;
+  /** The reader that tracks the script's reads (scripts/read-keys.ts); null if there is none. */
+  readerOf(argv: readonly Buffer[]): string | null;
 }
 
 /** The fields that a spec states; the rest of CommandSpec follows from them. */

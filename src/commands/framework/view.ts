@@ -211,6 +211,8 @@ export interface Condition {
   readonly claim?: { readonly claimant: string; readonly terms: Terms };
   /** Partition time from which the condition is met, unless the key changes: 0 if it is met, Infinity if never. */
   metAtMs(view: View, keyRef: KeyRef): number;
+  /** Makes a change that no client sees, and that spares this check and later ones work. A check itself is undone. */
+  tidy?(view: View, keyRef: KeyRef): void;
 }
 
 export interface AwaitedKey extends KeyRef {

@@ -7,12 +7,13 @@ import { fail, FUNCTION_KEY_COUNT, FUNCTION_NOT_FOUND, tryAgain } from '../../re
 import type { Reply } from '../../resp/reply.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
-import type { DataCommand } from '../framework/spec.ts';
+import type { DataCommand, ScriptRequests } from '../framework/spec.ts';
 import { integer, key, many, optional, text } from '../framework/grammar.ts';
 import { READS_AND_UPDATES } from '../framework/key-uses.ts';
 import type { FoundFunction } from '../framework/libraries.ts';
 import type { ScriptCaller } from '../framework/script-caller.ts';
-import { clientOf, PLAIN_CLIENT, type ScriptClient } from './read-keys.ts';
+import { clientOf, PLAIN_CLIENT, readerIn, type ScriptClient } from './read-keys.ts';
+import { decodeSender } from './sender.ts';
 import { keyCountOf, type ScriptRunners, WORST_READ, WORST_WRITE } from './script-runner.ts';
 import type { View } from '../framework/view.ts';
 
@@ -25,7 +26,6 @@ export interface FunctionSource {
 }
 
 const NO_BYTES = Buffer.alloc(0);
-const NAMESPACE = 0x20;
 
 type CallerOf = (rights: Uint8Array) => ScriptCaller;
 
@@ -44,10 +44,15 @@ export function createFunctionCommands(
     const script = { name: called.name, body: NO_BYTES, library, argv, keyCount, readOnly, client };
     return runners.run(view, args.database, script);
   };
+  const scriptRequests: ScriptRequests = {
+    flagsOf: (argv) => source.find(argv[1]?.toString('latin1') ?? '')?.called.flags ?? null,
+    readerOf: (argv) => readerIn(decodeSender(argv[0] ?? NO_BYTES).rights),
+  };
   const shared = {
     group: 'scripting',
     since: '7.0.0',
     script: 'function',
+    scriptRequests,
     complexity: 'Depends on the function that is executed.',
     args: [text('function'), integer('numkeys'), optional(many(key())), optional(many(text('arg')))],
   } as const;
@@ -87,18 +92,3 @@ export function createFunctionCommands(
 }
 
 const BEHIND = tryAgain('the leader of the keys does not have the latest functions yet; nothing was applied');
-
-export interface Sender {
-  readonly revision: number;
-  /** The rights of the user, and the reader: see read-keys.ts. */
-  readonly rights: Uint8Array;
-}
-
-export function encodeSender({ revision, rights }: Sender): Buffer {
-  return Buffer.concat([Buffer.from(`${revision} `), rights]);
-}
-
-export function decodeSender(bytes: Buffer): Sender {
-  const end = bytes.indexOf(NAMESPACE);
-  return { revision: Number(bytes.toString('latin1', 0, end)), rights: bytes.subarray(end + 1) };
-}

@@ -29,12 +29,14 @@ export function withReader(reader: string | null, rights: Buffer): Buffer {
 
 /** `sent`: the result of `withReader`. Throws as `callerOf` does. */
 export function clientOf(sent: Uint8Array, callerOf: (rights: Uint8Array) => ScriptCaller): ScriptClient {
+  const reader = readerIn(sent);
+  const rights = reader === null ? sent : sent.subarray(reader.length + 2);
+  return { caller: rights.length === 0 ? null : callerOf(rights), reader };
+}
+
+export function readerIn(sent: Uint8Array): string | null {
   const end = sent[0] === 0 ? sent.indexOf(0, 1) : -1;
-  const rights = sent.subarray(end + 1);
-  return {
-    caller: rights.length === 0 ? null : callerOf(rights),
-    reader: end === -1 ? null : Buffer.from(sent.subarray(1, end)).toString('latin1'),
-  };
+  return end === -1 ? null : Buffer.from(sent.subarray(1, end)).toString('latin1');
 }
 
 export class ReadKeys {

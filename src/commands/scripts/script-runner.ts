@@ -52,6 +52,7 @@ import { keyNamesIfValid } from '../framework/key-indices.ts';
 import type { ScriptCaller } from '../framework/script-caller.ts';
 import { ReadKeys, type ScriptClient } from './read-keys.ts';
 import { type CommandCounter, CommandLookup, type NodeCommand, type ScriptEntry } from './script-lookup.ts';
+import { writtenName } from './sender.ts';
 import { type Steps, Unfinished } from '../framework/steps.ts';
 import { NotResident, type RunningScript, type ScriptKind, type View } from '../framework/view.ts';
 
@@ -146,6 +147,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
   readonly #args = new Args(true);
   readonly #entries: CommandLookup;
   #request: View | null = null;
+  #argv: readonly Buffer[] = NO_VALUES;
   #caller: ScriptCaller | null = null;
   #readKeys: ReadKeys | null = null;
   #paused: PausedScript | null = null;
@@ -182,6 +184,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
 
   run(view: View, database: Namespace, script: Script): Reply {
     const { argv, keyCount } = script;
+    this.#argv = argv;
     this.name = script.name;
     this.body = script.body;
     this.library = script.library;
@@ -232,6 +235,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     this.#readKeys = null;
     if (this.#isSlow) this.#setSlow(false);
     if (this.#lines.length > 0) this.#lines = [];
+    this.#argv = NO_VALUES;
     this.keys = NO_VALUES;
     this.args = NO_VALUES;
   }
@@ -284,8 +288,8 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
 
   /** Needed only for functions. */
   get argv(): readonly Buffer[] {
-    const words = [this.readOnly ? 'FCALL_RO' : 'FCALL', this.name, String(this.keys.length)];
-    return [...words.map((word) => Buffer.from(word, 'latin1')), ...this.keys, ...this.args];
+    const [first = NO_BYTES, ...rest] = this.#argv;
+    return [writtenName(this.readOnly ? 'FCALL_RO' : 'FCALL', first), ...rest];
   }
 
   get busyReply(): ErrorReply {

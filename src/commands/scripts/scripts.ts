@@ -4,16 +4,17 @@
  */
 import { latin1Of } from '../../base/latin1.ts';
 import { fail, NO_SCRIPT, NOT_AN_INTEGER, SCRIPT_NOT_ALLOWED } from '../../resp/errors.ts';
-import type { Reply } from '../../resp/reply.ts';
+import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { sha1Hex } from '../../scripting/sha1.ts';
+import { parseShebang } from '../../scripting/shebang.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
-import type { DataCommand } from '../framework/spec.ts';
+import type { DataCommand, ScriptRequests } from '../framework/spec.ts';
 import { createFunctionCommands, type FunctionSource } from './functions.ts';
 import { integer, key, many, optional, text } from '../framework/grammar.ts';
 import { READS_AND_UPDATES } from '../framework/key-uses.ts';
 import type { ScriptCaller } from '../framework/script-caller.ts';
-import { clientOf, PLAIN_CLIENT } from './read-keys.ts';
+import { clientOf, PLAIN_CLIENT, readerIn } from './read-keys.ts';
 import { keyCountOf, type ScriptRunnerOptions, ScriptRunners, WORST_READ, WORST_WRITE } from './script-runner.ts';
 import type { View } from '../framework/view.ts';
 
@@ -34,6 +35,11 @@ export function createScriptCommands(options: ScriptCommandOptions): readonly Da
   const complexity = 'Depends on the script that is executed.';
   const flags = ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys'] as const;
   const rest = [integer('numkeys'), optional(many(key())), optional(many(text('arg')))];
+  const byBody: ScriptRequests = { flagsOf: (argv) => flagsIn(argv[1]), readerOf };
+  const byDigest: ScriptRequests = {
+    flagsOf: (argv) => flagsIn(options.bodyOf(latin1Of(argv[1] ?? NO_BYTES).toLowerCase())),
+    readerOf,
+  };
   const specs = [
     defineCommand({
       name: 'EVAL',
@@ -46,6 +52,7 @@ export function createScriptCommands(options: ScriptCommandOptions): readonly Da
       keyUses: [READS_AND_UPDATES],
       keyNotes: WORST_WRITE,
       script: 'body',
+      scriptRequests: byBody,
       run: (view, args) => runner.runBody(view, args, false),
     }),
     defineCommand({
@@ -58,6 +65,7 @@ export function createScriptCommands(options: ScriptCommandOptions): readonly Da
       args: [text('sha1'), ...rest],
       keyUses: [READS_AND_UPDATES],
       script: 'digest',
+      scriptRequests: byDigest,
       run: (view, args) => runner.runDigest(view, args, false),
     }),
     defineCommand({
@@ -70,6 +78,7 @@ export function createScriptCommands(options: ScriptCommandOptions): readonly Da
       args: [text('script'), ...rest],
       keyNotes: WORST_READ,
       script: 'body',
+      scriptRequests: byBody,
       run: (view, args) => runner.runBody(view, args, true),
     }),
     defineCommand({
@@ -81,6 +90,7 @@ export function createScriptCommands(options: ScriptCommandOptions): readonly Da
       flags: [...flags, 'readonly'],
       args: [text('sha1'), ...rest],
       script: 'digest',
+      scriptRequests: byDigest,
       run: (view, args) => runner.runDigest(view, args, true),
     }),
   ];
@@ -90,6 +100,15 @@ export function createScriptCommands(options: ScriptCommandOptions): readonly Da
     ...specs.map((spec) => forUsers(spec, runner, callerOf)),
     ...createFunctionCommands(runners, options.functions ?? NO_FUNCTIONS, callerOf),
   ];
+}
+
+function flagsIn(body: Buffer | undefined): readonly string[] | null {
+  const shebang = parseShebang(body ?? NO_BYTES);
+  return shebang instanceof ErrorReply ? null : shebang.flags;
+}
+
+function readerOf(argv: readonly Buffer[]): string | null {
+  return readerIn(argv[0] ?? NO_BYTES);
 }
 
 /** `%EVAL`: the same spec for a user with limited rights, or a client that tracks its reads. */

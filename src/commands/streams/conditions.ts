@@ -5,7 +5,7 @@ import { nextStreamId, ID_MIN, type StreamId } from '../../values/streams/stream
 import type { KeyRef } from '../collections/elements.ts';
 import { holds, nowOrNever } from '../framework/blocking.ts';
 import type { Condition, View } from '../framework/view.ts';
-import { findIdle } from './delivery-order.ts';
+import { findIdle, forgetDeleted } from './delivery-order.ts';
 import { findMembership } from './group.ts';
 import { findStream, type Stream } from './stream.ts';
 
@@ -51,6 +51,11 @@ export function hasNewsOrIdleFor(group: string, minIdleMs: number): Condition {
       if (found === undefined || hasAfter(found.stream, found.group.lastId)) return 0;
       const metAtMs = atOnce(findIdle(found, Number.NEGATIVE_INFINITY, 1)).nextDeliveredAtMs + minIdleMs;
       return metAtMs <= view.nowOf(keyRef.namespace, keyRef.key) ? 0 : metAtMs;
+    },
+    tidy: (view, keyRef) => {
+      const found = streamAt(view, keyRef) === undefined ? undefined : findMembership(view, keyRef, group);
+      if (found === undefined || hasAfter(found.stream, found.group.lastId)) return;
+      atOnce(forgetDeleted(found.group, atOnce(findIdle(found, Number.NEGATIVE_INFINITY, 1))));
     },
   };
 }

@@ -136,6 +136,12 @@ export class CommitClock {
     this.#pass(timestampFromMs(this.nowMs));
   }
 
+  /** Makes the open batch an entry with the time of this evaluation, below which no later leader's time falls. */
+  promiseTime(): void {
+    this.#batch.promise(this.#last, this.nowMs);
+    this.#logged = this.#last;
+  }
+
   /** All later evaluations, here and at later leaders, get a later timestamp. */
   #pass(at: Timestamp): void {
     if (at <= this.#logged) return;

@@ -6,7 +6,7 @@ import { assert } from '../../base/assert.ts';
 import type { InSteps } from '../../base/in-steps.ts';
 import { AnswerSize } from '../../commands/framework/answer-size.ts';
 import type { Args } from '../../commands/framework/args.ts';
-import { mustHaveHeadroom } from '../../commands/framework/capacity.ts';
+import { mustAdmit } from '../../commands/framework/capacity.ts';
 import { takeSteps, Unfinished } from '../../commands/framework/steps.ts';
 import type { Savepoint, View } from '../../commands/framework/view.ts';
 import { guardSpec, recording } from '../../commands/once/once.ts';
@@ -21,7 +21,14 @@ export function runTransaction(view: View, args: Args, transaction: JobTransacti
   // A repetition is answered whatever has become of the watched keys and the free space since.
   const recorded = runCall(view, args, first);
   assert(!(recorded instanceof Unfinished), 'a guard takes one step');
-  return recorded ?? takeSteps(view, recording(view, first.argv, transactionSteps(view, args, transaction, 1)));
+  if (recorded === null)
+    return takeSteps(view, recording(view, first.argv, transactionSteps(view, args, transaction, 1)));
+  // The record does not say which keys a script has read, and they may have changed since.
+  for (const { command, argv } of transaction.calls) {
+    const reader = command.scriptRequests?.readerOf(argv) ?? null;
+    if (reader !== null) view.publish({ reader, keys: null });
+  }
+  return recorded;
 }
 
 /** Runs the calls from the index `from` on. */
@@ -29,7 +36,7 @@ function* transactionSteps(view: View, args: Args, { watched, calls }: JobTransa
   for (const { database, key, version } of watched) {
     if (!view.isUnchanged(view.namespaceOf(database), key.toString('latin1'), version)) return NULL_ARRAY;
   }
-  for (const { command } of calls) mustHaveHeadroom(view, command);
+  for (const call of calls) mustAdmit(view, call);
   const replies: Reply[] = [];
   const size = new AnswerSize(view);
   for (const call of from === 0 ? calls : calls.slice(from)) {

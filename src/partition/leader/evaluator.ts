@@ -13,7 +13,7 @@
 import { AssertionFailure, assert, mustExist } from '../../base/assert.ts';
 import type { LogIndex } from '../../base/ids.ts';
 import { Args } from '../../commands/framework/args.ts';
-import { mustHaveHeadroom } from '../../commands/framework/capacity.ts';
+import { mustAdmit } from '../../commands/framework/capacity.ts';
 import { KEY_EVENTS } from '../../commands/framework/key-events.ts';
 import { type Steps, Unfinished } from '../../commands/framework/steps.ts';
 import type { Condition } from '../../commands/framework/view.ts';
@@ -69,6 +69,8 @@ export class Evaluator {
   isOver = false;
   /** May add changes to each batch before it is proposed (relocations.ts). */
   beforeClose: ((batch: Batch) => void) | null = null;
+  /** The present evaluation is a client's read that began while expiry was paused: it must delete nothing. */
+  sparesExpired = false;
   readonly #host: LeaderHost;
   readonly #parts: EvaluatorParts;
   readonly #args = new Args();
@@ -127,6 +129,8 @@ export class Evaluator {
     results.begin(job);
     view.begin(tellsTime ? time.renewed() : time.now(), job?.protocol ?? 2);
     view.events.classes = eventDemand.classes === 0 ? 0 : eventsOf(job, eventDemand);
+    this.sparesExpired = job !== null && this.#host.isExpiryPaused === true && job.origin !== 'node' && !job.mayWrite;
+    if (this.sparesExpired) view.events.classes &= KEY_EVENTS.keymiss;
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -144,9 +148,10 @@ export class Evaluator {
    */
   check(condition: Condition, name: KeyName): number {
     const { view } = this;
-    this.beginInBackground();
-    view.isNoTouch = true;
     try {
+      if (condition.tidy !== undefined) this.#tidy(condition, name);
+      this.beginInBackground();
+      view.isNoTouch = true;
       return condition.metAtMs(view, name);
     } catch (thrown) {
       if (thrown instanceof AssertionFailure) throw thrown;
@@ -154,6 +159,13 @@ export class Evaluator {
     } finally {
       view.undoAll();
     }
+  }
+
+  #tidy(condition: Condition, name: KeyName): void {
+    this.changeInBackground((view) => {
+      view.isNoTouch = true;
+      condition.tidy?.(view, name);
+    });
   }
 
   /**
@@ -194,7 +206,7 @@ export class Evaluator {
   }
 
   #runCall(call: JobCall): Reply {
-    mustHaveHeadroom(this.view, call.command);
+    mustAdmit(this.view, call);
     this.#args.reset(call.argv, this.view.namespaceOf(call.database));
     this.view.countsLookups = call.command.countsLookups;
     return call.command.run(this.view, this.#args);
@@ -203,12 +215,26 @@ export class Evaluator {
   /** The reply together with the messages that it carries. Throws RequestAborted if it or the changes are too large. */
   answerOf(job: Job, reply: Reply): Reply {
     const { outbox } = this.view;
+    if (this.sparesExpired && this.view.live.expired.length !== 0) this.spareExpired();
     // The receiver of an internal request's answer does not look for messages.
     const isCarrying = outbox.count !== 0 && job.origin !== 'node';
     const answer = isCarrying ? withPublications(outbox.takeAll(), encodeReply(reply, job.protocol)) : reply;
     this.#countAnswer(answer);
     this.#mustFit(job);
     return answer;
+  }
+
+  /**
+   * Undoes the deletions of a read that has found expired keys. The answer waits for an entry with the present time
+   * instead, so that these keys have expired at every later leader too.
+   */
+  spareExpired(): void {
+    const { view } = this;
+    view.undoAll();
+    view.live.forgetExpired();
+    view.clock.promiseTime();
+    view.reads.observe(this.batch.index);
+    this.#host.wake();
   }
 
   /** The reply is logged together with the changes, or may have to reach another node as one message. */

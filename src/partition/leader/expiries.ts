@@ -1,6 +1,6 @@
 /**
  * Deletes expired keys and elements at a partition's leader. The deletion is logged when a request finds the key
- * expired, or shortly after its expiry.
+ * expired, or shortly after its expiry. During CLIENT PAUSE on the leader's node, only writes delete what they find.
  *
  * Only keys in memory are deleted, in the order of the expiry heap. The expiry index names the others
  * (stored-expiries.ts), and they are brought into memory when they are due (expired-records.ts). A key that a flush has
@@ -25,6 +25,8 @@ import { StoredExpiries } from './stored-expiries.ts';
 const BACKED_UP_PAUSE_MS = 100;
 /** Pause between two checks whether the index has been built, in ms. */
 const UNINDEXED_PAUSE_MS = 1_000;
+/** Time between two checks whether CLIENT PAUSE has ended, while keys are due, in ms. */
+const PAUSED_CHECK_MS = 100;
 /** Entries of the index that one cycle checks, obsolete ones included, and the bytes that it loads. */
 const CHECKED_PER_CYCLE_MAX = 4 * EXPIRED_PER_CYCLE_MAX;
 const LOADED_BYTES_PER_CYCLE_MAX = 4 * 1024 * 1024;
@@ -112,10 +114,12 @@ export class Expiries {
     const { expired } = view.live;
     const { own } = view.participants;
     if (expired.length === 0) return 0;
+    const { sparesExpired } = this.#evaluator;
     view.live.forgetExpired();
     this.#evaluator.beginInBackground();
     view.participants.own = own;
-    this.#deleteEach(expired);
+    if (sparesExpired) this.#evaluator.spareExpired();
+    else this.#deleteEach(expired);
     const index = view.reads.evaluatedIndex;
     if (view.hasChanged) this.#evaluator.keepChanges();
     return index;
@@ -130,6 +134,11 @@ export class Expiries {
   /** Deletes the keys and elements that have expired, and asks to be woken for the next. */
   runDue(): void {
     const nowMs = this.#host.time.now();
+    if (this.#host.isExpiryPaused === true) {
+      this.#endCatchUp();
+      this.#time.wakeAtTime(Math.max(Math.min(this.#heap.nextMs, this.#stored.nextMs), nowMs + PAUSED_CHECK_MS));
+      return;
+    }
     if (this.#stored.nextMs <= nowMs && this.isIndexed) this.#loadDue(nowMs);
     if (this.#heap.nextMs <= nowMs) this.#deleteDue();
     if (this.#catchUp !== null) this.#maybeEndCatchUp(this.#catchUp, nowMs);
@@ -193,9 +202,13 @@ export class Expiries {
     throw new Suspend({ kind: 'read', read });
   }
 
-  #maybeEndCatchUp({ sinceMs, waiters }: CatchUp, nowMs: number): void {
+  #maybeEndCatchUp({ sinceMs }: CatchUp, nowMs: number): void {
     const isBehind = Math.min(this.#stored.nextMs, this.#heap.nextMs) <= sinceMs && this.isIndexed;
-    if (isBehind && nowMs < sinceMs + CATCH_UP_MS_MAX) return;
+    if (!isBehind || nowMs >= sinceMs + CATCH_UP_MS_MAX) this.#endCatchUp();
+  }
+
+  #endCatchUp(): void {
+    const waiters = this.#catchUp?.waiters ?? [];
     this.#catchUp = null;
     for (const resume of waiters) resume();
   }

@@ -34,6 +34,8 @@ export interface LeaderHost extends EvaluationHost {
   readonly longUncommittedBytes: number;
   /** Deadlines are suspended until this monotonic time (ms), because long-running work is making progress. */
   readonly graceUntilMs: number;
+  /** True while neither reads nor background work delete expired keys (CLIENT PAUSE). */
+  readonly isExpiryPaused?: boolean;
   readonly isLeaseValid: boolean;
   /** True if this node and another one are a majority. */
   isQuorumWith(node: NodeId): boolean;

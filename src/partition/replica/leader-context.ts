@@ -109,6 +109,10 @@ export class LeaderContext implements LeadingReplica {
     return replicaMinimum !== undefined && lacksReplicas(replicaMinimum, this.core);
   }
 
+  get isExpiryPaused(): boolean {
+    return this.#services.isExpiryPaused?.() === true && this.group !== METADATA_GROUP;
+  }
+
   get term(): Term {
     return this.core.term;
   }

@@ -40,6 +40,8 @@ export interface NodeServices {
   readonly encodingLimits: () => EncodingLimits;
   /** The number of records of KAHUNA.ONCE that one partition may hold. */
   readonly onceRecordsMax: () => number;
+  /** True during CLIENT PAUSE on this node. */
+  readonly isExpiryPaused?: () => boolean;
   /** Absent: writes need only a majority. */
   readonly replicaMinimum?: ReplicaMinimum | undefined;
   readonly random: Random;

@@ -2,7 +2,7 @@
 import { mustExist } from '../../base/assert.ts';
 import type { Call } from '../../cluster/work.ts';
 import { databaseOfCall } from '../../commands/framework/ephemeral.ts';
-import { encodeSender } from '../../commands/scripts/functions.ts';
+import { encodeSender } from '../../commands/scripts/sender.ts';
 import { withReader } from '../../commands/scripts/read-keys.ts';
 import { noPermission, rulesChanged, UNBLOCKED } from '../../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
@@ -96,7 +96,9 @@ export function callOf({ context }: Pick<Session, 'context'>, { user, entry, arg
   if (!isFunction && user.rights === null && reader === null) return { command, argv, database };
   const forUsers = mustExist(entry.forUsers, `${entry.fullName} can be limited to the rights of its user`);
   const rights = withReader(reader, user.rights === null ? NO_BYTES : encodeRights(user));
-  const sender = isFunction ? encodeSender({ revision: context.cluster.functions.revision, rights }) : rights;
+  const sender = isFunction
+    ? encodeSender(argv[0] ?? NO_BYTES, { revision: context.cluster.functions.revision, rights })
+    : rights;
   return { command: forUsers, argv: [sender, ...argv.slice(1)], database };
 }
 

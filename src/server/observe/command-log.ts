@@ -36,6 +36,8 @@ export class CommandLog {
   /** The second of the latest record, and how many were kept in it. */
   #second = 0;
   #keptInSecond = 0;
+  /** The ends of the transactions that have yet to run commands on this node. */
+  readonly #execs = new Set<Promise<void>>();
 
   get length(): number {
     return this.#entries.length;
@@ -63,6 +65,21 @@ export class CommandLog {
       clientName: client.name,
     });
     this.#entries.length = Math.min(this.#entries.length, lengthMax, SLOWLOG_ENTRIES_MAX);
+  }
+
+  /** An EXEC with commands of this node has begun. `ended` resolves after its own record, and never rejects. */
+  noteExec(ended: Promise<void>): void {
+    this.#execs.add(ended);
+    void ended.then(() => this.#execs.delete(ended));
+  }
+
+  /**
+   * Records a blocking command. An EXEC that has woken it comes first, with all its commands. Those of this node, such
+   * as SLOWLOG RESET, run only after the commit that ended the wait.
+   */
+  recordWoken(command: LoggedCommand, lengthMax: number): void {
+    if (this.#execs.size === 0) this.record(command, lengthMax);
+    else void Promise.all(this.#execs).then(() => this.record(command, lengthMax));
   }
 
   reset(): void {

@@ -61,13 +61,12 @@ const pause = sessionCommand({
   summary: 'Pauses the commands of clients for some time.',
   complexity: 'O(1)',
   args: [integer('timeout'), optional(oneOf('mode', token('WRITE'), token('ALL')))],
-  run: (_session, argv, { dispatcher, pause: running, platform }) => {
+  run: (_session, argv, { pause: running, platform }) => {
     if (argv.length > 4) return fail(unknownSubcommandOrArity('CLIENT', argv[1] ?? Buffer.alloc(0)));
     const mode = argv.length === 4 ? upperAt(argv, 3) : 'ALL';
     if (mode !== 'WRITE' && mode !== 'ALL') return fail(CLIENT_PAUSE_MODE);
     const durationMs = mustTimeoutAt(argv, 2, platform.clock.wallMs());
     running.begin(mode === 'ALL' ? 'all' : 'write', durationMs);
-    dispatcher.updateGate();
     return OK;
   },
 });

@@ -37,6 +37,7 @@ const once = sessionCommand({
     const wrapped = mustExist(request.wrapped, 'outside MULTI, a request without a command is refused');
     if (isInteractiveCommit(wrapped.entry)) return commitOnce(session, request, wrapped);
     server.audit?.command(session, wrapped);
+    server.tracking.command(session, wrapped, true);
     if ((wrapped.entry.bits & ANY_SCRIPT) !== 0 && !isScriptKnown(server, wrapped.entry, wrapped.argv))
       return runAfterScript(session, request, wrapped);
     const entry = mustExist(session.lastEntry, 'KAHUNA.ONCE is the command being run');

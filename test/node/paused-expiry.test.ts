@@ -1,0 +1,58 @@
+/** Expiry during CLIENT PAUSE, on complete nodes. */
+import assert from 'node:assert/strict';
+import { plain } from '../server/harness.ts';
+import { LEFT, Scene, THREE } from './scene.ts';
+
+describe('CLIENT PAUSE', () => {
+  let scene: Scene;
+  const expired = async (): Promise<string> =>
+    (String(plain(await scene.ask('INFO stats'))).match(/expired_(sub)?keys:\d+/g) ?? []).sort().join(' ');
+
+  afterEach(() => scene.close());
+
+  it('hides keys and fields that expire, and deletes them only after its end', async () => {
+    scene = await Scene.start();
+    for (const words of ['SET read v PX 500', 'SET unread v PX 500', 'HSET h a 1 b 1', 'HPEXPIRE h 500 FIELDS 1 a'])
+      await scene.ask(words);
+    await scene.ask('CONFIG SET notify-keyspace-events AKE');
+    const listener = await scene.cluster.client('n1');
+    await listener.call('PSUBSCRIBE', '__keyevent*');
+    await scene.ask('CLIENT PAUSE 5000 WRITE');
+    await scene.cluster.time.pass(1_000);
+    assert.equal(await scene.ask('GET read'), null);
+    assert.deepEqual(await scene.ask('HKEYS h'), ['b']);
+    assert.match(String(await scene.ask('XINFO STREAM read')), /no such key/);
+    await scene.cluster.time.pass(1_000);
+    assert.equal(await scene.ask('DBSIZE'), 3);
+    assert.equal(await expired(), 'expired_keys:0 expired_subkeys:0');
+    assert.deepEqual(listener.take(), []);
+    await scene.cluster.time.pass(4_000);
+    assert.equal(await scene.ask('DBSIZE'), 1);
+    assert.equal(await expired(), 'expired_keys:2 expired_subkeys:1');
+    assert.equal(listener.take().length, 3);
+  });
+
+  it('logs the time at which it has hidden a key, so that no later leader shows the key again', async () => {
+    scene = await Scene.start();
+    await scene.ask(`SET ${LEFT} v PX 500`);
+    await scene.ask('CLIENT PAUSE 100000 WRITE');
+    for (const read of [`GET ${LEFT}`, `XINFO STREAM ${LEFT}`]) {
+      await scene.cluster.time.pass(1_000);
+      const { core } = scene.replicaAt('n1', 1);
+      const before = core.lastIndex;
+      await scene.ask(read);
+      assert.ok(core.commitIndex > before, read);
+    }
+  });
+
+  it('lets the clients of other nodes replace expired keys and take lapsed locks', async () => {
+    scene = await Scene.start({ members: THREE });
+    await scene.lead('n1', 1, 2);
+    const other = await scene.cluster.client('n2');
+    await scene.ask(`SET ${LEFT} 5 PX 500`);
+    await scene.ask('KAHUNA.LOCK ACQUIRE resource first PX 500');
+    await scene.ask('CLIENT PAUSE 100000 WRITE');
+    assert.equal(typeof (await scene.ask('KAHUNA.LOCK ACQUIRE resource second PX 500 WAIT 3000', other)), 'number');
+    assert.equal(await scene.ask(`INCR ${LEFT}`, other), 1);
+  });
+});
