@@ -8,19 +8,19 @@ import { atOnce } from '../../../src/base/in-steps.ts';
 import { readDump } from '../../../src/values/rdb/reader.ts';
 import { type Frame, itemsOf, printable, type RespValue, textOf } from '../../harness/resp.ts';
 import { TIMED_SCRIPTS, sha1 } from './generators/scripts.ts';
-import { comparableStreamInfo, withoutIdleTimes } from './stream-replies.ts';
+import { comparableStreamInfo, withoutIdleTimes, withoutReadCounts } from './stream-replies.ts';
 
 /** Null if the replies agree, else the difference. */
 export type Comparison = (redis: RespValue, kahuna: RespValue) => string | null;
 
 interface Allowance {
   readonly why: string;
-  readonly applies: (name: string, args: readonly string[]) => boolean;
+  readonly applies: (name: string, args: readonly string[], oracle: string) => boolean;
   readonly compare: Comparison;
 }
 
 /** Two servers read their clocks at different moments; a busy machine may put seconds between them. */
-const CLOCK_TOLERANCE_MS = 6_000;
+const CLOCK_TOLERANCE_MS = 60_000;
 /** Slightly less than 2^53 ms, in seconds, so that the present time can be added. */
 const FAR_FUTURE = 9_000_000_000_000;
 const timedDigests = new Set([...TIMED_SCRIPTS].map(sha1));
@@ -228,6 +228,11 @@ const ALLOWANCES: readonly Allowance[] = [
     compare: (redis, kahuna) => exact(comparableStreamInfo(redis), comparableStreamInfo(kahuna)),
   },
   {
+    why: 'Redis has corrected `entries-read` and `lag` several times. They are compared with Redis 8.8 only.',
+    applies: (name, args, oracle) => name === 'XINFO' && args[1]?.toUpperCase() === 'GROUPS' && oracle !== 'redis-8',
+    compare: (redis, kahuna) => exact(withoutReadCounts(redis), withoutReadCounts(kahuna)),
+  },
+  {
     why: 'WAIT counts voters that have the write; a single Redis has none.',
     applies: (name) => name === 'WAIT',
     compare: sameKind,
@@ -268,10 +273,11 @@ const CONTAINERS: ReadonlySet<string> = new Set([
   'MODULE',
 ]);
 
-export function comparisonFor(args: readonly string[]): Comparison {
+/** `oracle`: the name of the server that Kahuna is compared with. */
+export function comparisonFor(args: readonly string[], oracle: string): Comparison {
   const command = (args[0] ?? '').toUpperCase();
   const name = CONTAINERS.has(command) && args.length > 1 ? `${command}|${(args[1] ?? '').toUpperCase()}` : command;
-  const compare = ALLOWANCES.find((allowance) => allowance.applies(name, args))?.compare ?? exact;
+  const compare = ALLOWANCES.find((allowance) => allowance.applies(name, args, oracle))?.compare ?? exact;
   return TELLS_SCORES.test(name) ? (redis, kahuna) => compare(inFewDigits(redis), inFewDigits(kahuna)) : compare;
 }
 

@@ -36,20 +36,28 @@ export interface StreamCounts {
   readonly errors: number;
 }
 
+/**
+ * A TTL of a millisecond may end while Redis still runs the command or transaction that has set it. A stream with such
+ * a TTL differs only if it does so this many times in a row.
+ */
+const ATTEMPTS_WITH_SHORT_TTL = 5;
+
 /** @throws Difference */
-export async function runStream(pair: Pair, stream: Stream): Promise<StreamCounts> {
+export async function runStream(pair: Pair, stream: Stream, attempt = 1): Promise<StreamCounts> {
   const leadership = await leadershipOf(pair.target);
   try {
     return await runOnBoth(pair, stream);
   } catch (error) {
     // A new leader does not know since when a watched key is absent, and fails such a transaction without need, which
     // is allowed. So a stream only counts if the leader stayed the same.
-    if ((await leadershipOf(pair.target)) !== leadership) return runStream(pair, stream);
+    if ((await leadershipOf(pair.target)) !== leadership) return runStream(pair, stream, attempt);
     // If a stream has killed a server, the next stream needs a running one, and the last log lines of the ended server
     // are the best clue.
     const lastWords = await pair.target.revive();
-    if (lastWords === '') throw error;
-    throw new Difference(`${error instanceof Error ? error.message : String(error)}\n    ${lastWords}`);
+    if (lastWords !== '')
+      throw new Difference(`${error instanceof Error ? error.message : String(error)}\n    ${lastWords}`);
+    if (attempt === ATTEMPTS_WITH_SHORT_TTL || !stream.steps.some(({ args }) => hasShortTtl(args))) throw error;
+    return runStream(pair, stream, attempt + 1);
   }
 }
 
@@ -243,7 +251,8 @@ class StreamRun {
    * oracle's replies.
    */
   #comparison(client: ClientIndex, args: readonly string[], oracle: Frame): Comparison {
-    const own = this.#comparesErrorCodes ? byErrorCode(comparisonFor(args)) : comparisonFor(args);
+    const whole = comparisonFor(args, this.#oracle.name);
+    const own = this.#comparesErrorCodes ? byErrorCode(whole) : whole;
     const queued = this.#queued[client];
     const name = (args[0] ?? '').toUpperCase();
     if (queued === null) {
@@ -351,19 +360,21 @@ function isExec(args: readonly string[]): boolean {
  * servers must have deleted it before the next command.
  */
 function mustSettle(args: readonly string[]): boolean {
-  const words = args.map((arg) => arg.toUpperCase());
-  const follows = (token: string, values: readonly string[]): boolean =>
-    words.some((word, index) => word === token && values.includes(words[index + 1] ?? ''));
-  switch (words[0]) {
-    case 'SET':
-    case 'GETEX':
-      return (
-        follows('PX', ['1', '2']) || follows('EXAT', ['1', '1000000000']) || follows('PXAT', ['1', '1000000000000'])
-      );
-    case 'PSETEX':
-    case 'PEXPIRE':
-      return ['1', '2'].includes(words[2] ?? '');
-    default:
-      return false;
-  }
+  return (
+    hasShortTtl(args) || hasOption(args, 'EXAT', ['1', '1000000000']) || hasOption(args, 'PXAT', ['1', '1000000000000'])
+  );
+}
+
+const SHORT_TTLS = ['1', '2'];
+
+function hasShortTtl(args: readonly string[]): boolean {
+  return /^(PSETEX|PEXPIRE)$/i.test(args[0] ?? '')
+    ? SHORT_TTLS.includes(args[2] ?? '')
+    : hasOption(args, 'PX', SHORT_TTLS);
+}
+
+/** True for a SET or GETEX that has the option with one of the values. */
+function hasOption(args: readonly string[], option: string, values: readonly string[]): boolean {
+  if (!/^(SET|GETEX)$/i.test(args[0] ?? '')) return false;
+  return args.some((word, at) => word.toUpperCase() === option && values.includes(args[at + 1] ?? ''));
 }

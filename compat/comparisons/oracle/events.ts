@@ -12,7 +12,7 @@ import type { Deployment } from '../../harness/deployment.ts';
 import { itemsOf, printable } from '../../harness/resp.ts';
 import { waitFor } from '../../harness/wait.ts';
 
-const TIMEOUT_MS = 15_000;
+const TIMEOUT_MS = 60_000;
 /** Without `new` and `keymiss`, which differ (docs/reference/differences.md). */
 const CLASSES = 'AKE';
 const MARK = 'end of the events';

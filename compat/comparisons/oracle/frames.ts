@@ -92,9 +92,9 @@ const ENDLESS: readonly string[] = [
 
 /**
  * If a server closes with unread input, the client may lose its last answer (RST); only a difference in each attempt
- * counts.
+ * counts. A silent server may also be a slow one, so each attempt waits longer before it takes it for waiting.
  */
-const ATTEMPTS = 3;
+const SILENCES_MS = [250, 1_000, 4_000, 15_000, 15_000];
 
 export async function runFrames(oracle: Deployment, target: Deployment): Promise<StepResult> {
   const startMs = performance.now();
@@ -136,21 +136,26 @@ async function firstDifference(
   mark: string,
 ): Promise<{ readonly expected: string; readonly actual: string } | null> {
   let [expected, actual] = ['', ''];
-  for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
+  for (const silenceMs of SILENCES_MS) {
     [expected, actual] = await Promise.all([
-      answerAfterClearing(nodes.oracle, chunks, mark),
-      answerAfterClearing(nodes.target, chunks, mark),
+      answerAfterClearing(nodes.oracle, chunks, mark, silenceMs),
+      answerAfterClearing(nodes.target, chunks, mark, silenceMs),
     ]);
     if (expected === actual) return null;
   }
   return { expected: printable(Buffer.from(expected, 'latin1')), actual: printable(Buffer.from(actual, 'latin1')) };
 }
 
-async function answerAfterClearing(endpoint: Endpoint, chunks: readonly Buffer[], mark: string): Promise<string> {
+async function answerAfterClearing(
+  endpoint: Endpoint,
+  chunks: readonly Buffer[],
+  mark: string,
+  silenceMs: number,
+): Promise<string> {
   const client = await RespClient.connect(endpoint);
   await client.must('DEL', 'a');
   client.close();
-  return withoutHello(await answer(endpoint, mark === '' ? chunks : [...chunks, Buffer.from(mark)]));
+  return withoutHello(await answer(endpoint, mark === '' ? chunks : [...chunks, Buffer.from(mark)], silenceMs));
 }
 
 /** The bytes in one piece; byte by byte if they are few; and cut in the middle. */
@@ -167,10 +172,10 @@ function withoutHello(answered: string): string {
 }
 
 /**
- * The received bytes, until the end mark is answered, the server closes, or half a second without data shows that it
+ * The received bytes, until the end mark is answered, the server closes, or `silenceMs` without data shows that it
  * waits.
  */
-function answer(endpoint: Endpoint, chunks: readonly Buffer[]): Promise<string> {
+function answer(endpoint: Endpoint, chunks: readonly Buffer[], silenceMs: number): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = connect({ host: endpoint.host, port: endpoint.port, noDelay: true });
     let received = '';
@@ -182,7 +187,7 @@ function answer(endpoint: Endpoint, chunks: readonly Buffer[]): Promise<string> 
     };
     const restart = (): void => {
       clearTimeout(timer);
-      timer = setTimeout(() => finish(' (open, silent)'), 500);
+      timer = setTimeout(() => finish(' (open, silent)'), silenceMs);
     };
     socket.on('error', (error) =>
       received === '' && !('code' in error && error.code === 'ECONNRESET') ? reject(error) : undefined,

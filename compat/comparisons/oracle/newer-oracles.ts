@@ -1,6 +1,5 @@
 /** Starts Redis 8.8 and Valkey 9.1: each as a standalone server, and as a cluster of one node that has all slots. */
 import { RespClient } from '../../harness/client.ts';
-import { provide } from '../../harness/conda.ts';
 import type { Deployment } from '../../harness/deployment.ts';
 import { freePorts } from '../../harness/ports.ts';
 import { startRedis } from '../../harness/redis.ts';
@@ -15,27 +14,23 @@ export interface NewerOracle extends Deployment {
   ready(): Promise<void>;
 }
 
-/** Omits a server that cannot be provided, which `provide` reports. */
 export async function startNewerOracles(
-  names: readonly NewerServer[],
+  name: NewerServer,
+  binary: string,
   args: readonly string[],
-): Promise<NewerOracle[]> {
-  const oracles: NewerOracle[] = [];
-  for (const name of names) {
-    const binary = provide(name, 'the differential test of newer commands');
-    if (binary === null) continue;
-    const standalone = await startRedis({ binary, durable: false, args });
-    oracles.push({ ...standalone, name, isClusterMode: false, ready: () => Promise.resolve() });
-    const [busPort = 0] = await freePorts(1);
-    const clusterArgs = [...args, '--cluster-enabled', 'yes', '--cluster-port', String(busPort)];
-    const node = await startRedis({ binary, durable: false, args: clusterArgs });
-    await askCluster(node, 'ADDSLOTSRANGE', '0', '16383');
-    const isServing = async (): Promise<boolean> => (await askCluster(node, 'INFO')).includes('cluster_state:ok');
-    const ready = (): Promise<void> =>
-      waitFor({ what: `${name} in cluster mode`, timeoutMs: 15_000, everyMs: 50 }, isServing);
-    oracles.push({ ...node, name, isClusterMode: true, ready });
-  }
-  return oracles;
+): Promise<readonly NewerOracle[]> {
+  const standalone = await startRedis({ binary, durable: false, args });
+  const [busPort = 0] = await freePorts(1);
+  const clusterArgs = [...args, '--cluster-enabled', 'yes', '--cluster-port', String(busPort)];
+  const node = await startRedis({ binary, durable: false, args: clusterArgs });
+  await askCluster(node, 'ADDSLOTSRANGE', '0', '16383');
+  const isServing = async (): Promise<boolean> => (await askCluster(node, 'INFO')).includes('cluster_state:ok');
+  const ready = (): Promise<void> =>
+    waitFor({ what: `${name} in cluster mode`, timeoutMs: 60_000, everyMs: 50 }, isServing);
+  return [
+    { ...standalone, name, isClusterMode: false, ready: () => Promise.resolve() },
+    { ...node, name, isClusterMode: true, ready },
+  ];
 }
 
 async function askCluster({ name, endpoints: [endpoint] }: Deployment, ...args: readonly string[]): Promise<string> {

@@ -20,11 +20,11 @@ const LONG = 'x'.repeat(600_000);
 
 export const REGRESSIONS: Readonly<Record<string, Stream>> = {
   'a lock by SET NX PX, its owner and another': script([
-    'SET lock one NX PX 30000',
-    '2> SET lock two NX PX 30000',
+    'SET lock one NX PX 30000000',
+    '2> SET lock two NX PX 30000000',
     '2> GET lock',
     'DEL lock',
-    '2> SET lock two NX PX 30000',
+    '2> SET lock two NX PX 30000000',
   ]),
   'WATCH sees a change of another client': script(['WATCH a', '2> SET a 1', 'MULTI', 'SET a 2', 'EXEC', 'GET a']),
   'WATCH on an absent key sees its creation': script(['WATCH b', '2> SET b 1', '2> DEL b', 'MULTI', 'PING', 'EXEC']),

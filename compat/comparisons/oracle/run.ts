@@ -4,7 +4,8 @@
  * and the command line that repeats it.
  *
  * The main oracle is the redis-server on PATH. Commands and options that it lacks are grouped into topics, which are
- * compared with Redis 8.8 and Valkey 9.1. Scenes of several connections (scenes/) are compared with Redis 7.2.
+ * compared with Redis 8.8 and Valkey 9.1. Scenes of several connections (scenes/) are compared with Redis 7.2. A run
+ * fails if one of these servers cannot be had, unless `--oracle` leaves it out.
  */
 import fc from 'fast-check';
 
@@ -53,13 +54,20 @@ const OPTIONS = {
   },
   only: { default: '', doc: 'commands to draw, separated by commas' },
   except: { default: '', doc: 'commands not to draw, separated by commas' },
+  thorough: { default: false, doc: 'every fixed seed with both protocols on every deployment, which takes minutes' },
   seconds: { default: 0, doc: 'limit for each property, 0 for none' },
 } as const;
 
 type Options = OptionValues<typeof OPTIONS>;
-const FIXED_SEEDS: readonly number[] = [1, 20_260, 777_001];
+const FIXED_SEEDS: readonly number[] = [1, 2, 3];
 const TOPIC_SEED = 1;
 const SEVERAL_PARTITIONS = 'kahuna-3x8';
+/** The seeds of a usual run, by deployment and protocol. */
+const USUAL_SEEDS: Readonly<Record<string, Readonly<Record<2 | 3, readonly number[]>>>> = {
+  'kahuna-1': { 2: [1, 2], 3: [3] },
+  'kahuna-3': { 2: [], 3: [1] },
+  [SEVERAL_PARTITIONS]: { 2: [2], 3: [] },
+};
 const RUNS_OF_ONE_NODE = 30;
 const RUNS_OF_THREE = 20;
 const TOPIC_RUNS_OF_THREE = 6;
@@ -67,21 +75,24 @@ const TOPIC_RUNS_OF_THREE = 6;
 const PROGRAM = 'npx tsx compat/comparisons/oracle/run.ts';
 const MAIN_ORACLE = 'redis';
 const SCENE_ORACLE = 'redis-7';
+const PROVIDED = [SCENE_ORACLE, ...NEWER_SERVERS] as const;
 const ORACLE_ARGS = ['--hz', '500', '--enable-debug-command', 'yes'];
 
 async function main(): Promise<void> {
   const options = readOptions(PROGRAM, OPTIONS, process.argv.slice(2));
-  const oracles = readNames(PROGRAM, options.oracle, [MAIN_ORACLE, SCENE_ORACLE, ...NEWER_SERVERS]);
+  const oracles = readNames(PROGRAM, options.oracle, [MAIN_ORACLE, ...PROVIDED]);
   const binary = findToolOrSay('redis-server', 'the differential test');
-  if (binary === null) process.exit(3);
+  if (binary === null) process.exit(1);
+  const binaries = new Map(PROVIDED.filter((name) => oracles.includes(name)).map((name) => [name, mustProvide(name)]));
   const oracle = await startRedis({ binary, durable: false, args: ORACLE_ARGS });
-  const newer = await startNewerOracles(
-    NEWER_SERVERS.filter((name) => oracles.includes(name)),
-    ORACLE_ARGS,
-  );
+  const newer: NewerOracle[] = [];
+  const forScenes: Deployment[] = [];
+  for (const [name, path] of binaries) {
+    if (name === SCENE_ORACLE) forScenes.push(await startRedis({ binary: path, durable: false, args: ORACLE_ARGS }));
+    else newer.push(...(await startNewerOracles(name, path, ORACLE_ARGS)));
+  }
   const standalone = newer.filter(({ isClusterMode }) => !isClusterMode);
   const wantsCoverage = standalone.length > 0 && ['all', 'coverage'].includes(options.kind);
-  const forScenes = await startSceneOracle(oracles.includes(SCENE_ORACLE));
   const results: StepResult[] = [];
   for (const name of options.target === 'all' ? ['kahuna-1', 'kahuna-3', SEVERAL_PARTITIONS] : [options.target]) {
     const target = await openTarget(name);
@@ -100,10 +111,12 @@ async function main(): Promise<void> {
   process.exit(results.every((result) => result.verdict === 'passed') ? 0 : 1);
 }
 
-/** None if it is not wanted, or cannot be provided, which `provide` reports. */
-async function startSceneOracle(isWanted: boolean): Promise<readonly Deployment[]> {
-  const binary = isWanted ? provide(SCENE_ORACLE, 'the differential test of scenes') : null;
-  return binary === null ? [] : [await startRedis({ binary, durable: false, args: ORACLE_ARGS })];
+/** Ends the process if the server cannot be had. */
+function mustProvide(name: (typeof PROVIDED)[number]): string {
+  const path = provide(name, 'the differential test');
+  if (path !== null) return path;
+  console.log(`FAILED  ${name} is missing. To run without it, name the other servers with --oracle.`);
+  return process.exit(1);
 }
 
 function openTarget(name: string): Promise<Deployment> {
@@ -117,9 +130,9 @@ async function compareWith(oracle: Deployment, target: Deployment, options: Opti
   const results: StepResult[] = [];
   const wanted = (kind: string): boolean => options.kind === 'all' || options.kind === kind;
   const streamOptions = await streamOptionsFor({ oracle, target }, options);
-  const seeds = options.seed >= 0 ? [options.seed] : FIXED_SEEDS;
   for (const protocol of [2, 3] as const) {
-    if (options.protocol !== 0 && options.protocol !== protocol) continue;
+    const seeds = seedsFor(target, protocol, options);
+    if (seeds.length === 0) continue;
     const hasSeveralPartitions = target.name === SEVERAL_PARTITIONS;
     const pair: Pair = {
       oracle,
@@ -138,9 +151,22 @@ async function compareWith(oracle: Deployment, target: Deployment, options: Opti
       }
     }
   }
-  if (wanted('frames')) results.push(await runFrames(oracle, target));
+  // A connection reads its requests in the same way in any deployment.
+  if (wanted('frames') && (target.endpoints.length === 1 || !isUsual(options)))
+    results.push(await runFrames(oracle, target));
   if (wanted('tracking')) results.push(await runTracking(oracle, target));
   return results;
+}
+
+/** True unless the options ask for more, or for one part. */
+function isUsual({ thorough, target, protocol, seed }: Options): boolean {
+  return !thorough && target === 'all' && protocol === 0 && seed < 0;
+}
+
+function seedsFor(target: Deployment, protocol: 2 | 3, options: Options): readonly number[] {
+  if (isUsual(options)) return USUAL_SEEDS[target.name]?.[protocol] ?? [];
+  if (options.protocol !== 0 && options.protocol !== protocol) return [];
+  return options.seed >= 0 ? [options.seed] : FIXED_SEEDS;
 }
 
 /** To keep CI short, this uses one seed and only two of the deployments, each with one protocol, unless told otherwise. */

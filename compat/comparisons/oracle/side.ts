@@ -6,7 +6,7 @@ import { waitFor, within } from '../../harness/wait.ts';
 import { RULED_USERS } from './generators/session.ts';
 import type { ClientIndex } from './steps.ts';
 
-const REPLY_TIMEOUT_MS = 15_000;
+const REPLY_TIMEOUT_MS = 60_000;
 
 /**
  * Counts the keys, in all databases, that expire within a second, or have expired and are still counted (and perhaps

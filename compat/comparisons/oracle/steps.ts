@@ -39,7 +39,7 @@ export function ttlMark(unit: 's' | 'ms', size: number): string {
 }
 
 /**
- * Replaces TTL marks by numbers that differ by at least 7 s within a stream. Equal relative TTLs would make GT and LT
+ * Replaces TTL marks by numbers that differ by at least 70 s within a stream. Equal relative TTLs would make GT and LT
  * depend on whether the clock moved between two commands.
  */
 export function numbered(steps: readonly Step[]): Step[] {
@@ -50,7 +50,7 @@ export function numbered(steps: readonly Step[]): Step[] {
       const mark = /^\u0001ttl-(s|ms)-(\d+)$/.exec(arg);
       if (mark === null) return arg;
       count += 1;
-      const seconds = Number(mark[2]) * 100_000 + count * 7;
+      const seconds = Number(mark[2]) * 100_000 + count * 70;
       return String(mark[1] === 's' ? seconds : seconds * 1000);
     }),
   }));

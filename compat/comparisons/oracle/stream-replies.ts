@@ -37,3 +37,16 @@ export function comparableStreamInfo(value: RespValue): RespValue {
   });
   return { type: 'array', items: [{ type: 'simple', text: value.type }, ...items] };
 }
+
+/** The reply of XINFO GROUPS without the values of `entries-read` and `lag`. */
+export function withoutReadCounts(value: RespValue): RespValue {
+  if (value.type !== 'array') return value;
+  const items = value.items.map((group): RespValue => {
+    const fields = itemsOf(group);
+    const isCount = (name: RespValue | undefined): boolean =>
+      name !== undefined && ['entries-read', 'lag'].includes(textOf(name) ?? '');
+    const kept = fields.filter((_, at) => at % 2 === 0 || !isCount(fields[at - 1]));
+    return { type: 'array', items: [{ type: 'simple', text: group.type }, ...kept] };
+  });
+  return { ...value, items };
+}

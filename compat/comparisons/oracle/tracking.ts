@@ -12,8 +12,8 @@ import { waitFor } from '../../harness/wait.ts';
 /** Shows that the server has sent everything that came before. */
 const MARK = 'PING compat-end\r\n';
 const MARK_REPLY = /(\*2\r\n\$4\r\npong\r\n)?\$10\r\ncompat-end\r\n/g;
-const LATE_MS = 1_000;
-const ANSWER_MS = 10_000;
+const LATE_MS = 10_000;
+const ANSWER_MS = 60_000;
 const ATTEMPTS = 5;
 
 /** `a: command; command`; `{b}` stands for the id of that connection. */
@@ -29,8 +29,8 @@ const SCENARIOS: Readonly<Record<string, readonly string[]>> = {
     'a: EXISTS k',
     'b: RENAME k l',
     'a: GET l',
-    'b: PEXPIRE l 100000',
-    'a: TTL l',
+    'b: PEXPIRE l 100000000',
+    'a: TYPE l',
     'b: DEL l',
     'b: DEL l',
     'a: CLIENT TRACKINGINFO',

@@ -4,6 +4,7 @@
  */
 import fc from 'fast-check';
 
+import { oldStreamDump } from '../../../../test/values/old-stream-dump.ts';
 import { list, options, weighted, words, type Words } from './arguments.ts';
 import type { CommandGenerator, Topic } from './table.ts';
 
@@ -150,8 +151,37 @@ const trimmingCommands: readonly CommandGenerator[] = [
   },
 ];
 
+const START = `if redis.call('exists', KEYS[1]) == 1 then return 0 end
+for i = 1, 6 do redis.call('xadd', KEYS[1], i, 'f', i) end
+redis.call('xgroup', 'create', KEYS[1], 'g', 0)
+redis.call('xreadgroup', 'group', 'g', 'alice', 'count', 1, 'streams', KEYS[1], '>')`;
+const position = fc.oneof(upTo(8), fc.constantFrom('0', '$'));
+const entriesRead = options(words('ENTRIESREAD', fc.oneof(upTo(8, -1), fc.constant('100'))));
+const dumpOfRedis6 = fc
+  .tuple(fc.subarray([1, 2, 3, 4, 5]), fc.integer({ min: 5, max: 6 }), fc.nat(7))
+  .map((stream) => oldStreamDump(...stream).toString('latin1'));
+
+/** Everything that moves `entries-read` and `lag`. */
+const lagCommands: readonly CommandGenerator[] = [
+  { name: 'EVAL', weight: 6, args: words(START, '1', key) },
+  { name: 'XINFO', weight: 12, args: words('GROUPS', key) },
+  { name: 'XADD', weight: 2, args: words(key, options(words('MAXLEN', upTo(4))), '7-*', 'f', 'v') },
+  { name: 'XDEL', weight: 2, args: words(key, list(words(upTo(7, 1)), 1, 2)) },
+  { name: 'XTRIM', weight: 2, args: words(key, fc.constantFrom('MAXLEN', 'MINID'), upTo(5)) },
+  { name: 'XREADGROUP', weight: 5, args: words('GROUP', group, 'bob', 'COUNT', upTo(3, 1), 'STREAMS', key, '>') },
+  { name: 'XGROUP', weight: 3, args: words(fc.constantFrom('CREATE', 'SETID'), key, group, position, entriesRead) },
+  { name: 'XCLAIM', weight: 0.5, args: words(key, group, 'bob', '0', id, 'LASTID', upTo(8)) },
+  {
+    name: 'XSETID',
+    weight: 1,
+    args: words(key, upTo(9, 7), options(words('ENTRIESADDED', upTo(12)), words('MAXDELETEDID', upTo(7)))),
+  },
+  { name: 'RESTORE', weight: 1.5, args: words(key, '0', dumpOfRedis6, 'REPLACE') },
+];
+
 export const STREAM_TOPICS: readonly Topic[] = [
   { name: 'stream-references', servers: ['redis-8'], commands: referenceCommands, companions: ['XRANGE'] },
+  { name: 'stream-lag', servers: ['redis-8'], commands: lagCommands, companions: [] },
   { name: 'stream-idempotence', servers: ['redis-8'], commands: idempotentCommands, companions: ['XLEN'] },
   { name: 'stream-trimming', servers: ['redis-8'], commands: trimmingCommands, companions: [] },
 ];

@@ -163,6 +163,8 @@ function damageArgs(args: readonly string[], damage: string, place: number, word
   const at = rest.length === 0 ? 0 : place % rest.length;
   // The id of the entry would follow from the time.
   if (word === '*' && name.toUpperCase() === 'XADD') return args;
+  // A number that was meant otherwise could become a TTL that ends during the stream.
+  if ((word === 'EX' || word === 'PX') && rest.some((one) => /^[1-9]\d{0,5}$/.test(one))) return args;
   switch (damage) {
     case 'drop':
       return [name, ...rest.slice(0, at), ...rest.slice(at + 1)];

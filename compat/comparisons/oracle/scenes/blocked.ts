@@ -68,11 +68,14 @@ function observed(random: SeededRandom): readonly Step[] {
   const keys = [`${TAGS[0]}1`, `${TAGS[0]}2`];
   const request = random.pick([blocking(random, keys, '0'), blocking(random, keys, '1000')]);
   const [name = ''] = request.split(' ');
+  const push = name.startsWith('BZ') ? `ZADD ${keys[0]} 1 x` : `RPUSH ${keys[0]} x`;
+  const waking = random.pick([[push], ['MULTI', push, 'EXEC'], ['MULTI', push, 'SLOWLOG RESET', 'EXEC']]);
   return [
+    step('b', 'FLUSHALL'),
     step('b', 'SLOWLOG RESET'),
     mayWait(step('a', request)),
     infoStep('b', 'clients', COUNTED),
-    step('b', name.startsWith('BZ') ? `ZADD ${keys[0]} 1 x` : `RPUSH ${keys[0]} x`),
+    ...waking.map((words) => step('b', words)),
     infoStep('b', 'clients', COUNTED),
     { ...step('b', 'SLOWLOG GET -1'), compared: (reply) => `${reply.split(name).length - 1} of ${name}` },
   ];
@@ -82,5 +85,5 @@ export const BLOCKED: SceneKind = {
   name: 'blocked',
   settings: { 'slowlog-log-slower-than': '0' },
   count: 8,
-  generate: (random) => [...observed(random), ...times(30, () => anyStep(random))],
+  generate: (random) => [...times(3, () => observed(random)), ...times(30, () => anyStep(random))],
 };

@@ -1,6 +1,6 @@
 /** Requests while a script or function has run for too long, and the end of that script. */
 import { isPlainData } from './samples.ts';
-import { type SceneKind, type Step, step, TAGS, times } from './scene.ts';
+import { ONE_PER_NODE, type SceneKind, type Step, step, TAGS, times } from './scene.ts';
 
 const KEY = `${TAGS[0]}busy`;
 const ELSEWHERE = `${TAGS[1]}other`;
@@ -8,6 +8,17 @@ const LOOP = 'while true do end';
 const LIBRARY = `#!lua name=scenes
 redis.register_function('loop', function() ${LOOP} end)
 redis.register_function('count', function(keys) return redis.call('exists', unpack(keys)) end)`;
+
+const CALLS = ['FCALL loop', 'fcall LOOP', 'fCall Loop'];
+
+/** Only the node that runs a function shows it. The last step answers for all. */
+const STATS = ONE_PER_NODE.map((who): Step => {
+  const compared = (reply: string, notes: string[]): string => {
+    notes.push(...(/running_script.*name.*(?=duration_ms)/s.exec(reply) ?? []));
+    return who === ONE_PER_NODE.at(-1) ? (notes[0] ?? 'no function') : '';
+  };
+  return { ...step(who, 'FUNCTION STATS'), compared };
+});
 
 /** Each of them needs the partition of the script. By design, Kahuna serves the others, and most commands without keys. */
 const REQUESTS = [
@@ -35,12 +46,9 @@ export const BUSY: SceneKind = {
   name: 'busy',
   settings: { 'busy-reply-threshold': '10' },
   count: 2,
-  generate: (random, samples) => {
-    const [kind, otherKind] = random.pick([
-      ['SCRIPT', 'FUNCTION'],
-      ['FUNCTION', 'SCRIPT'],
-    ]);
-    const script = kind === 'SCRIPT' ? step('a', 'EVAL', LOOP, '1', KEY) : step('a', `FCALL loop 1 ${KEY}`);
+  generate: (random, samples, index) => {
+    const [kind, otherKind] = index % 2 === 0 ? ['FUNCTION', 'SCRIPT'] : ['SCRIPT', 'FUNCTION'];
+    const script = kind === 'SCRIPT' ? step('a', 'EVAL', LOOP, '1', KEY) : step('a', `${random.pick(CALLS)} 1 ${KEY}`);
     const queued = random.pick([[`INCR ${KEY}`], [`GET ${KEY}`, 'PING'], [`INCR ${KEY}`, `INCR ${ELSEWHERE}`]]);
     const data = samples.filter(isPlainData);
     const asked = REQUESTS.map((words) => step(words === 'PING' ? 'b' : random.pick(['b', 'c'] as const), words));
@@ -54,6 +62,7 @@ export const BUSY: SceneKind = {
       // Each reply waits for the end of a slice of the script, so a scene has time for only a few more.
       ...times(4, (): Step[] => [{ who: random.pick(['b', 'c'] as const), argv: random.pick(data).argv }]),
       step('d', 'EXEC'),
+      ...STATS,
       step('b', `${otherKind} KILL`),
       step('b', `${kind} KILL`),
       step('a', 'PING'),

@@ -1,6 +1,6 @@
 /**
  * The part of the differential test in which connections affect each other: blocked clients, busy scripts, pauses,
- * client-side caching and users. Each generated scene is played on Redis 7.2 and on Kahuna, step by step.
+ * missing replicas, client-side caching and users. Each generated scene is played on Redis 7.2 and on Kahuna, step by step.
  */
 import { RespClient } from '../../../harness/client.ts';
 import type { Deployment } from '../../../harness/deployment.ts';
@@ -11,12 +11,13 @@ import { ACCESS } from './access.ts';
 import { BLOCKED } from './blocked.ts';
 import { BUSY } from './busy.ts';
 import { PAUSES } from './pauses.ts';
+import { REPLICAS } from './replicas.ts';
 import { type Sample, samplesOf } from './samples.ts';
 import type { SceneKind, Step } from './scene.ts';
 import { Stage } from './stage.ts';
 import { TRACKING } from './tracking.ts';
 
-export const SCENE_KINDS: readonly SceneKind[] = [BLOCKED, BUSY, PAUSES, TRACKING, ACCESS];
+export const SCENE_KINDS: readonly SceneKind[] = [BLOCKED, BUSY, PAUSES, REPLICAS, TRACKING, ACCESS];
 
 /** A scene is played again only if a partition has changed its leader meanwhile, as those of a new cluster do. */
 const ATTEMPTS_MAX = 5;
@@ -40,7 +41,7 @@ export async function runScenes(run: SceneRun): Promise<StepResult> {
   let [stepCount, failures] = [0, 0];
   for (let index = 0; index < count; index += 1) {
     const share = samples.filter((_, at) => (at + seed + index) % kind.count === 0);
-    const steps = kind.generate(seededRandom(seed).fork(`${kind.name} ${index}`), share);
+    const steps = kind.generate(seededRandom(seed).fork(`${kind.name} ${index}`), share, index);
     stepCount += steps.length;
     let played = await play(run, steps);
     for (let attempt = 1; attempt < ATTEMPTS_MAX && played.isDisturbed; attempt += 1) played = await play(run, steps);

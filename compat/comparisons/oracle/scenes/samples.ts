@@ -33,7 +33,9 @@ function sampleOf(row: RespValue): Sample {
   const isKey = (at: number): boolean =>
     first !== '0' && at >= Number(first) && at <= lastAt && (at - Number(first)) % Number(keyStep) === 0;
   const key = `${TAGS[0]}${name}`;
-  const argv = Array.from({ length }, (_, at) => words[at] ?? (isKey(at) ? key : '1'));
+  // No key may expire during a scene.
+  const number = name.endsWith('setex') ? '100000000' : '1';
+  const argv = Array.from({ length }, (_, at) => words[at] ?? (isKey(at) ? key : number));
   return { name, argv, key: argv.includes(key) ? key : null, traits: new Set([...traits].map(String)) };
 }
 

@@ -5,6 +5,7 @@ import type { Sample } from './samples.ts';
 /** The connections `a` and `b` are on the same node. In a cluster, `c` and `d` are on the other two. */
 export type Who = 'a' | 'b' | 'c' | 'd';
 export const EVERYBODY: readonly Who[] = ['a', 'b', 'c', 'd'];
+export const ONE_PER_NODE: readonly Who[] = ['b', 'c', 'd'];
 
 /** In a cluster with several partitions, these hash tags are in different ones. */
 export const TAGS = ['{a}', '{b}'] as const;
@@ -20,8 +21,12 @@ export interface Step {
    * - `runs long`: it is a script that runs until it is killed.
    */
   readonly timing?: 'may wait' | 'runs long';
-  /** Reduces the reply to what must be equal. */
-  readonly compared?: (reply: string) => string;
+  /** Reduces the reply to what must be equal. Each server has its own `notes`, which last for the scene. */
+  readonly compared?: (reply: string, notes: string[]) => string;
+  /** The request is repeated until its reply matches. */
+  readonly until?: RegExp;
+  /** Kahuna gets the request inside KAHUNA.ONCE, which must make no difference. */
+  readonly isOnce?: true;
 }
 
 export interface SceneKind {
@@ -33,12 +38,17 @@ export interface SceneKind {
   /** Scenes in a usual run. */
   readonly count: number;
   /** `samples`: this scene's share of the commands that Redis has. The shares of a run cover them all. */
-  generate(random: SeededRandom, samples: readonly Sample[]): readonly Step[];
+  generate(random: SeededRandom, samples: readonly Sample[], index: number): readonly Step[];
 }
 
 /** Words are separated by blanks. Those in `rest` are taken whole. */
 export function step(who: Who, words: string, ...rest: readonly string[]): Step {
   return { who, argv: [...words.split(' '), ...rest] };
+}
+
+/** Sets a setting on all nodes. The scene must list it in its `settings`, which restores it. */
+export function configured(name: string, value: string): readonly Step[] {
+  return ONE_PER_NODE.map((who) => step(who, 'CONFIG SET', name, value));
 }
 
 export function mayWait(one: Step): Step {

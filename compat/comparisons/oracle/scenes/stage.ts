@@ -2,13 +2,15 @@
  * Plays a scene on one server. Nothing here sleeps: a request counts as waiting when CLIENT LIST shows it as blocked, a
  * script as busy when PING says so, and invalidations as complete when that of a later write has arrived.
  */
+import { randomUUID } from 'node:crypto';
+
 import { RespClient } from '../../../harness/client.ts';
 import type { Deployment } from '../../../harness/deployment.ts';
 import { itemsOf, printable, textOf } from '../../../harness/resp.ts';
 import { waitFor, within } from '../../../harness/wait.ts';
 import { EVERYBODY, type SceneKind, type Step, TAGS, type Who } from './scene.ts';
 
-const ANSWER_MS = 10_000;
+const ANSWER_MS = 30_000;
 const NODES: Readonly<Record<Who, number>> = { a: 0, b: 0, c: 1, d: 2 };
 const MARKS = TAGS.map((tag) => `${tag}mark`);
 const SHOWN_BYTES_MAX = 100_000;
@@ -35,6 +37,7 @@ export class Stage {
   /** Tracks the marks, on the node of `a` and `b`. */
   #listener: RespClient | null = null;
   #isInMulti = false;
+  readonly #notes: string[] = [];
 
   static async open({ endpoints }: Deployment, kind: SceneKind): Promise<Stage> {
     const stage = new Stage();
@@ -70,7 +73,14 @@ export class Stage {
   async play(step: Step, expected: ReadonlySet<Who> | null): Promise<Outcome> {
     const actor = this.#actors.get(step.who);
     if (actor === undefined) throw new Error(`there is no connection ${step.who}`);
-    this.#send(actor, step);
+    const { until } = step;
+    if (until !== undefined) {
+      const matches = async (): Promise<boolean> => until.test(printable((await actor.client.frame(step.argv)).raw));
+      // If it never does, the reply below differs.
+      await waitFor({ what: step.argv.join(' '), timeoutMs: ANSWER_MS, everyMs: 5 }, matches).catch(() => null);
+    }
+    const isWrapped = step.isOnce === true && expected !== null;
+    this.#send(actor, isWrapped ? { ...step, argv: ['KAHUNA.ONCE', randomUUID(), ...step.argv] } : step);
     await this.#settle(actor, expected?.has(step.who) ?? step.timing === undefined);
     const isKill = step.argv[1] === 'KILL' && actor.open?.reply?.startsWith('+OK') === true;
     const lines: string[] = [];
@@ -92,7 +102,7 @@ export class Stage {
     const argv = step.argv.map((word) => word.replace(/^<([a-d])>$/, (_, who: Who) => this.#actors.get(who)?.id ?? ''));
     const { compared = (reply: string): string => reply } = step;
     const answered = actor.client.frame(argv).then(
-      ({ raw }) => (open.reply = compared(printable(raw, SHOWN_BYTES_MAX))),
+      ({ raw }) => (open.reply = compared(printable(raw, SHOWN_BYTES_MAX), this.#notes)),
       () => (open.reply = 'closed'),
     );
     const open: NonNullable<Actor['open']> = { step, answered, reply: null };

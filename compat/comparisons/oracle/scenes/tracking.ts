@@ -18,7 +18,8 @@ function somehow(random: SeededRandom, argv: readonly string[]): readonly Step[]
     ['EVAL_RO', CALL, ...declared, ...argv],
     ['FCALL', 'call', ...declared, ...argv],
   ]);
-  const request: Step = { who: 'a', argv: made };
+  const mayWrite = made[0] === 'EVAL' || made[0] === 'FCALL';
+  const request: Step = { who: 'a', argv: made, ...(mayWrite && random.integer(0, 1) === 0 && { isOnce: true }) };
   return random.integer(0, 3) > 0 ? [request] : [step('a', 'MULTI'), request, step('a', 'EXEC')];
 }
 
