@@ -1,10 +1,11 @@
-/** `kahuna/client` of the last release beside that of this build: together they exceed no limit of the same name. */
+/** `kahuna/client` of a release beside that of this build: together they exceed no limit of the same name. */
 import assert from 'node:assert/strict';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { Redis } from 'ioredis';
 import { Kahuna } from '../../../src/client/index.ts';
 import { startKahuna } from '../../harness/kahuna.ts';
+import { PATIENT_SETTINGS } from './nodes.ts';
 
 const LIMIT = 5;
 const HOUR_MS = 3_600_000;
@@ -13,7 +14,7 @@ const HOUR_MS = 3_600_000;
 export async function mixClients(released: string): Promise<void> {
   const entry = pathToFileURL(join(dirname(released), '../client/index.js'));
   const earlier = (await import(entry.href)) as { readonly Kahuna: typeof Kahuna };
-  const cluster = await startKahuna({ nodes: 1, partitions: 3 });
+  const cluster = await startKahuna({ nodes: 1, partitions: 3, args: PATIENT_SETTINGS });
   const redis = new Redis(cluster.endpoints[0].port, '127.0.0.1', { keyPrefix: 'app:' });
   try {
     const [old, current] = [new earlier.Kahuna(redis), new Kahuna(redis)];

@@ -3,13 +3,34 @@ import { execFile, spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { newestOf, VERSIONS } from '../../../src/cluster/versions.ts';
 import { PROJECT_FOLDER } from '../../harness/kahuna.ts';
 import { temporaryFolder } from '../../harness/process.ts';
 
-/** A cluster of this release must upgrade node by node. Change it with each release. */
-export const LAST_RELEASE = 'c1ec5471';
-/** Release 0.1.0, which needs a full stop. */
-export const FIRST_RELEASE = '2d4627e';
+export interface Release {
+  readonly name: string;
+  readonly commit: string;
+  /** The newest cluster version that it knows. */
+  readonly clusterVersion: number;
+}
+
+/** Change it with each release, and add the one before to OLDER_RELEASES. */
+export const LAST_RELEASE: Release = { name: '0.3.0', commit: '64b5a4e0', clusterVersion: 4 };
+/** The other releases from which a cluster upgrades node by node. */
+export const OLDER_RELEASES: readonly Release[] = [{ name: '0.2.0', commit: 'c1ec5471', clusterVersion: 3 }];
+/** It needs a full stop. */
+export const FIRST_RELEASE: Release = { name: '0.1.0', commit: '2d4627e', clusterVersion: 0 };
+
+/** The entry files of two servers. */
+export interface Builds {
+  readonly released: string;
+  readonly current: string;
+}
+
+/** True if the release can be a member of a cluster that has reached the newest version of this build. */
+export function knowsNewestVersion({ clusterVersion }: Release): boolean {
+  return clusterVersion >= newestOf(VERSIONS).number;
+}
 
 const run = promisify(execFile);
 

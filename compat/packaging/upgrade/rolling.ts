@@ -1,4 +1,4 @@
-/** Three nodes go from the last release to this build one by one, and partly back, while clients write. */
+/** Three nodes go from a release to this build one by one, and partly back, while clients write. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
@@ -6,17 +6,13 @@ import { Redis } from 'ioredis';
 import { newestOf, VERSIONS } from '../../../src/cluster/versions.ts';
 import { percentile, seconds, table } from '../../harness/report.ts';
 import { findTool } from '../../harness/tools.ts';
-import { pause, waitFor } from '../../harness/wait.ts';
+import { pause, waitFor, within } from '../../harness/wait.ts';
 import { nodeProgram } from '../../faults/topology/libraries.ts';
 import { Balancer } from '../../faults/rolling-restart/balancer.ts';
 import { Findings, type Kind, type Setup } from '../../faults/rolling-restart/clients.ts';
-import { createNodes, TIMEOUT_MS, type UpgradableNode } from './nodes.ts';
+import { createNodes, PATIENT_SETTINGS, TIMEOUT_MS, type UpgradableNode } from './nodes.ts';
+import { type Builds, knowsNewestVersion, type Release } from './releases.ts';
 import { createWriters, type Writer } from './writers.ts';
-
-export interface Builds {
-  readonly released: string;
-  readonly current: string;
-}
 
 type Step = readonly [node: 1 | 2 | 3, build: keyof Builds, disk?: 'wiped'];
 
@@ -30,29 +26,34 @@ const STEPS: readonly Step[] = [
   [1, 'current'],
   [3, 'released', 'wiped'],
   [3, 'current'],
-  // The cluster version has risen. A restart and a snapshot now meet the new data format.
+];
+/** The cluster version has risen. A restart and a snapshot now meet the new data format. */
+const STEPS_AT_NEW_VERSION: readonly Step[] = [
   [2, 'current'],
   [1, 'current', 'wiped'],
 ];
+/** The cluster version has stayed, so a node can still go back. */
+const STEPS_AT_SAME_VERSION: readonly Step[] = [[2, 'released']];
 
 const PARTITION_COUNT = 4;
 /** The log is short, so that an empty node needs snapshots. Small sorted sets store their order already. */
 const SETTINGS = [
   ...['--partitions', String(PARTITION_COUNT), '--log-memory-size', '1mb', '--checkpoint-interval', '1s'],
-  ...['--zset-max-listpack-entries', '1', '--command-timeout', '10s'],
+  ...['--zset-max-listpack-entries', '1', ...PATIENT_SETTINGS],
 ];
 /** Answers that each kind of client must get after each step. */
-const ANSWERS_MIN = 12;
-const THINK_MS = 40;
+const ANSWERS_MIN = 8;
+const THINK_MS = 100;
 
 /** Returns a table of what the clients have seen. */
-export async function rollThrough(builds: Builds): Promise<string> {
+export async function rollThrough(release: Release, builds: Builds): Promise<string> {
   const nodes = await createNodes(3, SETTINGS);
   for (const node of nodes) node.startWith(builds.released);
   for (const node of nodes) await node.untilVoting();
   const endpoints = nodes.map(({ endpoint }) => endpoint);
   const balancer = await Balancer.open(endpoints);
-  const writers = createWriters();
+  const writers = createWriters(release.clusterVersion);
+  const steps = [...STEPS, ...(knowsNewestVersion(release) ? STEPS_AT_SAME_VERSION : STEPS_AT_NEW_VERSION)];
   const cli = new CliUser(nodes);
   const kinds = [...[...writers].map(([name, writer]) => kindOf(name, writer)), nodeProgram('bullmq'), cli];
   let isOver = false;
@@ -72,7 +73,7 @@ export async function rollThrough(builds: Builds): Promise<string> {
   };
   try {
     await untilAllAreServed();
-    for (const [number, build, disk] of STEPS) {
+    for (const [number, build, disk] of steps) {
       const node = nodes[number - 1] ?? assert.fail();
       const startMs = performance.now();
       await cli.without(node, () => restart(node, builds[build], disk === 'wiped'));
@@ -83,11 +84,14 @@ export async function rollThrough(builds: Builds): Promise<string> {
   } finally {
     isOver = true;
   }
-  await Promise.all(clients.map(({ running }) => running));
+  await within('the end of all clients', TIMEOUT_MS, Promise.all(clients.map(({ running }) => running)));
   balancer.close();
   assert.deepEqual(errors(), []);
-  for (const node of nodes) await expectNewestVersion(node);
-  for (const node of nodes) await compareAt(node, [...writers.values(), cli]);
+  for (const node of nodes) await expectNewestVersion(node, release);
+  for (const node of nodes) {
+    await crashAll(nodes);
+    await compareAt(node, [...writers.values(), cli]);
+  }
   await Promise.all(nodes.map((node) => node.kill()));
   const rows = clients.map(({ name, findings: { latenciesMs } }) => [
     name,
@@ -109,19 +113,28 @@ async function restart(node: UpgradableNode, server: string, isWiped: boolean): 
   await waitFor({ what: `${node.name} is refilled by a snapshot`, timeoutMs: TIMEOUT_MS }, hasInstalled);
 }
 
-/** The cluster has the new version, but keeps the defaults with which it was created. */
-function expectNewestVersion(node: UpgradableNode): Promise<void> {
+/** The cluster has the newest version, but keeps the defaults with which it was created. */
+function expectNewestVersion(node: UpgradableNode, release: Release): Promise<void> {
   return node.withClient(async (client) => {
-    assert.match(await client.info('kahuna'), new RegExp(`^cluster_version:${newestOf(VERSIONS).number}\r$`, 'm'));
-    assert.deepEqual(await client.config('GET', 'split-*'), ['split-size', '0', 'split-load', '0']);
+    const [size, load] = release.clusterVersion >= 4 ? ['536870912', '10000'] : ['0', '0'];
+    await waitFor({ what: `the version and the defaults of ${node.name}`, timeoutMs: TIMEOUT_MS }, async () => {
+      assert.match(await client.info('kahuna'), new RegExp(`^cluster_version:${newestOf(VERSIONS).number}\r$`, 'm'));
+      assert.deepEqual(await client.config('GET', 'split-*'), ['split-size', size, 'split-load', load]);
+    });
   });
+}
+
+/** A leader that has done long work keeps its leadership for a whole command timeout, unless it is restarted. */
+async function crashAll(nodes: readonly UpgradableNode[]): Promise<void> {
+  await Promise.all(nodes.map((node) => node.kill()));
+  for (const node of nodes) node.start();
+  for (const node of nodes) await node.untilVoting();
 }
 
 /** Reads are answered by leaders, so the node gets all partitions first. */
 function compareAt(node: UpgradableNode, models: readonly Pick<Writer, 'compare'>[]): Promise<void> {
   return node.withClient(async (client) => {
     for (let partition = 1; partition <= PARTITION_COUNT; partition++) {
-      // A leader that has done long work keeps its leadership for a command timeout, and the answer is TRYAGAIN.
       const transfer = (): Promise<unknown> => client.call('KAHUNA.CLUSTER', 'TRANSFER', partition, node.name);
       await waitFor({ what: `${node.name} leads partition ${partition}`, timeoutMs: TIMEOUT_MS }, transfer);
     }

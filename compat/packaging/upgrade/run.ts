@@ -1,67 +1,72 @@
 /**
- * `npm run compat -- --only upgrade`: builds the releases from the git history, and upgrades real nodes from them to this
- * build. Fails if a client gets an error, or if an acknowledged write is missing at the end.
+ * `npm run upgrade`: builds the last release from the git history, and upgrades real nodes from it to this build. Fails
+ * if a client gets an error, if an acknowledged write is missing at the end, or if the cluster makes no progress. How
+ * long anything takes is only reported.
  */
-import assert from 'node:assert/strict';
-import { FATAL_EXIT_CODES } from '../../../src/base/platform.ts';
 import { kahunaServer } from '../../harness/kahuna.ts';
 import { readOptions } from '../../harness/options.ts';
 import { keepEvidence } from '../../harness/process.ts';
 import { stepLine, type StepResult } from '../../harness/report.ts';
-import { within } from '../../harness/wait.ts';
 import { mixClients } from './clients.ts';
 import { stopAndUpgrade, upgradeSingleNode } from './full-stop.ts';
-import { createNodes, TIMEOUT_MS } from './nodes.ts';
-import { adviceIfMissing, buildRelease, FIRST_RELEASE, LAST_RELEASE } from './releases.ts';
+import { joinAcrossBuilds } from './joining.ts';
+import {
+  adviceIfMissing,
+  type Builds,
+  buildRelease,
+  FIRST_RELEASE,
+  LAST_RELEASE,
+  OLDER_RELEASES,
+  type Release,
+} from './releases.ts';
 import { rollThrough } from './rolling.ts';
 
-/** This build joins a node of the release. The release cannot join this build, which has a later cluster version. */
-async function joinAcrossBuilds(released: string, current: string): Promise<void> {
-  const nodes = await createNodes(2, [], 'join');
-  for (const [i, node] of nodes.entries()) {
-    node.startWith(i === 0 ? released : current);
-    await node.untilVoting();
-    assert.equal(await node.withClient((client) => client.incr('members')), i + 1);
-  }
-  await Promise.all(nodes.map((node) => node.kill()));
+const OPTIONS = {
+  older: { default: false, doc: 'checks the upgrades from all earlier releases, instead of that from the last one' },
+  only: { default: '', doc: 'runs only the checks whose names contain this text' },
+} as const;
 
-  const [member = assert.fail(), outdated = assert.fail()] = await createNodes(2, [], 'join');
-  member.startWith(current);
-  await member.untilVoting();
-  outdated.startWith(released);
-  const { code } = await within('the refusal', TIMEOUT_MS, outdated.process.ended);
-  assert.equal(code, FATAL_EXIT_CODES.configuration);
-  assert.match(outdated.process.logTail(), /it runs an earlier build/);
-  assert.equal(await member.withClient((client) => client.incr('members')), 1);
-  await member.kill();
+interface Check {
+  readonly name: string;
+  readonly release: Release;
+  readonly run: (builds: Builds) => Promise<void>;
 }
 
-const OPTIONS = { only: { default: '', doc: 'runs only the checks whose names contain this text' } } as const;
-const { only } = readOptions('npx tsx compat/packaging/upgrade/run.ts', OPTIONS, process.argv.slice(2));
-const advice = adviceIfMissing(LAST_RELEASE) ?? adviceIfMissing(FIRST_RELEASE);
-if (advice !== null) {
-  console.log(`FAILED upgrade: ${advice}`);
+function checksOf(release: Release): readonly Check[] {
+  const check = (what: string, run: Check['run']): Check => ({ name: `${what} ${release.name}`, release, run });
+  if (release === FIRST_RELEASE) {
+    return [
+      check('refusal and full stop from', ({ released, current }) => stopAndUpgrade(released, current)),
+      check('single node from', ({ released, current }) => upgradeSingleNode(released, current)),
+    ];
+  }
+  return [
+    check('rolling upgrade from', async (builds) => console.log(await rollThrough(release, builds))),
+    check('joining across', (builds) => joinAcrossBuilds(release, builds)),
+    check('clients beside those of', ({ released }) => mixClients(released)),
+  ];
+}
+
+function fail(reason: string): never {
+  console.log(`FAILED upgrade: ${reason}`);
   process.exit(1);
 }
-const current = kahunaServer();
-console.log(`building ${LAST_RELEASE} and ${FIRST_RELEASE} …`);
-const [released, first] = await Promise.all([buildRelease(LAST_RELEASE), buildRelease(FIRST_RELEASE)]);
 
-const CHECKS: Readonly<Record<string, () => Promise<void>>> = {
-  [`rolling upgrade from ${LAST_RELEASE}`]: async () => {
-    console.log(await rollThrough({ released, current }));
-  },
-  [`joining across ${LAST_RELEASE}`]: () => joinAcrossBuilds(released, current),
-  [`clients of ${LAST_RELEASE} beside this build's`]: () => mixClients(released),
-  [`refusal and full stop from ${FIRST_RELEASE}`]: () => stopAndUpgrade(first, current),
-  [`single node from ${FIRST_RELEASE}`]: () => upgradeSingleNode(first, current),
-};
+const { older, only } = readOptions('npm run upgrade --', OPTIONS, process.argv.slice(2));
+const all = (older ? [...OLDER_RELEASES, FIRST_RELEASE] : [LAST_RELEASE]).flatMap(checksOf);
+const checks = all.filter(({ name }) => name.includes(only));
+if (checks.length === 0) fail(`the name of no check contains "${only}"`);
+const releases = [...new Set(checks.map(({ release }) => release))];
+for (const advice of releases.map(({ commit }) => adviceIfMissing(commit))) if (advice !== null) fail(advice);
+const current = kahunaServer();
+console.log(`building ${releases.map(({ name }) => name).join(' and ')} …`);
+const servers = await Promise.all(releases.map(({ commit }) => buildRelease(commit)));
 
 const results: StepResult[] = [];
-for (const [name, check] of Object.entries(CHECKS)) {
-  if (!name.includes(only)) continue;
+for (const { name, release, run } of checks) {
+  const released = servers[releases.indexOf(release)] ?? fail(`${release.name} was not built`);
   const startMs = performance.now();
-  const verdict = await check().then(
+  const verdict = await run({ released, current }).then(
     () => 'passed' as const,
     (error: unknown) => {
       console.log(`ERROR ${name}:`, error);

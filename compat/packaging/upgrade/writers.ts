@@ -203,8 +203,48 @@ function acrossPartitions(
 const SCRIPT =
   "local sums = {} for i, key in ipairs(KEYS) do sums[i] = redis.call('INCRBY', key, ARGV[1]) end return sums";
 
-export function createWriters(): ReadonlyMap<string, Writer> {
+/** Each request is sent twice, and the first one again at the end. */
+function once(): Writer {
+  let count = 0;
+  const increment = (client: Redis, id: number): Promise<unknown> =>
+    client.call('KAHUNA.ONCE', id, 'PX', LEASE_MS, 'INCR', 'once');
+  return {
+    async write(client, round) {
+      assert.deepEqual([await increment(client, round), await increment(client, round)], [round, round]);
+      count = round;
+    },
+    async compare(client) {
+      assert.deepEqual([await increment(client, 1), await client.get('once')], [1, String(count)]);
+    },
+  };
+}
+
+/** Each semaphore has two permits, of which one passes from owner to owner. */
+function semaphores(): Writer {
+  const acquire = (client: Redis, key: string, owner: string | number): Promise<unknown> =>
+    client.call('KAHUNA.SEMAPHORE', 'ACQUIRE', key, owner, 'PX', LEASE_MS, 'LIMIT', 2);
+  return overKeys<number>(
+    'semaphore',
+    0,
+    async (client, key, token, round) => {
+      if (token === 0) assert.notEqual(await acquire(client, key, 'resident'), null);
+      else assert.equal(await client.call('KAHUNA.SEMAPHORE', 'RELEASE', key, round - KEY_COUNT), 1);
+      const next = Number(await acquire(client, key, round));
+      assert.ok(next > token, `${key} has token ${next} after ${token}`);
+      return next;
+    },
+    async (client, key) => {
+      assert.equal(await acquire(client, key, 'another'), null);
+      return Number(await client.call('KAHUNA.SEMAPHORE', 'TOKEN', key));
+    },
+  );
+}
+
+/** The writers whose commands a cluster of this version has. */
+export function createWriters(clusterVersion: number): ReadonlyMap<string, Writer> {
+  const sinceVersion4 = Object.entries({ 'KAHUNA.ONCE': once(), semaphores: semaphores() });
   return new Map([
+    ...(clusterVersion >= 4 ? sinceVersion4 : []),
     ['strings', strings()],
     ['long strings', longStrings()],
     ['hashes', hashes()],
