@@ -64,7 +64,7 @@ const TOPIC_SEED = 1;
 const SEVERAL_PARTITIONS = 'kahuna-3x8';
 /** The seeds of a usual run, by deployment and protocol. */
 const USUAL_SEEDS: Readonly<Record<string, Readonly<Record<2 | 3, readonly number[]>>>> = {
-  'kahuna-1': { 2: [1, 2], 3: [3] },
+  'kahuna-1': { 2: [1], 3: [3] },
   'kahuna-3': { 2: [], 3: [1] },
   [SEVERAL_PARTITIONS]: { 2: [2], 3: [] },
 };

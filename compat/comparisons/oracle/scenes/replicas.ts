@@ -32,7 +32,10 @@ export const REPLICAS: SceneKind = {
   generate: (random, samples) => [
     step('b', 'FUNCTION LOAD REPLACE', LIBRARY),
     ...configured('min-replicas-to-write', '9'),
-    ...samples.filter(isPlainData).map(({ argv }): Step => ({ who: 'a', argv })),
+    // A count of keys makes a sample span partitions, and then it is refused only if it changes something.
+    ...samples
+      .filter((one) => isPlainData(one) && !one.traits.has('movablekeys'))
+      .map(({ argv }): Step => ({ who: 'a', argv })),
     ...times(40, () => script(random)),
     ...configured('min-replicas-to-write', '0'),
     step('b', 'FUNCTION FLUSH'),
