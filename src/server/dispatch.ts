@@ -315,15 +315,17 @@ export class Dispatcher {
       this.#reject(session, entry, refusal);
       return false;
     }
-    if ((bits & ENTRY.wraps) !== 0) return this.#passesOnce(session, entry, argv, gate);
+    const request = { entry, argv };
+    const queued = (bits & ENTRY.wraps) === 0 ? request : this.#admitOnce(session, request, gate);
+    if (queued === null) return false;
     session.beginReply();
     if (isInMulti && (bits & ENTRY.immediateInMulti) === 0) {
-      session.answer(session.transaction?.queue(entry, argv, session.requestBytes) ?? QUEUED);
+      session.answer(session.transaction?.queue(queued.entry, queued.argv, session.requestBytes) ?? QUEUED);
       return false;
     }
     if ((gate & GATE.tracking) !== 0) {
       session.tracking?.begin(entry, isInMulti);
-      this.#context().tracking.command(session, { entry, argv }, (gate & (GATE.open | GATE.asOf)) === 0);
+      this.#context().tracking.command(session, request, (gate & (GATE.open | GATE.asOf)) === 0);
     }
     if ((gate & GATE.open) !== 0 && entry.data !== null) {
       session.commandCount++;
@@ -333,33 +335,24 @@ export class Dispatcher {
     return true;
   }
 
-  /** The rest of `#passes` for KAHUNA.ONCE: the checks of the command that it wraps. */
-  #passesOnce(session: Session, entry: CommandEntry, argv: readonly Buffer[], gate: number): boolean {
+  /**
+   * Checks KAHUNA.ONCE and the command that it wraps, and gives its id to an open MULTI. Returns the request that the
+   * MULTI is to queue; null if the command was refused or parked.
+   */
+  #admitOnce(session: Session, request: Request, gate: number): Request | null {
     const { transaction } = session;
     // Its record is durable.
     if (transaction === null && !session.tryEnterClass(0)) {
-      session.park(argv, STALL.earlier);
-      return false;
+      session.park(request.argv, STALL.earlier);
+      return null;
     }
-    const once = admitOnce(session, this.#context().table, argv);
+    const once = admitOnce(session, this.#context().table, request.argv, gate);
     if (once instanceof ErrorReply) {
-      this.#reject(session, entry, once);
-      return false;
+      this.#reject(session, request.entry, once);
+      return null;
     }
-    const request = once.wrapped ?? { entry, argv };
-    const refusal = modeRefusal(session, request.entry, gate);
-    if (refusal !== null) {
-      this.#reject(session, entry, refusal);
-      return false;
-    }
-    session.beginReply();
-    if (transaction === null) {
-      session.tracking?.begin(entry, false);
-      return true;
-    }
-    transaction.once = { id: once.id, ttlMs: once.ttlMs };
-    session.answer(transaction.queue(request.entry, request.argv, session.requestBytes) ?? QUEUED);
-    return false;
+    if (transaction !== null) transaction.once = { id: once.id, ttlMs: once.ttlMs };
+    return once.wrapped ?? request;
   }
 
   /** Inside KAHUNA.TX. */

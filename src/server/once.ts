@@ -33,6 +33,7 @@ import { textAt } from './arguments.ts';
 import { type CommandEntry, ENTRY } from './command-entry.ts';
 import type { CommandTable } from './command-table.ts';
 import { ONCE_ID_BYTES_MAX, ONCE_TTL_DEFAULT_MS, ONCE_TTL_MAX_MS } from './limits.ts';
+import { modeRefusal } from './mode-refusals.ts';
 import type { OnceId, QueuedCommand } from './session/queued-transaction.ts';
 import type { Session } from './session/session.ts';
 import { type Request, wrappedAt } from './wrapped-command.ts';
@@ -59,10 +60,16 @@ function resolved(table: CommandTable, argv: readonly Buffer[]): Request {
 }
 
 /** The request, or the error if this session may not send it now. */
-export function admitOnce(session: Session, table: CommandTable, argv: readonly Buffer[]): OnceRequest | ErrorReply {
+export function admitOnce(
+  session: Session,
+  table: CommandTable,
+  argv: readonly Buffer[],
+  gate: number,
+): OnceRequest | ErrorReply {
   try {
     const once = readOnce(table, argv);
-    return refusalOf(session, once) ?? once;
+    const refusal = refusalOf(session, once);
+    return refusal ?? (once.wrapped === null ? null : modeRefusal(session, once.wrapped.entry, gate)) ?? once;
   } catch (error) {
     if (error instanceof ReplyError) return error.reply;
     throw error;
