@@ -2,12 +2,13 @@
  * What the server may ask of the cluster. work.ts describes its requests, and status.ts the reports that it gets.
  */
 import type { GroupId, NodeId, Slot, Timestamp } from '../base/ids.ts';
+import type { KeyspaceCounts } from '../commands/framework/keyspace-counts.ts';
 import type { FunctionSource } from '../commands/scripts/functions.ts';
 import type { Libraries } from '../commands/framework/libraries.ts';
 import type { Publication, ScriptReads } from '../commands/framework/publication.ts';
 import type { ScriptKind } from '../commands/framework/view.ts';
 import type { Unblocking } from '../partition/evaluate/job.ts';
-import type { KeyspaceCounts, KeyspaceStats } from '../partition/evaluate/keyspace-stats.ts';
+import type { KeyspaceStats } from '../partition/evaluate/keyspace-stats.ts';
 import type { KeyChange } from '../partition/records/committed-changes.ts';
 import type { KeyFilter } from '../partition/records/past-changes.ts';
 import type { ErrorReply, Protocol, Reply } from '../resp/reply.ts';

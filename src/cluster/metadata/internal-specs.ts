@@ -3,10 +3,10 @@
  */
 import { timestampFromMs } from '../../base/hlc.ts';
 import { defineCommand } from '../../commands/framework/define.ts';
+import type { KeyspaceCounts } from '../../commands/framework/keyspace-counts.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import { backupChangesSpec, backupLoadSpec, backupPageSpec } from '../../partition/evaluate/backup-specs.ts';
 import { evaluationOf } from '../../partition/evaluate/hold-specs.ts';
-import type { KeyspaceCounts } from '../../partition/evaluate/keyspace-stats.ts';
 import { KILL_NAME } from '../../partition/leader/request-runner.ts';
 import { databasesSignature } from '../../partition/records/merges.ts';
 import type { MergeFacts } from '../../partition/replica/freezing.ts';

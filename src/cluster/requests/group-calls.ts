@@ -4,10 +4,10 @@
 import { EPHEMERAL_GROUP, type GroupId, type Timestamp } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
 import { encode, type Schema } from '../../base/schema.ts';
+import { type KeyspaceCounts, NO_KEYS } from '../../commands/framework/keyspace-counts.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import type { ScriptKind } from '../../commands/framework/view.ts';
 import { floorSpec } from '../../partition/evaluate/hold-specs.ts';
-import { type KeyspaceCounts, NO_KEYS } from '../../partition/evaluate/keyspace-stats.ts';
 import { changesSpec, closeSpec, keysAtSpec, revisionsSpec } from '../../partition/evaluate/as-of-specs.ts';
 import type { Step } from '../../partition/evaluate/steps/transaction-steps.ts';
 import { KEYS_AT } from '../../partition/records/as-of-codec.ts';

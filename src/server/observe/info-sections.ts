@@ -3,6 +3,7 @@
  * no counterpart (forks, the replication backlog) hold the values of an idle Redis.
  */
 import type { Cluster } from '../../cluster/api.ts';
+import type { KeyspaceCounts } from '../../commands/framework/keyspace-counts.ts';
 import { clusterHealth } from '../cluster-view.ts';
 import { REDIS_VERSION } from '../context.ts';
 import type { ServerContext } from '../context.ts';
@@ -19,8 +20,6 @@ export interface InfoSection {
   readonly isDefault: boolean;
   readonly fields: (server: ServerComponents, asked: InfoAsked) => InfoFields;
 }
-
-export type KeyspaceCounts = Awaited<ReturnType<Cluster['calls']['keyspaceCounts']>>;
 
 /** Facts for INFO that depend on the caller, or come from other nodes. */
 export interface InfoAsked {

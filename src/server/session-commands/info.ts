@@ -1,11 +1,11 @@
 /** INFO: chooses the sections and joins them. */
 import { many, optional, text } from '../../commands/framework/grammar.ts';
-import { NO_KEYS } from '../../partition/evaluate/keyspace-stats.ts';
+import { type KeyspaceCounts, NO_KEYS } from '../../commands/framework/keyspace-counts.ts';
 import { VerbatimReply } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { DATABASES, textAt } from '../arguments.ts';
 import { isClusterMode } from '../mode.ts';
-import { INFO_SECTIONS, type InfoAsked, type KeyspaceCounts } from '../observe/info-sections.ts';
+import { INFO_SECTIONS, type InfoAsked } from '../observe/info-sections.ts';
 import { partitionsFor } from '../own-slots.ts';
 import type { ServerComponents } from '../server-components.ts';
 import { type AskingScript, sessionCommand } from '../session/session-command.ts';
