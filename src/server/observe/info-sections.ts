@@ -2,7 +2,6 @@
  * The sections of INFO: the fields that clients and tools read, with the values of this node. Fields of Redis that have
  * no counterpart (forks, the replication backlog) hold the values of an idle Redis.
  */
-import type { Cluster } from '../../cluster/api.ts';
 import type { KeyspaceCounts } from '../../commands/framework/keyspace-counts.ts';
 import { clusterHealth } from '../cluster-view.ts';
 import { REDIS_VERSION } from '../context.ts';
