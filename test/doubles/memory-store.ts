@@ -114,6 +114,8 @@ export class MemoryDevice {
   #stalled: (() => void)[] = [];
   /** Number of open iterators, over all openings. */
   openIteratorCount = 0;
+  /** Number of records that iterators have returned. */
+  iteratedCount = 0;
   /** Number of received batches, over all openings. */
   writeCount = 0;
   /** Number of those that readers see. */
@@ -678,6 +680,7 @@ class MemoryIterator implements StoreIterator {
         entries.push(entry);
         bytes += entry[0].length + entry[1].length;
       }
+      this.#device.iteratedCount += entries.length;
       return entries;
     }, this.#view);
   }

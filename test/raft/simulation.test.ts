@@ -3,7 +3,7 @@
  * RAFT_FIRST_SEED the first seed. A failure prints the command that replays it.
  */
 import assert from 'node:assert/strict';
-import { leased, PLANTED_BUGS } from './simulation/planted-bugs.ts';
+import { leased } from './simulation/planted-bugs.ts';
 import { crowded, wiping } from './simulation/profile.ts';
 import { World } from './simulation/world.ts';
 import type { WorldOptions } from './simulation/world.ts';
@@ -29,8 +29,8 @@ const EVIDENCE = [
 ];
 
 /** The first seed that ends in an error, and that error. */
-function firstFailure(options: WorldOptions, seedsMax: number, first = 1): { seed: number; error: unknown } | null {
-  for (let seed = first; seed < first + seedsMax; seed++) {
+function firstFailure(options: WorldOptions, seedsMax: number): { seed: number; error: unknown } | null {
+  for (let seed = 1; seed <= seedsMax; seed++) {
     try {
       new World(seed, options).run();
     } catch (error) {
@@ -94,16 +94,5 @@ describe('raft simulation', function () {
     });
     assert.ok((runs[0]?.length ?? 0) > 100);
     assert.deepEqual(runs[0], runs[1]);
-  });
-
-  describe('finds planted bugs @slow', () => {
-    for (const bug of PLANTED_BUGS) {
-      it(bug.name, () => {
-        const failure = firstFailure(bug.options, bug.seedsMax, bug.firstSeed);
-        assert.ok(failure !== null, `not found in ${bug.seedsMax} seeds`);
-        if (process.env['RAFT_VERBOSE'] !== undefined)
-          console.log(`      seed ${failure.seed}: ${String(failure.error).slice(0, 150)}`);
-      });
-    }
   });
 });

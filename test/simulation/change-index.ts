@@ -11,7 +11,7 @@ export function checkChangeIndexes(world: World): () => boolean {
       runningCount++;
       checkNode(world, machine)
         .catch((error: unknown) =>
-          world.violation(`${machine.name}: its change index cannot be read: ${String(error)}`),
+          world.violation('indexes', `${machine.name}: its change index cannot be read: ${String(error)}`),
         )
         .finally(() => runningCount--);
     });
@@ -48,7 +48,7 @@ async function checkNode(world: World, machine: SimMachine): Promise<void> {
       world.mark('change indexes checked');
       const stored = versions.filter(({ timestamp }) => timestamp > after && timestamp <= upTo);
       if (listedCount < stored.length || stored.some(({ record }) => !listed.has(record)))
-        world.violation(`${machine.name}: the change index lacks versions between ${after} and ${upTo}`);
+        world.violation('indexes', `${machine.name}: the change index lacks versions between ${after} and ${upTo}`);
     }
   });
   await Promise.all(checks);

@@ -104,7 +104,8 @@ export class SimClient implements StageClient {
           timer = scheduler.after(leftMs, giveUp);
           return;
         }
-        if (leftMs <= 0) this.#world.violation(`${this.name}: a request of ${startMs.toFixed(1)} ms is never answered`);
+        if (leftMs <= 0)
+          this.#world.violation('progress', `${this.name}: a request of ${startMs.toFixed(1)} ms is never answered`);
         this.#lost(connection, 'the client lost patience');
         connection.destroy();
         this.#world.mark('client lost patience');
@@ -142,7 +143,7 @@ export class SimClient implements StageClient {
       }
       const next = this.#waiting.shift();
       if (next === undefined) {
-        this.#world.violation(`client ${this.name} got a reply that it did not ask for`);
+        this.#world.violation('replies', `client ${this.name} got a reply that it did not ask for`);
         return;
       }
       const outcome = classify(reply);

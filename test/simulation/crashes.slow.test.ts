@@ -11,16 +11,14 @@ import { strict as assert } from 'node:assert';
 import { slotOfKey } from '../../src/base/slots.ts';
 import { DistributedTransactions } from '../../src/cluster/requests/distributed-transactions.ts';
 import { ABORT_KEPT_MS } from '../../src/partition/limits.ts';
-import { createScriptHost } from '../../src/scripting/host.ts';
 import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 import type { SimMachine } from '../doubles/sim-platform.ts';
 import { decidedAt, preparedAt } from '../support/open-transactions.ts';
-import { SimClient } from './client.ts';
-import { drawProfile } from './draw-profile.ts';
 import { method } from './planted/patch.ts';
 import type { Profile } from './profile.ts';
-import type { Outcome } from './workloads/stage.ts';
-import { World } from './world.ts';
+import { ScriptedCluster, type Sent } from './scripted-cluster.ts';
+import type { Outcome, Request } from './workloads/stage.ts';
+import type { World } from './world.ts';
 
 const PARTITIONS = 3;
 /** After this time every lock is released, and clients of other nodes are served, ms. */
@@ -36,29 +34,16 @@ const ON_ITS_WAY_MS = 0.2;
 /** Long enough for the step to arrive, and too short to replicate it. */
 const ARRIVED_MS = 1;
 
-const profile: Profile = {
-  ...drawProfile(1),
-  nodeCount: 3,
-  initialMemberCount: 0,
+const profile: Partial<Profile> = {
   partitions: PARTITIONS,
-  replicationFactor: 3,
-  readConsistency: 'quorum',
   electionTimeoutMs: 400,
   heartbeatMs: 50,
   commandTimeoutMs: 5_000,
   checkpointIntervalMs: 2_000,
-  scrubIntervalMs: 0,
-  residentBytes: 0,
   latencyMs: { min: 0.5, max: 0.8 },
-  lateChance: 0,
-  cutChance: 0,
   diskMs: { min: 0.1, max: 0.5 },
   storeMs: { min: 0, max: 1 },
   drift: 0.0001,
-  wallOffsetMs: 5,
-  faults: [],
-  plan: [],
-  workloads: [],
 };
 
 /** A key in each partition; node `i` prefers to lead partition `i`. */
@@ -137,32 +122,18 @@ const CASTINGS: readonly Casting[] = [
 const STRIKES = ['kill', 'powerOff', 'pause'] as const;
 type Strike = (typeof STRIKES)[number];
 
-interface Asked {
-  /** Null while there is no answer. */
-  readonly outcome: Outcome | null;
-  readonly tookMs: number;
-}
-
-class Theatre {
-  readonly world: World;
+class Theatre extends ScriptedCluster {
   #onStep: ((row: string, phase: 'before' | 'sent' | 'answer') => Promise<void> | undefined) | null = null;
   readonly undo: () => void;
-  #clients = 0;
 
   static async open(): Promise<Theatre> {
-    const scriptHost = await createScriptHost({
-      clock: { monotonicMs: () => 0, wallMs: () => 0 },
-      redisVersion: '7.2.5',
-    });
-    const theatre = new Theatre(new World(profile, { scriptHost }));
-    const { world } = theatre;
-    for (const machine of world.machines) world.start(machine);
+    const theatre = await Theatre.start(profile);
     await theatre.until('each leads its own', () => theatre.isCast, CAST_MS);
     return theatre;
   }
 
-  private constructor(world: World) {
-    this.world = world;
+  constructor(world: World) {
+    super(world);
     const watch = (row: string, phase: 'before' | 'sent' | 'answer'): Promise<void> | undefined =>
       this.#onStep?.(row, phase);
     this.undo = method(DistributedTransactions.prototype, 'step', (step) => {
@@ -189,32 +160,11 @@ class Theatre {
     return [1, 2, 3].every((group) => this.world.leaderOf(group)?.machine === this.machine(group)) && this.isReady;
   }
 
-  get isReady(): boolean {
-    return this.world.machines.every((machine) => this.world.running(machine)?.cluster.isReady === true);
+  ask(node: number, ...requests: readonly Request[]): Sent {
+    return this.send(this.machine(node), ...requests);
   }
 
-  async until(what: string, holds: () => boolean, limitMs: number): Promise<void> {
-    const { world } = this;
-    const endMs = world.scheduler.nowMs + limitMs;
-    const isSo = await world.scheduler.run(limitMs, holds);
-    assert.deepEqual(world.violations, []);
-    assert.ok(isSo, `${what}: not by ${endMs} ms: ${this.leftovers.join(', ')}\n${world.lines.slice(-40).join('\n')}`);
-  }
-
-  /** Sends requests to a node at once; the outcome of the last one counts. The caller has to let time pass. */
-  ask(node: number, ...requests: readonly (readonly string[])[]): Asked {
-    const client = new SimClient(this.world, `client ${this.#clients++}`, this.machine(node).name);
-    const asked: { outcome: Outcome | null; tookMs: number } = { outcome: null, tookMs: 0 };
-    const sinceMs = this.world.scheduler.nowMs;
-    void client.pipeline(requests).then((outcomes) => {
-      asked.outcome = outcomes.at(-1) ?? null;
-      asked.tookMs = this.world.scheduler.nowMs - sinceMs;
-      client.disconnect();
-    });
-    return asked;
-  }
-
-  async answered(asked: readonly Asked[], limitMs: number): Promise<readonly Outcome[]> {
+  async answered(asked: readonly Sent[], limitMs: number): Promise<readonly Outcome[]> {
     await this.until('all is answered', () => asked.every(({ outcome }) => outcome !== null), limitMs);
     return asked.map(({ outcome }) => outcome as Outcome);
   }
@@ -267,7 +217,6 @@ describe('a transaction across partitions', function () {
   this.timeout(600_000);
   let theatre: Theatre;
   const outcomes = new Map<string, number>();
-  let slowestMs = 0;
 
   before(async () => {
     theatre = await Theatre.open();
@@ -317,7 +266,6 @@ describe('a transaction across partitions', function () {
     // A plain write to each key, by clients of a surviving node.
     const plain = KEYS.map((key) => theatre.ask(survivor, ['INCR', key]));
     for (const { kind } of await theatre.answered(plain, LOCKS_GONE_MS)) assert.equal(kind, 'ok');
-    slowestMs = Math.max(slowestMs, ...plain.map(({ tookMs }) => tookMs));
     const [told] = await theatre.answered([asked], GRACE_MS);
     assert.ok(told !== undefined);
     await theatre.until('nothing is left', () => theatre.leftovers.length === 0, SETTLED_MS);

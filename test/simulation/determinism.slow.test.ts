@@ -8,9 +8,10 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { argumentsFor } from '../../tools/launcher.js';
+import { TEST_SEED } from '../support/seed.ts';
 import { runSeed } from './run.ts';
+import { adjustmentOf } from './variant.ts';
 
-const FIRST_SEED = 7;
 const SEEDS = 2;
 /** Short, because differences appear soon. */
 const CHANGES = { faultTimeMs: 3_000 };
@@ -18,7 +19,7 @@ const SIMULATE = fileURLToPath(new URL('simulate.ts', import.meta.url));
 
 /** Trace hashes of the seeds from another process. */
 async function elsewhere(nodeArgs: readonly string[], environment: NodeJS.ProcessEnv): Promise<string[]> {
-  const words = ['--seed', String(FIRST_SEED), '--seeds', String(SEEDS), '--with', JSON.stringify(CHANGES)];
+  const words = ['--seed', String(TEST_SEED), '--seeds', String(SEEDS), '--with', JSON.stringify(CHANGES)];
   const { stdout } = await promisify(execFile)(process.execPath, [...nodeArgs, ...words], {
     env: { ...process.env, ...environment },
     maxBuffer: 64 * 1024 * 1024,
@@ -40,8 +41,8 @@ describe('a simulated run', function () {
       elsewhere(['--max-old-space-size=300', ...program], { TZ: 'America/St_Johns' }),
     ]);
     const here: string[] = [];
-    for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
-      here.push((await runSeed(seed, { adjust: (profile) => ({ ...profile, ...CHANGES }) })).traceHash);
+    for (let seed = TEST_SEED; seed < TEST_SEED + SEEDS; seed++) {
+      here.push((await runSeed(seed, { adjust: adjustmentOf({ with: CHANGES }) })).traceHash);
     }
     assert.notEqual(here[0], here[1]);
     for (const hashes of await others) assert.deepEqual(hashes, here);

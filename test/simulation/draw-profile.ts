@@ -6,8 +6,8 @@
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { FAULTS } from './faults/index.ts';
 import { POINT_NAMES } from './points.ts';
-import { CLOCK_OFFSET_MAX_MS, type Plan, type PlannedStrike, type Profile, TEST_SEED_MAX } from './profile.ts';
-import { HIGH_SEED_WORKLOADS, WORKLOADS } from './workloads/names.ts';
+import { CLOCK_OFFSET_MAX_MS, type Plan, type PlannedStrike, type Profile } from './profile.ts';
+import { WORKLOADS } from './workloads/names.ts';
 
 /** Probability of each workload in a run. A new workload leaves the others of a seed as they are. */
 const WORKLOAD_CHANCE = 3.2 / 34;
@@ -140,9 +140,9 @@ function drawMixed(seed: number, draw: Draw): Profile {
     (name) => (name !== 'strayRecord' || scrubIntervalMs > 0) && (name !== 'leave' || nodeCount >= 3),
   );
   // Without faults, other workloads require prompt answers, and a census takes the global lock.
-  const workloads = WORKLOADS.filter((name) => name !== 'census' || faults.length > 0)
-    .filter((name) => !HIGH_SEED_WORKLOADS.includes(name) || seed > TEST_SEED_MAX)
-    .filter((name) => draw.chance(`workload ${name}`, WORKLOAD_CHANCE));
+  const workloads = WORKLOADS.filter((name) => name !== 'census' || faults.length > 0).filter((name) =>
+    draw.chance(`workload ${name}`, WORKLOAD_CHANCE),
+  );
   return {
     seed,
     nodeCount,

@@ -35,6 +35,9 @@ export class EphemeralLosses {
       ([machine, boot]) => machine.bootCount === boot && this.#world.isUp(machine),
     );
     if (alive.length * 2 > seen.voterCount)
-      this.#world.violation(`the ephemeral class is given up, although ${alive.length} voters have its memory`);
+      this.#world.violation(
+        'ephemeral',
+        `the ephemeral class is given up, although ${alive.length} voters have its memory`,
+      );
   }
 }

@@ -1,7 +1,7 @@
 /** Runs of a cluster that is used as a cache. */
 import type { SettingValues } from '../../src/config/settings.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
-import { type Profile, TEST_SEED_MAX } from './profile.ts';
+import type { Profile } from './profile.ts';
 import { DATA_BYTES_MAX } from './workloads/eviction.ts';
 
 const POLICIES = ['allkeys-lru', 'allkeys-lfu', 'allkeys-random', 'volatile-lru', 'volatile-ttl'] as const;
@@ -12,7 +12,7 @@ export function withEviction(profile: Profile): Profile {
 
 export function withSomeEviction(profile: Profile): Profile {
   const isDrawn = new SeededRandom(profile.seed).fork('has eviction').chance(0.04);
-  return isDrawn && profile.seed > TEST_SEED_MAX ? withEviction(profile) : profile;
+  return isDrawn ? withEviction(profile) : profile;
 }
 
 export function evictionSettings({ workloads, seed }: Profile): Partial<SettingValues> {

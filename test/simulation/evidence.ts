@@ -3,8 +3,7 @@
  * numbers are those of a typical hundred seeds, or less. An event is required only if its absence cannot be chance.
  */
 import { FAULTS } from './faults/index.ts';
-import { TEST_SEED_MAX } from './profile.ts';
-import { HIGH_SEED_WORKLOADS, WORKLOADS } from './workloads/names.ts';
+import { WORKLOADS } from './workloads/names.ts';
 
 /** Each fault has an effect in about this many strikes per hundred seeds, unless it is listed below. */
 const FAULT_USUAL = 6;
@@ -50,29 +49,18 @@ const USUAL: ReadonlyMap<string, number> = new Map([
   ['fields that have expired', DRAWN_USUAL],
 ]);
 
-const OF_HIGH_SEEDS: ReadonlySet<string> = new Set(HIGH_SEED_WORKLOADS.map((name) => `acknowledged by ${name}`));
-
 /** A quarter of the usual number is required. */
 const SHARE = 0.25;
-/**
- * Events expected less often than this may be missing by chance: for new seeds, and for fixed ones, which were checked
- * once.
- */
-const CERTAIN = { fresh: 50, fixed: 10 } as const;
+/** Events that are expected less often than this may be missing by chance. */
+const CERTAIN_COUNT = 50;
 
 /** The missing events after this many consecutive seeds, as text. */
-export function missingEvidence(
-  marks: ReadonlyMap<string, number>,
-  seeds: number,
-  firstSeed: number,
-  kind: keyof typeof CERTAIN = 'fresh',
-): readonly string[] {
+export function missingEvidence(marks: ReadonlyMap<string, number>, seeds: number): readonly string[] {
   return [...USUAL].flatMap(([mark, perHundred]) => {
-    if (firstSeed <= TEST_SEED_MAX && OF_HIGH_SEEDS.has(mark)) return [];
     const usual = (perHundred * seeds) / 100;
     const wanted = Math.floor(usual * SHARE);
     const times = marks.get(mark) ?? 0;
-    if (usual < CERTAIN[kind] || times >= wanted) return [];
+    if (usual < CERTAIN_COUNT || times >= wanted) return [];
     return [`${mark}: ${times} times, ${wanted} are needed for ${seeds} seeds to prove anything`];
   });
 }

@@ -36,7 +36,7 @@ function checkNode(world: World, machine: SimMachine): void {
         const position = sealed === undefined || world.strays.has(key) ? NO_ENTRY : index.positionOf(key, sealed);
         if (sealed === undefined || position === NO_ENTRY || found.has(textOf({ position, key }))) continue;
         if (isSound(key, sealed))
-          world.violation(`${machine.name}: index ${index.id} lacks ${textOf({ position, key })}`);
+          world.violation('indexes', `${machine.name}: index ${index.id} lacks ${textOf({ position, key })}`);
       }
     }
   }

@@ -1,7 +1,6 @@
 /**
- * Planted bugs: each of them is a mistake that was made in some database. A run with one of them must end in a
- * violation within SEEDS_MAX seeds; otherwise the simulation does not detect it any more. They change the real code for
- * one run at a time, and restore it.
+ * Planted bugs: each of them is a mistake that was made in some database. `npm run hunt` requires the
+ * simulator to catch each one. A bug changes the real code for one run at a time, and restores it.
  */
 import { ALL_KEYS_BUGS } from './planted/all-keys.ts';
 import type { PlantedBug } from './planted/bug.ts';
@@ -31,7 +30,6 @@ import { THROTTLE_BUGS } from './planted/throttle.ts';
 import { TRACKING_BUGS } from './planted/tracking.ts';
 import { TRANSACTION_BUGS } from './planted/transactions.ts';
 import { TRANSFER_BUGS } from './planted/transfers.ts';
-import { type Report, runSeed } from './run.ts';
 
 export const plantedBugs: readonly PlantedBug[] = [
   ...ALL_KEYS_BUGS,
@@ -62,17 +60,3 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...EVICTION_BUGS,
   ...THROTTLE_BUGS,
 ];
-
-/** Runs seeds with the bug until one breaks a rule; undefined if none does. */
-export async function hunt({ plant, options, firstSeed }: PlantedBug, seedsMax: number): Promise<Report | undefined> {
-  const mend = plant?.();
-  try {
-    for (let seed = firstSeed; seed < firstSeed + seedsMax; seed++) {
-      const report = await runSeed(seed, options);
-      if (report.violations.length > 0) return report;
-    }
-    return undefined;
-  } finally {
-    mend?.();
-  }
-}

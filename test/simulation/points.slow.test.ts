@@ -2,15 +2,12 @@
  * Runs pass each named point, and a strike there has an effect. Each run strikes only at the points that are left, in
  * addition to the faults needed to reach them, until none is left.
  */
-import { strict as assert } from 'node:assert';
-import { describeFailure } from './failure.ts';
 import type { FaultName } from './faults/index.ts';
 import { POINT_NAMES, type PointName } from './points.ts';
 import type { Profile } from './profile.ts';
-import { runSeed } from './run.ts';
+import { runUntilMarked } from './seeds.ts';
 import { SIZES } from './sizes.ts';
 
-const SEEDS_MAX = 15;
 const COMMON: Partial<Profile> = {
   ...SIZES['dense'],
   nodeCount: 3,
@@ -79,19 +76,19 @@ function pointsOf(group: Group): readonly PointName[] {
   return POINT_NAMES.filter((name) => GROUPS.find(({ points }) => points.test(name)) === group);
 }
 
+const markOf = (point: PointName): string => `fault: atPoint: ${point}`;
+
 describe('the named points', function () {
   this.timeout(600_000);
 
   for (const group of GROUPS) {
-    it(`${group.name} are passed and struck`, async () => {
-      let left = pointsOf(group);
-      for (let seed = 1; left.length > 0 && seed <= SEEDS_MAX; seed++) {
-        const change = { ...COMMON, ...group.change, points: left, faults: ['atPoint', 'atPoint', ...group.faults] };
-        const report = await runSeed(seed, { adjust: (profile) => ({ ...profile, ...change }) });
-        if (report.violations.length > 0) assert.fail(describeFailure(report));
-        left = left.filter((point) => !report.marks.has(`fault: atPoint: ${point}`));
-      }
-      assert.deepEqual(left, []);
+    it(`${group.name} are passed and struck`, () => {
+      const points = pointsOf(group);
+      const faults = ['atPoint', 'atPoint', ...group.faults];
+      return runUntilMarked(Object.fromEntries(points.map((point) => [markOf(point), 1])), (drawn, missing) => {
+        const left = points.filter((point) => missing.includes(markOf(point)));
+        return { ...drawn, ...COMMON, ...group.change, points: left, faults };
+      });
     });
   }
 });

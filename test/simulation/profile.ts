@@ -75,9 +75,6 @@ export interface Profile {
   readonly colocatesLeaders?: boolean;
 }
 
-/** Tests name seeds up to this one, and a replay of theirs must be the same run. */
-export const TEST_SEED_MAX = 10_000;
-
 /** Largest difference between two wall clocks that the design tolerates, ms. */
 export const CLOCK_OFFSET_MAX_MS = 500;
 

@@ -68,7 +68,10 @@ export class Punctuality {
     const checkDue = (name: string, dueAtMs: number): void => {
       if (!hasFieldExpired(dueAtMs, untilMs)) return;
       const lateMs = Math.round(untilMs + LATE_MS_MAX - dueAtMs);
-      this.#world.violation(`${machine.name}, group ${host.group}: ${name} is there ${lateMs} ms after its expiry`);
+      this.#world.violation(
+        'punctuality',
+        `${machine.name}, group ${host.group}: ${name} is there ${lateMs} ms after its expiry`,
+      );
     };
     for (let namespace = 0; namespace < DATABASE_COUNT; namespace++)
       for (const { key, dueAtMs } of view.residents.keysOf(namespace)) checkDue(`key ${key} in memory`, dueAtMs);

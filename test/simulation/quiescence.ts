@@ -57,7 +57,8 @@ export function watchSleepers(world: World): void {
         if (!sleepsAlone(world, replica)) continue;
         const ms = (before.get(replica) ?? 0) + gapMs;
         aloneMs.set(replica, ms);
-        if (ms > aloneMsMax) world.violation(`${machine.name}, group ${replica.group}: sleeps without its leader`);
+        if (ms > aloneMsMax)
+          world.violation('quiescence', `${machine.name}, group ${replica.group}: sleeps without its leader`);
       }
     }
     world.scheduler.after(gapMs, look);

@@ -23,7 +23,7 @@ export class Recounts {
     for (const machine of world.machines) {
       const budget = world.running(machine)?.cluster.budget;
       if (budget === undefined) continue;
-      for (const text of miscounts(budget)) world.violation(`${machine.name}: memory is miscounted: ${text}`);
+      for (const text of miscounts(budget)) world.violation('memory', `${machine.name}: memory is miscounted: ${text}`);
     }
   }
 }

@@ -33,7 +33,7 @@ function checkNode(world: World, machine: SimMachine): void {
       if (!hasIdSlots(payload) || timestamp <= Math.max(from, ...timestamps)) continue;
       const other = slotOfId(subrecordsIdOf(decodeKeyRecord(payload)), slot);
       if (!hasSlot(slots, other))
-        world.violation(`${machine.name}: ${key} has records in slot ${other}, outside its partition`);
+        world.violation('replicas', `${machine.name}: ${key} has records in slot ${other}, outside its partition`);
     }
   }
 }

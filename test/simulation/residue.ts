@@ -1,6 +1,6 @@
 /**
- * One long run in a process of its own. Prints its result as JSON, with the objects that should not be in the heap any
- * more. After other tests in the same process, their objects would be counted too, and counting would take longer.
+ * Runs a cluster under faults for a time, and again for twice that time. Prints as JSON how many objects of each kind
+ * each run has left. It needs a process of its own, because the objects of other tests would be counted too.
  */
 import { queryObjects } from 'node:v8';
 import { Alarm } from '../../src/base/alarm.ts';
@@ -18,23 +18,40 @@ import { Session } from '../../src/server/session/session.ts';
 import { Channel } from '../../src/transport/channel.ts';
 import { Attempt } from '../../src/txn/attempt.ts';
 import { TransactionView } from '../../src/txn/transaction-view.ts';
-import type { Profile } from './profile.ts';
+import { TEST_SEED } from '../support/seed.ts';
+import type { Plan, Profile } from './profile.ts';
 import { runSeed } from './run.ts';
 import { SIZES } from './sizes.ts';
 
-const NODES = 3;
-const GROUPS = 5;
-const SEED = 5;
+const KINDS = [
+  ...[ClusterNode, Replica, LeaderState, RequestLedger, Alarm, Channel, KeepAlive, SnapshotReception],
+  ...[Session, WriteMark, Job, ReplySlot, KeyLock, Participant, Attempt, TransactionView],
+];
+const GROUPS = 3;
+/** Each fault strikes once in a round, so that twice the rounds end twice as many leaderships and processes. */
+const FAULTS = [
+  'killLeader',
+  'transfer',
+  'isolateLeader',
+  'reset',
+  'resetClients',
+  'cutClients',
+  'pauseLeader',
+  'absent',
+];
+const FAULT_GAP_MS = 600;
+const ROUNDS = 2;
+/** Long enough for the nodes to forget everything that they keep for a limited time, ms. */
+const REST_MS = 60_000;
 
-const LONG: Partial<Profile> = {
+const PROFILE: Partial<Profile> = {
   ...SIZES['dense'],
-  nodeCount: NODES,
-  initialMemberCount: 0,
+  nodeCount: 3,
   partitions: GROUPS - 1,
-  faultTimeMs: 18_000,
-  faults: ['killLeader', 'transfer', 'isolateLeader', 'reset', 'resetClients', 'cutClients', 'pauseLeader', 'absent'],
+  faults: FAULTS,
   workloads: ['counter', 'lock', 'append', 'watch', 'script', 'wait'],
-  faultGapMs: 700,
+  electionTimeoutMs: 200,
+  heartbeatMs: 40,
   commandTimeoutMs: 500,
   logMemoryBytes: 60_000,
   checkpointIntervalMs: 1_000,
@@ -44,64 +61,27 @@ const LONG: Partial<Profile> = {
 
 export interface Residue {
   readonly violations: readonly string[];
-  /** Kinds with more objects than expected. */
-  readonly left: readonly string[];
+  /** Live objects by the name of their class. */
+  readonly counts: Record<string, number>;
   readonly groups: number;
-  readonly leaderships: number;
-  /** Number of successful requests. */
-  readonly ok: number;
 }
 
-type Kind = abstract new (...parameters: never[]) => object;
-
-const LINKS = NODES * (NODES - 1);
-
-/** Maximum number of objects, by kind, for this number of connected clients. */
-function bounds(clients: number): readonly (readonly [kind: Kind, most: number])[] {
-  return [
-    [ClusterNode, NODES],
-    [Replica, NODES * GROUPS],
-    // One for each present leadership.
-    [LeaderState, GROUPS],
-    [RequestLedger, GROUPS],
-    // The engine's, the node's, the data bound's, and one for each of the nine kinds of calls to peers.
-    [Alarm, NODES * 12],
-    [Channel, LINKS],
-    [KeepAlive, 0],
-    [SnapshotReception, 0],
-    // A leader state may keep the last job that it checked, with its session.
-    [Session, clients + GROUPS],
-    // Each session has one for its next request.
-    [WriteMark, clients + GROUPS],
-    [Job, GROUPS],
-    [ReplySlot, clients],
-    [KeyLock, 0],
-    [Participant, 0],
-    [Attempt, 0],
-    [TransactionView, NODES],
-  ];
+async function residueAfter(rounds: number): Promise<Residue> {
+  const plan: Plan = Array.from({ length: rounds * FAULTS.length }, (_, i) => ({
+    atMs: (i + 1) * FAULT_GAP_MS,
+    fault: FAULTS[i % FAULTS.length],
+    seed: TEST_SEED + i,
+  }));
+  const counts: Record<string, number> = {};
+  const { violations } = await runSeed(TEST_SEED, {
+    adjust: (profile) => ({ ...profile, ...PROFILE, plan, faultTimeMs: (plan.length + 1) * FAULT_GAP_MS }),
+    onEnd: async ({ network, clientHosts, scheduler }) => {
+      for (const host of clientHosts) network.resetHost(host);
+      await scheduler.run(REST_MS);
+      for (const kind of KINDS) counts[kind.name] = queryObjects(kind, { format: 'count' });
+    },
+  });
+  return { violations, counts, groups: GROUPS };
 }
 
-// Prototypes of subclasses are counted as objects of the class.
-const before = new Map(bounds(0).map(([kind]) => [kind, queryObjects(kind, { format: 'count' })]));
-const countOf = (kind: Kind): number => queryObjects(kind, { format: 'count' }) - (before.get(kind) ?? 0);
-const left: string[] = [];
-const { violations, marks } = await runSeed(SEED, {
-  adjust: (profile) => ({ ...profile, ...LONG }),
-  onEnd: ({ network }) => {
-    // A connection has two ends. Between nodes each end has a channel, and one link may be down at the moment.
-    const clients = (network.size - countOf(Channel)) / 2;
-    for (const [kind, most] of bounds(clients)) {
-      const count = countOf(kind);
-      if (count > most) left.push(`${count} of ${kind.name}, at most ${most} have a reason`);
-    }
-  },
-});
-const seen: Residue = {
-  violations,
-  left,
-  groups: GROUPS,
-  leaderships: marks.get('leaderships') ?? 0,
-  ok: marks.get('ok') ?? 0,
-};
-console.log(JSON.stringify(seen));
+console.log(JSON.stringify([await residueAfter(ROUNDS), await residueAfter(2 * ROUNDS)]));

@@ -6,6 +6,7 @@ import { ProcessEnded } from '../doubles/memory-process.ts';
 import type { SimMachine } from '../doubles/sim-platform.ts';
 import { hashRange } from '../storage/data/support.ts';
 import { checkChangeIndexes } from './change-index.ts';
+import type { Checker } from './checkers/names.ts';
 import { drawProfile, planOf } from './draw-profile.ts';
 import { checkIndexes } from './indexes.ts';
 import { checkRenamedValues } from './renamed-values.ts';
@@ -23,6 +24,8 @@ export interface Report {
   readonly seed: number;
   readonly profile: Profile;
   readonly violations: readonly string[];
+  /** The checkers that found the violations. */
+  readonly failedCheckers: ReadonlySet<Checker>;
   readonly marks: ReadonlyMap<string, number>;
   readonly traceHash: string;
   readonly events: number;
@@ -37,7 +40,7 @@ export interface Report {
 export interface RunOptions extends Omit<Partial<WorldOptions>, 'scriptHost'> {
   readonly adjust?: (profile: Profile) => Profile;
   /** Called after the checks; the nodes still run, without requests. */
-  readonly onEnd?: (world: World) => void;
+  readonly onEnd?: (world: World) => Promise<void>;
 }
 
 /**
@@ -65,8 +68,6 @@ const COMPARISONS_MAX = 50;
  * the time.
  */
 const POOL_BYTES = 128 * 1024;
-/** Beginning of a violation that is an error of the simulation itself. */
-export const BROKEN_OFF = 'the run broke off';
 
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<Report> {
   const drawn = drawProfile(seed);
@@ -74,7 +75,10 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<R
   const world = new World(profile, { ...options, scriptHost: await newScriptHost() });
   const onRejection = (reason: unknown): void => {
     if (reason instanceof Error && reason.name === 'ProcessEnded') return;
-    world.violation(`a rejection was not handled: ${reason instanceof Error ? (reason.stack ?? '') : String(reason)}`);
+    world.violation(
+      'process',
+      `a rejection was not handled: ${reason instanceof Error ? (reason.stack ?? '') : String(reason)}`,
+    );
   };
   const others = process.listeners('unhandledRejection');
   process.removeAllListeners('unhandledRejection');
@@ -94,9 +98,12 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<R
   try {
     // An error of the simulation itself; report it as a violation, because the seed is needed too.
     await new Run(world).play().catch((error: unknown) => {
-      world.violation(`${BROKEN_OFF}: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`);
+      world.violation(
+        'simulator',
+        `the run broke off: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`,
+      );
     });
-    options.onEnd?.(world);
+    await options.onEnd?.(world);
   } finally {
     // A process that ended last has rejected promises, which Node.js reports at the end of its tick.
     await yieldTick();
@@ -109,6 +116,7 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<R
     seed,
     profile,
     violations: world.violations,
+    failedCheckers: world.failedCheckers,
     marks: world.marks,
     traceHash: world.traceHash,
     events: world.scheduler.count,
@@ -137,8 +145,7 @@ class Run {
 
   constructor(world: World) {
     this.#world = world;
-    const stage = createSimStage(world);
-    this.#workloads = world.profile.workloads.map((name) => createWorkload(name, stage));
+    this.#workloads = world.profile.workloads.map((name) => createWorkload(name, createSimStage(world, name)));
   }
 
   async play(): Promise<void> {
@@ -166,12 +173,12 @@ class Run {
       () => {
         isFinished = true;
       },
-      (error: unknown) => world.violation(`after the run: ${String(error)}`),
+      (error: unknown) => world.violation('progress', `after the run: ${String(error)}`),
     );
     if (!(await this.#within('the final reads are answered', () => isFinished, FINAL_READS_MS))) return;
     await finished;
-    for (const workload of this.#workloads) {
-      for (const text of workload.check()) world.violation(text);
+    for (const [i, workload] of this.#workloads.entries()) {
+      for (const text of workload.check()) world.violation(profile.workloads[i], text);
       world.mark(`acknowledged by ${workload.name}`, workload.okCount);
     }
     world.mark('leaderships', world.ghost.leaderCount);
@@ -339,7 +346,7 @@ class Run {
     });
     isTrue ||= holds();
     if (!isTrue && !this.#isBroken)
-      this.#world.violation(`no progress: ${what} - not within ${Math.round(limitMs)} ms`);
+      this.#world.violation('progress', `no progress: ${what} - not within ${Math.round(limitMs)} ms`);
     return isTrue && !this.#isBroken;
   }
 
@@ -391,7 +398,8 @@ class Run {
     for (const group of this.#world.groups) {
       for (let tries = 0; !(await this.#haveEqualRecords(group)); tries++) {
         if (this.#isBroken) return;
-        if (tries > COMPARISONS_MAX) this.#world.violation(`group ${group}: the replicas do not come to rest`);
+        if (tries > COMPARISONS_MAX)
+          this.#world.violation('progress', `group ${group}: the replicas do not come to rest`);
       }
     }
   }
@@ -414,7 +422,8 @@ class Run {
             snapshot.release();
             hashes.set(machine.name, `${hash} (${count})`);
           },
-          (error: unknown) => world.violation(`${machine.name}: group ${group} cannot be hashed: ${String(error)}`),
+          (error: unknown) =>
+            world.violation('replicas', `${machine.name}: group ${group} cannot be hashed: ${String(error)}`),
         );
       });
     }
@@ -423,7 +432,7 @@ class Run {
     if (new Set(hashes.values()).size <= 1) return true;
     // A snapshot includes a batch that is being written, although the applier has not counted it yet.
     if (isApplying) return false;
-    world.violation(`group ${group}: records differ: ${JSON.stringify([...hashes])}`);
+    world.violation('replicas', `group ${group}: records differ: ${JSON.stringify([...hashes])}`);
     return true;
   }
 }

@@ -23,7 +23,7 @@ export interface ShrinkOptions {
 /** A rule's text without its details. */
 export function kindOf(violation: string): string {
   return violation
-    .replace(/^at [\d.]+ ms: /, '')
+    .replace(/^at [\d.]+ ms, checker \w+: /, '')
     .replace(/[\d.]+/g, '#')
     .slice(0, 32);
 }

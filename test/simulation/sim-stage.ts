@@ -1,9 +1,10 @@
-/** The simulated cluster as a stage for workloads. */
+/** The simulated cluster as the stage of a workload. */
 import type { Replica } from '../../src/partition/replica/replica.ts';
 import { ErrorReply } from '../../src/resp/reply.ts';
 import { openCache } from './caching-client.ts';
 import { SimClient } from './client.ts';
 import { surelyUntil } from './profile.ts';
+import type { WorkloadName } from './workloads/names.ts';
 import { plain, type Stage } from './workloads/stage.ts';
 import { movesReplicas } from './topology.ts';
 import { idleLeftMs } from './quiescence.ts';
@@ -16,9 +17,9 @@ const EXPECTED = /^(NOSEQ|HISTORYGONE|BUSYGROUP|NOGROUP|IDREUSED) /;
 const TRACED_LENGTH_MAX = 2_000;
 
 /** `home`: the node to which all clients connect, if they should not choose one. */
-export function createSimStage(world: World, home: string | null = null): Stage {
+export function createSimStage(world: World, workload: WorkloadName, home: string | null = null): Stage {
   const { profile, scheduler, machines } = world;
-  const pins = world.random.fork('pins');
+  const pins = world.random.fork(`pins of ${workload}`);
   const createClient = (name: string): SimClient =>
     new SimClient(world, name, home ?? (profile.isPinned ? pins.pick(machines).name : null));
   return {
@@ -91,10 +92,10 @@ export function createSimStage(world: World, home: string | null = null): Stage 
       world.mark(`${outcome.kind === 'ok' ? 'refused' : outcome.kind}: ${text}`);
       // An error about the request or the server itself would otherwise count as an answer.
       if (outcome.kind === 'ok' && !EXPECTED.test(error))
-        world.violation(`${request.join(' ')} was answered with ${error}`);
+        world.violation('replies', `${request.join(' ')} was answered with ${error}`);
     },
     violation: (text) => {
-      world.violation(text);
+      world.violation(workload, text);
     },
   };
 }

@@ -127,7 +127,7 @@ async function compare(report: Report, run: RunOptions, summary: Summary): Promi
 
 async function tell(report: Report, run: RunOptions, summary: Summary): Promise<void> {
   summary.failed.push(report.seed);
-  const isStuck = report.violations.every((text) => text.includes('no progress: '));
+  const isStuck = [...report.failedCheckers].every((checker) => checker === 'progress');
   summary.exitCode ||= isStuck ? EXIT.noProgress : EXIT.violation;
   const isFirst = summary.failed.length === 1;
   const untilMs = performance.now() + options['shrink-minutes'] * 60_000;
@@ -202,8 +202,7 @@ if (process.send !== undefined) {
 } else {
   print(summary);
   const isDrawn = flagsOf(variant) === '';
-  const missing =
-    isDrawn && summary.seeds >= SEEDS_FOR_EVIDENCE ? missingEvidence(summary.marks, summary.seeds, first) : [];
+  const missing = isDrawn && summary.seeds >= SEEDS_FOR_EVIDENCE ? missingEvidence(summary.marks, summary.seeds) : [];
   for (const text of missing) console.log(`not enough: ${text}`);
   process.exitCode = summary.exitCode || (missing.length > 0 ? EXIT.vacuous : 0);
 }

@@ -3,18 +3,18 @@ import type { SettingValues } from '../../src/config/settings.ts';
 import { partitionRange } from '../../src/partition/records/ranges.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import type { SimMachine } from '../doubles/sim-platform.ts';
-import { type Profile, TEST_SEED_MAX } from './profile.ts';
+import type { Profile } from './profile.ts';
 import type { World } from './world.ts';
 
 const MOVING = ['leave', 'move', 'drain', 'replicate', 'replace', 'balance', 'merge'];
-/** Share of the fresh seeds whose clusters merge partitions. */
+/** Share of the seeds whose clusters merge partitions. */
 const MERGING_SHARE = 0.1;
 const DAY_MS = 86_400_000;
 
 /** The run of a seed, with merges for some seeds. */
 export function withSomeMerges(profile: Profile): Profile {
   const isDrawn = new SeededRandom(profile.seed).fork('has merges').chance(MERGING_SHARE);
-  return isDrawn && profile.seed > TEST_SEED_MAX ? withMerges(profile) : profile;
+  return isDrawn ? withMerges(profile) : profile;
 }
 
 /** More than half of all strikes merge or split partitions, or hit a merge. */
@@ -34,11 +34,11 @@ export function withMerges(profile: Profile): Profile {
   };
 }
 
-/** The run of a seed that aims at snapshots, with slow ones for half of the fresh seeds. */
+/** The run of a seed that aims at snapshots, with slow ones for half of the seeds. */
 export function withSomeSlowSnapshots(profile: Profile): Profile {
   const isDrawn = new SeededRandom(profile.seed).fork('has slow snapshots').chance(0.5);
   const isAimed = profile.faults.includes('absent') && profile.faults.includes('killInstalling');
-  return isDrawn && isAimed && profile.seed > TEST_SEED_MAX ? withSlowSnapshots(profile) : profile;
+  return isDrawn && isAimed ? withSlowSnapshots(profile) : profile;
 }
 
 /** Nodes need snapshots, and clients write more than the log keeps while those are installed. */
@@ -61,10 +61,10 @@ export function movesReplicas({ faults }: Profile): boolean {
   return faults.some((name) => MOVING.includes(name));
 }
 
-/** The run of a seed, in which leaders follow coordinators for half of the fresh seeds. */
+/** The run of a seed, in which leaders follow coordinators for half of the seeds. */
 export function withSomeColocation(profile: Profile): Profile {
   const isDrawn = new SeededRandom(profile.seed).fork('colocates leaders').chance(0.5);
-  return isDrawn && profile.seed > TEST_SEED_MAX ? { ...profile, colocatesLeaders: true } : profile;
+  return isDrawn ? { ...profile, colocatesLeaders: true } : profile;
 }
 
 export function balancerSettings({ profile, isHealed }: World, machine: SimMachine): Partial<SettingValues> {

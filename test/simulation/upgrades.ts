@@ -5,13 +5,13 @@ import { BUILD_3, BUILD_4, BUILD_5, formatOn } from '../doubles/builds.ts';
 import type { ProcessEnded } from '../doubles/memory-process.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import type { SimMachine } from '../doubles/sim-platform.ts';
-import { type Profile, TEST_SEED_MAX } from './profile.ts';
+import type { Profile } from './profile.ts';
 import type { World } from './world.ts';
 
 export const RISEN = 'log: the cluster has a new version';
 export const REFUSED = 'outdated builds that were refused';
 const BUILDS = [BUILD_3, BUILD_4, BUILD_5];
-/** Share of the fresh seeds whose clusters are upgraded. */
+/** Share of the seeds whose clusters are upgraded. */
 const UPGRADING_SHARE = 0.05;
 /** They need features that the first build lacks. */
 const LATE_WORKLOADS: readonly string[] = ['ephemeral', 'census', 'eviction', 'once', 'semaphore', 'sharedLock'];
@@ -20,7 +20,7 @@ const UNFIT_FAULTS: readonly string[] = ['leave', 'replace', 'stepClock'];
 
 export function withSomeUpgrades(profile: Profile): Profile {
   const isDrawn = new SeededRandom(profile.seed).fork('has upgrades').chance(UPGRADING_SHARE);
-  return isDrawn && profile.seed > TEST_SEED_MAX ? withUpgrades(profile) : profile;
+  return isDrawn ? withUpgrades(profile) : profile;
 }
 
 /** At least half of all strikes give a node another build. */
@@ -91,7 +91,8 @@ export class Upgrades {
     const before = this.#versions.get(machine.device) ?? 0;
     if (version === before || this.buildOf(machine) === undefined) return;
     this.#versions.set(machine.device, version);
-    const fail = (text: string): void => this.#world.violation(`${machine.name} has version ${version}, ${text}`);
+    const fail = (text: string): void =>
+      this.#world.violation('upgrades', `${machine.name} has version ${version}, ${text}`);
     if (version < before) fail(`after ${before}`);
     if (version > this.#versionMax) fail('which not every member has known');
     const format = formatOn(machine.device);

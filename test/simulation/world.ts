@@ -12,11 +12,13 @@ import { type NodeOptions, type RunningNode, startNode } from '../../src/node/co
 import type { Replica } from '../../src/partition/replica/replica.ts';
 import type { ScriptHost } from '../../src/scripting/host.ts';
 import { unknownProcess } from '../../src/server/observe/process-info.ts';
+import type { CrashMode } from '../doubles/memory-disk.ts';
 import { ProcessEnded } from '../doubles/memory-process.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { SIM_EVENTS, type SimBoot, SimMachine, WALL_START_MS } from '../doubles/sim-platform.ts';
 import { SimScheduler } from '../doubles/sim-scheduler.ts';
 import { tellingLogger } from '../doubles/telling-logger.ts';
+import type { Checker } from './checkers/names.ts';
 import { CLIENT_PORT } from './client.ts';
 import { EphemeralLosses, LOST } from './ephemeral-losses.ts';
 import { type Expectation, Expectations } from './expectations.ts';
@@ -88,6 +90,7 @@ export class World {
   readonly ghost: Ghost;
   readonly links: Links;
   readonly violations: string[] = [];
+  readonly failedCheckers = new Set<Checker>();
   /** Numbers of events that are worth counting: evidence that the run did its work. */
   readonly marks = new Map<string, number>();
   readonly #told: Told[] = [];
@@ -137,7 +140,7 @@ export class World {
     this.random = new SeededRandom(profile.seed);
     this.#clientRandom = this.random.fork('clients');
     this.#tearing = this.random.fork('tearing');
-    this.ghost = new Ghost((text) => this.violation(text));
+    this.ghost = new Ghost((text) => this.violation('raft', text));
     this.links = new Links(profile.nodeCount, () => this.scheduler.nowMs);
     const latency = this.random.fork('latency');
     const { min, max } = profile.latencyMs;
@@ -209,7 +212,7 @@ export class World {
         }
         const expected = this.#expectations.take(machine, end.reason);
         if (!this.upgrades.wasRefused(machine, end) && expected === undefined) {
-          this.violation(`${machine.name} ended itself: ${end.reason}: ${end.message}${causeOf(end)}`);
+          this.violation('process', `${machine.name} ended itself: ${end.reason}: ${end.message}${causeOf(end)}`);
         }
         this.trace(`${machine.name} ends itself: ${end.reason}: ${end.message}`);
         this.mark(`ended: ${end.reason}`);
@@ -221,6 +224,7 @@ export class World {
       },
       onThrown: (machine, error) => {
         this.violation(
+          'process',
           `${machine.name} threw: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`,
         );
         this.kill(machine);
@@ -267,7 +271,7 @@ export class World {
           if (error instanceof ProcessEnded || (error instanceof Error && error.cause instanceof ProcessEnded)) return;
           const expected = this.#expectations.take(machine, null);
           const told = error instanceof Error ? (error.stack ?? error.message) : String(error);
-          if (expected === undefined) this.violation(`${machine.name} does not start: ${told}`);
+          if (expected === undefined) this.violation('process', `${machine.name} does not start: ${told}`);
           else this.mark('refused to start');
           this.kill(machine);
           expected?.onEnd();
@@ -291,9 +295,9 @@ export class World {
     this.trace(`${machine.name} is killed`);
   }
 
-  powerOff(machine: SimMachine): void {
+  powerOff(machine: SimMachine, mode?: CrashMode): void {
     this.#running.delete(machine);
-    const lost = machine.powerOff();
+    const lost = machine.powerOff(mode);
     this.trace(`${machine.name} loses its power`);
     if (lost !== 'nothing') this.mark('a store lost its last writes');
     if (lost === 'earlier') this.mark('a store lost a write, and kept a later one');
@@ -315,7 +319,7 @@ export class World {
           if (error instanceof ProcessEnded) return;
           const told = error instanceof Error ? (error.stack ?? '') : String(error);
           if (this.#expectations.take(machine, null) === undefined) {
-            this.violation(`${machine.name}: the shutdown failed: ${told}`);
+            this.violation('process', `${machine.name}: the shutdown failed: ${told}`);
           }
           if (machine.boot === boot) this.kill(machine);
         },
@@ -593,10 +597,11 @@ export class World {
   // -------------------------------------------------------------------------------------------------------------
   // Reports
 
-  violation(text: string): void {
+  violation(checker: Checker, text: string): void {
     this.trace(`VIOLATION ${text}`);
+    this.failedCheckers.add(checker);
     if (this.violations.length < VIOLATIONS_MAX)
-      this.violations.push(`at ${this.scheduler.nowMs.toFixed(1)} ms: ${text}`);
+      this.violations.push(`at ${this.scheduler.nowMs.toFixed(1)} ms, checker ${checker}: ${text}`);
   }
 
   mark(name: string, times = 1): void {
@@ -652,8 +657,8 @@ export class World {
       const told = `${machine.name}: ${event}: ${JSON.stringify(fields)}${cause}`;
       // Where a real process would have ended, the double throws an exception; code that catches it may log it as a
       // failure.
-      if (event === DIFFERENCE && this.strays.count === 0) this.violation(told);
-      if (FAILURES.has(event) && !told.includes('ProcessEnded')) this.violation(told);
+      if (event === DIFFERENCE && this.strays.count === 0) this.violation('replicas', told);
+      if (FAILURES.has(event) && !told.includes('ProcessEnded')) this.violation('process', told);
     });
   }
 

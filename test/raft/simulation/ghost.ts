@@ -13,12 +13,18 @@ import type { SimDisk } from './disk.ts';
 /** Terms and indexes of a run stay far below this. */
 const PAIR = 2 ** 20;
 
-class Violation extends Error {
+export class Violation extends Error {
   override readonly name = 'Violation';
+  readonly rule: string;
+
+  constructor(rule: string, detail: string) {
+    super(`${rule}: ${detail}`);
+    this.rule = rule;
+  }
 }
 
 export function must(condition: boolean, rule: string, detail: () => string): asserts condition {
-  if (!condition) throw new Violation(`${rule}: ${detail()}`);
+  if (!condition) throw new Violation(rule, detail());
 }
 
 interface KnownEntry {

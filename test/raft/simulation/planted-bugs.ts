@@ -1,6 +1,6 @@
 /**
- * Planted bugs: each of them has occurred in some implementation of Raft. A run with one of them must end in a
- * violation within a number of seeds; if it does not, the simulation cannot find such bugs.
+ * Planted bugs: each of them has occurred in some implementation of Raft. `npm run hunt` requires the
+ * simulation to catch each one.
  */
 import { FORGOTTEN, type LogIndex } from '../../../src/base/ids.ts';
 import { RaftCore } from '../../../src/raft/core.ts';
@@ -21,10 +21,8 @@ export class OpenCore extends RaftCore {
 export interface PlantedBug {
   readonly name: string;
   readonly options: WorldOptions;
-  /** Seeds within which it must be found. */
-  readonly seedsMax: number;
-  /** The first seed to try: a rare bug would cost too much time from seed 1 on. */
-  readonly firstSeed?: number;
+  /** The rule whose violation must reveal the bug. */
+  readonly caughtBy: string;
 }
 
 /** A bug that is made by changing objects of the core right after its construction. */
@@ -182,17 +180,29 @@ function voterMatches(s: RaftState, ids: readonly number[]): LogIndex {
 }
 
 export const PLANTED_BUGS: readonly PlantedBug[] = [
-  { name: 'messages that claim the disk leave before the flush', options: { isCareless: true }, seedsMax: 20 },
-  { name: 'the vote is not persisted', options: built(ForgetsVote), seedsMax: 20 },
-  { name: 'a second vote is given in a term', options: built(VotesTwice), seedsMax: 50 },
-  { name: 'a vote does not adopt the term in memory', options: built(KeepsOldTerm), seedsMax: 50 },
-  { name: 'the leader counts entries that it has not flushed', options: built(CountsUnflushed), seedsMax: 20 },
+  {
+    name: 'messages that claim the disk leave before the flush',
+    options: { isCareless: true },
+    caughtBy: 'commit needs a synced quorum',
+  },
+  { name: 'the vote is not persisted', options: built(ForgetsVote), caughtBy: 'own vote is durable' },
+  { name: 'a second vote is given in a term', options: built(VotesTwice), caughtBy: 'one vote a term' },
+  {
+    name: 'a vote does not adopt the term in memory',
+    options: built(KeepsOldTerm),
+    caughtBy: 'vote is durable before it leaves',
+  },
+  {
+    name: 'the leader counts entries that it has not flushed',
+    options: built(CountsUnflushed),
+    caughtBy: 'commit needs a synced quorum',
+  },
   {
     name: 'votes are given without comparing logs',
     options: patched((s) => {
       s.log.isUpToDate = () => true;
     }),
-    seedsMax: 100,
+    caughtBy: 'leader completeness',
   },
   {
     name: 'entries of older terms are committed by counting',
@@ -201,29 +211,33 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       s.releaseBytes = () => undefined;
       s.reads.add = () => undefined;
     }, figureEight),
-    seedsMax: 1000,
+    caughtBy: 'an assertion',
   },
   {
     name: 'learners count',
     options: patched((s) => {
       s.tracker.committedIndex = () => voterMatches(s, [s.id, ...s.tracker.peers.map((peer) => peer.id)]);
     }),
-    seedsMax: 200,
+    caughtBy: 'commit needs a synced quorum',
   },
   {
     name: 'a joint configuration asks the new half only',
     options: patched((s) => {
       s.tracker.committedIndex = () => voterMatches(s, s.membership.conf.voters);
     }),
-    seedsMax: 400,
+    caughtBy: 'commit needs a synced quorum',
   },
-  { name: 'a configuration change does not wait for the one before', options: built(ChangesAtOnce), seedsMax: 200 },
+  {
+    name: 'a configuration change does not wait for the one before',
+    options: built(ChangesAtOnce),
+    caughtBy: 'one configuration change at a time',
+  },
   {
     name: 'a truncated configuration stays in force',
     options: patched((s) => {
       s.membership.truncated = () => false;
     }),
-    seedsMax: 400,
+    caughtBy: 'an assertion',
   },
   {
     name: 'a flush counts for entries that were overwritten meanwhile',
@@ -234,14 +248,14 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
         unstable.durableIndex = Math.min(unstable.durableIndex, index - 1);
       };
     }),
-    seedsMax: 400,
+    caughtBy: 'an assertion',
   },
   {
     name: 'entries are applied before they are durable here',
     options: patched((s) => {
       Object.defineProperty(s.log, 'applicable', { get: () => s.log.commit });
     }),
-    seedsMax: 50,
+    caughtBy: 'an assertion',
   },
   {
     name: 'a follower does not check the entry before',
@@ -249,21 +263,21 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       const { log } = s;
       log.matches = (index, term) => log.hasTerm(index) && (index <= log.commit ? log.termAt(index) === term : true);
     }),
-    seedsMax: 50,
+    caughtBy: 'commit needs a synced quorum',
   },
   {
     name: 'a follower keeps entries that contradict the leader',
     options: patched((s) => {
       s.log.findNew = (entries) => entries.filter((entry) => entry.index <= s.log.lastIndex).length;
     }),
-    seedsMax: 100,
+    caughtBy: 'commit needs a synced quorum',
   },
   {
     name: 'reads are served without asking anybody',
     options: patched((s) => {
       s.tracker.confirmedRound = () => Infinity;
     }),
-    seedsMax: 400,
+    caughtBy: 'reads are linearizable',
   },
   {
     name: 'reads are served before the first commit of the own term',
@@ -271,7 +285,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       const add = s.reads.add.bind(s.reads);
       s.reads.add = (read: PendingRead) => add({ ...read, index: s.log.commit });
     }),
-    seedsMax: 400,
+    caughtBy: 'reads are linearizable',
   },
   {
     name: 'a read joins a round that is already under way',
@@ -281,22 +295,21 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
         inside.waiting.push({ number: s.reads.round, reads: [read] });
       };
     }, stalling),
-    seedsMax: 400,
+    caughtBy: 'an assertion',
   },
   {
     name: 'a restarted voter forgets that it holds still for a lease',
     options: patched((s) => {
       Object.defineProperty(s, 'voteDelayTicks', { value: 0 });
     }, restarting),
-    seedsMax: 200,
+    caughtBy: 'an assertion',
   },
   {
     name: 'votes are given while a leader with a lease is heard',
     options: patched((s) => {
       Object.defineProperty(s, 'holdsStill', { get: () => false });
     }, leased),
-    seedsMax: 400,
-    firstSeed: 600,
+    caughtBy: 'a lease excludes other leaders',
   },
   {
     name: 'what was lost is never sent again',
@@ -307,15 +320,14 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
         for (const peer of s.tracker.peers) peer.retryIfSuspect = () => false;
       };
     }),
-    seedsMax: 100,
+    caughtBy: 'a healed group agrees',
   },
   {
     name: 'a voter that an uncommitted configuration leaves out does not stand',
     options: patched((s) => {
       Object.defineProperty(s, 'isPromotable', { get: () => s.isVoter && s.incoming === null });
     }),
-    seedsMax: 2000,
-    firstSeed: 340,
+    caughtBy: 'a healed group agrees',
   },
   {
     name: 'a voter that lost its disk votes as if nothing had happened',
@@ -323,13 +335,12 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       Object.defineProperty(s, 'isAmnesiac', { get: () => false });
       if (s.vote === FORGOTTEN) s.vote = 0;
     }, wiping),
-    seedsMax: 200,
+    caughtBy: 'election safety',
   },
   {
     name: 'a voter that lost its disk is a voter again before it holds what it forgot',
     options: { ...built(ReinstatesEarly), adjust: wiping },
-    seedsMax: 200,
-    firstSeed: 331,
+    caughtBy: 'leader completeness',
   },
   {
     name: 'a restart ends the loss of memory',
@@ -341,7 +352,6 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       },
       adjust: wiping,
     },
-    seedsMax: 200,
-    firstSeed: 374,
+    caughtBy: 'leader completeness',
   },
 ];

@@ -154,7 +154,7 @@ describe('the checker of appends', () => {
     assert.match(text, /T0 \(c\d+, 0\.0-.* ms\) saw a with 0 elements, without those of: T1 .* \[rw\]/);
   });
 
-  it('accepts 20,000 transactions in good time, and finds the one stale read in them @slow', () => {
+  it('accepts 20,000 transactions in good time, and finds the one stale read in them @nightly', () => {
     const random = new SeededRandom(11);
     const history = serialAppends(random, { count: 20_000, keys: 50, clients: 20 });
     const startedMs = cpuTimeMs();

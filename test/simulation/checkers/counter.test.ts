@@ -53,7 +53,7 @@ describe('the checker of counters', () => {
     finds(/increment at 4\.0-5\.0 ms saw 1 after 2/, 2, increment(0, 1, 2), increment(4, 5, 1));
   });
 
-  it('checks 100,000 operations quickly', () => {
+  it('checks 100,000 operations quickly @nightly', () => {
     const operations = Array.from({ length: 100_000 }, (_, i) => increment(i, i + 3, i + 1));
     const startedMs = cpuTimeMs();
     assert.deepEqual(checkCounter('k', operations, 100_000), []);

@@ -75,7 +75,7 @@ describe('the checker of locks', () => {
     assert.deepEqual(checkFairness('r', [attempt('a', 0, 90), attempt('b', 20, 50, false)], 10), []);
   });
 
-  it('checks 20,000 grants in good time', () => {
+  it('checks 20,000 grants in good time @nightly', () => {
     const grants = Array.from({ length: 20_000 }, (_, i) =>
       grant(`o${i}`, i + 1, { startMs: i * 2, endMs: i * 2 + 0.5, releaseMs: i * 2 + 1, leaseEndMs: i * 2 + 100 }),
     );

@@ -92,7 +92,7 @@ describe('the checker of registers', () => {
     assert.ok(isLinearizable(...hidden, ...turns.slice(0, 4)));
   });
 
-  it('decides thousands of operations with some unknown ones quickly', () => {
+  it('decides thousands of operations with some unknown ones quickly @nightly', () => {
     const random = new SeededRandom(3);
     const history = atomicHistory(random, { count: 3_000, clients: 4, unknownChance: 0.003, values: 1_000_000 });
     const startedMs = cpuTimeMs();

@@ -50,7 +50,7 @@ describe('the checker of sequences', () => {
     assert.match(checkGaps('s', allocations, { current: 3, unknownCount: 9 }).join(), /stands at 3/);
   });
 
-  it('checks 100,000 allocations quickly', () => {
+  it('checks 100,000 allocations quickly @nightly', () => {
     const allocations = Array.from({ length: 100_000 }, (_, i) => take(i * 3 + 1, i * 3 + 3, [i, i + 4]));
     const startedMs = cpuTimeMs();
     assert.deepEqual(checkSequence('s', allocations), []);

@@ -57,7 +57,7 @@ describe('the checker of sets', () => {
     assert.match(check({ adds, counts: count(3) }), /3 elements were counted/);
   });
 
-  it('checks 1,000 elements in 1,000 reads in good time', () => {
+  it('checks 1,000 elements in 1,000 reads in good time @nightly', () => {
     const adds = Array.from({ length: 1_000 }, (_, i) => add(i, [i, i + 0.5]));
     const reads = adds.map((_, i) => read([i + 0.6, i + 0.7], ...adds.slice(0, i + 1).map(({ element }) => element)));
     const startedMs = cpuTimeMs();

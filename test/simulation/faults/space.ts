@@ -4,7 +4,7 @@
  */
 import { fillDisk } from '../../doubles/limited-space.ts';
 import { SeededRandom } from '../../doubles/seeded-random.ts';
-import { type Profile, TEST_SEED_MAX } from '../profile.ts';
+import type { Profile } from '../profile.ts';
 import type { Fault } from './fault.ts';
 
 const DISK_BYTES = 64 * 1024 * 1024;
@@ -45,7 +45,5 @@ export function withSmallDisks(profile: Profile): Profile {
 
 export function withSomeSmallDisks(profile: Profile): Profile {
   const isDrawn = new SeededRandom(profile.seed).fork('has small disks').chance(0.5);
-  return isDrawn && profile.faults.includes('fullDisk') && profile.seed > TEST_SEED_MAX
-    ? withSmallDisks(profile)
-    : profile;
+  return isDrawn && profile.faults.includes('fullDisk') ? withSmallDisks(profile) : profile;
 }

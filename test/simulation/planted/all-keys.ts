@@ -16,7 +16,7 @@ export const ALL_KEYS_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...counting, faults: ['transfer'] }),
-    firstSeed: 2,
+    caughtBy: 'census',
   },
   {
     name: 'a transaction about all keys commits without a check of its global lock',
@@ -33,6 +33,6 @@ export const ALL_KEYS_BUGS: readonly PlantedBug[] = [
       faultGapMs: 50,
       latencyMs: { min: 0.2, max: 1 },
     }),
-    firstSeed: 8,
+    caughtBy: 'census',
   },
 ];

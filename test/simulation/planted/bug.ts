@@ -1,4 +1,5 @@
 /** The type of a planted bug, and profiles for runs that aim at one. */
+import type { Checker } from '../checkers/names.ts';
 import type { FaultName } from '../faults/index.ts';
 import type { Profile } from '../profile.ts';
 import type { RunOptions } from '../run.ts';
@@ -9,12 +10,9 @@ export interface PlantedBug {
   /** Plants the bug; the result removes it. */
   readonly plant?: () => Undo;
   readonly options: RunOptions;
-  /** The first seed to try, because searching for rare bugs from 1 on would take too long. */
-  readonly firstSeed: number;
+  /** The checker that must catch the bug, or several of which one must. */
+  readonly caughtBy: Checker | readonly Checker[];
 }
-
-/** Number of seeds within which each bug must be found. */
-export const SEEDS_MAX = 15;
 
 /** Without comparison of replicas and without history, unless the bug concerns them. */
 const AIMED = {

@@ -134,13 +134,13 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...queueing, partitions: 4, clientCount: 6, thinkMs: 30, faults: [] }),
-    firstSeed: 1,
+    caughtBy: 'queue',
   },
   {
     name: 'a client that waits in several partitions keeps each turn for a second',
     plant: keepsTurns,
     options: aimed({ ...queueing, partitions: 4, clientCount: 6, thinkMs: 30, faults: [] }),
-    firstSeed: 7,
+    caughtBy: 'queue',
   },
   {
     name: 'a consumer group forgets now and then what it has delivered',
@@ -151,13 +151,13 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...queueing, workloads: ['stream'] }),
-    firstSeed: 1,
+    caughtBy: 'stream',
   },
   {
     name: 'fields that have expired stay',
     plant: () => method(KeyChanges.prototype, 'dropEnded', () => () => undefined),
     options: aimed({ ...hashing, workloads: ['fieldExpiry'] }),
-    firstSeed: 1,
+    caughtBy: 'punctuality',
   },
   {
     name: 'a request that has waited is not looked up in the log when it is repeated',
@@ -168,7 +168,7 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed(queueing),
-    firstSeed: 1,
+    caughtBy: 'raft',
   },
   {
     name: 'a pop takes the other end of a list now and then',
@@ -179,7 +179,7 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed(queueing),
-    firstSeed: 1,
+    caughtBy: 'queue',
   },
   {
     name: 'the end of a list that is in memory is taken for the whole list',
@@ -190,7 +190,7 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...hashing, workloads: ['backlog'] }),
-    firstSeed: 1,
+    caughtBy: 'backlog',
   },
   {
     name: 'the index of pending entries does not follow a claim',
@@ -201,7 +201,7 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...hashing, workloads: ['backlog'], residentBytes: 0 }),
-    firstSeed: 1,
+    caughtBy: 'backlog',
   },
   {
     name: 'the counts of pending entries are not stored again after a change',
@@ -212,7 +212,7 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...hashing, workloads: ['backlog'] }),
-    firstSeed: 1,
+    caughtBy: 'backlog',
   },
   {
     name: 'the counts of a sorted set miss the members that leave a score',
@@ -223,7 +223,7 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...hashing, workloads: ['sortedSet'], readChance: 0.7 }),
-    firstSeed: 1,
+    caughtBy: 'process',
   },
   {
     name: 'the order of a sorted set does not follow a new score',
@@ -234,7 +234,7 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...hashing, workloads: ['sortedSet'], residentBytes: 0 }),
-    firstSeed: 1,
+    caughtBy: 'sortedSet',
   },
   {
     name: 'the stored order of a sorted set is read as if it held the members in memory',
@@ -245,13 +245,13 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...hashing, workloads: ['sortedSet'], readChance: 0.7 }),
-    firstSeed: 1,
+    caughtBy: 'sortedSet',
   },
   {
     name: 'elements stay as an evaluation has left them that was taken back',
     plant: keepsUndoneElements,
     options: aimed(hashing),
-    firstSeed: 1,
+    caughtBy: 'progress',
   },
   {
     name: 'what is read from the store hides newer changes of elements',
@@ -263,7 +263,7 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed(hashing),
-    firstSeed: 1,
+    caughtBy: 'hash',
   },
   {
     name: 'a scan takes the fields that are in memory for all of them',
@@ -274,7 +274,7 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...hashing, readChance: 0.7 }),
-    firstSeed: 1,
+    caughtBy: 'hash',
   },
   {
     name: 'the element that takes the place of a removed one is lost',
@@ -287,25 +287,25 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...hashing, workloads: ['members'] }),
-    firstSeed: 1,
+    caughtBy: 'memory',
   },
   {
     name: 'the sweeper deletes the elements of a collection that has just been renamed',
     plant: sweepsMovedElements,
     options: aimed({ ...hashing, workloads: ['pool'], faults: ['transfer'], faultGapMs: 500, faultTimeMs: 4_000 }),
-    firstSeed: 2,
+    caughtBy: 'progress',
   },
   {
     name: 'a long write overlooks that its keys have changed',
     plant: overlooksChanges,
     options: aimed({ ...hashing, workloads: ['members'], clientCount: 16, thinkMs: 1, faultTimeMs: 2_000 }),
-    firstSeed: 4,
+    caughtBy: 'members',
   },
   {
     name: 'a long write loses count of the memory of its collection',
     plant: copiesCountNothing,
     options: aimed({ ...hashing, workloads: ['trim'], residentBytes: 0, faults: [], faultTimeMs: 4_000 }),
-    firstSeed: 1,
+    caughtBy: 'memory',
   },
   {
     name: 'the keys of a former leader stay in the memory budget',
@@ -316,6 +316,6 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...hashing, residentBytes: 0, faults: ['transfer'], faultGapMs: 500, faultTimeMs: 4_000 }),
-    firstSeed: 1,
+    caughtBy: 'memory',
   },
 ];

@@ -11,7 +11,7 @@ export const EPHEMERAL_BUGS: readonly PlantedBug[] = [
     name: 'the fencing tokens of ephemeral locks start over after a loss',
     plant: () => method(EphemeralClass.prototype, 'tokenAfter', () => (last) => last + 1),
     options: aimed({ ...ephemeral, faults: ['killAll'] }),
-    firstSeed: 1,
+    caughtBy: 'ephemeral',
   },
   {
     name: 'the ephemeral class is given up whenever its leader dies',
@@ -28,7 +28,7 @@ export const EPHEMERAL_BUGS: readonly PlantedBug[] = [
       electionTimeoutMs: 1_000,
       readConsistency: 'lease',
     }),
-    firstSeed: 1,
+    caughtBy: 'ephemeral',
   },
   {
     name: 'a restarted node founds the ephemeral class a second time',
@@ -39,6 +39,6 @@ export const EPHEMERAL_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...ephemeral, faults: ['killAll'] }),
-    firstSeed: 1,
+    caughtBy: 'ephemeral',
   },
 ];

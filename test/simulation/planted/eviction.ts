@@ -24,6 +24,6 @@ export const EVICTION_BUGS: readonly PlantedBug[] = [
       faultTimeMs: 3_000,
       faults: ['kill'],
     }),
-    firstSeed: 2,
+    caughtBy: 'eviction',
   },
 ];

@@ -12,13 +12,13 @@ export const EXPIRY_BUGS: readonly PlantedBug[] = [
     name: 'a new leader does not read the expiry index',
     plant: () => method(Expiries.prototype, 'takeUpStored', () => () => undefined),
     options: aimed(changingLeaders),
-    firstSeed: 1,
+    caughtBy: 'punctuality',
   },
   {
     name: 'the expiry of an evicted key is forgotten',
     plant: () => method(Expiries.prototype, 'expectStored', () => () => undefined),
     options: aimed({ ...expiring, faults: [], residentBytes: 1 }),
-    firstSeed: 1,
+    caughtBy: 'punctuality',
   },
   {
     name: 'expired fields of a large hash are left on disk',
@@ -29,6 +29,6 @@ export const EXPIRY_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...expiring, faults: [], residentBytes: 1 }),
-    firstSeed: 1,
+    caughtBy: 'punctuality',
   },
 ];

@@ -10,6 +10,6 @@ export const FEED_BUGS: readonly PlantedBug[] = [
     name: 'a new leader does not tell what a feed has missed',
     plant: () => method(CommittedEntries.prototype, 'missedChanges', () => () => ({ next: () => [], isAtEnd: true })),
     options: aimed({ ...watching, faultTimeMs: 4_000, faults: ['transfer'] }),
-    firstSeed: 1,
+    caughtBy: 'feed',
   },
 ];

@@ -25,12 +25,12 @@ export const FUNCTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...calling, faults: ['transfer'] }),
-    firstSeed: 1,
+    caughtBy: 'functions',
   },
   {
     name: 'calls do not say which version of the libraries their node knows',
     plant: () => getter(ReplicatedFunctions.prototype, 'revision', () => () => 0),
     options: aimed({ ...calling, thinkMs: 10, commandTimeoutMs: 2_000, faults: ['bridge'] }),
-    firstSeed: 3,
+    caughtBy: 'functions',
   },
 ];

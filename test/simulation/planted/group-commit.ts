@@ -29,13 +29,13 @@ export const GROUP_COMMIT_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: crowded,
-    firstSeed: 1,
+    caughtBy: 'jobs',
   },
   {
     name: 'the answer to a forwarded request is not logged with the decision',
     plant: () => method(LocalParticipants.prototype, 'record', () => () => undefined),
     options: resets,
-    firstSeed: 2,
+    caughtBy: 'jobs',
   },
   {
     name: 'the anchor commits a forwarded request in a later term',
@@ -48,7 +48,7 @@ export const GROUP_COMMIT_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...jobs, faults: ['transfer'], faultGapMs: 100 }),
-    firstSeed: 4,
+    caughtBy: 'jobs',
   },
   {
     name: 'the repetition of a forwarded request does not wait for the first copy',
@@ -59,7 +59,7 @@ export const GROUP_COMMIT_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: resets,
-    firstSeed: 1,
+    caughtBy: 'jobs',
   },
   {
     name: 'a group of independent requests commits after it was abandoned',
@@ -71,6 +71,6 @@ export const GROUP_COMMIT_BUGS: readonly PlantedBug[] = [
       commandTimeoutMs: 200,
       diskMs: { min: 1, max: 30 },
     }),
-    firstSeed: 2,
+    caughtBy: 'ownKeys',
   },
 ];

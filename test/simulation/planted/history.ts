@@ -23,7 +23,7 @@ export const HISTORY_BUGS: readonly PlantedBug[] = [
     name: 'versions are collected although they are held',
     plant: () => method(HistoryKeeper.prototype, 'holds', () => () => Promise.resolve()),
     options: aimed({ ...looking, faults: ['transfer'] }),
-    firstSeed: 1,
+    caughtBy: 'past',
   },
   {
     name: 'versions are collected before their time',
@@ -37,13 +37,13 @@ export const HISTORY_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...looking, wallOffsetMs: 0, drift: 0, retentionMs: 3_000, faults: ['transfer'] }),
-    firstSeed: 3,
+    caughtBy: 'past',
   },
   {
     name: 'a look at a moment lets changes at or before it happen',
     plant: () => method(KeyReads.prototype, 'promise', () => () => undefined),
     options: aimed({ ...looking, faults: ['transfer'] }),
-    firstSeed: 1,
+    caughtBy: 'past',
   },
   {
     name: 'the change index lacks the versions of an installed snapshot',
@@ -63,6 +63,6 @@ export const HISTORY_BUGS: readonly PlantedBug[] = [
       logMemoryBytes: 1_500,
       checkpointIntervalMs: 200,
     }),
-    firstSeed: 3,
+    caughtBy: 'indexes',
   },
 ];

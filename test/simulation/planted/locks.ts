@@ -5,7 +5,7 @@ import type { WorkloadName } from '../workloads/names.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';
 
-function misread(name: string, workload: WorkloadName, change: (lock: Lock) => Lock): Omit<PlantedBug, 'firstSeed'> {
+function misread(name: string, workload: WorkloadName, change: (lock: Lock) => Lock): Omit<PlantedBug, 'caughtBy'> {
   return {
     name,
     plant: () => method(lockDescriptor, 'read', (read) => (reader, flags) => change(read(reader, flags))),
@@ -31,7 +31,7 @@ export const LOCK_BUGS: readonly PlantedBug[] = [
         return new Lock(highestToken, light, queue);
       },
     ),
-    firstSeed: 3,
+    caughtBy: 'semaphore',
   },
   {
     ...misread(
@@ -39,7 +39,7 @@ export const LOCK_BUGS: readonly PlantedBug[] = [
       'sharedLock',
       ({ highestToken, grants, queue }) => new Lock(highestToken, grants.slice(-1), queue),
     ),
-    firstSeed: 1,
+    caughtBy: 'sharedLock',
   },
   {
     ...misread(
@@ -47,6 +47,6 @@ export const LOCK_BUGS: readonly PlantedBug[] = [
       'sharedLock',
       ({ highestToken, grants }) => new Lock(highestToken, grants),
     ),
-    firstSeed: 1,
+    caughtBy: 'sharedLock',
   },
 ];

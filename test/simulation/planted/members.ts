@@ -19,7 +19,7 @@ export const MEMBER_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...growing, checkpointIntervalMs: 10_000, faultGapMs: 500 }),
-    firstSeed: 2,
+    caughtBy: 'process',
   },
   {
     name: 'a node leaves before others have its replicas',
@@ -31,7 +31,7 @@ export const MEMBER_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...counting, faults: ['leave'], faultTimeMs: 8_000, faultGapMs: 1_000, replicationFactor: 1 }),
-    firstSeed: 1,
+    caughtBy: 'progress',
   },
   {
     name: 'a leader overlooks a node that has joined since its election',
@@ -42,7 +42,7 @@ export const MEMBER_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...growing, faultTimeMs: 2_000, thinkMs: 200 }),
-    firstSeed: 1,
+    caughtBy: 'progress',
   },
   {
     name: 'a machine that was replaced keeps its vote',
@@ -54,6 +54,6 @@ export const MEMBER_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...counting, faults: ['replace'], faultTimeMs: 4_000, faultGapMs: 1_000, thinkMs: 200 }),
-    firstSeed: 1,
+    caughtBy: 'progress',
   },
 ];

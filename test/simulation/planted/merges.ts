@@ -30,7 +30,7 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...merging, thinkMs: 5 }),
-    firstSeed: 1,
+    caughtBy: 'counter',
   },
   {
     name: 'a merged partition does not know what its parts have answered',
@@ -44,7 +44,7 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
       thinkMs: 5,
       readChance: 0,
     }),
-    firstSeed: 23,
+    caughtBy: 'counter',
   },
   {
     name: 'partitions are frozen with open transactions',
@@ -56,7 +56,7 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...merging, workloads: ['transaction'], thinkMs: 5 }),
-    firstSeed: 7,
+    caughtBy: 'transaction',
   },
   {
     name: 'a node says that it has prepared a merge before the records are durable',
@@ -75,6 +75,6 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
       faults: ['merge', 'breakMerge'],
       checkpointIntervalMs: 10_000,
     }),
-    firstSeed: 3,
+    caughtBy: 'process',
   },
 ];

@@ -28,5 +28,5 @@ export const MOVE_BUGS: readonly PlantedBug[] = (['move', 'drain', 'replicate', 
   name: `a node deletes its replica before its group has let it go (${fault})`,
   plant: forgetMoves,
   options: aimed({ ...moving, faults: [fault] }),
-  firstSeed: 1,
+  caughtBy: 'raft',
 }));

@@ -24,6 +24,6 @@ export const ONCE_BUGS: readonly PlantedBug[] = [
       faultTimeMs: 3_000,
       faults: ['kill'],
     }),
-    firstSeed: 1,
+    caughtBy: 'once',
   },
 ];

@@ -125,25 +125,25 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...counting, faults: ['killLeader', 'isolateLeader'] }),
-    firstSeed: 5,
+    caughtBy: ['counter', 'register'],
   },
   {
     name: 'a repeated request is not looked for in the log',
     plant: () => method(LeaderContext.prototype, 'fillLedger', () => () => undefined),
     options: aimed({ ...counting, faults: ['killLeader', 'transfer', 'isolateLeader', 'reset'], faultGapMs: 500 }),
-    firstSeed: 1,
+    caughtBy: 'raft',
   },
   {
     name: 'a leader keeps its resident objects when it steps down',
     plant: keepsResidents,
     options: aimed({ ...counting, faults: ['transfer', 'isolateLeader'], residentBytes: 0 }),
-    firstSeed: 1,
+    caughtBy: 'memory',
   },
   {
     name: 'a leader serves before an entry of its own term is applied',
     plant: servesTooEarly,
     options: aimed({ ...counting, faults: ['killLeader', 'transfer'], storeMs: { min: 0, max: 40 } }),
-    firstSeed: 1,
+    caughtBy: ['counter', 'register'],
   },
   {
     name: 'a lease never ends',
@@ -154,13 +154,13 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...stale, readConsistency: 'lease' }),
-    firstSeed: 5,
+    caughtBy: 'counter',
   },
   {
     name: 'reads are answered without a confirmation of leadership',
     plant: () => method(ReadRounds.prototype, 'add', () => ReadRounds.prototype.addConfirmed),
     options: aimed({ ...stale, readConsistency: 'quorum' }),
-    firstSeed: 5,
+    caughtBy: 'counter',
   },
   {
     name: 'the support of one voter is enough in a partition of five',
@@ -173,7 +173,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
       readChance: 0.9,
       isPinned: true,
     }),
-    firstSeed: 7,
+    caughtBy: 'counter',
   },
   {
     name: 'reads are answered before what they saw has committed',
@@ -201,13 +201,13 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
       thinkMs: 5,
       readChance: 0.8,
     }),
-    firstSeed: 10,
+    caughtBy: 'counter',
   },
   {
     name: 'a write whose outcome is unknown is said to have failed',
     plant: () => getter(Job.prototype, 'mayWrite', () => () => false),
     options: aimed({ ...counting, faults: ['isolateLeader', 'killLeader', 'pauseLeader'], commandTimeoutMs: 500 }),
-    firstSeed: 1,
+    caughtBy: 'register',
   },
   {
     name: 'requests that are sent again lose their order',
@@ -219,7 +219,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...counting, workloads: ['counter'], faults: ['killLeader', 'transfer'], faultGapMs: 500 }),
-    firstSeed: 1,
+    caughtBy: 'counter',
   },
   {
     name: 'time is taken from the wall clock',
@@ -227,7 +227,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
       ...aimed({ workloads: ['lock', 'expiry'], faults: ['stepClock'], clientCount: 4, thinkMs: 20, wallOffsetMs: 0 }),
       hasOnlyWallClock: true,
     },
-    firstSeed: 1,
+    caughtBy: 'punctuality',
   },
   {
     name: 'a lease does not end while its leader is suspended',
@@ -238,19 +238,19 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...suspended, readConsistency: 'lease', workloads: ['register', 'counter'] }),
-    firstSeed: 52,
+    caughtBy: 'counter',
   },
   {
     name: 'a node that was suspended repeats what leaders have forgotten',
     plant: () => method(SuspendWatch.prototype, 'wasSuspended', () => () => false),
     options: aimed({ ...suspended, workloads: ['counter'] }),
-    firstSeed: 52,
+    caughtBy: 'raft',
   },
   {
     name: 'times of the wall clock are taken for those of the partition',
     plant: () => getter(LeaderTime.prototype, 'wallAheadMs', () => () => 0),
     options: aimed({ ...suspended, nodeCount: 1, replicationFactor: 1, workloads: ['expiry'] }),
-    firstSeed: 1,
+    caughtBy: 'expiry',
   },
   {
     name: 'a clock runs too fast for those who wait for its end',
@@ -266,7 +266,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
       });
     },
     options: aimed({ workloads: ['expiry', 'lock'], faults: ['transfer'], clientCount: 4, thinkMs: 20, drift: 0 }),
-    firstSeed: 1,
+    caughtBy: 'lock',
   },
   {
     name: "a new leader does not take over its predecessor's time",
@@ -284,7 +284,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
       drift: 0,
       wallOffsetMs: 4_000,
     }),
-    firstSeed: 1,
+    caughtBy: ['expiry', 'lock'],
   },
   {
     name: 'memory lets go what the store does not hold yet',
@@ -295,13 +295,13 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...counting, faults: ['transfer'], residentBytes: 1, storeMs: { min: 0, max: 40 } }),
-    firstSeed: 1,
+    caughtBy: 'counter',
   },
   {
     name: 'a watched key is taken for unchanged',
     plant: () => method(EvaluationView.prototype, 'isUnchanged', () => () => true),
     options: aimed({ workloads: ['transaction'], faults: ['transfer'], clientCount: 4, thinkMs: 20 }),
-    firstSeed: 1,
+    caughtBy: 'transaction',
   },
   {
     name: 'request ids are used again after a restart',
@@ -309,7 +309,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
       ...aimed({ ...counting, faults: ['kill', 'killLeader'], faultGapMs: 500 }),
       hasOneBootRandom: true,
     },
-    firstSeed: 1,
+    caughtBy: 'raft',
   },
   {
     name: 'a repeated request gets the answer of another',
@@ -320,7 +320,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...counting, faults: ['killLeader', 'transfer', 'isolateLeader', 'reset'], faultGapMs: 500 }),
-    firstSeed: 1,
+    caughtBy: ['counter', 'register'],
   },
   {
     name: 'a forwarded request is taken twice',
@@ -333,19 +333,19 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...counting, faults: ['transfer'] }),
-    firstSeed: 1,
+    caughtBy: 'raft',
   },
   {
     name: 'nobody is told who leads',
     plant: () => method(Router.prototype, 'leaderServes', () => () => undefined),
     options: aimed({ ...counting, faults: ['transfer'] }),
-    firstSeed: 1,
+    caughtBy: 'progress',
   },
   {
     name: 'a request that a former leader gives back is forgotten',
     plant: () => method(Router.prototype, 'retry', () => () => undefined),
     options: aimed({ ...counting, faults: ['transfer', 'isolateLeader'], faultGapMs: 500, commandTimeoutMs: 5_000 }),
-    firstSeed: 1,
+    caughtBy: 'progress',
   },
   {
     name: 'a request sees what an evaluation that spans turns has changed so far',
@@ -360,7 +360,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ workloads: ['long'], faults: ['transfer'], clientCount: 4, thinkMs: 5, partitions: 1 }),
-    firstSeed: 1,
+    caughtBy: 'long',
   },
   {
     name: 'what an evaluation that spans turns has changed stays when leadership is handed over in its middle',
@@ -373,7 +373,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
       thinkMs: 5,
       partitions: 1,
     }),
-    firstSeed: 64,
+    caughtBy: 'long',
   },
   {
     name: 'a list of names misses the keys that are created later',
@@ -388,6 +388,6 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ workloads: ['scan'], faults: ['transfer'], faultTimeMs: 3_000, thinkMs: 20 }),
-    firstSeed: 1,
+    caughtBy: 'scan',
   },
 ];

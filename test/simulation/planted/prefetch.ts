@@ -24,7 +24,7 @@ export const PREFETCH_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: dispatching,
-    firstSeed: 1,
+    caughtBy: 'replies',
   },
   {
     name: 'a part of a collection lacks an element of the range that it covers',
@@ -35,7 +35,7 @@ export const PREFETCH_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: dispatching,
-    firstSeed: 1,
+    caughtBy: 'replies',
   },
   {
     name: 'the last of several combined requests also runs by itself',
@@ -46,6 +46,6 @@ export const PREFETCH_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: dispatching,
-    firstSeed: 1,
+    caughtBy: 'process',
   },
 ];

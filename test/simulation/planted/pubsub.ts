@@ -24,7 +24,7 @@ export const PUBSUB_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed(talking),
-    firstSeed: 1,
+    caughtBy: 'pubsub',
   },
   {
     name: 'other nodes do not hear what scripts publish',
@@ -35,7 +35,7 @@ export const PUBSUB_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed(talking),
-    firstSeed: 1,
+    caughtBy: 'pubsub',
   },
   {
     name: 'a message waits at its node until the next one has passed it',
@@ -55,7 +55,7 @@ export const PUBSUB_BUGS: readonly PlantedBug[] = [
       });
     },
     options: aimed(talking),
-    firstSeed: 1,
+    caughtBy: 'pubsub',
   },
   {
     name: 'a transaction that is rolled back is committed',
@@ -66,6 +66,6 @@ export const PUBSUB_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed(talking),
-    firstSeed: 1,
+    caughtBy: 'pubsub',
   },
 ];

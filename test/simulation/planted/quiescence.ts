@@ -22,6 +22,6 @@ export const SLEEP_BUGS: readonly PlantedBug[] = [
       heartbeatMs: 20,
       idlePhaseMs: 3_000,
     }),
-    firstSeed: 1,
+    caughtBy: 'quiescence',
   },
 ];

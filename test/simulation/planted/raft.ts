@@ -36,13 +36,13 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...elections, faults: ['isolateLeader', 'killLeader'] }),
-    firstSeed: 1,
+    caughtBy: 'raft',
   },
   {
     name: 'a node that lost its disks votes at once',
     plant: () => getter(RaftState.prototype, 'isAmnesiac', () => () => false),
     options: aimed({ ...elections, faults: ['wipe', 'killLeader', 'isolateLeader', 'halves'] }),
-    firstSeed: 1,
+    caughtBy: 'raft',
   },
   {
     name: 'a voter votes twice in a term',
@@ -58,13 +58,13 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...elections, nodeCount: 5, replicationFactor: 5, lateChance: 0.02 }),
-    firstSeed: 1,
+    caughtBy: 'process',
   },
   {
     name: "a voter does not ask how far the candidate's log reaches",
     plant: () => method(CoreLog.prototype, 'isUpToDate', () => () => true),
     options: aimed(elections),
-    firstSeed: 1,
+    caughtBy: 'raft',
   },
   {
     name: 'a follower does not check what comes before the entries that it takes',
@@ -75,6 +75,6 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed(elections),
-    firstSeed: 1,
+    caughtBy: 'raft',
   },
 ];

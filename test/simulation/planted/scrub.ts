@@ -17,7 +17,7 @@ export const SCRUB_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...quick, faults: [] }),
-    firstSeed: 1,
+    caughtBy: 'replicas',
   },
   {
     name: 'a replica that differs from most is not rebuilt',
@@ -31,6 +31,6 @@ export const SCRUB_BUGS: readonly PlantedBug[] = [
         }),
       ),
     options: aimed({ ...quick, faults: ['strayRecord'] }),
-    firstSeed: 1,
+    caughtBy: 'progress',
   },
 ];

@@ -37,7 +37,7 @@ export const SNAPSHOT_BUGS: readonly PlantedBug[] = [
         };
       },
     },
-    firstSeed: 3,
+    caughtBy: 'replicas',
   },
   {
     name: 'an entry that follows a snapshot loses its changes in the files of the leader',
@@ -50,6 +50,6 @@ export const SNAPSHOT_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: { adjust: (profile) => withSlowSnapshots(aimed({ ...absent, faults: [] }).adjust(profile)) },
-    firstSeed: 2,
+    caughtBy: 'raft',
   },
 ];

@@ -18,7 +18,7 @@ export const SPLIT_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed(splitting),
-    firstSeed: 5,
+    caughtBy: 'register',
   },
   {
     name: 'a step of a transaction changes keys that have left the partition',
@@ -34,7 +34,7 @@ export const SPLIT_BUGS: readonly PlantedBug[] = [
       faultGapMs: 200,
       latencyMs: { min: 1, max: 10 },
     }),
-    firstSeed: 12,
+    caughtBy: 'pair',
   },
   {
     name: 'a split leaves the elements of a renamed key in the other partition',
@@ -47,7 +47,7 @@ export const SPLIT_BUGS: readonly PlantedBug[] = [
       faultTimeMs: 8_000,
       faultGapMs: 1_500,
     }),
-    firstSeed: 8,
+    caughtBy: 'progress',
   },
   {
     name: 'a new partition does not know what was answered before',
@@ -63,6 +63,6 @@ export const SPLIT_BUGS: readonly PlantedBug[] = [
       commandTimeoutMs: 5_000,
       latencyMs: { min: 5, max: 15 },
     }),
-    firstSeed: 2,
+    caughtBy: 'counter',
   },
 ];

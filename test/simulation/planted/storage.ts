@@ -26,7 +26,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
   {
     name: 'the disk acknowledges before it has written',
     options: { ...aimed({ ...counting, faults: ['powerOffAll'] }), isDiskLying: true },
-    firstSeed: 1,
+    caughtBy: ['process', 'raft'],
   },
   {
     name: 'a checkpoint does not wait for the data',
@@ -34,13 +34,13 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
       ...aimed({ ...counting, faults: ['powerOff', 'powerOffAll', 'checkpoint'], checkpointIntervalMs: 200 }),
       isStoreLying: true,
     },
-    firstSeed: 1,
+    caughtBy: 'progress',
   },
   {
     name: 'terms and votes are not written',
     plant: () => method(SegmentedLog.prototype, 'stageHardState', () => () => undefined),
     options: aimed({ ...counting, faults: ['kill', 'killAll'], faultGapMs: 500 }),
-    firstSeed: 1,
+    caughtBy: 'process',
   },
   {
     name: 'a follower acknowledges what it has not written',
@@ -51,7 +51,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...slowDisks, faults: ['powerOffAll'], faultGapMs: 300, faultTimeMs: 20_000, thinkMs: 5 }),
-    firstSeed: 189,
+    caughtBy: 'raft',
   },
   {
     name: 'a loss of power is taken for a kill',
@@ -64,10 +64,12 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         thinkMs: 4,
         faults: ['powerOff', 'powerOffAll'],
         faultGapMs: 700,
+        faultTimeMs: 6_000,
+        checkpointIntervalMs: 10_000,
       }),
       hasOneBootId: true,
     },
-    firstSeed: 29,
+    caughtBy: 'replicas',
   },
   {
     name: 'a checkpoint says more than the store holds',
@@ -84,7 +86,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
       faultGapMs: 700,
       storeMs: { min: 0, max: 40 },
     }),
-    firstSeed: 1,
+    caughtBy: 'raft',
   },
   {
     name: 'a record is lost on its way into the store',
@@ -99,7 +101,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         };
       }),
     },
-    firstSeed: 5,
+    caughtBy: 'replicas',
   },
   {
     name: 'the changes of an entry are applied in another order',
@@ -113,7 +115,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         };
       },
     },
-    firstSeed: 1,
+    caughtBy: ['counter', 'register'],
   },
   {
     name: 'entries are applied in pieces: the records, and later how far they go',
@@ -129,7 +131,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         };
       },
     },
-    firstSeed: 1,
+    caughtBy: 'replicas',
   },
   {
     name: 'a long entry is applied in two parts, and counts as applied after the first',
@@ -140,8 +142,12 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         clientCount: 3,
         thinkMs: 20,
         faults: ['kill', 'killAll'],
-        faultGapMs: 700,
-        storeMs: { min: 0, max: 40 },
+        faultGapMs: 400,
+        faultTimeMs: 4_000,
+        electionTimeoutMs: 200,
+        heartbeatMs: 40,
+        // A kill must fall between the two parts.
+        storeMs: { min: 50, max: 150 },
       }),
       onBoot: ({ cluster }) => {
         const { data } = cluster.engine.durable;
@@ -155,13 +161,13 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         };
       },
     },
-    firstSeed: 37,
+    caughtBy: 'progress',
   },
   {
     name: 'a checkpoint does not save the journal of an index',
     plant: () => method(StoredIndex.prototype, 'save', () => () => undefined),
     options: aimed({ ...counting, faults: ['kill'], checkpointIntervalMs: 200 }),
-    firstSeed: 1,
+    caughtBy: 'indexes',
   },
   {
     name: 'a snapshot leaves out its last record',
@@ -191,7 +197,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         };
       },
     },
-    firstSeed: 2,
+    caughtBy: 'process',
   },
 ];
 

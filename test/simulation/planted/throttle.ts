@@ -20,7 +20,7 @@ export const THROTTLE_BUGS: readonly PlantedBug[] = [
           },
       ),
     options: aimed({ ...brief, workloads: ['throttle'] }),
-    firstSeed: 1,
+    caughtBy: 'throttle',
   },
   {
     name: 'a repeated reservation forgets the increment that it was made with',
@@ -34,6 +34,6 @@ export const THROTTLE_BUGS: readonly PlantedBug[] = [
           },
       ),
     options: aimed({ ...brief, workloads: ['sequenceUpdate'] }),
-    firstSeed: 1,
+    caughtBy: 'sequenceUpdate',
   },
 ];

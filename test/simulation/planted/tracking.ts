@@ -11,7 +11,16 @@ export const TRACKING_BUGS: readonly PlantedBug[] = [
         method(Tracking.prototype, 'lost', () => () => undefined),
         method(Tracking.prototype, 'began', () => () => undefined),
       ),
-    options: aimed({ workloads: ['cache'], clientCount: 4, thinkMs: 20, partitions: 4, faults: ['isolate'] }),
-    firstSeed: 61,
+    // The checker waits until the links have been up for some seconds, during which the key must not be written again.
+    options: aimed({
+      workloads: ['cache'],
+      clientCount: 3,
+      thinkMs: 300,
+      partitions: 4,
+      faults: ['kill', 'isolate'],
+      faultGapMs: 10_000,
+      faultTimeMs: 30_000,
+    }),
+    caughtBy: 'cache',
   },
 ];

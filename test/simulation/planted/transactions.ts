@@ -36,25 +36,25 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...across, faults: ['transfer'] }),
-    firstSeed: 2,
+    caughtBy: ['append', 'transaction'],
   },
   {
     name: 'who writes takes no notice of locks',
     plant: () => method(KeyLock.prototype, 'admits', () => () => true),
     options: aimed({ ...across, faults: ['transfer'] }),
-    firstSeed: 1,
+    caughtBy: ['append', 'transaction'],
   },
   {
     name: 'a key can be taken by two transactions',
     plant: () => method(KeyLock.prototype, 'isFree', () => () => true),
     options: aimed({ ...across, faults: ['transfer'] }),
-    firstSeed: 1,
+    caughtBy: ['append', 'transaction'],
   },
   {
     name: 'what a transaction read is not compared',
     plant: () => method(FetchedKeys.prototype, 'reads', () => () => []),
     options: aimed({ ...across, faults: losses, faultGapMs: 700 }),
-    firstSeed: 1,
+    caughtBy: ['append', 'transaction'],
   },
   {
     name: 'what a script reads after a suspension is not compared',
@@ -68,7 +68,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...across, workloads: ['discovery'], faults: ['transfer'], faultTimeMs: 4_000 }),
-    firstSeed: 1,
+    caughtBy: 'discovery',
   },
   {
     name: 'a command for a large collection elsewhere goes without the changes before it',
@@ -80,13 +80,13 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...across, workloads: ['vault'], faults: ['transfer'] }),
-    firstSeed: 1,
+    caughtBy: 'vault',
   },
   {
     name: 'reads of several partitions are not confirmed',
     plant: () => method(checkSpec, 'run', () => () => 1),
     options: aimed({ ...across, faults: ['transfer'] }),
-    firstSeed: 1,
+    caughtBy: ['append', 'transaction'],
   },
   {
     name: 'a partition promises that nothing changes, whatever is prepared',
@@ -103,7 +103,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
       diskMs: { min: 5, max: 20 },
       faults: ['transfer'],
     }),
-    firstSeed: 2,
+    caughtBy: 'pair',
   },
   {
     name: 'what leaders promised is taken from what they answer now',
@@ -114,13 +114,13 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...across, faults: ['transfer'] }),
-    firstSeed: 1,
+    caughtBy: ['append', 'transaction'],
   },
   {
     name: 'a read of several partitions does not wait for a prepared flush',
     plant: () => method(LocalParticipants.prototype, 'passExclusiveHolder', () => () => undefined),
     options: aimed({ ...across, workloads: ['flush'], faults: ['transfer'] }),
-    firstSeed: 1,
+    caughtBy: 'flush',
   },
   {
     name: 'a new leader has forgotten that databases were swapped',
@@ -131,7 +131,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...across, workloads: ['swap'], faults: ['transfer'] }),
-    firstSeed: 1,
+    caughtBy: 'swap',
   },
   {
     name: 'a participant that refuses to prepare says yes',
@@ -143,7 +143,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...across, faults: losses, faultGapMs: 700 }),
-    firstSeed: 1,
+    caughtBy: 'transaction',
   },
   {
     name: 'a new leader forgets what was prepared',
@@ -156,7 +156,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...across, faults: ['killLeader', 'transfer'], faultGapMs: 400 }),
-    firstSeed: 1,
+    caughtBy: ['append', 'transaction'],
   },
   {
     name: 'a part that is prepared is dropped with its coordinator',
@@ -179,7 +179,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
       );
     },
     options: aimed({ ...across, faults: ['kill', 'reset', 'isolate'], faultGapMs: 500 }),
-    firstSeed: 1,
+    caughtBy: ['append', 'transaction'],
   },
   {
     name: 'an anchor does not look for what it has decided',
@@ -190,14 +190,14 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...across, faults: losses, faultGapMs: 400 }),
-    firstSeed: 27,
+    caughtBy: 'transaction',
   },
   {
     name: 'a transaction that nobody decided is taken for committed',
     plant: () =>
       method(statusSpec, 'run', () => (view) => encode(OUTCOME, { isDone: true, timestamp: view.timestamp })),
     options: aimed({ ...across, faults: losses, faultGapMs: 400 }),
-    firstSeed: 1,
+    caughtBy: ['append', 'transaction'],
   },
   {
     name: 'what was aborted is carried out',
@@ -213,7 +213,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...across, faults: losses, faultGapMs: 400 }),
-    firstSeed: 1,
+    caughtBy: ['append', 'transaction'],
   },
   {
     name: 'a decision is not carried out',
@@ -226,12 +226,12 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...across, faults: ['transfer'] }),
-    firstSeed: 1,
+    caughtBy: ['append', 'transaction'],
   },
   {
     name: 'a snapshot transaction overwrites what it has not seen',
     plant: () => method(FetchedKeys.prototype, 'hasChangedSince', () => () => false),
     options: aimed({ ...across, workloads: ['snapshot'], faults: ['transfer'], retentionMs: 3_000 }),
-    firstSeed: 1,
+    caughtBy: 'snapshot',
   },
 ];

@@ -8,7 +8,7 @@ export const TRANSFER_BUGS: readonly PlantedBug[] = [
     name: 'a leader whose successor has not come does not serve again',
     plant: () => method(Leadership.prototype, 'tick', () => () => undefined),
     options: aimed({ ...counting, faults: ['transfer', 'transfer', 'kill'], faultTimeMs: 4_000, faultGapMs: 300 }),
-    firstSeed: 4,
+    caughtBy: 'progress',
   },
   {
     name: 'a leader that hands over forgets the requests that it has not answered',
@@ -29,6 +29,6 @@ export const TRANSFER_BUGS: readonly PlantedBug[] = [
       faultTimeMs: 4_000,
       faultGapMs: 300,
     }),
-    firstSeed: 2,
+    caughtBy: 'progress',
   },
 ];

@@ -51,12 +51,3 @@ export const WORKLOADS = [
 ] as const;
 /** `eviction` needs a cluster that would evict the keys of most others, so only runs that aim at it have it. */
 export type WorkloadName = (typeof WORKLOADS)[number] | 'eviction';
-
-/** Only seeds above TEST_SEED_MAX draw these, so that the runs of the seeds that tests name stay as they are. */
-export const HIGH_SEED_WORKLOADS: readonly WorkloadName[] = [
-  'once',
-  'throttle',
-  'sequenceUpdate',
-  'semaphore',
-  'sharedLock',
-];

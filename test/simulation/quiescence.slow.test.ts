@@ -2,18 +2,13 @@
  * Each way in which a group quiesces or wakes (cluster/members/quiescer.ts), with complete nodes on simulated machines.
  */
 import { strict as assert } from 'node:assert';
-import { mustExist } from '../../src/base/assert.ts';
 import { slotOfKey, tagOfSlot } from '../../src/base/slots.ts';
+import { mustExist } from '../../src/base/assert.ts';
 import type { Replica } from '../../src/partition/replica/replica.ts';
 import type { SimMachine } from '../doubles/sim-platform.ts';
-import { SimClient } from './client.ts';
-import { drawProfile } from './draw-profile.ts';
 import { watched } from './planted/patch.ts';
 import type { Profile } from './profile.ts';
-import { newScriptHost } from './run.ts';
-import { SIZES } from './sizes.ts';
-import { plain, type Request } from './workloads/stage.ts';
-import { World } from './world.ts';
+import { ScriptedCluster } from './scripted-cluster.ts';
 
 const ELECTION_MS = 1_000;
 const TICK_MS = 100;
@@ -23,20 +18,9 @@ const SOON_MS = 20;
 const GROUP = 1;
 const KEY = `{${tagOfSlot(0)}}k`;
 
-class Scene {
-  readonly world: World;
-  #clientCount = 0;
-
-  constructor(world: World) {
-    this.world = world;
-  }
-
+class Scene extends ScriptedCluster {
   static async started(change: Partial<Profile> = {}): Promise<Scene> {
-    const profile = { ...drawProfile(1), ...SIZES['quiet'], workloads: [], ...change };
-    const scene = new Scene(new World(profile, { scriptHost: await newScriptHost() }));
-    const { world } = scene;
-    for (const machine of world.machines) world.start(machine);
-    await scene.until('all groups are led', () => world.groups.every((group) => world.leaderOf(group)));
+    const scene = await Scene.start(change);
     // Leaderships go to the preferred nodes.
     await scene.pass(5_000);
     return scene;
@@ -59,52 +43,24 @@ class Scene {
   }
 
   /** The leader of GROUP, and the other machines. */
-  get roles(): { readonly machine: SimMachine; readonly replica: Replica; readonly others: readonly SimMachine[] } {
-    const leader = mustExist(this.world.leaderOf(GROUP), 'the group has a leader');
-    return { ...leader, others: this.world.machines.filter((machine) => machine !== leader.machine) };
+  get roles(): ReturnType<ScriptedCluster['rolesOf']> {
+    return this.rolesOf(GROUP);
   }
 
   membersOn(machines: readonly SimMachine[]): readonly Replica[] {
     return this.replicasOn(machines).filter(({ group }) => group === GROUP);
   }
 
-  cut(from: readonly SimMachine[], to: readonly SimMachine[]): void {
-    for (const a of from) for (const b of to) this.world.network.cut(a.name, b.name);
-  }
-
-  async pass(ms: number): Promise<void> {
-    await this.world.scheduler.run(ms);
-    assert.deepEqual(this.world.violations, []);
-  }
-
-  /** Resolves with the time that has passed, ms. */
-  async until(what: string, holds: () => boolean, withinMs = 10_000): Promise<number> {
-    const { scheduler, violations } = this.world;
-    const fromMs = scheduler.nowMs;
-    assert.ok(await scheduler.run(withinMs, holds), `not within ${withinMs} ms: ${what}`);
-    assert.deepEqual(violations, []);
-    return scheduler.nowMs - fromMs;
+  override until(what: string, holds: () => boolean, withinMs = 10_000): Promise<number> {
+    return super.until(what, holds, withinMs);
   }
 
   async untilAsleep(): Promise<void> {
     await this.until('all groups sleep', () => this.awakeGroups.length === 0);
   }
-
-  async call(machine: SimMachine, ...request: Request): Promise<unknown> {
-    const client = new SimClient(this.world, `c${++this.#clientCount}`, machine.name);
-    const answers: unknown[] = [];
-    void client.pipeline([request]).then(([outcome]) => {
-      answers.push(outcome?.kind === 'ok' ? plain(outcome.reply) : outcome?.kind);
-    });
-    await this.until(`an answer to ${request.join(' ')}`, () => answers.length > 0, 30_000);
-    client.disconnect();
-    return answers[0];
-  }
 }
 
-describe('quiesced groups', function () {
-  this.timeout(60_000);
-
+describe('quiesced groups', () => {
   for (const readConsistency of ['quorum', 'lease'] as const) {
     it(`get no ticks, keep their leaders, and wake one by one for requests (${readConsistency})`, async () => {
       const scene = await Scene.asleep({ readConsistency, partitions: 4 });
@@ -298,7 +254,7 @@ describe('quiesced groups', function () {
     }
   });
 
-  it('know after one coalesced heartbeat that the time of their leader has stood still @slow', async () => {
+  it('know after one coalesced heartbeat that the time of their leader has stood still', async () => {
     const scene = await Scene.asleep({ partitions: 300 });
     const { machine, replica, others } = scene.roles;
     machine.suspend();

@@ -2,75 +2,31 @@
 import { strict as assert } from 'node:assert';
 import { slotOfKey } from '../../src/base/slots.ts';
 import type { Replica } from '../../src/partition/replica/replica.ts';
-import { createScriptHost } from '../../src/scripting/host.ts';
 import { encodeRecordKey } from '../../src/storage/data/keys.ts';
 import { replacementKey } from '../../src/storage/data/metadata.ts';
 import type { SimMachine } from '../doubles/sim-platform.ts';
-import { SimClient } from './client.ts';
-import { drawProfile } from './draw-profile.ts';
 import type { Profile } from './profile.ts';
-import { World } from './world.ts';
+import { ScriptedCluster } from './scripted-cluster.ts';
 
 const GROUP = 1;
 const KEYS = 40;
-const LIMIT_MS = 60_000;
 
 /** Three nodes without other load, with some keys in their data stores. */
-class Cluster {
-  readonly world: World;
-  readonly client: SimClient;
-
-  constructor(world: World) {
-    this.world = world;
-    this.client = new SimClient(world, 'client', null);
-  }
-
-  static async start(changes: Partial<Profile> = {}): Promise<Cluster> {
-    const profile = {
-      ...drawProfile(1),
-      nodeCount: 3,
-      initialMemberCount: 0,
-      partitions: 1,
-      replicationFactor: 3,
-      faults: [],
-      plan: [],
-      workloads: [],
-      checkpointIntervalMs: 1_000,
-      ...changes,
-    };
-    const scriptHost = await createScriptHost({
-      clock: { monotonicMs: () => 0, wallMs: () => 0 },
-      redisVersion: '7.2.5',
-    });
-    const cluster = new Cluster(new World(profile, { scriptHost }));
-    for (const machine of cluster.world.machines) cluster.world.start(machine);
-    await cluster.until('all lead', () => cluster.world.groups.every((group) => cluster.world.leaderOf(group)));
-    for (let i = 0; i < KEYS; i++) await cluster.call('SET', `k${i}`, `v${i}`);
+class Cluster extends ScriptedCluster {
+  static async filled(changes: Partial<Profile> = {}): Promise<Cluster> {
+    const cluster = await Cluster.start({ partitions: 1, checkpointIntervalMs: 1_000, ...changes });
+    for (let i = 0; i < KEYS; i++) await cluster.ask('SET', `k${i}`, `v${i}`);
     await cluster.until('applied everywhere', () => cluster.isApplied);
     return cluster;
   }
 
-  async until(what: string, holds: () => boolean): Promise<void> {
+  /** Repeats a request at some running node until it succeeds. */
+  ask(...request: string[]): Promise<unknown> {
     const { world } = this;
-    const endMs = world.scheduler.nowMs + LIMIT_MS;
-    while (!holds()) {
-      assert.ok(world.scheduler.nowMs < endMs, `${what}: ${world.lines.slice(-30).join('\n')}`);
-      await world.scheduler.run(50, () => false);
-      assert.deepEqual(world.violations, []);
-    }
-  }
-
-  async call(...request: string[]): Promise<unknown> {
-    for (;;) {
-      let reply: unknown;
-      let isDone = false;
-      void this.client.pipeline([request]).then(([outcome]) => {
-        isDone = true;
-        reply = outcome?.kind === 'ok' ? outcome.reply : undefined;
-      });
-      await this.until(request.join(' '), () => isDone);
-      if (reply !== undefined) return reply;
-    }
+    return this.mustCall(
+      world.leaderOf(GROUP)?.machine ?? world.machines.find(({ boot }) => boot !== null),
+      ...request,
+    );
   }
 
   replica(machine: SimMachine): Replica {
@@ -97,7 +53,7 @@ class Cluster {
   }
 
   async expectEverything(): Promise<void> {
-    for (let i = 0; i < KEYS; i++) assert.equal(text(await this.call('GET', `k${i}`)), `v${i}`);
+    for (let i = 0; i < KEYS; i++) assert.equal(await this.ask('GET', `k${i}`), `v${i}`);
   }
 
   isHealed(machine: SimMachine): boolean {
@@ -112,14 +68,11 @@ function text(reply: unknown): unknown {
 describe('healing', function () {
   this.timeout(600_000);
 
-  it('a leader that finds a damaged record transfers leadership and is rebuilt; the read gets its answer @slow', async () => {
-    const cluster = await Cluster.start();
+  it('a leader that finds a damaged record transfers leadership and is rebuilt; the read gets its answer', async () => {
+    const cluster = await Cluster.filled();
     const { world, follower } = cluster;
     follower.device.flipBit(encodeRecordKey(slotOfKey('k7'), 0, 'k7'), 70);
-    const { leader } = cluster;
-    const boot = leader.boot;
-    boot?.enter(() => cluster.replica(leader).leadership.transfer(cluster.replica(follower).node));
-    await cluster.until('the damaged one leads', () => world.leaderOf(GROUP)?.machine === follower);
+    await cluster.lead(follower, GROUP);
     await cluster.expectEverything();
     assert.ok(
       (world.marks.get(
@@ -127,7 +80,7 @@ describe('healing', function () {
       ) ?? 0) > 0,
     );
     await cluster.until('rebuilt', () => cluster.isHealed(follower));
-    await cluster.call('SET', 'after', 'x');
+    await cluster.ask('SET', 'after', 'x');
     await cluster.until('applied everywhere', () => cluster.isApplied);
     const healed = cluster.replica(follower);
     assert.equal(
@@ -141,22 +94,22 @@ describe('healing', function () {
   });
 
   it('a damaged replica with the longest log hands it on, if the only other one that runs cannot be elected', async () => {
-    const cluster = await Cluster.start();
+    const cluster = await Cluster.filled();
     const { world, leader, follower: behind } = cluster;
     const third = world.machines.find((machine) => machine !== leader && machine !== behind);
     world.kill(behind);
-    await cluster.call('SET', 'last', 'acknowledged');
+    await cluster.ask('SET', 'last', 'acknowledged');
     world.kill(third);
     leader.boot?.enter(() => cluster.replica(leader).replacement.quarantine('a test'));
     await cluster.until('nobody leads', () => cluster.replica(leader).role !== 'leader');
     world.start(behind);
     await cluster.until('the intact one leads', () => world.leaderOf(GROUP)?.machine === behind);
     await cluster.until('rebuilt', () => !cluster.replica(leader).isQuarantined);
-    assert.equal(String(await cluster.call('GET', 'last')), 'acknowledged');
+    assert.equal(String(await cluster.ask('GET', 'last')), 'acknowledged');
   });
 
   it('the quarantine outlives the process, and entries committed meanwhile are applied after the rebuild', async () => {
-    const cluster = await Cluster.start();
+    const cluster = await Cluster.filled();
     const { world, follower } = cluster;
     const others = world.machines.filter((machine) => machine !== follower);
     for (const other of others) world.network.cut(follower.name, other.name);
@@ -166,7 +119,7 @@ describe('healing', function () {
     await world.scheduler.run(500, () => false);
     world.kill(follower);
     for (const other of others) world.network.heal(follower.name, other.name);
-    for (let i = 0; i < KEYS; i++) await cluster.call('SET', `k${i}`, `v${i}`);
+    for (let i = 0; i < KEYS; i++) await cluster.ask('SET', `k${i}`, `v${i}`);
     world.start(follower);
     await cluster.until('it runs', () => world.running(follower) !== undefined);
     assert.ok(cluster.replica(follower).isQuarantined);
@@ -181,11 +134,11 @@ describe('healing', function () {
   });
 
   it('the quarantine ends with an installation that a crash interrupted and the next start completes', async () => {
-    const cluster = await Cluster.start({ logMemoryBytes: 1_500, checkpointIntervalMs: 200, commandTimeoutMs: 500 });
+    const cluster = await Cluster.filled({ logMemoryBytes: 1_500, checkpointIntervalMs: 200, commandTimeoutMs: 500 });
     const { world, follower } = cluster;
     world.kill(follower);
     // Write until the others' logs have dropped the entries that it needs.
-    for (let i = 0; i < KEYS; i++) await cluster.call('SET', `k${i}`, `v${i}`);
+    for (let i = 0; i < KEYS; i++) await cluster.ask('SET', `k${i}`, `v${i}`);
     await world.scheduler.run(20_000, () => false);
     world.start(follower);
     // As if its data had been damaged before.
@@ -204,15 +157,15 @@ describe('healing', function () {
     await cluster.until('it runs', () => world.running(follower) !== undefined);
     assert.ok((world.marks.get('log: finished the installation of a snapshot') ?? 0) > 0);
     await cluster.until('healed', () => cluster.isHealed(follower));
-    assert.ok(!isMarked());
+    await cluster.until('the mark is gone', () => !isMarked());
     await cluster.expectEverything();
   });
 
   it('a damaged old version that is collected takes its replica out of service, not the node', async () => {
-    const cluster = await Cluster.start({ retentionMs: 500, scrubIntervalMs: 0 });
+    const cluster = await Cluster.filled({ retentionMs: 500, scrubIntervalMs: 0 });
     const { world, follower } = cluster;
     const boot = follower.boot;
-    await cluster.call('DEL', 'k7');
+    await cluster.ask('DEL', 'k7');
     await cluster.until('applied everywhere', () => cluster.isApplied);
     const recordKey = Buffer.from(encodeRecordKey(slotOfKey('k7'), 0, 'k7'));
     const versions = follower.device.keys().filter((key) => recordKey.equals(key.subarray(0, recordKey.length)));
@@ -222,12 +175,12 @@ describe('healing', function () {
     await cluster.until('it is known', () => cluster.replica(follower).isQuarantined);
     await cluster.until('rebuilt', () => cluster.isHealed(follower));
     assert.equal(follower.boot, boot);
-    assert.equal(await cluster.call('EXISTS', 'k7'), 0);
+    assert.equal(await cluster.ask('EXISTS', 'k7'), 0);
     assert.deepEqual(world.violations, []);
   });
 
   it('unreadable old versions take their replica out of service, not the node', async () => {
-    const cluster = await Cluster.start({ retentionMs: 500, scrubIntervalMs: 0 });
+    const cluster = await Cluster.filled({ retentionMs: 500, scrubIntervalMs: 0 });
     const { world, follower } = cluster;
     world.kill(follower);
     const recordKey = encodeRecordKey(slotOfKey('k7'), 0, 'k7');
@@ -247,19 +200,19 @@ describe('healing', function () {
   });
 
   it('a held timestamp survives a power failure, although the log is replayed from an earlier index', async () => {
-    const cluster = await Cluster.start({ retentionMs: 0, retentionCount: 0, checkpointIntervalMs: 600_000 });
+    const cluster = await Cluster.filled({ retentionMs: 0, retentionCount: 0, checkpointIntervalMs: 600_000 });
     const { world, follower } = cluster;
     const hold = async (holder: string): Promise<readonly unknown[]> => {
-      const reply = await cluster.call('KAHUNA.HOLD', 'ACQUIRE', holder, '0', 'PX', '100000');
+      const reply = await cluster.ask('KAHUNA.HOLD', 'ACQUIRE', holder, '0', 'PX', '100000');
       assert.ok(Array.isArray(reply), String(reply));
       return reply as unknown[];
     };
     const [, first] = await hold('first');
-    await cluster.call('KAHUNA.HOLD', 'RELEASE', String(first));
+    await cluster.ask('KAHUNA.HOLD', 'RELEASE', String(first));
     // The partitions learn of a release later.
     await world.scheduler.run(5_000, () => false);
     const [, , , moment] = await hold('second');
-    for (let i = 0; i < KEYS; i++) await cluster.call('SET', `k${i}`, `v${i}`);
+    for (let i = 0; i < KEYS; i++) await cluster.ask('SET', `k${i}`, `v${i}`);
     await cluster.until('applied everywhere', () => cluster.isApplied);
     await world.scheduler.run(1_000, () => false);
     world.powerOff(follower);
@@ -272,7 +225,7 @@ describe('healing', function () {
   });
 
   it('a node that lost its data directory, but not its log, is rebuilt', async () => {
-    const cluster = await Cluster.start();
+    const cluster = await Cluster.filled();
     const { world, follower } = cluster;
     await world.scheduler.run(3_000, () => false);
     world.kill(follower);

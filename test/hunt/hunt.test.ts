@@ -1,0 +1,33 @@
+import { strict as assert } from 'node:assert';
+import { describeHunt, hunt, type Quarry } from './hunt.ts';
+import { QUARRIES } from './quarries.ts';
+
+/** The named checker catches it with every tenth seed, and another checker with every second one. */
+const rare: Quarry = {
+  name: 'a rare bug',
+  caughtBy: ['named'],
+  seedsMax: 25,
+  run: async (seed) => (seed % 10 === 0 ? ['named'] : seed % 2 === 0 ? ['other'] : []),
+};
+
+describe('a hunt', () => {
+  it('stops at the wanted number of catches, and reports how many seeds they took', async () => {
+    assert.equal(
+      describeHunt(rare, await hunt(rare, 1, 2)),
+      'PASSED  a rare bug: caught by named with 2 of 20 seeds (10, 20); by other with 8',
+    );
+  });
+
+  it('fails at the end of its budget, although another checker has found violations', async () => {
+    const quarry = { ...rare, seedsMax: 9 };
+    assert.equal(
+      describeHunt(quarry, await hunt(quarry, 1, 1)),
+      'FAILED  a rare bug: caught by named with 0 of 9 seeds; by other with 4',
+    );
+  });
+
+  it('can select each planted bug by its name', () => {
+    const names = QUARRIES.map(({ name }) => name);
+    assert.deepEqual([...new Set(names)], names);
+  });
+});

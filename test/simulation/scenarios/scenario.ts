@@ -1,0 +1,49 @@
+/**
+ * A scenario leads a simulated cluster into a dangerous situation, step by step. The real code must get through it. With
+ * each planted bug that it names, the same steps must break a rule, which proves that they still reach the situation.
+ */
+import { strict as assert } from 'node:assert';
+import { mustExist } from '../../../src/base/assert.ts';
+import { plantedBugs } from '../planted-bugs.ts';
+import type { Profile } from '../profile.ts';
+import { ScriptedCluster } from '../scripted-cluster.ts';
+
+export interface Scenario {
+  readonly rule: string;
+  /** Names of planted bugs. */
+  readonly reveals: readonly string[];
+  readonly profile?: Partial<Profile>;
+  play(cluster: ScriptedCluster): Promise<void>;
+}
+
+/** Differs from a failed assertion, which may only mean that a step has not worked. */
+class BrokenRule extends Error {}
+
+export function mustHold(isTrue: boolean, observed: string): void {
+  if (!isTrue) throw new BrokenRule(observed);
+}
+
+export function testScenario({ rule, reveals, profile, play }: Scenario): void {
+  const changes = { partitions: 1, ...profile };
+  it(rule, async () => play(await ScriptedCluster.start(changes)));
+
+  for (const name of reveals) {
+    it(`${rule}, but not if ${name}`, async () => {
+      const bug = mustExist(
+        plantedBugs.find((planted) => planted.name === name),
+        `a bug is called '${name}'`,
+      );
+      const undo = bug.plant?.();
+      try {
+        const cluster = await ScriptedCluster.start(changes, bug.options);
+        const isNoticed = (): boolean => [bug.caughtBy].flat().some((by) => cluster.world.failedCheckers.has(by));
+        await assert.rejects(play(cluster), (error) => {
+          if (error instanceof BrokenRule || isNoticed()) return true;
+          throw error;
+        });
+      } finally {
+        undo?.();
+      }
+    });
+  }
+}
