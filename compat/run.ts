@@ -9,7 +9,6 @@ import { argumentsFor } from '../tools/launcher.js';
 import { kahunaServer, PROJECT_FOLDER } from './harness/kahuna.ts';
 import { readNames, readOptions } from './harness/options.ts';
 import { type StepResult, stepLine, type Verdict } from './harness/report.ts';
-import { findTool, type ToolName } from './harness/tools.ts';
 
 interface Step {
   readonly name: string;
@@ -35,6 +34,8 @@ const STEPS: readonly Step[] = [
   { name: 'migrate', program: 'comparisons/migrate/run.ts', args: [] },
   { name: 'settings', program: 'comparisons/migrate/settings.ts', args: [] },
   { name: 'upgrade', program: 'packaging/upgrade/run.ts', args: [] },
+  { name: 'older-upgrades', program: 'packaging/upgrade/run.ts', args: ['--older'] },
+  { name: 'kill', program: 'faults/chaos/run.ts', args: ['--scenario', 'kill', '--partitions', '4', '--seed', '1'] },
   {
     name: 'chaos',
     program: 'faults/chaos/run.ts',
@@ -62,29 +63,12 @@ const OPTIONS = {
   },
 } as const;
 
-/** The exit code of a step that could not run at all. */
-const SKIPPED_CODE = 3;
-const TOOLS: readonly ToolName[] = [
-  'redis-server',
-  'redis-cli',
-  'redis-benchmark',
-  'python3-redis',
-  'etcd',
-  'etcdctl',
-  'libfaketime',
-  'chromium',
-  'promtool',
-  'haproxy',
-];
-
 async function main(): Promise<void> {
   const options = readOptions(PROGRAM, OPTIONS, process.argv.slice(2));
   const only = readNames(PROGRAM, options.only, NAMES);
   const except = options.except === '' ? [] : readNames(PROGRAM, options.except, NAMES);
   const chosen = STEPS.filter(({ name }) => only.includes(name) && !except.includes(name));
-  for (const tool of TOOLS)
-    console.log(`${tool.padEnd(16)} ${findTool(tool) ?? 'NOT FOUND: what needs it is skipped'}`);
-  console.log(`kahuna-server    ${kahunaServer()}`);
+  console.log(`kahuna-server: ${kahunaServer()}`);
   const results: StepResult[] = [];
   for (const step of options.clients ? CLIENT_TABLE : chosen) {
     console.log(`\n== ${step.name}`);
@@ -110,7 +94,7 @@ async function runStep(step: Step): Promise<StepResult> {
     });
     child.once('error', reject);
     child.once('close', (code) => {
-      const verdict: Verdict = code === 0 ? 'passed' : code === SKIPPED_CODE ? 'skipped' : 'failed';
+      const verdict: Verdict = code === 0 ? 'passed' : 'failed';
       resolve({ name: step.name, verdict, tookMs: performance.now() - startMs, summary: summaryOf(lines, code) });
     });
   });

@@ -10,7 +10,7 @@ import { RespClient } from '../harness/client.ts';
 import { type KahunaCluster, startKahuna } from '../harness/kahuna.ts';
 import { readOptions } from '../harness/options.ts';
 import { median, table } from '../harness/report.ts';
-import { findToolOrSay } from '../harness/tools.ts';
+import { requireTool } from '../harness/tools.ts';
 import { waitFor } from '../harness/wait.ts';
 import { output, VALUE_SIZE } from './load.ts';
 
@@ -29,10 +29,9 @@ const GOALS = [
   { nodes: 6, floor: 1.8, aim: 2 },
   { nodes: 12, floor: 3.2, aim: 4 },
 ] as const;
-const SKIPPED_CODE = 3;
 
 const options = readOptions('tsx compat/bench/capacity.ts', OPTIONS, process.argv.slice(2));
-const binary = findToolOrSay('redis-benchmark', 'the measurement') ?? process.exit(SKIPPED_CODE);
+const binary = requireTool('redis-benchmark');
 
 /** CPU time of each node for one request of the whole cluster, in µs. */
 async function round({ nodes, processes }: KahunaCluster): Promise<readonly number[]> {

@@ -2,7 +2,7 @@
  * Runs etcd's own benchmark, `etcdctl check perf --load=l`, against three nodes on this machine. It takes a minute.
  */
 import { startEtcd } from '../harness/etcd.ts';
-import { findToolOrSay } from '../harness/tools.ts';
+import { findTool } from '../harness/tools.ts';
 import { spawnSync } from 'node:child_process';
 
 export interface EtcdRate {
@@ -13,9 +13,12 @@ export interface EtcdRate {
 
 /** Null if etcd is not installed. */
 export async function measureEtcd(): Promise<EtcdRate | null> {
-  const server = findToolOrSay('etcd', 'the comparison with etcd');
-  const client = findToolOrSay('etcdctl', 'the comparison with etcd');
-  if (server === null || client === null) return null;
+  const server = findTool('etcd');
+  const client = findTool('etcdctl');
+  if (server === null || client === null) {
+    console.log('etcd is left out of the comparison (Debian: apt-get install etcd-server etcd-client)');
+    return null;
+  }
   const cluster = await startEtcd(server);
   try {
     const endpoints = cluster.clientUrls.join(',');

@@ -9,7 +9,7 @@ import { readOptions } from '../harness/options.ts';
 import { seededRandom } from '../harness/random.ts';
 import { startRedis } from '../harness/redis.ts';
 import { type Argument, textOf } from '../harness/resp.ts';
-import { findTool } from '../harness/tools.ts';
+import { requireTool } from '../harness/tools.ts';
 import { pause } from '../harness/wait.ts';
 import { withServers } from './trial.ts';
 
@@ -136,8 +136,7 @@ async function measure(load: readonly RespClient[]): Promise<HitRate> {
 
 /** Redis bounds its memory, so its limit is what it uses with that many keys. */
 function measureRedis(policy: string, keyCount: number): Promise<HitRate> {
-  const binary = findTool('redis-server');
-  if (binary === null) throw new Error('the comparison needs redis-server');
+  const binary = requireTool('redis-server');
   return withClients(startRedis({ binary, durable: false }), async ([admin], load) => {
     for (let i = 0; i < keyCount; i++) await admin?.must('SET', `page:${String(i).padStart(7, '0')}`, VALUE);
     const usedBytes = await infoOf(admin, 'used_memory');

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { PROJECT_FOLDER, startKahuna } from '../harness/kahuna.ts';
 import { type OptionValues, readOptions } from '../harness/options.ts';
 import { median, seconds, table } from '../harness/report.ts';
-import { findToolOrSay } from '../harness/tools.ts';
+import { requireTool } from '../harness/tools.ts';
 import { isCollectionOperation } from './collections.ts';
 import { Contestants } from './contestants.ts';
 import { measureEtcd } from './etcd.ts';
@@ -86,8 +86,7 @@ interface Row {
 
 async function main(): Promise<void> {
   const options = readOptions('npm run bench --', OPTIONS, process.argv.slice(2));
-  const binary = findToolOrSay('redis-benchmark', 'every benchmark');
-  if (binary === null) process.exit(3);
+  const binary = requireTool('redis-benchmark');
   if (options.profile !== '') {
     await profileOnly(options, binary);
     process.exit(0);

@@ -11,7 +11,7 @@ import { bundle } from '../../tools/bundle.js';
 import { type KahunaCluster, PROJECT_FOLDER, startKahuna } from '../harness/kahuna.ts';
 import { readOptions } from '../harness/options.ts';
 import { median, table } from '../harness/report.ts';
-import { findToolOrSay } from '../harness/tools.ts';
+import { requireTool } from '../harness/tools.ts';
 import { type Load, LoadGenerator, type Rate } from './load.ts';
 
 const OPTIONS = {
@@ -20,7 +20,6 @@ const OPTIONS = {
   seconds: { default: 2, doc: 'length of a run' },
 } as const;
 const GAIN_PERCENT_MIN = 5;
-const SKIPPED_CODE = 3;
 /** SET comes first, so that GET finds its keys. */
 const LOADS: readonly Load[] = [
   { operation: 'SET', clients: 50, pipeline: 16, keys: 10_000 },
@@ -51,7 +50,7 @@ async function start(name: string, plugins: Plugin[]): Promise<KahunaCluster> {
 }
 
 const options = readOptions('tsx compat/bench/short-frames.ts', OPTIONS, process.argv.slice(2));
-const binary = findToolOrSay('redis-benchmark', 'the measurement') ?? process.exit(SKIPPED_CODE);
+const binary = requireTool('redis-benchmark');
 const generator = new LoadGenerator(binary, options.seconds);
 const results = LOADS.map((load) => ({ load, pairs: [] as { readonly parser: Rate; readonly shortcut: Rate }[] }));
 

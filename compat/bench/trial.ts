@@ -2,7 +2,7 @@
 import { RespClient } from '../harness/client.ts';
 import type { Deployment, Endpoint } from '../harness/deployment.ts';
 import { startRedis } from '../harness/redis.ts';
-import { findTool } from '../harness/tools.ts';
+import { requireTool } from '../harness/tools.ts';
 import type { LimitGoal } from './goals.ts';
 
 export interface Figure {
@@ -39,8 +39,7 @@ export async function withServers<D extends Deployment, T>(
 }
 
 export function startDurableRedis(): ReturnType<typeof startRedis> {
-  const binary = findTool('redis-server');
-  if (binary === null) throw new Error('redis-benchmark is here, but redis-server is not');
+  const binary = requireTool('redis-server');
   return startRedis({ binary, durable: true });
 }
 

@@ -48,8 +48,8 @@ const PROGRAMS = {
 } as const satisfies Record<string, Program>;
 const INSTALL_MS = 300_000;
 
-/** The path of the program. Null, with a warning, if it is missing and there is no micromamba to install it. */
-export function provide(name: keyof typeof PROGRAMS, needed: string): string | null {
+/** The path of the program. Throws if it is missing and there is no micromamba to install it. */
+export function provide(name: keyof typeof PROGRAMS): string {
   const { file, condaPackage, versionArgs, suitable } = PROGRAMS[name];
   const prefix = join(PROJECT_FOLDER, 'node_modules/.cache/conda', name);
   const cached = join(prefix, 'bin', file);
@@ -60,8 +60,7 @@ export function provide(name: keyof typeof PROGRAMS, needed: string): string | n
   }
   const micromamba = findInPath('micromamba');
   if (micromamba === null) {
-    console.log(`SKIPPED: ${needed}: ${name} not found (conda-forge: ${condaPackage}; or put micromamba on PATH)`);
-    return null;
+    throw new Error(`${name} was not found: install ${condaPackage} from conda-forge, or put micromamba on PATH`);
   }
   console.log(`installing ${condaPackage} from conda-forge …`);
   rmSync(prefix, { recursive: true, force: true });

@@ -30,8 +30,7 @@ export function seconds(ms: number): string {
   return `${(ms / 1000).toFixed(ms < 10_000 ? 2 : 1)} s`;
 }
 
-/** Passed, failed, or without evidence; the last fails a run as well. */
-export type Verdict = 'passed' | 'failed' | 'skipped';
+export type Verdict = 'passed' | 'failed';
 
 export interface StepResult {
   readonly name: string;

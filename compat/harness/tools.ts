@@ -1,12 +1,9 @@
-/**
- * External programs that a test needs. If one is missing, a warning is printed and the part that needs it is skipped; a
- * skipped part never counts as passed.
- */
+/** External programs that a check needs. A check whose program is missing fails; only an option can leave it out. */
 import { spawnSync } from 'node:child_process';
 import { accessSync, constants, existsSync, readdirSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 
-export type ToolName =
+type ToolName =
   | 'redis-server'
   | 'redis-cli'
   | 'redis-benchmark'
@@ -39,12 +36,10 @@ export function findTool(name: ToolName): string | null {
   return name === 'libfaketime' ? findFakeTime() : findInPath(name);
 }
 
-/** As `findTool`, with a warning if the program is missing. */
-export function findToolOrSay(name: ToolName, needed: string): string | null {
+/** As `findTool`, but throws if the program is missing. */
+export function requireTool(name: ToolName): string {
   const path = findTool(name);
-  if (path === null) {
-    console.log(`SKIPPED: ${needed}: ${name} not found (Debian: apt-get install ${DEBIAN_PACKAGE[name]})`);
-  }
+  if (path === null) throw new Error(`${name} was not found (Debian: apt-get install ${DEBIAN_PACKAGE[name]})`);
   return path;
 }
 

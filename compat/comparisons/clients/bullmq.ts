@@ -3,7 +3,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 
 import { PROJECT_FOLDER } from '../../harness/kahuna.ts';
-import { CLIENTS, isPresent } from './clients.ts';
+import { CLIENTS, prepareClient } from './clients.ts';
 
 export interface Part {
   waitUntilReady(): Promise<unknown>;
@@ -44,6 +44,7 @@ export interface Library {
 /** Installs the library if necessary. */
 export function loadBullMq(): Library {
   const client = CLIENTS.find(({ folder }) => folder === 'bullmq');
-  if (client === undefined || !isPresent(client, true)) throw new Error('BullMQ is not installed');
+  if (client === undefined) throw new Error('BullMQ is not among the clients');
+  prepareClient(client, true);
   return createRequire(join(PROJECT_FOLDER, 'compat/comparisons/clients/bullmq/main.mjs'))('bullmq') as Library;
 }

@@ -7,7 +7,7 @@ import { existsSync, mkdtempSync, readFileSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-import { findTool, findToolOrSay } from '../../harness/tools.ts';
+import { requireTool } from '../../harness/tools.ts';
 
 export interface Client {
   readonly folder: string;
@@ -63,18 +63,15 @@ export const CLIENTS: readonly Client[] = [
 
 const folderOf = ({ folder }: Client): string => join(import.meta.dirname, folder);
 
-/** Installs packages of npm, unless `install` is false. What Debian has must be there. */
-export function isPresent(client: Client, install: boolean): boolean {
-  const needed = `the client ${client.folder}`;
-  if (client.folder === 'redis-cli') return findToolOrSay('redis-cli', needed) !== null;
-  if (client.folder === 'python') return findToolOrSay('python3-redis', needed) !== null;
-  const missing = (client.debian ?? []).filter((name) => debianVersion(name) === null);
-  if (missing.length > 0) {
-    console.log(`SKIPPED: ${needed}: apt-get install ${missing.join(' ')}`);
-    return false;
+/** Installs packages of npm, unless `install` is false. Throws if a package of Debian is missing. */
+export function prepareClient(client: Client, install: boolean): void {
+  if (client.folder === 'redis-cli') requireTool('redis-cli');
+  else if (client.folder === 'python') requireTool('python3-redis');
+  else {
+    const missing = (client.debian ?? []).filter((name) => debianVersion(name) === null);
+    if (missing.length > 0) throw new Error(`the client ${client.folder} needs: apt-get install ${missing.join(' ')}`);
   }
   if (install && client.npm !== undefined) installFor(client);
-  return true;
 }
 
 function installFor(client: Client): void {
@@ -105,7 +102,7 @@ export function commandOf(client: Client): readonly [string, ...string[]] {
   const path = (extension: string): string => join(folder, `main.${extension}`);
   if (existsSync(path('mjs'))) return [process.execPath, path('mjs')];
   // Debian's packages serve only its own Python.
-  if (client.folder === 'python') return [findTool('python3-redis') ?? 'python3', path('py')];
+  if (client.folder === 'python') return [requireTool('python3-redis'), path('py')];
   if (existsSync(path('py'))) return ['/usr/bin/python3', path('py')];
   if (existsSync(path('php'))) return ['php', path('php')];
   if (existsSync(path('rb'))) return ['ruby', path('rb')];

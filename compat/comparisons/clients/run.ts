@@ -11,9 +11,9 @@ import { attach, type Deployment } from '../../harness/deployment.ts';
 import { type KahunaCluster, type KahunaNode, startKahuna } from '../../harness/kahuna.ts';
 import { readOptions } from '../../harness/options.ts';
 import { table } from '../../harness/report.ts';
-import { findTool } from '../../harness/tools.ts';
+import { requireTool } from '../../harness/tools.ts';
 import { waitFor } from '../../harness/wait.ts';
-import { CLIENTS, type Client, commandOf, isPresent } from './clients.ts';
+import { CLIENTS, type Client, commandOf, prepareClient } from './clients.ts';
 import { type Cell, writeTable } from './table.ts';
 
 const OPTIONS = {
@@ -37,10 +37,10 @@ async function main(): Promise<void> {
   const chosen = CLIENTS.filter(({ folder, isForTable }) =>
     options.only === '' ? options.table || isForTable !== true : options.only.split(',').includes(folder),
   );
-  const present = chosen.filter((client) => isPresent(client, !options['no-install']));
+  for (const client of chosen) prepareClient(client, !options['no-install']);
   // The servers' syncs must not wait for the packages that were just installed to reach the disk.
   spawnSync('sync');
-  const cells = new Map<string, Cell[]>(chosen.map((client) => [client.folder, present.includes(client) ? [] : ['skipped']]));
+  const cells = new Map<string, Cell[]>(chosen.map((client) => [client.folder, []]));
   const failures: string[] = [];
   const record = (client: Client, column: string, cell: Cell): void => {
     cells.get(client.folder)?.push(cell);
@@ -48,11 +48,11 @@ async function main(): Promise<void> {
     if (cell !== '') console.log(`${client.folder.padEnd(16)} ${column.padEnd(12)} ${cell}`);
   };
   if (options.target !== '') {
-    await runBasic(attach('server', options.target), present, (client, cell) => record(client, 'server', cell));
+    await runBasic(attach('server', options.target), chosen, (client, cell) => record(client, 'server', cell));
   } else {
-    await withKahuna(1, 1, (cluster) => runBasic(cluster, present, (client, cell) => record(client, '1 node', cell)));
+    await withKahuna(1, 1, (cluster) => runBasic(cluster, chosen, (client, cell) => record(client, '1 node', cell)));
     for (const partitions of [1, 8]) {
-      const clients = present.filter((client) => (options.table ? 8 : (client.partitions ?? 1)) === partitions);
+      const clients = chosen.filter((client) => (options.table ? 8 : (client.partitions ?? 1)) === partitions);
       if (clients.length === 0) continue;
       await withKahuna(3, partitions, async (cluster) => {
         await runBasic(cluster, clients, (client, cell) => record(client, '3 nodes', cell));
@@ -62,7 +62,7 @@ async function main(): Promise<void> {
       });
     }
     await withKahuna(5, 3, async (cluster) => {
-      for (const client of present) record(client, '3 masters', client.cluster ? await runMasters(client, cluster) : '');
+      for (const client of chosen) record(client, '3 masters', client.cluster ? await runMasters(client, cluster) : '');
     });
   }
   if (options.table) writeTable(cells);
@@ -134,7 +134,7 @@ class Program {
     this.#child = spawn(command, [...args, mode, ports.join(',')], {
       cwd: join(import.meta.dirname, client.folder),
       stdio: ['pipe', 'pipe', 'pipe'],
-      env: { ...process.env, REDIS_CLI: findTool('redis-cli') ?? 'redis-cli' },
+      env: { ...process.env, REDIS_CLI: requireTool('redis-cli') },
     });
     let cell: Cell = '';
     let errors = '';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { PROJECT_FOLDER } from '../../harness/kahuna.ts';
 import { CLIENTS, type Client, versionOf } from './clients.ts';
 
-/** 'ok', 'skipped', '' where a column does not apply, or the failure. */
+/** 'ok', '' where a column does not apply, or the failure. */
 export type Cell = string;
 
 const PAGE = join(PROJECT_FOLDER, 'docs/reference/compatibility.md');
@@ -24,8 +24,8 @@ const HEAD = [
 /** Writes all columns but the last. Clients that did not run keep the row that they have. */
 export function writeTable(results: ReadonlyMap<string, readonly Cell[]>): void {
   rewriteRows((client, row) => {
-    const cells = results.get(client.folder) ?? ['skipped'];
-    if (cells[0] === 'skipped') return row;
+    const cells = results.get(client.folder);
+    if (cells === undefined) return row;
     return [client.title, versionOf(client), ...cells.map(shown), row?.at(-1) ?? shown('')];
   });
 }

@@ -14,10 +14,9 @@ import { type KahunaNode, PROJECT_FOLDER, startKahuna } from '../../harness/kahu
 import { readOptions } from '../../harness/options.ts';
 import { keepEvidence } from '../../harness/process.ts';
 import { type StepResult, stepLine } from '../../harness/report.ts';
-import { findToolOrSay } from '../../harness/tools.ts';
+import { requireTool } from '../../harness/tools.ts';
 
 const GUIDE = 'docs/guides/coordination-recipes.md';
-const SKIPPED_CODE = 3;
 const TIMEOUT_MS = 90_000;
 
 const run = promisify(execFile);
@@ -73,9 +72,8 @@ async function checkPython(python: string, nodes: readonly KahunaNode[]): Promis
 }
 
 readOptions('npx tsx compat/comparisons/coordination/run.ts', {}, process.argv.slice(2));
-const redisCli = findToolOrSay('redis-cli', 'the shell recipes');
-const python = findToolOrSay('python3-redis', 'the Python recipes');
-if (redisCli === null || python === null) process.exit(SKIPPED_CODE);
+const redisCli = requireTool('redis-cli');
+const python = requireTool('python3-redis');
 
 const cluster = await startKahuna({ nodes: 3 });
 const leader = await cluster.untilLeader('any');

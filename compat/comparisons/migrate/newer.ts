@@ -21,8 +21,7 @@ export function newerSteps(context: Context): Record<string, () => Promise<strin
   const { kahuna, untilPrinted } = context;
 
   async function step(name: keyof typeof NEWER_SERVERS): Promise<string> {
-    const binary = provide(name, `import from ${name}`);
-    if (binary === null) return 'skipped';
+    const binary = provide(name);
     const server = await startRedis({ binary, durable: false, args: ['--repl-diskless-sync-delay', '0'] });
     const { port } = server.endpoints[0]!;
     const redis = new Redis(port, '127.0.0.1', { protocol: 2 });

@@ -11,7 +11,7 @@ import { Redis } from 'ioredis';
 import { contentsOf } from '../../../test/migrate/redis-contents.ts';
 import { PROJECT_FOLDER } from '../../harness/kahuna.ts';
 import { startRedis } from '../../harness/redis.ts';
-import { findToolOrSay } from '../../harness/tools.ts';
+import { requireTool } from '../../harness/tools.ts';
 import { waitFor } from '../../harness/wait.ts';
 import { send } from './keys.ts';
 import { FUTURE_MS, NEWER_SERVERS } from './newer-commands.ts';
@@ -67,7 +67,7 @@ const BEFORE_6_2: readonly (readonly [RegExp, string])[] = [
   [/^GETDEL /, 'DEL '],
 ];
 
-const binary = findToolOrSay('redis-server', 'files for the tests of import') ?? process.exit(3);
+const binary = requireTool('redis-server');
 const [, version = ''] = /v=(\S+)/.exec(execFileSync(binary, ['--version'], { encoding: 'utf8' })) ?? [];
 const newer = Object.values(NEWER_SERVERS).find((each) => version.startsWith(each.version));
 /** The two runs must end with the same contents, so a stream whose ids Redis chooses begins far in the future. */

@@ -9,7 +9,7 @@ import { readOptions } from '../../harness/options.ts';
 import { removeFolder, temporaryFolder } from '../../harness/process.ts';
 import { startRedis } from '../../harness/redis.ts';
 import { seconds, stepLine } from '../../harness/report.ts';
-import { findToolOrSay } from '../../harness/tools.ts';
+import { requireTool } from '../../harness/tools.ts';
 import { pause, waitFor, within } from '../../harness/wait.ts';
 import { clusterSteps } from './cluster.ts';
 import { assertEqual, change, fill, send } from './keys.ts';
@@ -24,13 +24,12 @@ const OPTIONS = {
   partitions: { default: 2, doc: 'partitions of Kahuna' },
   verbose: { default: false, doc: 'show what import and export print' },
 } as const;
-const SKIPPED_CODE = 3;
 const PASSWORD = 'pass-of-the-test';
 /** As docs/guides/migrating-from-redis.md lists them. */
 const RIGHTS = '+psync +replconf +ping +info';
 
 const options = readOptions('tsx compat/comparisons/migrate/run.ts', OPTIONS, process.argv.slice(2));
-const binary = findToolOrSay('redis-server', 'import and export') ?? process.exit(SKIPPED_CODE);
+const binary = requireTool('redis-server');
 const timeoutMs = 120_000 + 2 * options.keys;
 const folder = temporaryFolder('migrate');
 const source = await startRedis({ binary, durable: false, args: ['--dir', folder, '--repl-diskless-sync-delay', '0'] });

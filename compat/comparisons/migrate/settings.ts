@@ -15,9 +15,6 @@ import { removeFolder, ServerProcess, temporaryFolder } from '../../harness/proc
 import { type StepResult, stepLine } from '../../harness/report.ts';
 import { itemsOf, textOf } from '../../harness/resp.ts';
 
-/** The exit code that tells `npm run compat` that no test ran. */
-const SKIPPED_CODE = 3;
-
 /** Runs a server with a configuration file, on a free port and with its data in the folder. */
 async function withServer(
   [command = '', ...args]: readonly string[],
@@ -92,8 +89,7 @@ async function check(binary: string): Promise<string> {
 
 const results: StepResult[] = [];
 for (const name of ['redis-8', 'valkey-9'] as const) {
-  const binary = provide(name, `the files of ${name}`);
-  if (binary === null) continue;
+  const binary = provide(name);
   const startMs = performance.now();
   const outcome = await check(binary).then(
     (summary) => ({ verdict: 'passed', summary }) as const,
@@ -102,4 +98,4 @@ for (const name of ['redis-8', 'valkey-9'] as const) {
   results.push({ name: `files of ${name}`, tookMs: performance.now() - startMs, ...outcome });
 }
 console.log(`\n${results.map(stepLine).join('\n')}`);
-process.exit(results.some(({ verdict }) => verdict === 'failed') ? 1 : results.length === 0 ? SKIPPED_CODE : 0);
+process.exit(results.some(({ verdict }) => verdict === 'failed') ? 1 : 0);

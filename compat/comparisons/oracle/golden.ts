@@ -16,7 +16,7 @@ import { type Target, linesOf, parseScenarios, preambleOf, replay } from '../../
 import { provide } from '../../harness/conda.ts';
 import { readNames, readOptions } from '../../harness/options.ts';
 import { startRedis } from '../../harness/redis.ts';
-import { findInPath } from '../../harness/tools.ts';
+import { requireTool } from '../../harness/tools.ts';
 
 const PROGRAM = 'npx tsx compat/comparisons/oracle/golden.ts';
 const OPTIONS = {
@@ -112,7 +112,6 @@ for (const family of readNames(PROGRAM, options.only, families)) {
   const path = new URL(`${family}.txt`, FOLDER);
   const text = readFileSync(path, 'latin1');
   const binary = serverFor(family, text);
-  if (binary === null) continue;
   const server = await startRedis({ binary, durable: false, args: ['--rdbcompression', 'no'] });
   const redis = new Redis(server.endpoints[0]?.port ?? 0);
   const blocks: string[] = [];
@@ -127,16 +126,15 @@ for (const family of readNames(PROGRAM, options.only, families)) {
   await server.stop();
 }
 
-/** The program that the first line of a file names. Null if it names none, or if that version is not available. */
+/** The program that the first line of a file names. Null if it names none. */
 function serverFor(family: string, text: string): string | null {
   const [, name, version] = /^# Replies of (redis|valkey)-server (\d+\.\d+)/.exec(text) ?? [];
   if (version === undefined) return null;
-  if (name === 'valkey') return provide('valkey-9', family);
-  if (version.startsWith('8.')) return provide('redis-8', family);
-  const binary = findInPath('redis-server');
-  if (binary !== null && execFileSync(binary, ['--version']).includes(`v=${version}.`)) return binary;
-  console.log(`SKIPPED: ${family}: the redis-server on PATH is not version ${version}`);
-  return null;
+  if (name === 'valkey') return provide('valkey-9');
+  if (version.startsWith('8.')) return provide('redis-8');
+  const binary = requireTool('redis-server');
+  if (execFileSync(binary, ['--version']).includes(`v=${version}.`)) return binary;
+  throw new Error(`${family} needs version ${version} of redis-server on PATH`);
 }
 
 function reportDifferences(title: string, lines: readonly string[], known: readonly string[]): void {

@@ -17,7 +17,7 @@ import { type OptionValues, readNames, readOptions } from '../../harness/options
 import { startRedis } from '../../harness/redis.ts';
 import { type StepResult, stepLine } from '../../harness/report.ts';
 import { textOf } from '../../harness/resp.ts';
-import { findToolOrSay } from '../../harness/tools.ts';
+import { requireTool } from '../../harness/tools.ts';
 import { runCoverage } from './coverage.ts';
 import { Difference, type Pair, runStream } from './differential.ts';
 import { runFrames } from './frames.ts';
@@ -81,9 +81,8 @@ const ORACLE_ARGS = ['--hz', '500', '--enable-debug-command', 'yes'];
 async function main(): Promise<void> {
   const options = readOptions(PROGRAM, OPTIONS, process.argv.slice(2));
   const oracles = readNames(PROGRAM, options.oracle, [MAIN_ORACLE, ...PROVIDED]);
-  const binary = findToolOrSay('redis-server', 'the differential test');
-  if (binary === null) process.exit(1);
-  const binaries = new Map(PROVIDED.filter((name) => oracles.includes(name)).map((name) => [name, mustProvide(name)]));
+  const binary = requireTool('redis-server');
+  const binaries = new Map(PROVIDED.filter((name) => oracles.includes(name)).map((name) => [name, provide(name)]));
   const oracle = await startRedis({ binary, durable: false, args: ORACLE_ARGS });
   const newer: NewerOracle[] = [];
   const forScenes: Deployment[] = [];
@@ -109,14 +108,6 @@ async function main(): Promise<void> {
   for (const result of results) console.log(stepLine(result));
   for (const server of [oracle, ...newer, ...forScenes]) await server.stop();
   process.exit(results.every((result) => result.verdict === 'passed') ? 0 : 1);
-}
-
-/** Ends the process if the server cannot be had. */
-function mustProvide(name: (typeof PROVIDED)[number]): string {
-  const path = provide(name, 'the differential test');
-  if (path !== null) return path;
-  console.log(`FAILED  ${name} is missing. To run without it, name the other servers with --oracle.`);
-  return process.exit(1);
 }
 
 function openTarget(name: string): Promise<Deployment> {

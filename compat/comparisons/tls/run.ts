@@ -8,23 +8,23 @@ import { once } from 'node:events';
 import { Cluster } from 'ioredis';
 
 import { makeCertificate } from '../../../test/support/certificates.ts';
-import { CLIENTS, isPresent } from '../clients/clients.ts';
+import { CLIENTS, prepareClient } from '../clients/clients.ts';
 import { kahunaServer, PROJECT_FOLDER } from '../../harness/kahuna.ts';
 import { readOptions } from '../../harness/options.ts';
 import { freePorts } from '../../harness/ports.ts';
 import { ServerProcess, temporaryFolder } from '../../harness/process.ts';
 import { stepLine } from '../../harness/report.ts';
-import { findTool } from '../../harness/tools.ts';
+import { requireTool } from '../../harness/tools.ts';
 import { waitFor, within } from '../../harness/wait.ts';
 
 const host = '127.0.0.1';
 const timeoutMs = 60_000;
-const SKIPPED_CODE = 3;
 const NODE_REDIS = 'node-redis6';
 
 readOptions('npx tsx compat/comparisons/tls/run.ts', {}, process.argv.slice(2));
-const redisCli = findTool('redis-cli') ?? process.exit(SKIPPED_CODE);
-const python = findTool('python3-redis');
+const redisCli = requireTool('redis-cli');
+const python = requireTool('python3-redis');
+for (const client of CLIENTS) if (client.folder === NODE_REDIS) prepareClient(client, true);
 const folder = temporaryFolder('tls');
 const ca = makeCertificate(folder, { name: 'authority' });
 const app = makeCertificate(folder, { name: 'app', by: ca });
@@ -75,17 +75,10 @@ const until = (what: string, look: () => boolean): Promise<boolean> => waitFor({
 const untilLogged = ({ name, logFile }: ServerProcess, text: RegExp): Promise<boolean> =>
   until(`${text} in the log of ${name}`, () => text.test(readFileSync(logFile, 'utf8')));
 
-async function step(name: string, run: () => unknown, isPossible = true): Promise<void> {
+async function step(name: string, run: () => unknown): Promise<void> {
   const startMs = performance.now();
-  if (isPossible) await run();
-  console.log(
-    stepLine({
-      name,
-      verdict: isPossible ? 'passed' : 'skipped',
-      tookMs: performance.now() - startMs,
-      summary: isPossible ? '' : 'not installed',
-    }),
-  );
+  await run();
+  console.log(stepLine({ name, verdict: 'passed', tookMs: performance.now() - startMs, summary: '' }));
 }
 
 const FIRST = [0, 1, 2];
@@ -135,16 +128,10 @@ print(*(cluster.get(name).decode() for name in 'abc'))`;
 const target = [`${tlsPort(1)}`, ca.certFile, app.certFile, app.keyFile];
 
 const nodeRedisFolder = join(PROJECT_FOLDER, 'compat/comparisons/clients', NODE_REDIS);
-await step(
-  'node-redis',
-  () => assert.equal(output(process.execPath, ['-e', NODE_PROGRAM, ...target], nodeRedisFolder), 'a b c'),
-  CLIENTS.some((client) => client.folder === NODE_REDIS && isPresent(client, true)),
+await step('node-redis', () =>
+  assert.equal(output(process.execPath, ['-e', NODE_PROGRAM, ...target], nodeRedisFolder), 'a b c'),
 );
-await step(
-  'redis-py',
-  () => assert.equal(output(python!, ['-c', PYTHON_PROGRAM, ...target]), 'a b c'),
-  python !== null,
-);
+await step('redis-py', () => assert.equal(output(python, ['-c', PYTHON_PROGRAM, ...target]), 'a b c'));
 
 await step('join, snapshot and MOVED', async () => {
   const contact = `${host}:${nodePort(0)}`;

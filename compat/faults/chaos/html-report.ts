@@ -16,7 +16,7 @@ const AXIS_HEIGHT = 22;
 
 const STYLE = `
 body { font: 14px/1.5 system-ui, sans-serif; margin: 2rem auto; max-width: 70rem; padding: 0 1rem; color: #222; background: #fff }
-h2 { margin: 2.5rem 0 .2rem; font-size: 1.15rem } .passed { color: #1a7f37 } .failed { color: #b42318 } .skipped { color: #8a6d00 }
+h2 { margin: 2.5rem 0 .2rem; font-size: 1.15rem } .passed { color: #1a7f37 } .failed { color: #b42318 }
 svg { width: 100%; height: auto; font: 11px system-ui, sans-serif } table { border-collapse: collapse; font-size: 13px }
 td, th { text-align: left; padding: .15rem .8rem .15rem 0; vertical-align: top; border-bottom: 1px solid #eee }
 .rule { color: #b42318; font-family: ui-monospace, monospace; white-space: pre-wrap } .small { color: #666; font-size: 12px }
@@ -36,7 +36,6 @@ ${results.map(section).join('\n')}
 function section(result: RunResult, index: number): string {
   const { scenario, verdict, timeline, args, violations, missing } = result;
   const title = `<h2 id="s${index}">${escaped(scenario.name)} <span class="${verdict}">${verdict}</span></h2>`;
-  if (verdict === 'skipped') return `${title}<p>${escaped(missing.join('; '))}</p>`;
   const rules = [...violations, ...missing.map((text) => `no evidence: ${text}`)];
   return `${title}
 <p class="small">${escaped(summaryLine(result))}<br>${escaped(args.join(' '))}</p>

@@ -20,7 +20,7 @@ import {
   type RunSetup,
   runScenario,
 } from './scenario-run.ts';
-import { SCENARIOS, type Scenario } from './scenarios.ts';
+import { isTimed, SCENARIOS, type Scenario } from './scenarios.ts';
 import { chart, summaryLine } from './text-report.ts';
 import { TOTALS } from './workloads/spread-bank.ts';
 
@@ -45,8 +45,6 @@ const LENGTH_MIN_MS = 12_000;
 const LENGTH_MAX_MS = 60_000;
 /** Time that a scenario takes besides its length: start, last reads, checks. */
 const OVERHEAD_MS = 9_000;
-/** The exit code that tells `npm run compat` that no test ran. */
-const SKIPPED_CODE = 3;
 
 async function main(): Promise<void> {
   const options = readOptions(PROGRAM, OPTIONS, process.argv.slice(2));
@@ -80,8 +78,7 @@ async function main(): Promise<void> {
     console.log(`report: ${resolve(options.html)}`);
   }
   const hasFailed = missing.length > 0 || results.some((result) => result.verdict === 'failed');
-  const hasRun = results.some((result) => result.verdict === 'passed');
-  process.exit(hasFailed ? 1 : hasRun ? 0 : SKIPPED_CODE);
+  process.exit(hasFailed ? 1 : 0);
 }
 
 function list(): void {
@@ -123,10 +120,10 @@ async function one(setup: Omit<RunSetup, 'say'>): Promise<RunResult> {
   const size = `${scenario.nodes} nodes${partitions > 1 ? `, ${partitions} partitions` : ''}`;
   console.log(`\n== ${scenario.name}: ${size}, ${seconds(lengthMs)}, seed ${seed}`);
   const result = await runScenario({ ...setup, say: (line) => console.log(line) });
-  if (result.verdict !== 'skipped') console.log(chart(result));
+  console.log(chart(result));
   for (const text of result.violations.slice(0, 20)) console.log(`  VIOLATION  ${text}`);
   if (result.violations.length > 20) console.log(`  … and ${result.violations.length - 20} more`);
-  if (result.verdict !== 'skipped') for (const text of result.missing) console.log(`  NO EVIDENCE  ${text}`);
+  for (const text of result.missing) console.log(`  NO EVIDENCE  ${text}`);
   console.log(summaryLine(result));
   if (result.verdict === 'failed') keep(result, lengthMs);
   else if (result.folder !== null) removeFolder(result.folder);
@@ -174,7 +171,9 @@ function idleWorkloads(results: readonly RunResult[]): readonly string[] {
 
 /** Evidence about several partitions that no scenario has given; nothing is missing if none has passed. */
 function missingOfSeveralPartitions(results: readonly RunResult[]): readonly string[] {
-  const run = results.filter(({ verdict, partitions }) => verdict === 'passed' && partitions > 1);
+  const run = results.filter(
+    ({ verdict, partitions, scenario }) => verdict === 'passed' && partitions > 1 && isTimed(scenario),
+  );
   if (run.length === 0) return [];
   const wanted = [CROSSED_DURING_FAULTS, FORWARDED_DURING_FAULTS, ...TOTALS];
   return wanted
@@ -188,9 +187,7 @@ function tell(results: readonly RunResult[], left: readonly Scenario[], tookMs: 
   if (left.length > 0) console.log(`not run, for lack of time: ${left.map(({ name }) => name).join(', ')}`);
   const count = (verdict: RunResult['verdict']): number =>
     results.filter((result) => result.verdict === verdict).length;
-  console.log(
-    `${count('passed')} passed, ${count('failed')} failed, ${count('skipped')} skipped in ${seconds(tookMs)}`,
-  );
+  console.log(`${count('passed')} passed, ${count('failed')} failed in ${seconds(tookMs)}`);
 }
 
 await main();

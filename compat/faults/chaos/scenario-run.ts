@@ -9,8 +9,8 @@ import { WORKLOADS } from '../../../test/simulation/workloads/names.ts';
 import type { Workload } from '../../../test/simulation/workload.ts';
 import { type KahunaCluster, type NodeSpecials, startKahuna } from '../../harness/kahuna.ts';
 import { type SeededRandom, seededRandom } from '../../harness/random.ts';
-import { seconds } from '../../harness/report.ts';
-import { findTool } from '../../harness/tools.ts';
+import { seconds, type Verdict } from '../../harness/report.ts';
+import { requireTool } from '../../harness/tools.ts';
 import { pause, within } from '../../harness/wait.ts';
 import { messageOf } from './client.ts';
 import { Crossings } from './crossings.ts';
@@ -19,7 +19,7 @@ import { shuffled } from './faults/fault.ts';
 import { Nemesis } from './nemesis.ts';
 import { NodeLogs } from './node-logs.ts';
 import { compareReplicas } from './replica-content.ts';
-import { RATE_MAX, type Scenario } from './scenarios.ts';
+import { isTimed, RATE_MAX, type Scenario } from './scenarios.ts';
 import { SmallDisk } from './small-disk.ts';
 import { DATA_GROUP } from './status.ts';
 import { ChaosStage } from './stage.ts';
@@ -47,7 +47,7 @@ export interface RunResult {
   readonly scenario: Scenario;
   readonly seed: number;
   readonly partitions: number;
-  readonly verdict: 'passed' | 'failed' | 'skipped';
+  readonly verdict: Verdict;
   readonly nodeNames: readonly string[];
   /** Randomly drawn flags for all nodes. */
   readonly args: readonly string[];
@@ -105,12 +105,8 @@ const SMALL_DISK_NODE = 'n3';
 
 export async function runScenario(setup: RunSetup): Promise<RunResult> {
   const { scenario, seed } = setup;
-  const library = findTool('libfaketime');
-  if (scenario.clocks !== undefined && library === null) {
-    return skipped(setup, 'libfaketime not found (Debian: apt-get install libfaketime)');
-  }
   const random = seededRandom(seed);
-  const clocks = scenario.clocks === undefined || library === null ? null : new FakeClocks(library, scenario.clocks);
+  const clocks = scenario.clocks === undefined ? null : new FakeClocks(requireTool('libfaketime'), scenario.clocks);
   const args = [...drawArgs(scenario, random.fork('args')), ...(setup.partitions > 1 ? GRACE : [])];
   const disks = new Disks(scenario);
   const rates = random.fork('rates');
@@ -127,16 +123,11 @@ export async function runScenario(setup: RunSetup): Promise<RunResult> {
     });
   } catch (error) {
     disks.remove();
-    if (disks.whyNot !== null) return skipped(setup, disks.whyNot);
     return { ...nothing(setup), verdict: 'failed', violations: [`the cluster did not start: ${messageOf(error)}`] };
   }
   let result: RunResult | null = null;
   try {
     const { disk } = disks;
-    if (scenario.hasSmallDisk === true && disk === null) {
-      await cluster.stop();
-      return skipped(setup, disks.whyNot ?? 'no small file system');
-    }
     result = await runOn(cluster, { ...setup, clocks, disk, args, random });
     return result;
   } finally {
@@ -147,10 +138,9 @@ export async function runScenario(setup: RunSetup): Promise<RunResult> {
   }
 }
 
-/** The small disk of a scenario, if it has one and the machine allows it. */
+/** The small disk of a scenario, if it has one. */
 class Disks {
   disk: SmallDisk | null = null;
-  whyNot: string | null = null;
   readonly #isWanted: boolean;
 
   constructor({ hasSmallDisk = false }: Scenario) {
@@ -159,10 +149,8 @@ class Disks {
 
   specialsOf(name: string, folder: string): NodeSpecials {
     if (!this.#isWanted || name !== SMALL_DISK_NODE) return {};
-    this.disk = SmallDisk.make(folder, name, SMALL_DISK_SIZE, (text) => {
-      this.whyNot = `a small file system cannot be mounted (that needs root): ${text}`;
-    });
-    return this.disk === null ? {} : { dataFolder: this.disk.dataFolder };
+    this.disk = SmallDisk.make(folder, name, SMALL_DISK_SIZE);
+    return { dataFolder: this.disk.dataFolder };
   }
 
   remove(): void {
@@ -174,11 +162,6 @@ function nothing({ scenario, seed, partitions }: RunSetup): Omit<RunResult, 'ver
   const evidence = { missing: [], marks: new Map(), okByWorkload: new Map(), longestSilenceMs: 0 };
   const nobody = { nodeNames: [], args: [], folder: null, tookMs: 0 };
   return { scenario, seed, partitions, timeline: new Timeline(), violations: [], ...evidence, ...nobody };
-}
-
-function skipped(setup: RunSetup, why: string): RunResult {
-  setup.say(`  SKIPPED: ${why}`);
-  return { ...nothing(setup), verdict: 'skipped', missing: [why] };
 }
 
 /** Draws flags that must not change any guarantee. */
@@ -206,6 +189,21 @@ interface Prepared extends RunSetup {
   readonly random: SeededRandom;
 }
 
+function createWorkloads({ scenario, random, partitions, disk }: Prepared, stage: ChaosStage): readonly Workload[] {
+  if (scenario.untimedWorkloads !== undefined)
+    return scenario.untimedWorkloads.map((name) => createWorkload(name, stage));
+  // These lock all partitions: clients of more than one would starve the others. Large values do not fit on a small
+  // disk.
+  const locking = ['swap', 'flush', 'census'];
+  const draw = random.fork('workloads');
+  const left = [...locking.toSpliced(Math.floor(draw.float() * locking.length), 1), disk === null ? '' : 'large'];
+  // With several partitions, there are always transactions on hot keys.
+  const kept = [partitions > 1 ? 'jobs' : '', scenario.workload];
+  for (const name of WORKLOADS) if (draw.float() < LEFT_OUT_CHANCE && !kept.includes(name)) left.push(name);
+  const shared = WORKLOADS.filter((name) => !left.includes(name)).map((name) => createWorkload(name, stage));
+  return [...shared, new WatcherWorkload(stage), new SpreadBankWorkload(stage)];
+}
+
 async function runOn(cluster: KahunaCluster, setup: Prepared): Promise<RunResult> {
   const { scenario, random, clocks, disk, say } = setup;
   const { network } = cluster;
@@ -224,20 +222,11 @@ async function runOn(cluster: KahunaCluster, setup: Prepared): Promise<RunResult
   const forwards = new Crossings(cluster, timeline, 'forwarded');
   const stalls = new StallWatch(timeline);
   const following = Promise.all([logs.follow(), crossings.follow(), forwards.follow(), stalls.follow()]);
-  // These lock all partitions: clients of more than one would starve the others. Large values do not fit on a small
-  // disk.
-  const locking = ['swap', 'flush', 'census'];
-  const draw = random.fork('workloads');
-  const left = [...locking.toSpliced(Math.floor(draw.float() * locking.length), 1), disk === null ? '' : 'large'];
-  // With several partitions, there are always transactions on hot keys.
-  const kept = [setup.partitions > 1 ? 'jobs' : '', scenario.workload];
-  for (const name of WORKLOADS) if (draw.float() < LEFT_OUT_CHANCE && !kept.includes(name)) left.push(name);
-  const shared = WORKLOADS.filter((name) => !left.includes(name)).map((name) => createWorkload(name, stage));
-  const workloads: readonly Workload[] = [...shared, new WatcherWorkload(stage), new SpreadBankWorkload(stage)];
+  const workloads = createWorkloads(setup, stage);
   const nemesis = new Nemesis({ cluster, network, random: random.fork('nemesis'), clocks, disk }, timeline, say);
   const failures: string[] = [];
   const clients = workloads.flatMap((workload) => workload.start());
-  await untilUnderWay(workloads, timeline);
+  await untilUnderWay(workloads, timeline, isTimed(scenario) ? START_MAX_MS : END_TIMEOUT_MS);
   await trying(failures, () => strikeFor(setup, timeline, nemesis, random.fork('order')));
   stage.isStopping = true;
   timeline.loadEndMs = timeline.nowMs();
@@ -308,8 +297,8 @@ async function trying(failures: string[], act: () => Promise<void>): Promise<voi
 }
 
 /** Some workloads begin with a long transaction, and a new cluster first moves leaderships to their preferred nodes. */
-async function untilUnderWay(workloads: readonly Workload[], timeline: Timeline): Promise<void> {
-  while (timeline.nowMs() < START_MAX_MS && workloads.some(({ okCount }) => okCount === 0)) await pause(START_LOOK_MS);
+async function untilUnderWay(workloads: readonly Workload[], timeline: Timeline, limitMs: number): Promise<void> {
+  while (timeline.nowMs() < limitMs && workloads.some(({ okCount }) => okCount === 0)) await pause(START_LOOK_MS);
 }
 
 async function strikeFor(
@@ -342,7 +331,7 @@ function brokenRules({
   workloads,
   timeline,
 }: Judged & { readonly stage: ChaosStage }): readonly string[] {
-  const troubles = unexcused(timeline.troubles, timeline);
+  const troubles = isTimed(scenario) ? unexcused(timeline.troubles, timeline) : [];
   return [
     ...stage.violations,
     ...workloads.flatMap((workload) => workload.check().map((text) => `${workload.name}: ${text}`)),
@@ -364,7 +353,7 @@ function missingEvidence({
 }: RunSetup & { readonly timeline: Timeline; readonly marks: ReadonlyMap<string, number> }): readonly string[] {
   const missing: string[] = [];
   const ok = timeline.count('ok');
-  const okMin = Math.round((lengthMs / 1000) * OK_PER_SECOND_MIN);
+  const okMin = isTimed(scenario) ? Math.round((lengthMs / 1000) * OK_PER_SECOND_MIN) : 1;
   if (ok < okMin) missing.push(`only ${ok} operations succeeded, ${okMin} are needed`);
   if (timeline.faults.length === 0) missing.push('no fault was injected');
   for (const name of new Set(timeline.faults.map((fault) => fault.name))) {

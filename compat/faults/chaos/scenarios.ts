@@ -13,6 +13,11 @@ export interface Scenario {
   readonly hasAllFaults?: boolean;
   /** A workload that always runs; the others are drawn. */
   readonly workload?: WorkloadName;
+  /**
+   * If set, exactly these workloads run, and the speed of the nodes is not judged: a request may time out, as long as no
+   * rule is broken and the cluster recovers. Such a scenario also passes on a machine that is busy with other work.
+   */
+  readonly untimedWorkloads?: readonly WorkloadName[];
   /** Least changes of leader, beyond the first election. */
   readonly leaderChangesMin: number;
   /** Nodes run under libfaketime. */
@@ -85,7 +90,19 @@ export const SCENARIOS: readonly Scenario[] = [
     ],
     leaderChangesMin: 1,
   },
+  {
+    name: 'kill',
+    nodes: 3,
+    faults: ['kill-leader', 'kill-each', 'kill-all'],
+    hasAllFaults: true,
+    leaderChangesMin: 1,
+    untimedWorkloads: ['counter', 'register', 'fence', 'sequence', 'append', 'transaction', 'once'],
+  },
 ];
+
+export function isTimed({ untimedWorkloads }: Scenario): boolean {
+  return untimedWorkloads === undefined;
+}
 
 /** Rates of clocks under `rates`: up to this fraction too fast or too slow. Real clocks are far more exact. */
 export const RATE_MAX = 0.005;

@@ -20,16 +20,15 @@ export class SmallDisk {
     this.#mount = mount;
   }
 
-  /** Null if this machine does not allow it; prints the reason. */
-  static make(folder: string, nodeName: string, size: string, why: (text: string) => void): SmallDisk | null {
+  /** Throws if this machine does not allow it. */
+  static make(folder: string, nodeName: string, size: string): SmallDisk {
     const mount = join(folder, `${nodeName}.disk`);
     mkdirSync(mount);
     const made = spawnSync('mount', ['-t', 'tmpfs', '-o', `size=${size},mode=0700`, 'kahuna-chaos', mount], {
       encoding: 'utf8',
     });
     if (made.status !== 0) {
-      why(made.error?.message ?? made.stderr.trim());
-      return null;
+      throw new Error(`a small file system cannot be mounted (that needs root): ${made.error?.message ?? made.stderr}`);
     }
     const disk = new SmallDisk(nodeName, mount);
     // The file system must be removed before the folder around it, in whatever way the test ends.

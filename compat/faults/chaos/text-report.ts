@@ -82,7 +82,6 @@ export function leaderAt(timeline: Timeline, atMs: number): string | null {
 export function summaryLine(result: RunResult): string {
   const { verdict, scenario, tookMs, timeline, violations, missing, seed, longestSilenceMs } = result;
   const head = `${verdict.toUpperCase().padEnd(7)} ${scenario.name.padEnd(12)} ${seconds(tookMs).padStart(7)}`;
-  if (verdict === 'skipped') return `${head}  ${missing.join('; ')}`;
   const effects = timeline.faults.filter(({ effect }) => effect !== null).length;
   const told = [
     `${timeline.count('ok')} ok, ${timeline.count('failed')} failed, ${timeline.count('unknown')} unknown`,

@@ -14,7 +14,6 @@ import { stepLine } from '../../harness/report.ts';
 import { textOf } from '../../harness/resp.ts';
 import { waitFor } from '../../harness/wait.ts';
 
-const SKIPPED_CODE = 3;
 const MB = 1024 * 1024;
 const VALUE_BYTES = 100_000;
 const timeoutMs = 60_000;
@@ -37,7 +36,7 @@ async function check(name: string, nodes: 1 | 3, run: (scene: Scene) => Promise<
     nodes,
     ofNode: (nodeName, folder) => {
       if (nodeName !== 'n1') return {};
-      const disk = SmallDisk.make(folder, nodeName, '50m', console.log) ?? process.exit(SKIPPED_CODE);
+      const disk = SmallDisk.make(folder, nodeName, '50m');
       disks.push(disk);
       return { dataFolder: disk.dataFolder };
     },

@@ -15,23 +15,14 @@ import type { SeededRandom } from '../../../test/doubles/seeded-random.ts';
 const SECTOR_BYTES = 512;
 const PAGE_BYTES = 4096;
 const SOURCE = fileURLToPath(new URL('shim.c', import.meta.url));
-/** The exit code that tells `npm run compat` that no test ran. */
-export const SKIPPED_CODE = 3;
 
-/** The path of the built shim; null if this machine cannot build one, which is printed. */
-export function buildShim(directory: string): string | null {
+/** The path of the built shim. Throws if this machine cannot build one. */
+export function buildShim(directory: string): string {
+  if (process.platform !== 'linux') throw new Error('power cuts on real processes need Linux');
   const shim = join(directory, 'shim.so');
-  const built =
-    process.platform === 'linux'
-      ? spawnSync('cc', ['-shared', '-fPIC', '-O2', '-o', shim, SOURCE, '-ldl', '-lpthread'])
-      : null;
-  if (built === null || built.error !== undefined) {
-    console.log(
-      'SKIPPED: power cuts on real processes need Linux and a C compiler; there is no `cc` here. NOTHING WAS TESTED.',
-    );
-    return null;
-  }
-  if (built.status !== 0) throw new Error(`the shim does not compile: ${built.stderr.toString()}`);
+  const built = spawnSync('cc', ['-shared', '-fPIC', '-O2', '-o', shim, SOURCE, '-ldl', '-lpthread']);
+  if (built.status !== 0)
+    throw new Error(`cc cannot compile the shim: ${built.error?.message ?? built.stderr.toString()}`);
   return shim;
 }
 

@@ -21,7 +21,7 @@ import { fileURLToPath } from 'node:url';
 import { FATAL_EXIT_CODES } from '../../../src/base/platform.ts';
 import { SeededRandom } from '../../../test/doubles/seeded-random.ts';
 import { readOptions } from '../../harness/options.ts';
-import { buildShim, cutPower, type PowerCut, SKIPPED_CODE } from './power.ts';
+import { buildShim, cutPower, type PowerCut } from './power.ts';
 
 const PROGRAM = 'npx tsx compat/faults/powercut/run.ts';
 const OPTIONS = {
@@ -50,15 +50,10 @@ const evidence = {
 };
 
 async function main(): Promise<void> {
-  const { rounds, seed: firstSeed } = readOptions(PROGRAM, OPTIONS, process.argv.slice(2));
+  const { rounds, seed: first } = readOptions(PROGRAM, OPTIONS, process.argv.slice(2));
   const work = realpathSync(mkdtempSync(join(tmpdir(), 'kahuna-powercut-')));
   const shim = buildShim(work);
-  if (shim === null) {
-    rmSync(work, { recursive: true });
-    process.exitCode = SKIPPED_CODE;
-    return;
-  }
-  for (let seed = firstSeed; seed < firstSeed + rounds; seed++) {
+  for (let seed = first; seed < first + rounds; seed++) {
     try {
       await round(join(work, `round-${seed}`), shim, seed);
     } catch (error) {

@@ -18,7 +18,7 @@ import { keepEvidence, temporaryFolder } from '../../harness/process.ts';
 import { freshSeed } from '../../harness/random.ts';
 import { textOf } from '../../harness/resp.ts';
 import { pause } from '../../harness/wait.ts';
-import { buildShim, cutPower, SKIPPED_CODE } from './power.ts';
+import { buildShim, cutPower } from './power.ts';
 
 const OPTIONS = {
   lives: { default: 6, doc: 'power cuts of each cluster' },
@@ -44,10 +44,6 @@ async function main(): Promise<void> {
   const options = readOptions('npx tsx compat/faults/powercut/servers.ts', OPTIONS, process.argv.slice(2));
   const work = realpathSync(temporaryFolder('powercut'));
   const shim = buildShim(work);
-  if (shim === null) {
-    process.exitCode = SKIPPED_CODE;
-    return;
-  }
   const seed = options.seed < 0 ? freshSeed() : options.seed;
   for (const nodes of options.nodes === 0 ? ([1, 3] as const) : ([options.nodes === 3 ? 3 : 1] as const)) {
     try {

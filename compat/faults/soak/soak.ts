@@ -39,9 +39,6 @@ export interface Round extends StepResult {
   readonly replays: readonly string[];
 }
 
-/** The exit code of a test that lacks a tool. */
-const SKIPPED_CODE = 3;
-
 export async function soak(tests: readonly SoakTest[], options: SoakOptions): Promise<readonly Round[]> {
   const endMs = performance.now() + options.totalMs;
   const rounds: Round[] = [];
@@ -68,7 +65,6 @@ export async function soak(tests: readonly SoakTest[], options: SoakOptions): Pr
       const round = await runRound(test, Math.min(options.roundMs, Math.max(leftMs, options.roundMsMin)), options);
       if (test.isRealTime) isRealTimeRunning = false;
       if (round === null) return;
-      if (round.verdict === 'skipped') startedCounts.delete(test);
       options.say(stepLine(round));
       rounds.push(round);
     }
@@ -96,7 +92,7 @@ async function runRound(test: SoakTest, lengthMs: number, options: SoakOptions):
     ([, line]) => line,
   );
   const isInterrupted = code === null && options.signal.aborted && printed.length === 0;
-  const verdict: Verdict = code === 0 ? 'passed' : code === SKIPPED_CODE && printed.length === 0 ? 'skipped' : 'failed';
+  const verdict: Verdict = code === 0 ? 'passed' : 'failed';
   if (verdict === 'failed' && !isInterrupted) {
     // A round that had to be stopped may have hung after its last reported failure.
     const replays = code === null || printed.length === 0 ? [...printed, command.join(' ')] : printed;
@@ -117,6 +113,6 @@ export function summaryOf(rounds: readonly Round[]): string {
     ...rounds
       .filter(({ verdict }) => verdict === 'failed')
       .flatMap((round) => [stepLine(round), ...round.replays.map((command) => `  replay: ${command}`)]),
-    `${count('passed')} rounds passed, ${count('failed')} failed, ${count('skipped')} skipped`,
+    `${count('passed')} rounds passed, ${count('failed')} failed`,
   ].join('\n');
 }

@@ -5,15 +5,14 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { PROJECT_FOLDER } from '../../harness/kahuna.ts';
-import { findToolOrSay } from '../../harness/tools.ts';
+import { requireTool } from '../../harness/tools.ts';
 import type { Kind } from '../rolling-restart/clients.ts';
 
 const CLIENTS = join(PROJECT_FOLDER, 'compat/comparisons/clients');
 
 export function libraryKinds(): { readonly queues: Kind; readonly clusterClients: readonly Kind[] } {
-  const python = findToolOrSay('python3-redis', 'the cluster client of redis-py');
-  const clusterClients = ['ioredis6', 'node-redis6'].map(nodeProgram);
-  if (python !== null) clusterClients.push(program('python', python, 'reshape.py'));
+  const python = program('python', requireTool('python3-redis'), 'reshape.py');
+  const clusterClients = [...['ioredis6', 'node-redis6'].map(nodeProgram), python];
   return { queues: nodeProgram('bullmq'), clusterClients };
 }
 

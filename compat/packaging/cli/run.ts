@@ -79,8 +79,8 @@ async function step(name: string, program: string, check: () => Promise<void>): 
   const startMs = performance.now();
   const say = (verdict: Verdict, summary: string): void =>
     console.log(stepLine({ name, verdict, summary, tookMs: performance.now() - startMs }));
-  if ((await run(program, ['--version'])).code === 'ENOENT') return say('skipped', `${program} not found`);
   try {
+    assert.notEqual((await run(program, ['--version'])).code, 'ENOENT', `${program} was not found`);
     await check();
     say('passed', '');
   } catch (error) {

@@ -2,7 +2,7 @@
 import { allWhenSettled } from '../../../src/base/when-settled.ts';
 import { readOptions } from '../../harness/options.ts';
 import { type StepResult, stepLine } from '../../harness/report.ts';
-import { findToolOrSay } from '../../harness/tools.ts';
+import { requireTool } from '../../harness/tools.ts';
 import { checkCluster } from './cluster.ts';
 import { checkPage } from './page.ts';
 import { checkQueries } from './queries.ts';
@@ -11,7 +11,6 @@ import { launchBrowser } from './visit.ts';
 const OPTIONS = {
   screenshots: { default: '', doc: 'folder for a picture of each view: phone and desktop, light and dark' },
 } as const;
-const SKIPPED_CODE = 3;
 
 const { screenshots } = readOptions('npx tsx compat/packaging/console/run.ts', OPTIONS, process.argv.slice(2));
 const PARTS = [
@@ -31,8 +30,7 @@ async function checkInBrowser(executablePath: string): Promise<string> {
 
 const results: StepResult[] = [];
 for (const { name, tool, check } of PARTS) {
-  const path = findToolOrSay(tool, name);
-  if (path === null) continue;
+  const path = requireTool(tool);
   const startMs = performance.now();
   try {
     const summary = await check(path);
@@ -43,5 +41,4 @@ for (const { name, tool, check } of PARTS) {
   }
 }
 console.log(`\n${results.map(stepLine).join('\n')}`);
-if (results.some(({ verdict }) => verdict === 'failed')) process.exit(1);
-process.exit(results.length < PARTS.length ? SKIPPED_CODE : 0);
+process.exit(results.some(({ verdict }) => verdict === 'failed') ? 1 : 0);

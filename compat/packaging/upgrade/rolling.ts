@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import { Redis } from 'ioredis';
 import { newestOf, VERSIONS } from '../../../src/cluster/versions.ts';
 import { percentile, seconds, table } from '../../harness/report.ts';
-import { findTool } from '../../harness/tools.ts';
+import { requireTool } from '../../harness/tools.ts';
 import { pause, waitFor, within } from '../../harness/wait.ts';
 import { nodeProgram } from '../../faults/topology/libraries.ts';
 import { Balancer } from '../../faults/rolling-restart/balancer.ts';
@@ -181,7 +181,7 @@ class CliUser implements Kind {
   }
 
   run(setup: Setup): Promise<void> {
-    const program = findTool('redis-cli') ?? assert.fail('redis-cli is not installed');
+    const program = requireTool('redis-cli');
     return repeat(setup, async (round) => {
       const { endpoint } = [...this.#inService][round % this.#inService.size] ?? assert.fail();
       const call = promisify(execFile)(program, ['-p', String(endpoint.port), 'INCR', 'cli']);
