@@ -1,4 +1,4 @@
-/** Runs the tests with Mocha, as bundles: `node tools/test.js fast|slow|any [OPTIONS OF MOCHA]`. */
+/** Runs the tests with Mocha, as bundles: `node tools/test.js fast|slow|nightly|any [OPTIONS OF MOCHA]`. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { availableParallelism } from 'node:os';
@@ -16,9 +16,9 @@ function filesOf(speed) {
     .filter((name) => name.endsWith('.test.ts'))
     .map((name) => join('test', name))
     .sort();
-  const isSlow = (file) => file.endsWith('.slow.test.ts');
-  if (speed === 'fast') return files.filter((file) => !isSlow(file));
-  return speed === 'slow' ? files.filter((file) => isSlow(file) || readFileSync(file).includes('@slow')) : files;
+  if (speed === 'any') return files;
+  if (speed === 'fast') return files.filter((file) => !/\.(slow|nightly)\.test\.ts$/.test(file));
+  return files.filter((file) => file.endsWith(`.${speed}.test.ts`) || readFileSync(file).includes(`@${speed}`));
 }
 
 const [speed, ...options] = process.argv.slice(2);

@@ -112,8 +112,7 @@ export function describeMvccIterator(name: string, createHarness: () => DataStor
   const rewrites = (count: number): RecordChange[] => Array.from({ length: count }, (_, i) => put('a', 'v', i + 1, i));
 
   describe(`the MVCC iterator on ${name}`, () => {
-    it('returns what the changes say, for any time and selection, wherever its pages end', async function () {
-      this.timeout(20_000);
+    it('returns what the changes say, for any time and selection, wherever its pages end', async () => {
       const property = fc.asyncProperty(runs, fc.array(questions, { minLength: 8 }), (all, asked) => {
         const changes = changesOf(all);
         return withStore(changes, async (data) => {

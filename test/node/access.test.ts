@@ -89,8 +89,7 @@ async function answersTo(
 const DENIED = /^(NOPERM |ERR ACL failure in script: )/;
 
 describe('a user with ~app:* +@read', () => {
-  it('reads app:1 in every way, writes it in none, and reaches no other key @slow', async function () {
-    this.timeout(60_000);
+  it('reads app:1 in every way, writes it in none, and reaches no other key @slow', async () => {
     const { world, nodes } = await startCluster();
     const admin = await world.client('n1');
     const ways = ['+@transaction', '+@scripting', '+kahuna.tx', '+kahuna.asof'];

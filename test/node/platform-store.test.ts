@@ -1,6 +1,6 @@
 /**
  * LevelDB as the store: opening intact and damaged databases, besides the contract
- * (test/storage/data/contracts.test.ts).
+ * (test/storage/data/contracts.slow.test.ts).
  */
 import assert from 'node:assert/strict';
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';

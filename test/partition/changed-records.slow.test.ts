@@ -72,8 +72,7 @@ const CASES = [
 ];
 
 describe('changed records', () => {
-  it('are all that is read, with n keys as with 100 n, and by a leader that has not written them', async function () {
-    this.timeout(20_000);
+  it('are all that is read, with n keys as with 100 n, and by a leader that has not written them', async () => {
     const costs: number[][] = [];
     for (const size of [40, 4_000]) {
       await BusyLeader.with(async (busy) => {
@@ -122,8 +121,7 @@ describe('changed records', () => {
     assert.equal((await archived(leader, { after, upTo: now(leader) }, lists)).length, 2);
   });
 
-  it('give the same archive as a walk over all keys, however small the lists are', async function () {
-    this.timeout(20_000);
+  it('give the same archive as a walk over all keys, however small the lists are', async () => {
     await withSeeds(1, 2, async (seed) => {
       const random = new SeededRandom(seed);
       const leader = await TestLeader.create(seed);

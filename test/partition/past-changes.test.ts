@@ -79,8 +79,7 @@ function logged(leader: TestLeader, { after, upTo }: Range, isWanted: (key: stri
 }
 
 describe('past changes', () => {
-  it('are those that were committed, each once, for any two timestamps and any keys', async function () {
-    this.timeout(20_000);
+  it('are those that were committed, each once, for any two timestamps and any keys', async () => {
     await withSeeds(1, 2, async (seed) => {
       const random = new SeededRandom(seed);
       const leader = await TestLeader.create();

@@ -5,9 +5,6 @@ import { TEST_SEED } from './seed.ts';
 import { selectTests } from './selection.ts';
 
 const speed = process.env['TEST_SPEED'] ?? 'any';
-if (speed !== 'fast' && speed !== 'slow' && speed !== 'any') {
-  throw new RangeError(`TEST_SPEED must be fast, slow or any, not '${speed}'`);
-}
 
 fc.configureGlobal({ seed: TEST_SEED });
 

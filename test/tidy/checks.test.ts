@@ -1,4 +1,4 @@
-/** The rules that make the checks repeatable, and that divide the tests into fast and slow ones. */
+/** The rules that make the checks repeatable, and that divide the tests by their speed. */
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { Suite, Test } from 'mocha';
@@ -6,13 +6,15 @@ import { TEST_SEED } from '../support/seed.ts';
 import { selectTests } from '../support/selection.ts';
 import { filesUnder } from './tree.ts';
 
-function selected(speed: 'fast' | 'slow'): string[] {
+function selected(speed: string): string[] {
   const root = new Suite('');
   for (const [file, suiteTitle, title] of [
     ['a.test.ts', 'plain', 'one'],
     ['a.test.ts', 'plain', 'two @slow'],
     ['a.test.ts', 'marked @slow', 'three'],
     ['a.slow.test.ts', 'plain', 'four'],
+    ['a.slow.test.ts', 'plain', 'five @nightly'],
+    ['a.nightly.test.ts', 'plain', 'six'],
   ]) {
     Suite.create(root, suiteTitle).addTest(Object.assign(new Test(title, () => undefined), { file }));
   }
@@ -21,9 +23,10 @@ function selected(speed: 'fast' | 'slow'): string[] {
 }
 
 describe('the checks', () => {
-  it('count each test as either fast or slow', () => {
+  it('count each test as fast, slow or nightly', () => {
     assert.deepEqual(selected('fast'), ['one']);
     assert.deepEqual(selected('slow'), ['two @slow', 'three', 'four']);
+    assert.deepEqual(selected('nightly'), ['five @nightly', 'six']);
   });
 
   it('give fast-check a fixed seed, however it is loaded', async () => {

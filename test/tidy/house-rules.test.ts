@@ -61,7 +61,18 @@ describe('house rules', () => {
       foldersIn('src').filter((name) => !layers.includes(name)),
       [],
     );
-    const others = ['compat', 'contracts', 'docs', 'doubles', 'fuzz', 'scenarios', 'simulation', 'tidy', 'support'];
+    const others = [
+      'compat',
+      'contracts',
+      'docs',
+      'doubles',
+      'fuzz',
+      'hunt',
+      'scenarios',
+      'simulation',
+      'tidy',
+      'support',
+    ];
     assert.deepEqual(
       foldersIn('test').filter((name) => !layers.includes(name) && !others.includes(name)),
       [],
@@ -103,9 +114,10 @@ describe('house rules', () => {
     }
   });
 
-  it('every script that .ci/run calls exists', () => {
+  it('every script that CI calls exists', () => {
     const { scripts } = JSON.parse(readProjectFile('package.json')) as Manifest;
-    const called = [...readProjectFile('.ci/run').matchAll(/npm run ([a-z:]+)/g)].map(([, name]) => name ?? '');
+    const text = readProjectFile('.ci/run') + readProjectFile('.ci/nightly');
+    const called = [...text.matchAll(/npm run ([a-z:]+)/g)].map(([, name]) => name ?? '');
     assert.ok(called.length >= 4);
     assert.deepEqual(
       called.filter((name) => scripts[name] === undefined),

@@ -57,7 +57,7 @@ async function keysOf(client: TestClient, ...argv: readonly string[]): Promise<r
 }
 
 describe('the past, for clients', () => {
-  it('is scanned in pages that end early where much has to be read @slow', async () => {
+  it('is scanned in pages that end early where much has to be read', async () => {
     const world = new SmallCluster({ values: KEPT });
     const node = await world.start('n1');
     await world.ready(node);
@@ -353,7 +353,7 @@ describe('the past, for clients', () => {
     assert.deepEqual(world.failures, []);
   });
 
-  it('that is held stays as long as its lease is renewed, through leaders, restarts and collection, and no longer @slow', async () => {
+  it('that is held stays as long as its lease is renewed, through leaders, restarts and collection, and no longer', async () => {
     const names = ['n1', 'n2', 'n3'];
     const world = new SmallCluster({ members: names, values: { partitions: 2, 'version-retention': 1_000 } });
     let nodes = await startAll(world, names);
@@ -413,7 +413,7 @@ describe('the past, for clients', () => {
     assert.deepEqual(world.failures, []);
   });
 
-  it('has a limit on holds, at which renewing still works and a release frees capacity @slow', async () => {
+  it('has a limit on holds, at which renewing still works and a release frees capacity', async () => {
     const world = new SmallCluster({ values: { partitions: 1 } });
     const node = await world.start('n1');
     await world.ready(node);

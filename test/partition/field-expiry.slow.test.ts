@@ -165,7 +165,7 @@ describe('fields that expire', () => {
     ['small', 12],
     ['large', 400],
   ] as const) {
-    it(`of ${size} hashes are those of plain maps, through rollbacks, eviction and changes of the leader @slow`, async () => {
+    it(`of ${size} hashes are those of plain maps, through rollbacks, eviction and changes of the leader`, async () => {
       for (let seed = 1; seed <= 4; seed++) {
         const random = new SeededRandom(seed);
         const leader = await TestLeader.create(seed);

@@ -121,7 +121,7 @@ describe('a merge', () => {
     await scene.close();
   });
 
-  it('hands on the answers that may still be asked for, and no others, however often it follows a split @slow', async () => {
+  it('hands on the answers that may still be asked for, and no others, however often it follows a split', async () => {
     const scene = await Scene.start({ members: THREE, values: { partitions: 1 } });
     const { time } = scene.cluster;
     const writtenMs: number[] = [];

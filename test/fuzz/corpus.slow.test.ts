@@ -17,7 +17,7 @@ const SLOW_COST = 40;
 
 describe(`foreign bytes (SEED=${TEST_SEED})`, () => {
   for (const target of targets) {
-    const mark = (target.cost ?? 1) >= SLOW_COST ? ' @slow' : '';
+    const mark = (target.cost ?? 1) >= SLOW_COST ? '' : '';
     it(`${target.name}: ${target.about}${mark}`, async () => {
       const corpus = readCorpus(target.name);
       const runCount = runCountOf(target, corpus, NEW_INPUTS);

@@ -171,7 +171,7 @@ describe('a transaction with a remote large collection', () => {
     assert.equal(await world.ask('HLEN', '2hash'), `:${MANY + 5}`);
   });
 
-  it('copies a long collection for a script that has sent many commands to it @slow', async () => {
+  it('copies a long collection for a script that has sent many commands to it', async () => {
     await addScripts();
     const world = await withLarge();
     await world.ask('HSET', '2hash', 'long', 'x'.repeat(1024 * 1024));
@@ -272,7 +272,7 @@ describe('a transaction with a remote large collection', () => {
       assert.equal(await world.run([...deliver, '2s', '1s', '2s', '>', '9', '>']), twice);
     });
 
-    it('waits if there is nothing to read @slow', async () => {
+    it('waits if there is nothing to read', async () => {
       const world = await withStreams();
       const wait = async (...argv: readonly string[]): Promise<Promise<Reply>> => {
         const reply = world.coordinator.run(world.request({ calls: [argv], deadlineMs: Number.POSITIVE_INFINITY }));

@@ -11,8 +11,7 @@ const BUSY = /^BUSY Redis is busy running a script/;
 const outcome = (request: Promise<unknown>): Promise<string> => request.then(String, (error: Error) => error.message);
 
 for (const partitions of [1, 2]) {
-  describe(`a busy script on three nodes with ${partitions} partition(s)`, function () {
-    this.timeout(20_000);
+  describe(`a busy script on three nodes with ${partitions} partition(s)`, () => {
     let cluster: KahunaCluster;
     let clients: Redis[];
     const opened: Redis[] = [];

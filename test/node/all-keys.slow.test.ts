@@ -98,7 +98,7 @@ describe('commands about all keys, within a transaction over several partitions'
     }
   });
 
-  it(`answer as they do on one partition, and leave the same keys (SEED=${TEST_SEED}) @slow`, async () => {
+  it(`answer as they do on one partition, and leave the same keys (SEED=${TEST_SEED})`, async () => {
     // Random transactions and scripts go to both. The elements of `BIG` make a collection that does not travel.
     const BIG = names('a member that is rather long ', 150);
     const key = fc.constantFrom(...KEYS, '{a}1', '{a}2', '');
@@ -159,7 +159,7 @@ describe('commands about all keys, within a transaction over several partitions'
     await fc.assert(property, { numRuns: Number(process.env['RUNS'] ?? 20) });
   });
 
-  it('let a script read and delete many more keys than it could fetch one by one @slow', async () => {
+  it('let a script read and delete many more keys than it could fetch one by one', async () => {
     const { client } = await open({}, { members: THREE });
     await fill(client, [...names('sum:', 3_000), ...names('other:', 10)], '2');
     const script = `local keys, sum = redis.call('KEYS', 'sum:*'), 0
@@ -170,7 +170,7 @@ describe('commands about all keys, within a transaction over several partitions'
     assert.equal(await client.call('DBSIZE'), 10);
   });
 
-  it('give a loop over SCAN each key once, in pages of COUNT, also within one slot @slow', async () => {
+  it('give a loop over SCAN each key once, in pages of COUNT, also within one slot', async () => {
     const { client } = await open();
     const keys = [...names('{tag}', 1_500), ...names('k', 1_500)];
     await fill(client, keys, '0');
@@ -262,7 +262,7 @@ describe('commands about all keys, within a transaction over several partitions'
     assert.ok(typeof count === 'number' && count > 0 && count < 400, JSON.stringify(count));
   });
 
-  it('make progress under steady writes, hold up none for good, and see no half of one @slow', async () => {
+  it('make progress under steady writes, hold up none for good, and see no half of one', async () => {
     const { world, client } = await open({}, { members: THREE, latencyMs: 2 });
     await fill(client, names('here', 6));
     const answers: Reply[][] = [];
@@ -364,7 +364,7 @@ describe('commands about all keys, within a transaction over several partitions'
     assert.equal(await client.call('GET', 'a'), null);
   });
 
-  it('end with an error if they list too much, and let others go on @slow', async () => {
+  it('end with an error if they list too much, and let others go on', async () => {
     const { client } = await open();
     await fill(client, ['k'.repeat(READ_BYTES_MAX / 256)]);
     const listings = Array.from({ length: 256 }, (_, i) => ['KEYS', `[k${i}]*`]);

@@ -16,7 +16,7 @@ const ON = { retentionMs: 1, heldFloor: 0 };
 const OFF = { retentionMs: 0, heldFloor: 0 };
 
 describe('data store: history', () => {
-  it('every timestamp at or above the floor reads as it was, whatever is collected @slow', () =>
+  it('every timestamp at or above the floor reads as it was, whatever is collected', () =>
     withSeeds(1, 40, async (seed) => {
       const model = new Model(seed, 2);
       model.policy = ON;
@@ -32,7 +32,7 @@ describe('data store: history', () => {
     }));
 
   for (const kind of ['process', 'machine', 'machine-rotation'] satisfies CrashKind[]) {
-    it(`so it does after a crash (${kind}) and replay @slow`, () =>
+    it(`so it does after a crash (${kind}) and replay`, () =>
       withSeeds(1_000, 40, async (seed) => {
         const model = new Model(seed, 2);
         model.syncsAside = seed % 2 === 0;
@@ -56,7 +56,7 @@ describe('data store: history', () => {
       }));
   }
 
-  it('so it does when history is switched off and on, and the machine crashes in between @slow', () =>
+  it('so it does when history is switched off and on, and the machine crashes in between', () =>
     withSeeds(2_000, 60, async (seed) => {
       const model = new Model(seed, 2);
       model.syncsAside = seed % 2 === 0;
@@ -76,7 +76,7 @@ describe('data store: history', () => {
       }
     }));
 
-  it('so it does where changes come behind others that were committed after them @slow', () =>
+  it('so it does where changes come behind others that were committed after them', () =>
     withSeeds(9_000, 60, async (seed) => {
       const model = new Model(seed, 2);
       model.lateChance = 0.3;
@@ -106,7 +106,7 @@ describe('data store: history', () => {
   });
 
   for (const kind of [null, 'process', 'machine', 'machine-rotation'] satisfies (CrashKind | null)[]) {
-    it(`so it does where keys keep few versions, or forget by themselves (${kind ?? 'no'} crash) @slow`, () =>
+    it(`so it does where keys keep few versions, or forget by themselves (${kind ?? 'no'} crash)`, () =>
       withSeeds(6_000, 40, async (seed) => {
         const model = new Model(seed, 2);
         model.startChance = 0.05;
@@ -129,7 +129,7 @@ describe('data store: history', () => {
       }));
   }
 
-  it('so it does with holds that come and go, and nothing that is held goes @slow', () =>
+  it('so it does with holds that come and go, and nothing that is held goes', () =>
     withSeeds(7_000, 40, async (seed) => {
       const model = new Model(seed, 2);
       model.startChance = 0.05;
@@ -195,7 +195,7 @@ describe('data store: history', () => {
     assert.equal(left(), 0);
   });
 
-  it('a switch takes effect while batches are under way and collection runs @slow', () =>
+  it('a switch takes effect while batches are under way and collection runs', () =>
     withSeeds(3_000, 40, async (seed) => {
       const model = new Model(seed, 2);
       model.policy = ON;

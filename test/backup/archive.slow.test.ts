@@ -139,7 +139,7 @@ function randomCommands(random: SeededRandom): unknown[][] {
   return choices[below(choices.length)]();
 }
 
-describe('the archive of a running cluster @slow', () => {
+describe('the archive of a running cluster', () => {
   for (const seed of range(Number(process.env['ARCHIVE_SEEDS'] ?? 2))) {
     it(`restores each point in time of random commands of all kinds (seed ${seed})`, async () => {
       const world = await open({ values: { partitions: [1, 3][seed % 2] } });

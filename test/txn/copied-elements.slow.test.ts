@@ -32,7 +32,7 @@ describe('a command that needs large collections of several partitions', () => {
     assert.equal(await world.ask('SCARD', '2{tag}b'), ':199');
   });
 
-  it('gets copies of them in pages @slow', async () => {
+  it('gets copies of them in pages', async () => {
     const world = await withSets();
     assert.equal(await world.run(['SINTERCARD', '2', '2set', '3set']), `:${MANY - 5}`);
     for (const group of [2, 3]) {
@@ -57,7 +57,7 @@ describe('a command that needs large collections of several partitions', () => {
     assert.deepEqual(world.leftovers, []);
   });
 
-  it('sees what its transaction has changed in them, as they were at one instant @slow', async () => {
+  it('sees what its transaction has changed in them, as they were at one instant', async () => {
     const world = await withSets();
     let isFirst = true;
     // Both change while their pages are sent.
@@ -80,7 +80,7 @@ describe('a command that needs large collections of several partitions', () => {
     assert.equal(reply, `*4 :1 :1 *1 $3 new :${MANY - 8}`);
   });
 
-  it('sees all of another transaction or nothing, in short values too @slow', async () => {
+  it('sees all of another transaction or nothing, in short values too', async () => {
     const world = await withSets();
     await world.ask('SET', '1count', String(MANY));
     let isFirst = true;
@@ -95,7 +95,7 @@ describe('a command that needs large collections of several partitions', () => {
     assert.ok(reply.startsWith(`*3 $2 ${MANY + 1} *6`) && reply.endsWith(`:${MANY + 1}`), reply.replace(/x+/g, 'x'));
   });
 
-  it('holds no locks while it is sent them, unless it has failed because of a change @slow', async () => {
+  it('holds no locks while it is sent them, unless it has failed because of a change', async () => {
     const world = await withSets();
     let changes = 0;
     const held: number[] = [];
@@ -115,7 +115,7 @@ describe('a command that needs large collections of several partitions', () => {
     assert.equal(await world.ask('SISMEMBER', '1left', 'new'), ':1');
   });
 
-  it('stores a large result in pages before the commit, which only names it @slow', async () => {
+  it('stores a large result in pages before the commit, which only names it', async () => {
     const world = await withSets();
     const sizes = new Map<string, number>();
     world.interfere = ({ line, bytes }) => {
@@ -141,7 +141,7 @@ describe('a command that needs large collections of several partitions', () => {
     assert.deepEqual(world.leftovers, []);
   });
 
-  it('stores many short members, in several keys at once too @slow', async () => {
+  it('stores many short members, in several keys at once too', async () => {
     const world = await Partitions.create();
     const numbers = Array.from({ length: 4_100 }, (_, i) => String(i));
     await world.ask('SADD', '2set', ...numbers);
@@ -156,7 +156,8 @@ describe('a command that needs large collections of several partitions', () => {
     let losses = 0;
     world.interfere = ({ line }) => {
       if (line !== '1 DRAFT all from 4000') return undefined;
-      losses++;
+      // Hardly any time passes during an attempt.
+      if (++losses > 2) world.nowMs += 20;
       return Promise.resolve(STAGE_STATES.open);
     };
     const calls = [['SUNIONSTORE', '1all', '2set', '3none']];
@@ -167,7 +168,7 @@ describe('a command that needs large collections of several partitions', () => {
     assert.deepEqual([await world.ask('EXISTS', '1all'), world.leftovers], [':0', []]);
   });
 
-  it('begins anew if the leader that has taken the result is lost @slow', async () => {
+  it('begins anew if the leader that has taken the result is lost', async () => {
     const world = await withSets();
     let losses = 0;
     world.interfere = async (step) => {
@@ -179,7 +180,7 @@ describe('a command that needs large collections of several partitions', () => {
     assert.equal(await world.ask('SCARD', '1all'), `:${MANY + 5}`);
   });
 
-  it('begins anew if the leader of a copy is lost @slow', async () => {
+  it('begins anew if the leader of a copy is lost', async () => {
     const world = await withSets();
     let losses = 0;
     world.interfere = async (step) => {
@@ -190,7 +191,7 @@ describe('a command that needs large collections of several partitions', () => {
     assert.equal(losses, 2);
   });
 
-  it('is refused if there is no memory for them, and leaves none taken @slow', async () => {
+  it('is refused if there is no memory for them, and leaves none taken', async () => {
     const world = await withSets();
     const { remoteRequester } = world.twoPhase;
     remoteRequester.heldBytesMax = 2.5 * 2 ** 20;

@@ -160,7 +160,7 @@ describe('the ephemeral class', () => {
       assert.deepEqual(plain(listener.raw.replies[0]).slice(2), ['__keyevent@255__:expired', 'short']);
     });
 
-    it('are read and stored in steps if they are large collections @slow', async () => {
+    it('are read and stored in steps if they are large collections', async () => {
       await begin(3);
       const client = await connect('n2', '255');
       await client.raw.call('SADD', 's', ...Array.from({ length: 5_000 }, (_, i) => `m${i}`));

@@ -22,7 +22,7 @@ async function connectDeaf(world: World, count: number, requests: number): Promi
 }
 
 describe('the memory of all clients', () => {
-  it('stays near a quarter of the budget while clients do not read, and none is closed @slow', async () => {
+  it('stays near a quarter of the budget while clients do not read, and none is closed', async () => {
     const world = await createWorld({ settings: [['maxmemory-clients', '64mb']] });
     const reader = await world.connect();
     await reader.call('SET', 'long', 'x'.repeat(MB / 4));
@@ -134,7 +134,7 @@ describe('the memory of all clients', () => {
     assert.equal(world.server.context.clientMemory.heldBytes, 0);
   });
 
-  it('closes a client of MONITOR that reads no lines @slow', async () => {
+  it('closes a client of MONITOR that reads no lines', async () => {
     const world = await createWorld();
     const [monitor, client] = [await world.connect(), await world.connect()];
     await monitor.send('MONITOR');

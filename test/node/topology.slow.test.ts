@@ -420,7 +420,7 @@ describe('the topology of a cluster', () => {
       assert.equal(stepCount(), 1);
     });
 
-    it('splits a busy partition, but not for one hot key @slow', async () => {
+    it('splits a busy partition, but not for one hot key', async () => {
       await begin(3, { ...BALANCED, 'split-load': 700 });
       const read = async (keys: readonly string[]): Promise<void> => {
         for (let round = 0; round < 50; round++) {
@@ -434,7 +434,7 @@ describe('the topology of a cluster', () => {
       assert.ok(first().partitions().length > 1);
     });
 
-    describe('under load @slow', () => {
+    describe('under load', () => {
       /** Each leader observes requests for itself, so the preferred one must lead first. */
       async function beginBusy(): Promise<void> {
         await begin(3, { ...BALANCED, 'split-load': 10 });

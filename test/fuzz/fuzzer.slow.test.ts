@@ -52,7 +52,7 @@ describe('the fuzzer', () => {
   });
   after(() => rmSync(folder, { recursive: true }));
 
-  it('finds its way through conditions with the help of coverage, and not without it @slow', async () => {
+  it('finds its way through conditions with the help of coverage, and not without it', async () => {
     const guided = await look(target(maze, { words: ['K', 'a', 'h', 'u'] }), { runs: 100_000, isGuided: true });
     assert.match(String(guided.failure?.error), /the middle of the maze/);
     const blind = await look(target(maze, { words: ['K', 'a', 'h', 'u'] }), { runs: 100_000, isGuided: false });

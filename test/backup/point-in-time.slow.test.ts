@@ -27,7 +27,7 @@ describe('a backup of a running cluster', () => {
     await assert.rejects(backup({}), /was deleted while it was written/);
   });
 
-  it('shows one point in time despite transfers, a split and the loss of a leader in the middle of a collection @slow', async () => {
+  it('shows one point in time despite transfers, a split and the loss of a leader in the middle of a collection', async () => {
     const { cluster, node, call, send, sleep, backup, target: backupTarget } = await open(THREE);
     // The key lies in slot 7365: in the second partition, and behind the split.
     const fields = range(150).flatMap((i) => [`f${i}`, String(i).padEnd(10_000, 'x')]);

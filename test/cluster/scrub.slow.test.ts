@@ -145,7 +145,7 @@ describe('the scrub', () => {
     await bench.end();
   });
 
-  it('does not mind that older versions are collected at each replica’s own pace @slow', async () => {
+  it('does not mind that older versions are collected at each replica’s own pace', async () => {
     const bench = await Bench.start(THREE, { 'version-retention': 300 });
     for (let i = 0; i < 200; i++) {
       await bench.call('SET', `k${i % 7}`, `later ${i}`);

@@ -173,7 +173,7 @@ describe('a long write of a collection', () => {
     string,
     (leader: TestLeader, job: ReturnType<TestLeader['submit']>) => void,
   ])[]) {
-    it(`leaves nothing behind if ${how} @slow`, async () => {
+    it(`leaves nothing behind if ${how}`, async () => {
       const leader = await filled();
       const before = await elementCount(leader);
       const job = leader.submit('store', ['SUNIONSTORE', 'to', 'a', 'b']);

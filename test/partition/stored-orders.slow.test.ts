@@ -114,7 +114,7 @@ async function assertRanksAreCheap(leader: TestLeader, size: number): Promise<vo
 }
 
 describe('sorted sets with a stored order', () => {
-  it('answer the same when partly loaded as when fully loaded, through eviction and changes of the leader @slow', async () => {
+  it('answer the same when partly loaded as when fully loaded, through eviction and changes of the leader', async () => {
     let partialCount = 0;
     for (let seed = 1; seed <= 4; seed++) {
       const random = new SeededRandom(seed);

@@ -75,7 +75,7 @@ describe('a long string that is staged', () => {
     assert.ok(slow * 1024 >= APPLY_EARLY_BYTES, 'LevelDB takes each at once');
   });
 
-  it('is changed, copied, renamed, replaced and deleted as others are, in memory or not @slow', async () => {
+  it('is changed, copied, renamed, replaced and deleted as others are, in memory or not', async () => {
     const leader = await TestLeader.create();
     const tail = (key: string): Promise<string> => leader.ask('GETRANGE', key, String(LENGTH - 4), '-1');
     await leader.ask('SET', 'k', valueOf('a'));
@@ -107,7 +107,7 @@ describe('a long string that is staged', () => {
     }
   });
 
-  it('is one of several in a transaction, and belongs to one key whatever the others do @slow', async () => {
+  it('is one of several in a transaction, and belongs to one key whatever the others do', async () => {
     const leader = await TestLeader.create();
     const exec = async (...calls: readonly (readonly string[])[]): Promise<string> => {
       leader.submitTransaction('exec', calls);
