@@ -16,12 +16,13 @@ concurrency:
 jobs:
   checks:
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    timeout-minutes: 60
     container:
-      # .ci/run installs Debian packages.
+      # The checks install Debian packages.
       image: node:20-bookworm
-      # The checks mount small file systems (--privileged) and kill processes, which must be reaped (--init).
-      options: --privileged --init
+      # The checks create namespaces and mount file systems (--privileged), kill processes, which must be reaped
+      # (--init), and listen on the IPv6 loopback address.
+      options: --privileged --init --sysctl net.ipv6.conf.lo.disable_ipv6=0
     steps:
       - uses: actions/checkout@v4
         with:
@@ -30,4 +31,9 @@ jobs:
           persist-credentials: false
       - name: Let git read the checkout, which belongs to another user
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      # The checks install the versions of Redis, Valkey and Node.js that Debian lacks from conda-forge.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - run: .ci/run
