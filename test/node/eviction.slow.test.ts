@@ -105,8 +105,7 @@ describe('max-data-size', () => {
       assert.equal((await pipeline(scene, ['MULTI', `DEL ${LEFT}0`, `SET ${LEFT} v`, 'EXEC'])).at(-1), OOM);
       assert.match(((await script('', set)) as ErrorReply).text, /^OOM /);
       assert.deepEqual(await script('', `redis.call('DEL', KEYS[1]) ${set}`), OK);
-      assert.equal(((await script('#!lua\n', 'return 1')) as ErrorReply).text, OOM);
-      assert.equal(await script('#!lua flags=no-writes\n', 'return 1'), 1);
+      assert.equal(await script('#!lua\n', "return redis.call('DEL', KEYS[1])"), 1);
       assert.deepEqual(await script('#!lua flags=allow-oom\n', set), OK);
       assert.equal(await scene.ask(`EXPIRE ${LEFT}0 100`), 1);
       assert.equal(typeof (await scene.ask('KAHUNA.LOCK ACQUIRE resource owner PX 1000')), 'number');

@@ -20,17 +20,16 @@ export function mustHaveHeadroom(view: View, command: DataCommand): void {
   if (dataLimit?.isFull === true && mayAddKeys(command)) dataLimit.mustHaveRoom();
 }
 
-/** The same before a request runs. As in Redis, a script that declares flags is judged by them, whatever it does. */
+/**
+ * The same before a request runs. As in Redis, a script that declares flags needs enough replicas unless it has the flag
+ * `no-writes`. Its need for space is judged by the commands that it runs, so that it can release a lock in a full database.
+ */
 export function mustAdmit(view: View, call: { readonly command: DataCommand; readonly argv: readonly Buffer[] }): void {
   const { command } = call;
   mustHaveHeadroom(view, command);
-  if (command.scriptRequests === null) return;
-  const { dataLimit } = view;
-  if (view.lacksReplicas !== true && dataLimit?.isFull !== true) return;
+  if (command.scriptRequests === null || view.lacksReplicas !== true) return;
   const flags = command.scriptRequests.flagsOf(call.argv);
-  if (flags === null || flags.includes('no-writes')) return;
-  mustHaveReplicas(view);
-  if (!flags.includes('allow-oom')) dataLimit?.mustHaveRoom();
+  if (flags !== null && !flags.includes('no-writes')) mustHaveReplicas(view);
 }
 
 function mayAddKeys({ flags, origin, name }: DataCommand): boolean {
