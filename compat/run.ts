@@ -22,6 +22,7 @@ const CHAOS_SCENARIOS = 'partitions,pause,one-way,all-at-once,rolling';
 /** A step that would draw a seed gets a fixed one, so that a failure does not vanish in the next run. */
 const STEPS: readonly Step[] = [
   { name: 'oracle', program: 'comparisons/oracle/run.ts', args: [] },
+  { name: 'thorough-oracle', program: 'comparisons/oracle/run.ts', args: ['--thorough'] },
   { name: 'clients', program: 'comparisons/clients/run.ts', args: [] },
   { name: 'queues', program: 'comparisons/queues/run.ts', args: [] },
   { name: 'coordination', program: 'comparisons/coordination/run.ts', args: [] },

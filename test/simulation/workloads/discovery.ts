@@ -5,7 +5,7 @@
  */
 import { type BankMove, type BankRead, checkBank } from '../checkers/bank.ts';
 import { Actor, mustRead, type Operation, type Workload } from '../workload.ts';
-import type { Stage } from './stage.ts';
+import { isScriptError, type Stage } from './stage.ts';
 
 const ACCOUNT_COUNT = 36;
 const ACCOUNTS = Array.from({ length: ACCOUNT_COUNT }, (_, i) => `found:${i + 1}`);
@@ -78,7 +78,7 @@ export class DiscoveryWorkload implements Workload {
   }
 
   #read({ outcome, ...span }: Operation): void {
-    if (outcome.kind === 'failed' && outcome.error.includes('user_script')) {
+    if (outcome.kind === 'failed' && isScriptError(outcome.error)) {
       this.#broken.push(`a script has seen a guessed value: ${outcome.error}`);
     }
     if (outcome.kind !== 'ok' || !Array.isArray(outcome.reply)) return;

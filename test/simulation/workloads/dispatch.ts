@@ -9,7 +9,7 @@
 import { SLOT_COUNT } from '../../../src/base/ids.ts';
 import { tagOfSlot } from '../../../src/base/slots.ts';
 import { Actor, actors, type Operation, type Workload, unrefused } from '../workload.ts';
-import type { Request, Stage } from './stage.ts';
+import { isScriptError, type Request, type Stage } from './stage.ts';
 
 const KINDS = ['add', 'take', 'finish'] as const;
 type Kind = (typeof KINDS)[number];
@@ -125,9 +125,7 @@ export class DispatchWorkload implements Workload {
     const { outcome } = step;
     this.#steps.push(step);
     if (outcome.kind === 'ok') this.okCount++;
-    // A full disk refuses a command within the script, and that error names the script too.
-    else if (outcome.error.includes('user_script') && !outcome.error.startsWith('OOM'))
-      this.#broken.push(outcome.error);
+    else if (isScriptError(outcome.error)) this.#broken.push(outcome.error);
   }
 
   async finish(): Promise<void> {

@@ -124,6 +124,11 @@ export function classOfError(text: string): 'ok' | 'failed' | 'unknown' {
   return text.startsWith('UNCERTAIN ') ? 'unknown' : 'ok';
 }
 
+/** True if a script has failed by itself. The refusal of one of its commands by a full disk names the script too. */
+export function isScriptError(text: string): boolean {
+  return text.includes('user_script') && !text.startsWith('OOM');
+}
+
 /** A reply in readable form, for traces. */
 export function plain(reply: unknown): unknown {
   if (reply instanceof Uint8Array) return Buffer.from(reply).toString('latin1');
