@@ -31,7 +31,7 @@ async function look(
   subject: FuzzTarget,
   options: { runs: number; isGuided: boolean; seed?: number },
 ): Promise<FuzzReport> {
-  const coverage = options.isGuided ? new Coverage((url) => url.includes('/fuzzer.test.')) : null;
+  const coverage = options.isGuided ? new Coverage((url) => url.includes('/fuzzer.slow.test.')) : null;
   try {
     return await fuzz(subject, {
       random: new SeededRandom(options.seed ?? 5),

@@ -14,7 +14,7 @@ import { adjustmentOf } from './variant.ts';
 
 const SEEDS = 2;
 /** Short, because differences appear soon. */
-const CHANGES = { faultTimeMs: 3_000 };
+const CHANGES = { faultTimeMs: 3_000, clientCount: 2, thinkMs: 150 };
 const SIMULATE = fileURLToPath(new URL('simulate.ts', import.meta.url));
 
 /** Trace hashes of the seeds from another process. */

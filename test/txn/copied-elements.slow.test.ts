@@ -156,8 +156,7 @@ describe('a command that needs large collections of several partitions', () => {
     let losses = 0;
     world.interfere = ({ line }) => {
       if (line !== '1 DRAFT all from 4000') return undefined;
-      // Hardly any time passes during an attempt.
-      if (++losses > 2) world.nowMs += 20;
+      losses++;
       return Promise.resolve(STAGE_STATES.open);
     };
     const calls = [['SUNIONSTORE', '1all', '2set', '3none']];

@@ -1,4 +1,5 @@
 /** Bugs that were made in Raft implementations, planted in the core of the whole node. */
+import { FORGOTTEN } from '../../../src/base/ids.ts';
 import { RaftCore } from '../../../src/raft/core.ts';
 import { CoreLog } from '../../../src/raft/log.ts';
 import type { Progress } from '../../../src/raft/progress.ts';
@@ -6,7 +7,7 @@ import { RaftState } from '../../../src/raft/state.ts';
 import { Tracker } from '../../../src/raft/tracker.ts';
 import { MESSAGE_TYPES } from '../../../src/raft/types.ts';
 import { aimed, counting, type PlantedBug } from './bug.ts';
-import { getter, method } from './patch.ts';
+import { all, getter, method } from './patch.ts';
 
 function stateOf(core: RaftCore): RaftState {
   return (core as unknown as { readonly state: RaftState }).state;
@@ -40,7 +41,16 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a node that lost its disks votes at once',
-    plant: () => getter(RaftState.prototype, 'isAmnesiac', () => () => false),
+    plant: () =>
+      all(
+        getter(RaftState.prototype, 'isAmnesiac', () => () => false),
+        method(RaftCore.prototype, 'step', (step) => {
+          return function (this: RaftCore, m) {
+            if (stateOf(this).vote === FORGOTTEN && m.type === MESSAGE_TYPES.vote) stateOf(this).vote = 0;
+            step.call(this, m);
+          };
+        }),
+      ),
     options: aimed({ ...elections, faults: ['wipe', 'killLeader', 'isolateLeader', 'halves'] }),
     caughtBy: 'raft',
   },
