@@ -36,7 +36,7 @@ read_arguments() {
 
 is_chosen() { [[ " ${CHOSEN[*]} " == *" $1 "* && "$SKIPPED" != *" $1 "* ]]; }
 
-# step <name> <command...>: runs the command, and records its result.
+# step <name> <command...>: runs the command, and records its result. A run of Mocha without tests has failed.
 step() {
   local name=$1 start=$SECONDS status passing failing
   shift
@@ -45,17 +45,18 @@ step() {
   status=${PIPESTATUS[0]}
   passing=$(sed -nE 's/^ +([0-9]+) passing.*/\1/p' "$results/$name.log" | tail -n 1)
   failing=$(sed -nE 's/^ +([0-9]+) failing.*/\1/p' "$results/$name.log" | tail -n 1)
+  [ "$passing" = 0 ] && status=1
   if [ "$status" -eq 0 ]; then
     echo "$name $((SECONDS - start)) ${passing:-1} 0" >> "$results/counts"
   else
     echo "$name: FAILED (exit $status)"
-    echo "$name $((SECONDS - start)) ${passing:-0} ${failing:-1}" >> "$results/counts"
+    echo "$name $((SECONDS - start)) ${passing:-0} $((${failing:-0} > 0 ? failing : 1))" >> "$results/counts"
   fi
   return "$status"
 }
 
-# mocha_step <name> <npm command...>: a test that skips itself, or a run without tests, is a failure.
-mocha_step() { step "$@" -- --forbid-pending --forbid-only --fail-zero; }
+# mocha_step <name> <npm command...>: a test that skips itself is a failure.
+mocha_step() { step "$@" -- --forbid-pending --forbid-only; }
 
 # prepare <Debian package...>: installs what is missing, and builds the project. Ends the run if that fails.
 prepare() {

@@ -20,6 +20,8 @@ export const PROJECT_FOLDER = resolve(dirname(fileURLToPath(import.meta.url)), '
 const READY_TIMEOUT_MS = 30_000;
 /** A read needs a leader, so its answer proves more than an open port. */
 const READY_PROBE: readonly Argument[] = ['GET', 'compat:ready'];
+/** A busy machine must not make a node give up a command, or close a connection that still has one. */
+export const PATIENT_SETTINGS = ['--command-timeout', '60s', '--shutdown-timeout', '60'];
 
 /** The server's entry file: `COMPAT_SERVER`, or the build of this checkout, brought up to date once. */
 export function kahunaServer(): string {

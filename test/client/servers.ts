@@ -1,7 +1,7 @@
 /** Real nodes for the tests of one `describe`, and connections that end with each test. */
 import { once } from 'node:events';
 import { Redis, type RedisOptions } from 'ioredis';
-import { type KahunaCluster, type KahunaOptions, startKahuna } from '../../compat/harness/kahuna.ts';
+import { type KahunaCluster, type KahunaOptions, startKahuna, PATIENT_SETTINGS } from '../../compat/harness/kahuna.ts';
 import { waitFor } from '../../compat/harness/wait.ts';
 import { Kahuna } from '../../src/client/index.ts';
 import { Relay } from './relay.ts';
@@ -10,7 +10,7 @@ export function useServers(options: KahunaOptions) {
   let cluster: KahunaCluster;
   const closers: (() => void)[] = [];
   before(async () => {
-    cluster = await startKahuna(options);
+    cluster = await startKahuna({ args: PATIENT_SETTINGS, ...options });
   });
   afterEach(() => {
     for (const close of closers.splice(0)) close();

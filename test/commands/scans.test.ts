@@ -26,7 +26,7 @@ describe('a cursor', () => {
     }
   });
 
-  it('of 20 million digits is refused at once', () => {
+  it('of 20 million digits is refused at once @nightly', () => {
     const text = '9'.repeat(20_000_000);
     const before = process.cpuUsage().user;
     assert.throws(() => read(text), ReplyError);

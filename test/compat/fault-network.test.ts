@@ -13,7 +13,7 @@ import { seededRandom } from '../../compat/harness/random.ts';
 import { waitFor } from '../../compat/harness/wait.ts';
 
 const NODES = ['n1', 'n2', 'n3'];
-const TIMEOUT_MS = 3_000;
+const TIMEOUT_MS = 60_000;
 
 describe('faults between nodes', () => {
   let servers: Server[];

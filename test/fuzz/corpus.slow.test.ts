@@ -12,13 +12,10 @@ import { targets } from './targets.ts';
 import { TEST_SEED } from '../support/seed.ts';
 
 const NEW_INPUTS = 3_000;
-/** Targets of this cost start whole sessions or nodes. */
-const SLOW_COST = 40;
 
 describe(`foreign bytes (SEED=${TEST_SEED})`, () => {
   for (const target of targets) {
-    const mark = (target.cost ?? 1) >= SLOW_COST ? '' : '';
-    it(`${target.name}: ${target.about}${mark}`, async () => {
+    it(`${target.name}: ${target.about}`, async () => {
       const corpus = readCorpus(target.name);
       const runCount = runCountOf(target, corpus, NEW_INPUTS);
       const { failure } = await fuzz(target, {

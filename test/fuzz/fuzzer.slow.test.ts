@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { cpuTimeMs } from '../support/cpu-time.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { Coverage } from './coverage.ts';
 import { fuzz, type FuzzReport } from './fuzzer.ts';
@@ -88,8 +89,8 @@ describe('the fuzzer', () => {
       [
         target(
           () => {
-            const end = performance.now() + 20;
-            while (performance.now() < end);
+            const end = cpuTimeMs() + 20;
+            while (cpuTimeMs() < end);
           },
           { msMax: 10 },
         ),

@@ -2,6 +2,7 @@
  * Runs one input and reports its error: a broken rule of the target, an unhandled rejection, too much time, or too much
  * memory.
  */
+import { cpuTimeMs } from '../support/cpu-time.ts';
 import { getHeapStatistics } from 'node:v8';
 import type { FuzzSubject, FuzzTarget } from './target.ts';
 import { DEFAULTS } from './target.ts';
@@ -49,7 +50,7 @@ export class Judge {
     input: Uint8Array,
   ): Promise<{ readonly error: Error | null; readonly ms: number; readonly bytes: number }> {
     const before = memory();
-    const start = performance.now();
+    const start = cpuTimeMs();
     let error: Error | null = null;
     try {
       // A buffer of its own, because subjects may overwrite their input.
@@ -61,7 +62,7 @@ export class Judge {
     } catch (thrown) {
       error = thrown instanceof Error ? thrown : new Error(String(thrown));
     }
-    const ms = performance.now() - start;
+    const ms = cpuTimeMs() - start;
     if (this.#hasStray) {
       error ??= new Error('a rejection was not handled', { cause: this.#stray });
       this.#stray = undefined;

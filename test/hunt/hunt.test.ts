@@ -1,9 +1,9 @@
 import { strict as assert } from 'node:assert';
-import { describeHunt, hunt, type Quarry } from './hunt.ts';
-import { QUARRIES } from './quarries.ts';
+import { describeHunt, hunt, type HuntedBug } from './hunt.ts';
+import { ALL_BUGS } from './bugs.ts';
 
 /** The named checker catches it with every tenth seed, and another checker with every second one. */
-const rare: Quarry = {
+const rare: HuntedBug = {
   name: 'a rare bug',
   caughtBy: ['named'],
   seedsMax: 25,
@@ -19,15 +19,15 @@ describe('a hunt', () => {
   });
 
   it('fails at the end of its budget, although another checker has found violations', async () => {
-    const quarry = { ...rare, seedsMax: 9 };
+    const bug = { ...rare, seedsMax: 9 };
     assert.equal(
-      describeHunt(quarry, await hunt(quarry, 1, 1)),
+      describeHunt(bug, await hunt(bug, 1, 1)),
       'FAILED  a rare bug: caught by named with 0 of 9 seeds; by other with 4',
     );
   });
 
   it('can select each planted bug by its name', () => {
-    const names = QUARRIES.map(({ name }) => name);
+    const names = ALL_BUGS.map(({ name }) => name);
     assert.deepEqual([...new Set(names)], names);
   });
 });

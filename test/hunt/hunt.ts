@@ -3,7 +3,7 @@
  * the bug names counts, because a bug that merely trips an assertion proves nothing about the checker that it aims at.
  */
 
-export interface Quarry {
+export interface HuntedBug {
   readonly name: string;
   /** The checkers of which one must catch the bug. */
   readonly caughtBy: readonly string[];
@@ -22,20 +22,20 @@ export interface HuntResult {
 }
 
 /** Stops when the bug has been caught `catchesMax` times, or at the end of its budget. */
-export async function hunt(quarry: Quarry, fromSeed: number, catchesMax: number): Promise<HuntResult> {
+export async function hunt(bug: HuntedBug, fromSeed: number, catchesMax: number): Promise<HuntResult> {
   const catches: number[] = [];
   const findings = new Map<string, number>();
   let seedCount = 0;
-  while (seedCount < quarry.seedsMax && catches.length < catchesMax) {
+  while (seedCount < bug.seedsMax && catches.length < catchesMax) {
     const seed = fromSeed + seedCount++;
-    const checkers = await quarry.run(seed);
+    const checkers = await bug.run(seed);
     for (const checker of checkers) findings.set(checker, (findings.get(checker) ?? 0) + 1);
-    if (checkers.some((checker) => quarry.caughtBy.includes(checker))) catches.push(seed);
+    if (checkers.some((checker) => bug.caughtBy.includes(checker))) catches.push(seed);
   }
   return { seedCount, catches, findings };
 }
 
-export function describeHunt({ name, caughtBy }: Quarry, { seedCount, catches, findings }: HuntResult): string {
+export function describeHunt({ name, caughtBy }: HuntedBug, { seedCount, catches, findings }: HuntResult): string {
   const others = [...findings].filter(([checker]) => !caughtBy.includes(checker));
   return [
     `${catches.length > 0 ? 'PASSED' : 'FAILED'}  ${name}: caught by ${caughtBy.join(' or ')}`,

@@ -3,7 +3,7 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { endWithUsageError, readOptions } from '../../compat/harness/options.ts';
 import { describeHunt, hunt } from './hunt.ts';
-import { QUARRIES } from './quarries.ts';
+import { ALL_BUGS } from './bugs.ts';
 
 const COMMAND = 'npm run hunt --';
 const OPTIONS = {
@@ -14,15 +14,15 @@ const OPTIONS = {
 } as const;
 
 const options = readOptions(COMMAND, OPTIONS, process.argv.slice(2));
-const chosen = QUARRIES.filter(({ name }) => name.includes(options.bug));
+const chosen = ALL_BUGS.filter(({ name }) => name.includes(options.bug));
 if (chosen.length === 0) endWithUsageError(COMMAND, `no planted bug has '${options.bug}' in its name`);
 
 /** A child process hunts each bug whose index it is sent, and answers whether it was caught. */
 function serve(): void {
   process.on('message', (index: number) => {
-    const quarry = chosen[index];
-    void hunt(quarry, options.seed, options.catches).then((result) => {
-      console.log(describeHunt(quarry, result));
+    const bug = chosen[index];
+    void hunt(bug, options.seed, options.catches).then((result) => {
+      console.log(describeHunt(bug, result));
       process.send(result.catches.length > 0);
     });
   });

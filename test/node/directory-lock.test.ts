@@ -68,7 +68,7 @@ describe('directory-lock', () => {
     assert.deepEqual(await files(), []);
   });
 
-  it('a process in another PID namespace keeps others out', async function () {
+  it('a process in another PID namespace keeps others out @nightly', async function () {
     if (!hasNamespaces) return this.skip();
     const first = await run(['unshare', ...NAMESPACE, ...holding(directory)]);
     assert.equal(first.said, 'locked');

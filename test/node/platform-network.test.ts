@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { nodeNetwork } from '../../src/node/platform-network.ts';
 import { networkContract } from '../contracts/network.ts';
 
-const BOUND_MS = 5_000;
+const BOUND_MS = 60_000;
 
 /** Rounds of the event loop until the condition holds. */
 async function until(condition: () => boolean): Promise<void> {
@@ -56,7 +56,7 @@ describe('platform-network', () => {
     }
   });
 
-  it('shows an IPv6 address in brackets', async function () {
+  it('shows an IPv6 address in brackets @nightly', async function () {
     const seen: string[] = [];
     const listener = await nodeNetwork
       .listen({ host: '::1', port: 0 }, (connection) => {

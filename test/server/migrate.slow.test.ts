@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { Redis } from 'ioredis';
-import { type KahunaCluster, startKahuna } from '../../compat/harness/kahuna.ts';
+import { type KahunaCluster, startKahuna, PATIENT_SETTINGS } from '../../compat/harness/kahuna.ts';
 import { withTrap } from '../migrate/tool.ts';
 
 const HOST = '127.0.0.1';
@@ -36,7 +36,10 @@ describe('MIGRATE', () => {
   }
 
   before(async () => {
-    servers = await Promise.all([startKahuna({ nodes: 3, partitions: 4 }), startKahuna({ nodes: 1 })]);
+    servers = await Promise.all([
+      startKahuna({ nodes: 3, partitions: 4, args: PATIENT_SETTINGS }),
+      startKahuna({ nodes: 1, args: PATIENT_SETTINGS }),
+    ]);
     source = new Redis(servers[0]!.endpoints[0]!.port, HOST);
     other = new Redis(servers[0]!.endpoints[1]!.port, HOST);
     port = servers[1]!.endpoints[0]!.port;

@@ -207,7 +207,7 @@ for (const isRemote of [false, true]) {
       assert.equal(await client.send('MULTI', 'PING', 'EXEC'), '+OK\r\n+QUEUED\r\n*-1\r\n');
     });
 
-    it('finds the keys that it watches already as fast as others', async function () {
+    it('finds the keys that it watches already as fast as others @nightly', async function () {
       // Compared one by one, they would take a minute.
       this.timeout(20_000);
       const client = await (await createWorld()).connect();

@@ -10,6 +10,8 @@ import { argumentsFor } from '../../tools/launcher.js';
 import type { Residue } from './residue.ts';
 
 const PROGRAM = fileURLToPath(new URL('residue.ts', import.meta.url));
+/** The leader of each group may keep the last job that it has checked, with its session. */
+const KEPT_BY_LEADERS = ['Job', 'Session', 'WriteMark', 'ReplySlot', 'TransactionView'];
 
 describe('a long simulated run', function () {
   this.timeout(600_000);
@@ -18,10 +20,8 @@ describe('a long simulated run', function () {
     const { stdout } = await promisify(execFile)(process.execPath, await argumentsFor(PROGRAM));
     const [shorter, longer] = JSON.parse(stdout) as Residue[];
     assert.deepEqual([...shorter.violations, ...longer.violations], []);
-    // The leader of each group may keep the last job that it checked, with its session.
-    const grown = Object.entries(longer.counts).filter(
-      ([kind, count]) => count > shorter.counts[kind] + shorter.groups,
-    );
+    const slackOf = (kind: string): number => (KEPT_BY_LEADERS.includes(kind) ? shorter.groups : 0);
+    const grown = Object.entries(longer.counts).filter(([kind, count]) => count > shorter.counts[kind] + slackOf(kind));
     assert.deepEqual(grown, [], `the shorter run has left ${JSON.stringify(shorter.counts)}`);
   });
 });

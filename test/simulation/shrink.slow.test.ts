@@ -5,32 +5,25 @@ import { describeFailure } from './failure.ts';
 import { aimed, counting } from './planted/bug.ts';
 import { method } from './planted/patch.ts';
 import { SegmentedLog } from '../../src/storage/log/segmented-log.ts';
-import { type Report, type RunOptions, runSeed } from './run.ts';
+import { TEST_SEED } from '../support/seed.ts';
+import { runSeed } from './run.ts';
 import { kindOf, shrink } from './shrink.ts';
 
-const RUNS_MAX = 40;
-const SEEDS_MAX = 100;
-
-async function failedRun(options: RunOptions): Promise<Report> {
-  for (let seed = 1; seed <= SEEDS_MAX; seed++) {
-    const report = await runSeed(seed, options);
-    if (report.violations.length > 0) return report;
-  }
-  assert.fail('no seed finds the planted bug');
-}
+/** Only the restart reveals the bug, whatever the clients do. */
+const PLAN = ['transfer', 'slow', 'killAll', 'transfer', 'slow'].map((fault, i) => ({ atMs: 300 * i, fault, seed: i }));
 
 describe('shrinking', function () {
   this.timeout(600_000);
 
   it('keeps the broken rule and drops strikes, workloads and clients', async () => {
-    const run = aimed({ ...counting, faults: ['kill', 'slow', 'stallStore', 'transfer'], faultGapMs: 600 });
+    const run = aimed({ ...counting, faults: ['killAll'], plan: PLAN, faultTimeMs: 2_000, isCoreFirst: false });
     const mend = method(SegmentedLog.prototype, 'stageHardState', () => () => undefined);
     try {
-      const failed = await failedRun(run);
-      let runs = 0;
-      const shrunk = await shrink(failed, { goesOn: () => runs++ < RUNS_MAX, run });
+      const failed = await runSeed(TEST_SEED, run);
+      assert.ok(failed.violations.length > 0);
+      const shrunk = await shrink(failed, { goesOn: () => true, run });
       const { report, changes } = shrunk;
-      assert.equal(kindOf(report.violations[0] ?? ''), kindOf(failed.violations[0] ?? ''));
+      assert.ok(report.violations.map(kindOf).includes(kindOf(failed.violations[0])));
       assert.ok(report.plan.length < planOf(failed.profile).length, `${report.plan.length} strikes are left`);
       assert.ok(report.profile.workloads.length === 1 && report.profile.clientCount < failed.profile.clientCount);
       const again = await runSeed(failed.seed, {

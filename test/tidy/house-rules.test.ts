@@ -114,6 +114,15 @@ describe('house rules', () => {
     }
   });
 
+  it('CI runs every step of `npm run compat`', () => {
+    const words = new Set((readProjectFile('.ci/run') + readProjectFile('.ci/nightly')).match(/[\w-]+/g));
+    const steps = readProjectFile('compat/run.ts')
+      .split('CLIENT_TABLE')[0]
+      .matchAll(/name: '([\w-]+)'/g);
+    const missing = [...steps].map(([, name]) => name).filter((name) => !words.has(name));
+    assert.deepEqual(missing, []);
+  });
+
   it('every script that CI calls exists', () => {
     const { scripts } = JSON.parse(readProjectFile('package.json')) as Manifest;
     const text = readProjectFile('.ci/run') + readProjectFile('.ci/nightly');

@@ -37,16 +37,17 @@ export interface StreamCounts {
 }
 
 /**
- * A TTL of a millisecond may end while Redis still runs the command or transaction that has set it. A stream with such
- * a TTL differs only if it does so this many times in a row.
+ * A TTL of a millisecond may end while Redis still runs the command or transaction that has set it. So a difference after
+ * such a TTL counts only if it occurs this many times in a row.
  */
 const ATTEMPTS_WITH_SHORT_TTL = 5;
 
 /** @throws Difference */
 export async function runStream(pair: Pair, stream: Stream, attempt = 1): Promise<StreamCounts> {
   const leadership = await leadershipOf(pair.target);
+  const sent: Step[] = [];
   try {
-    return await runOnBoth(pair, stream);
+    return await runOnBoth(pair, stream, sent);
   } catch (error) {
     // A new leader does not know since when a watched key is absent, and fails such a transaction without need, which
     // is allowed. So a stream only counts if the leader stayed the same.
@@ -56,7 +57,8 @@ export async function runStream(pair: Pair, stream: Stream, attempt = 1): Promis
     const lastWords = await pair.target.revive();
     if (lastWords !== '')
       throw new Difference(`${error instanceof Error ? error.message : String(error)}\n    ${lastWords}`);
-    if (attempt === ATTEMPTS_WITH_SHORT_TTL || !stream.steps.some(({ args }) => hasShortTtl(args))) throw error;
+    if (attempt === ATTEMPTS_WITH_SHORT_TTL || !sent.some(({ args }) => hasShortTtl(args))) throw error;
+    console.log(`a stream is repeated, because it differed after a short TTL: ${String(error).split('\n')[0]}`);
     return runStream(pair, stream, attempt + 1);
   }
 }
@@ -78,7 +80,8 @@ async function leadershipOf(target: Deployment): Promise<string> {
   }
 }
 
-async function runOnBoth(pair: Pair, stream: Stream): Promise<StreamCounts> {
+/** Adds each step to `sent` when it begins. */
+async function runOnBoth(pair: Pair, stream: Stream, sent: Step[]): Promise<StreamCounts> {
   const rotates = stream.delivery === 'rotating';
   const { protocol, firstNode, hasSeveralPartitions } = pair;
   const oracle = await Side.open(pair.oracle, { protocol, firstNode, rotates, hasSeveralPartitions: false });
@@ -99,7 +102,7 @@ async function runOnBoth(pair: Pair, stream: Stream): Promise<StreamCounts> {
       listeners.push(await EventListener.open(side, firstNode));
     }
     const run = new StreamRun(oracle, target, pair.isValkey);
-    const isWhole = await runParts(run, stream, pair.hasSeveralPartitions);
+    const isWhole = await runParts(run, parts(stream, pair.hasSeveralPartitions), sent);
     run.checkUnsolicited();
     if (isWhole && isHeard) {
       const isComparable = pair.isOlder && stream.steps.some(({ args }) => claims(args)) ? isNoNewConsumer : () => true;
@@ -142,9 +145,12 @@ async function compareEvents(
 }
 
 /** False if the servers could not be compared to the end. */
-async function runParts(run: StreamRun, stream: Stream, areScriptsAlone: boolean): Promise<boolean> {
+async function runParts(run: StreamRun, all: readonly Step[][], sent: Step[]): Promise<boolean> {
   try {
-    for (const part of parts(stream, areScriptsAlone)) await run.part(part);
+    for (const part of all) {
+      sent.push(...part);
+      await run.part(part);
+    }
     return true;
   } catch (error) {
     if (!(error instanceof Incomparable)) throw error;

@@ -112,6 +112,7 @@ for (const family of readNames(PROGRAM, options.only, families)) {
   const path = new URL(`${family}.txt`, FOLDER);
   const text = readFileSync(path, 'latin1');
   const binary = serverFor(family, text);
+  if (binary === null) continue;
   const server = await startRedis({ binary, durable: false, args: ['--rdbcompression', 'no'] });
   const redis = new Redis(server.endpoints[0]?.port ?? 0);
   const blocks: string[] = [];

@@ -12,7 +12,7 @@ import fc from 'fast-check';
 import { RespClient } from '../../harness/client.ts';
 import { provide } from '../../harness/conda.ts';
 import { attach, type Deployment } from '../../harness/deployment.ts';
-import { startKahuna } from '../../harness/kahuna.ts';
+import { startKahuna, PATIENT_SETTINGS } from '../../harness/kahuna.ts';
 import { type OptionValues, readNames, readOptions } from '../../harness/options.ts';
 import { startRedis } from '../../harness/redis.ts';
 import { type StepResult, stepLine } from '../../harness/report.ts';
@@ -111,9 +111,9 @@ async function main(): Promise<void> {
 }
 
 function openTarget(name: string): Promise<Deployment> {
-  if (name === 'kahuna-1') return startKahuna({ nodes: 1 });
-  if (name === 'kahuna-3') return startKahuna({ nodes: 3 });
-  if (name === SEVERAL_PARTITIONS) return startKahuna({ nodes: 3, partitions: 8 });
+  if (name === 'kahuna-1') return startKahuna({ nodes: 1, args: PATIENT_SETTINGS });
+  if (name === 'kahuna-3') return startKahuna({ nodes: 3, args: PATIENT_SETTINGS });
+  if (name === SEVERAL_PARTITIONS) return startKahuna({ nodes: 3, partitions: 8, args: PATIENT_SETTINGS });
   return Promise.resolve(attach('server', name));
 }
 

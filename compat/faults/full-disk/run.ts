@@ -20,6 +20,7 @@ const timeoutMs = 60_000;
 
 const OPTIONS = { only: { default: '', doc: 'runs only the checks whose names contain this text' } } as const;
 const { only } = readOptions('npx tsx compat/faults/full-disk/run.ts', OPTIONS, process.argv.slice(2));
+let hasRun = false;
 
 interface Scene {
   readonly cluster: KahunaCluster;
@@ -30,6 +31,7 @@ interface Scene {
 
 async function check(name: string, nodes: 1 | 3, run: (scene: Scene) => Promise<string>): Promise<void> {
   if (!name.includes(only)) return;
+  hasRun = true;
   const startedMs = performance.now();
   const disks: SmallDisk[] = [];
   const cluster = await startKahuna({
@@ -150,3 +152,5 @@ await check('in a cluster', 3, async ({ cluster, node }) => {
   await untilInfo(node, /disk_status:ok/);
   return 'the majority took 60 MB through the full node, which caught up after FLUSHALL';
 });
+
+assert.ok(hasRun, `no check has '${only}' in its name`);

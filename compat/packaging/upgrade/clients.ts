@@ -4,8 +4,7 @@ import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { Redis } from 'ioredis';
 import { Kahuna } from '../../../src/client/index.ts';
-import { startKahuna } from '../../harness/kahuna.ts';
-import { PATIENT_SETTINGS } from './nodes.ts';
+import { startKahuna, PATIENT_SETTINGS } from '../../harness/kahuna.ts';
 
 const LIMIT = 5;
 const HOUR_MS = 3_600_000;

@@ -1,8 +1,9 @@
 /** New nodes of one build join a cluster of the other. */
 import assert from 'node:assert/strict';
 import { FATAL_EXIT_CODES } from '../../../src/base/platform.ts';
+import { PATIENT_SETTINGS } from '../../harness/kahuna.ts';
 import { within } from '../../harness/wait.ts';
-import { createNodes, PATIENT_SETTINGS, TIMEOUT_MS } from './nodes.ts';
+import { createNodes, TIMEOUT_MS } from './nodes.ts';
 import { type Builds, knowsNewestVersion, type Release } from './releases.ts';
 
 export async function joinAcrossBuilds(release: Release, { released, current }: Builds): Promise<void> {

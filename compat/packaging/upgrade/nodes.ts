@@ -8,8 +8,6 @@ import { describeEnd, temporaryFolder } from '../../harness/process.ts';
 import { waitFor } from '../../harness/wait.ts';
 
 export const TIMEOUT_MS = 120_000;
-/** A busy machine must not make a node give up a command, or close a connection that still has one. */
-export const PATIENT_SETTINGS = ['--command-timeout', '60s', '--shutdown-timeout', '60'];
 
 interface Member {
   readonly name: string;

@@ -4,13 +4,14 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { Redis } from 'ioredis';
 import { newestOf, VERSIONS } from '../../../src/cluster/versions.ts';
+import { PATIENT_SETTINGS } from '../../harness/kahuna.ts';
 import { percentile, seconds, table } from '../../harness/report.ts';
 import { requireTool } from '../../harness/tools.ts';
 import { pause, waitFor, within } from '../../harness/wait.ts';
 import { nodeProgram } from '../../faults/topology/libraries.ts';
 import { Balancer } from '../../faults/rolling-restart/balancer.ts';
 import { Findings, type Kind, type Setup } from '../../faults/rolling-restart/clients.ts';
-import { createNodes, PATIENT_SETTINGS, TIMEOUT_MS, type UpgradableNode } from './nodes.ts';
+import { createNodes, TIMEOUT_MS, type UpgradableNode } from './nodes.ts';
 import { type Builds, knowsNewestVersion, type Release } from './releases.ts';
 import { createWriters, type Writer } from './writers.ts';
 

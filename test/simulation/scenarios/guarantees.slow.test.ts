@@ -153,12 +153,12 @@ describe('a lock', () => {
     cluster.mustCall(machine, 'KAHUNA.LOCK', 'ACQUIRE', 'printer', owner, 'PX', 600_000);
 
   testScenario({
-    rule: 'stays held when the wall clock of its leader jumps forward',
+    rule: 'stays held when the wall clocks jump forward',
     reveals: ['time is taken from the wall clock'],
     async play(cluster) {
       const { machine: leader } = cluster.rolesOf(GROUP);
       assert.equal(typeof (await acquire(cluster, leader, 'first')), 'number');
-      leader.wallOffsetMs += HOUR_MS;
+      for (const machine of cluster.world.machines) machine.wallOffsetMs += HOUR_MS;
       await cluster.pass(1_000);
       mustHold((await acquire(cluster, leader, 'second')) === null, 'it has two holders');
     },

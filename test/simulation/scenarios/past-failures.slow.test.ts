@@ -37,7 +37,7 @@ describe('a simulated cluster', () => {
     for (let i = 0; i < 40; i++) await cluster.mustCall(leader, 'SET', `${key}${i}`, 'x'.repeat(1_000));
     await cluster.mustCall(leader, 'SET', key, 'after the split');
     await cluster.pass(20_000);
-    await checkpoint(cluster, leader);
+    for (const machine of world.machines) if (machine !== follower) await checkpoint(cluster, machine);
     await cluster.pass(20_000);
     world.network.healAll();
     await cluster.until('it installs the snapshot', () => world.marks.has('log: installed a snapshot'));

@@ -1,5 +1,5 @@
 /**
- * The collector's memory and its pace. The model of history.test.ts checks the versions that it deletes.
+ * The collector's memory and its pace. The model of history.slow.test.ts checks the versions that it deletes.
  */
 import { strict as assert } from 'node:assert';
 import { Garbage, type GarbageLimits } from '../../../src/storage/data/garbage.ts';

@@ -1,4 +1,4 @@
-// For the programs of compat/reshape.
+// For the programs of `npm run reshape`.
 import assert from 'node:assert/strict';
 import { setTimeout } from 'node:timers/promises';
 

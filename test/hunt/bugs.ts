@@ -6,12 +6,12 @@ import { World } from '../raft/simulation/world.ts';
 import type { PlantedBug } from '../simulation/planted/bug.ts';
 import { plantedBugs } from '../simulation/planted-bugs.ts';
 import { runSeed } from '../simulation/run.ts';
-import type { Quarry } from './hunt.ts';
+import type { HuntedBug } from './hunt.ts';
 
 /** A seed of a whole cluster takes about a second, and one of the Raft core a few milliseconds. */
 const SEEDS_MAX = { cluster: 200, raftCore: 10_000 };
 
-function inCluster({ name, plant, options, caughtBy }: PlantedBug): Quarry {
+function inCluster({ name, plant, options, caughtBy }: PlantedBug): HuntedBug {
   return {
     name,
     caughtBy: [caughtBy].flat(),
@@ -27,7 +27,7 @@ function inCluster({ name, plant, options, caughtBy }: PlantedBug): Quarry {
   };
 }
 
-function inRaftCore({ name, options, caughtBy }: RaftCoreBug): Quarry {
+function inRaftCore({ name, options, caughtBy }: RaftCoreBug): HuntedBug {
   return {
     name: `Raft core: ${name}`,
     caughtBy: [caughtBy],
@@ -44,4 +44,4 @@ function inRaftCore({ name, options, caughtBy }: RaftCoreBug): Quarry {
   };
 }
 
-export const QUARRIES: readonly Quarry[] = [...plantedBugs.map(inCluster), ...RAFT_CORE_BUGS.map(inRaftCore)];
+export const ALL_BUGS: readonly HuntedBug[] = [...plantedBugs.map(inCluster), ...RAFT_CORE_BUGS.map(inRaftCore)];
