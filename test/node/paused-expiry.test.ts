@@ -1,5 +1,6 @@
 /** Expiry during CLIENT PAUSE, on complete nodes. */
 import assert from 'node:assert/strict';
+import { NULL_ARRAY } from '../../src/resp/reply.ts';
 import { plain } from '../server/harness.ts';
 import { LEFT, Scene, THREE } from './scene.ts';
 
@@ -44,6 +45,22 @@ describe('CLIENT PAUSE', () => {
       assert.ok(core.commitIndex > before, read);
     }
   });
+
+  for (const isWatchedLate of [false, true]) {
+    const rule = isWatchedLate ? 'commits if a field expired before WATCH' : 'aborts if a field expired after WATCH';
+    it(`${rule}, and a read has hidden it`, async () => {
+      scene = await Scene.start();
+      const watcher = await scene.cluster.client('n1');
+      for (const words of ['HSET h a 1 b 1', 'HPEXPIRE h 500 FIELDS 1 a']) await scene.ask(words);
+      if (!isWatchedLate) await scene.ask('WATCH h', watcher);
+      await scene.ask('CLIENT PAUSE 100000 WRITE');
+      await scene.cluster.time.pass(1_000);
+      assert.equal(await scene.ask('HGET h a'), null);
+      if (isWatchedLate) await scene.ask('WATCH h', watcher);
+      for (const words of ['MULTI', 'HGET h b']) await scene.ask(words, watcher);
+      assert.deepEqual(await scene.ask('EXEC', watcher), isWatchedLate ? ['1'] : NULL_ARRAY);
+    });
+  }
 
   it('lets the clients of other nodes replace expired keys and take lapsed locks', async () => {
     scene = await Scene.start({ members: THREE });
