@@ -18,7 +18,8 @@
  *
  * LevelDB also compacts without notice, and writes faster than any timer can measure. So the space for its largest
  * possible compaction must be free beforehand. The first ballast file is released when that space is lacking, and
- * neither entries nor snapshots may take it: on a small disk, the default reserve grows with the store.
+ * neither entries nor snapshots may take it: on a small disk, the default reserve grows with the store. An explicit
+ * reserve does not grow. If it is smaller than that space, the file is kept until the disk is nearly full.
  */
 import { messageOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
@@ -80,7 +81,10 @@ const FLOOR = 0.1;
 /** A write is in the log, and in LevelDB's write-ahead file or in a table; a compaction may copy it once more. */
 const COPIES_AT_ONCE = 2;
 const COPIES_MAX = 3;
-/** A write up to this size may take the space of a compaction: a follower must get any ordinary batch of deletions. */
+/**
+ * A write up to this size may take the space of a compaction, so that a follower still gets small batches of deletions.
+ * A full batch (BATCH_BYTES_MAX) is larger, and must leave that space free.
+ */
 const ORDINARY_WRITE_BYTES = 1024 * 1024;
 /** Disk space that an installation takes for each staged byte: compactions keep some records twice for a while. */
 const INSTALLED_PER_STAGED = 1.25;
@@ -101,7 +105,7 @@ export class DiskSpace implements DiskReport {
   level: DiskLevel = 'ok';
   totalBytes = 0;
   freeBytes = 0;
-  /** An upper bound of the size of the store. The compactor lowers it to the true size. */
+  /** An estimate: the size of LevelDB's tables when last measured, without its memtables, plus all writes since. */
   storeBytes = 0;
   /** Returns the size of the entries that LevelDB has not taken yet. */
   pendingBytes: () => number = () => 0;
@@ -284,10 +288,17 @@ export class DiskSpace implements DiskReport {
     this.totalBytes = space.totalBytes;
     this.freeBytes = space.freeBytes;
     this.#pendingBytes = this.pendingBytes();
-    if (this.freeBytes < this.#headroomBytes() && this.#ballast.release('first'))
+    if (this.#mustReleaseEarly() && this.#ballast.release('first'))
       this.freeBytes = platform.disk.space(directory)?.freeBytes ?? this.freeBytes;
     this.#availableBytes = this.freeBytes - COPIES_AT_ONCE * this.#pendingBytes;
     this.#setLevel(this.#presentLevel());
+  }
+
+  /** A compaction lacks space, and the reserve would keep clients from taking what the first ballast file frees. */
+  #mustReleaseEarly(): boolean {
+    const headroomBytes = this.#headroomBytes();
+    const explicitBytes = this.#options.reserveBytes();
+    return this.freeBytes < headroomBytes && (explicitBytes === 0 || explicitBytes >= headroomBytes);
   }
 
   #presentLevel(): DiskLevel {

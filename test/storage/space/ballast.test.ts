@@ -12,7 +12,7 @@ const MB = 1024 * 1024;
 const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0);
 
 /** A disk of 50 MB with a complete ballast, whose files give their space back. */
-function smallDisk(freeBytes: number) {
+function smallDisk(freeBytes: number, reserveBytes = 0) {
   const files = new Map([
     ['d/ballast-1', 10 * MB],
     ['d/ballast-2', 3.75 * MB],
@@ -26,7 +26,7 @@ function smallDisk(freeBytes: number) {
   const platform = { clock: time, timers: time, disk };
   const log = tellingLogger(() => undefined);
   const sizes = { segmentBytes: MB, writeBufferBytes: MB };
-  const space = new DiskSpace({ platform, directory: 'd', log, sizes, reserveBytes: () => 0 });
+  const space = new DiskSpace({ platform, directory: 'd', log, sizes, reserveBytes: () => reserveBytes });
   const inner = new MemoryDevice({ random: { u32: () => 1 }, schedule: setImmediate }).open();
   return { space, inner, store: new ReclaimingStore({ store: inner, space, platform, log }) };
 }
@@ -51,6 +51,12 @@ async function ballastAtClear(freeBytes: number): Promise<number> {
 describe('the ballast', () => {
   it('is released before a range is cleared whose compaction may not fit', async () => {
     assert.equal(await ballastAtClear(6 * MB), 0);
+  });
+
+  it('is kept if an explicit reserve would let clients take its space', () => {
+    const { space } = smallDisk(14 * MB, 6 * MB);
+    space.beforeWrite(20 * MB);
+    assert.equal(space.ballastBytes, 13.75 * MB);
   });
 
   it('is released before a write after which a compaction may not fit, and its space is not given to clients', async () => {
