@@ -9,7 +9,7 @@
  * - Only voters campaign and are counted, but every node answers a request, because a learner may have been
  *   promoted by an entry that it has not received.
  * - Pre-candidates whose requests cross would grant each other's prevotes, and then split the vote. So the one with the
- *   shorter log, or else the higher id, withdraws.
+ *   less up-to-date log, or else the higher id, withdraws.
  */
 import type { NodeId } from '../base/ids.ts';
 import { isVoterOf, membersOf } from './membership.ts';
@@ -154,7 +154,10 @@ export function handleVote(s: RaftState, m: Message): void {
   s.sendDurable(response, 0);
 }
 
-/** The log of the sender is known to be at least as up to date as this node's. */
+/**
+ * True if the sender has a more up-to-date log than this node, or an equal log and a lower id. The caller has checked
+ * that its log is not less up to date.
+ */
 function isBetterCandidate(s: RaftState, m: Message): boolean {
   return m.from < s.id || m.logTerm !== s.log.lastTerm || m.index !== s.log.lastIndex;
 }

@@ -3,7 +3,7 @@
  * batch. The acknowledgements of one Ready are coalesced into one, which is sent when the entries are durable.
  */
 import { FORGOTTEN, type LogIndex } from '../base/ids.ts';
-import { becomeFollower, setLeader } from './roles.ts';
+import { becomeFollower } from './roles.ts';
 import type { RaftState } from './state.ts';
 import { NO_ACK } from './state.ts';
 import { ENTRY_TYPES, MESSAGE_TYPES } from './types.ts';
@@ -14,9 +14,9 @@ import { violated } from './violation.ts';
 export function followSender(s: RaftState, m: Message): void {
   if (s.role === 'leader') violated(`nodes ${s.id} and ${m.from} both lead term ${s.term}`);
   if (s.leader !== 0 && s.leader !== m.from) violated(`nodes ${s.leader} and ${m.from} both lead term ${s.term}`);
-  if (s.role !== 'follower') becomeFollower(s, m.term, m.from);
+  // A follower without a leader may have a shortened timeout (`withdraw`, `forgetLeader`), so it draws a new one too.
+  if (s.role !== 'follower' || s.leader === 0) becomeFollower(s, m.term, m.from);
   s.electionElapsed = 0;
-  setLeader(s, m.from);
 }
 
 export function handleAppend(s: RaftState, m: Message): void {

@@ -2,6 +2,7 @@
  * Changes of role. `term` and `role` change only here; the vote also changes in election.ts.
  *
  *     follower --time-out--> preCandidate --majority would vote--> candidate --majority voted--> leader
+ *         ^______withdrawal______|                                                                  |
  *         ^_______ a higher term, a leader of this term, or a lost election ________________________|
  */
 import { FORGOTTEN, type NodeId, type Term } from '../base/ids.ts';

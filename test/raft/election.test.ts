@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { RaftCore } from '../../src/raft/core.ts';
 import { BLANK_CONF } from '../../src/raft/membership.ts';
-import { ENTRY_TYPES, type Message } from '../../src/raft/types.ts';
+import { ENTRY_TYPES, MESSAGE_TYPES, type Message } from '../../src/raft/types.ts';
 import { DEFAULT_CONFIG } from './scenario-group.ts';
 
 const TERM = 1;
@@ -47,6 +47,18 @@ describe('voters that time out at the same moment', () => {
         );
       }),
     );
+  });
+
+  it('wait a whole timeout again if the old leader reappears after they gave way', () => {
+    const [first, second] = survivors([1, 1]);
+    for (const core of [first, second]) core.campaign();
+    const request = first.ready().messages.find(({ to }) => to === second.id);
+    assert.ok(request);
+    second.step(request);
+    assert.equal(second.role, 'follower');
+    second.step({ ...request, type: MESSAGE_TYPES.heartbeat, from: 3, term: TERM, index: 0, logTerm: 0 });
+    for (let tick = 1; tick < DEFAULT_CONFIG.electionTicks; tick++) second.tick();
+    assert.equal(second.role, 'follower');
   });
 
   it('ask again after their own timeout if the voter to which they gave way has died', () => {
