@@ -1,7 +1,9 @@
 /** What streams store from cluster version 4 on: the order of deliveries, idempotent producers, and nodes. */
 import { strict as assert } from 'node:assert';
 import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/framework/encoding-limits.ts';
+import { Group } from '../../src/commands/streams/group.ts';
 import { Stream } from '../../src/commands/streams/stream.ts';
+import { Evaluator } from '../../src/partition/leader/evaluator.ts';
 import { isCollection } from '../../src/values/codec.ts';
 import { PackedCollection } from '../../src/values/collections/packed.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
@@ -99,6 +101,36 @@ describe('XREADGROUP with CLAIM', () => {
     }
     assert.ok(lookUps < 20, `${lookUps} entries were looked up`);
     assert.match(await ask(leader, 'XPENDING s g'), /^\*4 :100 /);
+  });
+
+  it('drops a bounded number of places in one change while it waits', async () => {
+    const leader = await TestLeader.create();
+    await askAll(leader, 1_100, (i) => `XADD s ${i} f v`);
+    await ask(leader, 'XGROUP CREATE s g 0');
+    await ask(leader, 'XREADGROUP GROUP g c STREAMS s >');
+    await ask(leader, 'XAUTOCLAIM s g d 0 0 COUNT 1100 JUSTID');
+    leader.submit('waiter', 'XREADGROUP GROUP g e BLOCK 0 CLAIM 500000 STREAMS s >'.split(' '));
+    await ask(leader, 'XLEN s');
+    const { dropPlace } = Group.prototype;
+    const { changeInBackground } = Evaluator.prototype;
+    let dropped = 0;
+    let most = 0;
+    Group.prototype.dropPlace = function (...args) {
+      most = Math.max(most, ++dropped);
+      return dropPlace.apply(this, args);
+    };
+    Evaluator.prototype.changeInBackground = function (change) {
+      dropped = 0;
+      return changeInBackground.call(this, change);
+    };
+    try {
+      await ask(leader, 'XTRIM s MAXLEN 0');
+      await ask(leader, 'XGROUP CREATECONSUMER s g other');
+    } finally {
+      Group.prototype.dropPlace = dropPlace;
+      Evaluator.prototype.changeInBackground = changeInBackground;
+    }
+    assert.ok(most > 0 && most <= 1_000, `${most} places were dropped at once`);
   });
 });
 

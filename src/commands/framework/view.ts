@@ -211,7 +211,10 @@ export interface Condition {
   readonly claim?: { readonly claimant: string; readonly terms: Terms };
   /** Partition time from which the condition is met, unless the key changes: 0 if it is met, Infinity if never. */
   metAtMs(view: View, keyRef: KeyRef): number;
-  /** Makes a change that no client sees, and that spares this check and later ones work. A check itself is undone. */
+  /**
+   * Makes a short change that saves work for this check and later ones; a check itself is undone. The change alters no
+   * reply, but WATCH and client tracking see the key's new version.
+   */
   tidy?(view: View, keyRef: KeyRef): void;
 }
 

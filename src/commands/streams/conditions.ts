@@ -9,6 +9,9 @@ import { findIdle, forgetDeleted } from './delivery-order.ts';
 import { findMembership } from './group.ts';
 import { findStream, type Stream } from './stream.ts';
 
+/** The places of deleted entries that one background change drops. Later checks drop the rest. */
+const TIDIED_PLACES_MAX = 1_000;
+
 /** The key holds a stream with an entry after this id. */
 export function hasEntryAfter(id: StreamId): Condition {
   return {
@@ -55,7 +58,10 @@ export function hasNewsOrIdleFor(group: string, minIdleMs: number): Condition {
     tidy: (view, keyRef) => {
       const found = streamAt(view, keyRef) === undefined ? undefined : findMembership(view, keyRef, group);
       if (found === undefined || hasAfter(found.stream, found.group.lastId)) return;
-      atOnce(forgetDeleted(found.group, atOnce(findIdle(found, Number.NEGATIVE_INFINITY, 1))));
+      // No entry has ever been deleted or trimmed.
+      if (found.stream.entriesAdded === found.stream.length) return;
+      const idle = atOnce(findIdle(found, Number.NEGATIVE_INFINITY, 1));
+      atOnce(forgetDeleted(found.group, { ...idle, deleted: idle.deleted.slice(0, TIDIED_PLACES_MAX) }));
     },
   };
 }
