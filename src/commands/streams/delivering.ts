@@ -35,7 +35,7 @@ export function* newSteps(delivery: Delivery): InSteps<Reply | null> {
   for (const id of newIds(delivery, delivery.count - claimedCount)) {
     const shown = showEntry(size, id, stream.entry(id) ?? '');
     entries.push(minIdleMs === null ? shown : [...shown, 0, 0]);
-    advance(group, stream, id);
+    advance(group, stream, id, entries.length === claimedCount + 1);
     if (!isTrusted) group.deliverInOrder(id, { deliveredAtMs: nowMs, count: 1, consumer });
     if (entries.length % ENTRIES_PER_STEP === 0) yield;
   }

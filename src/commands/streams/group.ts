@@ -355,10 +355,13 @@ function readTimes(payload: string): ConsumerTimes {
 // ---------------------------------------------------------------------------------------------------------------
 // How far a group is
 
-/** Records that the group was delivered this entry, which comes after all that it had before. */
-export function advance(group: Group, stream: Stream, id: StreamId): void {
+/**
+ * Records that the group was delivered this entry, which comes after all that it had before. `isFirst`: it is the first
+ * new entry of this read. Otherwise the group's last entry was just delivered, and so is still in the stream.
+ */
+export function advance(group: Group, stream: Stream, id: StreamId, isFirst: boolean): void {
   const { entriesRead, lastId } = group;
-  if (entriesRead !== UNKNOWN && !hasGapFrom(stream, lastId) && !isBeforeFirst(stream, lastId))
+  if (entriesRead !== UNKNOWN && !hasGapFrom(stream, lastId) && !(isFirst && isBeforeFirst(stream, lastId)))
     group.entriesRead = Number(entriesRead) + 1;
   else if (stream.entriesAdded !== 0) group.entriesRead = entriesUpTo(stream, id);
   group.lastId = id;
