@@ -14,7 +14,7 @@ import {
   VERSION_OF_VALKEY,
 } from '../values/rdb/format.ts';
 import { isMalformed, malformed } from '../values/rdb/malformed.ts';
-import { openDump } from '../values/rdb/reader.ts';
+import { newerVersionOf, openDump } from '../values/rdb/reader.ts';
 import { DumpWriter } from '../values/rdb/writer.ts';
 import { asBuffer } from '../values/string.ts';
 import type { Input, Parsing } from './input.ts';
@@ -105,8 +105,8 @@ export function unsupportedTypeOf(dump: Buffer): string | null {
 
 /** Throws 'BYTES_MALFORMED' if a logged RESTORE has a dump of a later Redis. */
 export function mustKnowVersionOf(dump: Buffer): void {
-  const version = dump.length < FOOTER_BYTES ? 0 : dump.readUInt16LE(dump.length - FOOTER_BYTES);
-  if (version > VERSION_MAX && !hasValkeyNumbers(version)) throw tooNew('it restores a dump of', version, VERSION_MAX);
+  const version = newerVersionOf(dump);
+  if (version !== null) throw tooNew('it restores a dump of', version, VERSION_MAX);
 }
 
 function tooNew(subject: string, version: number, newest: number): Error {

@@ -21,6 +21,12 @@ export interface Shebang {
 
 const NONE: Shebang = { length: 0, flags: null };
 
+/** The flags that a script declares. Null if it is unknown, or has no valid line `#!lua`. */
+export function declaredFlags(body: Uint8Array | undefined): Shebang['flags'] {
+  const shebang = body === undefined ? NONE : parseShebang(body);
+  return shebang instanceof ErrorReply ? null : shebang.flags;
+}
+
 export function parseShebang(body: Uint8Array): Shebang | ErrorReply {
   if (body[0] !== 0x23 || body[1] !== 0x21) return NONE;
   const end = body.indexOf(NEWLINE);

@@ -5,8 +5,8 @@
  */
 import { latin1Of } from '../base/latin1.ts';
 import { scriptKeyCount } from '../commands/scripts/scripts.ts';
-import { ErrorReply, ReplyError } from '../resp/reply.ts';
-import { parseShebang } from '../scripting/shebang.ts';
+import { type ErrorReply, ReplyError } from '../resp/reply.ts';
+import { declaredFlags } from '../scripting/shebang.ts';
 import { ANY_SCRIPT, ENTRY } from './command-entry.ts';
 import type { CommandEntry } from './command-entry.ts';
 import type { ServerContext } from './context.ts';
@@ -46,8 +46,7 @@ export function mayWrite(
   }
   const isDigest = (entry.bits & ENTRY.scriptDigest) !== 0;
   const body = isDigest ? cluster.scripts.get(argv[1]?.toString('latin1').toLowerCase() ?? '') : argv[1];
-  const shebang = body === undefined ? null : parseShebang(body);
-  return shebang === null || shebang instanceof ErrorReply || shebang.flags?.includes('no-writes') !== true;
+  return declaredFlags(body)?.includes('no-writes') !== true;
 }
 
 /**

@@ -33,7 +33,7 @@ import {
 import { ErrorReply, OK, PONG, type Reply, ReplyError } from '../../resp/reply.ts';
 import { PAUSED, type PausedScript, type ScriptHost } from '../../scripting/host.ts';
 import type { Library } from '../../scripting/library.ts';
-import { parseShebang } from '../../scripting/shebang.ts';
+import { declaredFlags } from '../../scripting/shebang.ts';
 import {
   type CallMode,
   type ScriptLog,
@@ -432,8 +432,8 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
   }
 
   #allowsOom(): boolean {
-    const head = this.library?.functions.find(({ name }) => name === this.name) ?? parseShebang(this.body);
-    return !(head instanceof ErrorReply) && head.flags?.includes('allow-oom') === true;
+    const flags = this.library?.functions.find(({ name }) => name === this.name)?.flags ?? declaredFlags(this.body);
+    return flags?.includes('allow-oom') === true;
   }
 
   /** Commands of the session that make sense within a script; SELECT is the last of them. */

@@ -4,9 +4,9 @@
  */
 import { latin1Of } from '../../base/latin1.ts';
 import { fail, NO_SCRIPT, NOT_AN_INTEGER, SCRIPT_NOT_ALLOWED } from '../../resp/errors.ts';
-import { ErrorReply, type Reply } from '../../resp/reply.ts';
+import type { Reply } from '../../resp/reply.ts';
 import { sha1Hex } from '../../scripting/sha1.ts';
-import { parseShebang } from '../../scripting/shebang.ts';
+import { declaredFlags } from '../../scripting/shebang.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import type { DataCommand, ScriptRequests } from '../framework/spec.ts';
@@ -35,9 +35,9 @@ export function createScriptCommands(options: ScriptCommandOptions): readonly Da
   const complexity = 'Depends on the script that is executed.';
   const flags = ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys'] as const;
   const rest = [integer('numkeys'), optional(many(key())), optional(many(text('arg')))];
-  const byBody: ScriptRequests = { flagsOf: (argv) => flagsIn(argv[1]), readerOf };
+  const byBody: ScriptRequests = { flagsOf: (argv) => declaredFlags(argv[1]), readerOf };
   const byDigest: ScriptRequests = {
-    flagsOf: (argv) => flagsIn(options.bodyOf(latin1Of(argv[1] ?? NO_BYTES).toLowerCase())),
+    flagsOf: (argv) => declaredFlags(options.bodyOf(latin1Of(argv[1] ?? NO_BYTES).toLowerCase())),
     readerOf,
   };
   const specs = [
@@ -100,11 +100,6 @@ export function createScriptCommands(options: ScriptCommandOptions): readonly Da
     ...specs.map((spec) => forUsers(spec, runner, callerOf)),
     ...createFunctionCommands(runners, options.functions ?? NO_FUNCTIONS, callerOf),
   ];
-}
-
-function flagsIn(body: Buffer | undefined): readonly string[] | null {
-  const shebang = parseShebang(body ?? NO_BYTES);
-  return shebang instanceof ErrorReply ? null : shebang.flags;
 }
 
 function readerOf(argv: readonly Buffer[]): string | null {

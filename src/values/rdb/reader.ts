@@ -43,7 +43,13 @@ export function* footerProblemOf(dump: Uint8Array): InSteps<'damaged' | 'newer' 
     sum.add(dump, at, Math.min(end + 2, at + CHECKED_PER_STEP));
   }
   if (sum.low !== getU32(dump, end + 2) || sum.high !== getU32(dump, end + 6)) return 'damaged';
-  return versionOf(dump) > VERSION_MAX && !hasValkeyNumbers(versionOf(dump)) ? 'newer' : null;
+  return newerVersionOf(dump) === null ? null : 'newer';
+}
+
+/** The version of the dump if it is of a later Redis; otherwise null. */
+export function newerVersionOf(dump: Uint8Array): number | null {
+  const version = dump.length < FOOTER_BYTES ? 0 : versionOf(dump);
+  return version > VERSION_MAX && !hasValkeyNumbers(version) ? version : null;
 }
 
 export function versionOf(dump: Uint8Array): number {
