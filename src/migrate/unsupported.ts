@@ -48,9 +48,9 @@ export class UnsupportedData {
     else if (record.kind === 'remark' && this.#notes.size < NOTES_MAX) this.#notes.add(record.text);
   }
 
-  /** The command has changed this key by what a key that was left out holds. */
+  /** The command has written this key, using the value of a key that was left out. */
   noteDependent({ database, key }: KeyAt, { name }: LoggedCommand): void {
-    this.#nameOnce(database, key, `depends on an unsupported key through ${printable(name)}`);
+    this.#nameOnce(database, key, `was written by ${printable(name)}, which read an unsupported key`);
   }
 
   /** False, after naming its key, if Kahuna cannot replay the command. Throws if it is not about data, like CONFIG. */

@@ -214,7 +214,7 @@ describe('importing and exporting files @slow', () => {
       assert.equal(await keysAfter('SET a 1', 'RENAME a big', 'APPEND big x'), 'big');
       assert.equal(await keysAfter('SET a 1', 'RENAME big a', 'RPUSH a x', 'RPUSH big x'), 'big');
       assert.equal(await keysAfter('SADD a x', 'SADD sum y', 'SUNIONSTORE sum a big', 'SADD sum z'), 'a');
-      assert.match(printed, /key "sum" of database 0 depends on an unsupported key through SUNIONSTORE/);
+      assert.match(printed, /key "sum" of database 0 was written by SUNIONSTORE, which read an unsupported key/);
       for (const line of ['MOVE big 1', 'SWAPDB 0 1'])
         assert.equal(await keysAfter(line, 'RPUSH big x', 'SELECT 1', 'RPUSH big x'), 'big', line);
       assert.equal(await keysAfter('COPY big a DB 1', 'RPUSH big x', 'RPUSH a x', 'SELECT 1', 'RPUSH a x'), 'a');

@@ -1,6 +1,7 @@
 /**
  * Deletes expired keys and elements at a partition's leader. The deletion is logged when a request finds the key
- * expired, or shortly after its expiry. During CLIENT PAUSE on the leader's node, only writes delete what they find.
+ * expired, or shortly after its expiry. During CLIENT PAUSE on the leader's node, nothing is deleted in the background
+ * or by a client's plain read. Writes, WATCH and internal requests still delete what they find.
  *
  * Only keys in memory are deleted, in the order of the expiry heap. The expiry index names the others
  * (stored-expiries.ts), and they are brought into memory when they are due (expired-records.ts). A key that a flush has

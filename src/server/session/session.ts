@@ -602,8 +602,7 @@ export class Session extends SessionState implements ConnectionHandler {
     this.endAfterReplies();
   }
 
-  /** Moves the replies that are in order into the output. */
-  /** Returns the size of the replies that it has encoded. */
+  /** Moves the replies that are in order into the output, and returns their encoded size. */
   #drain(): number {
     const output = this.#output.buffer;
     const before = output.byteLength;

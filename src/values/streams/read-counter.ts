@@ -14,7 +14,7 @@ export interface StreamCounts {
   readonly entriesAdded: Int64;
   readonly lastId: StreamId;
   readonly maxDeletedId: StreamId;
-  /** Undefined if there is no entry. It may have to be loaded, so it is read last. */
+  /** Undefined if there is no entry. Reading it may load an entry from disk. */
   readonly firstId: StreamId | undefined;
 }
 
