@@ -35,14 +35,18 @@ describe('CLIENT PAUSE', () => {
 
   it('logs the time at which it has hidden a key, so that no later leader shows the key again', async () => {
     scene = await Scene.start();
-    await scene.ask(`SET ${LEFT} v PX 500`);
+    await scene.ask(`SET ${LEFT}1 v PX 900`);
+    await scene.ask(`SET ${LEFT}2 v PX 1900`);
     await scene.ask('CLIENT PAUSE 100000 WRITE');
-    for (const read of [`GET ${LEFT}`, `XINFO STREAM ${LEFT}`]) {
+    for (const read of [`GET ${LEFT}1`, `XINFO STREAM ${LEFT}2`]) {
       await scene.cluster.time.pass(1_000);
       const { core } = scene.replicaAt('n1', 1);
       const before = core.lastIndex;
       await scene.ask(read);
       assert.ok(core.commitIndex > before, read);
+      const logged = core.lastIndex;
+      await scene.ask(read);
+      assert.equal(core.lastIndex, logged, `${read} is logged only once`);
     }
   });
 

@@ -17,6 +17,8 @@ import type { LocalParticipants } from './local-participants.ts';
 export interface ExpiredKey extends KeyName {
   /** False if only some of its elements have expired. */
   readonly isGone: boolean;
+  /** Set if the key's own TTL has ended. */
+  readonly expiresAtMs?: number;
   /** Set if expired fields were deleted: the number of fields before and after that. */
   readonly fields?: { readonly before: number; readonly after: number };
 }
@@ -89,13 +91,13 @@ export class LiveKeys {
   /** `fieldCount` is given if the key ends because its last fields, this many, have expired. */
   #expire(resident: ResidentKey, fieldCount?: number): undefined {
     const isByFields = fieldCount !== undefined;
-    const { namespace, key, lock } = resident;
+    const { namespace, key, lock, expiresAtMs } = resident;
     if (lock !== null) this.#participants.pass(lock, true);
     this.expired.push({
       namespace,
       key,
       isGone: true,
-      ...(isByFields ? { fields: { before: fieldCount, after: 0 } } : null),
+      ...(isByFields ? { fields: { before: fieldCount, after: 0 } } : { expiresAtMs }),
     });
     this.#delete(resident);
     if (isByFields) this.#events.emit('hexpired', namespace, key);

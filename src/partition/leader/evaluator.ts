@@ -215,7 +215,7 @@ export class Evaluator {
   /** The reply together with the messages that it carries. Throws RequestAborted if it or the changes are too large. */
   answerOf(job: Job, reply: Reply): Reply {
     const { outbox } = this.view;
-    if (this.sparesExpired && this.view.live.expired.length !== 0) this.spareExpired();
+    if (this.sparesExpired && this.view.live.expired.length !== 0) this.spareExpired(this.view.live.expired);
     // The receiver of an internal request's answer does not look for messages.
     const isCarrying = outbox.count !== 0 && job.origin !== 'node';
     const answer = isCarrying ? withPublications(outbox.takeAll(), encodeReply(reply, job.protocol)) : reply;
@@ -226,12 +226,15 @@ export class Evaluator {
 
   /**
    * Undoes the deletions of a read that has found expired keys. The answer waits for an entry with the present time
-   * instead, so that these keys have expired at every later leader too.
+   * instead, so that these keys have expired at every later leader too, unless an applied entry ensures that already.
    */
-  spareExpired(): void {
+  spareExpired(expired: readonly ExpiredKey[]): void {
     const { view } = this;
+    const { timeMs } = this.#host.appliedState;
+    const isLogged = expired.every(({ expiresAtMs }) => expiresAtMs !== undefined && expiresAtMs <= timeMs);
     view.undoAll();
     view.live.forgetExpired();
+    if (isLogged) return;
     view.clock.promiseTime();
     view.reads.observe(this.batch.index);
     this.#host.wake();

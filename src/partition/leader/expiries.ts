@@ -119,7 +119,7 @@ export class Expiries {
     view.live.forgetExpired();
     this.#evaluator.beginInBackground();
     view.participants.own = own;
-    if (sparesExpired) this.#evaluator.spareExpired();
+    if (sparesExpired) this.#evaluator.spareExpired(expired);
     else this.#deleteEach(expired);
     const index = view.reads.evaluatedIndex;
     if (view.hasChanged) this.#evaluator.keepChanges();
