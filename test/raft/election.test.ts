@@ -8,14 +8,14 @@ import { DEFAULT_CONFIG } from './scenario-group.ts';
 const TERM = 1;
 
 /** The voters that are left of a group whose leader, the voter with the highest id, has died. */
-function survivors(logLengths: readonly number[]): readonly RaftCore[] {
+function survivors(logLengths: readonly number[], random = 0): readonly RaftCore[] {
   const voters = Array.from({ length: logLengths.length + 1 }, (_, i) => i + 1);
   const snapshot = { index: 0, term: 0, confState: { ...BLANK_CONF, voters } };
   const entry = { term: TERM, type: ENTRY_TYPES.normal, data: new Uint8Array(0) };
   return logLengths.map((length, i) => {
     const entries = Array.from({ length }, (_, at) => ({ ...entry, index: at + 1 }));
     const stored = { hardState: { term: TERM, vote: 0, commit: 0 }, snapshot, entries, applied: 0 };
-    return new RaftCore({ ...DEFAULT_CONFIG, id: i + 1, randomU32: () => 0 }, stored);
+    return new RaftCore({ ...DEFAULT_CONFIG, id: i + 1, randomU32: () => random }, stored);
   });
 }
 
@@ -50,14 +50,14 @@ describe('voters that time out at the same moment', () => {
   });
 
   it('wait a whole timeout again if the old leader reappears after they gave way', () => {
-    const [first, second] = survivors([1, 1]);
+    const [first, second] = survivors([1, 1], DEFAULT_CONFIG.electionTicks - 1);
     for (const core of [first, second]) core.campaign();
     const request = first.ready().messages.find(({ to }) => to === second.id);
     assert.ok(request);
     second.step(request);
     assert.equal(second.role, 'follower');
     second.step({ ...request, type: MESSAGE_TYPES.heartbeat, from: 3, term: TERM, index: 0, logTerm: 0 });
-    for (let tick = 1; tick < DEFAULT_CONFIG.electionTicks; tick++) second.tick();
+    for (let tick = 0; tick <= DEFAULT_CONFIG.electionTicks; tick++) second.tick();
     assert.equal(second.role, 'follower');
   });
 
