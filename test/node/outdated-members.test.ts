@@ -79,6 +79,7 @@ describe('release 0.1.0 as a member', () => {
     await scene.heal();
     assert.deepEqual(formats(), [6, 1, 6]);
     await scene.start('n2');
+    await scene.heal();
     assert.equal(await scene.ask('GET k', await scene.cluster.client('n2')), 'v');
     await scene.close();
   });

@@ -11,7 +11,7 @@ describe('CLIENT PAUSE', () => {
 
   afterEach(() => scene.close());
 
-  it('hides keys and fields that expire, and deletes them only after its end', async () => {
+  it('hides keys that expire, and deletes them and unread fields only after its end', async () => {
     scene = await Scene.start();
     for (const words of ['SET read v PX 500', 'SET unread v PX 500', 'HSET h a 1 b 1', 'HPEXPIRE h 500 FIELDS 1 a'])
       await scene.ask(words);
@@ -21,7 +21,6 @@ describe('CLIENT PAUSE', () => {
     await scene.ask('CLIENT PAUSE 5000 WRITE');
     await scene.cluster.time.pass(1_000);
     assert.equal(await scene.ask('GET read'), null);
-    assert.deepEqual(await scene.ask('HKEYS h'), ['b']);
     assert.match(String(await scene.ask('XINFO STREAM read')), /no such key/);
     await scene.cluster.time.pass(1_000);
     assert.equal(await scene.ask('DBSIZE'), 3);
@@ -52,7 +51,7 @@ describe('CLIENT PAUSE', () => {
 
   for (const isWatchedLate of [false, true]) {
     const rule = isWatchedLate ? 'commits if a field expired before WATCH' : 'aborts if a field expired after WATCH';
-    it(`${rule}, and a read has hidden it`, async () => {
+    it(`${rule}, and a read has found it gone`, async () => {
       scene = await Scene.start();
       const watcher = await scene.cluster.client('n1');
       for (const words of ['HSET h a 1 b 1', 'HPEXPIRE h 500 FIELDS 1 a']) await scene.ask(words);

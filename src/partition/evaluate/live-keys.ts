@@ -26,7 +26,7 @@ export interface ExpiredKey extends KeyName {
 interface LiveKeysParts {
   readonly reads: Pick<KeyReads, 'resident' | 'observe' | 'absentSince' | 'changedAt'>;
   readonly changes: Pick<KeyChanges, 'delete' | 'dropEnded' | 'schedule'>;
-  readonly participants: Pick<LocalParticipants, 'pass' | 'locks'>;
+  readonly participants: Pick<LocalParticipants, 'pass'>;
   readonly events: Pick<EventFilter, 'emit'>;
 }
 
@@ -57,17 +57,7 @@ export class LiveKeys {
     const resident = this.#reads.resident(namespace, key);
     if (resident?.value === undefined) return this.#reads.absentSince(namespace, key) <= version;
     const isOver = resident.expiresAtMs !== 0 && resident.expiresAtMs <= nowMs;
-    return !isOver && !this.#mayHaveHiddenFields(resident, nowMs) && this.#reads.changedAt(resident) === version;
-  }
-
-  /**
-   * True if a read may have seen that a field is gone, although the version is the same: during CLIENT PAUSE a read
-   * does not delete it. A lookup that takes a version deletes the expired fields first, so a retry does not fail on
-   * them again. While a transaction holds the key or the partition, such a read waits instead.
-   */
-  #mayHaveHiddenFields({ value, lock }: ResidentKey, nowMs: number): boolean {
-    if (value === undefined || !isCollection(value) || !hasFieldExpired(value.nextDueMs, nowMs)) return false;
-    return lock === null && this.#participants.locks.exclusiveHolder === null;
+    return !isOver && this.#reads.changedAt(resident) === version;
   }
 
   /** The resident key if it exists and has not expired; otherwise undefined, or its tombstone. */

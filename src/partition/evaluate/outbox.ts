@@ -2,7 +2,7 @@
  * The messages that an evaluation has published, and the events of its changes. They are sent after the commit, and are
  * discarded if the evaluation is undone.
  */
-import type { KeyEvent } from '../../commands/framework/key-events.ts';
+import type { KeyEvent, KeyEventName } from '../../commands/framework/key-events.ts';
 import { type Announcement, isKeyEvent, isScriptReads } from '../../commands/framework/publication.ts';
 import { changesTooLarge } from '../../resp/errors.ts';
 import { CHANGES_BYTES_MAX } from '../limits.ts';
@@ -55,6 +55,10 @@ export class Outbox {
   /** Discards the messages after the first `count`. */
   truncate(count: number): void {
     if (this.#publications.length > count) this.#publications.length = count;
+  }
+
+  discardEvents(name: KeyEventName): void {
+    this.#publications = this.#publications.filter((one) => !isKeyEvent(one) || one.name !== name);
   }
 
   clear(): void {

@@ -69,7 +69,7 @@ export class Evaluator {
   isOver = false;
   /** May add changes to each batch before it is proposed (relocations.ts). */
   beforeClose: ((batch: Batch) => void) | null = null;
-  /** The present evaluation is a client's read that began while expiry was paused: it must delete nothing. */
+  /** The present evaluation is a client's read that began while expiry was paused: it must delete no key. */
   sparesExpired = false;
   readonly #host: LeaderHost;
   readonly #parts: EvaluatorParts;
@@ -130,7 +130,6 @@ export class Evaluator {
     view.begin(tellsTime ? time.renewed() : time.now(), job?.protocol ?? 2);
     view.events.classes = eventDemand.classes === 0 ? 0 : eventsOf(job, eventDemand);
     this.sparesExpired = job !== null && this.#host.isExpiryPaused === true && job.origin !== 'node' && !job.mayWrite;
-    if (this.sparesExpired) view.events.classes &= KEY_EVENTS.keymiss;
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -215,7 +214,7 @@ export class Evaluator {
   /** The reply together with the messages that it carries. Throws RequestAborted if it or the changes are too large. */
   answerOf(job: Job, reply: Reply): Reply {
     const { outbox } = this.view;
-    if (this.sparesExpired && this.view.live.expired.length !== 0) this.spareExpired(this.view.live.expired);
+    if (this.sparesExpired) this.spareExpired(this.view.live.expired);
     // The receiver of an internal request's answer does not look for messages.
     const isCarrying = outbox.count !== 0 && job.origin !== 'node';
     const answer = isCarrying ? withPublications(outbox.takeAll(), encodeReply(reply, job.protocol)) : reply;
@@ -227,17 +226,23 @@ export class Evaluator {
   /**
    * Undoes the deletions of a read that has found expired keys. The answer waits for an entry with the present time
    * instead, so that these keys have expired at every later leader too, unless an applied entry ensures that already.
+   *
+   * False, and nothing is undone, if it has found expired fields. Only their deletion changes the version of the hash, by
+   * which a transaction that has seen them learns that they are gone.
    */
-  spareExpired(expired: readonly ExpiredKey[]): void {
+  spareExpired(expired: readonly ExpiredKey[]): boolean {
+    if (expired.length === 0 || expired.some(({ expiresAtMs }) => expiresAtMs === undefined)) return false;
     const { view } = this;
     const { timeMs } = this.#host.appliedState;
-    const isLogged = expired.every(({ expiresAtMs }) => expiresAtMs !== undefined && expiresAtMs <= timeMs);
     view.undoAll();
     view.live.forgetExpired();
-    if (isLogged) return;
-    view.clock.promiseTime();
-    view.reads.observe(this.batch.index);
-    this.#host.wake();
+    view.outbox.discardEvents('expired');
+    if (expired.some(({ expiresAtMs = 0 }) => expiresAtMs > timeMs)) {
+      view.clock.promiseTime();
+      view.reads.observe(this.batch.index);
+      this.#host.wake();
+    }
+    return true;
   }
 
   /** The reply is logged together with the changes, or may have to reach another node as one message. */

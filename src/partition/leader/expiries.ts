@@ -119,8 +119,7 @@ export class Expiries {
     view.live.forgetExpired();
     this.#evaluator.beginInBackground();
     view.participants.own = own;
-    if (sparesExpired) this.#evaluator.spareExpired(expired);
-    else this.#deleteEach(expired);
+    if (!sparesExpired || !this.#evaluator.spareExpired(expired)) this.#deleteEach(expired);
     const index = view.reads.evaluatedIndex;
     if (view.hasChanged) this.#evaluator.keepChanges();
     return index;
