@@ -256,7 +256,7 @@ describe('the programs', function () {
     assert.equal(own.err, 'kahuna-cluster: --port: each node has its own; use --ports\n');
   });
 
-  it('a node becomes a cluster of three, and is alone again, while clients count @slow', async () => {
+  it('a node becomes a cluster of three, and is alone again, while clients count', async () => {
     let isOver = false;
     const counted = Promise.all(['a', 'b', 'c'].map((key) => count(port, `count:${key}`, () => isOver)));
     const others = await Promise.all(
