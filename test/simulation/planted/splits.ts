@@ -18,7 +18,7 @@ export const SPLIT_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed(splitting),
-    caughtBy: 'register',
+    caughtBy: ['register', 'replicas'],
   },
   {
     name: 'a step of a transaction changes keys that have left the partition',

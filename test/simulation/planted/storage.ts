@@ -197,7 +197,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         };
       },
     },
-    caughtBy: 'process',
+    caughtBy: 'replicas',
   },
 ];
 
