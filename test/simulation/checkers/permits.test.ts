@@ -4,7 +4,7 @@ import { checkLimit, checkOrder, type WeightedGrant } from './permits.ts';
 
 function grant(owner: string, token: number, fields: Partial<WeightedGrant> = {}): WeightedGrant {
   const times = { startMs: 0, endMs: 10 * token, leaseEndMs: 1_000, releaseMs: Number.POSITIVE_INFINITY };
-  return { owner, token, permits: 1, isQueued: true, ...times, ...fields };
+  return { owner, token, permits: 1, isQueued: true, waitedUntilMs: 1_000, ...times, ...fields };
 }
 
 describe('the checker of permits', () => {
@@ -25,9 +25,10 @@ describe('the checker of permits', () => {
     assert.equal(checkOrder('s', [grant('a', 1, { startMs: 6 }), grant('b', 2)], seen('b')).length, 1);
   });
 
-  it('accepts that a place is not kept for ever, nor for a request that was sent again', () => {
+  it('accepts that a place is not kept for ever, nor for a request that was sent again or whose wait has ended', () => {
     const queues = [{ endMs: 5, keptUntilMs: 100, owners: ['b', 'a'] }];
     assert.deepEqual(checkOrder('s', [grant('a', 11), grant('b', 12)], queues), []);
     assert.deepEqual(checkOrder('s', [grant('a', 1), grant('b', 2, { isQueued: false })], queues), []);
+    assert.deepEqual(checkOrder('s', [grant('a', 1), grant('b', 2, { waitedUntilMs: 8 })], queues), []);
   });
 });

@@ -8,6 +8,11 @@ export interface WeightedGrant extends Grant {
   readonly permits: number;
   /** It was granted to a single request that waited in the queue if it had to, and that was not sent again. */
   readonly isQueued: boolean;
+  /**
+   * Its WAIT certainly lasted until this time. If the answer to a wait that has ended is lost, the node repeats the
+   * request, which may then be granted as a new one.
+   */
+  readonly waitedUntilMs: number;
 }
 
 /** A reader of a shared lock counts as one permit, and a writer as `limit`. */
@@ -45,7 +50,7 @@ export function checkOrder(
     const later = queued.filter((grant) => grant.startMs > endMs && grant.endMs < keptUntilMs);
     for (const [i, waiter] of waiters.entries()) {
       const first = [...waiters.slice(i + 1), ...later].find(
-        (other) => other.token < waiter.token && other.endMs < keptUntilMs,
+        (other) => other.token < waiter.token && other.endMs < Math.min(keptUntilMs, waiter.waitedUntilMs),
       );
       if (first !== undefined) broken.add(`${resource}: a waiter was overtaken: ${told(first)} before ${told(waiter)}`);
     }

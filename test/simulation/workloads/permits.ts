@@ -53,7 +53,8 @@ class PermitsWorkload implements Workload {
     const owner = `o${this.#owners++}`;
     const [permits, options] = random.pick(terms);
     const ttlMs = 300 + random.below(1_200);
-    const request = [command, 'ACQUIRE', name, owner, 'PX', ttlMs, ...options, 'WAIT', random.pick(WAITS_MS)];
+    const waitMs = random.pick(WAITS_MS);
+    const request = [command, 'ACQUIRE', name, owner, 'PX', ttlMs, ...options, 'WAIT', waitMs];
     // The other key may be in another partition.
     const isInTransaction = random.chance(0.1);
     const first = await (isInTransaction ? actor.exec([request, ['GET', `${name}:data`]]) : actor.call(...request));
@@ -66,7 +67,7 @@ class PermitsWorkload implements Workload {
     const leaseEndMs = await this.#work(actor, { owner, token, ttlMs });
     const releaseMs = random.chance(0.9) ? actor.nowMs : Number.POSITIVE_INFINITY;
     const isQueued = last === first && !isInTransaction;
-    const times = { startMs, endMs: last.endMs, releaseMs };
+    const times = { startMs, endMs: last.endMs, releaseMs, waitedUntilMs: this.#stage.surelyUntil(startMs, waitMs) };
     const surelyMs = Math.max(leaseEndMs, this.#stage.surelyUntil(startMs, ttlMs));
     this.#grants.push({ owner, token, permits, isQueued, ...times, leaseEndMs: surelyMs });
     if (releaseMs !== Number.POSITIVE_INFINITY) await actor.call(command, 'RELEASE', name, owner);
