@@ -58,6 +58,8 @@ export interface KahunaOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** Nodes reach each other through a `FaultNetwork`, which uses this source of randomness. */
   readonly faultyNetwork?: SeededRandom;
+  /** Each node gets an admin port, which `untilRestored` needs. */
+  readonly hasAdminPorts?: boolean;
   /** Options of single nodes. */
   readonly ofNode?: (name: string, folder: string) => NodeSpecials;
 }
@@ -73,7 +75,7 @@ export async function startKahuna(options: KahunaOptions): Promise<KahunaCluster
   const { partitions = 1 } = options;
   const script = kahunaServer();
   const folder = temporaryFolder(`kahuna${options.nodes}`);
-  const ports = await freePorts(options.nodes * 2);
+  const ports = await freePorts(options.nodes * (options.hasAdminPorts === true ? 3 : 2));
   const names = Array.from({ length: options.nodes }, (_, index) => `n${index + 1}`);
   const clusterPort = (index: number): number => ports[options.nodes + index] ?? 0;
   const network = await openNetwork(
@@ -88,6 +90,7 @@ export async function startKahuna(options: KahunaOptions): Promise<KahunaCluster
       network === null || other === name ? clusterPort(names.indexOf(other)) : network.port(name, other);
     const initialCluster = names.map((other) => `${other}=127.0.0.1:${portOf(other)}`).join(',');
     const port = ports[index] ?? 0;
+    const adminPort = ports[2 * options.nodes + index];
     const clusterArgs = [
       '--node-id',
       name,
@@ -100,12 +103,14 @@ export async function startKahuna(options: KahunaOptions): Promise<KahunaCluster
     ];
     return new KahunaNode({
       endpoint: { name, host: '127.0.0.1', port },
+      adminPort,
       dataFolder,
       logFile: join(folder, `${name}.log`),
       command: [
         ...(options.nodeArgs ?? []),
         script,
         ...['--port', String(port), '--dir', dataFolder],
+        ...(adminPort === undefined ? [] : ['--admin-port', String(adminPort)]),
         ...(options.nodes > 1 ? clusterArgs : []),
         ...(partitions > 1 ? ['--partitions', String(partitions)] : []),
         ...(options.args ?? []),
@@ -131,6 +136,7 @@ async function openNetwork(
 
 interface NodeSetup {
   readonly endpoint: Endpoint;
+  readonly adminPort?: number;
   readonly dataFolder: string;
   readonly logFile: string;
   readonly command: readonly string[];
@@ -203,6 +209,15 @@ export class KahunaNode {
 
   untilReady(timeoutMs = READY_TIMEOUT_MS): Promise<void> {
     return untilReady(this.endpoint, { timeoutMs, process: this.process, probe: READY_PROBE });
+  }
+
+  /** A node that serves may still lack its votes. Operators wait for `/readyz` before they stop the next one. */
+  async untilRestored(timeoutMs: number): Promise<void> {
+    await waitFor({ what: `/readyz of ${this.name}`, timeoutMs }, async () => {
+      const response = await fetch(`http://127.0.0.1:${this.#setup.adminPort}/readyz`).catch(() => null);
+      await response?.body?.cancel();
+      return response?.ok === true ? true : null;
+    });
   }
 }
 

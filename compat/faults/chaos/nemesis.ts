@@ -11,6 +11,8 @@ import type { FaultRecord, Timeline } from './timeline.ts';
 /** A key of the first partition: faults aim at the leader of that partition. */
 const AIM_KEY = `{${tagOfSlot(0)}}chaos:aim`;
 const RECOVERY_TIMEOUT_MS = 30_000;
+/** A node waits for up to a minute for an ephemeral class that has no leader. */
+const RESTORE_TIMEOUT_MS = 90_000;
 
 export class Nemesis {
   readonly #cluster: KahunaCluster;
@@ -58,6 +60,8 @@ export class Nemesis {
     this.#say(
       `  ${at} s  ${name.padEnd(18)} ${plan.text}: ${record.effect ?? 'NO EFFECT'}; all well after ${recovered}`,
     );
+    // Otherwise the next fault could cost the ephemeral class its majority, although it strikes only one node.
+    await Promise.all(this.#cluster.nodes.map((node) => node.untilRestored(RESTORE_TIMEOUT_MS)));
   }
 
   #leader(): Promise<KahunaNode> {

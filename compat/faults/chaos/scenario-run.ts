@@ -118,6 +118,7 @@ export async function runScenario(setup: RunSetup): Promise<RunResult> {
       args,
       nodeArgs: NODE_ARGS,
       faultyNetwork: random.fork('network'),
+      hasAdminPorts: true,
       ofNode: (name, folder) =>
         clocks?.specialsOf(name, folder, 1 + (rates.float() * 2 - 1) * RATE_MAX) ?? disks.specialsOf(name, folder),
     });
