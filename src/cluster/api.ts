@@ -176,7 +176,16 @@ export interface Discovery {
   /** The last status of a node. Undefined if it has sent none, like a node of an earlier release. */
   statusOf(node: NodeId): SentinelStatus | undefined;
   announce(status: SentinelStatus): void;
-  /** Called for each change of a leader, a link, the member list or the status of another node. */
+  /** The master by the newest appointment that this node knows; 0 = there has been none. */
+  readonly appointed: NodeId;
+  appoint(node: NodeId): void;
+  /** False for a node of an earlier release. */
+  knowsAppointments(node: NodeId): boolean;
+  /** Repeats the appointment to all other nodes. */
+  sendHeartbeat(): void;
+  /** The time since anything arrived from a node. */
+  silenceMs(node: NodeId): number;
+  /** Called for each change of a leader, a link, the member list, or what another node has told. */
   onChange: () => void;
 }
 

@@ -668,6 +668,8 @@ export function moved(slot: number, address: string): ErrorReply {
 
 export const NO_SUCH_MASTER = genericError('No such master with that name');
 export const SENTINEL_OFF = genericError('this node does not answer as a sentinel: sentinel-master-name is empty');
+export const SENTINEL_NO_MASTER = new ErrorReply('IDONTKNOW this node knows no master; ask another sentinel');
+export const NOT_A_SENTINEL = genericError('this node is an ordinary server for this client; connect without Sentinel');
 export const SENTINEL_CUT_OFF = new ErrorReply('NOQUORUM this node reaches no majority; ask another sentinel');
 
 export function tooFewSentinels(usable: number): ErrorReply {

@@ -211,8 +211,14 @@ export const HTTP_CONNECTIONS_MAX = 64;
 export const SLOWLOG_RECORDS_PER_SECOND_MAX = 200;
 /** Time for which SENTINEL waits for an election, in ms: less than the timeout of common clients, which is 1 s. */
 export const SENTINEL_ELECTION_WAIT_MS = 500;
-/** Time for which a master that shuts down keeps its clients, so that they learn of its successor, in ms. */
-export const SENTINEL_HAND_OVER_MS = 1_000;
+/** Time for which a master that leaves waits for the requests that it has begun, in ms. */
+export const SENTINEL_HAND_OVER_MS = 2_000;
+/** Time between its last reply and the switch, in ms. A client that learns of the switch discards unread replies. */
+export const SENTINEL_READ_REPLIES_MS = 200;
+/** Time after the switch for which it still holds writes back, so that their clients can leave, in ms. */
+export const SENTINEL_LEAVE_MS = 300;
+/** Delay of `+switch-master` after the loss of the master, in ms: most clients reconnect by themselves in this time. */
+export const SENTINEL_RECONNECT_MS = 500;
 /** Time for which a drained node waits for a connection to become idle, in ms. One that is still busy stays. */
 export const SENTINEL_DISCONNECT_MS = 10_000;
 /** Interval at which a node with Sentinel clients notes that it runs, in ms. */

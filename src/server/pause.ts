@@ -1,4 +1,7 @@
-/** CLIENT PAUSE: until a deadline, no client's command runs ('all'), or none that may write ('write'). */
+/**
+ * CLIENT PAUSE: until a deadline, no client's command runs ('all'), or none that may write ('write'). A Sentinel master
+ * that leaves pauses writes too (sentinel/hand-over.ts), and neither pause ends the other.
+ */
 import type { Clock, TimerHandle, Timers } from '../base/platform.ts';
 
 export class Pause {
@@ -6,6 +9,7 @@ export class Pause {
   readonly #timers: Timers;
   readonly #onChange: () => void;
   #mode: 'none' | 'write' | 'all' = 'none';
+  #isHandingOver = false;
   #untilMs = 0;
   #timer: TimerHandle | null = null;
 
@@ -17,7 +21,16 @@ export class Pause {
   }
 
   get mode(): 'none' | 'write' | 'all' {
-    return this.#mode;
+    return this.isOnlyForHandOver ? 'write' : this.#mode;
+  }
+
+  get isOnlyForHandOver(): boolean {
+    return this.#isHandingOver && this.#mode === 'none';
+  }
+
+  holdForHandOver(isHandingOver: boolean): void {
+    this.#isHandingOver = isHandingOver;
+    this.#onChange();
   }
 
   /** A running pause is never shortened, and 'all' is not weakened to 'write' (networking.c pauseClients). */

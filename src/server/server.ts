@@ -138,11 +138,11 @@ export function createServer(options: ServerOptions): Server {
       context.sentinel.start();
     },
     finish: async (timeoutMs) => {
-      // Connections that the operating system has accepted already reach the listener in this tick.
-      platform.timers.endOfTick(() => void listener.close());
       const deadlineMs = platform.clock.monotonicMs() + timeoutMs;
       const drain = async (): Promise<void> => {
         await context.sentinel.leave(timeoutMs);
+        // Connections that the operating system has accepted already reach the listener in this tick.
+        platform.timers.endOfTick(() => void listener.close());
         await new ClientDrain(context).letAllGo(deadlineMs - platform.clock.monotonicMs());
       };
       await Promise.all([context.backupJobs.close(), drain()]);
@@ -257,7 +257,7 @@ function buildComponents(
     allowances,
     scriptDigests: new ScriptDigests(),
     subscribers,
-    sentinel: new Sentinel({ ...options, ...listening, clients, subscribers, freezeWatch }),
+    sentinel: new Sentinel({ ...options, ...listening, clients, subscribers, freezeWatch, pause }),
     tracking: new Tracking({
       cluster: options.cluster,
       timers: platform.timers,

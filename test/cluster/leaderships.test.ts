@@ -26,7 +26,8 @@ describe('leaderships', () => {
       colocation: { leaderFor: () => null },
       disks: { hasSpace: () => true },
       platform: { clock: { monotonicMs: () => nowMs } },
-      topology: { partitions: [{ id: 1, replicas: [1, 2, 3] }] },
+      topology: { partitions: [{ id: 1, replicas: [1, 2, 3] }], list: {} },
+      discovery: { appointed: 0 },
       replicas: new Map([[1, replica]]),
     } as unknown as LeadershipsHost);
     messenger.linkUp(1);

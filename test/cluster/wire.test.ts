@@ -412,6 +412,7 @@ const RELEASED_COMMANDS = [
 function sentinelExamples(): void {
   const ports = { port: 6379, tlsPort: 6390, rolePort: 6380, isRolePortLocal: false };
   exampleOf('sentinelStatus', { isAccepting: true, isInUse: true, ...ports });
+  exampleOf('sentinelMaster', { epoch: 7, node: 2 });
   exampleOf('slowScript', 'FUNCTION');
 }
 

@@ -110,7 +110,7 @@ export class MemoryCluster implements Cluster {
       { timers, clock: { monotonicMs: () => 0, wallMs: () => 0 } },
       { begin: () => null, end: () => undefined, flush: () => undefined },
     );
-    this.discovery = new NodeDiscovery(messenger, 1);
+    this.discovery = new NodeDiscovery(messenger, 1, () => 0);
     this.slowScripts = new SlowScriptReports(messenger);
     this.pubsub = new ClusterPubSub({
       messenger,

@@ -1,7 +1,7 @@
 /** Sentinel discovery while nodes fail, leave and freeze. Complete nodes in one virtual time. */
 import assert from 'node:assert/strict';
 import type { SettingValues } from '../../src/config/settings.ts';
-import { NULL_ARRAY, type PushReply } from '../../src/resp/reply.ts';
+import { OK, type PushReply } from '../../src/resp/reply.ts';
 import { Scene, THREE } from './scene.ts';
 import type { TestClient } from './small-cluster.ts';
 
@@ -48,15 +48,76 @@ describe('the sentinels of a cluster', () => {
   const heard = ({ replies }: TestClient): string[] =>
     replies.map((reply) => (Array.isArray(reply) ? reply : (reply as PushReply).items).slice(-2).join(' '));
 
-  it('name the leader of the first partition, and follow it without closing connections', async () => {
+  /** As when a process is killed. */
+  function cutLinks(name: string): void {
+    scene.isolate(name);
+    for (const other of THREE) if (other !== name) scene.cluster.network.reset(name, other);
+  }
+
+  async function shutDown(name: string): Promise<void> {
+    await scene.cluster.finished(scene.nodes.get(name).close(10_000));
+    scene.nodes.delete(name);
+  }
+
+  it('name the leader of the first partition, and keep that master when the leader moves', async () => {
     await begin({ partitions: 3 });
     assert.equal(await agreed(...THREE), 'n1');
     const listeners = [await subscriber('n1'), await subscriber('n3')];
-    await scene.lead('n2', 1);
-    await until(() => listeners.every(({ replies }) => replies.length > 0));
-    assert.equal(await agreed(...THREE), 'n2');
-    for (const listener of listeners) assert.deepEqual(heard(listener), ['+switch-master mymaster n1 6379 n2 6379']);
-    assert.equal(await scene.ask('INCR n'), 1);
+    for (const name of ['n2', 'n3']) assert.deepEqual(await scene.ask(`KAHUNA.CLUSTER TRANSFER 1 ${name}`), OK);
+    await shutDown('n3');
+    await scene.start('n3');
+    await scene.cluster.time.pass(10_000);
+    assert.equal(await agreed(...THREE), 'n1');
+    assert.deepEqual(listeners.flatMap(heard), []);
+  });
+
+  it('bring the leader of a single partition to the master, unless an operator has placed it', async () => {
+    await begin();
+    await agreed('n1');
+    await shutDown('n1');
+    const master = await agreed('n2', 'n3');
+    await scene.start('n1');
+    await scene.heal();
+    await scene.lead('n1', 1);
+    await until(() => scene.leadersOf(1).join() === master);
+    await scene.cluster.time.pass(10_000);
+    assert.deepEqual([await agreed(...THREE), scene.leadersOf(1)], [master, [master]]);
+    assert.deepEqual(await askAt('n1', 'KAHUNA.CLUSTER TRANSFER 1 n1'), OK);
+    await scene.cluster.time.pass(10_000);
+    assert.deepEqual([await agreed(...THREE), scene.leadersOf(1)], [master, ['n1']]);
+  });
+
+  it('keep a master that gives its replica away', async () => {
+    await begin({}, [...THREE, 'n4']);
+    await agreed('n1');
+    assert.deepEqual(await scene.ask('KAHUNA.CLUSTER MOVE 1 FROM n1 TO n4'), OK);
+    await until(() => scene.replicaAt('n1', 1) === undefined);
+    assert.equal(await agreed(...THREE, 'n4'), 'n1');
+  });
+
+  it('replace a silent master that leads nothing within 2 s', async () => {
+    await begin();
+    const listener = await subscriber('n3');
+    await agreed('n1');
+    await scene.ask('KAHUNA.CLUSTER TRANSFER 1 n2');
+    scene.isolate('n1');
+    await until(() => listener.replies.length > 0, 2_000);
+    assert.equal(await agreed('n2', 'n3'), 'n2');
+  });
+
+  it('keep the master when a leader returns that was cut off from it', async () => {
+    await begin();
+    const listener = await subscriber('n3');
+    await agreed('n1');
+    await scene.ask('KAHUNA.CLUSTER TRANSFER 1 n2');
+    // The leader loses the master first, so it still leads when it finds the master silent.
+    scene.cluster.network.cut('n1', 'n2');
+    await scene.cluster.time.pass(700);
+    scene.isolate('n2');
+    await scene.cluster.time.pass(6_000);
+    await scene.heal();
+    await scene.cluster.time.pass(1_000);
+    assert.deepEqual([await agreed(...THREE), heard(listener)], ['n1', []]);
   });
 
   it('name the next leader to a client that asks right after the master has died', async () => {
@@ -64,20 +125,35 @@ describe('the sentinels of a cluster', () => {
     await agreed('n2');
     const listener = await subscriber('n3', 'PSUBSCRIBE *');
     await scene.cluster.time.pass(10);
-    scene.isolate('n1');
-    for (const other of ['n2', 'n3']) scene.cluster.network.reset('n1', other);
+    cutLinks('n1');
+    await askAt('n2', ASK);
+    await scene.cluster.time.pass(10);
     const next = await agreed('n2', 'n3');
     assert.deepEqual([next], scene.leadersOf(1).slice(-1));
     assert.notEqual(next, 'n1');
     const other = next === 'n2' ? 'n3' : 'n2';
+    await until(() => listener.replies.length === 4);
     assert.deepEqual(heard(listener), [
       '+sdown master mymaster n1 6379',
-      `+switch-master mymaster n1 6379 ${next} 6379`,
       `+slave slave n1:6379 n1 6379 @ mymaster ${next} 6379`,
       `+slave slave ${other}:6379 ${other} 6379 @ mymaster ${next} 6379`,
+      `+switch-master mymaster n1 6379 ${next} 6379`,
     ]);
     await scene.heal();
     await until(() => heard(listener).at(-1).startsWith('-sdown slave n1:6379'));
+  });
+
+  it('publish the loss of the master only after its clients could reconnect, and not to their new subscriptions', async () => {
+    await begin();
+    await agreed('n1');
+    const before = await subscriber('n2');
+    cutLinks('n1');
+    await askAt('n2', ASK);
+    const after = await subscriber('n2');
+    await scene.cluster.time.pass(300);
+    assert.deepEqual(heard(before), []);
+    await scene.cluster.time.pass(1_000);
+    assert.deepEqual([heard(before).length, heard(after).length], [1, 0]);
   });
 
   it('leave a silent master within 3 s, which then names nobody and disconnects its clients', async () => {
@@ -90,7 +166,7 @@ describe('the sentinels of a cluster', () => {
     await scene.cluster.time.pass(10);
     assert.notEqual(await agreed('n2', 'n3'), 'n1');
     await until(() => scene.client.isClosed);
-    assert.deepEqual(await askAt('n1', ASK), NULL_ARRAY);
+    await assert.rejects(askAt('n1', ASK), /no reply/);
     assert.match(String(await askAt('n1', 'SENTINEL MASTER mymaster')), /^NOQUORUM/);
     assert.match(String(await askAt('n1', 'SENTINEL MASTERS')), /flags,s_down,master/);
     assert.deepEqual(await askAt('n1', 'SENTINEL REPLICAS mymaster'), []);
@@ -130,12 +206,86 @@ describe('the sentinels of a cluster', () => {
     worker.send('BLPOP', 'jobs', '0');
     await scene.ask('KAHUNA.CLUSTER DRAIN n1');
     await until(() => listener.replies.length > 0);
-    assert.deepEqual(scene.leadersOf(1), ['n1'], 'the switch does not wait for the leadership');
     await until(() => worker.isClosed && scene.nodes.get('n1').cluster.self.state === 'drained');
     await scene.cluster.time.pass(2_000);
     assert.notEqual(await agreed(...THREE, 'n4'), 'n1');
     assert.match(String(await askAt('n2', 'SENTINEL REPLICAS mymaster')), /n1:6379,[^:]*s_down/);
     assert.deepEqual([worker.replies, scene.client.isClosed], [[], false]);
+  });
+
+  describe('when the master leaves', () => {
+    /**
+     * Counts over connections to n1 that always await a reply. Like go-redis, it closes them all at the first event.
+     * Resolves with the number of replies, none of which may be an error.
+     */
+    async function countUntilSwitch(leave: () => Promise<unknown>): Promise<number> {
+      const listener = await subscriber('n3');
+      const writers: TestClient[] = [];
+      for (let i = 0; i < 4; i++) writers.push(await scene.cluster.client('n1'));
+      const sent = writers.map(() => 0);
+      const step = (): boolean => {
+        for (const [i, writer] of writers.entries()) {
+          if (writer.replies.length < sent[i]) continue;
+          writer.send('INCR', 'count');
+          sent[i]++;
+        }
+        return listener.replies.length > 0;
+      };
+      await until(() => step() || sent[0] > 5);
+      const left = leave();
+      await until(step);
+      const replies = writers.flatMap((writer) => writer.replies);
+      for (const { connection } of writers) connection.end();
+      await scene.cluster.finished(left);
+      await scene.cluster.time.pass(2_000);
+      assert.ok(replies.every((reply) => typeof reply === 'number'));
+      return replies.length;
+    }
+
+    it('at a shutdown, run exactly the writes that were answered before the switch', async () => {
+      await begin();
+      await agreed('n1');
+      const answered = await countUntilSwitch(() => scene.nodes.get('n1').close(10_000));
+      scene.nodes.delete('n1');
+      assert.equal(await askAt('n2', 'GET count'), String(answered));
+    });
+
+    it('at a drain, run exactly the writes that were answered before the switch', async () => {
+      await begin({}, [...THREE, 'n4']);
+      await agreed('n1');
+      const answered = await countUntilSwitch(async () => scene.client.send('KAHUNA.CLUSTER', 'DRAIN', 'n1'));
+      assert.equal(await askAt('n2', 'GET count'), String(answered));
+    });
+
+    it('wait for a write that takes long', async () => {
+      await begin();
+      await agreed('n1');
+      const [holder, listener] = [await scene.cluster.client('n1'), await subscriber('n3')];
+      for (const words of ['KAHUNA.TX BEGIN PESSIMISTIC', 'SET count 5']) await scene.ask(words, holder);
+      scene.client.send('INCR', 'count');
+      await scene.cluster.time.pass(20);
+      // The leadership stays, because a transfer would end the transaction.
+      const finished = scene.nodes.get('n1').server.finish(10_000);
+      await scene.cluster.time.pass(1_000);
+      assert.deepEqual(heard(listener), []);
+      await scene.ask('KAHUNA.TX COMMIT', holder);
+      await until(() => listener.replies.length > 0, 500);
+      assert.deepEqual(scene.client.replies, [6]);
+      await scene.cluster.finished(finished);
+    });
+
+    it('run the held write of a client that stays, unless it is go-redis', async () => {
+      await begin();
+      await agreed('n1');
+      const go = await scene.cluster.client('n1');
+      await scene.ask('DEL go');
+      await scene.ask('CLIENT SETINFO lib-name go-redis(,go1.25)', go);
+      const closed = shutDown('n1');
+      scene.client.send('INCR', 'stays');
+      go.send('INCR', 'go');
+      await closed;
+      assert.deepEqual([scene.client.replies, go.replies, await askAt('n2', 'EXISTS go')], [[1], [], 0]);
+    });
   });
 
   describe('after the master was frozen', () => {

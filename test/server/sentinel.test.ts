@@ -1,5 +1,6 @@
 /** The replies of SENTINEL, ROLE and INFO replication at one node. The expected forms are those of Redis 7.0. */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import type { SentinelStatus } from '../../src/cluster/status.ts';
 import type { SettingValues } from '../../src/config/settings.ts';
 import { mainEndpoint, replicaEndpoint } from '../../src/server/sentinel/endpoints.ts';
@@ -46,12 +47,12 @@ function disconnect({ cluster }: World, ...ids: number[]): void {
 
 describe('SENTINEL', () => {
   it('describes instances with the fields of Redis Sentinel, as strings', async () => {
-    const client = await (await threeNodes()).connect();
+    const client = await (await threeNodes([{}, { rolePort: 6380 }])).connect();
     assert.match(await client.send('SENTINEL MASTER mymaster'), /^\*40\r\n\$4\r\nname\r\n\$8\r\nmymaster\r\n/);
     const expected = [
       [['MASTERS'], MASTER, ['n2 master']],
       [['REPLICAS', 'mymaster'], REPLICA, ['n1 slave', 'n3 slave']],
-      [['SLAVES', 'mymaster'], REPLICA, ['n1 slave', 'n3 slave']],
+      [['SLAVES', 'mymaster'], REPLICA, ['n1 slave,disconnected', 'n3 slave']],
       [['SENTINELS', 'mymaster'], SENTINEL, ['n2 sentinel', 'n3 sentinel']],
     ] as const;
     for (const [argv, fields, nodes] of expected) {
@@ -81,10 +82,14 @@ describe('SENTINEL', () => {
     const world = await threeNodes(undefined, { requirepass: 'secret' });
     const client = await world.connect();
     assert.match(await client.error('SENTINEL', 'MASTERS'), /^NOAUTH/);
-    await client.send('AUTH secret', 'ACL SETUSER finder on >pw +sentinel +subscribe &+switch-master');
-    await client.send('AUTH finder pw');
+    const page = readFileSync(new URL('../../docs/reference/sentinel.md', import.meta.url), 'utf8');
+    await client.send('AUTH secret', 'ACL SETUSER app on >pw', /^ACL SETUSER app .*/m.exec(page)[0]);
+    await client.send('AUTH app pw');
     assert.deepEqual(await client.call('SENTINEL', 'GET-MASTER-ADDR-BY-NAME', 'mymaster'), ['n2', '6379']);
-    assert.match(await client.send('SUBSCRIBE +switch-master'), /^\*3/);
+    const ofGoRedis = '+switch-master +replica-reconf-done +slave-reconf-done';
+    const ofRueidis = '+sentinel +slave -sdown +sdown +switch-master +reboot';
+    for (const words of [`UNSUBSCRIBE ${ofRueidis}`, `SUBSCRIBE ${ofRueidis}`, `SUBSCRIBE ${ofGoRedis}`, 'PING'])
+      assert.match(await client.send(words), /^\*/, words);
   });
 
   it('marks lost nodes, and checks the quorum', async () => {
@@ -99,18 +104,59 @@ describe('SENTINEL', () => {
     assert.match(await client.error('SENTINEL', 'CKQUORUM', 'mymaster'), /^NOQUORUM 1 usable Sentinels\. Not enough/);
   });
 
+  it('tells for how long a node has been down, and omits that field for the others', async () => {
+    const world = await threeNodes();
+    const client = await world.connect();
+    disconnect(world, 3);
+    world.cluster.discovery.onChange();
+    await world.time.settle();
+    await world.time.pass(700);
+    const replicas = await instances(client, 'REPLICAS', 'mymaster');
+    assert.deepEqual(
+      replicas.map((fields) => fields['s-down-time']),
+      [undefined, '700'],
+    );
+  });
+
+  it('is not put in use by tools that probe for a sentinel', async () => {
+    const probe = async (introduction: string) => {
+      const world = await threeNodes();
+      const client = await world.connect();
+      await client.send(introduction);
+      const isRefused = (await client.send('SENTINEL MASTERS')).startsWith('-ERR');
+      return { isRefused, isInUse: world.cluster.discovery.statusOf(1).isInUse };
+    };
+    assert.deepEqual(await probe('CLIENT SETNAME redisinsight-common-1'), { isRefused: true, isInUse: false });
+    assert.deepEqual(await probe('CLIENT SETINFO lib-name SE.Redis'), { isRefused: true, isInUse: false });
+    assert.deepEqual(await probe('CLIENT SETINFO lib-name ioredis'), { isRefused: false, isInUse: false });
+    assert.deepEqual(await probe('CLIENT SETINFO lib-name redis-py'), { isRefused: false, isInUse: true });
+    assert.deepEqual(await probe('PING'), { isRefused: false, isInUse: true });
+  });
+
+  it('names the leader, as they do, while nodes of release 0.3.0 are connected', async () => {
+    const { cluster } = await threeNodes();
+    cluster.discovery.appoint(1);
+    assert.equal(chooseMaster(cluster, new Set()).master.id, 2);
+    cluster.discovery.knowsAppointments = () => true;
+    assert.equal(chooseMaster(cluster, new Set()).master.id, 1);
+  });
+
   it('names a leader of release 0.2.0, but not as a sentinel', async () => {
     const client = await (await threeNodes([])).connect();
     assert.deepEqual(await client.call('SENTINEL', 'GET-MASTER-ADDR-BY-NAME', 'mymaster'), ['n2', '7002']);
     assert.deepEqual(await instances(client, 'SENTINELS', 'mymaster'), []);
   });
 
-  it('gives up waiting for an election', async () => {
+  it('gives up waiting for an election, in a way that makes clients ask the next sentinel', async () => {
     const world = await threeNodes([{ isAccepting: false }, {}]);
     const client = await world.connect();
     assert.equal(await client.send('SENTINEL GET-MASTER-ADDR-BY-NAME mymaster'), '');
     await world.time.pass(500);
-    assert.equal(client.take(), '*-1\r\n');
+    assert.deepEqual([client.take(), client.isClosed], ['', true]);
+    const other = await world.connect();
+    await other.send('SENTINEL MASTER mymaster');
+    await world.time.pass(500);
+    assert.match(other.take(), /^-IDONTKNOW/);
   });
 
   it('lets only the side with most nodes name a master, if both have partitions', async () => {
@@ -123,12 +169,12 @@ describe('SENTINEL', () => {
       { ...partition, id: 2, firstSlot: 100, replicas: [3, 4, 5], leader: 4 },
     ];
     disconnect(world, 3, 4, 5);
-    assert.equal(chooseMaster(cluster).master, null);
+    assert.equal(chooseMaster(cluster, new Set()).master, null);
     disconnect(world, 1, 2);
-    assert.equal(chooseMaster(cluster).master?.id, 4);
+    assert.equal(chooseMaster(cluster, new Set()).master?.id, 4);
     cluster.partitionList.pop();
     disconnect(world, 3, 4, 5);
-    assert.equal(chooseMaster(cluster).master?.id, 1, 'a minority that holds all partitions still works');
+    assert.equal(chooseMaster(cluster, new Set()).master?.id, 1, 'a minority that holds all partitions still works');
   });
 
   it('gives a client only ports that it can use', async () => {

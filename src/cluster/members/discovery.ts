@@ -20,6 +20,14 @@ const SENTINEL_STATUS = defineMessage({
   }),
 });
 
+/** The newest appointment of a master that the sender knows (server/sentinel/master-choice.ts). */
+const SENTINEL_MASTER = defineMessage({
+  name: 'sentinelMaster',
+  kind: 130,
+  since: 'advisory',
+  schema: s.struct({ epoch: s.u32, node: s.nodeId }),
+});
+
 const STARTING: SentinelStatus = {
   isAccepting: false,
   isInUse: false,
@@ -34,18 +42,34 @@ export class NodeDiscovery implements Discovery {
   readonly #messenger: Messenger;
   readonly #node: NodeId;
   readonly #statuses = new Map<NodeId, SentinelStatus>();
+  readonly #silenceMs: (node: NodeId) => number;
+  /** The nodes that have sent an appointment over their present link. */
+  readonly #appointing = new Set<NodeId>();
+  /** The higher epoch wins, and then the higher node. */
+  #appointment: { readonly epoch: number; readonly node: NodeId } = { epoch: 0, node: 0 };
 
-  constructor(messenger: Messenger, node: NodeId) {
+  constructor(messenger: Messenger, node: NodeId, silenceMs: (node: NodeId) => number) {
     this.#messenger = messenger;
     this.#node = node;
+    this.#silenceMs = silenceMs;
     this.#statuses.set(node, STARTING);
     messenger.on(SENTINEL_STATUS, (from, status) => {
       this.#statuses.set(from, status);
       this.onChange();
     });
+    messenger.on(SENTINEL_MASTER, (from, heard) => {
+      this.#appointing.add(from);
+      const known = this.#appointment;
+      if ((heard.epoch - known.epoch || heard.node - known.node) <= 0) return;
+      this.#appointment = heard;
+      this.onChange();
+    });
     messenger.onLinkUp((other) => {
       // The node may have returned to a release that sends no status.
       this.#statuses.delete(other);
+      this.#appointing.delete(other);
+      // First, because a status without an appointment is the sign of release 0.3.0.
+      messenger.send(other, SENTINEL_MASTER, this.#appointment);
       this.#tell(other);
     });
     messenger.onLinkDown(() => this.onChange());
@@ -58,6 +82,27 @@ export class NodeDiscovery implements Discovery {
   announce(status: SentinelStatus): void {
     this.#statuses.set(this.#node, status);
     for (const other of this.#messenger.connected) this.#tell(other);
+  }
+
+  get appointed(): NodeId {
+    return this.#appointment.node;
+  }
+
+  appoint(node: NodeId): void {
+    this.#appointment = { epoch: this.#appointment.epoch + 1, node };
+    this.sendHeartbeat();
+  }
+
+  knowsAppointments(node: NodeId): boolean {
+    return node === this.#node || this.#appointing.has(node);
+  }
+
+  sendHeartbeat(): void {
+    for (const other of this.#messenger.connected) this.#messenger.send(other, SENTINEL_MASTER, this.#appointment);
+  }
+
+  silenceMs(node: NodeId): number {
+    return node === this.#node ? 0 : this.#silenceMs(node);
   }
 
   #tell(other: NodeId): void {

@@ -1,15 +1,16 @@
 /**
- * Moves leaderships to the nodes that the topology prefers, to distribute the load, or to the coordinator of their
- * transactions (colocation.ts), and away from a node that shuts down.
+ * Moves leaderships to the nodes that the topology prefers, to distribute the load, to the coordinator of their
+ * transactions (colocation.ts) or to the master of Sentinel clients, and away from a node that shuts down.
  */
 import type { GroupId, NodeId, Term } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import * as s from '../../base/schema.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
+import type { Discovery } from '../api.ts';
 import { defineMessage } from '../message-table.ts';
 import type { Messenger } from '../messenger.ts';
-import type { LiveTopology } from '../topology.ts';
+import type { LiveTopology, TopologyPartition } from '../topology.ts';
 import type { Colocation } from './colocation.ts';
 import type { DiskReports } from './disk-reports.ts';
 
@@ -32,11 +33,12 @@ const HAND_OVER_AGAIN_MS = 20;
 export interface LeadershipsHost {
   readonly node: NodeId;
   readonly platform: { readonly clock: Clock; readonly timers: Timers };
-  readonly topology: Pick<LiveTopology, 'partitions'>;
+  readonly topology: Pick<LiveTopology, 'partitions' | 'list'>;
   readonly messenger: Messenger;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly disks: Pick<DiskReports, 'hasSpace'>;
   readonly colocation: Pick<Colocation, 'leaderFor'>;
+  readonly discovery: Pick<Discovery, 'appointed'>;
   readonly log: Logger;
 }
 
@@ -67,8 +69,7 @@ export class Leaderships {
     if (now - this.#lastMoveMs < MOVE_GAP_MS) return;
     this.#lastMoveMs = now;
     for (const partition of this.#host.topology.partitions) {
-      const coordinator = this.#host.colocation.leaderFor(partition);
-      const preferred = coordinator ?? partition.replicas[0] ?? 0;
+      const [preferred, whom] = this.#preferredFor(partition);
       const replica = this.#host.replicas.get(partition.id);
       if (replica?.isServing !== true || preferred === this.#host.node || !this.#host.disks.hasSpace(preferred))
         continue;
@@ -82,11 +83,20 @@ export class Leaderships {
       const follower = replica.core.followers().find(({ id }) => id === preferred);
       if (follower !== undefined && replica.commitIndex - follower.match <= PREFERRED_LAG_MAX) {
         this.#preferredMs.set(partition.id, now);
-        const whom = coordinator === null ? 'the preferred leader' : 'the coordinator of its transactions';
         this.#host.log.info(`hands leadership to ${whom}`, { group: partition.id, to: preferred });
         replica.leadership.transfer(preferred);
       }
     }
+  }
+
+  #preferredFor(partition: TopologyPartition): readonly [node: NodeId, whom: string] {
+    const { colocation, discovery, topology } = this.#host;
+    const coordinator = colocation.leaderFor(partition);
+    if (coordinator !== null) return [coordinator, 'the coordinator of its transactions'];
+    // With several partitions, the master forwards most requests in any case, and an even load matters more.
+    const isFree = topology.partitions.length === 1 && topology.list.pinned?.includes(partition.id) !== true;
+    if (isFree && partition.replicas.includes(discovery.appointed)) return [discovery.appointed, 'the Sentinel master'];
+    return [partition.replicas[0] ?? 0, 'the preferred leader'];
   }
 
   /**

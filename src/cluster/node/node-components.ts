@@ -220,13 +220,14 @@ export class NodeComponents {
       takeContended: () => this.transactions.stats.takeContended(),
       leaderOf: (group) => routes.route(group).leader,
     });
-    const { colocation } = this;
-    this.leaderships = new Leaderships({ node, platform, log, topology, messenger, replicas, disks, colocation });
+    this.discovery = new NodeDiscovery(messenger, node, (other) => transport.silenceMs(other));
+    const { colocation, discovery } = this;
+    const preferences = { topology, colocation, discovery };
+    this.leaderships = new Leaderships({ node, platform, log, messenger, replicas, disks, ...preferences });
     const supports = (group: GroupId, term: Term): boolean => replicas.get(group)?.core.supports(term) ?? false;
     this.peers = new Peers({ messenger, node, bootEpoch });
-    this.discovery = new NodeDiscovery(messenger, node);
     this.slowScripts = new SlowScriptReports(messenger);
-    const { peers, discovery } = this;
+    const { peers } = this;
     this.progress = new WorkProgress({ clock, topology, transport, messenger, engine, routes });
     this.snapshotSender = new SnapshotSender({
       platform,

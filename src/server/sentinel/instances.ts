@@ -17,6 +17,8 @@ interface Instance {
   readonly endpoint: Endpoint;
   readonly role: 'master' | 'slave' | 'sentinel';
   readonly isUp: boolean;
+  /** It is up, but the client would refuse it. */
+  readonly isUnusable?: boolean;
 }
 
 export function describeMaster(client: AddressedClient, view: SentinelView): MapReply {
@@ -25,9 +27,9 @@ export function describeMaster(client: AddressedClient, view: SentinelView): Map
   const endpoint = mainEndpoint(client, node);
   const name = settings.values['sentinel-master-name'];
   const isUp = view.master !== null && endpoint.port !== 0;
-  return describe(client, { name, node, endpoint, role: 'master', isUp }, [
+  return describe(client, view, { name, node, endpoint, role: 'master', isUp }, [
     ...roleFields('master'),
-    ['config-epoch', view.term],
+    ['config-epoch', view.partition?.term ?? 0],
     ['num-slaves', replicasOf(client, view).length],
     ['num-other-sentinels', otherSentinels(client).length],
     ['quorum', quorumOf(cluster.nodes()).quorum],
@@ -36,12 +38,21 @@ export function describeMaster(client: AddressedClient, view: SentinelView): Map
   ]);
 }
 
-export function describeReplicas(client: AddressedClient, view: SentinelView): readonly MapReply[] {
+/**
+ * Without a role port, a replica calls itself a master. Predis then fails, but it uses the master if all replicas have
+ * the flag `disconnected`. redis-py, which sends the same subcommand and checks no role, ignores that flag.
+ */
+export function describeReplicas(
+  client: AddressedClient,
+  view: SentinelView,
+  mayCheckRole: boolean,
+): readonly MapReply[] {
   const master = mainEndpoint(client, view.named);
   return replicasOf(client, view).map((node) => {
     const endpoint = replicaEndpoint(client, node);
     const isUp = view.healthy.has(node.id);
-    return describe(client, { name: nameOf(endpoint), node, endpoint, role: 'slave', isUp }, [
+    const isUnusable = mayCheckRole && endpoint.port === mainEndpoint(client, node).port;
+    return describe(client, view, { name: nameOf(endpoint), node, endpoint, role: 'slave', isUp, isUnusable }, [
       ...roleFields('slave'),
       ['master-link-down-time', 0],
       ['master-link-status', isUp ? 'ok' : 'err'],
@@ -54,11 +65,11 @@ export function describeReplicas(client: AddressedClient, view: SentinelView): r
   });
 }
 
-export function describeSentinels(client: AddressedClient): readonly MapReply[] {
+export function describeSentinels(client: AddressedClient, view: SentinelView): readonly MapReply[] {
   return otherSentinels(client).map((node) => {
     const endpoint = mainEndpoint(client, node);
     const isUp = node.isConnected && client.context.cluster.discovery.statusOf(node.id)?.isAccepting === true;
-    return describe(client, { name: node.hexId, node, endpoint, role: 'sentinel', isUp }, [
+    return describe(client, view, { name: node.hexId, node, endpoint, role: 'sentinel', isUp }, [
       ['last-hello-message', 0],
       ['voted-leader', '?'],
       ['voted-leader-epoch', 0],
@@ -89,19 +100,23 @@ function roleFields(role: 'master' | 'slave'): Fields {
   ];
 }
 
-function describe(client: AddressedClient, { name, node, endpoint, role, isUp }: Instance, more: Fields): MapReply {
+function describe(client: AddressedClient, view: SentinelView, instance: Instance, more: Fields): MapReply {
+  const { name, node, endpoint, role, isUp, isUnusable = false } = instance;
+  // Some clients look for only one of the two flags, and rueidis only for `s-down-time`.
+  const flags = [...(isUp ? [] : ['s_down']), role, ...(isUp && !isUnusable ? [] : ['disconnected'])];
+  const downFields: Fields = isUp ? [] : [['s-down-time', view.downMs(node.id)]];
   const fields: Fields = [
     ['name', name],
     ['ip', endpoint.host],
     ['port', endpoint.port],
     ['runid', node.hexId],
-    // Some clients look for only one of the two flags.
-    ['flags', isUp ? role : `s_down,${role},disconnected`],
+    ['flags', flags.join()],
     ['link-pending-commands', 0],
     ['link-refcount', 1],
     ['last-ping-sent', 0],
     ['last-ok-ping-reply', 0],
     ['last-ping-reply', 0],
+    ...downFields,
     ['down-after-milliseconds', client.context.settings.values['election-timeout']],
     ...more,
   ];

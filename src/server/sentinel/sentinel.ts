@@ -6,18 +6,22 @@
  * Sentinel clients use the same port as all others, and cannot be told from them. So whatever could disturb other
  * clients begins only when Sentinel is *in use*: some client has asked some node about the master by name.
  */
+import type { NodeId } from '../../base/ids.ts';
+import type { TimerHandle } from '../../base/platform.ts';
 import type { NodeDescription } from '../../cluster/status.ts';
 import type { ServerContext } from '../context.ts';
-import { SENTINEL_DISCONNECT_MS, SENTINEL_HAND_OVER_MS } from '../limits.ts';
+import { SENTINEL_DISCONNECT_MS, SENTINEL_HAND_OVER_MS, SENTINEL_RECONNECT_MS } from '../limits.ts';
 import { ClientDrain } from '../session/client-drain.ts';
 import type { Session } from '../session/session.ts';
 import { eventsBetween, type Published, publishTo, SWITCH_CHANNEL } from './events.ts';
-import { chooseMaster, type MasterChoice } from './master-choice.ts';
+import { handOver } from './hand-over.ts';
+import { chooseMaster, firstWithMajority, hasMajority, type MasterChoice, successorOf } from './master-choice.ts';
+import { SilenceWatch } from './silence-watch.ts';
 
 export interface SentinelHost
   extends Pick<
     ServerContext,
-    'platform' | 'settings' | 'cluster' | 'subscribers' | 'freezeWatch' | 'log' | 'port' | 'rolePort'
+    'platform' | 'settings' | 'cluster' | 'subscribers' | 'freezeWatch' | 'pause' | 'log' | 'port' | 'rolePort'
   > {
   readonly clients: { all(): Iterable<Session> };
 }
@@ -25,19 +29,28 @@ export interface SentinelHost
 export interface SentinelView extends MasterChoice {
   /** The master, or else the last one; this node if there has been none. */
   readonly named: NodeDescription;
+  /** For how long a node has been unhealthy. */
+  readonly downMs: (node: NodeId) => number;
 }
 
 export class Sentinel {
   readonly #host: SentinelHost;
   #state: 'starting' | 'serving' | 'leaving' | 'closed' = 'starting';
   #isInUse = false;
+  #isCutOff = false;
   #isUpdateDue = false;
   #published: Published | null = null;
+  #handingOver: Promise<void> | null = null;
+  #delayedSwitch: { readonly timer: TimerHandle; readonly publish: () => void } | null = null;
+  /** Since when each unhealthy node has been so, in monotonic ms. */
+  #downSinceMs: ReadonlyMap<NodeId, number> = new Map();
+  readonly #silence: SilenceWatch;
   /** Functions that end the waits for a master. */
   readonly #waiting = new Set<() => void>();
 
   constructor(host: SentinelHost) {
     this.#host = host;
+    this.#silence = new SilenceWatch(host, () => this.#updateSoon());
   }
 
   /** Call it when the node accepts clients. */
@@ -56,18 +69,25 @@ export class Sentinel {
     this.#update();
   }
 
-  /** Tells the other nodes of a shutdown. If this node is the master, resolves when its subscribers know the next. */
+  /** Tells the other nodes of a shutdown. A master first hands its clients over, in at most half of this time. */
   async leave(timeoutMs: number): Promise<void> {
+    if (timeoutMs > 0) {
+      this.#beginHandOver(Math.min(timeoutMs / 4, SENTINEL_HAND_OVER_MS));
+      await this.#handingOver;
+    }
     this.#state = 'leaving';
     this.#announce();
+    // Beside nodes of release 0.3.0, the master changes with the leader.
     if (this.#isInUse && this.#published?.master.isSelf === true) {
-      await this.waitForMaster(Math.min(timeoutMs, SENTINEL_HAND_OVER_MS));
+      await this.waitForMaster(Math.min(timeoutMs / 2, SENTINEL_HAND_OVER_MS));
     }
   }
 
   close(): void {
     this.#state = 'closed';
     this.#host.freezeWatch.stop();
+    this.#silence.stop();
+    this.#delayedSwitch?.timer.cancel();
     for (const end of [...this.#waiting]) end();
   }
 
@@ -76,9 +96,11 @@ export class Sentinel {
     if (this.#isInUse || this.#state === 'closed') return;
     this.#isInUse = true;
     this.#host.freezeWatch.start();
+    this.#silence.start();
     // Clients connect to the address in this message, so no client may publish one.
     this.#host.subscribers.reservedChannel = SWITCH_CHANNEL;
     this.#announce();
+    this.#updateSoon();
   }
 
   /** Closes connections without their replies. Clients recover from that, whereas an error ends a Celery worker. */
@@ -87,9 +109,11 @@ export class Sentinel {
   }
 
   view(): SentinelView {
-    const { cluster } = this.#host;
-    const choice = chooseMaster(cluster);
-    return { ...choice, named: choice.master ?? this.#published?.master ?? cluster.self };
+    const { cluster, platform } = this.#host;
+    const nowMs = platform.clock.monotonicMs();
+    const downMs = (node: NodeId): number => Math.round(nowMs - (this.#downSinceMs.get(node) ?? nowMs));
+    const choice = chooseMaster(cluster, this.#silence.silent);
+    return { ...choice, named: choice.master ?? this.#published?.master ?? cluster.self, downMs };
   }
 
   /** Resolves when there is a master, when none can be expected, or when the time is over. */
@@ -117,7 +141,7 @@ export class Sentinel {
         : values[name];
     const plainPort = hasTls ? values.port : port();
     cluster.discovery.announce({
-      isAccepting: this.#state === 'serving',
+      isAccepting: this.#state === 'serving' && !this.#isCutOff,
       isInUse: this.#isInUse,
       port: plainPort === 0 ? 0 : announced('cluster-announce-port') || plainPort,
       tlsPort: hasTls ? announced('cluster-announce-tls-port') || values['tls-port'] : 0,
@@ -137,10 +161,20 @@ export class Sentinel {
   }
 
   #update(): void {
-    const { cluster } = this.#host;
+    const { cluster, platform } = this.#host;
     const nodes = cluster.nodes();
     if (nodes.some(({ id }) => cluster.discovery.statusOf(id)?.isInUse === true)) this.markInUse();
+    // The leader may still reach this node, and must not keep it as the master.
+    if (this.#isCutOff !== (firstWithMajority(cluster) === undefined)) {
+      this.#isCutOff = !this.#isCutOff;
+      this.#announce();
+    }
+    if (this.#isInUse) this.#replaceMaster();
+    if (cluster.self.state !== 'active') this.#beginHandOver(SENTINEL_HAND_OVER_MS);
     const view = this.view();
+    const nowMs = platform.clock.monotonicMs();
+    const down = nodes.filter(({ id }) => !view.healthy.has(id));
+    this.#downSinceMs = new Map(down.map(({ id }) => [id, this.#downSinceMs.get(id) ?? nowMs]));
     const before = this.#published;
     if (before !== null || view.master !== null) {
       this.#published = { master: view.named, nodes, healthy: view.healthy };
@@ -149,24 +183,77 @@ export class Sentinel {
     if (isSettled(view)) for (const end of [...this.#waiting]) end();
   }
 
+  /** The leader's part in master-choice.ts. */
+  #replaceMaster(): void {
+    const { discovery, self } = this.#host.cluster;
+    const { master, isAppointed, candidate, partition } = this.view();
+    if (partition?.leader !== self.id || candidate === null || candidate.id === discovery.appointed) return;
+    if (isAppointed && master !== null) return;
+    // A leader that is cut off finds the master silent, and its appointment would count when it returns.
+    if (hasMajority(partition, (node) => this.#silence.isJustHeard(node))) discovery.appoint(candidate.id);
+  }
+
+  /** Does nothing unless this node is the master, and another one can be. */
+  #beginHandOver(answerMs: number): void {
+    const { discovery, self } = this.#host.cluster;
+    const successor = (): NodeId | undefined => {
+      const view = this.view();
+      const isMaster = this.#state === 'serving' && view.isAppointed && view.master?.isSelf === true;
+      return isMaster ? successorOf(self.id, view) : undefined;
+    };
+    if (this.#handingOver !== null || successor() === undefined) return;
+    const appointSuccessor = (): void => {
+      const node = successor();
+      if (node === undefined) return;
+      discovery.appoint(node);
+      this.#update();
+    };
+    this.#handingOver = handOver(this.#host, answerMs, appointSuccessor).then(() => {
+      this.#handingOver = null;
+    });
+  }
+
   #changed(before: Published, after: Published): void {
     const { cluster, clients, log, settings } = this.#host;
     const name = settings.values['sentinel-master-name'];
     if (name === '') return;
     for (const event of eventsBetween(before, after, name)) {
-      for (const session of [...clients.all()]) publishTo(session, event, this.#isInUse);
+      const sessions = [...clients.all()].filter(({ subscriptions }) => subscriptions !== null);
+      const publish = (): void => {
+        for (const session of sessions) publishTo(session, event, this.#isInUse);
+      };
+      if (event.channel === SWITCH_CHANNEL) this.#publishSwitch(publish, before.master.id);
+      else publish();
     }
     if (!this.#isInUse) return;
     if (after.master.id !== before.master.id) {
       log.info('Sentinel clients are sent to another node', { from: before.master.name, to: after.master.name });
     }
     const { id } = cluster.self;
-    if (this.#state === 'serving' && before.healthy.has(id) && !after.healthy.has(id)) this.#disconnectClients();
+    if (before.healthy.has(id) && !after.healthy.has(id)) void this.#disconnectClients();
+  }
+
+  /**
+   * ioredis ends for good if the event arrives while it looks for the master, as all clients of a dead master do at
+   * this moment. Once they have found it, they subscribe anew, and the delayed event does not reach them.
+   */
+  #publishSwitch(publish: () => void, previous: NodeId): void {
+    const { cluster, platform } = this.#host;
+    const publishDelayed = (): void => {
+      this.#delayedSwitch?.timer.cancel();
+      this.#delayedSwitch?.publish();
+      this.#delayedSwitch = null;
+    };
+    publishDelayed();
+    if (cluster.nodes().some(({ id, isConnected }) => id === previous && isConnected)) publish();
+    else this.#delayedSwitch = { publish, timer: platform.timers.after(SENTINEL_RECONNECT_MS, publishDelayed) };
   }
 
   /** redis-py and redis-rb subscribe to no events. They ask for the master again only when their connection ends. */
-  #disconnectClients(): void {
+  async #disconnectClients(): Promise<void> {
     const { platform, cluster, log } = this.#host;
+    await this.#handingOver;
+    if (this.#state !== 'serving') return;
     const leaving = this.#movableClients();
     const all = (): readonly Session[] => leaving.filter((session) => !session.isClosed);
     log.info('disconnects its clients, so that they ask Sentinel for another node', { clients: leaving.length });
@@ -176,7 +263,7 @@ export class Sentinel {
         return all().length;
       },
     };
-    void new ClientDrain({ platform, cluster, clients: remaining }).letAllGo(SENTINEL_DISCONNECT_MS);
+    await new ClientDrain({ platform, cluster, clients: remaining }).letAllGo(SENTINEL_DISCONNECT_MS);
   }
 
   #movableClients(): readonly Session[] {

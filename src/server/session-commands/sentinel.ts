@@ -1,6 +1,14 @@
 /** SENTINEL: the subcommands with which clients find the master and the replicas (../sentinel/). */
 import { text } from '../../commands/framework/grammar.ts';
-import { NO_SUCH_MASTER, SENTINEL_CUT_OFF, SENTINEL_OFF, fail, tooFewSentinels } from '../../resp/errors.ts';
+import {
+  NO_SUCH_MASTER,
+  NOT_A_SENTINEL,
+  SENTINEL_CUT_OFF,
+  SENTINEL_NO_MASTER,
+  SENTINEL_OFF,
+  fail,
+  tooFewSentinels,
+} from '../../resp/errors.ts';
 import { NULL_ARRAY, type Reply, Status } from '../../resp/reply.ts';
 import { textAt } from '../arguments.ts';
 import { SENTINEL_ELECTION_WAIT_MS } from '../limits.ts';
@@ -61,17 +69,38 @@ const getMasterAddress = aboutMaster({
   summary: 'Returns the address of the node that clients should use.',
   unknown: NULL_ARRAY,
   answer: (session, { master }) => {
-    const endpoint = master === null ? null : mainEndpoint(session, master);
-    return endpoint === null || endpoint.port === 0 ? NULL_ARRAY : [endpoint.host, String(endpoint.port)];
+    if (master === null) {
+      // No reply makes all clients ask the next sentinel: Predis gives up at nil, and redis-rb at an error.
+      if (!session.isInExec) session.shut();
+      return SENTINEL_NO_MASTER;
+    }
+    const { host, port } = mainEndpoint(session, master);
+    return port === 0 ? NULL_ARRAY : [host, String(port)];
   },
 });
 
 const master = aboutMaster({
   name: 'MASTER',
   summary: 'Describes the node that clients should use.',
-  // Only an error makes node-redis ask another sentinel.
-  answer: (session, view) => (view.isCutOff ? SENTINEL_CUT_OFF : describeMaster(session, view)),
+  answer: (session, view) => {
+    if (view.master !== null) return describeMaster(session, view);
+    // Only an error makes node-redis ask another sentinel.
+    return view.isCutOff ? SENTINEL_CUT_OFF : SENTINEL_NO_MASTER;
+  },
 });
+
+/** These send SENTINEL MASTERS to every server, to learn its type. Redis Insight takes any list for a sentinel's. */
+function isProbing({ name, libraryName }: Session): boolean {
+  return name.startsWith('redisinsight') || libraryName.startsWith('SE.Redis');
+}
+
+/**
+ * The clients for Python and Rust find their master with SENTINEL MASTERS, and their older versions give no library
+ * name. The other libraries ask by name, so through them the command comes from a tool that only looks.
+ */
+function mayFindMasterInList({ libraryName }: Session): boolean {
+  return /^$|^(redis|valkey)-(py|rs)|^coredis/.test(libraryName);
+}
 
 const masters = sessionCommand({
   ...SENTINEL,
@@ -80,8 +109,8 @@ const masters = sessionCommand({
   args: [],
   run: async (session, _argv, server) => {
     mustMasterName(server);
-    // StackExchange.Redis sends this command to every server, whereas redis-py finds its master with it.
-    if (!session.libraryName.startsWith('SE.Redis')) server.sentinel.markInUse();
+    if (isProbing(session)) return NOT_A_SENTINEL;
+    if (mayFindMasterInList(session)) server.sentinel.markInUse();
     return [describeMaster(session, await viewAfterElection(session, server))];
   },
 });
@@ -90,14 +119,14 @@ const replicas = aboutMaster({
   name: 'REPLICAS',
   since: '5.0.0',
   summary: 'Describes the nodes other than the master.',
-  answer: describeReplicas,
+  answer: (session, view) => describeReplicas(session, view, false),
 });
 
 const slaves = aboutMaster({
   name: 'SLAVES',
   since: '2.8.0',
   summary: 'Is the earlier name of SENTINEL REPLICAS.',
-  answer: describeReplicas,
+  answer: (session, view) => describeReplicas(session, view, true),
 });
 
 const sentinels = aboutMaster({

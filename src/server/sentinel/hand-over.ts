@@ -1,0 +1,54 @@
+/**
+ * Moves the clients of a master that shuts down or is drained, so that none of their writes runs twice.
+ *
+ * When a client learns of another master, from any node, it may close its connections at once and send the unanswered
+ * requests again. So no write may be under way at that moment:
+ *
+ * 1. The master holds new writes back, like CLIENT PAUSE WRITE, and answers the requests that it has begun.
+ * 2. It gives the clients time to read these replies, and only then appoints its successor.
+ * 3. It gives the clients time to leave. The held writes of a connection that ends never run.
+ * 4. It runs the writes of the remaining clients, which follow no events, and would get an error otherwise.
+ */
+import type { Platform } from '../../base/platform.ts';
+import { SENTINEL_LEAVE_MS, SENTINEL_READ_REPLIES_MS } from '../limits.ts';
+import type { Pause } from '../pause.ts';
+import type { Session } from '../session/session.ts';
+
+/** Time between two checks of the unanswered requests, in ms. */
+const LOOK_MS = 10;
+
+export interface HandOverHost {
+  readonly platform: Pick<Platform, 'clock' | 'timers'>;
+  readonly pause: Pick<Pause, 'holdForHandOver'>;
+  readonly clients: { all(): Iterable<Session> };
+}
+
+/** Waits for requests for at most `answerMs`. Each of the two other waits is no longer than half of that. */
+export async function handOver(host: HandOverHost, answerMs: number, appointSuccessor: () => void): Promise<void> {
+  const { platform, pause, clients } = host;
+  const pass = (ms: number): Promise<void> => new Promise((resolve) => platform.timers.after(ms, resolve));
+  const deadlineMs = platform.clock.monotonicMs() + answerMs;
+  pause.holdForHandOver(true);
+
+  // WAIT and KAHUNA.WATCH change nothing, and `afterReplies` does not wait for a command that blocks on a key.
+  const unanswered = new Set([...clients.all()].filter(({ replicaWait }) => replicaWait === null));
+  for (const session of [...unanswered]) session.afterReplies(() => unanswered.delete(session));
+  while ([...unanswered].some(({ isClosed }) => !isClosed) && platform.clock.monotonicMs() < deadlineMs)
+    await pass(LOOK_MS);
+  await pass(Math.min(SENTINEL_READ_REPLIES_MS, answerMs / 2));
+
+  appointSuccessor();
+  await pass(Math.min(SENTINEL_LEAVE_MS, answerMs / 2));
+  for (const session of [...clients.all()]) if (mayAbortLater(session)) session.shut();
+  pause.holdForHandOver(false);
+  // The held writes begin at the end of this tick. Until then, a drain would take their clients for idle.
+  await new Promise<void>((resolve) => platform.timers.endOfTick(resolve));
+}
+
+/**
+ * go-redis may have missed the event. It then closes all its connections as soon as it has to open one, which can be
+ * at any time. It repeats a request by itself, so closing its connections now causes no error.
+ */
+function mayAbortLater({ libraryName, isClusterClient, hasUnanswered }: Session): boolean {
+  return libraryName.startsWith('go-redis') && !isClusterClient && !hasUnanswered;
+}
