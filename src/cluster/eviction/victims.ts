@@ -79,7 +79,7 @@ export class Victims {
       const stored = leader.isBusy ? 'perhaps' : leader.stored.peek(this.policy, this.#pool.length === 0);
       if (stored === 'soon') isSoon = true;
       else if (stored === 'perhaps') mayFind = true;
-      else if (stored !== 'none' && stored.coldness > (coldest?.coldness ?? 0))
+      else if (stored !== 'none' && stored.coldness >= (coldest?.coldness ?? 0))
         coldest = { leader, key: stored, coldness: stored.coldness };
     }
     return isSoon ? 'soon' : (coldest ?? (mayFind ? 'perhaps' : 'none'));

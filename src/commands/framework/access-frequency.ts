@@ -14,7 +14,7 @@ export type FrequencySettings = Readonly<typeof DEFAULT_FREQUENCY_SETTINGS>;
 
 export const FREQUENCY_MAX = 255;
 /** The counter of a new key. Up to here, each access raises the counter by one. */
-const FREQUENCY_FIRST = 5;
+export const FREQUENCY_FIRST = 5;
 /** Keeps the count an integer that V8 stores without allocating. */
 const COUNT_MAX = 2 ** 30 - 1;
 

@@ -4,13 +4,16 @@
  */
 import { msOfTimestamp } from '../../base/hlc.ts';
 import type { Timestamp } from '../../base/ids.ts';
-import { type Accesses, decayedCount, type FrequencySettings } from '../../commands/framework/access-frequency.ts';
+import {
+  type Accesses,
+  decayedCount,
+  FREQUENCY_FIRST,
+  type FrequencySettings,
+} from '../../commands/framework/access-frequency.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
 
 /** A key that was created with NX and has no TTL is protected for this long, in ms: an EXPIRE may follow. */
 const CLAIM_GRACE_MS = 60_000;
-/** Makes a key that is not in memory colder than those that are. */
-const STORED_FACTOR = 2 ** 30;
 
 export interface EvictionPolicy {
   /** True if only keys with a TTL are evicted. */
@@ -46,12 +49,18 @@ export function mayEvict({ isVolatile }: EvictionPolicy, key: KeyFacts, nowMs: n
   return !isVolatile && (!key.isClaimed || nowMs - msOfTimestamp(key.version) > CLAIM_GRACE_MS);
 }
 
-/** `accesses`: null for a key that is not in memory. `nowMs`: partition time. */
-export function coldnessOf(policy: EvictionPolicy, key: KeyFacts, accesses: Accesses | null, nowMs: number): number {
+/**
+ * `nowMs`: partition time. `known` is null for a key that is not in memory, whose last write then counts as its only
+ * access. It must not count as colder than that, because a new leader has no key in memory.
+ */
+export function coldnessOf(policy: EvictionPolicy, key: KeyFacts, known: Accesses | null, nowMs: number): number {
   if (policy.order === 'ttl') return 1 / (1 + Math.max(0, key.expiresAtMs - nowMs));
   const unchangedMs = 1 + Math.max(0, nowMs - msOfTimestamp(key.version));
   if (policy.order === 'lrm') return unchangedMs;
-  if (accesses === null) return STORED_FACTOR * unchangedMs;
+  const accesses = known ?? {
+    accessedAtSeconds: Math.floor(msOfTimestamp(key.version) / 1_000),
+    accessCount: FREQUENCY_FIRST,
+  };
   const nowSeconds = Math.floor(nowMs / 1_000);
   const idleSeconds = Math.max(0, nowSeconds - accesses.accessedAtSeconds);
   // Each measure breaks the ties of the other. Within a node, random keys are not ranked, but between nodes they are.
