@@ -129,7 +129,7 @@ export async function restore(call: Invocation, path: string, flags: RestoreFlag
     flags.advance === 0
       ? 'Fencing tokens and sequence values given out since then will be given out again; see --advance.'
       : `The fencing counters and sequences that existed then have skipped ${flags.advance} values.`,
-    'Settings, such as requirepass, are not in a backup. Start the node with yours, and with these:',
+    'Node settings, such as requirepass, are not in a backup. Start the node with yours, and with these:',
     `  kahuna-server --dir ${quoteForShell(directory)} ${shape}`,
   ];
   call.print(lines.join('\n'), { ...facts, directory });

@@ -32,11 +32,14 @@ export async function loadEntries(cluster: BackupRequests, entries: Entries): Pr
   await flush();
 }
 
-/** Nodes read the pieces of users and functions as soon as they see their revision (cluster/metadata/shared-text.ts). */
+/**
+ * Nodes read the pieces of a shared text as soon as they see its revision (cluster/metadata/shared-text.ts). Settings such
+ * as `max-data-size` must not apply to the load either.
+ */
 async function* withRevisionsLast(entries: Entries): AsyncIterable<Entry> {
   const revisions: Entry[] = [];
   for await (const entry of entries) {
-    if (entry.slot === SLOT_COUNT && (entry.key === 'users' || entry.key === 'functions')) revisions.push(entry);
+    if (entry.slot === SLOT_COUNT && ['users', 'functions', 'settings'].includes(entry.key)) revisions.push(entry);
     else yield entry;
   }
   yield* revisions;

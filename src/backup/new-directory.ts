@@ -13,6 +13,7 @@ import type { Disk, Network } from '../base/platform.ts';
 import { MEMBERS_FILE } from '../cluster/members/members.ts';
 import { SPLITS_BY_DEFAULT_FILE } from '../cluster/rebalancing/split-defaults.ts';
 import { defaultValues, Settings } from '../config/live.ts';
+import { SettingsRecord } from '../config/settings-record.ts';
 import { type RunningNode, startNode } from '../node/compose.ts';
 import { createLogger } from '../node/pino-log.ts';
 import { nodeDisk } from '../node/platform-disk.ts';
@@ -68,6 +69,11 @@ export async function loadDirectory(entries: Entries, options: NewDirectory): Pr
   } finally {
     await node.close(0);
   }
+  // The next start is the first of an operator. Its settings are an offer, and its password replaces the stored one.
+  await new SettingsRecord({ disk: nodeDisk, directory: options.directory, log: silentLogger }).set(
+    'password',
+    new Map(),
+  );
 }
 
 /**

@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import { createThreadRunner } from '../backup/thread-runner.ts';
+import { assert } from '../base/assert.ts';
 import { KahunaError } from '../base/errors.ts';
 import { FATAL_EXIT_CODES } from '../base/platform.ts';
 import { helpText } from '../config/describe.ts';
@@ -29,7 +30,7 @@ import { interruptibly, onSignal } from './server-thread.ts';
 export async function runServer(options: Pick<NodeOptions, 'isLuaLazy'> = {}): Promise<void> {
   makeGlobalsPlain();
   boundHeapGrowth();
-  const request = readRequest();
+  const request = orRefuse(readRequest);
   if (request.kind === 'help') {
     process.stdout.write(helpText());
     return;
@@ -42,13 +43,17 @@ export async function runServer(options: Pick<NodeOptions, 'isLuaLazy'> = {}): P
 }
 
 function readRequest(): StartRequest {
-  return orRefuse(() =>
-    readStartRequest({
-      arguments: process.argv.slice(2),
-      environment: process.env,
-      readFile: (path) => interruptibly(() => readFileSync(path)),
-    }),
-  );
+  return readStartRequest({
+    arguments: process.argv.slice(2),
+    environment: process.env,
+    readFile: (path) => interruptibly(() => readFileSync(path)),
+  });
+}
+
+function rereadSettings(): Settings {
+  const request = readRequest();
+  assert(request.kind === 'start', 'the arguments of a process do not change');
+  return new Settings(request.values, request.given);
 }
 
 /** A KahunaError of `prepare` exits the process with the code for an invalid configuration. */
@@ -116,6 +121,7 @@ async function serve(
     version: readVersion(),
     facts: readProcessFacts(),
     configPath: request.configFile ?? '',
+    rereadSettings,
     openStore: storeOpener(platform, values, internals),
     memoryCeiling: watchMemory(settings, logger),
     waitForOwnName: (host) => waitForOwnName(host, platform, logger),

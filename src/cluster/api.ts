@@ -7,6 +7,7 @@ import type { FunctionSource } from '../commands/scripts/functions.ts';
 import type { Libraries } from '../commands/framework/libraries.ts';
 import type { Publication, ScriptReads } from '../commands/framework/publication.ts';
 import type { ScriptKind } from '../commands/framework/view.ts';
+import type { SettingName } from '../config/settings.ts';
 import type { Unblocking } from '../partition/evaluate/job.ts';
 import type { KeyspaceStats } from '../partition/evaluate/keyspace-stats.ts';
 import type { KeyChange } from '../partition/records/committed-changes.ts';
@@ -34,8 +35,11 @@ export type Subscribed = 'channels' | 'patterns' | 'shardChannels';
 
 /** The subscribers of one node. Names have one character per byte. */
 export interface Subscribers {
-  /** Delivers the message to the subscribers. Returns the number of deliveries: one per matching subscription. */
-  deliver(publication: Publication): number;
+  /**
+   * Delivers the message to the subscribers. Returns the number of deliveries: one per matching subscription. `key` is
+   * that of a keyspace event.
+   */
+  deliver(publication: Publication, key?: string): number;
   /** Everything that someone has subscribed to. */
   names(of: Subscribed): Iterable<string>;
   /** Number of subscribers of each name. */
@@ -209,6 +213,41 @@ export interface NodeReports {
   ask(node: NodeId, timeoutMs: number): Promise<NodeReport | null>;
 }
 
+/** CLIENT LIST, KILL or UNBLOCK, or the check of the target of CLIENT TRACKING. */
+export interface ClientQuery {
+  readonly verb: 'list' | 'kill' | 'unblock' | 'redirect';
+  /** The whole request, with one character per byte; for `redirect`, only the id. */
+  readonly words: readonly string[];
+}
+
+/** The number of clients that were affected, and the lines of CLIENT LIST. */
+export interface ClientAnswer {
+  readonly count: number;
+  readonly text: string;
+}
+
+/** The clients of this node, as other nodes use them. */
+export interface LocalClients {
+  answer(from: NodeId, query: ClientQuery): Promise<ClientAnswer>;
+  /** Null stands for all keys. Returns false if the client is gone, or is no target of that node. */
+  invalidate(from: NodeId, client: number, keys: readonly string[] | null): boolean;
+  /** A client of another node could not be given an invalidation. */
+  targetLost(client: number): void;
+  /** Invalidations from this node may have been lost. */
+  linkLost(node: NodeId): void;
+}
+
+/** The clients of the other nodes. */
+export interface PeerClients {
+  attach(clients: LocalClients): void;
+  /** The other connected nodes; none before cluster version 5. */
+  readonly nodes: readonly NodeId[];
+  /** Null if the node does not answer in time. */
+  ask(node: NodeId, query: ClientQuery): Promise<ClientAnswer | null>;
+  /** Returns false if there is no link. */
+  invalidate(node: NodeId, client: number, keys: readonly string[] | null): boolean;
+}
+
 /** The data of the whole cluster, as far as this node knows it. */
 export interface DataSizeStatus {
   /** `upgrading`: the bound waits for the cluster version. `counting`: the size of some partition is not known yet. */
@@ -216,6 +255,16 @@ export interface DataSizeStatus {
   /** Both are 0 unless a bound is in force. */
   readonly bytes: number;
   readonly limitBytes: number;
+}
+
+/** The settings that have one value in the whole cluster. Their values are in the node's `Settings`, like all others. */
+export interface ClusterSettings {
+  /** False before cluster version 5: each node then has its own values. */
+  readonly areShared: boolean;
+  /** CONFIG SET. When it resolves, the values are durable, and all connected nodes use them. Rejects with ReplyError. */
+  set(changes: ReadonlyMap<SettingName, string>): Promise<void>;
+  /** CONFIG REWRITE has put these values into this node's file. The next start must not take them for edits. */
+  fileWasRewritten(written: ReadonlyMap<SettingName, string>): Promise<void>;
 }
 
 export interface Cluster {
@@ -243,6 +292,7 @@ export interface Cluster {
   readonly ephemeral: EphemeralStatus;
   readonly disk: DiskStatus;
   readonly reports: NodeReports;
+  readonly peerClients: PeerClients;
 
   submit(work: Work): void;
   /**
@@ -281,6 +331,7 @@ export interface Cluster {
   readonly backups: Backups;
 
   readonly scripts: ScriptCatalog;
+  readonly settings: ClusterSettings;
   readonly users: TextCatalog;
   readonly functions: FunctionCatalog;
   readonly pubsub: PubSub;

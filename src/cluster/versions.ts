@@ -41,6 +41,10 @@ export type Feature =
   | 'eviction'
   /** A node answers queries for its health report, whatever the version of the cluster is. */
   | 'nodeReports'
+  /** The metadata group stores the cluster settings. */
+  | 'sharedSettings'
+  /** Commands about clients reach those of other nodes. */
+  | 'remoteClients'
   | 'ephemeral';
 
 export interface Version {
@@ -85,6 +89,12 @@ export const VERSIONS: KnownVersions = [
       'eviction',
       'nodeReports',
     ],
+  },
+  {
+    number: 5,
+    dataFormat: 8,
+    layouts: 'c6b54aa0b8b61131',
+    features: ['sharedSettings', 'remoteClients'],
   },
 ];
 

@@ -1,16 +1,20 @@
 /** The bound on the data set, and what happens at it (cluster/eviction/data-bound.ts). */
 import { integer, memory, oneOf } from './kinds.ts';
-import { ownLive, redisLive } from './specs.ts';
+import { looserLimit, ownShared, redisShared } from './specs.ts';
+
+/** Orders the policies by the keys that they may evict: none, those with a TTL, or all. */
+const evictedKeysOf = (policy: string): number => ['no', 'volatile', 'all'].findIndex((way) => policy.startsWith(way));
 
 export const EVICTION_SETTINGS = {
-  'max-data-size': ownLive('memory', {
+  'max-data-size': ownShared('memory', {
     kind: memory({ min: 0, max: Number.MAX_SAFE_INTEGER }),
     default: 0,
+    reconcile: looserLimit,
     doc:
       'Bound on the keys and values of the whole cluster, without replicas, locks and sequences. At the bound, ' +
-      '`maxmemory-policy` applies. 0 means no bound. Use the same value on all nodes.',
+      '`maxmemory-policy` applies. 0 means no bound.',
   }),
-  'maxmemory-policy': redisLive('memory', {
+  'maxmemory-policy': redisShared('memory', {
     kind: {
       ...oneOf([
         'volatile-lru',
@@ -27,12 +31,13 @@ export const EVICTION_SETTINGS = {
       description: 'policy',
     },
     default: 'noeviction',
+    reconcile: (a, b) => (evictedKeysOf(b) < evictedKeysOf(a) ? b : a),
     doc:
       'Which keys are evicted at `max-data-size`: `volatile-ttl`, or `allkeys-` or `volatile-` followed by `lru`, ' +
       '`lfu`, `lrm` or `random`. With `noeviction`, writes that add data are rejected. Without `max-data-size`, no ' +
-      'key is ever evicted. Use the same value on all nodes. See [Kahuna as a cache](../guides/caching.md).',
+      'key is ever evicted. See [Kahuna as a cache](../guides/caching.md).',
   }),
-  'maxmemory-samples': redisLive('memory', {
+  'maxmemory-samples': redisShared('memory', {
     kind: integer({ min: 1, max: 2 ** 31 - 1 }),
     default: 5,
     doc: 'A higher value makes eviction more exact, and costs more CPU time. Values above 64 count as 64.',

@@ -16,8 +16,10 @@ export interface ValueKind<T> {
   readonly isPartial?: true;
   /** `current` is the value in force. */
   read(text: string, current: T): T;
-  /** The form in CONFIG GET and in a configuration file (before quoting). */
+  /** The form in a configuration file (before quoting), from which `read` gets the same value. */
   write(value: T): string;
+  /** The form in CONFIG GET, if it is another one. */
+  show?(value: T): string;
 }
 
 /** The reason why a text is not a valid value; the caller knows the setting. */

@@ -38,6 +38,8 @@ type AnySpec = SettingSpec<unknown>;
 
 export const SETTING_NAMES: readonly SettingName[] = Object.keys(SETTINGS).filter(isSettingName);
 
+export const CLUSTER_SETTING_NAMES = SETTING_NAMES.filter((name) => specOf(name).scope === 'cluster');
+
 const NAMES_BY_ALIAS = new Map<string, SettingName>(
   SETTING_NAMES.flatMap((name) => [name, ...specOf(name).aliases].map((alias) => [alias, name] as const)),
 );
@@ -87,6 +89,24 @@ export function textOf(values: SettingValues, name: SettingName): string {
   return specOf(name).kind.write(values[name]);
 }
 
+/** The value as CONFIG GET shows it. */
+export function shownTextOf(values: SettingValues, name: SettingName): string {
+  const { kind, isSecret } = specOf(name);
+  const text = kind.show?.(values[name]) ?? textOf(values, name);
+  return isSecret && text !== '' ? SECRET_STARS : text;
+}
+
+function isValid(name: SettingName, text: string): boolean {
+  const spec = specOf(name);
+  try {
+    spec.kind.read(text, spec.default);
+    return true;
+  } catch (error) {
+    if (error instanceof InvalidValue) return false;
+    throw error;
+  }
+}
+
 interface Contradiction {
   readonly between: readonly SettingName[];
   readonly error: SettingError;
@@ -117,7 +137,27 @@ function checkTogether(values: SettingValues): void {
 }
 
 type Listener = (values: SettingValues) => void;
-type Changes = readonly (readonly [name: string, text: string])[];
+export type Changes = readonly (readonly [name: string, text: string])[];
+
+/** `command` is CONFIG SET. */
+export type SettingSource = 'file' | 'environment' | 'flag' | 'command';
+
+/** Where a value comes from. Only cluster settings have a node and a time. */
+export interface Origin {
+  readonly source: SettingSource;
+  /** The name of the node that had the value first. */
+  readonly node?: string;
+  /** The wall-clock time of that node. */
+  readonly atMs?: number;
+}
+
+/** A value that an operator has chosen. */
+export interface Choice extends Origin {
+  readonly text: string;
+}
+
+/** By the name of the setting. */
+export type Choices = Readonly<Record<string, Choice>>;
 
 /** Redis allows changes of these only if it was started with that option; in Kahuna they are always fixed. */
 const PROTECTED: ReadonlySet<SettingName> = new Set(['dir', 'dbfilename']);
@@ -134,13 +174,19 @@ export class Settings {
   private readonly listeners = new Map<SettingName, Listener[]>();
   private currentDefaults = defaultValues();
   /** The settings that the operator has chosen, which no change of a default affects. */
-  private readonly given: Set<SettingName>;
+  private readonly origins: Map<SettingName, Origin>;
 
-  /** Without `given`, the settings that differ from their defaults count as given. */
-  constructor(values: SettingValues = defaultValues(), given?: Iterable<SettingName>) {
+  /** Without `given`, the settings that differ from their defaults count as flags. */
+  constructor(values: SettingValues = defaultValues(), given?: ReadonlyMap<SettingName, SettingSource>) {
     checkTogether(values);
     this.current = values;
-    this.given = new Set(given ?? SETTING_NAMES.filter((name) => values[name] !== this.currentDefaults[name]));
+    const names = given?.keys() ?? SETTING_NAMES.filter((name) => values[name] !== this.currentDefaults[name]);
+    this.origins = new Map(Array.from(names, (name) => [name, { source: given?.get(name) ?? 'flag' }]));
+  }
+
+  /** Undefined if nobody has chosen a value. */
+  originOf(name: SettingName): Origin | undefined {
+    return this.origins.get(name);
   }
 
   /** The values that the settings would have if none were given. */
@@ -151,7 +197,7 @@ export class Settings {
   /** For defaults that depend on the cluster. Listeners are not called. */
   setDefaults(defaults: Partial<SettingValues>): void {
     this.currentDefaults = { ...this.currentDefaults, ...defaults };
-    const adopted = Object.entries(defaults).filter(([name]) => isSettingName(name) && !this.given.has(name));
+    const adopted = Object.entries(defaults).filter(([name]) => isSettingName(name) && !this.origins.has(name));
     this.current = { ...this.current, ...Object.fromEntries(adopted) };
   }
 
@@ -194,11 +240,34 @@ export class Settings {
    */
   set(changes: Changes): void {
     const values = this.after(changes);
+    const names = changes.flatMap(([given]) => findSetting(given) ?? []);
+    for (const name of names) this.origins.set(name, { source: 'command' });
+    this.replace(values, names);
+  }
+
+  /**
+   * Gives the cluster settings these values, and the others among them their defaults. A value that this build cannot
+   * read, such as one in the backup of a later release, counts as absent.
+   */
+  adopt(choices: Choices): void {
+    let values = this.current;
+    for (const name of CLUSTER_SETTING_NAMES) {
+      const choice = choices[name];
+      const isSame = choice?.text === textOf(values, name);
+      if (choice !== undefined && (isSame || isValid(name, choice.text))) {
+        if (!isSame) values = withText(values, name, choice.text);
+        this.origins.set(name, choice);
+      } else if (this.origins.delete(name)) {
+        values = { ...values, [name]: this.currentDefaults[name] };
+      }
+    }
+    this.replace(values, CLUSTER_SETTING_NAMES);
+  }
+
+  private replace(values: SettingValues, names: readonly SettingName[]): void {
     const before = this.current;
     this.current = values;
-    for (const name of new Set(changes.map(([given]) => findSetting(given)))) {
-      if (name === undefined) continue;
-      this.given.add(name);
+    for (const name of names) {
       if (textOf(before, name) === textOf(values, name)) continue;
       for (const listener of this.listeners.get(name) ?? []) listener(values);
     }
@@ -218,9 +287,7 @@ export class Settings {
   shown(matches: (name: string) => boolean): [name: string, text: string][] {
     const shown: [string, string][] = [];
     for (const [alias, name] of NAMES_BY_ALIAS) {
-      if (!matches(alias)) continue;
-      const text = textOf(this.current, name);
-      shown.push([alias, specOf(name).isSecret && text !== '' ? SECRET_STARS : text]);
+      if (matches(alias)) shown.push([alias, shownTextOf(this.current, name)]);
     }
     return shown;
   }

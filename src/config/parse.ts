@@ -15,6 +15,7 @@ import {
   SETTING_NAMES,
   specOf,
   SettingError,
+  type SettingSource,
   textOf,
   withText,
 } from './live.ts';
@@ -37,8 +38,8 @@ export type StartRequest =
       readonly values: SettingValues;
       /** The configuration file, for CONFIG REWRITE; null if there is none. */
       readonly configFile: string | null;
-      /** Settings that were given in any source. */
-      readonly given: ReadonlySet<SettingName>;
+      /** The settings that were given, each with the last source that has it. */
+      readonly given: ReadonlyMap<SettingName, SettingSource>;
       /** Ignored settings of other versions of Redis. */
       readonly ignored: ReadonlySet<string>;
       /** The variables with Kahuna's prefix that are no settings, each with the one that it resembles, if any. */
@@ -46,6 +47,7 @@ export type StartRequest =
     };
 
 const ENVIRONMENT_PREFIX = 'KAHUNA_';
+const SOURCES = ['file', 'environment', 'flag'] as const;
 const OWN_FLAGS = ['help', 'version'];
 
 /** Throws a SettingError that lists all problems. */
@@ -69,7 +71,7 @@ export function readStartRequest(sources: SettingSources): StartRequest {
     if (!between.some((name) => problems.concern(name))) problems.add(error);
   }
   problems.throwIfAny();
-  const given = new Set(bySource.flat().map(({ name }) => name));
+  const given = new Map(SOURCES.flatMap((source, i) => bySource[i]?.map(({ name }) => [name, source] as const) ?? []));
   return { kind: 'start', values, configFile, given, ignored: context.ignored, unknownVariables: environment.unknown };
 }
 

@@ -37,9 +37,9 @@ export const eventClasses: ValueKind<string> = {
       .filter((letter) => given.has(letter))
       .join('');
   },
+  write: (letters) => letters.replace(ALL_EVENTS, 'A'),
   // As in Redis, `A` hides the `n` that is in force with it.
-  write: (letters) =>
-    letters.startsWith(ALL_EVENTS) ? `A${letters.slice(ALL_EVENTS.length).replace('n', '')}` : letters,
+  show: (letters) => eventClasses.write(letters).replace('An', 'A'),
 };
 
 const PERCENTILES = 'latency-tracking-info-percentiles';

@@ -24,7 +24,7 @@ import {
   yesNo,
 } from './kinds.ts';
 import { eventClasses, memoryOrPercent, percentiles } from './redis-kinds.ts';
-import { own, ownLive, redis, redisLive, type SettingSpec } from './specs.ts';
+import { looserLimit, own, ownLive, ownShared, redis, redisLive, redisShared, type SettingSpec } from './specs.ts';
 import { TLS_SETTINGS } from './tls-settings.ts';
 import { type UserLimit, userLimits } from './user-limits.ts';
 
@@ -65,26 +65,26 @@ export const SETTINGS = {
     default: '',
     isSecret: true,
     doc:
-      'Password of the user `default`. It applies until `ACL SETUSER` changes that password. If empty, no ' +
-      'password is required.',
+      'Password of the user `default`. If empty, no password is required. `CONFIG SET` changes that password on ' +
+      'all nodes. See [users in a cluster](../operations/security.md#users-in-a-cluster).',
   }),
   aclfile: redis('network', {
     kind: text({ description: 'path' }),
     default: '',
     doc:
-      'File of users in the Redis ACL format. It is read at the first start of the cluster and by `ACL LOAD`, ' +
-      'and written by `ACL SAVE`.',
+      'File of users in the Redis ACL format. It gives a new cluster its users, and later edits take effect ' +
+      'when the node restarts. `ACL LOAD` reads it, and `ACL SAVE` writes it.',
   }),
   maxclients: redisLive('network', {
     kind: integer({ min: 1, max: 2 ** 32 - 1 }),
     default: 10_000,
     doc: 'Maximum number of connected clients. Further clients receive an error and are disconnected.',
   }),
-  'user-limits': ownLive<ReadonlyMap<string, UserLimit>>('network', {
+  'user-limits': ownShared<ReadonlyMap<string, UserLimit>>('network', {
     kind: userLimits,
     default: new Map(),
     doc:
-      'Limits on the connections, memory and command rate of each user on this node. 0 means no limit. See ' +
+      'Limits on the connections, memory and command rate of each user on each node. 0 means no limit. See ' +
       '[limits per user](../operations/security.md#limits-per-user).',
   }),
   timeout: redisLive('network', {
@@ -99,9 +99,10 @@ export const SETTINGS = {
       'Idle time after which TCP keepalive probes are sent to a client. A change applies to new connections ' +
       'only. 0 disables the probes.',
   }),
-  'proto-max-bulk-len': redisLive('network', {
+  'proto-max-bulk-len': redisShared('network', {
     kind: memory({ min: MB, max: 512 * MB }),
     default: 512 * MB,
+    reconcile: Math.max,
     doc: 'Maximum size of one argument of a request, and of a string value.',
   }),
   'client-query-buffer-limit': redisLive('network', {
@@ -121,12 +122,13 @@ export const SETTINGS = {
       'for the given number of seconds. Regardless of these limits, it stops reading requests from a client ' +
       'that does not read its replies.',
   }),
-  'notify-keyspace-events': redisLive('network', {
+  'notify-keyspace-events': redisShared('network', {
     kind: eventClasses,
     default: '',
+    reconcile: (a, b) => eventClasses.read(a + b, ''),
     doc:
-      'Classes of keyspace events that subscribers on this node receive, regardless of which node makes the ' +
-      'change. See [keyspace events](../guides/publish-subscribe.md#keyspace-events).',
+      'Classes of keyspace events that subscribers receive. See ' +
+      '[keyspace events](../guides/publish-subscribe.md#keyspace-events).',
   }),
   'shutdown-timeout': redisLive('network', {
     kind: integer({ min: 0, max: INT32_MAX }, 's'),
@@ -146,12 +148,13 @@ export const SETTINGS = {
       '`max-data-size` bounds that. 0 selects the default, and values below 8 MB count as 8 MB.',
   }),
   ...EVICTION_SETTINGS,
-  'ephemeral-memory': ownLive('memory', {
+  'ephemeral-memory': ownShared('memory', {
     kind: memory({ min: 0, max: GB }),
     default: 128 * MB,
+    reconcile: Math.max,
     doc:
       'Memory for ephemeral keys and locks. Above it, commands that need more memory are rejected. With 0, ' +
-      'ephemeral storage is not started. Use the same value on all nodes.',
+      'ephemeral storage is not started.',
   }),
   'maxmemory-clients': redisLive('memory', {
     kind: memoryOrPercent,
@@ -163,19 +166,19 @@ export const SETTINGS = {
   }),
 
   // Values
-  'hash-max-listpack-entries': redisLive('values', {
+  'hash-max-listpack-entries': redisShared('values', {
     kind: integer({ min: 0, max: LONG_MAX }),
     default: 512,
     aliases: ['hash-max-ziplist-entries'],
     doc: 'OBJECT ENCODING reports `listpack` for a hash with at most this many fields, and otherwise ' + '`hashtable`.',
   }),
-  'hash-max-listpack-value': redisLive('values', {
+  'hash-max-listpack-value': redisShared('values', {
     kind: memory({ min: 0, max: LONG_MAX }),
     default: 64,
     aliases: ['hash-max-ziplist-value'],
     doc: 'Maximum length of the fields and values of a hash that is reported as `listpack`.',
   }),
-  'list-max-listpack-size': redisLive('values', {
+  'list-max-listpack-size': redisShared('values', {
     kind: integer({ min: -INT32_MAX - 1, max: INT32_MAX }),
     default: -2,
     aliases: ['list-max-ziplist-size'],
@@ -183,24 +186,24 @@ export const SETTINGS = {
       'OBJECT ENCODING reports `listpack` for a list with at most this many elements, and otherwise ' +
       '`quicklist`. The values -1 to -5 set a size limit of 4, 8, 16, 32 or 64 KiB instead.',
   }),
-  'set-max-intset-entries': redisLive('values', {
+  'set-max-intset-entries': redisShared('values', {
     kind: integer({ min: 0, max: LONG_MAX }),
     default: 512,
     doc: 'OBJECT ENCODING reports `intset` for a set of integers with at most this many members.',
   }),
-  'set-max-listpack-entries': redisLive('values', {
+  'set-max-listpack-entries': redisShared('values', {
     kind: integer({ min: 0, max: LONG_MAX }),
     default: 128,
     doc:
       'OBJECT ENCODING reports `listpack` for any other set with at most this many members, and otherwise ' +
       '`hashtable`.',
   }),
-  'set-max-listpack-value': redisLive('values', {
+  'set-max-listpack-value': redisShared('values', {
     kind: integer({ min: 0, max: LONG_MAX }),
     default: 64,
     doc: 'Maximum length of the members of a set that is reported as `listpack`.',
   }),
-  'zset-max-listpack-entries': redisLive('values', {
+  'zset-max-listpack-entries': redisShared('values', {
     kind: integer({ min: 0, max: LONG_MAX }),
     default: 128,
     aliases: ['zset-max-ziplist-entries'],
@@ -208,42 +211,44 @@ export const SETTINGS = {
       'OBJECT ENCODING reports `listpack` for a sorted set with at most this many members, and otherwise ' +
       '`skiplist`.',
   }),
-  'zset-max-listpack-value': redisLive('values', {
+  'zset-max-listpack-value': redisShared('values', {
     kind: memory({ min: 0, max: LONG_MAX }),
     default: 64,
     aliases: ['zset-max-ziplist-value'],
     doc: 'Maximum length of the members of a sorted set that is reported as `listpack`.',
   }),
-  'stream-node-max-entries': redisLive('values', {
+  'stream-node-max-entries': redisShared('values', {
     kind: integer({ min: 0, max: LONG_MAX }),
     default: 100,
     doc:
       'Maximum number of entries in a node of a stream. Approximate trimming (`XADD` and `XTRIM` with `~`) removes ' +
       'whole nodes. 0 means no limit.',
   }),
-  'stream-node-max-bytes': redisLive('values', {
+  'stream-node-max-bytes': redisShared('values', {
     kind: memory({ min: 0, max: LONG_MAX }),
     default: 4096,
     doc: 'Maximum size of a node of a stream, as Redis would encode it. 0 means no limit.',
   }),
-  'stream-idmp-duration': redisLive('values', {
+  'stream-idmp-duration': redisShared('values', {
     kind: integer({ min: 1, max: 86_400 }),
     default: 100,
+    reconcile: Math.max,
     doc: 'Seconds for which a new stream remembers an idempotent id of `XADD`. `XCFGSET` changes it for one stream.',
   }),
-  'stream-idmp-maxsize': redisLive('values', {
+  'stream-idmp-maxsize': redisShared('values', {
     kind: integer({ min: 1, max: 10_000 }),
     default: 100,
+    reconcile: Math.max,
     doc: 'Number of idempotent ids that a new stream remembers for each producer. `XCFGSET` changes it for one stream.',
   }),
-  'lfu-log-factor': redisLive('values', {
+  'lfu-log-factor': redisShared('values', {
     kind: integer({ min: 0, max: 2 ** 31 - 1 }),
     default: 10,
     doc:
       'How slowly the counter of `OBJECT FREQ` grows. With 10, it reaches 10 after about 100 accesses, and its ' +
       'maximum of 255 after about 310,000.',
   }),
-  'lfu-decay-time': redisLive('values', {
+  'lfu-decay-time': redisShared('values', {
     kind: integer({ min: 0, max: 2 ** 31 - 1 }),
     default: 1,
     doc: 'The counter of `OBJECT FREQ` falls by one in each period of this many minutes. With 0, it never falls.',
@@ -353,12 +358,13 @@ export const SETTINGS = {
     default: 'no',
     doc:
       'Selects the clients for which this node acts as a Redis Cluster master: `DBSIZE`, `KEYS`, `SCAN`, ' +
-      '`RANDOMKEY`, `CLUSTER SLOT-STATS` and `INFO keyspace` then cover only its own slots, because cluster clients ' +
-      'query every master and combine the replies. A port number opens a second client port with this behavior, which the ' +
+      '`RANDOMKEY`, `CLUSTER SLOT-STATS`, `INFO keyspace` and keyspace events then cover only its own slots, and ' +
+      '`CLIENT LIST` only its own clients, because cluster clients query every master and combine the replies. ' +
+      'A port number opens a second client port with this behavior, which the ' +
       'cluster map announces and which uses TLS if `tls-port` is set. `all` applies it to every client. With ' +
       '`no`, these commands cover all keys on every node.',
   }),
-  'sentinel-master-name': own('cluster', {
+  'sentinel-master-name': ownShared('cluster', {
     kind: text({
       description: 'name',
       pattern: /^[!-~]*$/,
@@ -366,9 +372,8 @@ export const SETTINGS = {
       max: 255,
     }),
     default: 'mymaster',
-    doc:
-      'Name under which Sentinel clients find the cluster. Use the same value on all nodes. If empty, the node ' +
-      'does not answer as a sentinel.',
+    reconcile: (a, b) => a || b,
+    doc: 'Name under which Sentinel clients find the cluster. If empty, no node answers as a sentinel.',
   }),
   'role-port': own<number | 'no' | 'auto'>('cluster', {
     kind: portOr(['no', 'auto']),
@@ -393,18 +398,20 @@ export const SETTINGS = {
       'Initial number of replicas of each partition, limited by the number of nodes. Use the same value on all ' +
       'nodes. `KAHUNA.CLUSTER REPLICATION` changes the number later.',
   }),
-  'min-replicas-to-write': redisLive('cluster', {
+  'min-replicas-to-write': redisShared('cluster', {
     kind: integer({ min: 0, max: 2 ** 31 - 1 }),
     default: 0,
     aliases: ['min-slaves-to-write'],
+    reconcile: Math.min,
     doc:
-      'A partition that this node leads refuses writes with `NOREPLICAS` while fewer of its other replicas are ' +
-      'connected and taking writes. Use the same value on all nodes. With 0, a majority is enough.',
+      'A partition refuses writes with `NOREPLICAS` while fewer of its other replicas are ' +
+      'connected and taking writes. With 0, a majority is enough.',
   }),
-  'min-replicas-max-lag': redisLive('cluster', {
+  'min-replicas-max-lag': redisShared('cluster', {
     kind: integer({ min: 0, max: 2 ** 31 - 1 }),
     default: 10,
     aliases: ['min-slaves-max-lag'],
+    reconcile: looserLimit,
     doc:
       'Seconds of silence after which a replica no longer counts for `min-replicas-to-write`. 0 turns that ' +
       'setting off.',
@@ -418,50 +425,48 @@ export const SETTINGS = {
     default: '',
     doc: 'Rack or data center of this node. The replicas of a partition are spread over as many zones as possible.',
   }),
-  'balance-interval': ownLive('cluster', {
+  'balance-interval': ownShared('cluster', {
     kind: duration({ min: 0, max: DAY }),
     default: 10 * SECOND,
-    doc:
-      'Interval at which the balancer measures the partitions and takes one step. 0 disables the balancer. Use ' +
-      'the same value on all nodes.',
+    reconcile: (a, b) => a || b,
+    doc: 'Interval at which the balancer measures the partitions and takes one step. 0 disables the balancer.',
   }),
-  'repair-after': ownLive('cluster', {
+  'repair-after': ownShared('cluster', {
     kind: duration({ min: 0, max: 365 * DAY }),
     default: 300 * SECOND,
+    reconcile: (a, b) => a || b,
     doc:
       'How long a node may be unreachable before the balancer moves its replicas to other nodes. 0 disables ' +
-      'these repairs. Use the same value on all nodes.',
+      'these repairs.',
   }),
-  'split-size': ownLive('cluster', {
+  'split-size': ownShared('cluster', {
     kind: memory({ min: 0, max: 1024 * GB }),
     default: 512 * MB,
     doc:
       'The balancer splits a partition whose size on disk exceeds this value. 0 disables splitting by size, and is ' +
-      'the default for a single node and for a cluster that was restored, or created by 0.2.0 or earlier. Use the ' +
-      'same value on all nodes.',
+      'the default for a single node and for a cluster that was restored, or created by 0.2.0 or earlier.',
   }),
-  'split-load': ownLive('cluster', {
+  'split-load': ownShared('cluster', {
     kind: integer({ min: 0, max: 100_000_000 }),
     default: 10_000,
     doc:
       'The balancer splits a partition that keeps receiving more than this many requests per second, if another ' +
       'node can take the load and no request uses keys of both halves. 0 disables splitting by load, and is the ' +
-      'default wherever it is for `split-size`. Use the same value on all nodes.',
+      'default wherever it is for `split-size`.',
   }),
-  'colocate-load': ownLive('cluster', {
+  'colocate-load': ownShared('cluster', {
     kind: integer({ min: 0, max: 100_000_000 }),
     default: 0,
     doc:
       'The leader of a partition moves to a node that coordinates at least this many contended cross-partition ' +
-      'transactions per second in it, unless other requests dominate. 0 keeps leaders on their preferred nodes. Use ' +
-      'the same value on all nodes.',
+      'transactions per second in it, unless other requests dominate. 0 keeps leaders on their preferred nodes.',
   }),
-  'merge-size': ownLive('cluster', {
+  'merge-size': ownShared('cluster', {
     kind: memory({ min: 0, max: 1024 * GB }),
     default: 0,
     doc:
       'The balancer merges two adjacent, lightly loaded partitions whose combined size on disk is below this ' +
-      'value. 0 disables merging. Use the same value on all nodes.',
+      'value. 0 disables merging.',
   }),
   'snapshot-rate': ownLive('cluster', {
     kind: memory({ min: 0, max: 1024 * GB }),
@@ -535,39 +540,42 @@ export const SETTINGS = {
       'automatically: 544 MB with the default file sizes, or less on a disk smaller than 4 GB. See ' +
       '[troubleshooting](../operations/troubleshooting.md#a-full-disk).',
   }),
-  'once-max-records': ownLive('storage', {
+  'once-max-records': ownShared('storage', {
     kind: integer({ min: 1, max: 1_000_000_000 }),
     default: 10_000_000,
+    reconcile: Math.max,
     doc:
       'The number of records of `KAHUNA.ONCE` that one partition may hold. At this number, new ids get `ONCEFULL` ' +
-      'until records expire; none is dropped early. Use the same value on all nodes.',
+      'until records expire; none is dropped early.',
   }),
-  'version-retention': ownLive('storage', {
+  'version-retention': ownShared('storage', {
     kind: duration({ min: 0, max: 365 * DAY }),
     default: 0,
+    reconcile: Math.max,
     doc:
       'How long a version of a value is retained after it was overwritten or deleted, for historical reads such ' +
-      'as `KAHUNA.ASOF`. With 0, only the versions that a hold (`KAHUNA.HOLD`) needs are retained. Use the same ' +
-      'value on all nodes.',
+      'as `KAHUNA.ASOF`. With 0, only the versions that a hold (`KAHUNA.HOLD`) needs are retained.',
   }),
-  'version-retention-count': ownLive('storage', {
+  'version-retention-count': ownShared('storage', {
     kind: integer({ min: 0, max: 1_000_000 }),
     default: 0,
+    reconcile: looserLimit,
     doc:
       'Maximum number of old versions retained for each key, apart from those that a hold needs. 0 means no ' +
       'limit. Strings longer than 16 KiB are stored in pages, and their old pages are removed with the versions ' +
       'that they belong to.',
   }),
 
-  'scrub-rate': ownLive('storage', {
+  'scrub-rate': ownShared('storage', {
     kind: memory({ min: 0, max: GB }),
     default: 256 * KB,
+    reconcile: (a, b) => a || b,
     doc:
-      'Bytes per second that this node reads to compare the replicas of the partitions that it leads. The other ' +
+      'Bytes per second that each node reads to compare the replicas of the partitions that it leads. The other ' +
       'replicas read the same amount. A replica that differs from the majority is rebuilt. 0 disables the ' +
       'scrub.',
   }),
-  'scrub-interval': ownLive('storage', {
+  'scrub-interval': ownShared('storage', {
     kind: duration({ min: SECOND, max: 365 * DAY }),
     default: DAY,
     doc: 'Pause between the end of one complete scrub of a partition and the start of the next.',
@@ -580,7 +588,7 @@ export const SETTINGS = {
       'Named backup locations. `KAHUNA.BACKUP` can store backups only in these, and in none if the list is ' +
       'empty. See [backup](../operations/backup.md#back-up-from-any-client).',
   }),
-  'backup-rate': ownLive('storage', {
+  'backup-rate': ownShared('storage', {
     kind: memory({ min: 0, max: 1024 * GB }),
     default: 32 * MB,
     doc:
@@ -588,7 +596,7 @@ export const SETTINGS = {
   }),
 
   // Scripts
-  'lua-time-limit': redisLive('scripts', {
+  'lua-time-limit': redisShared('scripts', {
     kind: integer({ min: 0, max: LONG_MAX }, 'ms'),
     default: 5000,
     aliases: ['busy-reply-threshold'],
@@ -596,9 +604,10 @@ export const SETTINGS = {
       'Once a script has run for this long, other clients that need its partition receive a `BUSY` error, and ' +
       '`SCRIPT KILL` can stop the script if it has not written. With 0, those clients wait instead.',
   }),
-  'lua-time-max': ownLive('scripts', {
+  'lua-time-max': ownShared('scripts', {
     kind: duration({ min: 0, max: DAY }),
     default: MINUTE,
+    reconcile: looserLimit,
     doc:
       'A script that runs longer than this is aborted, even if it has written, and none of its writes are ' +
       'applied. 0 means no limit.',
@@ -666,7 +675,7 @@ export const SETTINGS = {
       'Maximum number of keys that this node tracks for `CLIENT TRACKING`. Clients receive invalidations for ' +
       'the keys that do not fit. 0 means 10 million.',
   }),
-  'acl-pubsub-default': redisLive('network', {
+  'acl-pubsub-default': redisShared('network', {
     kind: oneOf(['allchannels', 'resetchannels']),
     default: 'resetchannels',
     doc: 'Whether a new user may use all channels (`allchannels`) or none (`resetchannels`).',

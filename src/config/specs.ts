@@ -22,6 +22,13 @@ export interface SettingSpec<T> {
   readonly group: SettingGroup;
   /** CONFIG SET may change it while the node runs. */
   readonly isLive: boolean;
+  /** A cluster setting has one value on all nodes (cluster/metadata/shared-settings.ts). */
+  readonly scope: 'node' | 'cluster';
+  /**
+   * Combines the values of two nodes that disagree when their cluster begins to share its settings. The result must not
+   * delete data, or turn off what one of the nodes relies on. Absent: the first value that a node names applies.
+   */
+  reconcile?(a: T, b: T): T;
   /** Redis has a setting of this name. */
   readonly isRedis: boolean;
   /** Other names of the same setting. */
@@ -42,6 +49,7 @@ const spec = <T>(group: SettingGroup, isRedis: boolean, isLive: boolean, given: 
   aliases: [],
   isSecret: false,
   instead: '',
+  scope: 'node',
   ...given,
   group,
   isRedis,
@@ -52,3 +60,12 @@ export const redis = <T>(group: SettingGroup, given: Spec<T>): SettingSpec<T> =>
 export const redisLive = <T>(group: SettingGroup, given: Spec<T>): SettingSpec<T> => spec(group, true, true, given);
 export const own = <T>(group: SettingGroup, given: Spec<T>): SettingSpec<T> => spec(group, false, false, given);
 export const ownLive = <T>(group: SettingGroup, given: Spec<T>): SettingSpec<T> => spec(group, false, true, given);
+
+/** Cluster settings are always live. */
+export const redisShared = <T>(group: SettingGroup, given: Spec<T>): SettingSpec<T> =>
+  redisLive(group, { ...given, scope: 'cluster' });
+export const ownShared = <T>(group: SettingGroup, given: Spec<T>): SettingSpec<T> =>
+  ownLive(group, { ...given, scope: 'cluster' });
+
+/** The looser of two limits for which 0 means that there is none. */
+export const looserLimit = (a: number, b: number): number => (a === 0 || b === 0 ? 0 : Math.max(a, b));

@@ -14,6 +14,7 @@ import { type KnownVersions, VERSIONS } from '../cluster/versions.ts';
 import { WARM_UP } from '../commands/framework/warm-up-spec.ts';
 import { watchVersions } from '../commands/keys/versions.ts';
 import { listenAddresses, residentBytesGoal, type SettingValues } from '../config/settings.ts';
+import { openSettingsRecord, SettingsRecord } from '../config/settings-record.ts';
 import { hasTlsBetweenNodes } from '../config/tls-settings.ts';
 import { MemoryBudget } from '../partition/evaluate/cache/resident.ts';
 import type { Engine } from '../partition/replica/engine.ts';
@@ -22,7 +23,7 @@ import type { AuditOutput } from '../server/audit/audit-log.ts';
 import type { BackupRunner } from '../server/backups/runner.ts';
 import type { ShutdownRequest } from '../server/context.ts';
 import type { ProcessFacts } from '../server/observe/process-info.ts';
-import { createServer, type Server } from '../server/server.ts';
+import { createServer, type Server, type ServerOptions } from '../server/server.ts';
 import { noTls, type Tls } from '../server/tls.ts';
 import { isOutOfSpace } from '../storage/space/disk-space.ts';
 import { ADDRESS_SETTINGS, clientAddressOf } from './client-address.ts';
@@ -49,6 +50,8 @@ export interface NodeOptions extends StoreOptions, ScriptingOptions {
   readonly facts: ProcessFacts;
   /** Path of the configuration file; empty if there is none. */
   readonly configPath: string;
+  /** See ServerOptions. */
+  readonly rereadSettings?: ServerOptions['rereadSettings'];
   /** Absent = only `maxmemory` limits the values in memory. */
   readonly memoryCeiling?: Pick<MemoryCeiling, 'govern'>;
   /** Resolves when the node can listen on this host; absent = at once. */
@@ -104,6 +107,9 @@ async function buildNode(options: NodeOptions): Promise<RunningNode> {
   const check = { platform: amongNodes, log, topology, secret: values['cluster-secret'], known: versions };
   const startingVersion = await findStartingVersion(check, topology.list, directory);
   const { raftLog, data } = await openStores(options, check, startingVersion, space);
+  const place = { disk: platform.disk, directory, log };
+  // Without its replicas, the node is new to its cluster, whatever else the directory holds.
+  const settingsRecord = raftLog.recovered.size === 0 ? new SettingsRecord(place) : await openSettingsRecord(place);
   const scripting = await startScripting(options, topology.nodes.length === 1 && !mayGrow);
   const budget = new MemoryBudget(residentBytesGoal(values));
   const { random } = platform;
@@ -111,6 +117,7 @@ async function buildNode(options: NodeOptions): Promise<RunningNode> {
   const bootEpoch = random.u32() * 2 ** 20 + (random.u32() >>> 12);
   const clusterOptions: ClusterNodeOptions = {
     settings,
+    settingsRecord,
     dataDirectory: directory,
     platform: amongNodes,
     topology,
@@ -148,6 +155,7 @@ async function buildNode(options: NodeOptions): Promise<RunningNode> {
     backupRunner: options.backupRunner ?? null,
     consoleFiles: options.consoleFiles,
     settings,
+    settingsRecord,
     cluster,
     dataCommands: components.dataCommands,
     watchVersions,
@@ -156,6 +164,7 @@ async function buildNode(options: NodeOptions): Promise<RunningNode> {
     version,
     facts: options.facts,
     configPath: options.configPath,
+    rereadSettings: options.rereadSettings,
     onShutdown: options.onShutdown,
   });
   scripting.serve(server.context);
@@ -181,6 +190,7 @@ async function buildNode(options: NodeOptions): Promise<RunningNode> {
       await server.close();
       await space.close();
       await lifecycle.close();
+      await settingsRecord.close();
       await raftLog.close();
       await data.close();
       await lock.release();

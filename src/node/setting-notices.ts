@@ -29,14 +29,14 @@ export function noticeUnknownVariables(unknown: ReadonlyMap<string, string | und
 }
 
 export interface GivenSettings {
-  readonly given: ReadonlySet<SettingName>;
+  readonly given: ReadonlyMap<SettingName, unknown>;
   /** Names that were ignored because they are not settings of Kahuna. */
   readonly ignored: ReadonlySet<string>;
 }
 
 /** Reports the settings given at the start, and later changes by CONFIG SET. */
 export function noticeSettings(settings: Settings, { given, ignored }: GivenSettings, log: Logger): void {
-  const idle = [...given].filter((name) => specOf(name).group === 'inert' && specOf(name).instead === '');
+  const idle = [...given.keys()].filter((name) => specOf(name).group === 'inert' && specOf(name).instead === '');
   const names = [...idle, ...ignored].sort();
   if (names.length > 0) log.info('settings without effect here', { settings: names.join(' ') });
   for (const name of SETTING_NAMES) {

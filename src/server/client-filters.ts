@@ -1,7 +1,9 @@
 /**
- * The filters of CLIENT KILL and CLIENT LIST: those of Redis 8.8 and of Valkey 9.1. A client must pass all of them, and a
- * filter that is repeated replaces the earlier one. Where the two servers word an error differently, Redis's text is used.
+ * The filters of CLIENT KILL and CLIENT LIST: those of Redis 8.8 and of Valkey 9.1, and NODE. A client must pass all of
+ * them, and a filter that is repeated replaces the earlier one. Where the two servers word an error differently, Redis's
+ * text is used.
  */
+import type { NodeId } from '../base/ids.ts';
 import { after, integer, many, oneOf, optional, text, token } from '../commands/framework/grammar.ts';
 import type { ArgSpec } from '../commands/framework/spec.ts';
 import {
@@ -20,13 +22,18 @@ import {
 } from '../resp/newer-errors.ts';
 import { EPHEMERAL_DATABASE } from '../values/value.ts';
 import { DATABASES, maybeInteger, textAt, upperAt } from './arguments.ts';
+import { isClientOf } from './client-ids.ts';
 import { flagsOf } from './client-line.ts';
+import type { ServerContext } from './context.ts';
 import type { Session } from './session/session.ts';
 
 type Test = (client: Session) => boolean;
 
+/** The session that has sent the request, or only the server if the request comes from another node. */
+export type Asker = Session | { readonly context: ServerContext };
+
 interface Request {
-  readonly asker: Session;
+  readonly asker: Asker;
   readonly command: 'KILL' | 'LIST';
   /** In upper case, with `NOT-` if the request has it. */
   readonly keyword: string;
@@ -128,6 +135,7 @@ const FILTERS: ReadonlyMap<string, Filter> = new Map(
     CAPA: byLetters('capa', /^r*$/, (client) => (client.followsRedirects ? 'r' : '')),
     MAXAGE: bySeconds('maxage', (client) => client.connectedAtMs),
     IDLE: bySeconds('idle', (client) => client.lastActiveMs),
+    NODE: byText('node', ({ context }) => context.cluster.self.name),
     SKIPME: {
       operand: oneOf('skipme', token('YES'), token('NO')),
       hasOpposite: false,
@@ -161,7 +169,7 @@ function filterNamed(keyword: string): Filter | undefined {
 }
 
 function* filtersIn(
-  asker: Session,
+  asker: Asker,
   command: Request['command'],
   argv: readonly Buffer[],
 ): Generator<readonly [Filter, Request]> {
@@ -180,7 +188,7 @@ function* filtersIn(
 
 /** The clients that pass the filters of a request. Throws ReplyError. */
 export function chosenClients(
-  asker: Session,
+  asker: Asker,
   command: Request['command'],
   argv: readonly Buffer[],
   all: Iterable<Session>,
@@ -197,6 +205,24 @@ export function chosenClients(
   }
   const required = [...tests.values()];
   return clients.filter((client) => required.every((test) => test(client)));
+}
+
+/**
+ * The other nodes that may have clients for a valid request. Clients of Redis Cluster ask each node themselves, so they
+ * reach another one only by naming it or its clients.
+ */
+export function nodesToAsk(asker: Session, command: Request['command'], argv: readonly Buffer[]): readonly NodeId[] {
+  const { cluster } = asker.context;
+  if (cluster.peerClients.nodes.length === 0) return [];
+  const isOldForm = command === 'KILL' && argv.length === 3;
+  const requests = isOldForm ? [] : Array.from(filtersIn(asker, command, argv), ([, request]) => request);
+  const [byId, byNode] = ['ID', 'NODE'].map((wanted) => requests.findLast(({ keyword }) => keyword === wanted));
+  if (asker.isClusterClient && byId === undefined && byNode === undefined) return [];
+  const ids = byId === undefined ? null : [...idsOf(byId)];
+  const named = cluster.nodes().filter(({ name }) => byNode === undefined || byNode.operands[0] === name);
+  return cluster.peerClients.nodes.filter(
+    (node) => named.some(({ id }) => id === node) && (ids?.some((id) => isClientOf(node, id)) ?? true),
+  );
 }
 
 function inOrderOf(ids: ReadonlySet<number>, clients: readonly Session[]): Session[] {

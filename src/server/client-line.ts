@@ -1,4 +1,5 @@
 /** One client as CLIENT LIST and CLIENT INFO show it (networking.c catClientInfoString, 7.4). */
+import { numberAtNode } from './client-ids.ts';
 import type { Session } from './session/session.ts';
 
 /** Without the line end. Fields that have no counterpart here hold the values of an idle Redis. */
@@ -9,7 +10,7 @@ export function describeClient(session: Session): string {
     ['id', session.id],
     ['addr', connection.remoteAddress],
     ['laddr', connection.localAddress],
-    ['fd', session.id],
+    ['fd', numberAtNode(session.id)],
     ['name', session.name],
     ['age', seconds(nowMs - session.connectedAtMs)],
     ['idle', seconds(nowMs - session.lastActiveMs)],

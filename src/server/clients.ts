@@ -1,9 +1,11 @@
 /** The registry of this node's client sessions, by id, and the operations on several of them. */
 import { mustExist } from '../base/assert.ts';
+import type { NodeId } from '../base/ids.ts';
 import type { Connection } from '../base/platform.ts';
 import { hasHeadroom } from './access/logins.ts';
 import { recheck } from './access/session-access.ts';
 import type { Users } from './access/users.ts';
+import { nextClientId } from './client-ids.ts';
 import { LINGER_MS } from './limits.ts';
 import type { Monitors } from './observe/monitor.ts';
 import { Session, type SessionServer } from './session/session.ts';
@@ -16,10 +18,11 @@ export class Clients {
   /** Sessions whose connection still exists, those that are closing too. */
   readonly #open = new Set<Session>();
   #onAllGone: (() => void) | null = null;
-  /** Incremented for each connection, never reused (CLIENT ID). */
+  readonly #node: NodeId;
   #lastId = 0;
 
-  constructor(monitors: Monitors) {
+  constructor(node: NodeId, monitors: Monitors) {
+    this.#node = node;
     this.#monitors = monitors;
   }
 
@@ -43,13 +46,11 @@ export class Clients {
     return Math.min(settings.values.maxclients, facts.clientsMax);
   }
 
-  get lastId(): number {
-    return this.#lastId;
-  }
-
   open(connection: Connection): Session {
     const context = mustExist(this.#context, 'clients are opened before the server is built');
-    const session = new Session(context, connection, ++this.#lastId);
+    do this.#lastId = nextClientId(this.#node, this.#lastId);
+    while (this.#sessions.has(this.#lastId));
+    const session = new Session(context, connection, this.#lastId);
     this.#sessions.set(session.id, session);
     this.#open.add(session);
     context.stats.clientsPeak = Math.max(context.stats.clientsPeak, this.#sessions.size);

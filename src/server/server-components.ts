@@ -4,12 +4,14 @@ import type { CommandTable } from './command-table.ts';
 import type { ServerContext } from './context.ts';
 import type { Dispatcher } from './dispatch.ts';
 import type { Monitors } from './observe/monitor.ts';
+import type { RemoteClients } from './remote-clients.ts';
 import type { Sentinel } from './sentinel/sentinel.ts';
 
 export interface ServerComponents extends ServerContext {
   readonly table: CommandTable;
   readonly dispatcher: Dispatcher;
   readonly clients: Clients;
+  readonly remoteClients: RemoteClients;
   readonly monitors: Monitors;
   readonly sentinel: Sentinel;
 }

@@ -9,7 +9,9 @@ import type { DataCommand } from '../commands/framework/spec.ts';
 import type { RunningScript } from '../commands/framework/view.ts';
 import { eventBitsOf } from '../commands/framework/key-events.ts';
 import { rewriteConfigFile } from '../config/file.ts';
-import type { Settings } from '../config/live.ts';
+import { SETTING_NAMES, type Settings, textOf } from '../config/live.ts';
+import type { SettingName } from '../config/settings.ts';
+import { SettingsRecord } from '../config/settings-record.ts';
 import { genericError } from '../resp/errors.ts';
 import { RequestNames } from '../resp/request-names.ts';
 import { Allowances } from './access/allowances.ts';
@@ -39,6 +41,7 @@ import { CommandLog } from './observe/command-log.ts';
 import { ServerStats } from './observe/stats.ts';
 import { Pause } from './pause.ts';
 import { SubscriberRegistry } from './pubsub/subscribers.ts';
+import { RemoteClients } from './remote-clients.ts';
 import { ScriptDigests } from './script-digests.ts';
 import { FreezeWatch } from './sentinel/freeze-watch.ts';
 import { Sentinel } from './sentinel/sentinel.ts';
@@ -54,6 +57,8 @@ export interface ServerOptions {
   /** With its certificates loaded; absent = there is no TLS. */
   readonly tls?: Tls;
   readonly settings: Settings;
+  /** Absent = this is the node's first start. */
+  readonly settingsRecord?: SettingsRecord;
   readonly cluster: Cluster;
   readonly dataCommands: readonly DataCommand[];
   /** Answers the versions of the keys in argv[1…], which WATCH remembers. Not callable by clients. */
@@ -78,6 +83,8 @@ export interface ServerOptions {
   readonly facts?: ProcessFacts;
   /** Path of the configuration file, for CONFIG REWRITE; absent or empty without one. */
   readonly configPath?: string;
+  /** The settings with which the node would start now. Needed with `configPath`. */
+  readonly rereadSettings?: (() => Settings) | undefined;
   /** SHUTDOWN was called; the owner of the process must exit. */
   readonly onShutdown: (request: ShutdownRequest) => void;
 }
@@ -174,7 +181,8 @@ function buildComponents(
 ): ServerComponents {
   const { platform, settings, auditOutput = null } = options;
   const monitors = new Monitors();
-  const clients = new Clients(monitors);
+  const clients = new Clients(options.cluster.self.id, monitors);
+  const remoteClients = new RemoteClients(options.cluster.peerClients, clients, () => server);
   const dispatcher = new Dispatcher((command, session, argv) => runOf(command)(session, argv, server));
   const pause = new Pause(platform.clock, platform.timers, () => {
     dispatcher.updateGate();
@@ -202,6 +210,7 @@ function buildComponents(
   users.onChange = () => {
     allowances.usersChanged(users);
     clients.usersChanged(users);
+    usersFile.usersChanged();
   };
   settings.onChange('requirepass', () => {
     users.passwordChanged();
@@ -210,7 +219,18 @@ function buildComponents(
   const tickQueue = new TickQueue(platform.timers);
   const subscribers = new SubscriberRegistry();
   options.cluster.pubsub.attach(subscribers);
-  void options.cluster.pubsub.wantEvents(eventBitsOf(settings.values['notify-keyspace-events']));
+  const wantEvents = (): void =>
+    void options.cluster.pubsub.wantEvents(eventBitsOf(settings.values['notify-keyspace-events']));
+  settings.onChange('notify-keyspace-events', wantEvents);
+  wantEvents();
+  const usersFile = new UsersFile({
+    disk: platform.disk,
+    timers: platform.timers,
+    log: options.log,
+    settings,
+    record: options.settingsRecord ?? new SettingsRecord(),
+    users,
+  });
   const server: ServerComponents = {
     platform,
     tls: options.tls ?? noTls,
@@ -221,6 +241,7 @@ function buildComponents(
     watchVersions: options.watchVersions ?? null,
     dispatcher,
     clients,
+    remoteClients,
     clientMemory: new ClientMemory({
       timers: platform.timers,
       log: options.log,
@@ -239,12 +260,7 @@ function buildComponents(
     latency: new LatencyMonitor(),
     stats,
     users,
-    usersFile: new UsersFile({
-      disk: platform.disk,
-      timers: platform.timers,
-      path: () => settings.values.aclfile,
-      users,
-    }),
+    usersFile,
     aclLog: new AclLog(() => settings.values['acllog-max-len']),
     audit: auditOutput === null ? null : new AuditLog(auditOutput, platform.timers),
     backupJobs: new BackupJobs({
@@ -264,6 +280,7 @@ function buildComponents(
       tickQueue,
       keysMax: () => settings.values['tracking-table-max-keys'],
       client: (id) => clients.get(id),
+      remoteClients,
     }),
     compileScript: options.compileScript ?? acceptAnyScript,
     loadLibrary: options.loadLibrary ?? (() => genericError('there are no functions here')),
@@ -272,7 +289,7 @@ function buildComponents(
     memoryPeak: new MemoryPeak(),
     startupBytes: allocatedBytesOf((options.facts ?? unknownProcess).memory()),
     configPath: options.configPath ?? '',
-    rewriteConfiguration: rewriterOf(options),
+    rewriteConfiguration: rewriterOf(options, usersFile),
     log: options.log,
     version: options.version,
     consoleFiles: options.consoleFiles ?? new Map(),
@@ -291,11 +308,20 @@ function buildComponents(
 const acceptAnyScript: CompileScript = () => null;
 
 /** CONFIG REWRITE: the file as it is now, with the settings in force. */
-function rewriterOf({ configPath, platform, settings }: ServerOptions): (() => Promise<void>) | null {
+function rewriterOf(options: ServerOptions, usersFile: UsersFile): (() => Promise<void>) | null {
+  const { configPath, platform, settings, cluster } = options;
   if (configPath === undefined || configPath === '') return null;
   const path = mustExist(configPath, 'a configuration file has a path');
   return async () => {
     const content = await platform.disk.readFile(path);
-    await platform.disk.writeFileAtomically(path, rewriteConfigFile(content, settings.values, settings.defaults));
+    const { values } = settings;
+    await platform.disk.writeFileAtomically(path, rewriteConfigFile(content, values, settings.defaults));
+    // An included file, a variable or a flag may override a line, so only a second reading shows what was achieved.
+    const next = options.rereadSettings?.();
+    const isWritten = (name: SettingName): boolean =>
+      next?.originOf(name) !== undefined && textOf(next.values, name) === textOf(values, name);
+    const written = new Map(SETTING_NAMES.filter(isWritten).map((name) => [name, textOf(values, name)]));
+    await cluster.settings.fileWasRewritten(written);
+    if (written.has('requirepass')) await usersFile.passwordWasRewritten(values.requirepass);
   };
 }

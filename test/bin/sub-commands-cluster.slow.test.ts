@@ -27,7 +27,8 @@ describe('sub-commands of kahuna-cli on a cluster', () => {
 
   before(async () => {
     const args = '--bind 127.0.0.1 --version-retention 10m --command-timeout 60s --slowlog-log-slower-than 0';
-    cluster = await startKahuna({ nodes: 3, args: args.split(' ') });
+    const ofNode = (name: string) => ({ args: name === 'n1' ? ['--read-consistency', 'lease'] : [] });
+    cluster = await startKahuna({ nodes: 3, args: args.split(' '), ofNode });
     runner = new CommandRunner(
       { ...DEFAULT_OPTIONS, port: cluster.endpoints[0]!.port, output: 'raw' },
       { print: (bytes) => (out += utf8(bytes)), warn: (text) => (err += text) },
@@ -146,9 +147,8 @@ describe('sub-commands of kahuna-cli on a cluster', () => {
   });
 
   it('doctor compares the settings of nodes', async () => {
-    await run('CONFIG SET repair-after 1h');
     const report = await run('doctor --strict', 1);
-    assert.match(report, /repair-after differs: \S+ on n1; \S+ on n2, n3/);
+    assert.match(report, /read-consistency differs: lease on n1; quorum on n2, n3/);
     assert.match(report, /→ kahuna-cli balancer resume/);
     if (process.platform === 'linux') assert.doesNotMatch(report, /skipped/);
   });

@@ -414,6 +414,10 @@ function sentinelExamples(): void {
   exampleOf('sentinelStatus', { isAccepting: true, isInUse: true, ...ports });
   exampleOf('sentinelMaster', { epoch: 7, node: 2 });
   exampleOf('slowScript', 'FUNCTION');
+  exampleOf('clientQuery', { id: 7, verb: 'kill', words: ['CLIENT', 'KILL', 'ID', '5'] });
+  exampleOf('clientAnswer', { id: 7, count: 1, text: 'id=5\n' });
+  exampleOf('invalidation', { client: 100_000_000_005, keys: ['price'] });
+  exampleOf('targetLost', 100_000_000_005);
 }
 
 describe('messages between nodes', () => {

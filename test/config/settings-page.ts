@@ -40,11 +40,33 @@ export function configurationPage(): string {
     '',
     '## Changing settings at run time',
     '',
-    '`CONFIG SET` changes the settings that are marked *live* below. If one call names several settings, it changes either',
-    'all of them or none. `CONFIG REWRITE` writes the current settings back to the configuration file. `CONFIG GET` shows',
-    'asterisks in place of secrets.',
+    '`CONFIG SET` changes the settings that are marked *live* below. If one value of a call is invalid, it changes none.',
+    'Cluster settings change together, before `requirepass` and the settings of the node. `CONFIG REWRITE` writes the current',
+    'settings back to the configuration file. `CONFIG GET` shows asterisks in place of secrets.',
     '',
     'The mark *Redis* means that Redis has a setting of the same name. Further names in the first column are aliases.',
+    '',
+    '## Scope',
+    '',
+    'A setting with the scope *node* belongs to one process, and `CONFIG SET` changes it until that process ends. A setting',
+    'with the scope *cluster* has one value on all nodes. It is replicated, survives restarts, and is part of backups.',
+    '',
+    '| Event | Effect on a cluster setting |',
+    '|---|---|',
+    '| `CONFIG SET` on any node | When it replies, the value is on the disks of a majority, and all connected nodes use it. It fails without a majority. |',
+    '| A node restarts with a value that differs from that of its previous start | The value applies to the whole cluster. |',
+    '| A node restarts with the same value | Nothing changes, so the restart does not undo a `CONFIG SET`. The node logs a warning if the cluster has another value. |',
+    '| A node restarts without a value that it had before | The default applies again, unless the cluster has got another value since, or has got this one from `CONFIG SET`. |',
+    '| A node joins, or starts with an empty disk | It takes the values of the cluster. |',
+    '| A restored node starts for the first time | Its values replace those of the backup, except for those that came from `CONFIG SET`. |',
+    '| A new cluster starts | A value that only some nodes have applies to all. If values differ, the [safest](../operations/upgrades.md#cluster-settings) applies. |',
+    '',
+    'Settings are shared from [cluster version 5](../operations/upgrades.md#the-cluster-version) on, which a new cluster',
+    'reaches when all its members have connected. Until then, each node has its own values.',
+    '',
+    '`KAHUNA.CLUSTER SETTINGS name` shows where a value comes from: its `source` is `default`, `file`, `environment`, `flag` or',
+    '`command`. For a cluster setting, it also shows the `node` that had the value first, and the `time` of the change in',
+    'Unix milliseconds.',
   ];
   for (const [group, title] of GROUPS) {
     lines.push('', `## ${title}`, '');
@@ -57,13 +79,15 @@ export function configurationPage(): string {
 }
 
 function settingTable(group: SettingGroup): string[] {
-  const lines = ['| Setting | Value | Default | Marks | Description |', '|---|---|---|---|---|'];
+  const lines = ['| Setting | Value | Default | Scope | Marks | Description |', '|---|---|---|---|---|---|'];
   for (const name of namesIn(group)) {
-    const { aliases, kind, isLive, isRedis, doc } = specOf(name);
+    const { aliases, kind, scope, isLive, isRedis, doc } = specOf(name);
     const names = [name, ...aliases].map((alias) => `\`${alias}\``).join(', ');
     const marks = [isLive ? 'live' : '', isRedis ? 'Redis' : ''].filter((mark) => mark !== '').join(', ');
     const shown = shownDefault(name);
-    lines.push(`| ${names} | ${kind.description} | ${shown === '' ? '' : `\`${shown}\``} | ${marks} | ${doc} |`);
+    lines.push(
+      `| ${names} | ${kind.description} | ${shown === '' ? '' : `\`${shown}\``} | ${scope} | ${marks} | ${doc} |`,
+    );
   }
   return lines;
 }

@@ -350,7 +350,7 @@ describe('config: sources', () => {
     const files = { f: 'List-Max-Ziplist-Entries 5\nhz 10\n' };
     const request = readStartRequest({ arguments: ['f'], environment: {}, readFile: readFile(files) });
     assert.ok(request.kind === 'start');
-    assert.deepEqual([[...request.ignored], [...request.given]], [['list-max-ziplist-entries'], ['hz']]);
+    assert.deepEqual([[...request.ignored], [...request.given.keys()]], [['list-max-ziplist-entries'], ['hz']]);
   });
 
   it('the stock lines of Redis 8 and Valkey are ignored, but not a module or a user that an operator has added', () => {

@@ -16,11 +16,13 @@ import type {
   ReplicaStatus,
   ScrubReport,
 } from '../../src/cluster/status.ts';
+import { Settings } from '../../src/config/live.ts';
 import { type Feature, VERSIONS, versionNumbered } from '../../src/cluster/versions.ts';
 import type { Call, QuickRead, WatchedKey, Work, WriteMark } from '../../src/cluster/work.ts';
 import type { HoldsApi } from '../../src/cluster/holds.ts';
 import { ReplicatedFunctions } from '../../src/cluster/metadata/function-catalog.ts';
 import { SlowScriptReports } from '../../src/cluster/members/slow-scripts.ts';
+import { ClientQueries } from '../../src/cluster/members/client-queries.ts';
 import { NodeDiscovery } from '../../src/cluster/members/discovery.ts';
 import { Messenger } from '../../src/cluster/messenger.ts';
 import { ClusterPubSub } from '../../src/cluster/pubsub/pubsub.ts';
@@ -101,8 +103,16 @@ export class MemoryCluster implements Cluster {
 
   readonly pubsub: ClusterPubSub;
   readonly discovery: NodeDiscovery;
+  readonly peerClients: ClientQueries;
   readonly slowScripts: SlowScriptReports;
   readonly changes = new MemoryChanges();
+  /** The settings of the server above this double. */
+  nodeSettings = new Settings();
+  readonly settings: Cluster['settings'] = {
+    areShared: true,
+    set: (changes) => Promise.resolve(this.nodeSettings.set([...changes])),
+    fileWasRewritten: () => Promise.resolve(),
+  };
 
   constructor(timers: Timers) {
     this.#timers = timers;
@@ -111,6 +121,7 @@ export class MemoryCluster implements Cluster {
       { begin: () => null, end: () => undefined, flush: () => undefined },
     );
     this.discovery = new NodeDiscovery(messenger, 1, () => 0);
+    this.peerClients = new ClientQueries(messenger, { has: () => true });
     this.slowScripts = new SlowScriptReports(messenger);
     this.pubsub = new ClusterPubSub({
       messenger,

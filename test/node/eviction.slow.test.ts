@@ -47,10 +47,6 @@ async function sizeOf({ cluster, nodes }: Scene): Promise<number> {
   return all()[0].bytes;
 }
 
-function configure({ cluster }: Scene, name: string, value: string | number): void {
-  for (const settings of cluster.settings.values()) settings.set([[name, String(value)]]);
-}
-
 /** Takes locks as libraries do. Returns their names. */
 async function takeLocks(call: Call): Promise<readonly string[]> {
   const across = async (...requests: readonly string[]): Promise<void> => {
@@ -251,17 +247,43 @@ describe('max-data-size', () => {
     await scene.close();
   });
 
-  it('applies a lower bound only when all nodes have it', async () => {
-    const scene = await start('allkeys-lru', THREE);
-    await fill(scene, names('k', 80));
-    const bytes = await sizeOf(scene);
-    await scene.ask('CONFIG SET max-data-size 40000');
-    assert.equal(await sizeOf(scene), bytes);
-    configure(scene, 'max-data-size', 40_000);
+  it('lets writes pass while the excess over a lowered bound is evicted', async () => {
+    const scene = await start('allkeys-lru', THREE, { 'max-data-size': 20 * BOUND });
+    await scene.lead('n2', 1);
+    await scene.lead('n3', 2);
+    await pipeline(
+      scene,
+      names('SET k', 1_500).map((set) => `${set} ${VALUE}`),
+    );
+    await sizeOf(scene);
+    const [, first, keyCount] = await pipeline(scene, [`CONFIG SET max-data-size ${BOUND}`, 'SET first v', 'DBSIZE']);
+    assert.deepEqual(first, OK);
+    assert.ok(Number(keyCount) > 500, `the write has waited until ${keyCount} keys were left`);
+    const replies = await pipeline(
+      scene,
+      names('SET new', 1_000).map((set) => `${set} ${VALUE}`),
+    );
+    assert.deepEqual(replies, new Array(1_000).fill(OK));
     const left = await sizeOf(scene);
-    assert.ok(left <= 40_000 && left > 34_000, `${left} bytes`);
+    assert.ok(left <= BOUND && left > BOUND * 0.9, `${left} bytes`);
     await scene.close();
   });
+
+  for (const policy of ['allkeys-lru', 'allkeys-lfu'] as const) {
+    it(`keeps the newest keys of a partition that has a new leader, with ${policy}`, async () => {
+      const scene = await start(policy, THREE);
+      await scene.lead('n1', 1, 2);
+      await fill(scene, names(`${LEFT}old`, 50));
+      await scene.cluster.time.pass(10_000);
+      await fill(scene, names(RIGHT, 40));
+      await scene.lead('n2', 2);
+      await sizeOf(scene);
+      await fill(scene, names(`${LEFT}new`, 30));
+      await sizeOf(scene);
+      assert.equal(await countOf(scene, names(RIGHT, 40)), 40);
+      await scene.close();
+    });
+  }
 
   it('tells subscribers, tracking clients, WATCH and INFO of an eviction', async () => {
     const scene = await start('volatile-lru', ['n1'], { 'notify-keyspace-events': 'Ee' });
@@ -352,14 +374,13 @@ describe('max-data-size', () => {
     const scene = await Scene.start({ members: THREE, values, builds: { n1: BUILD_4, n2: BUILD_4, n3: BUILD_3 } });
     assert.match(String(await scene.ask('CONFIG SET max-data-size 1')), /needs cluster version 4/);
     await pipeline(scene, ['SET k v NX EX 9000', `MSETEX 2 ${LEFT} v ${RIGHT} v NX EX 9000`]);
-    configure(scene, 'max-data-size', 1);
+    await scene.cluster.finished(scene.nodes.get('n1').cluster.settings.set(new Map([['max-data-size', '1']])));
     await scene.cluster.time.pass(1_000);
     assert.equal(scene.nodes.get('n1').cluster.dataSize.state, 'upgrading');
     assert.equal(await scene.ask('DBSIZE'), 3);
     await scene.stop('n3');
     scene.cluster.builds.set('n3', BUILD_4);
     await scene.start('n3');
-    configure(scene, 'max-data-size', 1);
     assert.equal(await sizeOf(scene), 0);
     await scene.close();
   });

@@ -8,7 +8,7 @@ import type { Connection, Disk, FatalReason, Platform } from '../../src/base/pla
 import type { KnownVersions } from '../../src/cluster/versions.ts';
 import { defaultValues, Settings } from '../../src/config/live.ts';
 import type { SettingValues } from '../../src/config/settings.ts';
-import { type RunningNode, startNode } from '../../src/node/compose.ts';
+import { type NodeOptions, type RunningNode, startNode } from '../../src/node/compose.ts';
 import { readConsoleFiles } from '../../src/node/console-files.ts';
 import { ReplyDecoder } from '../../src/resp/decode.ts';
 import type { Reply } from '../../src/resp/reply.ts';
@@ -124,6 +124,7 @@ export class SmallCluster {
     name: string,
     platform: Partial<Platform> = {},
     values: Partial<SettingValues> = {},
+    options: Partial<NodeOptions> = {},
   ): Promise<RunningNode> {
     const machine = this.machine(name);
     const settings = new Settings({ ...this.#values(name), ...values });
@@ -153,6 +154,7 @@ export class SmallCluster {
       openStore: () => Promise.resolve({ store: machine.device.open(), isTailTorn: false }),
       createScriptHost: () => Promise.resolve(host),
       onShutdown: (request) => this.shutdowns.push(request),
+      ...options,
     });
     return this.finished(starting);
   }

@@ -36,7 +36,7 @@ export async function expectFilled(redis: Redis, suffix: string): Promise<void> 
   assert.equal(await redis.exists('flushed1', 'flushed2', 'flushed3', 'flushed4'), 0);
 }
 
-export async function openRestored(folder: URL, source: 'backup' | 'archive') {
+export async function openRestored(folder: URL, source: 'backup' | 'archive', values = {}) {
   const backups = fileURLToPath(new URL('backups', folder));
   const options = source === 'archive' ? [] : ['--backup', readdirSync(backups).find((name) => /^\d/.test(name))];
   const directory = await mkdtemp(join(tmpdir(), 'kahuna-format-'));
@@ -50,5 +50,5 @@ export async function openRestored(folder: URL, source: 'backup' | 'archive') {
   await program.parseAsync(['restore', backups, directory, '--partitions', '2', '--json', ...options], {
     from: 'user',
   });
-  return openDirectory(directory, Date.now());
+  return openDirectory(directory, Date.now(), values);
 }

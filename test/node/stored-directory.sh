@@ -61,7 +61,7 @@ finish() {
   rm -f "$here"/*.br
   local quality='{ params: { [zlib.constants.BROTLI_PARAM_QUALITY]: 6 } }'
   cd "$directory"
-  for file in data/*.ldb data/*.log data/CURRENT data/MANIFEST-* log/* $(ls | grep -xE 'members|version'); do
+  for file in data/*.ldb data/*.log data/CURRENT data/MANIFEST-* log/* $(ls | grep -xE 'members|version|settings-record'); do
     node -e "process.stdout.write(zlib.brotliCompressSync(fs.readFileSync('$file'), $quality))" > "$here/${file/\//-}.br"
   done
   rm -r "$directory"

@@ -15,14 +15,14 @@ import { unknownProcess } from '../../src/server/observe/process-info.ts';
 export async function unpack(folder, directory) {
   for (const name of await readdir(folder)) {
     if (!name.endsWith('.br')) continue;
-    const path = join(directory, name.slice(0, -'.br'.length).replace('-', '/'));
+    const path = join(directory, name.slice(0, -'.br'.length).replace(/^(data|log)-/, '$1/'));
     await mkdir(dirname(path), { recursive: true });
     await writeFile(path, brotliDecompressSync(await readFile(new URL(name, folder))));
   }
 }
 
 /** The wall clock shows the time of the writing, so that locks are still held and older versions are still kept. */
-async function start(directory, madeAtMs) {
+async function start(directory, madeAtMs, given) {
   const real = createNodePlatform(silentLogger);
   // The directory is opened as after a power cut, also on the machine that has just written it.
   const platform = { ...real, process: { machineBootId: 'another', fatal: real.process.fatal.bind(real.process) } };
@@ -35,6 +35,7 @@ async function start(directory, madeAtMs) {
     dir: directory,
     partitions: 2,
     'version-retention': 365 * 86_400_000,
+    ...given,
   };
   return startNode({
     platform: { ...platform, clock },
@@ -66,9 +67,9 @@ export async function openStored(folder, madeAtMs) {
 }
 
 /** `close` removes the directory. */
-export async function openDirectory(directory, madeAtMs) {
-  const node = await start(directory, madeAtMs);
-  const redis = new Redis({ host: '127.0.0.1', port: node.server.port });
+export async function openDirectory(directory, madeAtMs, values = {}) {
+  const node = await start(directory, madeAtMs, values);
+  const redis = new Redis({ host: '127.0.0.1', port: node.server.port, password: values['requirepass'] });
   const close = async () => {
     redis.disconnect();
     await node.close(0);

@@ -72,7 +72,7 @@ describe('AUTH and HELLO', () => {
       const reply = await client.call('HELLO', '3', ...options);
       const entries = plain(reply);
       assert.ok(Array.isArray(entries));
-      const id = world.server.context.clients.lastId;
+      const id = [...world.server.context.clients.all()].at(-1).id;
       assert.deepEqual(entries, [
         ['server', 'redis'],
         ['version', '7.4.0'],

@@ -67,7 +67,7 @@ describe('the views of the console', () => {
   it('examines the other nodes, and reveals settings only to those who may read them', async () => {
     await start(THREE);
     await (await cluster.world.client('n3')).call('CONFIG', 'SET', 'scrub-rate', '0');
-    assert.ok((await findings('warning')).includes('settings: replicas are not compared by n3'));
+    assert.ok((await findings('warning')).includes('settings: replicas are not compared by n1, n2, n3'));
     await run('ACL SETUSER ada -config|get');
     assert.doesNotMatch(JSON.stringify(await view('health')), /scrub-rate/);
     await run('ACL SETUSER ada -info');

@@ -193,6 +193,7 @@ export async function createWorld(options: WorldOptions = {}): Promise<World> {
   cluster.isRemote = options.isRemote ?? false;
   const settings = new Settings({ ...new Settings().values, bind: [here], ...options.values });
   settings.set(options.settings ?? []);
+  cluster.nodeSettings = settings;
   const log: LogLine[] = [];
   const shutdowns: ShutdownRequest[] = [];
   const files = new Map(options.files);

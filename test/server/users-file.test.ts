@@ -41,14 +41,6 @@ describe('a file of users', () => {
     }
   });
 
-  it('is not read again once the cluster has users', async () => {
-    const world = await open('user a on\n');
-    await world.server.context.users.set('b', ['on']);
-    world.files.set(FILE, 'nonsense');
-    await world.server.context.usersFile.start();
-    assert.deepEqual(list(world), ['a on', 'b on', 'default on']);
-  });
-
   it('keeps a server from starting if it is wrong or missing', async () => {
     const refusal = (text: RegExp) => (error: unknown) =>
       error instanceof KahunaError && error.code === 'USERS' && text.test(error.message);

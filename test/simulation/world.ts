@@ -119,7 +119,6 @@ export class World {
   readonly #expectations = new Expectations();
   /** No partition was ever meant to have fewer replicas. */
   fewestReplicas: number;
-  readonly #liveSettings = new Map<SimMachine, Settings>();
   #partitions: readonly number[];
   readonly #onLogged = new Map<string, (machine: SimMachine) => void>();
   #rebuilding: Promise<void> | null = null;
@@ -242,7 +241,6 @@ export class World {
     const isTailTorn = this.#tearing.chance(TORN_CHANCE);
     if (isTailTorn && machine.bootCount > 1) this.mark('a torn end of a write-ahead file');
     const settings = new Settings(this.#settings(machine));
-    this.#liveSettings.set(machine, settings);
     const options: NodeOptions = {
       platform: boot,
       settings,
@@ -264,6 +262,7 @@ export class World {
           this.options.onBoot?.(running);
           this.#running.set(machine, running);
           this.#expectations.started(machine);
+          if (this.isHealed) this.#stopBalancer(machine);
           if (!this.#expectations.has(machine)) forgetFailures(machine);
         },
         (error: unknown) => {
@@ -426,9 +425,9 @@ export class World {
     this.slowness = 1;
     this.network.healAll();
     for (const machine of this.machines) {
-      this.#liveSettings.get(machine)?.set([['balance-interval', '0']]);
       machine.wakeUp();
       if (machine.boot?.isPaused === true) machine.boot.resume();
+      this.#stopBalancer(machine);
       forgetFailures(machine);
       machine.atOperation(0, null);
       machine.disk.isFull = false;
@@ -481,6 +480,15 @@ export class World {
 
   pickNode(): string {
     return this.#clientRandom.pick(this.machines).name;
+  }
+
+  /** Every node does it, because before cluster version 5 each has its own settings. */
+  #stopBalancer(machine: SimMachine): void {
+    const { boot } = machine;
+    const running = this.#running.get(machine);
+    if (running === undefined || running.server.context.settings.values['balance-interval'] === 0) return;
+    const again = (): void => void this.scheduler.after(100, () => this.#stopBalancer(machine));
+    boot?.enter(() => void running.cluster.settings.set(new Map([['balance-interval', '0']])).catch(again));
   }
 
   #settings(machine: SimMachine): Settings['values'] {

@@ -88,7 +88,7 @@ function asText(report: Report, start: string): string {
     '',
     ...lossesOf(report),
     '',
-    'Ephemeral keys, older versions and settings, such as requirepass, are not recovered. Never start the old nodes again.',
+    'Ephemeral keys, older versions and node settings, such as requirepass, are not recovered. Never start the old nodes again.',
     'Start the new node with your settings, but without initial-cluster and join:',
     `  ${start}`,
   ];
@@ -117,7 +117,7 @@ function lossesOf({ ranges, metadata, unusable, transactions, damaged, sequences
       [range.firstSlot, range.lastSlot].join('-'),
     ),
     ...(metadata.state === 'missing'
-      ? ['No directory has the metadata: users, scripts and functions are missing.']
+      ? ['No directory has the metadata: users, scripts, functions and cluster settings are missing.']
       : []),
     ...listed(
       'These transactions were rolled back, because no decision was found. The lost nodes may have committed them:',

@@ -13,8 +13,11 @@
  * Invariants:
  * - A node accepts a write that adds data only while the total that it knows is within the bound. The true total may be
  *   greater by that write, by reports that are under way, and by partitions that have not been counted yet.
+ * - The exception is a bound that was lowered, or has just come into force. Until the data fits, writes may add half of
+ *   what eviction has removed, so the excess shrinks while clients go on.
  * - The bound is the greatest `max-data-size` among the connected nodes. Otherwise the first node to get a lower value
- *   would evict the whole difference from its own partitions.
+ *   would evict the whole difference from its own partitions. Until the nodes have agreed on their settings, those
+ *   that are down count too, so that a rolling upgrade evicts nothing.
  *
  * Hot path: `mustHaveRoom` is one comparison below the bound, and `changed` runs for each change while there is one.
  */
@@ -40,6 +43,8 @@ const GOAL = 0.98;
 /** A node reports at once when its data has changed by this share of the bound, and evicts at most this much a tick. */
 const REPORTED_SHARE = 1 / 512;
 const EVICTED_SHARE = 1 / 100;
+/** While an excess is evicted, the writes of all nodes may add this share of the bytes that have gone. */
+const REFILLED_SHARE = 1 / 2;
 /** Nodes whose victims are this close in rank, about a tenth in coldness, evict at the same time. */
 const RANK_TOLERANCE = 36;
 /** The time between two reports at most, and between two attempts while writes wait, in ms. */
@@ -71,6 +76,8 @@ export interface DataBoundHost {
   readonly isAllowed: () => boolean;
   /** True if all members know a later version, as in the first moment of a new cluster. */
   readonly isVersionRising: () => boolean;
+  /** Until they are current, a node that has just started may have a bound that the cluster has raised. */
+  readonly sharedSettings: { readonly isCurrent: boolean; readonly areAgreed: boolean };
 }
 
 export class DataBound implements NodeDataLimit {
@@ -86,6 +93,8 @@ export class DataBound implements NodeDataLimit {
   #passBytes = Number.POSITIVE_INFINITY;
   /** A total above this needs attention at the end of the tick. */
   #wakeBytes = Number.POSITIVE_INFINITY;
+  /** The bytes that writes may still add above a lowered bound; null once the data has been within the bound. */
+  #creditBytes: number | null = null;
   #unreportedBytes = 0;
   #rank: number = RANKS.unknown;
   #reported = { limitBytes: 0, rank: 0, atMs: 0 };
@@ -109,7 +118,7 @@ export class DataBound implements NodeDataLimit {
       // A sample is not kept for later evictions, as Redis's pool is, so it is twice as large.
       const ratio = 2 * Math.min(SAMPLES_MAX, values['maxmemory-samples']);
       this.#victims = policy === null ? null : new Victims(host.platform.clock, this.#leaders, policy, ratio);
-      this.#rank = RANKS.unknown;
+      this.#rank = policy === null ? RANKS.none : RANKS.unknown;
       // The next write must already see a new bound.
       if (this.#leaders.size > 0) this.#measure();
       this.wake();
@@ -155,6 +164,7 @@ export class DataBound implements NodeDataLimit {
   changed(bytes: number): void {
     this.#totalBytes += bytes;
     this.#unreportedBytes += bytes;
+    if (this.#creditBytes !== null) this.#account(bytes);
     if (this.#isScheduled) return;
     const isLarge = Math.abs(this.#unreportedBytes) > this.limitBytes * REPORTED_SHARE;
     if (isLarge || this.#totalBytes + Math.max(0, -bytes) > this.#wakeBytes) this.wake();
@@ -168,24 +178,34 @@ export class DataBound implements NodeDataLimit {
   }
 
   get isFull(): boolean {
-    return this.#totalBytes > this.#passBytes;
+    return this.#totalBytes > this.#passBytes && ((this.#creditBytes ?? 0) <= 0 || this.#hasNothingToEvict());
+  }
+
+  #hasNothingToEvict(): boolean {
+    return this.#rank === RANKS.none && this.#reports.rankAt(this.#now()) === RANKS.none;
   }
 
   mustHaveRoom(): void {
-    if (this.#totalBytes <= this.#passBytes) return;
+    if (!this.isFull) return;
     if (this.#isHopeless()) fail(DATA_FULL);
     this.wake();
     throw new Suspend({ kind: 'read', read: () => this.#nextChance() });
+  }
+
+  /** Writes use the credit up, and a decline of the total adds to it. It is capped, in case eviction comes to a halt. */
+  #account(bytes: number): void {
+    const share = bytes > 0 ? 1 : REFILLED_SHARE / (this.#host.messenger.connected.length + 1);
+    this.#creditBytes = Math.min((this.#creditBytes ?? 0) - bytes * share, this.limitBytes * EVICTED_SHARE);
   }
 
   /** True if waiting would not bring the total below the bound. */
   #isHopeless(): boolean {
     const nowMs = this.#now();
     if (this.#totalBytes <= this.limitBytes || nowMs < this.#flushWaitEndMs) return false;
+    if (!this.#host.sharedSettings.isCurrent) return false;
     if (this.#victims === null) return true;
     // The writes of this tick may have added keys that can be evicted.
-    if (this.#unreportedBytes > 0) return false;
-    return this.#rank === RANKS.none && this.#reports.rankAt(nowMs) === RANKS.none;
+    return this.#unreportedBytes <= 0 && this.#hasNothingToEvict();
   }
 
   #nextChance(): Promise<void> {
@@ -235,11 +255,13 @@ export class DataBound implements NodeDataLimit {
   /** Takes up the settings, the reports and the progress of the counts. */
   #measure(): void {
     const wanted = this.#host.settings.values['max-data-size'];
-    const limitBytes = wanted === 0 || !this.#host.isAllowed() ? 0 : Math.max(wanted, this.#reports.limitBytes);
+    const ofOthers = this.#reports.limitBytesOf(this.#host.sharedSettings.areAgreed ? 'connected' : 'all');
+    const limitBytes = wanted === 0 || !this.#host.isAllowed() ? 0 : Math.max(wanted, ofOthers);
     if (limitBytes === 0) {
       if (this.limitBytes !== 0) this.#reports.forgetSizes();
       this.limitBytes = 0;
       this.#totalBytes = 0;
+      this.#creditBytes = null;
       // The first locks of a new cluster must be marked too.
       const isAboutToBegin = wanted !== 0 && this.#now() < this.#countWaitEndMs && this.#host.isVersionRising();
       this.#passBytes = isAboutToBegin ? -1 : Number.POSITIVE_INFINITY;
@@ -247,8 +269,13 @@ export class DataBound implements NodeDataLimit {
       return;
     }
     if (this.limitBytes === 0) this.#countWaitEndMs = this.#now() + COUNT_WAIT_MS;
+    if (this.limitBytes === 0 || limitBytes < this.limitBytes) this.#creditBytes ??= 0;
     this.limitBytes = limitBytes;
-    this.#totalBytes = this.#sum();
+    const bytes = this.#sum();
+    // The other nodes may be the ones that evict.
+    if (this.#creditBytes !== null && bytes < this.#totalBytes) this.#account(bytes - this.#totalBytes);
+    if (this.#creditBytes !== null && bytes <= limitBytes && this.status.state === 'ok') this.#creditBytes = null;
+    this.#totalBytes = bytes;
     this.#passBytes = this.#now() < this.#countWaitEndMs && this.#lacksCount() ? -1 : limitBytes;
     this.#wakeBytes = limitBytes * GOAL;
   }
@@ -283,7 +310,12 @@ export class DataBound implements NodeDataLimit {
     const nowMs = this.#now();
     const goalBytes = limitBytes * GOAL;
     this.#watchExcess(nowMs);
-    if (victims === null || limitBytes === 0 || this.#totalBytes <= limitBytes * NEAR) {
+    if (
+      victims === null ||
+      limitBytes === 0 ||
+      this.#totalBytes <= limitBytes * NEAR ||
+      !this.#host.sharedSettings.isCurrent
+    ) {
       this.#rank = victims === null ? RANKS.none : RANKS.unknown;
       return false;
     }

@@ -42,7 +42,9 @@ export class SizeReports {
   readonly #messenger: Messenger;
   /** The last size of each partition. It outlasts its leader, until the next one has counted the keys. */
   readonly #sizes = new Map<GroupId, PartitionSize & { readonly from: NodeId }>();
-  readonly #peers = new Map<NodeId, { readonly limitBytes: number; readonly rank: number; readonly atMs: number }>();
+  readonly #peers = new Map<NodeId, { readonly rank: number; readonly atMs: number }>();
+  /** The last `max-data-size` of each node. It outlasts the link. */
+  readonly #limits = new Map<NodeId, number>();
 
   constructor(messenger: Messenger, onChange: () => void) {
     this.#messenger = messenger;
@@ -57,7 +59,8 @@ export class SizeReports {
 
   #take(from: NodeId, { limitBytes, rank, partitions }: SizeReport): void {
     for (const size of partitions) this.note(from, size);
-    this.#peers.set(from, { limitBytes, rank, atMs: this.#messenger.platform.clock.monotonicMs() });
+    this.#limits.set(from, limitBytes);
+    this.#peers.set(from, { rank, atMs: this.#messenger.platform.clock.monotonicMs() });
     if (limitBytes !== 0) return;
     this.#peers.delete(from);
     for (const size of this.#sizes.values()) if (size.from === from) this.#sizes.delete(size.group);
@@ -74,9 +77,10 @@ export class SizeReports {
   }
 
   /** The greatest `max-data-size` of the other nodes. */
-  get limitBytes(): number {
+  limitBytesOf(nodes: 'connected' | 'all'): number {
     let greatest = 0;
-    for (const { limitBytes } of this.#peers.values()) greatest = Math.max(greatest, limitBytes);
+    for (const [node, bytes] of this.#limits)
+      if (nodes === 'all' || this.#peers.has(node)) greatest = Math.max(greatest, bytes);
     return greatest;
   }
 

@@ -32,7 +32,7 @@ const FOLDERS: Readonly<Record<string, (name: string) => boolean>> = {
   data: (name) => STORE_FILE.test(name),
   quarantine: (name) => GROUP_NAME.test(name.replace(UNFINISHED, '')),
 };
-const FILES = ['removal', 'splits-by-default', 'time-lag', 'version'];
+const FILES = ['removal', 'settings-record', 'splits-by-default', 'time-lag', 'version'];
 
 /** True if the token differs from the recorded one, and a member says that this node was removed. */
 export async function mustRejoin(check: BuildCheck, directory: string, token: string): Promise<boolean> {

@@ -10,7 +10,15 @@ import { METADATA_SLOT } from '../../storage/data/keys.ts';
 import { WriteMark } from '../work.ts';
 import { ReplicatedFunctions } from './function-catalog.ts';
 import { type MetadataGroup, ReplicatedScripts } from './script-catalog.ts';
-import { functionSpecs, generationSpecs, memberSpecs, SharedText, type TextGroup, userSpecs } from './shared-text.ts';
+import {
+  functionSpecs,
+  generationSpecs,
+  memberSpecs,
+  settingSpecs,
+  SharedText,
+  type TextGroup,
+  userSpecs,
+} from './shared-text.ts';
 
 export interface ClusterMetadataHost {
   readonly platform: Platform;
@@ -30,8 +38,11 @@ export class ClusterMetadata {
   readonly users: SharedText;
   readonly members: SharedText;
   readonly generation: SharedText;
-  /** The texts that every node must know. The generation matters only where the ephemeral class is used. */
+  readonly settings: SharedText;
+  /** The texts that a node asks for at its start. */
   readonly #texts: readonly SharedText[];
+  /** The texts whose owners decide when to ask for them. */
+  readonly #textsOnDemand: readonly SharedText[];
   readonly #appliedBarrier: ClusterMetadataHost['appliedBarrier'];
 
   constructor({ platform, durable: { data, replicas }, calls, appliedBarrier }: ClusterMetadataHost) {
@@ -58,19 +69,21 @@ export class ClusterMetadata {
     this.users = new SharedText(userSpecs, this.reader, group);
     this.members = new SharedText(memberSpecs, this.reader, group);
     this.generation = new SharedText(generationSpecs, this.reader, group);
+    this.settings = new SharedText(settingSpecs, this.reader, group);
     this.#texts = [this.users, functions, this.members];
+    this.#textsOnDemand = [this.generation, this.settings];
   }
 
   start(): void {
     for (const text of this.#texts) text.start();
-    this.generation.applied();
+    for (const text of this.#textsOnDemand) text.applied();
   }
 
   /** This node has applied more of the metadata log. */
   applied(): void {
     this.scripts.applied();
     for (const text of this.#texts) text.applied();
-    this.generation.applied();
+    for (const text of this.#textsOnDemand) text.applied();
     this.#appliedBarrier.applied();
   }
 

@@ -13,7 +13,7 @@ import type { MergeFacts } from '../../partition/replica/freezing.ts';
 import { NOT_BUSY } from '../../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import { scriptSpecs } from './script-catalog.ts';
-import { functionSpecs, generationSpecs, memberSpecs, userSpecs } from './shared-text.ts';
+import { functionSpecs, generationSpecs, memberSpecs, settingSpecs, userSpecs } from './shared-text.ts';
 
 /** Answers with the key counts of the session's database in a partition; `keyspaceOf` reads the answer. */
 export const keyspaceSpec: DataCommand = defineCommand({
@@ -121,6 +121,8 @@ export const internalSpecs: readonly DataCommand[] = [
   functionSpecs.read,
   memberSpecs.replace,
   memberSpecs.read,
+  settingSpecs.replace,
+  settingSpecs.read,
   generationSpecs.replace,
   generationSpecs.read,
   backupPageSpec,

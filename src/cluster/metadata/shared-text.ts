@@ -1,7 +1,7 @@
 /**
- * A text that all nodes share: the users of the cluster (server/access/), its functions (function-catalog.ts) and its
- * members (member-list.ts). It is stored in the metadata group: durable on a majority when a change is acknowledged,
- * and the same on every node once that has applied it.
+ * A text that all nodes share: the users of the cluster (server/access/), its functions (function-catalog.ts), its
+ * members (member-list.ts) and its settings (shared-settings.ts). It is stored in the metadata group: durable on a
+ * majority when a change is acknowledged, and the same on every node once that has applied it.
  *
  * Each change names the revision on which it is based, and the leader refuses it if there is a later one. So no change
  * is lost when two clients change users at once.
@@ -85,6 +85,8 @@ export const userSpecs = textSpecs('users');
 export const functionSpecs = textSpecs('functions');
 /** See member-list.ts. */
 export const memberSpecs = textSpecs('members');
+/** From cluster version 5 on. */
+export const settingSpecs = textSpecs('settings');
 /** See ephemeral/generation.ts. */
 export const generationSpecs = textSpecs('generation');
 

@@ -30,7 +30,9 @@ export class ClusterNode implements Cluster {
   readonly budget: ClusterNodeOptions['budget'];
   readonly disk: Cluster['disk'];
   readonly reports: Cluster['reports'];
+  readonly peerClients: Cluster['peerClients'];
   readonly scripts: Cluster['scripts'];
+  readonly settings: Cluster['settings'];
   readonly users: Cluster['users'];
   readonly functions: Cluster['functions'];
   readonly calls: Cluster['calls'];
@@ -54,7 +56,9 @@ export class ClusterNode implements Cluster {
     this.budget = options.budget;
     this.disk = options.space;
     this.reports = components.reports;
+    this.peerClients = components.peerClients;
     this.scripts = components.metadata.scripts;
+    this.settings = components.sharedSettings;
     this.users = components.metadata.users;
     this.functions = components.metadata.functions;
     this.calls = components.calls;
@@ -90,7 +94,7 @@ export class ClusterNode implements Cluster {
   }
 
   get isReady(): boolean {
-    if (!this.#components.metadata.users.isCurrent) return false;
+    if (!this.#components.metadata.users.isCurrent || !this.#components.sharedSettings.isCurrent) return false;
     return [this.#topology.metadata, ...this.#topology.partitions].every(
       ({ id }) => this.#components.routes.route(id).leader !== 0,
     );

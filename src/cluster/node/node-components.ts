@@ -21,6 +21,7 @@ import { EphemeralClass } from '../ephemeral/ephemeral-class.ts';
 import { DataBound } from '../eviction/data-bound.ts';
 import { holdSpecs, Holds } from '../holds.ts';
 import { AppliedBarrier } from '../members/applied-barrier.ts';
+import { ClientQueries } from '../members/client-queries.ts';
 import { ClockCheck } from '../members/clock-check.ts';
 import { ClusterVersion } from '../members/cluster-version.ts';
 import { Colocation } from '../members/colocation.ts';
@@ -42,6 +43,7 @@ import { TimeLag } from '../members/time-lag.ts';
 import { Messenger } from '../messenger.ts';
 import { internalSpecs } from '../metadata/internal-specs.ts';
 import { ClusterMetadata } from '../metadata/cluster-metadata.ts';
+import { SharedSettings } from '../metadata/shared-settings.ts';
 import { SnapshotHolds } from '../metadata/snapshot-holds.ts';
 import { ReportQueries } from '../members/report-queries.ts';
 import { ClusterPubSub } from '../pubsub/pubsub.ts';
@@ -85,6 +87,7 @@ export class NodeComponents {
   isExpiryPaused = false;
   readonly eventDemand = new EventDemand();
   readonly earlyPreVote = new EarlyPreVote();
+  readonly sharedSettings: SharedSettings;
   readonly alarm: Alarm;
   readonly engine: Engine;
   readonly transport: Transport;
@@ -108,6 +111,7 @@ export class NodeComponents {
   readonly progress: WorkProgress;
   readonly pubsub: ClusterPubSub;
   readonly reports: ReportQueries;
+  readonly peerClients: ClientQueries;
   readonly changes: ClusterChanges;
   readonly feed: ClusterChangeFeed;
   readonly groupReads: GroupReads;
@@ -137,6 +141,12 @@ export class NodeComponents {
     const { clock, timers } = platform;
     const { node, bootEpoch } = options.identity;
     const { dataDirectory, settings } = options;
+    // First, because it replaces the values that the other components read.
+    this.sharedSettings = new SharedSettings({ ...options, hasData: options.raftLog.recovered.size > 0 }, () => ({
+      text: this.metadata.settings,
+      users: this.metadata.users,
+      version: this.version,
+    }));
     const { values } = settings;
     const commandTimeoutMs = values['command-timeout'];
     const alarm = new Alarm(platform, { gapMs: WAKE_GAP_MS, ring: runDue });
@@ -145,6 +155,7 @@ export class NodeComponents {
       ...options,
       files: platform.disk,
       history: settings,
+      awaitsSettings: true,
       checkpointIntervalMs: values['checkpoint-interval'],
       wakeAt: (atMs) => this.engine.wakeAt(atMs),
     });
@@ -208,6 +219,7 @@ export class NodeComponents {
       messenger,
       isAllowed: () => version.has('eviction'),
       isVersionRising: () => version.isRising,
+      sharedSettings: this.sharedSettings,
     });
     this.colocation = new Colocation({
       node,
@@ -247,6 +259,7 @@ export class NodeComponents {
     });
     this.diskRelief = new DiskRelief({ clock, log, disks, replicas: durable.replicas, snapshots: this.snapshotSender });
     this.reports = new ReportQueries(messenger);
+    this.peerClients = new ClientQueries(messenger, version);
     this.pubsub = new ClusterPubSub({ log, messenger, node, eventDemand: this.eventDemand });
     const remoteLeaders = new RemoteLeaders(messenger, supports);
     this.router = new Router(routes, {
@@ -299,6 +312,8 @@ export class NodeComponents {
     const appliedBarrier = new AppliedBarrier({ timers, messenger, replicas });
     this.metadata = new ClusterMetadata({ platform, durable, calls, appliedBarrier });
     const { metadata } = this;
+    metadata.settings.onChange = () => this.sharedSettings.textChanged();
+    version.onRise = () => this.sharedSettings.look();
     const forwarded = new ForwardedTransactions({ commands, metadata, coordinator: this.transactions });
     this.forwarder = new Forwarder({ clock, messenger, peers, replicas, commands, metadata, transactions: forwarded });
     this.groupReads = new GroupReads({

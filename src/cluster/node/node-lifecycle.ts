@@ -44,6 +44,8 @@ export class NodeLifecycle {
     const nextMs = components.router.runDue();
     components.bootstrap.tick();
     components.version.tick();
+    components.sharedSettings.look();
+    if (components.sharedSettings.isCurrent) components.engine.durable.collector.settingsConfirmed();
     components.quarantine.tick();
     components.diskRelief.look();
     components.colocation.tick();
@@ -64,10 +66,12 @@ export class NodeLifecycle {
     const { components } = this;
     components.alarm.close();
     components.dataBound.close();
+    components.sharedSettings.close();
     components.metadata.close();
     components.replicaWait.close();
     components.pubsub.close();
     components.reports.close();
+    components.peerClients.close();
     components.feed.close();
     components.changes.close();
     components.transactions.close();

@@ -6,7 +6,8 @@ import type { Logger } from '../../base/log.ts';
 import type { Platform } from '../../base/platform.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import type { FunctionSource } from '../../commands/scripts/functions.ts';
-import type { CurrentSettings, Settings } from '../../config/live.ts';
+import type { Settings } from '../../config/live.ts';
+import type { SettingsRecord } from '../../config/settings-record.ts';
 import type { MemoryBudget } from '../../partition/evaluate/cache/resident.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
 import type { DataStore } from '../../storage/data/types.ts';
@@ -22,7 +23,8 @@ import type { SnapshotInstaller } from '../snapshots/snapshot-installer.ts';
 import type { LiveTopology } from '../topology.ts';
 
 export interface ClusterNodeOptions {
-  readonly settings: CurrentSettings & Pick<Settings, 'setDefaults' | 'onChange'>;
+  readonly settings: Settings;
+  readonly settingsRecord: SettingsRecord;
   readonly dataDirectory: string;
   readonly platform: Platform;
   readonly topology: LiveTopology;

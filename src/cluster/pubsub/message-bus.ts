@@ -171,11 +171,16 @@ export class MessageBus {
     for (const publications of waiting) this.#publishNow(publications);
   }
 
+  /** The setting belongs to the cluster, so a peer has this node's value even before it has said so. */
+  #mayWant(peer: NodeId, { eventClass }: KeyEvent): boolean {
+    const { eventDemand, node } = this.#host;
+    return eventDemand.isWantedBy(node, eventClass) || eventDemand.isWantedBy(peer, eventClass);
+  }
+
   #publishNow(publications: readonly Broadcast[]): void {
-    const { eventDemand } = this.#host;
     for (const publication of publications) {
       for (const peer of this.#peers) {
-        if (isKeyEvent(publication) && !eventDemand.isWantedBy(peer.node, publication.eventClass)) continue;
+        if (isKeyEvent(publication) && !this.#mayWant(peer.node, publication)) continue;
         if (peer.untakenBytes <= 2 * UNTAKEN_BYTES_MAX) this.#send(peer, { id: 0, publication }, null);
         else this.#drop(peer);
       }
@@ -188,7 +193,8 @@ export class MessageBus {
     if (!isKeyEvent(publication)) return this.#subscribers.deliver(publication);
     const { eventDemand, node } = this.#host;
     if (!eventDemand.isWantedBy(node, publication.eventClass)) return 0;
-    for (const message of messagesOf(publication, eventDemand.bitsOf(node))) this.#subscribers.deliver(message);
+    for (const message of messagesOf(publication, eventDemand.bitsOf(node)))
+      this.#subscribers.deliver(message, publication.key);
     return 0;
   }
 

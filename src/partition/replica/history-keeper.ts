@@ -16,7 +16,7 @@
  * hold. After a crash of the machine, a partition begins at its checkpoint, or where lost batches have left it. A copy
  * of another replica's data may also be older than the data that it replaces. In both cases, holds come back only when
  * their entries are applied again. Until each partition has been applied as far as it may have been before, history is
- * not switched off, and no version is collected.
+ * not switched off, and no version is collected. The same holds until the node knows the retention of its cluster.
  */
 import { timestampFromMs } from '../../base/hlc.ts';
 import type { GroupId, LogIndex, Term, Timestamp } from '../../base/ids.ts';
@@ -46,9 +46,11 @@ export class HistoryKeeper {
   readonly #behind = new Map<GroupId, Extent>();
   /** True until `#behind` is complete. */
   #isOpening: boolean;
+  #awaitsSettings: boolean;
 
   /** Starts with the holds that the store has for each group. */
-  constructor(data: DataStore, settings: HistorySettings) {
+  constructor(data: DataStore, settings: HistorySettings, { awaitsSettings = false } = {}) {
+    this.#awaitsSettings = awaitsSettings;
     this.#data = data;
     this.#settings = settings;
     this.#isOpening = !data.isSameBoot;
@@ -86,7 +88,14 @@ export class HistoryKeeper {
   }
 
   #mayKnowTooLittle(): boolean {
-    return (this.#isOpening || this.#behind.size > 0) && this.#data.keepsHistory;
+    return (this.#isOpening || this.#awaitsSettings || this.#behind.size > 0) && this.#data.keepsHistory;
+  }
+
+  /** The settings are those of the cluster. Returns false if that was known before. */
+  settingsConfirmed(): boolean {
+    const hasWaited = this.#awaitsSettings;
+    this.#awaitsSettings = false;
+    return hasWaited;
   }
 
   /** `mustReach` has been called for all groups that need it. */

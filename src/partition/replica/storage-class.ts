@@ -25,6 +25,8 @@ export interface StorageClassOptions {
   /** Longest time between checkpoints while entries arrive, in ms. */
   readonly checkpointIntervalMs: number;
   readonly history: HistorySettings;
+  /** History is kept until the collector's `settingsConfirmed` is called. */
+  readonly awaitsSettings?: boolean;
   /** False for the terms of earlier or later groups with the same number (cluster/ephemeral/generation.ts). */
   readonly hasTerm?: (term: Term) => boolean;
   /** Asks for `runDue` at this monotonic time (ms), or soon after. */
@@ -58,7 +60,7 @@ export class StorageClass {
     this.raftLog = options.raftLog;
     this.data = options.data;
     this.files = options.files;
-    this.history = new HistoryKeeper(options.data, options.history);
+    this.history = new HistoryKeeper(options.data, options.history, options);
     this.collector = new VersionCollector(options, this.history, this.replicas);
     this.#lastCheckpointMs = options.platform.clock.monotonicMs();
   }

@@ -79,6 +79,10 @@ export class VersionCollector {
     this.runAfter(0);
   }
 
+  settingsConfirmed(): void {
+    if (this.#history.settingsConfirmed()) this.settingsChanged();
+  }
+
   runAfter(afterMs: number): void {
     if (!this.#options.data.hasHistory) return;
     const atMs = this.#options.platform.clock.monotonicMs() + afterMs;

@@ -1,18 +1,20 @@
 /**
  * The setting `aclfile`: users in a file of Redis's form, a line `user name rule …` for each (acl.c ACLLoadFromFile).
  *
- * The users belong to the cluster, so the file is not read at every start. It seeds the users of a cluster that has
- * never had any. After that, ACL LOAD replaces the cluster's users with those of the file, and ACL SAVE writes them to
- * it.
+ * The users belong to the cluster. The file seeds the users of a cluster that has never had any. After that, a start
+ * changes only the users whose lines were edited since the node's previous start, and the same holds for `requirepass`.
+ * ACL LOAD replaces the cluster's users with those of the file, and ACL SAVE writes them to it.
  */
-import { KahunaError } from '../../base/errors.ts';
+import { KahunaError, messageOf } from '../../base/errors.ts';
+import type { Logger } from '../../base/log.ts';
 import type { Disk, TimerHandle, Timers } from '../../base/platform.ts';
-import { SettingError } from '../../config/live.ts';
+import { SettingError, type Settings } from '../../config/live.ts';
+import type { Section, SettingsRecord } from '../../config/settings-record.ts';
 import { readLines } from '../../config/text-file.ts';
 import { genericError } from '../../resp/errors.ts';
 import { ReplyError } from '../../resp/reply.ts';
-import { describeRules, hasBlanks, type RuleContext, rulesOfWords, type UserRules } from './rules.ts';
-import type { Users } from './users.ts';
+import { describeRules, hasBlanks, passwordDigest, type RuleContext, rulesOfWords, type UserRules } from './rules.ts';
+import { DEFAULT_USER, type UserEdits, type Users } from './users.ts';
 
 /** Pause before the file's users are offered to the cluster again, in ms. */
 const RETRY_MS = 100;
@@ -20,15 +22,23 @@ const RETRY_MS = 100;
 export interface UsersFileOptions {
   readonly disk: Pick<Disk, 'readFile' | 'writeFileAtomically'>;
   readonly timers: Timers;
-  /** Empty = there is none. */
-  readonly path: () => string;
+  readonly log: Logger;
+  readonly settings: Pick<Settings, 'values'>;
+  readonly record: SettingsRecord;
   readonly users: Users;
+}
+
+/** The users of a file, by name. */
+interface FileUsers {
+  readonly rules: ReadonlyMap<string, UserRules>;
+  /** Of their lines. */
+  readonly digests: Section;
 }
 
 export class UsersFile {
   readonly #options: UsersFileOptions;
   #retry: TimerHandle | null = null;
-  #isClosed = false;
+  #state: 'starting' | 'idle' | 'comparing' | 'comparing again' | 'closed' = 'starting';
 
   constructor(options: UsersFileOptions) {
     this.#options = options;
@@ -36,53 +46,140 @@ export class UsersFile {
 
   /** False without the setting. */
   get isThere(): boolean {
-    return this.#options.path() !== '';
+    return this.#path !== '';
+  }
+
+  get #path(): string {
+    return this.#options.settings.values.aclfile;
   }
 
   /** ACL LOAD: the users in the file replace all others. Rejects with ReplyError, with nothing changed. */
   async load(): Promise<void> {
-    await this.#options.users.replaceAll(await this.#read());
+    const { rules, digests } = await this.#read();
+    await this.#options.users.replaceAll(rules);
+    await this.#options.record.set('users', digests);
   }
 
   /** ACL SAVE. Rejects with the error of the disk. */
   async save(): Promise<void> {
-    const lines = this.#options.users.all().map(({ name, rules }) => `user ${name} ${describeRules(rules)}\n`);
-    await this.#options.disk.writeFileAtomically(this.#options.path(), Buffer.from(lines.join(''), 'latin1'));
+    const { disk, record, users } = this.#options;
+    const lines = users.all().map(({ name, rules }) => [name, `user ${name} ${describeRules(rules)}`] as const);
+    await disk.writeFileAtomically(this.#path, Buffer.from(lines.map(([, line]) => `${line}\n`).join(''), 'latin1'));
+    await record.set('users', new Map(lines.map(([name, line]) => [name, digestOf(line)])));
+  }
+
+  /** CONFIG REWRITE has written `requirepass`, which the next start must not take for an operator's edit. */
+  passwordWasRewritten(password: string): Promise<void> {
+    return this.#options.record.set('password', passwordSection(password));
   }
 
   /**
-   * If the cluster has never had users, as far as this node knows, these are in force here from now on, and become the
-   * cluster's as soon as it has a leader, unless another node was faster. Rejects with KahunaError.
+   * Operators edit the file on all nodes, and run ACL LOAD on one. The others record the lines that are in force then, or
+   * their next start would apply those again, and undo what has happened to these users since.
    */
-  async start(): Promise<void> {
-    const { users } = this.#options;
-    if (!this.isThere || !users.areNew) return;
-    try {
-      users.begin(await this.#read());
-    } catch (error) {
-      if (error instanceof ReplyError) throw new KahunaError('USERS', error.reply.text.replace(/^ERR /, ''));
-      throw error;
-    }
-    this.#seed();
+  usersChanged(): void {
+    if (this.#state === 'comparing') this.#state = 'comparing again';
+    if (this.#state !== 'idle' || !this.isThere) return;
+    this.#state = 'comparing';
+    void this.#recordLinesInForce().then(() => {
+      if (this.#state === 'closed') return;
+      const isDue = this.#state === 'comparing again';
+      this.#state = 'idle';
+      if (isDue) this.usersChanged();
+    });
   }
 
-  #seed(): void {
-    const again = (): void => {
-      if (this.#isClosed) return;
-      this.#retry = this.#options.timers.after(RETRY_MS, () => {
-        this.#seed();
-      });
+  async #recordLinesInForce(): Promise<void> {
+    const { record, users } = this.#options;
+    // The next start reports a file that cannot be used.
+    const file = await this.#read().catch(unlessReplyError);
+    const recorded = new Map(record.get('users'));
+    if (file === null || record.get('users') === undefined || this.#state === 'closed') return;
+    for (const name of editedNames(recorded, file)) {
+      const digest = file.digests.get(name);
+      if (!isInForce(name, file, users)) continue;
+      if (digest === undefined) recorded.delete(name);
+      else recorded.set(name, digest);
+    }
+    await record.set('users', recorded);
+  }
+
+  /**
+   * The first users and the edits are in force here from now on, and reach the cluster as soon as it has a leader.
+   * Rejects with KahunaError.
+   */
+  async start(): Promise<void> {
+    const { record, users } = this.#options;
+    const file = await this.#readAtStart();
+    users.begin(file?.rules ?? new Map(), this.#editsOf(file));
+    const password = passwordSection(this.#options.settings.values.requirepass);
+    this.#publish(() => {
+      this.#state = 'idle';
+      void record.set('password', password);
+      // Without a file, an empty section makes the users of a later one count as edits.
+      if (file !== null || !this.isThere) void record.set('users', file?.digests ?? new Map());
+    });
+  }
+
+  /** Null if there is no file, or if it may be one that an earlier release has ignored for a long time. */
+  async #readAtStart(): Promise<FileUsers | null> {
+    const { log, record, users } = this.#options;
+    if (!this.isThere) return null;
+    const isIgnored = !users.areNew && record.get('users') === undefined;
+    try {
+      const file = await this.#read();
+      const names = [...file.rules.keys(), ...users.all().map(({ name }) => name)];
+      if (isIgnored && !names.every((name) => isInForce(name, file, users)))
+        log.warn('aclfile differs from the users of the cluster; ACL LOAD makes it replace them', { file: this.#path });
+      return file;
+    } catch (error) {
+      if (!(error instanceof ReplyError)) throw error;
+      const reason = error.reply.text.replace(/^ERR /, '');
+      if (!isIgnored) throw new KahunaError('USERS', reason);
+      log.warn('aclfile cannot be used', { reason });
+      return null;
+    }
+  }
+
+  #editsOf(file: FileUsers | null): UserEdits | null {
+    const { log, record, settings } = this.#options;
+    const recorded = record.get('users');
+    const names = file === null || recorded === undefined ? [] : editedNames(recorded, file);
+    const users = new Map(names.map((name) => [name, file?.rules.get(name) ?? null]));
+    // Neither a missing line nor a missing setting may open the cluster.
+    if (users.get(DEFAULT_USER) === null) users.delete(DEFAULT_USER);
+    if (users.size > 0)
+      log.warn('aclfile was edited, which changes users of the cluster', { users: [...users.keys()] });
+    const { requirepass } = settings.values;
+    const password = record.get('password');
+    const isChanged =
+      password !== undefined && password.get(DEFAULT_USER) !== passwordSection(requirepass).get(DEFAULT_USER);
+    // As in Redis, a line of the file overrides the setting.
+    const hasNewPassword = isChanged && requirepass !== '' && file?.rules.has(DEFAULT_USER) !== true;
+    return users.size > 0 || hasNewPassword ? { users, hasNewPassword } : null;
+  }
+
+  #publish(then: () => void, isFirstAttempt = true): void {
+    const { log, timers, users } = this.#options;
+    const again = (error: unknown): void => {
+      unlessReplyError(error);
+      if (this.#state === 'closed') return;
+      if (isFirstAttempt) log.info("the cluster does not have this node's users yet", { reason: messageOf(error) });
+      this.#retry = timers.after(RETRY_MS, () => this.#publish(then, false));
     };
-    this.#options.users.seed().catch(again);
+    const published = (): void => {
+      if (this.#state !== 'closed') then();
+    };
+    void users.publish().then(published, again);
   }
 
   close(): void {
-    this.#isClosed = true;
+    this.#state = 'closed';
     this.#retry?.cancel();
   }
 
-  async #read(): Promise<ReadonlyMap<string, UserRules>> {
-    const path = this.#options.path();
+  async #read(): Promise<FileUsers> {
+    const path = this.#path;
     let content: Buffer;
     try {
       content = await this.#options.disk.readFile(path);
@@ -93,6 +190,32 @@ export class UsersFile {
     }
     return readUsers(linesOf(content, path), path, this.#options.users.context);
   }
+}
+
+function digestOf(text: string): string {
+  return passwordDigest(Buffer.from(text, 'utf8'));
+}
+
+function passwordSection(password: string): Section {
+  return new Map([[DEFAULT_USER, digestOf(`requirepass ${password}`)]]);
+}
+
+function editedNames(recorded: Section, { digests }: FileUsers): readonly string[] {
+  return [...new Set([...recorded.keys(), ...digests.keys()])].filter(
+    (name) => recorded.get(name) !== digests.get(name),
+  );
+}
+
+/** True if the user is as the file says. A file need not name `default`. */
+function isInForce(name: string, file: FileUsers, users: Users): boolean {
+  const [wanted, present] = [file.rules.get(name), users.get(name)?.rules];
+  if (wanted === undefined) return present === undefined || name === DEFAULT_USER;
+  return present !== undefined && describeRules(present) === describeRules(wanted);
+}
+
+function unlessReplyError(error: unknown): null {
+  if (error instanceof ReplyError) return null;
+  throw error;
 }
 
 const NOTHING_CHANGED = 'WARNING: ACL errors detected, no change to the previously active ACL rules was performed';
@@ -107,8 +230,9 @@ function linesOf(content: Buffer, path: string): string[] {
 }
 
 /** The users in the lines of a file. Throws ReplyError with all problems, each with its line. */
-function readUsers(lines: readonly string[], path: string, context: RuleContext): ReadonlyMap<string, UserRules> {
+function readUsers(lines: readonly string[], path: string, context: RuleContext): FileUsers {
   const users = new Map<string, UserRules>();
+  const digests = new Map<string, string>();
   const problems: string[] = [];
   lines.forEach((line, i) => {
     const location = `${path}:${i + 1}`;
@@ -124,9 +248,10 @@ function readUsers(lines: readonly string[], path: string, context: RuleContext)
     } else {
       const { rules, problems: wrong } = rulesOfWords(words, context);
       users.set(name, rules);
+      digests.set(name, digestOf(trimmed));
       problems.push(...wrong.map((reason) => `${location}: ${reason}.`));
     }
   });
   if (problems.length > 0) throw new ReplyError(genericError([...problems, NOTHING_CHANGED].join(' ')));
-  return users;
+  return { rules: users, digests };
 }

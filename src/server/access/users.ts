@@ -67,11 +67,20 @@ export interface UsersOptions {
   readonly isAllChannels: () => boolean;
 }
 
+/** What an operator has changed in `aclfile` and `requirepass` between two starts of a node. */
+export interface UserEdits {
+  /** By name; null for a user that was removed. */
+  readonly users: ReadonlyMap<string, UserRules | null>;
+  readonly hasNewPassword: boolean;
+}
+
 export class Users {
   readonly #options: UsersOptions;
   readonly context: RuleContext;
   /** The users from `aclfile`, in force until the cluster has users. */
   #first: ReadonlyMap<string, UserRules> = new Map();
+  /** They are in force here until the cluster has them, so that a removed user cannot log in meanwhile. */
+  #edits: UserEdits | null = null;
   /** In the order of their names. */
   #users: ReadonlyMap<string, User> = new Map();
   #default: User;
@@ -133,12 +142,16 @@ export class Users {
     });
   }
 
-  /**
-   * Gives `default` the password of `requirepass` on all nodes, whatever the setting is there. Rejects with ReplyError.
-   */
-  usePasswordSetting(): Promise<void> {
-    const password = Buffer.from(this.#options.password(), 'utf8').toString('latin1');
-    return this.set(DEFAULT_USER, ['resetpass', password === '' ? 'nopass' : `>${password}`]);
+  /** CONFIG SET requirepass: gives `default` this password on all nodes. Rejects with ReplyError. */
+  async setDefaultPassword(password: string): Promise<void> {
+    await this.#change((users) => users.set(DEFAULT_USER, this.#withPassword(this.#default, password)));
+  }
+
+  #withPassword({ name, rules }: User, password: string): User {
+    return new User(
+      { name, rules: { ...rules, ...passwordRules(password) }, isFromSetting: false },
+      this.#options.table,
+    );
   }
 
   /** ACL LOAD. The user `default` gets its initial rules if it is not among them. Rejects with ReplyError. */
@@ -154,16 +167,18 @@ export class Users {
     return this.#options.catalog.revision === 0;
   }
 
-  /** These users are in force here until the cluster has some. */
-  begin(rules: ReadonlyMap<string, UserRules>): void {
-    this.#first = rules;
+  /** `first` is in force here until the cluster has users, and `edits` until `publish` has ended. */
+  begin(first: ReadonlyMap<string, UserRules>, edits: UserEdits | null): void {
+    this.#first = first;
+    this.#edits = edits;
     this.#read();
     this.onChange();
   }
 
-  /** Makes the users that are in force here those of the cluster, if it still has none. Rejects with ReplyError. */
-  async seed(): Promise<void> {
-    if (this.areNew) await this.#options.catalog.replace(0, textOf(this.#users));
+  /** Gives the cluster the edits, or the first users if it still has none. Rejects with ReplyError. */
+  async publish(): Promise<void> {
+    if (this.#edits !== null) await this.#change(() => undefined);
+    else if (this.areNew && this.#first.size > 0) await this.#options.catalog.replace(0, textOf(this.#users));
   }
 
   #usersOf(rules: ReadonlyMap<string, UserRules>): readonly User[] {
@@ -202,9 +217,14 @@ export class Users {
       if (text.length > USERS_BYTES_MAX) {
         throw new ReplyError(genericError(`the rules of all users take at most ${USERS_BYTES_MAX} bytes`));
       }
-      if (await catalog.replace(revision, text)) return;
+      if (await catalog.replace(revision, text)) return this.#forgetEdits();
     }
     throw new ReplyError(USERS_BUSY);
+  }
+
+  /** Each change is based on the users that are in force here, so it has stored the edits. */
+  #forgetEdits(): void {
+    if (this.#edits !== null) this.begin(this.#first, null);
   }
 
   /** Users whose line is the same stay the same objects. */
@@ -217,7 +237,13 @@ export class Users {
       users.set(user.name, user);
     }
     if (this.areNew) for (const user of this.#usersOf(this.#first)) users.set(user.name, user);
+    for (const [name, rules] of this.#edits?.users ?? []) {
+      if (rules === null) users.delete(name);
+      else users.set(name, new User({ name, rules, isFromSetting: false }, this.#options.table));
+    }
     this.#default = users.get(DEFAULT_USER) ?? this.#firstDefault();
+    if (this.#edits?.hasNewPassword === true && !this.#default.isFromSetting)
+      this.#default = this.#withPassword(this.#default, this.#options.password());
     users.set(DEFAULT_USER, this.#default);
     this.#users = inOrder(users);
   }
@@ -236,11 +262,14 @@ export class Users {
   }
 
   #passwordSetting(): Pick<UserRules, 'isOpen' | 'passwords'> {
-    const password = this.#options.password();
-    return password === ''
-      ? { isOpen: true, passwords: [] }
-      : { isOpen: false, passwords: [passwordDigest(Buffer.from(password, 'utf8'))] };
+    return passwordRules(this.#options.password());
   }
+}
+
+function passwordRules(password: string): Pick<UserRules, 'isOpen' | 'passwords'> {
+  return password === ''
+    ? { isOpen: true, passwords: [] }
+    : { isOpen: false, passwords: [passwordDigest(Buffer.from(password, 'utf8'))] };
 }
 
 const NOBODY: UserRules = { ...newRules({ isAllChannels: false }), passwords: [passwordDigest(Buffer.alloc(0))] };

@@ -2,6 +2,7 @@
  * The checks of `kahuna-cli doctor` and of the console: pure functions from the facts of a cluster to findings with
  * advice.
  */
+import { CLUSTER_SETTING_NAMES } from '../../config/live.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { itemsOf, shown, shownSize } from '../console/cells.ts';
 import { type NodeFacts, partOf } from './node-facts.ts';
@@ -16,22 +17,11 @@ const RECOVERY_ADVICE =
   'Bring the others back. If they are lost for good, stop all nodes and follow docs/operations/disaster-recovery.md: ' +
   'kahuna-cli recover DIRECTORY… NEW-DIRECTORY';
 
-/** If these differ, the cluster's behaviour depends on which node leads. */
-const COMMON_SETTINGS = [
-  'balance-interval',
-  'repair-after',
-  'split-size',
-  'split-load',
-  'colocate-load',
-  'merge-size',
-  'version-retention',
-  'version-retention-count',
-  'read-consistency',
-  'election-timeout',
-] as const;
+/** If these differ, the cluster's behaviour depends on which node leads. Cluster settings can before version 5. */
+const COMMON_SETTINGS = [...CLUSTER_SETTING_NAMES, 'read-consistency', 'election-timeout'] as const;
 
 /** The checks also ask whether `cluster-secret` is set. */
-export const CHECKED_SETTINGS = [...COMMON_SETTINGS, 'scrub-rate', 'bind', 'protected-mode'] as const;
+export const CHECKED_SETTINGS = [...COMMON_SETTINGS, 'bind', 'protected-mode'] as const;
 
 /** One item of the reply to KAHUNA.CLUSTER NODES or PARTITIONS. */
 export type Row = ReadonlyMap<string, Reply>;
@@ -215,7 +205,9 @@ function* clocks({ answers }: Cluster): Remarks {
 
 function* settings(cluster: Cluster): Remarks {
   for (const setting of COMMON_SETTINGS) {
-    const found = differences(cluster, (node) => node.settings.get(setting));
+    // The report of an earlier release lacks some of them.
+    const answers = new Map([...cluster.answers].filter(([, node]) => node.settings.has(setting)));
+    const found = differences({ ...cluster, answers }, (node) => node.settings.get(setting));
     if (found !== null) yield ['warning', `${setting} differs: ${found}`, 'Give all nodes the same value.'];
   }
   if (namesWhere(cluster, ({ balancer }) => balancer.startsWith('paused')) !== '') {

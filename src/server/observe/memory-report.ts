@@ -8,6 +8,7 @@
  * lies outside the cache counts only up to the size at which the cache is full. All memory of the process is reported
  * as allocated.
  */
+import { METADATA_GROUP } from '../../base/ids.ts';
 import { residentBytesGoal, residentBytesMax } from '../../config/settings.ts';
 import { PACKED_KEY_BYTES } from '../../values/memory.ts';
 import { DATABASE_COUNT } from '../../values/value.ts';
@@ -70,9 +71,10 @@ export function memoryReport(context: ServerContext): MemoryReport {
     sums.residentKeys += replica.residentKeys;
     sums.logBytes += replica.logBytes;
   }
+  const ofPartitions = replicas.filter(({ group }) => group !== METADATA_GROUP);
   const databases = Array.from({ length: DATABASE_COUNT }, (_, database) => ({
     database,
-    keys: replicas.reduce((sum, replica) => sum + (replica.residentKeyCounts[database] ?? 0), 0),
+    keys: ofPartitions.reduce((sum, replica) => sum + (replica.residentKeyCounts[database] ?? 0), 0),
   }));
   const scripts = cluster.scripts.report;
   const { libraries } = cluster.functions;

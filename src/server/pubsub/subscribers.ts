@@ -16,6 +16,8 @@ export interface Receiver {
   /** Null: it has none. */
   setSubscriptions(subscriptions: Subscriptions | null): void;
   push(message: Reply): void;
+  /** False if the client gets the keyspace events of this key from another node. */
+  hearsEventsOf(key: string): boolean;
 }
 
 export class SubscriberRegistry implements Subscribers {
@@ -85,19 +87,19 @@ export class SubscriberRegistry implements Subscribers {
   // -------------------------------------------------------------------------------------------------------------
   // Messages
 
-  deliver({ channel, payload, isSharded }: Publication): number {
+  deliver({ channel, payload, isSharded }: Publication, key?: string): number {
     const name = latin1(channel);
     if (name === this.reservedChannel) return 0;
     const receivers = (isSharded ? this.#shardChannels : this.#channels).get(name);
     let count = 0;
     if (receivers !== undefined) {
       count = receivers.size;
-      pushTo(receivers, new PushReply([isSharded ? 'smessage' : 'message', channel, payload]));
+      pushTo(receivers, new PushReply([isSharded ? 'smessage' : 'message', channel, payload]), key);
     }
     if (isSharded || this.#patterns.size === 0) return count;
     for (const pattern of this.#patterns.matching(name)) {
       count += pattern.receivers.size;
-      pushTo(pattern.receivers, new PushReply(['pmessage', pattern.text, channel, payload]));
+      pushTo(pattern.receivers, new PushReply(['pmessage', pattern.text, channel, payload]), key);
     }
     return count;
   }
@@ -126,14 +128,12 @@ const TOO_MANY_SUBSCRIPTIONS = genericError(`too many subscriptions (at most ${S
 const TOO_MANY_PATTERNS = genericError(`too many patterns begin alike (at most ${PATTERNS_ALIKE_MAX} on a node)`);
 
 /** For many clients, the message is encoded once for each protocol. */
-function pushTo(receivers: ReadonlySet<Receiver>, message: PushReply): void {
-  if (receivers.size === 1) {
-    for (const receiver of receivers) receiver.push(message);
-    return;
-  }
+function pushTo(receivers: ReadonlySet<Receiver>, message: PushReply, key: string | undefined): void {
   const encoded: Partial<Record<Protocol, EncodedReply>> = {};
   for (const receiver of receivers) {
+    if (key !== undefined && !receiver.hearsEventsOf(key)) continue;
     const { protocol } = receiver;
-    receiver.push((encoded[protocol] ??= new EncodedReply(encodeReply(message, protocol))));
+    if (receivers.size === 1) receiver.push(message);
+    else receiver.push((encoded[protocol] ??= new EncodedReply(encodeReply(message, protocol))));
   }
 }

@@ -1,4 +1,4 @@
-/** CLIENT LIST, KILL, PAUSE, UNBLOCK: the other connections of this node. */
+/** CLIENT LIST, KILL and UNBLOCK: the other connections of the cluster. CLIENT PAUSE: those of this node. */
 import { integer, many, oneOf, optional, text, token } from '../../commands/framework/grammar.ts';
 import {
   CLIENT_PAUSE_MODE,
@@ -9,10 +9,9 @@ import {
 } from '../../resp/errors.ts';
 import { OK, VerbatimReply } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';
-import { isKeyword, mustIntegerAt, mustTimeoutAt, textAt, upperAt } from '../arguments.ts';
-import { chosenClients, FILTER_GRAMMAR } from '../client-filters.ts';
-import { describeClient } from '../client-line.ts';
-import type { ServerComponents } from '../server-components.ts';
+import { isKeyword, mustIntegerAt, mustTimeoutAt, upperAt } from '../arguments.ts';
+import { killClients, listClients, unblockClient } from '../client-actions.ts';
+import { FILTER_GRAMMAR, nodesToAsk } from '../client-filters.ts';
 import { sessionCommand } from '../session/session-command.ts';
 
 const CLIENT_ADMIN = { group: 'connection', flags: ['admin', 'noscript', 'loading', 'stale'] } as const;
@@ -21,13 +20,15 @@ const list = sessionCommand({
   ...CLIENT_ADMIN,
   name: 'CLIENT|LIST',
   since: '2.4.0',
-  summary: 'Describes the connected clients.',
+  summary: 'Describes the clients of all nodes.',
   complexity: 'O(N) where N is the number of client connections',
   args: FILTER_GRAMMAR,
   isAudited: false,
-  run: (session, argv, { clients }) => {
-    const lines = chosenClients(session, 'LIST', argv, clients.all()).map((client) => `${describeClient(client)}\n`);
-    return new VerbatimReply('txt', lines.join(''));
+  run: (session, argv, { clients, remoteClients }) => {
+    const own = listClients(session, clients, argv).text;
+    const nodes = nodesToAsk(session, 'LIST', argv);
+    if (nodes.length === 0) return new VerbatimReply('txt', own);
+    return remoteClients.ask(nodes, 'list', argv).then((others) => new VerbatimReply('txt', own + others.text));
   },
 });
 
@@ -35,22 +36,17 @@ const kill = sessionCommand({
   ...CLIENT_ADMIN,
   name: 'CLIENT|KILL',
   since: '2.4.0',
-  summary: 'Closes connections of other clients.',
+  summary: 'Closes connections of other clients, on any node.',
   complexity: 'O(N) where N is the number of client connections',
   arity: -3,
   args: [oneOf('filter', text('ip:port'), many(oneOf('new-format', ...FILTER_GRAMMAR)))],
-  run: (session, argv, { clients }) => {
-    const isOldForm = argv.length === 3;
-    const victims = isOldForm
-      ? [...clients.all()].filter(({ connection }) => connection.remoteAddress === textAt(argv, 2))
-      : chosenClients(session, 'KILL', argv, clients.all());
-    for (const client of victims) {
-      // The calling client gets its answer before it is closed.
-      if (client === session) session.endAfterReplies();
-      else client.kill();
-    }
-    if (!isOldForm) return victims.length;
-    return victims.length === 0 ? fail(NO_SUCH_CLIENT) : OK;
+  run: (session, argv, { clients, remoteClients }) => {
+    const replyTo = (count: number): Reply => (argv.length > 3 ? count : count === 0 ? NO_SUCH_CLIENT : OK);
+    const own = killClients(session, clients, argv);
+    // The old form means one client, and a client of another node may have the same address.
+    const nodes = argv.length === 3 && own > 0 ? [] : nodesToAsk(session, 'KILL', argv);
+    if (nodes.length === 0) return replyTo(own);
+    return remoteClients.ask(nodes, 'kill', argv).then((others) => replyTo(own + others.count));
   },
 });
 
@@ -88,33 +84,18 @@ const unblock = sessionCommand({
   ...CLIENT_ADMIN,
   name: 'CLIENT|UNBLOCK',
   since: '5.0.0',
-  summary: 'Unblocks another client.',
+  summary: 'Unblocks another client, on any node.',
   complexity: 'O(log N) where N is the number of client connections',
   args: [integer('client-id'), optional(oneOf('timeout_error', token('TIMEOUT'), token('ERROR')))],
-  run: (_session, argv, server) => {
+  run: (_session, argv, { clients, remoteClients }) => {
     const reason = argv[3];
     if (argv.length > 4) return fail(unknownSubcommandOrArity('CLIENT', argv[1] ?? Buffer.alloc(0)));
-    const isError = reason !== undefined && isKeyword(reason, 'ERROR');
-    if (reason !== undefined && !isError && !isKeyword(reason, 'TIMEOUT')) return fail(CLIENT_UNBLOCK_REASON);
-    return unblockClient(server, mustIntegerAt(argv, 2), isError);
+    if (reason !== undefined && !isKeyword(reason, 'ERROR') && !isKeyword(reason, 'TIMEOUT'))
+      return fail(CLIENT_UNBLOCK_REASON);
+    const node = remoteClients.nodeOf(mustIntegerAt(argv, 2));
+    if (node === undefined) return unblockClient(clients, argv);
+    return remoteClients.ask([node], 'unblock', argv).then(({ count }) => count);
   },
 });
-
-/** Ends the wait of a parked command as its timeout would; a command that is being served meanwhile is left alone. */
-function unblockClient(
-  { clients, cluster }: ServerComponents,
-  clientId: number,
-  isError: boolean,
-): Reply | Promise<Reply> {
-  const client = clients.get(clientId);
-  if (client === undefined) return 0;
-  if (client.replicaWait !== null) {
-    client.replicaWait.end(isError);
-    return 1;
-  }
-  const work = client.blockedWork;
-  if (work === null) return 0;
-  return cluster.unblock(work, isError ? 'error' : 'timeout').then((wasWaiting) => (wasWaiting ? 1 : 0));
-}
 
 export const otherClientsCommands = [kill, list, pause, unblock, unpause] as const;

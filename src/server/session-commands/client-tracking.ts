@@ -20,7 +20,6 @@ import {
 } from '../../resp/errors.ts';
 import { MapReply, OK, type Reply, SetReply } from '../../resp/reply.ts';
 import { mustIntegerAt, mustOnOff, textAt, upperAt } from '../arguments.ts';
-import type { Clients } from '../clients.ts';
 import { TRACKED_PREFIX_BYTES_MAX, TRACKED_PREFIXES_MAX } from '../limits.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import type { Session } from '../session/session.ts';
@@ -47,14 +46,18 @@ const trackingSpec = sessionCommand({
     optional(token('OPTOUT')),
     optional(token('NOLOOP')),
   ],
-  run: (session, argv, { clients, tracking }) => {
-    const request = requestOf(argv, clients);
-    if (mustOnOff(argv)) {
-      mustFit(request, session.tracking);
-      return start(session, request, tracking);
+  run: (session, argv, { clients, remoteClients, tracking }) => {
+    const request = requestOf(argv, (id) => clients.get(id) !== undefined || remoteClients.nodeOf(id) !== undefined);
+    if (!mustOnOff(argv)) {
+      tracking.stop(session);
+      return OK;
     }
-    tracking.stop(session);
-    return OK;
+    mustFit(request, session.tracking);
+    const node = request.redirect === 0 ? undefined : remoteClients.nodeOf(request.redirect);
+    if (node === undefined) return start(session, request, tracking);
+    return remoteClients
+      .redirectTo(node, request.redirect)
+      .then((exists) => (exists ? start(session, request, tracking) : TRACKING_REDIRECT_UNKNOWN));
   },
 });
 
@@ -75,7 +78,7 @@ interface Request extends TrackingOptions {
 }
 
 /** Read also for OFF, and before the word ON or OFF is looked at (networking.c clientCommand). */
-function requestOf(argv: readonly Buffer[], clients: Clients): Request {
+function requestOf(argv: readonly Buffer[], mayExist: (id: number) => boolean): Request {
   const flags = { isBroadcast: false, isOptIn: false, isOptOut: false, isNoLoop: false };
   const prefixes: string[] = [];
   let redirect = 0;
@@ -86,7 +89,7 @@ function requestOf(argv: readonly Buffer[], clients: Clients): Request {
       i += 1;
       if (redirect !== 0) return fail(TRACKING_REDIRECT_TWICE);
       redirect = mustIntegerAt(argv, i);
-      if (clients.get(redirect) === undefined) return fail(TRACKING_REDIRECT_UNKNOWN);
+      if (!mayExist(redirect)) return fail(TRACKING_REDIRECT_UNKNOWN);
     } else if (word === 'PREFIX' && hasValue) {
       i += 1;
       prefixes.push(textAt(argv, i));

@@ -1,9 +1,9 @@
-/** CONFIG: settings of this node, as config/ knows them. */
+/** CONFIG: the settings of this node and of the cluster, as config/ knows them. */
 import { KahunaError } from '../../base/errors.ts';
 import { block, many, text } from '../../commands/framework/grammar.ts';
 import { eventBitsOf } from '../../commands/framework/key-events.ts';
-import { findSetting, SettingError, specOf, textOf } from '../../config/live.ts';
-import type { SettingValues } from '../../config/settings.ts';
+import { type Changes, findSetting, SettingError, specOf, textOf } from '../../config/live.ts';
+import type { SettingName, SettingValues } from '../../config/settings.ts';
 import { hasPlainPort, hasTlsBetweenNodes } from '../../config/tls-settings.ts';
 import {
   CONFIG_NO_FILE,
@@ -67,7 +67,7 @@ const utf8 = (value: string): Buffer => Buffer.from(value, 'utf8');
 const set = sessionCommand({
   ...CONFIG,
   name: 'CONFIG|SET',
-  summary: 'Changes settings.',
+  summary: 'Changes settings of this node or of the whole cluster.',
   complexity: 'O(N) when N is the number of configuration parameters provided',
   args: [many(block('parameter_value', text('parameter'), text('value')))],
   secretsOf: (argv) => argv.flatMap((_, i) => (isSecretValue(argv, i) ? [i] : [])),
@@ -82,71 +82,96 @@ const set = sessionCommand({
     for (let i = 2; i < argv.length; i += 2) {
       changes.push([textAt(argv, i), argv[i + 1]?.toString('utf8') ?? '']);
     }
-    const { settings } = session.context;
+    const { context } = session;
     try {
-      const wanted = settings.after(changes);
-      checkEncryption(settings.values, { wanted, changes });
-      checkDataSize(session.context, wanted);
-      const moved = (['port', 'tls-port', 'bind'] as const).find(
-        (name) => textOf(wanted, name) !== textOf(settings.values, name),
-      );
-      if (moved !== undefined) {
-        withTls(session.context, changes, (tls) => tls.check(wanted));
-        return move(session.context, { wanted, moved, changes });
+      const wanted = context.settings.after(changes);
+      checkEncryption(context.settings.values, { wanted, changes });
+      checkDataSize(context, wanted);
+      const plan = planOf(context.settings.values, { wanted, changes });
+      if (plan.moved !== undefined || plan.shared.size > 0 || plan.password !== undefined) {
+        withTls(context, changes, (tls) => tls.check(wanted));
+        return carryOut(context, plan);
       }
-      apply(session.context, changes);
+      apply(context, changes);
     } catch (error) {
       if (error instanceof SettingError) return fail(refusal(error));
       throw error;
     }
-    const { users, cluster } = session.context;
-    const isNamed = (setting: string): boolean => changes.some(([name]) => name.toLowerCase() === setting);
-    const ends: Promise<unknown>[] = [];
-    // As in Redis, it also replaces a password that ACL SETUSER has given.
-    if (!users.default.isFromSetting && isNamed('requirepass')) ends.push(users.usePasswordSetting());
-    // After the reply, every change produces its event.
-    if (isNamed('notify-keyspace-events')) {
-      ends.push(cluster.pubsub.wantEvents(eventBitsOf(settings.values['notify-keyspace-events'])));
-    }
-    return ends.length === 0 ? OK : Promise.all(ends).then(() => OK);
+    return OK;
   },
 });
 
-interface Move {
+interface Request {
   readonly wanted: SettingValues;
-  /** The setting that an error names. */
-  readonly moved: 'port' | 'tls-port' | 'bind';
-  readonly changes: readonly [string, string][];
+  readonly changes: Changes;
 }
 
-/** The new addresses are bound first: if they cannot be, nothing changes. */
-async function move(context: ServerContext, { wanted, moved, changes }: Move): Promise<Reply> {
-  const { listenOn, log, settings } = context;
+interface Plan {
+  readonly wanted: SettingValues;
+  /** A changed setting of the addresses for clients. */
+  readonly moved: 'port' | 'tls-port' | 'bind' | undefined;
+  readonly shared: ReadonlyMap<SettingName, string>;
+  readonly password: string | undefined;
+  /** The changes of this node's own settings. */
+  readonly own: Changes;
+}
+
+function planOf(present: SettingValues, { wanted, changes }: Request): Plan {
+  const names = changes.flatMap(([given]) => findSetting(given) ?? []);
+  const shared = new Map(names.filter(isOfCluster).map((name) => [name, textOf(wanted, name)]));
+  return {
+    wanted,
+    moved: (['port', 'tls-port', 'bind'] as const).find((name) => textOf(wanted, name) !== textOf(present, name)),
+    shared,
+    password: names.includes('requirepass') ? wanted.requirepass : undefined,
+    own: changes.filter(([given]) => !isOfCluster(findSetting(given))),
+  };
+}
+
+function isOfCluster(name: SettingName | undefined): boolean {
+  return name !== undefined && specOf(name).scope === 'cluster';
+}
+
+/** The steps that may fail come first: binding the new addresses, and then the changes that need a majority. */
+async function carryOut(context: ServerContext, { wanted, moved, shared, password, own }: Plan): Promise<Reply> {
+  const { cluster, listenOn, settings, users } = context;
+  const notMoved = moved === undefined ? null : await move(context, wanted, moved);
+  if (notMoved !== null) return notMoved;
+  try {
+    if (shared.size > 0) await cluster.settings.set(shared);
+    if (password !== undefined) await users.setDefaultPassword(password);
+    apply(context, own);
+  } catch (error) {
+    if (moved !== undefined) await listenOn(settings.values);
+    // Meanwhile another client has changed a setting that conflicts with these, or a TLS file has changed.
+    if (error instanceof SettingError) return refusal(error);
+    throw error;
+  }
+  // After the reply, every change produces its event.
+  if (shared.has('notify-keyspace-events'))
+    await cluster.pubsub.wantEvents(eventBitsOf(settings.values['notify-keyspace-events']));
+  return OK;
+}
+
+/** Returns the error if the addresses cannot be bound. */
+async function move({ listenOn, log }: ServerContext, wanted: SettingValues, name: string): Promise<ErrorReply | null> {
   try {
     await listenOn(wanted);
+    return null;
   } catch (error) {
     if (!(error instanceof KahunaError)) throw error;
     log.warn('the addresses for clients were not changed', { error: error.message });
     return configSetFailed(
-      moved,
-      moved !== 'bind' ? 'Unable to listen on this port. Check server logs.' : 'Failed to bind to specified addresses.',
+      name,
+      name !== 'bind' ? 'Unable to listen on this port. Check server logs.' : 'Failed to bind to specified addresses.',
     );
   }
-  try {
-    apply(context, changes);
-  } catch (error) {
-    // Meanwhile another client has changed a setting that conflicts with these, or a TLS file has changed.
-    if (!(error instanceof SettingError)) throw error;
-    await listenOn(settings.values);
-    return refusal(error);
-  }
-  return OK;
 }
 
 /**
  * Throws SettingError for changes that would leave something unencrypted which the operator expects to be encrypted.
  */
-function checkEncryption(present: SettingValues, { wanted, changes }: Omit<Move, 'moved'>): void {
+function checkEncryption(present: SettingValues, { wanted, changes }: Request): void {
   if (hasTlsBetweenNodes(wanted) !== hasTlsBetweenNodes(present)) {
     const [name = ''] = changes.find(([given]) => /^tls-(cluster|replication)$/i.test(given)) ?? [];
     throw new SettingError('immutable', name, 'TLS between nodes changes only with a restart');
@@ -164,7 +189,7 @@ function checkDataSize({ cluster, settings }: ServerContext, wanted: SettingValu
 }
 
 /** Naming a TLS setting reads the files again, even if its value stays. Throws SettingError, with nothing changed. */
-function apply(context: ServerContext, changes: Move['changes']): void {
+function apply(context: ServerContext, changes: Changes): void {
   withTls(context, changes, (tls) => tls.load(context.settings.after(changes)));
   context.settings.set(changes);
 }
@@ -172,7 +197,7 @@ function apply(context: ServerContext, changes: Move['changes']): void {
 /**
  * Calls `use` if the changes concern TLS. The reason for a failure names the server's files, so only the log gets it.
  */
-function withTls({ tls, log }: ServerContext, changes: Move['changes'], use: (tls: Tls) => void): void {
+function withTls({ tls, log }: ServerContext, changes: Changes, use: (tls: Tls) => void): void {
   const [name] = changes.find(([given]) => /^tls-/i.test(given)) ?? [];
   if (name === undefined) return;
   try {

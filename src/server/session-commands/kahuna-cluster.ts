@@ -7,7 +7,8 @@ import type { Placement } from '../../cluster/rebalancing-api.ts';
 import { many, optional, text } from '../../commands/framework/grammar.ts';
 import { keyIndices } from '../../commands/framework/key-indices.ts';
 import { acceptsArguments } from '../../commands/framework/spec.ts';
-import { fail, unknownCommand, wrongArity } from '../../resp/errors.ts';
+import { findSetting, SETTING_NAMES, shownTextOf, specOf } from '../../config/live.ts';
+import { fail, genericError, unknownCommand, wrongArity } from '../../resp/errors.ts';
 import { MapReply } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { textAt } from '../arguments.ts';
@@ -160,6 +161,38 @@ function placementFields(
   ];
 }
 
+const settingOrigins = sessionCommand({
+  ...KAHUNA,
+  name: 'KAHUNA.CLUSTER|SETTINGS',
+  since: '0.4.0',
+  summary: 'Shows where the value of a setting comes from. Without a name, it shows all settings that were chosen.',
+  complexity: 'O(N) where N is the number of settings',
+  flags: ['admin', 'noscript', 'stale'],
+  arity: -2,
+  args: [optional(text('setting'))],
+  isAudited: false,
+  run: ({ context: { cluster, settings } }, argv) => {
+    if (argv.length > 3) return fail(wrongArity('kahuna.cluster|settings'));
+    const names =
+      argv.length === 2
+        ? SETTING_NAMES.filter((name) => settings.originOf(name) !== undefined)
+        : [findSetting(textAt(argv, 2)) ?? fail(NO_SUCH_SETTING)];
+    return names.map((name) => {
+      const { source = 'default', node = null, atMs = null } = settings.originOf(name) ?? {};
+      return new MapReply([
+        ['name', name],
+        ['value', Buffer.from(shownTextOf(settings.values, name), 'utf8')],
+        ['scope', cluster.settings.areShared ? specOf(name).scope : 'node'],
+        ['source', source],
+        ['node', node],
+        ['time', atMs],
+      ]);
+    });
+  },
+});
+
+const NO_SUCH_SETTING = genericError('no such setting; CONFIG GET * lists all of them');
+
 const help = helpCommand('KAHUNA.CLUSTER', KAHUNA);
 
 export const kahunaClusterCommands = [
@@ -167,6 +200,6 @@ export const kahunaClusterCommands = [
   time,
   sessionContainer(
     { ...KAHUNA, name: 'KAHUNA.CLUSTER', summary: 'A container for commands that inspect and change the cluster.' },
-    [help, nodes, partitions, ...topologyCommands],
+    [help, nodes, partitions, settingOrigins, ...topologyCommands],
   ),
 ] as const;

@@ -31,6 +31,7 @@ import {
   OUTPUT_UNAUTHENTICATED_BYTES,
   TICK_ANSWER_BYTES,
 } from '../limits.ts';
+import { coversKey } from '../own-slots.ts';
 import { ClientInput } from './client-input.ts';
 import { ClientOutput } from './client-output.ts';
 import { ClusterSlot, Mark, SideWork, ReplySlot } from './pending.ts';
@@ -115,6 +116,10 @@ export class Session extends SessionState implements ConnectionHandler {
 
   get isClosed(): boolean {
     return this.#isClosed;
+  }
+
+  hearsEventsOf(key: string): boolean {
+    return coversKey(this, key);
   }
 
   get commandTimeoutMs(): number {

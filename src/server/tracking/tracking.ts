@@ -32,7 +32,7 @@ import {
 import type { QueuedCommand } from '../session/queued-transaction.ts';
 import type { TickMember } from '../session/tick-queue.ts';
 import { ClientTracking, type TrackingClient, type TrackingOptions } from './client-tracking.ts';
-import { ALL_OUTDATED, Invalidation } from './invalidation.ts';
+import { ALL_OUTDATED, deliver, Invalidation } from './invalidation.ts';
 import { Prefixes } from './prefixes.ts';
 import { RecentChanges } from './recent-changes.ts';
 import { TrackedKeys } from './tracked-keys.ts';
@@ -47,6 +47,8 @@ export interface TrackingHost {
   /** `tracking-table-max-keys`; 0 = no limit. */
   keysMax(): number;
   client(id: number): TrackingClient | undefined;
+  /** Sends the message to a client of another node. Returns false if that cannot be reached. */
+  readonly remoteClients: { send(id: number, message: Invalidation): boolean };
 }
 
 /** The invalidation messages for one client. */
@@ -396,15 +398,23 @@ export class Tracking implements ChangeListener, TickMember {
       return;
     }
     const target = this.#host.client(redirect);
-    if (target === undefined) {
-      tracking.isRedirectBroken = true;
-      if (protocol === 3) client.push(new PushReply(['tracking-redir-broken', redirect]));
-    } else if (target.protocol === 3) {
-      target.push(message.push);
-    } else if (target.subscriptions !== null) {
-      target.push(message.message);
+    if (target !== undefined) deliver(target, message);
+    else if (tracking.isRedirectBroken || !this.#host.remoteClients.send(redirect, message))
+      breakRedirect(client, tracking);
+  }
+
+  /** The node of this client has found it gone. */
+  targetLost(id: number): void {
+    for (const client of this.#clients) {
+      const { tracking } = client;
+      if (tracking?.options.redirect === id && !tracking.isRedirectBroken) breakRedirect(client, tracking);
     }
   }
+}
+
+function breakRedirect(client: TrackingClient, tracking: ClientTracking): void {
+  tracking.isRedirectBroken = true;
+  if (client.protocol === 3) client.push(new PushReply(['tracking-redir-broken', tracking.options.redirect]));
 }
 
 const SLACK = 1024;

@@ -23,22 +23,25 @@ const TOLD_MAX = 5;
 /** As for scripts (catalog.ts), ms. */
 const GRACE_MS = 900;
 
-export function checkVersions({
-  loads,
-  calls,
-  mayMiss,
-}: {
-  readonly loads: readonly VersionLoad[];
-  readonly calls: readonly VersionCall[];
-  readonly mayMiss: boolean;
-}): readonly string[] {
+export function checkVersions(
+  {
+    loads,
+    calls,
+    mayMiss,
+  }: {
+    readonly loads: readonly VersionLoad[];
+    readonly calls: readonly VersionCall[];
+    readonly mayMiss: boolean;
+  },
+  subject = 'functions',
+): readonly string[] {
   const broken: string[] = [];
   const mayHaveMissed = (load: VersionLoad, call: VersionCall): boolean =>
     mayMiss && load.client !== call.client && (load.wasApart || load.endMs - load.startMs >= GRACE_MS);
   for (const call of calls) {
     const ran = call.version === null ? undefined : loads[call.version];
     if (call.version !== null && (ran === undefined || ran.outcome === 'failed' || ran.startMs > call.endMs)) {
-      broken.push(`functions: version ${call.version} ran (${when(call)}), but was not loaded`);
+      broken.push(`${subject}: version ${call.version} ran (${when(call)}), but was not loaded`);
       continue;
     }
     const since = ran === undefined ? Number.NEGATIVE_INFINITY : latestMs(ran);
@@ -47,8 +50,8 @@ export function checkVersions({
         load.outcome === 'ok' && load.endMs < call.startMs && load.startMs > since && !mayHaveMissed(load, call),
     );
     if (later === undefined) continue;
-    const what = call.version === null ? 'there was no function' : `version ${call.version} ran`;
-    broken.push(`functions: ${what} (${when(call)}), after version ${later.version} was loaded (${when(later)})`);
+    const what = call.version === null ? 'there was no version' : `version ${call.version} ran`;
+    broken.push(`${subject}: ${what} (${when(call)}), after version ${later.version} was loaded (${when(later)})`);
   }
   return broken.slice(0, TOLD_MAX);
 }

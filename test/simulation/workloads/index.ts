@@ -44,6 +44,7 @@ import { DiscoveryWorkload } from './discovery.ts';
 import { ScriptWorkload } from './script.ts';
 import { SequenceWorkload } from './sequence.ts';
 import { SequenceUpdateWorkload } from './sequence-update.ts';
+import { SettingsWorkload } from './settings.ts';
 import { ThrottleWorkload } from './throttle.ts';
 import { TransactionWorkload } from './transaction.ts';
 import { TrimWorkload } from './trim.ts';
@@ -99,6 +100,7 @@ const CREATE: Readonly<Record<WorkloadName, new (stage: Stage) => Workload>> = {
   dispatch: DispatchWorkload,
   ownKeys: OwnKeysWorkload,
   once: OnceWorkload,
+  settings: SettingsWorkload,
   eviction: EvictionWorkload,
 };
 

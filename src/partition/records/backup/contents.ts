@@ -13,7 +13,7 @@ import { shiftedTime, shiftedValue } from './times.ts';
 import { elementPayload } from '../subrecords.ts';
 
 /** The metadata besides scripts that a backup takes. Members and holds belong to one cluster. */
-const SHARED_TEXTS = /^(users|functions)(\/|$)/;
+const SHARED_TEXTS = /^(users|functions|settings)(\/|$)/;
 
 export function isInBackup({ slot, namespace, key }: EntryName): boolean {
   if (namespace === TRANSACTION_NAMESPACE) return false;

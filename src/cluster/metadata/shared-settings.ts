@@ -1,0 +1,268 @@
+/**
+ * Keeps the cluster settings of this node equal to those in the metadata group. settings-state.ts has the rules.
+ *
+ * - A node starts with the values that it has recorded, plus its edits. It needs them before it opens its replicas,
+ *   because `version-retention` decides which versions a replay of the log keeps. It deletes nothing for these values
+ *   until it has asked the cluster.
+ * - It records its given values only after the cluster has its edits, so a crash in between loses none.
+ * - A node without a record, such as one that joins, changes nothing. The only member of a cluster is an exception: it
+ *   is new or was restored, so it makes an offer.
+ * - Before cluster version 5 each node has its own values, and CONFIG SET changes only those.
+ */
+import type { Logger } from '../../base/log.ts';
+import type { Clock, Timers } from '../../base/platform.ts';
+import { CLUSTER_SETTING_NAMES, type Choice, type Choices, type Settings, textOf } from '../../config/live.ts';
+import type { SettingName } from '../../config/settings.ts';
+import type { SettingsRecord } from '../../config/settings-record.ts';
+import { fail, tryAgain } from '../../resp/errors.ts';
+import { ReplyError } from '../../resp/reply.ts';
+import type { ClusterSettings } from '../api.ts';
+import type { Topology } from '../topology.ts';
+import type { Feature } from '../versions.ts';
+import {
+  decodeState,
+  type Edit,
+  editsBetween,
+  encodeState,
+  type SettingsState,
+  withEdits,
+  withOffer,
+} from './settings-state.ts';
+import type { SharedText } from './shared-text.ts';
+
+/** Attempts to change the settings while others change them, too. */
+const ATTEMPTS_MAX = 100;
+/** Pause between two checks while CONFIG SET waits for the start of the node or of the cluster, in ms. */
+const CHECK_MS = 10;
+const NOT_CURRENT = tryAgain('this node does not know the settings of the cluster yet; nothing was changed');
+const CONTENDED = tryAgain('other clients are changing settings; nothing was changed');
+
+export interface SharedSettingsHost {
+  readonly platform: { readonly clock: Clock; readonly timers: Timers };
+  readonly log: Logger;
+  readonly settings: Pick<Settings, 'values' | 'originOf' | 'adopt'>;
+  readonly settingsRecord: SettingsRecord;
+  readonly topology: Pick<Topology, 'self' | 'nodes'>;
+  /** The directory had replicas at the start. */
+  readonly hasData: boolean;
+}
+
+/** What exists only once the node's replicas can be built. */
+export interface SettingsSources {
+  readonly text: SharedText;
+  /** Once the users are current, the node has reached the cluster and knows its version. */
+  readonly users: Pick<SharedText, 'isCurrent'>;
+  readonly version: { has(feature: Feature): boolean; readonly isRising: boolean };
+}
+
+export class SharedSettings implements ClusterSettings {
+  readonly #host: SharedSettingsHost;
+  readonly #sources: () => SettingsSources;
+  /** The values of this node's file, environment and flags. */
+  readonly #given: Choices;
+  /** The same, changed by CONFIG SET before version 5. */
+  #own: Choices;
+  /** Empty once the cluster has them. */
+  readonly #edits: Map<SettingName, Edit>;
+  #mustReopenOffers: boolean;
+  #state: SettingsState;
+  #revision: number;
+  #step: 'starting' | 'storing' | 'stored' | 'agreed' | 'closed' = 'starting';
+  #isCurrent = false;
+  #isGivenRecorded = false;
+
+  constructor(host: SharedSettingsHost, sources: () => SettingsSources) {
+    this.#host = host;
+    this.#sources = sources;
+    const { settings, settingsRecord, topology } = host;
+    const given = CLUSTER_SETTING_NAMES.flatMap((name) => {
+      const source = settings.originOf(name)?.source;
+      return source === undefined ? [] : [[name, this.#choice(textOf(settings.values, name), source)] as const];
+    });
+    this.#given = Object.fromEntries(given);
+    this.#own = this.#given;
+    const recorded = settingsRecord.get('given');
+    this.#edits = recorded === undefined ? new Map<SettingName, Edit>() : editsBetween(recorded, this.#given);
+    this.#mustReopenOffers = recorded === undefined && topology.nodes.length === 1;
+    const known = settingsRecord.get('cluster');
+    this.#state = decodeState(known?.get('state') ?? '');
+    this.#revision = Number(known?.get('revision') ?? 0);
+    this.#adopt();
+  }
+
+  /** False until the values are at least as recent as the start of this node. Nothing may be evicted before. */
+  get isCurrent(): boolean {
+    const { users } = this.#sources();
+    this.#isCurrent ||= users.isCurrent && !this.areShared;
+    return this.#isCurrent;
+  }
+
+  get areShared(): boolean {
+    return this.#sources().version.has('sharedSettings');
+  }
+
+  /** True once all members have the same values. Before that, those of a node that is down may differ for good. */
+  get areAgreed(): boolean {
+    return this.#state.offers === null;
+  }
+
+  /** The metadata group has a later revision. */
+  textChanged(): void {
+    const { text } = this.#sources();
+    // After a crash, the record may be ahead of the entries that this node has applied.
+    if (text.revision <= this.#revision) return;
+    const { settings, settingsRecord, log } = this.#host;
+    this.#state = decodeState(text.text);
+    this.#revision = text.revision;
+    const known = { revision: String(text.revision), state: text.text };
+    if (this.#step !== 'closed') void settingsRecord.set('cluster', new Map(Object.entries(known)));
+    const before = settings.values;
+    this.#adopt();
+    for (const setting of CLUSTER_SETTING_NAMES) {
+      const [from, to] = [textOf(before, setting), textOf(settings.values, setting)];
+      const { source = 'default', node } = settings.originOf(setting) ?? {};
+      if (from !== to) log.info('a cluster setting has changed', { setting, from, to, source, node });
+    }
+  }
+
+  /** Stores what this node has to say about the settings, as soon as the cluster version allows it. */
+  look(): void {
+    if (this.#step === 'storing' || this.#step === 'closed') return;
+    if (!this.areShared) {
+      if (this.isCurrent) this.#recordGiven();
+      return;
+    }
+    if (this.#step === 'stored' && this.areAgreed) this.#warnOfOtherValues();
+    // The last offer may be missing because its node was removed.
+    const isOfferDue = this.#state.offers !== null && this.#wouldChange();
+    if (this.#step === 'starting' || isOfferDue) void this.#store();
+  }
+
+  async set(changes: ReadonlyMap<SettingName, string>): Promise<void> {
+    await this.#untilScopeIsKnown();
+    const chosen = Object.fromEntries(Array.from(changes, ([name, text]) => [name, this.#choice(text, 'command')]));
+    if (this.areShared) {
+      const isSo = ({ choices }: SettingsState): boolean =>
+        [...changes].every(([name, text]) => choices[name]?.text === text && choices[name].source === 'command');
+      await this.#change((state) => (isSo(state) ? state : { ...state, choices: { ...state.choices, ...chosen } }));
+    } else {
+      this.#own = { ...this.#own, ...chosen };
+      const settings = [...changes.keys()].join(' ');
+      this.#host.log.warn('only this node has the new value until the cluster version is 5', { settings });
+    }
+    for (const name of changes.keys()) this.#edits.delete(name);
+    this.#adopt();
+  }
+
+  fileWasRewritten(written: ReadonlyMap<SettingName, string>): Promise<void> {
+    const { settingsRecord } = this.#host;
+    const before = this.#isGivenRecorded ? settingsRecord.get('given') : this.#givenTexts();
+    this.#isGivenRecorded = true;
+    const shared = [...written].filter(([name]) => CLUSTER_SETTING_NAMES.includes(name));
+    return settingsRecord.set('given', new Map([...(before ?? []), ...shared]));
+  }
+
+  close(): void {
+    this.#step = 'closed';
+  }
+
+  #choice(text: string, source: Choice['source']): Choice {
+    const { topology, platform } = this.#host;
+    return { text, source, node: topology.self.name, atMs: Math.floor(platform.clock.wallMs()) };
+  }
+
+  #givenTexts(): ReadonlyMap<string, string> {
+    return new Map(Object.entries(this.#given).map(([name, { text }]) => [name, text]));
+  }
+
+  /** The state with the edits and the offer of this node. */
+  #withOwn(state: SettingsState): SettingsState {
+    const { topology, hasData } = this.#host;
+    const edited = withEdits(this.#mustReopenOffers ? { ...state, offers: {} } : state, this.#edits);
+    const members = topology.nodes.map(({ id }) => id);
+    return withOffer(edited, topology.self.id, { hasData, choices: this.#own }, members);
+  }
+
+  #wouldChange(): boolean {
+    return encodeState(this.#withOwn(this.#state)) !== encodeState(this.#state);
+  }
+
+  #adopt(): void {
+    const { choices, offers } = this.#withOwn(this.#state);
+    this.#host.settings.adopt(offers === null ? choices : { ...this.#own, ...choices });
+  }
+
+  async #store(): Promise<void> {
+    const before = this.#step;
+    this.#step = 'storing';
+    let isStored = false;
+    try {
+      await this.#sources().text.refresh();
+      // A node whose change is refused, as on a full disk, must still serve its clients.
+      await this.#change((state) => this.#withOwn(state)).finally(() => {
+        this.#isCurrent = true;
+      });
+      isStored = true;
+    } catch (error) {
+      // The next call of `look` tries again.
+      if (!(error instanceof ReplyError)) throw error;
+    }
+    if (this.#isClosed()) return;
+    this.#step = isStored ? 'stored' : before;
+    if (!isStored) return;
+    this.#edits.clear();
+    this.#mustReopenOffers = false;
+    this.#recordGiven();
+    // Another change may have come while the edits were still applied on top.
+    this.#adopt();
+  }
+
+  #isClosed(): boolean {
+    return this.#step === 'closed';
+  }
+
+  #recordGiven(): void {
+    if (!this.#isGivenRecorded) void this.#host.settingsRecord.set('given', this.#givenTexts());
+    this.#isGivenRecorded = true;
+  }
+
+  #warnOfOtherValues(): void {
+    this.#step = 'agreed';
+    const { settings, log } = this.#host;
+    for (const setting of CLUSTER_SETTING_NAMES) {
+      const [given, value] = [this.#given[setting]?.text, textOf(settings.values, setting)];
+      if (given === undefined || given === value) continue;
+      log.warn("the cluster's value of a setting overrides the one given to this node", {
+        setting,
+        given,
+        value,
+      });
+    }
+  }
+
+  /** Applies the function to the latest state, again if another change comes first. Rejects with ReplyError. */
+  async #change(next: (state: SettingsState) => SettingsState): Promise<void> {
+    const { text } = this.#sources();
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      const { revision } = text;
+      const changed = encodeState(next(decodeState(text.text)));
+      if (changed === text.text) {
+        await text.refresh();
+        if (text.revision === revision) return;
+      } else if (await text.replace(revision, changed)) {
+        return;
+      }
+    }
+    fail(CONTENDED);
+  }
+
+  /** A new cluster begins with an earlier version, and so does a node that has lost its disk. */
+  async #untilScopeIsKnown(): Promise<void> {
+    const { platform, settings } = this.#host;
+    const deadlineMs = platform.clock.monotonicMs() + settings.values['command-timeout'];
+    while (!this.isCurrent || (!this.areShared && this.#sources().version.isRising)) {
+      if (this.#isClosed() || platform.clock.monotonicMs() >= deadlineMs) fail(NOT_CURRENT);
+      await new Promise<void>((resolve) => platform.timers.after(CHECK_MS, resolve));
+    }
+  }
+}
