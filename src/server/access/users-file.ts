@@ -46,10 +46,10 @@ export class UsersFile {
 
   /** False without the setting. */
   get isThere(): boolean {
-    return this.#path !== '';
+    return this.#path() !== '';
   }
 
-  get #path(): string {
+  #path(): string {
     return this.#options.settings.values.aclfile;
   }
 
@@ -64,7 +64,7 @@ export class UsersFile {
   async save(): Promise<void> {
     const { disk, record, users } = this.#options;
     const lines = users.all().map(({ name, rules }) => [name, `user ${name} ${describeRules(rules)}`] as const);
-    await disk.writeFileAtomically(this.#path, Buffer.from(lines.map(([, line]) => `${line}\n`).join(''), 'latin1'));
+    await disk.writeFileAtomically(this.#path(), Buffer.from(lines.map(([, line]) => `${line}\n`).join(''), 'latin1'));
     await record.set('users', new Map(lines.map(([name, line]) => [name, digestOf(line)])));
   }
 
@@ -130,7 +130,9 @@ export class UsersFile {
       const file = await this.#read();
       const names = [...file.rules.keys(), ...users.all().map(({ name }) => name)];
       if (isIgnored && !names.every((name) => isInForce(name, file, users)))
-        log.warn('aclfile differs from the users of the cluster; ACL LOAD makes it replace them', { file: this.#path });
+        log.warn('aclfile differs from the users of the cluster; ACL LOAD makes it replace them', {
+          file: this.#path(),
+        });
       return file;
     } catch (error) {
       if (!(error instanceof ReplyError)) throw error;
@@ -179,7 +181,7 @@ export class UsersFile {
   }
 
   async #read(): Promise<FileUsers> {
-    const path = this.#path;
+    const path = this.#path();
     let content: Buffer;
     try {
       content = await this.#options.disk.readFile(path);
