@@ -206,6 +206,8 @@ export const TRANSACTION_TIMEOUT_MAX_MS = 300_000;
 export const HTTP_HEAD_BYTES_MAX = 8 * 1024;
 export const HTTP_HEAD_MS_MAX = 10_000;
 export const HTTP_CONNECTIONS_MAX = 64;
+/** Requests that the console works on at once. The other connections remain for health checks and metrics. */
+export const HTTP_CONSOLE_REQUESTS_MAX = 32;
 
 /** Commands that the slow log takes in one second. */
 export const SLOWLOG_RECORDS_PER_SECOND_MAX = 200;

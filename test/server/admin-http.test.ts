@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { HTTP_CONNECTIONS_MAX } from '../../src/server/limits.ts';
 import { HISTOGRAM_BUCKETS } from '../../src/server/observe/stats.ts';
 import { connectForEver, createWorld, type World } from './harness.ts';
 
@@ -72,15 +73,31 @@ describe('the admin service', () => {
     assert.match(await (await world.admin()).raw(`GET / HTTP/1.1\r\nX: ${'x'.repeat(9000)}`), /^HTTP\/1\.1 431 /);
   });
 
-  it('does not wait for ever for a request, nor serve without bound', async () => {
+  it('does not wait for ever for a request', async () => {
     const world = await withAdmin();
     const slow = await world.admin();
     await slow.raw('GET /metr');
     await world.time.pass(11_000);
     assert.match(slow.take(), /^HTTP\/1\.1 408 /);
-    for (let i = 0; i < 64; i++) await world.admin();
-    const refused = await world.admin();
-    await world.time.settle();
-    assert.ok(refused.isClosed);
+  });
+
+  it('makes room for a new connection by closing the one that has waited longest for its client', async () => {
+    const world = await withAdmin();
+    const idle = [];
+    for (let i = 0; i < 3 * HTTP_CONNECTIONS_MAX; i++) idle.push(await world.admin());
+    assert.equal((await get(world, '/healthz')).status, 200);
+    assert.deepEqual(
+      idle.map(({ isClosed }) => isClosed),
+      idle.map((_, i) => i <= 2 * HTTP_CONNECTIONS_MAX),
+    );
+  });
+
+  it('answers a health check beside clients that have their answer and never close', async () => {
+    const world = await withAdmin();
+    for (let i = 0; i < HTTP_CONNECTIONS_MAX; i++) await connectForEver(world, world.server.adminPort);
+    await world.time.pass(11_000);
+    const probe = await world.admin();
+    await world.admin();
+    assert.match(await probe.raw('GET /healthz HTTP/1.1\r\n\r\n'), /^HTTP\/1\.1 200 /);
   });
 });

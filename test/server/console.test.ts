@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { readConsoleFiles } from '../../src/node/console-files.ts';
 import { shown } from '../../src/server/console/cells.ts';
 import type { ConsoleView } from '../../src/server/console/view.ts';
+import { HTTP_CONNECTIONS_MAX, HTTP_CONSOLE_REQUESTS_MAX } from '../../src/server/limits.ts';
 import { type WatchedCluster, watchedCluster } from './watched-cluster.ts';
 
 const VIEWS = ['health', 'overview', 'slow', 'keys', 'key', 'locks', 'semaphores', 'sequences', 'backups'];
@@ -184,6 +185,18 @@ describe('the console', () => {
     await cluster.stop('n2');
     assert.equal(await health(), 'active,not connected,not connected,no leader,no leader');
     assert.match((await view('keys')).tables[0].note, /^CLUSTERDOWN/);
+  });
+
+  it('leaves connections for health checks while its requests wait', async () => {
+    await start();
+    await run('CLIENT PAUSE 600000 ALL');
+    const requests = [];
+    for (let i = 0; i < 2 * HTTP_CONNECTIONS_MAX; i++) requests.push(await cluster.send('/api/keys', login()));
+    assert.equal((await cluster.get('/healthz')).status, 200);
+    assert.equal(cluster.server.clients.openCount, 1 + HTTP_CONSOLE_REQUESTS_MAX);
+    const answers = await cluster.world.finished(Promise.all(requests.map(({ answer }) => answer)));
+    assert.ok(answers.every((answer) => answer.startsWith('HTTP/1.1 503 ')));
+    await cluster.world.time.settle();
   });
 
   it('ends a request that takes too long, or whose browser has left', async () => {

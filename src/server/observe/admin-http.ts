@@ -4,12 +4,16 @@
  *
  * A small HTTP/1.1 responder over the platform's connections, so that it runs in the simulator too: one request per
  * connection, no body, no keep-alive, a head of at most HTTP_HEAD_BYTES_MAX that must arrive within HTTP_HEAD_MS_MAX.
+ *
+ * A failed health check restarts the node, so other connections must not keep one out. At HTTP_CONNECTIONS_MAX, a new
+ * connection replaces the one that has waited longest for its client. There always is such a connection, because fewer
+ * than that may wait for the console.
  */
 import { KahunaError } from '../../base/errors.ts';
 import type { Connection, ConnectionHandler, Listener, TimerHandle } from '../../base/platform.ts';
 import { listenAddresses } from '../../config/settings.ts';
 import { WebConsole } from '../console/routes.ts';
-import { HTTP_CONNECTIONS_MAX, HTTP_HEAD_BYTES_MAX, HTTP_HEAD_MS_MAX } from '../limits.ts';
+import { HTTP_CONNECTIONS_MAX, HTTP_CONSOLE_REQUESTS_MAX, HTTP_HEAD_BYTES_MAX, HTTP_HEAD_MS_MAX } from '../limits.ts';
 import type { ServerComponents } from '../server-components.ts';
 import { type Answer, encodeAnswer, type HttpRequest, parseRequest, plain } from './http-messages.ts';
 import { renderMetrics } from './metrics.ts';
@@ -17,11 +21,18 @@ import { renderMetrics } from './metrics.ts';
 /** Time for the commands behind a page of the console. */
 const ANSWER_MS_MAX = 15_000;
 
+/** Each open connection is in one of these sets, which have the oldest first. */
+interface OpenConnections {
+  /** The client has yet to send its request, or to read the answer and close. */
+  readonly awaitingClient: Set<AdminConnection>;
+  readonly awaitingConsole: Set<AdminConnection>;
+}
+
 export class AdminService {
   readonly #server: ServerComponents;
   readonly #console: WebConsole;
   readonly #listeners: Listener[] = [];
-  readonly #open = new Set<AdminConnection>();
+  readonly #open: OpenConnections = { awaitingClient: new Set(), awaitingConsole: new Set() };
 
   constructor(server: ServerComponents) {
     this.#server = server;
@@ -58,20 +69,15 @@ export class AdminService {
 
   async close(): Promise<void> {
     this.#console.stop();
-    for (const connection of this.#open) connection.abandon();
+    for (const connection of [...this.#open.awaitingClient, ...this.#open.awaitingConsole]) connection.abandon();
     await Promise.all(this.#listeners.splice(0).map((listener) => listener.close()));
   }
 
   #accept(connection: Connection): void {
-    if (this.#open.size >= HTTP_CONNECTIONS_MAX) {
-      connection.destroy();
-      return;
-    }
-    const handler = new AdminConnection({ server: this.#server, webConsole: this.#console }, connection, () => {
-      this.#open.delete(handler);
-    });
-    this.#open.add(handler);
-    connection.attach(handler);
+    const { awaitingClient, awaitingConsole } = this.#open;
+    const [oldest] = awaitingClient;
+    if (awaitingClient.size + awaitingConsole.size >= HTTP_CONNECTIONS_MAX) oldest?.abandon();
+    connection.attach(new AdminConnection({ server: this.#server, webConsole: this.#console }, connection, this.#open));
   }
 }
 
@@ -80,7 +86,7 @@ class AdminConnection implements ConnectionHandler {
   readonly #server: ServerComponents;
   readonly #console: WebConsole;
   readonly #connection: Connection;
-  readonly #onGone: () => void;
+  readonly #open: OpenConnections;
   /**
    * Limits the time until the request has arrived, then until it is answered, then until the client has closed its end.
    */
@@ -93,12 +99,13 @@ class AdminConnection implements ConnectionHandler {
   constructor(
     { server, webConsole }: { readonly server: ServerComponents; readonly webConsole: WebConsole },
     connection: Connection,
-    onGone: () => void,
+    open: OpenConnections,
   ) {
     this.#server = server;
     this.#console = webConsole;
     this.#connection = connection;
-    this.#onGone = onGone;
+    this.#open = open;
+    this.#moveTo(open.awaitingClient);
     this.#timer = server.platform.timers.after(HTTP_HEAD_MS_MAX, () => {
       this.#answer(plain(408, 'the request did not arrive in time'), true);
     });
@@ -127,10 +134,12 @@ class AdminConnection implements ConnectionHandler {
   onClose(): void {
     this.#timer.cancel();
     this.#done.abort();
-    this.#onGone();
+    this.#moveTo(null);
   }
 
+  /** Frees its place at once, although the socket reports its end later. */
   abandon(): void {
+    this.onClose();
     this.#connection.destroy();
   }
 
@@ -149,6 +158,9 @@ class AdminConnection implements ConnectionHandler {
   }
 
   async #askConsole(request: HttpRequest): Promise<Answer> {
+    const { awaitingConsole } = this.#open;
+    if (awaitingConsole.size >= HTTP_CONSOLE_REQUESTS_MAX) return plain(503, 'The console has too many requests.');
+    this.#moveTo(awaitingConsole);
     this.#limit(ANSWER_MS_MAX, () => {
       this.#answer(plain(503, 'The node did not answer in time.'), request.method === 'GET');
     });
@@ -159,11 +171,18 @@ class AdminConnection implements ConnectionHandler {
   #answer(answer: Answer, hasBody: boolean): void {
     if (this.#done.signal.aborted) return;
     this.#done.abort();
+    this.#moveTo(this.#open.awaitingClient);
     this.#limit(HTTP_HEAD_MS_MAX, () => {
       this.#connection.destroy();
     });
     this.#connection.write(encodeAnswer(answer, hasBody));
     this.#connection.end();
+  }
+
+  #moveTo(set: Set<AdminConnection> | null): void {
+    this.#open.awaitingClient.delete(this);
+    this.#open.awaitingConsole.delete(this);
+    set?.add(this);
   }
 
   #limit(ms: number, onOver: () => void): void {
