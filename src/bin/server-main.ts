@@ -14,14 +14,15 @@ import { readConsoleFiles } from '../node/console-files.ts';
 import { optimizeEarly } from '../node/early-optimization.ts';
 import { boundHeapGrowth } from '../node/heap-growth.ts';
 import { watchMemory } from '../node/memory-ceiling.ts';
-import { waitForOwnName } from '../node/own-name.ts';
+import { findOwnAddresses } from '../node/own-name.ts';
 import { openParentLink } from '../node/parent-link.ts';
 import { createLogger } from '../node/pino-log.ts';
 import { makeGlobalsPlain } from '../node/plain-globals.ts';
+import { addressesOf } from '../node/platform-network.ts';
 import { createNodePlatform } from '../node/platform-node.ts';
 import { storeOpener } from '../node/platform-store.ts';
 import { readProcessFacts } from '../node/process-facts.ts';
-import { consoleLine, readyLine } from '../node/ready-line.ts';
+import { consoleLine, READY_AS_IN_REDIS, readyLine } from '../node/ready-line.ts';
 import { noticeDataOfRedis, noticeSettings, noticeUnknownVariables } from '../node/setting-notices.ts';
 import { PlatformTls } from '../node/tls/platform-tls.ts';
 import { readVersion } from '../node/version.ts';
@@ -124,7 +125,7 @@ async function serve(
     rereadSettings,
     openStore: storeOpener(platform, values, internals),
     memoryCeiling: watchMemory(settings, logger),
-    waitForOwnName: (host) => waitForOwnName(host, platform, logger),
+    findOwnAddresses: (name) => findOwnAddresses(name, { ...platform, addressesOf, log: logger }),
     onShutdown: ({ isImmediate }) => {
       stop(isImmediate ? 0 : settings.values['shutdown-timeout'] * 1_000);
     },
@@ -145,6 +146,7 @@ async function serve(
     internals.info('waiting for a leader of each partition', { port });
     parent?.report('listening', settings.values, port);
     whenReady(node, (ready) => {
+      logger.info(READY_AS_IN_REDIS);
       if (isForPeople) logger.info(readyLine(settings.values, ready.server.port));
       else logger.info('ready', { port: ready.server.port });
       parent?.report('ready', settings.values, ready.server.port);

@@ -27,10 +27,11 @@ import { createServer, type Server, type ServerOptions } from '../server/server.
 import { noTls, type Tls } from '../server/tls.ts';
 import { isOutOfSpace } from '../storage/space/disk-space.ts';
 import { ADDRESS_SETTINGS, clientAddressOf } from './client-address.ts';
-import { listenAddressOf, listening } from './cluster-port.ts';
+import { listenAddressOf, listening, listeningOn, ownNameOf } from './cluster-port.ts';
 import { checkMembership, presentTopology } from './membership.ts';
 import type { MemoryCeiling } from './memory-ceiling.ts';
 import { openDirectory, openStores, type StoreOptions } from './open-stores.ts';
+import type { OwnName } from './own-name.ts';
 import { type ScriptingOptions, startScripting } from './scripting.ts';
 import { findStartingVersion } from './starting-version.ts';
 import { warmUp } from './warm-up.ts';
@@ -54,8 +55,8 @@ export interface NodeOptions extends StoreOptions, ScriptingOptions {
   readonly rereadSettings?: ServerOptions['rereadSettings'];
   /** Absent = only `maxmemory` limits the values in memory. */
   readonly memoryCeiling?: Pick<MemoryCeiling, 'govern'>;
-  /** Resolves when the node can listen on this host; absent = at once. */
-  readonly waitForOwnName?: (host: string) => Promise<void>;
+  /** The addresses on which the node accepts other nodes; absent = its host as it is written. */
+  readonly findOwnAddresses?: (name: OwnName) => Promise<readonly string[]>;
   readonly onShutdown: (request: ShutdownRequest) => void;
 }
 
@@ -90,7 +91,7 @@ async function buildNode(options: NodeOptions): Promise<RunningNode> {
   checkMembership(values);
   tls.load(values);
   // Links, joins and snapshots all use this network.
-  const amongNodes = hasTlsBetweenNodes(values) ? { ...platform, network: tls.network('nodes') } : platform;
+  let amongNodes = hasTlsBetweenNodes(values) ? { ...platform, network: tls.network('nodes') } : platform;
   const { lock, space } = await openDirectory(options, directory);
   const topology = await presentTopology(values, { platform: amongNodes, log, versions });
   const mayGrow = values['cluster-port'] !== 0;
@@ -101,8 +102,9 @@ async function buildNode(options: NodeOptions): Promise<RunningNode> {
     directory,
     version,
   });
-  if (options.waitForOwnName !== undefined && (topology.nodes.length > 1 || mayGrow)) {
-    await options.waitForOwnName(listenAddressOf(values, topology).host);
+  if (options.findOwnAddresses !== undefined && (topology.nodes.length > 1 || mayGrow)) {
+    const addresses = await options.findOwnAddresses(ownNameOf(values, topology));
+    amongNodes = { ...platform, network: listeningOn(addresses, amongNodes.network) };
   }
   const check = { platform: amongNodes, log, topology, secret: values['cluster-secret'], known: versions };
   const startingVersion = await findStartingVersion(check, topology.list, directory);

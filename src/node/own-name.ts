@@ -1,46 +1,117 @@
 /**
- * A node that listens on a host name waits until that name leads to this machine. At boot, or in a new container, the
- * name is often published some seconds after the process has started, or still has the address of its predecessor.
+ * Finds the addresses on which a node with a host name accepts other nodes. They may resolve the name differently than
+ * the node itself does:
+ *
+ * - At boot, or in a new container, the name is often published some seconds after the process has started, or still
+ *   has the address of its predecessor. The node waits until the name leads to this machine.
+ * - The name may have several addresses, of which the others know only one, as in a dual-stack pod. The node listens on
+ *   all that this machine has.
+ * - The machine's hosts file may map its name to a loopback address, which tells nothing about the address that the
+ *   others use. The node then listens on all addresses, unless the cluster may be meant for this machine alone.
  */
 import { isIP } from 'node:net';
 import { KahunaError, messageOf } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import type { Platform } from '../base/platform.ts';
+import { isLoopback } from '../server/addresses.ts';
 import { isNameError } from './name-resolver.ts';
 
 export const OWN_NAME_WAIT_MS = 60_000;
 const AGAIN_MS = 500;
+const WILDCARDS = ['0.0.0.0', '::'];
+/** Debian and Ubuntu map the name of the machine to this address. */
+const DEBIAN_PLACEHOLDER = '127.0.1.1';
+/** The address is another machine's, its family is disabled, or it is link-local and lacks its interface. */
+const UNUSABLE_CODES: ReadonlySet<unknown> = new Set(['EADDRNOTAVAIL', 'EAFNOSUPPORT', 'EINVAL']);
 
-type Components = Pick<Platform, 'clock' | 'timers' | 'network'>;
-
-/** Rejects with KahunaError 'LISTEN' when the time is over. */
-export async function waitForOwnName(host: string, platform: Components, log: Logger): Promise<void> {
-  if (isIP(host) !== 0) return;
-  const { clock, timers } = platform;
-  const deadlineMs = clock.monotonicMs() + OWN_NAME_WAIT_MS;
-  const seconds = OWN_NAME_WAIT_MS / 1_000;
-  let reason = await obstacleTo(host, platform);
-  if (reason === null) return;
-  log.warn(`the name of this node does not lead to this machine yet; waiting up to ${seconds} s`, { host, reason });
-  while (reason !== null) {
-    if (clock.monotonicMs() >= deadlineMs) {
-      const what = `cannot accept other nodes on ${host} (initial-cluster, cluster-host)`;
-      throw new KahunaError('LISTEN', `${what} after ${seconds} s: ${reason}`);
-    }
-    await new Promise<void>((resolve) => timers.after(AGAIN_MS, resolve));
-    reason = await obstacleTo(host, platform);
-  }
-  log.info('the name of this node leads to this machine now', { host });
+export interface OwnName {
+  /** The name or the address that the settings tell the node to listen on. */
+  readonly host: string;
+  /** The other nodes connect to this host too, and not to a proxy in front of it. */
+  readonly isAnnounced: boolean;
+  /** The hosts of the other members. */
+  readonly otherHosts: readonly string[];
+  readonly hasSecret: boolean;
 }
 
-/** Null also for a failure that waiting does not fix: the real listener reports it. */
-async function obstacleTo(host: string, { network }: Components): Promise<string | null> {
-  try {
-    const probe = await network.listen({ host, port: 0 }, (connection) => connection.destroy());
-    await probe.close();
-    return null;
-  } catch (error) {
-    const isElsewhere = error instanceof Error && 'code' in error && error.code === 'EADDRNOTAVAIL';
-    return isElsewhere || isNameError(error) ? messageOf(error) : null;
+interface Components extends Pick<Platform, 'clock' | 'timers' | 'network'> {
+  /** Rejects with KahunaError 'NAME'. */
+  readonly addressesOf: (host: string) => Promise<readonly string[]>;
+  readonly log: Logger;
+}
+
+/** The addresses that this machine has. If there are none, `obstacle` is the reason. */
+interface Usable {
+  readonly addresses: readonly string[];
+  readonly obstacle: string;
+}
+
+/** Rejects with KahunaError 'LISTEN' if the name does not lead to this machine in time. */
+export async function findOwnAddresses(name: OwnName, components: Components): Promise<readonly string[]> {
+  const { host, isAnnounced, otherHosts, hasSecret } = name;
+  if (isIP(host) !== 0) return [host];
+  const addresses = await waitForAddresses(host, components);
+  if (!isAnnounced || isLoopback(host) || !addresses.every(isLoopback)) return addresses;
+
+  const { log } = components;
+  const isPlaceholder = addresses.includes(DEBIAN_PLACEHOLDER);
+  // Members on other machines may also join or be published later. Only a secret makes it safe to expect them.
+  if ((isPlaceholder && hasSecret) || (await isAnyElsewhere(otherHosts, components))) {
+    log.info('the name of this node is a loopback address here; other nodes are accepted on all addresses', { host });
+    return (await usableAmong(WILDCARDS, components)).addresses;
   }
+  if (isPlaceholder)
+    log.warn('the name of this node is a loopback address here; set cluster-secret to accept other machines', { host });
+  return addresses;
+}
+
+async function waitForAddresses(host: string, components: Components): Promise<readonly string[]> {
+  const { clock, timers, log } = components;
+  const deadlineMs = clock.monotonicMs() + OWN_NAME_WAIT_MS;
+  const seconds = OWN_NAME_WAIT_MS / 1_000;
+  let found = await usableOf(host, components);
+  if (found.addresses.length > 0) return found.addresses;
+  const reason = found.obstacle;
+  log.warn(`the name of this node does not lead to this machine yet; waiting up to ${seconds} s`, { host, reason });
+  while (found.addresses.length === 0) {
+    if (clock.monotonicMs() >= deadlineMs) {
+      const what = `cannot accept other nodes on ${host} (initial-cluster, cluster-host)`;
+      throw new KahunaError('LISTEN', `${what} after ${seconds} s: ${found.obstacle}`);
+    }
+    await new Promise<void>((resolve) => timers.after(AGAIN_MS, resolve));
+    found = await usableOf(host, components);
+  }
+  log.info('the name of this node leads to this machine now', { host });
+  return found.addresses;
+}
+
+async function usableOf(host: string, components: Components): Promise<Usable> {
+  try {
+    return await usableAmong(await components.addressesOf(host), components);
+  } catch (error) {
+    if (!isNameError(error)) throw error;
+    return { addresses: [], obstacle: error.message };
+  }
+}
+
+async function usableAmong(candidates: readonly string[], { network }: Components): Promise<Usable> {
+  const addresses = new Set(candidates);
+  let obstacle = '';
+  for (const host of addresses) {
+    try {
+      const probe = await network.listen({ host, port: 0 }, (connection) => connection.destroy());
+      await probe.close();
+    } catch (error) {
+      // Waiting does not fix a failure of another kind, so the address stays, and the real listener reports it.
+      if (error instanceof Error && 'code' in error && UNUSABLE_CODES.has(error.code)) addresses.delete(host);
+      obstacle = messageOf(error);
+    }
+  }
+  return { addresses: [...addresses], obstacle };
+}
+
+/** A name that does not resolve yet does not count. */
+async function isAnyElsewhere(hosts: readonly string[], { addressesOf }: Components): Promise<boolean> {
+  const results = await Promise.allSettled(hosts.map(addressesOf));
+  return results.some((result) => result.status === 'fulfilled' && !result.value.some(isLoopback));
 }

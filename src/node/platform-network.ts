@@ -196,6 +196,11 @@ const names = new NameResolver((host) => lookups.lookUp(host), {
   },
 });
 
+/** Rejects with KahunaError 'NAME' if the name has none. */
+export async function addressesOf(host: string): Promise<string[]> {
+  return (await names.resolve(host)).map(({ address }) => address);
+}
+
 /**
  * Resolves the name now, and returns the `lookup` option of a socket: the time for its connection excludes the look-up.
  */

@@ -1,4 +1,4 @@
-/** The lines on the terminal that report a started server: how to connect, and how to open the console. */
+/** The lines that report a started server: how to connect, and how to open the console. */
 import { resolve } from 'node:path';
 import { listenAddresses, type SettingValues } from '../config/settings.ts';
 import { hasPlainPort } from '../config/tls-settings.ts';
@@ -9,6 +9,9 @@ const WILDCARDS: ReadonlyMap<string, string> = new Map([
   ['::', '::1'],
 ]);
 const SUGGESTED_ADMIN_PORT = 9100;
+
+/** Testcontainers and similar tools wait for these words in the log. */
+export const READY_AS_IN_REDIS = 'Ready to accept connections';
 
 /** `port` is the actual port. */
 export function readyLine(values: SettingValues, port: number): string {
@@ -26,14 +29,19 @@ export function readyLine(values: SettingValues, port: number): string {
  * server and takes further flags.
  */
 export function consoleLine(values: SettingValues, command: string, hasLogin: boolean): string {
-  const port = values['admin-port'] || SUGGESTED_ADMIN_PORT;
-  const [bound = ''] = listenAddresses(values['admin-bind']).map(({ host }) => host);
-  const host = WILDCARDS.get(bound) ?? bound;
-  const url = `${values['admin-tls'] ? 'https' : 'http'}://${host.includes(':') ? `[${host}]` : host}:${port}/`;
+  const url = consoleUrlOf(values);
   if (values['admin-port'] === 0) {
-    const flags = `--admin-port ${port}${hasLogin ? '' : ' --requirepass PASSWORD'}`;
+    const flags = `--admin-port ${SUGGESTED_ADMIN_PORT}${hasLogin ? '' : ' --requirepass PASSWORD'}`;
     return `The web console is off. To open it at ${url}, start with: ${command} ${flags}`;
   }
   if (hasLogin) return `Open the web console at ${url} and log in with a user's name and password.`;
   return `Open the web console at ${url} after you have created a login: ACL SETUSER admin on >PASSWORD ~* +@all`;
+}
+
+/** While the console is off, this is the address that it would have on the suggested port. */
+export function consoleUrlOf(values: SettingValues): string {
+  const port = values['admin-port'] || SUGGESTED_ADMIN_PORT;
+  const [bound = ''] = listenAddresses(values['admin-bind']).map(({ host }) => host);
+  const host = WILDCARDS.get(bound) ?? bound;
+  return `${values['admin-tls'] ? 'https' : 'http'}://${host.includes(':') ? `[${host}]` : host}:${port}/`;
 }

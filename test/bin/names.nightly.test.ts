@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { isIP } from 'node:net';
 import { freePorts } from '../../compat/harness/ports.ts';
 import { waitFor } from '../../compat/harness/wait.ts';
 import { GRACE_MS, Processes, type Program } from './processes.ts';
@@ -48,6 +49,18 @@ describe('host names', () => {
       assert.deepEqual(lines.match(/(?<= )\S+(?=:\d+@)/g), ['a.test', 'b.test']);
     }
   });
+
+  for (const own of [['::1', '127.0.0.1'], ['127.0.1.1']]) {
+    it(`a cluster forms if each node resolves its own name to ${own.join(' and ')}, and the others to 127.0.0.1`, async () => {
+      const hosts = ['a.test', 'b.test'];
+      const start = await members(hosts);
+      const addresses = JSON.stringify(own.map((address) => ({ address, family: isIP(address) })));
+      const nodes = hosts.map((host, i) =>
+        start(i, resolver(`setImmediate(host === '${host}' ? () => done(null, ${addresses}) : found);`)),
+      );
+      await Promise.all(nodes.map((node) => node.logged(/"ready"/)));
+    });
+  }
 
   it('look-ups that take longer than a connection may do not keep links down', async () => {
     const start = await members(['a.test', 'b.test']);
