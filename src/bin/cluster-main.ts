@@ -6,13 +6,21 @@ import { fileURLToPath } from 'node:url';
 import pc from 'picocolors';
 import { KahunaError } from '../base/errors.ts';
 import { LocalCluster } from '../node/local-cluster.ts';
+import type { NodeAddress } from '../node/start-report.ts';
 import { readVersion } from '../node/version.ts';
-import { type ClusterArguments, readClusterArguments } from './cluster-options.ts';
+import { chooseAdminPorts, provideLogin } from './cluster-console.ts';
+import { CLUSTER_PORT_OFFSET, type ClusterArguments, readClusterArguments } from './cluster-options.ts';
+import { Restarts } from './cluster-restarts.ts';
 
-const USAGE = `Usage: kahuna-cluster [--ports 7001,7002,7003] [--dir data/cluster] [--name value]…
+const USAGE = `Usage: kahuna-cluster [--ports 7001,7002,7003] [--dir data/cluster] [--admin-port PORT] [--name value]…
 
 Starts one node per port on this machine, and stops all of them on Ctrl-C. Each node listens for the other nodes on its
 client port plus 100, and logs to <dir>/<node>.log. The data stays in <dir>, and the next start reuses it.
+
+Each node serves the web console on its client port plus 200. With --admin-port, the nodes use consecutive ports from
+that one on, and 0 turns the console off.
+
+Enter, or SIGUSR2, starts the nodes again that have ended.
 
 --help shows this text, and --version the version. All other flags are passed to every node; kahuna-server --help lists
 them.
@@ -21,7 +29,6 @@ SIGHUP stops the nodes if the output goes to a terminal. Otherwise it makes them
 certificates.
 `;
 
-const CLUSTER_PORT_OFFSET = 100;
 const EXIT_USAGE = 64;
 
 function say(text: string): void {
@@ -33,7 +40,7 @@ function fail(message: string, code: number): never {
   process.exit(code);
 }
 
-function describe(cluster: LocalCluster, directory: string): string {
+function describe(cluster: LocalCluster, notes: readonly string[]): string {
   const [first, ...others] = cluster.nodes;
   const port = first?.port ?? 0;
   // In a checkout, npx would first install a copy of the package.
@@ -44,14 +51,17 @@ function describe(cluster: LocalCluster, directory: string): string {
     [`new Redis({ host: '127.0.0.1', port: ${port} })`, 'with ioredis, or any other Redis client'],
   ] as const;
   const width = Math.max(...ways.map(([command]) => command.length));
-  const list = cluster.nodes.map((node) => `  ${pc.bold(node.name)}  127.0.0.1:${node.port}  log ${node.logFile}`);
+  const list = cluster.nodes.map((node) => {
+    const url = cluster.processOf(node).consoleUrl;
+    return `  ${pc.bold(node.name)}  127.0.0.1:${node.port}  log ${node.logFile}  console ${url ?? 'off'}`;
+  });
   return [
     pc.green(`${cluster.nodes.length} nodes serve; each of them accepts every command.`),
     ...list,
     '',
     ...ways.map(([command, note]) => `  ${command.padEnd(width)}    ${note}`),
     '',
-    `Data is kept in ${directory}. Ctrl-C stops the nodes.`,
+    ...notes,
   ].join('\n');
 }
 
@@ -67,16 +77,22 @@ async function main(): Promise<void> {
   }
   let given: ClusterArguments;
   try {
-    given = readClusterArguments(words);
+    given = readClusterArguments(words, process.env);
   } catch (error) {
     return fail(error instanceof Error ? error.message : String(error), EXIT_USAGE);
   }
   await run(given);
 }
 
-async function run({ ports, directory, flags }: ClusterArguments): Promise<void> {
+async function run(given: ClusterArguments): Promise<void> {
+  const { ports, directory, flags } = given;
+  const adminPorts = await chooseAdminPorts(given);
   const cluster = new LocalCluster({
-    nodes: ports.map((port) => ({ port, clusterPort: port + CLUSTER_PORT_OFFSET, flags })),
+    nodes: ports.map((port, i) => ({
+      port,
+      clusterPort: port + CLUSTER_PORT_OFFSET,
+      flags: [...flags, `--admin-port=${adminPorts[i] ?? 0}`],
+    })),
     directory,
     program: [fileURLToPath(import.meta.resolve('./kahuna-server.js'))],
     environment: process.env,
@@ -98,26 +114,24 @@ async function run({ ports, directory, flags }: ClusterArguments): Promise<void>
   process.on('SIGHUP', () => (isOnTerminal ? void stop(0) : cluster.reload()));
   // Output fails when the terminal or the reader has gone; the nodes must still be stopped cleanly.
   for (const output of [process.stdout, process.stderr]) output.on('error', () => undefined);
+  const restarts = new Restarts(cluster, { say, onAllEnded: () => void stop(1) });
 
+  let addresses: readonly NodeAddress[];
   try {
     await cluster.start();
     say(`starting ${ports.length} nodes …`);
-    await cluster.ready();
+    addresses = await cluster.ready();
   } catch (error) {
     if (!(error instanceof KahunaError)) throw error;
     if (!cluster.isStopping) process.stderr.write(`kahuna-cluster: ${error.message}\n`);
     await stop(1);
     return;
   }
+  const [first] = addresses;
+  const login = first !== undefined && adminPorts.some((port) => port !== 0) ? [await provideLogin(first)] : [];
   if (cluster.isStopping) return;
-  say(describe(cluster, directory));
-  for (const node of cluster.nodes) {
-    void cluster.processOf(node).ended.then((reason) => {
-      if (reason === null) return;
-      process.stderr.write(`${reason.message.replace(/^[^;]*/, (how) => pc.red(how))}\n`);
-      if (cluster.runningCount === 0) void stop(1);
-    });
-  }
+  say(describe(cluster, [...login, `Data is kept in ${directory}. Ctrl-C stops the nodes.`]));
+  restarts.watch();
 }
 
 await main();

@@ -39,6 +39,7 @@ export class NodeProcess {
   readonly #logStart: number;
   readonly #reports = { listening: deferred<NodeAddress>(), ready: deferred<NodeAddress>() };
   #state: 'starting' | StartStage | 'stopping' | 'ended' = 'starting';
+  #consoleUrl: string | null = null;
 
   constructor(options: NodeProcessOptions) {
     this.#options = options;
@@ -71,6 +72,11 @@ export class NodeProcess {
   /** Undefined once the process has ended. */
   get pid(): number | undefined {
     return this.isRunning ? this.#child.pid : undefined;
+  }
+
+  /** Null before the node accepts clients, and if it has no admin port. */
+  get consoleUrl(): string | null {
+    return this.#consoleUrl;
   }
 
   get isRunning(): boolean {
@@ -132,7 +138,8 @@ export class NodeProcess {
       const lines = (rest + chunk.toString('utf8')).split('\n');
       rest = lines.pop() ?? '';
       for (const line of lines) {
-        const { stage, address } = JSON.parse(line) as StartReport;
+        const { stage, address, consoleUrl } = JSON.parse(line) as StartReport;
+        this.#consoleUrl = consoleUrl;
         if (this.#state === 'starting' || this.#state === 'listening') this.#state = stage;
         this.#reports[stage].resolve(address);
       }

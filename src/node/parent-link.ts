@@ -7,6 +7,7 @@ import { rmSync } from 'node:fs';
 import { isIPv6, Socket } from 'node:net';
 import { listenAddresses, type SettingValues } from '../config/settings.ts';
 import { hasPlainPort } from '../config/tls-settings.ts';
+import { consoleUrlOf } from './ready-line.ts';
 import { LINK_DESCRIPTOR, LINK_VARIABLE, type NodeAddress, type StartReport, type StartStage } from './start-report.ts';
 
 /** Other nodes may still be writing to the directory. */
@@ -30,7 +31,8 @@ export function openParentLink(): ParentLink | null {
   socket.on('error', end).on('end', end).resume().unref();
   return {
     report: (stage, values, port) => {
-      const report: StartReport = { stage, address: addressOf(values, port) };
+      const consoleUrl = values['admin-port'] === 0 ? null : consoleUrlOf(values);
+      const report: StartReport = { stage, address: addressOf(values, port), consoleUrl };
       socket.write(`${JSON.stringify(report)}\n`);
     },
   };

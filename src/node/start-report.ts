@@ -20,4 +20,6 @@ export interface NodeAddress {
 export interface StartReport {
   readonly stage: StartStage;
   readonly address: NodeAddress;
+  /** Null if the node has no admin port. */
+  readonly consoleUrl: string | null;
 }

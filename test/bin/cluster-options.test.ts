@@ -6,12 +6,27 @@ import { readClusterArguments } from '../../src/bin/cluster-options.ts';
 
 describe('kahuna-cluster arguments', () => {
   it('are ports and a directory; all others go to the nodes', () => {
-    assert.deepEqual(readClusterArguments([]), { ports: [7001, 7002, 7003], directory: 'data/cluster', flags: [] });
+    assert.deepEqual(readClusterArguments([]), {
+      ports: [7001, 7002, 7003],
+      adminPorts: null,
+      directory: 'data/cluster',
+      flags: [],
+    });
     assert.deepEqual(readClusterArguments(['--ports', '8001,8002', '--dir=x=y', '--loglevel', 'debug']), {
       ports: [8001, 8002],
+      adminPorts: null,
       directory: 'x=y',
       flags: ['--loglevel', 'debug'],
     });
+  });
+
+  it('give each node an admin port of its own, or none', () => {
+    const environment = { KAHUNA_ADMIN_PORT: '8000' };
+    assert.deepEqual(readClusterArguments([], environment).adminPorts, [8000, 8001, 8002]);
+    assert.deepEqual(readClusterArguments(['--admin-port', '9100'], environment).adminPorts, [9100, 9101, 9102]);
+    assert.deepEqual(readClusterArguments(['--admin-port=0']).adminPorts, [0, 0, 0]);
+    for (const port of ['x', '-1', '65534'])
+      assert.throws(() => readClusterArguments([`--admin-port=${port}`]), { code: 'USAGE' }, port);
   });
 
   it('are refused if a port is no whole number, too large, or taken twice', () => {

@@ -103,7 +103,7 @@ describe('signals', () => {
     const ports = await freePorts(200);
     const port = ports.find((free) => ports.includes(free + 100)) ?? 0;
     const directory = processes.path('cluster');
-    const args = ['--ports', String(port), '--dir', directory, '--bind', '127.0.0.1'];
+    const args = ['--ports', String(port), '--dir', directory, '--bind', '127.0.0.1', '--admin-port', '0'];
     const detached = processes.start('kahuna-cluster', args);
     try {
       await detached.logged(/nodes serve/);
