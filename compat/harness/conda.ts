@@ -27,6 +27,14 @@ const PROGRAMS = {
     versionArgs: ['version', '--short'],
     suitable: /^(?!1\.)/,
   },
+  // kube-controller-manager is in the same folder.
+  kubernetes: {
+    file: 'kube-apiserver',
+    condaPackage: 'kubernetes-server=1.34',
+    versionArgs: ['--version'],
+    suitable: /^Kubernetes v1\.34\./,
+  },
+  etcd: { file: 'etcd', condaPackage: 'etcd', versionArgs: ['--version'], suitable: /^etcd Version: 3\.[4-9]\./ },
   'redis-7': {
     file: 'redis-server',
     condaPackage: 'redis-server=7.2',

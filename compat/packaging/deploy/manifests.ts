@@ -9,7 +9,7 @@ import { PROJECT_FOLDER } from '../../harness/kahuna.ts';
 import { temporaryFolder } from '../../harness/process.ts';
 
 export const NAMESPACE = 'shop';
-const CHART = join(PROJECT_FOLDER, 'deploy/helm/kahuna');
+export const CHART = join(PROJECT_FOLDER, 'deploy/helm/kahuna');
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -51,6 +51,7 @@ export interface PodTemplate {
 interface Specs {
   StatefulSet: { readonly replicas: number; readonly serviceName: string; readonly template: PodTemplate };
   Service: { readonly clusterIP?: string; readonly publishNotReadyAddresses?: boolean; readonly selector: Labels };
+  Deployment: { readonly template: PodTemplate };
   Job: { readonly template: PodTemplate };
   CronJob: { readonly jobTemplate: { readonly spec: Specs['Job'] } };
   Certificate: { readonly secretName: string; readonly dnsNames: readonly string[] };

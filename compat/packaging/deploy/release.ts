@@ -1,6 +1,6 @@
 /**
  * Stands in for Kubernetes, and for Helm's hooks: runs the pods and jobs of a rendered chart. It does what the
- * StatefulSet controller and the kubelet document, but skips their pauses (minReadySeconds, preStop, probe periods).
+ * StatefulSet controller, the kubelet and the chart's rollout do, but skips their pauses (minReadySeconds, preStop, probe periods).
  */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';

@@ -42,7 +42,11 @@ export async function checkRendering(helm: Helm): Promise<void> {
 
   const { template, serviceName } = only(manifests, 'StatefulSet').spec;
   const services = ofKind(manifests, 'Service');
-  const jobs = [...ofKind(manifests, 'Job'), only(manifests, 'CronJob').spec.jobTemplate];
+  const jobs = [
+    ...ofKind(manifests, 'Job'),
+    only(manifests, 'Deployment'),
+    only(manifests, 'CronJob').spec.jobTemplate,
+  ];
   const budget = only(manifests, 'PodDisruptionBudget').spec.selector.matchLabels;
   for (const selector of [budget, ...services.map(({ spec }) => spec.selector)]) {
     assert.ok(selects(selector, template.metadata.labels), 'a selector misses the nodes');

@@ -1,6 +1,7 @@
 /**
  * Checks deploy/ without a container engine: Helm and Docker Compose render the files, and real nodes run the rendered
- * commands. engine.ts and release.ts say what stands in for Docker and Kubernetes.
+ * commands. engine.ts and release.ts say what stands in for Docker and Kubernetes. rollout.ts then tries updates
+ * with the real API server and controllers of Kubernetes.
  */
 import { kahunaServer } from '../../harness/kahuna.ts';
 import { readOptions } from '../../harness/options.ts';
@@ -12,6 +13,7 @@ import { checkCompose } from './compose.ts';
 import { Helm } from './manifests.ts';
 import { provide } from '../../harness/conda.ts';
 import { checkRendering } from './rendering.ts';
+import { checkRollouts } from './rollout.ts';
 
 const OPTIONS = { full: { default: false, doc: 'also restore the backup into a new release, and lose a volume' } };
 
@@ -29,6 +31,7 @@ async function checkOthers(): Promise<void> {
 }
 
 await Promise.all([checkChart(helm, { isFull }), checkOthers()]);
+await checkRollouts();
 console.log();
 for (const result of results) console.log(stepLine(result));
 process.exit(results.some(({ verdict }) => verdict === 'failed') ? 1 : 0);

@@ -36,6 +36,7 @@ tls:
   authClients: false
 
 persistence:
+  # A larger size for an existing release takes the steps under "Grow the volumes".
   size: 10Gi
   storageClass: ""
 
@@ -60,6 +61,10 @@ spread:
 
 disruptionBudget:
   enabled: true
+
+# Replaces a pod only while all others are available. This needs a Role. With false, Kubernetes replaces the pods, even
+# while one is down, which can lose the majority.
+safeRollout: true
 
 metrics:
   # Needs the Prometheus operator.
@@ -98,7 +103,7 @@ scaleDown:
   wait: 1h
 
 jobs:
-  # For the jobs that scale down, back up and restore.
+  # For the jobs that scale down, back up and restore, and for the pod that carries out updates.
   resources:
     requests:
       cpu: 100m

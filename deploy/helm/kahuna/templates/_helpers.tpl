@@ -31,6 +31,11 @@ app.kubernetes.io/managed-by: {{ .Release.Service | quote }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | quote }}
 {{- end }}
 
+{{/* With OnDelete, rollout.yaml replaces the pods. The value is absent after --reuse-values from an earlier chart. */}}
+{{- define "kahuna.updateStrategy" -}}
+{{ eq (toString .Values.safeRollout) "false" | ternary "RollingUpdate" "OnDelete" }}
+{{- end }}
+
 {{- define "kahuna.secretName" -}}
 {{ .Values.auth.existingSecret | default (include "kahuna.name" .) }}
 {{- end }}

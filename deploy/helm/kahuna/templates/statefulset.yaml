@@ -20,10 +20,10 @@ metadata:
 spec:
   replicas: {{ int .Values.replicas }}
   serviceName: {{ $name }}-nodes
-  # No node is ready without the others, so they must start together. Updates still replace one pod at a time.
+  # No node is ready without the others, so they must start together.
   podManagementPolicy: Parallel
   updateStrategy:
-    type: RollingUpdate
+    type: {{ include "kahuna.updateStrategy" . }}
   minReadySeconds: {{ int .Values.minReadySeconds }}
   selector:
     matchLabels: {{- include "kahuna.selector" . | nindent 6 }}

@@ -1,0 +1,139 @@
+/** Updates of a release, with Helm and a real control plane. kubelet.ts says what runs in the pods. */
+import assert from 'node:assert/strict';
+
+import { waitFor } from '../../harness/wait.ts';
+import { check } from './checks.ts';
+import { APPS, CORE, ControlPlane } from './control-plane.ts';
+import { LIMIT_MS } from './engine.ts';
+import { Kubelet, type LivePod } from './kubelet.ts';
+import { CHART } from './manifests.ts';
+
+const SET = `${APPS}/statefulsets/kahuna`;
+const ALL = ['kahuna-2', 'kahuna-1', 'kahuna-0'];
+const IMMUTABLE = /updates to statefulset spec .* are forbidden/;
+
+interface Scene {
+  readonly plane: ControlPlane;
+  readonly kubelet: Kubelet;
+}
+
+const soon = (what: string, look: () => Promise<boolean> | boolean): Promise<unknown> =>
+  waitFor({ what, timeoutMs: LIMIT_MS, everyMs: 200 }, look);
+
+export async function checkRollouts(): Promise<void> {
+  const plane = await ControlPlane.start();
+  const scene = { plane, kubelet: new Kubelet(plane) };
+  const steps: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
+    'install, adopt a release': checkAdoption,
+    'a pod is down': checkPodDown,
+    'a pod fails midway': checkFailureMidway,
+    'bad update, rollback': checkRollback,
+    'grow the volumes': checkGrowth,
+  };
+  for (const [name, step] of Object.entries(steps)) {
+    if (!(await check(`kubernetes: ${name}`, () => step(scene)))) break;
+  }
+  await scene.kubelet.stop();
+  await plane.stop();
+}
+
+function upgrade({ plane }: Scene, values: string, ...flags: readonly string[]): Promise<void> {
+  return plane.helm('upgrade', 'kahuna', CHART, '--reuse-values', '--set', values, ...flags);
+}
+
+/** Waits until the controller has acted on the last change, and the update waits for this pod alone. */
+async function waitsFor({ plane, kubelet }: Scene, name: string): Promise<void> {
+  type Generations = { metadata: { generation: number }; status: { observedGeneration: number } };
+  await soon(`an update that waits for ${name}`, async () => {
+    const { metadata, status } = await plane.call<Generations>('GET', SET);
+    assert.equal(status.observedGeneration, metadata.generation);
+    assert.deepEqual(new Set(kubelet.rolloutStates), new Set([`waiting; not available: ${name}`]));
+    return true;
+  });
+}
+
+/** Lets all pods become ready, and returns those that were replaced since the last call. */
+async function finish({ kubelet }: Scene): Promise<string[]> {
+  kubelet.healthOf = () => 'ready';
+  await soon('the end of the update', () => kubelet.rolloutStates.join() === 'all pods are updated and available');
+  return kubelet.created.splice(0);
+}
+
+/** A release whose pods Kubernetes has replaced so far gets the safe rollout, and `--wait` waits for its end. */
+async function checkAdoption(scene: Scene): Promise<void> {
+  const { plane, kubelet } = scene;
+  await plane.helm('install', 'kahuna', CHART, '--set', 'safeRollout=false,minReadySeconds=0', '--wait');
+  assert.equal(kubelet.created.splice(0).length, 3);
+  await upgrade(scene, 'safeRollout=true,settings.maxmemory=100mb', '--wait');
+  assert.deepEqual(kubelet.created.splice(0), ALL);
+}
+
+async function checkPodDown(scene: Scene): Promise<void> {
+  const { kubelet } = scene;
+  kubelet.healthOf = ({ metadata }) => (metadata.name === 'kahuna-0' ? 'unready' : 'ready');
+  await waitsFor(scene, 'kahuna-0');
+  await upgrade(scene, 'settings.maxmemory=200mb');
+  await soon('a pod is replaced', () => kubelet.created.length > 0);
+  await waitsFor(scene, 'kahuna-0');
+  assert.deepEqual(kubelet.created, ['kahuna-0']);
+  assert.deepEqual(await finish(scene), ['kahuna-0', 'kahuna-2', 'kahuna-1']);
+}
+
+/** The change is that of `kubectl rollout restart`, which Helm does not see. */
+async function checkFailureMidway(scene: Scene): Promise<void> {
+  const { plane, kubelet } = scene;
+  // kahuna-0 is down by the time that the new kahuna-2 is ready, and stays down when it is replaced.
+  let isDown = false;
+  kubelet.healthOf = ({ metadata }) => {
+    if (metadata.name === 'kahuna-0') return (isDown = kubelet.created.length > 0) ? 'unready' : 'ready';
+    return metadata.name === 'kahuna-2' && kubelet.created.length > 0 && !isDown ? 'unready' : 'ready';
+  };
+  const annotations = { 'kubectl.kubernetes.io/restartedAt': new Date().toISOString() };
+  await plane.call('PATCH', SET, { spec: { template: { metadata: { annotations } } } });
+  await soon('two pods are replaced', () => kubelet.created.length >= 2);
+  await waitsFor(scene, 'kahuna-0');
+  assert.deepEqual(kubelet.created, ['kahuna-2', 'kahuna-0']);
+  assert.deepEqual(await finish(scene), ['kahuna-2', 'kahuna-0', 'kahuna-1']);
+}
+
+async function checkRollback(scene: Scene): Promise<void> {
+  const { plane, kubelet } = scene;
+  const isBad = ({ spec }: LivePod): boolean => spec.containers[0].args.includes('--maxmemory=bad');
+  kubelet.healthOf = (pod) => (isBad(pod) ? 'crashing' : 'ready');
+  await upgrade(scene, 'settings.maxmemory=bad');
+  await waitsFor(scene, 'kahuna-2');
+  await plane.helm('rollback', 'kahuna');
+  await soon('the bad pod is replaced', () => kubelet.created.length >= 2);
+  assert.deepEqual(await finish(scene), ['kahuna-2', 'kahuna-2']);
+}
+
+/** The steps of the manual. A storage driver would bind the claims, and then resize their volumes. */
+async function checkGrowth(scene: Scene): Promise<void> {
+  const { plane, kubelet } = scene;
+  // A new StatefulSet lacks the annotation of `kubectl rollout restart`, and so would replace the pods that have it.
+  await plane.call('PATCH', SET, { spec: { template: { metadata: { annotations: null } } } });
+  await soon('pods without the annotation', () => kubelet.created.length === ALL.length);
+  await finish(scene);
+  const storageClass = { metadata: { name: 'growing' }, provisioner: 'example.com/none', allowVolumeExpansion: true };
+  await plane.call('POST', '/apis/storage.k8s.io/v1/storageclasses', storageClass);
+  const claimOf = (pod: string): string => `${CORE}/persistentvolumeclaims/data-${pod}`;
+  const resources = { requests: { storage: '20Gi' } };
+  for (const claim of ALL.map(claimOf)) {
+    await plane.call('PATCH', claim, { spec: { storageClassName: 'growing' } });
+    await plane.call('PATCH', `${claim}/status`, { status: { phase: 'Bound', capacity: { storage: '10Gi' } } });
+    await plane.call('PATCH', claim, { spec: { resources } });
+  }
+  await assert.rejects(upgrade(scene, 'persistence.size=20Gi'), IMMUTABLE);
+  await plane.call('DELETE', `${SET}?propagationPolicy=Orphan`);
+  await soon('the StatefulSet is gone', () =>
+    plane.call('GET', SET).then(
+      () => false,
+      ({ status }) => status === 404,
+    ),
+  );
+  await upgrade(scene, 'persistence.size=20Gi,replicas=4', '--wait');
+  assert.deepEqual(await finish(scene), ['kahuna-3'], 'no pod is replaced');
+  for (const claim of [...ALL, 'kahuna-3'].map(claimOf))
+    assert.deepEqual((await plane.call<{ spec: { resources: object } }>('GET', claim)).spec.resources, resources);
+  await assert.rejects(plane.helm('rollback', 'kahuna', '2'), IMMUTABLE);
+}

@@ -1,0 +1,68 @@
+/**
+ * Carries out the steps of plan.mjs. It is part of the chart and not of the image, so it works with the image of any
+ * release. Its arguments are the namespace and the name of the StatefulSet, and the address and the port of its probe.
+ * The probe succeeds while all pods are updated and available, which is what `helm --wait` waits for.
+ */
+import { readFile } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import { isIPv6 } from 'node:net';
+import { setTimeout as pause } from 'node:timers/promises';
+import { nextStep } from './plan.mjs';
+
+const STEP_EVERY_MS = 2_000;
+const REQUEST_MS_MAX = 10_000;
+
+const [namespace, name, probeHost, probePort] = process.argv.slice(2);
+const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port, TOKEN_FILE: tokenFile } = process.env;
+const origin = `https://${isIPv6(host) ? `[${host}]` : host}:${port}`;
+const PODS = `/api/v1/namespaces/${namespace}/pods`;
+
+async function request(method, path, body) {
+  // The kubelet renews the token.
+  const token = await readFile(tokenFile, 'utf8');
+  const response = await fetch(origin + path, {
+    method,
+    headers: { Authorization: `Bearer ${token.trim()}`, 'Content-Type': 'application/json' },
+    body: JSON.stringify(body),
+    signal: AbortSignal.timeout(REQUEST_MS_MAX),
+  });
+  const text = await response.text();
+  if (!response.ok) throw new Error(`${method} ${path}: status ${response.status}: ${text.trim()}`);
+  return JSON.parse(text);
+}
+
+/** Returns the state for the log. */
+async function takeStep() {
+  const set = await request('GET', `/apis/apps/v1/namespaces/${namespace}/statefulsets/${name}`);
+  const labels = Object.entries(set.spec.selector.matchLabels).map(([key, value]) => `${key}=${value}`);
+  const { items } = await request('GET', `${PODS}?labelSelector=${encodeURIComponent(labels.join())}`);
+  const step = nextStep(set, items, Date.now());
+  if (step.action === 'none') return { isDone: true, text: 'all pods are updated and available' };
+  if (step.action === 'wait') return { isDone: false, text: `waiting; ${step.reason}` };
+
+  const { name: podName, uid, resourceVersion } = step.pod.metadata;
+  // The request fails if the pod has changed since the decision.
+  const deleteOptions = { preconditions: { uid, resourceVersion } };
+  if (step.action === 'delete') {
+    await request('DELETE', `${PODS}/${podName}`, deleteOptions);
+  } else {
+    // An eviction counts against the disruption budget, so it cannot coincide with one by a machine's drain.
+    const eviction = { apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name: podName }, deleteOptions };
+    await request('POST', `${PODS}/${podName}/eviction`, eviction);
+  }
+  return { isDone: false, text: `replacing ${podName}` };
+}
+
+let state = { isDone: false, text: 'starting' };
+// The first process of a container has no default action for a signal.
+process.on('SIGTERM', () => process.exit(0));
+createServer((_, response) => response.writeHead(state.isDone ? 200 : 503).end(state.text)).listen(
+  probePort,
+  probeHost,
+);
+for (;;) {
+  const before = state;
+  state = await takeStep().catch((error) => ({ isDone: false, text: `failed; ${(error.cause ?? error).message}` }));
+  if (state.text !== before.text) console.log(`${new Date().toISOString()} ${state.text}`);
+  await pause(STEP_EVERY_MS);
+}
