@@ -23,9 +23,11 @@ const VALUES = {
     'syslog-ident': AWKWARD,
     'slowlog-log-slower-than': 20_000_000,
     'latency-tracking': false,
+    'max-data-size': '1gb',
+    'maxmemory-policy': 'volatile-lru',
   },
 };
-const CHANGED = { ...VALUES, settings: { ...VALUES.settings, maxmemory: '100mb' } };
+const CHANGED = { ...VALUES, settings: { ...VALUES.settings, maxmemory: '100mb', 'max-data-size': '2gb' } };
 const REMOVED_CODE = 77;
 
 const soon = (what: string, look: () => Promise<boolean> | boolean): Promise<unknown> =>
@@ -118,10 +120,15 @@ async function checkNewAddress(release: Release): Promise<void> {
 async function checkRollingRestart(release: Release, helm: Helm): Promise<void> {
   const manifests = await helm.render('db', CHANGED, '--is-upgrade');
   assert.match(await release.runHooks(manifests, 'pre-upgrade'), /^No node was removed/);
+  await call(release.endpoints[0], 'CONFIG', 'SET', 'max-data-size', '3gb', 'maxmemory-policy', 'volatile-ttl');
   await release.apply(manifests);
   await hasMembers(release, 3);
-  for (const endpoint of release.endpoints)
-    assert.deepEqual(await call(endpoint, 'CONFIG', 'GET', 'maxmemory'), ['maxmemory', String(100 << 20)]);
+  // Of the two cluster settings, only the one whose value has changed in the chart replaces that of CONFIG SET.
+  const expected = { maxmemory: 100 << 20, 'max-data-size': 2 ** 31, 'maxmemory-policy': 'volatile-ttl' };
+  for (const endpoint of release.endpoints) {
+    for (const [name, value] of Object.entries(expected))
+      assert.deepEqual(await call(endpoint, 'CONFIG', 'GET', name), [name, String(value)]);
+  }
   // A node that was drained or removed would have another state, or another number.
   const ids = (await rowsOf(release.endpoints[0], 'NODES')).map(({ id }) => id);
   assert.deepEqual(ids, [1, 2, 3]);
