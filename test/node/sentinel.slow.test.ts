@@ -274,13 +274,16 @@ describe('the sentinels of a cluster', () => {
       await scene.cluster.finished(finished);
     });
 
-    it('run the held write of a client that stays, unless it is go-redis', async () => {
+    it('run the held write of a client that stays, unless its library may still abort it', async () => {
       await begin();
       await agreed('n1');
       const go = await scene.cluster.client('n1');
       await scene.ask('DEL go');
       await scene.ask('CLIENT SETINFO lib-name go-redis(,go1.25)', go);
+      const node = await scene.cluster.client('n1');
+      await scene.ask('CLIENT SETINFO lib-name node-redis', node);
       const closed = shutDown('n1');
+      node.send('INCR', 'go');
       scene.client.send('INCR', 'stays');
       go.send('INCR', 'go');
       await closed;

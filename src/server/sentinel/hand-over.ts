@@ -46,9 +46,11 @@ export async function handOver(host: HandOverHost, answerMs: number, appointSucc
 }
 
 /**
- * go-redis may have missed the event. It then closes all its connections as soon as it has to open one, which can be
- * at any time. It repeats a request by itself, so closing its connections now causes no error.
+ * These libraries abort their requests whenever they find the new master: go-redis if it has missed the event, and
+ * node-redis after it has asked a sentinel again. Their Sentinel clients repeat a request that has not run by themselves.
  */
-function mayAbortLater({ libraryName, isClusterClient, hasUnanswered }: Session): boolean {
-  return libraryName.startsWith('go-redis') && !isClusterClient && !hasUnanswered;
+function mayAbortLater({ libraryName, isClusterClient, isHeldByPause, hasUnanswered }: Session): boolean {
+  if (isClusterClient || hasUnanswered) return false;
+  // An idle connection of node-redis may be the one on which it asks, or follows the events.
+  return libraryName.startsWith('go-redis') || (libraryName.startsWith('node-redis') && isHeldByPause);
 }
