@@ -35,6 +35,12 @@ const PROGRAMS = {
     suitable: /^Kubernetes v1\.34\./,
   },
   etcd: { file: 'etcd', condaPackage: 'etcd', versionArgs: ['--version'], suitable: /^etcd Version: 3\.[4-9]\./ },
+  go: {
+    file: 'go',
+    condaPackage: 'go-nocgo',
+    versionArgs: ['version'],
+    suitable: /^go version go1\.(2[4-9]|[3-9]\d)/,
+  },
   'redis-7': {
     file: 'redis-server',
     condaPackage: 'redis-server=7.2',

@@ -4,19 +4,23 @@
  * The processes append lines to one log. Times are milliseconds since the epoch, and a job's id is its start time.
  *
  *   ok START END   An operation has succeeded, or a job has been worked on.
+ *   counted VALUE  The server has acknowledged an increment with this result.
  *   added START    The server has acknowledged a job.
  *   holding        A worker stays inside its job for as long as the file `hold` exists.
  *
  * A program starts an operation every 200 ms, or at once if the last one took longer. It goes on after errors, and
  * fails if it sees a wrong result. When the file `finish` exists, it starts nothing new and exits with code 0.
  */
-import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { execFileSync } from 'node:child_process';
+import { copyFileSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 
+import { provide } from '../../harness/conda.ts';
 import { PROJECT_FOLDER } from '../../harness/kahuna.ts';
 import { describeEnd, ServerProcess } from '../../harness/process.ts';
 import type { Case } from './cases.ts';
+import { GO_PATH } from './go-libraries.ts';
 import { guideBlock } from './guide.ts';
 import { PASSWORD } from './site.ts';
 
@@ -30,7 +34,7 @@ const STEADY_OPERATIONS = 3;
 export type Fault = 'killed' | 'frozen';
 
 type Command = readonly [string, ...string[]];
-type Lines = Readonly<Record<'ok' | 'added' | 'holding', number[][]>>;
+type Lines = Readonly<Record<'ok' | 'counted' | 'added' | 'holding', number[][]>>;
 
 interface Program {
   readonly file: string;
@@ -39,7 +43,26 @@ interface Program {
   readonly commands: readonly Command[];
 }
 
-function programOf({ name, workload }: Case, language: string): Program {
+/** By client and workload. The configuration declares all names that these calls use. */
+const GO_CALLS: Readonly<Record<string, string>> = {
+  'go-redis count': 'count(func(key string) (int64, error) { return client.Incr(ctx, key).Result() })',
+  'go-redis read': 'read(func(key string) (string, error) { return replica.Get(ctx, key).Result() })',
+  'redigo count':
+    'count(func(key string) (int64, error) { c := pool.Get(); defer c.Close(); return redis.Int64(c.Do("INCR", key)) })',
+};
+
+/** Without modules, Go resolves a path such as `…/v9` only for a program that has a go.mod and lies in GOPATH. */
+function compileGo(cwd: string): void {
+  const source = join(cwd, 'src/program');
+  mkdirSync(source, { recursive: true });
+  for (const file of [join(cwd, 'main.go'), join(PROGRAMS, 'drive.go')])
+    copyFileSync(file, join(source, basename(file)));
+  writeFileSync(join(source, 'go.mod'), 'module program\n');
+  const env = { ...process.env, GO111MODULE: 'off', GOPATH: `${cwd}:${GO_PATH}`, CGO_ENABLED: '0' };
+  execFileSync(provide('go'), ['build', '-o', 'main', 'program'], { cwd, env });
+}
+
+function programOf({ name, client, workload }: Case, language: string): Program {
   const subject = workload === 'read' ? 'replica' : 'redis';
   const threads = String(WORKER_THREADS);
   switch (language) {
@@ -72,6 +95,18 @@ function programOf({ name, workload }: Case, language: string): Program {
       const worker: Command = ['sidekiq', '-r', './main.rb', '-c', threads, '-q', name];
       return { file: 'main.rb', ending, commands: workload === 'jobs' ? [main, worker] : [main] };
     }
+    case 'go': {
+      const ending = `func main() { ${GO_CALLS[`${client.folder} ${workload}`]} }`;
+      return { file: 'main.go', ending, commands: [['./main']] };
+    }
+    case 'php': {
+      const ending = `require '${PROGRAMS}/drive.php';\nDrive\\${workload}();`;
+      return { file: 'main.php', ending, commands: [['php', 'main.php']] };
+    }
+    case 'perl': {
+      const ending = `require '${PROGRAMS}/drive.pl';\nDrive::${workload}(\\&connect_to_master);`;
+      return { file: 'main.pl', ending, commands: [['perl', 'main.pl']] };
+    }
     default:
       throw new Error(`no program for a block in ${language}`);
   }
@@ -83,7 +118,7 @@ export class Application {
   readonly outagesMs: Readonly<Record<Fault, number[]>> = { killed: [], frozen: [] };
   readonly #folder: string;
   readonly #processes: readonly ServerProcess[];
-  readonly #parsed: Lines = { ok: [], added: [], holding: [] };
+  readonly #parsed: Lines = { ok: [], counted: [], added: [], holding: [] };
   #parsedBytes = 0;
   #holdersBefore = 0;
 
@@ -95,6 +130,7 @@ export class Application {
     const { file, ending, commands } = programOf(chosen, blocks[0].language);
     mkdirSync(cwd);
     writeFileSync(join(cwd, file), [...blocks.map(({ text }) => text), ending, ''].join('\n'));
+    if (blocks[0].language === 'go') compileGo(cwd);
     if (chosen.client.npm !== undefined) {
       symlinkSync(
         join(PROJECT_FOLDER, 'compat/comparisons/clients', chosen.client.folder, 'node_modules'),
@@ -123,6 +159,16 @@ export class Application {
       .map(([, endMs]) => endMs);
     if (ends.length < STEADY_OPERATIONS) return null;
     return Math.max(...ends.map((endMs, index) => endMs - (ends[index - 1] ?? faultMs)));
+  }
+
+  /** The highest result of an increment so far. */
+  get counter(): number {
+    return this.#lines('counted').reduce((highest, [value]) => Math.max(highest, value), 0);
+  }
+
+  /** How many of the increments that took the counter from `from` to `to` ran without being acknowledged. */
+  extraIncrements(from: number, to: number): number {
+    return to - from - this.#lines('counted').filter(([value]) => value > from && value <= to).length;
   }
 
   hold(): void {
@@ -174,7 +220,8 @@ export class Application {
     const end = log.lastIndexOf('\n') + 1;
     for (const line of log.toString('utf8', this.#parsedBytes, end).split('\n')) {
       const [first, ...numbers] = line.split(' ');
-      if (first === 'ok' || first === 'added' || first === 'holding') this.#parsed[first].push(numbers.map(Number));
+      if (first === 'ok' || first === 'counted' || first === 'added' || first === 'holding')
+        this.#parsed[first].push(numbers.map(Number));
     }
     this.#parsedBytes = end;
     return this.#parsed[word];

@@ -22,8 +22,11 @@ export interface Case {
   readonly fetchLoss?: 'avoided' | 'tolerated';
 }
 
+/** It runs only here, and go-libraries.ts provides it. */
+export const GO_REDIS: Client = { folder: 'go-redis', title: 'go-redis', failover: true, cluster: false };
+
 function caseOf(folder: string, route: Case['route'], block: string, more: Partial<Case> = {}): Case {
-  const client = CLIENTS.find((known) => known.folder === folder);
+  const client = [...CLIENTS, GO_REDIS].find((known) => known.folder === folder);
   if (client === undefined) throw new Error(`${folder} is not a folder of compat/comparisons/clients`);
   const name = `${folder}-${route.toLowerCase().replace(', ', '-')}`;
   return { name, client, route, blocks: [block], workload: 'count', ...more };
@@ -41,6 +44,14 @@ export const CASES: readonly Case[] = [
   ...withReplica('node-redis6', 'node-redis'),
   ...withReplica('python', 'redis-py'),
   ...withReplica('ruby-redis', 'redis-rb'),
+  ...withReplica('go-redis', 'go-redis'),
+  caseOf('ioredis5', 'Sentinel', 'ioredis-detector', { name: 'ioredis5-detector' }),
+  caseOf('ioredis6', 'Sentinel', 'ioredis-detector', { name: 'ioredis6-detector' }),
+  caseOf('redigo', 'Sentinel', 'redigo'),
+  caseOf('predis', 'Sentinel', 'predis'),
+  caseOf('predis', 'Sentinel, replica', 'predis', { workload: 'read' }),
+  caseOf('php-redis', 'Sentinel', 'phpredis'),
+  caseOf('perl-redis', 'Sentinel', 'perl'),
   caseOf('bullmq', 'Sentinel', 'bullmq', { workload: 'jobs' }),
   caseOf('sidekiq', 'Sentinel', 'sidekiq', { workload: 'jobs', fetchLoss: 'avoided' }),
   caseOf('sidekiq', 'Sentinel', 'sidekiq', {

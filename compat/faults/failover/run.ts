@@ -6,10 +6,12 @@ import { spawn, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 
 import { prepareClient } from '../../comparisons/clients/clients.ts';
+import { provide } from '../../harness/conda.ts';
 import { kahunaServer } from '../../harness/kahuna.ts';
 import { requireTool } from '../../harness/tools.ts';
-import { CASES } from './cases.ts';
-import { untestedBlocks } from './guide.ts';
+import { CASES, GO_REDIS } from './cases.ts';
+import { provideGoRedis } from './go-libraries.ts';
+import { guideBlock, untestedBlocks } from './guide.ts';
 import { chosenCases } from './options.ts';
 
 const NAMESPACES = [...(process.getuid?.() === 0 ? [] : ['--user', '--map-root-user']), '--net', '--mount'];
@@ -24,8 +26,10 @@ if (spawnSync('unshare', [...NAMESPACES, 'true']).status !== 0) {
   throw new Error(`'unshare ${NAMESPACES.join(' ')}' does not work here`);
 }
 requireTool('ip');
-for (const { client, route } of chosenCases) {
+for (const { client, route, blocks } of chosenCases) {
   prepareClient(client, true);
+  if (guideBlock(blocks[0]).language === 'go') provide('go');
+  if (client === GO_REDIS) provideGoRedis();
   if (route === 'HAProxy') requireTool('haproxy');
 }
 

@@ -1,5 +1,6 @@
 /**
- * All cases work at once on one cluster, while each node in turn is killed, and then each in turn is frozen. So every
+ * All cases work at once on one cluster. First the leader is transferred ten times and each node is restarted, through
+ * which every counter must stay exact. Then each node in turn is killed, and then each in turn is frozen. So every
  * client loses its own node, whichever it has chosen. The times until clients work again are reported. They fail the
  * check only beyond a limit that no busy machine explains. run.ts starts this program.
  */
@@ -17,6 +18,7 @@ const FAULTS: readonly Fault[] = ['killed', 'frozen'];
 
 /** More programs would starve each other, and run into their own timeouts before they have connected. */
 const STARTED_AT_ONCE = 5;
+const TRANSFERS = 10;
 const START_LIMIT_MS = 90_000;
 const OUTAGE_LIMIT_MS = 40_000;
 const FINISH_LIMIT_MS = 60_000;
@@ -76,14 +78,43 @@ async function inflict(fault: Fault, victim: KahunaNode): Promise<void> {
 }
 
 /** The master goes first whenever it can, because the Sentinel clients are connected to it. */
-async function inflictOnEach(fault: Fault): Promise<void> {
+async function forEachNode(act: (victim: KahunaNode) => Promise<void>): Promise<void> {
   const spared = new Set(nodes);
   while (spared.size > 0) {
     const master = await untilWhole(nodes);
     const [victim] = spared.has(master) ? [master] : spared;
     spared.delete(victim);
-    await inflict(fault, victim);
+    await act(victim);
   }
+}
+
+async function restart(node: KahunaNode): Promise<void> {
+  const { code } = await node.terminate();
+  if (code !== 0) throw new Error(`${node.name} did not shut down in order`);
+  node.start();
+  await untilWhole(nodes);
+  await untilWorking(applications, `work after ${node.name} has restarted`, OUTAGE_LIMIT_MS, Date.now());
+}
+
+/** Returns the increments of each application in that time. */
+async function makePlannedChanges(): Promise<ReadonlyMap<Application, number>> {
+  const before = applications.map(({ counter }) => counter);
+  const master = await untilWhole(nodes);
+  for (let i = 1; i <= TRANSFERS; i++) {
+    await ask(master, 'KAHUNA.CLUSTER', 'TRANSFER', '1', nodes[(nodes.indexOf(master) + i) % nodes.length].name);
+    await untilWorking(applications, `work after transfer ${i}`, OUTAGE_LIMIT_MS, Date.now());
+    if ((await untilWhole(nodes)) !== master) throw new Error(`transfer ${i} has changed the master`);
+  }
+  await forEachNode(restart);
+  const after = applications.map(({ counter }) => counter);
+  // A program with several writers may not have printed all lower results yet.
+  await untilWorking(applications, 'work after the planned changes', OUTAGE_LIMIT_MS, Date.now());
+  for (const [i, application] of applications.entries()) {
+    const extra = application.extraIncrements(before[i], after[i]);
+    if (extra !== 0) failures.set(application, `planned changes: the counter is too high by ${extra}`);
+  }
+  console.log(`${TRANSFERS} transfers and a rolling restart are done`);
+  return new Map(applications.map((application, i) => [application, after[i] - before[i]]));
 }
 
 for (let at = 0; at < chosenCases.length; at += STARTED_AT_ONCE) {
@@ -92,7 +123,9 @@ for (let at = 0; at < chosenCases.length; at += STARTED_AT_ONCE) {
 }
 // Workers start later than their producers, and that backlog must not count as an outage.
 await untilWorking(applications, 'catch up', START_LIMIT_MS, Date.now());
-for (let round = 0; round < options.rounds; round++) for (const fault of FAULTS) await inflictOnEach(fault);
+const increments = await makePlannedChanges();
+for (let round = 0; round < options.rounds; round++)
+  for (const fault of FAULTS) await forEachNode((victim) => inflict(fault, victim));
 
 for (const application of applications) application.finish();
 await untilEach(applications, 'finish every job', FINISH_LIMIT_MS, (application) => {
@@ -107,10 +140,12 @@ const rows = applications.map((application) => {
   return [
     application.case.name,
     ...times,
+    application.case.workload === 'count' ? String(increments.get(application)) : '',
     added === 0 ? '' : `${added} added, ${unfinished} unfinished, ${repeated} repeated`,
   ];
 });
-console.log(`\nSeconds until the client works again, for each fault:\n${table(['case', ...FAULTS, 'jobs'], rows)}\n`);
+const head = ['case', ...FAULTS, 'increments during planned changes', 'jobs'];
+console.log(`\nSeconds until the client works again, for each fault:\n${table(head, rows)}\n`);
 for (const application of applications) {
   const failure = failures.get(application);
   console.log(

@@ -28,6 +28,7 @@ export async function count(redis) {
     (value, startMs) => {
       assert.ok(value > last, `an acknowledged write is lost: ${value} follows ${last}`);
       last = value;
+      console.log(`counted ${value}`);
       sayOk(startMs);
     },
   );

@@ -33,6 +33,7 @@ def count(redis):
     for start_ms, value in results_of(lambda _: redis.incr(os.environ["CASE"])):
         assert value > last, f"an acknowledged write is lost: {value} follows {last}"
         last = value
+        say(f"counted {value}")
         say(f"ok {start_ms} {now_ms()}")
 
 

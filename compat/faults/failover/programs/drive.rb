@@ -35,6 +35,7 @@ module Drive
       raise "an acknowledged write is lost: #{value} follows #{last}" unless value > last
 
       last = value
+      say("counted #{value}")
       say("ok #{start_ms} #{now_ms}")
     end
   end
