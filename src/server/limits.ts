@@ -213,6 +213,8 @@ export const HTTP_CONSOLE_REQUESTS_MAX = 32;
 export const SLOWLOG_RECORDS_PER_SECOND_MAX = 200;
 /** Time for which SENTINEL waits for an election, in ms: less than the timeout of common clients, which is 1 s. */
 export const SENTINEL_ELECTION_WAIT_MS = 500;
+/** Time for which a master may be missing before it is replaced, in ms. A link that was reset is back within it. */
+export const SENTINEL_GRACE_MS = 200;
 /** Time for which a master that leaves waits for the requests that it has begun, in ms. */
 export const SENTINEL_HAND_OVER_MS = 2_000;
 /** Time between its last reply and the switch, in ms. A client that learns of the switch discards unread replies. */

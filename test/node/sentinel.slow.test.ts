@@ -105,6 +105,16 @@ describe('the sentinels of a cluster', () => {
     assert.equal(await agreed('n2', 'n3'), 'n2');
   });
 
+  it('keep the master when its link to the leader is reset', async () => {
+    await begin();
+    await agreed(...THREE);
+    assert.deepEqual(await scene.ask('KAHUNA.CLUSTER TRANSFER 1 n2'), OK);
+    const listener = await subscriber('n3');
+    scene.cluster.network.reset('n1', 'n2');
+    await scene.cluster.time.pass(3_000);
+    assert.deepEqual([await agreed(...THREE), heard(listener)], ['n1', []]);
+  });
+
   it('keep the master when a leader returns that was cut off from it', async () => {
     await begin();
     const listener = await subscriber('n3');
@@ -272,6 +282,18 @@ describe('the sentinels of a cluster', () => {
       await until(() => listener.replies.length > 0, 500);
       assert.deepEqual(scene.client.replies, [6]);
       await scene.cluster.finished(finished);
+    });
+
+    it('let a client of go-redis finish its transaction', async () => {
+      await begin();
+      await agreed('n1');
+      for (const words of ['CLIENT SETINFO lib-name go-redis(,go1.25)', 'WATCH key']) await scene.ask(words);
+      const closed = scene.nodes.get('n1').close(10_000);
+      await scene.cluster.time.pass(1_000);
+      for (const words of ['MULTI', 'INCR key']) await scene.ask(words);
+      assert.deepEqual(await scene.ask('EXEC'), [1]);
+      await scene.cluster.finished(closed);
+      scene.nodes.delete('n1');
     });
 
     it('run the held write of a client that stays, unless its library may still abort it', async () => {

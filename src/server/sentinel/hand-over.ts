@@ -12,6 +12,7 @@
 import type { Platform } from '../../base/platform.ts';
 import { SENTINEL_LEAVE_MS, SENTINEL_READ_REPLIES_MS } from '../limits.ts';
 import type { Pause } from '../pause.ts';
+import { isOperator, isWithinSomething } from '../session/client-drain.ts';
 import type { Session } from '../session/session.ts';
 
 /** Time between two checks of the unanswered requests, in ms. */
@@ -49,8 +50,11 @@ export async function handOver(host: HandOverHost, answerMs: number, appointSucc
  * These libraries abort their requests whenever they find the new master: go-redis if it has missed the event, and
  * node-redis after it has asked a sentinel again. Their Sentinel clients repeat a request that has not run by themselves.
  */
-function mayAbortLater({ libraryName, isClusterClient, isHeldByPause, hasUnanswered }: Session): boolean {
-  if (isClusterClient || hasUnanswered) return false;
+function mayAbortLater(session: Session): boolean {
+  const { libraryName, isClusterClient, isHeldByPause, hasUnanswered, openTransaction } = session;
+  if (isClusterClient || hasUnanswered || isOperator(session)) return false;
+  // A transaction is bound to its connection. Only one whose EXEC is held can be repeated as a whole.
+  if (openTransaction !== null || (isWithinSomething(session) && !isHeldByPause)) return false;
   // An idle connection of node-redis may be the one on which it asks, or follows the events.
   return libraryName.startsWith('go-redis') || (libraryName.startsWith('node-redis') && isHeldByPause);
 }

@@ -10,8 +10,8 @@ import type { NodeId } from '../../base/ids.ts';
 import type { TimerHandle } from '../../base/platform.ts';
 import type { NodeDescription } from '../../cluster/status.ts';
 import type { ServerContext } from '../context.ts';
-import { SENTINEL_DISCONNECT_MS, SENTINEL_HAND_OVER_MS, SENTINEL_RECONNECT_MS } from '../limits.ts';
-import { ClientDrain } from '../session/client-drain.ts';
+import { SENTINEL_DISCONNECT_MS, SENTINEL_GRACE_MS, SENTINEL_HAND_OVER_MS, SENTINEL_RECONNECT_MS } from '../limits.ts';
+import { ClientDrain, isOperator } from '../session/client-drain.ts';
 import type { Session } from '../session/session.ts';
 import { eventsBetween, type Published, publishTo, SWITCH_CHANNEL } from './events.ts';
 import { handOver } from './hand-over.ts';
@@ -41,6 +41,7 @@ export class Sentinel {
   #isUpdateDue = false;
   #published: Published | null = null;
   #handingOver: Promise<void> | null = null;
+  #graceTimer: TimerHandle | null = null;
   #delayedSwitch: { readonly timer: TimerHandle; readonly publish: () => void } | null = null;
   /** Since when each unhealthy node has been so, in monotonic ms. */
   #downSinceMs: ReadonlyMap<NodeId, number> = new Map();
@@ -69,7 +70,7 @@ export class Sentinel {
     this.#update();
   }
 
-  /** Tells the other nodes of a shutdown. A master first hands its clients over, in at most half of this time. */
+  /** Tells the other nodes of a shutdown. A master first hands its clients over. */
   async leave(timeoutMs: number): Promise<void> {
     if (timeoutMs > 0) {
       this.#beginHandOver(Math.min(timeoutMs / 4, SENTINEL_HAND_OVER_MS));
@@ -87,6 +88,7 @@ export class Sentinel {
     this.#state = 'closed';
     this.#host.freezeWatch.stop();
     this.#silence.stop();
+    this.#graceTimer?.cancel();
     this.#delayedSwitch?.timer.cancel();
     for (const end of [...this.#waiting]) end();
   }
@@ -186,9 +188,16 @@ export class Sentinel {
   /** The leader's part in master-choice.ts. */
   #replaceMaster(): void {
     const { discovery, self } = this.#host.cluster;
-    const { master, isAppointed, candidate, partition } = this.view();
+    const { master, isAppointed, candidate, partition, downMs } = this.view();
     if (partition?.leader !== self.id || candidate === null || candidate.id === discovery.appointed) return;
     if (isAppointed && master !== null) return;
+    const isMember = this.#host.cluster.nodes().some(({ id }) => id === discovery.appointed);
+    const graceMs = isAppointed && isMember ? SENTINEL_GRACE_MS - downMs(discovery.appointed) : 0;
+    if (graceMs > 0) {
+      this.#graceTimer?.cancel();
+      this.#graceTimer = this.#host.platform.timers.after(graceMs, () => this.#updateSoon());
+      return;
+    }
     // A leader that is cut off finds the master silent, and its appointment would count when it returns.
     if (hasMajority(partition, (node) => this.#silence.isJustHeard(node))) discovery.appoint(candidate.id);
   }
@@ -274,9 +283,4 @@ export class Sentinel {
 /** False while an election can be expected to bring a master. */
 function isSettled({ master, healthy }: MasterChoice): boolean {
   return master !== null || healthy.size === 0;
-}
-
-/** An operator who drains this node, or examines it, must keep the connection. */
-function isOperator({ lastEntry, isMonitor }: Session): boolean {
-  return isMonitor || lastEntry?.spec.name.startsWith('KAHUNA.CLUSTER') === true;
 }

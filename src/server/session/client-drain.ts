@@ -106,6 +106,11 @@ export class ClientDrain {
 }
 
 /** It is sending a request, or is in a transaction, or between WATCH and EXEC. */
-function isWithinSomething({ inputBytes, transaction, openTransaction, watched }: Session): boolean {
+export function isWithinSomething({ inputBytes, transaction, openTransaction, watched }: Session): boolean {
   return inputBytes > 0 || transaction !== null || openTransaction !== null || watched.length > 0;
+}
+
+/** An operator who drains this node, or examines it, must keep the connection. */
+export function isOperator({ lastEntry, isMonitor }: Session): boolean {
+  return isMonitor || lastEntry?.spec.name.startsWith('KAHUNA.CLUSTER') === true;
 }
