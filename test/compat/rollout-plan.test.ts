@@ -4,8 +4,18 @@ import fc from 'fast-check';
 import { nextStep } from '../../deploy/helm/kahuna/rollout/plan.mjs';
 
 const NOW_MS = 100_000;
-/** `fresh` is ready, but not yet for minReadySeconds. `restarted` runs between two crashes. */
-const STATES = ['ready', 'fresh', 'unready', 'restarted', 'crashed', 'pending', 'ending', 'absent'] as const;
+/** `fresh` is ready, but not yet for minReadySeconds. `restarted` runs between two crashes, and `recovered` after one. */
+const STATES = [
+  'ready',
+  'fresh',
+  'unready',
+  'restarted',
+  'recovered',
+  'crashed',
+  'pending',
+  'ending',
+  'absent',
+] as const;
 type Described = `${'old' | 'new'} ${(typeof STATES)[number]}`;
 
 function podsOf(described: Described, ordinal: number): object[] {
@@ -13,11 +23,12 @@ function podsOf(described: Described, ordinal: number): object[] {
   const isReady = ['ready', 'fresh', 'ending'].includes(state);
   const metadata = { name: `db-${ordinal}`, labels: { 'controller-revision-hash': revision } };
   const lastTransitionTime = new Date(NOW_MS - (state === 'fresh' ? 9_000 : 10_000)).toISOString();
-  const restartCount = Number(state === 'restarted' || state === 'crashed');
+  const restartCount = Number(['restarted', 'recovered', 'crashed'].includes(state));
+  const startedAt = new Date(NOW_MS - (state === 'recovered' ? 60_000 : 5_000)).toISOString();
   const status = {
     conditions: [{ type: 'Ready', status: isReady ? 'True' : 'False', lastTransitionTime }],
     containerStatuses: [
-      { name: 'kahuna', restartCount, state: state === 'crashed' ? { waiting: {} } : { running: {} } },
+      { name: 'kahuna', restartCount, state: state === 'crashed' ? { waiting: {} } : { running: { startedAt } } },
     ],
   };
   if (state === 'absent') return [];
@@ -61,6 +72,7 @@ describe('the rollout of the Helm chart', () => {
   it('repairs a cluster in which no node runs, one pod at a time', () => {
     assert.equal(step(['old crashed', 'old pending', 'old crashed']), 'delete 2');
     assert.equal(step(['old crashed', 'old pending', 'new unready']), 'delete 1');
+    assert.equal(step(['old crashed', 'old pending', 'new recovered']), 'delete 1');
     for (const last of ['old ending', 'old absent', 'new pending'] as const)
       assert.equal(step(['old crashed', 'old pending', last]), 'wait');
   });

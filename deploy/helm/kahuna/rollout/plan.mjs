@@ -28,8 +28,9 @@ export function nextStep({ metadata, spec, status }, pods, nowMs) {
   const isUpdated = (pod) => pod.metadata.labels['controller-revision-hash'] === status.updateRevision;
   const outdated = present.filter((pod) => !isUpdated(pod));
 
+  const updatedOnesWork = present.filter(isUpdated).every((pod) => isWorking(pod, nowMs));
   const stopped = outdated.find((pod) => !isRunning(pod));
-  if (stopped !== undefined && present.length === names.length && present.filter(isUpdated).every(isWorking))
+  if (stopped !== undefined && present.length === names.length && updatedOnesWork)
     return { action: 'delete', pod: stopped };
   const next = outdated.find((pod) => missing.every((name) => name === pod.metadata.name));
   if (next !== undefined) return { action: 'evict', pod: next };
@@ -43,8 +44,14 @@ const readinessOf = (pod) => pod.status.conditions?.find(({ type, status }) => t
 const isReady = (pod) => readinessOf(pod) !== undefined;
 const isRunning = (pod) => isReady(pod) || nodeOf(pod)?.state?.running !== undefined;
 
-/** A container that keeps crashing also runs for a moment each time. One that waits for a majority has not crashed. */
-const isWorking = (pod) => isReady(pod) || (isRunning(pod) && nodeOf(pod).restartCount === 0);
+/** A container that keeps crashing also runs for a moment each time. One that waits for a majority keeps running. */
+const STEADY_MS = 60_000;
+
+function isWorking(pod, nowMs) {
+  if (isReady(pod) || !isRunning(pod)) return isReady(pod);
+  const { restartCount, state } = nodeOf(pod);
+  return restartCount === 0 || Date.parse(state.running.startedAt) + STEADY_MS <= nowMs;
+}
 
 function isAvailable(pod, nowMs, minReadySeconds) {
   return isReady(pod) && Date.parse(readinessOf(pod).lastTransitionTime) + minReadySeconds * 1_000 <= nowMs;
