@@ -16,8 +16,13 @@ describe('kahuna-cluster', () => {
   const processes = new Processes();
 
   async function start(count: number, ...flags: string[]) {
-    const free = await freePorts(400);
-    const ports = free.filter((port) => free.includes(port + 100) && free.includes(port + 200)).slice(0, count);
+    const free: number[] = [];
+    let ports: number[] = [];
+    // Other test processes may hold the blocks in between.
+    while (ports.length < count) {
+      free.push(...(await freePorts(100)));
+      ports = free.filter((port) => free.includes(port + 100) && free.includes(port + 200)).slice(0, count);
+    }
     const directory = processes.path('cluster');
     const args = ['--ports', ports.join(), '--dir', directory, '--bind', '127.0.0.1', '--command-timeout', '60s'];
     const program = processes.start('kahuna-cluster', [...args, ...flags], { env: { NO_COLOR: '1' } });
