@@ -247,36 +247,36 @@ describe('max-data-size', () => {
     await scene.close();
   });
 
-  it('lets writes pass while the excess over a lowered bound is evicted', async () => {
-    const scene = await start('allkeys-lru', THREE, { 'max-data-size': 20 * BOUND });
-    await scene.lead('n2', 1);
-    await scene.lead('n3', 2);
-    await pipeline(
-      scene,
-      names('SET k', 1_500).map((set) => `${set} ${VALUE}`),
-    );
-    await sizeOf(scene);
-    const [, first, keyCount] = await pipeline(scene, [`CONFIG SET max-data-size ${BOUND}`, 'SET first v', 'DBSIZE']);
-    assert.deepEqual(first, OK);
-    assert.ok(Number(keyCount) > 500, `the write has waited until ${keyCount} keys were left`);
-    const replies = await pipeline(
-      scene,
-      names('SET new', 1_000).map((set) => `${set} ${VALUE}`),
-    );
-    assert.deepEqual(replies, new Array(1_000).fill(OK));
-    const left = await sizeOf(scene);
-    assert.ok(left <= BOUND && left > BOUND * 0.9, `${left} bytes`);
-    await scene.close();
-  });
+  for (const members of [['n1'], THREE]) {
+    it(`lets writes pass while the excess over a lowered bound is evicted by ${members.join(', ')}`, async () => {
+      const scene = await start('allkeys-lru', members, { 'max-data-size': 20 * BOUND });
+      await scene.lead(members.at(-1), 1);
+      await pipeline(
+        scene,
+        names('SET k', 1_500).map((set) => `${set} ${VALUE}`),
+      );
+      await sizeOf(scene);
+      const [, first, keyCount] = await pipeline(scene, [`CONFIG SET max-data-size ${BOUND}`, 'SET first v', 'DBSIZE']);
+      assert.deepEqual(first, OK);
+      assert.ok(Number(keyCount) > 500, `the write has waited until ${keyCount} keys were left`);
+      const replies = await pipeline(
+        scene,
+        names('SET new', 1_000).map((set) => `${set} ${VALUE}`),
+      );
+      assert.deepEqual(replies, new Array(1_000).fill(OK));
+      const left = await sizeOf(scene);
+      assert.ok(left <= BOUND && left > BOUND * 0.9, `${left} bytes`);
+      await scene.close();
+    });
+  }
 
   for (const policy of ['allkeys-lru', 'allkeys-lfu'] as const) {
     it(`keeps the newest keys of a partition that has a new leader, with ${policy}`, async () => {
       const scene = await start(policy, THREE);
-      await scene.lead('n1', 1, 2);
       await fill(scene, names(`${LEFT}old`, 50));
       await scene.cluster.time.pass(10_000);
       await fill(scene, names(RIGHT, 40));
-      await scene.lead('n2', 2);
+      await scene.lead(scene.leadersOf(2)[0] === 'n3' ? 'n2' : 'n3', 2);
       await sizeOf(scene);
       await fill(scene, names(`${LEFT}new`, 30));
       await sizeOf(scene);

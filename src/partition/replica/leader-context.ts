@@ -106,8 +106,7 @@ export class LeaderContext implements LeadingReplica {
 
   get lacksReplicas(): boolean {
     const { replicaMinimum } = this.#services;
-    // The setting itself is stored in the metadata group, and must stay changeable.
-    return replicaMinimum !== undefined && this.group !== METADATA_GROUP && lacksReplicas(replicaMinimum, this.core);
+    return replicaMinimum !== undefined && lacksReplicas(replicaMinimum, this.core);
   }
 
   get isExpiryPaused(): boolean {
