@@ -249,7 +249,7 @@ describe('max-data-size', () => {
 
   for (const members of [['n1'], THREE]) {
     it(`lets writes pass while the excess over a lowered bound is evicted by ${members.join(', ')}`, async () => {
-      const scene = await start('allkeys-lru', members, { 'max-data-size': 20 * BOUND });
+      const scene = await start('allkeys-lru', members, { 'max-data-size': 20 * BOUND, partitions: members.length });
       await scene.lead(members.at(-1), 1);
       await pipeline(
         scene,
@@ -273,6 +273,8 @@ describe('max-data-size', () => {
   for (const policy of ['allkeys-lru', 'allkeys-lfu'] as const) {
     it(`keeps the newest keys of a partition that has a new leader, with ${policy}`, async () => {
       const scene = await start(policy, THREE);
+      // The leaders move to their preferred nodes first.
+      await scene.cluster.time.pass(10_000);
       await fill(scene, names(`${LEFT}old`, 50));
       await scene.cluster.time.pass(10_000);
       await fill(scene, names(RIGHT, 40));
