@@ -12,6 +12,7 @@ import { CHANGE_OPS } from '../../../src/partition/records/entry-changes.ts';
 import { NetChanges } from '../../../src/partition/records/net-changes.ts';
 import { boundAt, boundsOfPrefix } from '../../../src/storage/data/indexes/bounds.ts';
 import { EntryWriter, INDEX_RANGE, partRange, sortKeyAt, viewOf } from '../../../src/storage/data/indexes/format.ts';
+import { DATA_FORMAT } from '../../../src/storage/data/metadata.ts';
 import { pack, unpack } from '../../../src/storage/data/indexes/packing.ts';
 import { sortedOffsets } from '../../../src/storage/data/indexes/sort.ts';
 import { type IndexDefinition, type IndexEntry, NO_ENTRY } from '../../../src/storage/data/indexes/types.ts';
@@ -33,7 +34,7 @@ const VALUES: IndexDefinition = {
 };
 const GROUP = 1;
 const SLOTS = { first: SLOT, last: SLOT };
-const OLD_FORMAT = { formats: { current: 6, newest: 7 } };
+const OLD_FORMAT = { formats: { current: 6, newest: DATA_FORMAT } };
 
 function range(count: number, prefix = 'k'): string[] {
   return Array.from({ length: count }, (_, i) => `${prefix}${i}`);
