@@ -30,13 +30,13 @@ describe('what release 0.2.0 wrote', () => {
   });
 
   it('a backup is restored', async () => {
-    stored = await openRestored(FOLDER, 'backup');
+    stored = await openRestored(FOLDER, MADE_AT_MS, 'backup');
     await expectFilled(stored.redis, 'a');
     assert.deepEqual(await stored.redis.mget('key1a', 'key1b'), ['1', null]);
   });
 
   it('an archive is restored', async () => {
-    stored = await openRestored(FOLDER, 'archive');
+    stored = await openRestored(FOLDER, MADE_AT_MS, 'archive');
     for (const suffix of ['a', 'b']) await expectFilled(stored.redis, suffix);
     assert.deepEqual(await stored.redis.mget('key1a', 'key1b'), [null, '1']);
   });

@@ -79,7 +79,7 @@ describe('what a build of format 7 wrote', () => {
   });
 
   it('a backup is restored', async () => {
-    stored = await openRestored(FOLDER, 'backup');
+    stored = await openRestored(FOLDER, MADE_AT_MS, 'backup');
     await expectRenamed(stored.redis);
     await expectCoordination(stored.redis);
     await expectFilled(stored.redis, 'a');
@@ -87,7 +87,7 @@ describe('what a build of format 7 wrote', () => {
   });
 
   it('an archive is restored', async () => {
-    stored = await openRestored(FOLDER, 'archive');
+    stored = await openRestored(FOLDER, MADE_AT_MS, 'archive');
     await expectRenamed(stored.redis);
     await expectCoordination(stored.redis);
     for (const suffix of ['a', 'b']) await expectFilled(stored.redis, suffix);

@@ -33,14 +33,14 @@ describe('what a build of format 8 wrote', () => {
   });
 
   it('a restored node takes the password that it is started with, not the stored one', async () => {
-    stored = await openRestored(FOLDER, 'archive', { requirepass: 'new' });
+    stored = await openRestored(FOLDER, MADE_AT_MS, 'archive', { requirepass: 'new' });
     assert.equal(await stored.redis.auth('new'), 'OK');
     await assert.rejects(stored.redis.auth('other'), /WRONGPASS/);
   });
 
   for (const source of ['backup', 'archive'] as const) {
     it(`its ${source} is restored with the settings`, async () => {
-      stored = await openRestored(FOLDER, source);
+      stored = await openRestored(FOLDER, MADE_AT_MS, source);
       await expectFilled(stored.redis, source === 'backup' ? 'a' : 'b');
       await expectSettings(stored.redis, '5');
     });

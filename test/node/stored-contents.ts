@@ -36,7 +36,8 @@ export async function expectFilled(redis: Redis, suffix: string): Promise<void> 
   assert.equal(await redis.exists('flushed1', 'flushed2', 'flushed3', 'flushed4'), 0);
 }
 
-export async function openRestored(folder: URL, source: 'backup' | 'archive', values = {}) {
+/** The restore and the node run at the time of the writing, because the stored leases and TTLs end a day later. */
+export async function openRestored(folder: URL, madeAtMs: number, source: 'backup' | 'archive', values = {}) {
   const backups = fileURLToPath(new URL('backups', folder));
   const options = source === 'archive' ? [] : ['--backup', readdirSync(backups).find((name) => /^\d/.test(name))];
   const directory = await mkdtemp(join(tmpdir(), 'kahuna-format-'));
@@ -47,8 +48,14 @@ export async function openRestored(folder: URL, source: 'backup' | 'archive', va
     server: { host: '127.0.0.1', port: 0 },
     signal: new AbortController().signal,
   }));
-  await program.parseAsync(['restore', backups, directory, '--partitions', '2', '--json', ...options], {
-    from: 'user',
-  });
-  return openDirectory(directory, Date.now(), values);
+  const { now } = Date;
+  const ageMs = now() - madeAtMs;
+  Date.now = () => now() - ageMs;
+  try {
+    const words = ['restore', backups, directory, '--partitions', '2', '--json', ...options];
+    await program.parseAsync(words, { from: 'user' });
+  } finally {
+    Date.now = now;
+  }
+  return openDirectory(directory, now() - ageMs, values);
 }
