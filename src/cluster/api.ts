@@ -18,6 +18,7 @@ import type { TransactionStats } from '../txn/transaction-stats.ts';
 import type { HoldsApi } from './holds.ts';
 import type { RebalancingApi } from './rebalancing-api.ts';
 import type {
+  Appointment,
   DiskStatus,
   EphemeralStatus,
   HistoryReport,
@@ -180,11 +181,9 @@ export interface Discovery {
   /** The last status of a node. Undefined if it has sent none, like a node of an earlier release. */
   statusOf(node: NodeId): SentinelStatus | undefined;
   announce(status: SentinelStatus): void;
-  /** The master by the newest appointment that this node knows; 0 = there has been none. */
-  readonly appointed: NodeId;
+  /** The newest one that this node knows. */
+  readonly appointment: Appointment;
   appoint(node: NodeId): void;
-  /** False for a node of an earlier release. */
-  knowsAppointments(node: NodeId): boolean;
   /** Repeats the appointment to all other nodes. */
   sendHeartbeat(): void;
   /** The time since anything arrived from a node. */

@@ -27,6 +27,13 @@ export interface NodeDescription {
   readonly newestVersion: number;
 }
 
+/** The choice of a Sentinel master (server/sentinel/master-choice.ts). Both fields are 0 before the first one. */
+export interface Appointment {
+  /** Rises with each appointment. */
+  readonly epoch: number;
+  readonly node: NodeId;
+}
+
 /** What a node tells the others, so that they can send Sentinel clients to it. A port of 0 is none. */
 export interface SentinelStatus {
   /** False while the node starts or shuts down. */

@@ -45,6 +45,8 @@ export type Feature =
   | 'sharedSettings'
   /** Commands about clients reach those of other nodes. */
   | 'remoteClients'
+  /** A node passes on who the Sentinel master is, whatever the version of the cluster is. */
+  | 'appointments'
   | 'ephemeral';
 
 export interface Version {
@@ -94,7 +96,7 @@ export const VERSIONS: KnownVersions = [
     number: 5,
     dataFormat: 8,
     layouts: 'c6b54aa0b8b61131',
-    features: ['sharedSettings', 'remoteClients'],
+    features: ['sharedSettings', 'remoteClients', 'appointments'],
   },
 ];
 

@@ -370,8 +370,8 @@ export class Dispatcher {
   #isPaused(session: Session, entry: CommandEntry, argv: readonly Buffer[]): boolean {
     const { pause } = this.#context();
     if (pause.mode === 'all') return true;
-    // No client repeats an open transaction, and the requests that a hand-over waits for may need its locks.
-    if (pause.isOnlyForHandOver && (session.isClusterClient || session.openTransaction !== null)) return false;
+    // No client repeats an open transaction, and the requests that a switchover waits for may need its locks.
+    if (pause.isOnlyForSwitchover && (session.isClusterClient || session.openTransaction !== null)) return false;
     const isWrite = (call: Request): boolean =>
       call.entry.spec.mayReplicate || mayWrite(this.#context(), call.entry, call.argv);
     if ((entry.bits & ENTRY.exec) !== 0) return session.transaction?.queued.some(isWrite) === true;

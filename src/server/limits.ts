@@ -216,7 +216,7 @@ export const SENTINEL_ELECTION_WAIT_MS = 500;
 /** Time for which a master may be missing before it is replaced, in ms. A link that was reset is back within it. */
 export const SENTINEL_GRACE_MS = 200;
 /** Time for which a master that leaves waits for the requests that it has begun, in ms. */
-export const SENTINEL_HAND_OVER_MS = 2_000;
+export const SENTINEL_SWITCHOVER_MS = 2_000;
 /** Time between its last reply and the switch, in ms. A client that learns of the switch discards unread replies. */
 export const SENTINEL_READ_REPLIES_MS = 200;
 /** Time after the switch for which it still holds writes back, so that their clients can leave, in ms. */

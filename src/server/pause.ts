@@ -1,6 +1,6 @@
 /**
  * CLIENT PAUSE: until a deadline, no client's command runs ('all'), or none that may write ('write'). A Sentinel master
- * that leaves pauses writes too (sentinel/hand-over.ts), and neither pause ends the other.
+ * that leaves pauses writes too (sentinel/switchover.ts), and neither pause ends the other.
  */
 import type { Clock, TimerHandle, Timers } from '../base/platform.ts';
 
@@ -9,7 +9,7 @@ export class Pause {
   readonly #timers: Timers;
   readonly #onChange: () => void;
   #mode: 'none' | 'write' | 'all' = 'none';
-  #isHandingOver = false;
+  #isSwitchingOver = false;
   #untilMs = 0;
   #timer: TimerHandle | null = null;
 
@@ -21,15 +21,15 @@ export class Pause {
   }
 
   get mode(): 'none' | 'write' | 'all' {
-    return this.isOnlyForHandOver ? 'write' : this.#mode;
+    return this.isOnlyForSwitchover ? 'write' : this.#mode;
   }
 
-  get isOnlyForHandOver(): boolean {
-    return this.#isHandingOver && this.#mode === 'none';
+  get isOnlyForSwitchover(): boolean {
+    return this.#isSwitchingOver && this.#mode === 'none';
   }
 
-  holdForHandOver(isHandingOver: boolean): void {
-    this.#isHandingOver = isHandingOver;
+  holdForSwitchover(isSwitchingOver: boolean): void {
+    this.#isSwitchingOver = isSwitchingOver;
     this.#onChange();
   }
 

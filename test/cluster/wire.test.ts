@@ -412,7 +412,7 @@ const RELEASED_COMMANDS = [
 function sentinelExamples(): void {
   const ports = { port: 6379, tlsPort: 6390, rolePort: 6380, isRolePortLocal: false };
   exampleOf('sentinelStatus', { isAccepting: true, isInUse: true, ...ports });
-  exampleOf('sentinelMaster', { epoch: 7, node: 2 });
+  exampleOf('sentinelMaster', { epoch: 1_800_000_000_000, node: 2 });
   exampleOf('slowScript', 'FUNCTION');
   exampleOf('clientQuery', { id: 7, verb: 'kill', words: ['CLIENT', 'KILL', 'ID', '5'] });
   exampleOf('clientAnswer', { id: 7, count: 1, text: 'id=5\n' });

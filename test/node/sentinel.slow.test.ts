@@ -1,6 +1,7 @@
 /** Sentinel discovery while nodes fail, leave and freeze. Complete nodes in one virtual time. */
 import assert from 'node:assert/strict';
 import type { SettingValues } from '../../src/config/settings.ts';
+import { VERSIONS } from '../../src/cluster/versions.ts';
 import { OK, type PushReply } from '../../src/resp/reply.ts';
 import { Scene, THREE } from './scene.ts';
 import type { TestClient } from './small-cluster.ts';
@@ -128,6 +129,46 @@ describe('the sentinels of a cluster', () => {
     await scene.heal();
     await scene.cluster.time.pass(1_000);
     assert.deepEqual([await agreed(...THREE), heard(listener)], ['n1', []]);
+  });
+
+  it('keep the master when a node returns that knows more appointments, but only older ones', async () => {
+    await begin();
+    await agreed('n1');
+    await shutDown('n1');
+    const earlier = await agreed('n2', 'n3');
+    const others = THREE.filter((name) => name !== earlier);
+    cutLinks(earlier);
+    for (const name of others) if (scene.nodes.has(name)) await scene.stop(name);
+    for (const name of others) await scene.start(name);
+    await scene.cluster.ready(...others.map((name) => scene.nodes.get(name)));
+    const master = await agreed(...others);
+    const listener = await subscriber(others[0]);
+    await scene.heal();
+    await scene.cluster.time.pass(1_000);
+    assert.deepEqual([await agreed(...THREE), heard(listener)], [master, []]);
+  });
+
+  it('raise the epoch of the configuration with each new master, and not with a new leader', async () => {
+    await begin();
+    await agreed(...THREE);
+    const epoch = async () => Number(/config-epoch,(\d+)/.exec(String(await askAt('n2', 'SENTINEL MASTERS')))[1]);
+    await until(() => scene.nodes.get('n2').cluster.discovery.appointment.node !== 0);
+    const first = await epoch();
+    assert.deepEqual(await scene.ask('KAHUNA.CLUSTER TRANSFER 1 n2'), OK);
+    assert.equal(await epoch(), first);
+    await shutDown('n1');
+    assert.ok((await epoch()) > first);
+  });
+
+  it('name the leader beside a node of release 0.3.0, which knows no appointments', async () => {
+    scene = new Scene({ members: THREE, latencyMs: 2, values: { partitions: 1 } });
+    scene.cluster.builds.set('n3', [VERSIONS[0], VERSIONS[1]]);
+    await scene.startAll();
+    for (const name of ['n1', 'n2']) {
+      await scene.lead(name, 1);
+      await scene.cluster.time.pass(50);
+      assert.equal(await agreed(...THREE), name);
+    }
   });
 
   it('name the next leader to a client that asks right after the master has died', async () => {

@@ -137,7 +137,7 @@ describe('SENTINEL', () => {
     const { cluster } = await threeNodes();
     cluster.discovery.appoint(1);
     assert.equal(chooseMaster(cluster, new Set()).master.id, 2);
-    cluster.discovery.knowsAppointments = () => true;
+    cluster.nodeList = cluster.nodeList.map((node) => ({ ...node, newestVersion: 5 }));
     assert.equal(chooseMaster(cluster, new Set()).master.id, 1);
   });
 

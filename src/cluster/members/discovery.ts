@@ -4,7 +4,7 @@ import * as s from '../../base/schema.ts';
 import type { Discovery } from '../api.ts';
 import { defineMessage } from '../message-table.ts';
 import type { Messenger } from '../messenger.ts';
-import type { SentinelStatus } from '../status.ts';
+import type { Appointment, SentinelStatus } from '../status.ts';
 
 const SENTINEL_STATUS = defineMessage({
   name: 'sentinelStatus',
@@ -25,7 +25,7 @@ const SENTINEL_MASTER = defineMessage({
   name: 'sentinelMaster',
   kind: 130,
   since: 'advisory',
-  schema: s.struct({ epoch: s.u32, node: s.nodeId }),
+  schema: s.struct({ epoch: s.u64, node: s.nodeId }),
 });
 
 const STARTING: SentinelStatus = {
@@ -43,10 +43,8 @@ export class NodeDiscovery implements Discovery {
   readonly #node: NodeId;
   readonly #statuses = new Map<NodeId, SentinelStatus>();
   readonly #silenceMs: (node: NodeId) => number;
-  /** The nodes that have sent an appointment over their present link. */
-  readonly #appointing = new Set<NodeId>();
   /** The higher epoch wins, and then the higher node. */
-  #appointment: { readonly epoch: number; readonly node: NodeId } = { epoch: 0, node: 0 };
+  #appointment: Appointment = { epoch: 0, node: 0 };
 
   constructor(messenger: Messenger, node: NodeId, silenceMs: (node: NodeId) => number) {
     this.#messenger = messenger;
@@ -58,7 +56,6 @@ export class NodeDiscovery implements Discovery {
       this.onChange();
     });
     messenger.on(SENTINEL_MASTER, (from, heard) => {
-      this.#appointing.add(from);
       const known = this.#appointment;
       if ((heard.epoch - known.epoch || heard.node - known.node) <= 0) return;
       this.#appointment = heard;
@@ -67,8 +64,7 @@ export class NodeDiscovery implements Discovery {
     messenger.onLinkUp((other) => {
       // The node may have returned to a release that sends no status.
       this.#statuses.delete(other);
-      this.#appointing.delete(other);
-      // First, because a status without an appointment is the sign of release 0.3.0.
+      // First, because a leader that learns that Sentinel is in use appoints a master unless it knows one.
       messenger.send(other, SENTINEL_MASTER, this.#appointment);
       this.#tell(other);
     });
@@ -84,17 +80,19 @@ export class NodeDiscovery implements Discovery {
     for (const other of this.#messenger.connected) this.#tell(other);
   }
 
-  get appointed(): NodeId {
-    return this.#appointment.node;
+  get appointment(): Appointment {
+    return this.#appointment;
   }
 
+  /**
+   * The epoch follows the wall clock. With a mere count, a node that returns could have a higher one than the others,
+   * if they have restarted or missed its last appointment, and would depose their master. Skewed clocks can do no
+   * more harm than that.
+   */
   appoint(node: NodeId): void {
-    this.#appointment = { epoch: this.#appointment.epoch + 1, node };
+    const nowMs = Math.floor(this.#messenger.platform.clock.wallMs());
+    this.#appointment = { epoch: Math.max(this.#appointment.epoch + 1, nowMs), node };
     this.sendHeartbeat();
-  }
-
-  knowsAppointments(node: NodeId): boolean {
-    return node === this.#node || this.#appointing.has(node);
   }
 
   sendHeartbeat(): void {

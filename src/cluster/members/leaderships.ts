@@ -95,7 +95,8 @@ export class Leaderships {
     if (coordinator !== null) return [coordinator, 'the coordinator of its transactions'];
     // With several partitions, the master forwards most requests in any case, and an even load matters more.
     const isFree = topology.partitions.length === 1 && topology.list.pinned?.includes(partition.id) !== true;
-    if (isFree && partition.replicas.includes(discovery.appointed)) return [discovery.appointed, 'the Sentinel master'];
+    const master = discovery.appointment.node;
+    if (isFree && partition.replicas.includes(master)) return [master, 'the Sentinel master'];
     return [partition.replicas[0] ?? 0, 'the preferred leader'];
   }
 

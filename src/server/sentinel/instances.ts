@@ -29,10 +29,10 @@ export function describeMaster(client: AddressedClient, view: SentinelView): Map
   const isUp = view.master !== null && endpoint.port !== 0;
   return describe(client, view, { name, node, endpoint, role: 'master', isUp }, [
     ...roleFields('master'),
-    ['config-epoch', view.partition?.term ?? 0],
+    ['config-epoch', view.isAppointed ? cluster.discovery.appointment.epoch : (view.partition?.term ?? 0)],
     ['num-slaves', replicasOf(client, view).length],
     ['num-other-sentinels', otherSentinels(client).length],
-    ['quorum', quorumOf(cluster.nodes()).quorum],
+    ['quorum', quorumOf(view.nodes).quorum],
     ['failover-timeout', 180_000],
     ['parallel-syncs', 1],
   ]);
@@ -78,9 +78,9 @@ export function describeSentinels(client: AddressedClient, view: SentinelView): 
 }
 
 /** Every node serves reads. A node that is cut off lists none, which makes clients ask the next sentinel. */
-function replicasOf(client: AddressedClient, { named, isCutOff }: SentinelView): readonly NodeDescription[] {
+function replicasOf(client: AddressedClient, { nodes, named, isCutOff }: SentinelView): readonly NodeDescription[] {
   if (isCutOff) return [];
-  return client.context.cluster.nodes().filter((node) => node.id !== named.id && mainEndpoint(client, node).port !== 0);
+  return nodes.filter((node) => node.id !== named.id && mainEndpoint(client, node).port !== 0);
 }
 
 /** A node of an earlier release has no status, and does not know the command. */

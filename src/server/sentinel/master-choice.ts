@@ -6,15 +6,17 @@
  *
  * - The leader of the first partition that has a majority replaces a master that has failed, normally with itself. Raft
  *   has elected that node already, so Sentinel needs no election of its own.
- * - A master that shuts down or is drained appoints its successor (hand-over.ts).
+ * - A master that shuts down or is drained appoints its successor (switchover.ts).
  *
- * Nothing is stored. Before the first appointment, and beside nodes of release 0.3.0, the master is that leader.
+ * Nothing is stored. Before the first appointment, and beside nodes of an earlier release, the master is that leader.
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { Cluster } from '../../cluster/api.ts';
 import type { NodeDescription, PartitionDescription } from '../../cluster/status.ts';
+import { knowsFeature } from '../../cluster/versions.ts';
 
 export interface MasterChoice {
+  readonly nodes: readonly NodeDescription[];
   /** This node reaches too few others to serve clients, or to know where they should go. */
   readonly isCutOff: boolean;
   /** The nodes to which clients may be sent. Empty if this node is cut off. */
@@ -29,7 +31,7 @@ export interface MasterChoice {
   readonly partition: PartitionDescription | null;
 }
 
-const CUT_OFF: MasterChoice = {
+const CUT_OFF: Omit<MasterChoice, 'nodes'> = {
   isCutOff: true,
   healthy: new Set(),
   master: null,
@@ -42,8 +44,8 @@ const CUT_OFF: MasterChoice = {
 export function chooseMaster(cluster: Cluster, silent: ReadonlySet<NodeId>): MasterChoice {
   const { discovery } = cluster;
   const nodes = cluster.nodes();
-  const partition = firstWithMajority(cluster);
-  if (partition === undefined) return CUT_OFF;
+  const partition = firstWithMajority(nodes, cluster.partitions());
+  if (partition === undefined) return { ...CUT_OFF, nodes };
 
   const accepting = nodes.filter(
     ({ id, isConnected }) => isConnected && !silent.has(id) && discovery.statusOf(id)?.isAccepting !== false,
@@ -54,21 +56,26 @@ export function chooseMaster(cluster: Cluster, silent: ReadonlySet<NodeId>): Mas
   const successor = leader?.state === 'active' ? undefined : partition.replicas.find((id) => healthy.has(id));
   const candidate = leader === undefined ? null : (nodes.find(({ id }) => id === successor) ?? leader);
 
-  // A node whose link has just opened has sent no status yet, and must not change the master for that moment.
-  const namesLeader = ({ id, isConnected }: NodeDescription): boolean =>
-    isConnected && !discovery.knowsAppointments(id) && (discovery.statusOf(id) !== undefined || id === leader?.id);
-  const isAppointed = discovery.appointed !== 0 && !nodes.some(namesLeader);
-  const master = isAppointed ? (accepting.find(({ id }) => id === discovery.appointed) ?? null) : candidate;
+  const appointed = discovery.appointment.node;
+  const isAppointed = appointed !== 0 && nodes.every((node) => !node.isConnected || knowsAppointments(node));
+  const master = isAppointed ? (accepting.find(({ id }) => id === appointed) ?? null) : candidate;
   if (master !== null) healthy.add(master.id);
-  return { isCutOff: false, healthy, master, isAppointed, candidate, partition };
+  return { nodes, isCutOff: false, healthy, master, isAppointed, candidate, partition };
+}
+
+/** False for a node of an earlier release, and for one that is not connected. */
+export function knowsAppointments({ newestVersion }: NodeDescription): boolean {
+  return knowsFeature(newestVersion, 'appointments');
 }
 
 /** Undefined if this node is cut off. */
-export function firstWithMajority(cluster: Cluster): PartitionDescription | undefined {
-  const nodes = cluster.nodes();
+function firstWithMajority(
+  nodes: readonly NodeDescription[],
+  unsorted: readonly PartitionDescription[],
+): PartitionDescription | undefined {
   const connected = new Set(nodes.filter((node) => node.isConnected).map(({ id }) => id));
   const isReached = (partition: PartitionDescription): boolean => hasMajority(partition, (id) => connected.has(id));
-  const partitions = [...cluster.partitions()].sort((a, b) => a.firstSlot - b.firstSlot);
+  const partitions = unsorted.toSorted((a, b) => a.firstSlot - b.firstSlot);
   const { usable, quorum } = quorumOf(nodes);
   // A minority must not name a master of its own, unless it holds all partitions, which leaves none to the others.
   return usable >= quorum || partitions.every(isReached) ? partitions.find(isReached) : undefined;

@@ -10,12 +10,12 @@ import type { NodeId } from '../../base/ids.ts';
 import type { TimerHandle } from '../../base/platform.ts';
 import type { NodeDescription } from '../../cluster/status.ts';
 import type { ServerContext } from '../context.ts';
-import { SENTINEL_DISCONNECT_MS, SENTINEL_GRACE_MS, SENTINEL_HAND_OVER_MS, SENTINEL_RECONNECT_MS } from '../limits.ts';
+import { SENTINEL_DISCONNECT_MS, SENTINEL_GRACE_MS, SENTINEL_SWITCHOVER_MS, SENTINEL_RECONNECT_MS } from '../limits.ts';
 import { ClientDrain, isOperator } from '../session/client-drain.ts';
 import type { Session } from '../session/session.ts';
 import { eventsBetween, type Published, publishTo, SWITCH_CHANNEL } from './events.ts';
-import { handOver } from './hand-over.ts';
-import { chooseMaster, firstWithMajority, hasMajority, type MasterChoice, successorOf } from './master-choice.ts';
+import { switchOver } from './switchover.ts';
+import { chooseMaster, hasMajority, type MasterChoice, successorOf } from './master-choice.ts';
 import { SilenceWatch } from './silence-watch.ts';
 
 export interface SentinelHost
@@ -40,7 +40,7 @@ export class Sentinel {
   #isCutOff = false;
   #isUpdateDue = false;
   #published: Published | null = null;
-  #handingOver: Promise<void> | null = null;
+  #switchover: Promise<void> | null = null;
   #graceTimer: TimerHandle | null = null;
   #delayedSwitch: { readonly timer: TimerHandle; readonly publish: () => void } | null = null;
   /** Since when each unhealthy node has been so, in monotonic ms. */
@@ -70,17 +70,17 @@ export class Sentinel {
     this.#update();
   }
 
-  /** Tells the other nodes of a shutdown. A master first hands its clients over. */
+  /** Tells the other nodes of a shutdown. A master first moves its clients to a successor. */
   async leave(timeoutMs: number): Promise<void> {
     if (timeoutMs > 0) {
-      this.#beginHandOver(Math.min(timeoutMs / 4, SENTINEL_HAND_OVER_MS));
-      await this.#handingOver;
+      this.#beginSwitchover(Math.min(timeoutMs / 4, SENTINEL_SWITCHOVER_MS));
+      await this.#switchover;
     }
     this.#state = 'leaving';
     this.#announce();
     // Beside nodes of release 0.3.0, the master changes with the leader.
     if (this.#isInUse && this.#published?.master.isSelf === true) {
-      await this.waitForMaster(Math.min(timeoutMs / 2, SENTINEL_HAND_OVER_MS));
+      await this.waitForMaster(Math.min(timeoutMs / 2, SENTINEL_SWITCHOVER_MS));
     }
   }
 
@@ -164,16 +164,17 @@ export class Sentinel {
 
   #update(): void {
     const { cluster, platform } = this.#host;
-    const nodes = cluster.nodes();
+    let view = this.view();
+    const { nodes } = view;
     if (nodes.some(({ id }) => cluster.discovery.statusOf(id)?.isInUse === true)) this.markInUse();
     // The leader may still reach this node, and must not keep it as the master.
-    if (this.#isCutOff !== (firstWithMajority(cluster) === undefined)) {
-      this.#isCutOff = !this.#isCutOff;
+    if (this.#isCutOff !== view.isCutOff) {
+      this.#isCutOff = view.isCutOff;
       this.#announce();
+      view = this.view();
     }
-    if (this.#isInUse) this.#replaceMaster();
-    if (cluster.self.state !== 'active') this.#beginHandOver(SENTINEL_HAND_OVER_MS);
-    const view = this.view();
+    if (this.#isInUse && this.#replaceMaster(view)) view = this.view();
+    if (cluster.self.state !== 'active') this.#beginSwitchover(SENTINEL_SWITCHOVER_MS);
     const nowMs = platform.clock.monotonicMs();
     const down = nodes.filter(({ id }) => !view.healthy.has(id));
     this.#downSinceMs = new Map(down.map(({ id }) => [id, this.#downSinceMs.get(id) ?? nowMs]));
@@ -185,40 +186,42 @@ export class Sentinel {
     if (isSettled(view)) for (const end of [...this.#waiting]) end();
   }
 
-  /** The leader's part in master-choice.ts. */
-  #replaceMaster(): void {
+  /** The leader's part in master-choice.ts. Returns true if it has appointed a master. */
+  #replaceMaster({ nodes, master, isAppointed, candidate, partition, downMs }: SentinelView): boolean {
     const { discovery, self } = this.#host.cluster;
-    const { master, isAppointed, candidate, partition, downMs } = this.view();
-    if (partition?.leader !== self.id || candidate === null || candidate.id === discovery.appointed) return;
-    if (isAppointed && master !== null) return;
-    const isMember = this.#host.cluster.nodes().some(({ id }) => id === discovery.appointed);
-    const graceMs = isAppointed && isMember ? SENTINEL_GRACE_MS - downMs(discovery.appointed) : 0;
+    const appointed = discovery.appointment.node;
+    if (partition?.leader !== self.id || candidate === null || candidate.id === appointed) return false;
+    if (isAppointed && master !== null) return false;
+    const isMember = nodes.some(({ id }) => id === appointed);
+    const graceMs = isAppointed && isMember ? SENTINEL_GRACE_MS - downMs(appointed) : 0;
     if (graceMs > 0) {
       this.#graceTimer?.cancel();
       this.#graceTimer = this.#host.platform.timers.after(graceMs, () => this.#updateSoon());
-      return;
+      return false;
     }
     // A leader that is cut off finds the master silent, and its appointment would count when it returns.
-    if (hasMajority(partition, (node) => this.#silence.isJustHeard(node))) discovery.appoint(candidate.id);
+    if (!hasMajority(partition, (node) => this.#silence.isJustHeard(node))) return false;
+    discovery.appoint(candidate.id);
+    return true;
   }
 
   /** Does nothing unless this node is the master, and another one can be. */
-  #beginHandOver(answerMs: number): void {
+  #beginSwitchover(answerMs: number): void {
     const { discovery, self } = this.#host.cluster;
     const successor = (): NodeId | undefined => {
       const view = this.view();
       const isMaster = this.#state === 'serving' && view.isAppointed && view.master?.isSelf === true;
       return isMaster ? successorOf(self.id, view) : undefined;
     };
-    if (this.#handingOver !== null || successor() === undefined) return;
+    if (this.#switchover !== null || successor() === undefined) return;
     const appointSuccessor = (): void => {
       const node = successor();
       if (node === undefined) return;
       discovery.appoint(node);
       this.#update();
     };
-    this.#handingOver = handOver(this.#host, answerMs, appointSuccessor).then(() => {
-      this.#handingOver = null;
+    this.#switchover = switchOver(this.#host, answerMs, appointSuccessor).then(() => {
+      this.#switchover = null;
     });
   }
 
@@ -226,8 +229,10 @@ export class Sentinel {
     const { cluster, clients, log, settings } = this.#host;
     const name = settings.values['sentinel-master-name'];
     if (name === '') return;
-    for (const event of eventsBetween(before, after, name)) {
-      const sessions = [...clients.all()].filter(({ subscriptions }) => subscriptions !== null);
+    const events = eventsBetween(before, after, name);
+    const sessions =
+      events.length === 0 ? [] : [...clients.all()].filter(({ subscriptions }) => subscriptions !== null);
+    for (const event of events) {
       const publish = (): void => {
         for (const session of sessions) publishTo(session, event, this.#isInUse);
       };
@@ -261,7 +266,7 @@ export class Sentinel {
   /** redis-py and redis-rb subscribe to no events. They ask for the master again only when their connection ends. */
   async #disconnectClients(): Promise<void> {
     const { platform, cluster, log } = this.#host;
-    await this.#handingOver;
+    await this.#switchover;
     if (this.#state !== 'serving') return;
     const leaving = this.#movableClients();
     const all = (): readonly Session[] => leaving.filter((session) => !session.isClosed);

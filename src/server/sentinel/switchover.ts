@@ -18,18 +18,18 @@ import type { Session } from '../session/session.ts';
 /** Time between two checks of the unanswered requests, in ms. */
 const LOOK_MS = 10;
 
-export interface HandOverHost {
+export interface SwitchoverHost {
   readonly platform: Pick<Platform, 'clock' | 'timers'>;
-  readonly pause: Pick<Pause, 'holdForHandOver'>;
+  readonly pause: Pick<Pause, 'holdForSwitchover'>;
   readonly clients: { all(): Iterable<Session> };
 }
 
 /** Waits for requests for at most `answerMs`. Each of the two other waits is no longer than half of that. */
-export async function handOver(host: HandOverHost, answerMs: number, appointSuccessor: () => void): Promise<void> {
+export async function switchOver(host: SwitchoverHost, answerMs: number, appointSuccessor: () => void): Promise<void> {
   const { platform, pause, clients } = host;
   const pass = (ms: number): Promise<void> => new Promise((resolve) => platform.timers.after(ms, resolve));
   const deadlineMs = platform.clock.monotonicMs() + answerMs;
-  pause.holdForHandOver(true);
+  pause.holdForSwitchover(true);
 
   // WAIT and KAHUNA.WATCH change nothing, and `afterReplies` does not wait for a command that blocks on a key.
   const unanswered = new Set([...clients.all()].filter(({ replicaWait }) => replicaWait === null));
@@ -41,7 +41,7 @@ export async function handOver(host: HandOverHost, answerMs: number, appointSucc
   appointSuccessor();
   await pass(Math.min(SENTINEL_LEAVE_MS, answerMs / 2));
   for (const session of [...clients.all()]) if (mayAbortLater(session)) session.shut();
-  pause.holdForHandOver(false);
+  pause.holdForSwitchover(false);
   // The held writes begin at the end of this tick. Until then, a drain would take their clients for idle.
   await new Promise<void>((resolve) => platform.timers.endOfTick(resolve));
 }
