@@ -161,6 +161,10 @@ export class KahunaNode {
     return this.#setup.endpoint;
   }
 
+  get adminPort(): number | undefined {
+    return this.#setup.adminPort;
+  }
+
   get dataFolder(): string {
     return this.#setup.dataFolder;
   }

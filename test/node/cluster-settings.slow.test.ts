@@ -54,6 +54,21 @@ describe('a cluster setting', () => {
     assert.match(String(await ask('n3', 'KAHUNA.CLUSTER SETTINGS max-data-size')), origin);
   });
 
+  it('renames the master for the Sentinel clients of all nodes at once', async () => {
+    await start(everywhere({}));
+    const addressesOf = async (master: string): Promise<unknown[]> => {
+      const replies = [];
+      for (const name of THREE) replies.push(await ask(name, `SENTINEL GET-MASTER-ADDR-BY-NAME ${master}`));
+      return replies;
+    };
+    const [known, unknown] = [await addressesOf('mymaster'), await addressesOf('orders')];
+    for (const address of known) assert.match(String(address), /^\S+,\d+$/);
+    assert.notDeepEqual(unknown, known);
+    assert.deepEqual(await ask('n2', 'CONFIG SET sentinel-master-name orders'), OK);
+    assert.deepEqual([await addressesOf('orders'), await addressesOf('mymaster')], [known, unknown]);
+    for (const name of THREE) assert.match(String(await ask(name, 'SENTINEL MASTERS')), /^name,orders,/);
+  });
+
   it('is not undone by unchanged files, so a raised bound loses no key in restarts', async () => {
     await start(everywhere(CACHE));
     await scene.stop('n3');

@@ -1,6 +1,7 @@
 /**
  * Kahuna starts from the configuration and ACL files of current servers: from the stock redis.conf, and from files that
- * a real server has written and that name each of its settings, commands and categories.
+ * a real server has written and that name each of its settings, commands and categories. The last check is that
+ * of balanced-settings.ts.
  */
 import assert from 'node:assert/strict';
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -14,6 +15,7 @@ import { freePorts } from '../../harness/ports.ts';
 import { removeFolder, ServerProcess, temporaryFolder } from '../../harness/process.ts';
 import { type StepResult, stepLine } from '../../harness/report.ts';
 import { itemsOf, textOf } from '../../harness/resp.ts';
+import { checkBalancedSettings } from './balanced-settings.ts';
 
 /** Runs a server with a configuration file, on a free port and with its data in the folder. */
 async function withServer(
@@ -87,15 +89,20 @@ async function check(binary: string): Promise<string> {
   return `${lineCount} lines of settings, the ACL file${hasStockFile ? ', and the stock redis.conf' : ''}`;
 }
 
-const results: StepResult[] = [];
-for (const name of ['redis-8', 'valkey-9'] as const) {
-  const binary = provide(name);
+async function resultOf(name: string, run: () => Promise<string>): Promise<StepResult> {
   const startMs = performance.now();
-  const outcome = await check(binary).then(
+  const outcome = await run().then(
     (summary) => ({ verdict: 'passed', summary }) as const,
     (error: unknown) => ({ verdict: 'failed', summary: String(error) }) as const,
   );
-  results.push({ name: `files of ${name}`, tookMs: performance.now() - startMs, ...outcome });
+  return { name, tookMs: performance.now() - startMs, ...outcome };
 }
+
+const results: StepResult[] = [];
+for (const name of ['redis-8', 'valkey-9'] as const) {
+  const binary = provide(name);
+  results.push(await resultOf(`files of ${name}`, () => check(binary)));
+}
+results.push(await resultOf('three nodes behind HAProxy', checkBalancedSettings));
 console.log(`\n${results.map(stepLine).join('\n')}`);
 process.exit(results.some(({ verdict }) => verdict === 'failed') ? 1 : 0);
