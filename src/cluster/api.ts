@@ -399,6 +399,8 @@ export interface TextCatalog {
   readonly text: string;
   /** Called after each change, whichever node has made it. */
   onChange: () => void;
+  /** Resolves when this node knows the current text. Rejects with ReplyError. */
+  refresh(): Promise<void>;
   /**
    * Replaces the text if this revision is still the last one; otherwise resolves with false, and `text` is a later one.
    * When it resolves with true, every connected node uses the new text. Rejects with ReplyError.

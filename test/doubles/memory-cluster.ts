@@ -372,6 +372,7 @@ export class MemoryCluster implements Cluster {
     revision: 0,
     text: '',
     onChange: (): void => undefined,
+    refresh: (): Promise<void> => Promise.resolve(),
     replace: async (revision: number, text: string): Promise<boolean> => {
       await Promise.resolve();
       if (revision !== this.users.revision) return false;

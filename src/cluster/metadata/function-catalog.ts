@@ -9,12 +9,8 @@ import { decodeSender } from '../../commands/scripts/sender.ts';
 import { type FoundFunction, Libraries } from '../../commands/framework/libraries.ts';
 import { callsOf, type Job } from '../../partition/evaluate/job.ts';
 import { FUNCTIONS_BUSY } from '../../resp/errors.ts';
-import { ReplyError } from '../../resp/reply.ts';
 import type { FunctionCatalog } from '../api.ts';
-import type { SharedText } from './shared-text.ts';
-
-/** Attempts to change the libraries while other nodes change them, too. */
-const ATTEMPTS_MAX = 100;
+import { changeText, type SharedText } from './shared-text.ts';
 
 export class ReplicatedFunctions implements FunctionCatalog {
   readonly #text: Pick<SharedText, 'revision' | 'text' | 'isCurrent' | 'refresh' | 'replace'>;
@@ -53,18 +49,10 @@ export class ReplicatedFunctions implements FunctionCatalog {
   }
 
   change(change: (present: Libraries) => Libraries): Promise<void> {
-    const changed = this.#changes.then(() => this.#change(change));
+    const next = (): string => change(this.libraries).toText();
+    const changed = this.#changes.then(() => changeText(this.#text, FUNCTIONS_BUSY, next));
     this.#changes = whenSettled(changed);
     return changed;
-  }
-
-  /** If another node has changed the libraries meanwhile, makes the change again on top of that one. */
-  async #change(change: (present: Libraries) => Libraries): Promise<void> {
-    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      const { revision } = this.#text;
-      if (await this.#text.replace(revision, change(this.libraries).toText())) return;
-    }
-    throw new ReplyError(FUNCTIONS_BUSY);
   }
 
   /**

@@ -28,10 +28,8 @@ import {
   withEdits,
   withOffer,
 } from './settings-state.ts';
-import type { SharedText } from './shared-text.ts';
+import { changeText, type SharedText } from './shared-text.ts';
 
-/** Attempts to change the settings while others change them, too. */
-const ATTEMPTS_MAX = 100;
 /** Pause between two checks while CONFIG SET waits for the start of the node or of the cluster, in ms. */
 const CHECK_MS = 10;
 const NOT_CURRENT = tryAgain('this node does not know the settings of the cluster yet; nothing was changed');
@@ -241,19 +239,12 @@ export class SharedSettings implements ClusterSettings {
   }
 
   /** Applies the function to the latest state, again if another change comes first. Rejects with ReplyError. */
-  async #change(next: (state: SettingsState) => SettingsState): Promise<void> {
+  #change(next: (state: SettingsState) => SettingsState): Promise<void> {
     const { text } = this.#sources();
-    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      const { revision } = text;
+    return changeText(text, CONTENDED, () => {
       const changed = encodeState(next(decodeState(text.text)));
-      if (changed === text.text) {
-        await text.refresh();
-        if (text.revision === revision) return;
-      } else if (await text.replace(revision, changed)) {
-        return;
-      }
-    }
-    fail(CONTENDED);
+      return changed === text.text ? null : changed;
+    });
   }
 
   /** A new cluster begins with an earlier version, and so does a node that has lost its disk. */

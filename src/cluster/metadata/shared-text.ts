@@ -26,6 +26,8 @@ const NAMESPACE = 1;
 const PIECE = 64 * 1024;
 /** Pause before a node that has just started asks again for the current users, in ms. */
 const RETRY_MS = 100;
+/** Attempts to change a text while others change it, too. */
+const ATTEMPTS_MAX = 100;
 
 const internal = {
   group: 'server',
@@ -120,6 +122,28 @@ export interface TextGroup {
   /** Resolves when every connected node has applied the index. */
   appliedEverywhere(index: LogIndex): Promise<void>;
   readonly timers: Timers;
+}
+
+/**
+ * Replaces the text with the result of `next`, which is called again whenever another change comes first. It returns
+ * null if nothing is to change, which counts only if this node had the latest text. Rejects with ReplyError.
+ */
+export async function changeText(
+  shared: Pick<TextCatalog, 'revision' | 'refresh' | 'replace'>,
+  contended: ErrorReply,
+  next: () => string | null,
+): Promise<void> {
+  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    const { revision } = shared;
+    const text = next();
+    if (text === null) {
+      await shared.refresh();
+      if (shared.revision === revision) return;
+    } else if (await shared.replace(revision, text)) {
+      return;
+    }
+  }
+  throw new ReplyError(contended);
 }
 
 export class SharedText implements TextCatalog {

@@ -4,6 +4,7 @@
  */
 import { timingSafeEqual } from 'node:crypto';
 import type { TextCatalog } from '../../cluster/api.ts';
+import { changeText } from '../../cluster/metadata/shared-text.ts';
 import { genericError, USERS_BUSY } from '../../resp/errors.ts';
 import { ReplyError } from '../../resp/reply.ts';
 import type { CommandTable } from '../command-table.ts';
@@ -24,8 +25,6 @@ export const DEFAULT_USER = 'default';
 /** Users of the cluster, and bytes of all their rules: one atomic change of the data store holds them. */
 const USERS_MAX = 10_000;
 const USERS_BYTES_MAX = 900_000;
-/** Attempts to change the users while others change them, too. */
-const ATTEMPTS_MAX = 100;
 
 /** One state of a user; a change makes another object. */
 export class User implements StoredUser {
@@ -202,9 +201,7 @@ export class Users {
    * latest users, even if this node did not have them yet.
    */
   async #change(change: (users: Map<string, User>) => void): Promise<void> {
-    const { catalog } = this.#options;
-    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      const { revision } = catalog;
+    await changeText(this.#options.catalog, USERS_BUSY, () => {
       const users = new Map(this.#users);
       try {
         change(users);
@@ -217,13 +214,9 @@ export class Users {
       if (text.length > USERS_BYTES_MAX) {
         throw new ReplyError(genericError(`the rules of all users take at most ${USERS_BYTES_MAX} bytes`));
       }
-      if (await catalog.replace(revision, text)) return this.#forgetEdits();
-    }
-    throw new ReplyError(USERS_BUSY);
-  }
-
-  /** Each change is based on the users that are in force here, so it has stored the edits. */
-  #forgetEdits(): void {
+      return text;
+    });
+    // Each change is based on the users that are in force here, so it has stored the edits.
     if (this.#edits !== null) this.begin(this.#first, null);
   }
 
