@@ -82,7 +82,7 @@ describe('the history that a node keeps', () => {
     data['historyFloor'] = 40;
     keeper.mustReach(1, { index: 10, term: 3 });
     keeper.mustReach(2, { index: 20, term: 3 });
-    keeper.opened();
+    keeper.confirm('replicas');
     keeper.applied(1, 9, 3);
     void keeper.holds(1, 70);
     assert.equal(heldFloor(), 40, 'others may hold earlier ones');

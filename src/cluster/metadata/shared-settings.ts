@@ -13,10 +13,10 @@ import type { Logger } from '../../base/log.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import { CLUSTER_SETTING_NAMES, type Choice, type Choices, type Settings, textOf } from '../../config/live.ts';
 import type { SettingName } from '../../config/settings.ts';
-import type { SettingsRecord } from '../../config/settings-record.ts';
+import type { Section, SettingsRecord } from '../../config/settings-record.ts';
 import { fail, tryAgain } from '../../resp/errors.ts';
-import { ReplyError } from '../../resp/reply.ts';
 import type { ClusterSettings } from '../api.ts';
+import { SingleBackgroundTask } from '../rebalancing/single-background-task.ts';
 import type { Topology } from '../topology.ts';
 import type { Feature } from '../versions.ts';
 import {
@@ -53,31 +53,47 @@ export interface SettingsSources {
   readonly version: { has(feature: Feature): boolean; readonly isRising: boolean };
 }
 
+/**
+ * The stages of a node's start, in their order. `current`: its values are at least as recent as its start. `stored`: the
+ * cluster has its edits and its offer. `agreed`: all members have made their offers.
+ */
+const STAGES = ['starting', 'current', 'stored', 'agreed'] as const;
+type Stage = (typeof STAGES)[number];
+
 export class SharedSettings implements ClusterSettings {
+  /** Resolves when `isCurrent` has become true. */
+  readonly whenCurrent: Promise<void>;
+  #becameCurrent = (): void => undefined;
   readonly #host: SharedSettingsHost;
   readonly #sources: () => SettingsSources;
   /** The values of this node's file, environment and flags. */
   readonly #given: Choices;
-  /** The same, changed by CONFIG SET before version 5. */
+  /** What the next start compares its given values with, once it is recorded. */
+  #givenTexts: Section;
+  /** The given values, changed by CONFIG SET before version 5. */
   #own: Choices;
   /** Empty once the cluster has them. */
   readonly #edits: Map<SettingName, Edit>;
   #mustReopenOffers: boolean;
   #state: SettingsState;
   #revision: number;
-  #step: 'starting' | 'storing' | 'stored' | 'agreed' | 'closed' = 'starting';
-  #isCurrent = false;
-  #isGivenRecorded = false;
+  #stage: Stage = 'starting';
+  readonly #storing = new SingleBackgroundTask();
+  #isClosed = false;
 
   constructor(host: SharedSettingsHost, sources: () => SettingsSources) {
     this.#host = host;
     this.#sources = sources;
+    this.whenCurrent = new Promise((resolve) => {
+      this.#becameCurrent = resolve;
+    });
     const { settings, settingsRecord, topology } = host;
     const given = CLUSTER_SETTING_NAMES.flatMap((name) => {
       const source = settings.originOf(name)?.source;
       return source === undefined ? [] : [[name, this.#choice(textOf(settings.values, name), source)] as const];
     });
     this.#given = Object.fromEntries(given);
+    this.#givenTexts = new Map(given.map(([name, { text }]) => [name, text]));
     this.#own = this.#given;
     const recorded = settingsRecord.get('given');
     this.#edits = recorded === undefined ? new Map<SettingName, Edit>() : editsBetween(recorded, this.#given);
@@ -90,9 +106,8 @@ export class SharedSettings implements ClusterSettings {
 
   /** False until the values are at least as recent as the start of this node. Nothing may be evicted before. */
   get isCurrent(): boolean {
-    const { users } = this.#sources();
-    this.#isCurrent ||= users.isCurrent && !this.areShared;
-    return this.#isCurrent;
+    if (this.#stage === 'starting' && this.#sources().users.isCurrent && !this.areShared) this.#reach('current');
+    return this.#stage !== 'starting';
   }
 
   get areShared(): boolean {
@@ -113,7 +128,7 @@ export class SharedSettings implements ClusterSettings {
     this.#state = decodeState(text.text);
     this.#revision = text.revision;
     const known = { revision: String(text.revision), state: text.text };
-    if (this.#step !== 'closed') void settingsRecord.set('cluster', new Map(Object.entries(known)));
+    if (!this.#isClosed) void settingsRecord.set('cluster', new Map(Object.entries(known)));
     const before = settings.values;
     this.#adopt();
     for (const setting of CLUSTER_SETTING_NAMES) {
@@ -125,15 +140,18 @@ export class SharedSettings implements ClusterSettings {
 
   /** Stores what this node has to say about the settings, as soon as the cluster version allows it. */
   look(): void {
-    if (this.#step === 'storing' || this.#step === 'closed') return;
+    if (this.#isClosed) return;
     if (!this.areShared) {
       if (this.isCurrent) this.#recordGiven();
       return;
     }
-    if (this.#step === 'stored' && this.areAgreed) this.#warnOfOtherValues();
+    if (this.#stage === 'stored' && this.areAgreed) {
+      this.#reach('agreed');
+      this.#warnOfOtherValues();
+    }
     // The last offer may be missing because its node was removed.
     const isOfferDue = this.#state.offers !== null && this.#wouldChange();
-    if (this.#step === 'starting' || isOfferDue) void this.#store();
+    if (!this.#hasReached('stored') || isOfferDue) this.#storing.run(() => this.#store());
   }
 
   async set(changes: ReadonlyMap<SettingName, string>): Promise<void> {
@@ -153,24 +171,27 @@ export class SharedSettings implements ClusterSettings {
   }
 
   fileWasRewritten(written: ReadonlyMap<SettingName, string>): Promise<void> {
-    const { settingsRecord } = this.#host;
-    const before = this.#isGivenRecorded ? settingsRecord.get('given') : this.#givenTexts();
-    this.#isGivenRecorded = true;
     const shared = [...written].filter(([name]) => CLUSTER_SETTING_NAMES.includes(name));
-    return settingsRecord.set('given', new Map([...(before ?? []), ...shared]));
+    this.#givenTexts = new Map([...this.#givenTexts, ...shared]);
+    return this.#host.settingsRecord.set('given', this.#givenTexts);
   }
 
   close(): void {
-    this.#step = 'closed';
+    this.#isClosed = true;
+  }
+
+  #hasReached(stage: Stage): boolean {
+    return STAGES.indexOf(this.#stage) >= STAGES.indexOf(stage);
+  }
+
+  #reach(stage: Exclude<Stage, 'starting'>): void {
+    if (!this.#hasReached(stage)) this.#stage = stage;
+    this.#becameCurrent();
   }
 
   #choice(text: string, source: Choice['source']): Choice {
     const { topology, platform } = this.#host;
     return { text, source, node: topology.self.name, atMs: Math.floor(platform.clock.wallMs()) };
-  }
-
-  #givenTexts(): ReadonlyMap<string, string> {
-    return new Map(Object.entries(this.#given).map(([name, { text }]) => [name, text]));
   }
 
   /** The state with the edits and the offer of this node. */
@@ -190,24 +211,13 @@ export class SharedSettings implements ClusterSettings {
     this.#host.settings.adopt(offers === null ? choices : { ...this.#own, ...choices });
   }
 
+  /** Rejects with ReplyError, after which the next call of `look` tries again. */
   async #store(): Promise<void> {
-    const before = this.#step;
-    this.#step = 'storing';
-    let isStored = false;
-    try {
-      await this.#sources().text.refresh();
-      // A node whose change is refused, as on a full disk, must still serve its clients.
-      await this.#change((state) => this.#withOwn(state)).finally(() => {
-        this.#isCurrent = true;
-      });
-      isStored = true;
-    } catch (error) {
-      // The next call of `look` tries again.
-      if (!(error instanceof ReplyError)) throw error;
-    }
-    if (this.#isClosed()) return;
-    this.#step = isStored ? 'stored' : before;
-    if (!isStored) return;
+    await this.#sources().text.refresh();
+    // A node whose change is refused, as on a full disk, must still serve its clients.
+    await this.#change((state) => this.#withOwn(state)).finally(() => this.#reach('current'));
+    if (this.#isClosed) return;
+    this.#reach('stored');
     this.#edits.clear();
     this.#mustReopenOffers = false;
     this.#recordGiven();
@@ -215,17 +225,12 @@ export class SharedSettings implements ClusterSettings {
     this.#adopt();
   }
 
-  #isClosed(): boolean {
-    return this.#step === 'closed';
-  }
-
   #recordGiven(): void {
-    if (!this.#isGivenRecorded) void this.#host.settingsRecord.set('given', this.#givenTexts());
-    this.#isGivenRecorded = true;
+    const { settingsRecord } = this.#host;
+    if (settingsRecord.get('given') !== this.#givenTexts) void settingsRecord.set('given', this.#givenTexts);
   }
 
   #warnOfOtherValues(): void {
-    this.#step = 'agreed';
     const { settings, log } = this.#host;
     for (const setting of CLUSTER_SETTING_NAMES) {
       const [given, value] = [this.#given[setting]?.text, textOf(settings.values, setting)];
@@ -252,7 +257,7 @@ export class SharedSettings implements ClusterSettings {
     const { platform, settings } = this.#host;
     const deadlineMs = platform.clock.monotonicMs() + settings.values['command-timeout'];
     while (!this.isCurrent || (!this.areShared && this.#sources().version.isRising)) {
-      if (this.#isClosed() || platform.clock.monotonicMs() >= deadlineMs) fail(NOT_CURRENT);
+      if (this.#isClosed || platform.clock.monotonicMs() >= deadlineMs) fail(NOT_CURRENT);
       await new Promise<void>((resolve) => platform.timers.after(CHECK_MS, resolve));
     }
   }

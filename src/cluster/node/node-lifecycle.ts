@@ -32,6 +32,7 @@ export class NodeLifecycle {
       components.engine.durable.spaceChanged();
       components.diskRelief.look();
     };
+    void components.sharedSettings.whenCurrent.then(() => components.engine.durable.collector.settingsConfirmed());
     components.scrub.start();
     components.metadata.start();
     this.#runDue();
@@ -45,7 +46,6 @@ export class NodeLifecycle {
     components.bootstrap.tick();
     components.version.tick();
     components.sharedSettings.look();
-    if (components.sharedSettings.isCurrent) components.engine.durable.collector.settingsConfirmed();
     components.quarantine.tick();
     components.diskRelief.look();
     components.colocation.tick();

@@ -32,6 +32,12 @@ export interface Extent {
   readonly term: Term;
 }
 
+/**
+ * What a node must know after its start before it gives up history. `replicas`: `mustReach` has been called for all
+ * groups that need it. `settings`: the settings are those of the cluster.
+ */
+type Prerequisite = 'replicas' | 'settings';
+
 /** Versions may be kept longer than the retention by this share of it, within these bounds, in ms. */
 const LAG_DIVISOR = 8;
 const LAG_MIN_MS = 1_000;
@@ -44,16 +50,14 @@ export class HistoryKeeper {
   readonly #floors = new Map<GroupId, Timestamp>();
   /** Partitions whose holds may be incomplete, and the entry up to which they must be applied. */
   readonly #behind = new Map<GroupId, Extent>();
-  /** True until `#behind` is complete. */
-  #isOpening: boolean;
-  #awaitsSettings: boolean;
+  readonly #awaited = new Set<Prerequisite>();
 
   /** Starts with the holds that the store has for each group. */
   constructor(data: DataStore, settings: HistorySettings, { awaitsSettings = false } = {}) {
-    this.#awaitsSettings = awaitsSettings;
     this.#data = data;
     this.#settings = settings;
-    this.#isOpening = !data.isSameBoot;
+    if (!data.isSameBoot) this.#awaited.add('replicas');
+    if (awaitsSettings) this.#awaited.add('settings');
     for (const [group, { state }] of data.recovered) {
       if (state.length === 0) continue;
       const { holds, lastTimestamp } = decodePartitionState(state);
@@ -88,21 +92,11 @@ export class HistoryKeeper {
   }
 
   #mayKnowTooLittle(): boolean {
-    return (this.#isOpening || this.#awaitsSettings || this.#behind.size > 0) && this.#data.keepsHistory;
+    return (this.#awaited.size > 0 || this.#behind.size > 0) && this.#data.keepsHistory;
   }
 
-  /** The settings are those of the cluster. Returns false if that was known before. */
-  settingsConfirmed(): boolean {
-    const hasWaited = this.#awaitsSettings;
-    this.#awaitsSettings = false;
-    return hasWaited;
-  }
-
-  /** `mustReach` has been called for all groups that need it. */
-  opened(): void {
-    if (!this.#isOpening) return;
-    this.#isOpening = false;
-    this.settingsChanged();
+  confirm(prerequisite: Prerequisite): void {
+    if (this.#awaited.delete(prerequisite)) this.settingsChanged();
   }
 
   /** The holds of a group are known only once it was applied up to this entry, or to an entry of a later term. */

@@ -48,7 +48,7 @@ export class VersionCollector {
     this.runAfter(0);
     for (const replica of this.#replicas.values())
       if (!this.#options.data.isSameBoot && !replica.isQuarantined) this.#reachAgain(replica, replica.core.lastIndex);
-    this.#history.opened();
+    this.#history.confirm('replicas');
   }
 
   /** The replica's data is damaged and must not be used. */
@@ -79,8 +79,11 @@ export class VersionCollector {
     this.runAfter(0);
   }
 
+  /** The settings are those of the cluster. */
   settingsConfirmed(): void {
-    if (this.#history.settingsConfirmed()) this.settingsChanged();
+    if (this.#isClosed) return;
+    this.#history.confirm('settings');
+    this.runAfter(0);
   }
 
   runAfter(afterMs: number): void {
