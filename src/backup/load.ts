@@ -2,6 +2,7 @@
 import { ByteWriter } from '../base/bytes.ts';
 import { type GroupId, SLOT_COUNT } from '../base/ids.ts';
 import type { BackupRequests } from '../cluster/requests/backup-requests.ts';
+import { SHARED_TEXTS } from '../partition/records/backup/contents.ts';
 import { type Entry, writeEntry } from '../partition/records/backup/entries.ts';
 import type { Entries } from './chunks.ts';
 
@@ -39,7 +40,7 @@ export async function loadEntries(cluster: BackupRequests, entries: Entries): Pr
 async function* withRevisionsLast(entries: Entries): AsyncIterable<Entry> {
   const revisions: Entry[] = [];
   for await (const entry of entries) {
-    if (entry.slot === SLOT_COUNT && ['users', 'functions', 'settings'].includes(entry.key)) revisions.push(entry);
+    if (entry.slot === SLOT_COUNT && SHARED_TEXTS.includes(entry.key)) revisions.push(entry);
     else yield entry;
   }
   yield* revisions;

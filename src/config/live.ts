@@ -96,13 +96,13 @@ export function shownTextOf(values: SettingValues, name: SettingName): string {
   return isSecret && text !== '' ? SECRET_STARS : text;
 }
 
-function isValid(name: SettingName, text: string): boolean {
-  const spec = specOf(name);
+/** As `withText`, but null if the text is invalid. */
+function withValidText(values: SettingValues, name: SettingName, text: string): SettingValues | null {
+  if (text === textOf(values, name)) return values;
   try {
-    spec.kind.read(text, spec.default);
-    return true;
+    return withText(values, name, text);
   } catch (error) {
-    if (error instanceof InvalidValue) return false;
+    if (error instanceof SettingError) return null;
     throw error;
   }
 }
@@ -253,9 +253,9 @@ export class Settings {
     let values = this.current;
     for (const name of CLUSTER_SETTING_NAMES) {
       const choice = choices[name];
-      const isSame = choice?.text === textOf(values, name);
-      if (choice !== undefined && (isSame || isValid(name, choice.text))) {
-        if (!isSame) values = withText(values, name, choice.text);
+      const chosen = choice === undefined ? null : withValidText(values, name, choice.text);
+      if (choice !== undefined && chosen !== null) {
+        values = chosen;
         this.origins.set(name, choice);
       } else if (this.origins.delete(name)) {
         values = { ...values, [name]: this.currentDefaults[name] };

@@ -12,7 +12,7 @@ import { messageOf } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import type { Disk } from '../base/platform.ts';
 
-const SETTINGS_RECORD_FILE = 'settings-record';
+export const SETTINGS_RECORD_FILE = 'settings-record';
 
 /**
  * `given`: the cluster settings in this node's file, environment and flags. `cluster`: the cluster's settings as this node

@@ -24,7 +24,17 @@ import {
   yesNo,
 } from './kinds.ts';
 import { eventClasses, memoryOrPercent, percentiles } from './redis-kinds.ts';
-import { looserLimit, own, ownLive, ownShared, redis, redisLive, redisShared, type SettingSpec } from './specs.ts';
+import {
+  firstEnabled,
+  looserLimit,
+  own,
+  ownLive,
+  ownShared,
+  redis,
+  redisLive,
+  redisShared,
+  type SettingSpec,
+} from './specs.ts';
 import { TLS_SETTINGS } from './tls-settings.ts';
 import { type UserLimit, userLimits } from './user-limits.ts';
 
@@ -372,7 +382,7 @@ export const SETTINGS = {
       max: 255,
     }),
     default: 'mymaster',
-    reconcile: (a, b) => a || b,
+    reconcile: firstEnabled,
     doc: 'Name under which Sentinel clients find the cluster. If empty, no node answers as a sentinel.',
   }),
   'role-port': own<number | 'no' | 'auto'>('cluster', {
@@ -428,13 +438,13 @@ export const SETTINGS = {
   'balance-interval': ownShared('cluster', {
     kind: duration({ min: 0, max: DAY }),
     default: 10 * SECOND,
-    reconcile: (a, b) => a || b,
+    reconcile: firstEnabled,
     doc: 'Interval at which the balancer measures the partitions and takes one step. 0 disables the balancer.',
   }),
   'repair-after': ownShared('cluster', {
     kind: duration({ min: 0, max: 365 * DAY }),
     default: 300 * SECOND,
-    reconcile: (a, b) => a || b,
+    reconcile: firstEnabled,
     doc:
       'How long a node may be unreachable before the balancer moves its replicas to other nodes. 0 disables ' +
       'these repairs.',
@@ -569,7 +579,7 @@ export const SETTINGS = {
   'scrub-rate': ownShared('storage', {
     kind: memory({ min: 0, max: GB }),
     default: 256 * KB,
-    reconcile: (a, b) => a || b,
+    reconcile: firstEnabled,
     doc:
       'Bytes per second that each node reads to compare the replicas of the partitions that it leads. The other ' +
       'replicas read the same amount. A replica that differs from the majority is rebuilt. 0 disables the ' +

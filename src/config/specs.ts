@@ -67,5 +67,8 @@ export const redisShared = <T>(group: SettingGroup, given: Spec<T>): SettingSpec
 export const ownShared = <T>(group: SettingGroup, given: Spec<T>): SettingSpec<T> =>
   ownLive(group, { ...given, scope: 'cluster' });
 
+/** The first of two values that does not turn its feature off, as 0 and the empty text do. */
+export const firstEnabled = <T extends number | string>(a: T, b: T): T => (a === 0 || a === '' ? b : a);
+
 /** The looser of two limits for which 0 means that there is none. */
 export const looserLimit = (a: number, b: number): number => (a === 0 || b === 0 ? 0 : Math.max(a, b));

@@ -128,16 +128,20 @@ export class DataBound implements NodeDataLimit {
   }
 
   get status(): DataSizeStatus {
-    const { settings, topology } = this.#host;
+    const { settings } = this.#host;
     const { limitBytes } = this;
     if (limitBytes === 0)
       return { state: settings.values['max-data-size'] === 0 ? 'off' : 'upgrading', bytes: 0, limitBytes };
+    return { state: this.#isCounted() ? 'ok' : 'counting', bytes: this.#sum(), limitBytes };
+  }
+
+  /** True if the size of every partition is known. */
+  #isCounted(): boolean {
     const led = new Map([...this.#leaders].map(({ group, size }) => [group, size?.isCounted === true]));
-    const isCounted = topology.partitions.every(
+    return this.#host.topology.partitions.every(
       ({ id, firstSlot, lastSlot }) =>
         led.get(id) ?? this.#reports.bytesOf(id, { first: firstSlot, last: lastSlot }) !== null,
     );
-    return { state: isCounted ? 'ok' : 'counting', bytes: this.#sum(), limitBytes };
   }
 
   close(): void {
@@ -274,7 +278,7 @@ export class DataBound implements NodeDataLimit {
     const bytes = this.#sum();
     // The other nodes may be the ones that evict.
     if (this.#creditBytes !== null && bytes < this.#totalBytes) this.#account(bytes - this.#totalBytes);
-    if (this.#creditBytes !== null && bytes <= limitBytes && this.status.state === 'ok') this.#creditBytes = null;
+    if (this.#creditBytes !== null && bytes <= limitBytes && this.#isCounted()) this.#creditBytes = null;
     this.#totalBytes = bytes;
     this.#passBytes = this.#now() < this.#countWaitEndMs && this.#lacksCount() ? -1 : limitBytes;
     this.#wakeBytes = limitBytes * GOAL;

@@ -13,6 +13,7 @@ import { AssertionFailure } from '../../base/assert.ts';
 import { messageOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Disk } from '../../base/platform.ts';
+import { SETTINGS_RECORD_FILE } from '../../config/settings-record.ts';
 import { isLogFile } from '../../storage/log/damage.ts';
 import { PURPOSES } from '../../transport/handshake.ts';
 import { HandshakeRefused, REFUSALS } from '../../transport/refusals.ts';
@@ -32,7 +33,7 @@ const FOLDERS: Readonly<Record<string, (name: string) => boolean>> = {
   data: (name) => STORE_FILE.test(name),
   quarantine: (name) => GROUP_NAME.test(name.replace(UNFINISHED, '')),
 };
-const FILES = ['removal', 'settings-record', 'splits-by-default', 'time-lag', 'version'];
+const FILES = ['removal', SETTINGS_RECORD_FILE, 'splits-by-default', 'time-lag', 'version'];
 
 /** True if the token differs from the recorded one, and a member says that this node was removed. */
 export async function mustRejoin(check: BuildCheck, directory: string, token: string): Promise<boolean> {

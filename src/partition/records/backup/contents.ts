@@ -13,11 +13,11 @@ import { shiftedTime, shiftedValue } from './times.ts';
 import { elementPayload } from '../subrecords.ts';
 
 /** The metadata besides scripts that a backup takes. Members and holds belong to one cluster. */
-const SHARED_TEXTS = /^(users|functions|settings)(\/|$)/;
+export const SHARED_TEXTS: readonly string[] = ['users', 'functions', 'settings'];
 
 export function isInBackup({ slot, namespace, key }: EntryName): boolean {
   if (namespace === TRANSACTION_NAMESPACE) return false;
-  return slot !== METADATA_SLOT || namespace === 0 || SHARED_TEXTS.test(key);
+  return slot !== METADATA_SLOT || namespace === 0 || SHARED_TEXTS.some((name) => `${key}/`.startsWith(`${name}/`));
 }
 
 /** A record without its value stands for a long string. */
