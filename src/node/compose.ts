@@ -109,7 +109,7 @@ async function buildNode(options: NodeOptions): Promise<RunningNode> {
   const check = { platform: amongNodes, log, topology, secret: values['cluster-secret'], known: versions };
   const startingVersion = await findStartingVersion(check, topology.list, directory);
   const { raftLog, data } = await openStores(options, check, startingVersion, space);
-  const place = { disk: platform.disk, directory, log };
+  const place = { disk: platform.disk, timers: platform.timers, directory, log };
   // Without its replicas, the node is new to its cluster, whatever else the directory holds.
   const settingsRecord = raftLog.recovered.size === 0 ? new SettingsRecord(place) : await openSettingsRecord(place);
   const scripting = await startScripting(options, topology.nodes.length === 1 && !mayGrow);

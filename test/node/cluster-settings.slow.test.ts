@@ -171,6 +171,30 @@ describe('a cluster setting', () => {
     assert.deepEqual([...valuesOf(BOUND), ...valuesOf('merge-size')], [0, 0, 0, 2, 2, 2]);
   });
 
+  it('is not set back by an edit that the disk has refused to record at first', async () => {
+    const { cluster, nodes } = scene;
+    await start(everywhere({ [BOUND]: 1_000 }));
+    await scene.stop('n1');
+    const machineDisk = joined(cluster.machine('n1'));
+    let isFull = true;
+    const writeFileAtomically: Disk['writeFileAtomically'] = (path, content) =>
+      isFull && path.endsWith('/settings-record')
+        ? Promise.reject(Object.assign(new Error('no space left on device'), { code: 'ENOSPC' }))
+        : machineDisk.writeFileAtomically(path, content);
+    nodes.set('n1', await cluster.start('n1', { disk: { ...machineDisk, writeFileAtomically } }, { [BOUND]: 2_000 }));
+    await start({});
+    assert.deepEqual(valuesOf(BOUND), [2_000, 2_000, 2_000]);
+    isFull = false;
+    await cluster.time.pass(10_000);
+    // The write at the stop must not be the one that counts, because a crash has none.
+    isFull = true;
+    await scene.stop('n1');
+    await start({});
+    assert.deepEqual(await ask('n2', 'CONFIG SET max-data-size 3000'), OK);
+    await start({ n1: { [BOUND]: 2_000 } });
+    assert.deepEqual(valuesOf(BOUND), [3_000, 3_000, 3_000]);
+  });
+
   it('can be changed while min-replicas-to-write refuses all writes', async () => {
     await start(everywhere({ 'min-replicas-to-write': 5 }));
     assert.deepEqual(await ask('n1', 'CONFIG SET min-replicas-to-write 0'), OK);
