@@ -494,7 +494,10 @@ export const SETTINGS = {
   'command-timeout': ownLive('cluster', {
     kind: duration({ min: 100, max: 10 * MINUTE }),
     default: 5 * SECOND,
-    doc: 'Maximum time for which the cluster retries a command before the client receives an error.',
+    doc:
+      'Maximum time for which the cluster retries a command before the client receives an error. Start all nodes ' +
+      'with the same value. After `CONFIG SET` has raised it, a write whose leader was lost still waits for the next ' +
+      'leader only as long as before.',
   }),
   'election-timeout': own('cluster', {
     kind: duration({ min: 50, max: MINUTE }),

@@ -97,7 +97,13 @@ class Bench {
 
   #createRouter(peers: RemoteLeaders): Router {
     const topology = topologyWith(['a', 'b', 'c'], 1);
-    return routerOf(topology, { clock: this.time, timers: this.time, bootEpoch: 7, commandTimeoutMs: 1_000, peers });
+    return routerOf(topology, {
+      clock: this.time,
+      timers: this.time,
+      bootEpoch: 7,
+      commandTimeoutMs: () => 1_000,
+      peers,
+    });
   }
 
   submit(name: string, argv: readonly string[], { isNoTouch = false, mark = new WriteMark() } = {}): Work {

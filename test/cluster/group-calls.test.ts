@@ -18,7 +18,7 @@ const GROUPS = [1, 2, 3];
 function callsTo(answer: (group: GroupId, work: Work) => Reply, isEphemeralServed = false): GroupCalls {
   return new GroupCalls({
     clock: { monotonicMs: () => NOW_MS, wallMs: () => 0 },
-    commandTimeoutMs: 5_000,
+    commandTimeoutMs: () => 5_000,
     topology: { groups: GROUPS },
     routes: { ephemeral: Object.assign(new Route(EPHEMERAL_GROUP), { leader: isEphemeralServed ? 1 : 0 }) },
     router: { submitToGroup: (group, work) => work.complete(answer(group, work)) },

@@ -82,7 +82,7 @@ class World {
       timers: { endOfTick: (callback) => this.#due.push(callback) },
       node: SELF,
       bootEpoch: 5,
-      commandTimeoutMs: TIMEOUT_MS,
+      commandTimeoutMs: () => TIMEOUT_MS,
       progress: { lastProgressTo: () => this.graceUntilMs - TIMEOUT_MS },
       replicas: replicasOf(topology, () => replica),
       peers: {

@@ -22,7 +22,7 @@ export function routerOf(topology: LiveTopology, host: Partial<RouterHost> & Pic
     timers: { endOfTick: () => undefined },
     node: 1,
     bootEpoch: 1,
-    commandTimeoutMs: 5_000,
+    commandTimeoutMs: () => 5_000,
     replicas: new Map(),
     peers: {
       sendRequest: () => assert.fail('nothing is sent'),

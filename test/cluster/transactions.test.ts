@@ -103,7 +103,7 @@ class World {
       keyspaceStats: new KeyspaceStats(),
       eventDemand: new EventDemand(),
       encodingLimits: () => DEFAULT_ENCODING_LIMITS,
-      commandTimeoutMs: 5_000,
+      commandTimeoutMs: () => 5_000,
       topology: TOPOLOGY,
       keepsHistory: () => this.keepsHistory,
       version: { has: () => true },

@@ -26,7 +26,7 @@ const AGAIN_MS = 50;
 export interface ChangeFeedHost {
   readonly clock: Clock;
   readonly timers: Timers;
-  readonly commandTimeoutMs: number;
+  readonly commandTimeoutMs: () => number;
   readonly topology: Pick<LiveTopology, 'groups' | 'groupOf' | 'groupOfSlot'>;
   readonly calls: Pick<GroupCalls, 'latestTimestamp' | 'close' | 'changes' | 'revisions'>;
   readonly subscriptions: Pick<KeyChanges, 'attach'> & ChangeLogHost['subscriptions'];
@@ -95,7 +95,7 @@ export class ClusterChangeFeed implements ChangeFeed {
   }
 
   async #mustBeOver(at: Timestamp): Promise<void> {
-    const now = await this.#host.calls.latestTimestamp(this.#host.clock.monotonicMs() + this.#host.commandTimeoutMs);
+    const now = await this.#host.calls.latestTimestamp(this.#host.clock.monotonicMs() + this.#host.commandTimeoutMs());
     if (at > now) fail(futureTimestamp(Math.ceil((at - now) / timestampFromMs(1))));
   }
 

@@ -148,7 +148,7 @@ export class NodeComponents {
       version: this.version,
     }));
     const { values } = settings;
-    const commandTimeoutMs = values['command-timeout'];
+    const commandTimeoutMs = (): number => settings.values['command-timeout'];
     const alarm = new Alarm(platform, { gapMs: WAKE_GAP_MS, ring: runDue });
     this.alarm = alarm;
     const durable = new StorageClass({

@@ -52,6 +52,8 @@ export class NodeReplicas {
   readonly splitOff: SplitOff;
   readonly mergeIn: MergeIn;
   readonly #options: ClusterNodeOptions;
+  /** The setting `command-timeout` at the start of the node. */
+  readonly #startingTimeoutMs: number;
   readonly #components: NodeReplicasHost;
   readonly #durableHost: ReplicaHost<Replica>;
   /** Groups that have begun, or begun again, and are not open yet. */
@@ -68,6 +70,7 @@ export class NodeReplicas {
   constructor(options: ClusterNodeOptions, components: NodeReplicasHost) {
     const { engine, merges } = components;
     this.#options = options;
+    this.#startingTimeoutMs = options.settings.values['command-timeout'];
     this.#components = components;
     this.#durableHost = components.hostOf(engine.durable);
     this.splitOff = new SplitOff(engine, this.#begun);
@@ -267,7 +270,7 @@ export class NodeReplicas {
           timers: platform.timers,
         }),
         slotOf,
-        ...replicaSettings(this.#options),
+        ...replicaSettings(this.#options, this.#startingTimeoutMs),
         logFileBytes: LOG_FILES_PER_MEMORY * values['log-memory-size'] * this.#placementCount,
         applied: stored.applied,
         earlier: stored.earlier,

@@ -12,17 +12,20 @@ const REQUEST_WINDOW_SLACK_MS = 5_000;
 
 export function replicaSettings(
   options: ClusterNodeOptions,
+  startingTimeoutMs: number,
 ): Pick<ReplicaOptions, 'readConsistency' | 'leaseMs' | 'commandTimeoutMs' | 'requestWindowMs' | 'logMemoryBytes'> {
-  const { topology, mayGrow } = options;
-  const { values } = options.settings;
-  const commandTimeoutMs = values['command-timeout'];
+  const { topology, mayGrow, settings } = options;
+  const { values } = settings;
+  const commandTimeoutMs = (): number => settings.values['command-timeout'];
+  // A single node never retries requests: if it fails, its clients' requests fail with it.
+  const hasRetries = topology.nodes.length > 1 || mayGrow;
   return {
     readConsistency: values['read-consistency'] === 'lease' ? 'lease' : 'quorum',
     // The other nodes count whole ticks, the first of which may be short.
     leaseMs: ((electionTicksOf(values) - 1) * values['heartbeat-interval'] * LEASE_PER_MILLE) / 1_000,
     commandTimeoutMs,
-    // A single node never retries requests: if it fails, its clients' requests fail with it.
-    requestWindowMs: topology.nodes.length === 1 && !mayGrow ? 0 : commandTimeoutMs + REQUEST_WINDOW_SLACK_MS,
+    // CONFIG SET lowers the timeout of one node only, and the others go on repeating their requests for as long.
+    requestWindowMs: () => (hasRetries ? Math.max(startingTimeoutMs, commandTimeoutMs()) + REQUEST_WINDOW_SLACK_MS : 0),
     logMemoryBytes: values['log-memory-size'],
   };
 }

@@ -61,7 +61,7 @@ export interface DistributedTransactionsHost {
   readonly keyspaceStats: KeyspaceStats;
   readonly eventDemand: EventDemand;
   readonly encodingLimits: () => EncodingLimits;
-  readonly commandTimeoutMs: number;
+  readonly commandTimeoutMs: () => number;
   readonly keepsHistory: () => boolean;
   readonly topology: LiveTopology;
   readonly version: { has(feature: Feature): boolean };
@@ -88,7 +88,6 @@ export class DistributedTransactions implements Participants {
   readonly keyspaceStats: KeyspaceStats;
   readonly eventDemand: EventDemand;
   readonly encodingLimits: () => EncodingLimits;
-  readonly commandTimeoutMs: number;
   readonly stats = new TransactionStats();
   readonly #host: DistributedTransactionsHost;
   readonly asOfReads: AsOfReads;
@@ -111,11 +110,14 @@ export class DistributedTransactions implements Participants {
     this.keyspaceStats = host.keyspaceStats;
     this.eventDemand = host.eventDemand;
     this.encodingLimits = host.encodingLimits;
-    this.commandTimeoutMs = host.commandTimeoutMs;
     this.asOfReads = new AsOfReads(this, host.topology);
     this.#twoPhase = new TwoPhaseClient(this);
     this.#coordinator = new Coordinator(this, this.#twoPhase);
     this.#recovery = new Recovery(this, (id) => this.#isLost(id));
+  }
+
+  get commandTimeoutMs(): number {
+    return this.#host.commandTimeoutMs();
   }
 
   // -------------------------------------------------------------------------------------------------------------

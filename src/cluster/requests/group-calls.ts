@@ -32,7 +32,7 @@ import type { Router } from './router.ts';
 
 export interface GroupCallsHost {
   readonly clock: Clock;
-  readonly commandTimeoutMs: number;
+  readonly commandTimeoutMs: () => number;
   readonly topology: Pick<LiveTopology, 'groups'>;
   readonly routes: Pick<RouteTable, 'ephemeral'>;
   readonly router: Pick<Router, 'submitToGroup'>;
@@ -64,7 +64,7 @@ export class GroupCalls {
         isPart: true,
         protocol: 3,
         isNoTouch: true,
-        deadlineMs: options.deadlineMs ?? clock.monotonicMs() + commandTimeoutMs,
+        deadlineMs: options.deadlineMs ?? clock.monotonicMs() + commandTimeoutMs(),
         mark: options.mark ?? new WriteMark(),
         complete: (reply) => {
           resolve(decodedReply(reply));

@@ -10,6 +10,9 @@
  *
  * Leaders keep answers for longer than any deadline. But if this machine was suspended, deadlines come too late here,
  * and leaders may have dropped the answers. So writes from before the suspension are not repeated.
+ *
+ * CONFIG SET raises the command timeout of this node only, and other nodes do not keep answers for longer because of it.
+ * So a write that may have been applied waits for a leader no longer than the timeout with which the nodes were started.
  */
 import type { Alarm } from '../../base/alarm.ts';
 import { assert } from '../../base/assert.ts';
@@ -44,7 +47,7 @@ export interface RouterHost {
   readonly timers: Pick<Timers, 'endOfTick'>;
   readonly node: NodeId;
   readonly bootEpoch: number;
-  readonly commandTimeoutMs: number;
+  readonly commandTimeoutMs: () => number;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly peers: RequestSender;
   /** `released` publishes the messages that an answer carries, and returns the answer itself. */
@@ -77,6 +80,8 @@ const HELD_AGAIN_MS = 20;
 
 export class Router implements JobOwner {
   readonly #host: RouterHost;
+  /** The command timeout at the start of this node. */
+  readonly #startingTimeoutMs: number;
   readonly #routes: RouteTable;
   /** There has been only one partition since the start, so no request concerns several. */
   #wasAlwaysAlone: boolean;
@@ -101,6 +106,7 @@ export class Router implements JobOwner {
   constructor(routes: RouteTable, host: RouterHost) {
     this.#suspend = new SuspendWatch(host.clock);
     this.#host = host;
+    this.#startingTimeoutMs = host.commandTimeoutMs();
     this.#routes = routes;
     this.#wasAlwaysAlone = routes.only !== null;
   }
@@ -209,7 +215,7 @@ export class Router implements JobOwner {
       return Promise.resolve(this.#host.replicas.get(route.group)?.requests.unblock(job, how) ?? false);
     this.#unblocking.add(job);
     return new Promise((resolve) => {
-      this.#host.peers.sendUnblock(job, how, this.#host.commandTimeoutMs, (wasWaiting) => {
+      this.#host.peers.sendUnblock(job, how, this.#host.commandTimeoutMs(), (wasWaiting) => {
         this.#unblocking.delete(job);
         // Another leader may have the job by now, and was not asked.
         const hasEnded = wasWaiting && job.sentTo === sentTo && job.sentTerm === sentTerm;
@@ -414,12 +420,15 @@ export class Router implements JobOwner {
   }
 
   #graceUntilMs(route: Route): number {
-    return this.#host.progress.lastProgressTo(route) + this.#host.commandTimeoutMs;
+    return this.#host.progress.lastProgressTo(route) + this.#host.commandTimeoutMs();
   }
 
   #refuseHeld(route: Route, now: number): void {
+    const timeoutMs = this.#host.commandTimeoutMs();
+    const heldMsMax = (job: EntryJob): number =>
+      job.isRetry && job.mayWrite ? Math.min(timeoutMs, this.#startingTimeoutMs) : timeoutMs;
     const late = (job: EntryJob): boolean =>
-      job.deadlineMs <= now || now - job.heldSinceMs > this.#host.commandTimeoutMs || this.#abandoned.has(job.work);
+      job.deadlineMs <= now || now - job.heldSinceMs > heldMsMax(job) || this.#abandoned.has(job.work);
     if (!route.held.some(late)) return;
     const refused = route.held.filter(late);
     route.held = route.held.filter((job) => !late(job));

@@ -51,7 +51,6 @@ export class LeaderContext implements LeadingReplica {
   readonly slots: ReplicaOptions['slots'];
   readonly slotOf: ReplicaOptions['slotOf'];
   readonly transactionTag: string;
-  readonly commandTimeoutMs: number;
   readonly reader: ReplicaOptions['reader'];
   readonly scanner: ReplicaOptions['scanner'];
   readonly ephemeral: ReplicaOptions['ephemeral'];
@@ -72,6 +71,7 @@ export class LeaderContext implements LeadingReplica {
   readonly leadership: Leadership;
   readonly #services: NodeServices;
   readonly #parts: LeaderParts;
+  readonly #commandTimeoutMs: () => number;
   #members: { readonly confState: ConfState; readonly isSole: boolean } | null = null;
 
   constructor(services: NodeServices, options: ReplicaOptions, parts: LeaderParts) {
@@ -83,7 +83,7 @@ export class LeaderContext implements LeadingReplica {
     this.slots = options.slots;
     this.slotOf = options.slotOf;
     this.transactionTag = options.slots.first < SLOT_COUNT ? tagOfSlot(options.slots.first) : '';
-    this.commandTimeoutMs = options.commandTimeoutMs;
+    this.#commandTimeoutMs = options.commandTimeoutMs;
     this.reader = options.reader;
     this.scanner = options.scanner;
     this.ephemeral = options.ephemeral;
@@ -102,6 +102,10 @@ export class LeaderContext implements LeadingReplica {
     this.disks = parts.disks;
     this.wake = parts.wake;
     this.leadership = new Leadership(this, options);
+  }
+
+  get commandTimeoutMs(): number {
+    return this.#commandTimeoutMs();
   }
 
   get lacksReplicas(): boolean {

@@ -1,0 +1,68 @@
+/** A change of `command-timeout` while the nodes run. */
+import assert from 'node:assert/strict';
+import { mock } from 'node:test';
+import { LeaderContext } from '../../src/partition/replica/leader-context.ts';
+import { type ErrorReply, OK } from '../../src/resp/reply.ts';
+import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
+
+const COUNTER = `${LEFT}counter`;
+
+describe('CONFIG SET command-timeout', () => {
+  let scene: Scene;
+
+  beforeEach(async () => {
+    scene = await Scene.start({ members: THREE, latencyMs: 2 });
+    await scene.lead('n2', 1, 2);
+    await scene.cluster.ready(...scene.nodes.values());
+    assert.deepEqual(await scene.ask(`SET ${COUNTER} 0`), OK);
+  });
+  afterEach(() => {
+    mock.restoreAll();
+    return scene.close();
+  });
+
+  for (const words of [`SET ${LEFT}a 1`, `MSET ${LEFT}a 1 ${RIGHT}b 1`]) {
+    it(`lets ${words.split(' ')[0]} wait longer for a leader`, async () => {
+      const { cluster, client } = scene;
+      assert.deepEqual(await scene.ask('CONFIG SET command-timeout 30s'), OK);
+      scene.isolate('n1');
+      await cluster.time.pass(10_000);
+      client.send(...words.split(' '));
+      await cluster.time.pass(15_000);
+      await scene.heal();
+      await cluster.time.pass(2_000);
+      assert.deepEqual(client.take(), [OK]);
+    });
+  }
+
+  it('reaches the leaders, which never keep answers for less time than at their start', async () => {
+    const client = await scene.cluster.client('n2');
+    const propose = mock.method(LeaderContext.prototype, 'propose');
+    await scene.ask(`INCR ${COUNTER}`);
+    const leader = propose.mock.calls.map((call) => call.this as LeaderContext).find(({ group }) => group === 1);
+    const { window } = scene.replicaAt('n2', 1);
+    const times = (): number[] => [leader.commandTimeoutMs, window.requestWindowMs];
+    assert.deepEqual(await scene.ask('CONFIG SET command-timeout 30s', client), OK);
+    assert.deepEqual(times(), [30_000, 35_000]);
+    assert.deepEqual(await scene.ask('CONFIG SET command-timeout 1s', client), OK);
+    assert.deepEqual(times(), [1_000, 10_000]);
+  });
+
+  it('does not make a node repeat a write whose answer the other nodes have dropped', async () => {
+    const { cluster, client } = scene;
+    const other = await cluster.client('n2');
+    assert.deepEqual(await scene.ask('CONFIG SET command-timeout 60s'), OK);
+    client.send('INCR', COUNTER);
+    // The request has arrived, and its answer has not left.
+    await cluster.time.pass(3);
+    scene.isolate('n1');
+    for (let second = 0; second < 30; second++) {
+      await cluster.time.pass(1_000);
+      await scene.ask(`SET ${LEFT}other 1`, other);
+    }
+    await scene.heal();
+    await cluster.time.pass(2_000);
+    assert.equal(await scene.ask(`GET ${COUNTER}`, other), '1');
+    assert.match((client.take()[0] as ErrorReply).text, /^UNCERTAIN /);
+  });
+});
