@@ -212,10 +212,10 @@ export interface NodeReports {
   ask(node: NodeId, timeoutMs: number): Promise<NodeReport | null>;
 }
 
-/** CLIENT LIST, KILL or UNBLOCK, or the check of the target of CLIENT TRACKING. */
+/** CLIENT LIST, KILL or UNBLOCK, or the beginning or end of a redirection of CLIENT TRACKING. */
 export interface ClientQuery {
-  readonly verb: 'list' | 'kill' | 'unblock' | 'redirect';
-  /** The whole request, with one character per byte; for `redirect`, only the id. */
+  readonly verb: 'list' | 'kill' | 'unblock' | 'redirect' | 'release';
+  /** The whole request, with one character per byte; for a redirection, the ids of its target and its source. */
   readonly words: readonly string[];
 }
 
@@ -227,7 +227,7 @@ export interface ClientAnswer {
 
 /** The clients of this node, as other nodes use them. */
 export interface LocalClients {
-  answer(from: NodeId, query: ClientQuery): Promise<ClientAnswer>;
+  answer(query: ClientQuery): Promise<ClientAnswer>;
   /** Null stands for all keys. Returns false if the client is gone, or is no target of that node. */
   invalidate(from: NodeId, client: number, keys: readonly string[] | null): boolean;
   /** A client of another node could not be given an invalidation. */

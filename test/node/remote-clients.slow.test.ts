@@ -30,6 +30,17 @@ describe('the clients of a cluster', () => {
     return { reader, subscriber };
   }
 
+  /** Returns when n3 has handled the earlier messages of n1, and then the loss of their link. */
+  async function loseLinksOfN1(): Promise<void> {
+    // The first round trip lets n1 finish what waits for an answer of n3.
+    for (let i = 0; i < 2; i++) await namesIn('NODE n3');
+    const witness = await scene.cluster.client('n3');
+    scene.isolate('n1');
+    const { cluster } = scene.nodes.get('n3');
+    await scene.cluster.time.until(() => cluster.peerClients.nodes.length === 1);
+    await witness.call('PING');
+  }
+
   beforeEach(async () => {
     const values = { 'cluster-clients': CLUSTER_CLIENTS_PORT, 'notify-keyspace-events': '$E', partitions: 6 };
     scene = await Scene.start({ members: THREE, values });
@@ -75,6 +86,31 @@ describe('the clients of a cluster', () => {
     }
   });
 
+  it('are not reported as closed or unblocked if their node does not answer', async () => {
+    const [near, far] = [await open('n2', 'worker'), await open('n3', 'worker')];
+    const requests = ['CLIENT KILL NAME worker', `CLIENT UNBLOCK ${far.id}`, 'CLIENT KILL 192.0.2.1:1'];
+    const operators = await Promise.all(requests.map(() => scene.cluster.client('n1')));
+    scene.isolate('n3');
+    for (const [i, operator] of operators.entries()) operator.send(...requests[i].split(' '));
+    await scene.cluster.time.until(() => operators.every(({ replies }) => replies.length > 0));
+    assert.deepEqual(
+      operators.flatMap((operator) => operator.take()),
+      [
+        new ErrorReply('UNCERTAIN no answer from n3, whose clients may still be connected; closed on other nodes: 1'),
+        new ErrorReply('UNCERTAIN no answer from n3, whose client may still be blocked'),
+        new ErrorReply('UNCERTAIN no answer from n3, whose clients may still be connected; closed on other nodes: 0'),
+      ],
+    );
+    assert.deepEqual([near.client.isClosed, far.client.isClosed], [true, false]);
+  });
+
+  it('are closed by their address although another node does not answer', async () => {
+    const { client } = await open('n2', 'a');
+    const [, address] = / addr=(\S+)/.exec(String(await client.call('CLIENT', 'INFO')));
+    scene.isolate('n3');
+    assert.deepEqual(await scene.ask(`CLIENT KILL ${address}`), OK);
+  });
+
   it('get the invalidations that a client of another node redirects to them', async () => {
     const { reader, subscriber } = await redirected();
     await scene.ask('SET price 11');
@@ -98,6 +134,48 @@ describe('the clients of a cluster', () => {
     scene.isolate('n1');
     await scene.cluster.time.until(() => subscriber.isClosed);
     assert.equal(other.isClosed, false);
+  });
+
+  const ENDINGS: Readonly<Record<string, (reader: TestClient) => Promise<unknown>>> = {
+    'has stopped tracking': (reader) => scene.ask('CLIENT TRACKING OFF', reader),
+    'has been reset': (reader) => scene.ask('RESET', reader),
+    'has chosen another target': (reader) => scene.ask('CLIENT TRACKING ON', reader),
+    'has been closed': () => scene.ask('CLIENT KILL NAME reader'),
+    'has been closed while it began to track': async (reader) => {
+      const target = String(await reader.call('CLIENT', 'GETREDIR'));
+      await scene.ask('CLIENT TRACKING OFF', reader);
+      reader.send('CLIENT', 'TRACKING', 'ON', 'REDIRECT', target);
+      await scene.ask('CLIENT KILL NAME reader');
+    },
+  };
+  for (const [ending, end] of Object.entries(ENDINGS)) {
+    it(`outlive the link to a source of invalidations that ${ending}`, async () => {
+      const { reader, subscriber } = await redirected();
+      await end(reader);
+      await loseLinksOfN1();
+      assert.equal(subscriber.isClosed, false);
+    });
+  }
+
+  it('are closed with the link while one of their sources remains', async () => {
+    const { reader, subscriber } = await redirected();
+    const again = `CLIENT TRACKING ON REDIRECT ${await reader.call('CLIENT', 'GETREDIR')}`;
+    assert.deepEqual([await scene.ask(again), await scene.ask(again, reader)], [OK, OK]);
+    await scene.ask('CLIENT TRACKING OFF');
+    await loseLinksOfN1();
+    assert.equal(subscriber.isClosed, true);
+  });
+
+  it('follow the last CLIENT TRACKING of a pipeline or a transaction', async () => {
+    const { reader, subscriber } = await redirected();
+    const again = `CLIENT TRACKING ON REDIRECT ${await reader.call('CLIENT', 'GETREDIR')}`;
+    const requests = [again, 'CLIENT TRACKING OFF', 'MULTI', again, 'CLIENT TRACKING OFF', 'EXEC'];
+    for (const request of requests) reader.send(...request.split(' '));
+    await scene.cluster.time.until(() => reader.replies.length === requests.length);
+    reader.take();
+    assert.equal(await scene.ask('CLIENT GETREDIR', reader), -1);
+    await loseLinksOfN1();
+    assert.equal(subscriber.isClosed, false);
   });
 
   it('get each keyspace event once if they subscribe at every master of the map', async () => {

@@ -13,7 +13,7 @@ const QUERY = defineMessage({
   since: 'remoteClients',
   schema: s.struct({
     id: s.u32,
-    verb: s.enumeration(['list', 'kill', 'unblock', 'redirect']),
+    verb: s.enumeration(['list', 'kill', 'unblock', 'redirect', 'release']),
     words: s.list(s.latin1),
   }),
 });
@@ -50,7 +50,7 @@ export class ClientQueries implements PeerClients {
     this.#version = version;
     this.#calls = new PeerCalls(messenger, ANSWER);
     messenger.on(QUERY, (from, { id, ...query }) => {
-      const answering = this.#clients?.answer(from, query) ?? Promise.resolve(NO_CLIENTS);
+      const answering = this.#clients?.answer(query) ?? Promise.resolve(NO_CLIENTS);
       void answering.then((answer) => messenger.send(from, ANSWER, { id, ...answer }));
     });
     messenger.on(INVALIDATION, (from, { client, keys }) => {

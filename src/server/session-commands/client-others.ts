@@ -5,6 +5,7 @@ import {
   CLIENT_UNBLOCK_REASON,
   NO_SUCH_CLIENT,
   fail,
+  uncertain,
   unknownSubcommandOrArity,
 } from '../../resp/errors.ts';
 import { OK, VerbatimReply } from '../../resp/reply.ts';
@@ -28,6 +29,7 @@ const list = sessionCommand({
     const own = listClients(session, clients, argv).text;
     const nodes = nodesToAsk(session, 'LIST', argv);
     if (nodes.length === 0) return new VerbatimReply('txt', own);
+    // Applications poll this command, as BullMQ does, so a node that is failing is left out and causes no error.
     return remoteClients.ask(nodes, 'list', argv).then((others) => new VerbatimReply('txt', own + others.text));
   },
 });
@@ -46,7 +48,11 @@ const kill = sessionCommand({
     // The old form means one client, and a client of another node may have the same address.
     const nodes = argv.length === 3 && own > 0 ? [] : nodesToAsk(session, 'KILL', argv);
     if (nodes.length === 0) return replyTo(own);
-    return remoteClients.ask(nodes, 'kill', argv).then((others) => replyTo(own + others.count));
+    return remoteClients.ask(nodes, 'kill', argv).then(({ count, silent }) => {
+      if (silent.length === 0 || (argv.length === 3 && count > 0)) return replyTo(own + count);
+      const outcome = `whose clients may still be connected; closed on other nodes: ${own + count}`;
+      return uncertain(`no answer from ${silent.join(', ')}, ${outcome}`);
+    });
   },
 });
 
@@ -94,7 +100,11 @@ const unblock = sessionCommand({
       return fail(CLIENT_UNBLOCK_REASON);
     const node = remoteClients.nodeOf(mustIntegerAt(argv, 2));
     if (node === undefined) return unblockClient(clients, argv);
-    return remoteClients.ask([node], 'unblock', argv).then(({ count }) => count);
+    return remoteClients
+      .ask([node], 'unblock', argv)
+      .then(({ count, silent: [name] }) =>
+        name === undefined ? count : uncertain(`no answer from ${name}, whose client may still be blocked`),
+      );
   },
 });
 

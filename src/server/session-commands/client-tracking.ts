@@ -55,9 +55,12 @@ const trackingSpec = sessionCommand({
     mustFit(request, session.tracking);
     const node = request.redirect === 0 ? undefined : remoteClients.nodeOf(request.redirect);
     if (node === undefined) return start(session, request, tracking);
-    return remoteClients
-      .redirectTo(node, request.redirect)
-      .then((exists) => (exists ? start(session, request, tracking) : TRACKING_REDIRECT_UNKNOWN));
+    return remoteClients.redirectTo(node, request.redirect, session.id).then(async (exists) => {
+      const reply = exists ? await start(session, request, tracking) : TRACKING_REDIRECT_UNKNOWN;
+      // The session has been closed meanwhile, or the other node may still carry out a request that it has not answered.
+      if (session.tracking?.options.redirect !== request.redirect) remoteClients.release(request.redirect, session.id);
+      return reply;
+    });
   },
 });
 

@@ -47,8 +47,12 @@ export interface TrackingHost {
   /** `tracking-table-max-keys`; 0 = no limit. */
   keysMax(): number;
   client(id: number): TrackingClient | undefined;
-  /** Sends the message to a client of another node. Returns false if that cannot be reached. */
-  readonly remoteClients: { send(id: number, message: Invalidation): boolean };
+  readonly remoteClients: {
+    /** Sends the message to a client of another node. Returns false if that cannot be reached. */
+    send(id: number, message: Invalidation): boolean;
+    /** The source no longer redirects to the target, which may be any id. */
+    release(target: number, source: number): void;
+  };
 }
 
 /** The invalidation messages for one client. */
@@ -136,6 +140,7 @@ export class Tracking implements ChangeListener, TickMember {
   start(client: TrackingClient, options: TrackingOptions, prefixes: readonly string[]): void {
     this.#listen();
     const tracking = client.tracking ?? new ClientTracking(options);
+    if (tracking.options.redirect !== options.redirect) this.#releaseTarget(client, tracking);
     tracking.options = options;
     tracking.isRedirectBroken = false;
     if (client.tracking === null) client.setTracking(tracking);
@@ -152,9 +157,14 @@ export class Tracking implements ChangeListener, TickMember {
     const { tracking } = client;
     if (tracking === null) return;
     for (const prefix of tracking.prefixes) this.#prefixes.delete(prefix, client);
+    this.#releaseTarget(client, tracking);
     client.setTracking(null);
     this.#clients.delete(client);
     this.#outdated.delete(client);
+  }
+
+  #releaseTarget(client: TrackingClient, { options: { redirect } }: ClientTracking): void {
+    if (redirect !== 0) this.#host.remoteClients.release(redirect, client.id);
   }
 
   /** Called once a second. */
