@@ -8,17 +8,17 @@
  *   all that this machine has.
  * - The machine's hosts file may map its name to a loopback address, which tells nothing about the address that the
  *   others use. The node then listens on all addresses, unless the cluster may be meant for this machine alone.
+ *   The names of the other members decide that, so the node waits until one of them resolves.
  */
 import { isIP } from 'node:net';
 import { KahunaError, messageOf } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import type { Platform } from '../base/platform.ts';
-import { isLoopback } from '../server/addresses.ts';
+import { isLoopback, WILDCARDS } from '../server/addresses.ts';
 import { isNameError } from './name-resolver.ts';
 
 export const OWN_NAME_WAIT_MS = 60_000;
 const AGAIN_MS = 500;
-const WILDCARDS = ['0.0.0.0', '::'];
 /** Debian and Ubuntu map the name of the machine to this address. */
 const DEBIAN_PLACEHOLDER = '127.0.1.1';
 /** The address is another machine's, its family is disabled, or it is link-local and lacks its interface. */
@@ -46,6 +46,12 @@ interface Usable {
   readonly obstacle: string;
 }
 
+/** What the names of the other members tell about their machines. */
+interface Others {
+  readonly isAnyElsewhere: boolean;
+  readonly unresolved: readonly string[];
+}
+
 /** Rejects with KahunaError 'LISTEN' if the name does not lead to this machine in time. */
 export async function findOwnAddresses(name: OwnName, components: Components): Promise<readonly string[]> {
   const { host, isAnnounced, otherHosts, hasSecret } = name;
@@ -56,17 +62,26 @@ export async function findOwnAddresses(name: OwnName, components: Components): P
   const { log } = components;
   const isPlaceholder = addresses.includes(DEBIAN_PLACEHOLDER);
   // Members on other machines may also join or be published later. Only a secret makes it safe to expect them.
-  if ((isPlaceholder && hasSecret) || (await isAnyElsewhere(otherHosts, components))) {
+  const others = isPlaceholder && hasSecret ? null : await waitForOthers(otherHosts, components);
+  if (others === null || others.isAnyElsewhere) {
     log.info('the name of this node is a loopback address here; other nodes are accepted on all addresses', { host });
     return (await usableAmong(WILDCARDS, components)).addresses;
   }
-  if (isPlaceholder)
+  const { unresolved } = others;
+  if (unresolved.length > 0) {
+    const advice =
+      'if an unresolved member is on another machine, restart this node once that name resolves, or set cluster-host';
+    log.warn(`the name of this node is a loopback address here, so only this machine can connect; ${advice}`, {
+      host,
+      unresolved,
+    });
+  } else if (isPlaceholder)
     log.warn('the name of this node is a loopback address here; set cluster-secret to accept other machines', { host });
   return addresses;
 }
 
 async function waitForAddresses(host: string, components: Components): Promise<readonly string[]> {
-  const { clock, timers, log } = components;
+  const { clock, log } = components;
   const deadlineMs = clock.monotonicMs() + OWN_NAME_WAIT_MS;
   const seconds = OWN_NAME_WAIT_MS / 1_000;
   let found = await usableOf(host, components);
@@ -78,7 +93,7 @@ async function waitForAddresses(host: string, components: Components): Promise<r
       const what = `cannot accept other nodes on ${host} (initial-cluster, cluster-host)`;
       throw new KahunaError('LISTEN', `${what} after ${seconds} s: ${found.obstacle}`);
     }
-    await new Promise<void>((resolve) => timers.after(AGAIN_MS, resolve));
+    await pause(components);
     found = await usableOf(host, components);
   }
   log.info('the name of this node leads to this machine now', { host });
@@ -110,8 +125,31 @@ async function usableAmong(candidates: readonly string[], { network }: Component
   return { addresses: [...addresses], obstacle };
 }
 
-/** A name that does not resolve yet does not count. */
-async function isAnyElsewhere(hosts: readonly string[], { addressesOf }: Components): Promise<boolean> {
+/** A node that resolves no other name can connect to no member, so the wait delays little. It ends without an error. */
+async function waitForOthers(hosts: readonly string[], components: Components): Promise<Others> {
+  const { clock, log } = components;
+  const deadlineMs = clock.monotonicMs() + OWN_NAME_WAIT_MS;
+  const isUnknown = ({ unresolved }: Others): boolean => hosts.length > 0 && unresolved.length === hosts.length;
+  let others = await locate(hosts, components);
+  if (isUnknown(others)) {
+    const wait = `waiting up to ${OWN_NAME_WAIT_MS / 1_000} s for the name of another member`;
+    log.warn(`the name of this node is a loopback address here; ${wait}`, { unresolved: hosts });
+  }
+  while (isUnknown(others) && clock.monotonicMs() < deadlineMs) {
+    await pause(components);
+    others = await locate(hosts, components);
+  }
+  return others;
+}
+
+async function locate(hosts: readonly string[], { addressesOf }: Components): Promise<Others> {
   const results = await Promise.allSettled(hosts.map(addressesOf));
-  return results.some((result) => result.status === 'fulfilled' && !result.value.some(isLoopback));
+  return {
+    isAnyElsewhere: results.some((result) => result.status === 'fulfilled' && !result.value.some(isLoopback)),
+    unresolved: hosts.filter((_, i) => results[i]?.status === 'rejected'),
+  };
+}
+
+function pause({ timers }: Components): Promise<void> {
+  return new Promise((resolve) => timers.after(AGAIN_MS, resolve));
 }

@@ -14,9 +14,11 @@ export function isLoopback(address: string): boolean {
   );
 }
 
-/** True for the hosts on which a server listens to accept connections to any address. */
+/** The hosts on which a server listens to accept connections to any address. */
+export const WILDCARDS: readonly string[] = ['0.0.0.0', '::'];
+
 export function isWildcard(host: string): boolean {
-  return host === '0.0.0.0' || host === '::';
+  return WILDCARDS.includes(host);
 }
 
 export function isHostName(host: string): boolean {

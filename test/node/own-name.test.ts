@@ -86,12 +86,36 @@ describe('the addresses on which a node accepts other nodes', () => {
 
   it('are all of the machine for the placeholder of Debian, if a secret protects them', async () => {
     assert.equal(await found({ a: ['127.0.1.1'] }, { otherHosts: [], hasSecret: true }), ALL);
-    const unprotected = searching({ a: ['127.0.1.1'], b: ['127.0.1.1'] });
+    const unprotected = searching({ a: ['127.0.1.1'], b: ['127.0.1.1'], c: ['127.0.1.1'] });
     await unprotected.time.settle();
     assert.deepEqual([unprotected.outcome, unprotected.levels], ['127.0.1.1', ['warn']]);
   });
 
+  it('are chosen for a loopback name only once the name of another member resolves', async () => {
+    for (const [c, outcome] of [
+      ['192.0.2.3', ALL],
+      ['127.0.0.3', '127.0.0.1'],
+    ]) {
+      const state = searching({ a: ['127.0.0.1'] });
+      await state.time.pass(OWN_NAME_WAIT_MS / 2);
+      assert.deepEqual([state.outcome, state.levels], ['waiting', ['warn']]);
+      state.hosts['c'] = [c];
+      await state.time.pass(1_000);
+      assert.equal(state.outcome, outcome);
+    }
+  });
+
+  it('stay on loopback, with a warning, if it remains unknown where a member is', async () => {
+    const none = searching({ a: ['127.0.0.1'] });
+    await none.time.pass(OWN_NAME_WAIT_MS + 1_000);
+    assert.deepEqual([none.outcome, none.levels], ['127.0.0.1', ['warn', 'warn']]);
+    const one = searching({ a: ['127.0.0.1'], b: ['127.0.0.2'] });
+    await one.time.settle();
+    assert.deepEqual([one.outcome, one.levels], ['127.0.0.1', ['warn']]);
+  });
+
   it('stay on loopback for a cluster on one machine, for localhost, and behind a proxy', async () => {
+    assert.equal(await found({ a: ['127.0.0.1'] }, { otherHosts: [] }), '127.0.0.1');
     assert.equal(await found({ a: ['127.0.0.1'], b: ['127.0.0.2'] }, { hasSecret: true }), '127.0.0.1');
     const hosts = { a: ['127.0.1.1'], localhost: ['127.0.0.1'], b: ['192.0.2.2'] };
     assert.equal(await found(hosts, { host: 'localhost', hasSecret: true }), '127.0.0.1');
