@@ -1,7 +1,9 @@
 /** Updates of a release, with Helm and a real control plane. kubelet.ts says what runs in the pods. */
 import assert from 'node:assert/strict';
+import { join } from 'node:path';
 
 import { waitFor } from '../../harness/wait.ts';
+import { adviceIfMissing, extractRelease, LAST_RELEASE } from '../upgrade/releases.ts';
 import { check } from './checks.ts';
 import { APPS, CORE, ControlPlane } from './control-plane.ts';
 import { LIMIT_MS } from './engine.ts';
@@ -9,6 +11,7 @@ import { Kubelet, type LivePod } from './kubelet.ts';
 import { CHART } from './manifests.ts';
 
 const SET = `${APPS}/statefulsets/kahuna`;
+const CHART_PATH = 'deploy/helm/kahuna';
 const ALL = ['kahuna-2', 'kahuna-1', 'kahuna-0'];
 const IMMUTABLE = /updates to statefulset spec .* are forbidden/;
 
@@ -24,6 +27,7 @@ export async function checkRollouts(): Promise<void> {
   const plane = await ControlPlane.start();
   const scene = { plane, kubelet: new Kubelet(plane) };
   const steps: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
+    [`upgrade from the chart of ${LAST_RELEASE.name}`]: checkReleasedChart,
     'install, adopt a release': checkAdoption,
     'a pod is down': checkPodDown,
     'a pod fails midway': checkFailureMidway,
@@ -57,6 +61,43 @@ async function finish({ kubelet }: Scene): Promise<string[]> {
   kubelet.healthOf = () => 'ready';
   await soon('the end of the update', () => kubelet.rolloutStates.join() === 'all pods are updated and available');
   return kubelet.created.splice(0);
+}
+
+/** The first upgrade already keeps the majority, with either way to pass the values, and Helm can undo it. */
+async function checkReleasedChart(scene: Scene): Promise<void> {
+  const { plane, kubelet } = scene;
+  const advice = adviceIfMissing(LAST_RELEASE.commit);
+  if (advice !== null) throw new Error(advice);
+  const released = join(await extractRelease(LAST_RELEASE.commit, CHART_PATH), CHART_PATH);
+  const secrets = async (): Promise<object> =>
+    (await plane.call<{ data: object }>('GET', `${CORE}/secrets/kahuna`)).data;
+  await plane.helm('install', 'kahuna', released, '--set', 'minReadySeconds=0', '--wait');
+  assert.equal(kubelet.created.splice(0).length, ALL.length);
+  const firstSecrets = await secrets();
+
+  kubelet.healthOf = ({ metadata }) => (metadata.name === 'kahuna-0' ? 'unready' : 'ready');
+  await soon('a pod is down', async () => (await statusOfSet(scene)).readyReplicas === ALL.length - 1);
+  await plane.helm('upgrade', 'kahuna', CHART, '--set', 'minReadySeconds=0');
+  await soon('a pod is replaced', () => kubelet.created.length > 0);
+  await waitsFor(scene, 'kahuna-0');
+  assert.deepEqual(kubelet.created, ['kahuna-0']);
+  assert.deepEqual(await finish(scene), ['kahuna-0', 'kahuna-2', 'kahuna-1']);
+
+  await plane.helm('rollback', 'kahuna', '--wait');
+  await soon('the pods of the release', () => kubelet.created.length >= ALL.length);
+  assert.deepEqual(kubelet.created.splice(0), ALL);
+
+  // The values then lack every key that the chart has gained since.
+  await upgrade(scene, 'settings.maxmemory=50mb', '--wait');
+  assert.deepEqual(await finish(scene), ALL);
+  assert.deepEqual(await secrets(), firstSecrets);
+
+  await plane.helm('uninstall', 'kahuna', '--wait');
+  await soon('no pod is left', async () => (await plane.call<{ items: [] }>('GET', `${CORE}/pods`)).items.length === 0);
+}
+
+async function statusOfSet({ plane }: Scene): Promise<{ readyReplicas: number }> {
+  return (await plane.call<{ status: { readyReplicas: number } }>('GET', SET)).status;
 }
 
 /** A release whose pods Kubernetes has replaced so far gets the safe rollout, and `--wait` waits for its end. */

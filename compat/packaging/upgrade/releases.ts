@@ -50,11 +50,17 @@ export function adviceIfMissing(commit: string): string | null {
     : `commit ${commit} cannot be found: this check needs git, and a clone with the history of the project`;
 }
 
+/** Returns a folder with these files and folders of the commit, or with all of them. */
+export async function extractRelease(commit: string, ...paths: readonly string[]): Promise<string> {
+  const cwd = temporaryFolder(`release-${commit}`);
+  await run('git', ['archive', '--output', join(cwd, 'source.tar'), commit, ...paths], { cwd: PROJECT_FOLDER });
+  await run('tar', ['-xf', 'source.tar'], { cwd });
+  return cwd;
+}
+
 /** Returns the entry file of the server. */
 export async function buildRelease(commit: string): Promise<string> {
-  const cwd = temporaryFolder(`release-${commit}`);
-  await run('git', ['archive', '--output', join(cwd, 'source.tar'), commit], { cwd: PROJECT_FOLDER });
-  await run('tar', ['-xf', 'source.tar'], { cwd });
+  const cwd = await extractRelease(commit);
   if (hasDependenciesOf(cwd)) {
     symlinkSync(join(PROJECT_FOLDER, 'node_modules'), join(cwd, 'node_modules'));
     await run('npm', ['run', '--silent', 'build'], { cwd });
