@@ -1,7 +1,7 @@
 /** The simulated cluster as the stage of a workload. */
 import type { Replica } from '../../src/partition/replica/replica.ts';
 import { ErrorReply } from '../../src/resp/reply.ts';
-import { openCache } from './caching-client.ts';
+import { openCache, openRedirectedCache } from './caching-client.ts';
 import { SimClient } from './client.ts';
 import { surelyUntil } from './profile.ts';
 import type { WorkloadName } from './workloads/names.ts';
@@ -67,7 +67,14 @@ export function createSimStage(world: World, workload: WorkloadName, home: strin
         },
       };
     },
-    openCache: (name, options) => openCache(createClient(name), options),
+    openCache: (name, { options, isRedirected }) =>
+      isRedirected
+        ? openRedirectedCache(
+            world,
+            { reader: createClient(name), listener: createClient(`${name}.listener`) },
+            options,
+          )
+        : openCache(createClient(name), options),
     surelyUntil: (startMs, ttlMs) => surelyUntil(profile, startMs, ttlMs),
     holdersOf: (text) => holdersOf(world, text),
     get lastApartMs() {

@@ -1,4 +1,5 @@
 /** Bugs that leave old values in the caches of clients. */
+import { RemoteClients } from '../../../src/server/remote-clients.ts';
 import { Tracking } from '../../../src/server/tracking/tracking.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { all, method } from './patch.ts';
@@ -21,6 +22,12 @@ export const TRACKING_BUGS: readonly PlantedBug[] = [
       faultGapMs: 10_000,
       faultTimeMs: 30_000,
     }),
+    caughtBy: 'cache',
+  },
+  {
+    name: 'the target of a redirection outlives the link to its source',
+    plant: () => method(RemoteClients.prototype, 'linkLost', () => () => undefined),
+    options: aimed({ workloads: ['cache'], clientCount: 3, thinkMs: 100, partitions: 2, faults: ['isolate'] }),
     caughtBy: 'cache',
   },
 ];

@@ -1,4 +1,7 @@
-/** Clients with caches at any nodes, and others that write. A key has one writer, whose values rise. */
+/**
+ * Clients with caches at any nodes, and others that write. A key has one writer, whose values rise. A cache may be stale
+ * only if one of its connections has ended.
+ */
 import type { SeededRandom } from '../../doubles/seeded-random.ts';
 import { type CacheWrite, staleness } from '../checkers/cache.ts';
 import { Actor, actors, mustRead, type Workload } from '../workload.ts';
@@ -36,7 +39,8 @@ export class CacheWorkload implements Workload {
     const stage = this.#stage;
     const random = stage.random.fork(name);
     for (let i = 0; !stage.isStopping; i++) {
-      const cache = await stage.openCache?.(`${name}.${i}`, random.pick(MODES));
+      const mode = { options: random.pick(MODES), isRedirected: random.chance(0.5) };
+      const cache = await stage.openCache?.(`${name}.${i}`, mode);
       if (cache === null || cache === undefined) {
         await stage.sleep(READ_MS);
         continue;

@@ -33,6 +33,13 @@ export interface Subscription {
   disconnect(): void;
 }
 
+export interface CacheMode {
+  /** The words after CLIENT TRACKING ON. */
+  readonly options: Request;
+  /** The invalidations come over a second connection, which may lead to another node. */
+  readonly isRedirected: boolean;
+}
+
 /** A connection with a client-side cache. */
 export interface CachingConnection {
   /** By key. Empty once the connection is lost. */
@@ -87,7 +94,7 @@ export interface Stage {
   /** Subscribes at a node that the stage chooses; null if that fails. Absent if the stage has no subscribers. */
   readonly subscribe?: (name: string, channel: string, heard: (text: string) => void) => Promise<Subscription | null>;
   /** Connects with these options of CLIENT TRACKING; null if that fails. Absent if the stage has no such clients. */
-  readonly openCache?: (name: string, options: Request) => Promise<CachingConnection | null>;
+  readonly openCache?: (name: string, mode: CacheMode) => Promise<CachingConnection | null>;
   /** Time until which a lease, or a time to live, requested at `startMs` certainly lasts, on the clock of `nowMs`. */
   surelyUntil(startMs: number, ttlMs: number): number;
   /**
