@@ -131,6 +131,36 @@ describe('a cluster setting', () => {
     assert.equal(await ask('n2', 'DBSIZE'), 60);
   });
 
+  for (const [others, values, bound] of [
+    ['a higher one', { ...CACHE, [BOUND]: 2 ** 20 }, 2 ** 20],
+    ['none', {}, 0],
+  ] as const) {
+    it(`loses no key in an upgrade from 0.2.0 if the first node has a low bound, and the others have ${others}`, async () => {
+      // With slow disks, the nodes need a while to agree.
+      scene = new Scene({ members: THREE, latencyMs: 1, syncMs: 40 });
+      // That release has no eviction, so the low bound first comes into force with the upgrade.
+      for (const name of THREE) scene.cluster.builds.set(name, [VERSIONS[0]]);
+      const given = { n1: CACHE, n2: values, n3: values };
+      await start(given);
+      await fill(60);
+      for (const name of THREE) {
+        scene.cluster.builds.delete(name);
+        await start({ [name]: given[name] });
+      }
+      assert.deepEqual(valuesOf(BOUND), [bound, bound, bound]);
+      assert.equal(await ask('n2', 'DBSIZE'), 60);
+    });
+  }
+
+  it('lets nodes that have restarted give up their history', async () => {
+    const keepHistory = (): boolean[] =>
+      [...scene.nodes.values()].map(({ components }) => components.engine.durable.data.keepsHistory);
+    for (let i = 0; i < 2; i++) await start(everywhere({ 'version-retention': 3_600_000 }));
+    assert.deepEqual(keepHistory(), [true, true, true]);
+    assert.deepEqual(await ask('n1', 'CONFIG SET version-retention 0'), OK);
+    await scene.cluster.time.until(() => !keepHistory().includes(true));
+  });
+
   it('changes nothing without a majority, and neither do the other settings of that request', async () => {
     await start(everywhere({}));
     await scene.stop('n2');

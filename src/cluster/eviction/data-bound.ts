@@ -17,7 +17,8 @@
  *   what eviction has removed, so the excess shrinks while clients go on.
  * - The bound is the greatest `max-data-size` among the connected nodes. Otherwise the first node to get a lower value
  *   would evict the whole difference from its own partitions. Until the nodes have agreed on their settings, those
- *   that are down count too, so that a rolling upgrade evicts nothing.
+ *   that are down count too, so that a rolling upgrade evicts nothing. A node without a bound reports none, so
+ *   nothing is evicted either while the nodes are agreeing.
  *
  * Hot path: `mustHaveRoom` is one comparison below the bound, and `changed` runs for each change while there is one.
  */
@@ -70,14 +71,14 @@ export interface DataBoundHost {
   readonly node: NodeId;
   readonly platform: { readonly clock: Clock; readonly timers: Timers };
   readonly settings: CurrentSettings & Pick<Settings, 'onChange'>;
-  readonly topology: Pick<Topology, 'partitions'>;
+  readonly topology: Pick<Topology, 'partitions' | 'nodes'>;
   readonly messenger: Messenger;
   /** False until the cluster has the version that marks claimed keys. */
   readonly isAllowed: () => boolean;
   /** True if all members know a later version, as in the first moment of a new cluster. */
   readonly isVersionRising: () => boolean;
   /** Until they are current, a node that has just started may have a bound that the cluster has raised. */
-  readonly sharedSettings: { readonly isCurrent: boolean; readonly areAgreed: boolean };
+  readonly sharedSettings: { readonly isCurrent: boolean; readonly areShared: boolean; readonly areAgreed: boolean };
 }
 
 export class DataBound implements NodeDataLimit {
@@ -202,11 +203,22 @@ export class DataBound implements NodeDataLimit {
     this.#creditBytes = Math.min((this.#creditBytes ?? 0) - bytes * share, this.limitBytes * EVICTED_SHARE);
   }
 
+  /**
+   * False while the cluster may be about to replace this node's bound or policy. The nodes agree within a moment if all
+   * are connected. A node that is down must not stop eviction, and so all writes, until it returns.
+   */
+  #areSettingsFinal(): boolean {
+    const { sharedSettings, messenger, topology } = this.#host;
+    if (!sharedSettings.isCurrent) return false;
+    if (sharedSettings.areAgreed || !sharedSettings.areShared) return true;
+    return messenger.connected.length + 1 < topology.nodes.length;
+  }
+
   /** True if waiting would not bring the total below the bound. */
   #isHopeless(): boolean {
     const nowMs = this.#now();
     if (this.#totalBytes <= this.limitBytes || nowMs < this.#flushWaitEndMs) return false;
-    if (!this.#host.sharedSettings.isCurrent) return false;
+    if (!this.#areSettingsFinal()) return false;
     if (this.#victims === null) return true;
     // The writes of this tick may have added keys that can be evicted.
     return this.#unreportedBytes <= 0 && this.#hasNothingToEvict();
@@ -314,12 +326,7 @@ export class DataBound implements NodeDataLimit {
     const nowMs = this.#now();
     const goalBytes = limitBytes * GOAL;
     this.#watchExcess(nowMs);
-    if (
-      victims === null ||
-      limitBytes === 0 ||
-      this.#totalBytes <= limitBytes * NEAR ||
-      !this.#host.sharedSettings.isCurrent
-    ) {
+    if (victims === null || limitBytes === 0 || this.#totalBytes <= limitBytes * NEAR || !this.#areSettingsFinal()) {
       this.#rank = victims === null ? RANKS.none : RANKS.unknown;
       return false;
     }
