@@ -27,7 +27,15 @@ export const TRACKING_BUGS: readonly PlantedBug[] = [
   {
     name: 'the target of a redirection outlives the link to its source',
     plant: () => method(RemoteClients.prototype, 'linkLost', () => () => undefined),
-    options: aimed({ workloads: ['cache'], clientCount: 3, thinkMs: 100, partitions: 2, faults: ['isolate'] }),
+    options: aimed({
+      workloads: ['cache'],
+      clientCount: 3,
+      thinkMs: 50,
+      partitions: 1,
+      isPinned: false,
+      faults: ['reset', 'isolate'],
+      faultGapMs: 1_000,
+    }),
     caughtBy: 'cache',
   },
 ];
