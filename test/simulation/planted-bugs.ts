@@ -9,6 +9,7 @@ import { EPHEMERAL_BUGS } from './planted/ephemeral.ts';
 import { EVICTION_BUGS } from './planted/eviction.ts';
 import { EXPIRY_BUGS } from './planted/expiry.ts';
 import { FUNCTION_BUGS } from './planted/functions.ts';
+import { SENTINEL_BUGS } from './planted/sentinel.ts';
 import { SETTING_BUGS } from './planted/settings.ts';
 import { FEED_BUGS } from './planted/feed.ts';
 import { GROUP_COMMIT_BUGS } from './planted/group-commit.ts';
@@ -39,6 +40,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...EXPIRY_BUGS,
   ...FUNCTION_BUGS,
   ...SETTING_BUGS,
+  ...SENTINEL_BUGS,
   ...FEED_BUGS,
   ...GROUP_COMMIT_BUGS,
   ...PREFETCH_BUGS,

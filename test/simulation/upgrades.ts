@@ -14,7 +14,15 @@ const BUILDS = [BUILD_3, BUILD_4, BUILD_5];
 /** Share of the seeds whose clusters are upgraded. */
 const UPGRADING_SHARE = 0.05;
 /** They need features that the first build lacks. */
-const LATE_WORKLOADS: readonly string[] = ['ephemeral', 'census', 'eviction', 'once', 'semaphore', 'sharedLock'];
+const LATE_WORKLOADS: readonly string[] = [
+  'ephemeral',
+  'census',
+  'eviction',
+  'once',
+  'semaphore',
+  'sharedLock',
+  'sentinel',
+];
 /** A node that joins with an outdated build stays out, and clock steps cannot be combined with restarts. */
 const UNFIT_FAULTS: readonly string[] = ['leave', 'replace', 'stepClock'];
 

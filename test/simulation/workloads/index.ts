@@ -42,6 +42,7 @@ import { ScanWorkload } from './scan.ts';
 import { DispatchWorkload } from './dispatch.ts';
 import { DiscoveryWorkload } from './discovery.ts';
 import { ScriptWorkload } from './script.ts';
+import { SentinelWorkload } from './sentinel.ts';
 import { SequenceWorkload } from './sequence.ts';
 import { SequenceUpdateWorkload } from './sequence-update.ts';
 import { SettingsWorkload } from './settings.ts';
@@ -101,6 +102,7 @@ const CREATE: Readonly<Record<WorkloadName, new (stage: Stage) => Workload>> = {
   ownKeys: OwnKeysWorkload,
   once: OnceWorkload,
   settings: SettingsWorkload,
+  sentinel: SentinelWorkload,
   eviction: EvictionWorkload,
 };
 
