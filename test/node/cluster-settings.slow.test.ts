@@ -152,6 +152,23 @@ describe('a cluster setting', () => {
     });
   }
 
+  it('loses no key to the low bound of one node while the offer of a third is missing', async () => {
+    scene = new Scene({ members: THREE, latencyMs: 1, syncMs: 40 });
+    for (const name of THREE) scene.cluster.builds.set(name, [VERSIONS[0]]);
+    const given = { n1: CACHE, n2: {}, n3: {} };
+    await start(given);
+    await fill(60);
+    for (const name of THREE) scene.cluster.builds.delete(name);
+    await start({ n2: {} });
+    await start({ n3: {} });
+    const restarted = start({ n1: CACHE }).catch(() => undefined);
+    await scene.cluster.time.until(() => [...scene.nodes.values()].some(({ cluster }) => cluster.version === 5));
+    scene.isolate('n3');
+    await restarted;
+    await scene.cluster.time.pass(20_000);
+    assert.equal(await ask('n2', 'DBSIZE'), 60);
+  });
+
   it('lets nodes that have restarted give up their history', async () => {
     const keepHistory = (): boolean[] =>
       [...scene.nodes.values()].map(({ components }) => components.engine.durable.data.keepsHistory);

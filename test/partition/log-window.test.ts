@@ -43,7 +43,7 @@ describe('window of the log', () => {
     batch.answer(id, Buffer.from('+OK\r\n'));
     const data = batch.encode();
     const core = { firstIndex: 10, lastIndex: 9, entry: (index: number) => ({ index, term: 2, type: 0, data }) };
-    const host = { core, reader: { carriedAnswers: () => [] }, clock: new VirtualTime(), requestWindowMs: () => 1_000 };
+    const host = { core, reader: { carriedAnswers: () => [] }, clock: new VirtualTime(), requestWindowMs: 1_000 };
     const window = windowOf(host, { index: 9, term: 2 });
     core.lastIndex = 10;
     const ledger = new RequestLedger();
@@ -83,7 +83,7 @@ describe('window of the log', () => {
         clock: time,
         logMemoryBytes: 3 * MB,
         logFileBytes: 100 * MB,
-        requestWindowMs: () => 1_000,
+        requestWindowMs: 1_000,
         applier: { index: 10 },
         wantedFrom,
       };
@@ -188,7 +188,7 @@ describe('window of the log', () => {
           return log.wantedFrom;
         },
         logFileBytes: 5_000,
-        requestWindowMs: () => WINDOW_MS,
+        requestWindowMs: WINDOW_MS,
         applier: { index: 10 },
       };
       return { time, window: windowOf(host, { index: 10, term: 1 }, earlier), log };
@@ -264,7 +264,7 @@ describe('window of the log', () => {
         reader: { carriedAnswers: () => answers },
         clock: time,
         logMemoryBytes: 0,
-        requestWindowMs: () => WINDOW_MS,
+        requestWindowMs: WINDOW_MS,
         applier: { index: 9 },
       };
       return { time, window: windowOf(host, { index: 9, term: 2 }, earlier) };

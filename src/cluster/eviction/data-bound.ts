@@ -71,14 +71,19 @@ export interface DataBoundHost {
   readonly node: NodeId;
   readonly platform: { readonly clock: Clock; readonly timers: Timers };
   readonly settings: CurrentSettings & Pick<Settings, 'onChange'>;
-  readonly topology: Pick<Topology, 'partitions' | 'nodes'>;
+  readonly topology: Pick<Topology, 'partitions'>;
   readonly messenger: Messenger;
   /** False until the cluster has the version that marks claimed keys. */
   readonly isAllowed: () => boolean;
   /** True if all members know a later version, as in the first moment of a new cluster. */
   readonly isVersionRising: () => boolean;
   /** Until they are current, a node that has just started may have a bound that the cluster has raised. */
-  readonly sharedSettings: { readonly isCurrent: boolean; readonly areShared: boolean; readonly areAgreed: boolean };
+  readonly sharedSettings: {
+    readonly isCurrent: boolean;
+    readonly areShared: boolean;
+    readonly areAgreed: boolean;
+    hasOfferOf(node: NodeId): boolean;
+  };
 }
 
 export class DataBound implements NodeDataLimit {
@@ -204,14 +209,13 @@ export class DataBound implements NodeDataLimit {
   }
 
   /**
-   * False while the cluster may be about to replace this node's bound or policy. The nodes agree within a moment if all
-   * are connected. A node that is down must not stop eviction, and so all writes, until it returns.
+   * False while the cluster may be about to replace this node's bound or policy. The connected nodes make their offers
+   * within a moment. A node that is down must not stop eviction, and so all writes, until it returns.
    */
   #areSettingsFinal(): boolean {
-    const { sharedSettings, messenger, topology } = this.#host;
+    const { sharedSettings, messenger } = this.#host;
     if (!sharedSettings.isCurrent) return false;
-    if (sharedSettings.areAgreed || !sharedSettings.areShared) return true;
-    return messenger.connected.length + 1 < topology.nodes.length;
+    return !sharedSettings.areShared || messenger.connected.every((node) => sharedSettings.hasOfferOf(node));
   }
 
   /** True if waiting would not bring the total below the bound. */

@@ -4,12 +4,16 @@
  * Problem. Each node has its own file, environment and flags, and before cluster version 5 only those counted. If the
  * first node to store its values decided for all, a low bound on one node would evict the data of the whole cluster.
  *
- * Idea. Each member first stores an offer, and keeps its own values. The last offer combines them all, with `reconcile`
- * of each setting's spec. From then on a node changes the cluster only by what was edited since its previous start.
+ * Idea. Each member first stores an offer, and keeps its own values, unless an earlier offer has a safer one. The
+ * last offer combines them all, with `reconcile` of each setting's spec. From then on a node changes the cluster only by
+ * what was edited since its previous start.
  */
 import { CLUSTER_SETTING_NAMES, type Choice, type Choices, specOf } from '../../config/live.ts';
 import type { SettingName } from '../../config/settings.ts';
 import type { Section } from '../../config/settings-record.ts';
+
+/** A node's own value of these could delete data that the cluster is about to keep. */
+const EVICTION_SETTINGS: readonly SettingName[] = ['max-data-size', 'maxmemory-policy'];
 
 export interface Offer {
   /** The node has run before, so its data may depend on the defaults of the settings that it does not name. */
@@ -75,6 +79,16 @@ export function withOffer(state: SettingsState, node: number, offer: Offer, memb
     if (choice !== undefined) choices.set(name, choice);
   }
   return { choices: Object.fromEntries(choices), offers: null };
+}
+
+/** The values of a node while offers are missing: its own, unless the offers so far have a safer one. */
+export function choicesMeanwhile(own: Choices, offers: readonly Offer[]): Choices {
+  return Object.fromEntries(
+    CLUSTER_SETTING_NAMES.flatMap((name) => {
+      const choice = EVICTION_SETTINGS.includes(name) ? combined(name, offers) : own[name];
+      return choice === undefined ? [] : [[name, choice]];
+    }),
+  );
 }
 
 /** Undefined if no offer names the setting, or if its default is the safe value. */

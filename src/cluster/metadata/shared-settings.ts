@@ -20,6 +20,7 @@ import { SingleBackgroundTask } from '../rebalancing/single-background-task.ts';
 import type { Topology } from '../topology.ts';
 import type { Feature } from '../versions.ts';
 import {
+  choicesMeanwhile,
   decodeState,
   type Edit,
   editsBetween,
@@ -119,6 +120,12 @@ export class SharedSettings implements ClusterSettings {
     return this.#state.offers === null;
   }
 
+  /** True if the values of this node take the offer of that one into account. */
+  hasOfferOf(node: number): boolean {
+    const { offers } = this.#state;
+    return offers === null || offers[node] !== undefined;
+  }
+
   /** The metadata group has a later revision. */
   textChanged(): void {
     const { text } = this.#sources();
@@ -208,7 +215,9 @@ export class SharedSettings implements ClusterSettings {
 
   #adopt(): void {
     const { choices, offers } = this.#withOwn(this.#state);
-    this.#host.settings.adopt(offers === null ? choices : { ...this.#own, ...choices });
+    this.#host.settings.adopt(
+      offers === null ? choices : { ...choicesMeanwhile(this.#own, Object.values(offers)), ...choices },
+    );
   }
 
   /** Rejects with ReplyError, after which the next call of `look` tries again. */

@@ -57,7 +57,7 @@ export interface LogWindowHost {
   readonly clock: Clock;
   readonly time: PartitionTime;
   /** Answers stay in the log for this time, in ms: longer than any request can be repeated. */
-  readonly requestWindowMs: () => number;
+  readonly requestWindowMs: number;
   readonly applier: { readonly index: LogIndex };
   /** See ReplicaOptions. */
   readonly logMemoryBytes: number;
@@ -183,7 +183,7 @@ export class LogWindow {
   }
 
   #areCarriedOld(): boolean {
-    return this.#host.clock.monotonicMs() - this.#carriedSinceMs > this.#host.requestWindowMs();
+    return this.#host.clock.monotonicMs() - this.#carriedSinceMs > this.#host.requestWindowMs;
   }
 
   /** Data with the answers of entries before the log in memory. */
@@ -199,7 +199,7 @@ export class LogWindow {
   /** First entry whose answers may still be requested; the next entry of the log if there is none. */
   #start(): LogIndex {
     const { core, clock, requestWindowMs } = this.#host;
-    const keepFromMs = clock.monotonicMs() - requestWindowMs();
+    const keepFromMs = clock.monotonicMs() - requestWindowMs;
     let start = core.firstIndex;
     let youngestMs = Number.NEGATIVE_INFINITY;
     for (const { appendedMs, index } of this.#timeline) {
@@ -285,7 +285,7 @@ export class LogWindow {
     // These entries must also stay on disk, because the node may restart.
     if (this.#earlierEntries().length > 0) return false;
     const { clock, requestWindowMs } = this.#host;
-    const aged = this.#shed.forgetBefore(clock.monotonicMs() - requestWindowMs());
+    const aged = this.#shed.forgetBefore(clock.monotonicMs() - requestWindowMs);
     const hasDroppedShed = aged !== null && this.#dropFromDisk(aged);
     // The log on disk is truncated from the front. While shed entries are recent, so are all entries in memory.
     const hasDroppedOld = this.#shed.isEmpty && this.#dropOld();
@@ -345,7 +345,7 @@ export class LogWindow {
   }
 
   get requestWindowMs(): number {
-    return this.#host.requestWindowMs();
+    return this.#host.requestWindowMs;
   }
 
   /** First entry that a connected follower lacks; Infinity if there is none, or if this replica does not lead. */
