@@ -24,6 +24,8 @@ export class EntryJob extends Job {
   /** The other node to which it was sent last, and the term of that leader: only this node's answer counts. */
   sentTo: NodeId = 0;
   sentTerm: Term = 0;
+  /** The part of its deadline that is due to CONFIG SET on this node, in ms. Leaders keep no answer for that long. */
+  addedMs = 0;
 
   constructor(
     work: Work,
@@ -44,6 +46,11 @@ export class EntryJob extends Job {
     this.work = work;
     this.isNoTouch = work.isNoTouch;
     this.route = route;
+  }
+
+  /** Monotonic ms from which it is not sent again. */
+  get repeatUntilMs(): number {
+    return this.isRetry && this.mayWrite ? this.deadlineMs - this.addedMs : this.deadlineMs;
   }
 
   get mayBlock(): boolean {

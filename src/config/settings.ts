@@ -496,8 +496,8 @@ export const SETTINGS = {
     default: 5 * SECOND,
     doc:
       'Maximum time for which the cluster retries a command before the client receives an error. Start all nodes ' +
-      'with the same value. After `CONFIG SET` has raised it, a write whose leader was lost still waits for the next ' +
-      'leader only as long as before.',
+      'with the same value. After `CONFIG SET` has raised it, a write whose leader was lost is still retried only for ' +
+      'the time with which the node was started.',
   }),
   'election-timeout': own('cluster', {
     kind: duration({ min: 50, max: MINUTE }),

@@ -1,6 +1,7 @@
 /** A change of `command-timeout` while the nodes run. */
 import assert from 'node:assert/strict';
 import { mock } from 'node:test';
+import { Router } from '../../src/cluster/requests/router.ts';
 import { LeaderContext } from '../../src/partition/replica/leader-context.ts';
 import { type ErrorReply, OK } from '../../src/resp/reply.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
@@ -35,7 +36,7 @@ describe('CONFIG SET command-timeout', () => {
     });
   }
 
-  it('reaches the leaders, which never keep answers for less time than at their start', async () => {
+  it('reaches the leaders, which keep answers for as long as at their start', async () => {
     const client = await scene.cluster.client('n2');
     const propose = mock.method(LeaderContext.prototype, 'propose');
     await scene.ask(`INCR ${COUNTER}`);
@@ -43,7 +44,7 @@ describe('CONFIG SET command-timeout', () => {
     const { window } = scene.replicaAt('n2', 1);
     const times = (): number[] => [leader.commandTimeoutMs, window.requestWindowMs];
     assert.deepEqual(await scene.ask('CONFIG SET command-timeout 30s', client), OK);
-    assert.deepEqual(times(), [30_000, 35_000]);
+    assert.deepEqual(times(), [30_000, 10_000]);
     assert.deepEqual(await scene.ask('CONFIG SET command-timeout 1s', client), OK);
     assert.deepEqual(times(), [1_000, 10_000]);
   });
@@ -63,6 +64,27 @@ describe('CONFIG SET command-timeout', () => {
     await scene.heal();
     await cluster.time.pass(2_000);
     assert.equal(await scene.ask(`GET ${COUNTER}`, other), '1');
+    assert.match((client.take()[0] as ErrorReply).text, /^UNCERTAIN /);
+  });
+
+  it('does not make a node repeat such a write after a late notice of the loss', async () => {
+    const { cluster, client } = scene;
+    // This partition stays with its leader, which is the preferred one.
+    const counter = `${RIGHT}counter`;
+    const other = await cluster.client('n2');
+    assert.deepEqual(await scene.ask('CONFIG SET command-timeout 60s'), OK);
+    // The node takes its link for intact, and so never holds the request for long.
+    const answered = mock.method(Router.prototype, 'answered', () => undefined);
+    client.send('INCR', counter);
+    await cluster.time.pass(100);
+    answered.mock.restore();
+    for (let second = 0; second < 30; second++) {
+      await cluster.time.pass(1_000);
+      await scene.ask(`SET ${RIGHT}other 1`, other);
+    }
+    await scene.lead('n3', 2);
+    await cluster.time.pass(2_000);
+    assert.equal(await scene.ask(`GET ${counter}`, other), '1');
     assert.match((client.take()[0] as ErrorReply).text, /^UNCERTAIN /);
   });
 });

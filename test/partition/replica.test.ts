@@ -120,7 +120,7 @@ class Group {
         readConsistency: 'quorum',
         leaseMs: 0,
         commandTimeoutMs: () => 5_000,
-        requestWindowMs: () => 10_000,
+        requestWindowMs: 10_000,
         logMemoryBytes,
         logFileBytes: 1_000_000,
         applied: { index: 0, term: 0, state: emptyPartitionState(CONF) },

@@ -24,8 +24,8 @@ export function replicaSettings(
     // The other nodes count whole ticks, the first of which may be short.
     leaseMs: ((electionTicksOf(values) - 1) * values['heartbeat-interval'] * LEASE_PER_MILLE) / 1_000,
     commandTimeoutMs,
-    // CONFIG SET lowers the timeout of one node only, and the others go on repeating their requests for as long.
-    requestWindowMs: () => (hasRetries ? Math.max(startingTimeoutMs, commandTimeoutMs()) + REQUEST_WINDOW_SLACK_MS : 0),
+    // CONFIG SET changes the timeout of one node only, so writes are repeated for the starting one (requests/router.ts).
+    requestWindowMs: hasRetries ? startingTimeoutMs + REQUEST_WINDOW_SLACK_MS : 0,
     logMemoryBytes: values['log-memory-size'],
   };
 }

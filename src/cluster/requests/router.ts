@@ -12,7 +12,7 @@
  * and leaders may have dropped the answers. So writes from before the suspension are not repeated.
  *
  * CONFIG SET raises the command timeout of this node only, and other nodes do not keep answers for longer because of it.
- * So a write that may have been applied waits for a leader no longer than the timeout with which the nodes were started.
+ * So a write that may have been applied is repeated only within the timeout with which the nodes were started.
  */
 import type { Alarm } from '../../base/alarm.ts';
 import { assert } from '../../base/assert.ts';
@@ -177,6 +177,7 @@ export class Router implements JobOwner {
     mark.begin();
     const { node, bootEpoch } = this.#host;
     const job = new EntryJob(work, route, { owner: this, node, epoch: bootEpoch, counter: this.nextCounter() });
+    job.addedMs = Math.max(0, this.#host.commandTimeoutMs() - this.#startingTimeoutMs);
     if (job.mayBlock || work.sinceMs !== undefined) {
       const nowMs = this.#host.clock.monotonicMs();
       job.takenMs = work.sinceMs ?? nowMs;
@@ -250,7 +251,7 @@ export class Router implements JobOwner {
       const now = this.#host.clock.monotonicMs();
       // The log keeps answers only until the deadline. A request that may have been applied is refused by the next
       // `runDue`.
-      if (job.deadlineMs <= now) return false;
+      if (job.repeatUntilMs <= now) return false;
       if (job.takenMs >= 0) job.waitedMs = now - job.takenMs;
     }
     if (route.leader === this.#host.node) {
@@ -425,10 +426,8 @@ export class Router implements JobOwner {
 
   #refuseHeld(route: Route, now: number): void {
     const timeoutMs = this.#host.commandTimeoutMs();
-    const heldMsMax = (job: EntryJob): number =>
-      job.isRetry && job.mayWrite ? Math.min(timeoutMs, this.#startingTimeoutMs) : timeoutMs;
     const late = (job: EntryJob): boolean =>
-      job.deadlineMs <= now || now - job.heldSinceMs > heldMsMax(job) || this.#abandoned.has(job.work);
+      job.repeatUntilMs <= now || now - job.heldSinceMs > timeoutMs || this.#abandoned.has(job.work);
     if (!route.held.some(late)) return;
     const refused = route.held.filter(late);
     route.held = route.held.filter((job) => !late(job));

@@ -115,7 +115,7 @@ export interface ReplicaOptions {
   readonly leaseMs: number;
   readonly commandTimeoutMs: () => number;
   /** Answers stay in the log for this time, in ms: longer than any request can be repeated. */
-  readonly requestWindowMs: () => number;
+  readonly requestWindowMs: number;
   /** Memory for entries that followers may need when they return, in bytes; a group of one keeps none. */
   readonly logMemoryBytes: number;
   /** Log files that may stay because of these entries, in bytes. */
