@@ -69,8 +69,8 @@ export async function findOwnAddresses(name: OwnName, components: Components): P
   }
   const { unresolved } = others;
   if (unresolved.length > 0) {
-    const advice =
-      'if an unresolved member is on another machine, restart this node once that name resolves, or set cluster-host';
+    const setting = isPlaceholder ? 'cluster-secret' : 'cluster-host';
+    const advice = `if an unresolved member is on another machine, restart this node once that name resolves, or set ${setting}`;
     log.warn(`the name of this node is a loopback address here, so only this machine can connect; ${advice}`, {
       host,
       unresolved,

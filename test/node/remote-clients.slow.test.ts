@@ -96,9 +96,9 @@ describe('the clients of a cluster', () => {
     assert.deepEqual(
       operators.flatMap((operator) => operator.take()),
       [
-        new ErrorReply('UNCERTAIN no answer from n3, whose clients may still be connected; closed on other nodes: 1'),
+        new ErrorReply('UNCERTAIN no answer from n3, whose clients may still be connected; clients closed so far: 1'),
         new ErrorReply('UNCERTAIN no answer from n3, whose client may still be blocked'),
-        new ErrorReply('UNCERTAIN no answer from n3, whose clients may still be connected; closed on other nodes: 0'),
+        new ErrorReply('UNCERTAIN no answer from n3, whose clients may still be connected; clients closed so far: 0'),
       ],
     );
     assert.deepEqual([near.client.isClosed, far.client.isClosed], [true, false]);

@@ -50,7 +50,7 @@ const kill = sessionCommand({
     if (nodes.length === 0) return replyTo(own);
     return remoteClients.ask(nodes, 'kill', argv).then(({ count, silent }) => {
       if (silent.length === 0 || (argv.length === 3 && count > 0)) return replyTo(own + count);
-      const outcome = `whose clients may still be connected; closed on other nodes: ${own + count}`;
+      const outcome = `whose clients may still be connected; clients closed so far: ${own + count}`;
       return uncertain(`no answer from ${silent.join(', ')}, ${outcome}`);
     });
   },
