@@ -27,7 +27,7 @@ describe('leaderships', () => {
       disks: { hasSpace: () => true },
       platform: { clock: { monotonicMs: () => nowMs } },
       topology: { partitions: [{ id: 1, replicas: [1, 2, 3] }], list: {} },
-      discovery: { appointed: 0 },
+      discovery: { appointment: { epoch: 0, node: 0 } },
       replicas: new Map([[1, replica]]),
     } as unknown as LeadershipsHost);
     messenger.linkUp(1);

@@ -16,7 +16,7 @@ import type { ErrorReply } from '../../resp/reply.ts';
 import type { EphemeralStatus } from '../status.ts';
 import type { ClusterVersion } from '../members/cluster-version.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
-import { SingleBackgroundTask } from '../rebalancing/single-background-task.ts';
+import { SingleBackgroundTask } from '../single-background-task.ts';
 import { groupNowOf, takeStep } from '../rebalancing/replica-reconciler.ts';
 import { EphemeralReplica, type EphemeralReplicaHost } from './ephemeral-replica.ts';
 import { VoterProbe, type VoterProbeHost } from './voter-probe.ts';

@@ -55,7 +55,7 @@ export class NodeDiscovery implements Discovery {
       this.#statuses.set(from, status);
       this.onChange();
     });
-    messenger.on(SENTINEL_MASTER, (from, heard) => {
+    messenger.on(SENTINEL_MASTER, (_from, heard) => {
       const known = this.#appointment;
       if ((heard.epoch - known.epoch || heard.node - known.node) <= 0) return;
       this.#appointment = heard;

@@ -38,7 +38,7 @@ export interface LeadershipsHost {
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly disks: Pick<DiskReports, 'hasSpace'>;
   readonly colocation: Pick<Colocation, 'leaderFor'>;
-  readonly discovery: Pick<Discovery, 'appointed'>;
+  readonly discovery: Pick<Discovery, 'appointment'>;
   readonly log: Logger;
 }
 

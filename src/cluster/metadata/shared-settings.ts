@@ -16,7 +16,7 @@ import type { SettingName } from '../../config/settings.ts';
 import type { Section, SettingsRecord } from '../../config/settings-record.ts';
 import { fail, tryAgain } from '../../resp/errors.ts';
 import type { ClusterSettings } from '../api.ts';
-import { SingleBackgroundTask } from '../rebalancing/single-background-task.ts';
+import { SingleBackgroundTask } from '../single-background-task.ts';
 import type { Topology } from '../topology.ts';
 import type { Feature } from '../versions.ts';
 import {

@@ -13,7 +13,7 @@ import type { BalancePlan } from '../rebalancing-api.ts';
 import type { LiveTopology, MemberList } from '../topology.ts';
 import { actionOf, type BalanceStep, nextImprovement, nextRepair, type Situation, withStep } from './balance-rules.ts';
 import { ColdPairs } from './cold-pairs.ts';
-import { SingleBackgroundTask } from './single-background-task.ts';
+import { SingleBackgroundTask } from '../single-background-task.ts';
 import type { Load, LoadMetrics } from './load-metrics.ts';
 import type { Splits } from './splits.ts';
 

@@ -16,7 +16,7 @@ import { draftMessage } from '../../raft/messages.ts';
 import { MESSAGE_TYPES } from '../../raft/types.ts';
 import type { DiskReports } from '../members/disk-reports.ts';
 import type { SnapshotSender } from '../snapshots/snapshot-sender.ts';
-import { SingleBackgroundTask } from './single-background-task.ts';
+import { SingleBackgroundTask } from '../single-background-task.ts';
 
 /** Time between two attempts to hand a group over, in ms. Nobody serves the group during one that fails. */
 const HAND_OVER_AGAIN_MS = 5_000;

@@ -18,7 +18,7 @@ import type { PartitionLoad } from '../rebalancing-api.ts';
 import type { LiveTopology, TopologyPartition } from '../topology.ts';
 import { PartitionSizes } from './partition-sizes.ts';
 import { RequestRates } from './request-rates.ts';
-import { SingleBackgroundTask } from './single-background-task.ts';
+import { SingleBackgroundTask } from '../single-background-task.ts';
 import { splitPointsOf } from './split-points.ts';
 import type { Splits } from './splits.ts';
 

@@ -30,7 +30,7 @@ import type { Members } from '../members/members.ts';
 import { areTogether, areWantedTogether, withMerge, withNextAttempt, withoutMerging } from '../metadata/merge-list.ts';
 import { type IsUp, wantedOf } from '../metadata/placement.ts';
 import type { ListedMerge, LiveTopology, MemberList } from '../topology.ts';
-import { SingleBackgroundTask } from './single-background-task.ts';
+import { SingleBackgroundTask } from '../single-background-task.ts';
 import { electFirstLeader } from './first-election.ts';
 import { MERGE_STAGES, type MergeStage, type MergeStages } from './merge-stages.ts';
 

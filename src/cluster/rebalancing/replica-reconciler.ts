@@ -23,7 +23,7 @@ import { withoutLeaving } from '../metadata/member-list.ts';
 import { isHandingOver, type IsUp, type Settled, withSettled } from '../metadata/placement.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import type { LiveTopology, MemberList } from '../topology.ts';
-import { SingleBackgroundTask } from './single-background-task.ts';
+import { SingleBackgroundTask } from '../single-background-task.ts';
 
 /** A learner that lacks at most this many entries has caught up: it gets the rest while the change is committed. */
 const LAG_MAX = 100;

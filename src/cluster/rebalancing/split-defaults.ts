@@ -15,7 +15,7 @@ import { SETTINGS } from '../../config/settings.ts';
 import type { Members } from '../members/members.ts';
 import { activeNodes } from '../metadata/placement.ts';
 import type { LiveTopology, MemberList } from '../topology.ts';
-import { SingleBackgroundTask } from './single-background-task.ts';
+import { SingleBackgroundTask } from '../single-background-task.ts';
 
 /** An empty file in the data directory. */
 export const SPLITS_BY_DEFAULT_FILE = 'splits-by-default';

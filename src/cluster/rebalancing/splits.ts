@@ -22,7 +22,7 @@ import { ReplyError } from '../../resp/reply.ts';
 import { PARTITIONS_MAX, withSplit } from '../metadata/member-list.ts';
 import type { ListedSplit, LiveTopology, MemberList } from '../topology.ts';
 import type { Members } from '../members/members.ts';
-import { SingleBackgroundTask } from './single-background-task.ts';
+import { SingleBackgroundTask } from '../single-background-task.ts';
 import { electFirstLeader } from './first-election.ts';
 
 /** Time between two attempts to split a partition, in ms. */

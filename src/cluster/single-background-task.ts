@@ -2,7 +2,7 @@
  * A background task that makes remote calls. Its owner starts it again at each check for as long as it is
  * needed.
  */
-import { ReplyError } from '../../resp/reply.ts';
+import { ReplyError } from '../resp/reply.ts';
 
 export class SingleBackgroundTask {
   #isRunning = false;
