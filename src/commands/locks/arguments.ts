@@ -15,7 +15,8 @@ import { clampToSafe, parseInt64 } from '../../values/integer.ts';
 import { EXCLUSIVE, PERMITS_MAX, SHARED, type Terms } from '../../values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
 import { Args, isToken } from '../framework/args.ts';
-import { optional, token } from '../framework/grammar.ts';
+import { after, integer, optional, text, token } from '../framework/grammar.ts';
+import type { ArgSpec } from '../framework/spec.ts';
 import type { Claim } from './grants.ts';
 
 export const EPHEMERAL = optional(token('EPHEMERAL'));
@@ -24,6 +25,12 @@ const OWNER_BYTES_MAX = 256;
 const BAD_LIMIT = badLimit(PERMITS_MAX);
 /** The name, the subcommand, a resource, the owner, PX and its value. */
 const CLAIM_WORDS_MIN = 6;
+
+/** The arguments of a request for a grant, after its resources. */
+export function claimArguments(terms: readonly ArgSpec[]): readonly ArgSpec[] {
+  const wait = optional(after('WAIT', integer('milliseconds')));
+  return [text('owner'), after('PX', integer('ttl')), ...terms, wait, EPHEMERAL];
+}
 
 export function readResource(args: Args): string {
   const resource = args.key();

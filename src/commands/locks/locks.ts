@@ -1,35 +1,22 @@
 /** Fenced locks, exclusive and shared: KAHUNA.LOCK and KAHUNA.FENCE. grants.ts has the rules. */
-import { BAD_TOKEN, FENCED, NOT_HOLDER, fail } from '../../resp/errors.ts';
-import { NULL_ARRAY, OK, type Reply } from '../../resp/reply.ts';
-import { parseInt64 } from '../../values/integer.ts';
+import { NULL_ARRAY, type Reply } from '../../resp/reply.ts';
 import { defineCommand } from '../framework/define.ts';
 import type { FeatureOf } from '../framework/features.ts';
 import { integer, key, many, optional, token as word } from '../framework/grammar.ts';
 import { defineContainerWithHelp } from '../framework/syntax.ts';
-import {
-  EPHEMERAL,
-  hasOption,
-  mayEndInEphemeral,
-  readClaim,
-  readResource,
-  readResources,
-  waitMsOf,
-} from './arguments.ts';
+import { claimArguments, hasOption, readClaim, readResources, waitMsOf } from './arguments.ts';
+import { defineToken, fence } from './fencing.ts';
 import { grant, maybeWait, obstacle } from './grants.ts';
 import { findLock } from './lock-tokens.ts';
 import {
-  BY_HOLDERS,
-  claimArguments,
   defineAcquire,
   defineExtend,
   defineInfo,
   defineList,
   defineRelease,
-  defineToken,
   defineWaiters,
   type Family,
   holdersReply,
-  NEVER_LONG,
   WAITERS_SHOWN_MAX,
 } from './subcommands.ts';
 
@@ -84,30 +71,6 @@ const info = defineInfo(
     return terms.mode === 'exclusive' ? fields : [...fields, ['mode', terms.mode], ['holders', holdersReply(holders)]];
   },
 );
-
-const fence = defineCommand({
-  name: 'KAHUNA.FENCE',
-  group: 'kahuna',
-  since: '0.1.0',
-  summary:
-    'Aborts the enclosing transaction if a newer fencing token has been granted for the resource, unless this one still shares it.',
-  complexity: BY_HOLDERS,
-  ...NEVER_LONG,
-  flags: ['readonly', 'fast'],
-  args: [key('resource'), integer('token'), EPHEMERAL],
-  ...mayEndInEphemeral(3),
-  run: (view, args): Reply => {
-    const resource = readResource(args);
-    const token = parseInt64(args.bytes()) ?? fail(BAD_TOKEN);
-    if (token < 1) fail(BAD_TOKEN);
-    const lock = findLock(view, resource);
-    // A new grant removes the lapsed ones. So no grant in the record has a successor, whatever the time is.
-    if (lock?.grants.some((held) => held.token === token && !held.isOutdated) === true) return OK;
-    // The record of a free ephemeral lock is gone, and with it the knowledge of later tokens.
-    if (view.ephemeral !== undefined) return view.abort(NOT_HOLDER);
-    return (lock?.highestToken ?? 0) > token ? view.abort(FENCED) : OK;
-  },
-});
 
 const lockCommand = defineContainerWithHelp(
   {

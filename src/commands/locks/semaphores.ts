@@ -4,13 +4,13 @@
  */
 import { after, integer, optional } from '../framework/grammar.ts';
 import { defineContainerWithHelp } from '../framework/syntax.ts';
+import { defineToken } from './fencing.ts';
 import {
   defineAcquire,
   defineExtend,
   defineInfo,
   defineList,
   defineRelease,
-  defineToken,
   defineWaiters,
   type Family,
   holdersReply,

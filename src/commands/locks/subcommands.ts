@@ -10,6 +10,7 @@ import { after, integer, key, optional, pattern, text } from '../framework/gramm
 import type { ArgSpec, DataCommand } from '../framework/spec.ts';
 import { readScanOptions } from '../keys/scans.ts';
 import {
+  claimArguments,
   EPHEMERAL,
   hasOption,
   hasWord,
@@ -41,14 +42,8 @@ export const BY_HOLDERS = 'O(N) where N is the number of holders.';
 /** The number of holders is small enough for these commands to count as short. */
 export const NEVER_LONG = { mayRunLongFrom: Number.POSITIVE_INFINITY };
 
-function headingOf({ name, since, featureOf }: Family, subcommand: string, summary: string): Heading {
+export function headingOf({ name, since, featureOf }: Family, subcommand: string, summary: string): Heading {
   return { name: `${name}|${subcommand}`, group: 'kahuna', since, summary, complexity: BY_HOLDERS, featureOf };
-}
-
-/** The arguments of a request for a grant, after its resources. */
-export function claimArguments(terms: readonly ArgSpec[]): readonly ArgSpec[] {
-  const wait = optional(after('WAIT', integer('milliseconds')));
-  return [text('owner'), after('PX', integer('ttl')), ...terms, wait, EPHEMERAL];
 }
 
 export function defineAcquire(family: Family, summary: string, terms: readonly ArgSpec[]): DataCommand {
@@ -182,17 +177,6 @@ export function defineWaiters(family: Family, summary: string): DataCommand {
         ]);
       });
     },
-  });
-}
-
-export function defineToken(family: Family, summary: string): DataCommand {
-  return defineCommand({
-    ...headingOf(family, 'TOKEN', summary),
-    complexity: 'O(1)',
-    flags: ['readonly', 'fast'],
-    args: [key('resource'), EPHEMERAL],
-    ...mayEndInEphemeral(3),
-    run: (view, args): Reply => findLock(view, readResource(args))?.highestToken ?? 0,
   });
 }
 
