@@ -1,5 +1,5 @@
 /** The bound on the data set, and what happens at it (cluster/eviction/data-bound.ts). */
-import { integer, memory, oneOf } from './kinds.ts';
+import { integer, memory, oneOf, patternList } from './kinds.ts';
 import { looserLimit, ownShared, redisShared } from './specs.ts';
 
 /** Orders the policies by the keys that they may evict: none, those with a TTL, or all. */
@@ -36,6 +36,13 @@ export const EVICTION_SETTINGS = {
       'Which keys are evicted at `max-data-size`: `volatile-ttl`, or `allkeys-` or `volatile-` followed by `lru`, ' +
       '`lfu`, `lrm` or `random`. With `noeviction`, writes that add data are rejected. Without `max-data-size`, no ' +
       'key is ever evicted. See [Kahuna as a cache](../guides/caching.md).',
+  }),
+  'lock-keys': ownShared('memory', {
+    kind: patternList,
+    default: '',
+    doc:
+      'Glob patterns of the keys that are locks. They get fencing tokens and are never evicted, and no other key is ' +
+      'treated as a lock. If it is empty, Kahuna [recognizes locks](../guides/lock-libraries.md) by how they are taken.',
   }),
   'maxmemory-samples': redisShared('memory', {
     kind: integer({ min: 1, max: 2 ** 31 - 1 }),

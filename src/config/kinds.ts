@@ -190,6 +190,23 @@ function hasControlCharacter(value: string): boolean {
   return false;
 }
 
+const PATTERNS_MAX = 64;
+const PATTERNS_TEXT = text({ max: 4096 });
+
+/** Glob patterns, with one space between two. Each key may be compared with all of them, so they are few. */
+export const patternList: ValueKind<string> = {
+  isList: true,
+  description: 'patterns, separated by spaces',
+  read: (value, before) => {
+    const patterns = PATTERNS_TEXT.read(value, before)
+      .split(' ')
+      .filter((word) => word !== '');
+    if (patterns.length > PATTERNS_MAX) throw new InvalidValue(`argument must have at most ${PATTERNS_MAX} patterns`);
+    return patterns.join(' ');
+  },
+  write: (value) => value,
+};
+
 /** Words separated by blanks. */
 export const addressList: ValueKind<readonly string[]> = {
   isList: true,

@@ -1,6 +1,8 @@
-/** The errors of shared locks and semaphores. */
+/** The errors of fences, shared locks and semaphores. */
 import { ErrorReply } from './reply.ts';
 
+export const UNKNOWN_TOKEN = new ErrorReply('FENCED This token is not known for the resource; nothing was applied');
+export const NOT_OWNER = new ErrorReply('FENCED This owner does not hold the lock; nothing was applied');
 export const LIMIT_MISSING = new ErrorReply('ERR A semaphore needs the option LIMIT');
 export const BAD_PERMITS = new ErrorReply('ERR PERMITS must be an integer from 1 to LIMIT');
 export const OTHER_TERMS = new ErrorReply(

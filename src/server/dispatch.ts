@@ -285,7 +285,8 @@ export class Dispatcher {
       return false;
     }
     if ((gate & ENTRY.versioned) !== 0) {
-      if (!holdsForVersion(session, argv)) this.#reject(session, entry, tooEarly(entry.spec.name));
+      const feature = (entry.data ?? own)?.featureOf?.(argv);
+      if (!holdsForVersion(session, argv)) this.#reject(session, entry, tooEarly(entry.spec.name, feature));
       return false;
     }
     if ((gate & SERVER_GATE.paused) !== 0 && this.#isPaused(session, entry, argv)) {

@@ -6,6 +6,7 @@ import { Args } from '../commands/framework/args.ts';
 import { keyNames } from '../commands/framework/key-indices.ts';
 import { takeSteps, Unfinished } from '../commands/framework/steps.ts';
 import { NotResident, type View } from '../commands/framework/view.ts';
+import { type AbsentKeys, runWithTokens } from '../commands/locks/library-locks.ts';
 import { type ChangeNeed, isSuspend, RequestAborted } from '../partition/evaluate/evaluation-interrupts.ts';
 import { callsOf, type JobCall, type JobTransaction } from '../partition/evaluate/job.ts';
 import { runTransaction } from '../partition/evaluate/multi-exec.ts';
@@ -24,6 +25,8 @@ export interface Evaluated {
   readonly transaction: JobTransaction | null;
   /** See Request. */
   readonly isCombined?: boolean;
+  /** Of the interactive transaction to which the call belongs. */
+  readonly absentKeys?: AbsentKeys;
 }
 
 /** `missing`: keys to fetch; `remoteRequests`: to send to the partitions of large collections (remote-calls.ts). */
@@ -75,12 +78,12 @@ export function evaluateAtOnce(request: Evaluated, view: TransactionView, log: L
   }
 }
 
-export function runRequest({ call, transaction }: Evaluated, view: View): Reply {
+export function runRequest({ call, transaction, absentKeys }: Evaluated, view: View): Reply {
   const args = new Args();
   if (call === null) return runTransaction(view, args, mustExist(transaction, 'a request has work'));
   args.reset(call.argv, call.database);
   view.countsLookups = call.command.countsLookups;
-  return view.run(call.command, args);
+  return runWithTokens(view, call.command, args, absentKeys ?? null);
 }
 
 /** The outcome of an evaluation that has thrown. Interrupts other than NotFetched are thrown again. */

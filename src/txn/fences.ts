@@ -7,37 +7,45 @@
  * transaction runs: that changes the record, but breaks no fence.
  */
 import type { Logger } from '../base/log.ts';
+import { fencesByOwner } from '../commands/locks/fencing.ts';
 import type { JobCall } from '../partition/evaluate/job.ts';
 import type { KeyName } from '../partition/records/transaction-parts.ts';
+import { conflict } from '../resp/errors.ts';
 import { ErrorReply } from '../resp/reply.ts';
 import { LOCK_NAMESPACE } from '../values/value.ts';
 import { KeySet } from './attempt.ts';
 import { declaredKeys, evaluateAtOnce } from './evaluate.ts';
 import type { TransactionView } from './transaction-view.ts';
 
-export class Fences {
-  /** By token and name of the lock. Each token counts, because several may hold a shared lock or a semaphore. */
-  readonly #calls = new Map<string, JobCall>();
-  readonly #fenced = new Set<string>();
+const UNCHECKED = conflict('the holders of a fenced lock have changed; nothing was applied');
 
-  /** Locks that a command other than KAHUNA.FENCE has read. */
-  readonly #shown = new Set<string>();
+export class Fences {
+  /** By their words. Each token counts, because several may hold a shared lock or a semaphore. */
+  readonly #calls = new Map<string, JobCall>();
+  /** The records of the fenced locks, and the keys of those that are fenced by OWNER. */
+  readonly #fenced = new KeySet([]);
+  /** Locks and keys that a command other than KAHUNA.FENCE has named. */
+  readonly #shown = new KeySet([]);
   /** A script ran, which may have read any lock. */
   #hasScript = false;
+  /** A command ran that may have read any key. */
+  #hasUnnamedReads = false;
 
   /** Notes a command that was answered without an error. */
   note(call: JobCall): void {
-    const isFence = call.command.name === 'KAHUNA.FENCE';
-    if (call.command.script !== null) this.#hasScript = true;
-    for (const { namespace, key } of declaredKeys({ call, transaction: null })) {
-      if (isFence) this.#noteFence(call, key);
-      else if (namespace === LOCK_NAMESPACE) this.#shown.add(key);
+    const { command, argv, database } = call;
+    const names = declaredKeys({ call, transaction: null });
+    if (command.name !== 'KAHUNA.FENCE') {
+      this.#hasScript ||= command.script !== null;
+      this.#hasUnnamedReads ||= command.allKeys !== null || command.patternDenial !== null;
+      for (const name of names) this.#shown.add(name);
+      return;
     }
-  }
-
-  #noteFence(call: JobCall, key: string): void {
-    this.#calls.set(`${call.argv[2]?.toString('latin1') ?? ''} ${key}`, call);
-    this.#fenced.add(key);
+    this.#calls.set(JSON.stringify([database, ...argv.slice(1).map((word) => word.toString('latin1'))]), call);
+    for (const name of names) {
+      this.#fenced.add(name);
+      if (fencesByOwner(argv)) this.#fenced.add({ namespace: database, key: name.key });
+    }
   }
 
   /** The number of different fences. */
@@ -51,21 +59,28 @@ export class Fences {
    */
   renewable(writes: readonly KeyName[]): (name: KeyName) => boolean {
     if (this.#calls.size === 0 || this.#hasScript) return () => false;
-    const written = new Set(writes.filter(({ namespace }) => namespace === LOCK_NAMESPACE).map(({ key }) => key));
-    return ({ namespace, key }) =>
-      namespace === LOCK_NAMESPACE && this.#fenced.has(key) && !this.#shown.has(key) && !written.has(key);
+    const written = new KeySet(writes);
+    return (name) =>
+      (name.namespace === LOCK_NAMESPACE || !this.#hasUnnamedReads) &&
+      this.#fenced.has(name) &&
+      !this.#shown.has(name) &&
+      !written.has(name);
   }
 
-  /** The names of the fenced locks. */
+  /** What the fences read. */
   get names(): readonly KeyName[] {
-    return new KeySet([...this.#calls.values()].flatMap((call) => declaredKeys({ call, transaction: null }))).names;
+    return this.#fenced.names;
   }
 
-  /** The error of the first fence that does not hold, according to the locks in the view; null if all hold. */
+  /**
+   * The error of the first fence that does not hold, according to the locks in the view; null if all hold. A fence that
+   * needs more than the view has, such as the members of a large sorted set, does not count as holding.
+   */
   broken(view: TransactionView, log: Logger): ErrorReply | null {
     for (const call of this.#calls.values()) {
       const evaluation = evaluateAtOnce({ call, transaction: null }, view, log);
-      if ('reply' in evaluation && evaluation.reply instanceof ErrorReply) return evaluation.reply;
+      if (!('reply' in evaluation)) return UNCHECKED;
+      if (evaluation.reply instanceof ErrorReply) return evaluation.reply;
     }
     return null;
   }

@@ -27,6 +27,7 @@ import { msOfTimestamp } from '../base/hlc.ts';
 import type { Timestamp } from '../base/ids.ts';
 import type { TimerHandle } from '../base/platform.ts';
 import type { Publication } from '../commands/framework/publication.ts';
+import { AbsentKeys } from '../commands/locks/library-locks.ts';
 import { RequestAborted } from '../partition/evaluate/evaluation-interrupts.ts';
 import type { JobCall } from '../partition/evaluate/job.ts';
 import type { KeyCheck, KeyName, KeyWrite } from '../partition/records/transaction-parts.ts';
@@ -77,6 +78,7 @@ export class InteractiveTransaction {
   readonly #deadlineMs: number;
   readonly #timer: TimerHandle;
   readonly #fences = new Fences();
+  readonly #absentKeys = AbsentKeys.ofInteractive();
   /** Bytes of all objects that were fetched. */
   #readBytes = 0;
   /** The reason why it can only be rolled back; null while it is open. */
@@ -154,13 +156,18 @@ export class InteractiveTransaction {
     if (this.#options.isReadOnly && this.#options.timestamp !== 0) return this.#runAtTimestamp(call, protocol);
     const view = this.#view;
     view.remote.forget();
-    const evaluator = new Evaluator({ call, transaction: null }, view, this.#participants, {
-      begin: () => {
-        view.next(protocol);
-        view.source.advance(this.#participants.clock.monotonicMs());
+    const evaluator = new Evaluator(
+      { call, transaction: null, absentKeys: this.#absentKeys },
+      view,
+      this.#participants,
+      {
+        begin: () => {
+          view.next(protocol);
+          view.source.advance(this.#participants.clock.monotonicMs());
+        },
+        isWanted: () => this.#failure === null && !this.#isOver,
       },
-      isWanted: () => this.#failure === null && !this.#isOver,
-    });
+    );
     try {
       return await this.#evaluate(call, evaluator);
     } finally {
@@ -369,16 +376,18 @@ export class InteractiveTransaction {
    * The present versions of locks that the transaction has read, for validation; or the error that prevents the commit.
    */
   async #guards(writes: readonly KeyWrite[]): Promise<readonly KeyCheck[] | ErrorReply> {
-    const isWritten = (name: string): boolean =>
-      writes.some(({ namespace, key }) => namespace === LOCK_NAMESPACE && key === name);
-    const names = this.#view.source
-      .reads()
-      .filter(({ namespace, key }) => namespace === LOCK_NAMESPACE && !isWritten(key));
+    const reads = this.#view.source.reads();
+    const locks = new Set(reads.filter(({ namespace }) => namespace === LOCK_NAMESPACE).map(({ key }) => key));
+    const written = new KeySet(writes);
+    // A fence by OWNER, also one in a script, reads the key of the same name beside the record.
+    const names = reads.filter((name) => locks.has(name.key) && !written.has(name));
     if (names.length === 0) return [];
-    const view = await this.#readAgain(names);
-    const fenced = new Set(this.#fences.names.map(({ key }) => key));
+    const view = await this.#readAgain(new KeySet([...names, ...this.#fences.names]).names);
     const checks = view.source.checksOf(names);
-    if (checks.some(({ key, version }) => !fenced.has(key) && version > this.#options.timestamp)) return OVERTAKEN;
+    const changed = checks.filter(({ version }) => version > this.#options.timestamp);
+    if (changed.length === 0) return checks;
+    const fenced = new KeySet(this.#fences.names);
+    if (!changed.every((name) => fenced.has(name))) return OVERTAKEN;
     return this.#fences.broken(view, this.#participants.log) ?? checks;
   }
 

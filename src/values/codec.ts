@@ -6,7 +6,7 @@
  *
  *   0  u8   the number of the type
  *   1  u8   flags: 1 = the key expires, 2 = it has pages, and the RECORD_FLAGS of descriptor.ts;
- *           for a string, 64 = it is claimed (claims.ts)
+ *           for a string or a small hash, 64 = it is claimed (claims.ts)
  *   2  u64  time of expiry in ms, at least 1                        (only with flag 1)
  *   …  the body, which the type's descriptor writes, to the end of the record
  *
@@ -98,10 +98,14 @@ export function encodeKeyRecordInto(target: Uint8Array, offset: number, value: V
   return descriptor.write(target, at, value);
 }
 
-/** Marks the record of a string, which begins at `offset`, as claimed. */
+/** Marks the record of a string or a small hash, which begins at `offset`, as claimed. */
 export function markClaimed(target: Uint8Array, offset: number): void {
-  assert(target[offset] === STRING_NUMBER, 'only a string is claimed');
+  assert(mayBeClaimed(target[offset], target[offset + 1] ?? 0), 'only a string or a small hash is claimed');
   target[offset + 1] = (target[offset + 1] ?? 0) | FLAG_CLAIMED;
+}
+
+function mayBeClaimed(number: number | undefined, flags: number): boolean {
+  return number === STRING_NUMBER || (number === COLLECTIONS.hash.number && (flags & RECORD_FLAGS.subrecords) === 0);
 }
 
 /** The key record in newly allocated memory. */
@@ -123,7 +127,7 @@ export function decodeKeyRecord(payload: Uint8Array): DecodedKey {
   const number = payload[0];
   const allFlags = payload[1];
   if (number === undefined || allFlags === undefined) throw malformed('a key record is cut');
-  const isClaimed = number === STRING_NUMBER && (allFlags & FLAG_CLAIMED) !== 0;
+  const isClaimed = (allFlags & FLAG_CLAIMED) !== 0 && mayBeClaimed(number, allFlags);
   const flags = isClaimed ? allFlags & ~FLAG_CLAIMED : allFlags;
   let at = HEADER_BYTES;
   let expiresAtMs = 0;
@@ -162,7 +166,7 @@ export function firstExpiryIn(bytes: Uint8Array, offset: number): number {
   const flags = bytes[offset + 1] ?? 0;
   const expires = (flags & FLAG_EXPIRES) !== 0 && bytes.length >= offset + HEADER_BYTES + EXPIRY_BYTES;
   const expiresAtMs = expires ? getU64(bytes, offset + HEADER_BYTES) : 0;
-  if (bytes[offset] !== COLLECTIONS.hash.number || (flags & ~FLAG_EXPIRES) !== 0) return expiresAtMs;
+  if (bytes[offset] !== COLLECTIONS.hash.number || (flags & ~(FLAG_EXPIRES | FLAG_CLAIMED)) !== 0) return expiresAtMs;
   return earlierOf(expiresAtMs, firstFieldExpiryIn(bytes, offset + HEADER_BYTES + (expires ? EXPIRY_BYTES : 0)));
 }
 

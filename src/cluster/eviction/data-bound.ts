@@ -30,7 +30,7 @@ import type { CurrentSettings, Settings } from '../../config/live.ts';
 import { Suspend } from '../../partition/evaluate/evaluation-interrupts.ts';
 import type { Eviction, NodeDataLimit } from '../../partition/leader/eviction.ts';
 import { policyOf } from '../../partition/leader/eviction-policies.ts';
-import { DATA_FULL } from '../../resp/data-size-errors.ts';
+import { DATA_FULL, DATA_FULL_OF_LOCKS } from '../../resp/data-size-errors.ts';
 import { fail } from '../../resp/errors.ts';
 import type { DataSizeStatus } from '../api.ts';
 import type { Messenger } from '../messenger.ts';
@@ -63,6 +63,7 @@ const SETTING_NAMES = [
   'max-data-size',
   'maxmemory-policy',
   'maxmemory-samples',
+  'lock-keys',
   'lfu-log-factor',
   'lfu-decay-time',
 ] as const;
@@ -88,6 +89,7 @@ export interface DataBoundHost {
 
 export class DataBound implements NodeDataLimit {
   limitBytes = 0;
+  hasLockKeys = false;
   readonly #host: DataBoundHost;
   readonly #leaders = new Set<Eviction>();
   readonly #reports: SizeReports;
@@ -121,6 +123,7 @@ export class DataBound implements NodeDataLimit {
     const configure = (): void => {
       const { values } = host.settings;
       const policy = policyOf(values['maxmemory-policy'], values);
+      this.hasLockKeys = values['lock-keys'] !== '';
       // A sample is not kept for later evictions, as Redis's pool is, so it is twice as large.
       const ratio = 2 * Math.min(SAMPLES_MAX, values['maxmemory-samples']);
       this.#victims = policy === null ? null : new Victims(host.platform.clock, this.#leaders, policy, ratio);
@@ -197,7 +200,7 @@ export class DataBound implements NodeDataLimit {
 
   mustHaveRoom(): void {
     if (!this.isFull) return;
-    if (this.#isHopeless()) fail(DATA_FULL);
+    if (this.#isHopeless()) fail(this.#victims === null || this.hasLockKeys ? DATA_FULL : DATA_FULL_OF_LOCKS);
     this.wake();
     throw new Suspend({ kind: 'read', read: () => this.#nextChance() });
   }

@@ -1,6 +1,6 @@
 /**
  * The settings by which Redis chooses the encoding of a collection; OBJECT ENCODING reports the encoding that Redis
- * would choose. The settings of streams and those behind OBJECT FREQ reach commands along with them.
+ * would choose. The settings of streams, those behind OBJECT FREQ and `lock-keys` reach commands along with them.
  */
 import { DEFAULT_FREQUENCY_SETTINGS } from './access-frequency.ts';
 
@@ -17,6 +17,7 @@ export const DEFAULT_ENCODING_LIMITS = {
   'stream-node-max-bytes': 4096,
   'stream-idmp-duration': 100,
   'stream-idmp-maxsize': 100,
+  'lock-keys': '',
   ...DEFAULT_FREQUENCY_SETTINGS,
 };
 

@@ -20,12 +20,14 @@ export const COMMAND_FEATURES = [
   'eviction',
   /** Locks with several holders, semaphores, and the order of waiters in the record of a lock. */
   'sharedLocks',
+  /** Fences and tokens by OWNER, and the mark of a claim on a hash (locks/library-locks.ts). */
+  'libraryLocks',
 ] as const;
 
 export type CommandFeature = (typeof COMMAND_FEATURES)[number];
 
 /** A cluster that has this feature has all of them. A feature of a later cluster version must take its place here. */
-export const NEWEST_COMMAND_FEATURE: CommandFeature = 'sharedLocks';
+export const NEWEST_COMMAND_FEATURE: CommandFeature = 'libraryLocks';
 
 export interface Features {
   hasFeature(feature: CommandFeature): boolean;
@@ -41,8 +43,10 @@ export function lacksFeature(features: Features, featureOf: FeatureOf | null, ar
   return feature !== null && !features.hasFeature(feature);
 }
 
-export function tooEarly(command: string): ErrorReply {
+/** The error for a request that needs this feature; all but the newest came with version 4. */
+export function tooEarly(command: string, feature?: CommandFeature | null): ErrorReply {
+  const version = feature === 'libraryLocks' ? 5 : 4;
   return new ErrorReply(
-    `ERR This call of ${command.replace('|', ' ')} needs cluster version 4, which begins when all members are upgraded and connected`,
+    `ERR This call of ${command.replace('|', ' ')} needs cluster version ${version}, which begins when all members are upgraded and connected`,
   );
 }

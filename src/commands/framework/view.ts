@@ -39,7 +39,7 @@ export interface KeyObject extends Accesses {
 export interface PutOptions {
   /** What the key was before is not kept for readers of the past, unless history is held. */
   readonly forgetsPast?: boolean;
-  /** The string is claimed from now on (values/claims.ts). Otherwise it may keep a claim that it has. */
+  /** The key is claimed from now on (values/claims.ts). Otherwise it may keep a claim that it has. */
   readonly isClaimed?: boolean;
 }
 

@@ -26,6 +26,7 @@ import { key, oneOf, optional, token } from '../framework/grammar.ts';
 import { UPDATES } from '../framework/key-uses.ts';
 import type { View } from '../framework/view.ts';
 import { readKeyRef } from '../collections/elements.ts';
+import { leaseChanged } from '../locks/lock-tokens.ts';
 
 /** The words that `Conditions` reads. */
 export const conditionGrammar = optional(oneOf('condition', token('NX'), token('XX'), token('GT'), token('LT')));
@@ -53,8 +54,12 @@ function expire(view: View, args: Args, command: string, unit: ExpiryUnit): Repl
   const expiresAtMs = isRelative(unit) ? atMs : fromWall(view, atMs, { namespace: args.database, key: name });
   const object = view.find(args.database, name, 'partial');
   if (object === undefined || !passes(conditions, expiresAtMs, object.expiresAtMs)) return 0;
-  if (expiresAtMs <= view.nowMs) view.remove(args.database, name);
-  else view.put(args.database, name, object.value, expiresAtMs);
+  if (expiresAtMs <= view.nowMs) {
+    view.remove(args.database, name);
+  } else {
+    if (object.isClaimed === true) leaseChanged(view, name, object.expiresAtMs, expiresAtMs);
+    view.put(args.database, name, object.value, expiresAtMs);
+  }
   view.notify(expiresAtMs <= view.nowMs ? 'del' : 'expire', args.database, name);
   return 1;
 }

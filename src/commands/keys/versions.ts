@@ -19,7 +19,7 @@ import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import { expiryOf, notifyExpiry, toWall } from '../framework/expiry-time.ts';
 import { after, integer, key, many, oneOf, optional, text, token } from '../framework/grammar.ts';
-import { grantByKey } from '../locks/lock-tokens.ts';
+import { leaseChanged } from '../locks/lock-tokens.ts';
 import { asString } from '../framework/lookup.ts';
 import { readScanCount, readScanCursor, SCAN_COUNT_DEFAULT } from './scans.ts';
 import type { KeyObject, PastKey, View } from '../framework/view.ts';
@@ -115,10 +115,10 @@ const set = defineCommand({
     const { revision } = view;
     // As with SET, a conditional write of a claimed key renews a lock.
     const isClaimed = options.presence === 'NX' || present?.isClaimed === true;
+    if (isClaimed) leaseChanged(view, name, present?.expiresAtMs ?? 0, expiresAtMs);
     view.put(args.database, name, value, expiresAtMs, { forgetsPast: options.forgetsPast, isClaimed });
     view.notify('set', args.database, name);
     if (options.ttl !== null) notifyExpiry(view, { namespace: args.database, key: name }, expiresAtMs);
-    if (options.presence === 'NX' && options.ttl !== null) grantByKey(view, name, expiresAtMs);
     return revision;
   },
 });

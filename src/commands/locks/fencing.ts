@@ -1,22 +1,93 @@
-/** The commands with which a holder proves that it still has its lock: KAHUNA.FENCE and the subcommand TOKEN. */
+/**
+ * The commands with which a holder proves that it still has its lock: KAHUNA.FENCE and the subcommand TOKEN. Both fail
+ * closed, so a misspelt name or an invented token protects no write.
+ */
 import { BAD_TOKEN, FENCED, NOT_HOLDER, fail } from '../../resp/errors.ts';
+import { NOT_OWNER, UNKNOWN_TOKEN } from '../../resp/lock-errors.ts';
 import { OK, type Reply } from '../../resp/reply.ts';
+import { isCollection } from '../../values/codec.ts';
 import { parseInt64 } from '../../values/integer.ts';
+import { type KeyRef, openElements } from '../collections/elements.ts';
 import { defineCommand } from '../framework/define.ts';
-import { integer, key } from '../framework/grammar.ts';
+import { after, integer, key, oneOf, optional, text } from '../framework/grammar.ts';
 import type { DataCommand } from '../framework/spec.ts';
-import { EPHEMERAL, mayEndInEphemeral, readResource } from './arguments.ts';
+import type { KeyObject, View } from '../framework/view.ts';
+import { EPHEMERAL, hasWord, readOwner, readResource } from './arguments.ts';
+import { grantOf, liveGrants } from './grants.ts';
+import { lockKeysOf } from './lock-keys.ts';
 import { findLock } from './lock-tokens.ts';
 import { BY_HOLDERS, type Family, headingOf, NEVER_LONG } from './subcommands.ts';
+
+const OWNER = after('OWNER', text('owner'));
+
+/** The parts of a spec for `OWNER owner` at this index, or else `otherCount` words. Only EPHEMERAL may follow. */
+function mayNameOwner(
+  at: number,
+  otherCount: number,
+  { featureOf }: Pick<Family, 'featureOf'>,
+): Pick<DataCommand, 'featureOf'> & Record<'asksEphemeral' | 'hasExtraWords', (argv: readonly Buffer[]) => boolean> {
+  const countOf = (argv: readonly Buffer[]): number => (hasWord(argv, at, 'OWNER') ? at + 2 : otherCount);
+  const asksEphemeral = (argv: readonly Buffer[]): boolean => hasWord(argv, countOf(argv), 'EPHEMERAL');
+  return {
+    asksEphemeral,
+    hasExtraWords: (argv) => argv.length !== countOf(argv) + (asksEphemeral(argv) ? 1 : 0),
+    featureOf: (argv) => (hasWord(argv, at, 'OWNER') ? 'libraryLocks' : (featureOf?.(argv) ?? null)),
+  };
+}
+
+/** True if a call of KAHUNA.FENCE also reads the key that has the name of its resource. */
+export function fencesByOwner(argv: readonly Buffer[]): boolean {
+  return hasWord(argv, 2, 'OWNER');
+}
+
+/** The key, if the owner is its string, a field of its hash or a member of its sorted set. */
+function keyOwnedBy(view: View, name: KeyRef, owner: string): KeyObject | undefined {
+  const found = view.peek(name.namespace, name.key);
+  if (found === undefined) return undefined;
+  const { value } = found;
+  if (typeof value === 'string') return value === owner ? found : undefined;
+  if (!isCollection(value) || (value.type !== 'hash' && value.type !== 'zset')) return undefined;
+  return openElements(view, name, value.type).get(owner) === undefined ? undefined : found;
+}
+
+function tokenOfOwner(view: View, name: KeyRef, owner: string): number | null {
+  const lock = findLock(view, name.key);
+  const own = grantOf(liveGrants(view, name.key, lock), owner);
+  if (own !== undefined) return own.token;
+  const owned = keyOwnedBy(view, name, owner);
+  if (owned === undefined || lock === undefined || view.ephemeral !== undefined) return null;
+  // A key that is no lock was granted nothing, so the token is that of an earlier owner.
+  const isLock = lockKeysOf(view.encodingLimits)?.(name.key) ?? (owned.isClaimed === true && owned.expiresAtMs !== 0);
+  return isLock ? lock.highestToken : null;
+}
+
+function isOwner(view: View, name: KeyRef, owner: string): boolean {
+  const own = grantOf(liveGrants(view, name.key, findLock(view, name.key)), owner);
+  return own === undefined ? keyOwnedBy(view, name, owner) !== undefined : !own.isOutdated;
+}
+
+function fenceByToken(view: View, resource: string, token: number | bigint): Reply {
+  const lock = findLock(view, resource);
+  // A new grant removes the lapsed ones. So no grant in the record has a successor, whatever the time is.
+  if (lock?.grants.some((held) => held.token === token && !held.isOutdated) === true) return OK;
+  // The record of a free ephemeral lock is gone, and with it the knowledge of later tokens.
+  if (view.ephemeral !== undefined) return view.abort(NOT_HOLDER);
+  const highest = lock?.highestToken ?? 0;
+  return token === highest ? OK : view.abort(token < highest ? FENCED : UNKNOWN_TOKEN);
+}
 
 export function defineToken(family: Family, summary: string): DataCommand {
   return defineCommand({
     ...headingOf(family, 'TOKEN', summary),
-    complexity: 'O(1)',
+    ...NEVER_LONG,
     flags: ['readonly', 'fast'],
-    args: [key('resource'), EPHEMERAL],
-    ...mayEndInEphemeral(3),
-    run: (view, args): Reply => findLock(view, readResource(args))?.highestToken ?? 0,
+    args: [key('resource'), optional(OWNER), EPHEMERAL],
+    ...mayNameOwner(3, 3, family),
+    run: (view, args): Reply => {
+      const name = { namespace: args.database, key: readResource(args) };
+      if (args.maybeToken('OWNER')) return tokenOfOwner(view, name, readOwner(args));
+      return findLock(view, name.key)?.highestToken ?? 0;
+    },
   });
 }
 
@@ -24,22 +95,16 @@ export const fence = defineCommand({
   name: 'KAHUNA.FENCE',
   group: 'kahuna',
   since: '0.1.0',
-  summary:
-    'Aborts the enclosing transaction if a newer fencing token has been granted for the resource, unless this one still shares it.',
+  summary: 'Aborts the enclosing transaction unless the fencing token is current, or the owner holds the lock.',
   complexity: BY_HOLDERS,
   ...NEVER_LONG,
   flags: ['readonly', 'fast'],
-  args: [key('resource'), integer('token'), EPHEMERAL],
-  ...mayEndInEphemeral(3),
+  args: [key('resource'), oneOf('holder', integer('token'), OWNER), EPHEMERAL],
+  ...mayNameOwner(2, 3, { featureOf: null }),
   run: (view, args): Reply => {
-    const resource = readResource(args);
+    const name = { namespace: args.database, key: readResource(args) };
+    if (args.maybeToken('OWNER')) return isOwner(view, name, readOwner(args)) ? OK : view.abort(NOT_OWNER);
     const token = parseInt64(args.bytes()) ?? fail(BAD_TOKEN);
-    if (token < 1) fail(BAD_TOKEN);
-    const lock = findLock(view, resource);
-    // A new grant removes the lapsed ones. So no grant in the record has a successor, whatever the time is.
-    if (lock?.grants.some((held) => held.token === token && !held.isOutdated) === true) return OK;
-    // The record of a free ephemeral lock is gone, and with it the knowledge of later tokens.
-    if (view.ephemeral !== undefined) return view.abort(NOT_HOLDER);
-    return (lock?.highestToken ?? 0) > token ? view.abort(FENCED) : OK;
+    return token < 1 ? fail(BAD_TOKEN) : fenceByToken(view, name.key, token);
   },
 });

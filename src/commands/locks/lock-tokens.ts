@@ -1,31 +1,35 @@
 /**
- * Fencing tokens, and how plain `SET key value NX PX ttl` gets one.
+ * Fencing tokens, and how the lock of a library gets one.
  *
- * Most lock libraries take a lock by SET with NX and an expiry. They lack a fencing token: a number that grows with
- * each new holder, with which the protected resource can refuse a holder that was paused and comes late. So each
- * successful SET of this kind grants a token: the record of a lock of the same name holds it, and `KAHUNA.LOCK TOKEN
- * key` returns it.
+ * Libraries keep a lock in an ordinary key. They lack a fencing token: a number that grows with each new holder, with
+ * which the protected resource can refuse a holder that was paused and comes late. So taking such a lock, by SET NX with
+ * an expiry or as library-locks.ts describes, grants a token. The record of a lock of the same name holds it.
  *
- * - Tokens of a name are one rising sequence, whether KAHUNA.LOCK or SET grants them, in any of the sixteen databases.
- * - A token that SET grants is the commit timestamp of that SET (or one more than the last, if that is greater).
+ * - Tokens of a name are one rising sequence, whether KAHUNA.LOCK or a key grants them, in any of the sixteen databases.
+ * - The token of a key is the commit timestamp of its write (or one more than the last, if that is greater).
  *   Timestamps rise for ever, so such a record may be deleted without its tokens ever starting over. That matters
  *   because names are often used once (keys that make a request idempotent): the record is deleted TOKEN_KEPT_MS after
  *   the end of the last lease.
  * - A name that KAHUNA.LOCK has ever granted keeps its record for ever: its tokens count from 1.
  *
- * Two limits remain: FENCE accepts a late holder if its successor's lease has been over for longer than TOKEN_KEPT_MS;
- * and a name that SET uses first, that is then unused for as long, and that KAHUNA.LOCK uses next, starts again from 1.
+ * One limit remains: a name that a key uses first, that is then unused for TOKEN_KEPT_MS, and that KAHUNA.LOCK uses
+ * next, starts again from 1.
  *
- * Ephemeral locks take no memory while they are free. So all of them draw from one counter, and SET grants no tokens
+ * Ephemeral locks take no memory while they are free. So all of them draw from one counter, and keys get no tokens
  * there.
  */
 import { Lock } from '../../values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
 import type { View } from '../framework/view.ts';
+import { lockKeysOf } from './lock-keys.ts';
 
 const HOUR_MS = 3_600_000;
-/** The record of a token that SET NX granted is kept for this time after the end of its lease. */
+/** The record of a token that a key was granted is kept for this time after the end of its lease. */
 const TOKEN_KEPT_MS = 24 * HOUR_MS;
+/** A renewal rewrites that record only if it moves the end of the lease into another period of this length. */
+const PERIOD_MS = TOKEN_KEPT_MS / 2;
+/** The expiry of that record while its key has no TTL. An expiry of 0 would keep it for ever. */
+const WHILE_HELD_MS = Number.MAX_SAFE_INTEGER;
 /** The record of an ephemeral lock with waiters outlives its last lease by this time, for the sake of their order. */
 const QUEUE_KEPT_MS = 60_000;
 
@@ -52,7 +56,17 @@ export function nextToken(view: View, lock: Lock | undefined): number {
   return token;
 }
 
-/** The key `name` was set by NX with an expiry at `expiresAtMs` (partition time): a new token is granted. */
+/**
+ * A command has given the claimed key `name` this expiry, in partition time. `beforeMs` is 0 if it had none, or was
+ * absent. Its first TTL makes it a lock, unless `lock-keys` decides that.
+ */
+export function leaseChanged(view: View, name: string, beforeMs: number, expiresAtMs: number): void {
+  if (expiresAtMs === 0 || lockKeysOf(view.encodingLimits) !== null) return;
+  if (beforeMs === 0) grantByKey(view, name, expiresAtMs);
+  else keepToken(view, name, beforeMs, expiresAtMs);
+}
+
+/** The key `name` has a new owner until `expiresAtMs`, which may be Infinity: a new token is granted. */
 export function grantByKey(view: View, name: string, expiresAtMs: number): void {
   // No lock can have this name.
   if (name === '' || view.ephemeral !== undefined) return;
@@ -65,12 +79,29 @@ export function grantByKey(view: View, name: string, expiresAtMs: number): void 
     lock === undefined
       ? new Lock(token)
       : new Lock(lock.highestToken, lock.grantsAt(view.nowOf(LOCK_NAMESPACE, name)), lock.queue).passedBy(token);
-  const keptUntilMs =
-    found?.expiresAtMs === 0 ? 0 : Math.max(found?.expiresAtMs ?? 0, afterLease(view, expiresAtMs, TOKEN_KEPT_MS));
-  view.put(LOCK_NAMESPACE, name, granted, keptUntilMs);
+  view.put(LOCK_NAMESPACE, name, granted, keptUntil(view, found?.expiresAtMs, expiresAtMs));
   view.countsLookups = countsLookups;
 }
 
+/** The end of the lease of the key `name` has moved. The record of its token must outlive it. */
+export function keepToken(view: View, name: string, beforeMs: number, expiresAtMs: number): void {
+  if (Math.floor(beforeMs / PERIOD_MS) === Math.floor(expiresAtMs / PERIOD_MS) || view.ephemeral !== undefined) return;
+  const { countsLookups } = view;
+  view.countsLookups = false;
+  const found = view.peek(LOCK_NAMESPACE, name);
+  view.countsLookups = countsLookups;
+  if (found === undefined) return;
+  const untilMs = keptUntil(view, found.expiresAtMs, expiresAtMs);
+  if (untilMs !== found.expiresAtMs) view.put(LOCK_NAMESPACE, name, found.value, untilMs);
+}
+
+/** The expiry of a record that has the expiry `presentMs`, if it exists, and must outlive this lease. */
+function keptUntil(view: View, presentMs: number | undefined, leaseEndMs: number): number {
+  if (presentMs === 0) return 0;
+  const untilMs = afterLease(view, leaseEndMs, TOKEN_KEPT_MS);
+  return presentMs === undefined || presentMs === WHILE_HELD_MS ? untilMs : Math.max(presentMs, untilMs);
+}
+
 function afterLease(view: View, leaseEndMs: number, keptMs: number): number {
-  return Math.min(Number.MAX_SAFE_INTEGER, Math.max(leaseEndMs, view.nowMs) + keptMs);
+  return Math.min(WHILE_HELD_MS, Math.max(leaseEndMs, view.nowMs) + keptMs);
 }

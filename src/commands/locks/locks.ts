@@ -95,7 +95,7 @@ const lockCommand = defineContainerWithHelp(
     ),
     defineToken(
       LOCKS,
-      'Returns the highest fencing token granted for a resource, including by SET NX with a TTL, or 0.',
+      'Returns the fencing token of an owner, or nil if it does not hold the lock. Without OWNER, returns the highest token, or 0.',
     ),
     defineList(LOCKS, 'Iterates over the resources whose locks are held.'),
   ],

@@ -66,7 +66,10 @@ export const semaphoreCommand = defineContainerWithHelp(
       SEMAPHORES,
       `Returns the first ${WAITERS_SHOWN_MAX} requests that wait for permits, with their owners and the time that they have waited.`,
     ),
-    defineToken(SEMAPHORES, 'Returns the highest fencing token granted for a resource, or 0.'),
+    defineToken(
+      SEMAPHORES,
+      'Returns the fencing token of an owner, or nil if it holds no permits. Without OWNER, returns the highest token, or 0.',
+    ),
     defineList(SEMAPHORES, 'Iterates over the semaphores that have holders.'),
   ],
 );

@@ -50,6 +50,7 @@ import { isOfOtherClass } from '../framework/ephemeral.ts';
 import { lacksFeature, tooEarly } from '../framework/features.ts';
 import { keyNamesIfValid } from '../framework/key-indices.ts';
 import type { ScriptCaller } from '../framework/script-caller.ts';
+import { AbsentKeys, runWithTokens } from '../locks/library-locks.ts';
 import { ReadKeys, type ScriptClient } from './read-keys.ts';
 import { type CommandCounter, CommandLookup, type NodeCommand, type ScriptEntry } from './script-lookup.ts';
 import { writtenName } from './sender.ts';
@@ -150,6 +151,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
   #argv: readonly Buffer[] = NO_VALUES;
   #caller: ScriptCaller | null = null;
   #readKeys: ReadKeys | null = null;
+  #absentKeys: AbsentKeys | null = null;
   #paused: PausedScript | null = null;
   #isSlow = false;
   #isKilled = false;
@@ -190,6 +192,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     this.library = script.library;
     this.keys = keyCount === 0 ? NO_VALUES : argv.slice(FIRST_KEY, FIRST_KEY + keyCount);
     this.args = argv.slice(FIRST_KEY + keyCount);
+    this.#absentKeys = script.readOnly ? null : AbsentKeys.ofScript(this.args);
     this.readOnly = script.readOnly;
     this.isSpeculative = view.fetching?.isSpeculative === true;
     const { caller, reader } = script.client;
@@ -233,6 +236,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     this.#request = null;
     this.#paused = null;
     this.#readKeys = null;
+    this.#absentKeys = null;
     if (this.#isSlow) this.#setSlow(false);
     if (this.#lines.length > 0) this.#lines = [];
     this.#argv = NO_VALUES;
@@ -376,19 +380,24 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
       if (entry.node !== null) return entry.node.run(view, argv);
       if (entry.spec === null) return this.#callOwn(entry.name, argv);
       if (isOfOtherClass(view, entry.spec, argv)) return CROSS_CLASS;
-      if (lacksFeature(view, entry.spec.featureOf, argv)) return tooEarly(entry.spec.name);
+      if (lacksFeature(view, entry.spec.featureOf, argv))
+        return tooEarly(entry.spec.name, entry.spec.featureOf?.(argv));
       const refusal = entry.spec.refusalInScript?.(argv) ?? null;
       if (refusal !== null) return refusal;
       if (entry.spec.allKeys !== null) view.beforeAllKeys();
       view.countsLookups = entry.spec.countsLookups;
       if (entry.isWrite) return this.#callWrite(entry.spec, argv);
       this.#readKeys?.note(entry.spec, argv);
-      return view.run(entry.spec, this.#args.reset(argv, view.namespaceOf(this.#database)));
+      return this.#runCommand(view, entry.spec, argv);
     } finally {
       view.protocol = protocol;
       view.mayWait = mayWait;
       view.mayPause = mayPause;
     }
+  }
+
+  #runCommand(view: View, spec: DataCommand, argv: Buffer[]): Reply {
+    return runWithTokens(view, spec, this.#args.reset(argv, view.namespaceOf(this.#database)), this.#absentKeys);
   }
 
   checkCommand(argv: Buffer[]): boolean | undefined {
@@ -422,7 +431,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     this.#hasWritten = true;
     const savepoint = view.savepoint();
     try {
-      const reply = view.run(spec, this.#args.reset(argv, view.namespaceOf(this.#database)));
+      const reply = this.#runCommand(view, spec, argv);
       if (reply instanceof ErrorReply) view.rollback(savepoint);
       return reply;
     } catch (error) {

@@ -13,6 +13,7 @@ import { CREATES, REPLACES } from '../framework/key-uses.ts';
 import { isString } from '../framework/lookup.ts';
 import { takeArguments, takeSteps } from '../framework/steps.ts';
 import { CLAIMED, type View } from '../framework/view.ts';
+import { leaseChanged } from '../locks/lock-tokens.ts';
 
 const KEY_COUNT_MAX = 2_147_483_647;
 
@@ -141,6 +142,7 @@ function* setPairs(view: View, args: Args, set: PairsToSet): InSteps<Reply> {
       ? (view.find(args.database, name, 'partial')?.expiresAtMs ?? 0)
       : set.expiresAtMs(name);
     view.put(args.database, name, args.value(), expiresAtMs, set.presence === 'NX' ? CLAIMED : undefined);
+    if (set.presence === 'NX') leaseChanged(view, name, 0, expiresAtMs);
     // In Redis's order.
     if (set.isExpiring) notifyExpiry(view, { namespace: args.database, key: name }, expiresAtMs);
     view.notify('set', args.database, name);

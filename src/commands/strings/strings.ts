@@ -18,7 +18,8 @@ import {
 } from '../framework/expiry-time.ts';
 import { expiration, key, oneOf, optional, text, token } from '../framework/grammar.ts';
 import { CREATES, READS_AND_UPDATES, REPLACES, TAKES } from '../framework/key-uses.ts';
-import { grantByKey } from '../locks/lock-tokens.ts';
+import { keepsClaim } from '../../values/claims.ts';
+import { leaseChanged } from '../locks/lock-tokens.ts';
 import { asString, findString, deleteKey } from '../framework/lookup.ts';
 import { CLAIMED, type View } from '../framework/view.ts';
 import type { Heading, DataCommand } from '../framework/spec.ts';
@@ -123,10 +124,12 @@ function setWithOptions(view: View, args: Args, target: { readonly name: string;
   if (options.hasWord && old !== undefined) expiresAtMs = old.expiresAtMs;
   // A conditional write of a claimed key renews a lock.
   const isClaimed = presence === 'NX' || (old?.isClaimed === true && (presence === 'XX' || condition !== null));
+  const staysClaimed = old?.isClaimed === true && keepsClaim(old, target.value, expiresAtMs);
+  const beforeMs = old?.expiresAtMs ?? 0;
   view.put(args.database, target.name, target.value, expiresAtMs, isClaimed ? CLAIMED : undefined);
   view.notify('set', args.database, target.name);
   if (options.expiry !== null) notifyExpiry(view, { namespace: args.database, key: target.name }, expiresAtMs);
-  if (presence === 'NX' && options.expiry !== null) grantByKey(view, target.name, expiresAtMs);
+  if (isClaimed || staysClaimed) leaseChanged(view, target.name, beforeMs, expiresAtMs);
   return options.wantsOld ? oldReply : OK;
 }
 
@@ -237,6 +240,7 @@ const getex = defineCommand({
     if (options.expiry !== null) {
       const expiring = { namespace: args.database, key: name, command: 'GETEX' };
       const expiresAtMs = expiryOf(view, options.expiry, expiring);
+      if (object.isClaimed === true) leaseChanged(view, name, object.expiresAtMs, expiresAtMs);
       view.put(args.database, name, value, expiresAtMs);
       view.notify(expiresAtMs <= view.nowOf(args.database, name) ? 'del' : 'expire', args.database, name);
     } else if (options.hasWord && object.expiresAtMs !== 0) {

@@ -112,6 +112,10 @@ function stateOf({ value, expiresAtMs }: KeyObject): ExactTime {
   return expiresAtMs === 0 || state.ms < expiresAtMs ? state : { ms: expiresAtMs, ticks: 0n, ticksPerMs: 1n };
 }
 
+export function isThrottleState(value: unknown): boolean {
+  return typeof value === 'string' && STATE.test(value);
+}
+
 /** The ticks do not exceed ARGUMENT_MAX, and numbers are formatted and parsed faster than big integers. */
 function textOfState({ ms, ticks, ticksPerMs }: ExactTime): string {
   return `${ms}+${Number(ticks)}/${Number(ticksPerMs)}`;

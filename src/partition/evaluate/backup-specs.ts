@@ -59,10 +59,10 @@ function load(view: View, { key, head, subrecords }: LoadedKey): void {
   if (hasFieldExpired(expiresAtMs, view.nowMs)) return;
   if (head.kind === 'whole') {
     const shifted = shiftedValue(head.value, byMs);
-    if (!(shifted instanceof PackedCollection))
-      view.put(namespace, key, shifted, expiresAtMs, { isClaimed: head.isClaimed === true });
+    const options = { isClaimed: head.isClaimed === true };
+    if (!(shifted instanceof PackedCollection)) view.put(namespace, key, shifted, expiresAtMs, options);
     else if (!hasFieldExpired(shifted.lastFieldExpiryMs, view.nowMs))
-      view.put(namespace, key, shifted.withoutEnded(view.nowMs), expiresAtMs);
+      view.put(namespace, key, shifted.withoutEnded(view.nowMs), expiresAtMs, options);
     return;
   }
   let value = view.find(namespace, key)?.value;

@@ -15,6 +15,8 @@ import type { ResidentKey } from './cache/resident-key.ts';
 export interface DataLimit extends DataLimitView {
   /** 0 = there is no bound. */
   readonly limitBytes: number;
+  /** True if `lock-keys` is set, so that a claimed key may be evicted too. */
+  readonly hasLockKeys: boolean;
   /** The data has grown, or shrunk, by this many bytes. */
   changed(bytes: number): void;
   /** A database was flushed, or that was undone. */
@@ -33,12 +35,12 @@ export class DataSize {
   /** The numbers of changes that have left a key which may be evicted, and of those among them with a TTL. */
   writeCount = 0;
   volatileWriteCount = 0;
-  readonly #limit: Pick<DataLimit, 'changed' | 'flushed'>;
+  readonly #limit: Pick<DataLimit, 'changed' | 'flushed' | 'hasLockKeys'>;
   readonly #databases = Array.from({ length: DATABASE_COUNT }, emptyDatabase);
   /** The databases as of the count. A flush replaces one in `#databases`, so that the rest of its count is ignored. */
   readonly #counted = [...this.#databases];
 
-  constructor(limit: Pick<DataLimit, 'changed' | 'flushed'>) {
+  constructor(limit: Pick<DataLimit, 'changed' | 'flushed' | 'hasLockKeys'>) {
     this.#limit = limit;
   }
 
@@ -73,7 +75,7 @@ export class DataSize {
   add({ namespace, key, value, expiresAtMs, isClaimed }: ResidentKey): void {
     if (value === undefined || namespace >= DATABASE_COUNT) return;
     this.#change(namespace, storedSize(key, value));
-    if (isClaimed) return;
+    if (isClaimed && !this.#limit.hasLockKeys) return;
     this.writeCount++;
     if (expiresAtMs !== 0) this.volatileWriteCount++;
   }

@@ -34,7 +34,7 @@ import type {
 } from '../../commands/framework/view.ts';
 import { CROSS_CLASS, fail } from '../../resp/errors.ts';
 import type { ErrorReply, Protocol, Reply } from '../../resp/reply.ts';
-import { keepsClaim } from '../../values/claims.ts';
+import { keepsClaim, mayClaim } from '../../values/claims.ts';
 import { isCollection } from '../../values/codec.ts';
 import { fitted, LargeCollection } from '../../values/collections/large.ts';
 import type { Lock } from '../../values/locks/lock.ts';
@@ -365,17 +365,15 @@ export class EvaluationView implements View {
   store(namespace: Namespace, key: string, value: Value, expiresAtMs: number, options?: PutOptions): void {
     const resident = this.#toReplace(namespace, key);
     const forgets = options?.forgetsPast === true && this.changes.holds.floor === 0;
-    if (typeof value === 'string' || !isCollection(value)) {
-      const isClaimed =
-        options?.isClaimed === true
-          ? this.#context.host.hasFeature('eviction')
-          : resident.isClaimed && this.#keepsClaim(resident, value, expiresAtMs);
-      this.changes.put(resident, value, expiresAtMs, forgets, isClaimed);
-    } else {
-      // The record of a collection is written later, and does not drop the key's history.
-      if (forgets) this.changes.put(resident, '', 0, true);
-      this.changes.put(resident, fitted(value, this.random), expiresAtMs, false);
-    }
+    const isWhole = typeof value === 'string' || !isCollection(value);
+    const stored = isWhole ? value : fitted(value, this.random);
+    const isClaimed =
+      options?.isClaimed === true
+        ? mayClaim(this, stored)
+        : resident.isClaimed && this.#keepsClaim(resident, stored, expiresAtMs);
+    // The record of a collection is written later, and does not drop the key's history.
+    if (forgets && !isWhole) this.changes.put(resident, '', 0, true);
+    this.changes.put(resident, stored, expiresAtMs, forgets && isWhole, isClaimed);
     this.#accessed(resident);
   }
 

@@ -303,7 +303,7 @@ export class KeyChanges {
     this.isDecided = true;
     const left = value instanceof PackedCollection ? value.withoutEnded(nowMs) : value;
     if (left instanceof PackedCollection) {
-      this.put(resident, left, resident.expiresAtMs, false);
+      this.put(resident, left, resident.expiresAtMs, false, resident.isClaimed);
     } else {
       for (const name of left.ended(nowMs, EXPIRED_PER_LOOKUP)) this.setElement(resident, left, [name, undefined]);
     }

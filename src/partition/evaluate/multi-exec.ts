@@ -7,8 +7,10 @@ import type { InSteps } from '../../base/in-steps.ts';
 import { AnswerSize } from '../../commands/framework/answer-size.ts';
 import type { Args } from '../../commands/framework/args.ts';
 import { mustAdmit } from '../../commands/framework/capacity.ts';
+import type { DataCommand } from '../../commands/framework/spec.ts';
 import { takeSteps, Unfinished } from '../../commands/framework/steps.ts';
 import type { Savepoint, View } from '../../commands/framework/view.ts';
+import { AbsentKeys, runWithTokens } from '../../commands/locks/library-locks.ts';
 import { guardSpec, recording } from '../../commands/once/once.ts';
 import { NULL_ARRAY, type Reply, ReplyError, bulkBytes } from '../../resp/reply.ts';
 import { isSuspend } from './evaluation-interrupts.ts';
@@ -33,9 +35,14 @@ export function runTransaction(view: View, args: Args, transaction: JobTransacti
 
 /** Runs the calls from the index `from` on. */
 function* transactionSteps(view: View, args: Args, { watched, calls }: JobTransaction, from: number): InSteps<Reply> {
-  for (const { database, key, version } of watched) {
-    if (!view.isUnchanged(view.namespaceOf(database), key.toString('latin1'), version)) return NULL_ARRAY;
-  }
+  const checks = watched.map(({ database, key, version }) => ({
+    namespace: view.namespaceOf(database),
+    key: key.toString('latin1'),
+    version,
+  }));
+  if (checks.some(({ namespace, key, version }) => !view.isUnchanged(namespace, key, version))) return NULL_ARRAY;
+  const absent = checks.length === 0 ? null : AbsentKeys.ofWatched(view, checks);
+  const run = (command: DataCommand): Reply => runWithTokens(view, command, args, absent);
   for (const call of calls) mustAdmit(view, call);
   const replies: Reply[] = [];
   const size = new AnswerSize(view);
@@ -43,7 +50,7 @@ function* transactionSteps(view: View, args: Args, { watched, calls }: JobTransa
     if (replies.length > 0) yield;
     const savepoint = view.savepoint();
     try {
-      const reply = runCall(view, args, call);
+      const reply = runCall(view, args, call, run);
       replies.push(reply instanceof Unfinished ? yield* reply.steps : reply);
     } catch (thrown) {
       replies.push(replyOfFailure(view, savepoint, thrown));
@@ -55,12 +62,17 @@ function* transactionSteps(view: View, args: Args, { watched, calls }: JobTransa
 }
 
 /** Starts one of several commands of a request. */
-export function runCall(view: View, args: Args, call: JobCall): Reply | Unfinished {
+export function runCall(
+  view: View,
+  args: Args,
+  call: JobCall,
+  run = (command: DataCommand): Reply => view.run(command, args),
+): Reply | Unfinished {
   if (call.command.allKeys !== null) view.beforeAllKeys();
   args.reset(call.argv, view.namespaceOf(call.database));
   view.countsLookups = call.command.countsLookups;
   try {
-    return view.run(call.command, args);
+    return run(call.command);
   } catch (thrown) {
     if (thrown instanceof Unfinished) return thrown;
     throw thrown;

@@ -10,6 +10,9 @@ import {
   FREQUENCY_FIRST,
   type FrequencySettings,
 } from '../../commands/framework/access-frequency.ts';
+import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
+import { type LockKeys, lockKeysOf } from '../../commands/locks/lock-keys.ts';
+import { isThrottleState } from '../../commands/throttle/throttle.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
 
 /** A key that was created with NX and has no TTL is protected for this long, in ms: an EXPIRE may follow. */
@@ -20,17 +23,22 @@ export interface EvictionPolicy {
   readonly isVolatile: boolean;
   readonly order: 'lru' | 'lfu' | 'lrm' | 'ttl' | 'random';
   readonly frequency: FrequencySettings;
+  /** Null if claims say which keys are locks. */
+  readonly lockKeys: LockKeys | null;
 }
 
 const ORDERS = ['lru', 'lfu', 'lrm', 'ttl', 'random'] as const;
 
 /** Null for `noeviction`. */
-export function policyOf(name: string, frequency: FrequencySettings): EvictionPolicy | null {
+export function policyOf(name: string, settings: EncodingLimits): EvictionPolicy | null {
   const order = ORDERS.find((one) => name.endsWith(`-${one}`));
-  return order === undefined ? null : { isVolatile: name.startsWith('volatile-'), order, frequency };
+  if (order === undefined) return null;
+  return { isVolatile: name.startsWith('volatile-'), order, frequency: settings, lockKeys: lockKeysOf(settings) };
 }
 
 export interface KeyFacts {
+  readonly key: string;
+  readonly value: unknown;
   readonly expiresAtMs: number;
   readonly isClaimed: boolean;
   readonly version: Timestamp;
@@ -44,9 +52,16 @@ export interface Candidate extends KeyName {
   readonly accesses: Accesses | null;
 }
 
-export function mayEvict({ isVolatile }: EvictionPolicy, key: KeyFacts, nowMs: number): boolean {
-  if (key.expiresAtMs !== 0) return !key.isClaimed;
-  return !isVolatile && (!key.isClaimed || nowMs - msOfTimestamp(key.version) > CLAIM_GRACE_MS);
+export function mayEvict(policy: EvictionPolicy, key: KeyFacts, nowMs: number): boolean {
+  if (key.expiresAtMs !== 0) return !isProtected(policy, key);
+  if (policy.isVolatile) return false;
+  const isGraceOver = policy.lockKeys === null && nowMs - msOfTimestamp(key.version) > CLAIM_GRACE_MS;
+  return isGraceOver || !isProtected(policy, key);
+}
+
+/** True for a lock, and for the state of a rate limit, which is claimed too and must stay exact. */
+export function isProtected({ lockKeys }: EvictionPolicy, { key, value, isClaimed }: KeyFacts): boolean {
+  return lockKeys === null ? isClaimed : lockKeys(key) || (isClaimed && isThrottleState(value));
 }
 
 /**

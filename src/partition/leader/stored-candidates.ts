@@ -8,7 +8,14 @@ import { DATABASE_COUNT, type Namespace } from '../../values/value.ts';
 import type { ResidentKey } from '../evaluate/cache/resident-key.ts';
 import { DATABASE_KEYS, databaseKeyOf } from '../records/database-keys.ts';
 import type { Evaluator } from './evaluator.ts';
-import { type Candidate, coldestOf, coldnessOf, type EvictionPolicy, mayEvict } from './eviction-policies.ts';
+import {
+  type Candidate,
+  coldestOf,
+  coldnessOf,
+  type EvictionPolicy,
+  isProtected,
+  mayEvict,
+} from './eviction-policies.ts';
 import type { LeaderHost } from './leader-host.ts';
 
 const PAGE_KEYS = 256;
@@ -80,7 +87,7 @@ export class StoredCandidates {
   /** A key has left memory, and may lie behind the position of the walk. */
   dropped(resident: ResidentKey): void {
     const policy = this.#policy;
-    if (policy === null || resident.namespace >= DATABASE_COUNT || resident.isClaimed) return;
+    if (policy === null || resident.namespace >= DATABASE_COUNT || isProtected(policy, resident)) return;
     if (policy.isVolatile && resident.expiresAtMs === 0) return;
     this.#barrenSinceMs = null;
     this.#restsUntilMs = 0;

@@ -26,7 +26,7 @@ import type {
 } from '../../../commands/framework/view.ts';
 import type { ErrorReply, Protocol, Reply } from '../../../resp/reply.ts';
 import type { ValueBlob } from '../../../values/blob.ts';
-import { keepsClaim } from '../../../values/claims.ts';
+import { keepsClaim, mayClaim } from '../../../values/claims.ts';
 import { fitted, LargeCollection } from '../../../values/collections/large.ts';
 import { residentBytes } from '../../../values/memory.ts';
 import type { Lock } from '../../../values/locks/lock.ts';
@@ -193,7 +193,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     if (this.source.events.hasNew && this.#live(namespace, key) === undefined) this.notify('new', namespace, key);
     const object = { value: fitted(value, this.random), expiresAtMs };
     const isClaimed =
-      options?.isClaimed === true ? this.hasFeature('eviction') : this.#keepsClaim(namespace, key, object);
+      options?.isClaimed === true ? mayClaim(this, object.value) : this.#keepsClaim(namespace, key, object);
     const kept = isClaimed ? { ...object, isClaimed } : object;
     this.#change(namespace, key, { object: isOver ? null : kept, forgetsPast, elements });
   }

@@ -1,0 +1,182 @@
+/**
+ * Finds the locks that libraries take with ordinary commands, so that they get a token and are not evicted.
+ *
+ * Problem. Many libraries do not use NX: a script finds the key absent, and creates it with a TTL. Rate limiters and
+ * caches do the same, and a bounded cache must be able to evict their keys.
+ *
+ * Idea. A lock names its owner. So such a key is a lock if it holds nothing but an identifier that the caller has
+ * supplied: as its string, or as the only field of a hash that counts the holds. A counter holds numbers, and the names
+ * of its fields stand in the script. The sorted sets of semaphores look like those of sliding windows, so they never
+ * count. If `lock-keys` is set, it replaces this rule and the one about NX.
+ *
+ * Invariant: a key that gains an owner gets a new token in the same evaluation.
+ *
+ * Hot path (bench: compat/bench, SET and EVALSHA): without the setting, a single command costs one comparison.
+ */
+import { ErrorReply, type Reply } from '../../resp/reply.ts';
+import { isCollection } from '../../values/codec.ts';
+import { PackedCollection } from '../../values/collections/packed.ts';
+import { DATABASE_COUNT, type Namespace, type Value } from '../../values/value.ts';
+import { type KeyRef, openElements } from '../collections/elements.ts';
+import type { Args } from '../framework/args.ts';
+import { keyNamesIfValid } from '../framework/key-indices.ts';
+import type { DataCommand } from '../framework/spec.ts';
+import { CLAIMED, type KeyObject, type View } from '../framework/view.ts';
+import { type LockKeys, lockKeysOf } from './lock-keys.ts';
+import { grantByKey, keepToken } from './lock-tokens.ts';
+
+/** Random texts, UUIDs and host names, but no JSON, sentences or binary data. */
+const IDENTIFIER = /^[\w.:@/+=#|-]{1,96}$/;
+/** One number or several. It is shorter than 16 random bytes in hex, which may happen to be all digits. */
+const NUMBERS = /^-?\d[\d.:/|e+-]{0,30}$/;
+/** The replies by which reads say that a key is absent: those of GET, EXISTS and TTL. */
+const ABSENT_REPLIES: readonly Reply[] = [null, 0, -2];
+
+/** Runs a command of a client, and grants the tokens that it earns. `absent`: of its script or transaction. */
+export function runWithTokens(view: View, command: DataCommand, args: Args, absent: AbsentKeys | null): Reply {
+  const lockKeys = lockKeysOf(view.encodingLimits);
+  if (lockKeys !== null) return runOnLockKeys(view, command, args, lockKeys);
+  if (absent === null) return view.run(command, args);
+  const { argv, database } = args;
+  const reply = view.run(command, args);
+  absent.afterCommand(view, { command, argv, database }, reply);
+  return reply;
+}
+
+// ---------------------------------------------------------------------------------------------------------------
+// Without the setting
+
+interface Call {
+  readonly command: DataCommand;
+  readonly argv: readonly Buffer[];
+  readonly database: Namespace;
+}
+
+/** The keys that one script or transaction has found absent. */
+export class AbsentKeys {
+  readonly #learnsFromReads: boolean;
+  /** Null in a transaction, where nothing tells an argument from a constant. */
+  readonly #scriptArgs: readonly Buffer[] | null;
+  #names: Set<string> | null = null;
+
+  private constructor(learnsFromReads: boolean, scriptArgs: readonly Buffer[] | null) {
+    this.#learnsFromReads = learnsFromReads;
+    this.#scriptArgs = scriptArgs;
+  }
+
+  static ofScript(args: readonly Buffer[]): AbsentKeys {
+    return new AbsentKeys(true, args);
+  }
+
+  static ofInteractive(): AbsentKeys {
+    return new AbsentKeys(true, null);
+  }
+
+  /** The commands of MULTI cannot depend on each other's replies, but they do depend on the watched keys. */
+  static ofWatched(view: View, watched: readonly KeyRef[]): AbsentKeys {
+    const absent = new AbsentKeys(false, null);
+    absent.#note(view, watched);
+    return absent;
+  }
+
+  afterCommand(view: View, { command, argv, database }: Call, reply: Reply): void {
+    if (command.isReadonly) {
+      if (this.#learnsFromReads && ABSENT_REPLIES.includes(reply) && command.script === null)
+        this.#note(view, keyNamesIfValid(command, argv, database));
+      return;
+    }
+    // Only these groups can give a key a TTL.
+    if (this.#names === null || (command.group !== 'string' && command.group !== 'generic')) return;
+    for (const name of keyNamesIfValid(command, argv, database)) {
+      if (this.#names.has(idOf(name))) this.#claimIfLock(view, name);
+    }
+  }
+
+  #note(view: View, names: readonly KeyRef[]): void {
+    for (const name of names) {
+      if (name.namespace < DATABASE_COUNT && look(view, name) === undefined)
+        (this.#names ??= new Set()).add(idOf(name));
+    }
+  }
+
+  #claimIfLock(view: View, name: KeyRef): void {
+    const created = look(view, name);
+    if (created === undefined || created.expiresAtMs === 0 || created.isClaimed === true) return;
+    const { value, expiresAtMs } = created;
+    const owner = typeof value === 'string' ? value : this.#onlyField(view, name, value);
+    if (owner === null || !IDENTIFIER.test(owner) || NUMBERS.test(owner) || !view.hasFeature('libraryLocks')) return;
+    if (this.#scriptArgs?.some((word) => word.length === owner.length && word.toString('latin1') === owner) === false)
+      return;
+    view.put(name.namespace, name.key, value, expiresAtMs, CLAIMED);
+    grantByKey(view, name.key, expiresAtMs);
+  }
+
+  #onlyField(view: View, name: KeyRef, value: Value): string | null {
+    if (this.#scriptArgs === null || !(value instanceof PackedCollection)) return null;
+    if (value.type !== 'hash' || value.count !== 1) return null;
+    const fields = openElements(view, name, 'hash').all();
+    return NUMBERS.test(fields.payloadAt(0)) ? fields.nameAt(0) : null;
+  }
+}
+
+function idOf({ namespace, key }: KeyRef): string {
+  return `${namespace} ${key}`;
+}
+
+// ---------------------------------------------------------------------------------------------------------------
+// With the setting
+
+/** A copy of what matters about a lock, because a command changes its key in place. */
+interface LockState {
+  /** The string, or the number of elements. */
+  readonly owners: Value | number;
+  readonly expiresAtMs: number;
+}
+
+function runOnLockKeys(view: View, command: DataCommand, args: Args, isLock: LockKeys): Reply {
+  // The commands of a script come here one by one.
+  if (command.isReadonly || command.script !== null || command.origin !== 'client') return view.run(command, args);
+  const names = keyNamesIfValid(command, args.argv, args.database).filter(
+    ({ namespace, key }) => namespace < DATABASE_COUNT && isLock(key),
+  );
+  if (names.length === 0) return view.run(command, args);
+  const before = new Map(names.map((name) => [name.key, { name, state: stateOf(view, name) }]));
+  const { mayPause } = view;
+  // A command that pauses would end elsewhere, without its tokens.
+  view.mayPause = false;
+  try {
+    const reply = view.run(command, args);
+    if (reply instanceof ErrorReply) return reply;
+    for (const { name, state } of before.values()) follow(view, name.key, state, stateOf(view, name));
+    return reply;
+  } finally {
+    view.mayPause = mayPause;
+  }
+}
+
+function stateOf(view: View, name: KeyRef): LockState | undefined {
+  const found = look(view, name);
+  if (found === undefined) return undefined;
+  const { value, expiresAtMs } = found;
+  const owners = typeof value !== 'string' && isCollection(value) ? value.count : value;
+  return { owners, expiresAtMs: expiresAtMs === 0 ? Number.POSITIVE_INFINITY : expiresAtMs };
+}
+
+function follow(view: View, key: string, before: LockState | undefined, after: LockState | undefined): void {
+  if (after !== undefined && (before === undefined || hasNewOwner(before.owners, after.owners)))
+    grantByKey(view, key, after.expiresAtMs);
+  else if (before !== undefined) keepToken(view, key, before.expiresAtMs, after?.expiresAtMs ?? view.nowMs);
+}
+
+function hasNewOwner(before: LockState['owners'], after: LockState['owners']): boolean {
+  return typeof before === 'number' && typeof after === 'number' ? after > before : after !== before;
+}
+
+/** Neither an access, nor a hit or a miss. */
+function look(view: View, { namespace, key }: KeyRef): KeyObject | undefined {
+  const { countsLookups } = view;
+  view.countsLookups = false;
+  const found = view.peek(namespace, key);
+  view.countsLookups = countsLookups;
+  return found;
+}
