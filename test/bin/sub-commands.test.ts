@@ -191,6 +191,8 @@ describe('sub-commands of kahuna-cli', () => {
       [{ disk: { freeBytes: 5e9, totalBytes: 1e11, reserveBytes: 5e8, isLow: false } }, 'warning disks'],
       [{ disk: { freeBytes: 1e6, totalBytes: 1e11, reserveBytes: 5e8, isLow: true } }, 'fault disks'],
       [{ disk: null }, 'skipped disks'],
+      [{ fields: texts({ server_time_usec: 9_000e6, redlock_last_failure_time: 8_000 }) }, 'warning locks'],
+      [{ fields: texts({ server_time_usec: 9_000e6, redlock_last_failure_time: 5_000 }) }, ''],
     ];
     const names = ['a', 'b', 'c'];
     for (const [ailment, expected] of cases) {

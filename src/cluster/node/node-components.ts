@@ -6,6 +6,7 @@ import type { DataCommand } from '../../commands/framework/spec.ts';
 import { floorSpec, holdSpec } from '../../partition/evaluate/hold-specs.ts';
 import { EventDemand } from '../../partition/evaluate/event-demand.ts';
 import { KeyspaceStats } from '../../partition/evaluate/keyspace-stats.ts';
+import { RedlockDetector } from '../../partition/leader/redlock-detector.ts';
 import { asOfSpecs } from '../../partition/evaluate/as-of-specs.ts';
 import { onceSpecs } from '../../commands/once/once.ts';
 import { participantSpecs } from '../../partition/evaluate/steps/participant.ts';
@@ -83,6 +84,7 @@ const INTERNAL_SPECS = [
 
 export class NodeComponents {
   readonly keyspaceStats = new KeyspaceStats();
+  readonly redlockDetector: RedlockDetector;
   /** See Cluster.pauseExpiry. */
   isExpiryPaused = false;
   readonly eventDemand = new EventDemand();
@@ -149,6 +151,7 @@ export class NodeComponents {
     }));
     const { values } = settings;
     const commandTimeoutMs = (): number => settings.values['command-timeout'];
+    this.redlockDetector = new RedlockDetector({ clock, log, stats: this.keyspaceStats });
     const alarm = new Alarm(platform, { gapMs: WAKE_GAP_MS, ring: runDue });
     this.alarm = alarm;
     const durable = new StorageClass({
@@ -455,6 +458,7 @@ export class NodeComponents {
       budget,
       applyPace: new ApplyPace(clock, timers, mayCollect),
       keyspaceStats: this.keyspaceStats,
+      redlockDetector: this.redlockDetector,
       eventDemand: this.eventDemand,
       encodingLimits: () => settings.values,
       onceRecordsMax: () => settings.values['once-max-records'],

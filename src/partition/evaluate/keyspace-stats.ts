@@ -18,6 +18,9 @@ export class KeyspaceStats {
   residentEvictions = 0;
   /** Commit timestamps of other partitions that were refused because they were too far ahead of the local time. */
   refusedTimestamps = 0;
+  /** Failed attempts of Redlock clients (leader/redlock-detector.ts), and the time of the last one; 0 = never. */
+  redlockFailures = 0;
+  redlockFailedAtWallMs = 0;
 
   /** Adds the look-ups of an evaluation. */
   count(view: { readonly hits: number; readonly misses: number }): void {
@@ -33,5 +36,7 @@ export class KeyspaceStats {
     this.evictedKeys = 0;
     this.residentEvictions = 0;
     this.refusedTimestamps = 0;
+    this.redlockFailures = 0;
+    this.redlockFailedAtWallMs = 0;
   }
 }

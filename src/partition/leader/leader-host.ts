@@ -7,6 +7,7 @@ import type { PartitionTime } from '../partition-time.ts';
 import type { RequestLedger } from '../records/request-ledger.ts';
 import type { Scanner } from '../records/scanner.ts';
 import type { WallTime } from '../wall-time.ts';
+import type { RedlockDetector } from './redlock-detector.ts';
 
 /** The replica, as the leader state uses it. */
 export interface LeaderHost extends EvaluationHost {
@@ -19,6 +20,7 @@ export interface LeaderHost extends EvaluationHost {
   /** The record keys of the partition. */
   readonly range: RecordRange;
   readonly budget: MemoryBudget;
+  readonly redlockDetector?: RedlockDetector | undefined;
   /**
    * True if the group has no other member, so that leadership needs no confirmation, and only this node repeats
    * requests.

@@ -235,8 +235,15 @@ export class RequestRunner {
       waitTable.remove(job);
       job.complete(answer, 0);
     } else {
+      if ((answer === null || answer === 0) && job.mayWrite) this.#changedNothing(job);
       waitTable.answer(job, answer);
     }
+  }
+
+  #changedNothing({ call, node }: Job): void {
+    const { view } = this.#parts.evaluator;
+    if (call !== null)
+      this.#host.redlockDetector?.sawNoChange(call, node, view.residents, view.namespaceOf(call.database));
   }
 
   #undo(job: Job, thrown: unknown): void {

@@ -58,6 +58,7 @@ export class LeaderContext implements LeadingReplica {
   readonly budget: NodeServices['budget'];
   readonly dataLimit: NodeServices['dataLimit'];
   readonly keyspaceStats: NodeServices['keyspaceStats'];
+  readonly redlockDetector: NodeServices['redlockDetector'];
   readonly eventDemand: NodeServices['eventDemand'];
   readonly encodingLimits: NodeServices['encodingLimits'];
   readonly onceRecordsMax: NodeServices['onceRecordsMax'];
@@ -91,6 +92,7 @@ export class LeaderContext implements LeadingReplica {
     this.budget = services.budget;
     this.dataLimit = options.group === METADATA_GROUP ? undefined : services.dataLimit;
     this.keyspaceStats = services.keyspaceStats;
+    this.redlockDetector = services.redlockDetector;
     this.eventDemand = services.eventDemand;
     this.encodingLimits = services.encodingLimits;
     this.onceRecordsMax = services.onceRecordsMax;

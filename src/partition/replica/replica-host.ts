@@ -11,6 +11,7 @@ import type { RaftLog } from '../../storage/log/types.ts';
 import type { EventDemand } from '../evaluate/event-demand.ts';
 import type { RecordFeature } from '../evaluate/evaluation-context.ts';
 import type { KeyspaceStats } from '../evaluate/keyspace-stats.ts';
+import type { RedlockDetector } from '../leader/redlock-detector.ts';
 import type { MemoryBudget } from '../evaluate/cache/resident.ts';
 import type { NodeDataLimit } from '../leader/eviction.ts';
 import type { HoldState, Split } from '../records/entry-format.ts';
@@ -36,6 +37,7 @@ export interface NodeServices {
   readonly budget: MemoryBudget;
   readonly applyPace: ApplyPace;
   readonly keyspaceStats: KeyspaceStats;
+  readonly redlockDetector?: RedlockDetector | undefined;
   readonly eventDemand: EventDemand;
   readonly encodingLimits: () => EncodingLimits;
   /** The number of records of KAHUNA.ONCE that one partition may hold. */

@@ -12,6 +12,7 @@ const CLOCKS_APART_MAX_MS = 500;
 const PARTITION_CLOCK_MAX_MS = 2_000;
 const UNAPPLIED_ENTRIES_MAX = 10_000;
 const USED_SHARE_MAX = 0.9;
+const REDLOCK_REPORTED_SECONDS = 3_600;
 
 const RECOVERY_ADVICE =
   'Bring the others back. If they are lost for good, stop all nodes and follow docs/operations/disaster-recovery.md: ' +
@@ -50,7 +51,8 @@ type Remarks = Iterable<Remark>;
 
 /** At least one finding for each check that has facts to look at. */
 export function diagnose(cluster: Cluster): Finding[] {
-  const ofAnswers = cluster.answers.size > 0 ? { replicas, versions, clocks, settings, security, capacity, disks } : {};
+  const ofAnswers =
+    cluster.answers.size > 0 ? { replicas, versions, clocks, settings, security, capacity, disks, locks } : {};
   return Object.entries<(cluster: Cluster) => Remarks>({ nodes, majority, partitions, ...ofAnswers }).flatMap(
     ([check, run]) => {
       const remarks = [...run(cluster)];
@@ -268,6 +270,19 @@ function* disks(cluster: Cluster): Remarks {
   if (unseen !== '') {
     yield ['skipped', `${unseen} did not report free space`, 'Check it with df on that machine.'];
   }
+}
+
+function* locks(cluster: Cluster): Remarks {
+  const seeing = namesWhere(cluster, ({ fields }) => {
+    const agoSeconds = Number(fields.get('server_time_usec')) / 1e6 - Number(fields.get('redlock_last_failure_time'));
+    return agoSeconds < REDLOCK_REPORTED_SECONDS;
+  });
+  if (seeing === '') return;
+  yield [
+    'warning',
+    `a Redlock client uses the nodes as independent servers, and cannot get its lock; the log of ${seeing} names the key`,
+    'Give the lock library a single client: see "Redlock never gets its lock" in docs/operations/troubleshooting.md.',
+  ];
 }
 
 function namesWhere({ answers }: Cluster, holds: (node: NodeFacts) => boolean): string {

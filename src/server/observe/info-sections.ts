@@ -388,6 +388,8 @@ function kahuna(context: ServerContext): InfoFields {
     ['ephemeral_voters', ephemeral.voters.join(' ')],
     ['ephemeral_leader', ephemeral.leader],
     ['ephemeral_bytes', ephemeral.usedBytes],
+    ['redlock_failures', view.keyspaceStats.redlockFailures],
+    ['redlock_last_failure_time', Math.floor(view.keyspaceStats.redlockFailedAtWallMs / 1000)],
     ['scrub_rounds', scrub.rounds],
     ['scrub_ranges', scrub.ranges],
     ['scrub_records', scrub.records],
