@@ -50,6 +50,8 @@ export interface Paging<V, Page> {
   encodePage(page: Page): Uint8Array;
   /** Like `read`, for a record with pages. */
   readHeader(reader: ByteReader, flags: number): PagedHeader<V>;
+  /** As `withExpiries` of the descriptor, for the record of one page. An archive takes pages one by one. */
+  pageWithExpiries?(index: number, payload: Uint8Array, convert: (ms: number) => number): Uint8Array;
 }
 
 /** The part of a paged value that is stored in the key record. */

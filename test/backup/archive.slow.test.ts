@@ -161,6 +161,37 @@ describe('the archive of a running cluster', () => {
     });
   }
 
+  it('follows a semaphore whose holders are in pages, with leases on the wall clock', async () => {
+    const world = await open();
+    const { cluster, send, backup, target } = world;
+    const change = (subcommand: string, from: number, count: number, ...options: unknown[]): Promise<unknown> =>
+      cluster.finished(
+        Promise.all(range(count).map((i) => send('KAHUNA.SEMAPHORE', subcommand, 's', `o${from + i}`, ...options))),
+      );
+    const terms = ['PX', 10_000_000, 'LIMIT', 1_000];
+    cluster.time.stepWall(3_600_000);
+    await cluster.time.pass(5_000);
+    await change('ACQUIRE', 0, 40, ...terms);
+    await program(world).catchUp();
+    const notes = [];
+    for (const step of [
+      () => change('EXTEND', 0, 1, 'PX', 20_000_000),
+      () => change('ACQUIRE', 40, 120, ...terms),
+      () => backup({ isIncremental: true }),
+      () => change('RELEASE', 0, 157),
+      () => change('ACQUIRE', 0, 30, ...terms),
+    ]) {
+      await step();
+      notes.push(await note(world));
+      await cluster.time.pass(10);
+    }
+    await program(world).catchUp();
+    await mustGiveBack(target, notes);
+    const copy = await restored(target, notes[1].at);
+    assert.equal((await copy.call('KAHUNA.SEMAPHORE', 'INFO', 's'))[3], 160);
+    assert.equal(await copy.call('KAHUNA.SEMAPHORE', 'EXTEND', 's', 'o99', 'PX', 1_000), 100);
+  });
+
   it('follows a large collection that keeps its records when it is renamed or moved', async () => {
     const world = await open();
     const { cluster, call, send, backup, target } = world;

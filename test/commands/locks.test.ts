@@ -33,6 +33,20 @@ describe('locks', () => {
     assert.equal(client.line(`${line} LIMIT 1`), 'parked until +300');
   });
 
+  it('a request for many permits is checked again until enough leases have ended', () => {
+    const client = new Client();
+    for (let i = 1; i <= 30; i++) client.line(`KAHUNA.SEMAPHORE ACQUIRE s o${i} PX ${10 * i} LIMIT 30`);
+    let reply = '';
+    let passedMs = 0;
+    for (let checks = 0; checks < 30 && !reply.startsWith(':'); checks++) {
+      reply = client.line('KAHUNA.SEMAPHORE ACQUIRE s bob PX 50 WAIT 9000 LIMIT 30 PERMITS 21');
+      const waitMs = Number(/\+(\d+)/.exec(reply)?.[1] ?? 0);
+      client.view.advance(waitMs);
+      passedMs += waitMs;
+    }
+    assert.deepEqual([reply, passedMs], [':31', 210]);
+  });
+
   it('a restore that advances tokens leaves the holders their permits, and fences all of them', () => {
     const client = new Client();
     const acquire = (owner: string): string => client.line(`KAHUNA.SEMAPHORE ACQUIRE s ${owner} PX 100 LIMIT 3`);

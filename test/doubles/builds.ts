@@ -1,9 +1,10 @@
 /**
  * Three builds for tests of upgrades. They are the real code with other tables of versions, in which real features and
- * messages arrive late. Version 4 brings a data format and all that the real version 4 brings; version 5 brings only
- * messages.
+ * messages arrive late. Version 4 brings a data format, all that the real version 4 brings, and all features of
+ * commands; version 5 brings only messages.
  */
 import { type Feature, type KnownVersions, type Version, VERSIONS } from '../../src/cluster/versions.ts';
+import { COMMAND_FEATURES } from '../../src/commands/framework/features.ts';
 import { IDENTITY_KEY, openMetadata, STORED_IDENTITY } from '../../src/storage/data/metadata.ts';
 import type { MemoryDevice } from './memory-store.ts';
 
@@ -11,7 +12,7 @@ const FOUR: Version = {
   number: 4,
   dataFormat: 7,
   layouts: '',
-  features: ['indirectRecords', 'merges', 'globalLocks', 'ephemeral', ...VERSIONS[1].features],
+  features: ['indirectRecords', 'merges', 'globalLocks', 'ephemeral', ...VERSIONS[1].features, ...COMMAND_FEATURES],
 };
 const FIVE: Version = {
   number: 5,

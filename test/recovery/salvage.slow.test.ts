@@ -111,6 +111,17 @@ describe('a recovery', () => {
     assert.deepEqual(report.sequences.exhausted.first, ['seats']);
   });
 
+  it('keeps the holders of a semaphore that are in pages, and fences them', async () => {
+    const old = await Disaster.start({ values: { partitions: 1 } });
+    const terms = ['PX', 10_000_000, 'LIMIT', 40];
+    for (let i = 1; i <= 40; i++) await old.call('KAHUNA.SEMAPHORE', 'ACQUIRE', 'pool', `o${i}`, ...terms);
+    await old.pass(100);
+    const { call } = await old.recover(['n3'], { advance: 100 });
+    assert.equal(await call('KAHUNA.SEMAPHORE', 'ACQUIRE', 'pool', 'late', ...terms), null);
+    assert.equal(await call('KAHUNA.SEMAPHORE', 'EXTEND', 'pool', 'o33', 'PX', 60_000), 33);
+    await assert.rejects(call('KAHUNA.FENCE', 'pool', 33), /FENCED/);
+  });
+
   it('leaves out a damaged key, and names it', async () => {
     const old = await Disaster.start({ values: { 'checkpoint-interval': 1_000 } });
     await old.call('MSET', `${A}a`, 1, `${A}b`, 2, `${A}c`, 3);

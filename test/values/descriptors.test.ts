@@ -15,8 +15,9 @@ import { withFieldExpiry } from '../../src/values/collections/field-ttl.ts';
 import { type CollectionHead, LargeCollection, unpack } from '../../src/values/collections/large.ts';
 import { emptyCollection } from '../../src/values/collections/packed.ts';
 import { COLLECTION_TYPES, type CollectionType } from '../../src/values/collections/types.ts';
+import { NO_GRANTS } from '../../src/values/locks/grants.ts';
 import { Lock } from '../../src/values/locks/lock.ts';
-import { exclusiveLock, semaphore } from './locks.ts';
+import { exclusiveLock, pagedSemaphore, semaphore } from './locks.ts';
 import { valueBytes } from '../../src/values/memory.ts';
 import { ANSWERS_PER_PAGE } from '../../src/values/sequences/idempotency.ts';
 import { allocate, createSequence, type Sequence } from '../../src/values/sequences/sequence.ts';
@@ -60,7 +61,8 @@ const EXAMPLES: Readonly<Record<ValueType, readonly Value[]>> = {
   stream: collections('stream'),
   lock: [
     new Lock(3),
-    new Lock(3, [], [5]),
+    new Lock(3, NO_GRANTS, [5]),
+    pagedSemaphore(30, AT_MS),
     semaphore(AT_MS),
     exclusiveLock({ token: 3, highestToken: 5, owner: 'me', expiresAtMs: AT_MS, acquiredAt: 9 }),
   ],
@@ -171,7 +173,7 @@ for (const [name, number] of Object.entries(VALUE_TYPES)) {
       for (const value of objects) {
         const descriptor = descriptorOf(value);
         const later = descriptor.withExpiries?.(value, (ms) => ms && ms + 1000) ?? value;
-        assert.equal(recordsOf(later)[0]!.equals(recordsOf(value)[0]!), !hasExpiry(value));
+        assert.equal(Buffer.concat(recordsOf(later)).equals(Buffer.concat(recordsOf(value))), !hasExpiry(value));
         assert.deepEqual(descriptor.withExpiries?.(later, (ms) => ms && ms - 1000) ?? later, value);
       }
     });

@@ -20,6 +20,8 @@ export const COMMAND_FEATURES = [
   'eviction',
   /** Locks with several holders, semaphores, and the order of waiters in the record of a lock. */
   'sharedLocks',
+  /** The holders of a lock may be stored in pages (values/locks/grants.ts). No command is refused for it. */
+  'lockPages',
   /** Fences and tokens by OWNER, and the mark of a claim on a hash (locks/library-locks.ts). */
   'libraryLocks',
 ] as const;

@@ -209,7 +209,10 @@ export interface Condition {
   readonly owner?: string;
   /** What the command asks of a lock. The claimant names its place in the queue, also at a later leader. */
   readonly claim?: { readonly claimant: string; readonly terms: Terms };
-  /** Partition time from which the condition is met, unless the key changes: 0 if it is met, Infinity if never. */
+  /**
+   * Partition time before which the condition is not met, unless the key changes: 0 if it is met, Infinity if never. It
+   * is checked again at that time.
+   */
   metAtMs(view: View, keyRef: KeyRef): number;
   /**
    * Makes a short change that saves work for this check and later ones; a check itself is undone. The change alters no

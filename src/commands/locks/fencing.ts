@@ -13,7 +13,7 @@ import { after, integer, key, oneOf, optional, text } from '../framework/grammar
 import type { DataCommand } from '../framework/spec.ts';
 import type { KeyObject, View } from '../framework/view.ts';
 import { EPHEMERAL, hasWord, readOwner, readResource } from './arguments.ts';
-import { grantOf, liveGrants } from './grants.ts';
+import { liveGrants } from './grants.ts';
 import { lockKeysOf } from './lock-keys.ts';
 import { findLock } from './lock-tokens.ts';
 import { BY_HOLDERS, type Family, headingOf, NEVER_LONG } from './subcommands.ts';
@@ -52,7 +52,7 @@ function keyOwnedBy(view: View, name: KeyRef, owner: string): KeyObject | undefi
 
 function tokenOfOwner(view: View, name: KeyRef, owner: string): number | null {
   const lock = findLock(view, name.key);
-  const own = grantOf(liveGrants(view, name.key, lock), owner);
+  const own = liveGrants(view, name.key, lock).of(owner);
   if (own !== undefined) return own.token;
   const owned = keyOwnedBy(view, name, owner);
   if (owned === undefined || lock === undefined || view.ephemeral !== undefined) return null;
@@ -62,7 +62,7 @@ function tokenOfOwner(view: View, name: KeyRef, owner: string): number | null {
 }
 
 function isOwner(view: View, name: KeyRef, owner: string): boolean {
-  const own = grantOf(liveGrants(view, name.key, findLock(view, name.key)), owner);
+  const own = liveGrants(view, name.key, findLock(view, name.key)).of(owner);
   return own === undefined ? keyOwnedBy(view, name, owner) !== undefined : !own.isOutdated;
 }
 

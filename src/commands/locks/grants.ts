@@ -13,10 +13,14 @@
  */
 import { fail } from '../../resp/errors.ts';
 import { OTHER_TERMS, tooManyHolders } from '../../resp/lock-errors.ts';
-import { type Grant, HOLDERS_MAX, Lock, NO_GRANTS, type Terms, waiterId } from '../../values/locks/lock.ts';
+import { type Grants, NO_GRANTS } from '../../values/locks/grants.ts';
+import { type Grant, HOLDERS_MAX, Lock, type Terms, waiterId } from '../../values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
 import type { Condition, View } from '../framework/view.ts';
 import { findLock, nextToken, putLock } from './lock-tokens.ts';
+
+/** Lapses that one check of a waiter looks ahead, so that its cost does not grow with the number of holders. */
+const LAPSES_AHEAD_MAX = 4;
 
 /** A request for a grant. */
 export interface Claim {
@@ -28,33 +32,30 @@ export interface Claim {
 }
 
 /** Leases are measured by the time of the lock's own partition. */
-export function liveGrants(view: View, resource: string, lock: Lock | undefined): readonly Grant[] {
+export function liveGrants(view: View, resource: string, lock: Lock | undefined): Grants {
   if (lock === undefined || lock.grants.length === 0) return NO_GRANTS;
   return lock.grantsAt(view.nowOf(LOCK_NAMESPACE, resource));
 }
 
-export function grantOf(grants: readonly Grant[], owner: string): Grant | undefined {
-  for (const grant of grants) if (grant.owner === owner) return grant;
-  return undefined;
+/** The permits by which the terms would exceed the lowest limit, beside grants of their mode. */
+function excessOf(grants: Grants, { permits, limit }: Terms): number {
+  return grants.permits + permits - Math.min(limit, grants.lowestLimit);
 }
 
-/** The first of the grants beside which, together with those before it, the terms do not fit. */
-function firstInTheWay(grants: readonly Grant[], { mode, permits, limit }: Terms): Grant | undefined {
-  let used = permits;
-  let lowest = limit;
-  for (const grant of grants) {
-    used += grant.terms.permits;
-    lowest = Math.min(lowest, grant.terms.limit);
-    if (grant.terms.mode !== mode || used > lowest) return grant;
+/**
+ * Partition time at which enough of these live grants will have lapsed for the terms; 0 if they fit now. If many permits
+ * must lapse first, it is an earlier time, at which the caller asks again.
+ */
+function fitsAtMs(grants: Grants, terms: Terms): number {
+  if (grants.any?.terms.mode !== terms.mode) return grants.lastEndMs;
+  let atMs = 0;
+  for (let left = grants, lapses = 0; lapses < LAPSES_AHEAD_MAX && excessOf(left, terms) > 0; lapses++) {
+    atMs = left.firstEndMs;
+    // Each grant has at least one permit.
+    if (excessOf(left, terms) === 1) break;
+    left = left.liveAt(atMs);
   }
-  return undefined;
-}
-
-/** Partition time at which enough of these live grants will have lapsed for the terms; 0 if they fit now. */
-function fitsAtMs(grants: readonly Grant[], terms: Terms): number {
-  if (firstInTheWay(grants, terms) === undefined) return 0;
-  const longestFirst = grants.length === 1 ? grants : [...grants].sort((a, b) => b.expiresAtMs - a.expiresAtMs);
-  return firstInTheWay(longestFirst, terms)?.expiresAtMs ?? 0;
+  return atMs;
 }
 
 /** The condition for which a request waits. `claimant` tells it from other waiters, also at a later leader. */
@@ -69,13 +70,13 @@ export function hasRoomFor(terms: Terms, claimant: string): Condition {
 }
 
 /**
- * Null if the claim can be granted now; else the time at which it will fit. Infinity if it fits but others wait before
+ * Null if the claim can be granted now; else the time at which it may fit. Infinity if it fits but others wait before
  * it: the view checks the lock again when one of them leaves the queue.
  */
 export function obstacle(view: View, resource: string, lock: Lock | undefined, claim: Claim): number | null {
   const { owner, terms } = claim;
   const grants = liveGrants(view, resource, lock);
-  const own = grantOf(grants, owner)?.terms;
+  const own = grants.of(owner)?.terms;
   if (own !== undefined) {
     // An upgrade would wait behind requests that wait for the owner's present grant.
     const isSame = own.mode === terms.mode && own.permits === terms.permits && own.limit === terms.limit;
@@ -98,15 +99,14 @@ export function maybeWait(view: View, key: string, { owner, terms, waitMs }: Cla
 export function grant(view: View, resource: string, lock: Lock | undefined, claim: Claim): number {
   const { owner, terms, expiresAtMs } = claim;
   const grants = liveGrants(view, resource, lock);
-  const own = grantOf(grants, owner);
+  const own = grants.of(owner);
   if (lock !== undefined && own !== undefined) {
-    putLock(view, resource, withGrant(lock, grants, owner, renewed(own, expiresAtMs)));
+    putGrants(view, resource, lock, grants.with(renewed(own, expiresAtMs)));
     return own.token;
   }
   const token = nextToken(view, lock);
   const granted = { owner, terms, token, expiresAtMs, acquiredAt: view.timestamp, isOutdated: false };
-  const all = grants.length === 0 ? [granted] : [...grants, granted];
-  putLock(view, resource, new Lock(token, all, lock && without(lock.queue, owner)));
+  putLock(view, resource, new Lock(token, toStore(view, grants.with(granted)), lock && without(lock.queue, owner)));
   return token;
 }
 
@@ -118,16 +118,14 @@ export function renewed({ owner, terms, token, acquiredAt, isOutdated }: Grant, 
 function without(queue: readonly number[], owner: string): readonly number[] {
   if (queue.length === 0) return queue;
   const id = waiterId(owner);
-  return queue.filter((other) => other !== id);
+  return queue.includes(id) ? queue.filter((other) => other !== id) : queue;
 }
 
-/** The record with the live grant of this owner replaced, or removed (null). */
-export function withGrant(lock: Lock, live: readonly Grant[], owner: string, next: Grant | null): Lock {
-  if (live.length === 1) return new Lock(lock.highestToken, next === null ? NO_GRANTS : [next], lock.queue);
-  const grants: Grant[] = [];
-  for (const present of live) {
-    if (present.owner !== owner) grants.push(present);
-    else if (next !== null) grants.push(next);
-  }
-  return new Lock(lock.highestToken, grants, lock.queue);
+/** Replaces the grants in the record. */
+export function putGrants(view: View, resource: string, { highestToken, queue }: Lock, grants: Grants): void {
+  putLock(view, resource, new Lock(highestToken, toStore(view, grants), queue));
+}
+
+function toStore(view: View, grants: Grants): Grants {
+  return grants.isBalanced || !view.hasFeature('lockPages') ? grants : grants.balanced();
 }

@@ -42,7 +42,7 @@ const macquire = defineCommand({
   group: 'kahuna',
   since: '0.1.0',
   summary: 'Acquires or renews several locks, either all or none. Returns their fencing tokens.',
-  complexity: 'O(N) where N is the number of resources and their holders.',
+  complexity: 'O(N) where N is the number of resources.',
   flags: ['write', 'denyoom', 'blocking'],
   args: [integer('numkeys'), many(key('resource')), ...claimArguments(TERMS)],
   featureOf: featureOfClaim,

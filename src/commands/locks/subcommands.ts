@@ -21,8 +21,8 @@ import {
   readResource,
   waitMsOf,
 } from './arguments.ts';
-import { grant, grantOf, liveGrants, maybeWait, obstacle, renewed, withGrant } from './grants.ts';
-import { findLock, putLock } from './lock-tokens.ts';
+import { grant, liveGrants, maybeWait, obstacle, putGrants, renewed } from './grants.ts';
+import { findLock } from './lock-tokens.ts';
 
 export const WAITERS_SHOWN_MAX = 100;
 
@@ -43,7 +43,7 @@ export const BY_HOLDERS = 'O(N) where N is the number of holders.';
 export const NEVER_LONG = { mayRunLongFrom: Number.POSITIVE_INFINITY };
 
 export function headingOf({ name, since, featureOf }: Family, subcommand: string, summary: string): Heading {
-  return { name: `${name}|${subcommand}`, group: 'kahuna', since, summary, complexity: BY_HOLDERS, featureOf };
+  return { name: `${name}|${subcommand}`, group: 'kahuna', since, summary, complexity: 'O(1)', featureOf };
 }
 
 export function defineAcquire(family: Family, summary: string, terms: readonly ArgSpec[]): DataCommand {
@@ -81,9 +81,9 @@ export function defineExtend(family: Family, summary: string): DataCommand {
       const expiresAtMs = readExpiry(args, heading.name, view.nowMs);
       const lock = findLock(view, resource);
       const live = liveGrants(view, resource, lock);
-      const own = grantOf(live, owner);
+      const own = live.of(owner);
       if (lock === undefined || own === undefined || !family.owns(own)) return null;
-      putLock(view, resource, withGrant(lock, live, owner, renewed(own, expiresAtMs)));
+      putGrants(view, resource, lock, live.with(renewed(own, expiresAtMs)));
       return own.token;
     },
   });
@@ -101,9 +101,9 @@ export function defineRelease(family: Family, summary: string): DataCommand {
       const owner = readOwner(args);
       const lock = findLock(view, resource);
       const live = liveGrants(view, resource, lock);
-      const own = grantOf(live, owner);
+      const own = live.of(owner);
       if (lock === undefined || own === undefined || !family.owns(own)) return 0;
-      putLock(view, resource, withGrant(lock, live, owner, null));
+      putGrants(view, resource, lock, live.without(owner));
       return 1;
     },
   });
@@ -128,6 +128,7 @@ export function defineInfo(
 ): DataCommand {
   return defineCommand({
     ...headingOf(family, 'INFO', summary),
+    complexity: BY_HOLDERS,
     ...NEVER_LONG,
     flags: ['readonly', 'fast'],
     tellsTimeFrom: 0,
@@ -135,7 +136,7 @@ export function defineInfo(
     ...mayEndInEphemeral(3),
     run: (view, args): Reply => {
       const resource = readResource(args);
-      const grants = liveGrants(view, resource, findLock(view, resource));
+      const grants = liveGrants(view, resource, findLock(view, resource)).inOrder();
       const [oldest] = grants;
       if (oldest === undefined) return NULL_ARRAY;
       const leaseOf = ({ expiresAtMs, acquiredAt }: Grant): Fields => [

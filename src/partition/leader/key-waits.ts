@@ -13,6 +13,7 @@ import { Deadlines } from '../../base/deadlines.ts';
 import { Queue } from '../../base/queue.ts';
 import type { Condition, KeyWaiter } from '../../commands/framework/view.ts';
 import { isCollection } from '../../values/codec.ts';
+import { type Grants, NO_GRANTS } from '../../values/locks/grants.ts';
 import { type Grant, Lock } from '../../values/locks/lock.ts';
 import { DATABASE_COUNT, LOCK_NAMESPACE, type Namespace } from '../../values/value.ts';
 import type { ChangeNeed, ReleaseNeed } from '../evaluate/evaluation-interrupts.ts';
@@ -56,6 +57,8 @@ export class KeyWaits implements JobHolder, KeyChecks {
   readonly #lapses = new Deadlines<KeyQueue>();
   /** Queues in which a request began to wait under the partition lock, which prevents grants. */
   readonly #behindPartitionLock = new Set<KeyQueue>();
+  /** For the queue of a lock: the grants whose owners a pass has looked for among the waiters. */
+  readonly #seenGrants = new WeakMap<KeyQueue, Grants>();
   /** The job that is being evaluated, or was evaluated last. */
   #job: Job | null = null;
 
@@ -205,8 +208,12 @@ export class KeyWaits implements JobHolder, KeyChecks {
     return metAtMs === 0;
   }
 
-  holdersOf(queue: KeyQueue): readonly Grant[] {
-    return this.#lockOf(queue) === undefined ? (this.#residentLock(queue.key)?.grants ?? []) : [];
+  takeNewHolders(queue: KeyQueue): readonly Grant[] {
+    const grants = this.#lockOf(queue) === undefined ? this.#residentLock(queue.key)?.grants : undefined;
+    if (grants === undefined) return [];
+    const seen = this.#seenGrants.get(queue) ?? NO_GRANTS;
+    this.#seenGrants.set(queue, grants);
+    return grants.changedSince(seen);
   }
 
   #residentLock(key: string): Lock | undefined {

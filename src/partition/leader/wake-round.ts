@@ -16,8 +16,8 @@ export interface KeyChecks {
   mayServe(queue: KeyQueue, condition: Condition): boolean;
   /** The same for one waiter without a condition. */
   mayContinue(queue: KeyQueue, job: Job): boolean;
-  /** The grants in the key's lock record; none if a transaction holds the key. */
-  holdersOf(queue: KeyQueue): readonly { readonly owner: string }[];
+  /** At least the grants that the key's lock record has got since the last call; none if a transaction holds the key. */
+  takeNewHolders(queue: KeyQueue): readonly { readonly owner: string }[];
 }
 
 interface Cursor {
@@ -34,6 +34,8 @@ export class WakeRound {
   readonly #unconditional: Cursor;
   /** Null if they must be built, from the start of the queue. */
   #cursors: Cursor[] | null;
+  /** Owners that hold the lock and also wait for it. */
+  readonly #holders = new Set<string>();
   #lastReturned: Waiter | null = null;
 
   /** `wakesAll`: the name may stand for another key now, so no condition is checked. */
@@ -82,7 +84,10 @@ export class WakeRound {
       if (condition !== undefined && this.#checks.mayServe(queue, condition))
         cursors.push({ waiters, isChecked: true, last: null });
     }
-    for (const { owner } of queue.byOwner.size === 0 ? [] : this.#checks.holdersOf(queue)) {
+    for (const { owner } of queue.byOwner.size === 0 ? [] : this.#checks.takeNewHolders(queue)) {
+      if (queue.byOwner.has(owner)) this.#holders.add(owner);
+    }
+    for (const owner of this.#holders) {
       const waiters = queue.byOwner.get(owner);
       if (waiters !== undefined) cursors.push({ waiters, isChecked: false, last: null });
     }

@@ -10,41 +10,78 @@
  *   u64 highest token ≥ 1 | u64 number of grants | u64 length of the queue | u8 state | grants | u64 for each waiter
  *   grant: u64 token | u64 expiresAtMs | u64 acquiredAt | u32 permits | u32 limit | u8 mode | u8 isOutdated |
  *          u32 length | the owner's bytes
+ *
+ * A lock whose grants are divided into pages (grants.ts) needs cluster version 5. Its queue is a page too, so that a
+ * renewal does not rewrite it:
+ *
+ *   key record:  u64 highest token ≥ 1 | u32 number of pages ≥ 3
+ *   page 0:      u32 length of the queue | u64 for each waiter
+ *   other pages: u32 number of grants | grants
  */
 import { assert } from '../../base/assert.ts';
-import { type ByteReader, putU32, putU64 } from '../../base/bytes.ts';
+import { ByteReader, putU32, putU64 } from '../../base/bytes.ts';
 import { writeLatin1 } from '../../base/latin1.ts';
-import { malformed, stringBytes, type TypeDescriptor, WORD_BYTES } from '../descriptor.ts';
+import { type Assembly, malformed, type Paging, readAll, type TypeDescriptor, WORD_BYTES } from '../descriptor.ts';
 import { latin1 } from '../string.ts';
-import { EXCLUSIVE, type Grant, HOLDERS_MAX, LOCK_MODES, Lock, QUEUE_MAX } from './lock.ts';
+import { type Grant, LOCK_MODES } from './grant.ts';
+import { Grants, pageNumberOf } from './grants.ts';
+import { EXCLUSIVE, HOLDERS_MAX, Lock, QUEUE_MAX } from './lock.ts';
 
 /** `passed`: the lock is held, and a higher token was granted since. */
 const STATES = { free: 0, held: 1, passed: 2, general: 3 } as const;
 const HEADER_BYTES = 25;
 const STORED_GRANT_BYTES = 38;
 const LOCK_BYTES = 64;
-/** With its terms, its numbers on the heap and its share of the array. */
-const GRANT_BYTES = 160;
+/** With its terms, its numbers on the heap, its share of the array, and the owner's string without its characters. */
+const GRANT_BYTES = 184;
+/** An object of the class Grants, with its numbers on the heap. */
+const GRANTS_BYTES = 128;
+const PAGED_HEADER_BYTES = 12;
+const COUNT_BYTES = 4;
+/** The queue, and two pages of grants. */
+const PAGES_MIN = 3;
+
+type Page = Lock['queue'] | Grants;
+const NO_PAGES: readonly Page[] = [];
+
+const paging: Paging<Lock, Page> = {
+  firstPage: () => 0,
+  pages: ({ grants, queue }) => (grants.isPaged ? [queue, ...grants.pages] : NO_PAGES),
+  encodePage,
+  readHeader(reader) {
+    const highestToken = reader.u64();
+    const pageCount = reader.u32();
+    if (highestToken === 0 || pageCount < PAGES_MIN || pageCount > HOLDERS_MAX)
+      throw malformed(`a lock with the token ${highestToken} and ${pageCount} pages`);
+    return { id: '', firstPage: 0, pageCount, assemble: () => assemblyOf(highestToken) };
+  },
+  pageWithExpiries: (index, payload, convert) =>
+    index === 0 ? payload : encodePage(withExpiries(readGrantPage(payload), convert)),
+};
 
 export const lockDescriptor: TypeDescriptor<'lock', Lock> = {
   name: 'lock',
   number: 16,
   allowedFlags: 0,
   size(lock) {
+    if (lock.grants.isPaged) return PAGED_HEADER_BYTES;
     const state = stateOf(lock);
     if (state === STATES.free) return HEADER_BYTES;
     if (state !== STATES.general)
-      return HEADER_BYTES + (state === STATES.passed ? 8 : 0) + (lock.grants[0]?.owner.length ?? 0);
-    let bytes = HEADER_BYTES + 8 * lock.queue.length;
-    for (const { owner } of lock.grants) bytes += STORED_GRANT_BYTES + owner.length;
-    return bytes;
+      return HEADER_BYTES + (state === STATES.passed ? 8 : 0) + (lock.grants.any?.owner.length ?? 0);
+    return HEADER_BYTES + storedBytes(lock.grants) + 8 * lock.queue.length;
   },
   write(target, offset, lock) {
     assert(Number.isSafeInteger(lock.highestToken), 'a fencing token is exact');
+    if (lock.grants.isPaged) {
+      putU64(target, offset, lock.highestToken);
+      putU32(target, offset + 8, 1 + lock.grants.pages.length);
+      return offset + PAGED_HEADER_BYTES;
+    }
     const state = stateOf(lock);
     target[offset + 24] = state;
     if (state === STATES.general) return writeGeneral(target, offset, lock);
-    const grant = lock.grants[0];
+    const grant = lock.grants.any;
     putU64(target, offset, grant?.token ?? lock.highestToken);
     putU64(target, offset + 8, grant?.expiresAtMs ?? 0);
     putU64(target, offset + 16, grant?.acquiredAt ?? 0);
@@ -66,24 +103,22 @@ export const lockDescriptor: TypeDescriptor<'lock', Lock> = {
     if ((expiresAtMs === 0) === isHeld || (acquiredAt === 0) === isHeld) throw malformed('a lock contradicts itself');
     if (!isHeld) return new Lock(token);
     const owner = latin1(reader.rest());
-    return new Lock(highestToken, [{ owner, terms: EXCLUSIVE, token, expiresAtMs, acquiredAt, isOutdated }]);
+    const grant = { owner, terms: EXCLUSIVE, token, expiresAtMs, acquiredAt, isOutdated };
+    return new Lock(highestToken, Grants.from([grant]));
   },
+  paging,
   memoryBytes({ grants, queue }) {
-    let bytes = LOCK_BYTES + WORD_BYTES * queue.length;
-    for (const { owner } of grants) bytes += GRANT_BYTES + stringBytes(owner);
-    return bytes;
+    const bytes = LOCK_BYTES + WORD_BYTES * queue.length;
+    if (grants.length === 0) return bytes;
+    return bytes + GRANTS_BYTES * (1 + grants.pages.length) + GRANT_BYTES * grants.length + grants.ownerBytes;
   },
   withExpiries: ({ highestToken, grants, queue }, convert) =>
-    new Lock(
-      highestToken,
-      grants.map((grant) => ({ ...grant, expiresAtMs: convert(grant.expiresAtMs) })),
-      queue,
-    ),
+    new Lock(highestToken, withExpiries(grants, convert), queue),
   advanced: (lock, count, tokenFloor) => lock.passedBy(Math.max(lock.highestToken + count, tokenFloor)),
 };
 
 function stateOf({ highestToken, grants, queue }: Lock): number {
-  const grant = grants[0];
+  const grant = grants.any;
   if (queue.length > 0) return STATES.general;
   if (grant === undefined) return STATES.free;
   if (grant.terms.mode !== 'exclusive') return STATES.general;
@@ -95,8 +130,25 @@ function writeGeneral(target: Uint8Array, offset: number, { highestToken, grants
   putU64(target, offset, highestToken);
   putU64(target, offset + 8, grants.length);
   putU64(target, offset + 16, queue.length);
-  let at = offset + HEADER_BYTES;
-  for (const { owner, terms, token, expiresAtMs, acquiredAt, isOutdated } of grants) {
+  return writeQueue(target, writeGrants(target, offset + HEADER_BYTES, grants), queue);
+}
+
+function encodePage(page: Page): Uint8Array {
+  const isGrants = page instanceof Grants;
+  const target = Buffer.allocUnsafe(COUNT_BYTES + (isGrants ? storedBytes(page) : 8 * page.length));
+  putU32(target, 0, page.length);
+  if (isGrants) writeGrants(target, COUNT_BYTES, page);
+  else writeQueue(target, COUNT_BYTES, page);
+  return target;
+}
+
+function storedBytes({ length, ownerBytes }: Grants): number {
+  return STORED_GRANT_BYTES * length + ownerBytes;
+}
+
+function writeGrants(target: Uint8Array, offset: number, grants: Grants): number {
+  let at = offset;
+  for (const { owner, terms, token, expiresAtMs, acquiredAt, isOutdated } of grants.inOrder()) {
     putU64(target, at, token);
     putU64(target, at + 8, expiresAtMs);
     putU64(target, at + 16, acquiredAt);
@@ -107,6 +159,11 @@ function writeGeneral(target: Uint8Array, offset: number, { highestToken, grants
     putU32(target, at + 34, owner.length);
     at = writeLatin1(target, at + STORED_GRANT_BYTES, owner);
   }
+  return at;
+}
+
+function writeQueue(target: Uint8Array, offset: number, queue: Lock['queue']): number {
+  let at = offset;
   for (const id of queue) {
     putU64(target, at, id);
     at += 8;
@@ -114,19 +171,60 @@ function writeGeneral(target: Uint8Array, offset: number, { highestToken, grants
   return at;
 }
 
+function withExpiries(grants: Grants, convert: (ms: number) => number): Grants {
+  return grants.map((grant) => ({ ...grant, expiresAtMs: convert(grant.expiresAtMs) }));
+}
+
 function readGeneral(reader: ByteReader, highestToken: number, grantCount: number, queueLength: number): Lock {
-  if (grantCount > HOLDERS_MAX || queueLength > QUEUE_MAX) throw malformed('a lock with too many holders or waiters');
-  const grants = Array.from({ length: grantCount }, () => readGrant(reader));
-  const queue = Array.from({ length: queueLength }, () => reader.u64());
-  for (const [i, { token, terms }] of grants.entries()) {
-    const before = grants[i - 1];
-    const isInOrder = token > (before?.token ?? 0) && token <= highestToken;
-    const mayCoexist = before === undefined || (terms.mode === before.terms.mode && terms.mode !== 'exclusive');
-    if (!isInOrder || !mayCoexist) throw malformed('a lock contradicts itself');
-  }
-  const lock = new Lock(highestToken, grants, queue);
+  const lock = checked(new Lock(highestToken, readGrants(reader, grantCount), readQueue(reader, queueLength)));
   if (stateOf(lock) !== STATES.general) throw malformed('a simple lock in the general form');
   return lock;
+}
+
+function assemblyOf(highestToken: number): Assembly<Lock> {
+  let queue: Lock['queue'] | undefined;
+  const pages: Grants[] = [];
+  return {
+    add(payload) {
+      if (queue === undefined) queue = readAll(new ByteReader(payload), (reader) => readQueue(reader, reader.u32()));
+      else pages.push(readGrantPage(payload));
+    },
+    value() {
+      for (const [number, page] of pages.entries()) {
+        if (page.some(({ owner }) => pageNumberOf(owner, pages.length) !== number))
+          throw malformed('a grant in the wrong page');
+      }
+      return checked(new Lock(highestToken, Grants.fromPages(pages), queue));
+    },
+  };
+}
+
+function checked(lock: Lock): Lock {
+  const grants = lock.grants.inOrder();
+  if (grants.length > HOLDERS_MAX) throw malformed('a lock with too many holders');
+  for (const [i, { token, terms }] of grants.entries()) {
+    const before = grants[i - 1];
+    const isNew = token !== before?.token && token <= lock.highestToken;
+    const mayCoexist = before === undefined || (terms.mode === before.terms.mode && terms.mode !== 'exclusive');
+    if (!isNew || !mayCoexist) throw malformed('a lock contradicts itself');
+  }
+  return lock;
+}
+
+function readQueue(reader: ByteReader, length: number): Lock['queue'] {
+  if (length > QUEUE_MAX) throw malformed('a lock with too many waiters');
+  return Array.from({ length }, () => reader.u64());
+}
+
+function readGrantPage(payload: Uint8Array): Grants {
+  return readAll(new ByteReader(payload), (reader) => readGrants(reader, reader.u32()));
+}
+
+function readGrants(reader: ByteReader, count: number): Grants {
+  if (count > HOLDERS_MAX) throw malformed('a lock with too many holders');
+  const grants = Array.from({ length: count }, () => readGrant(reader));
+  if (grants.some(({ token }, i) => token <= (grants[i - 1]?.token ?? 0))) throw malformed('grants are out of order');
+  return Grants.from(grants);
 }
 
 function readGrant(reader: ByteReader): Grant {

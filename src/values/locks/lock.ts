@@ -1,40 +1,18 @@
-import type { Timestamp } from '../../base/ids.ts';
 import { hashOfName } from '../../base/name-hash.ts';
+import type { Terms } from './grant.ts';
+import { type Grants, NO_GRANTS } from './grants.ts';
 
-/** Holders of one name. Each change rewrites the record with all of them. */
+export type { Grant, Terms } from './grant.ts';
+
+/** Holders of one name. A cross-partition transaction and INFO handle all of them at once. */
 export const HOLDERS_MAX = 1_000;
 /** Waiters whose order the record keeps. */
 export const QUEUE_MAX = 1_000;
 export const PERMITS_MAX = 2 ** 31 - 1;
 
-/** The index is stored: append only. */
-export const LOCK_MODES = ['exclusive', 'shared', 'semaphore'] as const;
-
-/** What an owner asks for. Grants can coexist if they have one mode, and their permits exceed none of their limits. */
-export interface Terms {
-  readonly mode: (typeof LOCK_MODES)[number];
-  readonly permits: number;
-  readonly limit: number;
-}
-
 export const EXCLUSIVE: Terms = { mode: 'exclusive', permits: 1, limit: 1 };
 export const SHARED: Terms = { mode: 'shared', permits: 1, limit: PERMITS_MAX };
 
-export interface Grant {
-  /** One character per byte. */
-  readonly owner: string;
-  readonly terms: Terms;
-  /** Its fencing token, from 1. */
-  readonly token: number;
-  /** Partition time (ms) at which it lapses. */
-  readonly expiresAtMs: number;
-  /** Its commit timestamp. */
-  readonly acquiredAt: Timestamp;
-  /** A later token may have been granted regardless of this grant: by SET NX, or before a restore. */
-  readonly isOutdated: boolean;
-}
-
-export const NO_GRANTS: readonly Grant[] = [];
 const NO_QUEUE: readonly number[] = [];
 
 /**
@@ -45,12 +23,12 @@ const NO_QUEUE: readonly number[] = [];
 export class Lock {
   /** Highest fencing token ever granted; never falls. */
   readonly highestToken: number;
-  /** In the order of their tokens, each of another owner. A lapsed grant stays until a holder changes the record. */
-  readonly grants: readonly Grant[];
+  /** A lapsed grant stays until a holder changes the record. */
+  readonly grants: Grants;
   /** The first waiters in their order, by `waiterId`: a copy for the next leader (partition/leader/lock-order.ts). */
   readonly queue: readonly number[];
 
-  constructor(highestToken: number, grants: readonly Grant[] = NO_GRANTS, queue: readonly number[] = NO_QUEUE) {
+  constructor(highestToken: number, grants: Grants = NO_GRANTS, queue: readonly number[] = NO_QUEUE) {
     this.highestToken = highestToken;
     this.grants = grants.length === 0 ? NO_GRANTS : grants;
     this.queue = queue.length === 0 ? NO_QUEUE : queue;
@@ -62,18 +40,12 @@ export class Lock {
 
   /** Partition time (ms) at which its last grant lapses; 0 if it has none. */
   get endMs(): number {
-    let endMs = 0;
-    for (const { expiresAtMs } of this.grants) endMs = Math.max(endMs, expiresAtMs);
-    return endMs;
+    return this.grants.lastEndMs;
   }
 
   /** The grants that have not lapsed at this partition time. */
-  grantsAt(nowMs: number): readonly Grant[] {
-    const { grants } = this;
-    for (const grant of grants) {
-      if (grant.expiresAtMs <= nowMs) return grants.filter(({ expiresAtMs }) => expiresAtMs > nowMs);
-    }
-    return grants;
+  grantsAt(nowMs: number): Grants {
+    return this.grants.liveAt(nowMs);
   }
 
   /** The lock after tokens up to this one went to others. Its owners keep their leases, but fences refuse them. */
@@ -81,7 +53,7 @@ export class Lock {
     if (token <= this.highestToken) return this;
     return new Lock(
       token,
-      this.grants.map((grant) => ({ ...grant, isOutdated: true })),
+      this.grants.map((grant) => (grant.isOutdated ? grant : { ...grant, isOutdated: true })),
       this.queue,
     );
   }

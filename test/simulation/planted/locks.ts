@@ -1,5 +1,6 @@
 /** Bugs of semaphores, shared locks and their queues. Each loses something that only a later leader misses. */
 import { lockDescriptor } from '../../../src/values/locks/descriptor.ts';
+import { Grants } from '../../../src/values/locks/grants.ts';
 import { Lock } from '../../../src/values/locks/lock.ts';
 import type { WorkloadName } from '../workloads/names.ts';
 import { aimed, type PlantedBug } from './bug.ts';
@@ -37,7 +38,7 @@ export const LOCK_BUGS: readonly PlantedBug[] = [
     ...misread(
       'a stored shared lock keeps only its last reader',
       'sharedLock',
-      ({ highestToken, grants, queue }) => new Lock(highestToken, grants.slice(-1), queue),
+      ({ highestToken, grants, queue }) => new Lock(highestToken, Grants.from(grants.inOrder().slice(-1)), queue),
     ),
     caughtBy: 'sharedLock',
   },

@@ -1,12 +1,14 @@
 /**
  * Clients that share a resource: a semaphore with weights, and a lock with readers and writers. They wait in its queue,
- * repeat a request whose outcome is unknown, and write under a fence. One more client watches the queue.
+ * repeat a request whose outcome is unknown, and write under a fence. One more client watches the queue, and another
+ * keeps many holders on a second resource.
  */
 import { PLACE_KEPT_MS } from '../../../src/partition/limits.ts';
 import type { Reply } from '../../../src/resp/reply.ts';
 import { checkTokens } from '../checkers/lock.ts';
 import { checkLimit, checkOrder, type SeenQueue, type WeightedGrant } from '../checkers/permits.ts';
 import { Actor, type Workload } from '../workload.ts';
+import { ManyHolders } from './many-holders.ts';
 import type { Request, Stage } from './stage.ts';
 
 const WAITS_MS = [0, 200, 3_000, 3_000, 3_000];
@@ -20,6 +22,8 @@ interface Kind {
   readonly limit: number;
   /** The weights of requests, and their options. */
   readonly terms: readonly (readonly [permits: number, options: Request])[];
+  /** The options with which any number of owners can hold a resource. */
+  readonly manyOptions: Request;
 }
 
 class PermitsWorkload implements Workload {
@@ -40,7 +44,9 @@ class PermitsWorkload implements Workload {
   start(): readonly Promise<void>[] {
     const length = Math.max(CLIENTS_MIN, this.#stage.load.clientCount);
     const holders = Array.from({ length }, (_, i) => this.#run(new Actor(this.#stage, `${this.name}${i}`)));
-    return [...holders, this.#watch(new Actor(this.#stage, `${this.name}-watcher`))];
+    const { command, manyOptions } = this.#kind;
+    const many = new ManyHolders(new Actor(this.#stage, `${this.name}-many`), command, manyOptions);
+    return [...holders, this.#watch(new Actor(this.#stage, `${this.name}-watcher`)), many.run()];
   }
 
   async #run(actor: Actor): Promise<void> {
@@ -123,7 +129,7 @@ export class SemaphoreWorkload extends PermitsWorkload {
   constructor(stage: Stage) {
     const limit = 4;
     const terms = [1, 1, 2, 3].map((permits) => [permits, ['LIMIT', limit, 'PERMITS', permits]] as const);
-    super(stage, { name: 'semaphore', command: 'KAHUNA.SEMAPHORE', limit, terms });
+    super(stage, { name: 'semaphore', command: 'KAHUNA.SEMAPHORE', limit, terms, manyOptions: ['LIMIT', 1_000] });
   }
 }
 
@@ -135,6 +141,6 @@ export class SharedLockWorkload extends PermitsWorkload {
       [1, ['SHARED']],
       [limit, []],
     ] as const;
-    super(stage, { name: 'sharedLock', command: 'KAHUNA.LOCK', limit, terms });
+    super(stage, { name: 'sharedLock', command: 'KAHUNA.LOCK', limit, terms, manyOptions: ['SHARED'] });
   }
 }

@@ -46,6 +46,7 @@ import { elementOf, headOf, pieceOf } from './contents.ts';
 import type { BackupPage } from './cursor.ts';
 import { type Content, type EntryName, encodeContent } from './entries.ts';
 import { type BackupSource, cursorAfter, nameOf, namespacesAt, PageWriter, startOf } from './page-writer.ts';
+import { shiftedPage } from './times.ts';
 
 interface Run extends Interval {
   /** Its oldest version in the interval. */
@@ -206,9 +207,10 @@ class ChangeWalk {
   }
 
   #partOf(subkey: string, decoded: DecodedKey, payload: Uint8Array): Content {
-    const { value } = decoded;
-    if (!(value instanceof LargeCollection)) return pieceOf(pageIn(payload, decoded));
-    return elementOf(value.nameOf(subkey), payload, this.#source.wallAheadMs);
+    const { type, value } = decoded;
+    const { wallAheadMs } = this.#source;
+    if (value instanceof LargeCollection) return elementOf(value.nameOf(subkey), payload, wallAheadMs);
+    return pieceOf(shiftedPage(type, u32At(subkey, 0), pageIn(payload, decoded), wallAheadMs));
   }
 
   #add(name: EntryName, change: Change): void {

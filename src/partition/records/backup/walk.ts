@@ -78,7 +78,7 @@ class BackupWalk {
     mustHaveSubrecords(this.#source, decoded, at);
     const database = namespace < DATABASE_COUNT ? this.#namespaces.indexOf(namespace) : namespace;
     const head = { recordKey, decoded, at };
-    // The only other value with pages is a sequence with many remembered ids, which takes one entry.
+    // The other values with pages, a sequence with many remembered ids and a lock with many holders, take one entry.
     const isLongString = decoded.value === undefined && decoded.type === 'string';
     const value = isLongString ? undefined : (decoded.value ?? (await readPagedValue(snapshot, head)));
     if (subkey === '') this.#add(name, headOf({ value, expiresAtMs, isClaimed }, database, wallAheadMs));
