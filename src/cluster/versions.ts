@@ -96,7 +96,7 @@ export const VERSIONS: KnownVersions = [
     number: 5,
     dataFormat: 8,
     layouts: 'c6b54aa0b8b61131',
-    features: ['sharedSettings', 'remoteClients', 'appointments', 'lockPages', 'libraryLocks'],
+    features: ['sharedSettings', 'remoteClients', 'appointments', 'lockPages', 'tokenFloors', 'libraryLocks'],
   },
 ];
 

@@ -553,6 +553,14 @@ export const SETTINGS = {
       'automatically: 544 MB with the default file sizes, or less on a disk smaller than 4 GB. See ' +
       '[troubleshooting](../operations/troubleshooting.md#a-full-disk).',
   }),
+  'lock-max-records': ownShared('storage', {
+    kind: integer({ min: 0, max: 1_000_000_000 }),
+    default: 100_000,
+    reconcile: Math.max,
+    doc:
+      'The number of lock names above which a partition deletes the records of free locks. It never deletes that of ' +
+      'a held lock, and [tokens still increase](../guides/locks.md#limits).',
+  }),
   'once-max-records': ownShared('storage', {
     kind: integer({ min: 1, max: 1_000_000_000 }),
     default: 10_000_000,

@@ -88,6 +88,7 @@ export class TestLeader implements LeaderHost {
   readonly budget = new MemoryBudget(0);
   readonly keyspaceStats = new KeyspaceStats();
   readonly eventDemand = new EventDemand();
+  readonly lockRecordsMax = (): number => Number.POSITIVE_INFINITY;
   readonly onceRecordsMax = (): number => Number.POSITIVE_INFINITY;
   encodingLimits = (): EncodingLimits => DEFAULT_ENCODING_LIMITS;
   readonly slots = SLOTS;

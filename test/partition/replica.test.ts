@@ -80,6 +80,7 @@ class Group {
       keyspaceStats: new KeyspaceStats(),
       eventDemand: new EventDemand(),
       encodingLimits: () => DEFAULT_ENCODING_LIMITS,
+      lockRecordsMax: () => Number.POSITIVE_INFINITY,
       onceRecordsMax: () => Number.POSITIVE_INFINITY,
       random,
       timeLagMs: () => 0,

@@ -462,6 +462,7 @@ export class NodeComponents {
       eventDemand: this.eventDemand,
       encodingLimits: () => settings.values,
       onceRecordsMax: () => settings.values['once-max-records'],
+      lockRecordsMax: () => settings.values['lock-max-records'],
       isExpiryPaused: () => this.isExpiryPaused,
       replicaMinimum: isDurable ? { settings, transport: this.transport } : undefined,
       timeLagMs: () => (isDurable ? timeLag.ms : 0),

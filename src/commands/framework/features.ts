@@ -22,6 +22,8 @@ export const COMMAND_FEATURES = [
   'sharedLocks',
   /** The holders of a lock may be stored in pages (values/locks/grants.ts). No command is refused for it. */
   'lockPages',
+  /** The records of free locks are deleted, and leave a floor for the tokens of their slot (locks/lock-tokens.ts). */
+  'tokenFloors',
   /** Fences and tokens by OWNER, and the mark of a claim on a hash (locks/library-locks.ts). */
   'libraryLocks',
 ] as const;

@@ -2,7 +2,7 @@
 import { WRONG_TYPE, fail } from '../../resp/errors.ts';
 import { isPartialString, PagedString } from '../../values/string.ts';
 import type { Namespace, StringValue, Value } from '../../values/value.ts';
-import type { View } from './view.ts';
+import type { KeyObject, View } from './view.ts';
 
 /** Redis's `proto-max-bulk-len` default: no string grows beyond it. */
 export const STRING_BYTES_MAX = 512 * 1024 * 1024;
@@ -65,4 +65,13 @@ export function asString(value: Value): StringValue {
 
 export function isString(value: Value): value is StringValue {
   return typeof value === 'string' || value instanceof PagedString;
+}
+
+/** Finds a key without counting an access, a hit or a miss. */
+export function look(view: View, name: { readonly namespace: Namespace; readonly key: string }): KeyObject | undefined {
+  const { countsLookups } = view;
+  view.countsLookups = false;
+  const found = view.peek(name.namespace, name.key);
+  view.countsLookups = countsLookups;
+  return found;
 }

@@ -115,10 +115,11 @@ const set = defineCommand({
     const { revision } = view;
     // As with SET, a conditional write of a claimed key renews a lock.
     const isClaimed = options.presence === 'NX' || present?.isClaimed === true;
-    if (isClaimed) leaseChanged(view, name, present?.expiresAtMs ?? 0, expiresAtMs);
+    const beforeMs = present?.expiresAtMs ?? 0;
     view.put(args.database, name, value, expiresAtMs, { forgetsPast: options.forgetsPast, isClaimed });
     view.notify('set', args.database, name);
     if (options.ttl !== null) notifyExpiry(view, { namespace: args.database, key: name }, expiresAtMs);
+    if (isClaimed) leaseChanged(view, name, beforeMs, expiresAtMs);
     return revision;
   },
 });

@@ -14,8 +14,8 @@ import type { DataCommand } from '../framework/spec.ts';
 import type { KeyObject, View } from '../framework/view.ts';
 import { EPHEMERAL, hasWord, readOwner, readResource } from './arguments.ts';
 import { liveGrants } from './grants.ts';
-import { lockKeysOf } from './lock-keys.ts';
-import { findLock } from './lock-tokens.ts';
+import { isLockKey } from './lock-keys.ts';
+import { findLock, highestToken } from './lock-tokens.ts';
 import { BY_HOLDERS, type Family, headingOf, NEVER_LONG } from './subcommands.ts';
 
 const OWNER = after('OWNER', text('owner'));
@@ -57,8 +57,7 @@ function tokenOfOwner(view: View, name: KeyRef, owner: string): number | null {
   const owned = keyOwnedBy(view, name, owner);
   if (owned === undefined || lock === undefined || view.ephemeral !== undefined) return null;
   // A key that is no lock was granted nothing, so the token is that of an earlier owner.
-  const isLock = lockKeysOf(view.encodingLimits)?.(name.key) ?? (owned.isClaimed === true && owned.expiresAtMs !== 0);
-  return isLock ? lock.highestToken : null;
+  return isLockKey(view.encodingLimits, name.key, owned) ? lock.highestToken : null;
 }
 
 function isOwner(view: View, name: KeyRef, owner: string): boolean {
@@ -86,7 +85,7 @@ export function defineToken(family: Family, summary: string): DataCommand {
     run: (view, args): Reply => {
       const name = { namespace: args.database, key: readResource(args) };
       if (args.maybeToken('OWNER')) return tokenOfOwner(view, name, readOwner(args));
-      return findLock(view, name.key)?.highestToken ?? 0;
+      return highestToken(view, name.key, findLock(view, name.key));
     },
   });
 }

@@ -104,7 +104,7 @@ export function grant(view: View, resource: string, lock: Lock | undefined, clai
     putGrants(view, resource, lock, grants.with(renewed(own, expiresAtMs)));
     return own.token;
   }
-  const token = nextToken(view, lock);
+  const token = nextToken(view, resource, lock);
   const granted = { owner, terms, token, expiresAtMs, acquiredAt: view.timestamp, isOutdated: false };
   putLock(view, resource, new Lock(token, toStore(view, grants.with(granted)), lock && without(lock.queue, owner)));
   return token;

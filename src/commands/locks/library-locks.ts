@@ -20,10 +20,11 @@ import { DATABASE_COUNT, type Namespace, type Value } from '../../values/value.t
 import { type KeyRef, openElements } from '../collections/elements.ts';
 import type { Args } from '../framework/args.ts';
 import { keyNamesIfValid } from '../framework/key-indices.ts';
+import { look } from '../framework/lookup.ts';
 import type { DataCommand } from '../framework/spec.ts';
-import { CLAIMED, type KeyObject, type View } from '../framework/view.ts';
+import { CLAIMED, type View } from '../framework/view.ts';
 import { type LockKeys, lockKeysOf } from './lock-keys.ts';
-import { grantByKey, keepToken } from './lock-tokens.ts';
+import { grantByKey } from './lock-tokens.ts';
 
 /** Random texts, UUIDs and host names, but no JSON, sentences or binary data. */
 const IDENTIFIER = /^[\w.:@/+=#|-]{1,96}$/;
@@ -108,7 +109,7 @@ export class AbsentKeys {
     if (this.#scriptArgs?.some((word) => word.length === owner.length && word.toString('latin1') === owner) === false)
       return;
     view.put(name.namespace, name.key, value, expiresAtMs, CLAIMED);
-    grantByKey(view, name.key, expiresAtMs);
+    grantByKey(view, name.key);
   }
 
   #onlyField(view: View, name: KeyRef, value: Value): string | null {
@@ -126,12 +127,8 @@ function idOf({ namespace, key }: KeyRef): string {
 // ---------------------------------------------------------------------------------------------------------------
 // With the setting
 
-/** A copy of what matters about a lock, because a command changes its key in place. */
-interface LockState {
-  /** The string, or the number of elements. */
-  readonly owners: Value | number;
-  readonly expiresAtMs: number;
-}
+/** A copy of what matters about a lock, because a command changes its key in place: the string, or its size. */
+type Owners = Value | number;
 
 function runOnLockKeys(view: View, command: DataCommand, args: Args, isLock: LockKeys): Reply {
   // The commands of a script come here one by one.
@@ -140,43 +137,28 @@ function runOnLockKeys(view: View, command: DataCommand, args: Args, isLock: Loc
     ({ namespace, key }) => namespace < DATABASE_COUNT && isLock(key),
   );
   if (names.length === 0) return view.run(command, args);
-  const before = new Map(names.map((name) => [name.key, { name, state: stateOf(view, name) }]));
+  const before = new Map(names.map((name) => [name.key, { name, owners: ownersOf(view, name) }]));
   const { mayPause } = view;
   // A command that pauses would end elsewhere, without its tokens.
   view.mayPause = false;
   try {
     const reply = view.run(command, args);
     if (reply instanceof ErrorReply) return reply;
-    for (const { name, state } of before.values()) follow(view, name.key, state, stateOf(view, name));
+    for (const { name, owners } of before.values()) {
+      if (hasNewOwner(owners, ownersOf(view, name))) grantByKey(view, name.key);
+    }
     return reply;
   } finally {
     view.mayPause = mayPause;
   }
 }
 
-function stateOf(view: View, name: KeyRef): LockState | undefined {
-  const found = look(view, name);
-  if (found === undefined) return undefined;
-  const { value, expiresAtMs } = found;
-  const owners = typeof value !== 'string' && isCollection(value) ? value.count : value;
-  return { owners, expiresAtMs: expiresAtMs === 0 ? Number.POSITIVE_INFINITY : expiresAtMs };
+function ownersOf(view: View, name: KeyRef): Owners | undefined {
+  const value = look(view, name)?.value;
+  return value !== undefined && isCollection(value) ? value.count : value;
 }
 
-function follow(view: View, key: string, before: LockState | undefined, after: LockState | undefined): void {
-  if (after !== undefined && (before === undefined || hasNewOwner(before.owners, after.owners)))
-    grantByKey(view, key, after.expiresAtMs);
-  else if (before !== undefined) keepToken(view, key, before.expiresAtMs, after?.expiresAtMs ?? view.nowMs);
-}
-
-function hasNewOwner(before: LockState['owners'], after: LockState['owners']): boolean {
+function hasNewOwner(before: Owners | undefined, after: Owners | undefined): boolean {
+  if (after === undefined) return false;
   return typeof before === 'number' && typeof after === 'number' ? after > before : after !== before;
-}
-
-/** Neither an access, nor a hit or a miss. */
-function look(view: View, { namespace, key }: KeyRef): KeyObject | undefined {
-  const { countsLookups } = view;
-  view.countsLookups = false;
-  const found = view.peek(namespace, key);
-  view.countsLookups = countsLookups;
-  return found;
 }

@@ -1,12 +1,14 @@
 /** The setting `lock-keys`: glob patterns that say which keys are the locks of libraries. */
 import { compileGlob } from '../../resp/glob.ts';
+import type { KeyObject } from '../framework/view.ts';
 
+type Settings = { readonly 'lock-keys': string };
 export type LockKeys = (key: string) => boolean;
 
 let compiled: { readonly text: string; readonly matches: LockKeys } = { text: '', matches: () => false };
 
 /** Null if the setting is empty. Hot path: it is asked for each command, and compiles only after a change. */
-export function lockKeysOf(settings: { readonly 'lock-keys': string }): LockKeys | null {
+export function lockKeysOf(settings: Settings): LockKeys | null {
   const text = settings['lock-keys'];
   if (text === '') return null;
   if (text !== compiled.text) {
@@ -16,4 +18,9 @@ export function lockKeysOf(settings: { readonly 'lock-keys': string }): LockKeys
     compiled = { text, matches: (key) => globs.some((matches) => matches(key)) };
   }
   return compiled.matches;
+}
+
+/** True if the present key `name` is a held lock. */
+export function isLockKey(settings: Settings, name: string, key: KeyObject): boolean {
+  return lockKeysOf(settings)?.(name) ?? (key.isClaimed === true && key.expiresAtMs !== 0);
 }

@@ -20,6 +20,7 @@ export interface LeaderHost extends EvaluationHost {
   /** The record keys of the partition. */
   readonly range: RecordRange;
   readonly budget: MemoryBudget;
+  readonly lockRecordsMax: () => number;
   readonly redlockDetector?: RedlockDetector | undefined;
   /**
    * True if the group has no other member, so that leadership needs no confirmation, and only this node repeats

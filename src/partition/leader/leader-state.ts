@@ -35,6 +35,7 @@ import { Expiries } from './expiries.ts';
 import { JobScans } from './job-scans.ts';
 import { KeyWaits } from './key-waits.ts';
 import { LeaderTime } from './leader-time.ts';
+import { LockCollector } from './lock-collector.ts';
 import { LongWrites } from './long-writes.ts';
 import { PendingAnswers } from './pending-answers.ts';
 import { Relocations } from './relocations.ts';
@@ -69,6 +70,7 @@ export class LeaderState implements EvaluationContext {
   splitFloor: Timestamp = 0;
   /** Null for a group without databases on disk. */
   readonly #eviction: Eviction | null;
+  readonly #lockCollector: LockCollector;
   readonly #scheduler: Scheduler;
   readonly #evaluator: Evaluator;
   readonly #results: ReadResults;
@@ -136,6 +138,7 @@ export class LeaderState implements EvaluationContext {
     const isBusy = (): boolean => evaluator.isOver || this.swept.isBusy;
     const eviction = dataLimit === undefined ? null : new Eviction(host, dataLimit, { evaluator, isBusy, failed });
     this.#eviction = eviction;
+    this.#lockCollector = new LockCollector(host, { evaluator, target: this.swept, failed });
     view.residents.onEvicted = (resident) => {
       expiries.expectStored(resident.dueAtMs);
       eviction?.stored.dropped(resident);
@@ -246,6 +249,7 @@ export class LeaderState implements EvaluationContext {
     // Changes of an open evaluation may still be undone.
     if (!this.isOpen) this.view.applied(index);
     this.#tidy(index);
+    this.#lockCollector.check();
   }
 
   /** Packs keys, and evicts some if memory is over its limit. */
@@ -328,6 +332,7 @@ export class LeaderState implements EvaluationContext {
       this.#diskReads.failed(error);
     });
     time.wakeAt(this.sweeper.nextMs);
+    this.#lockCollector.check();
     return time.endDue();
   }
 

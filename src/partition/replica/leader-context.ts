@@ -62,6 +62,7 @@ export class LeaderContext implements LeadingReplica {
   readonly eventDemand: NodeServices['eventDemand'];
   readonly encodingLimits: NodeServices['encodingLimits'];
   readonly onceRecordsMax: NodeServices['onceRecordsMax'];
+  readonly lockRecordsMax: NodeServices['lockRecordsMax'];
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -96,6 +97,7 @@ export class LeaderContext implements LeadingReplica {
     this.eventDemand = services.eventDemand;
     this.encodingLimits = services.encodingLimits;
     this.onceRecordsMax = services.onceRecordsMax;
+    this.lockRecordsMax = services.lockRecordsMax;
     this.clock = services.clock;
     this.random = services.random;
     this.log = services.log;

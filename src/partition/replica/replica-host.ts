@@ -42,6 +42,8 @@ export interface NodeServices {
   readonly encodingLimits: () => EncodingLimits;
   /** The number of records of KAHUNA.ONCE that one partition may hold. */
   readonly onceRecordsMax: () => number;
+  /** The number of records of locks above which a partition deletes those of free locks. */
+  readonly lockRecordsMax: () => number;
   /** True during CLIENT PAUSE on this node. */
   readonly isExpiryPaused?: () => boolean;
   /** Absent: writes need only a majority. */
