@@ -26,6 +26,7 @@ const STEPS: readonly Step[] = [
   { name: 'clients', program: 'comparisons/clients/run.ts', args: [] },
   { name: 'queues', program: 'comparisons/queues/run.ts', args: [] },
   { name: 'coordination', program: 'comparisons/coordination/run.ts', args: [] },
+  { name: 'lock-libraries', program: 'comparisons/lock-libraries/run.ts', args: [] },
   { name: 'failover', program: 'faults/failover/run.ts', args: [] },
   { name: 'tls', program: 'comparisons/tls/run.ts', args: [] },
   { name: 'cli', program: 'packaging/cli/run.ts', args: [] },

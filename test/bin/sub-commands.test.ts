@@ -182,6 +182,7 @@ describe('sub-commands of kahuna-cli', () => {
       [{ fields: texts({ replicas_quarantined: 1 }) }, 'fault replicas'],
       [{ fields: texts({ scrub_undecided: 1 }) }, 'fault replicas'],
       [{ fields: texts({ replica1: 'commit=20000,applied=1' }) }, 'warning replicas'],
+      [{ fields: texts({ data_size: 101, max_data_size: 100 }) }, 'warning capacity'],
       [{ fields: texts({ connected_clients: 95, maxclients: 100 }) }, 'warning capacity'],
       [{ fields: texts({ maxmemory: 9, used_memory_rss: 1, total_system_memory: 8 }) }, 'warning capacity'],
       [{ settings: texts({ ...secret, 'scrub-rate': 0 }) }, 'warning settings'],

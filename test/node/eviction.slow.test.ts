@@ -3,11 +3,12 @@ import { strict as assert } from 'node:assert';
 import { mustFindChain, readBackup } from '../../src/backup/catalog.ts';
 import { loadEntries } from '../../src/backup/load.ts';
 import type { SettingValues } from '../../src/config/settings.ts';
-import { DATA_FULL, DATA_TOO_LARGE } from '../../src/resp/data-size-errors.ts';
+import { DATA_FULL, DATA_FULL_OF_LOCKS, DATA_TOO_LARGE } from '../../src/resp/data-size-errors.ts';
 import { ErrorReply, NULL_ARRAY, OK, type Reply } from '../../src/resp/reply.ts';
 import { open } from '../backup/virtual-cluster.ts';
 import { BUILD_3, BUILD_4 } from '../doubles/builds.ts';
 import { Disaster } from '../recovery/disaster.ts';
+import { LOCK_SCRIPTS } from './lock-scripts.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
 
 type Call = (...argv: readonly string[]) => Promise<unknown>;
@@ -67,7 +68,8 @@ async function takeLocks(call: Call): Promise<readonly string[]> {
   await across('INCR renewed-across', 'EXPIRE renewed-across 9000');
   await across('SETNX across a', 'EXPIRE across 9000');
   await call('KAHUNA.THROTTLE', 'rate', '1', '1', '9000');
-  return ['plain', 'long', 'old', 'renewed', 'set-again', 'set-xx', 'own', 'renewed-across', 'across', 'rate'];
+  for (const key of ['string', 'hash'] as const) await call('EVAL', LOCK_SCRIPTS[key], '1', key, 'me', '9000000');
+  return 'plain long old renewed set-again set-xx own renewed-across across rate string hash'.split(' ');
 }
 
 /** With a bound of one byte, everything is evicted that may be. */
@@ -241,7 +243,7 @@ describe('max-data-size', () => {
       scene,
       names('SET lasting', 60).map((set) => `${set} ${VALUE}`),
     );
-    assert.equal(lasting.at(-1), OOM);
+    assert.equal(lasting.at(-1), DATA_FULL_OF_LOCKS.text);
     assert.equal(await countOf(scene, names('k', 500)), 0);
     assert.equal(await countOf(scene, names('a', 50)), 50);
     await scene.close();
@@ -328,7 +330,7 @@ describe('max-data-size', () => {
       await scene.close();
       await scene.startAll();
       await mustKeepOnly(call, (ms) => scene.cluster.time.pass(ms), locks);
-      assert.equal(await scene.ask('SET k v'), OOM);
+      assert.equal(await scene.ask('SET k v'), DATA_FULL_OF_LOCKS.text);
       assert.equal(await scene.ask('KAHUNA.ONCE id PX 900000 INCR counter'), 1);
       assert.equal(await scene.ask('KAHUNA.LOCK ACQUIRE resource other PX 1000'), null);
       assert.equal(typeof (await scene.ask('KAHUNA.SEQ NEXT ids')), 'number');

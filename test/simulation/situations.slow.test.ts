@@ -12,6 +12,7 @@ import { runUntilMarked } from './seeds.ts';
 import { withMerges, withSlowSnapshots } from './topology.ts';
 import { REFUSED, RISEN, withUpgrades } from './upgrades.ts';
 import { EVICTED } from './workloads/eviction.ts';
+import { LATE_OWNER } from './workloads/library-lock.ts';
 
 /** Three nodes under a light load, for situations that do not depend on the load. */
 const LIGHT: Partial<Profile> = {
@@ -44,6 +45,13 @@ describe('a simulated cluster breaks no rule', function () {
   it('while it evicts keys and merges partitions', () =>
     runUntilMarked({ [EVICTED]: 1, [`log: ${MERGED}`]: 1 }, (drawn) => ({
       ...withEviction(withMerges(drawn)),
+      faultTimeMs: 6_000,
+    })));
+
+  it('while it deletes the records of free locks, and their owners pause', () =>
+    runUntilMarked({ [LATE_OWNER]: 1, fenced: 1 }, (drawn) => ({
+      ...drawn,
+      workloads: ['libraryLock'],
       faultTimeMs: 6_000,
     })));
 

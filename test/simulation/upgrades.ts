@@ -22,6 +22,7 @@ const LATE_WORKLOADS: readonly string[] = [
   'semaphore',
   'sharedLock',
   'sentinel',
+  'libraryLock',
 ];
 /** A node that joins with an outdated build stays out, and clock steps cannot be combined with restarts. */
 const UNFIT_FAULTS: readonly string[] = ['leave', 'replace', 'stepClock'];

@@ -1,6 +1,7 @@
 /** The options of `npm run simulate` that, together with the seed, determine a run. */
 import { withSomeEviction } from './eviction.ts';
 import { withSomeSmallDisks } from './faults/space.ts';
+import { withSomeLockCollection } from './lock-collection.ts';
 import type { Profile } from './profile.ts';
 import { withMerges, withSomeColocation, withSomeMerges, withSomeSlowSnapshots } from './topology.ts';
 import { SIZES } from './sizes.ts';
@@ -25,7 +26,9 @@ export function adjustmentOf({
   const merging = merges
     ? withMerges
     : (drawn: Profile) =>
-        withSomeColocation(withSomeMerges(withSomeSlowSnapshots(withSomeSmallDisks(withSomeEviction(drawn)))));
+        withSomeColocation(
+          withSomeMerges(withSomeSlowSnapshots(withSomeSmallDisks(withSomeEviction(withSomeLockCollection(drawn))))),
+        );
   const idling = idle ? withIdlePhases : withSomeIdlePhases;
   return (drawn) => ({
     ...(size === '' ? withSomeUpgrades(idling(merging(drawn))) : { ...drawn, ...SIZES[size] }),

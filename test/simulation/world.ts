@@ -31,6 +31,7 @@ import { INDEX_JOURNAL_BYTES } from './indexes.ts';
 import { Punctuality } from './punctuality.ts';
 import { Recounts } from './recount.ts';
 import { evictionSettings } from './eviction.ts';
+import { lockCollectionSettings } from './lock-collection.ts';
 import { balancerSettings, isAtRest, movesReplicas } from './topology.ts';
 import { SimNetwork } from './sim-network.ts';
 import { Strays } from './strays.ts';
@@ -527,6 +528,7 @@ export class World {
       'scrub-interval': profile.scrubIntervalMs,
       ...balancerSettings(this, machine),
       ...evictionSettings(profile),
+      ...lockCollectionSettings(profile),
     };
   }
 

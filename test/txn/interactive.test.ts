@@ -350,15 +350,16 @@ describe('a snapshot transaction', () => {
 
   it('holds every fence that it was given, not only the last of a lock', async () => {
     const world = await heardOf();
-    const acquire = (owner: string): Promise<string> =>
-      world.settled(world.submit(1, ['KAHUNA.LOCK', 'ACQUIRE', '1r', owner, 'PX', '100']));
+    const acquire = (owner: string, ttl = '100'): Promise<string> =>
+      world.settled(world.submit(1, ['KAHUNA.LOCK', 'ACQUIRE', '1r', owner, 'PX', ttl, 'SHARED']));
     assert.equal(await acquire('me'), ':1');
+    assert.equal(await acquire('lasting', '90000'), ':2');
     const moment = timestampFromMs(world.leader(1).time.now() + 1);
     const run = commandsOf(world, open(world, { isolation: 'snapshot', timestamp: moment }));
-    for (const token of ['1', '7']) assert.equal(await run('KAHUNA.FENCE', '1r', token), '+OK');
+    for (const token of ['1', '2']) assert.equal(await run('KAHUNA.FENCE', '1r', token), '+OK');
     await run('SET', '2a', 'x');
     await world.pass(200);
-    assert.equal(await acquire('other'), ':2');
+    assert.equal(await acquire('other'), ':3');
     assert.match(await run('COMMIT'), /^-FENCED/);
   });
 });

@@ -21,7 +21,10 @@ const PAGE_BUDGET = { entries: 10_000, bytes: 2 * 1024 * 1024 };
 /** Pause after a walk, and before a page that could not be handled is read again, in ms. */
 const PAUSE_MS = 250;
 
-type CollectorHost = Pick<LeaderHost, 'data' | 'range' | 'clock' | 'hasFeature' | 'ephemeral' | 'isExpiryPaused' | 'lockRecordsMax'>;
+type CollectorHost = Pick<
+  LeaderHost,
+  'data' | 'range' | 'clock' | 'hasFeature' | 'ephemeral' | 'isExpiryPaused' | 'lockRecordsMax'
+>;
 
 interface CollectorParts {
   readonly evaluator: Evaluator;

@@ -11,6 +11,8 @@ const CLOCKS_APART_MAX_MS = 500;
 /** From here on the server's log warns too. */
 const PARTITION_CLOCK_MAX_MS = 2_000;
 const UNAPPLIED_ENTRIES_MAX = 10_000;
+/** Eviction keeps the data below this share of `max-data-size`. */
+const DATA_SHARE_MAX = 0.99;
 const USED_SHARE_MAX = 0.9;
 const REDLOCK_REPORTED_SECONDS = 3_600;
 
@@ -238,6 +240,17 @@ function* security(cluster: Cluster): Remarks {
 }
 
 function* capacity({ answers }: Cluster): Remarks {
+  const isFull = ({ fields }: NodeFacts): boolean => {
+    const limitBytes = Number(fields.get('max_data_size'));
+    return limitBytes > 0 && Number(fields.get('data_size')) > DATA_SHARE_MAX * limitBytes;
+  };
+  if ([...answers.values()].some(isFull)) {
+    yield [
+      'warning',
+      'the data has reached max-data-size',
+      'Raise it, or choose a maxmemory-policy that evicts. If keys that were set with NX are not locks, set lock-keys.',
+    ];
+  }
   for (const [name, { fields }] of answers) {
     const value = (field: string): number => Number(fields.get(field));
     if (value('connected_clients') > USED_SHARE_MAX * value('maxclients')) {

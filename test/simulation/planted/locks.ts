@@ -1,4 +1,6 @@
-/** Bugs of semaphores, shared locks and their queues. Each loses something that only a later leader misses. */
+/** Bugs of tokens, and of semaphores, shared locks and their queues. */
+import { dataCommandsByName } from '../../../src/commands/index.ts';
+import { EvaluationView } from '../../../src/partition/evaluate/evaluation-view.ts';
 import { lockDescriptor } from '../../../src/values/locks/descriptor.ts';
 import { Grants } from '../../../src/values/locks/grants.ts';
 import { Lock } from '../../../src/values/locks/lock.ts';
@@ -6,6 +8,7 @@ import type { WorkloadName } from '../workloads/names.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';
 
+/** Loses something that only a later leader misses. */
 function misread(name: string, workload: WorkloadName, change: (lock: Lock) => Lock): Omit<PlantedBug, 'caughtBy'> {
   return {
     name,
@@ -22,7 +25,34 @@ function misread(name: string, workload: WorkloadName, change: (lock: Lock) => L
   };
 }
 
+const LIBRARY_LOCKS = aimed({ workloads: ['libraryLock'], thinkMs: 200, faultTimeMs: 6_000, faults: ['transfer'] });
+
 export const LOCK_BUGS: readonly PlantedBug[] = [
+  {
+    name: 'the deleted record of a lock leaves no floor',
+    plant: () =>
+      method(
+        EvaluationView.prototype,
+        'put',
+        (put) =>
+          function (this: EvaluationView, namespace, key, ...rest) {
+            if (!key.startsWith('\0floor')) put.call(this, namespace, key, ...rest);
+          },
+      ),
+    options: LIBRARY_LOCKS,
+    caughtBy: 'libraryLock',
+  },
+  {
+    name: 'a former owner is told the token of its successor',
+    plant: () =>
+      method(
+        dataCommandsByName.get('KAHUNA.LOCK|TOKEN'),
+        'run',
+        (run) => (view, args) => run(view, args.reset(args.argv.slice(0, 3), args.database).skip(1)),
+      ),
+    options: LIBRARY_LOCKS,
+    caughtBy: 'libraryLock',
+  },
   {
     ...misread(
       'a stored semaphore loses the weights of its holders',

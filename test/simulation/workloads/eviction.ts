@@ -2,6 +2,7 @@
 import { storedSize } from '../../../src/values/stored-size.ts';
 import { checkEviction } from '../checkers/eviction.ts';
 import { Actor, actors, mustRead, type Workload } from '../workload.ts';
+import { STRING_LOCK } from './library-lock.ts';
 import type { Request, Stage } from './stage.ts';
 
 export const DATA_BYTES_MAX = 24_000;
@@ -15,6 +16,7 @@ const SETTLE_MS = 3_000;
 
 /** The value follows from the name, so every read can be checked. Some are too long to be packed in memory. */
 function valueOf(key: string): string {
+  if (key.startsWith('scripted:')) return key;
   return key.padEnd(key.endsWith('0') ? 700 : 200, '.');
 }
 
@@ -70,6 +72,7 @@ export class EvictionWorkload implements Workload {
     const { outcome } = await actor.call('INFO', 'memory');
     if (outcome.kind !== 'ok' || typeof outcome.reply !== 'string' || !outcome.reply.includes('data_size_status:ok'))
       return;
+    if (actor.random.chance(0.3)) return this.#lockByScript(actor);
     const key = `lock:${this.#lockCount++}`;
     const requests: Request[] = actor.random.chance(0.5)
       ? [['SET', key, valueOf(key), 'NX', 'EX', LOCK_TTL_S]]
@@ -79,6 +82,18 @@ export class EvictionWorkload implements Workload {
         ];
     if (actor.random.chance(0.5)) requests.push(['EXISTS', '{hot}']);
     if ((await actor.exec(requests)).outcome.kind === 'ok') this.#locks.push(key);
+  }
+
+  /** Only a token proves that the cluster version is one that recognizes such locks. */
+  async #lockByScript(actor: Actor): Promise<void> {
+    const key = `scripted:${this.#lockCount++}`;
+    const { outcome } = await actor.exec([
+      ['EVAL', STRING_LOCK, 1, key, valueOf(key), LOCK_TTL_S * 1_000],
+      ['KAHUNA.LOCK', 'TOKEN', key, 'OWNER', valueOf(key)],
+      ...(actor.random.chance(0.5) ? [['EXISTS', '{hot}']] : []),
+    ]);
+    if (outcome.kind === 'ok' && Array.isArray(outcome.reply) && typeof outcome.reply[1] === 'number')
+      this.#locks.push(key);
   }
 
   async #renew(actor: Actor): Promise<void> {

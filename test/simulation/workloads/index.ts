@@ -27,6 +27,7 @@ import { FieldExpiryWorkload } from './field-expiry.ts';
 import { JobsWorkload } from './jobs.ts';
 import { LargeWorkload } from './large.ts';
 import { HashWorkload } from './hash.ts';
+import { LibraryLockWorkload } from './library-lock.ts';
 import { LockWorkload } from './lock.ts';
 import { LongWorkload } from './long.ts';
 import { LongStringWorkload } from './long-string.ts';
@@ -103,6 +104,7 @@ const CREATE: Readonly<Record<WorkloadName, new (stage: Stage) => Workload>> = {
   once: OnceWorkload,
   settings: SettingsWorkload,
   sentinel: SentinelWorkload,
+  libraryLock: LibraryLockWorkload,
   eviction: EvictionWorkload,
 };
 

@@ -1,0 +1,88 @@
+/** `lock-max-records`. Complete nodes in virtual time. */
+import { strict as assert } from 'node:assert';
+import { OK, type Reply } from '../../src/resp/reply.ts';
+import { LOCK_NAMESPACE } from '../../src/values/value.ts';
+import { BUILD_3, BUILD_4 } from '../doubles/builds.ts';
+import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
+
+const RECORDS_MAX = 20;
+const values = { 'lock-max-records': RECORDS_MAX };
+/** All share one slot, and so one floor. */
+const names = (count: number, tag = LEFT): string[] => Array.from({ length: count }, (_, i) => `${tag}order:${i}`);
+
+describe('the records of locks', () => {
+  let scene: Scene;
+  afterEach(() => scene.close());
+
+  async function askAll(requests: readonly string[]): Promise<readonly Reply[]> {
+    for (const words of requests) scene.client.send(...words.split(' '));
+    await scene.cluster.time.until(() => scene.client.replies.length === requests.length);
+    return scene.client.take();
+  }
+
+  async function recordCount(): Promise<number> {
+    await scene.cluster.time.pass(3_000);
+    return scene.replicaAt(scene.leadersOf(1)[0], 1).leadership.leaderState.view.namespaces.keyCount(LOCK_NAMESPACE);
+  }
+
+  const useOnce = (all: readonly string[]): Promise<readonly Reply[]> =>
+    askAll(all.flatMap((name) => [`KAHUNA.LOCK ACQUIRE ${name} me PX 9000`, `KAHUNA.LOCK RELEASE ${name} me`]));
+
+  it('are bounded, whichever command has taken the locks', async () => {
+    scene = await Scene.start({ values });
+    await useOnce(names(700));
+    assert.ok((await recordCount()) < 2 * RECORDS_MAX);
+    await askAll(names(700).flatMap((name) => [`SET ${name} me NX PX 9000`, `DEL ${name}`]));
+    assert.ok((await recordCount()) < 2 * RECORDS_MAX);
+  });
+
+  it('all stay while they are few', async () => {
+    scene = await Scene.start({ values });
+    await useOnce(names(RECORDS_MAX));
+    assert.equal(await recordCount(), RECORDS_MAX);
+    assert.equal(await scene.ask(`KAHUNA.LOCK ACQUIRE ${LEFT}new me PX 9000`), 1);
+  });
+
+  it('stay while their locks are held', async () => {
+    scene = await Scene.start({ values });
+    await askAll(['SELECT 3', `SET ${LEFT}key me NX PX 90000`, `KAHUNA.LOCK ACQUIRE ${LEFT}own me PX 90000`]);
+    const tokens = (): Promise<readonly Reply[]> =>
+      askAll(['key', 'own'].map((name) => `KAHUNA.LOCK TOKEN ${LEFT}${name} OWNER me`));
+    const before = await tokens();
+    await useOnce(names(100));
+    assert.ok((await recordCount()) < 2 * RECORDS_MAX);
+    assert.deepEqual(await tokens(), before);
+    assert.deepEqual(await scene.ask(`KAHUNA.FENCE ${LEFT}key ${before[0]}`), OK);
+    assert.equal(await scene.ask(`KAHUNA.LOCK ACQUIRE ${LEFT}own other PX 9000`), null);
+  });
+
+  it('leave a floor for tokens, which survives a merge and a restart', async () => {
+    scene = await Scene.start({ members: THREE, values: { 'lock-max-records': 0 } });
+    const [counted, byKey] = [`${LEFT}counted`, `${RIGHT}key`];
+    await useOnce([counted, counted, counted]);
+    const [, keyToken] = await askAll([`SET ${byKey} me NX PX 9000`, `KAHUNA.LOCK TOKEN ${byKey}`, `DEL ${byKey}`]);
+    await useOnce([...names(50), ...names(50, RIGHT)]);
+    assert.ok((await recordCount()) < 10);
+    assert.match(String(await scene.ask(`KAHUNA.FENCE ${counted} 3`)), /^FENCED /);
+    assert.ok(Number(await scene.ask(`KAHUNA.LOCK TOKEN ${counted}`)) >= 3);
+    await scene.merge();
+    await scene.close();
+    await scene.startAll();
+    const [next, afterKey] = (await scene.ask(`KAHUNA.LOCK MACQUIRE 2 ${counted} ${byKey} me PX 9000`)) as number[];
+    assert.ok(next > 3 && afterKey > Number(keyToken), `${next}, ${afterKey}`);
+  });
+
+  it('leave a floor that a transaction over several partitions reads', async () => {
+    scene = await Scene.start({ values: { 'lock-max-records': 0 } });
+    const both = [`${LEFT}a`, `${RIGHT}b`];
+    await useOnce(both);
+    assert.equal(await recordCount(), 1);
+    assert.deepEqual(await scene.ask(`KAHUNA.LOCK MACQUIRE 2 ${both.join(' ')} me PX 9000`), [2, 2]);
+  });
+
+  it('all stay while a member would not read the floors', async () => {
+    scene = await Scene.start({ members: THREE, values, builds: { n1: BUILD_4, n2: BUILD_4, n3: BUILD_3 } });
+    await useOnce(names(100));
+    assert.equal(await recordCount(), 100);
+  });
+});
