@@ -18,6 +18,8 @@ export interface FirstAttempt {
   /** Partition time at that instant. */
   ms: number;
   remembered: string;
+  /** See Overlay. They are those of the last wait, and outlast a conflict. */
+  turns?: readonly string[];
 }
 
 /** Describes the wait of a request, right after the view has evaluated it. */

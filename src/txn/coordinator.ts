@@ -161,6 +161,7 @@ export class Coordinator {
         count = -1;
         if (end !== CONFLICT && 'grant' in end) {
           grant = end.grant;
+          if (candidate !== undefined) candidate.first.turns = end.turns ?? [];
           if (grant !== null) this.#twoPhase.renew(grant);
           result = CONFLICT;
         } else result = end;
@@ -229,6 +230,7 @@ export class Coordinator {
     view.mayWait = request.call !== null;
     view.firstAttemptMs = first.ms;
     view.remembered = first.remembered;
+    view.turns = first.turns ?? [];
     try {
       const evaluation = await evaluateCompletely(this.#participants, this.#twoPhase, request, keyed);
       if (evaluation === CONFLICT || 'waitsFor' in evaluation) {

@@ -24,7 +24,9 @@ import { tryAgain, UNBLOCKED } from '../resp/errors.ts';
 import { isWrongPartition } from '../resp/wrong-partition.ts';
 import { EncodedReply, ErrorReply, NULL_ARRAY, NullArray, type Reply } from '../resp/reply.ts';
 import type { CollectionType } from '../values/collections/types.ts';
+import { LOCK_NAMESPACE } from '../values/value.ts';
 import type { Attempt } from './attempt.ts';
+import { declaredKeys } from './evaluate.ts';
 import { keysByGroup } from './keys-by-group.ts';
 import type { EndOfWait, Participants, Request } from './participants.ts';
 
@@ -51,7 +53,9 @@ export interface Waiting extends Awaited {
 }
 
 /** The answer, or the attempt with which the request is to be evaluated again; null: with a new one. */
-export type EndOfWaiting = { readonly reply: Reply } | { readonly grant: Attempt | null };
+export type EndOfWaiting =
+  | { readonly reply: Reply }
+  | { readonly grant: Attempt | null; readonly turns?: readonly string[] };
 
 type EndOfQueuing = Call | EndOfWait | 'left' | ErrorReply;
 
@@ -84,13 +88,33 @@ export async function waitForGrant(
     const alone = aboutOne(call, key);
     if (alone === null) {
       attempt.participant(group).isLocked = true;
-      return { grant: attempt };
+      if (key.namespace !== LOCK_NAMESPACE) return { grant: attempt };
+      return { grant: attempt, turns: await turnsOf(participants, request, waiting, key) };
     }
     const release = { command: releaseSpec, argv: [STEP_NAME, encode(TRANSACTION_IDS, [attempt.id])], database: 0 };
     const reply = firstOf(await participants.runIn(group, [alone, release], request));
     if (!isNothing(reply) && !isWrongPartition(reply)) return { reply };
     keys = keys.map((one) => (one.key === key.key && one.namespace === key.namespace ? key : one));
   }
+}
+
+/** A MACQUIRE has got the grant of one lock. Asks the leaders of its other locks whether it is first there too. */
+async function turnsOf(
+  participants: Participants,
+  request: Request,
+  { attempt: { id, mark }, sinceMs }: Waiting,
+  granted: KeyName,
+): Promise<readonly string[]> {
+  const deadlineMs = Math.min(request.deadlineMs, participants.clock.monotonicMs() + participants.commandTimeoutMs);
+  const isFirstFor = async (name: KeyName): Promise<boolean> => {
+    if (name.key === granted.key) return true;
+    const ask = { id, takes: false, type: null, group: '', waitMs: 0, keys: [{ ...name, version: 0 }] };
+    const options = { deadlineMs, mark, sinceMs };
+    return Array.isArray(await participants.step(participants.groupOf(name.key), awaitSpec, ask, options));
+  };
+  const names = declaredKeys(request);
+  const answers = await Promise.all(names.map(isFirstFor));
+  return names.filter((_, i) => answers[i]).map(({ key }) => key);
 }
 
 /**

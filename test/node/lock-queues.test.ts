@@ -1,7 +1,7 @@
 /** Waiting for semaphores and shared locks on complete nodes: the order of waiters, also across a change of leader. */
 import { strict as assert } from 'node:assert';
 import { PLACE_KEPT_MS, QUEUE_COPY_DELAY_MS } from '../../src/partition/limits.ts';
-import { OK, type Reply } from '../../src/resp/reply.ts';
+import { NULL_ARRAY, OK, type Reply } from '../../src/resp/reply.ts';
 import { BUILD_3, BUILD_4 } from '../doubles/builds.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
 import type { SmallClusterOptions, TestClient } from './small-cluster.ts';
@@ -181,6 +181,80 @@ describe('the queue of a lock or a semaphore', () => {
     await release('b');
     assert.deepEqual(tokens(reader), [3]);
   });
+
+  /** The lock is free, and its first place is kept for a waiter whose node was lost. */
+  async function keepPlace(): Promise<void> {
+    await scene.lead('n1', 1, 2);
+    await scene.ask(lock('a'));
+    await waiter('n3', lock('absent'));
+    scene.isolate('n3');
+    await scene.cluster.time.until(() => scene.replicaAt('n1', 1).leadership.leaderState.waits.parked.count === 0);
+    await release('a');
+  }
+
+  it('lets no transaction and no MACQUIRE take a free lock that has a waiter', async () => {
+    await start();
+    await keepPlace();
+    assert.deepEqual(await exec(lock('b'), `GET ${RIGHT}k`), [null, null]);
+    assert.equal(await scene.ask(`KAHUNA.LOCK MACQUIRE 2 ${RIGHT}r ${R} b PX 60000`), NULL_ARRAY);
+    await scene.ask('KAHUNA.TX BEGIN');
+    assert.equal(await scene.ask(lock('b')), null);
+    await scene.ask('KAHUNA.TX ROLLBACK');
+    await pass(PLACE_KEPT_MS);
+    assert.deepEqual(await exec(lock('b'), `GET ${RIGHT}k`), [2, null]);
+    await scene.heal();
+  });
+
+  it('shows a transaction its present waiters, before they are replicated', async () => {
+    await start();
+    await scene.ask(lock('a', 'SHARED'));
+    const writer = await scene.cluster.client('n2');
+    const waiters = (): number => scene.replicaAt('n2', 1).leadership.leaderState.waits.parked.count;
+    for (const words of ['MULTI', lock('b', 'SHARED'), `GET ${RIGHT}k`]) await scene.ask(words);
+    writer.send(...lock('w', 'WAIT 60000').split(' '));
+    await scene.cluster.time.until(() => waiters() === 1);
+    assert.deepEqual(await scene.ask('EXEC'), [null, null]);
+    await pass();
+    for (const words of ['MULTI', lock('b', 'SHARED'), `GET ${RIGHT}k`]) await scene.ask(words);
+    writer.connection.destroy();
+    await scene.cluster.time.until(() => waiters() === 0);
+    assert.deepEqual(await scene.ask('EXEC'), [2, null]);
+  });
+
+  for (const [where, other] of [
+    ['in one partition', `${LEFT}s`],
+    ['across partitions', `${RIGHT}s`],
+  ]) {
+    it(`lets no MACQUIRE that has waited for another lock pass an earlier waiter, ${where}`, async () => {
+      await start();
+      await scene.ask(`KAHUNA.LOCK ACQUIRE ${other} a PX 60000`);
+      await keepPlace();
+      const both = await waiter('n1', `KAHUNA.LOCK MACQUIRE 2 ${other} ${R} b PX 60000`);
+      await scene.ask(`KAHUNA.LOCK RELEASE ${other} a`);
+      await pass();
+      assert.deepEqual(tokens(both), ['waits']);
+      await pass(PLACE_KEPT_MS);
+      assert.deepEqual(tokens(both), [[2, 2]]);
+      await scene.heal();
+    });
+
+    it(`serves MACQUIREs that name their locks in opposite orders, ${where}`, async () => {
+      await start();
+      const macquire = (names: readonly string[], owner: string): string =>
+        `KAHUNA.LOCK MACQUIRE 2 ${names.join(' ')} ${owner} PX 100`;
+      const all = await Promise.all([0, 1, 2, 3, 4, 5].map((i) => scene.cluster.client(THREE[i % 3])));
+      await scene.ask(macquire([R, other], 'first'));
+      for (const [i, client] of all.entries())
+        client.send(...`${macquire(i % 2 === 0 ? [R, other] : [other, R], `o${i}`)} WAIT 60000`.split(' '));
+      await pass(2_000);
+      assert.deepEqual(
+        tokens(...all)
+          .map(String)
+          .sort(),
+        ['2,2', '3,3', '4,4', '5,5', '6,6', '7,7'],
+      );
+    });
+  }
 
   it('checks each fence of an interactive transaction at the commit', async () => {
     scene = await Scene.start();

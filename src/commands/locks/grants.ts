@@ -73,8 +73,12 @@ export function hasRoomFor(terms: Terms, claimant: string): Condition {
  * Null if the claim can be granted now; else the time at which it may fit. Infinity if it fits but others wait before
  * it: the view checks the lock again when one of them leaves the queue.
  */
-export function obstacle(view: View, resource: string, lock: Lock | undefined, claim: Claim): number | null {
-  const { owner, terms } = claim;
+export function obstacle(
+  view: View,
+  resource: string,
+  lock: Lock | undefined,
+  { owner, terms }: Pick<Claim, 'owner' | 'terms'>,
+): number | null {
   const grants = liveGrants(view, resource, lock);
   const own = grants.of(owner)?.terms;
   if (own !== undefined) {

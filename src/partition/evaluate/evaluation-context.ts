@@ -104,8 +104,8 @@ export interface EvaluationContext {
   readonly waits: {
     /** A transaction has released a key. */
     released(name: KeyName): void;
-    /** A transaction has fetched a lock whose record names waiters. */
-    queueFetched(key: string): void;
+    /** The lock with its queue as it is now. */
+    withWaiters(key: string, lock: Lock): Lock;
     /** Number of requests that wait for the key. If the present request is one of them, only those before it count. */
     waiterCount(namespace: Namespace, key: string): number;
     hasEarlierWaiter(key: string, lock: Lock | undefined, claimant: string): boolean;

@@ -515,8 +515,9 @@ export class EvaluationView implements View {
     return this.#context.waits.hasEarlierWaiter(key, lock, claimant);
   }
 
-  queueFetched(key: string): void {
-    this.#context.waits.queueFetched(key);
+  /** See LockOrder. */
+  withWaiters(key: string, lock: Lock): Lock {
+    return this.hasFeature('sharedLocks') ? this.#context.waits.withWaiters(key, lock) : lock;
   }
 
   firstWaiters(namespace: Namespace, key: string, countMax: number): readonly KeyWaiter[] {

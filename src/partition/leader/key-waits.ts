@@ -91,8 +91,8 @@ export class KeyWaits implements JobHolder, KeyChecks {
     return this.lockOrder.hasEarlier(this.#job, key, lock, claimant);
   }
 
-  queueFetched(key: string): void {
-    this.lockOrder.fetched(key);
+  withWaiters(key: string, lock: Lock): Lock {
+    return this.lockOrder.withWaiters(key, lock);
   }
 
   firstWaiters(namespace: Namespace, key: string, countMax: number): readonly KeyWaiter[] {

@@ -8,7 +8,9 @@
  * PLACE_KEPT_MS have passed. A place is also kept if the link to a waiter's node breaks.
  *
  * Invariants:
- * - Only the first of all waiters and places gets a new grant.
+ * - A request gets a new grant only if no waiter or place is before it. Its position follows from the time at which it
+ *   began, so it is the same in every queue, and two MACQUIREs never give way to each other. A coordinator applies the
+ *   same rule to the queue that it has fetched (txn/waiting.ts).
  * - A place counts only while its id is in the record. A grant removes the id in the same write.
  * - During the first PLACE_KEPT_MS of a term, the leader notes a key in `#places` before it writes the queue of that
  *   key. So the queue in the record of any other key is that of an earlier leader.
@@ -22,7 +24,7 @@ import type { Job } from '../evaluate/job.ts';
 import { PLACE_KEPT_MS, QUEUE_COPY_DELAY_MS } from '../limits.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { LeaderTime } from './leader-time.ts';
-import { isBefore, type KeyQueue, type Parked, type Position, type Waiter } from './parked.ts';
+import { arrivalOf, isBefore, type KeyQueue, type Parked, type Position, type Waiter } from './parked.ts';
 
 interface Place extends Position {
   readonly waiterId: number;
@@ -73,21 +75,38 @@ export class LockOrder {
 
   /** See View.hasEarlierWaiter. Hot path: without waiters, it compares two numbers. */
   hasEarlier(job: Job | null, key: string, lock: Lock | undefined, claimant: string): boolean {
-    const { parked, time } = this.#parts;
-    const queue = parked.count === 0 ? undefined : parked.queueOf({ namespace: LOCK_NAMESPACE, key });
+    const queue = this.#queueOf(key);
     if (queue === undefined && (lock === undefined || lock.queue.length === 0)) return false;
     // The record names waiters that may be gone for good.
     if (queue === undefined) this.#copySoon(key);
     const places = this.#placesOf(key, lock);
     const id = places.length === 0 ? null : waiterId(claimant);
-    const own = places.find((place) => place.waiterId === id) ?? (queue && parked.waiterOf(job, queue));
-    const isAhead = (other: Position | undefined): boolean =>
-      other !== undefined && (own === undefined || isBefore(other, own));
-    if (isAhead(places[0])) return true;
-    // A MACQUIRE that has waited for another lock takes a free one. Two that gave way to each other would never end.
-    const hasWaitedElsewhere = own === undefined && job !== null && job.waits > 0 && parked.isParked(job);
-    if (hasWaitedElsewhere && (lock?.endMs ?? 0) <= time.now()) return false;
-    return isAhead(queue && firstClaimant(queue));
+    const own =
+      places.find((place) => place.waiterId === id) ??
+      (queue && this.#parts.parked.waiterOf(job, queue)) ??
+      arrivalOf(job);
+    return [places[0], queue && firstClaimant(queue)].some((first) => first !== undefined && isBefore(first, own));
+  }
+
+  /** The lock with its queue as it is now. A transaction that is evaluated elsewhere needs it, and may store it. */
+  withWaiters(key: string, lock: Lock): Lock {
+    const queue = this.#queueOf(key);
+    if (queue === undefined && lock.queue.length === 0) return lock;
+    const places = this.#placesOf(key, lock);
+    const all: (Place | Waiter)[] = [...places];
+    for (const waiter of queue?.waiters ?? []) {
+      if (all.length === places.length + QUEUE_MAX) break;
+      if (waiter.waiterId !== null) all.push(waiter);
+    }
+    const ids = [...new Set(all.sort(byPosition).flatMap((one) => one.waiterId ?? []))].slice(0, QUEUE_MAX);
+    if (ids.length === lock.queue.length && ids.every((id, i) => id === lock.queue[i])) return lock;
+    this.#keep(key, places);
+    return new Lock(lock.highestToken, lock.grants, ids);
+  }
+
+  #queueOf(key: string): KeyQueue | undefined {
+    const { parked } = this.#parts;
+    return parked.count === 0 ? undefined : parked.queueOf({ namespace: LOCK_NAMESPACE, key });
   }
 
   /** The only waiter that may get a new grant; undefined if it is the turn of an absent one. */
@@ -179,14 +198,9 @@ export class LockOrder {
       this.#due.add(key);
       this.#host.wake();
     } else if ((this.#parts.residentLock(key)?.queue.length ?? 0) > 0) {
-      // Transactions give way to the waiters in the record, which may be gone for good.
+      // The transaction may have stored waiters that have left since.
       this.#copySoon(key);
     }
-  }
-
-  /** An interactive transaction that gives way to the waiters in the record holds no key, and so releases none. */
-  fetched(key: string): void {
-    this.#copySoon(key);
   }
 
   #copySoon(key: string): void {
@@ -214,10 +228,10 @@ export class LockOrder {
     const [key] = this.#due;
     if (key === undefined) return;
     this.#due.delete(key);
-    const { parked, time, change, wake } = this.#parts;
-    const queue = parked.queueOf({ namespace: LOCK_NAMESPACE, key });
+    const { time, change, wake } = this.#parts;
+    const queue = this.#queueOf(key);
     const isCopied = change((view) => {
-      this.#copy(view, key, queue);
+      this.#copy(view, key);
     });
     const places = this.#placesOf(key, undefined);
     if (places.length > 0) this.#copyAt(key, Math.min(...places.map(({ untilMs }) => untilMs)));
@@ -232,19 +246,11 @@ export class LockOrder {
     this.#copySoon(key);
   }
 
-  #copy(view: View, key: string, queue: KeyQueue | undefined): void {
+  #copy(view: View, key: string): void {
     const lock = findLock(view, key);
     if (lock === undefined || !view.hasFeature('sharedLocks')) return;
-    const places = this.#placesOf(key, lock);
-    const all: (Place | Waiter)[] = [...places];
-    for (const waiter of queue?.waiters ?? []) {
-      if (all.length === places.length + QUEUE_MAX) break;
-      if (waiter.waiterId !== null) all.push(waiter);
-    }
-    const ids = [...new Set(all.sort(byPosition).flatMap((one) => one.waiterId ?? []))].slice(0, QUEUE_MAX);
-    if (ids.length === lock.queue.length && ids.every((id, i) => id === lock.queue[i])) return;
-    this.#places.set(key, { places, recorded: null });
-    putLock(view, key, new Lock(lock.highestToken, lock.grants, ids));
+    const present = this.withWaiters(key, lock);
+    if (present !== lock) putLock(view, key, present);
   }
 }
 

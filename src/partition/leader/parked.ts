@@ -152,9 +152,11 @@ export class Parked {
   }
 
   #enqueue(job: Job, queue: KeyQueue, condition: Condition | undefined): Waiter {
-    const lastMs = job.waitedMs > 0 ? undefined : queue.waiters.at(-1)?.sinceMs;
+    const isClaim = condition?.claim !== undefined;
+    const lastMs = job.waitedMs > 0 || isClaim ? undefined : queue.waiters.at(-1)?.sinceMs;
     const sinceMs = Math.max(job.firstRunMs, lastMs ?? job.firstRunMs);
-    const waiter = { job, sinceMs, number: ++this.#lastNumber, condition, waiterId: null };
+    const number = isClaim ? (job.claimNumber ??= ++this.#lastNumber) : ++this.#lastNumber;
+    const waiter = { job, sinceMs, number, condition, waiterId: null };
     queue.add(waiter);
     this.entryCount++;
     return waiter;
@@ -182,6 +184,15 @@ export class Parked {
     }
     return false;
   }
+}
+
+/**
+ * The position of a request in the queue of a lock for which it does not wait. Within one millisecond, a new request is
+ * last, and one that has waited in another partition is first.
+ */
+export function arrivalOf(job: Job | null): Position {
+  if (job === null) return { sinceMs: Number.POSITIVE_INFINITY, number: 0 };
+  return { sinceMs: job.firstRunMs, number: job.claimNumber ?? (job.waitedMs > 0 ? 0 : Number.POSITIVE_INFINITY) };
 }
 
 export function isBefore(a: Position, b: Position): boolean {

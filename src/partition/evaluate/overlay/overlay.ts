@@ -30,7 +30,7 @@ import { keepsClaim, mayClaim } from '../../../values/claims.ts';
 import { fitted, LargeCollection } from '../../../values/collections/large.ts';
 import { residentBytes } from '../../../values/memory.ts';
 import type { Lock } from '../../../values/locks/lock.ts';
-import { LOCK_NAMESPACE, DATABASE_COUNT, type Namespace, type Value } from '../../../values/value.ts';
+import { DATABASE_COUNT, type Namespace, type Value } from '../../../values/value.ts';
 import { KeyMap } from '../../records/key-map.ts';
 import type { KeyName } from '../../records/transaction-parts.ts';
 import { RequestAborted, untilChanged } from '../evaluation-interrupts.ts';
@@ -77,6 +77,8 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
   remembered = '';
   /** Time of the first attempt of the request; 0 = this is the first. */
   firstAttemptMs = 0;
+  /** The locks whose leaders have said that this request has waited longer than all their waiters. */
+  turns: readonly string[] = [];
   #partials: PartialCollections | null = null;
   /** The claimed keys that were read. If one is replaced unread, its leader decides whether it stays claimed. */
   #claimed: KeyMap<ValueBlob> | null = null;
@@ -413,12 +415,9 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     return 0;
   }
 
-  /**
-   * The record tells whether anybody waits, but not who is next. A lock without holders is granted, because the leader
-   * serves its waiters before it hands such a lock to a transaction, or has given this request the turn.
-   */
+  /** The leader has sent its present queue with the lock. */
   hasEarlierWaiter(key: string, lock: Lock | undefined): boolean {
-    return lock !== undefined && lock.queue.length > 0 && lock.endMs > this.nowOf(LOCK_NAMESPACE, key);
+    return lock !== undefined && lock.queue.length > 0 && !this.turns.includes(key);
   }
 
   firstWaiters(): readonly never[] {

@@ -13,7 +13,7 @@
  */
 import { hasElements } from '../../../commands/framework/blocking.ts';
 import type { AwaitedKey, Condition } from '../../../commands/framework/view.ts';
-import { hasRoomFor } from '../../../commands/locks/grants.ts';
+import { hasRoomFor, obstacle } from '../../../commands/locks/grants.ts';
 import { findLock } from '../../../commands/locks/lock-tokens.ts';
 import { groupConditionOf, hasLaterEntry } from '../../../commands/streams/conditions.ts';
 import { isCollection } from '../../../values/codec.ts';
@@ -77,10 +77,9 @@ function claimantOf({ node, epoch, counter }: TransactionId): string {
 }
 
 function turnAt(view: EvaluationView, key: string, id: TransactionId): number {
-  const freeAtMs = isFreeFor(id).metAtMs(view, { namespace: LOCK_NAMESPACE, key });
   // A request that is repeated may have received the grant before.
-  if (freeAtMs !== 0 || (view.participants.locks.participant(id)?.grant ?? null) !== null) return freeAtMs;
-  return view.hasEarlierWaiter(key, findLock(view, key), claimantOf(id)) ? Number.POSITIVE_INFINITY : 0;
+  if (view.participants.locks.participant(id)?.grant?.key === key) return 0;
+  return obstacle(view, key, findLock(view, key), { owner: claimantOf(id), terms: EXCLUSIVE }) ?? 0;
 }
 
 /**

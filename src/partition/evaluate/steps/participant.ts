@@ -318,8 +318,12 @@ function* fetch(view: EvaluationView, keys: readonly KeyName[], isConfirmed: boo
     if (found === undefined) continue;
     const { version, expiresAtMs, isClaimed = false, value } = found;
     size.add(isStringValue(value) ? byteLength(value) : 0);
-    if (value instanceof Lock && value.queue.length > 0) view.queueFetched(key);
-    present[i] = { version, expiresAtMs, isClaimed, value };
+    present[i] = {
+      version,
+      expiresAtMs,
+      isClaimed,
+      value: value instanceof Lock ? view.withWaiters(key, value) : value,
+    };
   }
   const objects = keys.map(({ namespace, key }, i): FetchedObject => {
     const object = present[i];
