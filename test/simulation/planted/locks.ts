@@ -48,7 +48,7 @@ export const LOCK_BUGS: readonly PlantedBug[] = [
       method(
         dataCommandsByName.get('KAHUNA.LOCK|TOKEN'),
         'run',
-        (run) => (view, args) => run(view, args.reset(args.argv.slice(0, 3), args.database).skip(1)),
+        (run) => (view, args) => run(view, args.reset(args.argv.slice(0, 3), args.database)),
       ),
     options: LIBRARY_LOCKS,
     caughtBy: 'libraryLock',

@@ -72,7 +72,7 @@ class PermitsWorkload implements Workload {
     if (typeof token !== 'number') return;
     const leaseEndMs = await this.#work(actor, { owner, token, ttlMs });
     const releaseMs = random.chance(0.9) ? actor.nowMs : Number.POSITIVE_INFINITY;
-    const isQueued = last === first && !isInTransaction;
+    const isQueued = last === first;
     const times = { startMs, endMs: last.endMs, releaseMs, waitedUntilMs: this.#stage.surelyUntil(startMs, waitMs) };
     const surelyMs = Math.max(leaseEndMs, this.#stage.surelyUntil(startMs, ttlMs));
     this.#grants.push({ owner, token, permits, isQueued, ...times, leaseEndMs: surelyMs });
