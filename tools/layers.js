@@ -167,7 +167,7 @@ export const LAYERS = {
     advice: 'embed/ runs in the programs of users: it starts nodes as child processes, and loads no server itself.',
   },
   bin: {
-    imports: ['config', 'resp', 'server', 'node', 'migrate', 'backup', 'recovery'],
+    imports: ['config', 'resp', 'server', 'node', 'migrate', 'backup', 'recovery', 'client'],
     node: null,
     npm: ['picocolors', 'commander', 'cli-table3', 'ioredis'],
     advice: 'bin/ is argv and exit codes. What a test wants to call belongs in node/ or below.',

@@ -90,6 +90,7 @@ Exit codes:
   3    the password is missing or was refused
   4    a sub-command's answer is no (the lock is taken, the key is absent)
   64   invalid options
+  75   locks run has lost its lock; otherwise it exits with the code of its command
 `;
 
 export type CliRequest = { readonly kind: 'run'; readonly options: CliOptions } | { readonly kind: 'help' | 'version' };

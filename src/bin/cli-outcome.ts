@@ -1,7 +1,18 @@
 /** How a command of kahuna-cli ends, and where its output goes. */
 
 /** The numbers are exit codes of the program. */
-export const OUTCOME = { done: 0, error: 1, disconnected: 2, loginRefused: 3, declined: 4, usage: 64 } as const;
+export const OUTCOME = {
+  done: 0,
+  error: 1,
+  disconnected: 2,
+  loginRefused: 3,
+  declined: 4,
+  usage: 64,
+  // Only `locks run` has these. The last two are those of a shell.
+  lockLost: 75,
+  commandNotStarted: 126,
+  commandNotFound: 127,
+} as const;
 
 export interface Output {
   /** One character per byte, with line ends. */

@@ -39,7 +39,7 @@ export class CommandRunner {
     this.#state = new ConnectionState(options.database);
     this.subCommands = new SubCommands({
       output: this.#output,
-      expect: (notice) => this.#output.expect(notice),
+      expect: (notice) => (notice === null ? this.#output.cancel() : this.#output.expect(notice)),
       quitOnKey: () => output.onQuitKey?.(() => this.#interruption.abort()),
       options: () => ({ ...this.#options, database: this.#state.database }),
       signal: () => this.#interruption.signal,

@@ -5,7 +5,7 @@
 import { nullIfBusy } from './acquire.ts';
 import { holding } from './lease.ts';
 import { mustBeInteger, mustBeText, PERMITS_MAX } from './limits.ts';
-import { acquireFenced, type FencedOptions, type Lock } from './lock.ts';
+import { acquireFenced, type FencedOptions, type Labelled, type Lock } from './lock.ts';
 import type { Route } from './route.ts';
 
 export interface FairSemaphoreOptions {
@@ -18,6 +18,16 @@ export interface FairSemaphoreOptions {
 export interface PermitOptions extends Omit<FencedOptions, 'isEphemeral'> {
   /** How many permits to take, all or none. Default 1. */
   readonly permits?: number | undefined;
+}
+
+export async function acquirePermits(
+  route: Route,
+  name: string,
+  { limit, permits = 1, ...options }: FairSemaphoreOptions & PermitOptions & Labelled,
+): Promise<Lock> {
+  mustBeInteger('permits', permits, { min: 1, max: limit });
+  const mode = { command: 'KAHUNA.SEMAPHORE', noun: 'permit of', words: ['LIMIT', limit, 'PERMITS', permits] };
+  return acquireFenced(route, name, mode, options);
 }
 
 export class FairSemaphore {
@@ -34,10 +44,8 @@ export class FairSemaphore {
   }
 
   /** Queues for permits, which renew themselves until they are released. Rejects with BUSY after `waitMs`. */
-  async acquire({ permits = 1, ...options }: PermitOptions = {}): Promise<Lock> {
-    mustBeInteger('permits', permits, { min: 1, max: this.#limit });
-    const mode = { command: 'KAHUNA.SEMAPHORE', noun: 'permit of', words: ['LIMIT', this.#limit, 'PERMITS', permits] };
-    return acquireFenced(this.#route, this.#name, mode, { ...options, isEphemeral: this.#isEphemeral });
+  acquire(options: PermitOptions = {}): Promise<Lock> {
+    return acquirePermits(this.#route, this.#name, { ...options, limit: this.#limit, isEphemeral: this.#isEphemeral });
   }
 
   /** Null if too few permits are free, or if others wait. */

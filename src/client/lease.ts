@@ -62,6 +62,11 @@ export class Lease {
     return this.#controller.signal;
   }
 
+  /** The time until the signal fires, unless a renewal succeeds meanwhile; 0 once it has fired. */
+  get remainingMs(): number {
+    return this.#isOver() ? 0 : Math.max(0, this.#leftMs());
+  }
+
   /** Fires the signal, then releases the lease. Never rejects: without an answer, the lease expires by itself. */
   release(): Promise<void> {
     this.#end(new KahunaError('RELEASED', `The ${this.#grant.title} was released`));

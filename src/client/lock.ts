@@ -42,7 +42,7 @@ interface Mode {
 
 export interface Lock extends Lease, Fence {}
 
-interface Labelled {
+export interface Labelled {
   /** Becomes part of the owner, where others can read it. */
   readonly label?: string;
 }

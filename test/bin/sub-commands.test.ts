@@ -107,6 +107,35 @@ describe('sub-commands of kahuna-cli', () => {
     assert.equal(await tools.run(['locks']), 2);
   });
 
+  it('take a command only in `locks run`, and only after the separator', async () => {
+    const outcome = async (line: string, command = ['locks']): Promise<string> => {
+      let warned = '';
+      const output = { ...HOST.output, warn: (text: string) => (warned += text) };
+      const tools = new SubCommands({ ...HOST, output, options: () => ({ ...HOST.options(), command }) });
+      return `${await tools.run(['locks', ...line.split(' ')])} ${warned}`;
+    };
+    const cases = {
+      'acquire job -- echo hi': /^64 .*use locks run/,
+      'acquire job --owner o --ttl 1s -- echo hi': /^64 .*use locks run/,
+      'acquire --owner o --ttl 1s -- a b': /^2 no server/,
+      'acquire a --owner -- --ttl 1s -- -b': /^2 no server/,
+      'run job': /^64 missing required argument 'command'/,
+      'run job rm --shared': /^64 the usage is/,
+      'run a b -- true': /^64 the usage is/,
+      'run -- job true': /^64 the usage is/,
+      'run  -- true': /^64 the resource must not be empty/,
+      'run job --ttl 999ms -- true': /^64 --ttl must be/,
+      'run job --ttl 2d -- true': /^64 --ttl must be/,
+      'run job --shared --limit 2 -- true': /^64 .*cannot be used with/,
+      'run job --permits 1 -- true': /^64 --permits needs/,
+      'run job --limit 2 --permits 3 -- true': /^64 --permits needs/,
+      'run job --nodes a:1,b -- true': /^64 .*a list of/,
+      'run job --nodes a:65536 -- true': /^64 .*a list of/,
+    };
+    for (const [line, expected] of Object.entries(cases)) assert.match(await outcome(line), expected, line);
+    assert.match(await outcome('run job -- true', []), /^64 .*only on the command line/);
+  });
+
   it('may connect by themselves, and set the exit code', async () => {
     const tools = new SubCommands(HOST, (context) => {
       const program = createProgram(context);
@@ -141,6 +170,9 @@ describe('sub-commands of kahuna-cli', () => {
       '--ca': '--cacert',
       '--tls --cacert ': '',
       'locks acquire r --o': '--owner',
+      'locks ru': 'run',
+      'locks run r --sh': '--shared',
+      'locks run r -- ls --sh': '',
       'completion ': 'bash zsh fish',
       'get no': '',
     };

@@ -6,6 +6,7 @@ import { readTimeMs } from './times.ts';
 
 const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 const COUNT_MAX = 100_000;
+const ADDRESSES_MAX = 9;
 
 /** Adds a command that has --json. */
 export function addTool(parent: Command, usage: string, description: string): Command {
@@ -26,9 +27,26 @@ export function readInteger(text: string): string {
 }
 
 export function readCount(text: string): number {
-  return /^[1-9]\d*$/.test(text) && Number(text) <= COUNT_MAX
-    ? Number(text)
-    : refuse(`a number from 1 to ${COUNT_MAX}`);
+  return readCountUpTo(text, COUNT_MAX);
+}
+
+export function readCountUpTo(text: string, max: number): number {
+  return /^[1-9]\d*$/.test(text) && Number(text) <= max ? Number(text) : refuse(`a number from 1 to ${max}`);
+}
+
+export interface HostAndPort {
+  readonly host: string;
+  readonly port: number;
+}
+
+/** `host:port,host:port`, with IPv6 addresses in brackets. */
+export function readAddresses(text: string): HostAndPort[] {
+  const addresses = text.split(',').map((address): HostAndPort => {
+    const [, inBrackets, name, port] = /^(?:\[([\da-f:.]+)\]|([\w.-]+)):(\d{1,5})$/i.exec(address) ?? [];
+    return { host: inBrackets ?? name ?? '', port: Number(port) };
+  });
+  if (addresses.length <= ADDRESSES_MAX && addresses.every(({ port }) => port >= 1 && port <= 65_535)) return addresses;
+  return refuse(`a list of at most ${ADDRESSES_MAX} addresses, such as db1:6379,db2:6379`);
 }
 
 /** In ms. The unit is required: `--ttl 30` could be meant as seconds or as milliseconds. */

@@ -20,6 +20,7 @@ export function completeWords(program: Command, words: readonly string[]): strin
   const last = words.at(-1) ?? '';
   const { command, rest } = locate(program, words.slice(0, -1));
   if ((command === program && rest.length > 0) || takesValue(command, rest.at(-1))) return [];
+  if (splitAtSeparator(command, rest) !== null) return [];
   const names = rest.length === 0 ? command.commands.map((child) => child.name()) : [];
   const choices = command.registeredArguments[rest.length]?.argChoices ?? [];
   return (last.startsWith('-') ? flagsOf(command) : [...names, ...choices]).filter((word) => word.startsWith(last));
@@ -37,6 +38,21 @@ export function hintFor(program: Command, words: readonly string[]): string {
     ...options.filter(({ mandatory }) => mandatory).map(({ flags }) => flags),
     ...options.filter(({ mandatory }) => !mandatory).map(({ flags }) => `[${flags}]`),
   ].join(' ');
+}
+
+/** The number of arguments before `--`, and the words after it. Null if the command's words have no such separator. */
+export function splitAtSeparator(
+  command: Command,
+  words: readonly string[],
+): { readonly operandCount: number; readonly rest: readonly string[] } | null {
+  let operandCount = 0;
+  for (let i = 0; i < words.length; i++) {
+    const word = words[i] ?? '';
+    if (word === '--') return { operandCount, rest: words.slice(i + 1) };
+    if (takesValue(command, word)) i++;
+    else if (!word.startsWith('--')) operandCount++;
+  }
+  return null;
 }
 
 function takesValue(command: Command, word = ''): boolean {

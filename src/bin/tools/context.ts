@@ -19,8 +19,8 @@ export interface ToolHost {
   /** Aborted by Ctrl-C at the prompt, and by the key that `quitOnKey` waits for. */
   signal(): AbortSignal;
   connection(): Promise<CommandClient>;
-  /** Says what to print if the sub-command stays silent for long. */
-  expect?(notice: string): void;
+  /** Says what to print if the sub-command stays silent for long; null for nothing. */
+  expect?(notice: string | null): void;
   /** Lets the key q abort the signal, until the returned function is called. Undefined without a keyboard. */
   quitOnKey?(): (() => void) | undefined;
 }

@@ -6,6 +6,7 @@ import { fieldsOf } from '../cli-docs.ts';
 import { addTool, given, readDuration, readInteger } from './arguments.ts';
 import { type ToolContext, unlessDeclined, type Word } from './context.ts';
 import { limitOption, listNames, PAGE_COUNT } from './listing.ts';
+import { addRunCommand } from './locks-run.ts';
 import { fieldTable, mapOf, type Row, rowsOf, rowTable } from './tables.ts';
 
 const LOCK = 'KAHUNA.LOCK';
@@ -48,7 +49,7 @@ const SEMAPHORES: LeaseFamily = {
 };
 
 export function addLockCommands(program: Command, context: ToolContext): void {
-  const group = program.command('locks').description('list, take and release locks');
+  const group = program.command('locks').description('list, take and release locks, or run a command under one');
   addLeaseTools(group, context, LOCKS, (addLeased) =>
     addLeased('acquire <resource...>', 'take all of the locks or none, and print their fencing tokens')
       .option('--shared', 'share the locks with others who also ask for that')
@@ -60,6 +61,7 @@ export function addLockCommands(program: Command, context: ToolContext): void {
         context.show(unlessDeclined(reply, 'another owner holds the lock'));
       }),
   );
+  addRunCommand(group, context);
 }
 
 export function addSemaphoreCommands(program: Command, context: ToolContext): void {

@@ -1,0 +1,155 @@
+/** `locks run`: runs a command while it holds a lock or permits. `kahuna/client` waits, renews and changes nodes. */
+import { constants, hostname } from 'node:os';
+import { type Command, Option } from 'commander';
+import { messageOf } from '../../base/errors.ts';
+import { KahunaError } from '../../client/errors.ts';
+import { acquirePermits } from '../../client/fair-semaphore.ts';
+import { PERMITS_MAX, TTL_MS_MAX } from '../../client/limits.ts';
+import { acquireLock, type Lock } from '../../client/lock.ts';
+import type { Route } from '../../client/route.ts';
+import { Failure } from '../cli-outcome.ts';
+import { type HostAndPort, readAddresses, readCountUpTo, readDuration } from './arguments.ts';
+import { splitAtSeparator } from './command-tree.ts';
+import type { ToolContext } from './context.ts';
+import { GRACE_SHARE, LeaseGuard } from './lease-guard.ts';
+import { openRoute } from './node-route.ts';
+import { type CommandEnd, ProcessGroup } from './process-group.ts';
+
+const TTL_MS_DEFAULT = 30_000;
+/** A shorter lease leaves a command no time to end. */
+const TTL_MS_MIN = 1_000;
+/** The owner of a shared lock has at most 256 bytes. */
+const HOST_NAME_LENGTH_MAX = 64;
+const FORWARDED: readonly NodeJS.Signals[] = [
+  'SIGHUP',
+  'SIGINT',
+  'SIGQUIT',
+  'SIGTERM',
+  'SIGUSR1',
+  'SIGUSR2',
+  'SIGWINCH',
+];
+/** A shell reports the end by a signal as this plus the signal's number. */
+const SIGNAL_EXIT_BASE = 128;
+const USAGE = 'locks run RESOURCE [options] -- COMMAND [ARGUMENT…]';
+
+interface RunFlags {
+  readonly ttl: number;
+  readonly wait?: number;
+  readonly nodes?: readonly HostAndPort[];
+  readonly shared?: true;
+  readonly limit?: number;
+  readonly permits?: number;
+  readonly ephemeral?: true;
+}
+
+export function addRunCommand(locks: Command, context: ToolContext): void {
+  const readPermits = (text: string): number => readCountUpTo(text, PERMITS_MAX);
+  locks
+    .command('run <resource> <command...>')
+    .usage('<resource> [options] -- <command...>')
+    .description('run a command while holding a lock, with the fencing token in KAHUNA_LOCK_TOKEN')
+    .addOption(new Option('--ttl <duration>', 'the lease').argParser(readDuration).default(TTL_MS_DEFAULT, '30s'))
+    .option('--wait <duration>', 'wait in the queue for at most this long (default: no limit)', readDuration)
+    .option('--nodes <list>', 'host:port of several nodes, separated by commas, instead of -h and -p', readAddresses)
+    .addOption(new Option('--shared', 'share the lock with others who also ask for that').conflicts('limit'))
+    .option('--limit <n>', 'use a semaphore with this many permits', readPermits)
+    .option('--permits <n>', 'how many of them to take (default: 1)', readPermits)
+    .option('--ephemeral', 'use the locks that are kept in memory only')
+    .action(async (resource: string, command: string[], flags: RunFlags, tool: Command) => {
+      if (splitAtSeparator(tool, locks.args.slice(1))?.operandCount !== 1) tool.error(`error: the usage is ${USAGE}`);
+      const objection = objectionTo(resource, command, flags);
+      if (objection !== null) tool.error(`error: ${objection}`);
+      // At the prompt and in a pipe, this program reads the standard input that the command would get.
+      if (context.host.options().command.length === 0) tool.error('error: locks run works only on the command line');
+      const end = await run(context, resource, command, flags);
+      process.exitCode = 'code' in end ? end.code : SIGNAL_EXIT_BASE + constants.signals[end.signal];
+      // A shell ends its script after Ctrl-C only if the program has ended by that signal.
+      if ('signal' in end && end.signal === 'SIGINT') process.kill(process.pid, 'SIGINT');
+    });
+  locks.hook('preSubcommand', (_locks, tool) => {
+    const split = tool.name() === 'acquire' ? splitAtSeparator(tool, locks.args.slice(1)) : null;
+    // Names that look like options need the separator, and no command begins with a hyphen.
+    if (split === null || split.operandCount === 0 || split.rest[0]?.startsWith('-') !== false) return;
+    tool.error(`error: locks acquire runs no command; use ${USAGE}`);
+  });
+}
+
+function objectionTo(resource: string, [file]: readonly string[], { ttl, limit, permits }: RunFlags): string | null {
+  if (resource === '') return 'the resource must not be empty';
+  if (file === '') return 'the command must not be empty';
+  if (ttl < TTL_MS_MIN || ttl > TTL_MS_MAX) return '--ttl must be from 1s to 1d';
+  return permits !== undefined && permits > (limit ?? 0) ? '--permits needs a --limit that is at least as high' : null;
+}
+
+async function run(
+  { host }: ToolContext,
+  resource: string,
+  command: readonly string[],
+  flags: RunFlags,
+): Promise<CommandEnd> {
+  const options = host.options();
+  const route = await openRoute(options, flags.nodes ?? [{ host: options.host, port: options.port }]);
+  try {
+    host.expect?.(flags.limit === undefined ? 'waiting for the lock' : 'waiting for the permits');
+    const lock = await take(route, resource, flags);
+    host.expect?.(null);
+    try {
+      return await runHolding(lock, flags.ttl, command);
+    } finally {
+      await lock.release();
+    }
+  } finally {
+    route.close();
+  }
+}
+
+async function take(route: Route, resource: string, flags: RunFlags): Promise<Lock> {
+  const { ttl: ttlMs, wait: waitMs = Infinity, shared: isShared, ephemeral: isEphemeral, limit, permits } = flags;
+  const options = { ttlMs, waitMs, isEphemeral, label: `${hostname().slice(0, HOST_NAME_LENGTH_MAX)}:${process.pid}` };
+  try {
+    if (limit === undefined) return await acquireLock(route, resource, { ...options, isShared });
+    return await acquirePermits(route, resource, { ...options, limit, permits });
+  } catch (error) {
+    if (!(error instanceof KahunaError)) throw error;
+    if (error.code !== 'BUSY') throw new Failure('disconnected', error.message);
+    const reason = limit === undefined ? 'another owner holds the lock' : 'too few permits are free';
+    throw new Failure('declined', `${reason}; the command was not run`);
+  }
+}
+
+/**
+ * Settles when no process of the command runs any more. Nothing is printed before that, because a full pipe would block
+ * this program, and with it the guard.
+ */
+async function runHolding(lock: Lock, ttlMs: number, command: readonly string[]): Promise<CommandEnd> {
+  const env = { ...process.env, KAHUNA_LOCK_NAME: lock.resource, KAHUNA_LOCK_TOKEN: String(lock.token) };
+  let group: ProcessGroup | undefined;
+  const forward = (signal: NodeJS.Signals): void => void group?.signal(signal);
+  // Ctrl-Z would stop the renewals, but not the command.
+  const keepRunning = (): void => undefined;
+  for (const signal of FORWARDED) process.on(signal, forward);
+  process.on('SIGTSTP', keepRunning);
+  try {
+    group = await ProcessGroup.start(command, env).catch((error: unknown) => {
+      throw startFailure(command[0] ?? '', error);
+    });
+    const guard = new LeaseGuard(lock, ttlMs, group);
+    const end = await group.ended;
+    // Reading the signal checks the clock, in case this process was paused while the command ended.
+    const isLost = lock.signal.aborted || guard.hasStopped;
+    await group.close(ttlMs * GRACE_SHARE).finally(() => guard.close());
+    if (isLost) throw new Failure('lockLost', 'the lock was lost or could not be renewed, so the command was stopped');
+    return end;
+  } finally {
+    for (const signal of FORWARDED) process.off(signal, forward);
+    process.off('SIGTSTP', keepRunning);
+  }
+}
+
+function startFailure(file: string, error: unknown): Failure {
+  if (error instanceof Error && 'code' in error && error.code === 'ENOENT' && 'path' in error && error.path === file) {
+    return new Failure('commandNotFound', `${file}: command not found`);
+  }
+  return new Failure('commandNotStarted', `cannot run ${file}: ${messageOf(error)}`);
+}
