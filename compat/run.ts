@@ -28,6 +28,7 @@ const STEPS: readonly Step[] = [
   { name: 'coordination', program: 'comparisons/coordination/run.ts', args: [] },
   { name: 'lock-libraries', program: 'comparisons/lock-libraries/run.ts', args: [] },
   { name: 'failover', program: 'faults/failover/run.ts', args: [] },
+  { name: 'dead-peers', program: 'faults/dead-peers.ts', args: [] },
   { name: 'tls', program: 'comparisons/tls/run.ts', args: [] },
   { name: 'cli', program: 'packaging/cli/run.ts', args: [] },
   { name: 'package', program: 'packaging/package/run.ts', args: [] },

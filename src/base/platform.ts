@@ -85,6 +85,8 @@ export interface Connection {
   /** Stops the delivery of data until `resume`: back-pressure towards the peer. */
   pause(): void;
   resume(): void;
+  /** From now on, the peer is probed after this idle time. The connection closes if it ignores probes or data. */
+  probeWhenIdle(idleMs: number): void;
   /** Sends the written data, then closes. */
   end(): void;
   /** Closes at once. */

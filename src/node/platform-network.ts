@@ -20,6 +20,7 @@ import type {
 } from '../base/platform.ts';
 import { LookupProcess } from './lookup-process.ts';
 import { NameResolver } from './name-resolver.ts';
+import { UnansweredSockets } from './unanswered-sockets.ts';
 
 /** Default idle time after which TCP checks whether the other side still exists, in ms. */
 const KEEP_ALIVE_MS = 300_000;
@@ -29,6 +30,8 @@ const READ_MEMORY = new ArrayBuffer(64 * 1024);
 const READ_BUFFER = Buffer.from(READ_MEMORY);
 /** For a longer chunk, the cost of a stream does not matter. */
 const DIRECT_BYTES_MAX = 16 * 1024;
+
+const unanswered = new UnansweredSockets();
 
 /** Receives the bytes of one socket. The socket needs it when it is made, the handler comes later. */
 class Reader implements OnReadOpts {
@@ -52,6 +55,7 @@ export class TcpConnection implements Connection {
   /** False if the stream is known to hold no bytes. Asking it touches several objects, and costs cache misses. */
   #mayHaveQueue = false;
   #corkCount = 0;
+  #isProbed = false;
 
   constructor(socket: Socket, reader: Reader | null, keepAliveMs = KEEP_ALIVE_MS) {
     this.#socket = socket;
@@ -123,6 +127,16 @@ export class TcpConnection implements Connection {
 
   resume(): void {
     this.#socket.resume();
+  }
+
+  probeWhenIdle(idleMs: number): void {
+    const socket = this.#socket;
+    socket.setKeepAlive(true, idleMs);
+    const descriptor = descriptorOf(socket);
+    if (this.#isProbed || descriptor < 0) return;
+    this.#isProbed = true;
+    const stopWatching = unanswered.watch(descriptor, () => socket.destroy());
+    socket.once('close', stopWatching);
   }
 
   end(): void {

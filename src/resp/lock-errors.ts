@@ -20,3 +20,23 @@ export function ownerTooLong(bytesMax: number): ErrorReply {
 export function tooManyHolders(holdersMax: number): ErrorReply {
   return new ErrorReply(`ERR A shared lock or a semaphore may have at most ${holdersMax} holders`);
 }
+
+export const KEEPALIVE_NOT_ALONE = new ErrorReply(
+  'ERR KEEPALIVE is not allowed in a transaction, a script or KAHUNA.ONCE',
+);
+export const OTHER_KEPT_TTL = new ErrorReply('ERR This connection keeps the lease alive with another PX');
+export const GRANT_UNCONFIRMED = new ErrorReply(
+  'UNCERTAIN the lease was granted, but could not be renewed in time and is not kept alive; repeat the command',
+);
+
+export function badKeptTtl(minMs: number, maxMs: number): ErrorReply {
+  return new ErrorReply(`ERR With KEEPALIVE, PX must be from ${minMs} to ${maxMs}`);
+}
+
+export function keptNameTooLong(bytesMax: number): ErrorReply {
+  return new ErrorReply(`ERR With KEEPALIVE, a resource and an owner may each have at most ${bytesMax} bytes`);
+}
+
+export function tooManyKeptLeases(holder: 'connection' | 'node', countMax: number): ErrorReply {
+  return new ErrorReply(`ERR A ${holder} may keep at most ${countMax} leases alive; nothing was applied`);
+}

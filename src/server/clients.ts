@@ -112,8 +112,8 @@ export class Clients {
     const context = mustExist(this.#context, 'clients are swept before the server is built');
     const idleMsMax = context.live.idleTimeoutMs;
     for (const session of this.#sessions.values()) {
-      const isListening = session.isMonitor || session.subscriptions !== null;
-      if (idleMsMax > 0 && session.isQuiet && !isListening && nowMs - session.lastActiveMs > idleMsMax) {
+      const mayBeIdle = session.isMonitor || session.subscriptions !== null || (session.keptLeases?.count ?? 0) > 0;
+      if (idleMsMax > 0 && session.isQuiet && !mayBeIdle && nowMs - session.lastActiveMs > idleMsMax) {
         context.stats.idleDisconnects++;
         context.log.debug('a client was closed: idle', { client: session.id });
         session.kill();

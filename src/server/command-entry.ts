@@ -3,6 +3,7 @@
  */
 import type { FeatureOf } from '../commands/framework/features.ts';
 import type { CommandFlag, CommandSpec, DataCommand } from '../commands/framework/spec.ts';
+import { leaseVerbOf } from '../commands/locks/keepalive.ts';
 import { CommandStats } from './observe/stats.ts';
 
 /** The properties of a spec that the hot path tests. */
@@ -36,6 +37,8 @@ export const ENTRY = {
   wraps: 524288,
   /** Some of its requests need a feature of a cluster version. A gate for those that lack it, like `wraps`. */
   versioned: 1048576,
+  /** Takes, extends or releases a lease. A gate for requests with KEEPALIVE, like `wraps`. */
+  lease: 2097152,
 } as const;
 
 export type TransactionKind = 'MULTI' | 'KAHUNA.TX';
@@ -159,6 +162,7 @@ function bitsOf(spec: CommandSpec, { data, session }: CommandRunner): number {
   // Redis flags scripts skip_monitor, because other code shows them, before the commands that they call (eval.c).
   if (data !== null && data.script !== null) bits &= ~ENTRY.unmonitored;
   if (((data ?? session)?.featureOf ?? null) !== null) bits |= ENTRY.versioned;
+  if (leaseVerbOf(spec.name) !== null) bits |= ENTRY.lease;
   if (spec.isAudited) bits |= ENTRY.audited;
   if (spec.waitMsOf !== null) bits |= ENTRY.blocking;
   if ((bits & ENTRY.write) === 0) bits |= ENTRY.longReply;

@@ -26,6 +26,7 @@ import type { Pause } from './pause.ts';
 import type { SubscriberRegistry } from './pubsub/subscribers.ts';
 import type { ScriptDigests } from './script-digests.ts';
 import type { FreezeWatch } from './sentinel/freeze-watch.ts';
+import type { KeptLeaseTotal } from './session/kept-leases.ts';
 import type { TickQueue } from './session/tick-queue.ts';
 import type { Tls } from './tls.ts';
 import type { Tracking } from './tracking/tracking.ts';
@@ -65,6 +66,7 @@ export interface ServerContext {
   /** The internal command that WATCH reads versions with. */
   readonly watchVersions: DataCommand | null;
   readonly clientMemory: ClientMemory;
+  readonly keptLeaseTotal: KeptLeaseTotal;
   readonly tickQueue: TickQueue;
   readonly requestNames: RequestNames;
   readonly pause: Pause;

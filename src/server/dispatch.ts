@@ -12,6 +12,7 @@ import { latin1Of } from '../base/latin1.ts';
 import { databaseOfCall } from '../commands/framework/ephemeral.ts';
 import { lacksFeature, tooEarly } from '../commands/framework/features.ts';
 import { acceptsArguments } from '../commands/framework/spec.ts';
+import { asksKeepAlive } from '../commands/locks/keepalive.ts';
 import {
   execAbortBecause,
   fail,
@@ -38,6 +39,8 @@ import { SESSION_ARGUMENTS_MAX } from './limits.ts';
 import { replyBytes } from './observe/command-log.ts';
 import type { Monitors } from './observe/monitor.ts';
 import { ensureScript, isScriptKnown, mayWrite, scriptRefusal } from './script-bodies.ts';
+import { admitLeaseRequest } from './session/keepalive-admission.ts';
+import { KeepAliveWork } from './session/keepalive-work.ts';
 import { CallWork, type ClusterSlot, CommandWork, ReplySlot } from './session/pending.ts';
 import { ANSWERED_LATER, NO_REPLY } from './session/session-reply.ts';
 import type { SessionReply } from './session/session-reply.ts';
@@ -113,6 +116,7 @@ export class Dispatcher {
       lacksFeature(this.#context().cluster, (entry.data ?? entry.session)?.featureOf ?? null, argv)
     )
       gate |= ENTRY.versioned;
+    if ((entry.bits & ENTRY.lease) !== 0 && asksKeepAlive(entry.spec.name, argv)) gate |= ENTRY.lease;
     if ((entry.bits & ORDERED) !== 0 && (gate & GATE.multi) === 0 && session.isTooEarly(entry.bits)) {
       session.park(argv, STALL.earlier);
       return;
@@ -138,7 +142,7 @@ export class Dispatcher {
       if (gate !== 0) this.feedMonitors(session, entry, argv);
       this.#context().cluster.submit(work);
     } else {
-      this.#submitSpecial(session, entry, argv);
+      this.#submitSpecial(session, entry, argv, gate);
     }
   }
 
@@ -253,7 +257,7 @@ export class Dispatcher {
   /** False if the command was refused, queued or parked. */
   #passes(session: Session, entry: CommandEntry, argv: readonly Buffer[], gate: number): boolean {
     const { bits, session: own } = entry;
-    if ((gate & GATE.ending) !== 0) return false;
+    if ((gate & GATE.ending) !== 0 || session.keptLeases?.closeIfOverdue() === true) return false;
     if ((gate & GATE.rated) !== 0 && session.allowance?.takeToken(session) === false) {
       session.park(argv, STALL.rate);
       return false;
@@ -318,7 +322,7 @@ export class Dispatcher {
     }
     const request = { entry, argv };
     const queued = (bits & ENTRY.wraps) === 0 ? request : this.#admitOnce(session, request, gate);
-    if (queued === null) return false;
+    if (queued === null || !this.#admitsLease(session, entry, queued, gate)) return false;
     session.beginReply();
     if (isInMulti && (bits & ENTRY.immediateInMulti) === 0) {
       session.answer(session.transaction?.queue(queued.entry, queued.argv, session.requestBytes) ?? QUEUED);
@@ -356,6 +360,15 @@ export class Dispatcher {
     return once.wrapped ?? request;
   }
 
+  /** `request` is that of `entry`, or the one that it wraps. False if the command was refused. */
+  #admitsLease(session: Session, entry: CommandEntry, request: Request, gate: number): boolean {
+    if ((request.entry.bits & ENTRY.lease) === 0) return true;
+    const isAlone = (gate & (GATE.multi | GATE.open | ENTRY.wraps)) === 0;
+    const refusal = admitLeaseRequest(session, this.#context().table, request, isAlone);
+    if (refusal !== null) this.#reject(session, entry, refusal);
+    return refusal === null;
+  }
+
   /** Inside KAHUNA.TX. */
   async #runInTransaction(session: Session, entry: CommandEntry, argv: readonly Buffer[]): Promise<Reply> {
     const { openTransaction, database, protocol, user } = session;
@@ -380,9 +393,7 @@ export class Dispatcher {
     return isWrite({ entry, argv });
   }
 
-  #submitSpecial(session: Session, entry: CommandEntry, argv: readonly Buffer[]): void {
-    const { data } = entry;
-    assert(data !== null, 'only a data command is submitted');
+  #submitSpecial(session: Session, entry: CommandEntry, argv: readonly Buffer[], gate: number): void {
     this.#context().audit?.command(session, { entry, argv });
     if ((entry.bits & ANY_SCRIPT) !== 0) {
       if (!isScriptKnown(this.#context(), entry, argv)) {
@@ -390,14 +401,20 @@ export class Dispatcher {
         return;
       }
     }
-    const waitMs = entry.spec.waitMsOf?.(argv) ?? 0;
-    const work =
-      (entry.bits & ANY_SCRIPT) !== 0 && hasSender(session, entry)
-        ? new CallWork(session, entry, argv, callOf(session, { user: session.user, entry, argv }, session.database))
-        : new CommandWork(session, entry, data, argv, waitMs);
+    const work = this.#specialWork(session, entry, argv, gate);
     session.appendWork(work);
     this.feedMonitors(session, entry, argv);
     this.#context().cluster.submit(work);
+  }
+
+  #specialWork(session: Session, entry: CommandEntry, argv: readonly Buffer[], gate: number): ClusterSlot {
+    const { data } = entry;
+    assert(data !== null, 'only a data command is submitted');
+    const waitMs = entry.spec.waitMsOf?.(argv) ?? 0;
+    if ((gate & ENTRY.lease) !== 0) return new KeepAliveWork(session, this.#context().table, { entry, argv }, waitMs);
+    return (entry.bits & ANY_SCRIPT) !== 0 && hasSender(session, entry)
+      ? new CallWork(session, entry, argv, callOf(session, { user: session.user, entry, argv }, session.database))
+      : new CommandWork(session, entry, data, argv, waitMs);
   }
 
   /** The catalogue of scripts must hold the body first; the session's later commands wait meanwhile. */

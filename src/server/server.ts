@@ -249,6 +249,7 @@ function buildComponents(
       limit: live,
       holders: () => clients.all(),
     }),
+    keptLeaseTotal: { count: 0 },
     tickQueue,
     requestNames: new RequestNames(),
     pause,

@@ -122,7 +122,9 @@ describe('command specs', () => {
     assert.ok(lines.includes('EXPIRE key seconds [NX | XX | GT | LT]'));
     assert.ok(lines.includes('BITOP <AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE> destkey key [key ...]'));
     assert.ok(lines.includes('BITCOUNT key [start end [BYTE | BIT]]'));
-    assert.ok(lines.includes('KAHUNA.LOCK ACQUIRE resource owner PX ttl [SHARED] [WAIT milliseconds] [EPHEMERAL]'));
+    assert.ok(
+      lines.includes('KAHUNA.LOCK ACQUIRE resource owner PX ttl [SHARED] [WAIT milliseconds] [KEEPALIVE] [EPHEMERAL]'),
+    );
     assert.equal(
       syntaxOf(deriveSpec(spec({ args: [optional(many(oneOf('x', token('A'), after('B', integer('n')))))] }))),
       'TEST [<A | B n> [<A | B n> ...]]',

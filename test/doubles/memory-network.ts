@@ -224,6 +224,8 @@ export class MemoryConnection implements Connection {
   readonly peerHost: string;
   readonly remoteAddress: string;
   readonly localAddress: string;
+  /** Only noted: this network sends no probes. */
+  probeIdleMs: number | null = null;
   readonly #network: MemoryNetwork;
   #peer: MemoryConnection | null = null;
   #handler: ConnectionHandler | null = null;
@@ -252,6 +254,10 @@ export class MemoryConnection implements Connection {
     this.peerHost = addresses.peerHost;
     this.remoteAddress = addresses.remoteAddress;
     this.localAddress = addresses.localAddress;
+  }
+
+  probeWhenIdle(idleMs: number): void {
+    this.probeIdleMs = idleMs;
   }
 
   join(peer: MemoryConnection): void {

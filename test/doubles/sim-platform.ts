@@ -677,6 +677,10 @@ class BootConnection implements Connection {
     this.#inner.resume();
   }
 
+  probeWhenIdle(idleMs: number): void {
+    this.#inner.probeWhenIdle(idleMs);
+  }
+
   end(): void {
     if (this.#boot.isAlive) this.#inner.end();
   }

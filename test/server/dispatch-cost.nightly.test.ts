@@ -76,6 +76,7 @@ async function startServer(cluster: MemoryCluster, timers: Timers): Promise<read
     uncork: nothing,
     pause: nothing,
     resume: nothing,
+    probeWhenIdle: nothing,
     end: nothing,
     destroy: nothing,
     attach: (handler) => handlers.push(handler),

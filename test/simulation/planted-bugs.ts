@@ -15,6 +15,7 @@ import { FEED_BUGS } from './planted/feed.ts';
 import { GROUP_COMMIT_BUGS } from './planted/group-commit.ts';
 import { PREFETCH_BUGS } from './planted/prefetch.ts';
 import { HISTORY_BUGS } from './planted/history.ts';
+import { KEEPALIVE_BUGS } from './planted/keepalive.ts';
 import { MEMBER_BUGS } from './planted/members.ts';
 import { MERGE_BUGS } from './planted/merges.ts';
 import { MOVE_BUGS } from './planted/moves.ts';
@@ -60,6 +61,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...TRANSACTION_BUGS,
   ...TRANSFER_BUGS,
   ...ONCE_BUGS,
+  ...KEEPALIVE_BUGS,
   ...LOCK_BUGS,
   ...EVICTION_BUGS,
   ...THROTTLE_BUGS,

@@ -26,6 +26,7 @@ export function createSimStage(world: World, workload: WorkloadName, home: strin
     load: profile,
     // The node that does not belong to the core loses its power; one that joins cannot be reached before.
     hasFaults: profile.faults.length > 0 || profile.isCoreFirst || world.isGrowing,
+    mayHidePauses: profile.faults.includes('suspend') && profile.faults.includes('stepClock'),
     nodeCount: machines.length,
     // A replica that moves is on two nodes for a while.
     replicaCount: movesReplicas(profile) ? machines.length : Math.min(profile.replicationFactor, machines.length),

@@ -9,7 +9,7 @@ import {
   fail,
   invalidExpireTime,
 } from '../../resp/errors.ts';
-import { BAD_PERMITS, badLimit, LIMIT_MISSING, ownerTooLong } from '../../resp/lock-errors.ts';
+import { BAD_PERMITS, badLimit, KEEPALIVE_NOT_ALONE, LIMIT_MISSING, ownerTooLong } from '../../resp/lock-errors.ts';
 import { ReplyError } from '../../resp/reply.ts';
 import { clampToSafe, parseInt64 } from '../../values/integer.ts';
 import { EXCLUSIVE, PERMITS_MAX, SHARED, type Terms } from '../../values/locks/lock.ts';
@@ -29,7 +29,7 @@ const CLAIM_WORDS_MIN = 6;
 /** The arguments of a request for a grant, after its resources. */
 export function claimArguments(terms: readonly ArgSpec[]): readonly ArgSpec[] {
   const wait = optional(after('WAIT', integer('milliseconds')));
-  return [text('owner'), after('PX', integer('ttl')), ...terms, wait, EPHEMERAL];
+  return [text('owner'), after('PX', integer('ttl')), ...terms, wait, optional(token('KEEPALIVE')), EPHEMERAL];
 }
 
 export function readResource(args: Args): string {
@@ -77,6 +77,15 @@ export function hasOption(argv: readonly Buffer[], word: string): boolean {
 
 /** Parses `owner PX ttl` and the options of the command to the end, in any order. */
 export function readClaim(args: Args, command: string, nowMs: number): Claim {
+  return parseClaim(args, command, nowMs, false);
+}
+
+/** The same at the client's node, which alone accepts KEEPALIVE (keepalive.ts). `expiresAtMs` is the value of PX. */
+export function readClaimAtEntry(args: Args, command: string): Claim {
+  return parseClaim(args, command, 0, true);
+}
+
+function parseClaim(args: Args, command: string, nowMs: number, mayKeepAlive: boolean): Claim {
   const owner = readOwner(args);
   const expiresAtMs = readExpiry(args, command, nowMs);
   const isSemaphore = command === 'KAHUNA.SEMAPHORE|ACQUIRE';
@@ -85,14 +94,17 @@ export function readClaim(args: Args, command: string, nowMs: number): Claim {
   let permits: number | undefined;
   let isShared = false;
   let isEphemeral = false;
+  let isKeptAlive = false;
   while (args.remaining > 0) {
     if (waitMs === undefined && args.maybeToken('WAIT')) waitMs = readWait(args);
     else if (isSemaphore && limit === undefined && args.maybeToken('LIMIT')) limit = args.atLeast(1, BAD_LIMIT);
     else if (isSemaphore && permits === undefined && args.maybeToken('PERMITS')) permits = args.atLeast(1, BAD_PERMITS);
     else if (!isSemaphore && !isShared && args.maybeToken('SHARED')) isShared = true;
     else if (!isEphemeral && args.maybeToken('EPHEMERAL')) isEphemeral = true;
+    else if (!isKeptAlive && args.maybeToken('KEEPALIVE')) isKeptAlive = true;
     else fail(SYNTAX_ERROR);
   }
+  if (isKeptAlive && !mayKeepAlive) fail(KEEPALIVE_NOT_ALONE);
   const terms = isSemaphore ? semaphoreTerms(permits ?? 1, limit) : isShared ? SHARED : EXCLUSIVE;
   if (terms !== EXCLUSIVE && owner.length > OWNER_BYTES_MAX) fail(ownerTooLong(OWNER_BYTES_MAX));
   return { owner, terms, expiresAtMs, waitMs: waitMs ?? 0 };
@@ -124,7 +136,7 @@ export function waitMsOf(argv: readonly Buffer[], command: string, readNames: (a
   args.skip(1);
   try {
     readNames(args);
-    return readClaim(args, command, 0).waitMs;
+    return readClaimAtEntry(args, command).waitMs;
   } catch (error) {
     if (error instanceof ReplyError) return 0;
     throw error;

@@ -55,6 +55,7 @@ export class ConsoleClient {
       uncork: ignore,
       pause: ignore,
       resume: ignore,
+      probeWhenIdle: ignore,
     });
     signal.addEventListener('abort', close);
   }

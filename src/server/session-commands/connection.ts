@@ -230,6 +230,7 @@ const reset = sessionCommand({
     session.setOpenTransaction(null);
     session.setUnbegun(null);
     session.setDebugging(false);
+    session.setKeptLeases(null);
     // CLIENT REPLY SKIP also suppresses the reply to RESET.
     if (session.replyMode !== 'skipping') session.setReplyMode('on');
     server.subscribers.leave(session);

@@ -13,6 +13,7 @@ import type { ServerContext } from '../context.ts';
 import { ARGUMENT_BYTES, COMMAND_BYTES } from '../limits.ts';
 import type { Subscriptions } from '../pubsub/subscriptions.ts';
 import type { ClientTracking } from '../tracking/client-tracking.ts';
+import type { KeptLeases } from './kept-leases.ts';
 import type { QueuedTransaction } from './queued-transaction.ts';
 
 /** Per-session reasons to leave the dispatcher's fast path; the bits are disjoint from SERVER_GATE. */
@@ -31,6 +32,8 @@ export const GATE = {
   rated: 16384,
   /** SCRIPT DEBUG was refused, and no script has been sent since. */
   debugging: 32768,
+  /** It has asked for a lease with KEEPALIVE. */
+  keeping: 65536,
 } as const;
 
 const WATCHED_KEY_BYTES = COMMAND_BYTES + ARGUMENT_BYTES;
@@ -72,6 +75,8 @@ export abstract class SessionState implements Asker {
   subscriptions: Subscriptions | null = null;
   /** CLIENT TRACKING is on. */
   tracking: ClientTracking | null = null;
+  /** Null until it asks for a lease with KEEPALIVE. */
+  keptLeases: KeptLeases | null = null;
   /** PUBLISH commands that are not answered. */
   publishing = 0;
   isNoEvict = false;
@@ -178,6 +183,13 @@ export abstract class SessionState implements Asker {
   setTracking(tracking: ClientTracking | null): void {
     this.tracking = tracking;
     this.#setGate(GATE.tracking, tracking !== null);
+  }
+
+  /** The leases that it has kept so far are no longer renewed. */
+  setKeptLeases(leases: KeptLeases | null): void {
+    if (leases !== this.keptLeases) this.keptLeases?.close();
+    this.keptLeases = leases;
+    this.#setGate(GATE.keeping, leases !== null);
   }
 
   setUnbegun(unbegun: SessionState['unbegun']): void {

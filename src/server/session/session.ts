@@ -663,6 +663,7 @@ export class Session extends SessionState implements ConnectionHandler {
     for (const work of this.#sideWorks) context.cluster.cancel(work);
     this.openTransaction?.rollback();
     this.setOpenTransaction(null);
+    this.setKeptLeases(null);
     this.#sideWorks.clear();
     this.#input.dropParked();
     this.#output.drop();

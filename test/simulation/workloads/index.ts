@@ -25,6 +25,7 @@ import { CounterWorkload } from './counter.ts';
 import { ExpiryWorkload } from './expiry.ts';
 import { FieldExpiryWorkload } from './field-expiry.ts';
 import { JobsWorkload } from './jobs.ts';
+import { KeepAliveWorkload } from './keepalive.ts';
 import { LargeWorkload } from './large.ts';
 import { HashWorkload } from './hash.ts';
 import { LibraryLockWorkload } from './library-lock.ts';
@@ -57,6 +58,7 @@ const CREATE: Readonly<Record<WorkloadName, new (stage: Stage) => Workload>> = {
   counter: CounterWorkload,
   register: RegisterWorkload,
   lock: LockWorkload,
+  keepAlive: KeepAliveWorkload,
   semaphore: SemaphoreWorkload,
   sharedLock: SharedLockWorkload,
   sequence: SequenceWorkload,

@@ -72,6 +72,8 @@ export interface Stage {
   readonly pacing?: { readonly thinkMs: number; backOffMs(latencyMs: number): number };
   /** Faults occur in this run, so conditions that hold only without them are not checked. */
   readonly hasFaults: boolean;
+  /** A machine may be suspended while its wall clock is set back, so that neither clock shows the pause. */
+  readonly mayHidePauses?: boolean;
   readonly nodeCount: number;
   /**
    * Settings of the history of keys: time in ms, and number of versions. Undefined for the default: only held versions

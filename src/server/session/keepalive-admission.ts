@@ -1,0 +1,84 @@
+/** Checks ACQUIRE … KEEPALIVE, and the other requests about the leases that a connection keeps alive. */
+import { mustExist } from '../../base/assert.ts';
+import { asksKeepAlive, extendRequest, type LeaseRequest, readLeaseRequest } from '../../commands/locks/keepalive.ts';
+import {
+  badKeptTtl,
+  KEEPALIVE_NOT_ALONE,
+  keptNameTooLong,
+  OTHER_KEPT_TTL,
+  tooManyKeptLeases,
+} from '../../resp/lock-errors.ts';
+import { type ErrorReply, ReplyError } from '../../resp/reply.ts';
+import { refusalOf as accessRefusal } from '../access/session-access.ts';
+import type { CommandTable } from '../command-table.ts';
+import {
+  KEPT_LEASES_MAX,
+  KEPT_LEASES_OF_CLIENT_MAX,
+  KEPT_NAME_BYTES_MAX,
+  KEPT_TTL_MS_MAX,
+  KEPT_TTL_MS_MIN,
+} from '../limits.ts';
+import type { Request } from '../wrapped-command.ts';
+import type { Session } from './session.ts';
+
+/**
+ * The error if the session may not send this request about leases; otherwise null. `isAlone`: it is no part of MULTI,
+ * KAHUNA.TX or KAHUNA.ONCE.
+ *
+ * A RELEASE ends the renewals now, whether or not it takes effect later. The client has said that it is done, and a
+ * renewal that found the lock released would close the connection.
+ */
+export function admitLeaseRequest(
+  session: Session,
+  table: CommandTable,
+  { entry, argv }: Request,
+  isAlone: boolean,
+): ErrorReply | null {
+  const isKept = asksKeepAlive(entry.spec.name, argv);
+  const { keptLeases } = session;
+  if (!isKept && keptLeases === null) return null;
+  if (isKept && !isAlone) return KEEPALIVE_NOT_ALONE;
+  let request: LeaseRequest;
+  try {
+    request = readLeaseRequest(entry.spec.name, argv);
+  } catch (error) {
+    if (!(error instanceof ReplyError)) throw error;
+    // The leader answers other malformed requests, so that an error within MULTI comes at its usual time.
+    return isKept ? error.reply : null;
+  }
+  const { names, ttl } = request;
+  if (ttl === null) {
+    for (const name of names) keptLeases?.forget(name);
+    return null;
+  }
+  // A shorter lease would end while the node still trusts it.
+  if (names.some((name) => (keptLeases?.ttlOf(name) ?? ttl.ms) !== ttl.ms)) return OTHER_KEPT_TTL;
+  return isKept ? (limitRefusal(session, request, ttl.ms) ?? renewalRefusal(session, table, request, ttl.ms)) : null;
+}
+
+function limitRefusal({ keptLeases, context }: Session, { names }: LeaseRequest, ttlMs: number): ErrorReply | null {
+  if (ttlMs < KEPT_TTL_MS_MIN || ttlMs > KEPT_TTL_MS_MAX) return badKeptTtl(KEPT_TTL_MS_MIN, KEPT_TTL_MS_MAX);
+  if (names.some(({ resource, owner }) => Math.max(resource.length, owner.length) > KEPT_NAME_BYTES_MAX)) {
+    return keptNameTooLong(KEPT_NAME_BYTES_MAX);
+  }
+  const newCount = names.filter((name) => keptLeases?.ttlOf(name) === undefined).length;
+  if (Math.max(names.length, (keptLeases?.count ?? 0) + newCount) > KEPT_LEASES_OF_CLIENT_MAX) {
+    return tooManyKeptLeases('connection', KEPT_LEASES_OF_CLIENT_MAX);
+  }
+  return context.keptLeaseTotal.count + newCount > KEPT_LEASES_MAX ? tooManyKeptLeases('node', KEPT_LEASES_MAX) : null;
+}
+
+/** The node renews with the rights of the session's user. */
+function renewalRefusal(
+  session: Session,
+  table: CommandTable,
+  { names }: LeaseRequest,
+  ttlMs: number,
+): ErrorReply | null {
+  for (const name of names) {
+    const argv = extendRequest(name, ttlMs);
+    const refusal = accessRefusal(session, mustExist(table.resolve(argv), 'EXTEND is a command'), argv);
+    if (refusal !== null) return refusal;
+  }
+  return null;
+}
