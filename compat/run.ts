@@ -27,6 +27,7 @@ const STEPS: readonly Step[] = [
   { name: 'queues', program: 'comparisons/queues/run.ts', args: [] },
   { name: 'coordination', program: 'comparisons/coordination/run.ts', args: [] },
   { name: 'lock-libraries', program: 'comparisons/lock-libraries/run.ts', args: [] },
+  { name: 'lock-programs', program: 'faults/lock-programs/run.ts', args: [] },
   { name: 'failover', program: 'faults/failover/run.ts', args: [] },
   { name: 'dead-peers', program: 'faults/dead-peers.ts', args: [] },
   { name: 'tls', program: 'comparisons/tls/run.ts', args: [] },

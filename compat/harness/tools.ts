@@ -14,6 +14,8 @@ type ToolName =
   | 'chromium'
   | 'promtool'
   | 'haproxy'
+  | 'java'
+  | 'javac'
   | 'ip';
 
 const DEBIAN_PACKAGE: Readonly<Record<ToolName, string>> = {
@@ -27,6 +29,8 @@ const DEBIAN_PACKAGE: Readonly<Record<ToolName, string>> = {
   promtool: 'prometheus',
   libfaketime: 'libfaketime',
   haproxy: 'haproxy',
+  java: 'default-jdk-headless',
+  javac: 'default-jdk-headless',
   ip: 'iproute2',
 };
 

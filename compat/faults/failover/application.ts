@@ -11,16 +11,15 @@
  * A program starts an operation every 200 ms, or at once if the last one took longer. It goes on after errors, and
  * fails if it sees a wrong result. When the file `finish` exists, it starts nothing new and exits with code 0.
  */
-import { execFileSync } from 'node:child_process';
-import { copyFileSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 
 import { provide } from '../../harness/conda.ts';
 import { PROJECT_FOLDER } from '../../harness/kahuna.ts';
 import { describeEnd, ServerProcess } from '../../harness/process.ts';
 import type { Case } from './cases.ts';
-import { GO_PATH } from './go-libraries.ts';
+import { buildGo } from './go-libraries.ts';
 import { guideBlock } from './guide.ts';
 import { PASSWORD } from './site.ts';
 
@@ -51,15 +50,8 @@ const GO_CALLS: Readonly<Record<string, string>> = {
     'count(func(key string) (int64, error) { c := pool.Get(); defer c.Close(); return redis.Int64(c.Do("INCR", key)) })',
 };
 
-/** Without modules, Go resolves a path such as `…/v9` only for a program that has a go.mod and lies in GOPATH. */
 function compileGo(cwd: string): void {
-  const source = join(cwd, 'src/program');
-  mkdirSync(source, { recursive: true });
-  for (const file of [join(cwd, 'main.go'), join(PROGRAMS, 'drive.go')])
-    copyFileSync(file, join(source, basename(file)));
-  writeFileSync(join(source, 'go.mod'), 'module program\n');
-  const env = { ...process.env, GO111MODULE: 'off', GOPATH: `${cwd}:${GO_PATH}`, CGO_ENABLED: '0' };
-  execFileSync(provide('go'), ['build', '-o', 'main', 'program'], { cwd, env });
+  buildGo(provide('go'), join(cwd, 'main'), [join(cwd, 'main.go'), join(PROGRAMS, 'drive.go')]);
 }
 
 function programOf({ name, client, workload }: Case, language: string): Program {

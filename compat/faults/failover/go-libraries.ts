@@ -3,8 +3,8 @@
  * lists of their own. Nothing of that suite is installed on the machine.
  */
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { copyFileSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 
 import { PROJECT_FOLDER } from '../../harness/kahuna.ts';
 
@@ -17,7 +17,7 @@ const CACHE = join(PROJECT_FOLDER, 'node_modules/.cache/go-redis');
 const SOURCES = 'usr/share/gocode';
 
 /** For Go programs that use go-redis, or a library that Debian has installed. */
-export const GO_PATH = `${join(CACHE, 'unpacked', SOURCES)}:/${SOURCES}`;
+const GO_PATH = `${join(CACHE, 'unpacked', SOURCES)}:/${SOURCES}`;
 
 export function provideGoRedis(): void {
   if (existsSync(join(CACHE, 'unpacked'))) return;
@@ -40,4 +40,15 @@ export function provideGoRedis(): void {
   run('apt-get', ...options, 'download', ...PACKAGES);
   for (const file of readdirSync(CACHE)) if (file.endsWith('.deb')) run('dpkg-deb', '--extract', file, 'partial');
   renameSync(join(CACHE, 'partial'), join(CACHE, 'unpacked'));
+}
+
+/** Without modules, Go resolves a path such as `…/v9` only for a program that has a go.mod and lies in GOPATH. */
+export function buildGo(go: string, output: string, files: readonly string[]): void {
+  const workspace = `${output}-workspace`;
+  const source = join(workspace, 'src/program');
+  mkdirSync(source, { recursive: true });
+  for (const file of files) copyFileSync(file, join(source, basename(file)));
+  writeFileSync(join(source, 'go.mod'), 'module program\n');
+  const env = { ...process.env, GO111MODULE: 'off', GOPATH: `${workspace}:${GO_PATH}`, CGO_ENABLED: '0' };
+  execFileSync(go, ['build', '-o', output, 'program'], { cwd: workspace, env });
 }
