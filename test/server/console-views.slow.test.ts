@@ -216,7 +216,7 @@ describe('the views of the console', () => {
     const waiting = 'KAHUNA.SEMAPHORE ACQUIRE pool late PX 1000 LIMIT 4 PERMITS 2 WAIT 600000';
     (await cluster.world.client('n1')).send(...waiting.split(' '));
     await cluster.world.time.pass(61_000);
-    assert.deepEqual((await table('locks', 'Locks')).rows, [['catalog', 'shared by 21', '–', '0', '–']]);
+    assert.deepEqual((await table('locks', 'Locks')).rows, [['catalog', 'shared by 21', '–', '0', '–', 'lock']]);
     const { rows, note } = await table('locks', 'Holders');
     assert.deepEqual([rows.length, rows[1]], [20, ['catalog', 'r2', '2', '10 min']]);
     assert.match(note, /oldest 20/);

@@ -107,12 +107,21 @@ describe('the console', () => {
     await run('KAHUNA.LOCK ACQUIRE printer w1 PX 600000');
     const waiter = await cluster.world.client('n1');
     waiter.send(...'KAHUNA.LOCK ACQUIRE printer w2 PX 1000 WAIT 60000'.split(' '));
-    assert.deepEqual(await rows('locks'), [['printer', 'w1', '1', '1', '10 min']]);
+    assert.deepEqual(await rows('locks'), [['printer', 'w1', '1', '1', '10 min', 'lock']]);
     waiter.connection.destroy();
     assert.deepEqual(await rows('sequences'), [['ids', '9007199254740993', '1', '–']]);
     assert.deepEqual(await rows('keys'), []);
     assert.match((await rows('keys?database=3')).join(';'), /^größe,string,\d+ B,2 h;jobs,list,\d+ B,never$/);
     assert.deepEqual(await names('keys?database=3&pattern=gr%C3%B6*'), ['größe']);
+  });
+
+  it('shows the lock of a library in its database', async () => {
+    await start();
+    await run('SELECT 3');
+    await run('SET job <b>ann NX PX 600000');
+    const token = String(await run('KAHUNA.LOCK TOKEN job'));
+    assert.deepEqual(await rows('locks?database=3'), [['job', '<b>ann', token, '0', '10 min', 'key']]);
+    assert.deepEqual(await rows('locks'), []);
   });
 
   it('pages through all keys, and finds a rare one at once', async () => {

@@ -38,7 +38,7 @@ const LOCKS: LeaseFamily = {
   family: LOCK,
   noun: 'lock',
   argument: '<resource>',
-  columns: ['owner', 'token', 'ttl', 'waiters', 'acquired-at', 'mode', 'holders'],
+  columns: ['owner', 'token', 'ttl', 'waiters', 'acquired-at', 'mode', 'holders', 'kind'],
 };
 
 const SEMAPHORES: LeaseFamily = {

@@ -20,7 +20,11 @@ export function lockKeysOf(settings: Settings): LockKeys | null {
   return compiled.matches;
 }
 
-/** True if the present key `name` is a held lock. */
-export function isLockKey(settings: Settings, name: string, key: KeyObject): boolean {
-  return lockKeysOf(settings)?.(name) ?? (key.isClaimed === true && key.expiresAtMs !== 0);
+/** True if a key in this state is a lock: by the setting, or else by its claim and its TTL. */
+export function isLockKey(
+  lockKeys: LockKeys | null,
+  key: string,
+  { isClaimed, expiresAtMs }: { readonly isClaimed?: boolean; readonly expiresAtMs: number },
+): boolean {
+  return lockKeys?.(key) ?? (isClaimed === true && expiresAtMs !== 0);
 }

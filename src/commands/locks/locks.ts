@@ -7,6 +7,7 @@ import { defineContainerWithHelp } from '../framework/syntax.ts';
 import { claimArguments, hasOption, readClaim, readResources, waitMsOf } from './arguments.ts';
 import { defineToken, fence } from './fencing.ts';
 import { grant, maybeWait, obstacle } from './grants.ts';
+import { type Fields, leaseFields } from './holders.ts';
 import { findLock } from './lock-tokens.ts';
 import {
   defineAcquire,
@@ -25,6 +26,7 @@ const LOCKS: Family = {
   since: '0.1.0',
   featureOf: null,
   owns: ({ terms }) => terms.mode !== 'semaphore',
+  hasKeys: true,
 };
 
 const TERMS = [optional(word('SHARED'))];
@@ -65,10 +67,22 @@ const info = defineInfo(
   LOCKS,
   'Returns the owner, fencing token, expiry and number of waiters of a lock, and all holders of a shared one, or nil if it is free.',
   (holders) => {
-    const { oldest, leaseOf, waiterCount } = holders;
-    const { owner, token, terms } = oldest;
-    const fields = [['owner', owner], ['token', token], ...leaseOf(oldest), ['waiters', waiterCount]] as const;
-    return terms.mode === 'exclusive' ? fields : [...fields, ['mode', terms.mode], ['holders', holdersReply(holders)]];
+    const { kind, mode, first, waiterCount } = holders;
+    const several: Fields =
+      mode === 'exclusive'
+        ? []
+        : [
+            ['mode', mode],
+            ['holders', holdersReply(holders)],
+          ];
+    return [
+      ['owner', first.owner],
+      ['token', first.token],
+      ...leaseFields(first),
+      ['waiters', waiterCount],
+      ...several,
+      ['kind', kind],
+    ];
   },
 );
 
@@ -97,7 +111,7 @@ const lockCommand = defineContainerWithHelp(
       LOCKS,
       'Returns the fencing token of an owner, or nil if it does not hold the lock. Without OWNER, returns the highest token, or 0.',
     ),
-    defineList(LOCKS, 'Iterates over the resources whose locks are held.'),
+    defineList(LOCKS, 'Iterates over the resources whose locks are held, including the locks of libraries.'),
   ],
   '1.0.0',
 );

@@ -22,16 +22,16 @@ const SEMAPHORES: Family = {
   since: '0.3.0',
   featureOf: () => 'sharedLocks',
   owns: ({ terms }) => terms.mode === 'semaphore',
+  hasKeys: false,
 };
 
 const info = defineInfo(
   SEMAPHORES,
   'Returns the limit, the used and available permits, the number of waiters and the holders, or nil if there are none.',
   (holders) => {
-    const { oldest, grants, waiterCount } = holders;
-    if (!SEMAPHORES.owns(oldest)) return null;
-    const limit = Math.min(...grants.map(({ terms }) => terms.limit));
-    const used = grants.reduce((sum, { terms }) => sum + terms.permits, 0);
+    const { kind, limit, all, waiterCount } = holders;
+    if (kind !== 'semaphore') return null;
+    const used = all.reduce((sum, { permits }) => sum + permits, 0);
     return [
       ['limit', limit],
       ['used', used],

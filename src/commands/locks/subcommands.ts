@@ -1,13 +1,14 @@
 /** The subcommands that KAHUNA.LOCK and KAHUNA.SEMAPHORE have in common. */
-import { msOfTimestamp } from '../../base/hlc.ts';
 import { MapReply, NULL_ARRAY, type Reply } from '../../resp/reply.ts';
-import { type Grant, waiterId } from '../../values/locks/lock.ts';
+import { kindOf, type LockKind } from '../../values/locks/grant.ts';
+import { type Grant, type Terms, waiterId } from '../../values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
+import type { KeyRef } from '../collections/elements.ts';
 import { defineCommand } from '../framework/define.ts';
-import { toWall } from '../framework/expiry-time.ts';
 import type { FeatureOf } from '../framework/features.ts';
 import { after, integer, key, optional, pattern, text } from '../framework/grammar.ts';
 import type { ArgSpec, DataCommand } from '../framework/spec.ts';
+import type { View } from '../framework/view.ts';
 import { readScanOptions } from '../keys/scans.ts';
 import {
   claimArguments,
@@ -22,6 +23,7 @@ import {
   waitMsOf,
 } from './arguments.ts';
 import { grant, liveGrants, maybeWait, obstacle, putGrants, renewed } from './grants.ts';
+import { type Fields, findLockKey, type Holder, holderOfGrant, holdersOfKey, leaseFields } from './holders.ts';
 import { findLock } from './lock-tokens.ts';
 
 export const WAITERS_SHOWN_MAX = 100;
@@ -34,6 +36,8 @@ export interface Family {
   readonly featureOf: FeatureOf | null;
   /** True for the grants that the command extends, releases and lists. */
   readonly owns: (grant: Grant) => boolean;
+  /** True if the command also shows and breaks the locks of libraries, in the selected database. */
+  readonly hasKeys: boolean;
 }
 
 type Heading = Pick<DataCommand, 'name' | 'group' | 'since' | 'summary' | 'complexity' | 'featureOf'>;
@@ -109,15 +113,31 @@ export function defineRelease(family: Family, summary: string): DataCommand {
   });
 }
 
-type Fields = readonly (readonly [string, Reply])[];
-
-/** The live grants of a resource, oldest first. */
+/** Those who hold a resource. The owners of a key come in its own order, all others oldest first. */
 export interface Holders {
-  readonly oldest: Grant;
-  readonly grants: readonly Grant[];
-  /** The fields that describe the lease of a grant. */
-  readonly leaseOf: (grant: Grant) => Fields;
+  readonly kind: LockKind;
+  readonly mode: Terms['mode'];
+  /** The lowest limit of a semaphore's holders. */
+  readonly limit: number;
+  readonly first: Holder;
+  readonly all: readonly Holder[];
   readonly waiterCount: number;
+}
+
+/** Null if the resource is free. Grants hide a key of the same name. */
+function holdersOf(view: View, name: KeyRef, { hasKeys }: Family): Holders | null {
+  const lock = findLock(view, name.key);
+  const grants = liveGrants(view, name.key, lock);
+  const { any, lowestLimit: limit } = grants;
+  const all =
+    any === undefined && hasKeys
+      ? holdersOfKey(view, name, lock)
+      : grants.inOrder().map((held) => holderOfGrant(view, name.key, held));
+  const [first] = all;
+  if (first === undefined) return null;
+  const mode = any?.terms.mode ?? (all.length === 1 ? 'exclusive' : 'shared');
+  const waiterCount = view.waiterCount(LOCK_NAMESPACE, name.key);
+  return { kind: any === undefined ? 'key' : kindOf(any), mode, limit, first, all, waiterCount };
 }
 
 /** `describe` returns null if the holders are none of the command's. */
@@ -135,24 +155,17 @@ export function defineInfo(
     args: [key('resource'), EPHEMERAL],
     ...mayEndInEphemeral(3),
     run: (view, args): Reply => {
-      const resource = readResource(args);
-      const grants = liveGrants(view, resource, findLock(view, resource)).inOrder();
-      const [oldest] = grants;
-      if (oldest === undefined) return NULL_ARRAY;
-      const leaseOf = ({ expiresAtMs, acquiredAt }: Grant): Fields => [
-        ['ttl', expiresAtMs - view.nowOf(LOCK_NAMESPACE, resource)],
-        ['acquired-at', toWall(view, msOfTimestamp(acquiredAt), { namespace: LOCK_NAMESPACE, key: resource })],
-      ];
-      const fields = describe({ oldest, grants, leaseOf, waiterCount: view.waiterCount(LOCK_NAMESPACE, resource) });
+      const holders = holdersOf(view, { namespace: args.database, key: readResource(args) }, family);
+      const fields = holders === null ? null : describe(holders);
       return fields === null ? NULL_ARRAY : new MapReply(fields);
     },
   });
 }
 
-export function holdersReply({ grants, leaseOf }: Holders): Reply {
-  return grants.map(
+export function holdersReply({ all }: Holders): Reply {
+  return all.map(
     (held) =>
-      new MapReply([['owner', held.owner], ['token', held.token], ['permits', held.terms.permits], ...leaseOf(held)]),
+      new MapReply([['owner', held.owner], ['token', held.token], ['permits', held.permits], ...leaseFields(held)]),
   );
 }
 
@@ -200,9 +213,12 @@ export function defineList(family: Family, summary: string): DataCommand {
       if (view.ephemeral !== undefined) args.reset(args.argv.slice(0, -1), args.database).skip(1);
       const { cursor, count, matches, filter } = readScanOptions(args, false);
       const page = view.keyspace.scan({ namespace: LOCK_NAMESPACE, cursor, count, matches, filter });
-      const held = page.keys.filter((resource) =>
-        liveGrants(view, resource, findLock(view, resource)).some(family.owns),
-      );
+      const held = page.keys.filter((resource) => {
+        const lock = findLock(view, resource);
+        const { any } = liveGrants(view, resource, lock);
+        if (any !== undefined) return family.owns(any);
+        return family.hasKeys && findLockKey(view, { namespace: args.database, key: resource }, lock) !== undefined;
+      });
       return [String(page.next), held];
     },
   });

@@ -11,14 +11,21 @@ const HOLDERS_SHOWN_MAX = 20;
 
 export const locks = viewOf({
   title: 'Locks',
-  columns: ['Resource', 'Owner', 'Token', 'Waiters', 'Lease ends in'],
+  columns: ['Resource', 'Owner', 'Token', 'Waiters', 'Lease ends in', 'Kind'],
   scan: ['KAHUNA.LOCK', 'LIST'],
   questions: (name) => [['KAHUNA.LOCK', 'INFO', name]],
   cells: ([reply]) => {
     if (reply === null) return null;
     const lock = fieldsOf(reply);
-    if (lock.has('holders')) return [shownOwner(lock), shown(null), shown(lock.get('waiters')), shown(null)];
-    return [shownOwner(lock), shown(lock.get('token')), shown(lock.get('waiters')), shownDuration(lock.get('ttl'))];
+    // Several holders have a table of their own.
+    const holder: Fields = lock.has('holders') ? new Map() : lock;
+    return [
+      shownOwner(lock),
+      shown(holder.get('token')),
+      shown(lock.get('waiters')),
+      shownLease(holder),
+      shown(lock.get('kind')),
+    ];
   },
   details: async (listed, sources) => [
     ...holderTables(listed, 'Resource', []),
@@ -55,6 +62,10 @@ function shownOwner(lock: Fields): string {
   return lock.has('holders') ? `shared by ${itemsOf(lock.get('holders')).length}` : shown(lock.get('owner'));
 }
 
+function shownLease(holder: Fields): string {
+  return holder.get('ttl') === -1 ? 'never' : shownDuration(holder.get('ttl'));
+}
+
 /** None if no name has a list of holders. `extra` has the titles and the fields of further columns. */
 function holderTables(
   listed: readonly Listed[],
@@ -67,11 +78,7 @@ function holderTables(
     holders
       .slice(0, HOLDERS_SHOWN_MAX)
       .map(fieldsOf)
-      .map((holder) => [
-        shown(name),
-        ...fields.map((field) => shown(holder.get(field))),
-        shownDuration(holder.get('ttl')),
-      ]),
+      .map((holder) => [shown(name), ...fields.map((field) => shown(holder.get(field))), shownLease(holder)]),
   );
   if (rows.length === 0) return [];
   const isCut = lists.some(({ holders }) => holders.length > HOLDERS_SHOWN_MAX);

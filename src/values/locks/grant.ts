@@ -24,3 +24,11 @@ export interface Grant {
   /** A later token may have been granted regardless of this grant: by SET NX, or before a restore. */
   readonly isOutdated: boolean;
 }
+
+/** What is held: a lock of KAHUNA.LOCK, permits of a semaphore, or the key of a lock library. */
+export const LOCK_KINDS = ['lock', 'semaphore', 'key'] as const;
+export type LockKind = (typeof LOCK_KINDS)[number];
+
+export function kindOf({ terms }: Grant): LockKind {
+  return terms.mode === 'semaphore' ? 'semaphore' : 'lock';
+}

@@ -74,7 +74,7 @@ function openView() {
   byId('database').value = wanted.query.database ?? '0';
   showControls(true);
   byId('search').hidden = name === 'key' || !('search' in tab.dataset);
-  byId('database-field').hidden = name !== 'keys';
+  byId('database-field').hidden = name !== 'keys' && name !== 'locks';
   showView({ tables: [{ title: tab.textContent, rows: [], note: 'Loading…' }] });
   load(wanted);
 }

@@ -1,0 +1,72 @@
+/** What operators see of locks and can do to them, on complete nodes. The leader of LEFT is not the client's node. */
+import { strict as assert } from 'node:assert';
+import { NULL_ARRAY, OK, type Reply } from '../../src/resp/reply.ts';
+import { LEFT, Scene, THREE } from './scene.ts';
+import type { SmallClusterOptions } from './small-cluster.ts';
+
+const R = `${LEFT}r`;
+/** The shapes of the scripts of node-redlock 5 and of Redisson. */
+const REDLOCK = `if redis.call('exists', KEYS[1]) == 1 then return 0 end
+  redis.call('set', KEYS[1], ARGV[1], 'PX', ARGV[2]) return 1`;
+const REDISSON = `if redis.call('exists', KEYS[1]) == 1 then return 0 end
+  redis.call('hincrby', KEYS[1], ARGV[1], 1) redis.call('pexpire', KEYS[1], ARGV[2]) return 1`;
+
+describe('the holders of locks', () => {
+  let scene: Scene;
+  afterEach(() => scene.close());
+
+  async function start(options: SmallClusterOptions = {}): Promise<void> {
+    scene = await Scene.start({ members: THREE, ...options });
+    await scene.lead('n2', 1);
+  }
+
+  const fieldsOf = (reply: Reply): Record<string, Reply> =>
+    Object.fromEntries((reply as Reply[]).flatMap((name, i, all) => (i % 2 === 0 ? [[name, all[i + 1]]] : [])));
+  const info = async (name = R) => fieldsOf(await scene.ask(`KAHUNA.LOCK INFO ${name}`));
+  const listed = async (family = 'LOCK') => ((await scene.ask(`KAHUNA.${family} LIST 0 COUNT 100`)) as Reply[][])[1];
+
+  describe('of libraries', () => {
+    const takers: Record<string, readonly string[]> = {
+      'SET NX': ['SET', R, 'ann-1', 'NX', 'PX', '5000'],
+      redlock: ['EVAL', REDLOCK, '1', R, 'ann-1', '5000'],
+      Redisson: ['EVAL', REDISSON, '1', R, 'ann-1', '5000'],
+    };
+    for (const [library, words] of Object.entries(takers)) {
+      it(`are shown while they hold their lock: ${library}`, async () => {
+        await start();
+        const [seconds] = (await scene.ask('TIME')) as string[];
+        await scene.client.call(...words);
+        await scene.cluster.time.pass(3_000);
+        const { owner, token, ttl, kind, 'acquired-at': acquiredAt } = await info();
+        assert.deepEqual([owner, token, kind], ['ann-1', await scene.ask(`KAHUNA.LOCK TOKEN ${R} OWNER ann-1`), 'key']);
+        assert.ok(Number(ttl) > 1_000 && Number(ttl) <= 2_000, `${ttl}`);
+        assert.ok(Math.abs(Number(acquiredAt) - Number(seconds) * 1_000) < 1_500);
+        assert.deepEqual([await listed(), await listed('SEMAPHORE')], [[R], []]);
+        assert.deepEqual(await scene.ask(`KAHUNA.SEMAPHORE INFO ${R}`), NULL_ARRAY);
+        await scene.cluster.time.pass(2_000);
+        assert.deepEqual([await listed(), await scene.ask(`KAHUNA.LOCK INFO ${R}`)], [[], NULL_ARRAY]);
+      });
+    }
+
+    it('are those of the selected database, and never ordinary data', async () => {
+      await start();
+      await scene.ask('SELECT 3');
+      await scene.ask(`SET ${R} ann NX PX 5000`);
+      assert.deepEqual(await listed(), [R]);
+      await scene.ask('SELECT 0');
+      await scene.ask(`SET ${R} secret PX 5000`);
+      assert.deepEqual([await listed(), await scene.ask(`KAHUNA.LOCK INFO ${R}`)], [[], NULL_ARRAY]);
+      await scene.ask(`SET ${R}2 ${'x'.repeat(257)} NX PX 5000`);
+      assert.equal((await info(`${R}2`))['owner'], null);
+    });
+
+    it('may be several and have no TTL, if lock-keys names their key', async () => {
+      await start();
+      assert.deepEqual(await scene.ask(`CONFIG SET lock-keys ${R}`), OK);
+      await scene.ask(`ZADD ${R} 1 ann 2 bob`);
+      const { ttl, mode, holders } = await info();
+      const owners = (holders as Reply[]).map((holder) => fieldsOf(holder)['owner']);
+      assert.deepEqual([ttl, mode, owners.sort()], [-1, 'shared', ['ann', 'bob']]);
+    });
+  });
+});
