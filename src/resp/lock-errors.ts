@@ -8,6 +8,9 @@ export const BAD_PERMITS = new ErrorReply('ERR PERMITS must be an integer from 1
 export const OTHER_TERMS = new ErrorReply(
   'ERR The owner holds this resource with another mode, LIMIT or PERMITS, and must release it first',
 );
+export const KEY_HAS_OTHER_OWNERS = new ErrorReply(
+  'ERR The key of this lock has several owners, and can be broken only as a whole',
+);
 
 export function badLimit(limitMax: number): ErrorReply {
   return new ErrorReply(`ERR LIMIT must be an integer from 1 to ${limitMax}`);

@@ -71,6 +71,9 @@ describe('sub-commands of kahuna-cli on a cluster', () => {
     await run('locks release é --owner ann');
     await run('locks info é', 4);
     assert.equal(await run('locks token é'), '1');
+    await run('locks break b --owner ann', 4);
+    assert.equal(await run('locks break b'), '1');
+    await run('locks break b', 4);
     assert.deepEqual(await column('locks', 'name'), ['b', 'c']);
   });
 

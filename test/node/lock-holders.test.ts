@@ -69,4 +69,73 @@ describe('the holders of locks', () => {
       assert.deepEqual([ttl, mode, owners.sort()], [-1, 'shared', ['ann', 'bob']]);
     });
   });
+
+  describe('after BREAK', () => {
+    const fence = async (words: string): Promise<string> => {
+      const reply = await scene.ask(`KAHUNA.FENCE ${R} ${words}`);
+      return typeof reply === 'string' ? reply.split(' ')[0] : 'passes';
+    };
+
+    for (const inClass of ['', ' EPHEMERAL']) {
+      it(`are fenced at once, and the first waiter gets the lock${inClass}`, async () => {
+        await start();
+        const token = await scene.ask(`KAHUNA.LOCK ACQUIRE ${R} ann PX 60000${inClass}`);
+        assert.equal(await scene.ask(`KAHUNA.SEMAPHORE BREAK ${R}${inClass}`), 0);
+        assert.equal(await scene.ask(`KAHUNA.LOCK BREAK ${R} OWNER bob${inClass}`), 0);
+        assert.equal(await fence(`${token}${inClass}`), 'passes');
+        assert.equal(await scene.ask(`KAHUNA.LOCK BREAK ${R}${inClass}`), 1);
+        assert.deepEqual([await fence(`${token}${inClass}`), await fence(`OWNER ann${inClass}`)], ['FENCED', 'FENCED']);
+        assert.equal(await scene.ask(`KAHUNA.LOCK EXTEND ${R} ann PX 60000${inClass}`), null);
+        const second = await scene.ask(`KAHUNA.LOCK ACQUIRE ${R} bob PX 60000${inClass}`);
+        const waiter = await scene.cluster.client('n3');
+        waiter.send(...`KAHUNA.LOCK ACQUIRE ${R} eve PX 60000 WAIT 50000${inClass}`.split(' '));
+        await scene.cluster.time.pass(500);
+        assert.equal(await scene.ask(`KAHUNA.LOCK BREAK ${R} OWNER bob${inClass}`), 1);
+        await scene.cluster.time.pass(500);
+        assert.ok(Number(waiter.replies[0]) > Number(second) && Number(second) > Number(token));
+      });
+    }
+
+    it('keep their permits and tokens unless they were named', async () => {
+      await start();
+      for (let i = 1; i <= 40; i++) await scene.ask(`KAHUNA.SEMAPHORE ACQUIRE ${R} o${i} PX 60000 LIMIT 40`);
+      assert.equal(await scene.ask(`KAHUNA.LOCK BREAK ${R}`), 0);
+      assert.equal(await scene.ask(`KAHUNA.SEMAPHORE BREAK ${R} OWNER o40`), 1);
+      await scene.lead('n3', 1);
+      assert.deepEqual([await fence('39'), await fence('40')], ['passes', 'FENCED']);
+      assert.equal(await scene.ask(`KAHUNA.SEMAPHORE BREAK ${R}`), 39);
+      assert.equal(await fence('39'), 'FENCED');
+    });
+
+    it('lose the key of their library, and are fenced', async () => {
+      await start();
+      await scene.client.call('EVAL', REDLOCK, '1', R, 'ann-1', '60000');
+      const token = await scene.ask(`KAHUNA.LOCK TOKEN ${R} OWNER ann-1`);
+      assert.equal(await scene.ask(`KAHUNA.LOCK BREAK ${R} OWNER bob`), 0);
+      assert.equal(await scene.ask(`KAHUNA.LOCK BREAK ${R} OWNER ann-1`), 1);
+      assert.deepEqual([await fence(`${token}`), await fence('OWNER ann-1')], ['FENCED', 'FENCED']);
+      assert.equal(await scene.ask(`EXISTS ${R}`), 0);
+      await scene.ask(`SET ${R} data`);
+      assert.deepEqual([await scene.ask(`KAHUNA.LOCK BREAK ${R}`), await scene.ask(`GET ${R}`)], [0, 'data']);
+    });
+
+    it('all lose a key that they share', async () => {
+      await start();
+      await scene.ask(`CONFIG SET lock-keys ${R}`);
+      await scene.ask(`ZADD ${R} 1 ann 2 bob`);
+      assert.match(String(await scene.ask(`KAHUNA.LOCK BREAK ${R} OWNER ann`)), /only as a whole/);
+      assert.equal(await scene.ask(`KAHUNA.LOCK BREAK ${R}`), 2);
+    });
+
+    it('keep their lock if a script or a user without @admin sent it', async () => {
+      await start();
+      await scene.ask(`KAHUNA.LOCK ACQUIRE ${R} ann PX 60000`);
+      const script = `EVAL return(redis.call('KAHUNA.LOCK','BREAK',KEYS[1])) 1 ${R}`;
+      assert.match(String(await scene.ask(script)), /not allowed from script/);
+      await scene.ask('ACL SETUSER app on >pw ~* +@all -@admin');
+      await scene.ask('AUTH app pw');
+      assert.match(String(await scene.ask(`KAHUNA.LOCK BREAK ${R}`)), /^NOPERM/);
+      assert.equal((await info())['owner'], 'ann');
+    });
+  });
 });

@@ -61,6 +61,19 @@ describe('the audit log', () => {
     assert.deepEqual(taken(), ['command default flushall']);
   });
 
+  it('has the locks that were broken, also inside MULTI', async () => {
+    world = await createWorld({ options: { auditOutput: (record) => records.push(record), dataCommands } });
+    world.cluster.hasFeature = () => true;
+    world.cluster.submit = (work) => work.complete(work.call === null ? [1] : 1);
+    client = await world.connect();
+    await client.send('KAHUNA.LOCK RELEASE r a', 'KAHUNA.LOCK BREAK r OWNER a');
+    await client.send('MULTI', 'KAHUNA.SEMAPHORE BREAK s', 'EXEC');
+    assert.deepEqual(taken(), [
+      'command default kahuna.lock|break r OWNER a',
+      'command default kahuna.semaphore|break s',
+    ]);
+  });
+
   it('has refused logins and denied commands', async () => {
     await client.send('ACL SETUSER app on >pw', 'CONFIG SET user-limits "app 1 0 0"');
     taken();

@@ -106,6 +106,12 @@ function addLeaseTools(
   addOwned(`release ${argument}`, `release a ${noun}`).action(async (name: string, flags: Omit<Lease, 'ttl'>) => {
     context.show(unlessDeclined(await call(flags, 'RELEASE', name, flags.owner), notHeld));
   });
+  addTool(group, `break ${argument}`, `take a ${noun} from its holders, and fence them`)
+    .option('--owner <name>', 'only from this holder')
+    .action(async (name: string, flags: LockFlags & { readonly owner?: string }) => {
+      const count = await call(flags, 'BREAK', name, ...given({ OWNER: flags.owner }));
+      context.show(unlessDeclined(count, flags.owner === undefined ? `the ${noun} is free` : notHeld));
+    });
   addTool(group, `token ${argument}`, 'print the highest token ever granted').action(
     async (name: string, flags: LockFlags) => {
       context.show(await call(flags, 'TOKEN', name));

@@ -5,6 +5,7 @@ import type { FeatureOf } from '../framework/features.ts';
 import { integer, key, many, optional, token as word } from '../framework/grammar.ts';
 import { defineContainerWithHelp } from '../framework/syntax.ts';
 import { claimArguments, hasOption, readClaim, readResources, waitMsOf } from './arguments.ts';
+import { defineBreak } from './break.ts';
 import { defineToken, fence } from './fencing.ts';
 import { grant, maybeWait, obstacle } from './grants.ts';
 import { type Fields, leaseFields } from './holders.ts';
@@ -112,6 +113,7 @@ const lockCommand = defineContainerWithHelp(
       'Returns the fencing token of an owner, or nil if it does not hold the lock. Without OWNER, returns the highest token, or 0.',
     ),
     defineList(LOCKS, 'Iterates over the resources whose locks are held, including the locks of libraries.'),
+    defineBreak(LOCKS, 'Takes a lock from all its holders or from one, and fences them. Returns their number.'),
   ],
   '1.0.0',
 );

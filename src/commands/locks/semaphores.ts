@@ -4,6 +4,7 @@
  */
 import { after, integer, optional } from '../framework/grammar.ts';
 import { defineContainerWithHelp } from '../framework/syntax.ts';
+import { defineBreak } from './break.ts';
 import { defineToken } from './fencing.ts';
 import {
   defineAcquire,
@@ -71,5 +72,6 @@ export const semaphoreCommand = defineContainerWithHelp(
       'Returns the fencing token of an owner, or nil if it holds no permits. Without OWNER, returns the highest token, or 0.',
     ),
     defineList(SEMAPHORES, 'Iterates over the semaphores that have holders.'),
+    defineBreak(SEMAPHORES, 'Takes the permits from all holders or from one, and fences them. Returns their number.'),
   ],
 );

@@ -1,6 +1,6 @@
 /**
  * Clients that take a lock and write to the protected list, fenced with their token. They are slow, and often write
- * long after the end of their lease. Some take two locks at once.
+ * long after the end of their lease. Some take two locks at once, and some locks are broken.
  */
 import { checkFence, checkFenceRefusals, type FencedWrite, type TokenGrant } from '../checkers/fence.ts';
 import { checkLock, type Grant } from '../checkers/lock.ts';
@@ -17,6 +17,8 @@ interface Fenced {
   readonly refused: FencedWrite[];
   readonly grants: (TokenGrant & Grant)[];
   readonly acquisitions: (Span & { readonly outcome: OutcomeKind; readonly token: number | null })[];
+  /** The tokens that BREAK has used up. */
+  readonly breaks: TokenGrant[];
   ids: readonly string[];
 }
 
@@ -30,6 +32,7 @@ export class FenceWorkload implements Workload {
     refused: [],
     grants: [],
     acquisitions: [],
+    breaks: [],
     ids: [],
   }));
   #owners = 0;
@@ -52,6 +55,7 @@ export class FenceWorkload implements Workload {
       if (tokens === null) continue;
       for (let writes = 1 + actor.random.below(3); writes > 0 && !this.#stage.isStopping; writes--) {
         await actor.stage.sleep(actor.random.below(ttlMs));
+        if (actor.random.chance(0.1)) await this.#break(actor, chosen[0], { owner, token: tokens[0] });
         await this.#write(actor, chosen, tokens);
       }
       if (actor.random.chance(0.5))
@@ -87,6 +91,14 @@ export class FenceWorkload implements Workload {
     return reply.map(Number);
   }
 
+  /** For the fences, it counts as the grant of the next token. */
+  async #break(actor: Actor, fenced: Fenced, held: { readonly owner: string; readonly token: number }): Promise<void> {
+    const { outcome, ...span } = await actor.call('KAHUNA.LOCK', 'BREAK', fenced.resource, 'OWNER', held.owner);
+    if (outcome.kind === 'ok' && outcome.reply === 0) return;
+    fenced.acquisitions.push({ ...span, outcome: outcome.kind, token: held.token + 1 });
+    if (outcome.kind === 'ok') fenced.breaks.push({ ...span, token: held.token + 1 });
+  }
+
   async #write(actor: Actor, chosen: readonly Fenced[], tokens: readonly number[]): Promise<void> {
     const writes = chosen.map((fenced, i) => ({
       fenced,
@@ -118,7 +130,7 @@ export class FenceWorkload implements Workload {
 
   check(): readonly string[] {
     return this.#all.flatMap((fenced) => [
-      ...checkFence(fenced.resource, fenced),
+      ...checkFence(fenced.resource, { ...fenced, grants: [...fenced.grants, ...fenced.breaks] }),
       ...checkFenceRefusals(fenced.resource, fenced.refused, fenced.acquisitions),
       ...checkLock(fenced.resource, fenced.grants),
     ]);
