@@ -168,6 +168,20 @@ groups:
           summary: "1 % of the commands at {{ $labels.instance }} take more than 250 ms"
           description: "Read the slow log in the console of that node."
 
+      # Without lock-keys, the kind "key" includes idempotency keys and cache entries, which are meant to expire.
+      - alert: KahunaLeasesExpire
+        expr: |
+          sum by (job, kind) (
+            increase(kahuna_lock_expirations_total{kind!="key"}[10m])
+            or increase(kahuna_lock_expirations_total[10m]) and on (job, instance) kahuna_lock_keys_configured > 0
+          ) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Leases of the kind {{ $labels.kind }} keep expiring without a release in {{ $labels.job }}"
+          description: "Holders crash or outlast their leases. See docs/operations/locks.md#leases-that-expire."
+
       - alert: KahunaBackupFailed
         expr: increase(kahuna_backup_failures_total[1h]) > 0
         labels:

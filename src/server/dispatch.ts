@@ -37,6 +37,7 @@ import { admitOnce } from './once.ts';
 import { redirection } from './redirect.ts';
 import { SESSION_ARGUMENTS_MAX } from './limits.ts';
 import { replyBytes } from './observe/command-log.ts';
+import { countLockRequest } from './observe/lock-requests.ts';
 import type { Monitors } from './observe/monitor.ts';
 import { ensureScript, isScriptKnown, mayWrite, scriptRefusal } from './script-bodies.ts';
 import { admitLeaseRequest } from './session/keepalive-admission.ts';
@@ -166,7 +167,16 @@ export class Dispatcher {
 
   /** Counts a command that the cluster has answered. Returns how long it took, in ms. */
   record(slot: ClusterSlot, reply: Reply): number {
-    return this.#account(slot.session, slot.entry, slot.argv, slot.startedMs, reply);
+    const { entry } = slot;
+    const tookMs = this.#account(slot.session, entry, slot.argv, slot.startedMs, reply);
+    if ((entry.bits & ENTRY.blocking) !== 0)
+      countLockRequest(
+        this.#context().cluster.keyspaceStats.locks,
+        entry.fullName,
+        reply,
+        slot.isBarrier ? tookMs : null,
+      );
+    return tookMs;
   }
 
   /** Follows `record`, once the reply is known to take at most `encodedBytes` on the wire. */

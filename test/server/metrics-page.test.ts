@@ -12,6 +12,7 @@ const GENERATED = /(?<=<!-- metrics: begin .*-->\n)[^]*(?=<!-- metrics: end -->)
 const SECTIONS: Readonly<Record<string, RegExp>> = {
   'Clients and commands': /^kahuna_(client|connections|disconnections|authentication|command|errors)/,
   'Keys and transactions': /^kahuna_(lookups|expired|resident|transactions|timestamps|ephemeral|history)_/,
+  Locks: /^kahuna_lock_/,
   'Cluster and partitions': /^kahuna_(slots|cluster|node|partition)_/,
   'Replicas on this node': /^kahuna_replica_/,
   Disk: /^kahuna_disk_/,
@@ -26,6 +27,7 @@ const LABELS: readonly (readonly [names: RegExp, labels: readonly string[]])[] =
   [/^kahuna_commands?_/, ['command']],
   [/^kahuna_errors_total$/, ['prefix']],
   [/^kahuna_memory_bytes$/, ['kind']],
+  [/^kahuna_lock_(?!fenced|keys)/, ['kind']],
   [/^kahuna_cpu_seconds_total$/, ['mode']],
   [/^kahuna_(lookups|scrub_ranges)_total$/, ['result']],
   [/^kahuna_node_connected$/, ['peer']],
@@ -63,7 +65,7 @@ describe('docs/reference/metrics.md', () => {
     const samples = [...(await exportedMetrics()).healthy.matchAll(/^(kahuna_\w+)(\S*) /gm)];
     assert.ok(samples.length > 0);
     for (const [, series = '', pairs = ''] of samples) {
-      const name = series.replace(/(?<=^kahuna_command_seconds)_(bucket|sum|count)$/, '');
+      const name = series.replace(/(?<=^kahuna_(command|lock_wait|lock_hold)_seconds)_(bucket|sum|count)$/, '');
       const labels = [...pairs.matchAll(/(\w+)="/g)].map(([, label]) => label).filter((label) => label !== 'le');
       assert.ok(
         METRIC_DESCRIPTIONS.some((metric) => metric.name === name),

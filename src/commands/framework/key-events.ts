@@ -84,6 +84,8 @@ export const KEY_EVENTS = {
   'xgroup-createconsumer': STREAM,
   'xgroup-delconsumer': STREAM,
   expired: bitOf('x'),
+  /** Kahuna's own, for a lock or permits that were not released (partition/leader/lock-observer.ts). */
+  lease_expired: bitOf('x'),
   evicted: bitOf('e'),
   keymiss: bitOf('m'),
   new: bitOf('n'),

@@ -17,6 +17,7 @@ import type { Savepoint } from '../../commands/framework/view.ts';
 import { isCollection } from '../../values/codec.ts';
 import { LargeCollection, type StoredOrder } from '../../values/collections/large.ts';
 import { PackedCollection } from '../../values/collections/packed.ts';
+import { Lock } from '../../values/locks/lock.ts';
 import { PagedString, pagesIdOf } from '../../values/string.ts';
 import { idsOf, isStoredApart, type StoredApart, withIds } from '../../values/stored-ids.ts';
 import { type Collection, DATABASE_COUNT, type Namespace, type Value } from '../../values/value.ts';
@@ -209,6 +210,14 @@ export class KeyChanges {
     this.#residents.charge(resident);
     this.touched.push(resident);
     this.#residents.tombstones.add(resident);
+  }
+
+  /** If the key is a lock, removes the grants that have lapsed. This is accepted however full the log is. */
+  dropLapsed(resident: ResidentKey, nowMs: number): void {
+    const { value } = resident;
+    if (!(value instanceof Lock)) return;
+    const left = new Lock(value.highestToken, value.grantsAt(nowMs), value.queue);
+    this.#put(resident, left, resident.expiresAtMs, false, false);
   }
 
   /** The absent key was created and deleted within the evaluation. No record changes, but WATCH must notice it. */

@@ -4,6 +4,8 @@
  *
  * Hot path (bench: compat/bench, GET): plain fields, changed once per evaluation.
  */
+import { createLockStats } from './lock-stats.ts';
+
 export class KeyspaceStats {
   /** Look-ups of commands that read keys, as Redis counts them: found, and not found. */
   hits = 0;
@@ -21,6 +23,7 @@ export class KeyspaceStats {
   /** Failed attempts of Redlock clients (leader/redlock-detector.ts), and the time of the last one; 0 = never. */
   redlockFailures = 0;
   redlockFailedAtWallMs = 0;
+  locks = createLockStats();
 
   /** Adds the look-ups of an evaluation. */
   count(view: { readonly hits: number; readonly misses: number }): void {
@@ -38,5 +41,6 @@ export class KeyspaceStats {
     this.refusedTimestamps = 0;
     this.redlockFailures = 0;
     this.redlockFailedAtWallMs = 0;
+    this.locks = createLockStats();
   }
 }

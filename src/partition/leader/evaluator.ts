@@ -40,6 +40,7 @@ import type { JobScans } from './job-scans.ts';
 import type { KeyWaits } from './key-waits.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { LeaderTime } from './leader-time.ts';
+import { LockObserver } from './lock-observer.ts';
 import type { PendingAnswers } from './pending-answers.ts';
 import type { Scheduler } from './scheduler.ts';
 
@@ -64,6 +65,7 @@ export class Evaluator {
   readonly view: EvaluationView;
   readonly batch: Batch;
   readonly authors = new ChangeAuthors();
+  readonly lockObserver: LockObserver;
   /** Null if no evaluation is open. Only request-runner.ts sets it. */
   open: OpenEvaluation | null = null;
   /** True when leadership has ended. Asynchronous work must check it before it uses the view. */
@@ -81,6 +83,7 @@ export class Evaluator {
     this.#parts = parts;
     this.view = parts.view;
     this.batch = parts.batch;
+    this.lockObserver = new LockObserver(host, parts.view);
   }
 
   /** The entry that holds the last change, or will hold it. */
@@ -281,6 +284,8 @@ export class Evaluator {
     const { view, batch, answers, waits } = this.#parts;
     // The events of a client's request have already been moved into its answer.
     if (view.outbox.count !== 0) batch.announce(view.outbox.takeAll());
+    const leaseEvents = this.lockObserver.countChanges();
+    if (leaseEvents.length !== 0) batch.announce(leaseEvents);
     if (job !== null) answers.addWrite(job, reply);
     if (this.#host.isReported) this.#noteAuthor(job);
     batch.timeMs = view.clock.nowMs;

@@ -6,6 +6,8 @@
  * Only keys in memory are deleted, in the order of the expiry heap. The expiry index names the others
  * (stored-expiries.ts), and they are brought into memory when they are due (expired-records.ts). A key that a flush has
  * removed may still be in the heap; it is skipped.
+ *
+ * The heap also removes lapsed grants from the locks in memory, so that their expiry is reported (lock-observer.ts).
  */
 import type { LogIndex, Slot } from '../../base/ids.ts';
 import { decodeRecordKey, elementNameOf, elementRange, isWithin } from '../../storage/data/keys.ts';
@@ -173,7 +175,7 @@ export class Expiries {
       if (locks.exclusiveHolder !== null || resident.lock?.admits(null, true) === false) this.#heap.hold(resident);
       // Any number of elements may have expired at once: while the log is full, they wait.
       else if (this.#host.isBackedUp && before > 0) this.#heap.add(resident, view.nowMs + BACKED_UP_PAUSE_MS);
-      else view.peek(resident.namespace, resident.key);
+      else if (view.peek(resident.namespace, resident.key) !== undefined) view.changes.dropLapsed(resident, view.nowMs);
       count += resident.value === undefined ? 1 : Math.max(1, before - elementCount(resident));
     }
     if (view.hasChanged) this.#evaluator.keepChanges();

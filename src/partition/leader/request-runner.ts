@@ -241,9 +241,10 @@ export class RequestRunner {
   }
 
   #changedNothing({ call, node }: Job): void {
-    const { view } = this.#parts.evaluator;
-    if (call !== null)
-      this.#host.redlockDetector?.sawNoChange(call, node, view.residents, view.namespaceOf(call.database));
+    if (call === null) return;
+    const { view, lockObserver } = this.#parts.evaluator;
+    lockObserver.sawNoChange(call);
+    this.#host.redlockDetector?.sawNoChange(call, node, view.residents, view.namespaceOf(call.database));
   }
 
   #undo(job: Job, thrown: unknown): void {

@@ -4,6 +4,8 @@
  */
 import { msOfTimestamp } from '../../base/hlc.ts';
 import type { Placement } from '../../cluster/rebalancing-api.ts';
+import { DURATION_BOUNDS_MS, type Durations, type LockCounts } from '../../partition/evaluate/lock-stats.ts';
+import { LOCK_KINDS, type LockKind } from '../../values/locks/grant.ts';
 import { clusterHealth } from '../cluster-view.ts';
 import type { CommandEntry } from '../command-entry.ts';
 import type { ServerComponents } from '../server-components.ts';
@@ -48,6 +50,11 @@ const perPartition =
       return { labels: { partition: id }, value: read({ ...cluster.rebalancing.placementOf(id), ...counts }) };
     });
   };
+
+const perLockKind =
+  (read: (counts: LockCounts) => number) =>
+  ({ cluster }: ServerComponents): Sample[] =>
+    LOCK_KINDS.map((kind) => ({ labels: { kind }, value: read(cluster.keyspaceStats.locks[kind]) }));
 
 const METRICS: readonly Metric[] = [
   {
@@ -202,6 +209,31 @@ const METRICS: readonly Metric[] = [
     name: 'kahuna_expired_keys_total',
     help: 'Expired keys deleted by leaders on this node.',
     read: ({ cluster }) => cluster.keyspaceStats.expiredKeys,
+  },
+  {
+    name: 'kahuna_lock_acquisitions_total',
+    help: 'New holders admitted by leaders on this node, by kind: lock, semaphore or key (the lock of a library).',
+    read: perLockKind(({ acquisitions }) => acquisitions),
+  },
+  {
+    name: 'kahuna_lock_refusals_total',
+    help: 'Requests that did not get a lock or permits, at once or within their wait, by kind.',
+    read: perLockKind(({ refusals }) => refusals),
+  },
+  {
+    name: 'kahuna_lock_expirations_total',
+    help: 'Leases that expired without a release at leaders on this node, by kind.',
+    read: perLockKind(({ expirations }) => expirations),
+  },
+  {
+    name: 'kahuna_lock_fenced_total',
+    help: 'Requests of clients of this node that KAHUNA.FENCE has aborted.',
+    read: ({ stats }) => stats.fencedRequests,
+  },
+  {
+    name: 'kahuna_lock_keys_configured',
+    help: '1 if lock-keys is set. Otherwise the kind key also counts other keys that were set with NX and a TTL.',
+    read: ({ settings }) => (settings.values['lock-keys'] === '' ? 0 : 1),
   },
   {
     name: 'kahuna_transactions_committed_total',
@@ -427,9 +459,32 @@ const COMMAND_LATENCY = {
   help: 'Time from the dispatch of a command to its reply, including replication.',
 } as const;
 
+interface LockHistogram {
+  readonly name: string;
+  readonly help: string;
+  readonly kinds: readonly LockKind[];
+  readonly read: (counts: LockCounts) => Durations;
+}
+
+const LOCK_HISTOGRAMS: readonly LockHistogram[] = [
+  {
+    name: 'kahuna_lock_wait_seconds',
+    help: 'Time until a request with WAIT from a client of this node was granted or refused, by kind.',
+    kinds: ['lock', 'semaphore'],
+    read: ({ waited }) => waited,
+  },
+  {
+    name: 'kahuna_lock_hold_seconds',
+    help: 'Time from an acquisition to the release or the end of the lease, at leaders on this node, by kind.',
+    kinds: LOCK_KINDS,
+    read: ({ held }) => held,
+  },
+];
+
 /** Every metric, for docs/reference/metrics.md. */
 export const METRIC_DESCRIPTIONS: readonly Readonly<Record<'name' | 'type' | 'help', string>>[] = [
   ...METRICS.map((metric) => ({ ...metric, type: typeOf(metric) })),
+  ...LOCK_HISTOGRAMS.map(({ name, help }) => ({ name, help, type: 'histogram' })),
   COMMAND_LATENCY,
 ];
 
@@ -442,7 +497,24 @@ export function renderMetrics(server: ServerComponents): string {
     lines += header(metric.name, typeOf(metric), metric.help);
     for (const sample of samples) lines += line(metric.name, sample);
   }
+  for (const histogram of LOCK_HISTOGRAMS) lines += lockDurations(server, histogram);
   return lines + commandLatencies(server);
+}
+
+function lockDurations({ cluster }: ServerComponents, { name, help, kinds, read }: LockHistogram): string {
+  let lines = header(name, 'histogram', help);
+  for (const kind of kinds) {
+    const { buckets, count, sumMs } = read(cluster.keyspaceStats.locks[kind]);
+    let total = 0;
+    for (const [i, boundMs] of DURATION_BOUNDS_MS.entries()) {
+      total += buckets[i] ?? 0;
+      lines += line(`${name}_bucket`, { labels: { kind, le: boundMs / 1000 }, value: total });
+    }
+    lines += line(`${name}_bucket`, { labels: { kind, le: '+Inf' }, value: count });
+    lines += line(`${name}_sum`, { labels: { kind }, value: sumMs / 1000 });
+    lines += line(`${name}_count`, { labels: { kind }, value: count });
+  }
+  return lines;
 }
 
 /** All buckets of each command that was called, filled or not: quantiles are computed from rates of each bucket. */

@@ -111,6 +111,8 @@ export class ServerStats {
   evictedClients = 0;
   sessionFailures = 0;
   authFailures = 0;
+  /** Requests that KAHUNA.FENCE has aborted. */
+  fencedRequests = 0;
   /** Commands that users had no right to, by what was missing. */
   accessDenied = { command: 0, key: 0, channel: 0 };
   /** Highest number of clients at once. */
@@ -126,6 +128,7 @@ export class ServerStats {
   recordError(reply: ErrorReply): void {
     this.errorReplies++;
     const prefix = PREFIX.exec(reply.text)?.[1] ?? 'ERR';
+    if (prefix === 'FENCED') this.fencedRequests++;
     const known = this.errorsByPrefix.get(prefix);
     if (known !== undefined) this.errorsByPrefix.set(prefix, known + 1);
     else if (this.errorsByPrefix.size < ERROR_PREFIXES_MAX) this.errorsByPrefix.set(copyOf(prefix), 1);
@@ -167,6 +170,7 @@ export class ServerStats {
     this.evictedClients = 0;
     this.sessionFailures = 0;
     this.authFailures = 0;
+    this.fencedRequests = 0;
     this.accessDenied = { command: 0, key: 0, channel: 0 };
     this.errorsByPrefix.clear();
     this.#sampledAtMs = 0;

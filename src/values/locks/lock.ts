@@ -23,7 +23,7 @@ const NO_QUEUE: readonly number[] = [];
 export class Lock {
   /** Highest fencing token ever granted; never falls. */
   readonly highestToken: number;
-  /** A lapsed grant stays until a holder changes the record. */
+  /** A lapsed grant stays until a holder or the leader's expiry cycle changes the record. */
   readonly grants: Grants;
   /** The first waiters in their order, by `waiterId`: a copy for the next leader (partition/leader/lock-order.ts). */
   readonly queue: readonly number[];

@@ -6,6 +6,7 @@ import type { LogIndex, Timestamp } from '../../../base/ids.ts';
 import type { KeyObject } from '../../../commands/framework/view.ts';
 import { isCollection } from '../../../values/codec.ts';
 import { earlierOf } from '../../../values/collections/field-ttl.ts';
+import { Lock } from '../../../values/locks/lock.ts';
 import type { Namespace, Value } from '../../../values/value.ts';
 import type { KeyLock } from '../../records/key-locks.ts';
 
@@ -61,11 +62,14 @@ export class ResidentKey {
     this.key = key;
   }
 
-  /** When the key expires or one of its elements does, whichever is first; 0 = never. */
+  /** When the key expires or one of its elements or grants does, whichever is first; 0 = never. */
   get dueAtMs(): number {
     const { expiresAtMs, value } = this;
-    if (value === undefined || typeof value === 'string' || !isCollection(value)) return expiresAtMs;
-    return earlierOf(expiresAtMs, value.nextDueMs);
+    if (value === undefined || typeof value === 'string') return expiresAtMs;
+    if (isCollection(value)) return earlierOf(expiresAtMs, value.nextDueMs);
+    return value instanceof Lock && value.grants.length > 0
+      ? earlierOf(expiresAtMs, value.grants.firstEndMs)
+      : expiresAtMs;
   }
 }
 
