@@ -98,6 +98,8 @@ export class WriteMark {
   #isAcrossUnderWay = false;
   /** Monotonic ms; waiting requests do not time out before this. */
   #graceUntilMs = 0;
+  /** The session, as the locks that it takes name it (values/locks/client.ts). */
+  client = '';
   /** Is called when a request begins to wait behind others. */
   onWaiting: (() => void) | null = null;
 

@@ -37,7 +37,14 @@ export interface PartitionStep {
 export interface Mark {
   readonly group: GroupId;
   readonly index: LogIndex;
+  /** See WriteMark. */
+  client: string;
   wrote(group: GroupId, index: LogIndex): void;
+}
+
+/** The value of View.client for the requests of a session. */
+export function clientOf(features: Features, { client }: Mark): string {
+  return features.hasFeature('libraryLocks') ? client : '';
 }
 
 export interface Participants extends Features {

@@ -16,7 +16,7 @@ import { type Changes, Committer } from './committer.ts';
 import { Decisions } from './decisions.ts';
 import { keysByGroup } from './keys-by-group.ts';
 import { COMMIT_TIMEOUTS_MIN, CONFLICT_PAUSE_MAX_MS, CONFLICT_PAUSE_STEP_MS } from './limits.ts';
-import type { Mark, Participants, PartitionStep } from './participants.ts';
+import { clientOf, type Mark, type Participants, type PartitionStep } from './participants.ts';
 import { RemoteRequester } from './remote-requester.ts';
 import { fetchedOf } from './step-replies.ts';
 import type { TransactionView } from './transaction-view.ts';
@@ -61,6 +61,7 @@ export class TwoPhaseClient {
     const leaseUntilMs = fields.leaseUntilMs ?? deadlineMs + this.#participants.commandTimeoutMs;
     const mark = this.#participants.newMark();
     const { groups } = this.#participants;
+    view.client = clientOf(this.#participants, sessionMark);
     return new Attempt(view, { id, sessionMark, mark, groups, sinceMs, deadlineMs, isConfirmed, leaseUntilMs });
   }
 

@@ -50,6 +50,7 @@ const header = fc.record({
   isNoTouch: fc.boolean(),
   isSupported: fc.boolean(),
   waitedMs: fc.integer({ min: 0, max: 2 ** 32 - 1 }),
+  client: fc.string({ maxLength: 129 }),
   remainingMs: fc.oneof(fc.integer({ min: 0, max: 2 ** 31 }), fc.constant(Number.POSITIVE_INFINITY)),
 });
 
@@ -66,6 +67,7 @@ const PLAIN: Header = {
   isNoTouch: false,
   isSupported: false,
   waitedMs: 0,
+  client: '',
   remainingMs: 5,
 };
 
@@ -87,6 +89,7 @@ function encode(fields: { readonly header: Header; readonly what: Pick<Job, 'cal
   job.isUnblocked = isUnblocked;
   job.isNoTouch = isNoTouch;
   job.waitedMs = waitedMs;
+  job.client = fields.header.client;
   const writer = new ByteWriter(64);
   writeRequest(writer, job, { group, term, isSupported, nowMs: 1_000 });
   return writer.finishCopy();
@@ -103,6 +106,14 @@ describe('request between nodes', () => {
         assert.deepEqual(transaction, work.transaction);
       }),
     );
+  });
+
+  it('has these bytes if it names its client', () => {
+    const bytes = encode({
+      header: { ...PLAIN, client: 'a b' },
+      what: { call: null, transaction: { calls: [], watched: [] } },
+    });
+    assert.equal(Buffer.from(bytes).toString('hex', 24), '4202' + '05000000' + '03612062' + '0000000000000000');
   });
 
   it('keeps nothing of the memory that it is read from', () => {

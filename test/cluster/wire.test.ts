@@ -120,7 +120,7 @@ function requestExamples(): void {
   const command = dataCommands.find(({ name }) => name === 'SET') ?? assert.fail('no SET');
   const call = { command, argv: [bytes('key'), bytes('value')], database: 3 };
   const watched = [{ database: 3, version: 9, key: bytes('key') }];
-  const common = { counter: 7, sessionOrder: 5, protocol: 3, deadlineMs: 1_500 } as const;
+  const common = { counter: 7, sessionOrder: 5, protocol: 3, deadlineMs: 1_500, client: '' } as const;
   const to = { group: 2, term: 4, isSupported: true, nowMs: 500 };
   const isLate = { isRetry: true, isUnblocked: true, isNoTouch: true, waitedMs: 12 };
   const plain = { ...common, call, transaction: null, waitedMs: 0 };

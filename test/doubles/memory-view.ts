@@ -149,6 +149,7 @@ export class MemoryView implements View {
   wallAheadMs = 0;
   readonly wallAheadOf = (): number => this.wallAheadMs;
   protocol: Protocol = 2;
+  client = '';
   mayWait = true;
   mayPause = false;
   /** If set, an evaluation that may pause does so at every chance. */

@@ -1,7 +1,8 @@
 /** What operators see of locks and can do to them, on complete nodes. The leader of LEFT is not the client's node. */
 import { strict as assert } from 'node:assert';
 import { NULL_ARRAY, OK, type Reply } from '../../src/resp/reply.ts';
-import { LEFT, Scene, THREE } from './scene.ts';
+import { BUILD_3, BUILD_4 } from '../doubles/builds.ts';
+import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
 import type { SmallClusterOptions } from './small-cluster.ts';
 
 const R = `${LEFT}r`;
@@ -67,6 +68,73 @@ describe('the holders of locks', () => {
       const { ttl, mode, holders } = await info();
       const owners = (holders as Reply[]).map((holder) => fieldsOf(holder)['owner']);
       assert.deepEqual([ttl, mode, owners.sort()], [-1, 'shared', ['ann', 'bob']]);
+    });
+  });
+
+  describe('have the address and name of their client', () => {
+    const clientOf = (fields: Record<string, Reply>): Reply[] => [fields['address'], fields['client-name']];
+
+    async function named(node: string, name: string) {
+      const client = await scene.cluster.client(node);
+      await client.call('CLIENT', 'SETNAME', name);
+      return { client, address: /\baddr=(\S+)/.exec(String(await client.call('CLIENT', 'INFO')))[1] };
+    }
+
+    const acquire = `KAHUNA.LOCK ACQUIRE ${R} ann PX 60000`;
+    const ways: Record<string, readonly (string | readonly string[])[]> = {
+      ACQUIRE: [acquire],
+      'MACQUIRE across partitions': [`KAHUNA.LOCK MACQUIRE 2 ${R} ${RIGHT}r ann PX 60000`],
+      'SET NX': [`SET ${R} ann NX PX 60000`],
+      'a script': [['EVAL', REDLOCK, '1', R, 'ann-1', '60000']],
+      'MULTI across partitions': ['MULTI', `SET ${R} ann NX PX 60000`, `INCR ${RIGHT}n`, 'EXEC'],
+      'KAHUNA.TX': ['KAHUNA.TX BEGIN', acquire, 'KAHUNA.TX COMMIT'],
+      'ZADD with lock-keys': [`CONFIG SET lock-keys ${R}`, `ZADD ${R} 1 ann`],
+    };
+    for (const [way, requests] of Object.entries(ways)) {
+      it(`after it and the leader are gone: ${way}`, async () => {
+        await start();
+        const { client, address } = await named('n3', 'billing');
+        for (const words of requests) await client.call(...(typeof words === 'string' ? words.split(' ') : words));
+        client.connection.destroy();
+        await scene.lead('n1', 1);
+        assert.deepEqual(clientOf(await info()), [address, 'billing']);
+      });
+    }
+
+    it('each, if their transactions contend for a key and are committed together', async () => {
+      await start();
+      const all = [];
+      for (let i = 0; i < 9; i++) all.push(await named(THREE[i % 3], `c${i}`));
+      const script = `redis.call('incr', KEYS[2]) ${REDLOCK}`;
+      for (let round = 0; round < 5; round++) {
+        const take = (i: number): string[] => ['EVAL', script, '2', `${R}${round}${i}`, `${RIGHT}n`, 'ann-1', '60000'];
+        for (const [i, { client }] of all.entries()) client.send(...take(i));
+        await scene.cluster.time.until(() => all.every(({ client }) => client.replies.length > round));
+        for (const i of all.keys()) assert.equal((await info(`${R}${round}${i}`))['client-name'], `c${i}`);
+      }
+    });
+
+    it('of their last ACQUIRE, in a semaphore too', async () => {
+      await start();
+      const [first, second] = [await named('n2', 'first'), await named('n3', 'x'.repeat(200))];
+      const permit = (i: number): string => `KAHUNA.SEMAPHORE ACQUIRE ${R} o${i} PX 60000 LIMIT 30`;
+      for (let i = 0; i < 30; i++) await scene.ask(permit(i), first.client);
+      await scene.ask(`KAHUNA.SEMAPHORE EXTEND ${R} o0 PX 60000`, second.client);
+      await scene.ask(permit(1), second.client);
+      await scene.lead('n1', 1);
+      const holders = fieldsOf(await scene.ask(`KAHUNA.SEMAPHORE INFO ${R}`))['holders'] as Reply[];
+      assert.deepEqual(holders.slice(0, 2).map(fieldsOf).map(clientOf), [
+        [first.address, 'first'],
+        [second.address, 'x'.repeat(64)],
+      ]);
+    });
+
+    it('only once all members can read them, and BREAK waits for that too', async () => {
+      await start({ builds: { n1: BUILD_4, n2: BUILD_4, n3: BUILD_3 } });
+      await scene.ask(acquire);
+      await scene.ask(`KAHUNA.LOCK MACQUIRE 2 ${R}2 ${RIGHT}r ann PX 60000`);
+      for (const name of [R, `${R}2`]) assert.deepEqual(clientOf(await info(name)), [null, null]);
+      assert.match(String(await scene.ask(`KAHUNA.LOCK BREAK ${R}`)), /needs cluster version 5/);
     });
   });
 

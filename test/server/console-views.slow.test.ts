@@ -216,15 +216,16 @@ describe('the views of the console', () => {
     const waiting = 'KAHUNA.SEMAPHORE ACQUIRE pool late PX 1000 LIMIT 4 PERMITS 2 WAIT 600000';
     (await cluster.world.client('n1')).send(...waiting.split(' '));
     await cluster.world.time.pass(61_000);
-    assert.deepEqual((await table('locks', 'Locks')).rows, [['catalog', 'shared by 21', '–', '0', '–', 'lock']]);
+    assert.deepEqual((await table('locks', 'Locks')).rows, [['catalog', 'shared by 21', '–', '0', '–', 'lock', '–']]);
+    const [, address] = /\baddr=(\S+)/.exec(String(await run('CLIENT INFO')));
     const { rows, note } = await table('locks', 'Holders');
-    assert.deepEqual([rows.length, rows[1]], [20, ['catalog', 'r2', '2', '10 min']]);
+    assert.deepEqual([rows.length, rows[1]], [20, ['catalog', 'r2', '2', '10 min', address]]);
     assert.match(note, /oldest 20/);
     assert.deepEqual(
       (await view('semaphores')).tables.map((one) => one.rows),
       [
         [['pool', '4', '3', '1', '1']],
-        [['pool', 'big', '1', '3', '10 min']],
+        [['pool', 'big', '1', '3', '10 min', address]],
         [['pool', '1 of 1', 'late', '1 min', '2']],
       ],
     );

@@ -25,6 +25,7 @@ describe('the console', () => {
     return JSON.parse(body);
   }
 
+  const address = async () => /\baddr=(\S+)/.exec(String(await run('CLIENT INFO')))[1];
   const rows = async (path: string) => (await view(path)).tables[0].rows;
   const names = async (path: string) => (await rows(path)).map(([name]) => name);
 
@@ -107,7 +108,7 @@ describe('the console', () => {
     await run('KAHUNA.LOCK ACQUIRE printer w1 PX 600000');
     const waiter = await cluster.world.client('n1');
     waiter.send(...'KAHUNA.LOCK ACQUIRE printer w2 PX 1000 WAIT 60000'.split(' '));
-    assert.deepEqual(await rows('locks'), [['printer', 'w1', '1', '1', '10 min', 'lock']]);
+    assert.deepEqual(await rows('locks'), [['printer', 'w1', '1', '1', '10 min', 'lock', await address()]]);
     waiter.connection.destroy();
     assert.deepEqual(await rows('sequences'), [['ids', '9007199254740993', '1', '–']]);
     assert.deepEqual(await rows('keys'), []);
@@ -118,9 +119,12 @@ describe('the console', () => {
   it('shows the lock of a library in its database', async () => {
     await start();
     await run('SELECT 3');
+    await run('CLIENT SETNAME <i>billing');
     await run('SET job <b>ann NX PX 600000');
     const token = String(await run('KAHUNA.LOCK TOKEN job'));
-    assert.deepEqual(await rows('locks?database=3'), [['job', '<b>ann', token, '0', '10 min', 'key']]);
+    assert.deepEqual(await rows('locks?database=3'), [
+      ['job', '<b>ann', token, '0', '10 min', 'key', `<i>billing at ${await address()}`],
+    ]);
     assert.deepEqual(await rows('locks'), []);
   });
 

@@ -69,6 +69,7 @@ export const ALL_SLOTS_AT_FIRST: SlotMap = { groupOfSlot: () => 1, partitions: [
 export class TestMark implements Mark {
   group: GroupId = 0;
   index: LogIndex = 0;
+  client = '';
   readonly sessionOrder: number;
   constructor(sessionOrder: number) {
     this.sessionOrder = sessionOrder;

@@ -26,7 +26,7 @@ describe('the recovery of transactions', () => {
       commandTimeoutMs: 1_000,
       log: silentLogger,
       stats: new TransactionStats(),
-      newMark: () => ({ group: 0, index: 0, sessionOrder: 1, wrote: () => undefined }),
+      newMark: () => ({ group: 0, index: 0, sessionOrder: 1, client: '', wrote: () => undefined }),
       step: (group, command) => {
         steps.push(`${group} ${command.name}`);
         return Promise.resolve(1);

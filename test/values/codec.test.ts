@@ -86,6 +86,13 @@ const passedLock = exclusiveLock({
   acquiredAt: 6_963_200_000_000_000,
 });
 const freeLock = new Lock(258);
+const keyLock = freeLock.withKeyClient('a b');
+const withClients = ({ highestToken, grants, queue }: Lock): Lock =>
+  new Lock(
+    highestToken,
+    grants.map((grant) => ({ ...grant, client: 'a b' })),
+    queue,
+  );
 const smallHash = emptyCollection('hash').with('a', 'one').with('b\0', '').withState('\x01');
 const largeList = new LargeCollection('list', {
   id: '\x80\x81\x82\x83\x84\x85\x86\x87\x88\xff',
@@ -132,6 +139,9 @@ const values: readonly Value[] = [
   lock,
   passedLock,
   freeLock,
+  keyLock,
+  withClients(passedLock),
+  withClients(semaphore(EXPIRY)),
   createSequence({ start: 0n, increment: 1n, max: null }, 1000),
   sequenceWithAnswers(3),
   sequenceWithAnswers(ANSWERS_PER_PAGE),
@@ -166,6 +176,14 @@ describe('stored values', () => {
         '03000000000000007b68e5cf8b0100000800000000000000020000000500000002010100000061' +
         '06000000000000007b68e5cf8b0100000900000000000000010000000500000002000200000062ff' +
         '00000000000008000400000000000000',
+    );
+    assert.equal(hex(keyLock), `${hex(freeLock).slice(0, -2)}8003612062`);
+    assert.equal(hex(withClients(lock)), hex(lock).replace(/016d65ff$/, '81036120626d65ff'));
+    assert.equal(
+      hex(withClients(semaphore(EXPIRY))),
+      hex(semaphore(EXPIRY))
+        .replace('02010100000061', '0281010000000361206261')
+        .replace('02000200000062ff', '0280020000000361206262ff'),
     );
     assert.equal(waiterId('me'), 1057591081179650);
     assert.equal(hex(lock), '100007000000000000007b68e5cf8b01000000008056febc1800016d65ff');

@@ -5,7 +5,7 @@ import { EXCLUSIVE, type Grant, Lock } from '../../src/values/locks/lock.ts';
 type Fields = Pick<Grant, 'owner' | 'token' | 'expiresAtMs' | 'acquiredAt'>;
 
 export function exclusiveLock({ highestToken, ...fields }: Fields & { readonly highestToken?: number }): Lock {
-  const grant = { ...fields, terms: EXCLUSIVE, isOutdated: highestToken !== undefined };
+  const grant = { ...fields, terms: EXCLUSIVE, isOutdated: highestToken !== undefined, client: '' };
   return new Lock(highestToken ?? fields.token, Grants.from([grant]));
 }
 
@@ -13,8 +13,16 @@ export function exclusiveLock({ highestToken, ...fields }: Fields & { readonly h
 export function semaphore(expiresAtMs: number): Lock {
   const terms = { mode: 'semaphore', permits: 2, limit: 5 } as const;
   const grants = [
-    { owner: 'a', terms, token: 3, expiresAtMs, acquiredAt: 8, isOutdated: true },
-    { owner: 'b\xff', terms: { ...terms, permits: 1 }, token: 6, expiresAtMs, acquiredAt: 9, isOutdated: false },
+    { owner: 'a', terms, token: 3, expiresAtMs, acquiredAt: 8, isOutdated: true, client: '' },
+    {
+      owner: 'b\xff',
+      terms: { ...terms, permits: 1 },
+      token: 6,
+      expiresAtMs,
+      acquiredAt: 9,
+      isOutdated: false,
+      client: '',
+    },
   ];
   return new Lock(7, Grants.from(grants), [2 ** 51, 4]);
 }
@@ -22,7 +30,7 @@ export function semaphore(expiresAtMs: number): Lock {
 /** The grant of one permit to the owner `o<token>`. */
 export function permit(token: number, expiresAtMs: number): Grant {
   const terms = { mode: 'semaphore', permits: 1, limit: 2_000 } as const;
-  return { owner: `o${token}`, terms, token, expiresAtMs, acquiredAt: 9, isOutdated: false };
+  return { owner: `o${token}`, terms, token, expiresAtMs, acquiredAt: 9, isOutdated: false, client: '' };
 }
 
 /** A semaphore whose grants are in pages, with one waiter. */

@@ -12,7 +12,7 @@ import { fieldTable, mapOf, type Row, rowsOf, rowTable } from './tables.ts';
 const LOCK = 'KAHUNA.LOCK';
 const SEMAPHORE = 'KAHUNA.SEMAPHORE';
 const SEQ = 'KAHUNA.SEQ';
-const HOLDER_COLUMNS = ['owner', 'token', 'permits', 'ttl', 'acquired-at'];
+const HOLDER_COLUMNS = ['owner', 'token', 'permits', 'ttl', 'acquired-at', 'address', 'client-name'];
 /** Commands at the end of a longer pipeline wait so long that they fill the slow log. */
 const PIPELINE_COUNT = 16;
 
@@ -38,7 +38,7 @@ const LOCKS: LeaseFamily = {
   family: LOCK,
   noun: 'lock',
   argument: '<resource>',
-  columns: ['owner', 'token', 'ttl', 'waiters', 'acquired-at', 'mode', 'holders', 'kind'],
+  columns: ['owner', 'token', 'ttl', 'waiters', 'acquired-at', 'mode', 'holders', 'kind', 'address', 'client-name'],
 };
 
 const SEMAPHORES: LeaseFamily = {

@@ -273,6 +273,7 @@ export class NodeComponents {
       commandTimeoutMs,
       replicas,
       peers: remoteLeaders,
+      namesClient: (job) => job.mayTakeLock(settings.values['lock-keys'] !== '') && version.has('libraryLocks'),
       alarm,
       pubsub: this.pubsub,
       progress: this.progress,

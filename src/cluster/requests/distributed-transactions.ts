@@ -318,6 +318,7 @@ export class DistributedTransactions implements Participants {
 
   runIn(group: GroupId, calls: readonly JobCall[], { protocol, isNoTouch, mark }: Request): Promise<Reply> {
     const own = this.newMark();
+    own.client = mark.client;
     const [call = null] = calls;
     return new Promise((resolve) => {
       this.#host.router.submitToGroup(group, {

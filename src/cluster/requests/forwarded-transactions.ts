@@ -58,6 +58,7 @@ export class ForwardedTransactions {
     const deadlineMs = job.deadlineMs - ANSWER_MARGIN_TIMEOUTS * commandTimeoutMs;
     const { call, transaction } = calls;
     const request = { call, transaction, protocol, isNoTouch, isCombined, deadlineMs, mark: coordinator.newMark() };
+    request.mark.client = job.client;
     const { ms, remembered } = sent.first;
     const first = { sinceMs: clock.monotonicMs() - job.waitedMs, ms, remembered };
     const { group, term } = leader;

@@ -101,6 +101,7 @@ export class Forwarder implements JobOwner {
     job.isUnblocked = request.isUnblocked;
     job.isNoTouch = request.isNoTouch;
     job.waitedMs = request.waitedMs;
+    job.client = request.client;
     if (request.isSupported) job.supporter = from;
     this.#jobsOf(from).set(counter, job);
     this.#take(job);

@@ -3,8 +3,9 @@
  *
  *   request: u32 group | u64 term | u64 counter | u32 session order | u8 flags (1 = may have been applied before,
  *            2 = transaction, 4 = waits no more, 8 = touches no key, 16 = has waited,
- *            32 = the sender supports the leader) | u8 protocol | u32 remaining ms (2^32 - 1 = no limit) |
- *            with 16: u32 ms that it has waited at earlier leaders | calls | watched keys
+ *            32 = the sender supports the leader, 64 = names its client, from cluster version 5) | u8 protocol |
+ *            u32 remaining ms (2^32 - 1 = no limit) | with 16: u32 ms that it has waited at earlier leaders |
+ *            with 64: u8 length, client | calls | watched keys
  *     calls: u32 number, each: u8 database | u8 length, command name | u32 number of arguments, each: u32 length, bytes
  *     watched keys (transactions only): u32 number, each: u8 database | u64 version | u32 length, key
  *   answer:  u64 counter | u8 outcome (0 = reply, 1 = repeat at the next leader) | u32 group | u64 term |
@@ -57,7 +58,9 @@ const FLAG_UNBLOCKED = 4;
 const FLAG_NO_TOUCH = 8;
 const FLAG_WAITED = 16;
 const FLAG_SUPPORTED = 32;
-const FLAGS_KNOWN = FLAG_RETRY | FLAG_TRANSACTION | FLAG_UNBLOCKED | FLAG_NO_TOUCH | FLAG_WAITED | FLAG_SUPPORTED;
+const FLAG_CLIENT = 64;
+const FLAGS_KNOWN =
+  FLAG_RETRY | FLAG_TRANSACTION | FLAG_UNBLOCKED | FLAG_NO_TOUCH | FLAG_WAITED | FLAG_SUPPORTED | FLAG_CLIENT;
 const WAITED_MS_MAX = 0xffff_ffff;
 const NO_LIMIT = 0xffff_ffff;
 
@@ -73,6 +76,8 @@ export interface DecodedRequest {
   readonly isSupported: boolean;
   /** Time that the request has waited for a key at earlier leaders, in whole ms. */
   readonly waitedMs: number;
+  /** See Job. */
+  readonly client: string;
   readonly protocol: Protocol;
   /** Infinity = no limit. */
   readonly remainingMs: number;
@@ -89,7 +94,7 @@ export function writeRequest(
   job: Job,
   to: { readonly group: GroupId; readonly term: Term; readonly isSupported: boolean; readonly nowMs: number },
 ): void {
-  const { call, transaction } = job;
+  const { call, transaction, client } = job;
   const waitedMs = Math.min(WAITED_MS_MAX, Math.floor(job.waitedMs));
   writer.u32(to.group);
   writer.u64(to.term);
@@ -101,12 +106,14 @@ export function writeRequest(
       (job.isUnblocked ? FLAG_UNBLOCKED : 0) |
       (job.isNoTouch ? FLAG_NO_TOUCH : 0) |
       (waitedMs > 0 ? FLAG_WAITED : 0) |
-      (to.isSupported ? FLAG_SUPPORTED : 0),
+      (to.isSupported ? FLAG_SUPPORTED : 0) |
+      (client === '' ? 0 : FLAG_CLIENT),
   );
   writer.u8(job.protocol);
   const remaining = Math.ceil(job.deadlineMs - to.nowMs);
   writer.u32(remaining >= NO_LIMIT ? NO_LIMIT : Math.max(0, remaining));
   if (waitedMs > 0) writer.u32(waitedMs);
+  if (client !== '') writeShortText(writer, client);
   if (call !== null) {
     writer.u32(1);
     writeCall(writer, call);
@@ -124,15 +131,24 @@ export function writeRequest(
 }
 
 function writeCall(writer: ByteWriter, call: JobCall): void {
-  const { name } = call.command;
   writer.u8(call.database);
-  writer.u8(name.length);
-  for (let i = 0; i < name.length; i++) writer.u8(name.charCodeAt(i));
+  writeShortText(writer, call.command.name);
   writer.u32(call.argv.length);
   for (const arg of call.argv) {
     writer.u32(arg.length);
     writer.constant(arg);
   }
+}
+
+function writeShortText(writer: ByteWriter, text: string): void {
+  writer.u8(text.length);
+  for (let i = 0; i < text.length; i++) writer.u8(text.charCodeAt(i));
+}
+
+function readShortText(reader: ByteReader): string {
+  const length = reader.u8();
+  reader.skip(length);
+  return sliceLatin1(reader.memory, reader.position - length, reader.position);
 }
 
 /** Copies what it keeps, unless the payload is its own. Throws KahunaError 'BYTES_MALFORMED' or 'REQUEST_MALFORMED'. */
@@ -155,6 +171,8 @@ export function readRequest(
   const remaining = reader.u32();
   const waitedMs = (flags & FLAG_WAITED) === 0 ? 0 : reader.u32();
   if ((flags & FLAG_WAITED) !== 0 && waitedMs === 0) throw malformed('it says that it has waited, and for 0 ms');
+  const client = (flags & FLAG_CLIENT) === 0 ? '' : readShortText(reader);
+  if ((flags & FLAG_CLIENT) !== 0 && client === '') throw malformed('it names an empty client');
   const count = reader.u32();
   const calls: JobCall[] = [];
   let unknownCommand: string | null = null;
@@ -184,6 +202,7 @@ export function readRequest(
     isNoTouch: (flags & FLAG_NO_TOUCH) !== 0,
     isSupported: (flags & FLAG_SUPPORTED) !== 0,
     waitedMs,
+    client,
     protocol,
     remainingMs: remaining === NO_LIMIT ? Number.POSITIVE_INFINITY : remaining,
     unknownCommand,
@@ -199,9 +218,7 @@ function readCall(
   commandOf: (name: string) => DataCommand | undefined,
 ): JobCall | string {
   const database = reader.u8();
-  const length = reader.u8();
-  reader.skip(length);
-  const name = sliceLatin1(reader.memory, reader.position - length, reader.position);
+  const name = readShortText(reader);
   const argv: Buffer[] = [];
   for (let left = reader.u32(); left > 0; left--) argv.push(readBuffer(reader, memory));
   const command = commandOf(name);

@@ -50,6 +50,8 @@ export interface RouterHost {
   readonly commandTimeoutMs: () => number;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly peers: RequestSender;
+  /** True if the leader must know the client of this request (Job.client). */
+  readonly namesClient?: (job: Job) => boolean;
   /** `released` publishes the messages that an answer carries, and returns the answer itself. */
   readonly pubsub: { released(reply: Reply): Reply };
   /**
@@ -177,6 +179,7 @@ export class Router implements JobOwner {
     mark.begin();
     const { node, bootEpoch } = this.#host;
     const job = new EntryJob(work, route, { owner: this, node, epoch: bootEpoch, counter: this.nextCounter() });
+    if (this.#host.namesClient?.(job) === true) job.client = mark.client;
     job.addedMs = Math.max(0, this.#host.commandTimeoutMs() - this.#startingTimeoutMs);
     if (job.mayBlock || work.sinceMs !== undefined) {
       const nowMs = this.#host.clock.monotonicMs();

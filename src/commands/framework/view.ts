@@ -305,6 +305,8 @@ export interface Fetching {
 interface Request {
   /** Protocol of whoever will read the reply. */
   protocol: Protocol;
+  /** Who has sent it (values/locks/client.ts). Empty if it cannot take a lock, or if the cluster cannot store that yet. */
+  readonly client: string;
   /** False if the command must finish without pausing. */
   mayPause: boolean;
   /** The evaluation has held the thread for long enough: it continues in a later tick (steps.ts). */

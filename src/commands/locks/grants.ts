@@ -105,18 +105,27 @@ export function grant(view: View, resource: string, lock: Lock | undefined, clai
   const grants = liveGrants(view, resource, lock);
   const own = grants.of(owner);
   if (lock !== undefined && own !== undefined) {
-    putGrants(view, resource, lock, grants.with(renewed(own, expiresAtMs)));
+    putGrants(view, resource, lock, grants.with(renewed(own, expiresAtMs, view.client || own.client)));
     return own.token;
   }
   const token = nextToken(view, resource, lock);
-  const granted = { owner, terms, token, expiresAtMs, acquiredAt: view.timestamp, isOutdated: false };
+  const granted = {
+    owner,
+    terms,
+    token,
+    expiresAtMs,
+    acquiredAt: view.timestamp,
+    isOutdated: false,
+    client: view.client,
+  };
   putLock(view, resource, new Lock(token, toStore(view, grants.with(granted)), lock && without(lock.queue, owner)));
   return token;
 }
 
 /** The new lease may also be shorter. A spread would take several times as long. */
-export function renewed({ owner, terms, token, acquiredAt, isOutdated }: Grant, expiresAtMs: number): Grant {
-  return { owner, terms, token, expiresAtMs, acquiredAt, isOutdated };
+export function renewed(own: Grant, expiresAtMs: number, client = own.client): Grant {
+  const { owner, terms, token, acquiredAt, isOutdated } = own;
+  return { owner, terms, token, expiresAtMs, acquiredAt, isOutdated, client };
 }
 
 function without(queue: readonly number[], owner: string): readonly number[] {

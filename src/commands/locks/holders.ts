@@ -5,6 +5,7 @@
 import { msOfTimestamp } from '../../base/hlc.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { isCollection } from '../../values/codec.ts';
+import { partsOfClient } from '../../values/locks/client.ts';
 import { type Grant, HOLDERS_MAX, type Lock } from '../../values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
 import { type KeyRef, openElements } from '../collections/elements.ts';
@@ -24,6 +25,7 @@ export interface Holder {
   /** -1 for a key without a TTL. */
   readonly ttlMs: number;
   readonly acquiredAtWallMs: number;
+  readonly client: string;
 }
 
 export type Fields = readonly (readonly [string, Reply])[];
@@ -54,6 +56,7 @@ export function holdersOfKey(view: View, name: KeyRef, lock: Lock | undefined): 
     permits: 1,
     ttlMs: found.expiresAtMs === 0 ? -1 : found.expiresAtMs - nowMs,
     acquiredAtWallMs: toWall(view, keyAcquiredAtMs(lock, nowMs), name),
+    client: lock.keyClient,
   };
   const owners = ownersOfKey(view, name, found);
   return (owners.length === 0 ? [null] : owners).map((owner) => ({ owner, ...lease }));
@@ -71,6 +74,7 @@ export function holderOfGrant(view: View, key: string, grant: Grant): Holder {
     permits: grant.terms.permits,
     ttlMs: grant.expiresAtMs - view.nowOf(LOCK_NAMESPACE, key),
     acquiredAtWallMs: toWall(view, msOfTimestamp(grant.acquiredAt), { namespace: LOCK_NAMESPACE, key }),
+    client: grant.client,
   };
 }
 
@@ -78,5 +82,13 @@ export function leaseFields({ ttlMs, acquiredAtWallMs }: Holder): Fields {
   return [
     ['ttl', ttlMs],
     ['acquired-at', acquiredAtWallMs],
+  ];
+}
+
+export function clientFields({ client }: Holder): Fields {
+  const { address, name } = partsOfClient(client);
+  return [
+    ['address', address],
+    ['client-name', name],
   ];
 }

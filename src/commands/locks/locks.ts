@@ -8,7 +8,7 @@ import { claimArguments, hasOption, readClaim, readResources, waitMsOf } from '.
 import { defineBreak } from './break.ts';
 import { defineToken, fence } from './fencing.ts';
 import { grant, maybeWait, obstacle } from './grants.ts';
-import { type Fields, leaseFields } from './holders.ts';
+import { clientFields, type Fields, leaseFields } from './holders.ts';
 import { findLock } from './lock-tokens.ts';
 import {
   defineAcquire,
@@ -66,7 +66,7 @@ const macquire = defineCommand({
 
 const info = defineInfo(
   LOCKS,
-  'Returns the owner, fencing token, expiry and number of waiters of a lock, and all holders of a shared one, or nil if it is free.',
+  'Returns the owner, token, expiry, number of waiters, kind and client of a lock, and all holders of a shared one, or nil if it is free.',
   (holders) => {
     const { kind, mode, first, waiterCount } = holders;
     const several: Fields =
@@ -83,6 +83,7 @@ const info = defineInfo(
       ['waiters', waiterCount],
       ...several,
       ['kind', kind],
+      ...clientFields(first),
     ];
   },
 );

@@ -23,7 +23,15 @@ import {
   waitMsOf,
 } from './arguments.ts';
 import { grant, liveGrants, maybeWait, obstacle, putGrants, renewed } from './grants.ts';
-import { type Fields, findLockKey, type Holder, holderOfGrant, holdersOfKey, leaseFields } from './holders.ts';
+import {
+  clientFields,
+  type Fields,
+  findLockKey,
+  type Holder,
+  holderOfGrant,
+  holdersOfKey,
+  leaseFields,
+} from './holders.ts';
 import { findLock } from './lock-tokens.ts';
 
 export const WAITERS_SHOWN_MAX = 100;
@@ -165,7 +173,13 @@ export function defineInfo(
 export function holdersReply({ all }: Holders): Reply {
   return all.map(
     (held) =>
-      new MapReply([['owner', held.owner], ['token', held.token], ['permits', held.permits], ...leaseFields(held)]),
+      new MapReply([
+        ['owner', held.owner],
+        ['token', held.token],
+        ['permits', held.permits],
+        ...leaseFields(held),
+        ...clientFields(held),
+      ]),
   );
 }
 

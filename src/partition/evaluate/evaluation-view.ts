@@ -68,6 +68,7 @@ export class EvaluationView implements View {
   /** The clock's time, except under the global lock (partition-wide/global-lock-specs.ts). */
   nowMs = 0;
   protocol: Protocol = 2;
+  client = '';
   waits = 0;
   remembered = '';
   firstRunMs = 0;
@@ -165,6 +166,7 @@ export class EvaluationView implements View {
     this.reads.begin();
     this.participants.own = null;
     this.protocol = protocol;
+    this.client = '';
     this.waits = 0;
     this.remembered = '';
     this.firstRunMs = nowMs;

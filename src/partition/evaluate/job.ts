@@ -77,6 +77,8 @@ export class Job implements RequestId {
   isUnblocked = false;
   /** Reading a key does not count as an access to it (CLIENT NO-TOUCH). */
   isNoTouch = false;
+  /** See View. */
+  client = '';
   /**
    * While the job is submitted: the node that sent it, if that node supports this leader (raft/read-index.ts); else 0.
    */
@@ -174,6 +176,12 @@ export class Job implements RequestId {
     const { origin, flags, keyUses } = this.call.command;
     const mayTake = keyUses[0] === TAKES || (flags.includes('blocking') && flags.includes('write'));
     return mayTake && origin === 'client';
+  }
+
+  /** Unless `lock-keys` is set, a lock has a lease, so the frequent writes that set no time cannot take one. */
+  mayTakeLock(hasLockKeys: boolean): boolean {
+    const { call } = this;
+    return (call === null || hasLockKeys || call.argv.length >= call.command.tellsTimeFrom) && this.mayWrite;
   }
 
   /** False only if none of its commands can change anything; a script may write. */

@@ -118,6 +118,7 @@ export class Evaluator {
     view.mayWait = job.call !== null && !job.isUnblocked;
     view.isUnblocked = job.isUnblocked;
     view.isNoTouch = job.isNoTouch;
+    view.client = job.client;
     if (job.firstRunMs === 0) job.firstRunMs = view.nowMs - Math.floor(job.waitedMs);
     view.firstRunMs = job.firstRunMs;
     view.waits = job.waits;

@@ -80,7 +80,9 @@ export class LockObserver {
         (lockKeys === null
           ? before.isClaimed || resident.isClaimed
           : resident.namespace < DATABASE_COUNT && lockKeys(resident.key));
-      if (mayBeLock && changes?.has(resident) !== true) (changes ??= new Map()).set(resident, before);
+      if (!mayBeLock) continue;
+      changes ??= new Map<ResidentKey, UndoRecord>();
+      if (!changes.has(resident)) changes.set(resident, before);
     }
     return changes;
   }

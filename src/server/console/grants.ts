@@ -11,7 +11,7 @@ const HOLDERS_SHOWN_MAX = 20;
 
 export const locks = viewOf({
   title: 'Locks',
-  columns: ['Resource', 'Owner', 'Token', 'Waiters', 'Lease ends in', 'Kind'],
+  columns: ['Resource', 'Owner', 'Token', 'Waiters', 'Lease ends in', 'Kind', 'Client'],
   scan: ['KAHUNA.LOCK', 'LIST'],
   questions: (name) => [['KAHUNA.LOCK', 'INFO', name]],
   cells: ([reply]) => {
@@ -25,6 +25,7 @@ export const locks = viewOf({
       shown(lock.get('waiters')),
       shownLease(holder),
       shown(lock.get('kind')),
+      shownClient(holder),
     ];
   },
   details: async (listed, sources) => [
@@ -66,6 +67,12 @@ function shownLease(holder: Fields): string {
   return holder.get('ttl') === -1 ? 'never' : shownDuration(holder.get('ttl'));
 }
 
+function shownClient(holder: Fields): string {
+  const address = shown(holder.get('address'));
+  const name = holder.get('client-name') ?? null;
+  return name === null ? address : `${shown(name)} at ${address}`;
+}
+
 /** None if no name has a list of holders. `extra` has the titles and the fields of further columns. */
 function holderTables(
   listed: readonly Listed[],
@@ -78,11 +85,16 @@ function holderTables(
     holders
       .slice(0, HOLDERS_SHOWN_MAX)
       .map(fieldsOf)
-      .map((holder) => [shown(name), ...fields.map((field) => shown(holder.get(field))), shownLease(holder)]),
+      .map((holder) => [
+        shown(name),
+        ...fields.map((field) => shown(holder.get(field))),
+        shownLease(holder),
+        shownClient(holder),
+      ]),
   );
   if (rows.length === 0) return [];
   const isCut = lists.some(({ holders }) => holders.length > HOLDERS_SHOWN_MAX);
-  const columns = [nameColumn, 'Owner', 'Token', ...extra.map(([title]) => title), 'Lease ends in'];
+  const columns = [nameColumn, 'Owner', 'Token', ...extra.map(([title]) => title), 'Lease ends in', 'Client'];
   return [
     {
       title: 'Holders',

@@ -3,6 +3,7 @@
  * learn whether it may take the fast path.
  */
 import type { Timestamp } from '../../base/ids.ts';
+import { clientText } from '../../values/locks/client.ts';
 import type { Connection } from '../../base/platform.ts';
 import type { OpenTransaction } from '../../cluster/api.ts';
 import type { PartitionDescription } from '../../cluster/status.ts';
@@ -50,7 +51,7 @@ export abstract class SessionState implements Asker {
   readonly connection: Connection;
   protocol: Protocol = 2;
   database = 0;
-  name = '';
+  #name = '';
   /** AUTH or HELLO has failed at least once. */
   hasFailedAuthentication = false;
   libraryName = '';
@@ -105,8 +106,18 @@ export abstract class SessionState implements Asker {
   constructor(context: ServerContext, connection: Connection) {
     this.context = context;
     this.connection = connection;
+    this.name = '';
     this.#user = context.users.default;
     this.setUser(this.#user);
+  }
+
+  get name(): string {
+    return this.#name;
+  }
+
+  set name(name: string) {
+    this.#name = name;
+    this.mark.client = clientText(this.connection.remoteAddress, name);
   }
 
   get watched(): readonly WatchedKey[] {

@@ -61,6 +61,7 @@ export async function forward(
   const { request, first } = candidate;
   const deadlineMs = Math.min(request.deadlineMs, participants.clock.monotonicMs() + participants.commandTimeoutMs);
   const mark = participants.newMark();
+  mark.client = request.mark.client;
   const options = { deadlineMs, mark, sinceMs: first.sinceMs };
   participants.stats.forwarded++;
   const reply = await participants.step(group, forwardSpec, sentOf(candidate, isIndependent), options);

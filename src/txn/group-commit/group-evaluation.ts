@@ -19,7 +19,7 @@ import { type Attempt, KeySet } from '../attempt.ts';
 import { type Result, waitAfter } from '../attempt-result.ts';
 import type { Evaluation, Lack } from '../evaluate.ts';
 import { Evaluator } from '../evaluator.ts';
-import type { Participants } from '../participants.ts';
+import { clientOf, type Participants } from '../participants.ts';
 import { Prefetch } from '../prefetch.ts';
 import { Reconnaissance } from '../reconnaissance.ts';
 import { showsRevisions, TransactionView } from '../transaction-view.ts';
@@ -230,6 +230,7 @@ export class GroupEvaluation {
   #begin({ request, first }: Member): void {
     const view = this.#view;
     view.next(request.protocol);
+    view.client = clientOf(this.#tools.participants, request.mark);
     view.outbox.clear();
     view.mayWait = request.call !== null;
     view.firstAttemptMs = first.ms;

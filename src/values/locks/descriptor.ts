@@ -17,25 +17,31 @@
  *   key record:  u64 highest token ≥ 1 | u32 number of pages ≥ 3
  *   page 0:      u32 length of the queue | u64 for each waiter
  *   other pages: u32 number of grants | grants
+ *
+ * With cluster version 5, `state` and `isOutdated` may have the bit HAS_CLIENT. Then `u8 length ≥ 1 | client` comes before
+ * the owner's bytes, or ends the record of a free lock.
  */
 import { assert } from '../../base/assert.ts';
 import { ByteReader, putU32, putU64 } from '../../base/bytes.ts';
 import { writeLatin1 } from '../../base/latin1.ts';
 import { type Assembly, malformed, type Paging, readAll, type TypeDescriptor, WORD_BYTES } from '../descriptor.ts';
 import { latin1 } from '../string.ts';
+import { storedClientBytes } from './client.ts';
 import { type Grant, LOCK_MODES } from './grant.ts';
-import { Grants, pageNumberOf } from './grants.ts';
+import { Grants, NO_GRANTS, pageNumberOf } from './grants.ts';
 import { EXCLUSIVE, HOLDERS_MAX, Lock, QUEUE_MAX } from './lock.ts';
 
 /** `passed`: the lock is held, and a higher token was granted since. */
 const STATES = { free: 0, held: 1, passed: 2, general: 3 } as const;
+const HAS_CLIENT = 0x80;
 const HEADER_BYTES = 25;
 const STORED_GRANT_BYTES = 38;
-const LOCK_BYTES = 64;
-/** With its terms, its numbers on the heap, its share of the array, and the owner's string without its characters. */
-const GRANT_BYTES = 184;
+const LOCK_BYTES = 72;
+/** With its terms, its numbers on the heap, its share of the array, and its strings without their characters. */
+const GRANT_BYTES = 208;
 /** An object of the class Grants, with its numbers on the heap. */
 const GRANTS_BYTES = 128;
+const STRING_BYTES = 24;
 const PAGED_HEADER_BYTES = 12;
 const COUNT_BYTES = 4;
 /** The queue, and two pages of grants. */
@@ -66,9 +72,8 @@ export const lockDescriptor: TypeDescriptor<'lock', Lock> = {
   size(lock) {
     if (lock.grants.isPaged) return PAGED_HEADER_BYTES;
     const state = stateOf(lock);
-    if (state === STATES.free) return HEADER_BYTES;
-    if (state !== STATES.general)
-      return HEADER_BYTES + (state === STATES.passed ? 8 : 0) + (lock.grants.any?.owner.length ?? 0);
+    if (state === STATES.free) return HEADER_BYTES + storedClientBytes(lock.keyClient);
+    if (state !== STATES.general) return HEADER_BYTES + (state === STATES.passed ? 8 : 0) + lock.grants.textBytes;
     return HEADER_BYTES + storedBytes(lock.grants) + 8 * lock.queue.length;
   },
   write(target, offset, lock) {
@@ -82,18 +87,22 @@ export const lockDescriptor: TypeDescriptor<'lock', Lock> = {
     target[offset + 24] = state;
     if (state === STATES.general) return writeGeneral(target, offset, lock);
     const grant = lock.grants.any;
+    const client = grant?.client ?? lock.keyClient;
+    if (client !== '') target[offset + 24] = state | HAS_CLIENT;
     putU64(target, offset, grant?.token ?? lock.highestToken);
     putU64(target, offset + 8, grant?.expiresAtMs ?? 0);
     putU64(target, offset + 16, grant?.acquiredAt ?? 0);
     if (state === STATES.passed) putU64(target, offset + HEADER_BYTES, lock.highestToken);
-    return writeLatin1(target, offset + HEADER_BYTES + (state === STATES.passed ? 8 : 0), grant?.owner ?? '');
+    const at = writeClient(target, offset + HEADER_BYTES + (state === STATES.passed ? 8 : 0), client);
+    return writeLatin1(target, at, grant?.owner ?? '');
   },
   read(reader) {
     const token = reader.u64();
     const expiresAtMs = reader.u64();
     const acquiredAt = reader.u64();
-    const state = reader.u8();
-    if (state > STATES.general) throw malformed(`a lock in state ${state}`);
+    const flags = reader.u8();
+    const state = flags & ~HAS_CLIENT;
+    if (state >= STATES.general && flags !== STATES.general) throw malformed(`a lock in state ${flags}`);
     if (token === 0) throw malformed('a lock without a token');
     if (state === STATES.general) return readGeneral(reader, token, expiresAtMs, acquiredAt);
     const isOutdated = state === STATES.passed;
@@ -101,19 +110,20 @@ export const lockDescriptor: TypeDescriptor<'lock', Lock> = {
     const isHeld = state !== STATES.free;
     if (isOutdated && highestToken <= token) throw malformed('a lock of a token that was not passed');
     if ((expiresAtMs === 0) === isHeld || (acquiredAt === 0) === isHeld) throw malformed('a lock contradicts itself');
-    if (!isHeld) return new Lock(token);
+    const client = readClient(reader, flags);
+    if (!isHeld) return new Lock(token, NO_GRANTS, [], client);
     const owner = latin1(reader.rest());
-    const grant = { owner, terms: EXCLUSIVE, token, expiresAtMs, acquiredAt, isOutdated };
+    const grant = { owner, terms: EXCLUSIVE, token, expiresAtMs, acquiredAt, isOutdated, client };
     return new Lock(highestToken, Grants.from([grant]));
   },
   paging,
-  memoryBytes({ grants, queue }) {
-    const bytes = LOCK_BYTES + WORD_BYTES * queue.length;
+  memoryBytes({ grants, queue, keyClient }) {
+    const bytes = LOCK_BYTES + WORD_BYTES * queue.length + (keyClient === '' ? 0 : STRING_BYTES + keyClient.length);
     if (grants.length === 0) return bytes;
-    return bytes + GRANTS_BYTES * (1 + grants.pages.length) + GRANT_BYTES * grants.length + grants.ownerBytes;
+    return bytes + GRANTS_BYTES * (1 + grants.pages.length) + GRANT_BYTES * grants.length + grants.textBytes;
   },
-  withExpiries: ({ highestToken, grants, queue }, convert) =>
-    new Lock(highestToken, withExpiries(grants, convert), queue),
+  withExpiries: ({ highestToken, grants, queue, keyClient }, convert) =>
+    new Lock(highestToken, withExpiries(grants, convert), queue, keyClient),
   advanced: (lock, count, tokenFloor) => lock.passedBy(Math.max(lock.highestToken + count, tokenFloor)),
 };
 
@@ -142,24 +152,37 @@ function encodePage(page: Page): Uint8Array {
   return target;
 }
 
-function storedBytes({ length, ownerBytes }: Grants): number {
-  return STORED_GRANT_BYTES * length + ownerBytes;
+function storedBytes({ length, textBytes }: Grants): number {
+  return STORED_GRANT_BYTES * length + textBytes;
 }
 
 function writeGrants(target: Uint8Array, offset: number, grants: Grants): number {
   let at = offset;
-  for (const { owner, terms, token, expiresAtMs, acquiredAt, isOutdated } of grants.inOrder()) {
+  for (const { owner, terms, token, expiresAtMs, acquiredAt, isOutdated, client } of grants.inOrder()) {
     putU64(target, at, token);
     putU64(target, at + 8, expiresAtMs);
     putU64(target, at + 16, acquiredAt);
     putU32(target, at + 24, terms.permits);
     putU32(target, at + 28, terms.limit);
     target[at + 32] = LOCK_MODES.indexOf(terms.mode);
-    target[at + 33] = isOutdated ? 1 : 0;
+    target[at + 33] = (isOutdated ? 1 : 0) | (client === '' ? 0 : HAS_CLIENT);
     putU32(target, at + 34, owner.length);
-    at = writeLatin1(target, at + STORED_GRANT_BYTES, owner);
+    at = writeLatin1(target, writeClient(target, at + STORED_GRANT_BYTES, client), owner);
   }
   return at;
+}
+
+function writeClient(target: Uint8Array, offset: number, client: string): number {
+  if (client === '') return offset;
+  target[offset] = client.length;
+  return writeLatin1(target, offset + 1, client);
+}
+
+function readClient(reader: ByteReader, flags: number): string {
+  if ((flags & HAS_CLIENT) === 0) return '';
+  const client = latin1(reader.bytes(reader.u8()));
+  if (client === '') throw malformed('a lock with an empty client');
+  return client;
 }
 
 function writeQueue(target: Uint8Array, offset: number, queue: Lock['queue']): number {
@@ -234,9 +257,12 @@ function readGrant(reader: ByteReader): Grant {
   const permits = reader.u32();
   const limit = reader.u32();
   const mode = LOCK_MODES[reader.u8()];
-  const outdated = reader.u8();
-  const owner = latin1(reader.bytes(reader.u32()));
+  const flags = reader.u8();
+  const outdated = flags & ~HAS_CLIENT;
+  const ownerBytes = reader.u32();
+  const client = readClient(reader, flags);
+  const owner = latin1(reader.bytes(ownerBytes));
   if (mode === undefined || outdated > 1 || permits < 1 || permits > limit || expiresAtMs === 0 || acquiredAt === 0)
     throw malformed('a grant contradicts itself');
-  return { owner, terms: { mode, permits, limit }, token, expiresAtMs, acquiredAt, isOutdated: outdated === 1 };
+  return { owner, terms: { mode, permits, limit }, token, expiresAtMs, acquiredAt, isOutdated: outdated === 1, client };
 }

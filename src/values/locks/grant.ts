@@ -23,6 +23,8 @@ export interface Grant {
   readonly acquiredAt: Timestamp;
   /** A later token may have been granted regardless of this grant: by SET NX, or before a restore. */
   readonly isOutdated: boolean;
+  /** See client.ts. */
+  readonly client: string;
 }
 
 /** What is held: a lock of KAHUNA.LOCK, permits of a semaphore, or the key of a lock library. */

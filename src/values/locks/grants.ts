@@ -16,6 +16,7 @@
  */
 import { mustExist } from '../../base/assert.ts';
 import { hashOfName } from '../../base/name-hash.ts';
+import { storedClientBytes } from './client.ts';
 import type { Grant } from './grant.ts';
 
 /** The average above which a page is added. One is removed below half of it. It is not part of the stored format. */
@@ -36,8 +37,8 @@ export class Grants {
   /** Partition times (ms) at which the first and the last grant lapse; Infinity and 0 if there is none. */
   readonly firstEndMs: number;
   readonly lastEndMs: number;
-  /** The total length of the owners' names. */
-  readonly ownerBytes: number;
+  /** The stored size of the owners and their clients. */
+  readonly textBytes: number;
   private readonly list: readonly Grant[];
 
   /** `list` must be in the order of its tokens. */
@@ -56,10 +57,10 @@ export class Grants {
     let lowestLimit = Number.POSITIVE_INFINITY;
     let firstEndMs = Number.POSITIVE_INFINITY;
     let lastEndMs = 0;
-    let ownerBytes = 0;
-    for (const { owner, terms, expiresAtMs } of list) {
+    let textBytes = 0;
+    for (const { owner, terms, expiresAtMs, client } of list) {
       permits += terms.permits;
-      ownerBytes += owner.length;
+      textBytes += owner.length + storedClientBytes(client);
       if (terms.limit < lowestLimit) lowestLimit = terms.limit;
       if (expiresAtMs < firstEndMs) firstEndMs = expiresAtMs;
       if (expiresAtMs > lastEndMs) lastEndMs = expiresAtMs;
@@ -68,7 +69,7 @@ export class Grants {
       length += page.length;
       any ??= page.any;
       permits += page.permits;
-      ownerBytes += page.ownerBytes;
+      textBytes += page.textBytes;
       if (page.lowestLimit < lowestLimit) lowestLimit = page.lowestLimit;
       if (page.firstEndMs < firstEndMs) firstEndMs = page.firstEndMs;
       if (page.lastEndMs > lastEndMs) lastEndMs = page.lastEndMs;
@@ -81,7 +82,7 @@ export class Grants {
     this.lowestLimit = lowestLimit;
     this.firstEndMs = firstEndMs;
     this.lastEndMs = lastEndMs;
-    this.ownerBytes = ownerBytes;
+    this.textBytes = textBytes;
   }
 
   get isPaged(): boolean {

@@ -27,11 +27,14 @@ export class Lock {
   readonly grants: Grants;
   /** The first waiters in their order, by `waiterId`: a copy for the next leader (partition/leader/lock-order.ts). */
   readonly queue: readonly number[];
+  /** The client whose key got the highest token (client.ts). Empty if there are grants or waiters. */
+  readonly keyClient: string;
 
-  constructor(highestToken: number, grants: Grants = NO_GRANTS, queue: readonly number[] = NO_QUEUE) {
+  constructor(highestToken: number, grants: Grants = NO_GRANTS, queue: readonly number[] = NO_QUEUE, keyClient = '') {
     this.highestToken = highestToken;
     this.grants = grants.length === 0 ? NO_GRANTS : grants;
     this.queue = queue.length === 0 ? NO_QUEUE : queue;
+    this.keyClient = grants.length === 0 && queue.length === 0 ? keyClient : '';
   }
 
   get type(): 'lock' {
@@ -46,6 +49,10 @@ export class Lock {
   /** The grants that have not lapsed at this partition time. */
   grantsAt(nowMs: number): Grants {
     return this.grants.liveAt(nowMs);
+  }
+
+  withKeyClient(client: string): Lock {
+    return new Lock(this.highestToken, this.grants, this.queue, client);
   }
 
   /** The lock after tokens up to this one went to others. Its owners keep their leases, but fences refuse them. */

@@ -98,6 +98,7 @@ export function requestBytes(fields: {
     counter: 9,
   });
   job.waitedMs = isTransaction ? 250 : 0;
+  job.client = isTransaction ? 'host:1 name' : '';
   const writer = new ByteWriter(64);
   writeRequest(writer, job, { group, term, isSupported: isTransaction, nowMs: 0 });
   return writer.finishCopy();
@@ -119,8 +120,8 @@ function requestAgain(input: Buffer): Uint8Array {
     epoch: 1,
     counter,
   });
-  const { isRetry, isUnblocked, isNoTouch, isSupported, waitedMs } = decoded;
-  Object.assign(job, { isRetry, isUnblocked, isNoTouch, waitedMs });
+  const { isRetry, isUnblocked, isNoTouch, isSupported, waitedMs, client } = decoded;
+  Object.assign(job, { isRetry, isUnblocked, isNoTouch, waitedMs, client });
   const writer = new ByteWriter(64);
   writeRequest(writer, job, { group, term, isSupported, nowMs: 0 });
   return writer.finishCopy();

@@ -63,6 +63,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
   /** The commit timestamp is chosen at the commit. */
   readonly revision = 0;
   protocol: Protocol = 2;
+  client = '';
   countsLookups = false;
   /** Counted look-ups of this request that found a key, and that did not. */
   hits = 0;
