@@ -107,7 +107,7 @@ describe('locks', () => {
     client.line('KAHUNA.LOCK ACQUIRE r alice PX 100');
     client.view.waiters.set('r', 1);
     assert.equal(client.line('KAHUNA.LOCK ACQUIRE r alice PX 100'), ':1');
-    assert.equal(client.line('KAHUNA.LOCK INFO r').endsWith('"waiters", :1]'), true);
+    assert.match(client.line('KAHUNA.LOCK INFO r'), /"waiters", :1,/);
     client.view.advance(100);
     assert.equal(client.line('KAHUNA.LOCK ACQUIRE r carol PX 100'), 'nil');
     assert.equal(client.line('KAHUNA.LOCK ACQUIRE r carol PX 100 WAIT 40'), 'parked until +40');

@@ -33,7 +33,7 @@ describe('a resource with many holders', () => {
   /** The numbers in the names of the holders, oldest first. */
   async function holders(options = ''): Promise<number[]> {
     const info = (await scene.ask(`KAHUNA.LOCK INFO ${R} ${options}`.trim())) as Reply[];
-    return (info.at(-1) as string[][]).map(([, owner]) => Number(owner.slice(1)));
+    return (info[info.indexOf('holders') + 1] as string[][]).map(([, owner]) => Number(owner.slice(1)));
   }
 
   async function waiter(owner: string): Promise<TestClient> {

@@ -4,7 +4,7 @@
  *
  * Hot path (bench: compat/bench, GET): plain fields, changed once per evaluation.
  */
-import { createLockStats } from './lock-stats.ts';
+import { createLockStats } from '../../commands/locks/lock-stats.ts';
 
 export class KeyspaceStats {
   /** Look-ups of commands that read keys, as Redis counts them: found, and not found. */

@@ -1,5 +1,5 @@
 /** Counts the refusals and waits of requests for locks and permits, at the node of their client. */
-import type { LockStats } from '../../partition/evaluate/lock-stats.ts';
+import type { LockStats } from '../../commands/locks/lock-stats.ts';
 import { decodedReply } from '../../cluster/requests/decoded-reply.ts';
 import { ErrorReply, NullArray, type Reply } from '../../resp/reply.ts';
 import type { LockKind } from '../../values/locks/grant.ts';

@@ -4,7 +4,7 @@
  */
 import { msOfTimestamp } from '../../base/hlc.ts';
 import type { Placement } from '../../cluster/rebalancing-api.ts';
-import { DURATION_BOUNDS_MS, type Durations, type LockCounts } from '../../partition/evaluate/lock-stats.ts';
+import { DURATION_BOUNDS_MS, type Durations, type LockCounts } from '../../commands/locks/lock-stats.ts';
 import { LOCK_KINDS, type LockKind } from '../../values/locks/grant.ts';
 import { clusterHealth } from '../cluster-view.ts';
 import type { CommandEntry } from '../command-entry.ts';

@@ -78,7 +78,8 @@ export class ManyHolders {
     const { name, stage } = this.#actor;
     const { outcome } = await this.#actor.call(this.#command, 'INFO', name);
     if (outcome.kind !== 'ok') return;
-    const holders = (Array.isArray(outcome.reply) ? outcome.reply.at(-1) : []) as readonly (readonly Reply[])[];
+    const { reply } = outcome;
+    const holders = (Array.isArray(reply) ? reply[reply.indexOf('holders') + 1] : []) as readonly (readonly Reply[])[];
     const found = holders.filter(([, owner]) => !this.#uncertain.has(String(owner)));
     const isSame = found.every(([, owner, , token]) => this.#tokens.get(String(owner)) === token);
     if (!isSame || found.length !== this.#tokens.size)
