@@ -71,17 +71,20 @@ describe('sub-commands of kahuna-cli on a cluster', () => {
     await run('locks release é --owner ann');
     await run('locks info é', 4);
     assert.equal(await run('locks token é'), '1');
+    assert.deepEqual(await column('locks', 'name'), ['b', 'c']);
     await run('locks break b --owner ann', 4);
     assert.equal(await run('locks break b'), '1');
     await run('locks break b', 4);
-    assert.deepEqual(await column('locks', 'name'), ['b', 'c']);
   });
 
   it('shared locks', async () => {
     for (const owner of ['ann', 'bob']) await run(`locks acquire shared --owner ${owner} --ttl 1h --shared`);
     await run('locks acquire shared --owner eve --ttl 1h', 4);
-    assert.match(await run('locks --match shared'), /\nshared +ann +1 .* shared +2$/);
-    assert.match(await run('locks info shared'), /^holders +2\n\nowner +token.*\nann +1 .*\nbob +2 /m);
+    assert.match(await run('locks --match shared'), /\nshared +ann +1 .* shared +2 +lock +127\.0\.0\.1:\d+ +-$/);
+    assert.match(
+      await run('locks info shared'),
+      /^holders +2\nkind +lock\naddress .*\nclient-name +-\n\nowner +token.*\nann +1 .*\nbob +2 /m,
+    );
   });
 
   it('semaphores', async () => {
