@@ -5,6 +5,6 @@ import { ErrorReply } from './reply.ts';
 export const DATA_FULL = new ErrorReply("OOM command not allowed when used memory > 'max-data-size'.");
 /** A policy is set, but nothing can be evicted. Clients match the first sentence. */
 export const DATA_FULL_OF_LOCKS = new ErrorReply(
-  `${DATA_FULL.text} No key can be evicted. If keys that were set with NX are not locks, set 'lock-keys'.`,
+  `${DATA_FULL.text} No key can be evicted. If cache entries are taken for locks, set 'lock-keys'.`,
 );
 export const DATA_TOO_LARGE = new ErrorReply("OOM the write is larger than 'max-data-size'; nothing was applied.");

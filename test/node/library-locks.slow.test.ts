@@ -86,7 +86,7 @@ describe('the locks of libraries', () => {
   it('do not include the keys of rate limiters and caches', async () => {
     scene = await Scene.start();
     for (const [key, script] of Object.entries({ ...OTHER_SCRIPTS, sortedSet: UNCLEAR_LOCK_SCRIPTS.sortedSet })) {
-      assert.equal(await take(script, 'client-7', key), 1, key);
+      assert.equal(await take(script, key === 'counterByPath' ? '/api/login' : 'client-7', key), 1, key);
       assert.equal(await scene.ask(`KAHUNA.LOCK TOKEN ${key}`), 0, key);
     }
     assert.deepEqual(await survivors(), []);
@@ -165,6 +165,18 @@ describe('the locks of libraries', () => {
     await scene.cluster.time.pass(2_000);
     assert.equal(await tokenOf('me'), null);
     assert.equal(await fenced('OWNER me'), NOT_OWNER.text);
+  });
+
+  it('are not confused with the data that a holder of KAHUNA.LOCK keeps under the name of its lock', async () => {
+    scene = await Scene.start();
+    await scene.ask(`KAHUNA.LOCK ACQUIRE ${LOCK} first PX 1000`);
+    await take(LOCK_SCRIPTS.string, 'first');
+    assert.equal(await fenced('1'), null);
+    await scene.cluster.time.pass(2_000);
+    await scene.ask(`KAHUNA.LOCK ACQUIRE ${LOCK} second PX 1000`);
+    assert.equal(await fenced('OWNER first'), NOT_OWNER.text);
+    await scene.ask(`KAHUNA.LOCK RELEASE ${LOCK} second`);
+    assert.equal(await fenced('OWNER first'), NOT_OWNER.text);
   });
 
   it('are recognized once all members are upgraded', async () => {

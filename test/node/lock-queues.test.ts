@@ -205,6 +205,15 @@ describe('the queue of a lock or a semaphore', () => {
     await scene.heal();
   });
 
+  it('keeps the record of a free lock that has a waiter', async () => {
+    await start({ values: { 'lock-max-records': 0 } });
+    await keepPlace();
+    for (const name of ['a', 'b', 'c', 'd']) await scene.ask(`KAHUNA.LOCK ACQUIRE ${LEFT}${name} a PX 1`);
+    await pass(PLACE_KEPT_MS / 4);
+    assert.equal(await scene.ask(lock('b')), null);
+    await scene.heal();
+  });
+
   it('shows a transaction its present waiters, before they are replicated', async () => {
     await start();
     await scene.ask(lock('a', 'SHARED'));

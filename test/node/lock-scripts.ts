@@ -35,5 +35,6 @@ export const OTHER_SCRIPTS = {
   tokenBucket: unlessPresent(`redis.call('HSET', KEYS[1], 'tokens', 5, 'at', 17) ${EXPIRE}`),
   namedCounter: unlessPresent(`redis.call('HINCRBY', KEYS[1], 'count', 1) ${EXPIRE}`),
   cachedDocument: unlessPresent(call("'SET'", 'KEYS[1]', `'{"id":"' .. ARGV[1] .. '"}'`, "'PX'", 'ARGV[2]')),
+  counterByPath: unlessPresent(`redis.call('HINCRBY', KEYS[1], ARGV[1], 1) ${EXPIRE}`),
   blindWrite: `${SET} return 1`,
 };

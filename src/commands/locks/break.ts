@@ -42,7 +42,7 @@ export function defineBreak(family: Family, summary: string): DataCommand {
       if (live.any === undefined) return family.hasKeys ? breakKey(view, name, lock, owner) : 0;
       if (!family.owns(live.any) || (owner !== null && live.of(owner) === undefined)) return 0;
       const left = owner === null ? NO_GRANTS : live.without(owner);
-      putGrants(view, name.key, new Lock(nextToken(view, lock), left, lock.queue), left);
+      putGrants(view, name.key, new Lock(nextToken(view, name.key, lock), left, lock.queue), left);
       return live.length - left.length;
     },
   });
@@ -57,6 +57,6 @@ function breakKey(view: View, name: KeyRef, lock: Lock, owner: string | null): n
   if (owner !== null && owners.length > 1) fail(KEY_HAS_OTHER_OWNERS);
   view.remove(name.namespace, name.key);
   view.notify('del', name.namespace, name.key);
-  grantByKey(view, name.key, view.nowMs);
+  grantByKey(view, name.key);
   return Math.max(1, owners.length);
 }

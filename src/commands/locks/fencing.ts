@@ -11,10 +11,10 @@ import { type KeyRef, openElements } from '../collections/elements.ts';
 import { defineCommand } from '../framework/define.ts';
 import { after, integer, key, oneOf, optional, text } from '../framework/grammar.ts';
 import type { DataCommand } from '../framework/spec.ts';
-import type { KeyObject, View } from '../framework/view.ts';
+import type { View } from '../framework/view.ts';
 import { EPHEMERAL, hasWord, readOwner, readResource } from './arguments.ts';
 import { liveGrants } from './grants.ts';
-import { isLockKey } from './lock-keys.ts';
+import { findLockKey } from './holders.ts';
 import { findLock, highestToken } from './lock-tokens.ts';
 import { BY_HOLDERS, type Family, headingOf, NEVER_LONG } from './subcommands.ts';
 
@@ -40,29 +40,30 @@ export function fencesByOwner(argv: readonly Buffer[]): boolean {
   return hasWord(argv, 2, 'OWNER');
 }
 
-/** The key, if the owner is its string, a field of its hash or a member of its sorted set. */
-function keyOwnedBy(view: View, name: KeyRef, owner: string): KeyObject | undefined {
-  const found = view.peek(name.namespace, name.key);
-  if (found === undefined) return undefined;
-  const { value } = found;
-  if (typeof value === 'string') return value === owner ? found : undefined;
-  if (!isCollection(value) || (value.type !== 'hash' && value.type !== 'zset')) return undefined;
-  return openElements(view, name, value.type).get(owner) === undefined ? undefined : found;
+/** True if the owner is the key's string, a field of its hash or a member of its sorted set. */
+function isInKey(view: View, name: KeyRef, owner: string): boolean {
+  const value = view.peek(name.namespace, name.key)?.value;
+  if (value === undefined || typeof value === 'string') return value === owner;
+  if (!isCollection(value) || (value.type !== 'hash' && value.type !== 'zset')) return false;
+  return openElements(view, name, value.type).get(owner) !== undefined;
 }
 
 function tokenOfOwner(view: View, name: KeyRef, owner: string): number | null {
   const lock = findLock(view, name.key);
   const own = liveGrants(view, name.key, lock).of(owner);
   if (own !== undefined) return own.token;
-  const owned = keyOwnedBy(view, name, owner);
-  if (owned === undefined || lock === undefined || view.ephemeral !== undefined) return null;
   // A key that is no lock was granted nothing, so the token is that of an earlier owner.
-  return isLockKey(view.encodingLimits, name.key, owned) ? lock.highestToken : null;
+  if (lock === undefined || findLockKey(view, name, lock) === undefined) return null;
+  return isInKey(view, name, owner) ? lock.highestToken : null;
 }
 
 function isOwner(view: View, name: KeyRef, owner: string): boolean {
-  const own = liveGrants(view, name.key, findLock(view, name.key)).of(owner);
-  return own === undefined ? keyOwnedBy(view, name, owner) !== undefined : !own.isOutdated;
+  const lock = findLock(view, name.key);
+  const own = liveGrants(view, name.key, lock).of(owner);
+  if (own !== undefined) return !own.isOutdated;
+  // If KAHUNA.LOCK has granted the last token, an ordinary key of that name is data, and may mention a former holder.
+  const isData = lock?.keyClient === '' && findLockKey(view, name, lock) === undefined;
+  return !isData && isInKey(view, name, owner);
 }
 
 function fenceByToken(view: View, resource: string, token: number | bigint): Reply {

@@ -24,10 +24,10 @@ import { look } from '../framework/lookup.ts';
 import type { DataCommand } from '../framework/spec.ts';
 import { CLAIMED, type View } from '../framework/view.ts';
 import { type LockKeys, lockKeysOf } from './lock-keys.ts';
-import { grantByKey } from './lock-tokens.ts';
+import { grantByKey, isGranted } from './lock-tokens.ts';
 
-/** Random texts, UUIDs and host names, but no JSON, sentences or binary data. */
-const IDENTIFIER = /^[\w.:@/+=#|-]{1,96}$/;
+/** Random texts, UUIDs and host names, but no JSON, sentences, paths, URLs or binary data. */
+const IDENTIFIER = /^(?!\/|\w+:\/\/)[\w.:@/+=#|-]{1,96}$/;
 /** One number or several. It is shorter than 16 random bytes in hex, which may happen to be all digits. */
 const NUMBERS = /^-?\d[\d.:/|e+-]{0,30}$/;
 /** The replies by which reads say that a key is absent: those of GET, EXISTS and TTL. */
@@ -108,6 +108,8 @@ export class AbsentKeys {
     if (owner === null || !IDENTIFIER.test(owner) || NUMBERS.test(owner) || !view.hasFeature('libraryLocks')) return;
     if (this.#scriptArgs?.some((word) => word.length === owner.length && word.toString('latin1') === owner) === false)
       return;
+    // A holder of KAHUNA.LOCK may keep its data under the name of its lock, and a new token would fence it.
+    if (isGranted(view, name.key)) return;
     view.put(name.namespace, name.key, value, expiresAtMs, CLAIMED);
     grantByKey(view, name.key);
   }

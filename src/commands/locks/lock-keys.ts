@@ -1,6 +1,5 @@
 /** The setting `lock-keys`: glob patterns that say which keys are the locks of libraries. */
 import { compileGlob } from '../../resp/glob.ts';
-import type { KeyObject } from '../framework/view.ts';
 
 type Settings = { readonly 'lock-keys': string };
 export type LockKeys = (key: string) => boolean;

@@ -74,32 +74,35 @@ export function leaseChanged(view: View, name: string, beforeMs: number, expires
 export function grantByKey(view: View, name: string): void {
   if (name === COUNTER || view.ephemeral !== undefined) return;
   const lock = peekLock(view, name);
-  raise(view, name, lock, Math.max((lock?.highestToken ?? 0) + 1, view.timestamp));
+  const token = Math.max((lock?.highestToken ?? 0) + 1, view.timestamp);
+  view.put(LOCK_NAMESPACE, name, raised(view, name, lock, token).withKeyClient(view.client), 0);
 }
 
-function raise(view: View, name: string, lock: Lock | undefined, token: number): void {
-  const raised =
-    lock === undefined
-      ? new Lock(token)
-      : new Lock(lock.highestToken, lock.grantsAt(view.nowOf(LOCK_NAMESPACE, name)), lock.queue).passedBy(token);
-  view.put(LOCK_NAMESPACE, name, raised, 0);
+function raised(view: View, name: string, lock: Lock | undefined, token: number): Lock {
+  if (lock === undefined) return new Lock(token);
+  return new Lock(lock.highestToken, lock.grantsAt(view.nowOf(LOCK_NAMESPACE, name)), lock.queue).passedBy(token);
+}
+
+/** True while KAHUNA.LOCK or KAHUNA.SEMAPHORE has a holder of this name. */
+export function isGranted(view: View, name: string): boolean {
+  return (peekLock(view, name)?.endMs ?? 0) > view.nowOf(LOCK_NAMESPACE, name);
 }
 
 /** Deletes the record of a durable lock unless it is in use. Returns false if the record stays. */
 export function collectLock(view: View, name: string): boolean {
   const lock = peekLock(view, name);
   if (lock === undefined) return true;
-  if (name.startsWith(FLOOR_PREFIX) || lock.endMs > view.nowMs || view.waiterCount(LOCK_NAMESPACE, name) > 0)
-    return false;
+  if (name.startsWith(FLOOR_PREFIX) || lock.endMs > view.nowMs || view.hasEarlierWaiter(name, lock, '')) return false;
   // A restore moves tokens ahead of the clock, and `grantByKey` does not read the floor.
   if (lock.highestToken >= view.timestamp) return false;
   for (let namespace = 0; namespace < DATABASE_COUNT; namespace++) {
     const key = view.peek(namespace, name);
-    if (key !== undefined && isLockKey(view.encodingLimits, name, key)) return false;
+    if (key !== undefined && isLockKey(lockKeysOf(view.encodingLimits), name, key)) return false;
   }
   const floorName = floorNameOf(name);
   const floor = peekLock(view, floorName);
-  if (lock.highestToken > (floor?.highestToken ?? 0)) raise(view, floorName, floor, lock.highestToken);
+  if (lock.highestToken > (floor?.highestToken ?? 0))
+    view.put(LOCK_NAMESPACE, floorName, raised(view, floorName, floor, lock.highestToken), 0);
   view.remove(LOCK_NAMESPACE, name);
   return true;
 }

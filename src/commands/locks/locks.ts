@@ -111,7 +111,7 @@ const lockCommand = defineContainerWithHelp(
     ),
     defineToken(
       LOCKS,
-      'Returns the fencing token of an owner, or nil if it does not hold the lock. Without OWNER, returns the highest token, or 0.',
+      'Returns the fencing token of an owner, or nil if it does not hold the lock. Without OWNER, returns a number that no token has exceeded.',
     ),
     defineList(LOCKS, 'Iterates over the resources whose locks are held, including the locks of libraries.'),
     defineBreak(LOCKS, 'Takes a lock from all its holders or from one, and fences them. Returns their number.'),

@@ -6,6 +6,7 @@
  * number that the last walk had to keep. So a record costs a constant amount of work however many locks are held, and a
  * partition with few names never loses a record.
  */
+import { isPauseDue } from '../../base/pause.ts';
 import { collectLock } from '../../commands/locks/lock-tokens.ts';
 import { decodeRecordKey } from '../../storage/data/keys.ts';
 import { readPage } from '../../storage/data/mvcc-iterator.ts';
@@ -83,7 +84,7 @@ export class LockCollector {
 
   /** Returns the pause before the next step, in ms. */
   async #step(walk: Walk): Promise<number> {
-    const { data, range } = this.#host;
+    const { data, range, clock } = this.#host;
     const { evaluator, target } = this.#parts;
     const { versions, cursor } = await readPage(data, {
       range: { start: walk.position, end: range.end },
@@ -93,8 +94,13 @@ export class LockCollector {
       budget: { ...PAGE_BUDGET },
     });
     if (target.isOver || target.isBusy || this.#host.isExpiryPaused === true) return PAUSE_MS;
+    const sinceMs = clock.monotonicMs();
     // Each name has its own evaluation, so that a transaction that holds one does not stop the walk.
-    for (const { key } of versions) {
+    for (const [i, { key }] of versions.entries()) {
+      if (i > 0 && isPauseDue(clock, sinceMs)) {
+        walk.position = key;
+        return 0;
+      }
       evaluator.changeInBackground((view) => {
         if (!collectLock(view, decodeRecordKey(key).key)) walk.keptCount++;
       });

@@ -248,7 +248,7 @@ function* capacity({ answers }: Cluster): Remarks {
     yield [
       'warning',
       'the data has reached max-data-size',
-      'Raise it, or choose a maxmemory-policy that evicts. If keys that were set with NX are not locks, set lock-keys.',
+      'Raise it, or choose a maxmemory-policy that evicts. If KAHUNA.LOCK LIST shows cache entries, set lock-keys.',
     ];
   }
   for (const [name, { fields }] of answers) {
