@@ -1,5 +1,5 @@
 /**
- * What format 8 stores opens without loss: test/node/format-8/ holds a directory with cluster settings, a backup and an
+ * What format 8 stores opens without loss: test/node/format-8/ holds a directory with cluster settings and locks, a backup and an
  * archive (make.sh there describes them).
  */
 import assert from 'node:assert/strict';
@@ -18,6 +18,14 @@ async function expectSettings(redis: Redis, mergeSize: string): Promise<void> {
   assert.deepEqual(values, [String(30 * 86_400_000), 'stored', mergeSize]);
 }
 
+async function expectLocks(redis: Redis): Promise<void> {
+  assert.equal(await redis.call('KAHUNA.LOCK', 'ACQUIRE', 'collected', 'me', 'PX', 9_000), 4);
+  assert.equal(await redis.call('KAHUNA.SEMAPHORE', 'TOKEN', 'pool', 'OWNER', 'worker-40'), 40);
+  const info = (await redis.call('KAHUNA.LOCK', 'INFO', 'library')) as unknown[];
+  assert.equal(info[1], 'owner-1');
+  assert.match(String(info[info.indexOf('address') + 1]), /^127\.0\.0\.1:\d+$/);
+}
+
 describe('what a build of format 8 wrote', () => {
   let stored: Awaited<ReturnType<typeof openStored>>;
 
@@ -30,6 +38,7 @@ describe('what a build of format 8 wrote', () => {
     stored = await openStored(FOLDER, MADE_AT_MS);
     for (const suffix of ['a', 'b']) await expectFilled(stored.redis, suffix);
     await expectSettings(stored.redis, '0');
+    await expectLocks(stored.redis);
   });
 
   it('a restored node takes the password that it is started with, not the stored one', async () => {
@@ -43,6 +52,7 @@ describe('what a build of format 8 wrote', () => {
       stored = await openRestored(FOLDER, MADE_AT_MS, source);
       await expectFilled(stored.redis, source === 'backup' ? 'a' : 'b');
       await expectSettings(stored.redis, '5');
+      await expectLocks(stored.redis);
     });
   }
 });
