@@ -43,6 +43,8 @@ export class Election {
     // A map arrives as a flat array or as an object, depending on the connection's `replyMapping`.
     const words: readonly unknown[] = Array.isArray(reply) ? reply : Object.entries(reply as object).flat();
     const [, owner, , token] = words;
+    // The lock of a library may have the same name, and is no leader.
+    if (words[words.indexOf('kind', 2) + 1] === 'key') return null;
     return { candidate: labelOf(String(owner)), token: Number(token) };
   }
 }

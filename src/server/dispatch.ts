@@ -28,7 +28,7 @@ import {
 } from '../resp/errors.ts';
 import { errorOf, ErrorReply, QUEUED, ReplyError } from '../resp/reply.ts';
 import type { Reply } from '../resp/reply.ts';
-import { callOf, hasSender, refusalOf as accessRefusal } from './access/session-access.ts';
+import { callOf, hasSender, limitedToRights, refusalOf as accessRefusal } from './access/session-access.ts';
 import { ANY_SCRIPT, type CommandEntry, ENTRY, type OwnCommand } from './command-entry.ts';
 import type { CommandTable } from './command-table.ts';
 import type { ServerContext } from './context.ts';
@@ -112,6 +112,12 @@ export class Dispatcher {
     }
     session.lastEntry = entry;
     let gate = session.gate | this.#gate | (entry.bits & ENTRY.wraps);
+    const limited =
+      (gate & GATE.restricted) === 0 ? null : limitedToRights(session, { user: session.user, entry, argv });
+    if (limited !== null) {
+      this.dispatch(session, limited);
+      return;
+    }
     if (
       (entry.bits & ENTRY.versioned) !== 0 &&
       lacksFeature(this.#context().cluster, (entry.data ?? entry.session)?.featureOf ?? null, argv)

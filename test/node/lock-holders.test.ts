@@ -49,6 +49,22 @@ describe('the holders of locks', () => {
       });
     }
 
+    it('are not shown to a user who may not read the key', async () => {
+      await start();
+      await scene.ask(`SET ${R} secret NX PX 60000`);
+      await scene.ask('ACL SETUSER viewer on >pw ~* +@all -get -getrange');
+      await scene.ask('AUTH viewer pw');
+      const { owner, kind } = await info();
+      assert.deepEqual([owner, kind], [null, 'key']);
+      const ask = `KAHUNA.LOCK INFO ${R}`;
+      const script = `EVAL return(redis.call('KAHUNA.LOCK','INFO',KEYS[1])) 1 ${R}`;
+      const once = `KAHUNA.ONCE id ${ask}`;
+      for (const words of [script, once, 'MULTI', ask, 'EXEC', 'MULTI', once, 'EXEC', 'KAHUNA.TX BEGIN', ask])
+        assert.doesNotMatch(JSON.stringify(await scene.ask(words)), /secret/, words);
+      for (const words of ['KAHUNA.TX ROLLBACK', 'ACL SETUSER viewer +getrange']) await scene.ask(words);
+      assert.equal((await info())['owner'], 'secret');
+    });
+
     it('are those of the selected database, and never ordinary data', async () => {
       await start();
       await scene.ask('SELECT 3');
@@ -185,6 +201,24 @@ describe('the holders of locks', () => {
       assert.equal(await scene.ask(`EXISTS ${R}`), 0);
       await scene.ask(`SET ${R} data`);
       assert.deepEqual([await scene.ask(`KAHUNA.LOCK BREAK ${R}`), await scene.ask(`GET ${R}`)], [0, 'data']);
+    });
+
+    it('lose both their grant and their key, and the token that was used up is refused', async () => {
+      await start();
+      await scene.ask(`KAHUNA.LOCK ACQUIRE ${R} ann PX 60000`);
+      await scene.ask(`SET ${R} ann NX PX 60000`);
+      assert.equal(await scene.ask(`KAHUNA.LOCK BREAK ${R} OWNER ann`), 2);
+      await scene.ask(`SET ${R} ann PX 60000`);
+      const highest = await scene.ask(`KAHUNA.LOCK TOKEN ${R}`);
+      assert.deepEqual([await fence(`${highest}`), await fence('OWNER ann')], ['FENCED', 'FENCED']);
+    });
+
+    it('lose a key that became a lock only through lock-keys', async () => {
+      await start();
+      await scene.ask(`ZADD ${R} 1 ann`);
+      await scene.ask(`CONFIG SET lock-keys ${R}`);
+      assert.equal(await scene.ask(`KAHUNA.LOCK BREAK ${R}`), 1);
+      assert.equal(await fence('OWNER ann'), 'FENCED');
     });
 
     it('all lose a key that they share', async () => {

@@ -112,7 +112,7 @@ function addLeaseTools(
       const count = await call(flags, 'BREAK', name, ...given({ OWNER: flags.owner }));
       context.show(unlessDeclined(count, flags.owner === undefined ? `the ${noun} is free` : notHeld));
     });
-  addTool(group, `token ${argument}`, 'print the highest token ever granted').action(
+  addTool(group, `token ${argument}`, 'print a number that no token has exceeded').action(
     async (name: string, flags: LockFlags) => {
       context.show(await call(flags, 'TOKEN', name));
     },

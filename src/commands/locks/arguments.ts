@@ -16,7 +16,7 @@ import { EXCLUSIVE, PERMITS_MAX, SHARED, type Terms } from '../../values/locks/l
 import { LOCK_NAMESPACE } from '../../values/value.ts';
 import { Args, isToken } from '../framework/args.ts';
 import { after, integer, optional, text, token } from '../framework/grammar.ts';
-import type { ArgSpec } from '../framework/spec.ts';
+import type { ArgSpec, DataCommand } from '../framework/spec.ts';
 import type { Claim } from './grants.ts';
 
 export const EPHEMERAL = optional(token('EPHEMERAL'));
@@ -60,6 +60,24 @@ export function mayEndInEphemeral(
 ): Record<'asksEphemeral' | 'hasExtraWords', (argv: readonly Buffer[]) => boolean> {
   const asksEphemeral = (argv: readonly Buffer[]): boolean => hasWord(argv, count, 'EPHEMERAL');
   return { asksEphemeral, hasExtraWords: (argv) => argv.length > (asksEphemeral(argv) ? count + 1 : count) };
+}
+
+/**
+ * The parts of a spec for a request of `plainCount` words, or of `count` if it has the option of cluster version 5 that
+ * begins with `word`. Only EPHEMERAL may follow.
+ */
+export function mayHaveOption(
+  { word, at, count }: { readonly word: string; readonly at: number; readonly count: number },
+  plainCount: number,
+  { featureOf }: Pick<DataCommand, 'featureOf'>,
+): Pick<DataCommand, 'featureOf'> & ReturnType<typeof mayEndInEphemeral> {
+  const countOf = (argv: readonly Buffer[]): number => (hasWord(argv, at, word) ? count : plainCount);
+  const asksEphemeral = (argv: readonly Buffer[]): boolean => hasWord(argv, countOf(argv), 'EPHEMERAL');
+  return {
+    asksEphemeral,
+    hasExtraWords: (argv) => argv.length !== countOf(argv) + (asksEphemeral(argv) ? 1 : 0),
+    featureOf: (argv) => (hasWord(argv, at, word) ? 'libraryLocks' : (featureOf?.(argv) ?? null)),
+  };
 }
 
 export function hasWord(argv: readonly Buffer[], index: number, word: string): boolean {

@@ -12,28 +12,13 @@ import { defineCommand } from '../framework/define.ts';
 import { after, integer, key, oneOf, optional, text } from '../framework/grammar.ts';
 import type { DataCommand } from '../framework/spec.ts';
 import type { View } from '../framework/view.ts';
-import { EPHEMERAL, hasWord, readOwner, readResource } from './arguments.ts';
+import { EPHEMERAL, hasWord, mayHaveOption, readOwner, readResource } from './arguments.ts';
 import { liveGrants } from './grants.ts';
 import { findLockKey } from './holders.ts';
 import { findLock, highestToken } from './lock-tokens.ts';
 import { BY_HOLDERS, type Family, headingOf, NEVER_LONG } from './subcommands.ts';
 
 const OWNER = after('OWNER', text('owner'));
-
-/** The parts of a spec for `OWNER owner` at this index, or else `otherCount` words. Only EPHEMERAL may follow. */
-function mayNameOwner(
-  at: number,
-  otherCount: number,
-  { featureOf }: Pick<Family, 'featureOf'>,
-): Pick<DataCommand, 'featureOf'> & Record<'asksEphemeral' | 'hasExtraWords', (argv: readonly Buffer[]) => boolean> {
-  const countOf = (argv: readonly Buffer[]): number => (hasWord(argv, at, 'OWNER') ? at + 2 : otherCount);
-  const asksEphemeral = (argv: readonly Buffer[]): boolean => hasWord(argv, countOf(argv), 'EPHEMERAL');
-  return {
-    asksEphemeral,
-    hasExtraWords: (argv) => argv.length !== countOf(argv) + (asksEphemeral(argv) ? 1 : 0),
-    featureOf: (argv) => (hasWord(argv, at, 'OWNER') ? 'libraryLocks' : (featureOf?.(argv) ?? null)),
-  };
-}
 
 /** True if a call of KAHUNA.FENCE also reads the key that has the name of its resource. */
 export function fencesByOwner(argv: readonly Buffer[]): boolean {
@@ -53,7 +38,7 @@ function tokenOfOwner(view: View, name: KeyRef, owner: string): number | null {
   const own = liveGrants(view, name.key, lock).of(owner);
   if (own !== undefined) return own.token;
   // A key that is no lock was granted nothing, so the token is that of an earlier owner.
-  if (lock === undefined || findLockKey(view, name, lock) === undefined) return null;
+  if (lock === undefined || findLockKey(view, name) === undefined) return null;
   return isInKey(view, name, owner) ? lock.highestToken : null;
 }
 
@@ -61,19 +46,20 @@ function isOwner(view: View, name: KeyRef, owner: string): boolean {
   const lock = findLock(view, name.key);
   const own = liveGrants(view, name.key, lock).of(owner);
   if (own !== undefined) return !own.isOutdated;
-  // If KAHUNA.LOCK has granted the last token, an ordinary key of that name is data, and may mention a former holder.
-  const isData = lock?.keyClient === '' && findLockKey(view, name, lock) === undefined;
+  // Unless a key has got the last token, an ordinary key of that name is data, and may mention a former holder.
+  const isData =
+    lock !== undefined && (lock.keyClient === '' || lock.isBroken) && findLockKey(view, name) === undefined;
   return !isData && isInKey(view, name, owner);
 }
 
 function fenceByToken(view: View, resource: string, token: number | bigint): Reply {
   const lock = findLock(view, resource);
-  // A new grant removes the lapsed ones. So no grant in the record has a successor, whatever the time is.
+  // A new grant removes the lapsed ones at the latest. So no grant in the record has a successor, whatever the time is.
   if (lock?.grants.some((held) => held.token === token && !held.isOutdated) === true) return OK;
   // The record of a free ephemeral lock is gone, and with it the knowledge of later tokens.
   if (view.ephemeral !== undefined) return view.abort(NOT_HOLDER);
   const highest = lock?.highestToken ?? 0;
-  return token === highest ? OK : view.abort(token < highest ? FENCED : UNKNOWN_TOKEN);
+  return token === highest && lock?.isBroken !== true ? OK : view.abort(token < highest ? FENCED : UNKNOWN_TOKEN);
 }
 
 export function defineToken(family: Family, summary: string): DataCommand {
@@ -82,7 +68,7 @@ export function defineToken(family: Family, summary: string): DataCommand {
     ...NEVER_LONG,
     flags: ['readonly', 'fast'],
     args: [key('resource'), optional(OWNER), EPHEMERAL],
-    ...mayNameOwner(3, 3, family),
+    ...mayHaveOption({ word: 'OWNER', at: 3, count: 5 }, 3, family),
     run: (view, args): Reply => {
       const name = { namespace: args.database, key: readResource(args) };
       if (args.maybeToken('OWNER')) return tokenOfOwner(view, name, readOwner(args));
@@ -100,7 +86,7 @@ export const fence = defineCommand({
   ...NEVER_LONG,
   flags: ['readonly', 'fast'],
   args: [key('resource'), oneOf('holder', integer('token'), OWNER), EPHEMERAL],
-  ...mayNameOwner(2, 3, { featureOf: null }),
+  ...mayHaveOption({ word: 'OWNER', at: 2, count: 4 }, 3, { featureOf: null }),
   run: (view, args): Reply => {
     const name = { namespace: args.database, key: readResource(args) };
     if (args.maybeToken('OWNER')) return isOwner(view, name, readOwner(args)) ? OK : view.abort(NOT_OWNER);

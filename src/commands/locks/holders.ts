@@ -10,6 +10,7 @@ import { type Grant, HOLDERS_MAX, type Lock } from '../../values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
 import { type KeyRef, openElements } from '../collections/elements.ts';
 import { toWall } from '../framework/expiry-time.ts';
+import type { Features } from '../framework/features.ts';
 import type { KeyObject, View } from '../framework/view.ts';
 import { isLockKey, lockKeysOf } from './lock-keys.ts';
 
@@ -18,7 +19,7 @@ const KEY_OWNER_BYTES_MAX = 256;
 
 /** A holder as INFO shows it. */
 export interface Holder {
-  /** Null if the key of a library names none. */
+  /** Null if the key of a library names none, or must not be shown. */
   readonly owner: string | null;
   readonly token: number;
   readonly permits: number;
@@ -30,9 +31,9 @@ export interface Holder {
 
 export type Fields = readonly (readonly [string, Reply])[];
 
-/** The key, if it is a lock that is held. `lock` is the record of its name. */
-export function findLockKey(view: View, name: KeyRef, lock: Lock | undefined): KeyObject | undefined {
-  if (lock === undefined || view.ephemeral !== undefined) return undefined;
+/** The key, if it is a lock that is held. */
+export function findLockKey(view: View, name: KeyRef): KeyObject | undefined {
+  if (view.ephemeral !== undefined || !view.hasFeature('libraryLocks')) return undefined;
   const found = view.peek(name.namespace, name.key);
   return found !== undefined && isLockKey(lockKeysOf(view.encodingLimits), name.key, found) ? found : undefined;
 }
@@ -47,8 +48,13 @@ export function ownersOfKey(view: View, name: KeyRef, { value }: KeyObject): rea
 }
 
 /** None if the key is no held lock. All of them have the token of the newest. */
-export function holdersOfKey(view: View, name: KeyRef, lock: Lock | undefined): readonly Holder[] {
-  const found = findLockKey(view, name, lock);
+export function holdersOfKey(
+  view: View,
+  name: KeyRef,
+  lock: Lock | undefined,
+  showsValues: boolean,
+): readonly Holder[] {
+  const found = lock && findLockKey(view, name);
   if (found === undefined || lock === undefined) return [];
   const nowMs = view.nowOf(name.namespace, name.key);
   const lease = {
@@ -59,7 +65,7 @@ export function holdersOfKey(view: View, name: KeyRef, lock: Lock | undefined): 
     client: lock.keyClient,
   };
   const owners = ownersOfKey(view, name, found);
-  return (owners.length === 0 ? [null] : owners).map((owner) => ({ owner, ...lease }));
+  return (owners.length === 0 ? [null] : owners).map((owner) => ({ owner: showsValues ? owner : null, ...lease }));
 }
 
 /** The token of a key is the timestamp of its write, unless a restore has advanced it. */
@@ -91,4 +97,18 @@ export function clientFields({ client }: Holder): Fields {
     ['address', address],
     ['client-name', name],
   ];
+}
+
+/**
+ * The owner of a key is its value. Returns the request with NOVALUES if it is a KAHUNA.LOCK INFO whose user may not read
+ * that value; null for any other.
+ */
+export function withValuesHidden(
+  features: Features,
+  { name, argv }: { readonly name: string; readonly argv: readonly Buffer[] },
+  mayRun: (argv: Buffer[]) => boolean,
+): Buffer[] | null {
+  if (name !== 'KAHUNA.LOCK|INFO' || argv.length !== 3 || !features.hasFeature('libraryLocks')) return null;
+  const mayRead = ['GET', 'GETRANGE'].some((read) => mayRun([Buffer.from(read), ...argv.slice(2)]));
+  return mayRead ? null : [...argv, Buffer.from('NOVALUES')];
 }

@@ -69,7 +69,7 @@ export const semaphoreCommand = defineContainerWithHelp(
     ),
     defineToken(
       SEMAPHORES,
-      'Returns the fencing token of an owner, or nil if it holds no permits. Without OWNER, returns the highest token, or 0.',
+      'Returns the fencing token of an owner, or nil if it holds no permits. Without OWNER, returns a number that no token has exceeded.',
     ),
     defineList(SEMAPHORES, 'Iterates over the semaphores that have holders.'),
     defineBreak(SEMAPHORES, 'Takes the permits from all holders or from one, and fences them. Returns their number.'),

@@ -6,7 +6,7 @@ import { LOCK_NAMESPACE } from '../../values/value.ts';
 import type { KeyRef } from '../collections/elements.ts';
 import { defineCommand } from '../framework/define.ts';
 import type { FeatureOf } from '../framework/features.ts';
-import { after, integer, key, optional, pattern, text } from '../framework/grammar.ts';
+import { after, integer, key, optional, pattern, text, token } from '../framework/grammar.ts';
 import type { ArgSpec, DataCommand } from '../framework/spec.ts';
 import type { View } from '../framework/view.ts';
 import { readScanOptions } from '../keys/scans.ts';
@@ -16,6 +16,7 @@ import {
   hasOption,
   hasWord,
   mayEndInEphemeral,
+  mayHaveOption,
   readClaim,
   readExpiry,
   readOwner,
@@ -133,13 +134,13 @@ export interface Holders {
 }
 
 /** Null if the resource is free. Grants hide a key of the same name. */
-function holdersOf(view: View, name: KeyRef, { hasKeys }: Family): Holders | null {
+function holdersOf(view: View, name: KeyRef, { hasKeys }: Family, showsValues: boolean): Holders | null {
   const lock = findLock(view, name.key);
   const grants = liveGrants(view, name.key, lock);
   const { any, lowestLimit: limit } = grants;
   const all =
     any === undefined && hasKeys
-      ? holdersOfKey(view, name, lock)
+      ? holdersOfKey(view, name, lock, showsValues)
       : grants.inOrder().map((held) => holderOfGrant(view, name.key, held));
   const [first] = all;
   if (first === undefined) return null;
@@ -160,10 +161,11 @@ export function defineInfo(
     ...NEVER_LONG,
     flags: ['readonly', 'fast'],
     tellsTimeFrom: 0,
-    args: [key('resource'), EPHEMERAL],
-    ...mayEndInEphemeral(3),
+    args: [key('resource'), ...(family.hasKeys ? [optional(token('NOVALUES'))] : []), EPHEMERAL],
+    ...(family.hasKeys ? mayHaveOption({ word: 'NOVALUES', at: 3, count: 4 }, 3, family) : mayEndInEphemeral(3)),
     run: (view, args): Reply => {
-      const holders = holdersOf(view, { namespace: args.database, key: readResource(args) }, family);
+      const name = { namespace: args.database, key: readResource(args) };
+      const holders = holdersOf(view, name, family, !args.maybeToken('NOVALUES'));
       const fields = holders === null ? null : describe(holders);
       return fields === null ? NULL_ARRAY : new MapReply(fields);
     },
@@ -212,7 +214,7 @@ export function defineList(family: Family, summary: string): DataCommand {
   return defineCommand({
     ...headingOf(family, 'LIST', summary),
     complexity:
-      'O(1) for every call. O(N) for a complete iteration, where N is the number of locks and semaphores ever taken.',
+      'O(1) for every call. O(N) for a complete iteration, where N is the number of stored locks and semaphores.',
     flags: ['readonly'],
     args: [
       integer('cursor'),
@@ -231,7 +233,8 @@ export function defineList(family: Family, summary: string): DataCommand {
         const lock = findLock(view, resource);
         const { any } = liveGrants(view, resource, lock);
         if (any !== undefined) return family.owns(any);
-        return family.hasKeys && findLockKey(view, { namespace: args.database, key: resource }, lock) !== undefined;
+        const name = { namespace: args.database, key: resource };
+        return family.hasKeys && lock !== undefined && findLockKey(view, name) !== undefined;
       });
       return [String(page.next), held];
     },

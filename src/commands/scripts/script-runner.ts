@@ -50,6 +50,7 @@ import { isOfOtherClass } from '../framework/ephemeral.ts';
 import { lacksFeature, tooEarly } from '../framework/features.ts';
 import { keyNamesIfValid } from '../framework/key-indices.ts';
 import type { ScriptCaller } from '../framework/script-caller.ts';
+import { withValuesHidden } from '../locks/holders.ts';
 import { AbsentKeys, runWithTokens } from '../locks/library-locks.ts';
 import { ReadKeys, type ScriptClient } from './read-keys.ts';
 import { type CommandCounter, CommandLookup, type NodeCommand, type ScriptEntry } from './script-lookup.ts';
@@ -388,12 +389,17 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
       view.countsLookups = entry.spec.countsLookups;
       if (entry.isWrite) return this.#callWrite(entry.spec, argv);
       this.#readKeys?.note(entry.spec, argv);
-      return this.#runCommand(view, entry.spec, argv);
+      return this.#runCommand(view, entry.spec, this.#limitedToRights(view, entry.spec, argv));
     } finally {
       view.protocol = protocol;
       view.mayWait = mayWait;
       view.mayPause = mayPause;
     }
+  }
+
+  #limitedToRights(view: View, { name }: DataCommand, argv: Buffer[]): Buffer[] {
+    if (this.#caller === null) return argv;
+    return withValuesHidden(view, { name, argv }, (read) => this.checkCommand(read) === true) ?? argv;
   }
 
   #runCommand(view: View, spec: DataCommand, argv: Buffer[]): Reply {

@@ -21,7 +21,10 @@ export interface Denial {
 /** Null for a user who may do everything. */
 export function rightsOf({ selectors }: UserRules, table: CommandTable): Rights | null {
   if (selectors.some(isUnlimited)) return null;
-  return new Rights(selectors.map((selector) => new SelectorRights(selector, table)));
+  return new Rights(
+    selectors.map((selector) => new SelectorRights(selector, table)),
+    table,
+  );
 }
 
 function isUnlimited({ isAllKeys, isAllChannels, isAllCommands, commands }: Selector): boolean {
@@ -30,9 +33,16 @@ function isUnlimited({ isAllKeys, isAllChannels, isAllCommands, commands }: Sele
 
 export class Rights {
   readonly #selectors: readonly SelectorRights[];
+  readonly #table: CommandTable;
 
-  constructor(selectors: readonly SelectorRights[]) {
+  constructor(selectors: readonly SelectorRights[], table: CommandTable) {
     this.#selectors = selectors;
+    this.#table = table;
+  }
+
+  allows(argv: readonly Buffer[]): boolean {
+    const entry = this.#table.resolve(argv);
+    return entry !== undefined && this.denial(entry, argv) === null;
   }
 
   /**

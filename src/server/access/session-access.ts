@@ -2,6 +2,7 @@
 import { mustExist } from '../../base/assert.ts';
 import type { Call } from '../../cluster/work.ts';
 import { databaseOfCall } from '../../commands/framework/ephemeral.ts';
+import { withValuesHidden } from '../../commands/locks/holders.ts';
 import { encodeSender } from '../../commands/scripts/sender.ts';
 import { withReader } from '../../commands/scripts/read-keys.ts';
 import { noPermission, rulesChanged, UNBLOCKED } from '../../resp/errors.ts';
@@ -26,6 +27,11 @@ export function refusalOf(session: Session, entry: CommandEntry, argv: readonly 
   if (denial === null) return isInMulti ? null : patternRefusal(user, entry, argv);
   note(session, { user, entry, argv }, denial, isInMulti ? 'multi' : 'toplevel');
   return noPermission(missingRight(denial, { user, entry, argv }));
+}
+
+/** The request that runs in place of one that would show its user too much; null if it does not. */
+export function limitedToRights({ context }: Session, { user: { rights }, entry, argv }: Request): Buffer[] | null {
+  return rights && withValuesHidden(context.cluster, { name: entry.spec.name, argv }, (read) => rights.allows(read));
 }
 
 const NO_BYTES = Buffer.alloc(0);
@@ -53,7 +59,7 @@ export function checkedQueue(session: Session, queued: readonly QueuedCommand[])
     const denial = user.rights?.denial(entry, argv) ?? null;
     if (denial !== null) note(session, { user, entry, argv }, denial, 'multi');
     const refusal = denial === null ? patternRefusal(user, entry, argv) : rulesChanged(denial.reason);
-    const checked = { entry, argv, user, refusal };
+    const checked = { entry, argv: limitedToRights(session, { user, entry, argv }) ?? argv, user, refusal };
     if (refusal === null) user = userAfter(session, entry, argv) ?? user;
     return checked;
   });

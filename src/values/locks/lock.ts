@@ -13,6 +13,9 @@ export const PERMITS_MAX = 2 ** 31 - 1;
 export const EXCLUSIVE: Terms = { mode: 'exclusive', permits: 1, limit: 1 };
 export const SHARED: Terms = { mode: 'shared', permits: 1, limit: PERMITS_MAX };
 
+/** Stands in for the client of a lock that was broken. It has no space, so it is shown as an unknown client. */
+export const BROKEN = '-';
+
 const NO_QUEUE: readonly number[] = [];
 
 /**
@@ -49,6 +52,11 @@ export class Lock {
   /** The grants that have not lapsed at this partition time. */
   grantsAt(nowMs: number): Grants {
     return this.grants.liveAt(nowMs);
+  }
+
+  /** True if BREAK has used up the highest token. */
+  get isBroken(): boolean {
+    return this.keyClient === BROKEN;
   }
 
   withKeyClient(client: string): Lock {
