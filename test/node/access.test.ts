@@ -122,7 +122,9 @@ describe('a user with ~app:* +@read', () => {
         assert.doesNotMatch(read[i] ?? '', DENIED, `${entry.fullName} ${way}`);
       });
       writes.forEach((entry, i) => {
-        assert.match(written[i] ?? '', DENIED, `${entry.fullName} ${way}`);
+        // As in Redis, this refusal comes before that of the ACL.
+        const isBarred = steps.isInScript === true && entry.spec.flags.includes('noscript');
+        assert.match(written[i] ?? '', isBarred ? /not allowed from script/ : DENIED, `${entry.fullName} ${way}`);
       });
       apart.forEach((entry, i) => {
         assert.match(others[i] ?? '', DENIED, `${entry.fullName} of another key ${way}`);

@@ -47,6 +47,7 @@ export const keyCases: CaseGroup = {
       ...[
         'KAHUNA.LOCK EXTEND lock$run owner PX 90000',
         'KAHUNA.LOCK RELEASE lock$run owner',
+        'KAHUNA.LOCK BREAK lock$run',
         'KAHUNA.LOCK INFO lock$run',
         'KAHUNA.LOCK TOKEN lock$run',
         'KAHUNA.FENCE lock$run 1',
@@ -54,12 +55,16 @@ export const keyCases: CaseGroup = {
       { request: 'KAHUNA.LOCK WAITERS lock$run', before: held, reply: /^\*0/ },
       'KAHUNA.LOCK LIST 0',
       ...permits,
-      ...['EXTEND pool$run owner PX 90000', 'RELEASE pool$run owner', 'INFO pool$run', 'TOKEN pool$run'].map(
-        (words) => ({
-          request: `KAHUNA.SEMAPHORE ${words}`,
-          before: permits,
-        }),
-      ),
+      ...[
+        'EXTEND pool$run owner PX 90000',
+        'RELEASE pool$run owner',
+        'BREAK pool$run',
+        'INFO pool$run',
+        'TOKEN pool$run',
+      ].map((words) => ({
+        request: `KAHUNA.SEMAPHORE ${words}`,
+        before: permits,
+      })),
       { request: 'KAHUNA.SEMAPHORE WAITERS pool$run', before: permits, reply: /^\*0/ },
       'KAHUNA.SEMAPHORE LIST 0',
       'KAHUNA.SEMAPHORE HELP',
