@@ -96,7 +96,17 @@ export const SCENARIOS: readonly Scenario[] = [
     faults: ['kill-leader', 'kill-each', 'kill-all'],
     hasAllFaults: true,
     leaderChangesMin: 1,
-    untimedWorkloads: ['counter', 'register', 'fence', 'libraryLock', 'sequence', 'append', 'transaction', 'once'],
+    untimedWorkloads: [
+      'counter',
+      'register',
+      'fence',
+      'libraryLock',
+      'keepAlive',
+      'sequence',
+      'append',
+      'transaction',
+      'once',
+    ],
   },
 ];
 

@@ -70,11 +70,11 @@ export class LibraryLockWorkload implements Workload {
     const owner = `owner-${this.#count++}`;
     const { outcome, ...span } = await actor.call(...actor.random.pick(ways)(name, owner, ttlMs));
     if (outcome.kind !== 'ok' || outcome.reply === null || outcome.reply === 0) return null;
+    this.okCount++;
     if (actor.random.chance(0.3)) await this.#stage.sleep(actor.random.below(3 * ttlMs));
     const { outcome: asked } = await actor.call('KAHUNA.LOCK', 'TOKEN', name, 'OWNER', owner);
     if (asked.kind === 'ok' && asked.reply === null) this.#stage.mark(LATE_OWNER);
     if (asked.kind !== 'ok' || typeof asked.reply !== 'number') return null;
-    this.okCount++;
     const leaseEndMs = this.#stage.surelyUntil(span.startMs, ttlMs);
     const grant = { ...span, owner, token: asked.reply, leaseEndMs, releaseMs: Number.POSITIVE_INFINITY };
     grants.push(grant);
