@@ -198,8 +198,9 @@ function createWorkloads({ scenario, random, partitions, disk }: Prepared, stage
   const locking = ['swap', 'flush', 'census'];
   const draw = random.fork('workloads');
   const left = [...locking.toSpliced(Math.floor(draw.float() * locking.length), 1), disk === null ? '' : 'large'];
-  // KEEPALIVE gives up within its lease, which is shorter than the latency that these scenarios allow.
-  left.push('keepAlive');
+  // These scenarios allow no closed connection on a living node. KEEPALIVE closes one when its short lease is overdue,
+  // and so do nodes while Sentinel is in use, which faults/failover checks.
+  left.push('keepAlive', 'sentinel');
   // With several partitions, there are always transactions on hot keys.
   const kept = [partitions > 1 ? 'jobs' : '', scenario.workload];
   for (const name of WORKLOADS) if (draw.float() < LEFT_OUT_CHANCE && !kept.includes(name)) left.push(name);
