@@ -191,6 +191,20 @@ describe('the holders of locks', () => {
       assert.equal(await fence('39'), 'FENCED');
     });
 
+    for (const count of [1, 3, 40]) {
+      it(`leave a token that nobody has got, and that stays refused (${count} holders)`, async () => {
+        await start();
+        for (let i = 1; i <= count; i++) await scene.ask(`KAHUNA.SEMAPHORE ACQUIRE ${R} o${i} PX 60000 LIMIT 40`);
+        await scene.ask(`KAHUNA.SEMAPHORE BREAK ${R} OWNER o${count}`);
+        await scene.ask(`KAHUNA.SEMAPHORE RELEASE ${R} o1`);
+        await scene.lead('n3', 1);
+        assert.equal(await fence(`${count + 1}`), 'FENCED');
+        const next = await scene.ask(`KAHUNA.SEMAPHORE ACQUIRE ${R} next PX 60000 LIMIT 40`);
+        await scene.ask(`KAHUNA.SEMAPHORE RELEASE ${R} next`);
+        assert.equal(await fence(`${next}`), 'passes');
+      });
+    }
+
     it('lose the key of their library, and are fenced', async () => {
       await start();
       await scene.client.call('EVAL', REDLOCK, '1', R, 'ann-1', '60000');

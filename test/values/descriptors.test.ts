@@ -61,6 +61,7 @@ const EXAMPLES: Readonly<Record<ValueType, readonly Value[]>> = {
   stream: collections('stream'),
   lock: [
     new Lock(3),
+    new Lock(3).withTokenSkipped(),
     new Lock(3, NO_GRANTS, [5]),
     pagedSemaphore(30, AT_MS),
     semaphore(AT_MS),

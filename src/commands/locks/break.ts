@@ -8,7 +8,7 @@ import { fail } from '../../resp/errors.ts';
 import { KEY_HAS_OTHER_OWNERS } from '../../resp/lock-errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { NO_GRANTS } from '../../values/locks/grants.ts';
-import { BROKEN, Lock } from '../../values/locks/lock.ts';
+import { Lock } from '../../values/locks/lock.ts';
 import type { KeyRef } from '../collections/elements.ts';
 import { defineCommand } from '../framework/define.ts';
 import { after, key, optional, text } from '../framework/grammar.ts';
@@ -40,7 +40,7 @@ export function defineBreak(family: Family, summary: string): DataCommand {
       if (count === 0) return 0;
       const isHighestHeld = lock !== undefined && left.some(({ token }) => token === lock.highestToken);
       const highest = isHighestHeld ? lock.highestToken : nextToken(view, name.key, lock);
-      putLock(view, name.key, new Lock(highest, left, lock?.queue, BROKEN));
+      putLock(view, name.key, new Lock(highest, left, lock?.queue).withTokenSkipped(!isHighestHeld));
       return count;
     },
   });

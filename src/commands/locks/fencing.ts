@@ -47,8 +47,7 @@ function isOwner(view: View, name: KeyRef, owner: string): boolean {
   const own = liveGrants(view, name.key, lock).of(owner);
   if (own !== undefined) return !own.isOutdated;
   // Unless a key has got the last token, an ordinary key of that name is data, and may mention a former holder.
-  const isData =
-    lock !== undefined && (lock.keyClient === '' || lock.isBroken) && findLockKey(view, name) === undefined;
+  const isData = lock?.keyClient === '' && findLockKey(view, name) === undefined;
   return !isData && isInKey(view, name, owner);
 }
 
@@ -59,7 +58,7 @@ function fenceByToken(view: View, resource: string, token: number | bigint): Rep
   // The record of a free ephemeral lock is gone, and with it the knowledge of later tokens.
   if (view.ephemeral !== undefined) return view.abort(NOT_HOLDER);
   const highest = lock?.highestToken ?? 0;
-  return token === highest && lock?.isBroken !== true ? OK : view.abort(token < highest ? FENCED : UNKNOWN_TOKEN);
+  return token === highest && lock?.isTokenSkipped !== true ? OK : view.abort(token < highest ? FENCED : UNKNOWN_TOKEN);
 }
 
 export function defineToken(family: Family, summary: string): DataCommand {

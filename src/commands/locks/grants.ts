@@ -135,8 +135,8 @@ function without(queue: readonly number[], owner: string): readonly number[] {
 }
 
 /** Replaces the grants in the record. */
-export function putGrants(view: View, resource: string, { highestToken, queue }: Lock, grants: Grants): void {
-  putLock(view, resource, new Lock(highestToken, toStore(view, grants), queue));
+export function putGrants(view: View, resource: string, lock: Lock, grants: Grants): void {
+  putLock(view, resource, lock.with(toStore(view, grants)));
 }
 
 function toStore(view: View, grants: Grants): Grants {

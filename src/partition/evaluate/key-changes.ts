@@ -216,7 +216,7 @@ export class KeyChanges {
   dropLapsed(resident: ResidentKey, nowMs: number): void {
     const { value } = resident;
     if (!(value instanceof Lock)) return;
-    const left = new Lock(value.highestToken, value.grantsAt(nowMs), value.queue);
+    const left = value.with(value.grantsAt(nowMs));
     this.#put(resident, left, resident.expiresAtMs, false, false);
   }
 

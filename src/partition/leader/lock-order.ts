@@ -101,7 +101,7 @@ export class LockOrder {
     const ids = [...new Set(all.sort(byPosition).flatMap((one) => one.waiterId ?? []))].slice(0, QUEUE_MAX);
     if (ids.length === lock.queue.length && ids.every((id, i) => id === lock.queue[i])) return lock;
     this.#keep(key, places);
-    return new Lock(lock.highestToken, lock.grants, ids);
+    return lock.with(lock.grants, ids);
   }
 
   #queueOf(key: string): KeyQueue | undefined {

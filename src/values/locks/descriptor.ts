@@ -19,7 +19,8 @@
  *   other pages: u32 number of grants | grants
  *
  * With cluster version 5, `state` and `isOutdated` may have the bit HAS_CLIENT. Then `u8 length ≥ 1 | client` comes before
- * the owner's bytes, or ends the record of a free lock.
+ * the owner's bytes, or ends the record of a free lock. `state` and the number of pages may also have a bit for
+ * `isTokenSkipped`.
  */
 import { assert } from '../../base/assert.ts';
 import { ByteReader, putU32, putU64 } from '../../base/bytes.ts';
@@ -34,6 +35,8 @@ import { EXCLUSIVE, HOLDERS_MAX, Lock, QUEUE_MAX } from './lock.ts';
 /** `passed`: the lock is held, and a higher token was granted since. */
 const STATES = { free: 0, held: 1, passed: 2, general: 3 } as const;
 const HAS_CLIENT = 0x80;
+const SKIPPED = 0x40;
+const SKIPPED_IF_PAGED = 0x4000_0000;
 const HEADER_BYTES = 25;
 const STORED_GRANT_BYTES = 38;
 const LOCK_BYTES = 72;
@@ -56,10 +59,12 @@ const paging: Paging<Lock, Page> = {
   encodePage,
   readHeader(reader) {
     const highestToken = reader.u64();
-    const pageCount = reader.u32();
+    const word = reader.u32();
+    const isSkipped = word >= SKIPPED_IF_PAGED;
+    const pageCount = isSkipped ? word - SKIPPED_IF_PAGED : word;
     if (highestToken === 0 || pageCount < PAGES_MIN || pageCount > HOLDERS_MAX)
       throw malformed(`a lock with the token ${highestToken} and ${pageCount} pages`);
-    return { id: '', firstPage: 0, pageCount, assemble: () => assemblyOf(highestToken) };
+    return { id: '', firstPage: 0, pageCount, assemble: () => assemblyOf(highestToken, isSkipped) };
   },
   pageWithExpiries: (index, payload, convert) =>
     index === 0 ? payload : encodePage(withExpiries(readGrantPage(payload), convert)),
@@ -80,15 +85,16 @@ export const lockDescriptor: TypeDescriptor<'lock', Lock> = {
     assert(Number.isSafeInteger(lock.highestToken), 'a fencing token is exact');
     if (lock.grants.isPaged) {
       putU64(target, offset, lock.highestToken);
-      putU32(target, offset + 8, 1 + lock.grants.pages.length);
+      putU32(target, offset + 8, 1 + lock.grants.pages.length + (lock.isTokenSkipped ? SKIPPED_IF_PAGED : 0));
       return offset + PAGED_HEADER_BYTES;
     }
     const state = stateOf(lock);
-    target[offset + 24] = state;
+    const flags = lock.isTokenSkipped ? state | SKIPPED : state;
+    target[offset + 24] = flags;
     if (state === STATES.general) return writeGeneral(target, offset, lock);
     const grant = lock.grants.any;
     const client = grant?.client ?? lock.keyClient;
-    if (client !== '') target[offset + 24] = state | HAS_CLIENT;
+    if (client !== '') target[offset + 24] = flags | HAS_CLIENT;
     putU64(target, offset, grant?.token ?? lock.highestToken);
     putU64(target, offset + 8, grant?.expiresAtMs ?? 0);
     putU64(target, offset + 16, grant?.acquiredAt ?? 0);
@@ -101,20 +107,22 @@ export const lockDescriptor: TypeDescriptor<'lock', Lock> = {
     const expiresAtMs = reader.u64();
     const acquiredAt = reader.u64();
     const flags = reader.u8();
-    const state = flags & ~HAS_CLIENT;
-    if (state >= STATES.general && flags !== STATES.general) throw malformed(`a lock in state ${flags}`);
+    const state = flags & ~(HAS_CLIENT | SKIPPED);
+    const isSkipped = (flags & SKIPPED) !== 0;
+    if (state >= STATES.general && (flags & ~SKIPPED) !== STATES.general) throw malformed(`a lock in state ${flags}`);
     if (token === 0) throw malformed('a lock without a token');
-    if (state === STATES.general) return readGeneral(reader, token, expiresAtMs, acquiredAt);
+    if (state === STATES.general)
+      return readGeneral(reader, token, expiresAtMs, acquiredAt).withTokenSkipped(isSkipped);
     const isOutdated = state === STATES.passed;
     const highestToken = isOutdated ? reader.u64() : token;
     const isHeld = state !== STATES.free;
     if (isOutdated && highestToken <= token) throw malformed('a lock of a token that was not passed');
     if ((expiresAtMs === 0) === isHeld || (acquiredAt === 0) === isHeld) throw malformed('a lock contradicts itself');
     const client = readClient(reader, flags);
-    if (!isHeld) return new Lock(token, NO_GRANTS, [], client);
+    if (!isHeld) return new Lock(token, NO_GRANTS, [], client, isSkipped);
     const owner = latin1(reader.rest());
     const grant = { owner, terms: EXCLUSIVE, token, expiresAtMs, acquiredAt, isOutdated, client };
-    return new Lock(highestToken, Grants.from([grant]));
+    return new Lock(highestToken, Grants.from([grant])).withTokenSkipped(isSkipped);
   },
   paging,
   memoryBytes({ grants, queue, keyClient }) {
@@ -122,9 +130,11 @@ export const lockDescriptor: TypeDescriptor<'lock', Lock> = {
     if (grants.length === 0) return bytes;
     return bytes + GRANTS_BYTES * (1 + grants.pages.length) + GRANT_BYTES * grants.length + grants.textBytes;
   },
-  withExpiries: ({ highestToken, grants, queue, keyClient }, convert) =>
-    new Lock(highestToken, withExpiries(grants, convert), queue, keyClient),
-  advanced: (lock, count, tokenFloor) => lock.passedBy(Math.max(lock.highestToken + count, tokenFloor)),
+  withExpiries: (lock, convert) => lock.with(withExpiries(lock.grants, convert)),
+  advanced: (lock, count, tokenFloor) => {
+    const token = Math.max(lock.highestToken + count, tokenFloor);
+    return lock.passedBy(token).withTokenSkipped(token > lock.highestToken);
+  },
 };
 
 function stateOf({ highestToken, grants, queue }: Lock): number {
@@ -204,7 +214,7 @@ function readGeneral(reader: ByteReader, highestToken: number, grantCount: numbe
   return lock;
 }
 
-function assemblyOf(highestToken: number): Assembly<Lock> {
+function assemblyOf(highestToken: number, isSkipped: boolean): Assembly<Lock> {
   let queue: Lock['queue'] | undefined;
   const pages: Grants[] = [];
   return {
@@ -217,7 +227,7 @@ function assemblyOf(highestToken: number): Assembly<Lock> {
         if (page.some(({ owner }) => pageNumberOf(owner, pages.length) !== number))
           throw malformed('a grant in the wrong page');
       }
-      return checked(new Lock(highestToken, Grants.fromPages(pages), queue));
+      return checked(new Lock(highestToken, Grants.fromPages(pages), queue).withTokenSkipped(isSkipped));
     },
   };
 }

@@ -13,9 +13,6 @@ export const PERMITS_MAX = 2 ** 31 - 1;
 export const EXCLUSIVE: Terms = { mode: 'exclusive', permits: 1, limit: 1 };
 export const SHARED: Terms = { mode: 'shared', permits: 1, limit: PERMITS_MAX };
 
-/** Stands in for the client of a lock that was broken. It has no space, so it is shown as an unknown client. */
-export const BROKEN = '-';
-
 const NO_QUEUE: readonly number[] = [];
 
 /**
@@ -32,12 +29,21 @@ export class Lock {
   readonly queue: readonly number[];
   /** The client whose key got the highest token (client.ts). Empty if there are grants or waiters. */
   readonly keyClient: string;
+  /** True if nobody has got the highest token, because BREAK or a restore has used it up. */
+  readonly isTokenSkipped: boolean;
 
-  constructor(highestToken: number, grants: Grants = NO_GRANTS, queue: readonly number[] = NO_QUEUE, keyClient = '') {
+  constructor(
+    highestToken: number,
+    grants: Grants = NO_GRANTS,
+    queue: readonly number[] = NO_QUEUE,
+    keyClient = '',
+    isTokenSkipped = false,
+  ) {
     this.highestToken = highestToken;
     this.grants = grants.length === 0 ? NO_GRANTS : grants;
     this.queue = queue.length === 0 ? NO_QUEUE : queue;
     this.keyClient = grants.length === 0 && queue.length === 0 ? keyClient : '';
+    this.isTokenSkipped = isTokenSkipped;
   }
 
   get type(): 'lock' {
@@ -54,9 +60,13 @@ export class Lock {
     return this.grants.liveAt(nowMs);
   }
 
-  /** True if BREAK has used up the highest token. */
-  get isBroken(): boolean {
-    return this.keyClient === BROKEN;
+  /** The lock with other grants or waiters, none of which has a new token. */
+  with(grants: Grants, queue: readonly number[] = this.queue): Lock {
+    return new Lock(this.highestToken, grants, queue, this.keyClient, this.isTokenSkipped);
+  }
+
+  withTokenSkipped(isSkipped = true): Lock {
+    return isSkipped ? new Lock(this.highestToken, this.grants, this.queue, '', true) : this;
   }
 
   withKeyClient(client: string): Lock {
