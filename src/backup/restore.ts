@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { messageOf } from '../base/errors.ts';
 import { UNFINISHED_RESTORE } from '../cluster/members/members.ts';
 import { decodeContent } from '../partition/records/backup/entries.ts';
-import { advanced } from './token-margin.ts';
+import { advanced, durableTokenFloor } from './token-margin.ts';
 import { chainOf, readBackup } from './catalog.ts';
 import type { Entries } from './chunks.ts';
 import type { Plan } from './coverage.ts';
@@ -17,7 +17,7 @@ import { openPointInTime } from './replay.ts';
 import { EntryTotals } from './entry-totals.ts';
 
 export interface RestoreOptions extends NewDirectory {
-  /** The number of values that each lock and each sequence skips. */
+  /** The number of values that each sequence skips, and that each lock skips at least. */
   readonly advance: number;
 }
 
@@ -26,12 +26,13 @@ export async function restorePointInTime(target: BackupTarget, plan: Plan, optio
   await mustBeEmpty(options.directory, 'restore');
   if (plan.archived === null) {
     const chain = await chainOf(target, plan.backup);
-    return restoreEntries(() => readBackup(target, chain), options);
+    return restoreEntries(() => readBackup(target, chain), plan, options);
   }
   const scratch = await mkdtemp(join(tmpdir(), 'kahuna-restore-'));
   try {
     return await restoreEntries(
       await openPointInTime(target, plan, new NewestChanges(new DirectoryTarget(scratch))),
+      plan,
       options,
     );
   } finally {
@@ -40,20 +41,21 @@ export async function restorePointInTime(target: BackupTarget, plan: Plan, optio
 }
 
 /** Reads all entries once before it writes anything. */
-async function restoreEntries(read: () => Entries, options: RestoreOptions): Promise<number> {
+async function restoreEntries(read: () => Entries, { at }: Plan, options: RestoreOptions): Promise<number> {
   const totals = new EntryTotals();
   for await (const { body } of totals.count(read())) decodeContent(body);
   // Verifying may have taken long.
   await mustBeEmpty(options.directory, 'restore');
-  await fillDirectory(read(), options);
+  const { advance } = options;
+  await fillDirectory(advance === 0 ? read() : advanced(read(), advance, durableTokenFloor(Date.now(), at)), options);
   return totals.finish().keyCount;
 }
 
 async function fillDirectory(entries: Entries, options: RestoreOptions): Promise<void> {
-  const { directory, advance } = options;
+  const { directory } = options;
   await markUnfinished(directory, UNFINISHED_RESTORE);
   try {
-    await loadDirectory(advance === 0 ? entries : advanced(entries, advance), options);
+    await loadDirectory(entries, options);
   } catch (cause) {
     throw new Error(`the restore has failed: ${messageOf(cause)}. Empty ${directory} before you try again`, { cause });
   }

@@ -12,7 +12,7 @@
  * 3. Prepared transactions are settled (transactions.ts).
  * 4. The records are read (range-reader.ts), and tokens and sequences are advanced (tokens.ts, backup/token-margin.ts).
  */
-import { advanced } from '../backup/token-margin.ts';
+import { advanced, durableTokenFloor } from '../backup/token-margin.ts';
 import type { Entries } from '../backup/chunks.ts';
 import { mustExist } from '../base/assert.ts';
 import { KahunaError } from '../base/errors.ts';
@@ -33,7 +33,7 @@ import { readerOf, readSharedText } from './readers.ts';
 import { Replay, type Unusable } from './replay.ts';
 import { Listing, type RangeReport, type Report } from './report.ts';
 import { openSurvivor, readIdentity, reading, readLogs, type Source, type Survivor } from './survivor.ts';
-import { durableTokenFloor, ephemeralTokenFloor, generationEntries } from './tokens.ts';
+import { ephemeralTokenFloor, generationEntries } from './tokens.ts';
 import { type Participant, settle } from './transactions.ts';
 
 export interface SalvageOptions extends Pick<Platform, 'clock' | 'timers'> {

@@ -1,19 +1,12 @@
 /**
- * Advances fencing tokens beyond those that the lost nodes may have granted.
+ * Advances the tokens of ephemeral locks beyond those that the lost nodes may have granted. Those of durable locks
+ * advance as in a restore (backup/token-margin.ts).
  *
- * Durable locks. A grant either adds one to the highest token of its name, or takes its commit timestamp
- * (commands/locks/lock-tokens.ts). Timestamps rise by 4,096 in each millisecond, far faster than a lock can be granted.
- * So no token is above the timestamp of the present time, however far the survivors were behind, and each lock
- * continues from there. The margin for wrong clocks is the most by which partitions accept each other's timestamps.
- *
- * Ephemeral locks. The metadata group reserves their tokens in blocks: one for each generation, and one more for each
+ * The metadata group reserves their tokens in blocks: one for each generation, and one more for each
  * billion grants (cluster/ephemeral/generation.ts). The new node skips BLOCKS_SKIPPED blocks beyond the last known one.
  */
-import { timestampFromMs } from '../base/hlc.ts';
-import type { Timestamp } from '../base/ids.ts';
 import { decodeGeneration, type Generation, TOKEN_BLOCK } from '../cluster/ephemeral/generation.ts';
 import { generationSpecs } from '../cluster/metadata/shared-text.ts';
-import { CLOCK_AHEAD_MAX_MS } from '../partition/limits.ts';
 import { type Entry, encodeContent } from '../partition/records/backup/entries.ts';
 import { METADATA_SLOT } from '../storage/data/keys.ts';
 
@@ -22,11 +15,6 @@ const BLOCKS_SKIPPED = 1_000;
 /** Where cluster/metadata/shared-text.ts keeps the generation, which fits into one piece. */
 const TEXT_NAMESPACE = 1;
 const PIECE_KEY = `${generationSpecs.name}/0`;
-
-/** `newest`: the greatest timestamp that a survivor has. */
-export function durableTokenFloor(nowMs: number, newest: Timestamp): number {
-  return Math.max(timestampFromMs(nowMs), newest) + timestampFromMs(CLOCK_AHEAD_MAX_MS);
-}
 
 /** `generation`: the stored text, which is empty if there is none. */
 export function ephemeralTokenFloor(generation: string): number {

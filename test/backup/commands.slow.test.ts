@@ -244,7 +244,11 @@ describe('kahuna-cli backup and restore', () => {
       s3.close();
     }
     const redis = await serve(directory);
-    assert.equal(await say(redis, 'KAHUNA.LOCK ACQUIRE free you PX 1000'), 1002);
+    // A deleted record lets a lock continue from such a token.
+    await say(source, 'SET later me NX PX 1');
+    const jumped = await say(source, 'KAHUNA.LOCK TOKEN later');
+    await assert.rejects(say(redis, `KAHUNA.FENCE free ${await say(redis, 'KAHUNA.LOCK TOKEN free')}`), /FENCED/);
+    assert.ok((await say(redis, 'KAHUNA.LOCK ACQUIRE free you PX 1000')) > Math.max(1001, jumped));
     assert.equal(await say(redis, 'KAHUNA.LOCK ACQUIRE held you PX 1000'), null);
     await assert.rejects(say(redis, 'KAHUNA.FENCE held 1'), /FENCED/);
     assert.equal(await say(redis, 'KAHUNA.SEQ NEXT ids'), (await say(source, 'KAHUNA.SEQ NEXT ids')) + 1000);

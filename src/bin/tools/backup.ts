@@ -89,7 +89,7 @@ export function addBackupCommands(program: Command, session: () => Promise<Sessi
     .option('--backup <id>', 'this backup; with --at, the one to begin with');
   addNewNodeOptions(restore).option(
     '--advance <count>',
-    'values that each fencing counter and sequence skips',
+    'values that each sequence skips; fencing tokens skip at least as many',
     reader(ADVANCE),
     0,
   );
