@@ -92,6 +92,27 @@ describe('the locks of libraries', () => {
     assert.deepEqual(await survivors(), []);
   });
 
+  it('may have a random owner that looks like a path or a number', async () => {
+    scene = await Scene.start();
+    let last = 0;
+    for (const owner of ['/3JkQm0x7Zr1+aPq9sLw2A==', '4071e93355208816', '/aB3x']) {
+      await take(LOCK_SCRIPTS.string, owner);
+      const token = Number(await tokenOf(owner));
+      assert.ok(token > last, owner);
+      last = token;
+      await scene.ask(`DEL ${LOCK}`);
+    }
+  });
+
+  it('keep the further keys of Redisson with the patterns of the manual', async () => {
+    scene = await Scene.start({ values: { 'lock-keys': 'job* redisson_lock_token:* {job*' } });
+    const further = `redis.call('INCR', 'redisson_lock_token:{job}')
+      redis.call('SET', '{job}:me:rwlock_timeout:1', 1, 'PX', ARGV[2])`;
+    assert.equal(await take(`${further} ${LOCK_SCRIPTS.hash}`, 'me', 'job'), 1);
+    await scene.ask('SET ordinary v');
+    assert.deepEqual((await survivors()).sort(), ['job', 'redisson_lock_token:{job}', '{job}:me:rwlock_timeout:1']);
+  });
+
   it('keep their token and their protection when the same script renews them', async () => {
     scene = await Scene.start();
     for (const key of ['reentrantString', 'hash'] as const) {

@@ -36,5 +36,7 @@ export const OTHER_SCRIPTS = {
   namedCounter: unlessPresent(`redis.call('HINCRBY', KEYS[1], 'count', 1) ${EXPIRE}`),
   cachedDocument: unlessPresent(call("'SET'", 'KEYS[1]', `'{"id":"' .. ARGV[1] .. '"}'`, "'PX'", 'ARGV[2]')),
   counterByPath: unlessPresent(`redis.call('HINCRBY', KEYS[1], ARGV[1], 1) ${EXPIRE}`),
+  counterByField: `if tonumber(redis.call('HGET', KEYS[1], ARGV[1]) or 0) >= 10 then return 0 end
+    redis.call('HINCRBY', KEYS[1], ARGV[1], 1) ${EXPIRE} return 1`,
   blindWrite: `${SET} return 1`,
 };

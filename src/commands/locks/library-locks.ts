@@ -24,10 +24,12 @@ import { look } from '../framework/lookup.ts';
 import type { DataCommand } from '../framework/spec.ts';
 import { CLAIMED, type View } from '../framework/view.ts';
 import { type LockKeys, lockKeysOf } from './lock-keys.ts';
-import { grantByKey, isGranted } from './lock-tokens.ts';
+import { grantByKey, isGranted, wasGrantedByKey } from './lock-tokens.ts';
 
-/** Random texts, UUIDs and host names, but no JSON, sentences, paths, URLs or binary data. */
-const IDENTIFIER = /^(?!\/|\w+:\/\/)[\w.:@/+=#|-]{1,96}$/;
+/** Random texts, UUIDs and host names, but no JSON, sentences or binary data. */
+const IDENTIFIER = /^[\w.:@/+=#|-]{1,96}$/;
+/** A path or a URL. One random text in 64 begins with a slash in base64, and that is no path. */
+const LOCATION = /^(?!(?=.*[A-Z])[A-Za-z\d+/]{20,}={0,2}$)(\/|\w+:\/\/)/;
 /** One number or several. It is shorter than 16 random bytes in hex, which may happen to be all digits. */
 const NUMBERS = /^-?\d[\d.:/|e+-]{0,30}$/;
 /** The replies by which reads say that a key is absent: those of GET, EXISTS and TTL. */
@@ -81,13 +83,14 @@ export class AbsentKeys {
   }
 
   afterCommand(view: View, { command, argv, database }: Call, reply: Reply): void {
+    // Only these groups can give a key a TTL. An absent field or member, as a rate limiter finds it, is no absent key.
+    if (command.group !== 'string' && command.group !== 'generic') return;
     if (command.isReadonly) {
-      if (this.#learnsFromReads && ABSENT_REPLIES.includes(reply) && command.script === null)
+      if (this.#learnsFromReads && ABSENT_REPLIES.includes(reply))
         this.#note(view, keyNamesIfValid(command, argv, database));
       return;
     }
-    // Only these groups can give a key a TTL.
-    if (this.#names === null || (command.group !== 'string' && command.group !== 'generic')) return;
+    if (this.#names === null) return;
     for (const name of keyNamesIfValid(command, argv, database)) {
       if (this.#names.has(idOf(name))) this.#claimIfLock(view, name);
     }
@@ -105,9 +108,11 @@ export class AbsentKeys {
     if (created === undefined || created.expiresAtMs === 0 || created.isClaimed === true) return;
     const { value, expiresAtMs } = created;
     const owner = typeof value === 'string' ? value : this.#onlyField(view, name, value);
-    if (owner === null || !IDENTIFIER.test(owner) || NUMBERS.test(owner) || !view.hasFeature('libraryLocks')) return;
+    if (owner === null || !IDENTIFIER.test(owner) || !view.hasFeature('libraryLocks')) return;
     if (this.#scriptArgs?.some((word) => word.length === owner.length && word.toString('latin1') === owner) === false)
       return;
+    // A random owner may look like data by chance, and must still fence the owner before it.
+    if ((NUMBERS.test(owner) || LOCATION.test(owner)) && !wasGrantedByKey(view, name.key)) return;
     // A holder of KAHUNA.LOCK may keep its data under the name of its lock, and a new token would fence it.
     if (isGranted(view, name.key)) return;
     view.put(name.namespace, name.key, value, expiresAtMs, CLAIMED);

@@ -80,12 +80,17 @@ export function grantByKey(view: View, name: string): void {
 
 function raised(view: View, name: string, lock: Lock | undefined, token: number): Lock {
   if (lock === undefined) return new Lock(token);
-  return new Lock(lock.highestToken, lock.grantsAt(view.nowOf(LOCK_NAMESPACE, name)), lock.queue).passedBy(token);
+  return lock.with(lock.grantsAt(view.nowOf(LOCK_NAMESPACE, name))).passedBy(token);
 }
 
 /** True while KAHUNA.LOCK or KAHUNA.SEMAPHORE has a holder of this name. */
 export function isGranted(view: View, name: string): boolean {
   return (peekLock(view, name)?.endMs ?? 0) > view.nowOf(LOCK_NAMESPACE, name);
+}
+
+/** True if a key has got the last token of this name. */
+export function wasGrantedByKey(view: View, name: string): boolean {
+  return (peekLock(view, name)?.keyClient ?? '') !== '';
 }
 
 /** Deletes the record of a durable lock unless it is in use. Returns false if the record stays. */
