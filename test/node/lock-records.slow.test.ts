@@ -36,6 +36,14 @@ describe('the records of locks', () => {
     assert.ok((await recordCount()) < 2 * RECORDS_MAX);
   });
 
+  it('are deleted after many locks were held at once, without a further request', async () => {
+    scene = await Scene.start({ values });
+    await askAll(names(200).map((name) => `SET ${name} me NX PX 9000`));
+    assert.equal(await recordCount(), 200);
+    await scene.cluster.time.pass(10 * 60_000);
+    assert.ok((await recordCount()) < RECORDS_MAX);
+  });
+
   it('all stay while they are few', async () => {
     scene = await Scene.start({ values });
     await useOnce(names(RECORDS_MAX));

@@ -4,7 +4,8 @@
  * A walk over the partition's lock records deletes those that are not in use, through the log
  * (commands/locks/lock-tokens.ts says why tokens still rise). It begins when the records exceed the setting by twice the
  * number that the last walk had to keep. So a record costs a constant amount of work however many locks are held, and a
- * partition with few names never loses a record.
+ * partition with few names never loses a record. The kept locks may be free by now, so their number is forgotten after
+ * some minutes.
  */
 import { isPauseDue } from '../../base/pause.ts';
 import { collectLock } from '../../commands/locks/lock-tokens.ts';
@@ -21,6 +22,7 @@ const PAGE_RECORDS = 256;
 const PAGE_BUDGET = { entries: 10_000, bytes: 2 * 1024 * 1024 };
 /** Pause after a walk, and before a page that could not be handled is read again, in ms. */
 const PAUSE_MS = 250;
+const RECOUNT_MS = 10 * 60_000;
 
 type CollectorHost = Pick<
   LeaderHost,
@@ -45,6 +47,8 @@ export class LockCollector {
   #walk: Walk | null = null;
   /** The records that the last walk has kept. */
   #keptCount = 0;
+  /** Monotonic ms until which that number is trusted. */
+  #recountAtMs = 0;
   /** Monotonic ms of the next step; Infinity during one. */
   #nextMs = 0;
 
@@ -77,7 +81,11 @@ export class LockCollector {
   #hasTooMany(): boolean {
     const host = this.#host;
     const count = this.#parts.evaluator.view.namespaces.keyCount(LOCK_NAMESPACE);
-    if (count <= host.lockRecordsMax() + 2 * this.#keptCount) return false;
+    if (count <= host.lockRecordsMax()) return false;
+    if (count <= host.lockRecordsMax() + 2 * this.#keptCount && host.clock.monotonicMs() < this.#recountAtMs) {
+      this.#parts.target.wakeAt(this.#recountAtMs);
+      return false;
+    }
     // An older leader would not read the floors.
     return host.ephemeral === undefined && host.hasFeature('tokenFloors');
   }
@@ -110,6 +118,7 @@ export class LockCollector {
       return 0;
     }
     this.#keptCount = walk.keptCount;
+    this.#recountAtMs = clock.monotonicMs() + RECOUNT_MS;
     this.#walk = null;
     return PAUSE_MS;
   }
