@@ -8,6 +8,7 @@ export function withSomeLockCollection(profile: Profile): Profile {
   return isDrawn ? { ...profile, workloads: ['libraryLock'] } : profile;
 }
 
-export function lockCollectionSettings({ workloads }: Profile): Partial<SettingValues> {
-  return workloads.join() === 'libraryLock' ? { 'lock-max-records': 0 } : {};
+export function lockCollectionSettings({ workloads, seed }: Profile): Partial<SettingValues> {
+  if (workloads.join() !== 'libraryLock') return {};
+  return { 'lock-max-records': 0, 'lock-keys': seed % 2 === 0 ? 'library:?' : '' };
 }

@@ -25,6 +25,7 @@ export interface Queue extends Part {
   count(): Promise<number>;
   drain(): Promise<void>;
   getJob(id: string): Promise<unknown>;
+  getWorkers(): Promise<readonly unknown[]>;
   getJobCounts(...states: readonly string[]): Promise<unknown>;
 }
 

@@ -94,6 +94,15 @@ const drain: Check = async (application, { nodes }) => {
   assert.equal(await queue.getJob(String(DRAINED)), undefined);
 };
 
+const workers: Check = async (application, { nodes }) => {
+  for (const node of nodes) application.startWorker(node);
+  for (const node of nodes) {
+    const queue = application.openQueue(node);
+    const hasAll = async (): Promise<boolean> => (await queue.getWorkers()).length === nodes.length;
+    await waitFor({ what: `all workers at ${node.name}`, timeoutMs }, hasAll);
+  }
+};
+
 /** The clients avoid the node that is killed: a client that loses its connection may send a request twice. */
 const failover: Check = async (application, cluster) => {
   const victim = await cluster.untilLeader(`${PREFIX}:${application.name}:wait`);
@@ -121,6 +130,7 @@ const cluster = await startKahuna({ nodes: 3, partitions: 8 });
 const CHECKS: readonly (readonly [name: string, note: string, check: Check])[] = [
   ['flow', `a flow of ${CHILDREN} children`, flow],
   ['drain', `drain() of ${DRAINED} jobs`, drain],
+  ['workers', 'getWorkers() finds the workers of all nodes', workers],
   ['failover', `${options.jobs} jobs with no lost lock while a leader is killed`, failover],
 ];
 let hasFailed = false;

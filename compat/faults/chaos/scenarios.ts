@@ -1,6 +1,7 @@
 /**
  * The combinations of faults. Each scenario runs on a cluster of its own.
  */
+import { DATA_BYTES_MAX } from '../../../test/simulation/workloads/eviction.ts';
 import type { WorkloadName } from '../../../test/simulation/workloads/names.ts';
 import type { ClockKind } from './fake-clocks.ts';
 
@@ -27,6 +28,13 @@ export interface Scenario {
   /** Flags for every node, after the randomly drawn ones. */
   readonly args?: readonly string[];
 }
+
+const WITH_SPLITS = {
+  nodes: 3,
+  faults: ['split', 'kill-leader', 'pause-leader'],
+  hasAllFaults: true,
+  leaderChangesMin: 1,
+} as const;
 
 /** In the order of a run: the scenarios that find most bugs come first. */
 export const SCENARIOS: readonly Scenario[] = [
@@ -89,6 +97,19 @@ export const SCENARIOS: readonly Scenario[] = [
       ...['isolate-minority', 'kill-all', 'swizzle', 'pause-majority', 'resets', 'wipe-follower', 'bridge'],
     ],
     leaderChangesMin: 1,
+  },
+  { name: 'locks', ...WITH_SPLITS, untimedWorkloads: ['fence', 'libraryLock', 'keepAlive', 'semaphore', 'sharedLock'] },
+  {
+    name: 'lock-records',
+    ...WITH_SPLITS,
+    untimedWorkloads: ['libraryLock'],
+    args: ['--lock-max-records', '0', '--lock-keys', 'library:?'],
+  },
+  {
+    name: 'eviction',
+    ...WITH_SPLITS,
+    untimedWorkloads: ['eviction'],
+    args: ['--max-data-size', String(DATA_BYTES_MAX), '--maxmemory-policy', 'allkeys-lru'],
   },
   {
     name: 'kill',

@@ -4,8 +4,15 @@ import { DISK_FAULTS } from './disks.ts';
 import type { FaultRow } from './fault.ts';
 import { NETWORK_FAULTS } from './network.ts';
 import { PROCESS_FAULTS } from './processes.ts';
+import { TOPOLOGY_FAULTS } from './topology.ts';
 
-export const FAULTS: readonly FaultRow[] = [...PROCESS_FAULTS, ...NETWORK_FAULTS, ...DISK_FAULTS, ...CLOCK_FAULTS];
+export const FAULTS: readonly FaultRow[] = [
+  ...PROCESS_FAULTS,
+  ...NETWORK_FAULTS,
+  ...DISK_FAULTS,
+  ...CLOCK_FAULTS,
+  ...TOPOLOGY_FAULTS,
+];
 
 /** @throws if there is none of that name */
 export function faultNamed(name: string): FaultRow {
