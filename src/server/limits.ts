@@ -223,6 +223,8 @@ export const SENTINEL_READ_REPLIES_MS = 200;
 export const SENTINEL_LEAVE_MS = 300;
 /** Delay of `+switch-master` after the loss of the master, in ms: most clients reconnect by themselves in this time. */
 export const SENTINEL_RECONNECT_MS = 500;
+/** The same for ioredis, which needs the event only if its connection to the dead master has not closed. */
+export const SENTINEL_IOREDIS_RECONNECT_MS = 10_000;
 /** Time for which a drained node waits for a connection to become idle, in ms. One that is still busy stays. */
 export const SENTINEL_DISCONNECT_MS = 10_000;
 /** Interval at which a node with Sentinel clients notes that it runs, in ms. */

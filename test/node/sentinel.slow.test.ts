@@ -207,6 +207,18 @@ describe('the sentinels of a cluster', () => {
     assert.deepEqual([heard(before).length, heard(after).length], [1, 0]);
   });
 
+  it('give ioredis seconds to reconnect, and still tell it in the end', async () => {
+    await begin();
+    await agreed('n1');
+    const slow = await scene.cluster.client('n2');
+    await scene.ask('CLIENT SETINFO LIB-NAME ioredis', slow);
+    await scene.ask('SUBSCRIBE +switch-master', slow);
+    cutLinks('n1');
+    await scene.cluster.time.pass(8_000);
+    assert.deepEqual(heard(slow), []);
+    await until(() => slow.replies.length > 0, 5_000);
+  });
+
   it('leave a silent master within 3 s, which then names nobody and disconnects its clients', async () => {
     await begin();
     const listener = await subscriber('n2');

@@ -10,10 +10,11 @@ import type { NodeId } from '../../base/ids.ts';
 import type { TimerHandle } from '../../base/platform.ts';
 import type { NodeDescription } from '../../cluster/status.ts';
 import type { ServerContext } from '../context.ts';
-import { SENTINEL_DISCONNECT_MS, SENTINEL_GRACE_MS, SENTINEL_SWITCHOVER_MS, SENTINEL_RECONNECT_MS } from '../limits.ts';
+import { SENTINEL_DISCONNECT_MS, SENTINEL_GRACE_MS, SENTINEL_SWITCHOVER_MS } from '../limits.ts';
 import { ClientDrain, isOperator } from '../session/client-drain.ts';
 import type { Session } from '../session/session.ts';
 import { eventsBetween, type Published, publishTo, SWITCH_CHANNEL } from './events.ts';
+import { SwitchPublisher } from './switch-publisher.ts';
 import { switchOver } from './switchover.ts';
 import { chooseMaster, hasMajority, type MasterChoice, successorOf } from './master-choice.ts';
 import { SilenceWatch } from './silence-watch.ts';
@@ -42,7 +43,7 @@ export class Sentinel {
   #published: Published | null = null;
   #switchover: Promise<void> | null = null;
   #graceTimer: TimerHandle | null = null;
-  #delayedSwitch: { readonly timer: TimerHandle; readonly publish: () => void } | null = null;
+  readonly #switches: SwitchPublisher;
   /** Since when each unhealthy node has been so, in monotonic ms. */
   #downSinceMs: ReadonlyMap<NodeId, number> = new Map();
   readonly #silence: SilenceWatch;
@@ -51,6 +52,7 @@ export class Sentinel {
 
   constructor(host: SentinelHost) {
     this.#host = host;
+    this.#switches = new SwitchPublisher(host.platform.timers);
     this.#silence = new SilenceWatch(host, () => this.#updateSoon());
   }
 
@@ -89,7 +91,7 @@ export class Sentinel {
     this.#host.freezeWatch.stop();
     this.#silence.stop();
     this.#graceTimer?.cancel();
-    this.#delayedSwitch?.timer.cancel();
+    this.#switches.cancel();
     for (const end of [...this.#waiting]) end();
   }
 
@@ -232,12 +234,11 @@ export class Sentinel {
     const events = eventsBetween(before, after, name);
     const sessions =
       events.length === 0 ? [] : [...clients.all()].filter(({ subscriptions }) => subscriptions !== null);
+    const hasMasterDied = !after.nodes.some(({ id, isConnected }) => id === before.master.id && isConnected);
     for (const event of events) {
-      const publish = (): void => {
-        for (const session of sessions) publishTo(session, event, this.#isInUse);
-      };
-      if (event.channel === SWITCH_CHANNEL) this.#publishSwitch(publish, before.master.id);
-      else publish();
+      const send = (session: Session): void => publishTo(session, event, this.#isInUse);
+      if (event.channel === SWITCH_CHANNEL) this.#switches.publish(sessions, send, hasMasterDied);
+      else sessions.forEach(send);
     }
     if (!this.#isInUse) return;
     if (after.master.id !== before.master.id) {
@@ -245,22 +246,6 @@ export class Sentinel {
     }
     const { id } = cluster.self;
     if (before.healthy.has(id) && !after.healthy.has(id)) void this.#disconnectClients();
-  }
-
-  /**
-   * ioredis ends for good if the event arrives while it looks for the master, as all clients of a dead master do at
-   * this moment. Once they have found it, they subscribe anew, and the delayed event does not reach them.
-   */
-  #publishSwitch(publish: () => void, previous: NodeId): void {
-    const { cluster, platform } = this.#host;
-    const publishDelayed = (): void => {
-      this.#delayedSwitch?.timer.cancel();
-      this.#delayedSwitch?.publish();
-      this.#delayedSwitch = null;
-    };
-    publishDelayed();
-    if (cluster.nodes().some(({ id, isConnected }) => id === previous && isConnected)) publish();
-    else this.#delayedSwitch = { publish, timer: platform.timers.after(SENTINEL_RECONNECT_MS, publishDelayed) };
   }
 
   /** redis-py and redis-rb subscribe to no events. They ask for the master again only when their connection ends. */
