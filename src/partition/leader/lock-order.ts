@@ -18,7 +18,7 @@
 import { Deadlines } from '../../base/deadlines.ts';
 import type { View } from '../../commands/framework/view.ts';
 import { findLock, putLock } from '../../commands/locks/lock-tokens.ts';
-import { Lock, QUEUE_MAX, waiterId } from '../../values/locks/lock.ts';
+import { type Lock, QUEUE_MAX, waiterId } from '../../values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
 import type { Job } from '../evaluate/job.ts';
 import { PLACE_KEPT_MS, QUEUE_COPY_DELAY_MS } from '../limits.ts';
