@@ -2,7 +2,7 @@
  * Advances the tokens of ephemeral locks beyond those that the lost nodes may have granted. Those of durable locks
  * advance as in a restore (backup/token-margin.ts).
  *
- * The metadata group reserves their tokens in blocks: one for each generation, and one more for each
+ * The metadata group reserves ephemeral tokens in blocks: one for each generation, and one more for each
  * billion grants (cluster/ephemeral/generation.ts). The new node skips BLOCKS_SKIPPED blocks beyond the last known one.
  */
 import { decodeGeneration, type Generation, TOKEN_BLOCK } from '../cluster/ephemeral/generation.ts';

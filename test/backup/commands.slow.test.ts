@@ -233,7 +233,9 @@ describe('kahuna-cli backup and restore', () => {
       const target = 's3://bucket/nightly';
       const { backup } = await cli('backup', 'archive', target, '--once');
       await say(source, 'KAHUNA.SEQ NEXT ids');
+      await say(source, 'SET job ann NX PX 10000000');
       await cli('backup', 'archive', target, '--once');
+      await say(source, 'DEL job');
       await cli('restore', target, directory, '--advance', '1000');
       const { id, time } = await cli('backup', 'create', target);
       assert.deepEqual(await cli('backup', 'prune', target, '--before', time), { files: 1 });
@@ -251,6 +253,9 @@ describe('kahuna-cli backup and restore', () => {
     assert.ok((await say(redis, 'KAHUNA.LOCK ACQUIRE free you PX 1000')) > Math.max(1001, jumped));
     assert.equal(await say(redis, 'KAHUNA.LOCK ACQUIRE held you PX 1000'), null);
     await assert.rejects(say(redis, 'KAHUNA.FENCE held 1'), /FENCED/);
+    assert.equal(await say(redis, 'GET job'), 'ann');
+    assert.equal(await say(redis, 'KAHUNA.LOCK TOKEN job OWNER ann'), null);
+    await assert.rejects(say(redis, 'KAHUNA.FENCE job OWNER ann'), /FENCED/);
     assert.equal(await say(redis, 'KAHUNA.SEQ NEXT ids'), (await say(source, 'KAHUNA.SEQ NEXT ids')) + 1000);
     assert.equal(await say(redis, 'KAHUNA.SEQ NEXT down'), -2002);
     await assert.rejects(say(redis, 'KAHUNA.SEQ NEXT few'), /SEQEXHAUSTED/);

@@ -86,7 +86,7 @@ describe('the locks of libraries', () => {
   it('do not include the keys of rate limiters and caches', async () => {
     scene = await Scene.start();
     for (const [key, script] of Object.entries({ ...OTHER_SCRIPTS, sortedSet: UNCLEAR_LOCK_SCRIPTS.sortedSet })) {
-      assert.equal(await take(script, key === 'counterByPath' ? '/api/login' : 'client-7', key), 1, key);
+      assert.equal(await take(script, key === 'counterByPath' ? '/api/v1/getUserProfiles2' : 'client-7', key), 1, key);
       assert.equal(await scene.ask(`KAHUNA.LOCK TOKEN ${key}`), 0, key);
     }
     assert.deepEqual(await survivors(), []);

@@ -177,6 +177,7 @@ describe('stored values', () => {
         '06000000000000007b68e5cf8b0100000900000000000000010000000500000002000200000062ff' +
         '00000000000008000400000000000000',
     );
+    assert.equal(hex(freeLock.withTokenSkipped()), `${hex(freeLock).slice(0, -2)}40`);
     assert.equal(hex(keyLock), `${hex(freeLock).slice(0, -2)}8003612062`);
     assert.equal(hex(withClients(lock)), hex(lock).replace(/016d65ff$/, '81036120626d65ff'));
     assert.equal(

@@ -38,7 +38,7 @@ function tokenOfOwner(view: View, name: KeyRef, owner: string): number | null {
   const own = liveGrants(view, name.key, lock).of(owner);
   if (own !== undefined) return own.token;
   // A key that is no lock was granted nothing, so the token is that of an earlier owner.
-  if (lock === undefined || findLockKey(view, name) === undefined) return null;
+  if (lock === undefined || lock.isTokenSkipped || findLockKey(view, name) === undefined) return null;
   return isInKey(view, name, owner) ? lock.highestToken : null;
 }
 
@@ -46,6 +46,7 @@ function isOwner(view: View, name: KeyRef, owner: string): boolean {
   const lock = findLock(view, name.key);
   const own = liveGrants(view, name.key, lock).of(owner);
   if (own !== undefined) return !own.isOutdated;
+  if (lock?.isTokenSkipped === true) return false;
   // Unless a key has got the last token, an ordinary key of that name is data, and may mention a former holder.
   const isData = lock?.keyClient === '' && findLockKey(view, name) === undefined;
   return !isData && isInKey(view, name, owner);

@@ -47,7 +47,7 @@ export function ownersOfKey(view: View, name: KeyRef, { value }: KeyObject): rea
   return names.every(({ length }) => length <= KEY_OWNER_BYTES_MAX) ? names : [];
 }
 
-/** None if the key is no held lock. All of them have the token of the newest. */
+/** None if the key is no held lock. All of them have the token of the newest, or 0 if a restore has outdated it. */
 export function holdersOfKey(
   view: View,
   name: KeyRef,
@@ -58,7 +58,7 @@ export function holdersOfKey(
   if (found === undefined || lock === undefined) return [];
   const nowMs = view.nowOf(name.namespace, name.key);
   const lease = {
-    token: lock.highestToken,
+    token: lock.isTokenSkipped ? 0 : lock.highestToken,
     permits: 1,
     ttlMs: found.expiresAtMs === 0 ? -1 : found.expiresAtMs - nowMs,
     acquiredAtWallMs: toWall(view, keyAcquiredAtMs(lock, nowMs), name),

@@ -28,8 +28,10 @@ import { grantByKey, isGranted, wasGrantedByKey } from './lock-tokens.ts';
 
 /** Random texts, UUIDs and host names, but no JSON, sentences or binary data. */
 const IDENTIFIER = /^[\w.:@/+=#|-]{1,96}$/;
-/** A path or a URL. One random text in 64 begins with a slash in base64, and that is no path. */
-const LOCATION = /^(?!(?=.*[A-Z])[A-Za-z\d+/]{20,}={0,2}$)(\/|\w+:\/\/)/;
+/** A path or a URL. */
+const LOCATION = /^(\/|\w+:\/\/)/;
+/** One in 64 random base64 strings begins with a slash. Unlike most paths, it has capitals and few other slashes. */
+const BASE64 = /^(?=.*[A-Z])(?!(.*\/){3})([A-Za-z\d+/=]{4}){5,}$/;
 /** One number or several. It is shorter than 16 random bytes in hex, which may happen to be all digits. */
 const NUMBERS = /^-?\d[\d.:/|e+-]{0,30}$/;
 /** The replies by which reads say that a key is absent: those of GET, EXISTS and TTL. */
@@ -83,7 +85,7 @@ export class AbsentKeys {
   }
 
   afterCommand(view: View, { command, argv, database }: Call, reply: Reply): void {
-    // Only these groups can give a key a TTL. An absent field or member, as a rate limiter finds it, is no absent key.
+    // Only these groups can give a key a TTL. Reads of fields or members do not count, because rate limiters use them.
     if (command.group !== 'string' && command.group !== 'generic') return;
     if (command.isReadonly) {
       if (this.#learnsFromReads && ABSENT_REPLIES.includes(reply))
@@ -112,7 +114,8 @@ export class AbsentKeys {
     if (this.#scriptArgs?.some((word) => word.length === owner.length && word.toString('latin1') === owner) === false)
       return;
     // A random owner may look like data by chance, and must still fence the owner before it.
-    if ((NUMBERS.test(owner) || LOCATION.test(owner)) && !wasGrantedByKey(view, name.key)) return;
+    const looksLikeData = NUMBERS.test(owner) || (LOCATION.test(owner) && !BASE64.test(owner));
+    if (looksLikeData && !wasGrantedByKey(view, name.key)) return;
     // A holder of KAHUNA.LOCK may keep its data under the name of its lock, and a new token would fence it.
     if (isGranted(view, name.key)) return;
     view.put(name.namespace, name.key, value, expiresAtMs, CLAIMED);

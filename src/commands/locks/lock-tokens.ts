@@ -90,7 +90,9 @@ export function isGranted(view: View, name: string): boolean {
 
 /** True if a key has got the last token of this name. */
 export function wasGrantedByKey(view: View, name: string): boolean {
-  return (peekLock(view, name)?.keyClient ?? '') !== '';
+  const lock = peekLock(view, name);
+  // After BREAK or a restore, the record no longer tells.
+  return lock !== undefined && (lock.keyClient !== '' || lock.isTokenSkipped);
 }
 
 /** Deletes the record of a durable lock unless it is in use. Returns false if the record stays. */

@@ -3,7 +3,8 @@
  *
  * ioredis ends for good if the event arrives while it looks for the master, as all clients of a dead master do at that
  * moment. Once they have found it, they subscribe anew, and the delayed event does not reach them. A busy client needs
- * seconds for that. But Jedis does not move before it gets the event, so only a client that names ioredis waits as long.
+ * seconds for that. But Jedis does not move before it gets the event, so only a client that identifies itself as ioredis
+ * waits as long.
  */
 import type { TimerHandle, Timers } from '../../base/platform.ts';
 import { SENTINEL_IOREDIS_RECONNECT_MS, SENTINEL_RECONNECT_MS } from '../limits.ts';

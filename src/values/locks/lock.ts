@@ -21,7 +21,7 @@ const NO_QUEUE: readonly number[] = [];
  * must never fall.
  */
 export class Lock {
-  /** Highest fencing token ever granted; never falls. */
+  /** Highest fencing token that was granted or skipped; never falls. */
   readonly highestToken: number;
   /** A lapsed grant stays until a holder or the leader's expiry cycle changes the record. */
   readonly grants: Grants;
@@ -65,6 +65,7 @@ export class Lock {
     return new Lock(this.highestToken, grants, queue, this.keyClient, this.isTokenSkipped);
   }
 
+  /** A skipped token has no client. Only a new grant clears the mark, so `false` changes nothing. */
   withTokenSkipped(isSkipped = true): Lock {
     return isSkipped ? new Lock(this.highestToken, this.grants, this.queue, '', true) : this;
   }
