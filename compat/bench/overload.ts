@@ -125,7 +125,8 @@ async function measure({ name, operation, success }: Load, endpoints: readonly E
   const [p50, p99] = [0.5, 0.99].map((share) => percentile(latencies, share));
   const lost = flooded.flatMap(({ leases }) => leases).filter((isKept) => !isKept).length;
   const recoveryMs = Math.max(...flooded.map((one) => one.recoveryMs));
-  const isMet = rate >= 0.8 * peak && elections + flood.uncertainCount + lost === 0 && p99 <= 100 && recoveryMs <= 1_000;
+  const isMet =
+    rate >= 0.8 * peak && elections + flood.uncertainCount + lost === 0 && p99 <= 100 && recoveryMs <= 1_000;
   if (!isMet) process.exitCode = 1;
   const figures = [peak, rate, elections, flood.errorCount, flood.uncertainCount, lost, p50, p99, recoveryMs];
   return [name, (rate / peak).toFixed(2), ...figures.map((figure) => figure.toFixed(0)), isMet ? 'met' : 'MISSED'];
