@@ -128,7 +128,7 @@ export async function restore(call: Invocation, path: string, flags: RestoreFlag
     `Restored ${facts.id}${segments === 0 ? '' : ` and ${segments} segments`}: ${facts.keys} keys as of ${facts.time}.`,
     flags.advance === 0
       ? 'Fencing tokens and sequence values given out since then will be given out again; see --advance.'
-      : `The sequences that existed then have skipped ${flags.advance} values, and the locks continue with 16-digit tokens.`,
+      : `The restored sequences have skipped ${flags.advance} values, and the restored locks continue with 16-digit tokens.`,
     'Node settings, such as requirepass, are not in a backup. Start the node with yours, and with these:',
     `  kahuna-server --dir ${quoteForShell(directory)} ${shape}`,
   ];

@@ -255,6 +255,11 @@ describe('kahuna-cli backup and restore', () => {
     await assert.rejects(say(redis, 'KAHUNA.FENCE held 1'), /FENCED/);
     assert.equal(await say(redis, 'GET job'), 'ann');
     assert.equal(await say(redis, 'KAHUNA.LOCK TOKEN job OWNER ann'), null);
+    const info = await say(redis, 'KAHUNA.LOCK INFO job');
+    assert.deepEqual(
+      ['owner', 'token'].map((field) => info[info.indexOf(field) + 1]),
+      ['ann', 0],
+    );
     await assert.rejects(say(redis, 'KAHUNA.FENCE job OWNER ann'), /FENCED/);
     assert.equal(await say(redis, 'KAHUNA.SEQ NEXT ids'), (await say(source, 'KAHUNA.SEQ NEXT ids')) + 1000);
     assert.equal(await say(redis, 'KAHUNA.SEQ NEXT down'), -2002);

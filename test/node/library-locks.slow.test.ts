@@ -86,7 +86,7 @@ describe('the locks of libraries', () => {
   it('do not include the keys of rate limiters and caches', async () => {
     scene = await Scene.start();
     for (const [key, script] of Object.entries({ ...OTHER_SCRIPTS, sortedSet: UNCLEAR_LOCK_SCRIPTS.sortedSet })) {
-      assert.equal(await take(script, key === 'counterByPath' ? '/api/v1/getUserProfiles2' : 'client-7', key), 1, key);
+      assert.equal(await take(script, key === 'counterByPath' ? '/api/login' : 'client-7', key), 1, key);
       assert.equal(await scene.ask(`KAHUNA.LOCK TOKEN ${key}`), 0, key);
     }
     assert.deepEqual(await survivors(), []);
@@ -101,6 +101,21 @@ describe('the locks of libraries', () => {
       assert.ok(token > last, owner);
       last = token;
       await scene.ask(`DEL ${LOCK}`);
+    }
+  });
+
+  it('may have any owner in base64 from the start, and any identifier after BREAK', async () => {
+    scene = await Scene.start();
+    for (const [key, owner] of Object.entries({
+      slashes: '/3Jk/m0x7Z/1+aPq9sLw2A==',
+      unpadded: '/3JkQm0x7Zr1+aPq9sLw2A',
+    })) {
+      await take(LOCK_SCRIPTS.string, owner, key);
+      const first = Number(await tokenOf(owner, key));
+      assert.ok(first > 0, key);
+      await scene.ask(`KAHUNA.LOCK BREAK ${key}`);
+      assert.equal(await take(LOCK_SCRIPTS.string, '4071', key), 1);
+      assert.ok(Number(await tokenOf('4071', key)) > first, key);
     }
   });
 

@@ -24,14 +24,14 @@ import { look } from '../framework/lookup.ts';
 import type { DataCommand } from '../framework/spec.ts';
 import { CLAIMED, type View } from '../framework/view.ts';
 import { type LockKeys, lockKeysOf } from './lock-keys.ts';
-import { grantByKey, isGranted, wasGrantedByKey } from './lock-tokens.ts';
+import { grantByKey, isGranted, mayHaveBeenKeyLock } from './lock-tokens.ts';
 
 /** Random texts, UUIDs and host names, but no JSON, sentences or binary data. */
 const IDENTIFIER = /^[\w.:@/+=#|-]{1,96}$/;
 /** A path or a URL. */
 const LOCATION = /^(\/|\w+:\/\/)/;
-/** One in 64 random base64 strings begins with a slash. Unlike most paths, it has capitals and few other slashes. */
-const BASE64 = /^(?=.*[A-Z])(?!(.*\/){3})([A-Za-z\d+/=]{4}){5,}$/;
+/** One in 64 random base64 strings begins with a slash. A few paths match too, which is better than a missed lock. */
+const BASE64 = /^(?=.*[A-Z])[A-Za-z\d+/]{20,}={0,2}$/;
 /** One number or several. It is shorter than 16 random bytes in hex, which may happen to be all digits. */
 const NUMBERS = /^-?\d[\d.:/|e+-]{0,30}$/;
 /** The replies by which reads say that a key is absent: those of GET, EXISTS and TTL. */
@@ -115,7 +115,7 @@ export class AbsentKeys {
       return;
     // A random owner may look like data by chance, and must still fence the owner before it.
     const looksLikeData = NUMBERS.test(owner) || (LOCATION.test(owner) && !BASE64.test(owner));
-    if (looksLikeData && !wasGrantedByKey(view, name.key)) return;
+    if (looksLikeData && !mayHaveBeenKeyLock(view, name.key)) return;
     // A holder of KAHUNA.LOCK may keep its data under the name of its lock, and a new token would fence it.
     if (isGranted(view, name.key)) return;
     view.put(name.namespace, name.key, value, expiresAtMs, CLAIMED);

@@ -88,10 +88,9 @@ export function isGranted(view: View, name: string): boolean {
   return (peekLock(view, name)?.endMs ?? 0) > view.nowOf(LOCK_NAMESPACE, name);
 }
 
-/** True if a key has got the last token of this name. */
-export function wasGrantedByKey(view: View, name: string): boolean {
+/** True if a key has got the last token of this name, or if BREAK or a restore has erased who got it. */
+export function mayHaveBeenKeyLock(view: View, name: string): boolean {
   const lock = peekLock(view, name);
-  // After BREAK or a restore, the record no longer tells.
   return lock !== undefined && (lock.keyClient !== '' || lock.isTokenSkipped);
 }
 
