@@ -47,6 +47,8 @@ export type Feature =
   | 'remoteClients'
   /** A node passes on who the Sentinel master is, whatever the version of the cluster is. */
   | 'appointments'
+  /** Leaders tell coordinators which transactions wait for each other. */
+  | 'deadlockDetection'
   | 'ephemeral';
 
 export interface Version {
@@ -96,7 +98,15 @@ export const VERSIONS: KnownVersions = [
     number: 5,
     dataFormat: 8,
     layouts: 'c6b54aa0b8b61131',
-    features: ['sharedSettings', 'remoteClients', 'appointments', 'lockPages', 'tokenFloors', 'libraryLocks'],
+    features: [
+      'sharedSettings',
+      'remoteClients',
+      'appointments',
+      'lockPages',
+      'tokenFloors',
+      'libraryLocks',
+      'deadlockDetection',
+    ],
   },
 ];
 

@@ -10,8 +10,8 @@
  * read, or the present one. The commit compares once more, under the locks of two-phase commit. If another transaction
  * holds a key, the commit queues for the locks and tries again; the values read must still be current then.
  *
- * Pessimistic: every key is locked before it is read or written, until the end of the transaction. Deadlocks are
- * resolved by timeout: a command waits for a lock no longer than its time limit.
+ * Pessimistic: every key is locked before it is read or written, until the end of the transaction. A command waits
+ * for a lock no longer than its time limit. In a deadlock, one of the transactions fails (deadlocks.ts).
  *
  * Serializable: in both modes the commit validates all reads, absent keys included, even if nothing was written. So
  * correctness depends on no clock and on no lock in a leader's memory. A change of leader does no harm, unless a lock
@@ -256,7 +256,7 @@ export class InteractiveTransaction {
       });
       return true;
     }
-    if (this.#options.mode === 'pessimistic') return this.#twoPhase.lockInOrder(this.#attempt, names);
+    if (this.#options.mode === 'pessimistic') return this.#lock(this.#attempt, names);
     if (this.#attempt.participants.size === 0) this.#twoPhase.noteAllClosed(this.#attempt);
     await this.#twoPhase.read(this.#attempt, names);
     // Either all reads are current as of the first one, or the transaction is over.
@@ -281,10 +281,22 @@ export class InteractiveTransaction {
     return this.#twoPhase.confirm(this.#attempt, this.#view.source.checksOf(reads));
   }
 
+  /** As `TwoPhaseClient.lockInOrder`, but throws ReplyError if this transaction is chosen to end a deadlock. */
+  #lock(attempt: Attempt, names: readonly KeyName[]): Promise<boolean> {
+    const twoPhase = this.#twoPhase;
+    return new Promise((resolve, reject) => {
+      const giveWay = (): void => {
+        twoPhase.abandon(attempt);
+        reject(new ReplyError(DEADLOCKED));
+      };
+      twoPhase.deadlocks.watch(attempt.name, twoPhase.lockInOrder(attempt, names), giveWay).then(resolve, reject);
+    });
+  }
+
   /** Locks the keys against changes; false if one has changed since the read timestamp. */
   async #lockForSnapshot(names: readonly KeyName[]): Promise<boolean> {
     const view = new TransactionView(this.#participants);
-    const locked = await this.#twoPhase.lockInOrder(this.#attempt.over(view), names);
+    const locked = await this.#lock(this.#attempt.over(view), names);
     return locked && !view.source.hasChangedSince(this.#options.timestamp, names);
   }
 
@@ -345,7 +357,7 @@ export class InteractiveTransaction {
     const isRenewable = this.#fences.renewable(writes);
     const isUnchanged = (read: KeyCheck): boolean =>
       isRenewable(read) || view.isUnchanged(read.namespace, read.key, read.version);
-    const isLocked = await this.#twoPhase.lockInOrder(attempt, new KeySet([...reads, ...writes]).names);
+    const isLocked = await this.#lock(attempt, new KeySet([...reads, ...writes]).names);
     if (!isLocked || !reads.every(isUnchanged) || this.#fences.broken(view, this.#participants.log) !== null) {
       this.#twoPhase.release(attempt);
       return CHANGED;
@@ -359,7 +371,7 @@ export class InteractiveTransaction {
     if (guards instanceof ErrorReply) return guards;
     const view = new TransactionView(this.#participants);
     const attempt = this.#attempt.over(view);
-    const isLocked = await this.#twoPhase.lockInOrder(attempt, writes);
+    const isLocked = await this.#lock(attempt, writes);
     const isLate = (): boolean =>
       view.source.hasChangedSince(this.#options.timestamp, writes) ||
       this.#view.source.hasSeenEndOf(writes, view.source);
@@ -452,6 +464,7 @@ const OVERTAKEN = conflict(
 const TAKEN_LATE = conflict(
   'something that the transaction would lock was changed since it began; nothing was applied. Begin a new one',
 );
+const DEADLOCKED = conflict('the transaction was rolled back to end a deadlock; nothing was applied. Begin a new one');
 const CHANGED = conflict('something that the transaction has read was changed; nothing was applied. Begin a new one');
 
 /** Turns the refusal of a step into the error that ends the transaction. */

@@ -27,6 +27,11 @@ export const GLOBAL_LOCK_TIMEOUTS_MAX = 4;
  * that times out during its commit has kept others waiting in vain, and they would then time out too.
  */
 export const COMMIT_TIMEOUTS_MIN = 0.5;
+/**
+ * Time between two searches for deadlocks, in command timeouts. A request may have to wait for several deadlocks in a
+ * row, and must not time out meanwhile.
+ */
+export const DEADLOCK_CHECK_TIMEOUTS = 0.05;
 /** Keys that an interactive transaction may read or write. */
 export const TRANSACTION_KEYS_MAX = 10_000;
 /** Restarts of an evaluation after which a script that lacks a key is suspended instead (evaluator.ts). */

@@ -72,6 +72,8 @@ export interface Participants extends Features {
   replicasOf(group: GroupId): readonly NodeId[];
   /** False while a node runs a build that cannot send parts of large collections (prefetch.ts). */
   readonly mayFetchParts: boolean;
+  /** False while a node runs a build that cannot list the waits for locks (deadlocks.ts). */
+  readonly mayListWaits: boolean;
   /** True while this node keeps old versions, for `version-retention` or for a hold. */
   readonly keepsHistory: boolean;
   newMark(): Mark;

@@ -14,6 +14,8 @@ import {
   type CopyAnswer,
   FETCHED,
   type Fetched,
+  LOCK_WAITS,
+  type LockWait,
   OUTCOME,
   type Outcome,
 } from '../partition/records/transaction-messages.ts';
@@ -43,6 +45,11 @@ export function answerOf<T>(schema: Pick<s.Schema<T>, 'read'>, reply: Reply, unr
   if (reply instanceof ErrorReply) fail(reply);
   const content = contentOf(schema, reply);
   return content === undefined ? fail(unreadable) : content;
+}
+
+/** Returns none for an error. */
+export function lockWaitsOf(reply: Reply): readonly LockWait[] {
+  return contentOf(LOCK_WAITS, reply) ?? [];
 }
 
 /** The objects that a partition hands out for `keyCount` keys, or the refusal of a lock. Throws ReplyError. */

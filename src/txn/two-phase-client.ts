@@ -13,6 +13,7 @@ import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
 import { Attempt, byKey } from './attempt.ts';
 import { ClosedTimestamps } from './closed-timestamps.ts';
 import { type Changes, Committer } from './committer.ts';
+import { DeadlockDetector } from './deadlocks.ts';
 import { Decisions } from './decisions.ts';
 import { keysByGroup } from './keys-by-group.ts';
 import { COMMIT_TIMEOUTS_MIN, CONFLICT_PAUSE_MAX_MS, CONFLICT_PAUSE_STEP_MS } from './limits.ts';
@@ -30,11 +31,13 @@ export class TwoPhaseClient {
   readonly #committer: Committer;
   readonly #closed = new ClosedTimestamps();
 
+  readonly deadlocks: DeadlockDetector;
   readonly decisions: Decisions;
   readonly remoteRequester: RemoteRequester;
 
   constructor(participants: Participants) {
     this.#participants = participants;
+    this.deadlocks = new DeadlockDetector(participants);
     this.decisions = new Decisions(participants);
     this.#committer = new Committer(participants, this.decisions, this);
     this.remoteRequester = new RemoteRequester(participants, {
@@ -132,8 +135,8 @@ export class TwoPhaseClient {
   }
 
   /**
-   * Locks by partition, and within each by key. All transactions wait in this order, so no cycle can form. If this
-   * throws, the attempt holds no locks.
+   * Locks by partition, and within each by key. No cycle can form among attempts that call this once. If it throws, the
+   * attempt holds no locks.
    */
   async lockInOrder(attempt: Attempt, keys: readonly KeyName[]): Promise<boolean> {
     const groups = this.#sharesOf(keys).toSorted(([a], [b]) => a - b);
@@ -204,7 +207,8 @@ export class TwoPhaseClient {
   /** Releases the attempt's locks, except in partitions `but`, where it is prepared or committed. */
   release({ id, mark, participants }: Attempt, but: readonly GroupId[] = []): void {
     for (const [group, participant] of participants) {
-      if (!participant.isLocked || but.includes(group)) continue;
+      // A request that still waits may have taken further locks since an earlier release.
+      if (!(participant.isLocked || participant.isWaiting) || but.includes(group)) continue;
       participant.isLocked = false;
       // This mark queues behind a lock request that is still waiting, so locks already held are released first, with a
       // mark of their own.

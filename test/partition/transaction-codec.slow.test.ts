@@ -22,6 +22,7 @@ import {
   INTENT,
   KEY_NAMES,
   LOCK_REQUEST,
+  LOCK_WAITS,
   OUTCOME,
   RESOLVE_REQUEST,
   STAGE_REQUEST,
@@ -341,6 +342,13 @@ const cases: readonly Case[] = [
       plain,
     ),
     schema: STAGE_REQUEST,
+  }),
+  codec({
+    name: 'lock waits',
+    golden: [{ waiter: ID, isInteractive: true, holder: ID }],
+    hex: `01${ID_HEX}01${ID_HEX}`,
+    any: fc.array(fc.record({ waiter: id, isInteractive: fc.boolean(), holder: id }, plain)),
+    schema: LOCK_WAITS,
   }),
   codec({
     name: 'outcome',

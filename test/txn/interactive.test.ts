@@ -318,6 +318,61 @@ describe('a pessimistic transaction', () => {
   });
 });
 
+describe('a deadlock', () => {
+  const DEADLOCKED = /^-CONFLICT .* to end a deadlock/;
+
+  /** Each transaction locks one key, and asks for that of the next. It commits as soon as it has it. */
+  async function ring(world: Partitions, keys: readonly string[]): Promise<Promise<Reply>[]> {
+    const transactions = keys.map(() => open(world, { mode: 'pessimistic' }));
+    for (const [i, one] of transactions.entries()) await world.settled(one.run(callOf(['INCR', keys[i]]), 2));
+    return transactions.map((one, i) =>
+      one.run(callOf(['INCR', keys[(i + 1) % keys.length]]), 2).then(() => one.commit()),
+    );
+  }
+
+  for (const keys of [
+    ['1a', '1b'],
+    ['1a', '2b'],
+    ['3a', '1b', '2c', '1d'],
+  ]) {
+    it(`ends one transaction, and none that merely waits for it (${keys.join(' ')})`, async () => {
+      const world = await heardOf();
+      const { nowMs } = world;
+      const commits = await ring(world, keys);
+      const bystander = begin(world, 'pessimistic');
+      assert.match(await bystander('INCR', keys[0]), /^:/);
+      assert.match(await bystander('COMMIT'), /^:/);
+      const replies = [];
+      for (const commit of commits) replies.push(await world.settled(commit));
+      const failures = replies.filter((reply) => !reply.startsWith(':'));
+      assert.equal(failures.length, 1);
+      assert.match(failures[0], DEADLOCKED);
+      assert.ok(world.nowMs - nowMs < world.commandTimeoutMs / 4);
+      await world.pass(2_000);
+      world.twoPhase.decisions.forgetSettled();
+      await world.settle();
+      assert.deepEqual(world.leftovers, []);
+    });
+  }
+
+  it('with a request that is not interactive lets that request succeed', async () => {
+    const world = await heardOf();
+    const holder = open(world, { mode: 'pessimistic' });
+    await world.settled(holder.run(callOf(['SET', '2b', 'mine']), 2));
+    const other = world.run(['MSETNX', '1a', 'theirs', '2b', 'theirs']);
+    while (!world.lines.includes('2 LOCK-WAIT b') || !world.lines.includes('1 LOCK-WAIT a')) await world.settle();
+    assert.match(await world.settled(holder.run(callOf(['GET', '1a']), 2)), DEADLOCKED);
+    assert.equal(await other, ':1');
+  });
+
+  it('ends by a timeout while a member runs an earlier release', async () => {
+    const world = await heardOf();
+    world.mayListWaits = false;
+    const [first] = await ring(world, ['1a', '2b']);
+    assert.match(await world.settled(first), /^-CONFLICT a key could not be had in time/);
+  });
+});
+
 describe('a snapshot transaction', () => {
   it('gets nothing that has not ended yet by the clock of its own partition', async () => {
     const world = await heardOf();

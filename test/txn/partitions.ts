@@ -109,6 +109,7 @@ export class Partitions implements Participants {
   /** Each leader here has all slots, so their keys cannot be listed in order. */
   readonly mayLockGlobally = false;
   mayFetchParts = true;
+  mayListWaits = true;
   keepsHistory = false;
   readonly hasFeature = (): boolean => true;
   mayForward = true;
@@ -441,6 +442,7 @@ function lineOf(name: string, payload: Buffer): string {
     case 'RESOLVE':
       return `${short} ${decode(RESOLVE_REQUEST, payload).timestamp === 0 ? 'abort' : 'commit'}`;
     case 'RENEW':
+    case 'WAITS':
       return short;
     case 'STATUS':
       return `${short} ${transactionName(decode(RESOLVE_REQUEST, payload).id)}`;

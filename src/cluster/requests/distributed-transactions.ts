@@ -282,6 +282,10 @@ export class DistributedTransactions implements Participants {
     return this.#host.topology.replicasOf(group);
   }
 
+  get mayListWaits(): boolean {
+    return this.#host.version.has('deadlockDetection');
+  }
+
   get mayFetchParts(): boolean {
     return this.#host.version.has('collectionParts');
   }

@@ -25,7 +25,7 @@ import type { Timestamp } from '../../base/ids.ts';
 import type { LargeCollection } from '../../values/collections/large.ts';
 import { type Namespace, TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import { KeyMap } from './key-map.ts';
-import type { Intent, LockMode } from './transaction-messages.ts';
+import type { Intent, LockMode, LockWait } from './transaction-messages.ts';
 import type { KeyName, TransactionId } from './transaction-parts.ts';
 
 export function transactionName({ node, epoch, counter }: TransactionId): string {
@@ -56,6 +56,8 @@ export class Participant {
   readonly name: string;
   /** The locks that it holds, with their mode. */
   readonly held = new Map<KeyLock, LockMode>();
+  /** The key whose lock it waits for; null if it does not wait. */
+  awaited: KeyName | null = null;
   /** The key whose grant it holds; null if it has none. */
   grant: KeyLock | null = null;
   /** The content of its record once it is prepared; null before. */
@@ -185,6 +187,14 @@ export class KeyLocks {
 
   find(namespace: Namespace, key: string): KeyLock | undefined {
     return this.#byKey.get(namespace, key);
+  }
+
+  /** The participants that wait for an exclusive lock. The holders of other locks never wait. */
+  *waits(): Iterable<LockWait> {
+    for (const { id, awaited, isConducted } of this.#participants.values()) {
+      const holder = awaited === null ? null : (this.find(awaited.namespace, awaited.key)?.writer ?? null);
+      if (holder !== null) yield { waiter: id, isInteractive: isConducted, holder: holder.id };
+    }
   }
 
   participant(id: TransactionId): Participant | undefined {

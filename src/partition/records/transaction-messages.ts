@@ -34,6 +34,10 @@ export const LOCK_REQUEST = s.merge(
 );
 export type LockRequest = s.Infer<typeof LOCK_REQUEST>;
 
+const LOCK_WAIT = s.struct({ waiter: TRANSACTION_ID, isInteractive: s.bool, holder: TRANSACTION_ID });
+export type LockWait = s.Infer<typeof LOCK_WAIT>;
+export const LOCK_WAITS = s.list(LOCK_WAIT);
+
 export const FETCHED = s.struct({
   /** False if a key was locked; there are no objects then. */
   isGranted: s.bool,

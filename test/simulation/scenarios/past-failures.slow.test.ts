@@ -2,6 +2,7 @@
 import { strict as assert } from 'node:assert';
 import { tagOfSlot } from '../../../src/base/slots.ts';
 import type { SimMachine } from '../../doubles/sim-platform.ts';
+import { SimClient } from '../client.ts';
 import { ScriptedCluster } from '../scripted-cluster.ts';
 
 const FIELD_COUNT = 2_000;
@@ -66,6 +67,28 @@ describe('a simulated cluster', () => {
     await cluster.until('it exits with the code of a failed write', () => hasEnded);
     world.start(follower);
     assert.equal(await cluster.mustCall(follower, 'GET', 'key'), 'written');
+  });
+
+  it('serves a write that waits behind the deadlock of a pessimistic transaction and an optimistic commit', async () => {
+    const cluster = await ScriptedCluster.start({ partitions: 1, commandTimeoutMs: 5_000 });
+    const { machine: leader, others } = cluster.rolesOf(1);
+    await cluster.mustCall(leader, 'SET', 'b', '');
+    const pessimist = new SimClient(cluster.world, 'pessimist', others[0].name);
+    void pessimist.pipeline([
+      ['KAHUNA.TX', 'BEGIN', 'PESSIMISTIC'],
+      ['APPEND', 'b', 'p'],
+    ]);
+    await cluster.pass(500);
+    const write = cluster.send(leader, ['APPEND', 'b', 'w']);
+    await cluster.pass(500);
+    cluster.send(others[1], ['KAHUNA.TX', 'BEGIN'], ['MSET', 'a', 'o', 'b', 'o'], ['KAHUNA.TX', 'COMMIT']);
+    await cluster.pass(500);
+    void pessimist.pipeline([
+      ['APPEND', 'a', 'p'],
+      ['KAHUNA.TX', 'COMMIT'],
+    ]);
+    assert.equal(write.outcome, null);
+    assert.equal(typeof (await cluster.answerTo(write)), 'number');
   });
 
   it('answers a scan of a small database beside the elements and old versions of other keys', async () => {

@@ -22,7 +22,7 @@
 import { assert } from '../../../base/assert.ts';
 import type { Timestamp } from '../../../base/ids.ts';
 import type { InSteps } from '../../../base/in-steps.ts';
-import { decode, encode } from '../../../base/schema.ts';
+import { constant, decode, encode } from '../../../base/schema.ts';
 import { AnswerSize } from '../../../commands/framework/answer-size.ts';
 import type { DataCommand } from '../../../commands/framework/spec.ts';
 import { takeSteps } from '../../../commands/framework/steps.ts';
@@ -50,6 +50,7 @@ import {
   INTENT,
   KEY_NAMES,
   LOCK_REQUEST,
+  LOCK_WAITS,
   type LockRequest,
   OUTCOME,
   RENEW_REQUEST,
@@ -99,6 +100,7 @@ function* lock(view: EvaluationView, request: LockRequest): InSteps<Reply> {
   }
   participants.lease(participant, Math.min(request.leaseMs, LOCK_LEASE_MAX_MS));
   participants.own = participant;
+  participant.awaited = null;
   const keys = located(view, request.keys);
   const isStepDue = everyFew();
   for (const key of keys) {
@@ -110,6 +112,7 @@ function* lock(view: EvaluationView, request: LockRequest): InSteps<Reply> {
     if (locks.isFree(participant, key, key.mode)) participants.lock(participant, key, key.mode);
     else if (request.waits) {
       if (isPartitionLock(key)) participants.prioritizeOthers();
+      else participant.awaited = key;
       throw participants.obstacleOf(key);
     } else {
       participants.close(participant);
@@ -118,6 +121,12 @@ function* lock(view: EvaluationView, request: LockRequest): InSteps<Reply> {
   }
   return yield* fetch(view, keys, request.isConfirmed);
 }
+
+/** Answers which transactions wait for which (txn/deadlocks.ts). */
+export const waitsSpec = spec('%TXWAITS', 'readonly', constant(null), (view) => {
+  view.isUnconfirmed = true;
+  return encode(LOCK_WAITS, [...view.participants.locks.waits()]);
+});
 
 /** Reads committed objects of keys without locking them. */
 export const readSpec = spec('%TXGET', 'readonly', KEY_NAMES, (view, keys) => {
@@ -298,6 +307,7 @@ export const participantSpecs: readonly DataCommand[] = [
   ...globalLockSpecs,
   forwardSpec,
   partsSpec,
+  waitsSpec,
 ];
 
 // ---------------------------------------------------------------------------------------------------------------
