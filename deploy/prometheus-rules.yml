@@ -65,6 +65,24 @@ groups:
           summary: "Less than a tenth of the disk of {{ $labels.instance }} is left above disk-reserve"
           description: "Delete keys, shorten version-retention, release holds, or add disk space."
 
+      - alert: KahunaDiskStalled
+        expr: kahuna_node_sick{reason="stalled-disk"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The disk of {{ $labels.instance }} has stalled"
+          description: "The node stores no writes, so its partitions have one replica less. Check or replace the disk."
+
+      - alert: KahunaNodeSick
+        expr: kahuna_node_sick{reason!="stalled-disk"} == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is much slower than the other nodes: {{ $labels.reason }}"
+          description: "The node takes no leaderships until it has recovered. Check its disk, its machine and its CPU limit."
+
       - alert: KahunaNodeDown
         expr: up{job=~"kahuna.*"} == 0
         for: 2m

@@ -13,6 +13,11 @@ export interface Clock {
    * (pause.ts). In a simulation no time passes within a tick, so it decides by itself.
    */
   readonly isPauseDue?: () => boolean;
+  /**
+   * The time that the process has spent on its own work, in ms: its CPU time, and an estimate of its waits for reads
+   * from the disk. Absent: it counts as always working.
+   */
+  readonly workMs?: () => number;
 }
 
 export interface TimerHandle {
@@ -153,9 +158,9 @@ export interface Disk {
   remove(path: string): Promise<void>;
   /**
    * Opens for writing at positions; if the file does not exist, creates it with `sizeBytes` of zeros, preallocated and
-   * synced.
+   * synced. That takes many writes, and `onStep` is called after each.
    */
-  openForWriting(path: string, sizeBytes: number): Promise<WritableFile>;
+  openForWriting(path: string, sizeBytes: number, onStep?: () => void): Promise<WritableFile>;
   /** Opens and fsyncs an existing file; resolves without an error if the file does not exist any more. */
   syncFile(path: string): Promise<void>;
   syncDirectory(path: string): Promise<void>;

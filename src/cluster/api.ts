@@ -21,6 +21,7 @@ import type {
   Appointment,
   DiskStatus,
   EphemeralStatus,
+  HealthStatus,
   HistoryReport,
   NodeDescription,
   PartitionDescription,
@@ -290,6 +291,7 @@ export interface Cluster {
   readonly scrub: { readonly report: ScrubReport };
   readonly ephemeral: EphemeralStatus;
   readonly disk: DiskStatus;
+  readonly health: HealthStatus;
   readonly reports: NodeReports;
   readonly peerClients: PeerClients;
 

@@ -36,7 +36,7 @@ export interface Appointment {
 
 /** What a node tells the others, so that they can send Sentinel clients to it. A port of 0 is none. */
 export interface SentinelStatus {
-  /** False while the node starts or shuts down. */
+  /** False while the node starts, shuts down, is cut off, or has a stalled disk. */
   readonly isAccepting: boolean;
   /** A client of some node has used Sentinel. */
   readonly isInUse: boolean;
@@ -87,6 +87,16 @@ export interface DiskStatus {
   readonly freeBytes: number;
   readonly reserveBytes: number;
   readonly ballastBytes: number;
+}
+
+/** A node is *sick* in every state but the first (members/diagnosis.ts). Messages contain the positions. */
+export const HEALTH_STATES = ['ok', 'slow-disk', 'stalled-disk', 'starved'] as const;
+export type Health = (typeof HEALTH_STATES)[number];
+
+export interface HealthStatus {
+  readonly state: Health;
+  /** The longest of the latest syncs of the log, including one that has not ended. */
+  readonly syncMs: number;
 }
 
 /** The ephemeral class, as this node knows it. */

@@ -34,7 +34,10 @@ export function createNodeDisk(system: NodeJS.Platform): Disk {
     readFile: (path) => readFile(path),
     writeFileAtomically,
     remove: (path) => rm(path, { force: true }),
-    openForWriting: (path, sizeBytes) => openForWriting(path, sizeBytes, system === 'linux'),
+    openForWriting: async (path, sizeBytes, onStep) => {
+      if (!fs.existsSync(path)) await preallocate(path, sizeBytes, onStep);
+      return openForWriting(path, system === 'linux');
+    },
     syncFile: (path) => syncPath(path, true),
     syncDirectory: (path) => syncPath(path, false),
     space,
@@ -110,8 +113,7 @@ async function syncPath(path: string, mayBeAbsent: boolean): Promise<void> {
   }
 }
 
-async function openForWriting(path: string, sizeBytes: number, isWriteDurable: boolean): Promise<WritableFile> {
-  if (!fs.existsSync(path)) await preallocate(path, sizeBytes);
+async function openForWriting(path: string, isWriteDurable: boolean): Promise<WritableFile> {
   const handle = await new Promise<number>((resolveOpen, reject) => {
     fs.open(path, constants.O_RDWR | (isWriteDurable ? constants.O_DSYNC : 0), (error, fd) =>
       error === null ? resolveOpen(fd) : reject(error),
@@ -120,7 +122,7 @@ async function openForWriting(path: string, sizeBytes: number, isWriteDurable: b
   return new NodeWritableFile(handle, isWriteDurable);
 }
 
-async function preallocate(path: string, sizeBytes: number): Promise<void> {
+async function preallocate(path: string, sizeBytes: number, onStep?: () => void): Promise<void> {
   const zeros = new Uint8Array(Math.min(PREALLOCATION_STEP_BYTES, sizeBytes));
   const file = await open(path, 'wx', FILE_MODE);
   try {
@@ -128,6 +130,7 @@ async function preallocate(path: string, sizeBytes: number): Promise<void> {
       const step = Math.min(zeros.length, sizeBytes - at);
       await writeWhole(file, zeros.subarray(0, step), at);
       await file.datasync();
+      onStep?.();
     }
     await file.sync();
   } finally {

@@ -16,9 +16,16 @@ import {
 import { nodeDisk } from './platform-disk.ts';
 import { nodeNetwork } from './platform-network.ts';
 
+/** A network disk takes about 1 ms to read a page, which the system counts as eight blocks. */
+const BLOCK_READ_MS = 1 / 8;
+
 const clock: Clock = {
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),
+  workMs: () => {
+    const { userCPUTime, systemCPUTime, fsRead } = process.resourceUsage();
+    return (userCPUTime + systemCPUTime) / 1_000 + fsRead * BLOCK_READ_MS;
+  },
 };
 
 class NodeTimers implements Timers {

@@ -86,13 +86,13 @@ export class RaftCore extends RaftView {
   // -------------------------------------------------------------------------------------------------------------
   // Input
 
-  /** Advances logical time by one Raft tick. */
-  tick(): void {
+  /** Advances logical time by one Raft tick. A reluctant node lets the other voters campaign first. */
+  tick(isReluctant = false): void {
     const s = this.state;
     s.ticks++;
     s.forwarded?.advance(s.readsDropped);
     if (s.role === 'leader') tickLeader(s);
-    else tickElection(s);
+    else tickElection(s, isReluctant);
   }
 
   /** Handles a message of a peer; entries in it belong to the core from now on. Ignores messages for other nodes. */

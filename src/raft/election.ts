@@ -24,6 +24,8 @@ import type { Message, MessageType } from './types.ts';
 const PRIORITY_TICKS = 2;
 /** A barred node campaigns after this many timeouts without a leader: its log may be the only one that can win. */
 const BARRED_TIMEOUTS = 4;
+/** A reluctant node waits for this many additional election timeouts, within which every other voter campaigns. */
+const RELUCTANT_TIMEOUTS = 2;
 
 /** Starts an election with a request for prevotes, if this node may campaign and hears no leader. */
 export function campaign(s: RaftState): void {
@@ -181,8 +183,9 @@ export function handleTimeoutNow(s: RaftState, m: Message): void {
 }
 
 /** A tick of a node that is not the leader. */
-export function tickElection(s: RaftState): void {
+export function tickElection(s: RaftState, isReluctant: boolean): void {
   s.electionElapsed++;
+  if (isReluctant && s.electionElapsed < s.electionTimeout + RELUCTANT_TIMEOUTS * s.config.electionTicks) return;
   if ((s.electionElapsed >= s.electionTimeout || hasPriority(s)) && s.isPromotable) campaign(s);
   else if (s.isBarred && s.electionElapsed >= BARRED_TIMEOUTS * s.electionTimeout && s.isEligible) askForPreVotes(s);
 }

@@ -100,9 +100,11 @@ function sendAppend(s: RaftState, peer: Progress, entries: readonly Entry[]): vo
 }
 
 /** True if nothing is expected to wait for this member's acknowledgement of the appends in flight. */
-function mayDefer({ tracker, transferTarget }: RaftState, peer: Progress): boolean {
+function mayDefer({ tracker, transferTarget, log }: RaftState, peer: Progress): boolean {
   const { fastest } = tracker;
   if (fastest === null || fastest === peer || fastest.isFull || transferTarget !== 0) return false;
+  // The followers have overtaken the leader's disk, so they form the majority without it.
+  if (log.commit > log.unstable.durableIndex) return false;
   return peer.state === 'replicate' && peer.inflights.bytes <= DEFERRABLE_BYTES_MAX && tracker.isEnough(fastest);
 }
 

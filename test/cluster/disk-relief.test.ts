@@ -1,7 +1,6 @@
 /** When a leader sends a snapshot to a follower whose disk is full. The test plays the replica and the disks. */
 import { strict as assert } from 'node:assert';
 import { setImmediate } from 'node:timers/promises';
-import { silentLogger } from '../../src/base/log.ts';
 import { DiskRelief, type DiskReliefHost } from '../../src/cluster/rebalancing/disk-relief.ts';
 import type { DiskLevel } from '../../src/storage/space/disk-space.ts';
 
@@ -22,8 +21,7 @@ async function sentIn(...rounds: readonly Round[]): Promise<readonly boolean[]> 
   const sent = rounds.map(() => false);
   let round = 0;
   const relief = new DiskRelief({
-    log: silentLogger,
-    disks: { own: { level: 'ok' }, reports, tell: () => undefined, hasSpace: () => reports.get(2)?.level === 'ok' },
+    disks: { reports, tell: () => undefined, hasSpace: () => reports.get(2)?.level === 'ok' },
     replicas,
     snapshots: { send: () => sent.splice(round, 1, true) },
   } as unknown as DiskReliefHost);

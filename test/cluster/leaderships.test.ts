@@ -12,7 +12,10 @@ describe('leaderships', () => {
     const replica = {
       isServing: true,
       commitIndex: 5,
-      core: { followers: () => [{ id: 1, match: 5 }], confState: { voters: [1, 2, 3] } },
+      core: {
+        followers: () => [{ id: 1, match: 5, isThere: true, hasMemory: true }],
+        confState: { voters: [1, 2, 3] },
+      },
       leadership: {
         leaderState: { host: { graceUntilMs: 20_000 } },
         transfer: (node: number): boolean => handedTo.push(node) > 0,
@@ -25,6 +28,7 @@ describe('leaderships', () => {
       log: { info: () => undefined },
       colocation: { leaderFor: () => null },
       disks: { hasSpace: () => true },
+      health: { isSick: () => false },
       platform: { clock: { monotonicMs: () => nowMs } },
       topology: { partitions: [{ id: 1, replicas: [1, 2, 3] }], list: {} },
       discovery: { appointment: { epoch: 0, node: 0 } },

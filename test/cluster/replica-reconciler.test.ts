@@ -36,6 +36,13 @@ function inShort(taken: Step | null): string {
 }
 
 describe('replica reconciler', () => {
+  it('hands a group to an unfit node only if no other can take it', () => {
+    const conf = { ...BLANK_CONF, voters: [1, 2, 3] };
+    const now = { node: 1, conf, commitIndex: COMMITTED, followers: [follower(2), follower(3)], awaited: [2, 3] };
+    assert.equal(inShort(nextStep({ ...now, unfit: [2] }, [2, 3])), '>3');
+    assert.equal(inShort(nextStep({ ...now, unfit: [2, 3] }, [2, 3])), '>2');
+  });
+
   it('makes a new node a learner, and a voter when it has caught up', () => {
     assert.equal(step({ voters: [1] }, [], [1, 2, 3]), '+2');
     const learning = { voters: [1], learners: [2] };
@@ -98,6 +105,7 @@ describe('the leader of a group that moves', () => {
       members: { change: async () => done.push('settles') },
       read: async () => done.push('confirms'),
       termOf: () => knownTerm,
+      isFit: () => true,
     } as never);
     const look = async (): Promise<readonly string[]> => {
       reconciler.look();

@@ -75,6 +75,7 @@ export class MemoryCluster implements Cluster {
   partitionList: PartitionDescription[];
 
   disk: DiskStatus = { level: 'ok', totalBytes: 0, freeBytes: 0, reserveBytes: 0, ballastBytes: 0 };
+  health: Cluster['health'] = { state: 'ok', syncMs: 0 };
   ephemeral: EphemeralStatus = { generation: 0, voters: [], leader: 0, usedBytes: 0, isRestoring: false };
 
   readonly scrub: { readonly report: ScrubReport } = {

@@ -92,6 +92,10 @@ export class SimMachine {
   /** The running process, if there is one. */
   boot: SimBoot | null = null;
   bootCount = 0;
+  /** Each sync of the log takes this much longer. */
+  extraSyncMs = 0;
+  /** See Clock.workMs. Work takes no simulated time, so only faults add to it. */
+  workMs = 0;
   /** Counts starts of the kernel: only a power failure causes one. */
   #kernel = 1;
   wallOffsetMs: number;
@@ -125,7 +129,7 @@ export class SimMachine {
     return new MemoryDisk({
       random: options.random.fork(`disk ${this.#diskCount}`),
       schedule: (complete, { kind, path }) => {
-        const delay = kind === 'writeAndSync' ? options.diskMs() : 0;
+        const delay = kind === 'writeAndSync' ? options.diskMs() + this.extraSyncMs : 0;
         const isFile = kind === 'writeFileAtomically' && options.onFile !== undefined;
         this.#schedule(delay, SIM_EVENTS.written, complete, isFile ? path : null);
       },
@@ -290,6 +294,7 @@ export class SimBoot implements Platform {
     this.clock = {
       monotonicMs: () => machine.monotonicMs(),
       wallMs: () => machine.wallMs(),
+      workMs: () => machine.workMs,
       isPauseDue: () => pauses.chance(PAUSE_CHANCE),
     };
     this.timers = {

@@ -20,6 +20,21 @@ describe('the admin service', () => {
     assert.equal(world.server.adminPort, 0);
   });
 
+  it('reports each sickness as a metric, and is unready only with a stalled disk', async () => {
+    const world = await withAdmin();
+    for (const [state, status] of [
+      ['slow-disk', 200],
+      ['starved', 200],
+      ['stalled-disk', 503],
+    ] as const) {
+      world.cluster.health = { state, syncMs: 300 };
+      assert.equal((await get(world, '/readyz')).status, status);
+      assert.equal((await get(world, '/healthz')).status, 200);
+      const { body } = await get(world, '/metrics');
+      assert.deepEqual(body.match(/^kahuna_node_sick.* 1$/gm), [`kahuna_node_sick{reason="${state}"} 1`]);
+    }
+  });
+
   it('tells health and readiness apart', async () => {
     const world = await withAdmin();
     assert.equal((await get(world, '/healthz')).status, 200);

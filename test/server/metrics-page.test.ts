@@ -23,7 +23,7 @@ const OTHERS = 'Node';
 
 const LABELS: readonly (readonly [names: RegExp, labels: readonly string[]])[] = [
   [/^kahuna_info$/, ['version', 'node', 'cluster']],
-  [/^kahuna_disconnections_total$/, ['reason']],
+  [/^kahuna_(disconnections_total|node_sick)$/, ['reason']],
   [/^kahuna_commands?_/, ['command']],
   [/^kahuna_errors_total$/, ['prefix']],
   [/^kahuna_memory_bytes$/, ['kind']],

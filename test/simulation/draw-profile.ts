@@ -5,6 +5,7 @@
  */
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { FAULTS } from './faults/index.ts';
+import { SICKNESS_NAMES } from './faults/sickness.ts';
 import { POINT_NAMES } from './points.ts';
 import { CLOCK_OFFSET_MAX_MS, type Plan, type PlannedStrike, type Profile } from './profile.ts';
 import { WORKLOADS } from './workloads/names.ts';
@@ -16,6 +17,7 @@ export function drawProfile(seed: number): Profile {
   const draw = new Draw(new SeededRandom(seed).fork('profile'));
   const mixed = drawMixed(seed, draw);
   if (draw.chance('aims at clocks', 0.05)) return withClocks(mixed);
+  if (draw.chance('aims at sickness', 0.04)) return withSickness(mixed);
   const aimed = draw.chance('aims at snapshots', 0.2) ? withSnapshots(mixed, draw) : mixed;
   const shaped = draw.chance('aims at shapes', 0.15) ? withShapes(aimed, draw) : aimed;
   const pointed = draw.chance('aims at points', 0.25) ? withPoints(shaped) : shaped;
@@ -80,6 +82,12 @@ function withClocks(profile: Profile): Profile {
     faults: [...new Set([...others, 'stepClock', 'driftClock', 'transfer', 'isolateLeader'])],
     workloads: [...new Set([...profile.workloads, 'expiry', 'lock'] as const)],
   };
+}
+
+/** Only without other faults can a strike check that the healthy nodes take over in time. */
+function withSickness(profile: Profile): Profile {
+  const timing = { electionTimeoutMs: 1_000, heartbeatMs: 100, faultGapMs: 1_000 };
+  return { ...profile, ...timing, nodeCount: Math.max(3, profile.nodeCount), faults: SICKNESS_NAMES };
 }
 
 /** Half of all strikes change the topology of a cluster that has more nodes than a partition has replicas. */

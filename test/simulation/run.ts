@@ -1,5 +1,6 @@
 /** Runs one seed, from the start to the result. */
 import { setImmediate as yieldTick } from 'node:timers/promises';
+import { RECOVERY_MS_MAX } from '../../src/cluster/members/diagnosis.ts';
 import { partitionRange } from '../../src/partition/records/ranges.ts';
 import { createScriptHost, type ScriptHost } from '../../src/scripting/host.ts';
 import { ProcessEnded } from '../doubles/memory-process.ts';
@@ -8,6 +9,7 @@ import { hashRange } from '../storage/data/support.ts';
 import { checkChangeIndexes } from './change-index.ts';
 import type { Checker } from './checkers/names.ts';
 import { drawProfile, planOf } from './draw-profile.ts';
+import { areAllHealthy } from './faults/sickness.ts';
 import { checkIndexes } from './indexes.ts';
 import { checkRenamedValues } from './renamed-values.ts';
 import { startNemesis } from './nemesis.ts';
@@ -189,6 +191,7 @@ class Run {
     await this.#within('the change indexes are read', checkChangeIndexes(world));
     if (world.isGrowing)
       await this.#within('records that have moved away are deleted', () => areStoresClean(world), REBUILDING_MS);
+    await this.#within('sick nodes recover', () => areAllHealthy(world), RECOVERY_MS_MAX + RECOVERY_MS);
     await this.#within('all sentinels name the same master', () => this.#isMasterAgreed());
   }
 

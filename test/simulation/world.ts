@@ -97,6 +97,8 @@ export class World {
   readonly #told: Told[] = [];
   /** Factor for all network delays. */
   slowness = 1;
+  /** Ends the sickness of a machine (faults/sickness.ts); null if none is sick. */
+  cure: (() => void) | null = null;
   /** The time at which the faults ended; null before that. */
   healedMs: number | null = null;
   /** The time at which a wall clock was last set. */
@@ -414,7 +416,9 @@ export class World {
   /** Does the work after this time, ms, but not before the disks have completed all operations. */
   whenTold(ms: number, work: () => void): void {
     this.scheduler.after(ms, () => {
-      const areSilent = this.machines.some(({ disk, device }) => disk.isHolding || device.isStalled);
+      const areSilent = this.machines.some(
+        ({ disk, device, extraSyncMs }) => disk.isHolding || extraSyncMs > 0 || device.isStalled,
+      );
       if (areSilent) this.whenTold(ms, work);
       else work();
     });
@@ -424,6 +428,7 @@ export class World {
   heal(): void {
     this.healedMs = this.scheduler.nowMs;
     this.slowness = 1;
+    this.cure?.();
     this.network.healAll();
     for (const machine of this.machines) {
       machine.wakeUp();

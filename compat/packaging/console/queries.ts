@@ -38,6 +38,8 @@ const CASES: readonly Case[] = [
   { change: [/partition_moving/, '1+0'], firing: ['ReshapingStuck'] },
   { change: [/partition_splitting/, '1+0'], firing: ['ReshapingStuck'] },
   { change: [/disk_low/, '1+0'], firing: ['DiskFull'] },
+  { change: [/node_sick.*stalled-disk/, '1+0'], firing: ['DiskStalled'] },
+  { change: [/node_sick.*slow-disk/, '1+0'], firing: ['NodeSick'] },
   { change: [/disk_total/, '1000+0'], firing: ['DiskFillingUp'] },
   { change: [/quarantined/, '1+0'], firing: ['ReplicaDamaged'] },
   { change: [/clock_difference/, '-3+0'], firing: ['ClockDrift'] },

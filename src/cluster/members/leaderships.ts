@@ -1,18 +1,23 @@
 /**
  * Moves leaderships to the nodes that the topology prefers, to distribute the load, to the coordinator of their
  * transactions (colocation.ts) or to the master of Sentinel clients, and away from a node that shuts down.
+ *
+ * One rule overrides all preferences: a node that is sick (node-health.ts) or below its disk reserve is *unfit*. It
+ * gives its leaderships away if a majority is fit, and gets none until it is fit again.
  */
 import type { GroupId, NodeId, Term } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import * as s from '../../base/schema.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
+import type { FollowerProgress } from '../../raft/progress.ts';
 import type { Discovery } from '../api.ts';
 import { defineMessage } from '../message-table.ts';
 import type { Messenger } from '../messenger.ts';
 import type { LiveTopology, TopologyPartition } from '../topology.ts';
 import type { Colocation } from './colocation.ts';
 import type { DiskReports } from './disk-reports.ts';
+import type { NodeHealth } from './node-health.ts';
 
 /** The sender shuts down, and takes no leadership any more. */
 const SHUTTING_DOWN = defineMessage({ name: 'shuttingDown', kind: 60, since: 3, schema: s.constant(null) });
@@ -26,7 +31,10 @@ const PREFERRED_AFTER_MS = 3_000;
  * unable to lead.
  */
 const PREFERRED_AGAIN_MS = 30_000;
-const PREFERRED_LAG_MAX = 100;
+/** The same for a node that is unfit. */
+const UNFIT_AGAIN_MS = 5_000;
+/** Entries by which the next leader may lag. */
+const LAG_MAX = 100;
 /** Time between two attempts of a node that shuts down, in ms. */
 const HAND_OVER_AGAIN_MS = 20;
 
@@ -36,7 +44,8 @@ export interface LeadershipsHost {
   readonly topology: Pick<LiveTopology, 'partitions' | 'list'>;
   readonly messenger: Messenger;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  readonly disks: Pick<DiskReports, 'hasSpace'>;
+  readonly disks: Pick<DiskReports, 'hasSpace' | 'own'>;
+  readonly health: Pick<NodeHealth, 'state' | 'isSick' | 'sharesSickness'>;
   readonly colocation: Pick<Colocation, 'leaderFor'>;
   readonly discovery: Pick<Discovery, 'appointment'>;
   readonly log: Logger;
@@ -48,6 +57,8 @@ export class Leaderships {
   #lastMoveMs = 0;
   /** When leadership was last handed to the preferred node, by group. */
   readonly #preferredMs = new Map<GroupId, number>();
+  /** When this node last tried to give a group away because it is unfit. */
+  readonly #movedAwayMs = new Map<GroupId, number>();
 
   constructor(host: LeadershipsHost) {
     this.#host = host;
@@ -56,6 +67,59 @@ export class Leaderships {
     messenger.onLinkDown((node) => this.#upSinceMs.delete(node));
     messenger.on(SHUTTING_DOWN, (from) => this.#upSinceMs.delete(from));
   }
+
+  isFit(node: NodeId): boolean {
+    const { disks, health } = this.#host;
+    return !health.isSick(node) && (node === this.#host.node ? disks.own.level === 'ok' : disks.hasSpace(node));
+  }
+
+  moveAwayIfUnfit(): void {
+    const { node, replicas, health } = this.#host;
+    if (this.isFit(node)) {
+      this.#movedAwayMs.clear();
+      return;
+    }
+    for (const replica of replicas.values()) {
+      // The ephemeral group needs no disk space.
+      if (replica.role === 'leader' && (replica.disks !== undefined || health.isSick(node))) this.#moveAway(replica);
+    }
+  }
+
+  #moveAway(replica: Replica): void {
+    const { health, log } = this.#host;
+    const { group, core } = replica;
+    const isStalled = health.state === 'stalled-disk';
+    // Even an unfit node is better than one whose disk has stalled.
+    const better = this.#successorsOf(replica).filter(
+      ({ id }) => (isStalled || this.isFit(id)) && !health.sharesSickness(id),
+    );
+    const [target] = better;
+    if (target === undefined || 2 * better.length <= core.confState.voters.length || core.isTransferring) return;
+    if (replica.isServing) {
+      const triedMs = this.#movedAwayMs.get(group) ?? Number.NEGATIVE_INFINITY;
+      if (this.#nowMs() - triedMs < UNFIT_AGAIN_MS || replica.commitIndex - target.match > LAG_MAX) return;
+      this.#movedAwayMs.set(group, this.#nowMs());
+      const whom = health.state === 'ok' ? 'a node with more free disk space' : 'a healthy node';
+      log.info(`hands leadership to ${whom}`, { group, to: target.id });
+      replica.leadership.transfer(target.id);
+    } else if (isStalled) {
+      // It waits for its disk before it serves, and only a leader that serves can hand over.
+      core.resign();
+      replica.wake();
+    }
+  }
+
+  /** The voters that answer this leader, the best first. One that cannot receive has no `match`. */
+  #successorsOf({ core }: Replica): readonly FollowerProgress[] {
+    return core
+      .followers()
+      .filter(({ id, isThere, hasMemory, match }) => isThere && hasMemory && match > 0 && this.#upSinceMs.has(id))
+      .filter(({ id }) => core.confState.voters.includes(id))
+      .sort(this.#bestFirst);
+  }
+
+  readonly #bestFirst = (a: FollowerProgress, b: FollowerProgress): number =>
+    Number(this.isFit(b.id)) - Number(this.isFit(a.id)) || b.match - a.match;
 
   /** The preferred leaders may have changed: checks at once, even for groups where an attempt has failed. */
   preferenceChanged(): void {
@@ -71,17 +135,14 @@ export class Leaderships {
     for (const partition of this.#host.topology.partitions) {
       const [preferred, whom] = this.#preferredFor(partition);
       const replica = this.#host.replicas.get(partition.id);
-      if (replica?.isServing !== true || preferred === this.#host.node || !this.#host.disks.hasSpace(preferred))
-        continue;
-      // A node that has just joined gets its vote later.
-      if (!replica.core.confState.voters.includes(preferred)) continue;
+      if (replica?.isServing !== true || preferred === this.#host.node || !this.isFit(preferred)) continue;
       // Long requests that make progress would have to begin again.
       if ((replica.leadership.leaderState?.host.graceUntilMs ?? 0) > now) continue;
       const upSince = this.#upSinceMs.get(preferred);
       if (upSince === undefined || now - upSince < PREFERRED_AFTER_MS) continue;
       if (now - (this.#preferredMs.get(partition.id) ?? Number.NEGATIVE_INFINITY) < PREFERRED_AGAIN_MS) continue;
-      const follower = replica.core.followers().find(({ id }) => id === preferred);
-      if (follower !== undefined && replica.commitIndex - follower.match <= PREFERRED_LAG_MAX) {
+      const follower = this.#successorsOf(replica).find(({ id }) => id === preferred);
+      if (follower !== undefined && replica.commitIndex - follower.match <= LAG_MAX) {
         this.#preferredMs.set(partition.id, now);
         this.#host.log.info(`hands leadership to ${whom}`, { group: partition.id, to: preferred });
         replica.leadership.transfer(preferred);
@@ -122,7 +183,7 @@ export class Leaderships {
         const target = replica.core
           .followers()
           .filter(({ id }) => this.#upSinceMs.has(id) && replica.core.confState.voters.includes(id))
-          .sort((a, b) => b.match - a.match)[0];
+          .sort(this.#bestFirst)[0];
         if (target === undefined) continue;
         handedOverIn.set(replica.group, replica.term);
         replica.leadership.transfer(target.id);

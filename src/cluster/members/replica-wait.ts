@@ -133,7 +133,9 @@ export class ReplicaWait {
     const core = this.#host.replicas.get(waiter.group)?.core;
     if (core === undefined) return 0;
     const { voters } = core.confState;
-    return core.followers().filter(({ id, match }) => voters.includes(id) && match >= waiter.index).length;
+    const count = core.followers().filter(({ id, match }) => voters.includes(id) && match >= waiter.index).length;
+    // Clients add the leader's copy to the result. Until that is synced, a follower's copy stands in for it.
+    return core.durableIndex < waiter.index ? Math.max(0, count - 1) : count;
   }
 
   /** All waits end with the number that is reached by now. */

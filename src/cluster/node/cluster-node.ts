@@ -29,6 +29,7 @@ export class ClusterNode implements Cluster {
   readonly engine: Engine;
   readonly budget: ClusterNodeOptions['budget'];
   readonly disk: Cluster['disk'];
+  readonly health: Cluster['health'];
   readonly reports: Cluster['reports'];
   readonly peerClients: Cluster['peerClients'];
   readonly scripts: Cluster['scripts'];
@@ -55,6 +56,7 @@ export class ClusterNode implements Cluster {
     this.engine = components.engine;
     this.budget = options.budget;
     this.disk = options.space;
+    this.health = components.health;
     this.reports = components.reports;
     this.peerClients = components.peerClients;
     this.scripts = components.metadata.scripts;

@@ -33,6 +33,7 @@ import { EarlyPreVote } from '../members/early-pre-vote.ts';
 import { Bootstrap } from '../members/bootstrap.ts';
 import { Leaderships } from '../members/leaderships.ts';
 import { Members } from '../members/members.ts';
+import { NodeHealth } from '../members/node-health.ts';
 import { WorkProgress } from '../members/work-progress.ts';
 import { Peers } from '../members/peers.ts';
 import { Quarantine } from '../members/quarantine.ts';
@@ -95,6 +96,7 @@ export class NodeComponents {
   readonly transport: Transport;
   readonly messenger: Messenger;
   readonly disks: DiskReports;
+  readonly health: NodeHealth;
   readonly dataBound: DataBound;
   readonly diskRelief: DiskRelief;
   readonly colocation: Colocation;
@@ -169,7 +171,10 @@ export class NodeComponents {
       events: {
         flushMessages: () => this.transport.flush(),
         progressed: (group) => this.progress.noteProgress(group),
-        beforeTick: () => this.quiescer.tick(),
+        beforeTick: () => {
+          this.health.tick();
+          this.quiescer.tick();
+        },
       },
     });
     this.routes = new RouteTable(topology);
@@ -213,7 +218,25 @@ export class NodeComponents {
     const messenger = new Messenger(platform, transport);
     this.messenger = messenger;
     this.disks = new DiskReports(options.space, messenger);
-    const { disks } = this;
+    this.health = new NodeHealth({
+      node,
+      clock,
+      log,
+      messenger,
+      syncs: engine.syncs,
+      tickMs: values['heartbeat-interval'],
+      electionTimeoutMs: values['election-timeout'],
+      probeDisk: () => {
+        // A probe takes space in the log.
+        if (options.space.level === 'ok') engine.probeDisk();
+      },
+      changed: (state) => {
+        engine.isReluctant = state !== 'ok';
+        this.leaderships.moveAwayIfUnfit();
+        this.discovery.onChange();
+      },
+    });
+    const { disks, health } = this;
     this.dataBound = new DataBound({
       node,
       platform,
@@ -238,7 +261,7 @@ export class NodeComponents {
     this.discovery = new NodeDiscovery(messenger, node, (other) => transport.silenceMs(other));
     const { colocation, discovery } = this;
     const preferences = { topology, colocation, discovery };
-    this.leaderships = new Leaderships({ node, platform, log, messenger, replicas, disks, ...preferences });
+    this.leaderships = new Leaderships({ node, platform, log, messenger, replicas, disks, health, ...preferences });
     const supports = (group: GroupId, term: Term): boolean => replicas.get(group)?.core.supports(term) ?? false;
     this.peers = new Peers({ messenger, node, bootEpoch });
     this.slowScripts = new SlowScriptReports(messenger);
@@ -260,7 +283,7 @@ export class NodeComponents {
       firstSpan: (group) => topology.firstSpan(group),
       isFrozen: (replica) => isFrozen(replica, topology.list),
     });
-    this.diskRelief = new DiskRelief({ clock, log, disks, replicas: durable.replicas, snapshots: this.snapshotSender });
+    this.diskRelief = new DiskRelief({ disks, replicas: durable.replicas, snapshots: this.snapshotSender });
     this.reports = new ReportQueries(messenger);
     this.peerClients = new ClientQueries(messenger, version);
     this.pubsub = new ClusterPubSub({ log, messenger, node, eventDemand: this.eventDemand });

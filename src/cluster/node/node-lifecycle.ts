@@ -31,6 +31,7 @@ export class NodeLifecycle {
     this.#options.space.onChange = () => {
       components.engine.durable.spaceChanged();
       components.diskRelief.look();
+      components.leaderships.moveAwayIfUnfit();
     };
     void components.sharedSettings.whenCurrent.then(() => components.engine.durable.collector.settingsConfirmed());
     components.scrub.start();
@@ -49,6 +50,7 @@ export class NodeLifecycle {
     components.quarantine.tick();
     components.diskRelief.look();
     components.colocation.tick();
+    components.leaderships.moveAwayIfUnfit();
     components.leaderships.moveToPreferred();
     components.clockCheck.compare();
     components.timeLag.update();

@@ -25,6 +25,8 @@ import type { ClusterNodeOptions } from './node-options.ts';
 interface OtherComponents {
   readonly engine: Engine;
   readonly ephemeral: { needs(node: NodeId): boolean };
+  readonly health: { isSick(node: NodeId): boolean };
+  readonly leaderships: { isFit(node: NodeId): boolean };
   readonly messenger: Messenger;
   readonly routes: RouteTable;
   readonly calls: GroupCalls;
@@ -57,6 +59,8 @@ export class RebalancingComponents {
       topology,
       routes,
       isUp,
+      isFit: (node: NodeId) => components.leaderships.isFit(node),
+      isSick: (node: NodeId) => components.health.isSick(node),
       members: components.members,
       text: components.metadata.members,
       replicas: components.engine.durable.replicas,

@@ -36,6 +36,7 @@ export interface BalancerHost {
   readonly merge: (pair: readonly [GroupId, GroupId]) => Promise<void>;
   readonly routes: { readonly mayStoreList: boolean };
   readonly isUp: IsUp;
+  readonly isSick: (node: NodeId) => boolean;
   readonly areAllUpgraded: () => boolean;
   readonly leaderOf: (group: GroupId) => NodeId;
 }
@@ -169,6 +170,8 @@ export class Balancer {
     const { list } = topology;
     const away = activeNodes(list).find((node) => !isUp(node) && !this.#isLost(node));
     if (away !== undefined) return `waiting: ${nameOf(list, away)} is away`;
+    const sick = activeNodes(list).find(this.#host.isSick);
+    if (sick !== undefined) return `waiting: ${nameOf(list, sick)} is sick`;
     if (list.splitting !== undefined) return `waiting: partition ${list.splitting.from} is being split`;
     if (list.merging !== undefined)
       return `waiting: partitions ${list.merging.left} and ${list.merging.right} are being merged`;

@@ -51,6 +51,8 @@ export interface MergesHost extends FreezingHost {
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly stages: MergeStages;
   readonly isUp: IsUp;
+  /** See Leaderships.isFit. */
+  readonly isFit: (node: NodeId) => boolean;
   readonly leaderOf: (group: GroupId) => NodeId;
   /** This node's progress. */
   readonly stageOf: (merge: ListedMerge) => MergeStage;
@@ -104,7 +106,7 @@ export class Merges {
   opened(group: GroupId): void {
     const { topology, log } = this.#host;
     log.info('merged two replicas', { group });
-    if (topology.replicasOf(group)[0] === topology.self.id) electFirstLeader(this.#host, group);
+    if (this.#leaderAmong(topology.replicasOf(group)) === topology.self.id) electFirstLeader(this.#host, group);
   }
 
   #goOn(): void {
@@ -119,8 +121,12 @@ export class Merges {
       this.#decide([left, right], merging);
     } else if (stages.areAllAt(nodes, merging.to, MERGE_STAGES.fit) && clock.monotonicMs() >= this.#againMs) {
       if (left.isServing && right.isServing) this.#freeze([left, right], merging);
-      else this.#handOver([left, right], nodes[0] ?? 0);
+      else this.#handOver([left, right], this.#leaderAmong(nodes));
     }
+  }
+
+  #leaderAmong(nodes: readonly NodeId[]): NodeId {
+    return nodes.find(this.#host.isFit) ?? nodes[0] ?? 0;
   }
 
   #handOver(pair: Pair, leader: NodeId): void {

@@ -42,10 +42,17 @@ export interface GroupNow {
   readonly followers: readonly Follower[];
   /** No voter leaves before these nodes have caught up, even if they do not answer now. */
   readonly awaited?: readonly NodeId[];
+  /** These nodes get the leadership only if no other can take it. */
+  readonly unfit?: readonly NodeId[];
 }
 
 /** The leader's next step: a change of the members, or a transfer of leadership. */
 export type Step = { readonly change: ConfChange } | { readonly successor: NodeId };
+
+function fittest(followers: readonly Follower[], { unfit = [] }: GroupNow): readonly Follower[] {
+  const fit = followers.filter(({ id }) => !unfit.includes(id));
+  return fit.length > 0 ? fit : followers;
+}
 
 /** The next step towards `wanted`; null if none is possible or needed now. */
 export function nextStep(now: GroupNow, wanted: readonly NodeId[]): Step | null {
@@ -69,7 +76,7 @@ export function nextStep(now: GroupNow, wanted: readonly NodeId[]): Step | null 
   const isComplete = wanted.every((id) => voters.includes(id) || ready.includes(id) || !isAwaited(id));
   if (removed.length === 0 || !isComplete || !voters.includes(node) || !wanted.includes(node)) {
     if (added.length > 0) return changing(added);
-    const successors = sound.filter((one) => voters.includes(one.id) && hasCaughtUp(one));
+    const successors = fittest(sound, now).filter((one) => voters.includes(one.id) && hasCaughtUp(one));
     // One transfer is enough if it goes to the preferred leader.
     const [preferred = 0] = wanted;
     const best =
@@ -122,6 +129,8 @@ export interface ReplicaReconcilerHost {
   readonly text: Pick<SharedText, 'refresh'>;
   readonly members: Pick<Members, 'change'>;
   readonly isUp: IsUp;
+  /** See Leaderships.isFit. */
+  readonly isFit: (node: NodeId) => boolean;
   /** True while the ephemeral class has a voter on this node. */
   readonly holdsEphemeral: (node: NodeId) => boolean;
   /** The greatest term in which this node has heard of a serving leader; 0 = none. */
@@ -209,7 +218,8 @@ export class ReplicaReconciler {
     // election.
     if (topology.list.splits?.some(({ from, to }) => from === group && termOf(to) === 0) === true) return;
     const wanted = topology.replicasOf(group);
-    const step = nextStep(groupNowOf(replica, wanted, this.#host), wanted);
+    const unfit = wanted.filter((node) => !this.#host.isFit(node));
+    const step = nextStep({ ...groupNowOf(replica, wanted, this.#host), unfit }, wanted);
     if (step !== null) takeStep(replica, step);
   }
 

@@ -112,7 +112,7 @@ export class DataReplacement {
    */
   canRebuildFrom(at: { readonly index: LogIndex; readonly term: Term }): 'now' | 'later' | 'no' {
     if (this.#damage === null || at.index < this.#parts.window.checkpointIndex) return 'no';
-    if (at.index > this.#parts.commits.handedIndex) return 'later';
+    if (at.index > this.#parts.commits.enqueuedIndex) return 'later';
     return this.#parts.core.termAt(at.index) === at.term ? 'now' : 'no';
   }
 
@@ -126,7 +126,7 @@ export class DataReplacement {
     this.#parts.replaced();
     // Entries that were handed out meanwhile and are part of the copy count as applied.
     if (installed.index > core.appliedIndex) core.applied(installed.index);
-    for (const entry of commits.unapplied()) applier.enqueue(entry);
+    for (const entry of commits.unapplied(commits.enqueuedIndex)) applier.enqueue(entry);
     this.#endQuarantine();
     this.#parts.appliedMore();
     this.#parts.wake();
@@ -141,6 +141,7 @@ export class DataReplacement {
       time.logged(state.timeMs);
       core.snapshotInstalled(checkpoint.index);
       commits.handedIndex = checkpoint.index;
+      commits.enqueuedIndex = checkpoint.index;
       applier.resume(checkpoint.index, checkpoint.term, state);
       this.#parts.replaced();
       core.applied(checkpoint.index);

@@ -6,6 +6,8 @@
  * that arrived during the one before (group commit without a timer). Entries that their leader commits without this
  * node (raft/replication.ts) join the next flush. Under load, they cause one only after DEFERRED_FLUSH_MS.
  *
+ * Leaders keep their batches open during a flush, unless the disk is late: their followers can commit without it.
+ *
  * There are also two timers for all replicas: one for Raft ticks, and one for all work that falls due with time (waits,
  * expiry, deadlines, checkpoints, old versions). The second one is only set when something asks for it.
  */
@@ -23,6 +25,7 @@ import {
 } from '../limits.ts';
 import type { Replica } from './replica.ts';
 import type { StorageClass } from './storage-class.ts';
+import { SyncTimer } from './sync-timer.ts';
 
 /** Events that the engine reports to the cluster. */
 export interface EngineEvents {
@@ -44,6 +47,10 @@ export interface EngineOptions {
 
 /** Least time between two runs of due work, in ms. */
 const WAKE_GAP_MS = 20;
+/** Leaders run ahead of a late disk until this many bytes wait for the next flush. */
+const AHEAD_BYTES_MAX = 8 * 1024 * 1024;
+/** A follower drops its messages once a sync has taken this long, in ms, because the answers would pile up. */
+const DEAF_AFTER_MS = 30_000;
 
 interface Pending {
   readonly replica: Replica;
@@ -54,6 +61,9 @@ export class Engine {
   /** The replicas of all storage classes. */
   readonly replicas = new Map<GroupId, Replica>();
   readonly durable: StorageClass;
+  readonly syncs: SyncTimer;
+  /** True while this node should lead only if no other can. */
+  isReluctant = false;
   readonly #options: EngineOptions;
   readonly #storages = new Map<Replica, StorageClass>();
   /** The storage classes that have a replica. */
@@ -85,6 +95,9 @@ export class Engine {
   constructor(options: EngineOptions) {
     this.#options = options;
     this.durable = options.durable;
+    this.syncs = new SyncTimer(options.platform, options.durable.raftLog, () => {
+      for (const replica of this.#held) this.wake(replica);
+    });
     this.#alarm = new Alarm(options.platform, {
       gapMs: WAKE_GAP_MS,
       ring: () => {
@@ -196,7 +209,12 @@ export class Engine {
   }
 
   step(group: GroupId, message: Message): void {
-    this.addressee(group, message)?.step(message);
+    const replica = this.addressee(group, message);
+    if (replica !== undefined && !this.#isDeaf(replica)) replica.step(message);
+  }
+
+  #isDeaf(replica: Replica): boolean {
+    return this.syncs.pendingMs > DEAF_AFTER_MS && replica.unpersistedReadies > 0 && replica.role !== 'leader';
   }
 
   nodeFound(node: NodeId): void {
@@ -239,11 +257,15 @@ export class Engine {
     const isLogFull = this.durable.raftLog.stagedBytes > STAGED_BYTES_MAX;
     if (isLogBusy || isLogFull) this.#held.add(replica);
     if (isLogFull && this.#mustWait(replica)) return;
-    const ready = replica.handleReady(isLogBusy || isLogFull);
+    const ready = replica.handleReady(isLogFull || (isLogBusy && !this.#mayRunAhead(replica)));
     if (ready === null) return;
     // Readies of one replica are reported in order: one that needs no sync waits for earlier ones.
     if (ready.mustSync || replica.unpersistedReadies > 1) this.#staged.push({ replica, ready });
     else replica.persisted(ready);
+  }
+
+  #mayRunAhead(replica: Replica): boolean {
+    return this.syncs.isLate && this.durable.raftLog.stagedBytes < AHEAD_BYTES_MAX && !replica.isSoleMember;
   }
 
   /** True if the replica's new entries are too large to add to a flush that is already full. */
@@ -259,6 +281,14 @@ export class Engine {
     this.#maybeFlush();
   }
 
+  /** Syncs an idle log, so that `syncs` has a recent measurement. */
+  probeDisk(): void {
+    const { raftLog } = this.durable;
+    if (raftLog.isFlushing) return;
+    raftLog.stageProbe();
+    this.#beginFlush(false);
+  }
+
   whenFlushed(): Promise<void> {
     return new Promise((resolve) => this.flushed(resolve));
   }
@@ -272,7 +302,7 @@ export class Engine {
   #maybeFlush(): void {
     const { raftLog } = this.durable;
     if (raftLog.isFlushing) return;
-    if (raftLog.hasStaged) this.#beginFlush();
+    if (raftLog.hasStaged) this.#beginFlush(!this.syncs.isLate && !this.#leadsOthers());
     else if (this.#waiting.length + this.#staged.length > 0) this.#reportWithoutFlush();
   }
 
@@ -285,16 +315,18 @@ export class Engine {
     if (staged.length > 0) this.#options.events.flushMessages();
   }
 
-  #beginFlush(): void {
+  #beginFlush(mayBlock: boolean): void {
     this.#flushedMs = this.#options.platform.clock.monotonicMs();
     this.#flushing = this.#staged;
     this.#staged = [];
     this.#waitingForPresent = this.#waiting;
     this.#waiting = [];
-    this.durable.raftLog.flush(this.#endFlush, !this.#leadsOthers());
+    this.syncs.began(this.#flushedMs);
+    this.durable.raftLog.flush(this.#endFlush, mayBlock);
   }
 
   readonly #endFlush = (): void => {
+    this.syncs.ended();
     // A callback may begin the next flush.
     const flushed = this.#flushing;
     const waiting = this.#waitingForPresent;
@@ -326,7 +358,8 @@ export class Engine {
       if (this.#isClosed) return;
       this.#tickLater();
       this.#options.events.beforeTick();
-      for (const replica of this.#ticking) replica.tickRaft();
+      // A replica that drops the heartbeats of its leader must not campaign.
+      for (const replica of this.#ticking) if (!this.#isDeaf(replica)) replica.tickRaft(this.isReluctant);
       this.#noteChunks();
     });
   }
@@ -364,6 +397,7 @@ export class Engine {
     this.#ticker?.cancel();
     this.#deferredTimer?.cancel();
     this.#alarm.close();
+    this.syncs.close();
     await Promise.all([...this.replicas.values(), ...this.#classes].map((one) => one.close()));
   }
 }

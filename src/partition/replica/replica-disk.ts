@@ -2,7 +2,7 @@
  * What one replica may do, given the free disk space (storage/space/disk-space.ts has the levels).
  *
  * A leader accepts more data while a majority of the voters is above its reserve. That majority need not include the
- * leader, which then transfers leadership (cluster/rebalancing/disk-relief.ts). Without such a majority it accepts only
+ * leader, which then transfers leadership (cluster/members/leaderships.ts). Without such a majority it accepts only
  * writes that add nothing, and the followers spend their reserves on those.
  *
  * A follower whose disk is critical takes no entries if the group can do without it. It drops them as the network may,

@@ -192,8 +192,9 @@ export class Replica {
     return { index, term, state: encodePartitionState(state) };
   }
 
-  tickRaft(): void {
-    this.core.tick();
+  /** `isReluctant`: see RaftCore.tick. */
+  tickRaft(isReluctant = false): void {
+    this.core.tick(isReluctant);
     this.quiescence.ticked();
     // Hot path (bench: compat/bench/idle.ts). A Raft tick gives work to a follower only by ending the wait for its
     // leader.
@@ -351,10 +352,12 @@ export class Replica {
       this.applier.prioritizeUpTo(last.index);
       this.core.tellCommitNow();
     }
+    const { handedIndex } = this.commits;
     for (const entry of ready.committed) this.commits.take(entry, leaderState);
+    if (leaderState !== null) this.commits.takeUnsynced(leaderState);
     for (const { context } of ready.readStates) this.leadership.confirmed(context);
     // A committed batch frees headroom for the open one.
-    if (leaderState !== null && ready.committed.length > 0) this.#host.wake(this);
+    if (leaderState !== null && this.commits.handedIndex > handedIndex) this.#host.wake(this);
     leaderState?.answers.releaseReads();
     // A finished round allows the next one.
     if (ready.readStates.length > 0 && leaderState?.answers.reads.hasWaiting === true) this.#host.wake(this);

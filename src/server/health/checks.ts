@@ -20,6 +20,8 @@ const RECOVERY_ADVICE =
   'Bring the others back. If they are lost for good, stop all nodes and follow docs/operations/disaster-recovery.md: ' +
   'kahuna-cli recover DIRECTORY… NEW-DIRECTORY';
 
+const SICKNESS_ADVICE = 'see "Sick nodes" in docs/operations/overload.md.';
+
 /** If these differ, the cluster's behaviour depends on which node leads. Cluster settings can before version 5. */
 const COMMON_SETTINGS = [...CLUSTER_SETTING_NAMES, 'read-consistency', 'election-timeout'] as const;
 
@@ -253,6 +255,8 @@ function* capacity({ answers }: Cluster): Remarks {
   }
   for (const [name, { fields }] of answers) {
     const value = (field: string): number => Number(fields.get(field));
+    if (fields.get('node_health') === 'starved')
+      yield ['warning', `${name} is starved of CPU time`, `Check its machine and its CPU limit: ${SICKNESS_ADVICE}`];
     if (value('connected_clients') > USED_SHARE_MAX * value('maxclients')) {
       const text = `${name} has ${value('connected_clients')} of at most ${value('maxclients')} clients`;
       yield ['warning', text, 'Raise maxclients and ulimit -n, or look for leaks with CLIENT LIST.'];
@@ -268,7 +272,11 @@ function* capacity({ answers }: Cluster): Remarks {
 }
 
 function* disks(cluster: Cluster): Remarks {
-  for (const [name, { disk }] of cluster.answers) {
+  for (const [name, { disk, fields }] of cluster.answers) {
+    const health = fields.get('node_health');
+    const advice = `Check or replace the disk: ${SICKNESS_ADVICE}`;
+    if (health === 'stalled-disk') yield ['fault', `the disk of ${name} has stalled`, advice];
+    if (health === 'slow-disk') yield ['warning', `the disk of ${name} is much slower than the others`, advice];
     if (disk === null) continue;
     const { freeBytes, totalBytes, reserveBytes, isLow } = disk;
     const free = `${shownSize(freeBytes)} free of ${shownSize(totalBytes)}`;

@@ -200,6 +200,7 @@ function probe(server: ServerComponents, path: string): Answer | null {
       return plain(200, 'ok');
     case '/readyz':
       if (server.port() === 0) return plain(503, 'clients are not accepted');
+      if (server.cluster.health.state === 'stalled-disk') return plain(503, 'the disk has stalled');
       if (server.cluster.ephemeral.isRestoring) return plain(503, 'the ephemeral keys and locks are not restored yet');
       if (!server.cluster.isReady) return plain(503, 'a partition on this node has no leader yet');
       // A rolling restart must not stop the next node while this one cannot stand in for it.

@@ -372,6 +372,8 @@ function kahuna(context: ServerContext): InfoFields {
     ['node_name', view.self.name],
     ['node_id', view.self.id],
     ['node_hex_id', view.self.hexId],
+    ['node_health', view.health.state],
+    ['log_sync_ms', view.health.syncMs],
     ['nodes', view.nodes().length],
     ['nodes_connected', view.nodes().filter((node) => node.isSelf || node.isConnected).length],
     ['partitions', view.partitions().length],

@@ -4,6 +4,7 @@
  */
 import { msOfTimestamp } from '../../base/hlc.ts';
 import type { Placement } from '../../cluster/rebalancing-api.ts';
+import { HEALTH_STATES } from '../../cluster/status.ts';
 import { DURATION_BOUNDS_MS, type Durations, type LockCounts } from '../../commands/locks/lock-stats.ts';
 import { LOCK_KINDS, type LockKind } from '../../values/locks/grant.ts';
 import { clusterHealth } from '../cluster-view.ts';
@@ -96,6 +97,17 @@ const METRICS: readonly Metric[] = [
     name: 'kahuna_disk_reserve_bytes',
     help: 'Free space below which writes that add data are rejected.',
     read: ({ cluster }) => cluster.disk.reserveBytes,
+  },
+  {
+    name: 'kahuna_node_sick',
+    help: '1 while the node is sick for this reason: slow-disk, stalled-disk or starved.',
+    read: ({ cluster }) =>
+      HEALTH_STATES.slice(1).map((reason) => ({ labels: { reason }, value: Number(cluster.health.state === reason) })),
+  },
+  {
+    name: 'kahuna_log_sync_seconds',
+    help: 'Duration of the longest of the latest syncs of the log, including one that has not ended.',
+    read: ({ cluster }) => cluster.health.syncMs / 1000,
   },
   {
     name: 'kahuna_info',

@@ -38,7 +38,8 @@ export class Sentinel {
   readonly #host: SentinelHost;
   #state: 'starting' | 'serving' | 'leaving' | 'closed' = 'starting';
   #isInUse = false;
-  #isCutOff = false;
+  /** This node is cut off, or its disk has stalled. */
+  #isFailing = false;
   #isUpdateDue = false;
   #published: Published | null = null;
   #switchover: Promise<void> | null = null;
@@ -145,7 +146,7 @@ export class Sentinel {
         : values[name];
     const plainPort = hasTls ? values.port : port();
     cluster.discovery.announce({
-      isAccepting: this.#state === 'serving' && !this.#isCutOff,
+      isAccepting: this.#state === 'serving' && !this.#isFailing,
       isInUse: this.#isInUse,
       port: plainPort === 0 ? 0 : announced('cluster-announce-port') || plainPort,
       tlsPort: hasTls ? announced('cluster-announce-tls-port') || values['tls-port'] : 0,
@@ -170,8 +171,9 @@ export class Sentinel {
     const { nodes } = view;
     if (nodes.some(({ id }) => cluster.discovery.statusOf(id)?.isInUse === true)) this.markInUse();
     // The leader may still reach this node, and must not keep it as the master.
-    if (this.#isCutOff !== view.isCutOff) {
-      this.#isCutOff = view.isCutOff;
+    const isFailing = view.isCutOff || cluster.health.state === 'stalled-disk';
+    if (this.#isFailing !== isFailing) {
+      this.#isFailing = isFailing;
       this.#announce();
       view = this.view();
     }

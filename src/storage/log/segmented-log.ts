@@ -137,6 +137,10 @@ export class SegmentedLog implements RaftLog {
     return this.#long.writtenChunks;
   }
 
+  get completedSteps(): number {
+    return this.#long.writtenChunks + this.#segments.awaitedSteps;
+  }
+
   get sizeBytes(): number {
     return this.#segments.sizeFrom(0);
   }
@@ -202,6 +206,11 @@ export class SegmentedLog implements RaftLog {
     if (!this.#groups.delete(group)) return;
     this.#staging.putRemoval(group);
     this.#mayFree = true;
+    this.#hasStaged = true;
+  }
+
+  stageProbe(): void {
+    this.#mustTakeChanges();
     this.#hasStaged = true;
   }
 

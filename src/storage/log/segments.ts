@@ -37,6 +37,8 @@ export interface SegmentFilesOptions {
 }
 
 export class SegmentFiles {
+  /** Counts the steps of preparations for which a flush has waited. */
+  awaitedSteps = 0;
   readonly #options: SegmentFilesOptions;
   /** Retained segments with the bytes used in them, oldest first. */
   readonly #used: { readonly number: number; usedBytes: number }[];
@@ -140,7 +142,9 @@ export class SegmentFiles {
   async #create(number: number): Promise<void> {
     const { disk, directory, segmentBytes, nextSegmentBytes } = this.#options;
     const bytes = nextSegmentBytes?.() ?? segmentBytes;
-    const file = await disk.openForWriting(`${directory}/${segmentName(number)}`, bytes);
+    const file = await disk.openForWriting(`${directory}/${segmentName(number)}`, bytes, () => {
+      if (this.#whenPrepared !== null) this.awaitedSteps++;
+    });
     await disk.syncDirectory(directory);
     this.#preparing = false;
     this.#next = { number, file, bytes };

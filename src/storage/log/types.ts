@@ -62,6 +62,8 @@ export interface RaftLog {
   stageReset(group: GroupId, checkpoint: LogCheckpoint): void;
   /** Removes the group: its replica has left this node. */
   stageRemoval(group: GroupId): void;
+  /** Allows a flush without changes, which shows how long the disk takes. */
+  stageProbe(): void;
   /** True if there are staged changes that no flush contains yet. */
   readonly hasStaged: boolean;
   /** Size of a flush that would start now. It must stay below FLUSH_PAYLOAD_BYTES_MAX. */
@@ -70,6 +72,8 @@ export interface RaftLog {
   readonly isFlushing: boolean;
   /** Chunks of long flushes that are durable; it rises while one is being written. */
   readonly writtenChunks: number;
+  /** Rises while a flush of several writes makes progress: with each chunk, and while its segment is allocated. */
+  readonly completedSteps: number;
   /** Makes everything staged durable, then calls back once. `mayBlock`: see WritableFile. */
   flush(done: () => void, mayBlock?: boolean): void;
   /** Bytes on disk that hold live or not yet freed records. */

@@ -12,10 +12,12 @@ export const NO_LOG: RaftLog = {
   stageCheckpoint: ignore,
   stageReset: ignore,
   stageRemoval: ignore,
+  stageProbe: ignore,
   hasStaged: false,
   stagedBytes: 0,
   isFlushing: false,
   writtenChunks: 0,
+  completedSteps: 0,
   flush: (done) => {
     done();
   },

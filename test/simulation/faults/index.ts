@@ -6,11 +6,19 @@ import { NETWORK_FAULTS } from './network.ts';
 import { POINT_FAULTS } from './points.ts';
 import { PROCESS_FAULTS } from './processes.ts';
 import { SHAPE_FAULTS } from './topology.ts';
+import { SICKNESS_FAULTS } from './sickness.ts';
 import { SNAPSHOT_FAULTS } from './snapshots.ts';
 import { SPACE_FAULTS } from './space.ts';
 import { UPGRADE_FAULTS } from './upgrades.ts';
 
-const ROWS = [...NETWORK_FAULTS, ...PROCESS_FAULTS, ...DISK_FAULTS, ...POINT_FAULTS, ...SHAPE_FAULTS] as const;
+const ROWS = [
+  ...NETWORK_FAULTS,
+  ...PROCESS_FAULTS,
+  ...DISK_FAULTS,
+  ...POINT_FAULTS,
+  ...SHAPE_FAULTS,
+  ...SICKNESS_FAULTS,
+] as const;
 export type FaultName = (
   | typeof ROWS
   | typeof MERGE_FAULTS
