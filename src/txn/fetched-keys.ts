@@ -17,6 +17,7 @@ import type { Timestamp } from '../base/ids.ts';
 import type { Random } from '../base/platform.ts';
 import type { EncodingLimits } from '../commands/framework/encoding-limits.ts';
 import type { Features } from '../commands/framework/features.ts';
+import { leaseTimeOf } from '../commands/framework/lookup.ts';
 import { type Databases, NotResident, type WantedElements } from '../commands/framework/view.ts';
 import type { KeySource, Refusable } from '../partition/evaluate/overlay/key-source.ts';
 import { isHead } from '../partition/evaluate/overlay/heads.ts';
@@ -78,6 +79,8 @@ interface FetchedKey extends KeyName {
   found: FetchedObject;
   /** Time of its partition when it was fetched, less the time that had passed in the transaction by then, ms. */
   baseMs: number;
+  /** See View.stoppedClockOf. */
+  stoppedClockMs: number | undefined;
   /** The leader's wall clock was ahead of that time by this many ms. */
   wallAheadMs: number;
   /** The version for later checks: see View.version. */
@@ -151,6 +154,7 @@ export class FetchedKeys implements KnownKeys {
         key,
         found,
         baseMs: 0,
+        stoppedClockMs: undefined,
         wallAheadMs: 0,
         checkedVersion: 0,
         isRead: false,
@@ -164,9 +168,17 @@ export class FetchedKeys implements KnownKeys {
     if (changeOf(found) !== changeOf(state.found)) [state.parts, state.fullyLoaded] = [NO_PARTS, null];
     state.found = found;
     state.baseMs = (answer === undefined ? nowMs : this.#stopped(nowMs)) - this.#passedMs;
+    state.stoppedClockMs = answer === undefined ? undefined : this.#stoppedClock(found.object, nowMs);
     state.wallAheadMs = wallMs - nowMs;
     state.checkedVersion = found.object === null ? Math.max(found.version, settled) : changeOf(found);
     if (isHead(found.object?.value)) this.hasHeads = true;
+  }
+
+  /** A leader sends a lease that is over by its time only if it has stopped the clock of that lock. */
+  #stoppedClock(object: ValueBlob | null, nowMs: number): number | undefined {
+    if (object === null) return undefined;
+    const endMs = object.value instanceof Lock ? object.value.grants.firstEndMs : object.expiresAtMs;
+    return endMs !== 0 && endMs <= nowMs && this.features.hasFeature('libraryLocks') ? endMs - 1 : undefined;
   }
 
   addPart(name: KeyName, part: CollectionPart): void {
@@ -329,8 +341,8 @@ export class FetchedKeys implements KnownKeys {
       if (!this.has(name) || value === undefined) return false;
       if (this.objectAt(name) === null) return true;
       if (!(value instanceof Lock)) return false;
-      const seen = value.grantsAt(this.nowOf(name.namespace, name.key));
-      return seen.length < value.grantsAt(now.nowOf(name.namespace, name.key)).length;
+      const seen = value.grantsAt(leaseTimeOf(this, name.namespace, name.key));
+      return seen.length < value.grantsAt(leaseTimeOf(now, name.namespace, name.key)).length;
     });
   }
 
@@ -386,6 +398,10 @@ export class FetchedKeys implements KnownKeys {
   nowOf(namespace: Namespace, key: string): number {
     const state = this.#keys.get(namespace, key);
     return state === undefined ? this.nowMs : state.baseMs + this.#passedMs;
+  }
+
+  stoppedClockOf(namespace: Namespace, key: string): number | undefined {
+    return this.#keys.get(namespace, key)?.stoppedClockMs;
   }
 
   get wallMs(): number {

@@ -64,12 +64,17 @@ export function keyNamespace({ name }: CommandSpec, database: Namespace): Namesp
   return name.startsWith('KAHUNA.SEQ|') ? SEQUENCE_NAMESPACE : database;
 }
 
-/** Undefined if the request has no key, or is malformed: its evaluation says so. */
-export function firstKeyOf(spec: CommandSpec, argv: readonly Buffer[]): Buffer | undefined {
+/** As `keyIndices`, but none if the request is malformed: its evaluation says so. */
+export function keyIndicesIfValid(spec: CommandSpec, argv: readonly Uint8Array[]): readonly number[] {
   try {
-    return argv[keyIndices(spec, argv)[0] ?? -1];
+    return keyIndices(spec, argv);
   } catch (thrown) {
-    if (thrown instanceof ReplyError) return undefined;
+    if (thrown instanceof ReplyError) return [];
     throw thrown;
   }
+}
+
+/** Undefined if the request has no key, or is malformed. */
+export function firstKeyOf(spec: CommandSpec, argv: readonly Buffer[]): Buffer | undefined {
+  return argv[keyIndicesIfValid(spec, argv)[0] ?? -1];
 }

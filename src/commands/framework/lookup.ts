@@ -2,7 +2,7 @@
 import { WRONG_TYPE, fail } from '../../resp/errors.ts';
 import { isPartialString, PagedString } from '../../values/string.ts';
 import type { Namespace, StringValue, Value } from '../../values/value.ts';
-import type { KeyObject, View } from './view.ts';
+import type { KeyObject, Time, View } from './view.ts';
 
 /** Redis's `proto-max-bulk-len` default: no string grows beyond it. */
 export const STRING_BYTES_MAX = 512 * 1024 * 1024;
@@ -74,4 +74,9 @@ export function look(view: View, name: { readonly namespace: Namespace; readonly
   const found = view.peek(name.namespace, name.key);
   view.countsLookups = countsLookups;
   return found;
+}
+
+/** The time by which the key, or the grants of a lock, have expired. The key was looked up before. */
+export function leaseTimeOf(time: Time, namespace: Namespace, key: string): number {
+  return time.stoppedClockOf?.(namespace, key) ?? time.nowOf(namespace, key);
 }

@@ -70,6 +70,11 @@ export interface Time {
    * `nowMs` of several partitions is the latest.
    */
   nowOf(namespace: Namespace, key: string): number;
+  /**
+   * The time by which the leases of this lock have ended, if it is before `nowOf` because a renewal may be waiting
+   * (partition/evaluate/lease-clocks.ts). Commands call `leaseTimeOf` (lookup.ts).
+   */
+  stoppedClockOf?(namespace: Namespace, key: string): number | undefined;
   /** Time since 1970 as clients know it, in ms. `nowMs` may differ from it by hours: it never steps. */
   readonly wallMs: number;
   /** `wallMs` minus the time of the key's partition, by which the key expires (expiry-time.ts). */

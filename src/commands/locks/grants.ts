@@ -16,6 +16,7 @@ import { OTHER_TERMS, tooManyHolders } from '../../resp/lock-errors.ts';
 import { type Grants, NO_GRANTS } from '../../values/locks/grants.ts';
 import { type Grant, HOLDERS_MAX, Lock, type Terms, waiterId } from '../../values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
+import { leaseTimeOf } from '../framework/lookup.ts';
 import type { Condition, View } from '../framework/view.ts';
 import { findLock, nextToken, putLock } from './lock-tokens.ts';
 
@@ -34,7 +35,7 @@ export interface Claim {
 /** Leases are measured by the time of the lock's own partition. */
 export function liveGrants(view: View, resource: string, lock: Lock | undefined): Grants {
   if (lock === undefined || lock.grants.length === 0) return NO_GRANTS;
-  return lock.grantsAt(view.nowOf(LOCK_NAMESPACE, resource));
+  return lock.grantsAt(leaseTimeOf(view, LOCK_NAMESPACE, resource));
 }
 
 /** The permits by which the terms would exceed the lowest limit, beside grants of their mode. */
@@ -87,7 +88,8 @@ export function obstacle(
     return isSame ? null : fail(OTHER_TERMS);
   }
   const atMs = fitsAtMs(grants, terms);
-  if (atMs !== 0) return view.nowMs + atMs - view.nowOf(LOCK_NAMESPACE, resource);
+  // A lease may be overdue, and still run.
+  if (atMs !== 0) return view.nowMs + Math.max(1, atMs - view.nowOf(LOCK_NAMESPACE, resource));
   if (view.hasEarlierWaiter(resource, lock, owner)) return Number.POSITIVE_INFINITY;
   return grants.length < HOLDERS_MAX ? null : fail(tooManyHolders(HOLDERS_MAX));
 }

@@ -60,7 +60,7 @@ export function holdersOfKey(
   const lease = {
     token: lock.isTokenSkipped ? 0 : lock.highestToken,
     permits: 1,
-    ttlMs: found.expiresAtMs === 0 ? -1 : found.expiresAtMs - nowMs,
+    ttlMs: found.expiresAtMs === 0 ? -1 : Math.max(0, found.expiresAtMs - nowMs),
     acquiredAtWallMs: toWall(view, keyAcquiredAtMs(lock, nowMs), name),
     client: lock.keyClient,
   };
@@ -78,7 +78,7 @@ export function holderOfGrant(view: View, key: string, grant: Grant): Holder {
     owner: grant.owner,
     token: grant.token,
     permits: grant.terms.permits,
-    ttlMs: grant.expiresAtMs - view.nowOf(LOCK_NAMESPACE, key),
+    ttlMs: Math.max(0, grant.expiresAtMs - view.nowOf(LOCK_NAMESPACE, key)),
     acquiredAtWallMs: toWall(view, msOfTimestamp(grant.acquiredAt), { namespace: LOCK_NAMESPACE, key }),
     client: grant.client,
   };

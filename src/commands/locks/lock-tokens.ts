@@ -16,7 +16,7 @@
 import { slotOfKey, tagOfSlot } from '../../base/slots.ts';
 import { Lock } from '../../values/locks/lock.ts';
 import { DATABASE_COUNT, LOCK_NAMESPACE } from '../../values/value.ts';
-import { look } from '../framework/lookup.ts';
+import { leaseTimeOf, look } from '../framework/lookup.ts';
 import type { View } from '../framework/view.ts';
 import { isLockKey, lockKeysOf } from './lock-keys.ts';
 
@@ -80,12 +80,12 @@ export function grantByKey(view: View, name: string): void {
 
 function raised(view: View, name: string, lock: Lock | undefined, token: number): Lock {
   if (lock === undefined) return new Lock(token);
-  return lock.with(lock.grantsAt(view.nowOf(LOCK_NAMESPACE, name))).passedBy(token);
+  return lock.with(lock.grantsAt(leaseTimeOf(view, LOCK_NAMESPACE, name))).passedBy(token);
 }
 
 /** True while KAHUNA.LOCK or KAHUNA.SEMAPHORE has a holder of this name. */
 export function isGranted(view: View, name: string): boolean {
-  return (peekLock(view, name)?.endMs ?? 0) > view.nowOf(LOCK_NAMESPACE, name);
+  return (peekLock(view, name)?.endMs ?? 0) > leaseTimeOf(view, LOCK_NAMESPACE, name);
 }
 
 /** True if a key has got the last token of this name, or if BREAK or a restore has erased who got it. */
@@ -98,7 +98,7 @@ export function mayHaveBeenKeyLock(view: View, name: string): boolean {
 export function collectLock(view: View, name: string): boolean {
   const lock = peekLock(view, name);
   if (lock === undefined) return true;
-  if (name.startsWith(FLOOR_PREFIX) || lock.endMs > view.nowMs || view.hasEarlierWaiter(name, lock, '')) return false;
+  if (name.startsWith(FLOOR_PREFIX) || isGranted(view, name) || view.hasEarlierWaiter(name, lock, '')) return false;
   // A restore moves tokens ahead of the clock, and `grantByKey` does not read the floor.
   if (lock.highestToken >= view.timestamp) return false;
   for (let namespace = 0; namespace < DATABASE_COUNT; namespace++) {

@@ -19,6 +19,7 @@ import type { Args } from '../../commands/framework/args.ts';
 import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
 import type { CommandFeature } from '../../commands/framework/features.ts';
 import type { KeyEventName } from '../../commands/framework/key-events.ts';
+import { leaseTimeOf } from '../../commands/framework/lookup.ts';
 import type { Publication, ScriptReads } from '../../commands/framework/publication.ts';
 import type {
   AwaitedKey,
@@ -32,15 +33,17 @@ import type {
   View,
   WantedElements,
 } from '../../commands/framework/view.ts';
+import { isLockKey, lockKeysOf } from '../../commands/locks/lock-keys.ts';
 import { CROSS_CLASS, fail } from '../../resp/errors.ts';
 import type { ErrorReply, Protocol, Reply } from '../../resp/reply.ts';
 import { keepsClaim, mayClaim } from '../../values/claims.ts';
 import { isCollection } from '../../values/codec.ts';
+import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { fitted, LargeCollection } from '../../values/collections/large.ts';
-import type { Lock } from '../../values/locks/lock.ts';
+import { Lock } from '../../values/locks/lock.ts';
 import type { StoredApart } from '../../values/stored-ids.ts';
 import { ALL_BYTES, type ByteRange } from '../../values/string.ts';
-import { EPHEMERAL_DATABASE, type Namespace, ONCE_NAMESPACE, type Value } from '../../values/value.ts';
+import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace, ONCE_NAMESPACE, type Value } from '../../values/value.ts';
 import { PACKED_PER_EVALUATION } from '../limits.ts';
 import type { PartitionState } from '../records/partition-state.ts';
 import { isAcross } from '../records/separated-keys.ts';
@@ -51,6 +54,7 @@ import { RequestAborted, untilChanged } from './evaluation-interrupts.ts';
 import { EventFilter } from './event-filter.ts';
 import { KeyChanges } from './key-changes.ts';
 import { KeyReads } from './key-reads.ts';
+import { LeaseClocks } from './lease-clocks.ts';
 import { LiveKeys } from './live-keys.ts';
 import { Outbox } from './outbox.ts';
 import { PartitionKeyspace } from './partition-keyspace.ts';
@@ -93,6 +97,7 @@ export class EvaluationView implements View {
   /** The answer carries these messages (records/publications.ts). */
   readonly outbox = new Outbox();
   readonly events = new EventFilter(this.outbox, (namespace) => this.databaseOf(namespace));
+  readonly leases = new LeaseClocks();
 
   readonly random: Random;
   readonly ephemeral: View['ephemeral'];
@@ -135,7 +140,7 @@ export class EvaluationView implements View {
     this.participants = new LocalParticipants(context, residents, clock);
     this.reads = new KeyReads(context, { residents, namespaces, clock }, this.stored, this.participants);
     const { reads, changes, participants, events } = this;
-    this.live = new LiveKeys({ reads, changes, participants, events });
+    this.live = new LiveKeys({ reads, changes, participants, events, clockOf: (key) => this.clockOf(key) });
     this.keyspace = new PartitionKeyspace(context, {
       namespaces,
       reads,
@@ -162,6 +167,8 @@ export class EvaluationView implements View {
     this.residents.pack(PACKED_PER_EVALUATION);
     this.clock.begin(nowMs);
     this.nowMs = nowMs;
+    // Nothing expires between the steps of a transaction that holds the global lock.
+    if (this.#context.locks.globalLockHolder === null) this.leases.advance(nowMs);
     this.changes.begin();
     this.reads.begin();
     this.participants.own = null;
@@ -264,6 +271,31 @@ export class EvaluationView implements View {
     return this.nowMs;
   }
 
+  stoppedClockOf(namespace: Namespace, key: string): number | undefined {
+    const resident = this.residents.get(namespace, key);
+    if (resident === undefined || !hasFieldExpired(resident.dueAtMs, this.nowMs)) return undefined;
+    const clockMs = this.clockOf(resident);
+    return clockMs < this.nowMs ? clockMs : undefined;
+  }
+
+  /** The time by which the key or its grants expire: see lease-clocks.ts. */
+  clockOf(resident: ResidentKey): number {
+    const { namespace, key, value, lock } = resident;
+    const isLock =
+      value instanceof Lock ||
+      (namespace < DATABASE_COUNT && isLockKey(lockKeysOf(this.encodingLimits), key, resident));
+    return isLock ? Math.min(this.leases.read(key, this.nowMs), lock?.clockStoppedAtMs ?? this.nowMs) : this.nowMs;
+  }
+
+  /** True if a lease of the key runs only because its clock is stopped. */
+  isOverdue(namespace: Namespace, key: string): boolean {
+    const clockMs = this.stoppedClockOf(namespace, key);
+    if (clockMs === undefined) return false;
+    const { value, expiresAtMs } = mustExist(this.residents.get(namespace, key), 'a key with a clock is resident');
+    const endMs = value instanceof Lock ? value.grantsAt(clockMs).firstEndMs : expiresAtMs;
+    return endMs > clockMs && endMs <= this.nowMs;
+  }
+
   get wallMs(): number {
     return this.nowMs + this.#context.time.wallAheadMs;
   }
@@ -350,9 +382,9 @@ export class EvaluationView implements View {
   // Changing
 
   put(namespace: Namespace, key: string, value: Value, expiresAtMs: number, options?: PutOptions): void {
-    if (expiresAtMs !== 0 && expiresAtMs <= this.nowMs) {
+    if (hasFieldExpired(expiresAtMs, this.nowMs) && expiresAtMs <= leaseTimeOf(this, namespace, key)) {
       if (this.events.classes !== 0)
-        this.events.emitNew(namespace, key, this.reads.resident(namespace, key), this.nowMs);
+        this.events.emitNew(namespace, key, this.reads.resident(namespace, key), leaseTimeOf(this, namespace, key));
       this.erase(namespace, key);
     } else {
       this.store(namespace, key, value, expiresAtMs, options);
@@ -380,14 +412,13 @@ export class EvaluationView implements View {
   }
 
   #keepsClaim(resident: ResidentKey, value: Value, expiresAtMs: number): boolean {
-    const hasExpired = resident.expiresAtMs !== 0 && resident.expiresAtMs <= this.nowMs;
-    return !hasExpired && keepsClaim(resident, value, expiresAtMs);
+    return !this.live.hasExpired(resident, this.nowMs) && keepsClaim(resident, value, expiresAtMs);
   }
 
   #toReplace(namespace: Namespace, key: string): ResidentKey {
     const present = this.reads.resident(namespace, key);
     this.participants.passToChange(namespace, key, present);
-    this.events.emitNew(namespace, key, present, this.nowMs);
+    if (this.events.classes !== 0) this.events.emitNew(namespace, key, present, leaseTimeOf(this, namespace, key));
     // A new key does not inherit the accesses of a deleted one.
     if (present !== undefined && present.value === undefined) present.accessCount = 0;
     return present ?? this.residents.add(namespace, key);

@@ -28,6 +28,8 @@ interface LiveKeysParts {
   readonly changes: Pick<KeyChanges, 'delete' | 'dropEnded' | 'schedule'>;
   readonly participants: Pick<LocalParticipants, 'pass'>;
   readonly events: Pick<EventFilter, 'emit'>;
+  /** The time by which the key expires: see lease-clocks.ts. */
+  readonly clockOf: (resident: ResidentKey) => number;
 }
 
 export class LiveKeys {
@@ -37,12 +39,19 @@ export class LiveKeys {
   readonly #changes: LiveKeysParts['changes'];
   readonly #participants: LiveKeysParts['participants'];
   readonly #events: LiveKeysParts['events'];
+  readonly #clockOf: LiveKeysParts['clockOf'];
 
-  constructor({ reads, changes, participants, events }: LiveKeysParts) {
+  constructor({ reads, changes, participants, events, clockOf }: LiveKeysParts) {
     this.#reads = reads;
     this.#changes = changes;
     this.#participants = participants;
     this.#events = events;
+    this.#clockOf = clockOf;
+  }
+
+  hasExpired(resident: ResidentKey, nowMs: number): boolean {
+    const { expiresAtMs } = resident;
+    return expiresAtMs !== 0 && expiresAtMs <= nowMs && expiresAtMs <= this.#clockOf(resident);
   }
 
   forgetExpired(): void {
@@ -56,16 +65,15 @@ export class LiveKeys {
   isUnchanged(namespace: Namespace, key: string, version: Timestamp, nowMs: number): boolean {
     const resident = this.#reads.resident(namespace, key);
     if (resident?.value === undefined) return this.#reads.absentSince(namespace, key) <= version;
-    const isOver = resident.expiresAtMs !== 0 && resident.expiresAtMs <= nowMs;
-    return !isOver && this.#reads.changedAt(resident) === version;
+    return !this.hasExpired(resident, nowMs) && this.#reads.changedAt(resident) === version;
   }
 
   /** The resident key if it exists and has not expired; otherwise undefined, or its tombstone. */
   find(namespace: Namespace, key: string, nowMs: number): ResidentKey | undefined {
     const resident = this.#reads.resident(namespace, key);
     if (resident === undefined || resident.value === undefined) return resident;
-    const { expiresAtMs, value } = resident;
-    if (expiresAtMs !== 0 && expiresAtMs <= nowMs) return this.#expire(resident);
+    const { value } = resident;
+    if (this.hasExpired(resident, nowMs)) return this.#expire(resident);
     if (typeof value === 'string' || !isCollection(value) || !hasFieldExpired(value.nextDueMs, nowMs)) return resident;
     if (hasFieldExpired(value.lastFieldExpiryMs, nowMs)) return this.#expire(resident, value.count);
     if (resident.lock !== null) this.#participants.pass(resident.lock, true);
@@ -113,7 +121,7 @@ export class LiveKeys {
     const resident = this.#reads.resident(namespace, key);
     if (resident?.value === undefined) return false;
     if (resident.lock !== null) this.#participants.pass(resident.lock, true);
-    const wasLive = resident.expiresAtMs === 0 || resident.expiresAtMs > nowMs;
+    const wasLive = !this.hasExpired(resident, nowMs);
     this.#delete(resident);
     return wasLive;
   }

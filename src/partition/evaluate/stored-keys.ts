@@ -21,6 +21,7 @@ export interface NewestKey {
   /** Null: too long to be read within an evaluation. */
   readonly value: Value | null | undefined;
   readonly expiresAtMs: number;
+  readonly isClaimed?: boolean;
 }
 
 export class StoredKeys {
@@ -106,8 +107,8 @@ export class StoredKeys {
     // A flush has killed the record: the sweep will delete it, and no tombstone is needed.
     const absent = { version: Math.max(this.#residents.forgottenVersion, flushedAt), value: undefined, expiresAtMs: 0 };
     if (loaded === undefined) return absent;
-    const { timestamp, value, expiresAtMs } = loaded;
+    const { timestamp, value, expiresAtMs, isClaimed } = loaded;
     if (timestamp <= flushedAt) return absent;
-    return { version: timestamp, value, expiresAtMs };
+    return { version: timestamp, value, expiresAtMs, isClaimed };
   }
 }

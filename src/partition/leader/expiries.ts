@@ -26,6 +26,8 @@ import { StoredExpiries } from './stored-expiries.ts';
 
 /** Pause before elements of a key are looked at again, in ms. */
 const BACKED_UP_PAUSE_MS = 100;
+/** Pause before a lock whose clock is stopped is looked at again, in ms. */
+const OVERDUE_PAUSE_MS = 20;
 /** Pause between two checks whether the index has been built, in ms. */
 const UNINDEXED_PAUSE_MS = 1_000;
 /** Time between two checks whether CLIENT PAUSE has ended, while keys are due, in ms. */
@@ -175,6 +177,8 @@ export class Expiries {
       if (locks.exclusiveHolder !== null || resident.lock?.admits(null, true) === false) this.#heap.hold(resident);
       // Any number of elements may have expired at once: while the log is full, they wait.
       else if (this.#host.isBackedUp && before > 0) this.#heap.add(resident, view.nowMs + BACKED_UP_PAUSE_MS);
+      else if (view.isOverdue(resident.namespace, resident.key))
+        this.#heap.add(resident, view.nowMs + OVERDUE_PAUSE_MS);
       else if (view.peek(resident.namespace, resident.key) !== undefined) view.changes.dropLapsed(resident, view.nowMs);
       count += resident.value === undefined ? 1 : Math.max(1, before - elementCount(resident));
     }

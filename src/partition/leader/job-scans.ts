@@ -11,6 +11,7 @@ import type { LogIndex } from '../../base/ids.ts';
 import type { ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import { encodeRecordKey, isWithin } from '../../storage/data/keys.ts';
 import { typeOf } from '../../values/codec.ts';
+import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { type Namespace, VALUE_TYPES } from '../../values/value.ts';
 import type { Batch } from '../evaluate/batch.ts';
 import type { EvaluationView } from '../evaluate/evaluation-view.ts';
@@ -95,6 +96,10 @@ export class JobScans {
     for (const names of this.#changedAfter(range.appliedIndex)) {
       for (const { namespace, key } of names) if (namespace === request.namespace) changed.add(key);
     }
+    // Only the key itself tells whether it is a lock whose clock is stopped.
+    for (const { key, expiresAtMs } of range.keys) {
+      if (hasFieldExpired(expiresAtMs, nowMs) && this.#mayBeOverdue({ ...request, key }, expiresAtMs)) changed.add(key);
+    }
     const flushedAt = this.#view.namespaces.flushedAt(request.namespace);
     const keys = liveKeys(range, request, { flushedAt, nowMs }).filter(
       (key) => !changed.has(key) && request.matches(key),
@@ -107,6 +112,10 @@ export class JobScans {
       if (request.type === undefined || VALUE_TYPES[typeOf(present.value)] === request.type) keys.push(key);
     }
     return { keys, next: range.next };
+  }
+
+  #mayBeOverdue({ namespace, key }: KeyName, expiresAtMs: number): boolean {
+    return expiresAtMs > this.#view.leases.read(key, this.#view.nowMs) || this.#view.isOverdue(namespace, key);
   }
 
   #uncorrected(request: ScanRequest): Page {

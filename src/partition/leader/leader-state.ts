@@ -39,6 +39,7 @@ import { LockCollector } from './lock-collector.ts';
 import { LongWrites } from './long-writes.ts';
 import { PendingAnswers } from './pending-answers.ts';
 import { Relocations } from './relocations.ts';
+import { Renewals } from './renewals.ts';
 import { RequestRunner } from './request-runner.ts';
 import { Scheduler } from './scheduler.ts';
 import { StagedWrites } from './staged-writes.ts';
@@ -83,8 +84,9 @@ export class LeaderState implements EvaluationContext {
     const time = new LeaderTime(host);
     const scheduler = new Scheduler(host, time, batch);
     const answers = new PendingAnswers(host, time, batch);
-    const waitTable = new WaitTable(host, { time, scheduler, answers });
     const view = new EvaluationView(this, host.budget);
+    const renewals = new Renewals(view, time);
+    const waitTable = new WaitTable(host, { time, scheduler, answers, observer: renewals });
     const results = new ReadResults(host);
     const scans = new JobScans(host, { view, batch, results });
     const past = new HistoryReads(host, view, results);
@@ -112,6 +114,7 @@ export class LeaderState implements EvaluationContext {
       ...parts,
       waits,
       expiries,
+      renewals,
       detached: new DetachedEvaluations(host, parts),
       longWrites: new LongWrites(host, parts),
     });

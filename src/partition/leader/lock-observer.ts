@@ -16,6 +16,7 @@ import { KEY_EVENTS, type KeyEvent } from '../../commands/framework/key-events.t
 import { firstKeyOf } from '../../commands/framework/key-indices.ts';
 import { keyAcquiredAtMs } from '../../commands/locks/holders.ts';
 import { isLockKey, type LockKeys, lockKeysOf } from '../../commands/locks/lock-keys.ts';
+import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { kindOf } from '../../values/locks/grant.ts';
 import { Lock } from '../../values/locks/lock.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE, LOCK_NAMESPACE, type Value } from '../../values/value.ts';
@@ -100,7 +101,7 @@ export class LockObserver {
       if (after.grants.of(grant.owner)?.token === grant.token) continue;
       const counts = locks[kindOf(grant)];
       counts.held.add(Math.max(0, Math.min(nowMs, grant.expiresAtMs) - msOfTimestamp(grant.acquiredAt)));
-      if (grant.expiresAtMs > nowMs) continue;
+      if (grant.expiresAtMs > this.#view.leases.read(key, nowMs)) continue;
       counts.expirations++;
       if (this.#isEventWanted()) events.push(this.#eventOf(key));
     }
@@ -116,7 +117,8 @@ export class LockObserver {
     const hasNewToken = lockOf(record?.value).highestToken > earlier.highestToken;
     if (hasNewToken && resident.value !== undefined) counts.acquisitions++;
     if (before.value === undefined || !isLockKey(lockKeys, resident.key, before)) return;
-    const hasExpired = before.expiresAtMs !== 0 && before.expiresAtMs <= nowMs;
+    const hasExpired =
+      hasFieldExpired(before.expiresAtMs, nowMs) && before.expiresAtMs <= this.#view.leases.read(resident.key, nowMs);
     if (hasExpired) counts.expirations++;
     if (earlier === NO_LOCK || !(hasExpired || resident.value === undefined)) return;
     const endMs = hasExpired ? before.expiresAtMs : nowMs;

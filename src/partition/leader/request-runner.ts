@@ -29,6 +29,7 @@ import type { LeaderHost } from './leader-host.ts';
 import type { LeaderTime } from './leader-time.ts';
 import type { LongWrites } from './long-writes.ts';
 import type { PendingAnswers } from './pending-answers.ts';
+import type { Renewals } from './renewals.ts';
 import type { Scheduler } from './scheduler.ts';
 import { TOO_MANY_WAITING, type WaitTable } from './wait-table.ts';
 
@@ -43,6 +44,7 @@ interface RunnerParts {
   readonly diskReads: DiskReads;
   readonly answers: PendingAnswers;
   readonly expiries: Expiries;
+  readonly renewals: Renewals;
   readonly time: LeaderTime;
   readonly detached: DetachedEvaluations;
   readonly longWrites: LongWrites;
@@ -51,6 +53,8 @@ interface RunnerParts {
 export class RequestRunner {
   readonly #host: LeaderHost;
   readonly #parts: RunnerParts;
+  /** The queue is searched after each slice of a slow script, but each renewal is recognized only once. */
+  readonly #sparedRenewals = new WeakSet<Job>();
   #isRunningReady = false;
 
   constructor(host: LeaderHost, parts: RunnerParts) {
@@ -291,6 +295,7 @@ export class RequestRunner {
       waits.awaitChange(job, need);
     } else if (need.kind === 'release') waits.awaitRelease(job, need);
     else diskReads.load(job, need);
+    this.#parts.renewals.awaits(job, need);
     if (job.isCancelled) waitTable.cancel(job);
   }
 
@@ -314,7 +319,9 @@ export class RequestRunner {
       return;
     }
     // The batch holds changes of others, whose answers would have to wait: the evaluation starts again, in a batch of
-    // its own.
+    // its own. It enters the table first, so that the time of its arrival counts.
+    waitTable.pause(job);
+    job.enter('running');
     evaluator.closeBatch();
     this.#evaluate(job);
   }
@@ -357,7 +364,7 @@ export class RequestRunner {
     const { script } = this.#parts.evaluator.view;
     if (script === null) return false;
     if (job.call?.command.name === KILL_NAME) job.owner.complete(job, script.kill(killedKind(job.call)), 0);
-    else if (script.isSlow && mayRefuse(job)) job.owner.complete(job, script.busyReply, 0);
+    else if (script.isSlow && this.#getsBusy(job)) job.owner.complete(job, script.busyReply, 0);
     else return false;
     return true;
   }
@@ -366,8 +373,16 @@ export class RequestRunner {
   #refuseQueued(error: ErrorReply): void {
     const { waitTable } = this.#parts;
     for (const job of waitTable.jobs()) {
-      if ((job.state === 'deferred' || job.state === 'released') && mayRefuse(job)) waitTable.refuse(job, error);
+      if ((job.state === 'deferred' || job.state === 'released') && this.#getsBusy(job)) waitTable.refuse(job, error);
     }
+  }
+
+  /** A renewal waits for the end of a slow script, because its lock would otherwise be lost. */
+  #getsBusy(job: Job): boolean {
+    if (!mayRefuse(job) || this.#sparedRenewals.has(job)) return false;
+    if (this.#parts.renewals.renewedBy(job).length === 0) return true;
+    this.#sparedRenewals.add(job);
+    return false;
   }
 
   /** The open evaluation has ended: other requests continue. */

@@ -24,6 +24,14 @@ export interface JobHolder {
   finish(job: Job): void;
 }
 
+/** Learns of all jobs that wait (renewals.ts). */
+export interface WaitObserver {
+  entered(job: Job): void;
+  /** The job is about to be refused, because it has waited for too long. */
+  timedOut(job: Job): void;
+  left(job: Job): void;
+}
+
 interface Wait {
   readonly job: Job;
   /** Increases in order of arrival. */
@@ -42,6 +50,7 @@ interface WaitTableParts {
   readonly time: Pick<LeaderTime, 'wakeAt'>;
   readonly scheduler: Pick<Scheduler, 'addReady' | 'defer'>;
   readonly answers: Pick<PendingAnswers, 'addRead'>;
+  readonly observer?: WaitObserver;
 }
 
 export class WaitTable {
@@ -150,6 +159,7 @@ export class WaitTable {
     if (earlier !== null) earlier.later = wait;
     this.#lastOfSession.set(job.sessionOrder, wait);
     this.#waits.set(job, wait);
+    this.#parts.observer?.entered(job);
     return wait;
   }
 
@@ -174,6 +184,12 @@ export class WaitTable {
     job.complete(error, 0);
   }
 
+  /** Refuses a request whose deadline has passed. */
+  timeOut(job: Job, error: ErrorReply): void {
+    this.#parts.observer?.timedOut(job);
+    this.refuse(job, error);
+  }
+
   /** The job's client is gone, so it gets no answer. An evaluation that has begun must end first. */
   cancel(job: Job): void {
     if (!this.#waits.has(job) || job.state === 'running' || job.state === 'paused') return;
@@ -186,6 +202,7 @@ export class WaitTable {
     const wait = this.isEmpty ? undefined : this.#waits.get(job);
     if (wait === undefined) return;
     this.#waits.delete(job);
+    this.#parts.observer?.left(job);
     this.#timeouts.delete(wait);
     this.#limited.delete(wait);
     if (job.state === 'behind') this.#behindCount--;
@@ -236,7 +253,7 @@ export class WaitTable {
       if (lateReply === null || (job.state !== 'deferred' && job.state !== 'suspended')) continue;
       const dueMs = Math.max(job.deadlineMs, this.#host.graceUntilMs);
       if (dueMs > nowMs) this.#parts.time.wakeAt(dueMs);
-      else this.refuse(job, lateReply);
+      else this.timeOut(job, lateReply);
     }
   }
 

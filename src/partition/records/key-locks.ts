@@ -99,6 +99,8 @@ export class KeyLock implements KeyName {
   readers: Set<Participant> | null = null;
   /** The participant that holds the grant; it may lock the key as well. */
   taker: Participant | null = null;
+  /** The writer may be renewing a lease of the key, whose clock shows this time (evaluate/lease-clocks.ts). */
+  clockStoppedAtMs: number | null = null;
 
   constructor(namespace: Namespace, key: string) {
     this.namespace = namespace;
@@ -291,7 +293,10 @@ export class KeyLocks {
     const released = [...participant.held.keys()];
     participant.held.clear();
     for (const lock of released) {
-      if (lock.writer === participant) lock.writer = null;
+      if (lock.writer === participant) {
+        lock.writer = null;
+        lock.clockStoppedAtMs = null;
+      }
       if (lock.taker === participant) lock.taker = null;
       lock.readers?.delete(participant);
       if (lock.isHeld) continue;

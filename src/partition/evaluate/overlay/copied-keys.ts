@@ -59,6 +59,7 @@ export class CopiedKeys extends Snapshot implements KeySource {
     const read = new Set(keys.filter((_, i) => !keyUse(command, argv, i).includes('OW')));
     for (const key of new Set(keys)) {
       const found = view.find(namespace, key);
+      if (view.stoppedClockOf?.(namespace, key) !== undefined) refuse();
       const object = found === undefined ? null : copyOf(found, read.has(key));
       this.objects.set(namespace, key, { object, version: found?.version ?? 0 });
       if (!command.isReadonly) this.#checks.push({ namespace, key, version: view.version(namespace, key) });

@@ -12,6 +12,7 @@ import type { Args } from '../../../commands/framework/args.ts';
 import type { EncodingLimits } from '../../../commands/framework/encoding-limits.ts';
 import type { CommandFeature } from '../../../commands/framework/features.ts';
 import { KEY_EVENTS, type KeyEventName } from '../../../commands/framework/key-events.ts';
+import { leaseTimeOf } from '../../../commands/framework/lookup.ts';
 import type { Publication, ScriptReads } from '../../../commands/framework/publication.ts';
 import type {
   AwaitedKey,
@@ -190,7 +191,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
 
   put(namespace: Namespace, key: string, value: Value, expiresAtMs: number, options?: PutOptions): void {
     const forgetsPast = options?.forgetsPast === true;
-    const isOver = expiresAtMs !== 0 && expiresAtMs <= this.nowOf(namespace, key);
+    const isOver = expiresAtMs !== 0 && expiresAtMs <= leaseTimeOf(this.source, namespace, key);
     const elements = isOver || forgetsPast ? null : this.#changedElements(namespace, key, value);
     if (isHead(value) && !isOver && elements === null) this.source.refuse('elements');
     if (this.source.events.hasNew && this.#live(namespace, key) === undefined) this.notify('new', namespace, key);
@@ -227,7 +228,8 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     }
     const { object } = written;
     // In an interactive transaction, the key may have expired since it was written.
-    const isOver = object !== null && object.expiresAtMs !== 0 && object.expiresAtMs <= this.nowOf(namespace, key);
+    const isOver =
+      object !== null && object.expiresAtMs !== 0 && object.expiresAtMs <= leaseTimeOf(this.source, namespace, key);
     if (!isOver) return this.#shown({ namespace, key }, object, this.revision);
     this.#change(namespace, key, DELETED);
     this.notify('expired', namespace, key);
@@ -354,6 +356,10 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
 
   get nowMs(): number {
     return this.source.nowMs;
+  }
+
+  stoppedClockOf(namespace: Namespace, key: string): number | undefined {
+    return this.source.stoppedClockOf?.(namespace, key);
   }
 
   nowOf(namespace: Namespace, key: string): number {

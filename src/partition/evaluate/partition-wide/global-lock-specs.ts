@@ -32,7 +32,7 @@ import {
 } from '../../records/global-lock-codec.ts';
 import type { FetchedObject, TransactionId } from '../../records/transaction-parts.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
-import { everyFew, fetchedIn, located, spec } from '../steps/transaction-steps.ts';
+import { everyFew, fetchedIn, located, spec, withoutLapsed } from '../steps/transaction-steps.ts';
 
 const LOST = encode(GLOBAL_LOCK_ANSWER, null);
 const NO_PAGE: ScanPage = { keys: [], next: 0n };
@@ -99,7 +99,11 @@ function* fetch(view: EvaluationView, { keys, neededCount, bytes: bytesMax }: Fe
       objects.push({ version: view.reads.absentSince(namespace, key), object: null });
       continue;
     }
-    const object = { value: found.value, expiresAtMs: found.expiresAtMs, isClaimed: found.isClaimed === true };
+    const object = {
+      value: withoutLapsed(view, key, found.value),
+      expiresAtMs: found.expiresAtMs,
+      isClaimed: found.isClaimed === true,
+    };
     objects.push({ version: found.version, object, namedAt: view.namespaces.namedAt(namespace) });
     // A large collection is sent without its elements.
     if (found.value instanceof LargeCollection) continue;

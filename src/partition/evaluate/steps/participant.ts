@@ -66,7 +66,16 @@ import { copySpec } from './collection-copies.ts';
 import { readParts } from './part-reads.ts';
 import { stageSpec } from './staged-values.ts';
 import { mustHaveSpace } from './space-check.ts';
-import { apply, everyFew, everyOf, fetchedIn, located, mustBeWritable, spec } from './transaction-steps.ts';
+import {
+  apply,
+  everyFew,
+  everyOf,
+  fetchedIn,
+  located,
+  mustBeWritable,
+  spec,
+  withoutLapsed,
+} from './transaction-steps.ts';
 import type { LocalParticipants } from '../local-participants.ts';
 import { awaitSpec, findSpec } from './grants.ts';
 import { globalLockSpecs } from '../partition-wide/global-lock-specs.ts';
@@ -157,9 +166,7 @@ export const checkSpec = spec('%TXCHECK', 'readonly', CHECK_REQUEST, (view, { te
   // A prepared flush may have been acknowledged, and it locks no single keys.
   view.participants.passExclusiveHolder();
   if (term !== 0 && term !== view.participants.term) return 0;
-  const unchanged = everyOf(located(view, checks), ({ namespace, key, version }) =>
-    view.isUnchanged(namespace, key, version),
-  );
+  const unchanged = everyOf(located(view, checks), (check) => isValid(view, check));
   return takeSteps(view, asNumber(unchanged));
 });
 
@@ -327,12 +334,13 @@ function* fetch(view: EvaluationView, keys: readonly KeyName[], isConfirmed: boo
     const found = view.find(namespace, key);
     if (found === undefined) continue;
     const { version, expiresAtMs, isClaimed = false, value } = found;
+    if (!isConfirmed && (expiresAtMs !== 0 || value instanceof Lock)) stopClock(view, { namespace, key });
     size.add(isStringValue(value) ? byteLength(value) : 0);
     present[i] = {
       version,
       expiresAtMs,
       isClaimed,
-      value: value instanceof Lock ? view.withWaiters(key, value) : value,
+      value: value instanceof Lock ? withoutLapsed(view, key, view.withWaiters(key, value)) : value,
     };
   }
   const objects = keys.map(({ namespace, key }, i): FetchedObject => {
@@ -342,6 +350,23 @@ function* fetch(view: EvaluationView, keys: readonly KeyName[], isConfirmed: boo
   });
   view.isUnconfirmed = !isConfirmed;
   return encode(FETCHED, fetchedIn(view, true, objects));
+}
+
+/** A request that has locked the key for writing may be a renewal, which now waits for its commit. */
+function stopClock(view: EvaluationView, { namespace, key }: KeyName): void {
+  const resident = view.residents.get(namespace, key);
+  const { own } = view.participants;
+  if (own !== null && resident?.lock?.writer === own && view.hasFeature('libraryLocks'))
+    resident.lock.clockStoppedAtMs = view.clockOf(resident);
+}
+
+/**
+ * True if the key is still as the transaction has read it. Time passes within an interactive transaction, so it may have
+ * taken a lease for ended whose clock was stopped after the read. Only its locks show that a transaction is of another kind.
+ */
+function isValid(view: EvaluationView, { namespace, key, version }: KeyCheck): boolean {
+  if (!view.isUnchanged(namespace, key, version)) return false;
+  return view.participants.own?.isConducted === false || !view.isOverdue(namespace, key);
 }
 
 function notGranted(view: EvaluationView): Buffer {
@@ -361,8 +386,7 @@ function* admit(view: EvaluationView, intent: Intent, bytes: number): InSteps<Pa
   const { checks, writes, term } = intent;
   participants.own = participant ?? null;
   const holdsGlobalLock = participant !== undefined && participant === locks.globalLockHolder;
-  const isUnchanged = (check: KeyCheck): boolean =>
-    isPartitionLock(check) ? holdsGlobalLock : view.isUnchanged(check.namespace, check.key, check.version);
+  const isUnchanged = (check: KeyCheck): boolean => (isPartitionLock(check) ? holdsGlobalLock : isValid(view, check));
   const isRight =
     (term === 0 || term === participants.term) &&
     (participant !== undefined || participants.obstacleOfNew() === null) &&

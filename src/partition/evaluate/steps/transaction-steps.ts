@@ -7,13 +7,15 @@ import type { InSteps } from '../../../base/in-steps.ts';
 import { KahunaError } from '../../../base/errors.ts';
 import { decode, type Schema } from '../../../base/schema.ts';
 import { defineCommand } from '../../../commands/framework/define.ts';
+import { leaseTimeOf } from '../../../commands/framework/lookup.ts';
 import type { CommandFlag, DataCommand } from '../../../commands/framework/spec.ts';
 import type { View } from '../../../commands/framework/view.ts';
 import { stepMalformed, tryAgain } from '../../../resp/errors.ts';
 import { type Reply, ReplyError } from '../../../resp/reply.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
 import { PackedCollection } from '../../../values/collections/packed.ts';
-import { TRANSACTION_NAMESPACE } from '../../../values/value.ts';
+import { Lock } from '../../../values/locks/lock.ts';
+import { LOCK_NAMESPACE, TRANSACTION_NAMESPACE, type Value } from '../../../values/value.ts';
 import type { ValueBlob } from '../../../values/blob.ts';
 import { UNSWAPPED } from '../../records/databases.ts';
 import { type PartitionWideChange, partitionWideChangeOf } from '../../records/open-transactions.ts';
@@ -91,6 +93,13 @@ export function located<T extends KeyName>(view: EvaluationView, names: readonly
   view.participants.mustBeHere(names);
   if (view.namespaces.databases === UNSWAPPED) return names;
   return names.map((name) => ({ ...name, namespace: view.namespaceOf(name.namespace) }));
+}
+
+/** A coordinator gets no lease that has ended, so it knows that the clock of an overdue one is stopped. */
+export function withoutLapsed(view: EvaluationView, key: string, value: Value): Value {
+  if (!(value instanceof Lock)) return value;
+  const grants = value.grantsAt(leaseTimeOf(view, LOCK_NAMESPACE, key));
+  return grants === value.grants ? value : value.with(grants);
 }
 
 /** The answer that has these objects. */

@@ -1,0 +1,149 @@
+/**
+ * The time by which the leases of a lock are judged, whether KAHUNA.LOCK or a library has taken it.
+ *
+ * Problem. A renewal may reach the leader in time and wait there until the lease is over. Only its evaluation shows
+ * whether a request is a renewal, because it may be any script.
+ *
+ * Idea. A write that waits *stops the clock* of the locks that it names, at the time of its arrival. All evaluations
+ * judge these locks by that clock, so the end of a lease stays one event in the serial order, which merely follows the
+ * writes that arrived before it was due. A new lease counts from the partition's time, as always.
+ *
+ * Invariants:
+ * - The clock of a lock never goes back, because a stop begins at the time that the clock shows. So a lease that one
+ *   request has seen ended is not renewed by another.
+ * - A write that arrives after a lease has ended by its clock does not delay that end. So rivals cannot keep the lease
+ *   of a dead holder alive, and nothing of a stop is stored.
+ * - A stop ends only between evaluations.
+ *
+ * Names are compared without their namespace, because a script may use a name in any of them. They are indexed only
+ * when a clock is read, so a queue of ordinary writes costs little.
+ */
+import { mustExist } from '../../base/assert.ts';
+import { Deadlines } from '../../base/deadlines.ts';
+import { latin1Of } from '../../base/latin1.ts';
+import { keyIndicesIfValid } from '../../commands/framework/key-indices.ts';
+import { callsOf, type Job, type JobCall } from './job.ts';
+
+/** The client of a renewal that has timed out has this long to send it again, in ms. */
+export const REPEAT_WITHIN_MS = 2_000;
+/** Words of one request that are searched for names, without a pause. */
+const WORDS_MAX = 10_000;
+/** Stands for every lock. No lock has this name. */
+const ANY_NAME = '';
+
+interface Stop {
+  readonly job: Job;
+  readonly arrivedMs: number;
+  readonly names: string[];
+}
+
+export class LeaseClocks {
+  readonly #stops = new Map<Job, Stop>();
+  readonly #unindexed = new Set<Stop>();
+  /** By name: its stops, each with the time that it holds. */
+  readonly #byName = new Map<string, Deadlines<Stop>>();
+  /** By name, in the order of `untilMs`: the stops of renewals that have timed out. */
+  readonly #kept = new Map<string, { readonly atMs: number; readonly untilMs: number }>();
+  #ended: Stop[] = [];
+
+  /** The clock of the lock of this name, at the partition time `nowMs`. */
+  read(name: string, nowMs: number): number {
+    if (this.#stops.size === 0 && this.#kept.size === 0) return nowMs;
+    this.#index();
+    const own = this.#byName.get(name)?.nextMs ?? nowMs;
+    return Math.min(this.#keptAt(name, nowMs), own, this.#byName.get(ANY_NAME)?.nextMs ?? nowMs);
+  }
+
+  #keptAt(name: string, nowMs: number): number {
+    const kept = this.#kept.get(name);
+    return kept !== undefined && nowMs < kept.untilMs ? Math.min(nowMs, kept.atMs) : nowMs;
+  }
+
+  /** The write begins to wait. If it may use keys that it does not name, it stops all clocks until `narrow`. */
+  stop(job: Job, arrivedMs: number, hasUnknownKeys: boolean): void {
+    const stop: Stop = { job, arrivedMs, names: [] };
+    this.#stops.set(job, stop);
+    this.#unindexed.add(stop);
+    if (hasUnknownKeys) this.#add(stop, ANY_NAME);
+  }
+
+  /** An evaluation has shown that the job waits for these keys, and not for the leader as a whole. */
+  narrow(job: Job, names: () => readonly string[]): void {
+    const stop = this.#stops.get(job);
+    if (stop === undefined || !this.#delete(stop, ANY_NAME)) return;
+    for (const name of names().slice(0, WORDS_MAX)) if (name !== ANY_NAME) this.#add(stop, name);
+  }
+
+  /** The job was evaluated, or never will be. */
+  end(job: Job): void {
+    const stop = this.#stops.get(job);
+    if (stop !== undefined) this.#ended.push(stop);
+  }
+
+  /** Keeps the clock where it is for REPEAT_WITHIN_MS, and for the writes that arrive meanwhile. */
+  keep(name: string, nowMs: number): void {
+    const atMs = this.read(name, nowMs);
+    this.#kept.delete(name);
+    this.#kept.set(name, { atMs, untilMs: nowMs + REPEAT_WITHIN_MS });
+  }
+
+  /** Restarts the clocks whose stops have ended. Hot path: it runs before each evaluation. */
+  advance(nowMs: number): void {
+    if (this.#ended.length !== 0) this.#removeEnded();
+    if (this.#kept.size !== 0) this.#removeKept(nowMs);
+  }
+
+  #removeEnded(): void {
+    for (const stop of this.#ended) {
+      if (this.#stops.get(stop.job) === stop) this.#stops.delete(stop.job);
+      this.#unindexed.delete(stop);
+      for (const name of stop.names) this.#delete(stop, name);
+    }
+    this.#ended = [];
+  }
+
+  #removeKept(nowMs: number): void {
+    this.#index();
+    for (const [name, { untilMs }] of this.#kept) {
+      if (untilMs > nowMs) return;
+      this.#kept.delete(name);
+    }
+  }
+
+  #index(): void {
+    if (this.#unindexed.size === 0) return;
+    for (const stop of this.#unindexed) {
+      for (const { name } of namedKeys(stop.job)) if (name !== ANY_NAME) this.#add(stop, name);
+    }
+    this.#unindexed.clear();
+  }
+
+  #add(stop: Stop, name: string): void {
+    const stops = this.#byName.get(name) ?? new Deadlines<Stop>();
+    this.#byName.set(name, stops);
+    stops.set(stop, this.#keptAt(name, stop.arrivedMs));
+    stop.names.push(name);
+  }
+
+  #delete(stop: Stop, name: string): boolean {
+    const stops = this.#byName.get(name);
+    if (stops === undefined || stops.get(stop) === Number.POSITIVE_INFINITY) return false;
+    stops.delete(stop);
+    if (stops.nextMs === Number.POSITIVE_INFINITY) this.#byName.delete(name);
+    return true;
+  }
+}
+
+/** The keys that the writes of a request name, within its first WORDS_MAX words. */
+export function* namedKeys(job: Job): Generator<{ readonly name: string; readonly call: JobCall }, void, undefined> {
+  let wordCount = 0;
+  for (const call of callsOf(job)) {
+    const { command, argv } = call;
+    for (const at of command.isReadonly ? [] : keyIndicesIfValid(command, argv)) {
+      if (wordCount + at > WORDS_MAX) return;
+      yield { name: latin1Of(mustExist(argv[at], 'a key is an argument')), call };
+    }
+    wordCount += argv.length;
+    if (wordCount > WORDS_MAX) return;
+  }
+}

@@ -1,0 +1,111 @@
+/**
+ * Decides which waiting requests stop the clocks of locks (evaluate/lease-clocks.ts): all writes that can set a time.
+ *
+ * A request that is refused waits no longer, so its lease would end after all. Renewals that can be recognized without
+ * an evaluation are therefore not refused with BUSY, and the clock of one that times out waits for its repetition.
+ */
+import { latin1Of } from '../../base/latin1.ts';
+import { decode } from '../../base/schema.ts';
+import { keyNamespace } from '../../commands/framework/key-indices.ts';
+import { isLockKey, lockKeysOf } from '../../commands/locks/lock-keys.ts';
+import { Lock } from '../../values/locks/lock.ts';
+import { LOCK_NAMESPACE } from '../../values/value.ts';
+import { ReplicaDamaged } from '../damage.ts';
+import { type Need, WrongPartition } from '../evaluate/evaluation-interrupts.ts';
+import type { EvaluationView } from '../evaluate/evaluation-view.ts';
+import { callsOf, type Job, type JobCall } from '../evaluate/job.ts';
+import { namedKeys } from '../evaluate/lease-clocks.ts';
+import { lockSpec } from '../evaluate/steps/participant.ts';
+import { ALL_PARTICIPANTS } from '../records/key-locks.ts';
+import type { LeaderTime } from './leader-time.ts';
+import type { WaitObserver } from './wait-table.ts';
+
+/** These renew a key without naming its owner. */
+const SETS_TTL = /^(P?EXPIRE(AT)?|GETEX)$/;
+/** Recognizing a renewal may read the disk for each key, so only the first keys and last words of a request count. */
+const RECOGNIZED_MAX = 16;
+const OWNER_BYTES_MAX = 1_024;
+
+export class Renewals implements WaitObserver {
+  readonly #view: EvaluationView;
+  readonly #time: Pick<LeaderTime, 'now'>;
+
+  constructor(view: EvaluationView, time: Pick<LeaderTime, 'now'>) {
+    this.#view = view;
+    this.#time = time;
+  }
+
+  entered(job: Job): void {
+    const isLockStep = job.call?.command === lockSpec;
+    // A coordinator of an earlier release would take an overdue lease for ended.
+    if (!(isLockStep || mayRenew(job)) || !this.#view.hasFeature('libraryLocks')) return;
+    this.#view.leases.stop(job, this.#time.now(), isLockStep || callsOf(job).some(isScript));
+  }
+
+  /** An evaluation of the job has ended with this need. */
+  awaits(job: Job, need: Need): void {
+    const { leases } = this.#view;
+    // It has seen the lock, and now waits for the lease to end.
+    if (need.kind === 'change') leases.end(job);
+    else if (need.kind === 'read') leases.narrow(job, () => []);
+    else if (need.name.namespace !== ALL_PARTICIPANTS.namespace)
+      leases.narrow(job, () => [need.name.key, ...lockedKeys(job)]);
+  }
+
+  timedOut(job: Job): void {
+    for (const name of this.renewedBy(job)) this.#view.leases.keep(name, this.#time.now());
+  }
+
+  left(job: Job): void {
+    this.#view.leases.end(job);
+  }
+
+  /** The locks whose running leases the job appears to renew. It does not disturb an open evaluation. */
+  renewedBy(job: Job): readonly string[] {
+    if (!mayRenew(job) || !this.#view.hasFeature('libraryLocks')) return [];
+    const names: string[] = [];
+    let count = 0;
+    try {
+      for (const { name, call } of namedKeys(job)) {
+        if (this.#renews(call, name)) names.push(name);
+        if (++count === RECOGNIZED_MAX) break;
+      }
+    } catch (thrown) {
+      // The request cannot be evaluated here, so it renews nothing.
+      if (thrown instanceof WrongPartition || thrown instanceof ReplicaDamaged) return [];
+      throw thrown;
+    }
+    return names;
+  }
+
+  #renews({ command, argv, database }: JobCall, name: string): boolean {
+    const view = this.#view;
+    const namespace = keyNamespace(command, view.ephemeral === undefined ? view.namespaceOf(database) : 0);
+    const found = view.residents.peek(namespace, name) ?? view.stored.newest(namespace, name);
+    const { value, expiresAtMs } = found;
+    if (value === undefined) return false;
+    const clockMs = view.leases.read(name, this.#time.now());
+    const words = argv
+      .slice(-RECOGNIZED_MAX)
+      .filter(({ length }) => length <= OWNER_BYTES_MAX)
+      .map((word) => latin1Of(word));
+    if (namespace === LOCK_NAMESPACE)
+      return !(value instanceof Lock) || words.some((word) => (value.grants.of(word)?.expiresAtMs ?? 0) > clockMs);
+    if (expiresAtMs <= clockMs || !isLockKey(lockKeysOf(view.encodingLimits), name, found)) return false;
+    return SETS_TTL.test(command.name) || (typeof value === 'string' ? words.includes(value) : command.script !== null);
+  }
+}
+
+function mayRenew(job: Job): boolean {
+  return job.mayTakeLock(false) && job.origin !== 'node';
+}
+
+function isScript({ command }: JobCall): boolean {
+  return command.script !== null;
+}
+
+/** The keys of a step that locks them for a cross-partition request. Its evaluation has shown that it is readable. */
+function lockedKeys({ call }: Job): readonly string[] {
+  const payload = call?.command === lockSpec ? call.argv[1] : undefined;
+  return payload === undefined ? [] : decode(lockSpec.request, payload).keys.map(({ key }) => key);
+}

@@ -1,0 +1,255 @@
+/** A renewal that reaches the leader while its lease runs keeps the lock, whatever it has to wait for. */
+import { strict as assert } from 'node:assert';
+import { encode } from '../../src/base/schema.ts';
+import { killSpec } from '../../src/cluster/metadata/internal-specs.ts';
+import type { DataCommand } from '../../src/commands/framework/spec.ts';
+import { createScriptCommands } from '../../src/commands/scripts/scripts.ts';
+import { Suspend } from '../../src/partition/evaluate/evaluation-interrupts.ts';
+import { REPEAT_WITHIN_MS } from '../../src/partition/evaluate/lease-clocks.ts';
+import { globalLockKey } from '../../src/partition/records/open-transactions.ts';
+import { TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';
+import { LOCK_NAMESPACE, TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
+import { LEFT, RIGHT, Scene, THREE } from '../node/scene.ts';
+import { createTestHost } from '../scripting/script-client.ts';
+import { specOf } from './leader.ts';
+import { A, B, shown, WAITING, World } from './transaction-world.ts';
+
+const words = (line: string): string[] => line.split(' ');
+const ownerScript = (key: string): string =>
+  `if redis.call('get', ${key}) == ARGV[1] then return redis.call('pexpire', ${key}, 1000) end return 0`;
+const COUNT_HOLD = "redis.call('hincrby', KEYS[1], ARGV[1], 1) return redis.call('pexpire', KEYS[1], 1000)";
+
+const setNx = (owner: string): string[] => words(`SET l ${owner} NX PX 1000`);
+const acquire = (owner: string): string[] => words(`KAHUNA.LOCK ACQUIRE l ${owner} PX 1000`);
+const hashScript = (test: string, owner: string): string[] => [
+  'EVAL',
+  `if ${test} then ${COUNT_HOLD} end`,
+  '1',
+  'l',
+  owner,
+];
+
+/** Each lease lasts a second. A renewal answers 1, and an acquisition that fails answers nil. */
+const LOCKS = {
+  EXTEND: { take: acquire, renew: words('KAHUNA.LOCK EXTEND l me PX 1000') },
+  PEXPIRE: { take: setNx, renew: words('PEXPIRE l 1000') },
+  'a script': { take: setNx, renew: ['EVAL', ownerScript('KEYS[1]'), '1', 'l', 'me'] },
+  'a script on a hash': {
+    take: (owner: string) => hashScript("redis.call('exists', KEYS[1]) == 0", owner),
+    renew: hashScript("redis.call('hexists', KEYS[1], ARGV[1]) == 1", 'me'),
+  },
+};
+const UNDECLARED = { take: setNx, renew: ['EVAL', ownerScript("'l'"), '0', 'me'] };
+
+describe('a renewal that waits at the leader', () => {
+  let world: World;
+  let evalSpec: DataCommand;
+  let slowFromMs: number;
+  let sentCount = 0;
+
+  before(async () => {
+    [evalSpec] = createScriptCommands({
+      host: await createTestHost({ instructionsPerCheck: 100 }),
+      bodyOf: () => undefined,
+      commandOf: (name) => specOf([name]),
+      slow: { clock: { monotonicMs: () => world.leader.nowMs }, limitMs: () => slowFromMs },
+    });
+  });
+
+  beforeEach(async () => {
+    world = await World.create();
+    slowFromMs = 5_000;
+  });
+
+  function send(argv: readonly string[], spec = argv[0] === 'EVAL' ? evalSpec : specOf(argv)): () => Promise<string> {
+    const { leader } = world;
+    const name = `request ${sentCount++}`;
+    leader.submitSpec(name, spec, argv);
+    return async () => {
+      await leader.settle();
+      return leader.replies.has(name) ? shown(leader.replies.get(name)) : WAITING;
+    };
+  }
+
+  function pass(ms: number): void {
+    world.leader.pass(ms);
+    world.leader.leaderState.nextSlice();
+  }
+
+  function runScript(): () => unknown {
+    world.leader.pauses = () => true;
+    send(['EVAL', 'while true do end', '0']);
+    return () => world.leader.submitSpec('kill', killSpec, ['%KILL']);
+  }
+
+  async function lockKey(): Promise<() => unknown> {
+    for (const namespace of [0, LOCK_NAMESPACE])
+      await world.lock(A, ['l'], { namespace, isConfirmed: true, leaseMs: 60_000 })();
+    return () => world.release(A);
+  }
+
+  /** Each returns the function that ends it. */
+  const OBSTACLES = {
+    'a script': runScript,
+    EXEC: () => {
+      world.leader.pauses = () => true;
+      world.exec(...Array.from({ length: 100 }, () => ['INCR', 'n']));
+      return () => (world.leader.pauses = () => false);
+    },
+    'a transaction that holds its key': lockKey,
+    'the global lock': async () => {
+      const key = globalLockKey({ transactionTag: world.leader.transactionTag, lastSlot: null }, A);
+      await world.lock(A, [key], { namespace: TRANSACTION_NAMESPACE })();
+      await world.send('%TXHALT', encode(TRANSACTION_IDS, [A]))();
+      return () => world.release(A);
+    },
+  };
+
+  for (const [how, { take, renew }] of Object.entries({ ...LOCKS, 'a script without KEYS': UNDECLARED })) {
+    for (const [what, begin] of Object.entries(OBSTACLES)) {
+      it(`keeps the lock for a whole new lease: by ${how}, behind ${what}`, async () => {
+        await send(take('me'))();
+        const end = await begin();
+        pass(900);
+        const [earlyRival, renewal] = [send(take('early')), send(renew)];
+        pass(3_000);
+        const lateRival = send(take('late'));
+        await end();
+        assert.deepEqual([await earlyRival(), await renewal(), await lateRival()], ['null', '1', 'null']);
+        pass(999);
+        assert.equal(await send(take('rival'))(), 'null');
+        pass(1);
+        assert.notEqual(await send(take('rival'))(), 'null');
+      });
+    }
+  }
+
+  for (const [how, { take, renew }] of Object.entries(LOCKS)) {
+    it(`fails if it arrives too late, even behind a rival that was in time: by ${how}`, async () => {
+      await send(take('me'))();
+      const end = runScript();
+      send(take('early'));
+      pass(1_000);
+      const [renewal, rival] = [send(renew), send(take('late'))];
+      end();
+      assert.notEqual(await renewal(), '1');
+      assert.notEqual(await rival(), 'null');
+    });
+
+    it(`does not get BUSY, even if its lock is not in memory: by ${how}`, async () => {
+      await send(take('me'))();
+      await world.leader.takeOver();
+      slowFromMs = 100;
+      const end = runScript();
+      const first = send(renew);
+      pass(500);
+      const second = send(renew);
+      for (const other of [setNx('rival'), acquire('rival'), words('PEXPIRE other 1')])
+        assert.match(await send(other)(), /^BUSY/);
+      pass(3_000);
+      end();
+      assert.deepEqual([await first(), await second()], ['1', '1']);
+    });
+
+    for (const isRepeated of [true, false]) {
+      it(`${isRepeated ? 'can be repeated' : 'ends unless it is repeated'} after its timeout: by ${how}`, async () => {
+        await send(take('me'))();
+        const end = await lockKey();
+        const first = send(renew);
+        pass(5_000);
+        assert.match(await first(), /^TRYAGAIN/);
+        pass(REPEAT_WITHIN_MS - (isRepeated ? 1 : 0));
+        const second = send(renew);
+        pass(3_000);
+        await end();
+        assert.equal((await second()) === '1', isRepeated);
+      });
+    }
+  }
+
+  /** Sends a request whose first evaluation needs the disk. Returns the function that ends the read. */
+  function sendWithRead(argv: readonly string[]): () => Promise<string> {
+    const spec = specOf(argv);
+    let endRead: (() => void) | undefined;
+    const run: DataCommand['run'] = (view, args) => {
+      if (endRead !== undefined) return spec.run(view, args);
+      throw new Suspend({ kind: 'read', read: () => new Promise((resolve) => (endRead = resolve)) });
+    };
+    const reply = send(argv, { ...spec, run });
+    return () => {
+      endRead();
+      return reply();
+    };
+  }
+
+  it('shows the lock as held to all requests that pass it during a disk read, and delays no other expiry', async () => {
+    for (const argv of [setNx('me'), words('SET other me NX PX 1000'), words('SET data v PX 1000')]) await send(argv)();
+    const [renewal, ofData] = [sendWithRead(LOCKS.PEXPIRE.renew), sendWithRead(words('PEXPIRE data 1000'))];
+    pass(3_000);
+    const seen = [];
+    for (const argv of [words('KEYS *'), words('PTTL l'), setNx('rival')]) seen.push(await send(argv)());
+    assert.deepEqual([...seen, await renewal(), await ofData()], ['l', '0', 'null', '1', '0']);
+    assert.equal(world.leader.keyspaceStats.locks.key.expirations, 1);
+  });
+
+  it('lets a waiter have the lock once the request has proved to be no renewal', async () => {
+    await send(acquire('me'))();
+    const waiter = send([...acquire('next'), 'WAIT', '60000']);
+    const stranger = sendWithRead(words('KAHUNA.LOCK EXTEND l stranger PX 1000'));
+    pass(3_000);
+    assert.deepEqual([await waiter(), await stranger()], [WAITING, 'null']);
+    pass(50);
+    assert.equal(await waiter(), '2');
+  });
+
+  it('fails an interactive transaction that may have seen the lease end meanwhile', async () => {
+    await send(setNx('me'))();
+    const checks = await world.checksOf('l');
+    sendWithRead(LOCKS.PEXPIRE.renew);
+    pass(3_000);
+    assert.equal((await world.commit(B, { checks })).isDone, false);
+  });
+});
+
+describe('a renewal in a cluster', () => {
+  const [left, right] = [`${LEFT}l`, `${RIGHT}l`];
+  let scene: Scene;
+
+  beforeEach(async () => {
+    scene = await Scene.start({ members: THREE, latencyMs: 1 });
+    await scene.lead('n2', 1, 2);
+    await scene.cluster.time.pass(500);
+  });
+  afterEach(() => scene.close());
+
+  /** Sends the requests while a transaction has run `command`, which it ends after `forMs`. */
+  async function behind(command: string, forMs: number, requests: readonly string[]): Promise<string> {
+    const client = await scene.cluster.client('n3');
+    await scene.ask('KAHUNA.TX BEGIN PESSIMISTIC');
+    await scene.ask(command);
+    for (const request of requests) client.send(...words(request));
+    await scene.cluster.time.pass(forMs);
+    await scene.ask('KAHUNA.TX ROLLBACK');
+    await scene.cluster.time.until(() => client.replies.length === requests.length);
+    return shown(client.replies.at(-1));
+  }
+
+  it('keeps a key as part of a cross-partition transaction', async () => {
+    await scene.ask(`SET ${left} me NX PX 1000`);
+    assert.equal(await behind(`DEL ${left}`, 3_000, ['MULTI', `PEXPIRE ${left} 1000`, `INCR ${right}`, 'EXEC']), '1,1');
+    assert.equal(await scene.ask(`SET ${left} rival NX PX 1000`), null);
+  });
+
+  it('keeps the tokens of locks in several partitions', async () => {
+    const request = `KAHUNA.LOCK MACQUIRE 2 ${left} ${right} me PX 1000`;
+    await scene.ask(request);
+    assert.equal(await behind(`KAHUNA.LOCK RELEASE ${right} me`, 3_000, [request]), '1,1');
+    assert.equal(await scene.ask(`KAHUNA.LOCK ACQUIRE ${left} rival PX 1000`), null);
+  });
+
+  it('can be repeated through another node after its timeout', async () => {
+    await scene.ask(`SET ${left} me NX PX 1000`);
+    assert.match(await behind(`DEL ${left}`, 6_000, [`PEXPIRE ${left} 1000`]), /^(TRYAGAIN|UNCERTAIN)/);
+    assert.equal(await scene.ask(`PEXPIRE ${left} 1000`), 1);
+  });
+});
