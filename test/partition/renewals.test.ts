@@ -217,8 +217,8 @@ describe('a renewal in a cluster', () => {
 
   beforeEach(async () => {
     scene = await Scene.start({ members: THREE, latencyMs: 1 });
-    await scene.lead('n2', 1, 2);
-    await scene.cluster.time.pass(500);
+    // Each partition first goes to its preferred leader.
+    await scene.cluster.time.pass(5_000);
   });
   afterEach(() => scene.close());
 
@@ -226,7 +226,7 @@ describe('a renewal in a cluster', () => {
   async function behind(command: string, forMs: number, requests: readonly string[]): Promise<string> {
     const client = await scene.cluster.client('n3');
     await scene.ask('KAHUNA.TX BEGIN PESSIMISTIC');
-    await scene.ask(command);
+    assert.equal(await scene.ask(command), 1);
     for (const request of requests) client.send(...words(request));
     await scene.cluster.time.pass(forMs);
     await scene.ask('KAHUNA.TX ROLLBACK');

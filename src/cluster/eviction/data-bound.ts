@@ -194,6 +194,10 @@ export class DataBound implements NodeDataLimit {
     return this.#totalBytes > this.#passBytes && ((this.#creditBytes ?? 0) <= 0 || this.#hasNothingToEvict());
   }
 
+  get isHalfFull(): boolean {
+    return this.limitBytes !== 0 && 2 * this.#totalBytes > this.limitBytes;
+  }
+
   #hasNothingToEvict(): boolean {
     return this.#rank === RANKS.none && this.#reports.rankAt(this.#now()) === RANKS.none;
   }

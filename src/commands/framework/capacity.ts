@@ -7,7 +7,7 @@ import { NO_REPLICAS } from '../../resp/replica-errors.ts';
 import type { DataCommand } from './spec.ts';
 import type { View } from './view.ts';
 
-/** What these commands store is outside the databases, and does not count towards `max-data-size`. */
+/** Locks and sequences do not count towards `max-data-size`, and KAHUNA.ONCE has a check of its own. */
 const OUTSIDE_DATABASES = /^(KAHUNA\.(LOCK|SEMAPHORE|SEQ)|%ONCE)\b/;
 
 /** Throws ReplyError if the command needs more headroom than is left, or NotResident if it must wait for eviction. */

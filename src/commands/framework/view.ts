@@ -345,8 +345,8 @@ export interface View
   readonly disks?: DiskView | undefined;
   /** As `disks`, for `max-data-size`. */
   readonly dataLimit?: DataLimitView | undefined;
-  /** Set at a leader: true if its partition takes no further record of KAHUNA.ONCE. */
-  readonly isOnceFull?: boolean;
+  /** As `dataLimit`: throws unless there is room for a new record of KAHUNA.ONCE with this key. */
+  mustTakeOnceRecord?(key: string): void;
   /** Set at a leader: true if its partition has fewer followers than `min-replicas-to-write`. */
   readonly lacksReplicas?: boolean;
 }

@@ -15,13 +15,16 @@ import * as s from '../../base/schema.ts';
 import { KahunaError } from '../../base/errors.ts';
 import { fail, FUNCTION_NOT_FOUND, NOT_COMMITTED, stepMalformed } from '../../resp/errors.ts';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.ts';
+import { ONCE_NAMESPACE } from '../../values/value.ts';
 import { Args } from '../framework/args.ts';
 import { mustHaveHeadroom } from '../framework/capacity.ts';
 import { defineCommand } from '../framework/define.ts';
-import { key, text } from '../framework/grammar.ts';
+import { after, integer, key, many, text } from '../framework/grammar.ts';
 import type { CommandDefinition, DataCommand } from '../framework/spec.ts';
+import { takeArguments } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
-import { mustHaveRoom, recordCommit, recordedReply, recordReply, type RecordRequest } from './record.ts';
+import { readScanOptions } from '../keys/scans.ts';
+import { recordCommit, recordedReply, recordReply, type RecordRequest } from './record.ts';
 
 /** The second argument of the commands below; the first is the key of the record. On the wire: append-only. */
 export const ONCE_REQUEST = s.struct({
@@ -45,7 +48,9 @@ function readRequest(args: Args): OnceRequest {
 }
 
 function internal(
-  definition: Pick<CommandDefinition, 'name' | 'summary' | 'flags' | 'args'> & Pick<DataCommand, 'run'>,
+  definition: Pick<CommandDefinition, 'name' | 'summary' | 'flags' | 'args'> &
+    Pick<DataCommand, 'run'> &
+    Partial<Pick<DataCommand, 'allKeys'>>,
 ): DataCommand {
   // The group 'kahuna' would keep these requests out of group commits.
   const spec = defineCommand({ ...definition, group: 'transactions', since: '0.3.0', complexity: 'O(1)' });
@@ -95,13 +100,41 @@ export const outcomeSpec = internal({
     if (recorded !== undefined) return recorded;
     // Only a new record needs disk space, so this command does not have the guard's flag `denyoom` itself.
     mustHaveHeadroom(view, guardSpec);
-    mustHaveRoom(view);
+    view.mustTakeOnceRecord?.(request.key);
     recordReply(view, request, NOT_COMMITTED);
     return NOT_COMMITTED;
   },
 });
 
-export const onceSpecs = [guardSpec, placeholderSpec, commitSpec, outcomeSpec];
+export const listSpec = internal({
+  name: '%ONCE-LIST',
+  summary: 'Iterates over the keys of the records.',
+  flags: ['readonly'],
+  args: [integer('cursor'), after('COUNT', integer('count'))],
+  allKeys: { kind: 'paged', cursorAt: 1 },
+  run: (view, args) => {
+    const { cursor, count, matches, filter } = readScanOptions(args, false);
+    view.countsLookups = false;
+    const page = view.keyspace.scan({ namespace: ONCE_NAMESPACE, cursor, count, matches, filter });
+    return [String(page.next), page.keys];
+  },
+});
+
+export const deleteSpec = internal({
+  name: '%ONCE-DELETE',
+  summary: 'Deletes records, and returns their number.',
+  flags: ['write'],
+  args: [many(key('record'))],
+  run: (view, args) => {
+    let count = 0;
+    const take = (): void => {
+      if (view.remove(ONCE_NAMESPACE, args.key())) count++;
+    };
+    return takeArguments(view, args, take, () => count);
+  },
+});
+
+export const onceSpecs = [guardSpec, placeholderSpec, commitSpec, outcomeSpec, listSpec, deleteSpec];
 
 /**
  * The first execution of a transaction, after its guard has found no record. `calls` are the steps of its other calls.
@@ -110,7 +143,7 @@ export const onceSpecs = [guardSpec, placeholderSpec, commitSpec, outcomeSpec];
  */
 export function* recording(view: View, guard: readonly Buffer[], calls: InSteps<Reply>): InSteps<Reply> {
   const request = readRequest(new Args().reset(guard, 0));
-  mustHaveRoom(view);
+  view.mustTakeOnceRecord?.(request.key);
   const start = view.savepoint();
   const replies = yield* calls;
   if (!Array.isArray(replies)) return replies;

@@ -7,7 +7,7 @@ import * as s from '../../base/schema.ts';
 import { slotOfKey, tagOfSlot } from '../../base/slots.ts';
 import { assert } from '../../base/assert.ts';
 import { encodeReply } from '../../resp/encode.ts';
-import { fail, ID_REUSED, ONCE_FULL, onceReplyTooLarge } from '../../resp/errors.ts';
+import { fail, ID_REUSED, onceReplyTooLarge } from '../../resp/errors.ts';
 import { bulkBytes, EncodedReply, type Reply } from '../../resp/reply.ts';
 import { isStringValue, stringFromBytes, toBytes } from '../../values/string.ts';
 import { ONCE_NAMESPACE } from '../../values/value.ts';
@@ -38,6 +38,11 @@ export function recordKey(user: string, id: string): string {
   return `{${tagOfSlot(slotOfKey(id))}}${user.length} ${user}${id}`;
 }
 
+export function userOfRecord(key: string): string {
+  const start = key.indexOf(' ') + 1;
+  return key.slice(start, start + Number(key.slice(key.indexOf('}') + 1, start)));
+}
+
 /** Undefined if there is no record. Throws ReplyError if it belongs to another request. */
 export function recordedReply(view: View, { key, digest }: RecordRequest): EncodedReply | Timestamp | undefined {
   const found = view.find(ONCE_NAMESPACE, key);
@@ -47,11 +52,6 @@ export function recordedReply(view: View, { key, digest }: RecordRequest): Encod
   if (recorded !== digest) return fail(ID_REUSED);
   if (resp2.length === 0) return found.version;
   return new EncodedReply(Buffer.from(view.protocol === 3 && resp3.length > 0 ? resp3 : resp2));
-}
-
-/** Throws ReplyError if the partition takes no further record. Other views learn that when they are prepared. */
-export function mustHaveRoom(view: View): void {
-  if (view.isOnceFull === true) fail(ONCE_FULL);
 }
 
 /** Aborts the whole request if the reply is too large, so that no write is left without its record. */

@@ -1,5 +1,5 @@
 /**
- * The size of the keys in the databases of one partition, at its leader, including uncommitted changes.
+ * The size of the keys and the records of KAHUNA.ONCE in one partition, at its leader, including uncommitted changes.
  *
  * It is the sum of a count of the keys as of one log entry (leader/eviction.ts) and of the changes since. Nothing of it
  * is stored, so it costs nothing without `max-data-size`, and no split, merge, snapshot or restore can make it wrong.
@@ -8,13 +8,15 @@
  */
 import type { DataLimitView } from '../../commands/framework/view.ts';
 import { storedSize } from '../../values/stored-size.ts';
-import { DATABASE_COUNT, type Namespace } from '../../values/value.ts';
+import { DATABASE_COUNT, NAMESPACE_COUNT, type Namespace, ONCE_NAMESPACE } from '../../values/value.ts';
 import type { ResidentKey } from './cache/resident-key.ts';
 
 /** The node's view of `max-data-size` (cluster/eviction/data-bound.ts). */
 export interface DataLimit extends DataLimitView {
   /** 0 = there is no bound. */
   readonly limitBytes: number;
+  /** True if there is a bound, and the data of the cluster exceeds half of it. */
+  readonly isHalfFull: boolean;
   /** True if `lock-keys` is set, so that a claimed key may be evicted too. */
   readonly hasLockKeys: boolean;
   /** The data has grown, or shrunk, by this many bytes. */
@@ -36,7 +38,7 @@ export class DataSize {
   writeCount = 0;
   volatileWriteCount = 0;
   readonly #limit: Pick<DataLimit, 'changed' | 'flushed' | 'hasLockKeys'>;
-  readonly #databases = Array.from({ length: DATABASE_COUNT }, emptyDatabase);
+  readonly #databases = Array.from({ length: NAMESPACE_COUNT }, emptyDatabase);
   /** The databases as of the count. A flush replaces one in `#databases`, so that the rest of its count is ignored. */
   readonly #counted = [...this.#databases];
 
@@ -68,14 +70,14 @@ export class DataSize {
 
   /** The key is about to change. */
   remove({ namespace, key, value }: ResidentKey): void {
-    if (value !== undefined && namespace < DATABASE_COUNT) this.#change(namespace, -storedSize(key, value));
+    if (value !== undefined && isData(namespace)) this.#change(namespace, -storedSize(key, value));
   }
 
   /** The key has changed. */
   add({ namespace, key, value, expiresAtMs, isClaimed }: ResidentKey): void {
-    if (value === undefined || namespace >= DATABASE_COUNT) return;
+    if (value === undefined || !isData(namespace)) return;
     this.#change(namespace, storedSize(key, value));
-    if (isClaimed && !this.#limit.hasLockKeys) return;
+    if (namespace === ONCE_NAMESPACE || (isClaimed && !this.#limit.hasLockKeys)) return;
     this.writeCount++;
     if (expiresAtMs !== 0) this.volatileWriteCount++;
   }
@@ -96,6 +98,10 @@ export class DataSize {
     replace(emptyDatabase());
     return () => replace(before);
   }
+}
+
+function isData(namespace: Namespace): boolean {
+  return namespace < DATABASE_COUNT || namespace === ONCE_NAMESPACE;
 }
 
 function emptyDatabase(): DatabaseSize {

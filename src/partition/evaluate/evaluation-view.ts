@@ -43,7 +43,7 @@ import { fitted, LargeCollection } from '../../values/collections/large.ts';
 import { Lock } from '../../values/locks/lock.ts';
 import type { StoredApart } from '../../values/stored-ids.ts';
 import { ALL_BYTES, type ByteRange } from '../../values/string.ts';
-import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace, ONCE_NAMESPACE, type Value } from '../../values/value.ts';
+import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace, type Value } from '../../values/value.ts';
 import { PACKED_PER_EVALUATION } from '../limits.ts';
 import type { PartitionState } from '../records/partition-state.ts';
 import { isAcross } from '../records/separated-keys.ts';
@@ -255,8 +255,8 @@ export class EvaluationView implements View {
     return this.#context.host.lacksReplicas === true;
   }
 
-  get isOnceFull(): boolean {
-    return this.namespaces.keyCount(ONCE_NAMESPACE) >= this.#context.host.onceRecordsMax();
+  mustTakeOnceRecord(key: string): void {
+    this.changes.onceUsage?.mustHaveRoom(key, this.#context.host);
   }
 
   get encodingLimits(): EncodingLimits {

@@ -20,7 +20,7 @@ import { PackedCollection } from '../../values/collections/packed.ts';
 import { Lock } from '../../values/locks/lock.ts';
 import { PagedString, pagesIdOf } from '../../values/string.ts';
 import { idsOf, isStoredApart, type StoredApart, withIds } from '../../values/stored-ids.ts';
-import { type Collection, DATABASE_COUNT, type Namespace, type Value } from '../../values/value.ts';
+import { type Collection, DATABASE_COUNT, type Namespace, ONCE_NAMESPACE, type Value } from '../../values/value.ts';
 import { ALL_DATABASES, type HoldState } from '../records/entry-format.ts';
 import { NO_HOLDS } from '../records/partition-state.ts';
 import type { Batch } from './batch.ts';
@@ -28,6 +28,7 @@ import type { CommitClock } from './commit-clock.ts';
 import type { DataSize } from './data-size.ts';
 import type { EvaluationContext, EvaluationHost } from './evaluation-context.ts';
 import { MovedCollections } from './moved-collections.ts';
+import type { OnceUsage } from './once-usage.ts';
 import type { PreparedChanges } from './prepared-changes.ts';
 import { deleteElementRecord, deleteRecord, moveMember, putElementRecord } from './record-writer.ts';
 import type { ResidentTable } from './cache/resident.ts';
@@ -64,6 +65,8 @@ export class KeyChanges {
   holds: HoldState = NO_HOLDS;
   /** Null unless `max-data-size` is set. It is replaced only between evaluations. */
   size: DataSize | null = null;
+  /** Null until the records are counted (leader/once-count.ts). */
+  onceUsage: OnceUsage | null = null;
   readonly undoLog = new UndoLog();
   readonly moved = new MovedCollections();
   readonly unsaved: UnsavedKeys;
@@ -162,11 +165,11 @@ export class KeyChanges {
     const undo = this.undoLog.remember(resident);
     if (old === undefined) this.#namespaces.count(resident, 1);
     this.#namespaces.countExpiring(resident, resident.expiresAtMs, expiresAtMs);
-    this.size?.remove(resident);
+    this.#uncount(resident);
     resident.value = value;
     resident.expiresAtMs = expiresAtMs;
     resident.isClaimed = isClaimed;
-    this.size?.add(resident);
+    this.#count(resident);
     resident.version = timestamp;
     resident.changedIndex = this.#batch.index;
     if (old instanceof LargeCollection && old !== value) this.owners.leave(resident, old);
@@ -185,6 +188,17 @@ export class KeyChanges {
     this.touched.push(resident);
   }
 
+  /** The key is about to change. */
+  #uncount(resident: ResidentKey): void {
+    this.size?.remove(resident);
+    if (resident.namespace === ONCE_NAMESPACE) this.onceUsage?.change(resident, -1);
+  }
+
+  #count(resident: ResidentKey): void {
+    this.size?.add(resident);
+    if (resident.namespace === ONCE_NAMESPACE) this.onceUsage?.change(resident, 1);
+  }
+
   /** The key or one of its elements may expire earlier than scheduled. */
   schedule(resident: ResidentKey): void {
     const { dueAtMs, scheduledAtMs } = resident;
@@ -200,7 +214,7 @@ export class KeyChanges {
     this.unsaved.delete(resident, timestamp);
     this.#namespaces.count(resident, -1);
     this.#namespaces.countExpiring(resident, resident.expiresAtMs, 0);
-    this.size?.remove(resident);
+    this.#uncount(resident);
     resident.value = undefined;
     resident.expiresAtMs = 0;
     resident.isClaimed = false;
@@ -279,9 +293,9 @@ export class KeyChanges {
   ): void {
     const undo = this.#change(resident);
     const counts = collection.isOrdered(name) ? openCounts(this.#host, resident, collection) : null;
-    this.size?.remove(resident);
+    this.#uncount(resident);
     const before = collection.set(name, payload);
-    this.size?.add(resident);
+    this.#count(resident);
     undo.element = name;
     undo.payload = before;
     const target = this.owners.elementTarget(
@@ -339,9 +353,9 @@ export class KeyChanges {
       const order = original instanceof LargeCollection ? original.storedOrder : null;
       if (order?.isComplete === true) this.owners.disown(resident, order.id, resident.version);
     }
-    this.size?.remove(resident);
+    this.#uncount(resident);
     resident.value = copy;
-    this.size?.add(resident);
+    this.#count(resident);
     changes.addTo(this.#batch, this.#clock.timestamp);
     this.#residents.charge(resident);
     this.schedule(resident);
@@ -436,7 +450,7 @@ export class KeyChanges {
     const isNowPresent = resident.value !== undefined;
     if (wasPresent !== isNowPresent) this.#namespaces.count(resident, wasPresent ? 1 : -1);
     this.#namespaces.countExpiring(resident, resident.expiresAtMs, undo.expiresAtMs);
-    this.size?.remove(resident);
+    this.#uncount(resident);
     resident.value = undo.value;
     resident.expiresAtMs = undo.expiresAtMs;
     resident.isClaimed = undo.isClaimed;
@@ -447,7 +461,7 @@ export class KeyChanges {
       if (undo.element !== null) undo.value.set(undo.element, undo.payload);
       if (undo.state !== null) undo.value.state = undo.state;
     }
-    this.size?.add(resident);
+    this.#count(resident);
     // The key was created here, and it is not known whether it was absent before: forgets it rather than guess.
     if (!wasPresent && undo.changedIndex === 0) this.#residents.drop(resident);
     else this.#residents.charge(resident);

@@ -6,11 +6,11 @@ import type { GroupId, Term } from '../../base/ids.ts';
 import { MvccIterator } from '../../storage/data/mvcc-iterator.ts';
 import type { DataSnapshot } from '../../storage/data/types.ts';
 import { storedSize } from '../../values/stored-size.ts';
-import { DATABASE_COUNT, type Namespace } from '../../values/value.ts';
+import { DATABASE_COUNT, type Namespace, ONCE_NAMESPACE } from '../../values/value.ts';
 import type { Part } from '../evaluate/cache/bucket-range.ts';
 import type { ResidentKey } from '../evaluate/cache/resident-key.ts';
 import { type DataLimit, DataSize } from '../evaluate/data-size.ts';
-import { DATABASE_KEYS, databaseKeyOf } from '../records/database-keys.ts';
+import { DATABASE_KEYS, databaseKeyOf, ONCE_RECORDS } from '../records/database-keys.ts';
 import type { SlotSpan } from '../records/slot-spans.ts';
 import type { Evaluator } from './evaluator.ts';
 import { type Candidate, coldnessOf, type EvictionPolicy, mayEvict } from './eviction-policies.ts';
@@ -18,7 +18,7 @@ import type { LeaderHost } from './leader-host.ts';
 import { StoredCandidates } from './stored-candidates.ts';
 
 /** Pause before a count is tried again that got no snapshot, in ms. */
-const COUNT_PAUSE_MS = 200;
+export const COUNT_PAUSE_MS = 200;
 const DATABASES: readonly Namespace[] = Array.from({ length: DATABASE_COUNT }, (_, namespace) => namespace);
 
 /** The node, as its leaders use it. */
@@ -90,13 +90,14 @@ export class Eviction {
     const { changes, namespaces } = evaluator.view;
     const size = new DataSize(this.#limit);
     changes.size = size;
-    size.isCounted = DATABASES.every((namespace) => namespaces.keyCount(namespace) === 0);
+    const hasRecords = namespaces.keyCount(ONCE_NAMESPACE) > 0;
+    size.isCounted = !hasRecords && DATABASES.every((namespace) => namespaces.keyCount(namespace) === 0);
     if (size.isCounted) return;
     // All earlier changes are in the snapshot then, and all later ones are noted in `size`.
     evaluator.closeBatch();
     const flushedAt = DATABASES.map((namespace) => namespaces.flushedAt(namespace));
     this.#host.snapshotAt(this.#host.lastIndex, (snapshot) => {
-      if (snapshot !== null) this.#count(size, snapshot, flushedAt).catch(failed);
+      if (snapshot !== null) this.#count(size, snapshot, flushedAt, hasRecords).catch(failed);
       else if (changes.size === size) {
         changes.size = null;
         this.#countsAtMs = this.#host.clock.monotonicMs() + COUNT_PAUSE_MS;
@@ -104,12 +105,19 @@ export class Eviction {
     });
   }
 
-  async #count(size: DataSize, snapshot: DataSnapshot, flushedAt: readonly number[]): Promise<void> {
+  async #count(
+    size: DataSize,
+    snapshot: DataSnapshot,
+    flushedAt: readonly number[],
+    hasRecords: boolean,
+  ): Promise<void> {
     try {
-      for await (const page of new MvccIterator(snapshot, { range: this.#host.range, select: DATABASE_KEYS })) {
-        if (this.#parts.evaluator.isOver || this.size !== size) return;
-        for (const { namespace, key, value, version } of page.map(databaseKeyOf))
-          if (version > (flushedAt[namespace] ?? 0)) size.count(namespace, storedSize(key, value));
+      for (const select of hasRecords ? [DATABASE_KEYS, ONCE_RECORDS] : [DATABASE_KEYS]) {
+        for await (const page of new MvccIterator(snapshot, { range: this.#host.range, select })) {
+          if (this.#parts.evaluator.isOver || this.size !== size) return;
+          for (const { namespace, key, value, version } of page.map(databaseKeyOf))
+            if (version > (flushedAt[namespace] ?? 0)) size.count(namespace, storedSize(key, value));
+        }
       }
     } finally {
       snapshot.release();

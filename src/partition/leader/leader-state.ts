@@ -37,6 +37,7 @@ import { KeyWaits } from './key-waits.ts';
 import { LeaderTime } from './leader-time.ts';
 import { LockCollector } from './lock-collector.ts';
 import { LongWrites } from './long-writes.ts';
+import { OnceCount } from './once-count.ts';
 import { PendingAnswers } from './pending-answers.ts';
 import { Relocations } from './relocations.ts';
 import { Renewals } from './renewals.ts';
@@ -72,6 +73,7 @@ export class LeaderState implements EvaluationContext {
   /** Null for a group without databases on disk. */
   readonly #eviction: Eviction | null;
   readonly #lockCollector: LockCollector;
+  readonly #onceCount: OnceCount;
   readonly #scheduler: Scheduler;
   readonly #evaluator: Evaluator;
   readonly #results: ReadResults;
@@ -147,6 +149,7 @@ export class LeaderState implements EvaluationContext {
       eviction?.stored.dropped(resident);
     };
     view.reset(state);
+    this.#onceCount = new OnceCount(host, evaluator, failed);
     if (state.keyCounts.some((count) => count > 0)) expiries.takeUpStored();
     time.wakeAt(this.sweeper.nextMs);
     view.participants.takeUp(open, host.time.now());
@@ -220,6 +223,7 @@ export class LeaderState implements EvaluationContext {
   nextSlice(): void {
     this.time.pass();
     if (this.host.budget.isExceeded) this.time.wakeAt(0);
+    this.#onceCount.check();
     this.#requests.nextSlice();
     if (!this.isOpen) this.#scheduler.runTasks();
     this.#requests.runReady();
@@ -336,6 +340,7 @@ export class LeaderState implements EvaluationContext {
     });
     time.wakeAt(this.sweeper.nextMs);
     this.#lockCollector.check();
+    this.#onceCount.check();
     return time.endDue();
   }
 

@@ -5,10 +5,11 @@ import { decodeRecordKey } from '../../storage/data/keys.ts';
 import type { Version } from '../../storage/data/mvcc-iterator.ts';
 import { selectKeys } from '../../storage/data/selectors.ts';
 import { decodeKeyRecord } from '../../values/codec.ts';
-import { DATABASE_COUNT, type Value } from '../../values/value.ts';
+import { DATABASE_COUNT, ONCE_NAMESPACE, type Value } from '../../values/value.ts';
 import type { KeyName } from './transaction-parts.ts';
 
 export const DATABASE_KEYS = selectKeys(0, DATABASE_COUNT - 1);
+export const ONCE_RECORDS = selectKeys(ONCE_NAMESPACE);
 
 export interface DatabaseKey extends KeyName {
   readonly value: Value;
@@ -17,7 +18,7 @@ export interface DatabaseKey extends KeyName {
   readonly version: Timestamp;
 }
 
-/** Takes a record that DATABASE_KEYS has selected. A flush may have killed it. */
+/** Takes a record that one of these selectors has selected. A flush may have killed it. */
 export function databaseKeyOf({ key: recordKey, timestamp, payload }: Version): DatabaseKey {
   const { namespace, key } = decodeRecordKey(recordKey);
   const { value: whole, header, expiresAtMs, isClaimed } = decodeKeyRecord(payload);

@@ -43,6 +43,7 @@ import { selectKeys } from '../../storage/data/selectors.ts';
 import { chunksOf } from '../../storage/data/snapshot.ts';
 import type { RecordRange, RecordSource } from '../../storage/data/types.ts';
 import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
+import { SEQUENCE_NAMESPACE } from '../../values/value.ts';
 import { SCAN_CURSORS_MAX } from '../limits.ts';
 import { firstNameFrom, type IndexedNames, LISTED_NAMES_MAX } from './indexed-names.ts';
 import { flushedAsOf, type PastSource } from './past-source.ts';
@@ -182,8 +183,9 @@ export class Scanner {
   *#indexedPage(request: ScanRequest, start: Uint8Array, options: ScanOptions): InSteps<ScannedRange | undefined> {
     const { flushedAt = 0, keyCount = 0, isLate } = options;
     const prefix = prefixOfGlob(request.filter);
-    // The index has no keys of the metadata group.
-    const isUseless = this.#slots.first >= SLOT_COUNT || (prefix === '' && keyCount > LISTED_NAMES_MAX);
+    // The index has no keys of the metadata group, and no records of KAHUNA.ONCE.
+    const isIndexed = this.#slots.first < SLOT_COUNT && request.namespace <= SEQUENCE_NAMESPACE;
+    const isUseless = !isIndexed || (prefix === '' && keyCount > LISTED_NAMES_MAX);
     if (this.#index === undefined || isUseless) return undefined;
     const { reader } = this.#index;
     const names = this.#index.names.of({ namespace: request.namespace, prefix, flushedAt });

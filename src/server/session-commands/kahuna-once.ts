@@ -14,6 +14,7 @@ import { sessionCommand } from '../session/session-command.ts';
 import { ANSWERED_LATER } from '../session/session-reply.ts';
 import type { Session } from '../session/session.ts';
 import type { Request } from '../wrapped-command.ts';
+import { forget } from './kahuna-forget.ts';
 
 const once = sessionCommand({
   name: 'KAHUNA.ONCE',
@@ -81,4 +82,4 @@ async function commitOnce(session: Session, id: OnceId, wrapped: Request): Promi
   }
 }
 
-export const kahunaOnceCommands = [once] as const;
+export const kahunaOnceCommands = [once, forget] as const;

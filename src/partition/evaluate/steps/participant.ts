@@ -27,7 +27,6 @@ import { AnswerSize } from '../../../commands/framework/answer-size.ts';
 import type { DataCommand } from '../../../commands/framework/spec.ts';
 import { takeSteps } from '../../../commands/framework/steps.ts';
 import { mustHaveReplicas } from '../../../commands/framework/capacity.ts';
-import { mustHaveRoom } from '../../../commands/once/record.ts';
 import type { Reply } from '../../../resp/reply.ts';
 import { Lock } from '../../../values/locks/lock.ts';
 import { byteLength, isStringValue, stringFromBytes, toBytes } from '../../../values/string.ts';
@@ -397,7 +396,8 @@ function* admit(view: EvaluationView, intent: Intent, bytes: number): InSteps<Pa
   if (holdsGlobalLock) yield* loadAll(view, writes);
   if (writes.length > 0) mustHaveReplicas(view);
   mustHaveSpace(view, writes, bytes);
-  if (writes.some(({ namespace, object }) => namespace === ONCE_NAMESPACE && object !== null)) mustHaveRoom(view);
+  for (const { namespace, key, object } of writes)
+    if (namespace === ONCE_NAMESPACE && object !== null) view.mustTakeOnceRecord(key);
   // It may have lost its locks meanwhile, but nobody else has taken them.
   return locks.participant(intent.id) ?? locks.open(intent.id, view.nowMs);
 }
