@@ -18,6 +18,8 @@
 const STEPS_BASE = 100_000;
 const STEPS_PER_CHARACTER = 32;
 const STARS_MAX = 1000;
+/** Every class can be written with this many characters. */
+const CLASS_LENGTH_MAX = 3 + 2 * 256;
 /** Number of characters of a pattern in which `prefixOfGlob` looks for its prefix. */
 const PREFIX_LENGTH_MAX = 256;
 
@@ -40,7 +42,52 @@ export function compileGlob(pattern: string, options: GlobOptions = {}): (text: 
   if (!ignoreCase && pattern !== '' && !/[*?[\\]/.test(pattern)) return (text) => text === pattern;
   const prefix = /^([^*?[\\]+)\*$/.exec(pattern)?.[1];
   if (!ignoreCase && prefix !== undefined) return (text) => text.startsWith(prefix);
-  return (text) => matchesGlob(pattern, text, options);
+  const short = ignoreCase || pattern.length <= CLASS_LENGTH_MAX ? pattern : shortened(pattern);
+  return (text) => matchesGlob(short, text, options);
+}
+
+/** An equivalent pattern without long classes and runs of stars, each of which would count as a single step. */
+function shortened(pattern: string): string {
+  const parts: string[] = [];
+  let copied = 0;
+  for (let p = 0, end = 1; p < pattern.length; p = end++) {
+    const code = pattern.charCodeAt(p);
+    if (code === BACKSLASH) end++;
+    else if (code === STAR) while (pattern.charCodeAt(end) === STAR) end++;
+    else if (code === OPEN) end = walkClass(pattern, end);
+    if (end - p <= CLASS_LENGTH_MAX) continue;
+    parts.push(pattern.slice(copied, p), code === STAR ? '*' : shortClass(pattern, p + 1));
+    copied = end;
+  }
+  return parts.join('') + pattern.slice(copied);
+}
+
+/** The class that begins at `start`, with each of its members once. */
+function shortClass(pattern: string, start: number): string {
+  // By signed byte, plus 128: the end of the longest range that begins there.
+  const ends = new Uint16Array(256);
+  walkClass(pattern, start, (from, to) => {
+    const low = Math.min(signed(from), signed(to)) + 128;
+    ends[low] = Math.max(ends[low] ?? 0, signed(from) + 129, signed(to) + 129);
+  });
+  let members = '';
+  for (let at = 0, end = 0; at < 256; at++) {
+    end = Math.max(end, ends[at] ?? 0);
+    if (at < end) members += `\\${String.fromCharCode((at + 128) % 256)}`;
+  }
+  return `[${pattern.charCodeAt(start) === CARET ? '^' : ''}${members}]`;
+}
+
+/** Reads a class as `matchClass` does, and returns the offset after it. A single member is a range to itself. */
+function walkClass(pattern: string, start: number, onRange?: (from: number, to: number) => void): number {
+  for (let p = pattern.charCodeAt(start) === CARET ? start + 1 : start; p < pattern.length; p++) {
+    let from = pattern.charCodeAt(p);
+    if (from === BACKSLASH && p + 1 < pattern.length) from = pattern.charCodeAt(++p);
+    else if (from === CLOSE) return p + 1;
+    else if (p + 2 < pattern.length && pattern.charCodeAt(p + 1) === DASH) p += 2;
+    onRange?.(from, pattern.charCodeAt(p));
+  }
+  return pattern.length;
 }
 
 /** A text with which every match of the pattern begins, if case matters. */

@@ -56,7 +56,7 @@ export class CommandTable {
   /** The top-level command of this name in any case. */
   find(name: Buffer): CommandEntry | undefined {
     if (name === this.#lastName) return this.#lastEntry;
-    const spelling = latin1Of(name);
+    const spelling = spellingOf(name);
     const entry = this.#bySpelling.get(spelling) ?? this.#findSlowly(spelling);
     this.#lastName = name;
     this.#lastEntry = entry;
@@ -68,7 +68,7 @@ export class CommandTable {
     const [name, second] = argv;
     const entry = name === undefined ? undefined : this.find(name);
     if (entry === undefined || second === undefined) return entry;
-    return entry.subcommands?.get(second.toString('latin1').toUpperCase()) ?? entry;
+    return entry.subcommands?.get(spellingOf(second).toUpperCase()) ?? entry;
   }
 
   /** Like `resolve`, but undefined if a container is asked for a subcommand that it does not have. */
@@ -149,4 +149,11 @@ function runnerOf(spec: OwnCommand | CommandSpec): OwnCommand | null {
 function asDataCommand(spec: CommandSpec | DataCommand): DataCommand {
   assert('run' in spec, `${spec.name} has no function`);
   return spec;
+}
+
+const NAME_BYTES_MAX = 64;
+
+/** The text of a word that should name a command. It is empty if the word is too long for that. */
+export function spellingOf(word: Buffer): string {
+  return word.length > NAME_BYTES_MAX ? '' : latin1Of(word);
 }

@@ -8,9 +8,9 @@
  * to leave the fast path is a bit, of the session or of the server, so that the fast path tests one number.
  */
 import { assert, mustExist } from '../base/assert.ts';
-import { latin1Of } from '../base/latin1.ts';
 import { databaseOfCall } from '../commands/framework/ephemeral.ts';
 import { lacksFeature, tooEarly } from '../commands/framework/features.ts';
+import { CHECKED_FROM_BYTES, sizeRefusal } from '../commands/framework/request-size.ts';
 import { acceptsArguments } from '../commands/framework/spec.ts';
 import { asksKeepAlive } from '../commands/locks/keepalive.ts';
 import {
@@ -30,7 +30,7 @@ import { errorOf, ErrorReply, QUEUED, ReplyError } from '../resp/reply.ts';
 import type { Reply } from '../resp/reply.ts';
 import { callOf, hasSender, limitedToRights, refusalOf as accessRefusal } from './access/session-access.ts';
 import { ANY_SCRIPT, type CommandEntry, ENTRY, type OwnCommand } from './command-entry.ts';
-import type { CommandTable } from './command-table.ts';
+import { type CommandTable, spellingOf } from './command-table.ts';
 import type { ServerContext } from './context.ts';
 import { ephemeralRefusal, MODE_GATES, modeRefusal } from './mode-refusals.ts';
 import { admitOnce } from './once.ts';
@@ -110,6 +110,7 @@ export class Dispatcher {
       this.#reject(session, entry, wrongArity(entry.fullName));
       return;
     }
+    if (session.requestBytes >= CHECKED_FROM_BYTES && !this.#admitsSize(session, entry, argv)) return;
     session.lastEntry = entry;
     let gate = session.gate | this.#gate | (entry.bits & ENTRY.wraps);
     const limited =
@@ -151,6 +152,14 @@ export class Dispatcher {
     } else {
       this.#submitSpecial(session, entry, argv, gate);
     }
+  }
+
+  /** False if the request was refused. */
+  #admitsSize(session: Session, entry: CommandEntry, argv: readonly Buffer[]): boolean {
+    const request = unwrapped(this.#context().table, { entry, argv });
+    const refusal = sizeRefusal(request.entry.spec, request.argv);
+    if (refusal !== null) this.#reject(session, entry, refusal);
+    return refusal === null;
   }
 
   #redirection(session: Session, entry: CommandEntry, argv: readonly Buffer[]): ErrorReply | null {
@@ -246,7 +255,7 @@ export class Dispatcher {
     const { subcommands } = entry;
     const second = argv[1];
     if (subcommands === null || second === undefined) return entry;
-    const spelling = latin1Of(second);
+    const spelling = spellingOf(second);
     const subcommand = subcommands.get(spelling) ?? subcommands.get(spelling.toUpperCase());
     if (subcommand !== undefined) return subcommand;
     this.#reject(session, null, unknownSubcommand(entry.fullName, second));

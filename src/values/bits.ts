@@ -6,6 +6,7 @@
  * bits copies one or two pages.
  */
 import { assert } from '../base/assert.ts';
+import type { InSteps } from '../base/in-steps.ts';
 import { PAGE_BYTES, byteAt, byteLength, pagesOf, setRange, stringFromPages } from './string.ts';
 import type { StringValue } from './value.ts';
 
@@ -14,6 +15,7 @@ export const COMPARING_OPERATIONS = ['DIFF', 'DIFF1', 'ANDOR'] as const;
 export const BIT_OPERATIONS = ['AND', 'OR', 'XOR', 'NOT', ...COMPARING_OPERATIONS, 'ONE'] as const;
 export type BitOperation = (typeof BIT_OPERATIONS)[number];
 
+const SOURCES_PER_STEP = 32;
 const NO_BYTES = new Uint8Array(0);
 const NO_WORDS = new Int32Array(0);
 
@@ -83,18 +85,14 @@ export function bitPosition(
 }
 
 /** Combines the sources bit by bit; shorter ones are padded with zeros. NOT takes exactly one source. */
-export function bitOperation(operation: BitOperation, sources: readonly StringValue[]): StringValue {
+export function* bitOperation(operation: BitOperation, sources: readonly StringValue[]): InSteps<StringValue> {
   assert(operation !== 'NOT' || sources.length === 1, 'NOT takes one source');
   const length = sources.reduce((longest, source) => Math.max(longest, byteLength(source)), 0);
-  const sourcePages = sources.map(pagesOf);
   const pages: Uint8Array[] = [];
   for (let at = 0, index = 0; at < length; at += PAGE_BYTES, index++) {
     const result = Buffer.alloc(Math.min(PAGE_BYTES, length - at));
-    combinePage(
-      operation,
-      sourcePages.map((list) => list[index] ?? NO_BYTES),
-      result,
-    );
+    if (index > 0) yield;
+    yield* combinePage(operation, sources, index, result);
     pages.push(result);
   }
   return stringFromPages(pages, length);
@@ -132,26 +130,38 @@ export function setBits(
 }
 
 /** `result` starts as zeros. */
-function combinePage(operation: BitOperation, sources: readonly Uint8Array[], result: Uint8Array): void {
-  const [first = NO_BYTES, ...others] = sources;
-  result.set(first);
+function* combinePage(
+  operation: BitOperation,
+  sources: readonly StringValue[],
+  index: number,
+  result: Uint8Array,
+): InSteps<void> {
+  const pageOf = (source: StringValue = ''): Uint8Array =>
+    byteLength(source) > index * PAGE_BYTES ? (pagesOf(source)[index] ?? NO_BYTES) : NO_BYTES;
+  function* forOthers(take: (page: Uint8Array) => void): InSteps<void> {
+    for (let i = 1; i < sources.length; i++) {
+      if (i % SOURCES_PER_STEP === 0) yield;
+      take(pageOf(sources[i]));
+    }
+  }
+  result.set(pageOf(sources[0]));
   switch (operation) {
     case 'AND':
     case 'OR':
     case 'XOR':
-      for (const source of others) combineSource(operation, source, result);
+      yield* forOthers((source) => combineSource(operation, source, result));
       return;
     case 'NOT':
       invert(result);
       return;
     case 'ONE':
-      keepSingleBits(others, result);
+      yield* keepSingleBits(forOthers, result);
       return;
     case 'DIFF':
     case 'DIFF1':
     case 'ANDOR': {
       const union = new Uint8Array(result.length);
-      for (const source of others) combineSource('OR', source, union);
+      yield* forOthers((source) => combineSource('OR', source, union));
       if (operation !== 'ANDOR') invert(operation === 'DIFF' ? union : result);
       combineSource('AND', union, result);
     }
@@ -165,14 +175,17 @@ function invert(bytes: Uint8Array): void {
 }
 
 /** Leaves the bits that are set in exactly one of `result` and the other sources. */
-function keepSingleBits(others: readonly Uint8Array[], result: Uint8Array): void {
+function* keepSingleBits(
+  forOthers: (take: (page: Uint8Array) => void) => InSteps<void>,
+  result: Uint8Array,
+): InSteps<void> {
   const [repeated, overlap] = [new Uint8Array(result.length), new Uint8Array(result.length)];
-  for (const source of others) {
+  yield* forOthers((source) => {
     overlap.set(result);
     combineSource('AND', source, overlap);
     combineSource('OR', overlap, repeated);
     combineSource('OR', source, result);
-  }
+  });
   combineSource('XOR', repeated, result);
 }
 

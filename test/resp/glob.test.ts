@@ -4,6 +4,21 @@ import fc from 'fast-check';
 import { compileGlob, matchesGlob, prefixOfGlob } from '../../src/resp/glob.ts';
 
 describe('resp/glob', () => {
+  it('matches the same texts after it has shortened long classes and runs of stars', () => {
+    const text = (maxLength: number) => fc.string({ unit: fc.constantFrom(...'abc^-*]\\\0\xff'), maxLength });
+    const property = fc.property(
+      fc.constantFrom('[', '[^', '*[', '*'),
+      text(3),
+      text(4),
+      text(2),
+      (open, unit, end, key) => {
+        const pattern = open + unit.repeat(600) + end;
+        assert.equal(compileGlob(pattern)(key), matchesGlob(pattern, key));
+      },
+    );
+    fc.assert(property, { numRuns: 2_000 });
+  });
+
   it('finds a prefix that every match has', () => {
     const patterns = ['user:*', 'a?b', 'a[bc]', 'a\\*b*', 'a\\', '*a', 'abc'];
     assert.deepEqual(patterns.map(prefixOfGlob), ['user:', 'a', 'a', 'a*b', 'a', '', 'abc']);

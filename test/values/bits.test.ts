@@ -1,6 +1,7 @@
 /** Bit operations on both forms of a string against strings of '0' and '1'. */
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
+import { atOnce } from '../../src/base/in-steps.ts';
 import {
   BIT_OPERATIONS,
   type BitOperation,
@@ -97,7 +98,7 @@ describe('bits', () => {
           const expected = Buffer.from(
             Array.from({ length }, (_, i) => byteOf[operation](sources.map((source) => source[i] ?? 0))),
           );
-          assert.ok(toBytes(bitOperation(operation, sources.map(stringFromBytes))).equals(expected));
+          assert.ok(toBytes(atOnce(bitOperation(operation, sources.map(stringFromBytes)))).equals(expected));
         },
       ),
       { numRuns: 70 },
@@ -105,7 +106,9 @@ describe('bits', () => {
     fc.assert(
       fc.property(content, (bytes) => {
         assert.ok(
-          toBytes(bitOperation('NOT', [stringFromBytes(bytes)])).equals(Buffer.from(bytes.map((byte) => ~byte))),
+          toBytes(atOnce(bitOperation('NOT', [stringFromBytes(bytes)]))).equals(
+            Buffer.from(bytes.map((byte) => ~byte)),
+          ),
         );
       }),
       { numRuns: 30 },

@@ -10,6 +10,7 @@ import type { Args } from '../framework/args.ts';
 import { type Elements, findElements, readKeyRef } from './elements.ts';
 import { randomElements, randomName } from './random-elements.ts';
 import { takeEach } from '../framework/steps.ts';
+import { TextList } from '../framework/text-list.ts';
 import type { View } from '../framework/view.ts';
 
 /** Estimated size of an element in the answer without its text: a negative count may ask for any number of elements. */
@@ -47,15 +48,18 @@ function someElements(
 ): Reply {
   const drawn = randomElements(view, elements, count);
   const { list } = drawn;
-  const reply: Reply[] = [];
+  const reply = new TextList(view, 'array', drawn.count * (shownPayload !== null && view.protocol === 2 ? 2 : 1));
   const size = new AnswerSize(view);
   const take = (): void => {
     const at = drawn.next();
     const name = list.nameAt(at);
     size.add(DRAWN_BYTES + name.length + (shownPayload === null ? 0 : list.payloadAt(at).length));
-    if (shownPayload === null) reply.push(name);
-    else if (view.protocol === 3) reply.push([name, shownPayload(list.payloadAt(at))]);
-    else reply.push(name, shownPayload(list.payloadAt(at)));
+    if (shownPayload === null) reply.add(name);
+    else if (view.protocol === 3) reply.add([name, shownPayload(list.payloadAt(at))]);
+    else {
+      reply.add(name);
+      reply.add(shownPayload(list.payloadAt(at)));
+    }
   };
-  return takeEach(view, drawn.count, take, () => reply);
+  return takeEach(view, drawn.count, take, () => reply.end());
 }

@@ -48,6 +48,11 @@ function floorNameOf(name: string): string {
   return `${FLOOR_PREFIX}{${tagOfSlot(slotOfKey(name))}}`;
 }
 
+/** These names have no record, and will get tokens. A coordinator would otherwise start again for each floor. */
+export function expectFloors(view: View, names: readonly string[]): void {
+  view.expect?.(() => [...new Set(names.map(floorNameOf))].map((key) => ({ namespace: LOCK_NAMESPACE, key })));
+}
+
 /** No token above this was ever granted for the durable name. `lock` is its present record. */
 export function highestToken(view: View, name: string, lock: Lock | undefined): number {
   if (lock !== undefined || view.ephemeral !== undefined) return lock?.highestToken ?? 0;

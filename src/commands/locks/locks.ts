@@ -1,15 +1,18 @@
 /** Fenced locks, exclusive and shared: KAHUNA.LOCK and KAHUNA.FENCE. grants.ts has the rules. */
+import type { InSteps } from '../../base/in-steps.ts';
 import { NULL_ARRAY, type Reply } from '../../resp/reply.ts';
 import { defineCommand } from '../framework/define.ts';
 import type { FeatureOf } from '../framework/features.ts';
 import { integer, key, many, optional, token as word } from '../framework/grammar.ts';
+import { takeSteps } from '../framework/steps.ts';
 import { defineContainerWithHelp } from '../framework/syntax.ts';
+import type { View } from '../framework/view.ts';
 import { claimArguments, hasOption, readClaim, readResources, waitMsOf } from './arguments.ts';
 import { defineBreak } from './break.ts';
 import { defineToken, fence } from './fencing.ts';
-import { grant, maybeWait, obstacle } from './grants.ts';
+import { type Claim, grant, maybeWait, obstacle } from './grants.ts';
 import { clientFields, type Fields, leaseFields } from './holders.ts';
-import { findLock } from './lock-tokens.ts';
+import { expectFloors, findLock } from './lock-tokens.ts';
 import {
   defineAcquire,
   defineExtend,
@@ -30,6 +33,7 @@ const LOCKS: Family = {
   hasKeys: true,
 };
 
+const RESOURCES_PER_STEP = 16;
 const TERMS = [optional(word('SHARED'))];
 const featureOfClaim: FeatureOf = (argv) => (hasOption(argv, 'SHARED') ? 'sharedLocks' : null);
 
@@ -48,21 +52,36 @@ const macquire = defineCommand({
   complexity: 'O(N) where N is the number of resources.',
   flags: ['write', 'denyoom', 'blocking'],
   args: [integer('numkeys'), many(key('resource')), ...claimArguments(TERMS)],
+  wordsMax: 131_072,
   featureOf: featureOfClaim,
   asksEphemeral: (argv) => hasOption(argv, 'EPHEMERAL'),
   waitMsOf: (argv) => waitMsOf(argv, 'KAHUNA.LOCK|MACQUIRE', readResources),
   run: (view, args): Reply => {
     const resources = readResources(args);
     const claim = readClaim(args, 'KAHUNA.LOCK|MACQUIRE', view.nowMs);
-    for (const resource of resources) {
-      const fitsMs = obstacle(view, resource, findLock(view, resource), claim);
-      if (fitsMs === null) continue;
-      maybeWait(view, resource, claim, fitsMs);
-      return NULL_ARRAY;
-    }
-    return resources.map((resource) => grant(view, resource, findLock(view, resource), claim));
+    return takeSteps(view, acquireAll(view, resources, claim));
   },
 });
+
+function* acquireAll(view: View, resources: readonly string[], claim: Claim): InSteps<Reply> {
+  const unrecorded: string[] = [];
+  for (const [i, resource] of resources.entries()) {
+    if (i > 0 && i % RESOURCES_PER_STEP === 0) yield;
+    const lock = findLock(view, resource);
+    if (lock === undefined) unrecorded.push(resource);
+    const fitsMs = obstacle(view, resource, lock, claim);
+    if (fitsMs === null) continue;
+    maybeWait(view, resource, claim, fitsMs);
+    return NULL_ARRAY;
+  }
+  expectFloors(view, unrecorded);
+  const tokens: number[] = [];
+  for (const [i, resource] of resources.entries()) {
+    if (i > 0 && i % RESOURCES_PER_STEP === 0) yield;
+    tokens.push(grant(view, resource, findLock(view, resource), claim));
+  }
+  return tokens;
+}
 
 const info = defineInfo(
   LOCKS,

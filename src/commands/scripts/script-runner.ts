@@ -44,6 +44,7 @@ import {
 import { parseInt64 } from '../../values/integer.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace } from '../../values/value.ts';
 import { Args } from '../framework/args.ts';
+import { CHECKED_FROM_BYTES, sizeRefusal, wireBytesOf } from '../framework/request-size.ts';
 import { acceptsArguments, type DataCommand } from '../framework/spec.ts';
 import { mustHaveHeadroom, mustHaveHeadroomToGoOn } from '../framework/capacity.ts';
 import { isOfOtherClass } from '../framework/ephemeral.ts';
@@ -483,7 +484,8 @@ function refusalOf(
 ): ErrorReply | null {
   if (!acceptsArguments(entry, argv)) return SCRIPT_WRONG_ARITY;
   if (entry.isForbidden) return SCRIPT_NOT_ALLOWED;
-  const denied = caller === null ? null : caller.refusal(entry.name, argv);
+  const tooLarge = entry.spec === null || wireBytesOf(argv) < CHECKED_FROM_BYTES ? null : sizeRefusal(entry.spec, argv);
+  const denied = tooLarge ?? caller?.refusal(entry.name, argv) ?? null;
   if (denied !== null) return denied;
   return readOnly && (entry.isWrite || entry.spec?.mayReplicate === true) ? SCRIPT_READ_ONLY : null;
 }

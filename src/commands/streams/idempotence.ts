@@ -19,6 +19,7 @@ import { defineCommand } from '../framework/define.ts';
 import { after, block, integer, key, oneOf, optional, text } from '../framework/grammar.ts';
 import { UPDATES } from '../framework/key-uses.ts';
 import { takeSteps } from '../framework/steps.ts';
+import { requestTooLarge } from '../framework/request-size.ts';
 import type { View } from '../framework/view.ts';
 import { exactId } from './ids.ts';
 import { DURATION_SECONDS_MAX, type IdempotentKey, Producers, RECORDS_MAX, timeOfId } from './producers.ts';
@@ -41,9 +42,17 @@ export function maybeIdempotence(args: Args, earlier: IdempotenceOption | null):
   const isAuto = args.remaining > 1 && args.maybeToken('IDMPAUTO');
   if (!isAuto && !(args.remaining > 2 && args.maybeToken('IDMP'))) return null;
   if (earlier !== null) fail(IDEMPOTENT_TWICE);
-  const producer = readElement(args) || fail(emptyIdempotentArgument(isAuto ? 'IDMPAUTO' : 'IDMP', 'producer'));
+  const producer = readId(args) || fail(emptyIdempotentArgument(isAuto ? 'IDMPAUTO' : 'IDMP', 'producer'));
   if (isAuto) return { producer, idempotentId: null };
-  return { producer, idempotentId: readElement(args) || fail(emptyIdempotentArgument('IDMP', 'idempotent')) };
+  return { producer, idempotentId: readId(args) || fail(emptyIdempotentArgument('IDMP', 'idempotent')) };
+}
+
+/** An id is part of the names of several elements. */
+const ID_BYTES_MAX = 8 * 1024 * 1024;
+
+function readId(args: Args): string {
+  const id = readElement(args);
+  return id.length > ID_BYTES_MAX ? fail(requestTooLarge(`at most ${ID_BYTES_MAX} bytes in an id`)) : id;
 }
 
 export function producersOf(view: View, { namespace, key: name }: KeyRef, stream: Stream): Producers {

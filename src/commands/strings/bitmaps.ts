@@ -1,4 +1,5 @@
 /** Single bits and bit ranges of strings (bitops.c, Redis 7.2; BITOP of 8.2). BITFIELD has a file of its own. */
+import type { InSteps } from '../../base/in-steps.ts';
 import {
   BITOP_NOT_SINGLE,
   BIT_ARGUMENT,
@@ -27,7 +28,10 @@ import { defineCommand } from '../framework/define.ts';
 import { block, integer, key, many, oneOf, optional, token } from '../framework/grammar.ts';
 import { READS, REPLACES } from '../framework/key-uses.ts';
 import { STRING_BYTES_MAX, PartialString, findString, deleteKey } from '../framework/lookup.ts';
+import { eachInSteps, takeSteps } from '../framework/steps.ts';
+import type { View } from '../framework/view.ts';
 
+const BITS_PER_STEP = 8 * 1024 * 1024;
 const indexUnit = optional(oneOf('unit', token('BYTE'), token('BIT')));
 
 const getbit = defineCommand({
@@ -92,9 +96,18 @@ const bitcount = defineCommand({
     const range = args.remaining === 0 ? WHOLE : readRange(args);
     const isBackwards = range.start < 0 && range.end < 0 && range.start > range.end;
     const bits = isBackwards ? null : bitsOf(range, value);
-    return bits === null ? 0 : bitCount(value, bits.start, bits.end);
+    return bits === null ? 0 : takeSteps(view, countOnes(value, bits));
   },
 });
+
+function* countOnes(value: StringValue, { start, end }: BitRange): InSteps<Reply> {
+  let count = 0;
+  for (let at = start; at < end; at += BITS_PER_STEP) {
+    if (at > start) yield;
+    count += bitCount(value, at, Math.min(end, at + BITS_PER_STEP));
+  }
+  return count;
+}
 
 const bitpos = defineCommand({
   name: 'BITPOS',
@@ -119,11 +132,25 @@ const bitpos = defineCommand({
     const range = readPositionRange(args);
     const bits = bitsOf(range, value);
     if (bits === null) return -1;
-    const position = bitPosition(value, bit, bits);
     // Without an end, the string counts as followed by zeros; with one, the bit must lie within the range.
-    return position === -1 && bit === 0 && !range.hasEnd ? byteLength(value) * 8 : position;
+    return takeSteps(view, findBit(value, bit, bits, bit === 0 && !range.hasEnd ? byteLength(value) * 8 : -1));
   },
 });
+
+function* findBit(value: StringValue, bit: 0 | 1, { start, end }: BitRange, ifMissing: number): InSteps<Reply> {
+  for (let at = start; at < end; at += BITS_PER_STEP) {
+    if (at > start) yield;
+    const position = bitPosition(value, bit, { start: at, end: Math.min(end, at + BITS_PER_STEP) });
+    if (position !== -1) return position;
+  }
+  return ifMissing;
+}
+
+/** From `start` up to, not including, `end`. */
+interface BitRange {
+  readonly start: number;
+  readonly end: number;
+}
 
 interface IndexRange {
   readonly start: number;
@@ -160,7 +187,7 @@ function readUnit(args: Args): 'byte' | 'bit' {
  * Half-open positions of bits, null if the range is empty. Negative indices count from the end, and are the first
  * position if they lie before it: so -1 … -100 is one byte to BITPOS, while BITCOUNT finds it empty beforehand.
  */
-function bitsOf(range: IndexRange, value: StringValue): { readonly start: number; readonly end: number } | null {
+function bitsOf(range: IndexRange, value: StringValue): BitRange | null {
   const { unit } = range;
   const scale = unit === 'bit' ? 1 : 8;
   const length = (byteLength(value) * 8) / scale;
@@ -188,17 +215,22 @@ const bitop = defineCommand({
     if (operation === 'NOT' && args.remaining !== 1) fail(BITOP_NOT_SINGLE);
     const isComparing = COMPARING_OPERATIONS.some((comparing) => comparing === operation);
     if (isComparing && args.remaining < 2) fail(bitopNeedsTwoSources(operation));
-    const sources: StringValue[] = [];
     view.countsLookups = true;
-    while (args.remaining > 0) sources.push(findString(view, args.database, args.key()) ?? '');
-    const value = bitOperation(operation, sources);
-    if (byteLength(value) > 0) {
-      view.put(args.database, destination, value, 0);
-      view.notify('set', args.database, destination);
-    } else deleteKey(view, args.database, destination);
-    return byteLength(value);
+    return takeSteps(view, combine(view, args, operation, destination));
   },
 });
+
+function* combine(view: View, args: Args, operation: BitOperation, destination: string): InSteps<Reply> {
+  const { database } = args;
+  const sources: StringValue[] = [];
+  yield* eachInSteps(args.remaining, () => sources.push(findString(view, database, args.key()) ?? ''));
+  const value = yield* bitOperation(operation, sources);
+  if (byteLength(value) > 0) {
+    view.put(database, destination, value, 0);
+    view.notify('set', database, destination);
+  } else deleteKey(view, database, destination);
+  return byteLength(value);
+}
 
 function readOperation(args: Args): BitOperation {
   for (const operation of BIT_OPERATIONS) if (args.maybeToken(operation)) return operation;

@@ -6,7 +6,7 @@ import { BAD_DUMP, cString, fail, genericError, newerDump, unknownSubcommandOrAr
 import { ErrorReply, MapReply, OK, SetReply, Status } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { type Library, parseLibraryHead } from '../../scripting/library.ts';
-import { matchesGlob } from '../../resp/glob.ts';
+import { compileGlob } from '../../resp/glob.ts';
 import { dumpLibraries, readLibraries } from '../../values/rdb/functions.ts';
 import { footerProblemOf, versionOf } from '../../values/rdb/reader.ts';
 import { textAt, upperAt } from '../arguments.ts';
@@ -104,7 +104,8 @@ const list = sessionCommand({
       } else return fail(genericError(`Unknown argument ${cString(textAt(argv, i))}`));
     }
     const libraries = (await present(context)).all();
-    return libraries.filter(({ name }) => pattern === null || matchesGlob(pattern, name)).map(describe);
+    const matches = compileGlob(pattern ?? '*');
+    return libraries.filter(({ name }) => matches(name)).map(describe);
 
     function describe({ name, code, functions }: Library): Reply {
       const shown = functions.map(

@@ -87,6 +87,8 @@ function parseU64(text: string): Int64 | undefined {
   if (!/^\+?\d+$/.test(text)) return undefined;
   const short = Number(text);
   if (Number.isSafeInteger(short)) return short;
+  // BigInt would take long to read very many digits.
+  if (short > Number(U64_END)) return undefined;
   const value = BigInt(text.startsWith('+') ? text.slice(1) : text);
   return value < U64_END ? value : undefined;
 }
