@@ -37,6 +37,7 @@
  * A request that turns out to concern all keys restarts under the global lock (all-keys/attempt.ts).
  */
 import { mustExist } from '../base/assert.ts';
+import { keyIndices } from '../commands/framework/key-indices.ts';
 import { TAKES } from '../commands/framework/key-uses.ts';
 import { requestTooLarge } from '../commands/framework/request-size.ts';
 import { partitionLockKey, type PartitionWideChange } from '../partition/records/open-transactions.ts';
@@ -95,6 +96,9 @@ export class Coordinator {
   }
 
   async #run(request: Request): Promise<Reply> {
+    const { call } = request;
+    // Even the names of that many keys would take too long to build.
+    if (call !== null && keyIndices(call.command, call.argv).length > DECLARED_KEYS_MAX) return TOO_MANY_KEYS;
     const keys = new KeySet([]);
     for (const name of declaredKeys(request)) {
       keys.add(name);

@@ -90,5 +90,5 @@ export const DECISION_GRACE_MS = 10_000;
 /** Settlements under way at once, per node. */
 export const SETTLEMENTS_MAX = 256;
 
-/** Different keys that one cross-partition request may name. Its messages are encoded and decoded without a pause. */
+/** Keys that one cross-partition request may name. Its messages are encoded and decoded without a pause. */
 export const DECLARED_KEYS_MAX = 200_000;
