@@ -16,6 +16,8 @@ const MB = 1024 * 1024;
 export const CHECKED_FROM_BYTES = 256 * 1024;
 /** Shorter names are sliced by their number. */
 const LONG_NAME_BYTES = 256 * 1024;
+/** Locks and streams store a name in several records, so they have lower limits. */
+const NAMES_BYTES_MAX: Partial<Record<CommandGroup, number>> = { kahuna: 8 * MB, stream: 16 * MB };
 const KEYS_BYTES_MAX = 64 * MB;
 /** V8 hashes longer strings by their length alone, so a Map compares each with all others of that length. */
 const HASHED_BYTES_MAX = 16_383;
@@ -33,17 +35,20 @@ interface SizeLimits {
   readonly valuesBytesMax: number;
 }
 
-export function sizeLimitsOf({ group, args, wordsMax }: CommandSpec): SizeLimits {
+export function sizeLimitsOf({ group, args, hiddenKeys, wordsMax }: CommandSpec): SizeLimits {
   const hasElements = group === 'hash' || group === 'list' || group === 'stream';
   const hasList = hasArgument(
     args,
     ({ multiple, type, name }) => multiple === true && (type === 'key' || name === 'id'),
   );
-  const isReadAtOnce = group === 'bitmap' || (hasList && LISTS_READ_AT_ONCE.includes(group));
+  const isReadAtOnce =
+    group === 'bitmap' ||
+    group === 'scripting' ||
+    hiddenKeys.length > 0 ||
+    (hasList && LISTS_READ_AT_ONCE.includes(group));
   return {
     wordsMax: isReadAtOnce ? Math.min(wordsMax, READ_AT_ONCE_WORDS_MAX) : wordsMax,
-    // Locks and streams store a name in several records.
-    namesBytesMax: group === 'kahuna' || group === 'stream' ? 16 * MB : 32 * MB,
+    namesBytesMax: NAMES_BYTES_MAX[group] ?? 32 * MB,
     valuesBytesMax: hasElements ? 256 * MB : Number.POSITIVE_INFINITY,
   };
 }
