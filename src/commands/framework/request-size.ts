@@ -110,6 +110,8 @@ function keysRefusal(lengths: readonly number[]): ErrorReply | null {
 function valuePositions({ name, group, keys, args }: CommandSpec, count: number): (at: number) => boolean {
   // Their options compare values, and they parse nothing but numbers, whose length is checked first.
   if (group === 'string' || hasArgument(args, (arg) => arg.token === 'IFEQ')) return () => true;
+  // The cursor of a backup contains a stored key, whatever its length is.
+  if (name.startsWith('KAHUNA.BACKUP|') && args.at(-1)?.name === 'cursor') return (at) => at === count - 1;
   if (group === 'hyperloglog' || (keys.first === 0 && (group === 'server' || group === 'kahuna'))) return () => false;
   const start = name.includes('|') ? 2 : 1;
   let last = args.at(-1);
