@@ -19,6 +19,15 @@ export class Deadlines<T> {
     return this.#heap[0]?.atMs ?? Number.POSITIVE_INFINITY;
   }
 
+  /** The item with the earliest time. */
+  get first(): T | undefined {
+    return this.#heap[0]?.item;
+  }
+
+  has(item: T): boolean {
+    return this.#nodes.has(item);
+  }
+
   /** Infinity if the item has no deadline. */
   get(item: T): number {
     return this.#nodes.get(item)?.atMs ?? Number.POSITIVE_INFINITY;

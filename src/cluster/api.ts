@@ -277,6 +277,8 @@ export interface Cluster {
   hasFeature(feature: Feature): boolean;
   /** False until this node knows the leader of every group. Requests are answered with LOADING until then. */
   readonly isReady: boolean;
+  /** The time of a round trip to a majority and of a sync without any queue, in ms. Each call takes a new sample. */
+  measureBaseLatency(): number;
   /** This node has lost its disk, or is new, and does not vote yet in a group that counts on it. */
   readonly isRestoring: boolean;
   /** This node gives up its replicas, or has done so. */

@@ -13,6 +13,7 @@ import type { Allowances } from './access/allowances.ts';
 import type { UsersFile } from './access/users-file.ts';
 import type { Users } from './access/users.ts';
 import type { AclLog } from './acl-log.ts';
+import type { Admission } from './admission/admission.ts';
 import type { AuditLog } from './audit/audit-log.ts';
 import type { BackupJobs } from './backups/jobs.ts';
 import type { ClientMemory } from './client-memory.ts';
@@ -65,6 +66,7 @@ export interface ServerContext {
   readonly cluster: Cluster;
   /** The internal command that WATCH reads versions with. */
   readonly watchVersions: DataCommand | null;
+  readonly admission: Admission;
   readonly clientMemory: ClientMemory;
   readonly keptLeaseTotal: KeptLeaseTotal;
   readonly tickQueue: TickQueue;

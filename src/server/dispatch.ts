@@ -29,6 +29,7 @@ import {
 import { errorOf, ErrorReply, QUEUED, ReplyError } from '../resp/reply.ts';
 import type { Reply } from '../resp/reply.ts';
 import { callOf, hasSender, limitedToRights, refusalOf as accessRefusal } from './access/session-access.ts';
+import { isUrgent, needsAdmission, OVERLOADED } from './admission/requests.ts';
 import { ANY_SCRIPT, type CommandEntry, ENTRY, type OwnCommand } from './command-entry.ts';
 import { type CommandTable, spellingOf } from './command-table.ts';
 import type { ServerContext } from './context.ts';
@@ -133,6 +134,7 @@ export class Dispatcher {
       session.park(argv, STALL.earlier);
       return;
     }
+    if (!this.#context().admission.hasRoom(session.nowMs) && !this.#isAdmitted(session, entry, argv)) return;
     if (gate !== 0 && !this.#passes(session, entry, argv, gate)) return;
     const moved = this.#context().cluster.isDrained ? this.#redirection(session, entry, argv) : null;
     if (moved !== null) {
@@ -160,6 +162,16 @@ export class Dispatcher {
     const refusal = sizeRefusal(request.entry.spec, request.argv);
     if (refusal !== null) this.#reject(session, entry, refusal);
     return refusal === null;
+  }
+
+  /** False if the command was parked or refused. */
+  #isAdmitted(session: Session, entry: CommandEntry, argv: readonly Buffer[]): boolean {
+    if (!needsAdmission(entry, session.gate)) return true;
+    const { admission, settings } = this.#context();
+    const verdict = admission.ask(session, isUrgent(entry, argv, settings.values));
+    if (verdict === 'refused') this.#reject(session, entry, OVERLOADED);
+    else if (verdict !== 'now') session.park(argv, verdict === 'later' ? STALL.admission : STALL.earlier);
+    return verdict === 'now';
   }
 
   #redirection(session: Session, entry: CommandEntry, argv: readonly Buffer[]): ErrorReply | null {

@@ -58,13 +58,17 @@ export const MONITOR_OUTPUT_BYTES_MAX = 64 * 1024 * 1024;
  * socket is not read, so TCP pushes back. Reading ahead is how the end of a blocked client is noticed.
  */
 export const HELD_BYTES_MAX = 16 * 1024 * 1024;
+/** The same while the session is only slowed down: enough for its next turn. */
+export const PACED_BYTES_MAX = 32 * 1024;
 
 /**
  * Reply bytes after which a session's next requests wait for the next tick. A request of nine bytes yields the 40 KB of
  * COMMAND, one of thirty a value of megabytes, and one chunk of input holds thousands of requests. A reply that this
- * node computes itself counts as at least ANSWER_BYTES_MIN, to account for its CPU time.
+ * node computes itself counts as at least ANSWER_BYTES_MIN, to account for its CPU time. The sessions of a tick
+ * share the first limit, but each may use the second.
  */
 export const TICK_ANSWER_BYTES = 1024 * 1024;
+export const TICK_ANSWER_BYTES_MIN = 4 * 1024;
 export const ANSWER_BYTES_MIN = 100;
 
 /**

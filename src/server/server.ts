@@ -18,6 +18,7 @@ import { Allowances } from './access/allowances.ts';
 import { UsersFile } from './access/users-file.ts';
 import { Users } from './access/users.ts';
 import { AclLog } from './acl-log.ts';
+import { Admission } from './admission/admission.ts';
 import { AuditLog, type AuditOutput } from './audit/audit-log.ts';
 import { BackupJobs } from './backups/jobs.ts';
 import type { BackupRunner } from './backups/runner.ts';
@@ -242,6 +243,7 @@ function buildComponents(
     dispatcher,
     clients,
     remoteClients,
+    admission: new Admission({ platform, tickQueue, cluster: options.cluster, live }),
     clientMemory: new ClientMemory({
       timers: platform.timers,
       log: options.log,

@@ -233,6 +233,12 @@ export class MemoryCluster implements Cluster {
     return this.replicaStatus().reduce((sum, { residentBytes }) => sum + residentBytes, 0);
   }
 
+  baseLatencyMs = 0;
+
+  measureBaseLatency(): number {
+    return this.baseLatencyMs;
+  }
+
   submit(work: Work): void {
     this.submitted++;
     if (this.bug !== null) {

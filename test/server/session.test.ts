@@ -208,14 +208,16 @@ describe('a session', () => {
     const world = await createWorld();
     const client = await world.connect();
     world.cluster.isHolding = true;
-    const count = 10_000;
+    const count = 20_000;
     await client.raw(encode(['INCR', 'n']).repeat(count));
     const heldCount = (): number => world.cluster.held.length;
-    assert.equal(heldCount(), 4096);
+    let heldMax = 0;
     while (heldCount() > 0) {
+      heldMax = Math.max(heldMax, heldCount());
       world.cluster.release();
       await world.time.settle();
     }
+    assert.equal(heldMax, 4096);
     const replies = client.take().split('\r\n');
     assert.equal(replies.length, count + 1);
     assert.equal(replies[count - 1], `:${count}`);

@@ -102,6 +102,10 @@ export class ClusterNode implements Cluster {
     );
   }
 
+  measureBaseLatency(): number {
+    return 0;
+  }
+
   get isRestoring(): boolean {
     const { metadata, partitions, list, self } = this.#topology;
     // While a partition moves here, its old replicas still vote.

@@ -2,13 +2,14 @@
  * The input of one client: it turns bytes into requests, and keeps them while the session does not dispatch.
  *
  * The socket is read ahead up to HELD_BYTES_MAX meanwhile, so that the disconnect of a waiting client is noticed, and a
- * client that writes its whole pipeline before it reads is served.
+ * client that writes its whole pipeline before it reads is served. A client that is only slowed down needs neither.
  */
 import { assert } from '../../base/assert.ts';
 import { pooledCopy } from '../../base/buffer-piece.ts';
 import type { Connection } from '../../base/platform.ts';
 import type { RequestReader } from '../../resp/requests.ts';
-import { HELD_BYTES_MAX } from '../limits.ts';
+import { HELD_BYTES_MAX, PACED_BYTES_MAX } from '../limits.ts';
+import { PACING } from './stall.ts';
 
 /** Handles a request, and returns false if the next one must wait. */
 type OnRequest = (argv: readonly Buffer[]) => boolean;
@@ -72,15 +73,13 @@ export class ClientInput {
     this.#parked = null;
   }
 
-  /** Back-pressure towards the client: the socket is paused while more than HELD_BYTES_MAX wait unparsed. */
-  adjustReading(isWaiting: boolean): void {
-    const held = this.reader.bufferedBytes;
-    if (!this.isReadPaused && isWaiting && held > HELD_BYTES_MAX) {
-      this.isReadPaused = true;
-      this.#connection.pause();
-    } else if (this.isReadPaused && (!isWaiting || held < HELD_BYTES_MAX)) {
-      this.isReadPaused = false;
-      this.#connection.resume();
-    }
+  /** Back-pressure towards the client. `stall`: the bits of STALL for which its session waits. */
+  adjustReading(stall: number): void {
+    const bytesMax = (stall & ~PACING) === 0 ? PACED_BYTES_MAX : HELD_BYTES_MAX;
+    const mustPause = stall !== 0 && this.reader.bufferedBytes > bytesMax;
+    if (mustPause === this.isReadPaused) return;
+    this.isReadPaused = mustPause;
+    if (mustPause) this.#connection.pause();
+    else this.#connection.resume();
   }
 }

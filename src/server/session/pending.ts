@@ -16,6 +16,7 @@ import { guardSpec } from '../../commands/once/once.ts';
 import { execAbortBecause } from '../../resp/errors.ts';
 import { EncodedReply, errorOf, NULL_ARRAY } from '../../resp/reply.ts';
 import type { Protocol, Reply } from '../../resp/reply.ts';
+import type { Admitted, Tally } from '../admission/admission.ts';
 import type { CommandEntry } from '../command-entry.ts';
 import { partitionsForCommand } from '../own-slots.ts';
 import type { SessionState } from './session-state.ts';
@@ -66,7 +67,7 @@ export class Mark extends ReplySlot {
 }
 
 /** A command whose reply comes from the cluster. */
-export abstract class ClusterSlot extends ReplySlot implements Work {
+export abstract class ClusterSlot extends ReplySlot implements Work, Admitted {
   readonly entry: CommandEntry;
   /** The whole request; argv[0] is the name as the client wrote it. */
   readonly argv: readonly Buffer[];
@@ -79,6 +80,7 @@ export abstract class ClusterSlot extends ReplySlot implements Work {
   readonly isBarrier: boolean;
   readonly isNoTouch: boolean;
   readonly asOf: Timestamp;
+  tally: Tally | null = null;
 
   constructor(session: SlotSession, entry: CommandEntry, argv: readonly Buffer[], waitMs: number, heldBytes = 0) {
     super(session);

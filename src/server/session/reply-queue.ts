@@ -17,6 +17,11 @@ export class ReplyQueue {
     return this.#head === null;
   }
 
+  /** Slot of the oldest request that is not answered. */
+  get first(): ReplySlot | null {
+    return this.#head;
+  }
+
   /** Slot of the latest request that is not answered. */
   get last(): ReplySlot | null {
     return this.#tail;

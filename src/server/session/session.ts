@@ -21,6 +21,7 @@ import { EncodedReply, type Protocol, type Reply, bulkBytes } from '../../resp/r
 import { EPHEMERAL_DATABASE } from '../../values/value.ts';
 import { ProtocolError, RequestReader } from '../../resp/requests.ts';
 import type { Allowance } from '../access/allowance.ts';
+import type { Applicant } from '../admission/admission.ts';
 import { type CommandEntry, ENTRY } from '../command-entry.ts';
 import type { ServerContext } from '../context.ts';
 import {
@@ -29,7 +30,6 @@ import {
   EARLY_FLUSH_BYTES,
   LINGER_MS,
   OUTPUT_UNAUTHENTICATED_BYTES,
-  TICK_ANSWER_BYTES,
 } from '../limits.ts';
 import { coversKey } from '../own-slots.ts';
 import { ClientInput } from './client-input.ts';
@@ -60,7 +60,7 @@ export interface SessionServer extends ServerContext {
   };
 }
 
-export class Session extends SessionState implements ConnectionHandler {
+export class Session extends SessionState implements ConnectionHandler, Applicant {
   readonly id: number;
   readonly connectedAtMs: number;
   /** Monotonic ms when the bytes being handled arrived, or the session resumed. */
@@ -176,6 +176,15 @@ export class Session extends SessionState implements ConnectionHandler {
     return this.#pending.count;
   }
 
+  get pendingSinceMs(): number {
+    const { first } = this.#replies;
+    return first instanceof ClusterSlot ? first.startedMs : Number.POSITIVE_INFINITY;
+  }
+
+  get hasOnlyOneRequest(): boolean {
+    return this.#replies.isEmpty && this.inputBytes === 0;
+  }
+
   get hasUnanswered(): boolean {
     return !this.#replies.isEmpty;
   }
@@ -286,6 +295,7 @@ export class Session extends SessionState implements ConnectionHandler {
   answerRead(reply: Reply): number {
     if (!this.#replies.isEmpty) return this.answer(reply);
     const bytes = this.#write(reply);
+    this.#tickBytes += ANSWER_BYTES_MIN;
     this.#answered(1, bytes);
     return bytes;
   }
@@ -300,7 +310,7 @@ export class Session extends SessionState implements ConnectionHandler {
 
   #countAnswer(bytes: number): void {
     this.#tickBytes += bytes + ANSWER_BYTES_MIN;
-    if (this.#tickBytes <= TICK_ANSWER_BYTES) return;
+    if (!this.context.tickQueue.isShareUsed(this.#tickBytes)) return;
     this.#stall |= STALL.tick;
     this.context.tickQueue.mark(this);
   }
@@ -314,7 +324,9 @@ export class Session extends SessionState implements ConnectionHandler {
   appendWork(slot: ClusterSlot): void {
     this.append(slot);
     if (!this.#pending.add(slot, this.context.clientMemory.windowShift)) this.#stall |= STALL.pending;
+    // The time for which a command blocks says nothing about the load.
     if (slot.isBarrier) this.#stall |= STALL.barrier;
+    else this.context.admission.started(slot);
   }
 
   /**
@@ -346,7 +358,9 @@ export class Session extends SessionState implements ConnectionHandler {
   /** Called by the cluster through the work, exactly once; never throws. */
   completed(slot: ClusterSlot, reply: Reply): void {
     try {
-      this.#pending.remove(slot, this.#server.dispatcher.record(slot, reply));
+      const tookMs = this.#server.dispatcher.record(slot, reply);
+      this.#pending.remove(slot, tookMs);
+      this.context.admission.answered(slot, tookMs);
       if (slot.isBarrier) this.unstall(STALL.barrier);
       this.#server.dispatcher.recordSizes(slot, reply, this.settle(slot, reply));
       if (slot.isBarrier) for (const reached of this.#behindBlocked.splice(0)) this.afterReplies(reached);
@@ -455,6 +469,11 @@ export class Session extends SessionState implements ConnectionHandler {
     this.unstall(STALL.rate);
   }
 
+  takeTurn(): void {
+    this.#stall &= ~STALL.admission;
+    if (this.endOfTick()) this.context.tickQueue.mark(this);
+  }
+
   tokenArrived(): void {
     this.unstall(STALL.rate);
   }
@@ -539,6 +558,8 @@ export class Session extends SessionState implements ConnectionHandler {
       this.#feed(null);
     }
     this.#flush();
+    // A client that does not read may still be writing its pipeline.
+    if (this.#input.isReadPaused && this.#stall !== 0) this.#input.adjustReading(this.#stall);
     // The client may have read the refusal before it sends anything more.
     if ((this.gate & GATE.unbegun) !== 0 && this.#input.isEmpty) {
       this.setUnbegun(null);
@@ -567,7 +588,7 @@ export class Session extends SessionState implements ConnectionHandler {
       this.#isFeeding = false;
     }
     if (this.#isClosed) return;
-    this.#input.adjustReading(this.#stall !== 0);
+    this.#input.adjustReading(this.#stall);
     this.tellMemory();
   }
 
@@ -623,7 +644,7 @@ export class Session extends SessionState implements ConnectionHandler {
     const output = this.#output.buffer;
     this.#pending.window.answered(count, bytes);
     this.#tickBytes += bytes;
-    if (this.#tickBytes > TICK_ANSWER_BYTES) this.#stall |= STALL.tick;
+    if (this.context.tickQueue.isShareUsed(this.#tickBytes)) this.#stall |= STALL.tick;
     if (output.byteLength > EARLY_FLUSH_BYTES) this.#flush();
     else if (output.byteLength > this.context.clientMemory.outputStallBytes) this.#stall |= STALL.output;
     this.context.tickQueue.mark(this);
@@ -659,7 +680,12 @@ export class Session extends SessionState implements ConnectionHandler {
     this.#isClosed = true;
     this.#isEnding = true;
     const { context } = this;
-    for (const slot of this.#replies.clear()) if (slot instanceof ClusterSlot) context.cluster.cancel(slot);
+    context.admission.forget(this);
+    for (const slot of this.#replies.clear()) {
+      if (!(slot instanceof ClusterSlot)) continue;
+      context.admission.ended(slot);
+      context.cluster.cancel(slot);
+    }
     for (const work of this.#sideWorks) context.cluster.cancel(work);
     this.openTransaction?.rollback();
     this.setOpenTransaction(null);

@@ -18,4 +18,9 @@ export const STALL = {
   thawing: 128,
   /** Its command needs the next version of the cluster, which is about to begin. */
   version: 256,
+  /** The node has as many requests in flight as it may (admission/admission.ts). */
+  admission: 512,
 } as const;
+
+/** The reasons that only slow a client down. They end soon, whatever the client does. */
+export const PACING = STALL.pending | STALL.earlier | STALL.tick | STALL.admission;

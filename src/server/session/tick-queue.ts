@@ -5,6 +5,7 @@
  */
 import type { Timers } from '../../base/platform.ts';
 import { ReplyBuffer } from '../../resp/encode.ts';
+import { TICK_ANSWER_BYTES, TICK_ANSWER_BYTES_MIN } from '../limits.ts';
 
 export interface TickMember {
   /** Owned by the TickQueue. */
@@ -20,7 +21,8 @@ export class TickQueue {
   readonly #timers: Timers;
   #marked: TickMember[] = [];
   #isScheduled = false;
-  #isRunning = false;
+  /** The number of members that are being called; 0 between the ends of ticks. */
+  #runningCount = 0;
   readonly #spareBuffers: ReplyBuffer[] = [];
   readonly #run: () => void;
 
@@ -39,7 +41,13 @@ export class TickQueue {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
     // Writes commit at the end of a tick, and their replies should not wait for the requests of the next one.
-    this.#timers.endOfTick(this.#run, !this.#isRunning);
+    this.#timers.endOfTick(this.#run, this.#runningCount === 0);
+  }
+
+  /** True if a session with this many bytes of replies has had its share of the tick. */
+  isShareUsed(bytes: number): boolean {
+    if (bytes <= TICK_ANSWER_BYTES_MIN) return false;
+    return bytes * Math.max(1, this.#marked.length, this.#runningCount) > TICK_ANSWER_BYTES;
   }
 
   /** Sessions hold a buffer only between their first reply of a tick and its end, so idle ones cost none. */
@@ -56,13 +64,13 @@ export class TickQueue {
     const members = this.#marked;
     this.#marked = [];
     this.#isScheduled = false;
-    this.#isRunning = true;
+    this.#runningCount = members.length;
     for (const member of members) {
       // Stays marked until the call returns: marks that it sets on itself belong to this run.
       const wantsAnother = member.endOfTick();
       member.isMarked = false;
       if (wantsAnother) this.mark(member);
     }
-    this.#isRunning = false;
+    this.#runningCount = 0;
   }
 }

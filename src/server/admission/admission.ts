@@ -1,0 +1,246 @@
+/**
+ * Admission control: decides when a client's request may enter the cluster.
+ *
+ * Problem. Clients can send far more than the cluster can do. If all of it is started, it queues in front of heartbeats
+ * and renewals, and times out after it has cost its work.
+ *
+ * Idea. The node keeps only as many requests in flight as are answered quickly (flight-limit.ts). The others stay in
+ * their sockets, where they cost nothing and have no deadline, and their clients take turns (waiting-clients.ts). All
+ * queues within the cluster are then short, whatever the load.
+ *
+ * A request may also be slow because it waits for a locked key or for a leader. It must not keep other clients out, so
+ * it is *overdue* after one or two periods, and then holds back only clients that have overdue requests themselves.
+ *
+ * Hot path (bench: compat/bench, SET): while nobody waits, a request costs a few comparisons and no allocation.
+ */
+import { Alarm } from '../../base/alarm.ts';
+import type { Clock, Timers } from '../../base/platform.ts';
+import type { Cluster } from '../../cluster/api.ts';
+import type { TickMember, TickQueue } from '../session/tick-queue.ts';
+import { FlightLimit, LIMIT_MIN } from './flight-limit.ts';
+import { WaitingClients } from './waiting-clients.ts';
+
+/** A request weighs 1, and 1 more for each of these bytes. Leaders queue longer writes apart from the others. */
+const BYTES_PER_WEIGHT = 4096;
+const WEIGHT_MAX = 16;
+/** The length of a period, in target latencies. */
+const PERIOD_TARGETS = 10;
+/** The most weight in one turn. Longer turns would save few system calls. */
+const TURN_MAX = 64;
+/** Turns are short enough for all waiting clients to get one within this number of periods. */
+const ROUND_PERIODS = 2;
+
+/** `later`: the client gets a call of `takeTurn`. `afterReplies`: it asks again when its requests are answered. */
+export type Verdict = 'now' | 'later' | 'afterReplies' | 'refused';
+
+export interface Applicant {
+  readonly user: object;
+  /** Monotonic ms at which its oldest unanswered request was admitted; Infinity if it has none. */
+  readonly pendingSinceMs: number;
+  /** True if it has sent nothing but the request that waits. */
+  readonly hasOnlyOneRequest: boolean;
+  /** Dispatches its requests until one has to wait. */
+  takeTurn(): void;
+}
+
+/** The weight of some requests in flight. */
+export interface Tally {
+  weight: number;
+}
+
+export interface Admitted {
+  readonly bytes: number;
+  /** Where it is counted; null if nowhere. */
+  tally: Tally | null;
+}
+
+export interface AdmissionHost {
+  readonly platform: { readonly clock: Clock; readonly timers: Timers };
+  readonly tickQueue: Pick<TickQueue, 'mark'>;
+  readonly cluster: Pick<Cluster, 'isReady' | 'measureBaseLatency'>;
+  readonly live: { readonly commandTimeoutMs: number };
+}
+
+export class Admission implements TickMember {
+  isMarked = false;
+  readonly limit = new FlightLimit();
+  /** How often a request had to wait, and how often one was refused. */
+  delayedCount = 0;
+  refusedCount = 0;
+  readonly #host: AdmissionHost;
+  readonly #alarm: Alarm;
+  readonly #waiting = new WaitingClients<Applicant>(TURN_MAX);
+  #period = new Period(0);
+  #lastPeriod = new Period(0);
+  /** Renewals and releases that have passed the waiting clients. */
+  readonly #urgent: Tally = { weight: 0 };
+  /** Where the request that was admitted last is to be counted. */
+  #nextTally: Tally = this.#period;
+  /** All requests in flight, including overdue ones. */
+  #totalWeight = 0;
+  #hasLeaders = true;
+  #turn: Turn | null = null;
+
+  constructor(host: AdmissionHost) {
+    this.#host = host;
+    this.#alarm = new Alarm(host.platform, { gapMs: 0, ring: () => host.tickQueue.mark(this) });
+  }
+
+  get waitingCount(): number {
+    return this.#waiting.count;
+  }
+
+  /** True if any request may start. Otherwise the caller must `ask`. */
+  hasRoom(nowMs: number): boolean {
+    if (nowMs >= this.#periodEndMs) this.#beginPeriod(nowMs);
+    this.#nextTally = this.#period;
+    return this.#totalWeight < this.limit.weight && this.#waiting.count === 0 && this.#turn === null;
+  }
+
+  /** `isUrgent`: the request renews or releases a lock. */
+  ask(client: Applicant, isUrgent: boolean): Verdict {
+    const turn = this.#turn?.client === client ? this.#turn : null;
+    if (turn?.isRefusal === true) {
+      this.#turn = null;
+      this.refusedCount++;
+      return 'refused';
+    }
+    // A pipeline of such requests must not take the reserve from the other holders.
+    if (isUrgent && this.#urgent.weight < (client.pendingSinceMs === Infinity ? LIMIT_MIN : LIMIT_MIN / 2)) {
+      this.#nextTally = this.#urgent;
+      return 'now';
+    }
+    const isOverdue = client.pendingSinceMs < this.#lastPeriod.startMs;
+    // Without a leader, requests are slow whatever the load is, and their clients should get their errors soon.
+    if (isOverdue && this.#hasLeaders && this.#totalWeight - this.#recentWeight >= LIMIT_MIN) return 'afterReplies';
+    if (turn !== null && (turn.weight === 0 || (turn.weight < turn.weightMax && this.#room > 0))) {
+      turn.weight++;
+      return 'now';
+    }
+    if (turn === null) this.delayedCount++;
+    this.#waiting.add(client, this.#host.platform.clock.monotonicMs());
+    this.#host.tickQueue.mark(this);
+    return 'later';
+  }
+
+  /** The request that was admitted last has gone to the cluster. */
+  started(request: Admitted): void {
+    const weight = weightOf(request);
+    request.tally = this.#nextTally;
+    request.tally.weight += weight;
+    this.#totalWeight += weight;
+    this.#period.peakWeight = Math.max(this.#period.peakWeight, this.#recentWeight);
+    if (this.#turn !== null) this.#turn.weight += weight - 1;
+  }
+
+  answered(request: Admitted, latencyMs: number): void {
+    if (request.tally === null) return;
+    const weight = weightOf(request);
+    this.#period.answeredWeight += weight;
+    this.limit.answered(weight, latencyMs, this.limit.weight < 2 * this.#peakWeight);
+    this.ended(request);
+  }
+
+  /** The request was answered or cancelled. */
+  ended(request: Admitted): void {
+    if (request.tally === null) return;
+    const weight = weightOf(request);
+    request.tally.weight -= weight;
+    request.tally = null;
+    this.#totalWeight -= weight;
+    if (this.#waiting.count > 0) this.#host.tickQueue.mark(this);
+  }
+
+  /** The client's connection has ended. */
+  forget(client: Applicant): void {
+    this.#waiting.delete(client);
+    if (this.#waiting.count === 0) this.#alarm.cancel();
+  }
+
+  /** Gives out turns while there is room. */
+  endOfTick(): boolean {
+    const { platform, live } = this.#host;
+    const nowMs = platform.clock.monotonicMs();
+    if (nowMs >= this.#periodEndMs) this.#beginPeriod(nowMs);
+    for (const client of this.#waiting.olderThan(nowMs - live.commandTimeoutMs)) this.#giveTurn(client, true);
+    // Reads that are answered at once take no room, so the room alone would not end this tick.
+    for (let left = this.limit.weight; left > 0; ) {
+      const client = this.#waiting.first;
+      if (client === undefined) return false;
+      // Pipelines fill the limit, and a quiet client should not have to wait for one of their replies.
+      if (this.#room + (client.hasOnlyOneRequest ? LIMIT_MIN / 2 : 0) <= 0) {
+        this.#alarm.at(this.#periodEndMs);
+        return false;
+      }
+      left -= this.#giveTurn(client, false);
+    }
+    return this.#waiting.count > 0;
+  }
+
+  /** Returns the weight that the client has started. */
+  #giveTurn(client: Applicant, isRefusal: boolean): number {
+    const answered = Math.max(this.#period.answeredWeight, this.#lastPeriod.answeredWeight);
+    const weightMax = Math.min(TURN_MAX, (ROUND_PERIODS * answered) / this.#waiting.count);
+    const turn = { client, isRefusal, weight: 0, weightMax };
+    this.#turn = turn;
+    this.#waiting.serve(client, () => {
+      client.takeTurn();
+      return turn.weight;
+    });
+    this.#turn = null;
+    return turn.weight;
+  }
+
+  /** The requests in flight that are neither overdue nor urgent. */
+  get #recentWeight(): number {
+    return this.#period.weight + this.#lastPeriod.weight;
+  }
+
+  get #room(): number {
+    return this.limit.weight - this.#recentWeight;
+  }
+
+  get #peakWeight(): number {
+    return Math.max(this.#period.peakWeight, this.#lastPeriod.peakWeight);
+  }
+
+  get #periodEndMs(): number {
+    return this.#period.startMs + PERIOD_TARGETS * this.limit.targetMs;
+  }
+
+  #beginPeriod(nowMs: number): void {
+    const { cluster, live } = this.#host;
+    this.limit.lowerTo(2 * this.#peakWeight);
+    if (Math.max(this.#period.peakWeight, this.#totalWeight) >= LIMIT_MIN) {
+      this.#hasLeaders = cluster.isReady;
+      this.limit.setBaseLatency(cluster.measureBaseLatency(), live.commandTimeoutMs / PERIOD_TARGETS);
+    }
+    this.#lastPeriod = this.#period;
+    this.#period = new Period(nowMs);
+  }
+}
+
+interface Turn {
+  readonly client: Applicant;
+  /** The client has waited for too long, and its request gets an error. */
+  readonly isRefusal: boolean;
+  readonly weightMax: number;
+  weight: number;
+}
+
+/** As a tally, it counts the requests that were admitted within it. */
+class Period implements Tally {
+  readonly startMs: number;
+  weight = 0;
+  answeredWeight = 0;
+  /** The most that was in flight at once, without overdue requests. */
+  peakWeight = 0;
+
+  constructor(startMs: number) {
+    this.startMs = startMs;
+  }
+}
+
+function weightOf({ bytes }: Admitted): number {
+  return bytes < BYTES_PER_WEIGHT ? 1 : Math.min(WEIGHT_MAX, 1 + Math.floor(bytes / BYTES_PER_WEIGHT));
+}

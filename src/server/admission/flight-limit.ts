@@ -1,0 +1,41 @@
+/**
+ * The weight of the requests that a node may have in flight. It follows their latency, as the window of FAST TCP does:
+ * it grows while they are answered faster than the target, and shrinks while they are slower. The latency includes every
+ * queue on the way, so the pressure of a leader reaches the entry nodes without a message of its own.
+ *
+ * Hot path (bench: compat/bench/overload.ts): `answered` runs once per request.
+ */
+
+/** A node always admits this much, so that requests which are slow by nature can still share a commit. */
+export const LIMIT_MIN = 128;
+const LIMIT_MAX = 16_384;
+const TARGET_MIN_MS = 20;
+/** A write through a follower needs two round trips and a sync, and may wait for the batch before it. */
+const BASE_LATENCIES = 4;
+/** The share of the distance to the ideal limit that one round trip covers. */
+const GAIN = 0.5;
+/** Added in each round trip. All nodes shrink by one factor, so this lets their limits converge to equal shares. */
+const INCREASE = 16;
+
+export class FlightLimit {
+  weight = LIMIT_MIN;
+  targetMs = TARGET_MIN_MS;
+
+  /** A limit that is hardly used does not grow, because it has proved nothing. */
+  answered(weight: number, latencyMs: number, isUsed: boolean): void {
+    const speed = 2 * latencyMs <= this.targetMs ? 2 : this.targetMs / latencyMs;
+    const change = weight * (GAIN * (speed - 1) + INCREASE / this.weight);
+    if (change > 0 && !isUsed) return;
+    this.weight = Math.min(LIMIT_MAX, Math.max(LIMIT_MIN, this.weight + change));
+  }
+
+  /** A limit that was not used for a while may be too high for the next kind of requests. */
+  lowerTo(weight: number): void {
+    this.weight = Math.max(LIMIT_MIN, Math.min(this.weight, weight));
+  }
+
+  /** Distant nodes and slow disks make requests slow without a queue, and fewer requests would not make them faster. */
+  setBaseLatency(baseMs: number, targetMaxMs: number): void {
+    this.targetMs = Math.max(TARGET_MIN_MS, Math.min(targetMaxMs, BASE_LATENCIES * baseMs));
+  }
+}

@@ -1,0 +1,22 @@
+/** Says which requests wait for admission, and which of them go first. */
+import { leaseVerbOf } from '../../commands/locks/keepalive.ts';
+import type { SettingValues } from '../../config/settings.ts';
+import { tryAgain } from '../../resp/errors.ts';
+import { type CommandEntry, ENTRY } from '../command-entry.ts';
+import { GATE } from '../session/session-state.ts';
+
+export const OVERLOADED = tryAgain('the cluster is overloaded; nothing was applied');
+
+/**
+ * The commands that the node answers itself never wait, so an operator can examine an overloaded node. Neither do those
+ * within KAHUNA.TX, because admitted requests may be waiting for its locks. `gate`: the session's bits of GATE.
+ */
+export function needsAdmission({ data, bits }: CommandEntry, gate: number): boolean {
+  if ((gate & (GATE.unauthenticated | GATE.open)) !== 0) return false;
+  if ((gate & GATE.multi) !== 0) return (bits & ENTRY.exec) !== 0;
+  return data !== null || (bits & (ENTRY.wraps | ENTRY.publishing)) !== 0;
+}
+
+export function isUrgent(entry: CommandEntry, argv: readonly Buffer[], settings: SettingValues): boolean {
+  return leaseVerbOf(entry.spec.name)?.endsWith('ACQUIRE') === false;
+}

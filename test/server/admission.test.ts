@@ -1,0 +1,123 @@
+/** Admission control, over a cluster that answers a fixed number of requests in each millisecond of virtual time. */
+import { strict as assert } from 'node:assert';
+import { LIMIT_MIN } from '../../src/server/admission/flight-limit.ts';
+import { type Client, createWorld, encode, type World } from './harness.ts';
+
+const PER_MS = 10;
+
+describe('admission control', () => {
+  let world: World;
+
+  beforeEach(async () => {
+    world = await createWorld();
+    world.cluster.isHolding = true;
+  });
+
+  /** Answers in order of arrival, but no request before `baseMs`, and none for the key `stuck`. */
+  async function serve(forMs: number, baseMs = 0): Promise<{ count: number; slowestMs: number }> {
+    const { cluster, time } = world;
+    const result = { count: 0, slowestMs: 0 };
+    for (let ms = 0; ms < forMs; ms++) {
+      await time.pass(1);
+      for (let i = 0; i < PER_MS; i++) {
+        const at = cluster.held.findIndex(({ work }) => work.argv[1].length !== 'stuck'.length);
+        const ageMs = time.monotonicMs() - (cluster.held[at]?.work.startedMs ?? Number.POSITIVE_INFINITY);
+        if (ageMs < baseMs) break;
+        cluster.release([at]);
+        result.count++;
+        result.slowestMs = Math.max(result.slowestMs, ageMs);
+      }
+    }
+    await time.settle();
+    return result;
+  }
+
+  async function flood(connections: number, depth: number, key = 'n', login = ''): Promise<Client[]> {
+    const clients: Client[] = [];
+    for (let i = 0; i < connections; i++) clients.push(await world.connect());
+    for (const client of clients) await client.raw(login + encode(['INCR', key]).repeat(depth));
+    return clients;
+  }
+
+  const answersOf = (clients: readonly Client[]): number =>
+    clients.reduce((sum, { received }) => sum + received.split(':').length - 1, 0);
+
+  it('keeps the cluster busy and its queue short, and gives a flood no error', async () => {
+    const clients = await flood(20, 300);
+    const { slowestMs } = await serve(6_000 / PER_MS + 2);
+    assert.equal(answersOf(clients), 6_000);
+    assert.ok(slowestMs < 50, `${slowestMs} ms`);
+  });
+
+  it('leaves the rest of a pipeline in its socket', async () => {
+    const client = await world.connect();
+    for (let i = 0; i < 500; i++) await client.raw(encode(['SET', 'k', 'v'.repeat(8_000)]));
+    assert.ok(world.server.context.clientMemory.heldBytes < 1_000_000);
+    await serve(60);
+    assert.equal(client.take(), '+OK\r\n'.repeat(500));
+  });
+
+  it('starts the deadline of a request when it is admitted', async () => {
+    await flood(1, 2_000);
+    await serve(100);
+    assert.equal(world.cluster.held.at(-1).work.deadlineMs, world.time.monotonicMs() + 5_000);
+  });
+
+  it('lets a quiet client pass the pipelines that wait', async () => {
+    await flood(40, 500);
+    await serve(300);
+    const quiet = await world.connect();
+    for (let i = 1; i <= 3; i++) {
+      await quiet.send('INCR own');
+      await serve(40);
+      assert.equal(quiet.take(), `:${i}\r\n`);
+    }
+  });
+
+  it('shares the cluster by user, and then by connection', async () => {
+    await (await world.connect()).send('ACL SETUSER other on >pw ~* +@all');
+    const many = await flood(10, 1_000);
+    const one = await flood(1, 5_000, 'n', 'AUTH other pw\r\n');
+    await serve(600);
+    assert.ok(Math.abs(answersOf(one) - 3_000) < 300, `${answersOf(one)}`);
+    for (const client of many) assert.ok(Math.abs(answersOf([client]) - 300) < 150, `${answersOf([client])}`);
+  });
+
+  it('is not filled for good by requests that wait for something else', async () => {
+    await flood(2, 5_000, 'stuck');
+    const others = await flood(2, 2_000);
+    await serve(1_500);
+    assert.equal(answersOf(others), 4_000);
+    assert.ok(world.cluster.held.length < 10 * LIMIT_MIN, `${world.cluster.held.length}`);
+  });
+
+  it('does not take the distance between nodes for a queue', async () => {
+    world.cluster.baseLatencyMs = 30;
+    await flood(1, 12_000);
+    await serve(800, 60);
+    assert.equal((await serve(120, 60)).count, 120 * PER_MS);
+  });
+
+  it('answers the commands of the node itself at once', async () => {
+    await flood(3 * LIMIT_MIN, 1);
+    assert.equal(await (await world.connect()).send('PING'), '+PONG\r\n');
+  });
+
+  it('refuses a request that has waited for a command timeout, and does not apply it', async () => {
+    world.settings.set([['command-timeout', '100']]);
+    await flood(2 * LIMIT_MIN, 1);
+    const client = await world.connect();
+    await client.send('INCR own');
+    await world.time.pass(250);
+    assert.match(client.take(), /^-TRYAGAIN the cluster is overloaded/);
+    await serve(30);
+    world.cluster.isHolding = false;
+    assert.equal(await client.send('INCR own'), ':1\r\n');
+  });
+
+  it('gives the room of a client that has left to the others', async () => {
+    const [gone] = await flood(2, 1_000);
+    await (await world.connect()).send(`CLIENT KILL ${gone.address}`);
+    assert.equal(world.cluster.submitted, 2 * LIMIT_MIN);
+  });
+});
