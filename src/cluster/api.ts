@@ -277,8 +277,7 @@ export interface Cluster {
   hasFeature(feature: Feature): boolean;
   /** False until this node knows the leader of every group. Requests are answered with LOADING until then. */
   readonly isReady: boolean;
-  /** The time of a round trip to a majority and of a sync without any queue, in ms. Each call takes a new sample. */
-  measureBaseLatency(): number;
+  readonly load: Load;
   /** This node has lost its disk, or is new, and does not vote yet in a group that counts on it. */
   readonly isRestoring: boolean;
   /** This node gives up its replicas, or has done so. */
@@ -410,4 +409,12 @@ export interface TextCatalog {
    * When it resolves with true, every connected node uses the new text. Rejects with ReplyError.
    */
   replace(revision: number, text: string): Promise<boolean>;
+}
+
+/** What admission control exchanges with the cluster. */
+export interface Load {
+  /** The time of a round trip between nodes and of a sync without any queue; 0 while it is unknown. */
+  readonly baseLatencyMs: number;
+  /** Called a few times a second while clients send requests. `isBusy`: some of them wait. */
+  report(isBusy: boolean): void;
 }

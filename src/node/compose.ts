@@ -2,6 +2,7 @@
  * Builds a node from its settings and a platform. This is the only place that connects the layers, for production and
  * for the simulator alike.
  */
+import { BackgroundPace } from '../base/background-pace.ts';
 import { mustExist } from '../base/assert.ts';
 import { KahunaError, messageOf } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
@@ -108,7 +109,8 @@ async function buildNode(options: NodeOptions): Promise<RunningNode> {
   }
   const check = { platform: amongNodes, log, topology, secret: values['cluster-secret'], known: versions };
   const startingVersion = await findStartingVersion(check, topology.list, directory);
-  const { raftLog, data } = await openStores(options, check, startingVersion, space);
+  const pace = new BackgroundPace(platform);
+  const { raftLog, data } = await openStores({ ...options, pace }, check, startingVersion, space);
   const place = { disk: platform.disk, timers: platform.timers, directory, log };
   // Without its replicas, the node is new to its cluster, whatever else the directory holds.
   const settingsRecord = raftLog.recovered.size === 0 ? new SettingsRecord(place) : await openSettingsRecord(place);
@@ -129,6 +131,7 @@ async function buildNode(options: NodeOptions): Promise<RunningNode> {
     raftLog,
     data,
     space,
+    pace,
     log,
     listen: listenAddressOf(values, topology),
     dataCommands: scripting.dataCommands,

@@ -1,4 +1,5 @@
 /** Opens what a node keeps in its data directory. */
+import type { BackgroundPace } from '../base/background-pace.ts';
 import { KahunaError, messageOf } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import type { Platform } from '../base/platform.ts';
@@ -63,7 +64,7 @@ export async function openDirectory(
 }
 
 export async function openStores(
-  options: StoreOptions,
+  options: StoreOptions & { readonly pace: BackgroundPace },
   check: BuildCheck,
   { known, current }: StartingVersion,
   space: DiskSpace,
@@ -105,6 +106,7 @@ export async function openStores(
     indexes: {
       definitions: INDEXES,
       timers: platform.timers,
+      pace: options.pace,
       journalBytesMax: options.indexJournalBytes ?? space.sizes.writeBufferBytes / JOURNALS_PER_WRITE_BUFFER,
       hasSpace: () => space.level === 'ok',
     },

@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { decode, encode } from '../../src/base/schema.ts';
 import { MESSAGES, type MessageSpec } from '../../src/cluster/message-table.ts';
 // Loads every module that defines a message.
+import '../../src/cluster/node/cluster-node.ts';
 import '../../src/cluster/node/node-components.ts';
 
 export const ALL_MESSAGES: readonly MessageSpec<unknown>[] = [...MESSAGES.values()];

@@ -3,6 +3,7 @@
  * connection may break at any time, and may carry any bytes. The Raft core is a double that records the offered
  * snapshots.
  */
+import { BackgroundPace } from '../../src/base/background-pace.ts';
 import { strict as assert } from 'node:assert';
 import { ByteWriter } from '../../src/base/bytes.ts';
 import { type Logger, silentLogger } from '../../src/base/log.ts';
@@ -107,6 +108,7 @@ class Bench {
     const addressee = (group: number): Replica | undefined => replicas.get(group);
     const engine = { replicas, durable, addressee, storageOf: () => durable } as unknown as Engine;
     this.snapshotSender = new SnapshotSender({
+      pace: new BackgroundPace(platform),
       platform,
       engine,
       dataDirectory: '/d',

@@ -233,11 +233,7 @@ export class MemoryCluster implements Cluster {
     return this.replicaStatus().reduce((sum, { residentBytes }) => sum + residentBytes, 0);
   }
 
-  baseLatencyMs = 0;
-
-  measureBaseLatency(): number {
-    return this.baseLatencyMs;
-  }
+  readonly load = { baseLatencyMs: 0, report: (): void => undefined };
 
   submit(work: Work): void {
     this.submitted++;

@@ -55,6 +55,21 @@ describe('the scheduler', () => {
     assert.deepEqual([started, scheduler.isUsedUp], [[1, 3, 4], false]);
   });
 
+  for (const isPausing of [false, true]) {
+    it(`starts urgent requests first, but does not starve the others${isPausing ? ', even if each one pauses' : ''}`, () => {
+      for (const counter of [1, 2, 3, 4]) scheduler.defer({ counter, state: 'deferred' } as Job, counter > 2);
+      const started: number[] = [];
+      while (started.length < 4) {
+        scheduler.nextSlice(({ counter }) => {
+          started.push(counter);
+          nowMs += SLICE_MS;
+          return !isPausing;
+        });
+      }
+      assert.deepEqual(started, [3, 1, 4, 2]);
+    });
+  }
+
   it('ends the slice of requests early only while changes wait in the batch', () => {
     scheduler.spend(WRITE_SLICE_MS);
     assert.equal(scheduler.isUsedUp, false);

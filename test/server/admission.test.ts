@@ -74,6 +74,21 @@ describe('admission control', () => {
     }
   });
 
+  for (const [lockKeys, urgent, ordinary] of [
+    ['', 'PEXPIRE job 3000', 'INCR job'],
+    ['lock:*', 'DEL lock:1', 'PEXPIRE cached 3000'],
+  ]) {
+    it(`starts ${urgent} at once while other requests wait`, async () => {
+      world.settings.set([['lock-keys', lockKeys]]);
+      await flood(2 * LIMIT_MIN, 1);
+      const { submitted } = world.cluster;
+      await (await world.connect()).send(ordinary);
+      assert.equal(world.cluster.submitted, submitted);
+      await (await world.connect()).send(urgent);
+      assert.equal(world.cluster.submitted, submitted + 1);
+    });
+  }
+
   it('shares the cluster by user, and then by connection', async () => {
     await (await world.connect()).send('ACL SETUSER other on >pw ~* +@all');
     const many = await flood(10, 1_000);
@@ -88,11 +103,14 @@ describe('admission control', () => {
     const others = await flood(2, 2_000);
     await serve(1_500);
     assert.equal(answersOf(others), 4_000);
-    assert.ok(world.cluster.held.length < 10 * LIMIT_MIN, `${world.cluster.held.length}`);
+    const stuckCount = world.cluster.held.length;
+    assert.ok(stuckCount < 4_000, `${stuckCount}`);
+    await serve(1_000);
+    assert.equal(world.cluster.held.length, stuckCount);
   });
 
   it('does not take the distance between nodes for a queue', async () => {
-    world.cluster.baseLatencyMs = 30;
+    world.cluster.load.baseLatencyMs = 30;
     await flood(1, 12_000);
     await serve(800, 60);
     assert.equal((await serve(120, 60)).count, 120 * PER_MS);

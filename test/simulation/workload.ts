@@ -37,8 +37,6 @@ export class Actor {
   client: StageClient;
   /** Number of connections, from which each gets its own name. */
   #connections = 1;
-  /** Of the last request since the last pause. */
-  #latencyMs = 0;
 
   constructor(stage: Stage, name: string) {
     this.stage = stage;
@@ -137,7 +135,6 @@ export class Actor {
   }
 
   noted(request: Request, { client, startMs, endMs, outcome }: Operation): void {
-    this.#latencyMs = endMs - startMs;
     this.stage.ended({ client, request, startMs }, outcome);
     if (outcome.kind === 'unknown' && client === this.clientName) this.reconnect();
   }
@@ -146,8 +143,7 @@ export class Actor {
   async think(): Promise<boolean> {
     const { load, pacing } = this.stage;
     const thinkMs = Math.max(load.thinkMs, pacing?.thinkMs ?? 0);
-    await this.stage.sleep(-Math.log(1 - this.random.float()) * thinkMs + (pacing?.backOffMs(this.#latencyMs) ?? 0));
-    this.#latencyMs = 0;
+    await this.stage.sleep(-Math.log(1 - this.random.float()) * thinkMs);
     const { idleLeftMs = 0 } = this.stage;
     if (idleLeftMs > 0) await this.stage.sleep(idleLeftMs);
     return !this.stage.isStopping;

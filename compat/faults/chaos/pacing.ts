@@ -4,8 +4,7 @@
  * need several round trips each, so their queue alone would use up the command timeout, and no fault would be to blame.
  *
  * So clients pause for a multiple of the median latency. The nodes stay busy, but only a few requests wait at a time.
- * A client that has queued for long pauses longer, which shortens the queue of a hot key. A request that starves still
- * times out, because pauses lie only between requests.
+ * A request that starves still times out, because pauses lie only between requests.
  */
 import type { Timeline } from './timeline.ts';
 
@@ -15,9 +14,6 @@ const THINK_MAX_MS = 700;
 const THINK_LATENCIES = 12;
 /** Number of recent requests from which the median is taken. */
 const SAMPLE_COUNT = 100;
-/** A client whose request has taken longer than this adds twice the excess to its pause, up to a maximum; in ms. */
-const SLOW_MS = 500;
-const BACK_OFF_MAX_MS = 4_000;
 
 export class Pacing {
   readonly #timeline: Pick<Timeline, 'history'>;
@@ -35,10 +31,5 @@ export class Pacing {
       .sort((a, b) => a - b);
     const medianMs = latencies[latencies.length >> 1] ?? Number.POSITIVE_INFINITY;
     return Math.min(THINK_MAX_MS, THINK_LATENCIES * medianMs);
-  }
-
-  /** The further pause of a client after a request with this latency. */
-  backOffMs(latencyMs: number): number {
-    return Math.min(BACK_OFF_MAX_MS, 2 * Math.max(0, latencyMs - SLOW_MS));
   }
 }

@@ -2,6 +2,7 @@
  * This folder builds the cluster layer of a node. node/compose.ts runs its components through `NodeLifecycle`, and
  * gives the server `ClusterNode`, which presents them as cluster/api.ts describes.
  */
+import { LoadProbes } from '../members/load-probes.ts';
 import type { Slot, Timestamp } from '../../base/ids.ts';
 import type { Unblocking } from '../../partition/evaluate/job.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
@@ -38,6 +39,7 @@ export class ClusterNode implements Cluster {
   readonly functions: Cluster['functions'];
   readonly calls: Cluster['calls'];
   readonly holds: Cluster['holds'];
+  readonly load: LoadProbes;
   readonly backups: BackupRequests;
   readonly keyspaceStats: Cluster['keyspaceStats'];
   readonly transactionStats: Cluster['transactionStats'];
@@ -65,7 +67,8 @@ export class ClusterNode implements Cluster {
     this.functions = components.metadata.functions;
     this.calls = components.calls;
     this.holds = components.holds;
-    this.backups = new BackupRequests(components.calls, options.topology);
+    this.backups = new BackupRequests(components.calls, options.topology, options.pace);
+    this.load = new LoadProbes(components.messenger, components.engine.syncs, options.pace);
     this.keyspaceStats = components.keyspaceStats;
     this.transactionStats = components.transactions.stats;
     this.scrub = components.scrub;
@@ -100,10 +103,6 @@ export class ClusterNode implements Cluster {
     return [this.#topology.metadata, ...this.#topology.partitions].every(
       ({ id }) => this.#components.routes.route(id).leader !== 0,
     );
-  }
-
-  measureBaseLatency(): number {
-    return 0;
   }
 
   get isRestoring(): boolean {

@@ -268,6 +268,7 @@ export class NodeComponents {
     const { peers } = this;
     this.progress = new WorkProgress({ clock, topology, transport, messenger, engine, routes });
     this.snapshotSender = new SnapshotSender({
+      pace: options.pace,
       platform,
       engine,
       dataDirectory,
@@ -367,6 +368,7 @@ export class NodeComponents {
       sendCopy: (replica, to) => this.snapshotSender.sendCopy(replica, to),
     });
     this.scrub = new Scrub({
+      pace: options.pace,
       node,
       platform,
       log,

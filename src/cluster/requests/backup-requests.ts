@@ -1,4 +1,5 @@
 /** Reads and loads backups at the leaders. The metadata group counts as one more slot, behind all others. */
+import type { BackgroundPace } from '../../base/background-pace.ts';
 import { KahunaError } from '../../base/errors.ts';
 import { timestampFromMs } from '../../base/hlc.ts';
 import { type GroupId, METADATA_GROUP, type Slot, type Timestamp } from '../../base/ids.ts';
@@ -20,10 +21,12 @@ import type { GroupCalls } from './group-calls.ts';
 export class BackupRequests implements Backups {
   readonly #calls: GroupCalls;
   readonly #topology: LiveTopology;
+  readonly #pace: BackgroundPace;
   /** No timestamp up to this one lies in the future. */
   #reached: Timestamp = 0;
 
-  constructor(calls: GroupCalls, topology: LiveTopology) {
+  constructor(calls: GroupCalls, topology: LiveTopology, pace: BackgroundPace) {
+    this.#pace = pace;
     this.#calls = calls;
     this.#topology = topology;
   }
@@ -66,7 +69,9 @@ export class BackupRequests implements Backups {
   }
 
   async #read<T>(slot: Slot, step: Step<T>, request: T): ReturnType<Backups['page']> {
-    const { next, entries } = await this.#calls.step(this.groupOf(slot), step, request, BACKUP_PAGE);
+    const { next, entries } = await this.#pace.run(() =>
+      this.#calls.step(this.groupOf(slot), step, request, BACKUP_PAGE),
+    );
     return { next: next === null ? '0' : Buffer.from(next).toString('base64url'), entries };
   }
 }

@@ -32,6 +32,8 @@ const NO_BYTES = new Uint8Array(0);
 const NOTHING: readonly Uint8Array[] = [];
 /** Separates the session orders of other nodes from each other and from those of this node. */
 const SESSION_ORDERS_PER_NODE = 2 ** 32;
+/** A request times out here first, because only the leader can tell its client that nothing was applied. */
+const ANSWER_MARGIN_MS = 250;
 
 class RemoteJob extends Job {
   readonly group: GroupId;
@@ -78,7 +80,7 @@ export class Forwarder implements JobOwner {
   /** A request arrived. Throws a coded error if it is malformed: the link is then closed. */
   received(from: NodeId, payload: Buffer, isOwned = false): void {
     const request = readRequest(payload, (name) => this.#host.commands.get(name), isOwned);
-    const { group, term, counter } = request;
+    const { group, term, counter, remainingMs } = request;
     if (request.unknownCommand !== null) {
       this.#refuseUnknown(from, request, request.unknownCommand);
       return;
@@ -89,7 +91,7 @@ export class Forwarder implements JobOwner {
         call: request.call,
         transaction: request.transaction,
         protocol: request.protocol,
-        deadlineMs: this.#host.clock.monotonicMs() + request.remainingMs,
+        deadlineMs: this.#host.clock.monotonicMs() + remainingMs - Math.min(ANSWER_MARGIN_MS, remainingMs / 10),
         sessionOrder: from * SESSION_ORDERS_PER_NODE + request.sessionOrder,
         node: from,
         epoch: this.#host.peers.bootEpochOf(from),

@@ -27,6 +27,7 @@
  * updated with each write (they make every write slower, to find faster what hardly ever happens); comparing as of a
  * past timestamp (each node collects versions at its own pace, and usually keeps none).
  */
+import type { BackgroundPace } from '../../base/background-pace.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { Clock, Random, TimerHandle, Timers } from '../../base/platform.ts';
 import type { ScrubReport } from '../status.ts';
@@ -56,10 +57,12 @@ export interface ScrubHost extends ScrubRoundsHost {
   readonly node: NodeId;
   readonly platform: { readonly clock: Clock; readonly timers: Timers; readonly random: Random };
   readonly messenger: Messenger;
+  readonly pace: BackgroundPace;
 }
 
 interface Comparison extends Findings {
   readonly startedMs: number;
+  readonly endStep: () => number;
   /** Replicas whose result is still awaited, including the leader's. */
   awaitedCount: number;
   cost: HashingCost;
@@ -158,6 +161,7 @@ export class Scrub {
       round,
       wanted,
       startedMs: this.#nowMs(),
+      endStep: this.#host.pace.beginStep(),
       awaitedCount: 1,
       missed: new Set(),
       found: new Map(),
@@ -193,7 +197,7 @@ export class Scrub {
     this.#lastCost = COMPARISON_COST_BYTES + readBytes + readCount * RECORD_COST_BYTES;
     this.#lastStartedMs = comparison.startedMs;
     this.#judge.judge(comparison);
-    this.#tickAfter(PAUSE_MS);
+    this.#tickAfter(Math.max(PAUSE_MS, comparison.endStep()));
   }
 
   #nowMs(): number {

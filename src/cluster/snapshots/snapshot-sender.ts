@@ -6,6 +6,7 @@
  * `snapshot-rate` allows.
  * The receiver answers once: installed or not. Then it gets the entries that were written meanwhile (backlog.ts).
  */
+import type { BackgroundPace } from '../../base/background-pace.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Platform } from '../../base/platform.ts';
@@ -50,6 +51,7 @@ const STREAMS_MAX = 16;
 
 export interface SnapshotSenderOptions {
   readonly platform: Platform;
+  readonly pace: BackgroundPace;
   readonly engine: Pick<Engine, 'storageOf'>;
   readonly dataDirectory: string;
   readonly log: Logger;
@@ -176,7 +178,7 @@ export class SnapshotSender {
       const stream = new SnapshotStream(channel, this.#options.platform);
       try {
         await stream.send(SNAPSHOT_HEADER, header);
-        const end = await sendRecords(stream, iterator, (bytes) => {
+        const end = await sendRecords(stream, iterator, this.#options.pace, (bytes) => {
           if (backlog !== null) backlog.snapshotBytes += bytes;
           return this.#throttle.pass(bytes);
         });
@@ -209,12 +211,13 @@ export class SnapshotSender {
 async function sendRecords(
   stream: SnapshotStream,
   iterator: RecordIterator,
+  pace: BackgroundPace,
   mayLeave: (bytes: number) => Promise<void>,
 ): Promise<SnapshotEnd> {
   let recordCount = 0;
   let chunkCount = 0;
   for (;;) {
-    const records = await iterator.next(RECORDS_PER_MESSAGE, BYTES_PER_MESSAGE);
+    const records = await pace.run(() => iterator.next(RECORDS_PER_MESSAGE, BYTES_PER_MESSAGE));
     if (records.length === 0 || stream.isAnswered) return { recordCount, chunkCount };
     for (const record of records) checkRawRecord(record, recordKeyLength(record.key));
     recordCount += records.length;

@@ -38,6 +38,11 @@ export function leaseVerbOf(command: string): LeaseVerb | null {
   return VERBS.get(command) ?? null;
 }
 
+/** True for EXTEND and RELEASE, which go before other requests. */
+export function isByHolder(command: string): boolean {
+  return leaseVerbOf(command)?.endsWith('ACQUIRE') === false;
+}
+
 export function asksKeepAlive(command: string, argv: readonly Buffer[]): boolean {
   return hasOption(argv, 'KEEPALIVE') && leaseVerbOf(command)?.endsWith('ACQUIRE') === true;
 }

@@ -7,6 +7,7 @@
 import { latin1Of } from '../../base/latin1.ts';
 import { decode } from '../../base/schema.ts';
 import { keyNamespace } from '../../commands/framework/key-indices.ts';
+import { isByHolder } from '../../commands/locks/keepalive.ts';
 import { isLockKey, lockKeysOf } from '../../commands/locks/lock-keys.ts';
 import { Lock } from '../../values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
@@ -54,6 +55,11 @@ export class Renewals implements WaitObserver {
 
   timedOut(job: Job): void {
     for (const name of this.renewedBy(job)) this.#view.leases.keep(name, this.#time.now());
+  }
+
+  /** True if the job appears to renew or release a lock. */
+  isUrgent(job: Job): boolean {
+    return isByHolder(job.call?.command.name ?? '') || this.renewedBy(job).length > 0;
   }
 
   left(job: Job): void {

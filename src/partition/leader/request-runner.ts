@@ -72,7 +72,7 @@ export class RequestRunner {
     if (evaluator.isOpen && this.#answerMeanwhile(job)) return;
     this.runReady();
     if (this.#isOver()) job.owner.retry(job);
-    else if (this.#isBusy()) waitTable.defer(job);
+    else if (this.#isBusy()) waitTable.defer(job, !waitTable.hasEarlier(job) && this.#parts.renewals.isUrgent(job));
     else this.#start(job);
     // If the answer is delayed, a new round must confirm it.
     job.supporter = 0;
@@ -184,8 +184,9 @@ export class RequestRunner {
 
   #takeUp(job: Job): void {
     if (job.isCancelled) this.#parts.waitTable.cancel(job);
-    else if (job.state === 'deferred' || job.state === 'released') this.#start(job);
-    else {
+    else if (job.state === 'deferred' || job.state === 'released') {
+      if (!this.#parts.waitTable.dropIfLate(job)) this.#start(job);
+    } else {
       job.enter('running');
       this.#evaluate(job);
     }

@@ -3,7 +3,8 @@
  * between any two time slices. In order of priority:
  *
  * 1. Ready requests, whose wait has ended. They run as soon as the present evaluation ends.
- * 2. New requests. They run as they arrive until the slice of this tick is used up. Later ones are deferred, in order.
+ * 2. New requests. They run as they arrive until the slice of this tick is used up. Later ones are deferred, in order,
+ *    except that renewals and releases of locks go first.
  * 3. Background tasks that a request waits for. They get one short slice in each tick, round-robin.
  * 4. Idle tasks, which nobody waits for. They get that slice if no other task wants it, and rest afterwards.
  *
@@ -39,10 +40,13 @@ export class Scheduler {
   readonly #time: Pick<LeaderTime, 'wakeAt'>;
   readonly #batch: Pick<Batch, 'isEmpty'>;
   readonly #ready = new Queue<Job>();
+  readonly #urgent = new Queue<Job>();
   readonly #deferred = new Queue<Job>();
   readonly #tasks: Record<TaskPriority, Task[]> = { background: [], idle: [] };
   /** Measured time of evaluations in this slice, in ms. */
   #usedMs = 0;
+  /** An urgent job has taken the whole last slice. */
+  #hasSkippedOthers = false;
   /** Monotonic ms until which idle tasks rest. */
   #restsUntilMs = 0;
 
@@ -73,7 +77,7 @@ export class Scheduler {
 
   /** True if a new request must be deferred: others are already, or the time is used up. */
   get isUsedUp(): boolean {
-    return this.#deferred.length !== 0 || this.#usedMs >= this.#sliceMs();
+    return this.#deferred.length + this.#urgent.length !== 0 || this.#usedMs >= this.#sliceMs();
   }
 
   #sliceMs(): number {
@@ -87,9 +91,10 @@ export class Scheduler {
   }
 
   /** False if too many requests are deferred. */
-  defer(job: Job): boolean {
-    if (this.#deferred.length >= PARKED_REQUESTS_MAX) return false;
-    this.#deferred.push(job);
+  defer(job: Job, isUrgent = false): boolean {
+    const queue = isUrgent ? this.#urgent : this.#deferred;
+    if (queue.length >= PARKED_REQUESTS_MAX) return false;
+    queue.push(job);
     this.#host.wake();
     return true;
   }
@@ -100,16 +105,29 @@ export class Scheduler {
    */
   nextSlice(start: (job: Job) => boolean): void {
     this.#usedMs = 0;
-    if (this.#deferred.length === 0) return;
+    if (!this.isUsedUp) return;
     const { clock } = this.#host;
     const startedMs = clock.monotonicMs();
-    for (let left = this.#deferred.length; left > 0; left--) {
-      const job = this.#deferred.shift();
-      if (job?.state !== 'deferred') continue;
-      if (!start(job) || clock.monotonicMs() - startedMs >= this.#sliceMs()) break;
-    }
+    // Each queue has its own time, so that urgent jobs cannot starve the others, even if all of them pause.
+    const [first, second] = this.#hasSkippedOthers ? [this.#deferred, this.#urgent] : [this.#urgent, this.#deferred];
+    const mayGoOn = this.#startFrom(first, start);
+    if (mayGoOn) this.#startFrom(second, start);
+    this.#hasSkippedOthers = !mayGoOn && first === this.#urgent;
     this.#usedMs = clock.monotonicMs() - startedMs;
     if (this.isUsedUp) this.#host.wake();
+  }
+
+  /** False if `start` has returned false. */
+  #startFrom(queue: Queue<Job>, start: (job: Job) => boolean): boolean {
+    const { clock } = this.#host;
+    const startedMs = clock.monotonicMs();
+    for (let left = queue.length; left > 0; left--) {
+      const job = queue.shift();
+      if (job?.state !== 'deferred') continue;
+      if (!start(job)) return false;
+      if (clock.monotonicMs() - startedMs >= this.#sliceMs()) break;
+    }
+    return true;
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -180,6 +198,7 @@ export class Scheduler {
 
   clear(): void {
     this.#ready.clear();
+    this.#urgent.clear();
     this.#deferred.clear();
     this.#tasks.background.length = 0;
     this.#tasks.idle.length = 0;

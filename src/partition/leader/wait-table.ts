@@ -17,6 +17,7 @@ import type { PendingAnswers } from './pending-answers.ts';
 import type { Scheduler } from './scheduler.ts';
 
 export const TOO_MANY_WAITING = 'too many requests are waiting';
+const TIMED_OUT = 'the request timed out in the queue';
 
 /** Holds something for jobs, such as pinned keys or positions in queues. */
 export interface JobHolder {
@@ -96,10 +97,10 @@ export class WaitTable {
   // Beginning a wait
 
   /** The job starts in a later slice, or is refused if too many do. */
-  defer(job: Job): void {
+  defer(job: Job, isUrgent = false): void {
     job.enter('deferred');
-    if (!this.#parts.scheduler.defer(job)) this.refuse(job, job.refusal(TOO_MANY_WAITING));
-    else this.#refuseIfLate(job, job.refusal('the request timed out in the queue'));
+    if (!this.#parts.scheduler.defer(job, isUrgent)) this.refuse(job, job.refusal(TOO_MANY_WAITING));
+    else this.#refuseIfLate(job, job.refusal(TIMED_OUT));
   }
 
   /** The job starts when the earlier requests of its session have left the table. */
@@ -188,6 +189,13 @@ export class WaitTable {
   timeOut(job: Job, error: ErrorReply): void {
     this.#parts.observer?.timedOut(job);
     this.refuse(job, error);
+  }
+
+  /** Refuses a request that has not been evaluated, if its deadline has passed. Its client has given up on it. */
+  dropIfLate(job: Job): boolean {
+    const isLate = Math.max(job.deadlineMs, this.#host.graceUntilMs) <= this.#host.clock.monotonicMs();
+    if (isLate) this.timeOut(job, job.refusal(TIMED_OUT));
+    return isLate;
   }
 
   /** The job's client is gone, so it gets no answer. An evaluation that has begun must end first. */

@@ -48,6 +48,10 @@ export class SyncTimer {
     return this.#pendingMs;
   }
 
+  get last(): SyncTime {
+    return { ...this.#last };
+  }
+
   /** True if the pending write, or the last one, has taken so long that nothing should wait for it without need. */
   get isLate(): boolean {
     return this.#pendingMs >= CHECK_MS || this.#last.atLeastMs >= CHECK_MS;

@@ -1,4 +1,5 @@
 /** Deletes the old versions of a store that are not kept any more (history-keeper.ts), in short rounds. */
+import type { BackgroundPace } from '../../base/background-pace.ts';
 import type { GroupId, LogIndex } from '../../base/ids.ts';
 import type { Platform } from '../../base/platform.ts';
 import { StoredDamage } from '../../storage/data/damage.ts';
@@ -25,6 +26,7 @@ interface CollectorOptions {
   readonly platform: Pick<Platform, 'clock' | 'process'>;
   readonly data: DataStore;
   readonly space?: DiskSpace;
+  readonly pace?: BackgroundPace;
   readonly wakeAt: (atMs: number) => void;
 }
 
@@ -110,10 +112,11 @@ export class VersionCollector {
     const floor = this.#history.collectFloor(times, isLow && space.lowForMs >= afterMs ? retentionMs : undefined);
     if (floor === null) return Number.POSITIVE_INFINITY;
     this.#isCollecting = true;
+    const endStep = isLow ? undefined : this.#options.pace?.beginStep();
     this.#options.data.collect(floor, COLLECT_STEPS_MAX).then(
       (isDone) => {
         this.#isCollecting = false;
-        if (!isDone) this.runAfter(0);
+        if (!isDone) this.runAfter(endStep?.() ?? 0);
         // Entries that were applied meanwhile have already set the next time.
         this.#options.wakeAt(this.#collectAtMs);
       },

@@ -57,7 +57,7 @@ export interface Admitted {
 export interface AdmissionHost {
   readonly platform: { readonly clock: Clock; readonly timers: Timers };
   readonly tickQueue: Pick<TickQueue, 'mark'>;
-  readonly cluster: Pick<Cluster, 'isReady' | 'measureBaseLatency'>;
+  readonly cluster: Pick<Cluster, 'isReady' | 'load'>;
   readonly live: { readonly commandTimeoutMs: number };
 }
 
@@ -211,9 +211,10 @@ export class Admission implements TickMember {
   #beginPeriod(nowMs: number): void {
     const { cluster, live } = this.#host;
     this.limit.lowerTo(2 * this.#peakWeight);
+    cluster.load.report(this.#waiting.count > 0);
     if (Math.max(this.#period.peakWeight, this.#totalWeight) >= LIMIT_MIN) {
       this.#hasLeaders = cluster.isReady;
-      this.limit.setBaseLatency(cluster.measureBaseLatency(), live.commandTimeoutMs / PERIOD_TARGETS);
+      this.limit.setBaseLatency(cluster.load.baseLatencyMs, live.commandTimeoutMs / PERIOD_TARGETS);
     }
     this.#lastPeriod = this.#period;
     this.#period = new Period(nowMs);

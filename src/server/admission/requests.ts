@@ -1,5 +1,7 @@
 /** Says which requests wait for admission, and which of them go first. */
-import { leaseVerbOf } from '../../commands/locks/keepalive.ts';
+import { keyNamesIfValid } from '../../commands/framework/key-indices.ts';
+import { lockKeysOf } from '../../commands/locks/lock-keys.ts';
+import { isByHolder } from '../../commands/locks/keepalive.ts';
 import type { SettingValues } from '../../config/settings.ts';
 import { tryAgain } from '../../resp/errors.ts';
 import { type CommandEntry, ENTRY } from '../command-entry.ts';
@@ -17,6 +19,19 @@ export function needsAdmission({ data, bits }: CommandEntry, gate: number): bool
   return data !== null || (bits & (ENTRY.wraps | ENTRY.publishing)) !== 0;
 }
 
-export function isUrgent(entry: CommandEntry, argv: readonly Buffer[], settings: SettingValues): boolean {
-  return leaseVerbOf(entry.spec.name)?.endsWith('ACQUIRE') === false;
+/** With these commands, libraries renew or release a lock. */
+const ON_LEASE = /^(P?EXPIRE(AT)?|DELEX|DELIFEQ)$/;
+/** No library needs more, and the keys of a longer request are not examined. */
+const ARGUMENTS_MAX = 32;
+
+/** True if the request appears to renew or release a lock. Only the leader knows which keys are held as locks. */
+export function isUrgent({ spec, data }: CommandEntry, argv: readonly Buffer[], settings: SettingValues): boolean {
+  if (isByHolder(spec.name)) return true;
+  const isLock = lockKeysOf(settings);
+  if (isLock === null) return ON_LEASE.test(spec.name);
+  return (
+    data?.isReadonly === false &&
+    argv.length <= ARGUMENTS_MAX &&
+    keyNamesIfValid(data, argv, 0).some(({ key }) => isLock(key))
+  );
 }

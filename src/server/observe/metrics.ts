@@ -123,6 +123,26 @@ const METRICS: readonly Metric[] = [
     read: ({ clients }) => clients.blockedCount(),
   },
   {
+    name: 'kahuna_admission_waiting_clients',
+    help: 'Clients whose next request waits for admission.',
+    read: ({ admission }) => admission.waitingCount,
+  },
+  {
+    name: 'kahuna_admission_limit',
+    help: 'Short requests that the node may have in flight.',
+    read: ({ admission }) => Math.round(admission.limit.weight),
+  },
+  {
+    name: 'kahuna_admission_delayed_total',
+    help: 'How often a client has begun to wait for admission.',
+    read: ({ admission }) => admission.delayedCount,
+  },
+  {
+    name: 'kahuna_admission_refused_total',
+    help: 'Requests that got TRYAGAIN because they were not admitted within command-timeout.',
+    read: ({ admission }) => admission.refusedCount,
+  },
+  {
     name: 'kahuna_connections_total',
     help: 'Client connections received, whether accepted or refused.',
     read: ({ stats }) => stats.connectionsReceived,

@@ -55,7 +55,7 @@ const waitAof = sessionCommand({
     const count = mustIntegerAt(argv, 2, MUST_BE_POSITIVE);
     if (count < 0) return fail(MUST_BE_POSITIVE);
     const timeoutMs = mustTimeout(session, argv, 3);
-    // The leader's own copy was synced before the write was acknowledged.
+    // An acknowledged write has a synced copy besides those that are counted (cluster/members/replica-wait.ts).
     return [1, await waitFor(session, count, timeoutMs)];
   },
 });

@@ -1,4 +1,5 @@
 /** All faults. Seeds choose from this table; a new spec adds a fault. */
+import { FLOOD_FAULTS } from './flood.ts';
 import { DISK_FAULTS } from './disks.ts';
 import type { Fault } from './fault.ts';
 import { MERGE_FAULTS } from './merges.ts';
@@ -18,6 +19,7 @@ const ROWS = [
   ...POINT_FAULTS,
   ...SHAPE_FAULTS,
   ...SICKNESS_FAULTS,
+  ...FLOOD_FAULTS,
 ] as const;
 export type FaultName = (
   | typeof ROWS

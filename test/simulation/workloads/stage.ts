@@ -69,7 +69,7 @@ export interface Load {
 export interface Stage {
   readonly load: Load;
   /** Set on a stage that slows its clients down while the machine is busy (compat/faults/chaos/pacing.ts). */
-  readonly pacing?: { readonly thinkMs: number; backOffMs(latencyMs: number): number };
+  readonly pacing?: { readonly thinkMs: number };
   /** Faults occur in this run, so conditions that hold only without them are not checked. */
   readonly hasFaults: boolean;
   /** A machine may be suspended while its wall clock is set back, so that neither clock shows the pause. */

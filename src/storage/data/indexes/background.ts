@@ -9,6 +9,7 @@ export interface Background {
   readonly isClosed: () => boolean;
   /** Makes all batches durable that were begun before. */
   readonly sync: () => Promise<void>;
+  /** Pauses for longer while clients wait. */
   readonly pause: (ms: number) => Promise<void>;
   /** False while the store has effects of entries that are yet to be replayed. Its records prove nothing then. */
   readonly isExact: () => boolean;

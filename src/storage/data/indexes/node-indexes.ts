@@ -4,6 +4,7 @@
  *
  * An index holds nothing that the records do not. So a damaged one is built again, and no replica leaves service.
  */
+import type { BackgroundPace } from '../../../base/background-pace.ts';
 import { pooledCopy } from '../../../base/buffer-piece.ts';
 import { compareBytes } from '../../../base/bytes.ts';
 import { messageOf } from '../../../base/errors.ts';
@@ -38,6 +39,7 @@ const NO_BYTES = new Uint8Array(0);
 export interface IndexOptions {
   readonly definitions: readonly IndexDefinition[];
   readonly timers: Timers;
+  readonly pace?: BackgroundPace;
   /** The size at which the unsorted entries of an index are sorted. They are kept in memory until then. */
   readonly journalBytesMax: number;
   /** Default: always true. */
@@ -64,6 +66,8 @@ export class NodeIndexes implements Indexes {
   /** The timer of the next round, or of a pause within a round. */
   #timer: { readonly handle: TimerHandle; readonly end: () => void } | null = null;
   #working: Promise<void> | null = null;
+  /** Ends the step of work that began after the last pause. */
+  #endStep: (() => number) | undefined;
   #isRoundDue = false;
   #isClosed = false;
 
@@ -73,7 +77,10 @@ export class NodeIndexes implements Indexes {
     this.#background = {
       ...parts,
       isClosed: () => this.#isClosed,
-      pause: (ms) => this.#pause(ms),
+      pause: async (msMin) => {
+        const ms = Math.max(msMin, this.#endStep?.() ?? 0);
+        if (ms > 0) await this.#pause(ms);
+      },
       hasSpace: options?.hasSpace ?? (() => true),
     };
   }
@@ -275,11 +282,12 @@ export class NodeIndexes implements Indexes {
     this.#log.warn('an index is damaged, and is built again', { index: id, error: messageOf(error) });
   }
 
-  #pause(ms: number): Promise<void> {
+  async #pause(ms: number): Promise<void> {
     const timers = this.#options?.timers;
-    if (this.#isClosed || timers === undefined) return Promise.resolve();
-    return new Promise((end) => {
+    if (this.#isClosed || timers === undefined) return;
+    await new Promise<void>((end) => {
       this.#timer = { handle: timers.after(ms, end), end };
     });
+    this.#endStep = this.#options?.pace?.beginStep();
   }
 }

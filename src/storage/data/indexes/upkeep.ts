@@ -181,7 +181,7 @@ export class Upkeep {
       const merged = cursor.unvisited === undefined ? target.finish(batch, store) : undefined;
       await writer.writeAsync(batch);
       if (merged !== undefined) return this.#replace(runs, merged);
-      if (isChecked) await background.pause(CHECK_PAUSE_MS);
+      await background.pause(isChecked ? CHECK_PAUSE_MS : 0);
       if (background.isClosed()) return false;
       if (target.blockCount > BLOCKS_WITHOUT_SPACE_MAX && !background.hasSpace()) {
         await this.#deleteBlocks(target.name, 0, target.blockCount);
