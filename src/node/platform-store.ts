@@ -39,6 +39,7 @@ import {
 import type { Checkpoints } from '../storage/data/wal-holes.ts';
 import { checkWriteAhead } from '../storage/data/wal-scanner.ts';
 import { type ChainedBatch, chainedBatch, codeOf, createDatabase, type Database } from './leveldb/database.ts';
+import { readQueue } from './leveldb/read-queue.ts';
 import { inspect, repairOnce } from './leveldb/repair.ts';
 import { LevelIterator, LevelSnapshot } from './leveldb/views.ts';
 import { WriteGate } from './leveldb/write-gate.ts';
@@ -181,6 +182,7 @@ class LevelStore implements KeyValueStore {
 
   async close(): Promise<void> {
     this.#isClosing = true;
+    await readQueue.started();
     await this.#gate.drained();
     await this.#database.close();
   }

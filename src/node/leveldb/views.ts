@@ -22,6 +22,7 @@ import {
   type StoreSnapshot,
 } from '../../storage/data/key-value-store.ts';
 import { type Database, type DatabaseIterator, openPinnedIterator } from './database.ts';
+import { readQueue } from './read-queue.ts';
 import type { WriteGate } from './write-gate.ts';
 
 const EMPTY = new Uint8Array(0);
@@ -29,6 +30,7 @@ const EMPTY = new Uint8Array(0);
 export class LevelIterator implements StoreIterator {
   readonly #iterator: Promise<DatabaseIterator>;
   readonly #options: StoreIteratorOptions;
+  #lastRead: Promise<unknown> | null = null;
 
   constructor(database: Database, gate: WriteGate, options: StoreIteratorOptions) {
     const { start, end, keysOnly = false, isReverse = false } = options;
@@ -41,7 +43,9 @@ export class LevelIterator implements StoreIterator {
 
   async nextv(countMax: number): Promise<readonly StoreEntry[]> {
     try {
-      const entries = await (await this.#iterator).nextv(countMax);
+      const reading = this.#iterator.then((iterator) => readQueue.run(countMax, () => iterator.nextv(countMax)));
+      this.#lastRead = reading;
+      const entries = await reading;
       return this.#options.keysOnly === true ? entries.map(withoutValue) : entries;
     } catch (error) {
       throw unreadableRange(this.#options, error);
@@ -49,6 +53,8 @@ export class LevelIterator implements StoreIterator {
   }
 
   async close(): Promise<void> {
+    // A read that still waits in the queue would fail.
+    await Promise.allSettled([this.#lastRead]);
     await (await this.#iterator).close();
   }
 }
@@ -153,7 +159,7 @@ class Cursor {
     this.#userCount++;
     return {
       nextv: (countMax) =>
-        this.#enqueue(() => this.#read(reader, countMax)).catch((error: unknown) => {
+        this.#enqueue(() => readQueue.run(countMax, () => this.#read(reader, countMax))).catch((error: unknown) => {
           throw unreadableRange(options, error);
         }),
       close: () => {
