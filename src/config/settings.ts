@@ -566,8 +566,8 @@ export const SETTINGS = {
     default: 10_000_000,
     reconcile: Math.max,
     doc:
-      'The number of records of `KAHUNA.ONCE` that one partition may hold. At this number, new ids get `ONCEFULL` ' +
-      'until records expire; none is dropped early.',
+      'The number of records of `KAHUNA.ONCE` that one user may have in one partition. At this number, new ids of ' +
+      'that user get `ONCEFULL` until records expire; none is dropped early.',
   }),
   'version-retention': ownShared('storage', {
     kind: duration({ min: 0, max: 365 * DAY }),
