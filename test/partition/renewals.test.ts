@@ -6,11 +6,14 @@ import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import { createScriptCommands } from '../../src/commands/scripts/scripts.ts';
 import { Suspend } from '../../src/partition/evaluate/evaluation-interrupts.ts';
 import { REPEAT_WITHIN_MS } from '../../src/partition/evaluate/lease-clocks.ts';
+import { lockSpec } from '../../src/partition/evaluate/steps/participant.ts';
+import { PendingAnswers } from '../../src/partition/leader/pending-answers.ts';
 import { globalLockKey } from '../../src/partition/records/open-transactions.ts';
 import { TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';
 import { LOCK_NAMESPACE, TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 import { LEFT, RIGHT, Scene, THREE } from '../node/scene.ts';
 import { createTestHost } from '../scripting/script-client.ts';
+import { all, getter, method } from '../simulation/planted/patch.ts';
 import { specOf } from './leader.ts';
 import { A, B, shown, WAITING, World } from './transaction-world.ts';
 
@@ -32,6 +35,10 @@ const hashScript = (test: string, owner: string): string[] => [
 /** Each lease lasts a second. A renewal answers 1, and an acquisition that fails answers nil. */
 const LOCKS = {
   EXTEND: { take: acquire, renew: words('KAHUNA.LOCK EXTEND l me PX 1000') },
+  'EXTEND of a semaphore': {
+    take: (owner: string) => words(`KAHUNA.SEMAPHORE ACQUIRE l ${owner} PX 1000 LIMIT 1`),
+    renew: words('KAHUNA.SEMAPHORE EXTEND l me PX 1000'),
+  },
   PEXPIRE: { take: setNx, renew: words('PEXPIRE l 1000') },
   'a script': { take: setNx, renew: ['EVAL', ownerScript('KEYS[1]'), '1', 'l', 'me'] },
   'a script on a hash': {
@@ -151,6 +158,17 @@ describe('a renewal that waits at the leader', () => {
       assert.deepEqual([await first(), await second()], ['1', '1']);
     });
 
+    it(`can be repeated after the log had no room for it: by ${how}`, async () => {
+      await send(take('me'))();
+      pass(900);
+      const undo = all(
+        ...['isLogFull', 'isLogFullOfShort'].map((name) => getter(PendingAnswers.prototype, name, () => () => true)),
+      );
+      assert.match(await send(renew)().finally(undo), /^TRYAGAIN/);
+      pass(REPEAT_WITHIN_MS - 1);
+      assert.deepEqual([await send(take('rival'))(), await send(renew)()], ['null', '1']);
+    });
+
     for (const isRepeated of [true, false]) {
       it(`${isRepeated ? 'can be repeated' : 'ends unless it is repeated'} after its timeout: by ${how}`, async () => {
         await send(take('me'))();
@@ -190,6 +208,16 @@ describe('a renewal that waits at the leader', () => {
     for (const argv of [words('KEYS *'), words('PTTL l'), setNx('rival')]) seen.push(await send(argv)());
     assert.deepEqual([...seen, await renewal(), await ofData()], ['l', '0', 'null', '1', '0']);
     assert.equal(world.leader.keyspaceStats.locks.key.expirations, 1);
+  });
+
+  it('keeps the lock while the step that locks it for a cross-partition request waits for the disk', async () => {
+    await send(setNx('me'))();
+    const undo = method(lockSpec, 'run', () => () => {
+      throw new Suspend({ kind: 'read', read: () => new Promise(() => undefined) });
+    });
+    await world.lock(A, ['l'])().finally(undo);
+    pass(3_000);
+    assert.equal(await send(setNx('rival'))(), 'null');
   });
 
   it('lets a waiter have the lock once the request has proved to be no renewal', async () => {

@@ -244,7 +244,7 @@ export class KeyWaits implements JobHolder, KeyChecks {
     const latestMs = job.deadlineMs + LOCK_GRACE_TIMEOUTS * commandTimeoutMs;
     const leftMs = Math.max(job.deadlineMs, Math.min(graceUntilMs, latestMs)) - clock.monotonicMs();
     if (leftMs <= 0) {
-      this.#parts.waitTable.timeOut(job, job.refusal('a transaction holds its keys'));
+      this.#parts.waitTable.refuse(job, job.refusal('a transaction holds its keys'));
       return;
     }
     if (job.waitsForAll && !isForAll) this.finish(job);

@@ -2,13 +2,14 @@
  * Decides which waiting requests stop the clocks of locks (evaluate/lease-clocks.ts): all writes that can set a time.
  *
  * A request that is refused waits no longer, so its lease would end after all. Renewals that can be recognized without
- * an evaluation are therefore not refused with BUSY, and the clock of one that times out waits for its repetition.
+ * an evaluation are therefore not refused with BUSY, and the clock of one that gets TRYAGAIN waits for its repetition.
  */
 import { latin1Of } from '../../base/latin1.ts';
 import { decode } from '../../base/schema.ts';
 import { keyNamespace } from '../../commands/framework/key-indices.ts';
 import { isByHolder } from '../../commands/locks/keepalive.ts';
 import { isLockKey, lockKeysOf } from '../../commands/locks/lock-keys.ts';
+import type { ErrorReply } from '../../resp/reply.ts';
 import { Lock } from '../../values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
 import { ReplicaDamaged } from '../damage.ts';
@@ -21,6 +22,7 @@ import { ALL_PARTICIPANTS } from '../records/key-locks.ts';
 import type { LeaderTime } from './leader-time.ts';
 import type { WaitObserver } from './wait-table.ts';
 
+const ASKS_TO_REPEAT = /^(TRYAGAIN|UNCERTAIN) /;
 /** These renew a key without naming its owner. */
 const SETS_TTL = /^(P?EXPIRE(AT)?|GETEX)$/;
 /** Recognizing a renewal may read the disk for each key, so only the first keys and last words of a request count. */
@@ -48,12 +50,13 @@ export class Renewals implements WaitObserver {
     const { leases } = this.#view;
     // It has seen the lock, and now waits for the lease to end.
     if (need.kind === 'change') leases.end(job);
-    else if (need.kind === 'read') leases.narrow(job, () => []);
+    else if (need.kind === 'read') leases.narrow(job, () => lockedKeys(job));
     else if (need.name.namespace !== ALL_PARTICIPANTS.namespace)
       leases.narrow(job, () => [need.name.key, ...lockedKeys(job)]);
   }
 
-  timedOut(job: Job): void {
+  refused(job: Job, { text }: ErrorReply): void {
+    if (!ASKS_TO_REPEAT.test(text)) return;
     for (const name of this.renewedBy(job)) this.#view.leases.keep(name, this.#time.now());
   }
 

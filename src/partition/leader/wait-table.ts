@@ -28,8 +28,8 @@ export interface JobHolder {
 /** Learns of all jobs that wait (renewals.ts). */
 export interface WaitObserver {
   entered(job: Job): void;
-  /** The job is about to be refused, because it has waited for too long. */
-  timedOut(job: Job): void;
+  /** The job is about to be refused, whether or not it has waited. */
+  refused(job: Job, error: ErrorReply): void;
   left(job: Job): void;
 }
 
@@ -181,20 +181,15 @@ export class WaitTable {
 
   /** Answers the request at once, with an error that says nothing about its keys. */
   refuse(job: Job, error: ErrorReply): void {
+    this.#parts.observer?.refused(job, error);
     this.remove(job);
     job.complete(error, 0);
-  }
-
-  /** Refuses a request whose deadline has passed. */
-  timeOut(job: Job, error: ErrorReply): void {
-    this.#parts.observer?.timedOut(job);
-    this.refuse(job, error);
   }
 
   /** Refuses a request that has not been evaluated, if its deadline has passed. Its client has given up on it. */
   dropIfLate(job: Job): boolean {
     const isLate = Math.max(job.deadlineMs, this.#host.graceUntilMs) <= this.#host.clock.monotonicMs();
-    if (isLate) this.timeOut(job, job.refusal(TIMED_OUT));
+    if (isLate) this.refuse(job, job.refusal(TIMED_OUT));
     return isLate;
   }
 
@@ -261,7 +256,7 @@ export class WaitTable {
       if (lateReply === null || (job.state !== 'deferred' && job.state !== 'suspended')) continue;
       const dueMs = Math.max(job.deadlineMs, this.#host.graceUntilMs);
       if (dueMs > nowMs) this.#parts.time.wakeAt(dueMs);
-      else this.timeOut(job, lateReply);
+      else this.refuse(job, lateReply);
     }
   }
 
