@@ -6,6 +6,7 @@ import type { KeyspaceCounts } from '../commands/framework/keyspace-counts.ts';
 import type { FunctionSource } from '../commands/scripts/functions.ts';
 import type { Libraries } from '../commands/framework/libraries.ts';
 import type { Publication, ScriptReads } from '../commands/framework/publication.ts';
+import type { CommandSpec } from '../commands/framework/spec.ts';
 import type { ScriptKind } from '../commands/framework/view.ts';
 import type { SettingName } from '../config/settings.ts';
 import type { Unblocking } from '../partition/evaluate/job.ts';
@@ -193,6 +194,14 @@ export interface Discovery {
   onChange: () => void;
 }
 
+/** Keeps large requests from causing elections (members/long-steps.ts). */
+export interface LongSteps {
+  /** Precedes the work on a large command. Returns the error if that would block a node for too long. */
+  admit(spec: CommandSpec, argv: readonly Uint8Array[]): ErrorReply | null;
+  /** Precedes other work that may block a node for this long. */
+  expect(stepMs: number): void;
+}
+
 /** The scripts that have run for longer than `lua-time-limit`, as the nodes tell each other. */
 export interface SlowScripts {
   /** The kind of one that runs on this node, or null if none does. */
@@ -339,6 +348,7 @@ export interface Cluster {
   readonly pubsub: PubSub;
   readonly discovery: Discovery;
   readonly slowScripts: SlowScripts;
+  readonly longSteps: LongSteps;
   readonly changes: KeyChanges;
   readonly feed: ChangeFeed;
 }

@@ -1,7 +1,7 @@
 /** Connects the Lua host of a node with its commands and its server. */
 import type { Logger } from '../base/log.ts';
 import type { Platform } from '../base/platform.ts';
-import type { SlowScripts } from '../cluster/api.ts';
+import type { LongSteps, SlowScripts } from '../cluster/api.ts';
 import type { ClusterNodeOptions } from '../cluster/node/node-options.ts';
 import type { DataCommand } from '../commands/framework/spec.ts';
 import type { RunningScript } from '../commands/framework/view.ts';
@@ -60,6 +60,7 @@ export async function startScripting(options: ScriptingOptions, isAlone: boolean
   const commandsInScripts = new CommandsInScripts();
   const pausedScripts = new Set<RunningScript>();
   let slowScripts: SlowScripts | null = null;
+  let longSteps: LongSteps | null = null;
   const announceSlow = (): void => slowScripts?.announce([...pausedScripts].find(({ isSlow }) => isSlow)?.kind ?? null);
   const scriptLog = new ScriptLog(options.scriptLog ?? options.log, clock);
   const log: ScriptLog['write'] = (level, message) => scriptLog.write(level, message);
@@ -75,6 +76,7 @@ export async function startScripting(options: ScriptingOptions, isAlone: boolean
         nodeCommandOf: (name) => commandsInScripts.find(name),
         paused: pausedScripts,
         slow: { clock, limitMs: () => settings.values['lua-time-limit'], changed: announceSlow },
+        admitLarge: (spec, argv) => longSteps?.admit(spec, argv) ?? null,
         calls,
         callerOf: (rights) => callers.of(rights),
         log,
@@ -89,7 +91,7 @@ export async function startScripting(options: ScriptingOptions, isAlone: boolean
       pausedScripts,
     },
     serve: (context) => {
-      ({ slowScripts } = context.cluster);
+      ({ slowScripts, longSteps } = context.cluster);
       announceSlow();
       calls.countInto(context);
       callers.serve(context);

@@ -39,6 +39,8 @@ const COMPARED_MS = 10_000;
 const AGREED_MS = 2;
 
 export class PartitionTime {
+  /** See replica/input-delay.ts. */
+  readonly inputDelay: { readonly ms: number };
   readonly #clock: Clock;
   readonly #lagAtStartMs: number;
   /** Reading at the monotonic instant `#anchorMonotonicMs`; moves only forward. */
@@ -56,7 +58,8 @@ export class PartitionTime {
   #heardMonotonicMs = 0;
 
   /** `lagMs`: the lag before this start, if it is known. */
-  constructor(clock: Clock, lagMs = 0) {
+  constructor(clock: Clock, lagMs = 0, inputDelay = { ms: 0 }) {
+    this.inputDelay = inputDelay;
     this.#clock = clock;
     this.#lagAtStartMs = lagMs;
   }

@@ -86,13 +86,16 @@ export class RaftCore extends RaftView {
   // -------------------------------------------------------------------------------------------------------------
   // Input
 
-  /** Advances logical time by one Raft tick. A reluctant node lets the other voters campaign first. */
-  tick(isReluctant = false): void {
+  /**
+   * Advances logical time by one Raft tick. A reluctant node lets the other voters campaign first. A patient one
+   * tolerates that its leader, or its followers, are silent for three election timeouts.
+   */
+  tick(isReluctant = false, isPatient = false): void {
     const s = this.state;
     s.ticks++;
     s.forwarded?.advance(s.readsDropped);
-    if (s.role === 'leader') tickLeader(s);
-    else tickElection(s, isReluctant);
+    if (s.role === 'leader') tickLeader(s, isPatient);
+    else tickElection(s, isReluctant || (isPatient && s.leader !== 0));
   }
 
   /** Handles a message of a peer; entries in it belong to the core from now on. Ignores messages for other nodes. */

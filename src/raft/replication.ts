@@ -29,6 +29,9 @@ import { ENTRY_TYPES, MESSAGE_TYPES } from './types.ts';
 import type { Entry, Message } from './types.ts';
 import { violated } from './violation.ts';
 
+/** A patient leader checks its quorum this many times less often. One that wakes is already halfway to the check. */
+const PATIENT_SLOWDOWN = 5;
+
 /** Maximum size of the entries in a probe. */
 const PROBE_BYTES_MAX = 64 * 1024;
 /** A member with more unacknowledged bytes gains little from a larger sync, and must not fall behind. */
@@ -252,9 +255,9 @@ export function addRead(s: RaftState, from: NodeId, context: number): void {
 }
 
 /** A tick of the leader: CheckQuorum (thesis §6.2), the time limit of a transfer, heartbeats. */
-export function tickLeader(s: RaftState): void {
+export function tickLeader(s: RaftState, isPatient: boolean): void {
   tickTransfer(s);
-  s.electionElapsed++;
+  if (!isPatient || s.ticks % PATIENT_SLOWDOWN === 0) s.electionElapsed++;
   if (s.electionElapsed >= s.config.electionTicks) {
     s.electionElapsed = 0;
     if (!s.tracker.takeQuorumActive()) {

@@ -150,6 +150,8 @@ export const CLUSTER_DISABLED = error('ERR This instance has cluster support dis
 /** The cluster would lose its quorum through the change. */
 export const noQuorum = (reason: string): ErrorReply => error(`NOQUORUM ${reason}`);
 /** Nothing was applied. `reason` explains it, and ends without a full stop. */
+export const REQUEST_TOO_LARGE = error("ERR request too large (a name is too long for 'election-timeout')");
+
 export const tryAgain = (reason: string): ErrorReply => error(`TRYAGAIN ${reason}`);
 export const clusterDown = (reason: string): ErrorReply => error(`CLUSTERDOWN ${reason}`);
 
@@ -559,7 +561,7 @@ export const NOT_BEGUN = error(
 export const conflict = (reason: string): ErrorReply => error(`CONFLICT ${reason}`);
 export const ID_REUSED = error('IDREUSED this id was used with other arguments; nothing was applied');
 export const ONCE_FULL = error(
-  "ONCEFULL the partition of this id holds 'once-max-records' records; nothing was applied. Try again when some have expired",
+  "ONCEFULL the partition of this id holds 'once-max-records' records of this user; nothing was applied. Try again when some have expired",
 );
 export const NOT_COMMITTED = conflict(
   'no transaction has committed with this id, and none will. Begin a new one with a new id',

@@ -10,7 +10,7 @@
 import { assert, mustExist } from '../base/assert.ts';
 import { databaseOfCall } from '../commands/framework/ephemeral.ts';
 import { lacksFeature, tooEarly } from '../commands/framework/features.ts';
-import { CHECKED_FROM_BYTES, sizeRefusal } from '../commands/framework/request-size.ts';
+import { CHECKED_FROM_BYTES } from '../commands/framework/request-size.ts';
 import { acceptsArguments } from '../commands/framework/spec.ts';
 import { asksKeepAlive } from '../commands/locks/keepalive.ts';
 import {
@@ -159,7 +159,7 @@ export class Dispatcher {
   /** False if the request was refused. */
   #admitsSize(session: Session, entry: CommandEntry, argv: readonly Buffer[]): boolean {
     const request = unwrapped(this.#context().table, { entry, argv });
-    const refusal = sizeRefusal(request.entry.spec, request.argv);
+    const refusal = this.#context().cluster.longSteps.admit(request.entry.spec, request.argv);
     if (refusal !== null) this.#reject(session, entry, refusal);
     return refusal === null;
   }

@@ -37,9 +37,7 @@
  * A request that turns out to concern all keys restarts under the global lock (all-keys/attempt.ts).
  */
 import { mustExist } from '../base/assert.ts';
-import { keyIndices } from '../commands/framework/key-indices.ts';
 import { TAKES } from '../commands/framework/key-uses.ts';
-import { requestTooLarge } from '../commands/framework/request-size.ts';
 import { partitionLockKey, type PartitionWideChange } from '../partition/records/open-transactions.ts';
 import type { KeyName } from '../partition/records/transaction-parts.ts';
 import { INTERNAL_ERROR, tryAgain } from '../resp/errors.ts';
@@ -55,13 +53,11 @@ import { GroupCommit } from './group-commit/group-commit.ts';
 import { ALONE, type Arrival, type Candidate, mayJoin } from './group-commit/member.ts';
 import { declaredKeys, evaluateAtOnce, isReadOnly } from './evaluate.ts';
 import { evaluateCompletely, type FetchingAttempt } from './key-discovery.ts';
-import { DECLARED_KEYS_MAX, LOCK_FREE_READS_MS, READ_ROUNDS_MAX } from './limits.ts';
+import { LOCK_FREE_READS_MS, READ_ROUNDS_MAX } from './limits.ts';
 import type { Participants, Request } from './participants.ts';
 import { CONFLICT, type TwoPhaseClient } from './two-phase-client.ts';
 import { TransactionView } from './transaction-view.ts';
 import { type Awaited, type EndOfWaiting, takeFromFirst, waitForGrant } from './waiting.ts';
-
-const TOO_MANY_KEYS = requestTooLarge(`at most ${DECLARED_KEYS_MAX} keys if they are in several partitions`);
 
 interface Try {
   /** The number of the attempt; it restarts at 0 after each wait. */
@@ -96,14 +92,7 @@ export class Coordinator {
   }
 
   async #run(request: Request): Promise<Reply> {
-    const { call } = request;
-    // Even the names of that many keys would take too long to build.
-    if (call !== null && keyIndices(call.command, call.argv).length > DECLARED_KEYS_MAX) return TOO_MANY_KEYS;
-    const keys = new KeySet([]);
-    for (const name of declaredKeys(request)) {
-      keys.add(name);
-      if (keys.names.length > DECLARED_KEYS_MAX) return TOO_MANY_KEYS;
-    }
+    const keys = new KeySet(declaredKeys(request));
     const { clock } = this.#participants;
     const sinceMs = clock.monotonicMs();
     if (takesFromFirst(request)) return this.#takeFromFirst(request, keys, sinceMs);

@@ -89,6 +89,3 @@ export const SETTLE_SLACK_MS = 2_000;
 export const DECISION_GRACE_MS = 10_000;
 /** Settlements under way at once, per node. */
 export const SETTLEMENTS_MAX = 256;
-
-/** Keys that one cross-partition request may name. Its messages are encoded and decoded without a pause. */
-export const DECLARED_KEYS_MAX = 200_000;

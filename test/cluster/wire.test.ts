@@ -422,6 +422,7 @@ function sentinelExamples(): void {
       timerDelayMs: 3,
     });
   exampleOf('sentinelMaster', { epoch: 1_800_000_000_000, node: 2 });
+  exampleOf('longSteps', 30_000);
   exampleOf('slowScript', 'FUNCTION');
   exampleOf('clientQuery', { id: 7, verb: 'kill', words: ['CLIENT', 'KILL', 'ID', '5'] });
   exampleOf('clientAnswer', { id: 7, count: 1, text: 'id=5\n' });

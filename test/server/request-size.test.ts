@@ -1,9 +1,9 @@
 /** Every argument of every command is either limited, or a value. request-stalls.nightly.test.ts measures the limits. */
 import { strict as assert } from 'node:assert';
-import { sizeLimitsOf, sizeRefusal } from '../../src/commands/framework/request-size.ts';
+import { REFUSED_TIMEOUTS } from '../../src/cluster/members/long-steps.ts';
+import { longestStepMs } from '../../src/commands/framework/request-size.ts';
 import type { CommandSpec } from '../../src/commands/framework/spec.ts';
-import { ErrorReply } from '../../src/resp/reply.ts';
-import { DECLARED_KEYS_MAX } from '../../src/txn/limits.ts';
+import { ARGUMENT_COUNT_MAX } from '../../src/resp/requests.ts';
 import { Scene } from '../node/scene.ts';
 import { TestLeader } from '../partition/leader.ts';
 import { argsOf, ENTRIES, type Growth, isWord, requestOf } from './large-requests.ts';
@@ -13,15 +13,11 @@ const names = (count: number): string[] => Array.from({ length: count }, (_, i) 
 
 describe('the size of a request', () => {
   // It is never written, so it takes no memory.
-  const memory = Buffer.alloc(256 * MB);
+  const memory = Buffer.alloc(512 * MB);
   const isRefused = (spec: CommandSpec, growth: Growth, bytes: number): boolean => {
     const words = requestOf(spec, { ...growth, word: () => memory.subarray(0, bytes) });
-    return (
-      sizeRefusal(
-        spec,
-        words.map((word) => (typeof word === 'string' ? Buffer.from(word) : word)),
-      ) !== null
-    );
+    const argv = words.map((word) => (typeof word === 'string' ? Buffer.from(word) : word));
+    return longestStepMs(spec, argv).leastMs > REFUSED_TIMEOUTS * 1_000;
   };
   const ARGUMENTS = ENTRIES.flatMap(({ spec }) =>
     argsOf(spec)
@@ -33,7 +29,7 @@ describe('the size of a request', () => {
     for (const { spec, arg } of ARGUMENTS) {
       if (!/key|pattern|field$|member|owner|channel|consumer/.test(arg.type === 'string' ? arg.name : arg.type))
         continue;
-      const { namesBytesMax } = sizeLimitsOf(spec);
+      const namesBytesMax = (spec.group === 'kahuna' ? 128 : spec.group === 'stream' ? 160 : 256) * MB;
       const refusals = [namesBytesMax, namesBytesMax + 1].map((bytes) => isRefused(spec, { arg }, bytes));
       assert.deepEqual(refusals, [false, true], `${spec.name} ${arg.name}`);
     }
@@ -43,21 +39,15 @@ describe('the size of a request', () => {
     for (const { spec, arg } of ARGUMENTS) {
       const isValue = arg.type === 'string' && /value$|^element$|^message$/.test(arg.name);
       if (isValue && spec.group !== 'hyperloglog' && (spec.keys.first !== 0 || arg.name === 'message'))
-        assert.ok(!isRefused(spec, { arg }, 256 * MB), `${spec.name} ${arg.name}`);
+        assert.ok(!isRefused(spec, { arg }, 512 * MB), `${spec.name} ${arg.name}`);
     }
   });
 
-  it('is limited in all keys together, and in long keys of equal length', () => {
-    for (const { spec, arg } of ARGUMENTS) {
-      if (arg.type !== 'key' || arg.multiple !== true || spec.name === 'MIGRATE') continue;
-      const sizes = [
-        [4_200, 16_000],
-        [400, 16_384],
-        [400, 16_383],
-      ];
-      const refusals = sizes.map(([count, bytes]) => isRefused(spec, { arg, count }, bytes));
-      assert.deepEqual(refusals, [true, true, false], spec.name);
-    }
+  it('is not limited in the number of arguments, or in their sum', () => {
+    for (const { spec, arg } of ARGUMENTS)
+      if (arg.multiple === true) assert.ok(!isRefused(spec, { arg, count: 1_000 }, MB), spec.name);
+    const { spec } = ENTRIES.find(({ fullName }) => fullName === 'del');
+    assert.ok(longestStepMs(spec, Array(ARGUMENT_COUNT_MAX).fill(Buffer.from('key'))).leastMs < 1);
   });
 
   it('does not matter to the slices of MACQUIRE and the bit operations', async () => {
@@ -78,25 +68,8 @@ describe('the size of a request', () => {
     }
   });
 
-  it('is checked by the node, also in MULTI, KAHUNA.ONCE and scripts, and across partitions @slow', async () => {
+  it('does not matter to the restarts of a cross-partition MACQUIRE @slow', async () => {
     const scene = await Scene.start();
-    const { client } = scene;
-    const mustRefuse = async (words: readonly string[]): Promise<void> => {
-      client.connection.write(
-        Buffer.from(`*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`),
-      );
-      await scene.cluster.time.until(() => client.replies.length > 0);
-      const [reply] = client.take();
-      assert.match(reply instanceof ErrorReply ? reply.text : 'accepted', /^ERR request too large/, words[0]);
-    };
-    const request = ['DEL', ...Array(400).fill('k'.repeat(16_384))];
-    await mustRefuse(['KAHUNA.ONCE', 'id', ...request]);
-    await mustRefuse(['EVAL', 'return redis.call(unpack(ARGV))', '0', ...request]);
-    await mustRefuse(['MGET', ...names(DECLARED_KEYS_MAX + 1)]);
-    await mustRefuse(['KAHUNA.LOCK', 'MACQUIRE', '140000', ...names(140_000), 'me', 'PX', '1']);
-    await scene.ask('MULTI');
-    await mustRefuse(request);
-    assert.match(String(await scene.ask('EXEC')), /^EXECABORT/);
     // Each new name needs the floor of its slot, and a coordinator starts again only a thousand times.
     assert.deepEqual(
       await scene.ask(`KAHUNA.LOCK MACQUIRE 1500 ${names(1_500).join(' ')} me PX 1000`),

@@ -46,6 +46,7 @@ export class ClusterNode implements Cluster {
   readonly scrub: NodeComponents['scrub'];
   readonly pubsub: Cluster['pubsub'];
   readonly discovery: Cluster['discovery'];
+  readonly longSteps: Cluster['longSteps'];
   readonly slowScripts: Cluster['slowScripts'];
   readonly changes: Cluster['changes'];
   readonly feed: Cluster['feed'];
@@ -74,6 +75,7 @@ export class ClusterNode implements Cluster {
     this.scrub = components.scrub;
     this.pubsub = components.pubsub;
     this.discovery = components.discovery;
+    this.longSteps = components.longSteps;
     this.slowScripts = components.slowScripts;
     this.feed = components.feed;
     this.changes = components.changes.subscriptions;

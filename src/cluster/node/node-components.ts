@@ -27,6 +27,7 @@ import { ClockCheck } from '../members/clock-check.ts';
 import { ClusterVersion } from '../members/cluster-version.ts';
 import { Colocation } from '../members/colocation.ts';
 import { NodeDiscovery } from '../members/discovery.ts';
+import { LongStepWarnings } from '../members/long-steps.ts';
 import { SlowScriptReports } from '../members/slow-scripts.ts';
 import { DiskReports } from '../members/disk-reports.ts';
 import { EarlyPreVote } from '../members/early-pre-vote.ts';
@@ -103,6 +104,7 @@ export class NodeComponents {
   readonly leaderships: Leaderships;
   readonly peers: Peers;
   readonly discovery: NodeDiscovery;
+  readonly longSteps: LongStepWarnings;
   readonly slowScripts: SlowScriptReports;
   readonly snapshotSender: SnapshotSender;
   readonly snapshotInstaller: SnapshotInstaller;
@@ -264,6 +266,12 @@ export class NodeComponents {
     this.leaderships = new Leaderships({ node, platform, log, messenger, replicas, disks, health, ...preferences });
     const supports = (group: GroupId, term: Term): boolean => replicas.get(group)?.core.supports(term) ?? false;
     this.peers = new Peers({ messenger, node, bootEpoch });
+    this.longSteps = new LongStepWarnings({
+      messenger,
+      engine,
+      topology,
+      electionTimeoutMs: values['election-timeout'],
+    });
     this.slowScripts = new SlowScriptReports(messenger);
     const { peers } = this;
     this.progress = new WorkProgress({ clock, topology, transport, messenger, engine, routes });
@@ -491,6 +499,7 @@ export class NodeComponents {
       lockRecordsMax: () => settings.values['lock-max-records'],
       isExpiryPaused: () => this.isExpiryPaused,
       replicaMinimum: isDurable ? { settings, transport: this.transport } : undefined,
+      inputDelay: engine.inputDelay,
       timeLagMs: () => (isDurable ? timeLag.ms : 0),
       hasFeature: (feature) => version.has(feature),
       publish: (announcements) => this.pubsub.publishAll(announcements),

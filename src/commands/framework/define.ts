@@ -167,7 +167,6 @@ export function deriveSpec(definition: CommandDefinition): CommandSpec {
     flags,
     arity: definition.arity ?? deriveArity(args, start),
     hasExtraWords: definition.hasExtraWords ?? null,
-    wordsMax: definition.wordsMax ?? Number.POSITIVE_INFINITY,
     keys,
     keysOf,
     keyCount,

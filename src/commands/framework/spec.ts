@@ -93,8 +93,6 @@ export interface CommandSpec {
    * MULTI.
    */
   readonly hasExtraWords: ((argv: readonly Buffer[]) => boolean) | null;
-  /** The most words that a request may have, if the protocol allows too many (request-size.ts). */
-  readonly wordsMax: number;
   readonly keys: KeyPositions;
   /**
    * Returns the indices of the keys in argv, for commands without fixed positions (numkeys …). Throws ReplyError if
@@ -270,8 +268,6 @@ export interface CommandDefinition {
   readonly args: readonly ArgSpec[];
   /** Needed only if it cannot be derived from the grammar. */
   readonly arity?: number;
-  /** Only for commands that handle all their arguments in one step, and slowly. */
-  readonly wordsMax?: number;
   readonly hasExtraWords?: (argv: readonly Buffer[]) => boolean;
   /** Needed only if it cannot be derived from the grammar. */
   readonly keys?: KeyPositions;

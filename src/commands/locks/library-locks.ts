@@ -13,7 +13,6 @@
  *
  * Hot path (bench: compat/bench, SET and EVALSHA): without the setting, a single command costs one comparison.
  */
-import { fail } from '../../resp/errors.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { isCollection } from '../../values/codec.ts';
 import { PackedCollection } from '../../values/collections/packed.ts';
@@ -22,7 +21,6 @@ import { type KeyRef, openElements } from '../collections/elements.ts';
 import type { Args } from '../framework/args.ts';
 import { keyNamesIfValid } from '../framework/key-indices.ts';
 import { look } from '../framework/lookup.ts';
-import { requestTooLarge } from '../framework/request-size.ts';
 import type { DataCommand } from '../framework/spec.ts';
 import { CLAIMED, type View } from '../framework/view.ts';
 import { type LockKeys, lockKeysOf } from './lock-keys.ts';
@@ -139,9 +137,6 @@ function idOf({ namespace, key }: KeyRef): string {
 // ---------------------------------------------------------------------------------------------------------------
 // With the setting
 
-const UNSLICED_WORDS_MAX = 131_072;
-const TOO_MANY_WORDS = requestTooLarge(`at most ${UNSLICED_WORDS_MAX} arguments if a key matches 'lock-keys'`);
-
 /** A copy of what matters about a lock, because a command changes its key in place: the string, or its size. */
 type Owners = Value | number;
 
@@ -152,7 +147,6 @@ function runOnLockKeys(view: View, command: DataCommand, args: Args, isLock: Loc
     ({ namespace, key }) => namespace < DATABASE_COUNT && isLock(key),
   );
   if (names.length === 0) return view.run(command, args);
-  if (args.argv.length > UNSLICED_WORDS_MAX) fail(TOO_MANY_WORDS);
   const before = new Map(names.map((name) => [name.key, { name, owners: ownersOf(view, name) }]));
   const { mayPause } = view;
   // A command that pauses would end elsewhere, without its tokens.

@@ -52,7 +52,6 @@ const macquire = defineCommand({
   complexity: 'O(N) where N is the number of resources.',
   flags: ['write', 'denyoom', 'blocking'],
   args: [integer('numkeys'), many(key('resource')), ...claimArguments(TERMS)],
-  wordsMax: 131_072,
   featureOf: featureOfClaim,
   asksEphemeral: (argv) => hasOption(argv, 'EPHEMERAL'),
   waitMsOf: (argv) => waitMsOf(argv, 'KAHUNA.LOCK|MACQUIRE', readResources),

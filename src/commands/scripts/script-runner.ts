@@ -44,7 +44,7 @@ import {
 import { parseInt64 } from '../../values/integer.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace } from '../../values/value.ts';
 import { Args } from '../framework/args.ts';
-import { CHECKED_FROM_BYTES, sizeRefusal, wireBytesOf } from '../framework/request-size.ts';
+import { CHECKED_FROM_BYTES, wireBytesOf } from '../framework/request-size.ts';
 import { acceptsArguments, type DataCommand } from '../framework/spec.ts';
 import { mustHaveHeadroom, mustHaveHeadroomToGoOn } from '../framework/capacity.ts';
 import { isOfOtherClass } from '../framework/ephemeral.ts';
@@ -83,6 +83,8 @@ export interface ScriptRunnerOptions {
   readonly commandOf: (name: string) => DataCommand | undefined;
   /** The same for commands that a node answers, where there is one. */
   readonly nodeCommandOf?: (name: string) => NodeCommand | undefined;
+  /** Precedes a large call, and returns the error if it is too large (framework/request-size.ts). */
+  readonly admitLarge?: (spec: DataCommand, argv: readonly Buffer[]) => ErrorReply | null;
   /** Holds the paused scripts until they finish. */
   readonly paused?: Set<RunningScript>;
   /** Counts the commands that scripts call; absent = they are not counted. */
@@ -327,7 +329,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     if (entry === undefined) return SCRIPT_UNKNOWN_COMMAND;
     if (this.isSpeculative) return this.#callSpeculatively(entry, argv, mode);
     const { calls } = this.#options;
-    const refusal = refusalOf(entry, argv, mode, this.#caller);
+    const refusal = refusalOf(entry, argv, mode, this.#caller) ?? this.#admitSize(entry, argv);
     if (refusal !== null) {
       entry.counter?.refused();
       return refusal;
@@ -347,11 +349,19 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     }
   }
 
+  #admitSize({ spec }: ScriptEntry, argv: readonly Buffer[]): ErrorReply | null {
+    return spec === null || wireBytesOf(argv) < CHECKED_FROM_BYTES
+      ? null
+      : (this.#options.admitLarge?.(spec, argv) ?? null);
+  }
+
   /** Neither counts the call, nor logs a denial, nor runs a command of the node. */
   #callSpeculatively(entry: ScriptEntry, argv: Buffer[], mode: CallMode): Reply {
     if (this.#caller?.may(entry.name, argv) === false) return SCRIPT_NOT_ALLOWED;
     return (
-      refusalOf(entry, argv, mode, this.#caller) ?? (entry.node === null ? this.#callEntry(entry, argv, mode) : null)
+      refusalOf(entry, argv, mode, this.#caller) ??
+      this.#admitSize(entry, argv) ??
+      (entry.node === null ? this.#callEntry(entry, argv, mode) : null)
     );
   }
 
@@ -484,8 +494,7 @@ function refusalOf(
 ): ErrorReply | null {
   if (!acceptsArguments(entry, argv)) return SCRIPT_WRONG_ARITY;
   if (entry.isForbidden) return SCRIPT_NOT_ALLOWED;
-  const tooLarge = entry.spec === null || wireBytesOf(argv) < CHECKED_FROM_BYTES ? null : sizeRefusal(entry.spec, argv);
-  const denied = tooLarge ?? caller?.refusal(entry.name, argv) ?? null;
+  const denied = caller === null ? null : caller.refusal(entry.name, argv);
   if (denied !== null) return denied;
   return readOnly && (entry.isWrite || entry.spec?.mayReplicate === true) ? SCRIPT_READ_ONLY : null;
 }

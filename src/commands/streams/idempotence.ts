@@ -1,6 +1,6 @@
 /** The options of idempotent XADD, and the commands XCFGSET and XIDMPRECORD (Redis 8.8). */
 import type { InSteps } from '../../base/in-steps.ts';
-import { fail, NO_SUCH_KEY, SYNTAX_ERROR } from '../../resp/errors.ts';
+import { fail, NO_SUCH_KEY, SYNTAX_ERROR, genericError } from '../../resp/errors.ts';
 import { OK, type Reply } from '../../resp/reply.ts';
 import {
   emptyIdempotentArgument,
@@ -19,7 +19,6 @@ import { defineCommand } from '../framework/define.ts';
 import { after, block, integer, key, oneOf, optional, text } from '../framework/grammar.ts';
 import { UPDATES } from '../framework/key-uses.ts';
 import { takeSteps } from '../framework/steps.ts';
-import { requestTooLarge } from '../framework/request-size.ts';
 import type { View } from '../framework/view.ts';
 import { exactId } from './ids.ts';
 import { DURATION_SECONDS_MAX, type IdempotentKey, Producers, RECORDS_MAX, timeOfId } from './producers.ts';
@@ -47,12 +46,14 @@ export function maybeIdempotence(args: Args, earlier: IdempotenceOption | null):
   return { producer, idempotentId: readId(args) || fail(emptyIdempotentArgument('IDMP', 'idempotent')) };
 }
 
-/** An id is part of the names of several elements. */
-const ID_BYTES_MAX = 8 * 1024 * 1024;
+/** An id is part of the names of several elements. A longer one exceeds the limit on changes, after much work. */
+const ID_BYTES_MAX = 32 * 1024 * 1024;
 
 function readId(args: Args): string {
   const id = readElement(args);
-  return id.length > ID_BYTES_MAX ? fail(requestTooLarge(`at most ${ID_BYTES_MAX} bytes in an id`)) : id;
+  return id.length > ID_BYTES_MAX
+    ? fail(genericError(`request too large (at most ${ID_BYTES_MAX} bytes in an id)`))
+    : id;
 }
 
 export function producersOf(view: View, { namespace, key: name }: KeyRef, stream: Stream): Producers {

@@ -96,6 +96,8 @@ export interface EvaluationContext {
     defer(): void;
   };
   readonly time: {
+    /** For how long requests may have waited in the sockets of the node, in ms. */
+    readonly inputDelayMs?: number;
     /** By how much wall clocks are ahead of partition time, in ms. */
     readonly wallAheadMs: number;
     /** Asks for `runDue` at this partition time (ms). */

@@ -97,7 +97,7 @@ export class EvaluationView implements View {
   /** The answer carries these messages (records/publications.ts). */
   readonly outbox = new Outbox();
   readonly events = new EventFilter(this.outbox, (namespace) => this.databaseOf(namespace));
-  readonly leases = new LeaseClocks();
+  readonly leases = new LeaseClocks(() => this.#context.time.inputDelayMs ?? 0);
 
   readonly random: Random;
   readonly ephemeral: View['ephemeral'];
@@ -169,6 +169,7 @@ export class EvaluationView implements View {
     this.nowMs = nowMs;
     // Nothing expires between the steps of a transaction that holds the global lock.
     if (this.#context.locks.globalLockHolder === null) this.leases.advance(nowMs);
+    else this.leases.advanceWithStops(nowMs);
     this.changes.begin();
     this.reads.begin();
     this.participants.own = null;

@@ -8,6 +8,8 @@
  * judge these locks by that clock, so the end of a lease stays one event in the serial order, which merely follows the
  * writes that arrived before it was due. A new lease counts from the partition's time, as always.
  *
+ * Requests also wait in the sockets while the thread is blocked. All clocks therefore lag until those have been read.
+ *
  * Invariants:
  * - The clock of a lock never goes back, because a stop begins at the time that the clock shows. So a lease that one
  *   request has seen ended is not renewed by another.
@@ -24,7 +26,7 @@ import { latin1Of } from '../../base/latin1.ts';
 import { keyIndicesIfValid } from '../../commands/framework/key-indices.ts';
 import { callsOf, type Job, type JobCall } from './job.ts';
 
-/** The client of a renewal that has timed out has this long to send it again, in ms. */
+/** The client of a renewal that was refused has this long to send it again, in ms. */
 export const REPEAT_WITHIN_MS = 2_000;
 /** Words of one request that are searched for names, without a pause. */
 const WORDS_MAX = 10_000;
@@ -42,16 +44,32 @@ export class LeaseClocks {
   readonly #unindexed = new Set<Stop>();
   /** By name: its stops, each with the time that it holds. */
   readonly #byName = new Map<string, Deadlines<Stop>>();
-  /** By name, in the order of `untilMs`: the stops of renewals that have timed out. */
+  /** By name, in the order of `untilMs`: the stops of renewals that were refused. */
   readonly #kept = new Map<string, { readonly atMs: number; readonly untilMs: number }>();
   #ended: Stop[] = [];
+  readonly #inputDelayMs: () => number;
+  /** The partition time of the last evaluation, and the time that a clock without stops showed to it. */
+  #evaluatedMs = 0;
+  #shownMs = 0;
+
+  constructor(inputDelayMs: () => number) {
+    this.#inputDelayMs = inputDelayMs;
+  }
 
   /** The clock of the lock of this name, at the partition time `nowMs`. */
   read(name: string, nowMs: number): number {
-    if (this.#stops.size === 0 && this.#kept.size === 0) return nowMs;
+    const arrivalMs = this.#arrivalAt(nowMs);
+    if (this.#stops.size === 0 && this.#kept.size === 0) return arrivalMs;
     this.#index();
     const own = this.#byName.get(name)?.nextMs ?? nowMs;
-    return Math.min(this.#keptAt(name, nowMs), own, this.#byName.get(ANY_NAME)?.nextMs ?? nowMs);
+    return Math.min(this.#keptAt(name, arrivalMs), own, this.#byName.get(ANY_NAME)?.nextMs ?? nowMs);
+  }
+
+  /** The earliest time at which a request may have arrived that is read at `nowMs`. It is fixed within an evaluation. */
+  #arrivalAt(nowMs: number): number {
+    if (nowMs <= this.#evaluatedMs) return Math.min(nowMs, this.#shownMs);
+    // An earlier leader may have seen any lease end that was over at the first evaluation of this one.
+    return this.#evaluatedMs === 0 ? nowMs : Math.max(this.#shownMs, nowMs - this.#inputDelayMs());
   }
 
   #keptAt(name: string, nowMs: number): number {
@@ -60,8 +78,8 @@ export class LeaseClocks {
   }
 
   /** The write begins to wait. If it may use keys that it does not name, it stops all clocks until `narrow`. */
-  stop(job: Job, arrivedMs: number, hasUnknownKeys: boolean): void {
-    const stop: Stop = { job, arrivedMs, names: [] };
+  stop(job: Job, nowMs: number, hasUnknownKeys: boolean): void {
+    const stop: Stop = { job, arrivedMs: this.#arrivalAt(nowMs), names: [] };
     this.#stops.set(job, stop);
     this.#unindexed.add(stop);
     if (hasUnknownKeys) this.#add(stop, ANY_NAME);
@@ -89,8 +107,21 @@ export class LeaseClocks {
 
   /** Restarts the clocks whose stops have ended. Hot path: it runs before each evaluation. */
   advance(nowMs: number): void {
+    this.#show(nowMs);
     if (this.#ended.length !== 0) this.#removeEnded();
-    if (this.#kept.size !== 0) this.#removeKept(nowMs);
+    if (this.#kept.size !== 0) this.#removeKept(this.#shownMs);
+  }
+
+  /** An evaluation begins, for which all stops stay in force, and so does a lag of all clocks. */
+  advanceWithStops(nowMs: number): void {
+    if (this.#shownMs === this.#evaluatedMs) this.#show(nowMs);
+    else this.#evaluatedMs = Math.max(this.#evaluatedMs, nowMs);
+  }
+
+  #show(nowMs: number): void {
+    if (nowMs <= this.#evaluatedMs) return;
+    this.#shownMs = this.#arrivalAt(nowMs);
+    this.#evaluatedMs = nowMs;
   }
 
   #removeEnded(): void {

@@ -42,6 +42,12 @@ export class LeaderTime {
     return this.#wallAheadMs;
   }
 
+  /** A coordinator of an earlier release would take an overdue lease for ended, so it is 0 until all are upgraded. */
+  get inputDelayMs(): number {
+    const { ms } = this.#host.time.inputDelay;
+    return ms > 0 && this.#host.hasFeature('libraryLocks') ? ms : 0;
+  }
+
   /** Partition time, read from the clock now. */
   renewed(): number {
     this.#nowMs = 0;

@@ -23,6 +23,7 @@ import {
   STAGED_WITH_SHORT_BYTES_MAX,
   UNCOUNTED_ENTRY_BYTES,
 } from '../limits.ts';
+import { InputDelay } from './input-delay.ts';
 import type { Replica } from './replica.ts';
 import type { StorageClass } from './storage-class.ts';
 import { SyncTimer } from './sync-timer.ts';
@@ -62,6 +63,7 @@ export class Engine {
   readonly replicas = new Map<GroupId, Replica>();
   readonly durable: StorageClass;
   readonly syncs: SyncTimer;
+  readonly inputDelay: InputDelay;
   /** True while this node should lead only if no other can. */
   isReluctant = false;
   readonly #options: EngineOptions;
@@ -90,6 +92,7 @@ export class Engine {
   #ticker: TimerHandle | null = null;
   /** Number of chunks that the log had written at the last Raft tick. */
   #writtenChunks = 0;
+  #patientUntilMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
 
   constructor(options: EngineOptions) {
@@ -98,6 +101,7 @@ export class Engine {
     this.syncs = new SyncTimer(options.platform, options.durable.raftLog, () => {
       for (const replica of this.#held) this.wake(replica);
     });
+    this.inputDelay = new InputDelay(options.platform.clock, options.tickMs);
     this.#alarm = new Alarm(options.platform, {
       gapMs: WAKE_GAP_MS,
       ring: () => {
@@ -215,6 +219,11 @@ export class Engine {
 
   #isDeaf(replica: Replica): boolean {
     return this.syncs.pendingMs > DEAF_AFTER_MS && replica.unpersistedReadies > 0 && replica.role !== 'leader';
+  }
+
+  /** Other nodes may be blocked by long steps during this time: see RaftCore.tick. */
+  bePatient(forMs: number): void {
+    this.#patientUntilMs = this.#options.platform.clock.monotonicMs() + forMs;
   }
 
   nodeFound(node: NodeId): void {
@@ -354,12 +363,14 @@ export class Engine {
   // Due work
 
   #tickLater(): void {
+    this.inputDelay.tick();
     this.#ticker = this.#options.platform.timers.after(this.#options.tickMs, () => {
       if (this.#isClosed) return;
       this.#tickLater();
       this.#options.events.beforeTick();
+      const isPatient = this.#options.platform.clock.monotonicMs() < this.#patientUntilMs;
       // A replica that drops the heartbeats of its leader must not campaign.
-      for (const replica of this.#ticking) if (!this.#isDeaf(replica)) replica.tickRaft(this.isReluctant);
+      for (const replica of this.#ticking) if (!this.#isDeaf(replica)) replica.tickRaft(this.isReluctant, isPatient);
       this.#noteChunks();
     });
   }

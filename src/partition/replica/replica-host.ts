@@ -40,7 +40,7 @@ export interface NodeServices {
   readonly redlockDetector?: RedlockDetector | undefined;
   readonly eventDemand: EventDemand;
   readonly encodingLimits: () => EncodingLimits;
-  /** The number of records of KAHUNA.ONCE that one partition may hold. */
+  /** The number of records of KAHUNA.ONCE that one user may have in one partition. */
   readonly onceRecordsMax: () => number;
   /** The number of records of locks above which a partition deletes those of free locks. */
   readonly lockRecordsMax: () => number;
@@ -54,6 +54,7 @@ export interface NodeServices {
    * the time.
    */
   timeLagMs(): number;
+  readonly inputDelay?: { readonly ms: number };
   /** Asks for `runDue` at this monotonic time (ms), or soon after. */
   wakeAt(atMs: number): void;
   /** Monotonic ms at which long work of the group last made progress; -Infinity if none did. */

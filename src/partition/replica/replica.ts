@@ -77,7 +77,7 @@ export class Replica {
     const { group, core, reader, applied } = options;
     const { node, clock, data, raftLog } = host;
     const { quiescence, wake } = this;
-    const time = new PartitionTime(clock, host.timeLagMs());
+    const time = new PartitionTime(clock, host.timeLagMs(), host.inputDelay);
     time.logged(applied.state.timeMs);
     const wallTime = new WallTime(clock, time);
     const disks = host.disks === undefined ? undefined : new ReplicaDisk(host.disks, { node, group, core, clock });
@@ -193,8 +193,8 @@ export class Replica {
   }
 
   /** `isReluctant`: see RaftCore.tick. */
-  tickRaft(isReluctant = false): void {
-    this.core.tick(isReluctant);
+  tickRaft(isReluctant = false, isPatient = false): void {
+    this.core.tick(isReluctant, isPatient);
     this.quiescence.ticked();
     // Hot path (bench: compat/bench/idle.ts). A Raft tick gives work to a follower only by ending the wait for its
     // leader.

@@ -2,7 +2,6 @@
 import { after, many, oneOf, optional, pattern, text } from '../../commands/framework/grammar.ts';
 import { keyIndices, keyUse } from '../../commands/framework/key-indices.ts';
 import { NO_KEY } from '../../commands/framework/key-uses.ts';
-import { requestTooLarge } from '../../commands/framework/request-size.ts';
 import { acceptsArguments } from '../../commands/framework/spec.ts';
 import { encodeReply } from '../../resp/encode.ts';
 import {
@@ -60,17 +59,15 @@ const list = sessionCommand({
     if (argv.length === 2) return all.map((entry) => entry.fullName);
     if (argv.length !== 5 || upperAt(argv, 2) !== 'FILTERBY') return fail(SYNTAX_ERROR);
     const wanted = textAt(argv, 4);
-    if (wanted.length > FILTER_BYTES_MAX) return requestTooLarge(`at most ${FILTER_BYTES_MAX} bytes in a filter`);
     const filter = LIST_FILTERS[upperAt(argv, 3)] ?? fail(SYNTAX_ERROR);
     return all.filter((entry) => filter(entry, wanted)).map((entry) => entry.fullName);
   }),
 });
 
-/** A filter is read again for each command. */
-const FILTER_BYTES_MAX = 16_384;
 const LIST_FILTERS: Readonly<Record<string, (entry: CommandEntry, wanted: string) => boolean>> = {
   MODULE: () => false,
-  ACLCAT: (entry, wanted) => entry.spec.categories.includes(wanted.toLowerCase()),
+  ACLCAT: (entry, wanted) =>
+    entry.spec.categories.some((name) => name.length === wanted.length && name === wanted.toLowerCase()),
   PATTERN: (entry, wanted) => wanted === '*' || matchesGlob(wanted, entry.fullName, { ignoreCase: true }),
 };
 

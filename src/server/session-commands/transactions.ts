@@ -3,6 +3,7 @@
  */
 import { key, many } from '../../commands/framework/grammar.ts';
 import { INSPECTS } from '../../commands/framework/key-uses.ts';
+import { longestExecStepMs } from '../../commands/framework/request-size.ts';
 import { beginTransaction, discardTransaction, execTransaction, unwatch, watch } from '../multi.ts';
 import { sessionCommand } from '../session/session-command.ts';
 
@@ -30,7 +31,10 @@ const exec = sessionCommand({
   isImmediateInMulti: true,
   ends: 'MULTI',
   commits: true,
-  run: execTransaction,
+  run: (session, argv, server) => {
+    server.cluster.longSteps.expect(longestExecStepMs(session.transaction?.memoryBytes ?? 0));
+    return execTransaction(session, argv, server);
+  },
 });
 
 const discard = sessionCommand({

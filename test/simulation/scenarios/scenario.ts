@@ -4,14 +4,18 @@
  */
 import { strict as assert } from 'node:assert';
 import { mustExist } from '../../../src/base/assert.ts';
+import type { PlantedBug } from '../planted/bug.ts';
 import { plantedBugs } from '../planted-bugs.ts';
 import type { Profile } from '../profile.ts';
 import { ScriptedCluster } from '../scripted-cluster.ts';
 
+/** A bug that only a scenario can reveal needs no profile and no checker. */
+export type ScenarioBug = Pick<PlantedBug, 'name'> & Partial<PlantedBug>;
+
 export interface Scenario {
   readonly rule: string;
-  /** Names of planted bugs. */
-  readonly reveals: readonly string[];
+  /** Planted bugs. Those that `npm run hunt` knows are given by name. */
+  readonly reveals: readonly (string | ScenarioBug)[];
   readonly profile?: Partial<Profile>;
   play(cluster: ScriptedCluster): Promise<void>;
 }
@@ -27,10 +31,11 @@ export function testScenario({ rule, reveals, profile, play }: Scenario): void {
   const changes = { partitions: 1, ...profile };
   it(rule, async () => play(await ScriptedCluster.start(changes)));
 
-  for (const name of reveals) {
+  for (const revealed of reveals) {
+    const name = typeof revealed === 'string' ? revealed : revealed.name;
     it(`${rule}, but not if ${name}`, async () => {
       const bug = mustExist(
-        plantedBugs.find((planted) => planted.name === name),
+        typeof revealed === 'string' ? plantedBugs.find((planted) => planted.name === name) : revealed,
         `a bug is called '${name}'`,
       );
       const undo = bug.plant?.();
