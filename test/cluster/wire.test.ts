@@ -412,15 +412,15 @@ const RELEASED_COMMANDS = [
 function sentinelExamples(): void {
   const ports = { port: 6379, tlsPort: 6390, rolePort: 6380, isRolePortLocal: false };
   exampleOf('sentinelStatus', { isAccepting: true, isInUse: true, ...ports });
-  exampleOf('loadProbe', { id: 7, isBusy: true }),
-    exampleOf('loadEcho', { id: 7 }),
-    exampleOf('nodeHealth', {
-      health: 'stalled-disk',
-      isAsking: true,
-      syncMs: 1_600,
-      worstSyncMs: 1_700,
-      timerDelayMs: 3,
-    });
+  exampleOf('loadProbe', { id: 7, isBusy: true });
+  exampleOf('loadEcho', { id: 7 });
+  exampleOf('nodeHealth', {
+    health: 'stalled-disk',
+    isAsking: true,
+    syncMs: 1_600,
+    worstSyncMs: 1_700,
+    timerDelayMs: 3,
+  });
   exampleOf('sentinelMaster', { epoch: 1_800_000_000_000, node: 2 });
   exampleOf('longSteps', 30_000);
   exampleOf('slowScript', 'FUNCTION');

@@ -65,6 +65,11 @@ export class LeaseClocks {
     return Math.min(this.#keptAt(name, arrivalMs), own, this.#byName.get(ANY_NAME)?.nextMs ?? nowMs);
   }
 
+  /** The time at which a new write would stop that clock. */
+  readForArrival(name: string, nowMs: number): number {
+    return this.#keptAt(name, this.#arrivalAt(nowMs));
+  }
+
   /** The earliest time at which a request may have arrived that is read at `nowMs`. It is fixed within an evaluation. */
   #arrivalAt(nowMs: number): number {
     if (nowMs <= this.#evaluatedMs) return Math.min(nowMs, this.#shownMs);

@@ -62,7 +62,9 @@ export class Renewals implements WaitObserver {
 
   /** True if the job appears to renew or release a lock. */
   isUrgent(job: Job): boolean {
-    return isByHolder(job.call?.command.name ?? '') || this.renewedBy(job).length > 0;
+    if (this.renewedBy(job).length === 0) return isByHolder(job.call?.command.name ?? '');
+    // A renewal that is too late must not pass the writes for which alone its lease still runs.
+    return this.renewedBy(job, true).length > 0;
   }
 
   left(job: Job): void {
@@ -70,13 +72,13 @@ export class Renewals implements WaitObserver {
   }
 
   /** The locks whose running leases the job appears to renew. It does not disturb an open evaluation. */
-  renewedBy(job: Job): readonly string[] {
+  renewedBy(job: Job, mustBeInTime = false): readonly string[] {
     if (!mayRenew(job) || !this.#view.hasFeature('libraryLocks')) return [];
     const names: string[] = [];
     let count = 0;
     try {
       for (const { name, call } of namedKeys(job)) {
-        if (this.#renews(call, name)) names.push(name);
+        if (this.#renews(call, name, mustBeInTime)) names.push(name);
         if (++count === RECOGNIZED_MAX) break;
       }
     } catch (thrown) {
@@ -87,13 +89,14 @@ export class Renewals implements WaitObserver {
     return names;
   }
 
-  #renews({ command, argv, database }: JobCall, name: string): boolean {
+  #renews({ command, argv, database }: JobCall, name: string, mustBeInTime: boolean): boolean {
     const view = this.#view;
     const namespace = keyNamespace(command, view.ephemeral === undefined ? view.namespaceOf(database) : 0);
     const found = view.residents.peek(namespace, name) ?? view.stored.newest(namespace, name);
     const { value, expiresAtMs } = found;
     if (value === undefined) return false;
-    const clockMs = view.leases.read(name, this.#time.now());
+    const nowMs = this.#time.now();
+    const clockMs = mustBeInTime ? view.leases.readForArrival(name, nowMs) : view.leases.read(name, nowMs);
     const words = argv
       .slice(-RECOGNIZED_MAX)
       .filter(({ length }) => length <= OWNER_BYTES_MAX)
