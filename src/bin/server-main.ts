@@ -12,6 +12,7 @@ import { openAuditFile, reopenAuditFile } from '../node/audit-file.ts';
 import { type NodeOptions, type RunningNode, startNode } from '../node/compose.ts';
 import { readConsoleFiles } from '../node/console-files.ts';
 import { optimizeEarly } from '../node/early-optimization.ts';
+import { boundBufferGarbage } from '../node/buffer-garbage.ts';
 import { boundHeapGrowth } from '../node/heap-growth.ts';
 import { watchMemory } from '../node/memory-ceiling.ts';
 import { findOwnAddresses } from '../node/own-name.ts';
@@ -31,6 +32,7 @@ import { interruptibly, onSignal } from './server-thread.ts';
 export async function runServer(options: Pick<NodeOptions, 'isLuaLazy'> = {}): Promise<void> {
   makeGlobalsPlain();
   boundHeapGrowth();
+  boundBufferGarbage();
   const request = orRefuse(readRequest);
   if (request.kind === 'help') {
     process.stdout.write(helpText());
