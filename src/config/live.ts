@@ -194,7 +194,7 @@ export class Settings {
     return this.currentDefaults;
   }
 
-  /** For defaults that depend on the cluster. Listeners are not called. */
+  /** For defaults that depend on the cluster or the machine. Listeners are not called. */
   setDefaults(defaults: Partial<SettingValues>): void {
     this.currentDefaults = { ...this.currentDefaults, ...defaults };
     const adopted = Object.entries(defaults).filter(([name]) => isSettingName(name) && !this.origins.has(name));

@@ -155,7 +155,8 @@ export const SETTINGS = {
     doc:
       'Memory for cached values. Above seven eighths of this size, the least used values are dropped from ' +
       'memory and remain on disk. It never deletes data, so the data may be larger than memory; ' +
-      '`max-data-size` bounds that. 0 selects the default, and values below 8 MB count as 8 MB.',
+      '`max-data-size` bounds that. 0 means 256 MB, and values below 8 MB count as 8 MB. The default is lower ' +
+      'on a machine with little memory.',
   }),
   ...EVICTION_SETTINGS,
   'ephemeral-memory': ownShared('memory', {
@@ -172,7 +173,8 @@ export const SETTINGS = {
     doc:
       'Memory that all clients together may use for input, queued commands and unread replies. A percentage ' +
       'refers to `maxmemory`. Above a quarter of the limit, clients that do not read their replies must wait. ' +
-      'Above the limit, the clients that use the most memory are disconnected. 0 means 1 GB.',
+      'Above the limit, the clients that use the most memory are disconnected. 0 means 1 GB, or less on a ' +
+      'machine with little memory.',
   }),
 
   // Values
@@ -528,7 +530,8 @@ export const SETTINGS = {
     default: 64 * MB,
     doc:
       'Amount of Raft log that each partition retains, in memory and on disk, so that followers can catch up. A ' +
-      'follower that is further behind receives a snapshot.',
+      'follower that is further behind receives a snapshot. Unless it is set, all partitions together retain at ' +
+      'most a sixteenth of the memory.',
   }),
   'checkpoint-interval': own('storage', {
     kind: duration({ min: SECOND, max: HOUR }),
@@ -538,12 +541,14 @@ export const SETTINGS = {
   'data-cache-size': own('storage', {
     kind: memory({ min: MB, max: 64 * GB }),
     default: 32 * MB,
-    doc: 'Size of the LevelDB block cache.',
+    doc: 'Size of the LevelDB block cache. The default is lower on a machine with little memory.',
   }),
   'data-write-buffer-size': own('storage', {
     kind: memory({ min: MB, max: GB }),
     default: 16 * MB,
-    doc: 'Size at which LevelDB writes its memtable to a file. It is capped at 1/128 of the size of the disk.',
+    doc:
+      'Size at which LevelDB writes its memtable to a file. It is capped at 1/128 of the size of the disk. ' +
+      'The default is lower on a machine with little memory.',
   }),
   'disk-reserve': ownLive('storage', {
     kind: memory({ min: 0, max: LONG_MAX }),

@@ -14,11 +14,13 @@ import type { Topology } from '../cluster/topology.ts';
 import { type KnownVersions, VERSIONS } from '../cluster/versions.ts';
 import { WARM_UP } from '../commands/framework/warm-up-spec.ts';
 import { watchVersions } from '../commands/keys/versions.ts';
-import { listenAddresses, residentBytesGoal, type SettingValues } from '../config/settings.ts';
+import { memorySharesOf } from '../config/memory-shares.ts';
+import { clientBytesMax, listenAddresses, residentBytesGoal, type SettingValues } from '../config/settings.ts';
 import { openSettingsRecord, SettingsRecord } from '../config/settings-record.ts';
 import { hasTlsBetweenNodes } from '../config/tls-settings.ts';
 import { MemoryBudget } from '../partition/evaluate/cache/resident.ts';
 import type { Engine } from '../partition/replica/engine.ts';
+import { LogBudget } from '../partition/replica/log-budget.ts';
 import { isLoopback } from '../server/addresses.ts';
 import type { AuditOutput } from '../server/audit/audit-log.ts';
 import type { BackupRunner } from '../server/backups/runner.ts';
@@ -84,6 +86,7 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
 
 async function buildNode(options: NodeOptions): Promise<RunningNode> {
   const { platform, settings, log, version, tls = noTls, versions = VERSIONS } = options;
+  const logBudget = shareMemory(options);
   const { values } = settings;
   if (listenAddresses(values.bind).length === 0)
     throw new KahunaError('UNSUPPORTED', 'bind: no address is left to accept clients on');
@@ -136,11 +139,13 @@ async function buildNode(options: NodeOptions): Promise<RunningNode> {
     listen: listenAddressOf(values, topology),
     dataCommands: scripting.dataCommands,
     budget,
+    logBudget,
   };
   const lifecycle = new NodeLifecycle(clusterOptions);
   const { components } = lifecycle;
   const cluster = new ClusterNode(clusterOptions, components);
   limitValues(budget, components.engine, options);
+  limitClientWork(budget, options);
   for (const name of ['version-retention', 'version-retention-count'] as const) {
     settings.onChange(name, () => {
       components.engine.durable.collector.settingsChanged();
@@ -203,6 +208,24 @@ async function buildNode(options: NodeOptions): Promise<RunningNode> {
   };
 }
 
+/** Fits the sizes that the operator has not chosen to the memory of the machine or container. */
+function shareMemory({ settings, facts }: NodeOptions): LogBudget {
+  const shares = memorySharesOf(facts.totalMemoryBytes);
+  settings.setDefaults(shares.defaults);
+  const isChosen = settings.originOf('log-memory-size') !== undefined;
+  return new LogBudget(isChosen ? { ...shares, keptLogBytes: Number.POSITIVE_INFINITY } : shares);
+}
+
+/** A `maxmemory-clients` below the share only disconnects clients, as in Redis, so leaders ignore it. */
+function limitClientWork(budget: MemoryBudget, { settings, facts }: NodeOptions): void {
+  const { clientBytes } = memorySharesOf(facts.totalMemoryBytes);
+  const apply = (): void => {
+    budget.clientBytesMax = Math.max(clientBytes, clientBytesMax(settings.values) ?? 0);
+  };
+  for (const name of ['maxmemory', 'maxmemory-clients'] as const) settings.onChange(name, apply);
+  apply();
+}
+
 /** Keeps the budget of resident values at `maxmemory`, or at the ceiling if that is lower. */
 function limitValues(budget: MemoryBudget, engine: Engine, { settings, memoryCeiling }: NodeOptions): void {
   let ceilingBytes = Number.POSITIVE_INFINITY;
@@ -214,7 +237,6 @@ function limitValues(budget: MemoryBudget, engine: Engine, { settings, memoryCei
   settings.onChange('maxmemory', apply);
   memoryCeiling?.govern({
     usedBytes: () => budget.usedBytes,
-    packedBytes: () => budget.packedBytes,
     limit: (bytes, overfullBytes) => {
       budget.overfullBytes = overfullBytes;
       ceilingBytes = bytes;

@@ -38,8 +38,6 @@ export interface MemoryLimits {
 /** The values of a node, as the ceiling sees them. */
 export interface ResidentValues {
   usedBytes(): number;
-  /** The part of them that is outside the heap. Default: none. */
-  packedBytes?(): number;
   /** From now on, values beyond `bytes` leave memory. Beyond `overfullBytes`, writes are slowed until they can. */
   limit(bytes: number, overfullBytes: number): void;
 }
@@ -66,20 +64,20 @@ export class MemoryCeiling {
     this.#isHeapTighter = inHeap < inMachine;
     this.#highestBytes = Math.max(CEILING_BYTES_MIN, Math.floor(this.#headroomBytes - BESIDE_VALUES_BYTES));
     this.#bytes = this.#highestBytes;
-    this.#warnOfSetting();
     settings.onChange('maxmemory', () => this.#warnOfSetting());
   }
 
   /** Sets the limit of the values now, and whenever the ceiling changes. */
   govern(values: ResidentValues): void {
     this.#values = values;
+    this.#warnOfSetting();
     values.limit(this.#bytes, overfullAt(this.#bytes));
   }
 
-  /** A full collection has left this much of the heap in use. */
-  collected(heapBytes: number): void {
+  /** A full collection has left this much in use: on the heap, and in buffers such as packed keys and entries. */
+  collected(heapBytes: number, externalBytes: number): void {
     if (this.#values === null) return;
-    const liveBytes = heapBytes + (this.#isHeapTighter ? 0 : (this.#values.packedBytes?.() ?? 0));
+    const liveBytes = heapBytes + (this.#isHeapTighter ? 0 : externalBytes);
     const headroom = this.#headroomBytes;
     const spareBytes = AIM_SHARE * headroom - liveBytes;
     let bytes = this.#bytes;
@@ -128,7 +126,10 @@ const inMb = (bytes: number): string => `${Math.round(bytes / MB)} MB`;
 /** A ceiling for the limits of this thread, which follows its heap until the process ends. */
 export function watchMemory(settings: Settings, log: Logger): MemoryCeiling {
   const ceiling = new MemoryCeiling(settings, { machineBytes: machineMemoryBytes(), heapBytes: heapLimitBytes() }, log);
-  afterFullCollections(() => ceiling.collected(getHeapStatistics().used_heap_size));
+  afterFullCollections(() => {
+    const heap = getHeapStatistics();
+    ceiling.collected(heap.used_heap_size, heap.external_memory);
+  });
   return ceiling;
 }
 

@@ -3,10 +3,10 @@
  */
 import { ANSWER_BYTES_MAX } from '../commands/framework/answer-size.ts';
 
-/** Evaluated but uncommitted mutations of one partition. Beyond it writes are refused with TRYAGAIN. */
+/** Evaluated but uncommitted mutations of one partition. Beyond it writes wait. */
 export const UNCOMMITTED_BYTES_MAX = 64 * 1024 * 1024;
 /**
- * Entries of this size and more do not count towards the limits at which short writes are refused, because one long
+ * Entries of this size and more do not count towards the limits at which short writes wait, because one long
  * value must not stop the others. Requests of this size wait until there is headroom.
  */
 export const UNCOUNTED_ENTRY_BYTES = 1024 * 1024;
@@ -30,13 +30,19 @@ export const STAGED_WRITES_UNAPPLIED_BYTES = 8 * 1024 * 1024;
 export const STAGED_WRITES_BYTES_MAX = 512 * 1024 * 1024;
 /** Interval at which a stalled task checks whether there is headroom, in ms. */
 export const HEADROOM_RETRY_MS = 20;
-/** Committed entries that LevelDB has not taken yet, at a leader. Beyond it writes are refused with TRYAGAIN. */
+/** Committed entries that LevelDB has not taken yet, at a leader. Beyond it writes wait. */
 export const UNAPPLIED_BYTES_MAX = 96 * 1024 * 1024;
 /**
  * The same at a follower: beyond it, the leader holds back further entries until LevelDB has taken some. It is so far
  * above the leader's own limit that only a node that is slower than the others reaches it.
  */
 export const FOLLOWED_BYTES_MAX = 4 * UNAPPLIED_BYTES_MAX;
+/**
+ * Multiples of the limits of the log: up to which small writes pass, up to which renewals and releases of locks do
+ * (leader/log-headroom.ts), and up to which a follower takes entries that it cannot apply yet (replica/log-budget.ts).
+ */
+export const FULLNESS_MAX = { small: 1.25, lease: 1.5, follower: 2 };
+export const SMALL_WRITE_BYTES = 1024;
 /** One open batch is closed early at this size, so that one entry stays far below frame and flush limits. */
 export const BATCH_BYTES_MAX = 4 * 1024 * 1024;
 /**
@@ -122,10 +128,12 @@ export const CHECKPOINT_LOG_BYTES = 16 * 1024 * 1024;
  */
 export const LOG_FILES_PER_MEMORY = 4;
 /**
- * Log bytes of a group in memory, besides those kept for followers, beyond which writes are refused until compaction
+ * Log bytes of a group in memory, besides those kept for followers, beyond which writes wait until compaction
  * catches up.
  */
 export const LOG_BYTES_MAX = 384 * 1024 * 1024;
+/** Time between two attempts to drop entries that only their age protects, in ms. */
+export const COMPACT_AGAIN_MS = 1_000;
 /** Keys and elements that one run of the expiry cycle deletes at most, or a few more. */
 export const EXPIRED_PER_CYCLE_MAX = 1_000;
 /**

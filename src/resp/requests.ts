@@ -47,6 +47,8 @@ export interface RequestLimits {
   readonly bulkBytesMax: number;
   /** `client-query-buffer-limit`: maximum size of unhandled input in bytes. */
   readonly bufferBytesMax: number;
+  /** The largest request for which the node has memory, in bytes; absent = any. */
+  readonly requestBytesMax?: number;
 }
 
 export type ProtocolErrorCode = 'malformed' | 'buffer-limit' | 'cross-protocol';
@@ -89,6 +91,8 @@ const LF = 0x0a;
 
 /** One per connection. */
 export class RequestReader {
+  /** Size of a delivered request that its receiver has put aside. The receiver sets it. */
+  parkedBytes = 0;
   private readonly limits: RequestLimits;
   private readonly names: RequestNames;
   private readonly parser: FrameParser;
@@ -125,18 +129,18 @@ export class RequestReader {
     return this.heldEnd - this.heldStart;
   }
 
-  /** Memory that those bytes take. The buffer for the rest of a long value takes none until it is written. */
+  /** Memory of those bytes and of a parked request. The rest of a long value takes none until it is written. */
   get heldBytes(): number {
-    return this.heldEnd;
+    return this.heldEnd + this.parkedBytes;
   }
 
   get isPaused(): boolean {
     return this.paused;
   }
 
-  /** Size on the wire of the request that is being delivered. */
+  /** Size on the wire of the request that is being delivered, or is parked. */
   get requestBytes(): number {
-    return this.currentBytes;
+    return this.currentBytes === 0 ? this.parkedBytes : this.currentBytes;
   }
 
   /** True if the session needs no (further) AUTH; applies to requests after the one being delivered. */
@@ -274,6 +278,13 @@ export class RequestReader {
   }
 
   private suspend(scanned: number, argumentsLeft: number): number {
+    const { requestBytesMax = Number.POSITIVE_INFINITY } = this.limits;
+    if (scanned > requestBytesMax) {
+      throw new ProtocolError(
+        'malformed',
+        `request exceeds the ${requestBytesMax} bytes that this node has memory for`,
+      );
+    }
     this.scanned = scanned;
     this.argumentsLeft = argumentsLeft;
     return NOT_COMPLETE;

@@ -30,7 +30,7 @@ export const OUTPUT_STALL_BYTES = 64 * 1024 * 1024;
 
 /**
  * Memory of all clients together where `maxmemory-clients` says "no limit"; beyond it the server closes the clients
- * that hold most. It leaves room for the longest value. Bytes.
+ * that hold most. It leaves room for the longest value. A small machine has less (config/memory-shares.ts). Bytes.
  */
 export const CLIENTS_BYTES_DEFAULT = 1024 * 1024 * 1024;
 

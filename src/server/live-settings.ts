@@ -3,6 +3,7 @@
  * read by the reader's guard, the sessions and the dispatcher.)
  */
 import { SETTING_NAMES, type Settings } from '../config/live.ts';
+import { type MemoryShares, memorySharesOf } from '../config/memory-shares.ts';
 import { type SettingValues, clientBytesMax } from '../config/settings.ts';
 import type { RequestLimits } from '../resp/requests.ts';
 import { CLIENTS_BYTES_DEFAULT } from './limits.ts';
@@ -11,6 +12,7 @@ import type { OutputLimit } from './output-guard.ts';
 export class LiveSettings implements RequestLimits {
   bulkBytesMax = 0;
   bufferBytesMax = 0;
+  requestBytesMax = 0;
   /** Bound on the memory of all clients together. */
   clientBytesMax = CLIENTS_BYTES_DEFAULT;
   commandTimeoutMs = 0;
@@ -28,8 +30,10 @@ export class LiveSettings implements RequestLimits {
   latencyThresholdMs = 0;
   /** The slow log and the latency monitor ignore commands below this: one comparison a command. */
   slowestOrdinaryUsec = 0;
+  readonly #shares: MemoryShares;
 
-  constructor(settings: Settings) {
+  constructor(settings: Settings, totalMemoryBytes: number) {
+    this.#shares = memorySharesOf(totalMemoryBytes);
     this.#read(settings.values);
     for (const name of SETTING_NAMES) {
       settings.onChange(name, (values) => {
@@ -41,7 +45,9 @@ export class LiveSettings implements RequestLimits {
   #read(values: SettingValues): void {
     this.bulkBytesMax = values['proto-max-bulk-len'];
     this.bufferBytesMax = values['client-query-buffer-limit'];
-    this.clientBytesMax = clientBytesMax(values) ?? CLIENTS_BYTES_DEFAULT;
+    const chosenBytes = clientBytesMax(values);
+    this.clientBytesMax = chosenBytes ?? Math.min(CLIENTS_BYTES_DEFAULT, this.#shares.clientBytes);
+    this.requestBytesMax = Math.max(this.#shares.requestBytes, Math.floor((chosenBytes ?? 0) / 2));
     this.commandTimeoutMs = values['command-timeout'];
     this.idleTimeoutMs = values.timeout * 1000;
     this.outputLimitNormal = values['client-output-buffer-limit'].normal;

@@ -216,7 +216,7 @@ function buildComponents(
   settings.onChange('requirepass', () => {
     users.passwordChanged();
   });
-  const live = new LiveSettings(settings);
+  const live = new LiveSettings(settings, options.facts?.totalMemoryBytes ?? 0);
   const tickQueue = new TickQueue(platform.timers);
   const subscribers = new SubscriberRegistry();
   options.cluster.pubsub.attach(subscribers);

@@ -8,17 +8,16 @@ const MB = 2 ** 20;
 /** All sizes are in MB. */
 function nodeWith(maxmemory: number, machine: number, heap = 1.25 * machine) {
   const settings = new Settings({ ...defaultValues(), maxmemory: maxmemory * MB });
-  const state = { settings, warnings: [] as string[], used: 0, packed: 0, limit: 0, overfull: 0 };
+  const state = { settings, warnings: [] as string[], used: 0, external: 0, limit: 0, overfull: 0 };
   const log = tellingLogger((_, event) => state.warnings.push(event));
   const ceiling = new MemoryCeiling(settings, { machineBytes: machine * MB, heapBytes: heap * MB }, log);
   ceiling.govern({
     usedBytes: () => state.used * MB,
-    packedBytes: () => state.packed * MB,
     limit: (bytes, overfullBytes) => {
       [state.limit, state.overfull] = [bytes / MB, overfullBytes / MB];
     },
   });
-  return Object.assign(state, { collected: (live: number) => ceiling.collected(live * MB) });
+  return Object.assign(state, { collected: (live: number) => ceiling.collected(live * MB, state.external * MB) });
 }
 
 describe('memory-ceiling', () => {
@@ -41,9 +40,9 @@ describe('memory-ceiling', () => {
     assert.match(tiny.warnings.join(), /^maxmemory of 256 MB does not fit into the 100 MB/);
   });
 
-  it('counts packed values against the memory of the machine, but not against the heap', () => {
+  it('counts buffers against the memory of the machine, but not against the heap', () => {
     const [machine, heap] = [nodeWith(8_192, 1_024), nodeWith(8_192, 16_384, 1_024)];
-    for (const node of [machine, heap]) Object.assign(node, { used: 600, packed: 600 }).collected(300);
+    for (const node of [machine, heap]) Object.assign(node, { used: 600, external: 600 }).collected(300);
     assert.deepEqual([machine.limit < 600, heap.limit > 600], [true, true]);
   });
 

@@ -376,21 +376,28 @@ describe('leader state', () => {
       assert.deepEqual(leader.answers, ['holder: :1', 'a: $-1']);
     });
 
-    it('is refused once if writes are refused when it is woken, and delays no other request', async () => {
-      const leader = await TestLeader.create();
-      leader.submit('holder', HOLD);
-      leader.submit('a', wait('a', 100), { sessionOrder: 5 });
-      leader.submit('behind', ['GET', 'k'], { sessionOrder: 5 });
-      await leader.settle();
-      leader.isBackedUp = leader.isBackedUpByShort = true;
-      leader.pass(100);
-      leader.pass(100);
-      await leader.settle();
-      assert.deepEqual(
-        leader.answers.map((answer) => answer.split(' ').slice(0, 2).join(' ')),
-        ['holder: :1', 'a: -TRYAGAIN', 'behind: $-1'],
-      );
-    });
+    for (const [outcome, fullness, waitMs, answers] of [
+      ['answered', 0, 100, ['a: $-1', 'behind: $-1']],
+      ['refused', 2, 60_000, ['a: -TRYAGAIN', 'behind: -TRYAGAIN']],
+    ] as const)
+      it(`is ${outcome} once if the log is full when it is woken, and so is the request behind it`, async () => {
+        const leader = await TestLeader.create();
+        leader.submit('holder', HOLD);
+        leader.submit('a', wait('a', 100), { sessionOrder: 5 });
+        leader.submit('behind', ['GET', 'k'], { sessionOrder: 5 });
+        await leader.settle();
+        leader.isBackedUp = true;
+        leader.fullnessForShort = 2;
+        leader.pass(100);
+        leader.pass(100);
+        leader.fullnessForShort = fullness;
+        leader.pass(waitMs);
+        await leader.settle();
+        assert.deepEqual(
+          leader.answers.map((answer) => answer.split(' ').slice(0, 2).join(' ')),
+          ['holder: :1', ...answers],
+        );
+      });
 
     it('serves a waiter when the lease of the holder ends, once', async () => {
       const leader = await TestLeader.create();
@@ -695,11 +702,15 @@ describe('leader state', () => {
     assert.equal(leader.answers.length, 2);
   });
 
-  it('refuses writes while the log or the data store lag, and still reads', async () => {
+  it('refuses writes at their deadline while the log or the data store lag, and still reads', async () => {
     const leader = await TestLeader.create();
     await leader.ask('SET', 'k', 'v');
-    leader.isBackedUp = leader.isBackedUpByShort = true;
-    assert.match(await leader.ask('SET', 'k', 'w'), /^-TRYAGAIN /);
+    leader.isBackedUp = true;
+    leader.fullnessForShort = 2;
+    leader.submit('set', ['SET', 'k', 'w']);
+    assert.equal(await leader.ask('GET', 'k'), '$1 v');
+    leader.pass(2 * leader.commandTimeoutMs);
+    assert.match(leader.answers.join(), /^set: -TRYAGAIN /);
     assert.equal(await leader.ask('GET', 'k'), '$1 v');
   });
 

@@ -101,7 +101,8 @@ export class TestLeader implements LeaderHost {
   isApplierPaused = false;
   isSoleMember = false;
   isBackedUp = false;
-  isBackedUpByShort = false;
+  fullnessForShort = 0;
+  awaitHeadroom = (): void => undefined;
   isReported = false;
   hasFeature = (): boolean => true;
   longUncommittedBytes = 0;

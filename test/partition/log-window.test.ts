@@ -4,6 +4,8 @@
  */
 import { strict as assert } from 'node:assert';
 
+import { memorySharesOf } from '../../src/config/memory-shares.ts';
+import { LogBudget } from '../../src/partition/replica/log-budget.ts';
 import { LogWindow } from '../../src/partition/replica/log-window.ts';
 import { Batch } from '../../src/partition/evaluate/batch.ts';
 import { RequestLedger } from '../../src/partition/records/request-ledger.ts';
@@ -13,6 +15,7 @@ import { VirtualTime } from '../doubles/virtual-time.ts';
 function windowOf(host, checkpoint, earlier?: readonly Uint8Array[]): LogWindow {
   host.core.confState = { voters: [1, 2], votersOutgoing: [], learners: [] };
   host.core.followers = () => [{ id: 2, isThere: true, wantedFrom: host.wantedFrom ?? Number.POSITIVE_INFINITY }];
+  host.budget = new LogBudget(memorySharesOf(0));
   return new LogWindow(host, checkpoint, earlier);
 }
 

@@ -10,6 +10,8 @@ import { slotOfKey } from '../../src/base/slots.ts';
 import { Job, type JobOwner } from '../../src/partition/evaluate/job.ts';
 import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';
 import { KeyspaceStats } from '../../src/partition/evaluate/keyspace-stats.ts';
+import { memorySharesOf } from '../../src/config/memory-shares.ts';
+import { LogBudget } from '../../src/partition/replica/log-budget.ts';
 import { MemoryBudget } from '../../src/partition/evaluate/cache/resident.ts';
 import { BATCH_BYTES_MAX, FOLLOWED_BYTES_MAX, LOG_BYTES_MAX } from '../../src/partition/limits.ts';
 import { emptyPartitionState } from '../../src/partition/records/partition-state.ts';
@@ -45,6 +47,7 @@ class Group {
   readonly servedAs: string[] = [];
   readonly answers: string[] = [];
   transactionsOpened = 0;
+  readonly shares = { ...memorySharesOf(0) };
   readonly budget = new MemoryBudget(0);
   #messages: Message[] = [];
   #wakeAtMs = Number.POSITIVE_INFINITY;
@@ -76,6 +79,7 @@ class Group {
       raftLog: { stageEntries: nothing, stageHardState: nothing } as unknown as RaftLog,
       data,
       budget: this.budget,
+      logBudget: new LogBudget(this.shares),
       applyPace: new ApplyPace(clock, timers),
       keyspaceStats: new KeyspaceStats(),
       eventDemand: new EventDemand(),
@@ -212,9 +216,11 @@ describe('a replica whose log is long', () => {
     group.submit('SET', 'k', 'v');
     await group.settle();
     pretendLogBytes(group, LOG_BYTES_MAX * 4);
-    group.submit('SET', 'k', 'w');
+    group.submit('SET', 'k', 'w'.repeat(1024));
     await group.settle();
-    assert.equal(group.answers[0], 'SET: +OK');
+    assert.deepEqual(group.answers, ['SET: +OK']);
+    // Entries that do not leave as they age suspend no deadline for ever.
+    for (let i = 0; i < 60; i++) await group.pass(1_000);
     assert.match(group.answers[1] ?? '', /^SET: -TRYAGAIN/);
   });
 });
@@ -241,24 +247,25 @@ describe('a replica whose data falls behind its log', () => {
     assert.equal(await lacksWith(FOLLOWED_BYTES_MAX + 1), 1);
     assert.equal(await lacksWith(FOLLOWED_BYTES_MAX + 1), 2);
     assert.equal(await lacksWith(0), 0);
+    group.shares.unappliedBytes = 1_000;
+    assert.equal(await lacksWith(2_000), 0);
+    assert.equal(await lacksWith(2_001), 1);
   });
 });
 
 describe('a replica on a node that is about to run out of memory', () => {
   it('keeps few writes waiting, because their values cannot leave memory, and takes more when they are stored', async () => {
-    const refusedOf = async (overfullBytes: number): Promise<number> => {
+    const delayedOf = async (overfullBytes: number): Promise<number> => {
       const group = await Group.create();
       group.budget.overfullBytes = overfullBytes;
       for (let i = 0; i < 100; i++) group.submit('SET', `k${i}`, 'x'.repeat(10_000));
-      await group.pass(200);
-      group.submit('SET', 'later', 'x');
-      await group.pass(200);
-      assert.doesNotMatch(group.answers.at(-1) ?? '', /TRYAGAIN/);
-      assert.equal(group.answers.length, 101);
-      return group.answers.filter((answer) => answer.includes('TRYAGAIN')).length;
+      const delayed = [...group.replica.leadership.leaderState.waitTable.jobs()].length;
+      for (let i = 0; i < 10; i++) await group.pass(200);
+      assert.deepEqual(group.answers, Array(100).fill('SET: +OK'));
+      return delayed;
     };
-    assert.equal(await refusedOf(Number.POSITIVE_INFINITY), 0);
-    assert.ok((await refusedOf(1)) > 50);
+    assert.equal(await delayedOf(Number.POSITIVE_INFINITY), 0);
+    assert.ok((await delayedOf(1)) > 50);
   });
 });
 

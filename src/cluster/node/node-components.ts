@@ -176,6 +176,8 @@ export class NodeComponents {
         beforeTick: () => {
           this.health.tick();
           this.quiescer.tick();
+          const { ticking, replicas } = this.engine;
+          if (ticking.size > 0 || !options.logBudget.isUnused) options.logBudget.recount(replicas.values());
         },
       },
     });
@@ -470,7 +472,7 @@ export class NodeComponents {
 
   /** Hot path. V8 would store an object literal with getters as a hash table, so this one has none. */
   #hostOf(
-    { platform, topology, log, budget, settings }: ClusterNodeOptions,
+    { platform, topology, log, budget, logBudget, settings }: ClusterNodeOptions,
     storage: StorageClass,
   ): ReplicaHost<Replica> {
     const { clock, timers, random } = platform;
@@ -509,6 +511,7 @@ export class NodeComponents {
       flushed: (done) => (isDurable ? engine.flushed(done) : done()),
       send: (group, message) => raftMessages.send(group, message),
       lastProgressMs: (group) => progress.lastProgressMs(group),
+      logBudget,
       noteProgress: (group) => progress.noteProgress(group),
       sendSnapshot: (replica, message) => this.snapshotSender.send(replica, message),
       installSnapshot: (replica) => this.snapshotInstaller.install(replica),

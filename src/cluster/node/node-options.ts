@@ -10,6 +10,7 @@ import type { FunctionSource } from '../../commands/scripts/functions.ts';
 import type { Settings } from '../../config/live.ts';
 import type { SettingsRecord } from '../../config/settings-record.ts';
 import type { MemoryBudget } from '../../partition/evaluate/cache/resident.ts';
+import type { LogBudget } from '../../partition/replica/log-budget.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { RaftLog } from '../../storage/log/types.ts';
@@ -41,6 +42,7 @@ export interface ClusterNodeOptions {
   readonly listen: { readonly host: string; readonly port: number };
   readonly dataCommands: (scripts: ScriptCatalog, functions: FunctionSource) => readonly DataCommand[];
   readonly budget: MemoryBudget;
+  readonly logBudget: LogBudget;
 }
 
 /** The components that opening, merging and removing replicas need. */

@@ -116,7 +116,7 @@ export class Backlog {
       const last = before + entries.length;
       const content = encodedMessage(this.#appendOf({ index: before, term: replica.core.termAt(before) }, entries));
       const memories = replica.disks !== undefined ? LOG_MEMORIES : LOG_MEMORIES_IN_MEMORY;
-      const bytesMax = memories * replica.window.keepBytes + 2 * this.snapshotBytes;
+      const bytesMax = memories * replica.window.configuredBytes + 2 * this.snapshotBytes;
       if (this.#files.reduce((sum, { bytes }) => sum + bytes, content.length) > bytesMax)
         throw new Error(`clients have written more than ${bytesMax} bytes; raise snapshot-rate or log-memory-size`);
       if (replica.disks !== undefined && replica.disks.space.level !== 'ok')

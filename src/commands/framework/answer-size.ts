@@ -8,19 +8,25 @@ import type { View } from './view.ts';
 /** Limit on the strings in one reply, in bytes. The longest value fits. */
 export const ANSWER_BYTES_MAX = 768 * 1024 * 1024;
 
-const TOO_LARGE = answerTooLarge(ANSWER_BYTES_MAX);
+type LimitedView = Pick<View, 'abort' | 'readBytesMax'>;
+
+/** Aborts the request if it may not read this many bytes. */
+export function mustFitAnswer(view: LimitedView, bytes: number): void {
+  const bytesMax = Math.min(ANSWER_BYTES_MAX, view.readBytesMax ?? ANSWER_BYTES_MAX);
+  if (bytes > bytesMax) view.abort(answerTooLarge(bytesMax));
+}
 
 export class AnswerSize {
-  readonly #view: Pick<View, 'abort'>;
+  readonly #view: LimitedView;
   #bytes = 0;
 
-  constructor(view: Pick<View, 'abort'>) {
+  constructor(view: LimitedView) {
     this.#view = view;
   }
 
   /** Aborts the request if the reply has become too long. */
   add(bytes: number): void {
     this.#bytes += bytes;
-    if (this.#bytes > ANSWER_BYTES_MAX) this.#view.abort(TOO_LARGE);
+    mustFitAnswer(this.#view, this.#bytes);
   }
 }

@@ -1,7 +1,8 @@
 /** Finding keys with the checks that most commands share. A hot path (benchmark: SET/GET in compat/bench). */
 import { WRONG_TYPE, fail } from '../../resp/errors.ts';
-import { isPartialString, PagedString } from '../../values/string.ts';
+import { ALL_BYTES, isPartialString, PagedString } from '../../values/string.ts';
 import type { Namespace, StringValue, Value } from '../../values/value.ts';
+import { mustFitAnswer } from './answer-size.ts';
 import type { KeyObject, Time, View } from './view.ts';
 
 /** Redis's `proto-max-bulk-len` default: no string grows beyond it. */
@@ -9,8 +10,13 @@ export const STRING_BYTES_MAX = 512 * 1024 * 1024;
 
 /** The string at the key, undefined if absent; WRONGTYPE if it holds something else. Counts as an access. */
 export function findString(view: View, namespace: Namespace, key: string): StringValue | undefined {
-  const object = view.find(namespace, key);
-  return object === undefined ? undefined : asString(object.value);
+  const object = view.find(namespace, key, 'partial');
+  if (object === undefined) return undefined;
+  const value = asString(object.value);
+  if (typeof value === 'string') return value;
+  mustFitAnswer(view, value.byteLength);
+  if (isPartialString(value)) view.loadBytes?.(namespace, key, ALL_BYTES);
+  return value;
 }
 
 /** A string for a command that uses only some of its bytes. An absent key counts as an empty string. */
@@ -35,6 +41,7 @@ export class PartialString {
   /** Loads the bytes from `start` up to, not including, `end`. A string that is to grow also needs its last byte. */
   load(start: number, end: number): StringValue {
     const { value } = this;
+    mustFitAnswer(this.#view, end - start);
     if (isPartialString(value))
       this.#view.loadBytes?.(this.#namespace, this.#key, { start: Math.min(start, value.byteLength - 1), end });
     return value;

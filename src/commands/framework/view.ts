@@ -339,6 +339,8 @@ export interface View
     Features {
   readonly random: Random;
   readonly encodingLimits: EncodingLimits;
+  /** The most bytes that the node can afford for one reply, or for a string that is read whole; absent = any. */
+  readonly readBytesMax?: number | undefined;
   /** Set if the view shows the ephemeral keys and locks (ephemeral.ts). */
   readonly ephemeral?: EphemeralView | undefined;
   /** Set if changes go to the disks of one partition. Those of other views are checked when they are prepared. */

@@ -115,6 +115,7 @@ export class EvaluationView implements View {
   readonly live: LiveKeys;
   readonly keyspace: PartitionKeyspace;
   readonly databases: PartitionKeyspace;
+  readonly #budget: MemoryBudget;
   readonly #context: EvaluationContext;
   /** Monotonic ms at which this slice first checked whether to pause; -1 = none yet. */
   #sliceSinceMs = -1;
@@ -122,6 +123,7 @@ export class EvaluationView implements View {
   #accessedHash = 0;
 
   constructor(context: EvaluationContext, budget: MemoryBudget) {
+    this.#budget = budget;
     this.#context = context;
     this.random = context.host.random;
     this.ephemeral = context.host.ephemeral;
@@ -258,6 +260,10 @@ export class EvaluationView implements View {
 
   mustTakeOnceRecord(key: string): void {
     this.changes.onceUsage?.mustHaveRoom(key, this.#context.host);
+  }
+
+  get readBytesMax(): number {
+    return this.#budget.clientBytesMax;
   }
 
   get encodingLimits(): EncodingLimits {

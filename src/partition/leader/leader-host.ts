@@ -31,8 +31,10 @@ export interface LeaderHost extends EvaluationHost {
   readonly commitIndex: LogIndex;
   /** True when LevelDB or the log lag so far behind that writes must wait. */
   readonly isBackedUp: boolean;
-  /** The same, without counting long entries. */
-  readonly isBackedUpByShort: boolean;
+  /** That lag as a multiple of its limit. Long entries count only towards the limits of the whole node. */
+  readonly fullnessForShort: number;
+  /** Called again and again while a write waits. It suspends deadlines if entries only have to age to make headroom. */
+  awaitHeadroom(): void;
   /** Size of the long entries that are not committed yet. */
   readonly longUncommittedBytes: number;
   /** Deadlines are suspended until this monotonic time (ms), because long-running work is making progress. */

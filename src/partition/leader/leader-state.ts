@@ -36,6 +36,7 @@ import { JobScans } from './job-scans.ts';
 import { KeyWaits } from './key-waits.ts';
 import { LeaderTime } from './leader-time.ts';
 import { LockCollector } from './lock-collector.ts';
+import { LogHeadroom } from './log-headroom.ts';
 import { LongWrites } from './long-writes.ts';
 import { OnceCount } from './once-count.ts';
 import { PendingAnswers } from './pending-answers.ts';
@@ -118,7 +119,7 @@ export class LeaderState implements EvaluationContext {
       expiries,
       renewals,
       detached: new DetachedEvaluations(host, parts),
-      longWrites: new LongWrites(host, parts),
+      longWrites: new LongWrites(host, { ...parts, headroom: new LogHeadroom(host, { ...parts, renewals }) }),
     });
     this.orders = new StoredOrders(host, parts);
     this.blockSplits = blockSplits;

@@ -1,7 +1,6 @@
 /**
  * Admits writes with long arguments to the log, one at a time. They wait while many of their bytes are uncommitted, so
- * that short writes pass, and while the log is full; short writes are refused then, or pass if only long entries fill
- * the log.
+ * that short writes pass, and while the log is full. Short writes wait in log-headroom.ts.
  *
  * An evaluation cannot be interrupted while it stores a value, so a very long write is prepared in slices. The strings
  * that it sets are staged (staged-writes.ts). If that is not possible, the memory for its entry is touched, because the
@@ -10,24 +9,29 @@
 import type { LogIndex } from '../../base/ids.ts';
 import { slotOfKey } from '../../base/slots.ts';
 import { keyIndices } from '../../commands/framework/key-indices.ts';
-import { tryAgain } from '../../resp/errors.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
 import { newCollectionId } from '../../values/collections/large.ts';
 import { latin1, mayShare } from '../../values/string.ts';
 import { callsOf, type Job } from '../evaluate/job.ts';
 import { recordBytes } from '../evaluate/record-writer.ts';
 import { type StagedString, stagedString } from '../evaluate/staged-content.ts';
-import { CHANGES_BYTES_MAX, LONG_UNCOMMITTED_BYTES, LONG_WRITE_BYTES, PREPARED_BYTES_MIN } from '../limits.ts';
+import {
+  CHANGES_BYTES_MAX,
+  LONG_UNCOMMITTED_BYTES,
+  LONG_WRITE_BYTES,
+  PREPARED_BYTES_MIN,
+  UNCOUNTED_ENTRY_BYTES,
+} from '../limits.ts';
 import { hasSlot } from '../records/slot-spans.ts';
 import type { Evaluator } from './evaluator.ts';
 import { TaskQueue, whileSuspended } from './job-tasks.ts';
 import type { LeaderHost } from './leader-host.ts';
+import { LOG_FULL, type LogHeadroom } from './log-headroom.ts';
 import type { PendingAnswers } from './pending-answers.ts';
 import type { Scheduler, Task } from './scheduler.ts';
 import type { StagedWrites } from './staged-writes.ts';
 import type { JobHolder, WaitTable } from './wait-table.ts';
 
-const LOG_FULL = tryAgain('the log is full of writes that wait; nothing was applied');
 /** Shorter strings go into the entry. */
 const STAGED_BYTES_MIN = 256 * 1024;
 const TOUCHED_BYTES_PER_STEP = 256 * 1024;
@@ -41,6 +45,7 @@ interface LongWritesParts {
   readonly scheduler: Scheduler;
   readonly answers: PendingAnswers;
   readonly staged: StagedWrites;
+  readonly headroom: LogHeadroom;
 }
 
 export class LongWrites implements JobHolder {
@@ -52,6 +57,9 @@ export class LongWrites implements JobHolder {
   /** Evaluated writes whose entries are not committed yet. */
   readonly #uncommitted: { readonly index: LogIndex; readonly bytes: number }[] = [];
   readonly #strings = new Map<Job, readonly StagedString[]>();
+  /** The jobs that have queued and are not finished, and the size of their arguments. */
+  readonly #held = new Set<Job>();
+  #heldBytes = 0;
 
   constructor(host: LeaderHost, parts: LongWritesParts) {
     this.#host = host;
@@ -59,23 +67,34 @@ export class LongWrites implements JobHolder {
     this.#queue = new TaskQueue(parts.scheduler);
   }
 
-  /** True if the write may be evaluated now. If not, it waits here or was refused. */
+  /** True if the write may be evaluated now. If not, it waits or was refused. */
   admits(job: Job): boolean {
-    const { evaluator, answers, waitTable } = this.#parts;
+    const { evaluator, headroom, waitTable } = this.#parts;
     // A node of an earlier build may have come back since the strings were staged.
     const strings =
       job === this.#admitted && this.#host.hasFeature('indirectRecords') ? this.#strings.get(job) : undefined;
     evaluator.view.changes.owners.stagedStrings = strings ?? NO_STRINGS;
     if (job === this.#admitted) return true;
-    if (job.argumentBytes >= LONG_WRITE_BYTES) {
-      waitTable.suspend(job, LOG_FULL);
-      waitTable.addHolder(job, this);
-      this.#queue.add(whileSuspended(waitTable, job, this.#admit(job)));
+    if (job.argumentBytes < LONG_WRITE_BYTES) return headroom.admits(job);
+    if (!this.#tryHold(job)) {
+      waitTable.refuse(job, LOG_FULL);
       return false;
     }
-    if (!answers.isLogFull || !answers.isLogFullOfShort) return true;
-    waitTable.refuse(job, LOG_FULL);
+    waitTable.suspend(job, LOG_FULL);
+    waitTable.addHolder(job, this);
+    this.#queue.add(whileSuspended(waitTable, job, this.#admit(job)));
     return false;
+  }
+
+  /** The budget of this node's clients covers neither the requests of other nodes nor those of clients that have left. */
+  #tryHold(job: Job): boolean {
+    if (this.#held.has(job)) return true;
+    const bytes = job.argumentBytes;
+    const isTooMuch = this.#held.size > 0 && this.#heldBytes + bytes > this.#host.budget.clientBytesMax;
+    if (isTooMuch && bytes >= UNCOUNTED_ENTRY_BYTES) return false;
+    this.#held.add(job);
+    this.#heldBytes += bytes;
+    return true;
   }
 
   *#admit(job: Job): Task {
@@ -85,6 +104,7 @@ export class LongWrites implements JobHolder {
       const refusal = isStaged ? null : this.#diskRefusalOf(job);
       if (refusal !== null) return waitTable.refuse(job, refusal);
       if (!answers.isLogFull && this.#uncommittedBytes() < LONG_UNCOMMITTED_BYTES) break;
+      this.#host.awaitHeadroom();
       yield 'stalled';
     }
     if (job.argumentBytes >= PREPARED_BYTES_MIN && !isStaged) yield* this.#prepare(job);
@@ -118,13 +138,17 @@ export class LongWrites implements JobHolder {
       memory[at] = 0;
       if (at % TOUCHED_BYTES_PER_STEP === 0) yield;
     }
-    while (answers.isLogFull) yield 'stalled';
+    while (answers.isLogFull) {
+      this.#host.awaitHeadroom();
+      yield 'stalled';
+    }
     evaluator.batch.adopt(memory);
   }
 
   /** The job was evaluated, or will not be. The sweeper deletes the strings that no key got. */
   finish(job: Job): void {
     const { evaluator, staged } = this.#parts;
+    if (this.#held.delete(job)) this.#heldBytes -= job.argumentBytes;
     if (this.#strings.delete(job)) staged.release(job);
     if (job !== this.#admitted) return;
     this.#admitted = null;

@@ -75,11 +75,11 @@ export class PendingAnswers {
     );
   }
 
-  /** The same for short writes: long entries do not count, so one long value does not stop short writes. */
-  get isLogFullOfShort(): boolean {
+  /** 1 if the log is just full. Long entries do not count, so one long value does not stop short writes. */
+  get fullnessForShort(): number {
     const openBytes = Math.min(this.#batch.sizeBytes, UNCOUNTED_ENTRY_BYTES);
     const bytes = this.#inflightBytes - this.#host.longUncommittedBytes + openBytes;
-    return bytes >= this.#host.budget.waitingBytesMax(UNCOMMITTED_BYTES_MAX) || this.#host.isBackedUpByShort;
+    return Math.max(bytes / this.#host.budget.waitingBytesMax(UNCOMMITTED_BYTES_MAX), this.#host.fullnessForShort);
   }
 
   /** The job has changed something: its answer leaves when the open batch has committed. */

@@ -13,7 +13,6 @@ import { assert } from '../../base/assert.ts';
 import type { LogIndex, Term } from '../../base/ids.ts';
 import type { RaftCore } from '../../raft/core.ts';
 import type { LogCheckpoint } from '../../storage/log/types.ts';
-import { LOG_BYTES_MAX } from '../limits.ts';
 import type { PartitionTime } from '../partition-time.ts';
 import type { PartitionState } from '../records/partition-state.ts';
 import type { Applier } from './applier.ts';
@@ -63,7 +62,7 @@ export class DataReplacement {
    * later, or in a snapshot.
    */
   get isLogFull(): boolean {
-    return this.isQuarantined && this.#parts.window.excessBytes > LOG_BYTES_MAX;
+    return this.isQuarantined && this.#parts.window.excessBytes > this.#parts.window.excessBytesMax;
   }
 
   /** Takes the replica out of service until its data was replaced. May be called within an evaluation. */

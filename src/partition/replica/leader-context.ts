@@ -13,7 +13,7 @@ import type { ConfState } from '../../raft/types.ts';
 import type { DataSnapshot, DataStore, RecordRange } from '../../storage/data/types.ts';
 import type { RecordFeature } from '../evaluate/evaluation-context.ts';
 import { Leadership, type LeadingReplica } from '../leader/leadership.ts';
-import { LOG_BYTES_MAX, UNAPPLIED_BYTES_MAX } from '../limits.ts';
+import { COMPACT_AGAIN_MS, LOG_BYTES_MAX, UNAPPLIED_BYTES_MAX } from '../limits.ts';
 import type { PartitionTime } from '../partition-time.ts';
 import type { PartitionState } from '../records/partition-state.ts';
 import { partitionRange } from '../records/ranges.ts';
@@ -74,6 +74,8 @@ export class LeaderContext implements LeadingReplica {
   readonly #services: NodeServices;
   readonly #parts: LeaderParts;
   readonly #commandTimeoutMs: () => number;
+  /** Monotonic ms since which writes have waited for recent entries to be dropped. */
+  #fullSinceMs: number | null = null;
   #members: { readonly confState: ConfState; readonly isSole: boolean } | null = null;
 
   constructor(services: NodeServices, options: ReplicaOptions, parts: LeaderParts) {
@@ -169,18 +171,43 @@ export class LeaderContext implements LeadingReplica {
   }
 
   get isBackedUp(): boolean {
-    const { applier, window } = this.#parts;
+    return this.#isStoreBehind() || this.#hasTooManyRecent();
+  }
+
+  #isStoreBehind(): boolean {
+    const { pendingBytes } = this.#parts.applier;
     return (
       this.disks?.space.isExhausted === true ||
-      applier.pendingBytes > this.budget.waitingBytesMax(UNAPPLIED_BYTES_MAX) ||
-      window.excessWithShedBytes > LOG_BYTES_MAX
+      pendingBytes > this.budget.waitingBytesMax(UNAPPLIED_BYTES_MAX) ||
+      this.#services.logBudget.unappliedFullness(pendingBytes) >= 1
     );
   }
 
-  get isBackedUpByShort(): boolean {
+  #hasTooManyRecent(): boolean {
+    const bytes = this.#parts.window.excessWithShedBytes;
+    if (bytes >= LOG_BYTES_MAX || this.#services.logBudget.recentFullness(bytes) >= 1) return true;
+    this.#fullSinceMs = null;
+    return false;
+  }
+
+  get fullnessForShort(): number {
     const { applier, window } = this.#parts;
+    const { logBudget } = this.#services;
     const shortBytes = applier.pendingBytes - window.longBytes(applier.index, this.core.commitIndex);
-    return shortBytes > this.budget.waitingBytesMax(UNAPPLIED_BYTES_MAX) || window.excessOfShortBytes > LOG_BYTES_MAX;
+    return Math.max(
+      shortBytes / this.budget.waitingBytesMax(UNAPPLIED_BYTES_MAX),
+      window.excessOfShortBytes / LOG_BYTES_MAX,
+      logBudget.unappliedFullness(applier.pendingBytes),
+      logBudget.recentFullness(window.excessWithShedBytes),
+    );
+  }
+
+  awaitHeadroom(): void {
+    if (this.#isStoreBehind() || !this.#hasTooManyRecent()) return;
+    const nowMs = this.clock.monotonicMs();
+    this.#fullSinceMs ??= nowMs;
+    // A log that stays full for longer does not merely wait for its entries to age.
+    if (nowMs - this.#fullSinceMs < this.#parts.window.requestWindowMs + COMPACT_AGAIN_MS) this.noteProgress();
   }
 
   get longUncommittedBytes(): number {
@@ -218,6 +245,7 @@ export class LeaderContext implements LeadingReplica {
   propose(entry: Uint8Array): LogIndex {
     this.#parts.quiescence.used();
     const index = this.core.propose(entry);
+    this.#services.logBudget.proposed(entry.length);
     this.disks?.space.spend(entry.length);
     return index;
   }

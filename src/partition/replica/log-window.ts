@@ -29,6 +29,7 @@ import type { AnswerGeneration } from '../records/carried-answers.ts';
 import { answersOf, decodeAnswers, decodeHeader, type RecordedAnswer } from '../records/entry-format.ts';
 import type { RecordReader } from '../records/record-reader.ts';
 import type { RequestLedger } from '../records/request-ledger.ts';
+import type { LogBudget } from './log-budget.ts';
 import { isSoleMember } from './member-changes.ts';
 import { ShedEntries } from './shed-entries.ts';
 
@@ -37,9 +38,8 @@ import { ShedEntries } from './shed-entries.ts';
  * 350 at a follower that receives entries one by one.)
  */
 const ENTRY_MEMORY_BYTES = 256;
-/** Additional memory for entries that connected followers lack: a multiple of `keepBytes`, and a maximum in bytes. */
+/** Additional memory for entries that connected followers lack: a multiple of `keepBytes`. */
 const CATCH_UP_MEMORIES = 3;
-const CATCH_UP_BYTES_MAX = LOG_BYTES_MAX / 2;
 /**
  * Recent entries are dropped from memory when the log exceeds its target size by `keepBytes`, and by this many bytes at
  * least.
@@ -59,6 +59,7 @@ export interface LogWindowHost {
   /** Answers stay in the log for this time, in ms: longer than any request can be repeated. */
   readonly requestWindowMs: number;
   readonly applier: { readonly index: LogIndex };
+  readonly budget: LogBudget;
   /** See ReplicaOptions. */
   readonly logMemoryBytes: number;
   readonly logFileBytes: number;
@@ -238,6 +239,16 @@ export class LogWindow {
     return this.memoryBytes - this.keepBytes;
   }
 
+  /** The excess at which this log alone is full. */
+  get excessBytesMax(): number {
+    return Math.min(LOG_BYTES_MAX, this.#host.budget.shares.recentLogBytes);
+  }
+
+  /** True if the excess can shrink without another checkpoint. */
+  get hasAgingEntries(): boolean {
+    return !this.#shed.isEmpty || (this.isLong && this.#host.core.firstIndex <= this.#checkpoint.index);
+  }
+
   /** True if the log is longer than followers need, so that only the age of its entries protects them. */
   get isLong(): boolean {
     return this.excessBytes > 0;
@@ -340,8 +351,13 @@ export class LogWindow {
 
   /** Memory for entries that followers may need when they return, in bytes. */
   get keepBytes(): number {
-    const { core, node, logMemoryBytes } = this.#host;
-    return isSoleMember(core, node) ? 0 : logMemoryBytes;
+    const { core, node, logMemoryBytes, budget } = this.#host;
+    return isSoleMember(core, node) ? 0 : Math.min(logMemoryBytes, budget.keptBytesMax);
+  }
+
+  /** `log-memory-size`, which may be more than the node can afford to keep. */
+  get configuredBytes(): number {
+    return this.#host.logMemoryBytes;
   }
 
   get requestWindowMs(): number {
@@ -363,7 +379,7 @@ export class LogWindow {
 
   /** Last entry that no connected follower lacks; Infinity if keeping the missing entries would exceed the limit. */
   #lastUnwanted(): LogIndex {
-    const bytesMax = Math.min(CATCH_UP_MEMORIES * this.keepBytes, CATCH_UP_BYTES_MAX);
+    const bytesMax = Math.min(CATCH_UP_MEMORIES * this.keepBytes, this.excessBytesMax / 2);
     return this.excessBytes > bytesMax ? Number.POSITIVE_INFINITY : this.#wantedFrom() - 1;
   }
 

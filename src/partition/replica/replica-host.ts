@@ -20,6 +20,7 @@ import type { RecordReader } from '../records/record-reader.ts';
 import type { Scanner } from '../records/scanner.ts';
 import type { SplitEntry } from '../records/splits.ts';
 import type { ApplyPace } from './apply-pace.ts';
+import type { LogBudget } from './log-budget.ts';
 import type { ClusterDisks } from './replica-disk.ts';
 import type { ReplicaMinimum } from './replica-minimum.ts';
 
@@ -35,6 +36,7 @@ export interface NodeServices {
   /** As `disks`. */
   readonly dataLimit?: NodeDataLimit | undefined;
   readonly budget: MemoryBudget;
+  readonly logBudget: LogBudget;
   readonly applyPace: ApplyPace;
   readonly keyspaceStats: KeyspaceStats;
   readonly redlockDetector?: RedlockDetector | undefined;

@@ -17,7 +17,7 @@ import type { DataStore, RecordRange } from '../../storage/data/types.ts';
 import type { LogCheckpoint } from '../../storage/log/types.ts';
 import { ReplicaDamaged } from '../damage.ts';
 import type { Leadership } from '../leader/leadership.ts';
-import { FOLLOWED_BYTES_MAX } from '../limits.ts';
+import { FOLLOWED_BYTES_MAX, FULLNESS_MAX } from '../limits.ts';
 import { PartitionTime } from '../partition-time.ts';
 import { encodePartitionState, type PartitionState } from '../records/partition-state.ts';
 import { partitionRange } from '../records/ranges.ts';
@@ -98,7 +98,7 @@ export class Replica {
 
     const applier = new Applier({ pace: host.applyPace, group, data, events: this.#applierEvents(), ...applied });
     const commits = new CommittedEntries(core, applier, new AnnouncementsOfEntries(host.publish.bind(host)));
-    const logHost = { ...options, node, raftLog, clock, time, applier, space: disks?.space };
+    const logHost = { ...options, node, raftLog, clock, time, applier, space: disks?.space, budget: host.logBudget };
     const window = new LogWindow(logHost, checkpoint, options.earlier);
     const parts = { applier, commits, window, time, wake };
     const replacement = new DataReplacement({ ...parts, core, ...this.#replacementEvents() });
@@ -232,7 +232,9 @@ export class Replica {
     // again.
     if (message.type === MESSAGE_TYPES.heartbeat) {
       const { applier, window, core } = this;
-      const isBehind = applier.pendingBytes - window.longBytes(applier.index, core.commitIndex) > FOLLOWED_BYTES_MAX;
+      const isBehind =
+        applier.pendingBytes - window.longBytes(applier.index, core.commitIndex) > FOLLOWED_BYTES_MAX ||
+        this.#host.logBudget.unappliedFullness(applier.pendingBytes) > FULLNESS_MAX.follower;
       core.full(isBehind || this.replacement.isLogFull || this.disks?.isPaused === true);
     } else if (message.type === MESSAGE_TYPES.append && this.disks?.takes(message.entries) === false) return;
     this.core.step(message);

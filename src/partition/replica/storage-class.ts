@@ -11,7 +11,7 @@ import type { DataStore } from '../../storage/data/types.ts';
 import type { LogCheckpoint, RaftLog } from '../../storage/log/types.ts';
 import type { WholeFiles } from '../../storage/memory/memory-files.ts';
 import type { DiskSpace } from '../../storage/space/disk-space.ts';
-import { CHECKPOINT_LOG_BYTES } from '../limits.ts';
+import { CHECKPOINT_LOG_BYTES, COMPACT_AGAIN_MS } from '../limits.ts';
 import { HistoryKeeper, type HistorySettings } from './history-keeper.ts';
 import type { Replica } from './replica.ts';
 import { VersionCollector } from './version-collector.ts';
@@ -35,8 +35,6 @@ export interface StorageClassOptions {
   readonly wakeAt: (atMs: number) => void;
 }
 
-/** Time between two attempts to drop entries that only their age protects, in ms. */
-const COMPACT_AGAIN_MS = 1_000;
 /** Longest time between two checkpoints on a tight disk, in ms. Only a checkpoint lets the log free its files. */
 const TIGHT_CHECKPOINT_MS = 1_000;
 
@@ -51,8 +49,8 @@ export class StorageClass {
   readonly collector: VersionCollector;
   readonly #options: StorageClassOptions;
   #lastCheckpointMs: number;
-  /** Earliest time at which the logs of quiesced replicas are looked at again. */
-  #compactQuiescedAtMs = 0;
+  /** Earliest time at which the logs of all replicas are looked at again. */
+  #compactAllAtMs = 0;
   #checkpointing: Promise<void> | null = null;
   #isClosed = false;
 
@@ -107,18 +105,12 @@ export class StorageClass {
     let isDue = false;
     let bytes = 0;
     // One busy partition asks for due work fifty times a second.
-    const areQuiescedDue = now >= this.#compactQuiescedAtMs;
-    if (areQuiescedDue) this.#compactQuiescedAtMs = now + COMPACT_AGAIN_MS;
+    const areAllDue = now >= this.#compactAllAtMs;
+    if (areAllDue) this.#compactAllAtMs = now + COMPACT_AGAIN_MS;
     for (const replica of this.replicas.values()) {
       if (replica.isQuarantined) continue;
-      if (replica.applier.index === replica.window.checkpointIndex) {
-        if (replica.quiescence.isQuiesced && !areQuiescedDue) {
-          nextMs = Math.min(nextMs, this.#compactQuiescedAtMs);
-          continue;
-        }
-        if (replica.window.compact()) replica.wake();
-        if (replica.window.awaitsCompaction) nextMs = Math.min(nextMs, now + COMPACT_AGAIN_MS);
-      } else {
+      nextMs = Math.min(nextMs, this.#compact(replica, now, areAllDue));
+      if (replica.applier.index !== replica.window.checkpointIndex) {
         nextMs = Math.min(nextMs, dueMs);
         bytes += replica.window.uncheckpointedBytes;
         if (now >= dueMs || bytes > this.#checkpointBytes()) isDue = true;
@@ -130,6 +122,18 @@ export class StorageClass {
     });
     // The end of the checkpoint asks for the next run.
     return Number.POSITIVE_INFINITY;
+  }
+
+  /**
+   * Returns when it must run next. Entries age between checkpoints too, and a full log takes no writes that would cause
+   * the next one.
+   */
+  #compact({ applier, window, quiescence, wake }: Replica, nowMs: number, areAllDue: boolean): number {
+    const isCheckpointed = applier.index === window.checkpointIndex;
+    if (!isCheckpointed && !window.hasAgingEntries) return Number.POSITIVE_INFINITY;
+    if (!areAllDue && (quiescence.isQuiesced || !isCheckpointed)) return this.#compactAllAtMs;
+    if (window.compact()) wake();
+    return window.awaitsCompaction ? nowMs + COMPACT_AGAIN_MS : Number.POSITIVE_INFINITY;
   }
 
   /** Makes the data durable and drops entries that the log need not keep. Only one checkpoint runs at a time. */

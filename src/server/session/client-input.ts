@@ -58,7 +58,9 @@ export class ClientInput {
     const parked = this.#parked;
     if (parked !== null) {
       this.#parked = null;
-      if (!this.#onRequest(parked)) return;
+      const mayContinue = this.#onRequest(parked);
+      if (!this.#hasParked()) this.reader.parkedBytes = 0;
+      if (!mayContinue) return;
     }
     this.reader.resume(this.#onRequest);
   }
@@ -67,9 +69,15 @@ export class ClientInput {
   park(argv: readonly Buffer[]): void {
     assert(this.#parked === null, 'a session parks one request at a time');
     this.#parked = argv;
+    this.reader.parkedBytes = this.reader.requestBytes;
+  }
+
+  #hasParked(): boolean {
+    return this.#parked !== null;
   }
 
   dropParked(): void {
+    this.reader.parkedBytes = 0;
     this.#parked = null;
   }
 

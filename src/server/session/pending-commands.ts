@@ -25,13 +25,13 @@ export class PendingCommands {
     return this.window.expectedBytes(this.count);
   }
 
-  /** False if the client's next command must wait. The window is halved `windowShift` times while memory is short. */
+  /** False if the client's next command must wait. The bounds are halved `windowShift` times while memory is short. */
   add(command: PendingCommand, windowShift: number): boolean {
     this.count++;
     this.bytes += command.bytes;
     const isWindowed = (command.entry.bits & ENTRY.longReply) !== 0;
     const countMax = isWindowed ? this.window.commandsMax >> windowShift : PENDING_COMMANDS_MAX;
-    return this.count < countMax && this.bytes < PENDING_BYTES_MAX;
+    return this.count < countMax && this.bytes < PENDING_BYTES_MAX >> windowShift;
   }
 
   remove(command: PendingCommand, tookMs: number): void {
@@ -43,6 +43,6 @@ export class PendingCommands {
   /** True if a client that had to wait may continue. */
   isHalfAnswered(windowShift: number): boolean {
     if (this.count === 0) return true;
-    return this.count * 2 < this.window.commandsMax >> windowShift && this.bytes * 2 < PENDING_BYTES_MAX;
+    return this.count * 2 < this.window.commandsMax >> windowShift && this.bytes * 2 < PENDING_BYTES_MAX >> windowShift;
   }
 }

@@ -81,11 +81,6 @@ export class NamespaceKeys {
       this.#packed.write(resident, resident.packedValue);
   }
 
-  /** The memory of the records, which is outside the JavaScript heap. */
-  get packedBytes(): number {
-    return this.#packed.bytes;
-  }
-
   /** The next key of an endless walk, or a copy of it; undefined once after the last one. See KeyTable.next. */
   next(): ResidentKey | undefined {
     const object = this.#isHandAtRecords ? undefined : this.objects.next();

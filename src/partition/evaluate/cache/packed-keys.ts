@@ -76,10 +76,6 @@ export class PackedKeys {
     return this.size >= RECORDS_MAX;
   }
 
-  get bytes(): number {
-    return this.#bySize.reduce((sum, records) => sum + (records?.count ?? 0) * (records?.recordBytes ?? 0), 0);
-  }
-
   /** Returns the address of the key's record, or NO_RECORD. */
   find(key: string, hash: number): number {
     if (key === this.#foundKey) return this.#found;

@@ -30,16 +30,13 @@ export class MemoryBudget {
   limitBytes: number;
   /** Beyond this the process is about to run out of memory (node/memory-ceiling.ts). */
   overfullBytes = Number.POSITIVE_INFINITY;
+  /** The most that a leader spends on one reply, and on the long writes that wait. */
+  clientBytesMax = Number.POSITIVE_INFINITY;
   /** The tables of the node's leaders. `usedBytes` is their sum, which the simulator checks by a recount. */
   readonly tables = new Set<ResidentTable>();
 
   constructor(limitBytes: number) {
     this.limitBytes = limitBytes;
-  }
-
-  /** The part of `usedBytes` that is outside the JavaScript heap. */
-  get packedBytes(): number {
-    return [...this.tables].reduce((sum, table) => sum + table.packedBytes, 0);
   }
 
   get isExceeded(): boolean {
@@ -82,10 +79,6 @@ export class ResidentTable {
 
   get usedBytes(): number {
     return this.#namespaces.reduce((sum, namespace) => sum + namespace.usedBytes, 0);
-  }
-
-  get packedBytes(): number {
-    return this.#namespaces.reduce((sum, namespace) => sum + namespace.packedBytes, 0);
   }
 
   get keyCount(): number {

@@ -32,6 +32,7 @@ const NAMES: DatabaseNames = { namespaceOf: refuse, databaseOf: (namespace) => n
 export class CopiedKeys extends Snapshot implements KeySource {
   readonly random: Random;
   readonly encodingLimits: EncodingLimits;
+  readonly readBytesMax: number | undefined;
   readonly features: Features;
   readonly ephemeral: View['ephemeral'];
   readonly endedUntilMs = this.nowMs;
@@ -50,6 +51,7 @@ export class CopiedKeys extends Snapshot implements KeySource {
   constructor(view: View, { command, argv, database }: JobCall) {
     super(view);
     this.random = view.random;
+    this.readBytesMax = view.readBytesMax;
     this.encodingLimits = view.encodingLimits;
     this.features = view;
     this.ephemeral = view.ephemeral;

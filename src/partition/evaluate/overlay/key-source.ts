@@ -17,6 +17,7 @@ export type Refusable = keyof Capabilities | 'changes' | 'elements';
 export interface KeySource extends Time, Partial<Capabilities>, Pick<View, 'ephemeral'> {
   readonly random: Random;
   readonly encodingLimits: EncodingLimits;
+  readonly readBytesMax?: number | undefined;
   /** The keyspace events that are recorded. */
   readonly events: Pick<EventDemand, 'classes' | 'hasNew'>;
   /** The keys that may be changed: all, only those that the source has, or none. */

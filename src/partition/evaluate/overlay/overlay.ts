@@ -60,6 +60,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
   readonly outbox = new Outbox();
   readonly random: Random;
   readonly encodingLimits: EncodingLimits;
+  readonly readBytesMax: number | undefined;
   readonly ephemeral: View['ephemeral'];
   /** The commit timestamp is chosen at the commit. */
   readonly revision = 0;
@@ -89,6 +90,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     this.source = source;
     this.writes = writes;
     this.random = source.random;
+    this.readBytesMax = source.readBytesMax;
     this.encodingLimits = source.encodingLimits;
     this.ephemeral = source.ephemeral;
   }

@@ -1,0 +1,86 @@
+/**
+ * Makes writes wait while the log is full, so that a pipeline slows down and gets no errors.
+ *
+ * Small writes may overfill the log a little, and renewals and releases of locks a little more, so a bulk load delays
+ * neither. A write that has had to wait continues only when there is headroom for all kinds. Otherwise a flood of small
+ * writes would keep the larger ones out.
+ *
+ * Hot path (bench: compat/bench, SET): `admits` runs once per write.
+ */
+import { tryAgain } from '../../resp/errors.ts';
+import type { Job } from '../evaluate/job.ts';
+import { FULLNESS_MAX, SMALL_WRITE_BYTES } from '../limits.ts';
+import type { LeaderHost } from './leader-host.ts';
+import type { PendingAnswers } from './pending-answers.ts';
+import type { Renewals } from './renewals.ts';
+import type { Scheduler, Task } from './scheduler.ts';
+import type { JobHolder, WaitTable } from './wait-table.ts';
+
+export const LOG_FULL = tryAgain('the log is full of writes that wait; nothing was applied');
+/** Resumed requests are evaluated without a pause. */
+const RESUMED_PER_TICK = 64;
+
+interface HeadroomParts {
+  readonly waitTable: WaitTable;
+  readonly scheduler: Scheduler;
+  readonly answers: PendingAnswers;
+  readonly renewals: Renewals;
+}
+
+export class LogHeadroom implements JobHolder {
+  readonly #host: LeaderHost;
+  readonly #parts: HeadroomParts;
+  /** In order of arrival. */
+  readonly #waiting = new Set<Job>();
+  #hasTask = false;
+
+  constructor(host: LeaderHost, parts: HeadroomParts) {
+    this.#host = host;
+    this.#parts = parts;
+  }
+
+  /** True if a write that is not long (long-writes.ts) may be evaluated now. If not, it waits here. */
+  admits(job: Job): boolean {
+    const { answers, waitTable, scheduler } = this.#parts;
+    if (!answers.isLogFull || this.#mayPass(job, answers.fullnessForShort)) return true;
+    // The time for which it was blocked does not count.
+    if (job.waits !== 0) waitTable.extendDeadline(job);
+    waitTable.suspend(job, LOG_FULL);
+    waitTable.addHolder(job, this);
+    this.#waiting.add(job);
+    if (!this.#hasTask) scheduler.addFirst(this.#resumeAll());
+    this.#hasTask = true;
+    return false;
+  }
+
+  finish(job: Job): void {
+    this.#waiting.delete(job);
+  }
+
+  #mayPass(job: Job, fullness: number): boolean {
+    if (fullness < (job.argumentBytes < SMALL_WRITE_BYTES ? FULLNESS_MAX.small : 1)) return true;
+    return fullness < FULLNESS_MAX.lease && this.#parts.renewals.isUrgent(job);
+  }
+
+  *#resumeAll(): Task {
+    while (this.#waiting.size > 0) {
+      if (this.#parts.answers.fullnessForShort < 1) this.#resumeFirst();
+      else this.#host.awaitHeadroom();
+      yield 'stalled';
+    }
+    this.#hasTask = false;
+  }
+
+  #resumeFirst(): void {
+    const { waitTable } = this.#parts;
+    this.#host.noteProgress();
+    let left = RESUMED_PER_TICK;
+    for (const job of this.#waiting) {
+      if (left-- === 0) return;
+      this.#waiting.delete(job);
+      if (!waitTable.isSuspended(job)) continue;
+      waitTable.extendDeadline(job);
+      waitTable.resume(job);
+    }
+  }
+}

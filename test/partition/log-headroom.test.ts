@@ -1,0 +1,72 @@
+import assert from 'node:assert/strict';
+import { FULLNESS_MAX, SMALL_WRITE_BYTES } from '../../src/partition/limits.ts';
+import { LogBudget } from '../../src/partition/replica/log-budget.ts';
+import { TestLeader } from './leader.ts';
+
+/** The names of the requests that are answered without an error at this fullness. */
+async function servedAt(leader: TestLeader, fullness: number): Promise<string[]> {
+  leader.isBackedUp = fullness >= 1;
+  leader.fullnessForShort = fullness;
+  await leader.settle();
+  assert.doesNotMatch(leader.answers.join(), /: -/);
+  return leader.answers.splice(0).map((answer) => answer.split(':')[0]);
+}
+
+describe('a full log', () => {
+  const WRITES = {
+    extend: ['KAHUNA.LOCK', 'EXTEND', 'lock', 'me', 'PX', '3000'],
+    release: ['KAHUNA.LOCK', 'RELEASE', 'lock', 'me'],
+    library: ['PEXPIRE', 'mutex', '3000'],
+    small: ['SET', 'k', 'v'],
+    large: ['SET', 'k', 'v'.repeat(SMALL_WRITE_BYTES)],
+  };
+  const names = Object.keys(WRITES);
+
+  for (const [fullness, passing] of [
+    [1, 4],
+    [FULLNESS_MAX.small, 3],
+    [FULLNESS_MAX.lease, 0],
+  ]) {
+    it(`at ${fullness} times its limit delays ${names.slice(passing).join(', ')} until all have headroom`, async () => {
+      const leader = await TestLeader.create();
+      await leader.ask('KAHUNA.LOCK', 'ACQUIRE', 'lock', 'me', 'PX', '3000');
+      await leader.ask('SET', 'mutex', 'me', 'NX', 'PX', '3000');
+      await servedAt(leader, fullness);
+      for (const [name, argv] of Object.entries(WRITES)) leader.submit(name, argv);
+      assert.deepEqual(await servedAt(leader, fullness), names.slice(0, passing));
+      assert.deepEqual(await servedAt(leader, 1), []);
+      assert.deepEqual(await servedAt(leader, 0.9), names.slice(passing));
+    });
+  }
+
+  it('keeps no more very long writes waiting than the node has memory for', async () => {
+    const leader = await TestLeader.create();
+    leader.budget.clientBytesMax = 5_000_000;
+    for (let round = 0; round < 2; round++) {
+      await servedAt(leader, 1);
+      for (const name of ['a', 'b', 'c']) leader.submit(name, ['SET', name, 'x'.repeat(2_000_000)]);
+      assert.match(leader.answers.splice(0).join(), /^c: -TRYAGAIN/);
+      assert.deepEqual(await servedAt(leader, 0), ['a', 'b']);
+    }
+  });
+
+  it('of a node stops the partitions that fill it together, but not one that holds little', () => {
+    const budget = new LogBudget({ keptLogBytes: 0, recentLogBytes: 100, unappliedBytes: 100 });
+    const sizes = [60, 60, 1];
+    budget.recount(
+      sizes.map((bytes, i) => ({
+        group: i + 1,
+        window: { excessWithShedBytes: bytes },
+        applier: { pendingBytes: bytes },
+      })),
+    );
+    assert.deepEqual(
+      sizes.filter((bytes) => budget.recentFullness(bytes) < 1),
+      [1],
+    );
+    assert.deepEqual(
+      sizes.filter((bytes) => budget.unappliedFullness(bytes) < 1),
+      [1],
+    );
+  });
+});
