@@ -18,9 +18,13 @@ function request(...words: readonly (string | Buffer)[]): Buffer {
   return Buffer.concat([`*${words.length}\r\n`, ...parts].map((part) => Buffer.from(part)));
 }
 
-function anonymousMb(node: Program): number {
+const anonymousMb = (node: Program): number => statusMb(node, 'RssAnon');
+
+function statusMb(node: Program, field: string): number {
   assert.equal(node.child.exitCode ?? node.child.signalCode, null, 'a node has died');
-  return Number(/RssAnon:\s*(\d+)/.exec(readFileSync(`/proc/${node.child.pid}/status`, 'utf8'))?.[1]) / 1024;
+  return (
+    Number(new RegExp(`${field}:\\s*(\\d+)`).exec(readFileSync(`/proc/${node.child.pid}/status`, 'utf8'))?.[1]) / 1024
+  );
 }
 
 interface Load {
@@ -75,13 +79,15 @@ function sets(valueBytes: number, keyCount: number): () => Buffer {
     const all = await freePorts(6);
     const [ports, clusterPorts] = [all.slice(0, 3), all.slice(3)];
     const members = NODES.map((i) => `n${i}=127.0.0.1:${clusterPorts[i]}`).join();
-    const nodes = NODES.map((i) => {
+    const directories = NODES.map(() => processes.path('data'));
+    const startNode = (i: number): Program => {
       const args = `--bind 127.0.0.1 --node-id n${i} --port ${ports[i]} --initial-cluster ${members}`.split(' ');
       const preload = `process.constrainedMemory = () => ${MEMORY_MB * MB};`;
-      return processes.start('kahuna-server', [...args, '--dir', processes.path('data')], {
+      return processes.start('kahuna-server', [...args, '--dir', directories[i]], {
         preload,
       });
-    });
+    };
+    const nodes = NODES.map(startNode);
     const clients = await Promise.all(nodes.map((node) => node.client()));
     const [writer, holder] = clients;
     await waitFor({ what: 'a leader', timeoutMs: GRACE_MS }, async () => {
@@ -136,9 +142,17 @@ function sets(valueBytes: number, keyCount: number): () => Buffer {
       next: () => start.pop() ?? piece,
     });
     assert.match([...tooLarge.errors].join(), /request exceeds the \d+ bytes that this node has memory for/);
-    for (const client of clients) {
-      assert.deepEqual(await client.call(['SET', 'after', '1']), OK);
-      client.close();
-    }
+    for (const client of clients) assert.deepEqual(await client.call(['SET', 'after', '1']), OK);
+
+    // A restart reads the whole log into memory.
+    await endure('a full log', 7, { connections: 16, depth: 10, next: sets(100_000, 100) });
+    for (const client of clients) client.close();
+    nodes[2].child.kill('SIGKILL');
+    await nodes[2].ended();
+    const restarted = startNode(2);
+    (await restarted.client()).close();
+    const peakMb = statusMb(restarted, 'VmHWM');
+    console.log(`a restart: ${Math.round(peakMb)} MiB`);
+    assert.ok(peakMb < MEMORY_MB);
   }).timeout(240_000);
 });
