@@ -169,6 +169,7 @@ export class Dispatcher {
     if (!needsAdmission(entry, session.gate)) return true;
     const { admission, settings } = this.#context();
     const verdict = admission.ask(session, isUrgent(entry, argv, settings.values));
+    if (verdict === 'refused' && entry.session?.begins === 'KAHUNA.TX') session.setUnbegun('KAHUNA.TX');
     if (verdict === 'refused') this.#reject(session, entry, OVERLOADED);
     else if (verdict !== 'now') session.park(argv, verdict === 'later' ? STALL.admission : STALL.earlier);
     return verdict === 'now';
@@ -283,7 +284,8 @@ export class Dispatcher {
       // An EXEC that is refused discards the transaction and says why (server.c rejectCommand).
       session.setTransaction(null);
       session.watched = [];
-      session.answer(execAbortBecause(new ErrorReply(error.text.replace(/^ERR /, ''))));
+      // Clients tell by the first word that they may repeat it.
+      session.answer(error === OVERLOADED ? error : execAbortBecause(new ErrorReply(error.text.replace(/^ERR /, ''))));
       return;
     }
     session.transaction?.abort();

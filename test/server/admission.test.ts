@@ -57,6 +57,20 @@ describe('admission control', () => {
     assert.equal(client.take(), '+OK\r\n'.repeat(500));
   });
 
+  it('reads the rest of a request that was incomplete when its client had to wait', async () => {
+    const client = await world.connect();
+    const set = encode(['SET', 'k', 'v'.repeat(2_000_000)]);
+    await client.raw(set);
+    await serve(1);
+    await client.raw(encode(['GET', 'k']) + set.slice(0, 100_000));
+    const [{ work }] = world.cluster.held;
+    world.cluster.release([0]);
+    work.session.onData(Buffer.from(set.slice(100_000, 200_000)));
+    await client.raw(set.slice(200_000));
+    await serve(2);
+    assert.equal(client.take(), '+OK\r\n');
+  });
+
   it('starts the deadline of a request when it is admitted', async () => {
     await flood(1, 2_000);
     await serve(100);

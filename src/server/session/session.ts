@@ -559,7 +559,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
     }
     this.#flush();
     // A client that does not read may still be writing its pipeline.
-    if (this.#input.isReadPaused && this.#stall !== 0) this.#input.adjustReading(this.#stall);
+    if (this.#input.isReadPaused) this.#input.adjustReading(this.#stall);
     // The client may have read the refusal before it sends anything more.
     if ((this.gate & GATE.unbegun) !== 0 && this.#input.isEmpty) {
       this.setUnbegun(null);
