@@ -12,6 +12,12 @@ import { NumberMap } from '../base/number-map.ts';
 import { Job, type JobOwner } from '../partition/evaluate/job.ts';
 import type { Work } from './work.ts';
 
+/**
+ * How often a request may be sent to other nodes, so that a link which keeps breaking does not multiply the load. A
+ * request that waits for a key has no such limit, because it may outlast any number of leaders.
+ */
+export const SENDS_MAX = 10;
+
 /** A request of a client of this node to one partition. */
 export class EntryJob extends Job {
   readonly work: Work;
@@ -26,6 +32,8 @@ export class EntryJob extends Job {
   sentTerm: Term = 0;
   /** The part of its deadline that is due to CONFIG SET on this node, in ms. Leaders keep no answer for that long. */
   addedMs = 0;
+  /** How often it was sent to another node. */
+  sendCount = 0;
 
   constructor(
     work: Work,
@@ -50,6 +58,7 @@ export class EntryJob extends Job {
 
   /** Monotonic ms from which it is not sent again. */
   get repeatUntilMs(): number {
+    if (this.sendCount >= SENDS_MAX && !this.mayBlock) return Number.NEGATIVE_INFINITY;
     return this.isRetry && this.mayWrite ? this.deadlineMs - this.addedMs : this.deadlineMs;
   }
 

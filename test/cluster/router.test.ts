@@ -8,7 +8,7 @@ import { type QuickRead, type Work, WriteMark } from '../../src/cluster/work.ts'
 import { RemoteLeaders } from '../../src/cluster/requests/remote-leaders.ts';
 import { UNBLOCK_ANSWER } from '../../src/cluster/requests/request-codec.ts';
 import type { Router } from '../../src/cluster/requests/router.ts';
-import type { EntryJob } from '../../src/cluster/route.ts';
+import { type EntryJob, SENDS_MAX } from '../../src/cluster/route.ts';
 import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import { dataCommands } from '../../src/commands/index.ts';
 import { EncodedReply, ErrorReply, type Reply } from '../../src/resp/reply.ts';
@@ -170,6 +170,21 @@ function told(reply: Reply): string {
 }
 
 describe('router', () => {
+  it('gives up a request whose link keeps breaking, unless it waits for a key', () => {
+    const world = new World();
+    for (const name of ['INCR', 'GET', 'KAHUNA.LOCK|ACQUIRE']) world.submit(name);
+    for (let i = 0; i < SENDS_MAX; i++) {
+      world.router.leaderServes(GROUP, 2, 1);
+      assert.equal(world.taken().length, 3);
+      world.router.nodeLost(2);
+    }
+    world.router.leaderServes(GROUP, 2, 1);
+    world.pass(20);
+    assert.deepEqual(world.replies, ['INCR: UNCERTAIN', 'GET: CLUSTERDOWN']);
+    world.pass(20);
+    assert.deepEqual(world.taken(), ['3→2 again']);
+  });
+
   it('sends no held request while retries are delayed, and afterwards only those that were not cancelled', () => {
     const world = new World();
     const abandoned = Array.from({ length: 100 }, () => world.submit('INCR'));

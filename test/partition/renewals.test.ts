@@ -277,7 +277,7 @@ describe('a renewal in a cluster', () => {
 
   it('can be repeated through another node after its timeout', async () => {
     await scene.ask(`SET ${left} me NX PX 1000`);
-    assert.match(await behind(`DEL ${left}`, 6_000, [`PEXPIRE ${left} 1000`]), /^(TRYAGAIN|UNCERTAIN)/);
+    assert.match(await behind(`DEL ${left}`, 6_000, [`PEXPIRE ${left} 1000`]), /^TRYAGAIN/);
     assert.equal(await scene.ask(`PEXPIRE ${left} 1000`), 1);
   });
 });

@@ -147,9 +147,29 @@ describe('admission control', () => {
     assert.equal(await client.send('INCR own'), ':1\r\n');
   });
 
-  it('gives the room of a client that has left to the others', async () => {
-    const [gone] = await flood(2, 1_000);
+  for (const requests of [['MULTI', 'INCR own', 'EXEC'], ['KAHUNA.TX BEGIN', 'INCR own', 'KAHUNA.TX COMMIT']]) {
+    it(`applies nothing of a pipelined transaction that it refuses (${requests[0]})`, async () => {
+      world.settings.set([['command-timeout', '100']]);
+      await flood(2 * LIMIT_MIN, 1);
+      const client = await world.connect();
+      await client.raw(`${requests.join('\r\n')}\r\n`);
+      await world.time.pass(210);
+      assert.match(client.take(), /^-TRYAGAIN the cluster is overloaded/m);
+      await serve(30);
+      client.take();
+      world.cluster.isHolding = false;
+      assert.equal(await client.send('INCR own'), ':1\r\n');
+    });
+  }
+
+  it('keeps the room of a client that has left until its requests have ended or are overdue', async () => {
+    const [gone] = await flood(1, 1_000);
     await (await world.connect()).send(`CLIENT KILL ${gone.address}`);
-    assert.equal(world.cluster.submitted, 2 * LIMIT_MIN);
+    await flood(1, 1_000);
+    assert.equal(world.cluster.submitted, LIMIT_MIN);
+    await serve(1);
+    assert.equal(world.cluster.submitted, LIMIT_MIN + PER_MS);
+    await world.time.pass(450);
+    assert.ok(world.cluster.submitted >= 2 * LIMIT_MIN);
   });
 });

@@ -266,6 +266,7 @@ export class Router implements JobOwner {
     }
     if (!this.#host.peers.sendRequest(route.leader, route, job)) return false;
     job.heldSinceMs = 0;
+    job.sendCount++;
     job.sentTo = route.leader;
     job.sentTerm = route.term;
     route.inflight.set(job.counter, job);

@@ -72,11 +72,9 @@ export class Admission implements TickMember {
   readonly #waiting = new WaitingClients<Applicant>(TURN_MAX);
   #period = new Period(0);
   #lastPeriod = new Period(0);
-  /** Renewals and releases that have passed the waiting clients. */
-  readonly #urgent: Tally = { weight: 0 };
   /** Where the request that was admitted last is to be counted. */
   #nextTally: Tally = this.#period;
-  /** All requests in flight, including overdue ones. */
+  /** The requests in flight whose clients are still connected, including overdue ones. */
   #totalWeight = 0;
   #hasLeaders = true;
   #turn: Turn | null = null;
@@ -94,7 +92,7 @@ export class Admission implements TickMember {
   hasRoom(nowMs: number): boolean {
     if (nowMs >= this.#periodEndMs) this.#beginPeriod(nowMs);
     this.#nextTally = this.#period;
-    return this.#totalWeight < this.limit.weight && this.#waiting.count === 0 && this.#turn === null;
+    return this.#totalWeight < this.limit.weight && this.#room > 0 && this.#waiting.count === 0 && this.#turn === null;
   }
 
   /** `isUrgent`: the request renews or releases a lock. */
@@ -105,14 +103,15 @@ export class Admission implements TickMember {
       this.refusedCount++;
       return 'refused';
     }
+    const urgentWeight = this.#period.urgent.weight + this.#lastPeriod.urgent.weight;
     // A pipeline of such requests must not take the reserve from the other holders.
-    if (isUrgent && this.#urgent.weight < (client.pendingSinceMs === Infinity ? LIMIT_MIN : LIMIT_MIN / 2)) {
-      this.#nextTally = this.#urgent;
+    if (isUrgent && urgentWeight < (client.pendingSinceMs === Infinity ? LIMIT_MIN : LIMIT_MIN / 2)) {
+      this.#nextTally = this.#period.urgent;
       return 'now';
     }
     const isOverdue = client.pendingSinceMs < this.#lastPeriod.startMs;
     // Without a leader, requests are slow whatever the load is, and their clients should get their errors soon.
-    if (isOverdue && this.#hasLeaders && this.#totalWeight - this.#recentWeight >= LIMIT_MIN) return 'afterReplies';
+    if (isOverdue && this.#hasLeaders && this.#totalWeight - this.#recentWeight - urgentWeight >= LIMIT_MIN) return 'afterReplies';
     if (turn !== null && (turn.weight === 0 || (turn.weight < turn.weightMax && this.#room > 0))) {
       turn.weight++;
       return 'now';
@@ -138,16 +137,22 @@ export class Admission implements TickMember {
     const weight = weightOf(request);
     this.#period.answeredWeight += weight;
     this.limit.answered(weight, latencyMs, this.limit.weight < 2 * this.#peakWeight);
+    this.#totalWeight -= weight;
     this.ended(request);
   }
 
-  /** The request was answered or cancelled. */
+  /**
+   * The client has left. Its request keeps its room until it has `ended` or is overdue, because the cluster may still
+   * work on it. Otherwise clients that time out and reconnect would get around the limit.
+   */
+  abandoned(request: Admitted): void {
+    if (request.tally !== null) this.#totalWeight -= weightOf(request);
+  }
+
   ended(request: Admitted): void {
     if (request.tally === null) return;
-    const weight = weightOf(request);
-    request.tally.weight -= weight;
+    request.tally.weight -= weightOf(request);
     request.tally = null;
-    this.#totalWeight -= weight;
     if (this.#waiting.count > 0) this.#host.tickQueue.mark(this);
   }
 
@@ -233,6 +238,8 @@ interface Turn {
 class Period implements Tally {
   readonly startMs: number;
   weight = 0;
+  /** Renewals and releases that have passed the waiting clients. They are not part of `weight`. */
+  readonly urgent: Tally = { weight: 0 };
   answeredWeight = 0;
   /** The most that was in flight at once, without overdue requests. */
   peakWeight = 0;

@@ -6,6 +6,7 @@
  *
  * Each pending command also waits for those before it, while its deadline comes closer. So slow replies narrow the
  * window as well: otherwise the last scripts of a long pipeline would be refused although every one is quick.
+ * Admission control does not prevent that, because it always admits enough requests for many clients.
  */
 import {
   PENDING_COMMANDS_MAX,

@@ -360,7 +360,8 @@ export class Session extends SessionState implements ConnectionHandler, Applican
     try {
       const tookMs = this.#server.dispatcher.record(slot, reply);
       this.#pending.remove(slot, tookMs);
-      this.context.admission.answered(slot, tookMs);
+      if (this.#isClosed) this.context.admission.ended(slot);
+      else this.context.admission.answered(slot, tookMs);
       if (slot.isBarrier) this.unstall(STALL.barrier);
       this.#server.dispatcher.recordSizes(slot, reply, this.settle(slot, reply));
       if (slot.isBarrier) for (const reached of this.#behindBlocked.splice(0)) this.afterReplies(reached);
@@ -683,7 +684,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
     context.admission.forget(this);
     for (const slot of this.#replies.clear()) {
       if (!(slot instanceof ClusterSlot)) continue;
-      context.admission.ended(slot);
+      context.admission.abandoned(slot);
       context.cluster.cancel(slot);
     }
     for (const work of this.#sideWorks) context.cluster.cancel(work);
