@@ -158,15 +158,19 @@ describe('a renewal that waits at the leader', () => {
       assert.deepEqual([await first(), await second()], ['1', '1']);
     });
 
-    it(`can be repeated after the log had no room for it: by ${how}`, async () => {
+    it(`keeps the lock while the log has no room for it: by ${how}`, async () => {
       await send(take('me'))();
       pass(900);
       const undo = all(
-        ...['isLogFull', 'isLogFullOfShort'].map((name) => getter(PendingAnswers.prototype, name, () => () => true)),
+        getter(PendingAnswers.prototype, 'isLogFull', () => () => true),
+        getter(PendingAnswers.prototype, 'fullnessForShort', () => () => 10),
       );
-      assert.match(await send(renew)().finally(undo), /^TRYAGAIN/);
-      pass(REPEAT_WITHIN_MS - 1);
-      assert.deepEqual([await send(take('rival'))(), await send(renew)()], ['null', '1']);
+      const renewal = send(renew);
+      pass(3_000);
+      assert.equal(await renewal().finally(undo), WAITING);
+      const rival = send(take('rival'));
+      pass(100);
+      assert.deepEqual([await rival(), await renewal()], ['null', '1']);
     });
 
     for (const isRepeated of [true, false]) {
