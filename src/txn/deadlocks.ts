@@ -3,18 +3,19 @@
  *
  * A pessimistic transaction locks keys in the order in which its client uses them, so it can close a cycle with any other
  * transaction. While an interactive transaction of this node waits for a lock, the node periodically asks all leaders
- * which transaction waits for which. In each cycle, the interactive transaction with the greatest name fails. All nodes
- * choose the same one, so the others continue.
+ * which transaction waits for which. In each cycle, one interactive transaction fails. A hash of the names selects it, so
+ * that all nodes choose the same one, and the clients of no node always lose.
  *
- * The leaders answer at different times. A cycle is real nevertheless, because a transaction keeps its locks until it
- * ends. A cycle that is missed, because a leader does not answer, ends when its requests time out.
+ * The leaders answer at different times, so a cycle may have ended already, which costs a needless CONFLICT. A cycle
+ * that is missed, because a leader does not answer, ends when its requests time out.
  */
 import type { TimerHandle } from '../base/platform.ts';
+import { slotOfKey } from '../base/slots.ts';
 import { waitsSpec } from '../partition/evaluate/steps/participant.ts';
 import { transactionName } from '../partition/records/key-locks.ts';
 import type { LockWait } from '../partition/records/transaction-messages.ts';
 import { DEADLOCK_CHECK_TIMEOUTS } from './limits.ts';
-import type { Participants } from './participants.ts';
+import { type Participants, stepAlone } from './participants.ts';
 import { lockWaitsOf } from './step-replies.ts';
 
 export class DeadlockDetector {
@@ -27,7 +28,7 @@ export class DeadlockDetector {
     this.#participants = participants;
   }
 
-  /** Until `locking` settles, calls `giveWay` whenever the transaction must release its locks to end a deadlock. */
+  /** Until `locking` settles, calls `giveWay` if the transaction must release its locks to end a deadlock. */
   async watch<T>(name: string, locking: Promise<T>, giveWay: () => void): Promise<T> {
     this.#waiting.set(name, giveWay);
     if (this.#timer === null) this.#schedule();
@@ -44,39 +45,43 @@ export class DeadlockDetector {
 
   #schedule(): void {
     const intervalMs = Math.ceil(DEADLOCK_CHECK_TIMEOUTS * this.#participants.commandTimeoutMs);
+    const earlier = [...this.#waiting.keys()];
     this.#timer = this.#participants.after(intervalMs, () => {
       this.#schedule();
-      if (this.#participants.mayListWaits) void this.#check();
+      if (this.#participants.mayListWaits && earlier.some((name) => this.#waiting.has(name))) this.#check();
     });
   }
 
-  /** Each answer is examined when it arrives, so that a partition without a leader delays nothing. */
-  #check(): Promise<void> {
-    const { groups, clock, commandTimeoutMs } = this.#participants;
-    const parts = groups.map((group) => ({ group, payload: Buffer.alloc(0) }));
+  /** Each answer is examined when it arrives, so that a leader which does not answer delays nothing. */
+  #check(): void {
     const waits = new Map<string, LockWait>();
-    return this.#participants.readEach(waitsSpec, parts, clock.monotonicMs() + commandTimeoutMs, (_, reply) => {
-      for (const wait of lockWaitsOf(reply)) {
-        const name = transactionName(wait.waiter);
-        waits.set(name, wait);
-        const victim = victimOfCycle(waits, name);
-        if (victim !== null) this.#waiting.get(victim)?.();
-      }
-    });
+    for (const group of this.#participants.groups) {
+      void stepAlone(this.#participants, group, waitsSpec, null).then((reply) => {
+        const added = lockWaitsOf(reply).map((wait) => [transactionName(wait.waiter), wait] as const);
+        for (const [name, wait] of added) waits.set(name, wait);
+        const visited = new Set<string>();
+        for (const [start] of added) {
+          const interactive = cycleFrom(start, waits, visited).filter(
+            (name) => waits.get(name)?.isInteractive === true,
+          );
+          const [victim] = interactive.sort((a, b) => slotOfKey(a) - slotOfKey(b) || (a < b ? -1 : 1));
+          if (victim !== undefined) this.#waiting.get(victim)?.();
+        }
+      });
+    }
   }
 }
 
-/** The transaction that must fail if `start` is part of a cycle; otherwise null. */
-function victimOfCycle(waits: ReadonlyMap<string, LockWait>, start: string): string | null {
-  const visited = new Set<string>();
-  let victim: string | null = null;
+/** The members of the cycle to which `start` leads. None if there is no cycle, or if an earlier call has visited it. */
+function cycleFrom(start: string, waits: ReadonlyMap<string, LockWait>, visited: Set<string>): readonly string[] {
+  const path: string[] = [];
   let name = start;
   while (!visited.has(name)) {
     const wait = waits.get(name);
-    if (wait === undefined) return null;
+    if (wait === undefined) return [];
     visited.add(name);
-    if (wait.isInteractive && (victim === null || name > victim)) victim = name;
+    path.push(name);
     name = transactionName(wait.holder);
   }
-  return name === start ? victim : null;
+  return path.includes(name) ? path.slice(path.indexOf(name)) : [];
 }

@@ -207,8 +207,7 @@ export class TwoPhaseClient {
   /** Releases the attempt's locks, except in partitions `but`, where it is prepared or committed. */
   release({ id, mark, participants }: Attempt, but: readonly GroupId[] = []): void {
     for (const [group, participant] of participants) {
-      // A request that still waits may have taken further locks since an earlier release.
-      if (!(participant.isLocked || participant.isWaiting) || but.includes(group)) continue;
+      if (!participant.isLocked || but.includes(group)) continue;
       participant.isLocked = false;
       // This mark queues behind a lock request that is still waiting, so locks already held are released first, with a
       // mark of their own.

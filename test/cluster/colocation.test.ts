@@ -17,7 +17,7 @@ class Scene {
   readonly link = new LinkDouble();
   readonly values = { 'colocate-load': 20, 'balance-interval': 10_000 };
   readonly list: Record<string, unknown> = {};
-  readonly participants: { isConducted: boolean }[] = [];
+  readonly participants: { isInteractive: boolean }[] = [];
   replicas = [1, 2, 3];
   leader = SELF;
   isUpgraded = true;
@@ -131,7 +131,7 @@ describe('colocation of leaders', () => {
 
   it('does not move in either direction while an interactive transaction holds locks', () => {
     const scene = new Scene();
-    scene.participants.push({ isConducted: true });
+    scene.participants.push({ isInteractive: true });
     assert.equal(scene.run(5_000, FROM_3), null);
     scene.run(2_000, OWN);
     assert.equal(scene.run(90_000, { requestsPerSecond: 2_000 }), SELF);

@@ -147,7 +147,10 @@ describe('admission control', () => {
     assert.equal(await client.send('INCR own'), ':1\r\n');
   });
 
-  for (const requests of [['MULTI', 'INCR own', 'EXEC'], ['KAHUNA.TX BEGIN', 'INCR own', 'KAHUNA.TX COMMIT']]) {
+  for (const requests of [
+    ['MULTI', 'INCR own', 'EXEC'],
+    ['KAHUNA.TX BEGIN', 'INCR own', 'KAHUNA.TX COMMIT'],
+  ]) {
     it(`applies nothing of a pipelined transaction that it refuses (${requests[0]})`, async () => {
       world.settings.set([['command-timeout', '100']]);
       await flood(2 * LIMIT_MIN, 1);

@@ -300,6 +300,22 @@ describe('a pessimistic transaction', () => {
     assert.deepEqual(world.leftovers, []);
   });
 
+  it('takes no further locks after its end, when a key that it waited for is released', async () => {
+    const world = await heardOf();
+    const [first, second, ended] = [1, 2, 3].map(() => open(world, { mode: 'pessimistic' }));
+    await world.settled(first.run(callOf(['GET', '1a']), 2));
+    await world.settled(second.run(callOf(['GET', '1b']), 2));
+    void ended.run(callOf(['MGET', '1a', '1b']), 2);
+    for (const transaction of [ended, first]) {
+      await world.settle();
+      transaction.rollback();
+    }
+    await world.settle();
+    const { nowMs } = world;
+    assert.equal(await world.ask('SET', '1a', 'x'), '+OK');
+    assert.equal(world.nowMs, nowMs, 'at once');
+  });
+
   it('lets its locks go at once if its client goes while it waits for another in the same partition', async () => {
     const world = await heardOf();
     const [holder, waiting] = [open(world, { mode: 'pessimistic' }), open(world, { mode: 'pessimistic' })];

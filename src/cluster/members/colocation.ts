@@ -133,7 +133,7 @@ export class Colocation {
   /** A transfer would drop these locks, and the server cannot repeat such a transaction for its client. */
   #hasInteractiveLocks(group: GroupId): boolean {
     const participants = this.#host.replicas.get(group)?.leadership.leaderState?.locks.participants ?? [];
-    return [...participants].some(({ isConducted }) => isConducted);
+    return [...participants].some(({ isInteractive }) => isInteractive);
   }
 
   #report(group: GroupId, perSecond: number): void {

@@ -200,7 +200,7 @@ export class LocalParticipants {
     const sinceMs = this.own?.sinceMs ?? 0;
     for (const participant of this.locks.participants) {
       if (participant === this.own || participant.isPrepared || this.locks.holdsPartitionLock(participant)) continue;
-      const isElder = !participant.isConducted && participant.sinceMs < sinceMs;
+      const isElder = !participant.isInteractive && participant.sinceMs < sinceMs;
       participant.untilMs = Math.min(participant.untilMs, nowMs + (isElder ? elderMs : PRIORITY_LEASE_MS));
       this.#context.time.wakeAtTime(participant.untilMs);
     }

@@ -56,8 +56,8 @@ export class Participant {
   readonly name: string;
   /** The locks that it holds, with their mode. */
   readonly held = new Map<KeyLock, LockMode>();
-  /** The key whose lock it waits for; null if it does not wait. */
-  awaited: KeyName | null = null;
+  /** The key whose lock it waits for, and the payload of that request; null if it does not wait. */
+  awaited: (KeyName & { readonly payload: Uint8Array }) | null = null;
   /** The key whose grant it holds; null if it has none. */
   grant: KeyLock | null = null;
   /** The content of its record once it is prepared; null before. */
@@ -71,7 +71,7 @@ export class Participant {
   /** A collection that the transaction will give to a key; null if there is none. */
   stagedValue: StagedValue | null = null;
   /** The transaction is interactive, and its client may leave it idle for minutes. */
-  isConducted = false;
+  isInteractive = false;
   /** Partition time in ms at which the request began, with its earlier attempts; 0 if that is not known. */
   sinceMs = 0;
   /** Partition time in ms at which it took the global lock; 0 if it has not. */
@@ -142,6 +142,8 @@ export function isPartitionLock({ namespace }: KeyName): boolean {
 }
 
 export class KeyLocks {
+  /** The payloads of waiting lock requests whose transaction has ended. They must take no locks when they continue. */
+  readonly withdrawn = new WeakSet<Uint8Array>();
   /** The participant that holds the partition lock. */
   #partitionLockHolder: Participant | null = null;
   readonly #byKey = new KeyMap<KeyLock>();
@@ -191,11 +193,11 @@ export class KeyLocks {
     return this.#byKey.get(namespace, key);
   }
 
-  /** The participants that wait for an exclusive lock. The holders of other locks never wait. */
+  /** The participants that wait for an exclusive lock. The holders of shared locks and grants never wait. */
   *waits(): Iterable<LockWait> {
-    for (const { id, awaited, isConducted } of this.#participants.values()) {
+    for (const { id, awaited, isInteractive } of this.#participants.values()) {
       const holder = awaited === null ? null : (this.find(awaited.namespace, awaited.key)?.writer ?? null);
-      if (holder !== null) yield { waiter: id, isInteractive: isConducted, holder: holder.id };
+      if (holder !== null) yield { waiter: id, isInteractive, holder: holder.id };
     }
   }
 

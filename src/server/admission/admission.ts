@@ -111,7 +111,8 @@ export class Admission implements TickMember {
     }
     const isOverdue = client.pendingSinceMs < this.#lastPeriod.startMs;
     // Without a leader, requests are slow whatever the load is, and their clients should get their errors soon.
-    if (isOverdue && this.#hasLeaders && this.#totalWeight - this.#recentWeight - urgentWeight >= LIMIT_MIN) return 'afterReplies';
+    if (isOverdue && this.#hasLeaders && this.#totalWeight - this.#recentWeight - urgentWeight >= LIMIT_MIN)
+      return 'afterReplies';
     if (turn !== null && (turn.weight === 0 || (turn.weight < turn.weightMax && this.#room > 0))) {
       turn.weight++;
       return 'now';

@@ -85,13 +85,14 @@ const REFUSED = encode(OUTCOME, { isDone: false, timestamp: 0 });
  * Locks keys for a transaction and answers with their objects. The objects may be uncommitted, unless the request asks
  * for committed ones.
  */
-export const lockSpec = spec('%TXLOCK', 'readonly', LOCK_REQUEST, (view, request) =>
-  takeSteps(view, lock(view, request)),
+export const lockSpec = spec('%TXLOCK', 'readonly', LOCK_REQUEST, (view, request, payload) =>
+  takeSteps(view, lock(view, request, payload)),
 );
 
-function* lock(view: EvaluationView, request: LockRequest): InSteps<Reply> {
+function* lock(view: EvaluationView, request: LockRequest, payload: Uint8Array): InSteps<Reply> {
   const { participants } = view;
   const { locks } = participants;
+  if (locks.withdrawn.has(payload)) return notGranted(view);
   let participant = locks.participant(request.id);
   if (participant === undefined) {
     const obstacle = participants.obstacleOfNew();
@@ -100,7 +101,7 @@ function* lock(view: EvaluationView, request: LockRequest): InSteps<Reply> {
       return notGranted(view);
     }
     participant = locks.open(request.id, 0);
-    participant.isConducted = request.isConfirmed;
+    participant.isInteractive = request.isConfirmed;
     participant.sinceMs = view.firstRunMs;
   } else if (participant.isPrepared) {
     // The participant is prepared already, and must keep its locks.
@@ -120,7 +121,7 @@ function* lock(view: EvaluationView, request: LockRequest): InSteps<Reply> {
     if (locks.isFree(participant, key, key.mode)) participants.lock(participant, key, key.mode);
     else if (request.waits) {
       if (isPartitionLock(key)) participants.prioritizeOthers();
-      else participant.awaited = key;
+      else participant.awaited = { ...key, payload };
       throw participants.obstacleOf(key);
     } else {
       participants.close(participant);
@@ -188,7 +189,9 @@ export const releaseSpec = spec('%TXRELEASE', 'readonly', TRANSACTION_IDS, (view
   const { participants } = view;
   for (const id of ids) {
     const participant = participants.locks.participant(id);
-    if (participant !== undefined && !participant.isPrepared) participants.close(participant);
+    if (participant === undefined || participant.isPrepared) continue;
+    if (participant.awaited !== null) participants.locks.withdrawn.add(participant.awaited.payload);
+    participants.close(participant);
   }
   view.isUnconfirmed = true;
   return 1;
@@ -365,7 +368,7 @@ function stopClock(view: EvaluationView, { namespace, key }: KeyName): void {
  */
 function isValid(view: EvaluationView, { namespace, key, version }: KeyCheck): boolean {
   if (!view.isUnchanged(namespace, key, version)) return false;
-  return view.participants.own?.isConducted === false || !view.isOverdue(namespace, key);
+  return view.participants.own?.isInteractive === false || !view.isOverdue(namespace, key);
 }
 
 function notGranted(view: EvaluationView): Buffer {
