@@ -189,6 +189,26 @@ describe('a renewal that waits at the leader', () => {
     }
   }
 
+  it('is not a rival whose script times out', async () => {
+    const { take } = LOCKS['a script on a hash'];
+    await send(take('me'))();
+    const end = await lockKey();
+    const rival = send(['EVAL', COUNT_HOLD, '1', 'l', 'rival']);
+    pass(5_000);
+    assert.match(await rival(), /^TRYAGAIN/);
+    await end();
+    assert.equal(await send(take('rival'))(), '1');
+  });
+
+  it('is not an unrelated script that waits for an earlier request of its session', async () => {
+    await send(words('SET other me NX PX 1000'))();
+    await lockKey();
+    world.leader.submit('held up', words('SET l v'), { sessionOrder: 9_999 });
+    world.leader.submitSpec('behind', evalSpec, ['EVAL', 'return 1', '0'], { sessionOrder: 9_999 });
+    pass(1_000);
+    assert.equal(await send(words('GET other'))(), 'null');
+  });
+
   /** Sends a request whose first evaluation needs the disk. Returns the function that ends the read. */
   function sendWithRead(argv: readonly string[]): () => Promise<string> {
     const spec = specOf(argv);

@@ -43,6 +43,11 @@ export function isByHolder(command: string): boolean {
   return leaseVerbOf(command)?.endsWith('ACQUIRE') === false;
 }
 
+/** True for the commands with which a library renews a lock without naming its owner. */
+export function setsTtl(command: string): boolean {
+  return /^(P?EXPIRE(AT)?|GETEX)$/.test(command);
+}
+
 export function asksKeepAlive(command: string, argv: readonly Buffer[]): boolean {
   return hasOption(argv, 'KEEPALIVE') && leaseVerbOf(command)?.endsWith('ACQUIRE') === true;
 }

@@ -45,7 +45,7 @@ export class LeaseClocks {
   /** By name: its stops, each with the time that it holds. */
   readonly #byName = new Map<string, Deadlines<Stop>>();
   /** By name, in the order of `untilMs`: the stops of renewals that were refused. */
-  readonly #kept = new Map<string, { readonly atMs: number; readonly untilMs: number }>();
+  readonly #refused = new Map<string, { readonly atMs: number; readonly untilMs: number }>();
   #ended: Stop[] = [];
   readonly #inputDelayMs: () => number;
   /** The partition time of the last evaluation, and the time that a clock without stops showed to it. */
@@ -59,15 +59,15 @@ export class LeaseClocks {
   /** The clock of the lock of this name, at the partition time `nowMs`. */
   read(name: string, nowMs: number): number {
     const arrivalMs = this.#arrivalAt(nowMs);
-    if (this.#stops.size === 0 && this.#kept.size === 0) return arrivalMs;
+    if (this.#stops.size === 0 && this.#refused.size === 0) return arrivalMs;
     this.#index();
     const own = this.#byName.get(name)?.nextMs ?? nowMs;
-    return Math.min(this.#keptAt(name, arrivalMs), own, this.#byName.get(ANY_NAME)?.nextMs ?? nowMs);
+    return Math.min(this.#refusedAt(name, arrivalMs), own, this.#byName.get(ANY_NAME)?.nextMs ?? nowMs);
   }
 
   /** The time at which a new write would stop that clock. */
   readForArrival(name: string, nowMs: number): number {
-    return this.#keptAt(name, this.#arrivalAt(nowMs));
+    return this.#refusedAt(name, this.#arrivalAt(nowMs));
   }
 
   /** The earliest time at which a request may have arrived that is read at `nowMs`. It is fixed within an evaluation. */
@@ -77,8 +77,8 @@ export class LeaseClocks {
     return this.#evaluatedMs === 0 ? nowMs : Math.max(this.#shownMs, nowMs - this.#inputDelayMs());
   }
 
-  #keptAt(name: string, nowMs: number): number {
-    const kept = this.#kept.get(name);
+  #refusedAt(name: string, nowMs: number): number {
+    const kept = this.#refused.get(name);
     return kept !== undefined && nowMs < kept.untilMs ? Math.min(nowMs, kept.atMs) : nowMs;
   }
 
@@ -104,17 +104,17 @@ export class LeaseClocks {
   }
 
   /** Keeps the clock where it is for REPEAT_WITHIN_MS, and for the writes that arrive meanwhile. */
-  keep(name: string, nowMs: number): void {
+  awaitRepetition(name: string, nowMs: number): void {
     const atMs = this.read(name, nowMs);
-    this.#kept.delete(name);
-    this.#kept.set(name, { atMs, untilMs: nowMs + REPEAT_WITHIN_MS });
+    this.#refused.delete(name);
+    this.#refused.set(name, { atMs, untilMs: nowMs + REPEAT_WITHIN_MS });
   }
 
   /** Restarts the clocks whose stops have ended. Hot path: it runs before each evaluation. */
   advance(nowMs: number): void {
     this.#show(nowMs);
     if (this.#ended.length !== 0) this.#removeEnded();
-    if (this.#kept.size !== 0) this.#removeKept(this.#shownMs);
+    if (this.#refused.size !== 0) this.#removeRefused(this.#shownMs);
   }
 
   /** An evaluation begins, for which all stops stay in force, and so does a lag of all clocks. */
@@ -138,11 +138,11 @@ export class LeaseClocks {
     this.#ended = [];
   }
 
-  #removeKept(nowMs: number): void {
+  #removeRefused(nowMs: number): void {
     this.#index();
-    for (const [name, { untilMs }] of this.#kept) {
+    for (const [name, { untilMs }] of this.#refused) {
       if (untilMs > nowMs) return;
-      this.#kept.delete(name);
+      this.#refused.delete(name);
     }
   }
 
@@ -157,7 +157,7 @@ export class LeaseClocks {
   #add(stop: Stop, name: string): void {
     const stops = this.#byName.get(name) ?? new Deadlines<Stop>();
     this.#byName.set(name, stops);
-    stops.set(stop, this.#keptAt(name, stop.arrivedMs));
+    stops.set(stop, this.#refusedAt(name, stop.arrivedMs));
     stop.names.push(name);
   }
 

@@ -7,9 +7,10 @@
 import { latin1Of } from '../../base/latin1.ts';
 import { decode } from '../../base/schema.ts';
 import { keyNamespace } from '../../commands/framework/key-indices.ts';
-import { isByHolder } from '../../commands/locks/keepalive.ts';
+import { isByHolder, setsTtl } from '../../commands/locks/keepalive.ts';
 import { isLockKey, lockKeysOf } from '../../commands/locks/lock-keys.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
+import { PackedCollection } from '../../values/collections/packed.ts';
 import { Lock } from '../../values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
 import { ReplicaDamaged } from '../damage.ts';
@@ -23,11 +24,12 @@ import type { LeaderTime } from './leader-time.ts';
 import type { WaitObserver } from './wait-table.ts';
 
 const ASKS_TO_REPEAT = /^(TRYAGAIN|UNCERTAIN) /;
-/** These renew a key without naming its owner. */
-const SETS_TTL = /^(P?EXPIRE(AT)?|GETEX)$/;
 /** Recognizing a renewal may read the disk for each key, so only the first keys and last words of a request count. */
 const RECOGNIZED_MAX = 16;
 const OWNER_BYTES_MAX = 1_024;
+
+/** Which locks count: all, those in memory, or those of them whose lease a request that arrives now can renew. */
+type Scope = 'any' | 'resident' | 'residentInTime';
 
 export class Renewals implements WaitObserver {
   readonly #view: EvaluationView;
@@ -55,16 +57,21 @@ export class Renewals implements WaitObserver {
       leases.narrow(job, () => [need.name.key, ...lockedKeys(job)]);
   }
 
-  refused(job: Job, { text }: ErrorReply): void {
-    if (!ASKS_TO_REPEAT.test(text)) return;
-    for (const name of this.renewedBy(job)) this.#view.leases.keep(name, this.#time.now());
+  /** The job waits for an earlier request of its session, and not for the leader as a whole. */
+  waitsBehind(job: Job): void {
+    if (!job.isStep) this.#view.leases.narrow(job, () => []);
   }
 
-  /** True if the job appears to renew or release a lock. */
+  refused(job: Job, { text }: ErrorReply): void {
+    if (!ASKS_TO_REPEAT.test(text)) return;
+    for (const name of this.renewedBy(job)) this.#view.leases.awaitRepetition(name, this.#time.now());
+  }
+
+  /** True if the job appears to renew or release a lock. The leader is busy, so this does not read the disk. */
   isUrgent(job: Job): boolean {
-    if (this.renewedBy(job).length === 0) return isByHolder(job.call?.command.name ?? '');
+    if (this.renewedBy(job, 'resident').length === 0) return isByHolder(job.call?.command.name ?? '');
     // A renewal that is too late must not pass the writes for which alone its lease still runs.
-    return this.renewedBy(job, true).length > 0;
+    return this.renewedBy(job, 'residentInTime').length > 0;
   }
 
   left(job: Job): void {
@@ -72,13 +79,13 @@ export class Renewals implements WaitObserver {
   }
 
   /** The locks whose running leases the job appears to renew. It does not disturb an open evaluation. */
-  renewedBy(job: Job, mustBeInTime = false): readonly string[] {
+  renewedBy(job: Job, scope: Scope = 'any'): readonly string[] {
     if (!mayRenew(job) || !this.#view.hasFeature('libraryLocks')) return [];
     const names: string[] = [];
     let count = 0;
     try {
       for (const { name, call } of namedKeys(job)) {
-        if (this.#renews(call, name, mustBeInTime)) names.push(name);
+        if (this.#renews(call, name, scope)) names.push(name);
         if (++count === RECOGNIZED_MAX) break;
       }
     } catch (thrown) {
@@ -89,22 +96,26 @@ export class Renewals implements WaitObserver {
     return names;
   }
 
-  #renews({ command, argv, database }: JobCall, name: string, mustBeInTime: boolean): boolean {
+  #renews({ command, argv, database }: JobCall, name: string, scope: Scope): boolean {
     const view = this.#view;
     const namespace = keyNamespace(command, view.ephemeral === undefined ? view.namespaceOf(database) : 0);
-    const found = view.residents.peek(namespace, name) ?? view.stored.newest(namespace, name);
+    const found =
+      view.residents.peek(namespace, name) ?? (scope === 'any' ? view.stored.newest(namespace, name) : undefined);
+    if (found?.value === undefined) return false;
+    if (namespace !== LOCK_NAMESPACE && !isLockKey(lockKeysOf(view.encodingLimits), name, found)) return false;
     const { value, expiresAtMs } = found;
-    if (value === undefined) return false;
     const nowMs = this.#time.now();
-    const clockMs = mustBeInTime ? view.leases.readForArrival(name, nowMs) : view.leases.read(name, nowMs);
+    const clockMs =
+      scope === 'residentInTime' ? view.leases.readForArrival(name, nowMs) : view.leases.read(name, nowMs);
     const words = argv
       .slice(-RECOGNIZED_MAX)
       .filter(({ length }) => length <= OWNER_BYTES_MAX)
       .map((word) => latin1Of(word));
     if (namespace === LOCK_NAMESPACE)
       return !(value instanceof Lock) || words.some((word) => (value.grants.of(word)?.expiresAtMs ?? 0) > clockMs);
-    if (expiresAtMs <= clockMs || !isLockKey(lockKeysOf(view.encodingLimits), name, found)) return false;
-    return SETS_TTL.test(command.name) || (typeof value === 'string' ? words.includes(value) : command.script !== null);
+    const isOwner = (word: string): boolean =>
+      value instanceof PackedCollection ? value.get(word) !== undefined : word === value;
+    return expiresAtMs > clockMs && (setsTtl(command.name) || words.some(isOwner));
   }
 }
 

@@ -121,6 +121,7 @@ export class RequestRunner {
     if (waitTable.hasEarlier(job)) {
       if (waits.isFull) waitTable.refuse(job, job.refusal(TOO_MANY_WAITING));
       else waitTable.putBehind(job);
+      this.#parts.renewals.waitsBehind(job);
       return;
     }
     if (job.isRetry && this.answerRecorded(job)) return;

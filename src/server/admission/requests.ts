@@ -1,7 +1,7 @@
 /** Says which requests wait for admission, and which of them go first. */
 import { keyNamesIfValid } from '../../commands/framework/key-indices.ts';
 import { lockKeysOf } from '../../commands/locks/lock-keys.ts';
-import { isByHolder } from '../../commands/locks/keepalive.ts';
+import { isByHolder, setsTtl } from '../../commands/locks/keepalive.ts';
 import type { SettingValues } from '../../config/settings.ts';
 import { tryAgain } from '../../resp/errors.ts';
 import { type CommandEntry, ENTRY } from '../command-entry.ts';
@@ -19,8 +19,8 @@ export function needsAdmission({ data, session, bits }: CommandEntry, gate: numb
   return data !== null || session?.begins === 'KAHUNA.TX' || (bits & (ENTRY.wraps | ENTRY.publishing)) !== 0;
 }
 
-/** With these commands, libraries renew or release a lock. */
-const ON_LEASE = /^(P?EXPIRE(AT)?|DELEX|DELIFEQ)$/;
+/** With these commands, libraries release a lock. */
+const RELEASES = /^(DELEX|DELIFEQ)$/;
 /** No library needs more, and the keys of a longer request are not examined. */
 const ARGUMENTS_MAX = 32;
 
@@ -28,7 +28,7 @@ const ARGUMENTS_MAX = 32;
 export function isUrgent({ spec, data }: CommandEntry, argv: readonly Buffer[], settings: SettingValues): boolean {
   if (isByHolder(spec.name)) return true;
   const isLock = lockKeysOf(settings);
-  if (isLock === null) return ON_LEASE.test(spec.name);
+  if (isLock === null) return setsTtl(spec.name) || RELEASES.test(spec.name);
   return (
     data?.isReadonly === false &&
     argv.length <= ARGUMENTS_MAX &&
