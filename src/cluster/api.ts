@@ -197,7 +197,7 @@ export interface Discovery {
 /** Keeps large requests from causing elections (members/long-steps.ts). */
 export interface LongSteps {
   /** Precedes the work on a large command. Returns the error if that would block a node for too long. */
-  admit(spec: CommandSpec, argv: readonly Uint8Array[]): ErrorReply | null;
+  announce(spec: CommandSpec, argv: readonly Uint8Array[]): ErrorReply | null;
   /** Precedes other work that may block a node for this long. */
   expect(stepMs: number): void;
 }

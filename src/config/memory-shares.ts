@@ -11,6 +11,8 @@ const MB = 1024 * 1024;
 const RUNTIME_BYTES = 320 * MB;
 /** With less, the entries between two checkpoints could fill the share of the log. */
 const SPARE_BYTES_MIN = 192 * MB;
+/** Spare memory beyond this is more than the other budgets usually take, and leaves room for very large values. */
+const AMPLE_BYTES = 704 * MB;
 
 export interface MemoryShares {
   /** Input, pending commands and unread replies of all clients. A leader also holds the commands of other nodes. */
@@ -30,9 +32,10 @@ export interface MemoryShares {
 export function memorySharesOf(totalBytes: number): MemoryShares {
   const spareBytes = totalBytes === 0 ? Infinity : Math.max(SPARE_BYTES_MIN, totalBytes - RUNTIME_BYTES);
   const oneIn = (parts: number): number => Math.floor(spareBytes / parts / MB) * MB;
+  const extraBytes = Math.floor(Math.max(0, spareBytes - AMPLE_BYTES) / 4 / MB) * MB;
   return {
-    clientBytes: oneIn(5),
-    requestBytes: oneIn(12),
+    clientBytes: oneIn(5) + extraBytes,
+    requestBytes: oneIn(12) + extraBytes,
     keptLogBytes: oneIn(16),
     recentLogBytes: oneIn(2.5),
     unappliedBytes: oneIn(12),

@@ -220,7 +220,7 @@ function shareMemory({ settings, facts }: NodeOptions): LogBudget {
 function limitClientWork(budget: MemoryBudget, { settings, facts }: NodeOptions): void {
   const { clientBytes } = memorySharesOf(facts.totalMemoryBytes);
   const apply = (): void => {
-    budget.clientBytesMax = Math.max(clientBytes, clientBytesMax(settings.values) ?? 0);
+    budget.heldBytesMax = Math.max(clientBytes, clientBytesMax(settings.values) ?? 0);
   };
   for (const name of ['maxmemory', 'maxmemory-clients'] as const) settings.onChange(name, apply);
   apply();

@@ -76,7 +76,7 @@ export async function startScripting(options: ScriptingOptions, isAlone: boolean
         nodeCommandOf: (name) => commandsInScripts.find(name),
         paused: pausedScripts,
         slow: { clock, limitMs: () => settings.values['lua-time-limit'], changed: announceSlow },
-        admitLarge: (spec, argv) => longSteps?.admit(spec, argv) ?? null,
+        announceLarge: (spec, argv) => longSteps?.announce(spec, argv) ?? null,
         calls,
         callerOf: (rights) => callers.of(rights),
         log,

@@ -38,11 +38,10 @@ export const UNAPPLIED_BYTES_MAX = 96 * 1024 * 1024;
  */
 export const FOLLOWED_BYTES_MAX = 4 * UNAPPLIED_BYTES_MAX;
 /**
- * Multiples of the limits of the log: up to which small writes pass, up to which renewals and releases of locks do
+ * Multiples of the limits of the log: up to which the shortest writes pass, up to which renewals and releases of locks do
  * (leader/log-headroom.ts), and up to which a follower takes entries that it cannot apply yet (replica/log-budget.ts).
  */
-export const FULLNESS_MAX = { small: 1.25, lease: 1.5, follower: 2 };
-export const SMALL_WRITE_BYTES = 1024;
+export const FULLNESS_MAX = { shortest: 1.25, lease: 1.5, follower: 2 };
 /** One open batch is closed early at this size, so that one entry stays far below frame and flush limits. */
 export const BATCH_BYTES_MAX = 4 * 1024 * 1024;
 /**

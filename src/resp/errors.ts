@@ -149,9 +149,9 @@ export const CLUSTER_DISABLED = error('ERR This instance has cluster support dis
 
 /** The cluster would lose its quorum through the change. */
 export const noQuorum = (reason: string): ErrorReply => error(`NOQUORUM ${reason}`);
-/** Nothing was applied. `reason` explains it, and ends without a full stop. */
 export const REQUEST_TOO_LARGE = error("ERR request too large (a name is too long for 'election-timeout')");
 
+/** Nothing was applied. `reason` explains it, and ends without a full stop. */
 export const tryAgain = (reason: string): ErrorReply => error(`TRYAGAIN ${reason}`);
 export const clusterDown = (reason: string): ErrorReply => error(`CLUSTERDOWN ${reason}`);
 

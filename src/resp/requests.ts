@@ -282,7 +282,7 @@ export class RequestReader {
     if (scanned > requestBytesMax) {
       throw new ProtocolError(
         'malformed',
-        `request exceeds the ${requestBytesMax} bytes that this node has memory for`,
+        `request exceeds the ${requestBytesMax} bytes that this node has memory for (see 'maxmemory-clients')`,
       );
     }
     this.scanned = scanned;

@@ -111,7 +111,7 @@ export class Dispatcher {
       this.#reject(session, entry, wrongArity(entry.fullName));
       return;
     }
-    if (session.requestBytes >= CHECKED_FROM_BYTES && !this.#admitsSize(session, entry, argv)) return;
+    if (session.requestBytes >= CHECKED_FROM_BYTES && !this.#acceptsSize(session, entry, argv)) return;
     session.lastEntry = entry;
     let gate = session.gate | this.#gate | (entry.bits & ENTRY.wraps);
     const limited =
@@ -157,9 +157,9 @@ export class Dispatcher {
   }
 
   /** False if the request was refused. */
-  #admitsSize(session: Session, entry: CommandEntry, argv: readonly Buffer[]): boolean {
+  #acceptsSize(session: Session, entry: CommandEntry, argv: readonly Buffer[]): boolean {
     const request = unwrapped(this.#context().table, { entry, argv });
-    const refusal = this.#context().cluster.longSteps.admit(request.entry.spec, request.argv);
+    const refusal = this.#context().cluster.longSteps.announce(request.entry.spec, request.argv);
     if (refusal !== null) this.#reject(session, entry, refusal);
     return refusal === null;
   }

@@ -105,7 +105,7 @@ export class MemoryCluster implements Cluster {
   readonly pubsub: ClusterPubSub;
   readonly discovery: NodeDiscovery;
   readonly peerClients: ClientQueries;
-  readonly longSteps = { admit: (): null => null, expect: (): void => undefined };
+  readonly longSteps = { announce: (): null => null, expect: (): void => undefined };
   readonly slowScripts: SlowScriptReports;
   readonly changes = new MemoryChanges();
   /** The settings of the server above this double. */

@@ -49,6 +49,20 @@ describe('a node with little memory', () => {
     });
   }
 
+  it('evicts keys while a bulk load has filled its log', async () => {
+    const scene = await start({ 'maxmemory-policy': 'volatile-random', 'max-data-size': 10 * MB });
+    await scene.ask(`SET ${LEFT}cached v EX 1000`);
+    const loader = await scene.cluster.client('n1');
+    for (let i = 0; i < 1_000; i++) loader.send('SET', LEFT, 'x'.repeat(100_000));
+    const { host } = THREE.map((name) => scene.replicaAt(name, 1)).find((one) => one.isServing).leadership.leaderState;
+    await scene.cluster.time.pass(4_000);
+    assert.ok(host.isBackedUp);
+    await scene.ask('CONFIG SET max-data-size 1');
+    await scene.cluster.time.pass(2_000);
+    assert.deepEqual([host.isBackedUp, await scene.ask(`EXISTS ${LEFT}cached`)], [true, 0]);
+    await scene.close();
+  });
+
   it('lowers only the sizes that the operator has not chosen', async () => {
     const sizesWith = async (values: Partial<SettingValues>): Promise<number[]> => {
       const scene = await start(values);
@@ -80,8 +94,17 @@ describe('a node with little memory', () => {
     const scene = await start();
     await scene.ask(`SETRANGE short ${MB} x`);
     await scene.ask(`SETRANGE long ${shares.clientBytes} x`);
-    for (const words of ['GET long', 'GETRANGE long 0 -1', `MGET${' short'.repeat(shares.clientBytes / MB)}`])
+    for (const words of [
+      'GET long',
+      'DUMP long',
+      'SET long v GET',
+      'COPY long other',
+      'GETRANGE long 0 -1',
+      `MGET${' short'.repeat(shares.clientBytes / MB)}`,
+    ])
       assert.match(String(await scene.ask(words)).slice(0, 100), /^ERR the answer would take more than/);
+    assert.equal(await scene.ask('BITCOUNT long -2 -1'), 4);
+    assert.equal(await scene.ask('BITPOS long 1 -2'), 8 * shares.clientBytes + 1);
     assert.equal(String(await scene.ask('GETRANGE long -1 -1')), 'x');
     assert.deepEqual(await scene.ask('SET long v'), OK);
     await scene.close();

@@ -102,7 +102,10 @@ export class TestLeader implements LeaderHost {
   isSoleMember = false;
   isBackedUp = false;
   fullnessForShort = 0;
-  awaitHeadroom = (): void => undefined;
+  get takesUpkeep(): boolean {
+    return !this.isBackedUp;
+  }
+  noteWaitForHeadroom = (): void => undefined;
   isReported = false;
   hasFeature = (): boolean => true;
   longUncommittedBytes = 0;

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { FULLNESS_MAX, SMALL_WRITE_BYTES } from '../../src/partition/limits.ts';
+import { FULLNESS_MAX } from '../../src/partition/limits.ts';
 import { LogBudget } from '../../src/partition/replica/log-budget.ts';
 import { TestLeader } from './leader.ts';
 
@@ -17,14 +17,16 @@ describe('a full log', () => {
     extend: ['KAHUNA.LOCK', 'EXTEND', 'lock', 'me', 'PX', '3000'],
     release: ['KAHUNA.LOCK', 'RELEASE', 'lock', 'me'],
     library: ['PEXPIRE', 'mutex', '3000'],
+    acquire: ['KAHUNA.LOCK', 'ACQUIRE', 'other', 'me', 'PX', '3000'],
     small: ['SET', 'k', 'v'],
-    large: ['SET', 'k', 'v'.repeat(SMALL_WRITE_BYTES)],
+    large: ['SET', 'k', 'v'.repeat(900)],
   };
   const names = Object.keys(WRITES);
 
   for (const [fullness, passing] of [
-    [1, 4],
-    [FULLNESS_MAX.small, 3],
+    [1.1, 5],
+    [1.24, 4],
+    [FULLNESS_MAX.shortest, 3],
     [FULLNESS_MAX.lease, 0],
   ]) {
     it(`at ${fullness} times its limit delays ${names.slice(passing).join(', ')} until all have headroom`, async () => {
@@ -39,9 +41,21 @@ describe('a full log', () => {
     });
   }
 
+  it('does not start the write behind a delayed one if its deadline has passed', async () => {
+    const leader = await TestLeader.create();
+    await servedAt(leader, 2);
+    leader.submit('first', ['INCR', 'n'], { sessionOrder: 99 });
+    leader.submit('late', ['INCR', 'n'], { sessionOrder: 99, deadlineMs: leader.nowMs - 1 });
+    leader.noteProgress = () => undefined;
+    [leader.isBackedUp, leader.fullnessForShort] = [false, 0];
+    await leader.settle();
+    assert.match(leader.answers.join(), /late: -TRYAGAIN the request timed out in the queue/);
+    assert.equal(await leader.ask('INCR', 'n'), ':2');
+  });
+
   it('keeps no more very long writes waiting than the node has memory for', async () => {
     const leader = await TestLeader.create();
-    leader.budget.clientBytesMax = 5_000_000;
+    leader.budget.heldBytesMax = 5_000_000;
     for (let round = 0; round < 2; round++) {
       await servedAt(leader, 1);
       for (const name of ['a', 'b', 'c']) leader.submit(name, ['SET', name, 'x'.repeat(2_000_000)]);

@@ -43,10 +43,11 @@ describe('the size of a request', () => {
     }
   });
 
-  it('is not limited in the number of arguments, or in their sum', () => {
+  it('is not limited in the number of arguments, or in the sum of any but huge ones', () => {
     for (const { spec, arg } of ARGUMENTS)
       if (arg.multiple === true) assert.ok(!isRefused(spec, { arg, count: 1_000 }, MB), spec.name);
     const { spec } = ENTRIES.find(({ fullName }) => fullName === 'del');
+    assert.ok(isRefused(spec, { arg: spec.args[0], count: 3 }, 100 * MB));
     assert.ok(longestStepMs(spec, Array(ARGUMENT_COUNT_MAX).fill(Buffer.from('key'))).leastMs < 1);
   });
 

@@ -26,7 +26,7 @@ describe('the longest step of a request', function () {
   let meter: StallMeter;
 
   async function start(): Promise<void> {
-    cluster = await startKahuna({ nodes: 1, args: ['--split-load', '0'] });
+    cluster = await startKahuna({ nodes: 1, args: ['--split-load', '0', '--maxmemory-clients', '1gb'] });
     meter = await StallMeter.open(cluster);
   }
 
@@ -46,7 +46,7 @@ describe('the longest step of a request', function () {
       it(`causes no election: ${fullName} with ${title}`, async () => {
         for (const scale of SCALES) {
           const { stallMs, error } = await meter.measure(spec.group, requestOf(spec, growthAt(scale)));
-          assert.doesNotMatch(error, /internal error|^closed/i);
+          assert.doesNotMatch(error, /internal error|request exceeds|^closed/i);
           const isShort = stallMs < scale * TOLERATED_MS;
           // What it has stored would count against the next request, and a flush deletes no locks.
           if (mayWrite && error === '' && (scale > SCALES[0] || spec.group === 'kahuna')) await stop().then(start);

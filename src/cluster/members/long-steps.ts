@@ -45,7 +45,7 @@ export class LongStepWarnings implements LongSteps {
     host.messenger.on(LONG_STEPS, (_, forMs) => host.engine.bePatient(forMs));
   }
 
-  admit(spec: CommandSpec, argv: readonly Uint8Array[]): ErrorReply | null {
+  announce(spec: CommandSpec, argv: readonly Uint8Array[]): ErrorReply | null {
     const { topology, electionTimeoutMs } = this.#host;
     if (topology.others.length === 0) return null;
     const { leastMs, mostMs } = longestStepMs(spec, argv);

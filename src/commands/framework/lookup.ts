@@ -1,6 +1,6 @@
 /** Finding keys with the checks that most commands share. A hot path (benchmark: SET/GET in compat/bench). */
 import { WRONG_TYPE, fail } from '../../resp/errors.ts';
-import { ALL_BYTES, isPartialString, PagedString } from '../../values/string.ts';
+import { isPartialString, PagedString } from '../../values/string.ts';
 import type { Namespace, StringValue, Value } from '../../values/value.ts';
 import { mustFitAnswer } from './answer-size.ts';
 import type { KeyObject, Time, View } from './view.ts';
@@ -10,19 +10,15 @@ export const STRING_BYTES_MAX = 512 * 1024 * 1024;
 
 /** The string at the key, undefined if absent; WRONGTYPE if it holds something else. Counts as an access. */
 export function findString(view: View, namespace: Namespace, key: string): StringValue | undefined {
-  const object = view.find(namespace, key, 'partial');
-  if (object === undefined) return undefined;
-  const value = asString(object.value);
-  if (typeof value === 'string') return value;
-  mustFitAnswer(view, value.byteLength);
-  if (isPartialString(value)) view.loadBytes?.(namespace, key, ALL_BYTES);
-  return value;
+  const object = view.find(namespace, key);
+  return object === undefined ? undefined : asString(object.value);
 }
 
 /** A string for a command that uses only some of its bytes. An absent key counts as an empty string. */
 export class PartialString {
   /** Only the bytes that were passed to `load` may be used. */
   readonly value: StringValue;
+  readonly exists: boolean;
   readonly #view: View;
   readonly #namespace: Namespace;
   readonly #key: string;
@@ -32,6 +28,7 @@ export class PartialString {
   constructor(view: View, namespace: Namespace, key: string) {
     const object = view.find(namespace, key, 'partial');
     this.value = object === undefined ? '' : asString(object.value);
+    this.exists = object !== undefined;
     this.#view = view;
     this.#namespace = namespace;
     this.#key = key;

@@ -16,6 +16,8 @@ export const CHECKED_FROM_BYTES = 256 * 1024;
 const WORDS_PER_SECOND = 400_000;
 const NAME_BYTES_PER_SECOND = 128 * MB;
 const VALUE_BYTES_PER_SECOND = 512 * MB;
+/** A command may handle a few names in one step, so those of this size count together. */
+const HUGE_NAME_BYTES = 16 * MB;
 const VALUE_NAMES = /^(value|element|pivot|message|arg|serialized-value)$/;
 
 /** Locks and streams store a name in several records, or quote it in errors. */
@@ -45,13 +47,15 @@ export function longestStepMs(
   const isValue = valuePositions(spec, argv.length);
   const nameRate = nameBytesPerSecond(spec);
   let leastSeconds = 0;
+  let hugeSeconds = 0;
   let mostSeconds = argv.length / WORDS_PER_SECOND;
   argv.forEach(({ length }, at) => {
     const isName = isKey[at] === 1 || !isValue(at);
     mostSeconds += length / (isName ? nameRate : VALUE_BYTES_PER_SECOND);
     if (isName) leastSeconds = Math.max(leastSeconds, length / nameRate);
+    if (isName && length >= HUGE_NAME_BYTES) hugeSeconds += length / nameRate;
   });
-  return { leastMs: 1_000 * leastSeconds, mostMs: 1_000 * mostSeconds };
+  return { leastMs: 1_000 * Math.max(leastSeconds, hugeSeconds), mostMs: 1_000 * mostSeconds };
 }
 
 /** The same for EXEC, from the memory of its queue, which includes a share for each argument. */

@@ -348,7 +348,7 @@ export interface View
   /** As `disks`, for `max-data-size`. */
   readonly dataLimit?: DataLimitView | undefined;
   /** As `dataLimit`: throws unless there is room for a new record of KAHUNA.ONCE with this key. */
-  mustTakeOnceRecord?(key: string): void;
+  mustHaveRoomForOnceRecord?(key: string): void;
   /** Set at a leader: true if its partition has fewer followers than `min-replicas-to-write`. */
   readonly lacksReplicas?: boolean;
 }

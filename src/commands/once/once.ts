@@ -100,7 +100,7 @@ export const outcomeSpec = internal({
     if (recorded !== undefined) return recorded;
     // Only a new record needs disk space, so this command does not have the guard's flag `denyoom` itself.
     mustHaveHeadroom(view, guardSpec);
-    view.mustTakeOnceRecord?.(request.key);
+    view.mustHaveRoomForOnceRecord?.(request.key);
     recordReply(view, request, NOT_COMMITTED);
     return NOT_COMMITTED;
   },
@@ -143,7 +143,7 @@ export const onceSpecs = [guardSpec, placeholderSpec, commitSpec, outcomeSpec, l
  */
 export function* recording(view: View, guard: readonly Buffer[], calls: InSteps<Reply>): InSteps<Reply> {
   const request = readRequest(new Args().reset(guard, 0));
-  view.mustTakeOnceRecord?.(request.key);
+  view.mustHaveRoomForOnceRecord?.(request.key);
   const start = view.savepoint();
   const replies = yield* calls;
   if (!Array.isArray(replies)) return replies;

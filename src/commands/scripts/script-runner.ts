@@ -84,7 +84,7 @@ export interface ScriptRunnerOptions {
   /** The same for commands that a node answers, where there is one. */
   readonly nodeCommandOf?: (name: string) => NodeCommand | undefined;
   /** Precedes a large call, and returns the error if it is too large (framework/request-size.ts). */
-  readonly admitLarge?: (spec: DataCommand, argv: readonly Buffer[]) => ErrorReply | null;
+  readonly announceLarge?: (spec: DataCommand, argv: readonly Buffer[]) => ErrorReply | null;
   /** Holds the paused scripts until they finish. */
   readonly paused?: Set<RunningScript>;
   /** Counts the commands that scripts call; absent = they are not counted. */
@@ -352,7 +352,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
   #admitSize({ spec }: ScriptEntry, argv: readonly Buffer[]): ErrorReply | null {
     return spec === null || wireBytesOf(argv) < CHECKED_FROM_BYTES
       ? null
-      : (this.#options.admitLarge?.(spec, argv) ?? null);
+      : (this.#options.announceLarge?.(spec, argv) ?? null);
   }
 
   /** Neither counts the call, nor logs a denial, nor runs a command of the node. */

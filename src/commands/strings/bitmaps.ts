@@ -89,14 +89,14 @@ const bitcount = defineCommand({
   flags: ['readonly'],
   args: [key(), optional(block('range', integer('start'), integer('end'), indexUnit))],
   run: (view, args): Reply => {
-    const value = findString(view, args.database, args.key());
+    const string = new PartialString(view, args.database, args.key());
     // Redis 7.2 checks the range only if the key exists.
-    if (value === undefined) return 0;
+    if (!string.exists) return 0;
     if (args.remaining === 1 || args.remaining > 3) fail(SYNTAX_ERROR);
     const range = args.remaining === 0 ? WHOLE : readRange(args);
     const isBackwards = range.start < 0 && range.end < 0 && range.start > range.end;
-    const bits = isBackwards ? null : bitsOf(range, value);
-    return bits === null ? 0 : takeSteps(view, countOnes(value, bits));
+    const bits = isBackwards ? null : bitsOf(range, string.value);
+    return bits === null ? 0 : takeSteps(view, countOnes(string.loadBits(bits.start, bits.end - bits.start), bits));
   },
 });
 
@@ -125,13 +125,14 @@ const bitpos = defineCommand({
     const name = args.key();
     const bit = args.integer();
     if (bit !== 0 && bit !== 1) fail(BIT_ARGUMENT);
-    const value = findString(view, args.database, name);
+    const string = new PartialString(view, args.database, name);
     // An absent key is an endless run of zeros for any range: as in BITCOUNT, the range is not checked.
-    if (value === undefined) return bit === 1 ? -1 : 0;
+    if (!string.exists) return bit === 1 ? -1 : 0;
     if (args.remaining > 3) fail(SYNTAX_ERROR);
     const range = readPositionRange(args);
-    const bits = bitsOf(range, value);
+    const bits = bitsOf(range, string.value);
     if (bits === null) return -1;
+    const value = string.loadBits(bits.start, bits.end - bits.start);
     // Without an end, the string counts as followed by zeros; with one, the bit must lie within the range.
     return takeSteps(view, findBit(value, bit, bits, bit === 0 && !range.hasEnd ? byteLength(value) * 8 : -1));
   },

@@ -6,7 +6,7 @@ import { OK } from '../../resp/reply.ts';
 import { hasFieldExpired, withFieldExpiry } from '../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { PackedCollection } from '../../values/collections/packed.ts';
-import { append, isStringValue } from '../../values/string.ts';
+import { ALL_BYTES, append, isPartialString, isStringValue } from '../../values/string.ts';
 import { CHANGE_REQUEST } from '../records/backup/change-cursor.ts';
 import { BACKUP_PAGE, BACKUP_REQUEST } from '../records/backup/cursor.ts';
 import { decodeContent, entriesIn, type Head, type Subrecord } from '../records/backup/entries.ts';
@@ -65,10 +65,11 @@ function load(view: View, { key, head, subrecords }: LoadedKey): void {
       view.put(namespace, key, shifted.withoutEnded(view.nowMs), expiresAtMs, options);
     return;
   }
-  let value = view.find(namespace, key)?.value;
+  let value = view.find(namespace, key, 'partial')?.value;
   if (head.kind !== 'collection') {
     value ??= '';
     assert(isStringValue(value), 'pieces are added to a string');
+    if (isPartialString(value)) view.loadBytes?.(namespace, key, ALL_BYTES);
     const pieces = subrecords.map((subrecord) => {
       assert(subrecord.kind === 'piece', 'a string has pieces');
       return subrecord.bytes;

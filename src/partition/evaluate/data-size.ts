@@ -31,6 +31,8 @@ interface DatabaseSize {
 }
 
 export class DataSize {
+  /** False until the cluster version at which administrators can delete the records. */
+  readonly countsRecords: boolean;
   isCounted = false;
   /** What the present evaluation has added. */
   growthBytes = 0;
@@ -38,11 +40,12 @@ export class DataSize {
   writeCount = 0;
   volatileWriteCount = 0;
   readonly #limit: Pick<DataLimit, 'changed' | 'flushed' | 'hasLockKeys'>;
-  readonly #databases = Array.from({ length: NAMESPACE_COUNT }, emptyDatabase);
-  /** The databases as of the count. A flush replaces one in `#databases`, so that the rest of its count is ignored. */
-  readonly #counted = [...this.#databases];
+  readonly #namespaces = Array.from({ length: NAMESPACE_COUNT }, emptyDatabase);
+  /** The databases as of the count. A flush replaces one in `#namespaces`, so that the rest of its count is ignored. */
+  readonly #counted = [...this.#namespaces];
 
-  constructor(limit: Pick<DataLimit, 'changed' | 'flushed' | 'hasLockKeys'>) {
+  constructor(limit: Pick<DataLimit, 'changed' | 'flushed' | 'hasLockKeys'>, countsRecords = true) {
+    this.countsRecords = countsRecords;
     this.#limit = limit;
   }
 
@@ -50,11 +53,11 @@ export class DataSize {
   bytes(earlierBytes: number): number {
     let countedBytes = 0;
     let changedBytes = 0;
-    for (const database of this.#databases) {
+    for (const database of this.#namespaces) {
       countedBytes += database.countedBytes;
       changedBytes += database.changedBytes;
     }
-    const isEstimate = !this.isCounted && this.#databases.every((database, i) => database === this.#counted[i]);
+    const isEstimate = !this.isCounted && this.#namespaces.every((database, i) => database === this.#counted[i]);
     return Math.max(0, (isEstimate ? Math.max(countedBytes, earlierBytes) : countedBytes) + changedBytes);
   }
 
@@ -70,38 +73,38 @@ export class DataSize {
 
   /** The key is about to change. */
   remove({ namespace, key, value }: ResidentKey): void {
-    if (value !== undefined && isData(namespace)) this.#change(namespace, -storedSize(key, value));
+    if (value !== undefined && this.#isData(namespace)) this.#change(namespace, -storedSize(key, value));
   }
 
   /** The key has changed. */
   add({ namespace, key, value, expiresAtMs, isClaimed }: ResidentKey): void {
-    if (value === undefined || !isData(namespace)) return;
+    if (value === undefined || !this.#isData(namespace)) return;
     this.#change(namespace, storedSize(key, value));
     if (namespace === ONCE_NAMESPACE || (isClaimed && !this.#limit.hasLockKeys)) return;
     this.writeCount++;
     if (expiresAtMs !== 0) this.volatileWriteCount++;
   }
 
+  #isData(namespace: Namespace): boolean {
+    return namespace < DATABASE_COUNT || (namespace === ONCE_NAMESPACE && this.countsRecords);
+  }
+
   #change(namespace: Namespace, bytes: number): void {
-    (this.#databases[namespace] as DatabaseSize).changedBytes += bytes;
+    (this.#namespaces[namespace] as DatabaseSize).changedBytes += bytes;
     this.growthBytes += bytes;
     this.#limit.changed(bytes);
   }
 
   /** Returns a function that undoes it. */
   flush(namespace: Namespace): () => void {
-    const before = this.#databases[namespace] as DatabaseSize;
+    const before = this.#namespaces[namespace] as DatabaseSize;
     const replace = (database: DatabaseSize): void => {
-      this.#databases[namespace] = database;
+      this.#namespaces[namespace] = database;
       this.#limit.flushed();
     };
     replace(emptyDatabase());
     return () => replace(before);
   }
-}
-
-function isData(namespace: Namespace): boolean {
-  return namespace < DATABASE_COUNT || namespace === ONCE_NAMESPACE;
 }
 
 function emptyDatabase(): DatabaseSize {

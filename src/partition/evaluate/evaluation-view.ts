@@ -9,6 +9,7 @@
  *
  * Hot path (bench: compat/bench, GET and SET).
  */
+import { mustFitAnswer } from '../../commands/framework/answer-size.ts';
 import { mustExist } from '../../base/assert.ts';
 import type { LogIndex, Slot, Timestamp } from '../../base/ids.ts';
 import { isPauseDue } from '../../base/pause.ts';
@@ -42,7 +43,7 @@ import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { fitted, LargeCollection } from '../../values/collections/large.ts';
 import { Lock } from '../../values/locks/lock.ts';
 import type { StoredApart } from '../../values/stored-ids.ts';
-import { ALL_BYTES, type ByteRange } from '../../values/string.ts';
+import { ALL_BYTES, type ByteRange, PagedString } from '../../values/string.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace, type Value } from '../../values/value.ts';
 import { PACKED_PER_EVALUATION } from '../limits.ts';
 import type { PartitionState } from '../records/partition-state.ts';
@@ -258,12 +259,12 @@ export class EvaluationView implements View {
     return this.#context.host.lacksReplicas === true;
   }
 
-  mustTakeOnceRecord(key: string): void {
+  mustHaveRoomForOnceRecord(key: string): void {
     this.changes.onceUsage?.mustHaveRoom(key, this.#context.host);
   }
 
   get readBytesMax(): number {
-    return this.#budget.clientBytesMax;
+    return this.#budget.heldBytesMax;
   }
 
   get encodingLimits(): EncodingLimits {
@@ -326,8 +327,10 @@ export class EvaluationView implements View {
     const resident = this.live.find(namespace, key, this.nowMs);
     if (resident !== undefined) {
       if (!this.isNoTouch) this.#accessed(resident);
-      if (typeof resident.value === 'object' && (loading === undefined || this.isForCoordinator))
+      if (resident.value instanceof PagedString && (loading === undefined || this.isForCoordinator)) {
+        mustFitAnswer(this, resident.value.byteLength);
         this.#pages.load(resident, ALL_BYTES);
+      }
     }
     return this.#counted(resident) ?? this.#missed(namespace, key);
   }

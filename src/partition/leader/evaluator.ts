@@ -178,7 +178,7 @@ export class Evaluator {
    */
   changeInBackground(change: (view: EvaluationView) => void): boolean {
     const { view } = this;
-    if (this.#host.isBackedUp || view.participants.locks.exclusiveHolder !== null) return false;
+    if (!this.#host.takesUpkeep || view.participants.locks.exclusiveHolder !== null) return false;
     this.beginInBackground();
     try {
       change(view);

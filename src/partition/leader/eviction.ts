@@ -78,7 +78,8 @@ export class Eviction {
   /** Begins or ends the accounting. Returns false if it must be called again. */
   setAccounting(isOn: boolean): boolean {
     const { evaluator } = this.#parts;
-    if (isOn === (this.size !== null)) return true;
+    const isOutdated = this.size?.countsRecords === false && this.#host.hasFeature('libraryLocks');
+    if (isOn === (this.size !== null) && !isOutdated) return true;
     if (evaluator.isOpen) return false;
     if (!isOn) evaluator.view.changes.size = null;
     else if (this.#host.isActive && this.#host.clock.monotonicMs() >= this.#countsAtMs) this.#beginCount();
@@ -88,9 +89,9 @@ export class Eviction {
   #beginCount(): void {
     const { evaluator, failed } = this.#parts;
     const { changes, namespaces } = evaluator.view;
-    const size = new DataSize(this.#limit);
+    const size = new DataSize(this.#limit, this.#host.hasFeature('libraryLocks'));
     changes.size = size;
-    const hasRecords = namespaces.keyCount(ONCE_NAMESPACE) > 0;
+    const hasRecords = size.countsRecords && namespaces.keyCount(ONCE_NAMESPACE) > 0;
     size.isCounted = !hasRecords && DATABASES.every((namespace) => namespaces.keyCount(namespace) === 0);
     if (size.isCounted) return;
     // All earlier changes are in the snapshot then, and all later ones are noted in `size`.

@@ -31,10 +31,12 @@ export interface LeaderHost extends EvaluationHost {
   readonly commitIndex: LogIndex;
   /** True when LevelDB or the log lag so far behind that writes must wait. */
   readonly isBackedUp: boolean;
-  /** That lag as a multiple of its limit. Long entries count only towards the limits of the whole node. */
+  /** That lag as a multiple of its limit. Long entries do not count. */
   readonly fullnessForShort: number;
+  /** True while the leader may log short changes of its own, such as evictions. A bulk load does not stop them. */
+  readonly takesUpkeep: boolean;
   /** Called again and again while a write waits. It suspends deadlines if entries only have to age to make headroom. */
-  awaitHeadroom(): void;
+  noteWaitForHeadroom(): void;
   /** Size of the long entries that are not committed yet. */
   readonly longUncommittedBytes: number;
   /** Deadlines are suspended until this monotonic time (ms), because long-running work is making progress. */

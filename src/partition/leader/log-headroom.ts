@@ -1,15 +1,16 @@
 /**
  * Makes writes wait while the log is full, so that a pipeline slows down and gets no errors.
  *
- * Small writes may overfill the log a little, and renewals and releases of locks a little more, so a bulk load delays
- * neither. A write that has had to wait continues only when there is headroom for all kinds. Otherwise a flood of small
- * writes would keep the larger ones out.
+ * A write may overfill the log a little, and the more the shorter it is. So a bulk load stops before the writes that are
+ * shorter than its own. Renewals and releases of locks may go furthest. A write that has had to wait continues only when
+ * there is headroom for all kinds. Otherwise a flood of short writes would keep the longer ones out.
  *
  * Hot path (bench: compat/bench, SET): `admits` runs once per write.
  */
+import { leaseVerbOf } from '../../commands/locks/keepalive.ts';
 import { tryAgain } from '../../resp/errors.ts';
 import type { Job } from '../evaluate/job.ts';
-import { FULLNESS_MAX, SMALL_WRITE_BYTES } from '../limits.ts';
+import { FULLNESS_MAX, LONG_WRITE_BYTES } from '../limits.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { PendingAnswers } from './pending-answers.ts';
 import type { Renewals } from './renewals.ts';
@@ -58,14 +59,14 @@ export class LogHeadroom implements JobHolder {
   }
 
   #mayPass(job: Job, fullness: number): boolean {
-    if (fullness < (job.argumentBytes < SMALL_WRITE_BYTES ? FULLNESS_MAX.small : 1)) return true;
+    if (fullness < 1 + (FULLNESS_MAX.shortest - 1) * shortnessOf(job)) return true;
     return fullness < FULLNESS_MAX.lease && this.#parts.renewals.isUrgent(job);
   }
 
   *#resumeAll(): Task {
     while (this.#waiting.size > 0) {
       if (this.#parts.answers.fullnessForShort < 1) this.#resumeFirst();
-      else this.#host.awaitHeadroom();
+      else this.#host.noteWaitForHeadroom();
       yield 'stalled';
     }
     this.#hasTask = false;
@@ -83,4 +84,10 @@ export class LogHeadroom implements JobHolder {
       waitTable.resume(job);
     }
   }
+}
+
+/** From 0 for a write that is almost long, to 1 for an empty one and for the acquisition of a lock. */
+function shortnessOf({ call, argumentBytes }: Job): number {
+  if (leaseVerbOf(call?.command.name ?? '') === 'ACQUIRE') return 1;
+  return 1 - Math.log1p(argumentBytes) / Math.log1p(LONG_WRITE_BYTES);
 }

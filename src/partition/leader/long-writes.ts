@@ -90,7 +90,7 @@ export class LongWrites implements JobHolder {
   #tryHold(job: Job): boolean {
     if (this.#held.has(job)) return true;
     const bytes = job.argumentBytes;
-    const isTooMuch = this.#held.size > 0 && this.#heldBytes + bytes > this.#host.budget.clientBytesMax;
+    const isTooMuch = this.#held.size > 0 && this.#heldBytes + bytes > this.#host.budget.heldBytesMax;
     if (isTooMuch && bytes >= UNCOUNTED_ENTRY_BYTES) return false;
     this.#held.add(job);
     this.#heldBytes += bytes;
@@ -104,7 +104,7 @@ export class LongWrites implements JobHolder {
       const refusal = isStaged ? null : this.#diskRefusalOf(job);
       if (refusal !== null) return waitTable.refuse(job, refusal);
       if (!answers.isLogFull && this.#uncommittedBytes() < LONG_UNCOMMITTED_BYTES) break;
-      this.#host.awaitHeadroom();
+      this.#host.noteWaitForHeadroom();
       yield 'stalled';
     }
     if (job.argumentBytes >= PREPARED_BYTES_MIN && !isStaged) yield* this.#prepare(job);
@@ -139,7 +139,7 @@ export class LongWrites implements JobHolder {
       if (at % TOUCHED_BYTES_PER_STEP === 0) yield;
     }
     while (answers.isLogFull) {
-      this.#host.awaitHeadroom();
+      this.#host.noteWaitForHeadroom();
       yield 'stalled';
     }
     evaluator.batch.adopt(memory);

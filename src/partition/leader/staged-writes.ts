@@ -112,7 +112,7 @@ export class StagedWrites {
     }
     if (this.#lastIndex <= appliedIndex) this.#unappliedBytes = 0;
     if (isBackedUp || this.#unappliedBytes >= STAGED_WRITES_UNAPPLIED_BYTES) {
-      this.#host.awaitHeadroom();
+      this.#host.noteWaitForHeadroom();
       this.#host.prioritizeUpTo(this.#lastIndex);
       return false;
     }

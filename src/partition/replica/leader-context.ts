@@ -13,7 +13,7 @@ import type { ConfState } from '../../raft/types.ts';
 import type { DataSnapshot, DataStore, RecordRange } from '../../storage/data/types.ts';
 import type { RecordFeature } from '../evaluate/evaluation-context.ts';
 import { Leadership, type LeadingReplica } from '../leader/leadership.ts';
-import { COMPACT_AGAIN_MS, LOG_BYTES_MAX, UNAPPLIED_BYTES_MAX } from '../limits.ts';
+import { COMPACT_AGAIN_MS, FULLNESS_MAX, LOG_BYTES_MAX, UNAPPLIED_BYTES_MAX } from '../limits.ts';
 import type { PartitionTime } from '../partition-time.ts';
 import type { PartitionState } from '../records/partition-state.ts';
 import { partitionRange } from '../records/ranges.ts';
@@ -197,12 +197,18 @@ export class LeaderContext implements LeadingReplica {
     return Math.max(
       shortBytes / this.budget.waitingBytesMax(UNAPPLIED_BYTES_MAX),
       window.excessOfShortBytes / LOG_BYTES_MAX,
-      logBudget.unappliedFullness(applier.pendingBytes),
-      logBudget.recentFullness(window.excessWithShedBytes),
+      logBudget.unappliedFullness(shortBytes),
+      logBudget.recentFullness(window.excessOfShortBytes),
     );
   }
 
-  awaitHeadroom(): void {
+  get takesUpkeep(): boolean {
+    return (
+      !this.isBackedUp || (this.disks?.space.isExhausted !== true && this.fullnessForShort < FULLNESS_MAX.shortest)
+    );
+  }
+
+  noteWaitForHeadroom(): void {
     if (this.#isStoreBehind() || !this.#hasTooManyRecent()) return;
     const nowMs = this.clock.monotonicMs();
     this.#fullSinceMs ??= nowMs;

@@ -1,5 +1,6 @@
 /**
- * Bounds the memory of the logs of all replicas on a node, whether they lead or follow.
+ * Bounds the memory of the logs of all replicas on a node, by making its leaders wait. A follower refuses entries only
+ * while too many are unapplied, and otherwise relies on a leader with the same budget.
  *
  * *Fullness* is a size divided by its limit, so writes begin to wait at 1 (leader/log-headroom.ts). A partition that
  * holds very little is not full even if the node is, so that a flood of one partition does not stop the others.

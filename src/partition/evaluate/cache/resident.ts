@@ -31,7 +31,7 @@ export class MemoryBudget {
   /** Beyond this the process is about to run out of memory (node/memory-ceiling.ts). */
   overfullBytes = Number.POSITIVE_INFINITY;
   /** The most that a leader spends on one reply, and on the long writes that wait. */
-  clientBytesMax = Number.POSITIVE_INFINITY;
+  heldBytesMax = Number.POSITIVE_INFINITY;
   /** The tables of the node's leaders. `usedBytes` is their sum, which the simulator checks by a recount. */
   readonly tables = new Set<ResidentTable>();
 

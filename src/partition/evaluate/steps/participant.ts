@@ -166,7 +166,8 @@ export const checkSpec = spec('%TXCHECK', 'readonly', CHECK_REQUEST, (view, { te
   // A prepared flush may have been acknowledged, and it locks no single keys.
   view.participants.passExclusiveHolder();
   if (term !== 0 && term !== view.participants.term) return 0;
-  const unchanged = everyOf(located(view, checks), (check) => isValid(view, check));
+  // An interactive transaction names no term.
+  const unchanged = everyOf(located(view, checks), (check) => isValid(view, check, term === 0));
   return takeSteps(view, asNumber(unchanged));
 });
 
@@ -364,11 +365,11 @@ function stopClock(view: EvaluationView, { namespace, key }: KeyName): void {
 
 /**
  * True if the key is still as the transaction has read it. Time passes within an interactive transaction, so it may have
- * taken a lease for ended whose clock was stopped after the read. Only its locks show that a transaction is of another kind.
+ * taken a lease for ended whose clock was stopped after the read.
  */
-function isValid(view: EvaluationView, { namespace, key, version }: KeyCheck): boolean {
+function isValid(view: EvaluationView, { namespace, key, version }: KeyCheck, mayBeInteractive: boolean): boolean {
   if (!view.isUnchanged(namespace, key, version)) return false;
-  return view.participants.own?.isInteractive === false || !view.isOverdue(namespace, key);
+  return !mayBeInteractive || !view.isOverdue(namespace, key);
 }
 
 function notGranted(view: EvaluationView): Buffer {
@@ -388,7 +389,8 @@ function* admit(view: EvaluationView, intent: Intent, bytes: number): InSteps<Pa
   const { checks, writes, term } = intent;
   participants.own = participant ?? null;
   const holdsGlobalLock = participant !== undefined && participant === locks.globalLockHolder;
-  const isUnchanged = (check: KeyCheck): boolean => (isPartitionLock(check) ? holdsGlobalLock : isValid(view, check));
+  const isUnchanged = (check: KeyCheck): boolean =>
+    isPartitionLock(check) ? holdsGlobalLock : isValid(view, check, participant?.isInteractive ?? true);
   const isRight =
     (term === 0 || term === participants.term) &&
     (participant !== undefined || participants.obstacleOfNew() === null) &&
@@ -400,7 +402,7 @@ function* admit(view: EvaluationView, intent: Intent, bytes: number): InSteps<Pa
   if (writes.length > 0) mustHaveReplicas(view);
   mustHaveSpace(view, writes, bytes);
   for (const { namespace, key, object } of writes)
-    if (namespace === ONCE_NAMESPACE && object !== null) view.mustTakeOnceRecord(key);
+    if (namespace === ONCE_NAMESPACE && object !== null) view.mustHaveRoomForOnceRecord(key);
   // It may have lost its locks meanwhile, but nobody else has taken them.
   return locks.participant(intent.id) ?? locks.open(intent.id, view.nowMs);
 }

@@ -31,7 +31,7 @@ function addsData(view: EvaluationView, { namespace, key, object, elements, isSt
   if (object === null) return false;
   if (isStaged === true) return true;
   if (elements !== undefined) return [...elements.values()].some((payload) => payload !== undefined);
-  const present = view.find(namespace, key);
+  const present = view.find(namespace, key, 'partial');
   if (present === undefined) return true;
   const growth = blobSize(object) - blobSize(present);
   return growth > 0 || (growth === 0 && object.expiresAtMs === present.expiresAtMs);
