@@ -34,15 +34,20 @@ const IS_OVERWRITTEN = 1 << 16;
 const MAY_CREATE = 1 << 17;
 
 export class NetChanges implements ChangeSet {
+  timestampMax = 0;
   readonly #entries: EntryChanges[] = [];
   #fields = new Int32Array(4 * FIELDS);
   #count = 0;
+
+  get count(): number {
+    return this.#count;
+  }
 
   /** Adds the record changes of the next entry, and returns its other effects. */
   add(data: Uint8Array): Omit<DecodedEntry, 'records'> {
     const entry = new EntryChanges(data);
     const number = this.#entries.push(entry) - 1;
-    return readEntry(data, (offset) => {
+    const decoded = readEntry(data, (offset) => {
       const at = this.#count++ * FIELDS;
       if (at === this.#fields.length) this.#grow();
       const fields = this.#fields;
@@ -51,6 +56,8 @@ export class NetChanges implements ChangeSet {
       fields[at + HASH] = entry.keyHash(offset);
       fields[at + SLOT] = entry.slot(offset) | (entry.mayCreate(offset) ? MAY_CREATE : 0);
     });
+    this.timestampMax = Math.max(this.timestampMax, decoded.lastTimestamp);
+    return decoded;
   }
 
   #grow(): void {

@@ -5,7 +5,7 @@
  * changes, the applied index, and the partition's state. Further entries collect while a batch is being written, and in
  * the pause after it (apply-pace.ts). So many small entries cost one batch, and a single entry is applied at once.
  *
- * A long entry is applied alone, over several ticks of the event loop.
+ * A long entry is applied alone. It takes several ticks of the event loop, and so does a batch of many changes.
  *
  * A caller that needs the data exactly as of one index asks for a stop there (scrub-point.ts): a batch then ends at
  * that index.

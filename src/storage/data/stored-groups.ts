@@ -24,7 +24,7 @@
 import { assert } from '../../base/assert.ts';
 import { ByteWriter } from '../../base/bytes.ts';
 import type { GroupId, LogIndex, Timestamp } from '../../base/ids.ts';
-import { isPauseDue } from '../../base/pause.ts';
+import { isPauseDue, SLICE_MS } from '../../base/pause.ts';
 import type { BatchWriter } from './batch-writer.ts';
 import type { ChangeIndex } from './change-index.ts';
 import type { History } from './history.ts';
@@ -50,6 +50,10 @@ import type { AppliedState, BatchChanges, LongChanges, RecordChange } from './ty
 
 /** Size of the batches in which a long entry is written, in bytes. */
 const CHUNK_BYTES = 1024 * 1024;
+/** A batch of this many changes takes several milliseconds to fill, so that is done in slices. */
+const SLICED_CHANGES_MIN = 2_048;
+/** Such batches come with many requests, each of which takes several ticks and is delayed by a slice in each. */
+const BATCH_SLICE_MS = 3;
 
 /** The state of a group in the store. Fields change only when a batch or an install of the group begins or ends. */
 export interface GroupState {
@@ -95,6 +99,12 @@ export class StoredGroups {
 
   apply(group: GroupId, changes: BatchChanges, applied: AppliedState, done: () => void): void {
     const { history, indexes, writer, joint, sync } = this.#parts;
+    if ('net' in changes && changes.count >= SLICED_CHANGES_MIN && this.#slicingLoop !== undefined) {
+      const { timestampMax } = changes;
+      const whole = { index: applied.index, pieces: changes.net(), timestampMax, isAtomic: true };
+      this.applyLong(group, whole, () => applied, done);
+      return;
+    }
     const state = this.begin(group);
     assert(applied.index > 0, 'entries begin at index 1');
     this.#noteReplay(state, applied.index);
@@ -132,12 +142,17 @@ export class StoredGroups {
     });
   }
 
+  /** Undefined if changes cannot be applied in slices: syncs and the collector of versions must not run in between. */
+  get #slicingLoop(): DataStoreOptions['eventLoop'] {
+    return this.#parts.history.mode === 'off' ? this.#options.eventLoop : undefined;
+  }
+
   applyLong(group: GroupId, changes: LongChanges, applied: () => AppliedState, done: () => void): void {
     const { store, history, indexes, writer } = this.#parts;
-    const { eventLoop, chunkBytes = CHUNK_BYTES } = this.#options;
-    const { pieces, timestampMax, index } = changes;
-    // Versions need coordination with syncs and with the collector, which could run between the ticks.
-    if (eventLoop === undefined || history.mode !== 'off') {
+    const { chunkBytes = CHUNK_BYTES } = this.#options;
+    const eventLoop = this.#slicingLoop;
+    const { pieces, timestampMax, index, isAtomic = false } = changes;
+    if (eventLoop === undefined) {
       const all: RecordChange[] = [];
       for (let piece = pieces.next(); piece.done !== true; piece = pieces.next())
         for (const one of piece.value) all.push(one);
@@ -152,11 +167,13 @@ export class StoredGroups {
     let batch = store.batch();
     let bytes = 0;
     let chunkCount = 0;
-    const inBatch: RecordChange[] = [];
+    /** The indexes may be opened between two slices, and then need the earlier changes too. */
+    const unindexed: RecordChange[] = [];
+    const indexed: ReturnType<NodeIndexes['prepare']>[] = [];
     const write = (written: () => void): void => {
-      const indexed = indexes.prepare(inBatch.splice(0));
+      indexed.push(indexes.prepare(unindexed.splice(0)));
       writer.write(batch, () => {
-        indexed?.();
+        for (const addEntries of indexed.splice(0)) addEntries?.();
         written();
       });
     };
@@ -166,10 +183,11 @@ export class StoredGroups {
       for (let piece = pieces.next(); piece.done !== true; piece = pieces.next()) {
         for (const change of piece.value) {
           addChange(batch, change);
-          inBatch.push(change);
+          unindexed.push(change);
           bytes += change.key.length + (change.sealed?.length ?? 0);
         }
-        if (bytes >= chunkBytes) {
+        if (indexes.isOpen) indexed.push(indexes.prepare(unindexed.splice(0)));
+        if (bytes >= chunkBytes && !isAtomic) {
           if (chunkCount++ === 0) batch.put(chunkKey(group), sealMetadata(chunkKey(group), STORED_CHUNK, index));
           state.suspectUpTo = Math.max(state.suspectUpTo, index);
           write(goOn);
@@ -177,7 +195,7 @@ export class StoredGroups {
           bytes = 0;
           return;
         }
-        if (isPauseDue(eventLoop.clock, sinceMs)) {
+        if (isPauseDue(eventLoop.clock, sinceMs, isAtomic ? BATCH_SLICE_MS : SLICE_MS)) {
           eventLoop.timers.endOfTick(goOn);
           return;
         }

@@ -32,13 +32,16 @@ export interface RecordChange {
 
 /** The changes of one batch, which are decoded only as far as the store needs them. */
 export interface ChangeSet {
+  readonly count: number;
+  /** The greatest commit timestamp among them, or a greater one. */
+  readonly timestampMax: Timestamp;
   /** In the order of the log. */
   all(): readonly RecordChange[];
   /**
    * Changes with the same result, a few at a time, in the order that is best for LevelDB. Some of those that a later
    * one overwrites are omitted. `replaces` is 0 if the change or an omitted one may create the record.
    */
-  net(): Iterable<readonly RecordChange[]>;
+  net(): Generator<readonly RecordChange[], void, undefined>;
 }
 
 export type BatchChanges = readonly RecordChange[] | ChangeSet;
@@ -47,6 +50,8 @@ export type BatchChanges = readonly RecordChange[] | ChangeSet;
 export interface LongChanges {
   /** Index of the entry that they belong to. */
   readonly index: LogIndex;
+  /** True if they must reach the store in one write. */
+  readonly isAtomic?: boolean;
   readonly pieces: Iterator<readonly RecordChange[], void, undefined>;
   /** The greatest commit timestamp among them, or a greater one. */
   readonly timestampMax: Timestamp;

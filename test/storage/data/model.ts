@@ -219,7 +219,10 @@ export class Model {
     }
     const timestampMax = Math.max(0, ...changes.map(({ timestamp }) => timestamp));
     const pieces = changes.map((change) => [change])[Symbol.iterator]();
-    this.data.applyLong(group.id, { index, pieces, timestampMax }, () => applied(index), done);
+    // As a batch that claims to be large, or as a long entry.
+    const many = { count: 1e6, timestampMax, all: () => changes, net: () => pieces };
+    if (index % 2 === 0) this.data.apply(group.id, many, applied(index), done);
+    else this.data.applyLong(group.id, { index, pieces, timestampMax }, () => applied(index), done);
   }
 
   async applyEverything(): Promise<void> {
