@@ -30,6 +30,11 @@ const TURN_MAX = 64;
 /** Turns are short enough for all waiting clients to get one within this number of periods. */
 const ROUND_PERIODS = 2;
 
+/** The time for turns in one tick. A request needs several ticks of its leader's node, so these must be short. */
+const TURNS_SLICE_MS = 2;
+/** The node is overloaded if a client has waited for this many target latencies. */
+const OVERLOADED_TARGETS = 3;
+
 /** `later`: the client gets a call of `takeTurn`. `afterReplies`: it asks again when its requests are answered. */
 export type Verdict = 'now' | 'later' | 'afterReplies' | 'refused';
 
@@ -104,8 +109,7 @@ export class Admission implements TickMember {
       return 'refused';
     }
     const urgentWeight = this.#period.urgent.weight + this.#lastPeriod.urgent.weight;
-    // A pipeline of such requests must not take the reserve from the other holders.
-    if (isUrgent && urgentWeight < (client.pendingSinceMs === Infinity ? LIMIT_MIN : LIMIT_MIN / 2)) {
+    if (urgentWeight < this.#reserveFor(client, isUrgent)) {
       this.#nextTally = this.#period.urgent;
       return 'now';
     }
@@ -121,6 +125,15 @@ export class Admission implements TickMember {
     this.#waiting.add(client, this.#host.platform.clock.monotonicMs());
     this.#host.tickQueue.mark(this);
     return 'later';
+  }
+
+  /** The weight of urgent requests up to which this one may pass the waiting clients. */
+  #reserveFor(client: Applicant, isUrgent: boolean): number {
+    // A pipeline of renewals must not take the reserve from the other holders.
+    if (isUrgent) return client.pendingSinceMs === Infinity ? LIMIT_MIN : LIMIT_MIN / 2;
+    // A single request passes pipelines, but no other single request.
+    const mayPass = this.#turn === null && client.hasOnlyOneRequest && this.#waiting.first?.hasOnlyOneRequest === false;
+    return mayPass ? LIMIT_MIN / 2 : 0;
   }
 
   /** The request that was admitted last has gone to the cluster. */
@@ -170,11 +183,10 @@ export class Admission implements TickMember {
     if (nowMs >= this.#periodEndMs) this.#beginPeriod(nowMs);
     for (const client of this.#waiting.olderThan(nowMs - live.commandTimeoutMs)) this.#giveTurn(client, true);
     // Reads that are answered at once take no room, so the room alone would not end this tick.
-    for (let left = this.limit.weight; left > 0; ) {
+    for (let left = this.limit.weight; left > 0 && platform.clock.monotonicMs() - nowMs < TURNS_SLICE_MS; ) {
       const client = this.#waiting.first;
       if (client === undefined) return false;
-      // Pipelines fill the limit, and a quiet client should not have to wait for one of their replies.
-      if (this.#room + (client.hasOnlyOneRequest ? LIMIT_MIN / 2 : 0) <= 0) {
+      if (this.#room <= 0) {
         this.#alarm.at(this.#periodEndMs);
         return false;
       }
@@ -217,6 +229,7 @@ export class Admission implements TickMember {
   #beginPeriod(nowMs: number): void {
     const { cluster, live } = this.#host;
     this.limit.lowerTo(2 * this.#peakWeight);
+    this.limit.isOverloaded = this.#waiting.olderThan(nowMs - OVERLOADED_TARGETS * this.limit.targetMs).length > 0;
     cluster.load.report(this.#waiting.count > 0);
     if (Math.max(this.#period.peakWeight, this.#totalWeight) >= LIMIT_MIN) {
       this.#hasLeaders = cluster.isReady;
@@ -239,7 +252,7 @@ interface Turn {
 class Period implements Tally {
   readonly startMs: number;
   weight = 0;
-  /** Renewals and releases that have passed the waiting clients. They are not part of `weight`. */
+  /** Requests that have passed the waiting clients. They are not part of `weight`. */
   readonly urgent: Tally = { weight: 0 };
   answeredWeight = 0;
   /** The most that was in flight at once, without overdue requests. */

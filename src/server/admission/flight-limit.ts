@@ -10,6 +10,8 @@
 export const LIMIT_MIN = 128;
 const LIMIT_MAX = 16_384;
 const TARGET_MIN_MS = 20;
+/** While clients queue for long, a quiet client's latency matters more than the last tenth of the throughput. */
+const OVERLOADED_TARGET_MIN_MS = 10;
 /** A write through a follower needs two round trips and a sync, and may wait for the batch before it. */
 const BASE_LATENCIES = 4;
 /** The share of the distance to the ideal limit that one round trip covers. */
@@ -20,10 +22,14 @@ const INCREASE = 16;
 export class FlightLimit {
   weight = LIMIT_MIN;
   targetMs = TARGET_MIN_MS;
+  /** True while clients wait for admission much longer than the target. */
+  isOverloaded = false;
+  #overloadedTargetMs = OVERLOADED_TARGET_MIN_MS;
 
   /** A limit that is hardly used does not grow, because it has proved nothing. */
   answered(weight: number, latencyMs: number, isUsed: boolean): void {
-    const speed = 2 * latencyMs <= this.targetMs ? 2 : this.targetMs / latencyMs;
+    const targetMs = this.isOverloaded ? this.#overloadedTargetMs : this.targetMs;
+    const speed = 2 * latencyMs <= targetMs ? 2 : targetMs / latencyMs;
     const change = weight * (GAIN * (speed - 1) + INCREASE / this.weight);
     if (change > 0 && !isUsed) return;
     this.weight = Math.min(LIMIT_MAX, Math.max(LIMIT_MIN, this.weight + change));
@@ -36,6 +42,7 @@ export class FlightLimit {
 
   /** Distant nodes and slow disks make requests slow without a queue, and fewer requests would not make them faster. */
   setBaseLatency(baseMs: number, targetMaxMs: number): void {
-    this.targetMs = Math.max(TARGET_MIN_MS, Math.min(targetMaxMs, BASE_LATENCIES * baseMs));
+    this.#overloadedTargetMs = Math.max(OVERLOADED_TARGET_MIN_MS, Math.min(targetMaxMs, BASE_LATENCIES * baseMs));
+    this.targetMs = Math.max(TARGET_MIN_MS, this.#overloadedTargetMs);
   }
 }
