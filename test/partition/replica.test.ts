@@ -13,7 +13,7 @@ import { KeyspaceStats } from '../../src/partition/evaluate/keyspace-stats.ts';
 import { memorySharesOf } from '../../src/config/memory-shares.ts';
 import { LogBudget } from '../../src/partition/replica/log-budget.ts';
 import { MemoryBudget } from '../../src/partition/evaluate/cache/resident.ts';
-import { BATCH_BYTES_MAX, FOLLOWED_BYTES_MAX, LOG_BYTES_MAX } from '../../src/partition/limits.ts';
+import { BATCH_BYTES_MAX, FOLLOWED_BYTES_MAX, LOG_BYTES_MAX, LONG_WRITE_BYTES } from '../../src/partition/limits.ts';
 import { emptyPartitionState } from '../../src/partition/records/partition-state.ts';
 import { ApplyPace } from '../../src/partition/replica/apply-pace.ts';
 import type { ReplicaHost } from '../../src/partition/replica/replica-host.ts';
@@ -216,7 +216,7 @@ describe('a replica whose log is long', () => {
     group.submit('SET', 'k', 'v');
     await group.settle();
     pretendLogBytes(group, LOG_BYTES_MAX * 4);
-    group.submit('SET', 'k', 'w'.repeat(1024));
+    group.submit('SET', 'k', 'w'.repeat(LONG_WRITE_BYTES));
     await group.settle();
     assert.deepEqual(group.answers, ['SET: +OK']);
     // Entries that do not leave as they age suspend no deadline for ever.

@@ -15,18 +15,17 @@ import type { Messenger } from '../messenger.ts';
 import { type Health, HEALTH_STATES, type HealthStatus } from '../status.ts';
 import { Diagnosis, type PeerDelays, SLOW_MS, WINDOW_ROUNDS } from './diagnosis.ts';
 
-/** A state that only a later release knows counts as a sickness. */
-const HEALTH = s.map(
-  s.u8,
-  (at) => HEALTH_STATES[at] ?? 'slow-disk',
-  (health) => HEALTH_STATES.indexOf(health),
-);
-
 const NODE_HEALTH = defineMessage({
   name: 'nodeHealth',
   kind: 140,
   since: 'advisory',
-  schema: s.struct({ health: HEALTH, isAsking: s.bool, syncMs: s.u64, worstSyncMs: s.u64, timerDelayMs: s.u64 }),
+  schema: s.struct({
+    health: s.enumeration(HEALTH_STATES),
+    isAsking: s.bool,
+    syncMs: s.u64,
+    worstSyncMs: s.u64,
+    timerDelayMs: s.u64,
+  }),
 });
 type Report = s.Infer<typeof NODE_HEALTH.schema>;
 

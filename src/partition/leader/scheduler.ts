@@ -105,7 +105,7 @@ export class Scheduler {
    */
   nextSlice(start: (job: Job) => boolean): void {
     this.#usedMs = 0;
-    if (!this.isUsedUp) return;
+    if (this.#deferred.length + this.#urgent.length === 0) return;
     const { clock } = this.#host;
     const startedMs = clock.monotonicMs();
     // Each queue has its own time, so that urgent jobs cannot starve the others, even if all of them pause.

@@ -95,9 +95,11 @@ export class Admission implements TickMember {
 
   /** True if any request may start. Otherwise the caller must `ask`. */
   hasRoom(nowMs: number): boolean {
-    if (nowMs >= this.#periodEndMs) this.#beginPeriod(nowMs);
+    if (nowMs >= this.#periodEndMs()) this.#beginPeriod(nowMs);
     this.#nextTally = this.#period;
-    return this.#totalWeight < this.limit.weight && this.#room > 0 && this.#waiting.count === 0 && this.#turn === null;
+    return (
+      this.#totalWeight < this.limit.weight && this.#room() > 0 && this.#waiting.count === 0 && this.#turn === null
+    );
   }
 
   /** `isUrgent`: the request renews or releases a lock. */
@@ -115,9 +117,9 @@ export class Admission implements TickMember {
     }
     const isOverdue = client.pendingSinceMs < this.#lastPeriod.startMs;
     // Without a leader, requests are slow whatever the load is, and their clients should get their errors soon.
-    if (isOverdue && this.#hasLeaders && this.#totalWeight - this.#recentWeight - urgentWeight >= LIMIT_MIN)
+    if (isOverdue && this.#hasLeaders && this.#totalWeight - this.#recentWeight() - urgentWeight >= LIMIT_MIN)
       return 'afterReplies';
-    if (turn !== null && (turn.weight === 0 || (turn.weight < turn.weightMax && this.#room > 0))) {
+    if (turn !== null && (turn.weight === 0 || (turn.weight < turn.weightMax && this.#room() > 0))) {
       turn.weight++;
       return 'now';
     }
@@ -142,7 +144,7 @@ export class Admission implements TickMember {
     request.tally = this.#nextTally;
     request.tally.weight += weight;
     this.#totalWeight += weight;
-    this.#period.peakWeight = Math.max(this.#period.peakWeight, this.#recentWeight);
+    this.#period.peakWeight = Math.max(this.#period.peakWeight, this.#recentWeight());
     if (this.#turn !== null) this.#turn.weight += weight - 1;
   }
 
@@ -150,7 +152,7 @@ export class Admission implements TickMember {
     if (request.tally === null) return;
     const weight = weightOf(request);
     this.#period.answeredWeight += weight;
-    this.limit.answered(weight, latencyMs, this.limit.weight < 2 * this.#peakWeight);
+    this.limit.answered(weight, latencyMs, this.limit.weight < 2 * this.#peakWeight());
     this.#totalWeight -= weight;
     this.ended(request);
   }
@@ -180,14 +182,14 @@ export class Admission implements TickMember {
   endOfTick(): boolean {
     const { platform, live } = this.#host;
     const nowMs = platform.clock.monotonicMs();
-    if (nowMs >= this.#periodEndMs) this.#beginPeriod(nowMs);
+    if (nowMs >= this.#periodEndMs()) this.#beginPeriod(nowMs);
     for (const client of this.#waiting.olderThan(nowMs - live.commandTimeoutMs)) this.#giveTurn(client, true);
     // Reads that are answered at once take no room, so the room alone would not end this tick.
     for (let left = this.limit.weight; left > 0 && platform.clock.monotonicMs() - nowMs < TURNS_SLICE_MS; ) {
       const client = this.#waiting.first;
       if (client === undefined) return false;
-      if (this.#room <= 0) {
-        this.#alarm.at(this.#periodEndMs);
+      if (this.#room() <= 0) {
+        this.#alarm.at(this.#periodEndMs());
         return false;
       }
       left -= this.#giveTurn(client, false);
@@ -210,25 +212,25 @@ export class Admission implements TickMember {
   }
 
   /** The requests in flight that are neither overdue nor urgent. */
-  get #recentWeight(): number {
+  #recentWeight(): number {
     return this.#period.weight + this.#lastPeriod.weight;
   }
 
-  get #room(): number {
-    return this.limit.weight - this.#recentWeight;
+  #room(): number {
+    return this.limit.weight - this.#recentWeight();
   }
 
-  get #peakWeight(): number {
+  #peakWeight(): number {
     return Math.max(this.#period.peakWeight, this.#lastPeriod.peakWeight);
   }
 
-  get #periodEndMs(): number {
+  #periodEndMs(): number {
     return this.#period.startMs + PERIOD_TARGETS * this.limit.targetMs;
   }
 
   #beginPeriod(nowMs: number): void {
     const { cluster, live } = this.#host;
-    this.limit.lowerTo(2 * this.#peakWeight);
+    this.limit.lowerTo(2 * this.#peakWeight());
     this.limit.isOverloaded = this.#waiting.olderThan(nowMs - OVERLOADED_TARGETS * this.limit.targetMs).length > 0;
     cluster.load.report(this.#waiting.count > 0);
     if (Math.max(this.#period.peakWeight, this.#totalWeight) >= LIMIT_MIN) {

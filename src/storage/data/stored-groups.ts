@@ -99,7 +99,7 @@ export class StoredGroups {
 
   apply(group: GroupId, changes: BatchChanges, applied: AppliedState, done: () => void): void {
     const { history, indexes, writer, joint, sync } = this.#parts;
-    if ('net' in changes && changes.count >= SLICED_CHANGES_MIN && this.#slicingLoop !== undefined) {
+    if ('net' in changes && changes.count >= SLICED_CHANGES_MIN && this.#slicingLoop() !== undefined) {
       const { timestampMax } = changes;
       const whole = { index: applied.index, pieces: changes.net(), timestampMax, isAtomic: true };
       this.applyLong(group, whole, () => applied, done);
@@ -143,14 +143,14 @@ export class StoredGroups {
   }
 
   /** Undefined if changes cannot be applied in slices: syncs and the collector of versions must not run in between. */
-  get #slicingLoop(): DataStoreOptions['eventLoop'] {
+  #slicingLoop(): DataStoreOptions['eventLoop'] {
     return this.#parts.history.mode === 'off' ? this.#options.eventLoop : undefined;
   }
 
   applyLong(group: GroupId, changes: LongChanges, applied: () => AppliedState, done: () => void): void {
     const { store, history, indexes, writer } = this.#parts;
     const { chunkBytes = CHUNK_BYTES } = this.#options;
-    const eventLoop = this.#slicingLoop;
+    const eventLoop = this.#slicingLoop();
     const { pieces, timestampMax, index, isAtomic = false } = changes;
     if (eventLoop === undefined) {
       const all: RecordChange[] = [];

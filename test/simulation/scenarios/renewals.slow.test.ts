@@ -64,7 +64,7 @@ function renewBehind(obstacle: Obstacle, forMs: number) {
   };
 }
 
-function without(step: 'stop' | 'end' | 'keep', name: string): ScenarioBug {
+function without(step: 'stop' | 'end' | 'awaitRepetition', name: string): ScenarioBug {
   return { name, plant: () => method(LeaseClocks.prototype, step, () => () => undefined) };
 }
 
@@ -77,7 +77,7 @@ describe('a lease that is renewed in time', () => {
 
   testScenario({
     rule: 'lasts until a renewal that has timed out is repeated',
-    reveals: [without('keep', 'a refused renewal keeps nothing')],
+    reveals: [without('awaitRepetition', 'a refused renewal keeps nothing')],
     play: renewBehind(transaction, 5_500),
   });
 
