@@ -17,8 +17,8 @@ const options = readOptions(
   'bench:overload',
   {
     match: { default: '', doc: 'only the loads whose name contains this' },
-    rounds: { default: 3, doc: 'rounds of each load' },
-    seconds: { default: 8, doc: 'duration of each half of a round' },
+    rounds: { default: 2, doc: 'rounds of each load' },
+    seconds: { default: 15, doc: 'duration of each half of a round' },
     connections: { default: 30, doc: 'connections that saturate the cluster' },
     depth: { default: 1_000, doc: 'operations that each connection keeps in flight' },
   },
@@ -45,8 +45,8 @@ const LOADS: readonly Load[] = [
 ];
 const LEASE_MS = 3_000;
 const THINK_MS = 50;
-/** A new cluster first hands its partitions to their preferred leaders, and optimizes its code. */
-const WARM_UP_MS = 7_000;
+/** A new cluster first hands its partitions to their preferred leaders, which load postpones. Then it optimizes its code. */
+const WARM_UP_MS = 5_000;
 /** Service is normal again when ten writes in a row take less than this together. */
 const NORMAL_MS = 100;
 
@@ -111,6 +111,7 @@ async function measure({ name, operation, success }: Load, endpoints: readonly E
     const recoveryMs = await durationMs(() => untilNormal(admin));
     return { rate, recoveryMs, leases: await leases, latencies: (await latencies).flat() };
   };
+  await pause(WARM_UP_MS);
   await run(options.connections, WARM_UP_MS);
   const terms = await sumOfTerms(admin);
   const [saturated, flooded]: Awaited<ReturnType<typeof run>>[][] = [[], []];

@@ -207,7 +207,8 @@ export class TwoPhaseClient {
   /** Releases the attempt's locks, except in partitions `but`, where it is prepared or committed. */
   release({ id, mark, participants }: Attempt, but: readonly GroupId[] = []): void {
     for (const [group, participant] of participants) {
-      if (!participant.isLocked || but.includes(group)) continue;
+      // A request that still waits may have taken locks at a new leader since an earlier release.
+      if (!(participant.isLocked || participant.isWaiting) || but.includes(group)) continue;
       participant.isLocked = false;
       // This mark queues behind a lock request that is still waiting, so locks already held are released first, with a
       // mark of their own.

@@ -88,6 +88,13 @@ describe('admission control', () => {
     }
   });
 
+  it('starts a single request at once while pipelines wait, but not the first of a pipeline', async () => {
+    await flood(3, 500);
+    assert.equal(world.cluster.submitted, LIMIT_MIN);
+    await flood(1, 1);
+    assert.equal(world.cluster.submitted, LIMIT_MIN + 1);
+  });
+
   for (const [lockKeys, urgent, ordinary] of [
     ['', 'PEXPIRE job 3000', 'INCR job'],
     ['lock:*', 'DEL lock:1', 'PEXPIRE cached 3000'],

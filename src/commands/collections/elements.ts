@@ -409,7 +409,7 @@ class EndingList implements ElementList {
  * The collection for reading: undefined if the key is absent, WRONGTYPE if it holds neither type. Counts as an access.
  */
 export function findElements(view: View, keyRef: KeyRef, type: CollectionType, otherType = type): Elements | undefined {
-  const found = view.find(keyRef.namespace, keyRef.key);
+  const found = view.find(keyRef.namespace, keyRef.key, 'partial');
   if (found === undefined) return undefined;
   const { value, expiresAtMs } = found;
   return new Elements(view, keyRef, { value: asCollection(value, type, otherType), expiresAtMs });

@@ -63,7 +63,7 @@ const restore = defineCommand({
     const ttl = args.bytes();
     const dump = args.bytes();
     const options = readOptions(view, args);
-    if (!options.replaces && view.find(keyRef.namespace, keyRef.key) !== undefined) fail(BUSY_KEY);
+    if (!options.replaces && view.find(keyRef.namespace, keyRef.key, 'partial') !== undefined) fail(BUSY_KEY);
     const expiresAtMs = readExpiry(view, keyRef, { argument: ttl, isAbsolute: options.isAbsolute });
     return takeSteps(view, restoreSteps(view, keyRef, { dump, expiresAtMs, accesses: options.accesses }));
   },

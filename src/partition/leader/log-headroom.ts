@@ -1,7 +1,7 @@
 /**
  * Makes writes wait while the log is full, so that a pipeline slows down and gets no errors.
  *
- * A write may overfill the log a little, and the more the shorter it is. So a bulk load stops before the writes that are
+ * Writes may overfill the log a little, and shorter ones further. So a bulk load stops before the writes that are
  * shorter than its own. Renewals and releases of locks may go furthest. A write that has had to wait continues only when
  * there is headroom for all kinds. Otherwise a flood of short writes would keep the longer ones out.
  *

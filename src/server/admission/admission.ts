@@ -110,14 +110,14 @@ export class Admission implements TickMember {
       this.refusedCount++;
       return 'refused';
     }
-    const urgentWeight = this.#period.urgent.weight + this.#lastPeriod.urgent.weight;
-    if (urgentWeight < this.#reserveFor(client, isUrgent)) {
-      this.#nextTally = this.#period.urgent;
+    const passedWeight = this.#period.passed.weight + this.#lastPeriod.passed.weight;
+    if (passedWeight < this.#reserveFor(client, isUrgent)) {
+      this.#nextTally = this.#period.passed;
       return 'now';
     }
     const isOverdue = client.pendingSinceMs < this.#lastPeriod.startMs;
     // Without a leader, requests are slow whatever the load is, and their clients should get their errors soon.
-    if (isOverdue && this.#hasLeaders && this.#totalWeight - this.#recentWeight() - urgentWeight >= LIMIT_MIN)
+    if (isOverdue && this.#hasLeaders && this.#totalWeight - this.#recentWeight() - passedWeight >= LIMIT_MIN)
       return 'afterReplies';
     if (turn !== null && (turn.weight === 0 || (turn.weight < turn.weightMax && this.#room() > 0))) {
       turn.weight++;
@@ -129,13 +129,13 @@ export class Admission implements TickMember {
     return 'later';
   }
 
-  /** The weight of urgent requests up to which this one may pass the waiting clients. */
+  /** This request may pass the waiting clients while those that have done so weigh less than the result. */
   #reserveFor(client: Applicant, isUrgent: boolean): number {
     // A pipeline of renewals must not take the reserve from the other holders.
     if (isUrgent) return client.pendingSinceMs === Infinity ? LIMIT_MIN : LIMIT_MIN / 2;
     // A single request passes pipelines, but no other single request.
     const mayPass = this.#turn === null && client.hasOnlyOneRequest && this.#waiting.first?.hasOnlyOneRequest === false;
-    return mayPass ? LIMIT_MIN / 2 : 0;
+    return mayPass ? LIMIT_MIN / 4 : 0;
   }
 
   /** The request that was admitted last has gone to the cluster. */
@@ -152,7 +152,7 @@ export class Admission implements TickMember {
     if (request.tally === null) return;
     const weight = weightOf(request);
     this.#period.answeredWeight += weight;
-    this.limit.answered(weight, latencyMs, this.limit.weight < 2 * this.#peakWeight());
+    this.limit.answered(weight, latencyMs, this.limit.weight < 3 * this.#recentWeight());
     this.#totalWeight -= weight;
     this.ended(request);
   }
@@ -211,7 +211,7 @@ export class Admission implements TickMember {
     return turn.weight;
   }
 
-  /** The requests in flight that are neither overdue nor urgent. */
+  /** The requests in flight that are not overdue, and have passed no waiting client. */
   #recentWeight(): number {
     return this.#period.weight + this.#lastPeriod.weight;
   }
@@ -220,17 +220,13 @@ export class Admission implements TickMember {
     return this.limit.weight - this.#recentWeight();
   }
 
-  #peakWeight(): number {
-    return Math.max(this.#period.peakWeight, this.#lastPeriod.peakWeight);
-  }
-
   #periodEndMs(): number {
     return this.#period.startMs + PERIOD_TARGETS * this.limit.targetMs;
   }
 
   #beginPeriod(nowMs: number): void {
     const { cluster, live } = this.#host;
-    this.limit.lowerTo(2 * this.#peakWeight());
+    this.limit.lowerTo(2 * Math.max(this.#period.peakWeight, this.#lastPeriod.peakWeight));
     this.limit.isOverloaded = this.#waiting.olderThan(nowMs - OVERLOADED_TARGETS * this.limit.targetMs).length > 0;
     cluster.load.report(this.#waiting.count > 0);
     if (Math.max(this.#period.peakWeight, this.#totalWeight) >= LIMIT_MIN) {
@@ -255,7 +251,7 @@ class Period implements Tally {
   readonly startMs: number;
   weight = 0;
   /** Requests that have passed the waiting clients. They are not part of `weight`. */
-  readonly urgent: Tally = { weight: 0 };
+  readonly passed: Tally = { weight: 0 };
   answeredWeight = 0;
   /** The most that was in flight at once, without overdue requests. */
   peakWeight = 0;

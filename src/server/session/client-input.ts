@@ -21,6 +21,7 @@ export class ClientInput {
   readonly #connection: Pick<Connection, 'pause' | 'resume'>;
   readonly #onRequest: OnRequest;
   #parked: readonly Buffer[] | null = null;
+  #lastChunkBytes = 0;
 
   constructor(connection: Pick<Connection, 'pause' | 'resume'>, reader: RequestReader, onRequest: OnRequest) {
     this.#connection = connection;
@@ -38,6 +39,11 @@ export class ClientInput {
     return this.#parked === null && this.reader.bufferedBytes === 0;
   }
 
+  /** True if the request that is being handled, or is parked, has come together with others. */
+  get isPipeline(): boolean {
+    return Math.max(this.reader.bufferedBytes, this.#lastChunkBytes) > this.reader.requestBytes;
+  }
+
   /** The fields of CLIENT LIST. */
   get sizes(): { readonly qbuf: number; readonly 'qbuf-free': number } {
     const { reader } = this;
@@ -48,6 +54,7 @@ export class ClientInput {
   /** Throws ProtocolError. */
   push(chunk: Buffer): void {
     const { reader } = this;
+    this.#lastChunkBytes = chunk.length;
     // Requests outlive this call, the chunk does not. The reader itself copies the bytes that it must keep in any case.
     const isKept = reader.isPaused || reader.bufferedBytes > 0;
     reader.push(isKept ? chunk : pooledCopy(chunk), this.#onRequest);

@@ -11,7 +11,8 @@
  * completion: the cluster is not re-entered while it completes work.
  *
  * Ending. `isClosed` is the end: nothing is sent or dispatched any more, pending work was cancelled, and completions
- * are ignored. `#isEnding` comes before it: no more requests, but the replies owed still leave.
+ * only free their room in the admission control.
+ * `#isEnding` comes before it: no more requests, but the replies owed still leave.
  */
 import { assert } from '../../base/assert.ts';
 import type { Connection, ConnectionHandler, TimerHandle } from '../../base/platform.ts';
@@ -182,7 +183,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
   }
 
   get hasOnlyOneRequest(): boolean {
-    return this.#replies.isEmpty && this.inputBytes === 0;
+    return this.#replies.isEmpty && !this.#input.isPipeline;
   }
 
   get hasUnanswered(): boolean {
