@@ -119,6 +119,15 @@ describe('admission control', () => {
     for (const client of many) assert.ok(Math.abs(answersOf([client]) - 300) < 150, `${answersOf([client])}`);
   });
 
+  it('does not let a pipeline time out while many new clients catch up with its share', async () => {
+    world.settings.set([['command-timeout', '1000']]);
+    const [first] = await flood(1, 2_000);
+    await serve(20);
+    await flood(200, 100);
+    await serve(1_300);
+    assert.doesNotMatch(first.received, /TRYAGAIN/);
+  });
+
   it('is not filled for good by requests that wait for something else', async () => {
     await flood(2, 5_000, 'stuck');
     const others = await flood(2, 2_000);

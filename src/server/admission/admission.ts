@@ -186,7 +186,8 @@ export class Admission implements TickMember {
     for (const client of this.#waiting.olderThan(nowMs - live.commandTimeoutMs)) this.#giveTurn(client, true);
     // Reads that are answered at once take no room, so the room alone would not end this tick.
     for (let left = this.limit.weight; left > 0 && platform.clock.monotonicMs() - nowMs < TURNS_SLICE_MS; ) {
-      const client = this.#waiting.first;
+      // A client that is ahead of its share must not be refused while the others catch up.
+      const client = this.#waiting.next(nowMs - live.commandTimeoutMs / 2);
       if (client === undefined) return false;
       if (this.#room() <= 0) {
         this.#alarm.at(this.#periodEndMs());

@@ -13,6 +13,7 @@ export class WaitingClients<Client extends { readonly user: object }> {
   readonly #clientsByUser = new WeakMap<object, FairQueue<Client>>();
   /** In order of arrival. */
   readonly #waits = new Map<Client, Wait>();
+  #turnCount = 0;
 
   constructor(headStart: number) {
     this.#headStart = headStart;
@@ -23,10 +24,16 @@ export class WaitingClients<Client extends { readonly user: object }> {
     return this.#waits.size;
   }
 
-  /** The client whose turn is next. */
+  /** The client that is furthest behind its share. */
   get first(): Client | undefined {
     const user = this.#users.first;
     return user === undefined ? undefined : this.#clientsOf(user).first;
+  }
+
+  /** As `first`, but every other turn goes to the oldest client if that has waited since before this monotonic time. */
+  next(timeMs: number): Client | undefined {
+    const [oldest] = this.#waits;
+    return this.#turnCount % 2 === 0 && oldest !== undefined && oldest[1].sinceMs < timeMs ? oldest[0] : this.first;
   }
 
   /** The clients that have been waiting since before this monotonic time. */
@@ -61,6 +68,7 @@ export class WaitingClients<Client extends { readonly user: object }> {
     // The turn of another client may have closed this one.
     if (user === undefined) return;
     this.delete(client);
+    this.#turnCount++;
     const amount = turn();
     this.#clientsOf(user).charge(client, amount);
     this.#users.charge(user, amount);
