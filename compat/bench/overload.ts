@@ -135,7 +135,8 @@ async function measure({ name, operation, success }: Load, endpoints: readonly E
 
 const rows: string[][] = [];
 for (const load of LOADS.filter(({ name }) => name.includes(options.match))) {
-  const starting = startKahuna({ nodes: 3, partitions: load.partitions });
+  // A transfer by the balancer would raise a term, and count as an election.
+  const starting = startKahuna({ nodes: 3, partitions: load.partitions, args: ['--balance-interval', '0'] });
   rows.push(await withServers(starting, ({ endpoints }) => measure(load, endpoints)));
 }
 const HEADERS = ['load', 'ratio', 'saturated/s', 'flooded/s', 'elections', 'errors', 'UNCERTAIN', 'lost leases'];

@@ -27,8 +27,6 @@ const WEIGHT_MAX = 16;
 const PERIOD_TARGETS = 10;
 /** The most weight in one turn. Longer turns would save few system calls. */
 const TURN_MAX = 64;
-/** Turns are short enough for all waiting clients to get one within this number of periods. */
-const ROUND_PERIODS = 2;
 
 /** The time for turns in one tick. A request needs several ticks of its leader's node, so these must be short. */
 const TURNS_SLICE_MS = 2;
@@ -201,7 +199,8 @@ export class Admission implements TickMember {
   /** Returns the weight that the client has started. */
   #giveTurn(client: Applicant, isRefusal: boolean): number {
     const answered = Math.max(this.#period.answeredWeight, this.#lastPeriod.answeredWeight);
-    const weightMax = Math.min(TURN_MAX, (ROUND_PERIODS * answered) / this.#waiting.count);
+    // All waiting clients should get a turn within one period. Only a reply shows that one of them has left.
+    const weightMax = Math.min(TURN_MAX, answered / this.#waiting.count);
     const turn = { client, isRefusal, weight: 0, weightMax };
     this.#turn = turn;
     this.#waiting.serve(client, () => {
