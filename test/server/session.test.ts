@@ -208,7 +208,7 @@ describe('a session', () => {
     const world = await createWorld();
     const client = await world.connect();
     world.cluster.isHolding = true;
-    const count = 20_000;
+    const count = 30_000;
     await client.raw(encode(['INCR', 'n']).repeat(count));
     const heldCount = (): number => world.cluster.held.length;
     let heldMax = 0;
