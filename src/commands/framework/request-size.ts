@@ -20,10 +20,12 @@ const VALUE_BYTES_PER_SECOND = 512 * MB;
 const HUGE_NAME_BYTES = 16 * MB;
 const VALUE_NAMES = /^(value|element|pivot|message|arg|serialized-value)$/;
 
-/** Locks and streams store a name in several records, or quote it in errors. */
+/** These groups, and streams, store a name in several records, or quote it in errors. */
+const SLOW_GROUPS = /^(kahuna|server|hash|set|sorted-set|geo)$/;
+
 export function nameBytesPerSecond({ group }: CommandSpec): number {
   if (group === 'stream') return 80 * MB;
-  return group === 'kahuna' ? 64 * MB : NAME_BYTES_PER_SECOND;
+  return SLOW_GROUPS.test(group) ? 64 * MB : NAME_BYTES_PER_SECOND;
 }
 
 function hasArgument(args: readonly ArgSpec[], isWanted: (arg: ArgSpec) => boolean): boolean {
