@@ -29,9 +29,7 @@ describe('the size of a request', () => {
     for (const { spec, arg } of ARGUMENTS) {
       if (!/key|pattern|field$|member|owner|channel|consumer/.test(arg.type === 'string' ? arg.name : arg.type))
         continue;
-      const isSlow = ['kahuna', 'server', 'hash', 'set', 'sorted-set', 'geo'].includes(spec.group);
-      const namesBytesMax = (isSlow ? 128 : spec.group === 'stream' ? 160 : 256) * MB;
-      const refusals = [namesBytesMax, namesBytesMax + 1].map((bytes) => isRefused(spec, { arg }, bytes));
+      const refusals = [128 * MB, 128 * MB + 1].map((bytes) => isRefused(spec, { arg }, bytes));
       assert.deepEqual(refusals, [false, true], `${spec.name} ${arg.name}`);
     }
   });

@@ -8,7 +8,7 @@
 import { strict as assert } from 'node:assert';
 import { type KahunaCluster, startKahuna } from '../../compat/harness/kahuna.ts';
 import { REFUSED_TIMEOUTS } from '../../src/cluster/members/long-steps.ts';
-import { nameBytesPerSecond } from '../../src/commands/framework/request-size.ts';
+import { NAME_BYTES_PER_SECOND } from '../../src/commands/framework/request-size.ts';
 import { defaultValues } from '../../src/config/live.ts';
 import { ARGUMENT_COUNT_MAX } from '../../src/resp/requests.ts';
 import { SESSION_ARGUMENTS_MAX } from '../../src/server/limits.ts';
@@ -18,6 +18,7 @@ import { StallMeter, UNMEASURED } from './stalls.ts';
 const TIMEOUT_MS = defaultValues()['election-timeout'];
 /** By nodes that were warned. They are warned from a sixteenth of the limits on. */
 const TOLERATED_MS = 3 * TIMEOUT_MS;
+const NAME_BYTES_MAX = (NAME_BYTES_PER_SECOND * REFUSED_TIMEOUTS * TIMEOUT_MS) / 1_000;
 const SCALES = [1 / 32, 1 / 8, 1];
 
 describe('the longest step of a request', function () {
@@ -41,7 +42,6 @@ describe('the longest step of a request', function () {
 
   const kinds = new Set<string>();
   for (const { spec, fullName, session, mayWrite } of ENTRIES.filter((entry) => !UNMEASURED.test(entry.fullName))) {
-    const nameBytesMax = (nameBytesPerSecond(spec) * REFUSED_TIMEOUTS * TIMEOUT_MS) / 1_000;
     const check = (title: string, growthAt: (scale: number) => Growth): void => {
       it(`causes no election: ${fullName} with ${title}`, async () => {
         for (const scale of SCALES) {
@@ -60,7 +60,7 @@ describe('the longest step of a request', function () {
       const isCommon = arg.type === 'key' || arg.type === 'integer' || arg.type === 'unix-time';
       const kind = isCommon ? `${spec.group} ${arg.type} ${spec.flags.join()}` : `${fullName} ${arg.token} ${arg.name}`;
       if (isWord(arg) && !kinds.has(kind))
-        check(`a long ${arg.name}`, (scale) => ({ arg, word: () => Buffer.alloc(scale * nameBytesMax, '1') }));
+        check(`a long ${arg.name}`, (scale) => ({ arg, word: () => Buffer.alloc(scale * NAME_BYTES_MAX, '1') }));
       kinds.add(kind);
       if (arg.multiple !== true) continue;
       const [one, two] = [1, 2].map((count) => requestOf(spec, { arg, count }).length);

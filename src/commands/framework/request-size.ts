@@ -14,19 +14,11 @@ const MB = 1024 * 1024;
 /** A request with fewer bytes on the wire needs no estimate. */
 export const CHECKED_FROM_BYTES = 256 * 1024;
 const WORDS_PER_SECOND = 400_000;
-const NAME_BYTES_PER_SECOND = 128 * MB;
+export const NAME_BYTES_PER_SECOND = 64 * MB;
 const VALUE_BYTES_PER_SECOND = 512 * MB;
 /** A command may handle a few names in one step, so those of this size count together. */
 const HUGE_NAME_BYTES = 16 * MB;
 const VALUE_NAMES = /^(value|element|pivot|message|arg|serialized-value)$/;
-
-/** These groups, and streams, store a name in several records, or quote it in errors. */
-const SLOW_GROUPS = /^(kahuna|server|hash|set|sorted-set|geo)$/;
-
-export function nameBytesPerSecond({ group }: CommandSpec): number {
-  if (group === 'stream') return 80 * MB;
-  return SLOW_GROUPS.test(group) ? 64 * MB : NAME_BYTES_PER_SECOND;
-}
 
 function hasArgument(args: readonly ArgSpec[], isWanted: (arg: ArgSpec) => boolean): boolean {
   return args.some((arg) => isWanted(arg) || hasArgument(arg.args ?? [], isWanted));
@@ -47,15 +39,14 @@ export function longestStepMs(
   const isKey = new Uint8Array(argv.length);
   for (const at of keyIndicesIfValid(spec, argv)) isKey[at] = 1;
   const isValue = valuePositions(spec, argv.length);
-  const nameRate = nameBytesPerSecond(spec);
   let leastSeconds = 0;
   let hugeSeconds = 0;
   let mostSeconds = argv.length / WORDS_PER_SECOND;
   argv.forEach(({ length }, at) => {
     const isName = isKey[at] === 1 || !isValue(at);
-    mostSeconds += length / (isName ? nameRate : VALUE_BYTES_PER_SECOND);
-    if (isName) leastSeconds = Math.max(leastSeconds, length / nameRate);
-    if (isName && length >= HUGE_NAME_BYTES) hugeSeconds += length / nameRate;
+    mostSeconds += length / (isName ? NAME_BYTES_PER_SECOND : VALUE_BYTES_PER_SECOND);
+    if (isName) leastSeconds = Math.max(leastSeconds, length / NAME_BYTES_PER_SECOND);
+    if (isName && length >= HUGE_NAME_BYTES) hugeSeconds += length / NAME_BYTES_PER_SECOND;
   });
   return { leastMs: 1_000 * Math.max(leastSeconds, hugeSeconds), mostMs: 1_000 * mostSeconds };
 }
