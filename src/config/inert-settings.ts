@@ -6,6 +6,7 @@
 import { integer, memory, oneOf, text, type ValueKind, yesNo } from './kinds.ts';
 import { databaseCount, fileMode, locale, oomScores, saveRules, shutdownWays, titleTemplate } from './redis-kinds.ts';
 import { redis, redisLive, type Spec, type SettingSpec } from './specs.ts';
+import { INT32_MAX, LONG_MAX, MB } from './units.ts';
 
 type Extras = Partial<Pick<Spec<unknown>, 'aliases' | 'isSecret' | 'instead'>>;
 
@@ -14,12 +15,8 @@ const live = <T>(kind: ValueKind<T>, value: T, doc: string, extras: Extras = {})
 const atStart = <T>(kind: ValueKind<T>, value: T, doc: string, extras: Extras = {}): SettingSpec<T> =>
   redis('inert', { kind, default: value, doc, ...extras });
 
-const KB = 1024;
-const MB = 1024 * KB;
-const INT = 2 ** 31 - 1;
-const LONG = Number.MAX_SAFE_INTEGER;
 const upTo = (max: number, min = 0): ValueKind<number> => integer({ min, max });
-const size = memory({ min: 0, max: LONG });
+const size = memory({ min: 0, max: LONG_MAX });
 const port = upTo(65_535);
 
 const NO_FILES = 'Kahuna writes no RDB or AOF files. Every write is stored in the Raft log.';
@@ -49,7 +46,7 @@ export const INERT_SETTINGS = {
   appendfilename: atStart(text(), 'appendonly.aof', NO_FILES),
   appenddirname: atStart(text(), 'appendonlydir', NO_FILES),
   'no-appendfsync-on-rewrite': live(yesNo, false, NO_FILES),
-  'auto-aof-rewrite-percentage': live(upTo(INT), 100, NO_FILES),
+  'auto-aof-rewrite-percentage': live(upTo(INT32_MAX), 100, NO_FILES),
   'auto-aof-rewrite-min-size': live(size, 64 * MB, NO_FILES),
   'aof-load-truncated': live(yesNo, true, NO_FILES),
   'aof-use-rdb-preamble': live(yesNo, true, NO_FILES),
@@ -75,13 +72,13 @@ export const INERT_SETTINGS = {
   'active-defrag-threshold-upper': live(upTo(1000), 100, NO_DEFRAG),
   'active-defrag-cycle-min': live(upTo(99, 1), 1, NO_DEFRAG),
   'active-defrag-cycle-max': live(upTo(99, 1), 25, NO_DEFRAG),
-  'active-defrag-max-scan-fields': live(upTo(LONG, 1), 1000, NO_DEFRAG),
+  'active-defrag-max-scan-fields': live(upTo(LONG_MAX, 1), 1000, NO_DEFRAG),
   'jemalloc-bg-thread': live(yesNo, true, NO_DEFRAG),
   activerehashing: live(yesNo, true, STORAGE),
 
   // Values
   databases: atStart(databaseCount, 16, 'The durable databases are always numbered 0 to 15.'),
-  'list-compress-depth': live(upTo(INT), 0, STORAGE),
+  'list-compress-depth': live(upTo(INT32_MAX), 0, STORAGE),
   'hll-sparse-max-bytes': live(size, 3000, STORAGE),
 
   // Replication and cluster
@@ -91,7 +88,7 @@ export const INERT_SETTINGS = {
   'replica-serve-stale-data': live(yesNo, false, 'Only historical reads return old data.', {
     aliases: ['slave-serve-stale-data'],
   }),
-  'replica-priority': live(upTo(INT), 100, REPLICATION, { aliases: ['slave-priority'] }),
+  'replica-priority': live(upTo(INT32_MAX), 100, REPLICATION, { aliases: ['slave-priority'] }),
   'replica-announce-ip': live(text(), '', REPLICATION, { aliases: ['slave-announce-ip'] }),
   'replica-announce-port': live(port, 0, REPLICATION, { aliases: ['slave-announce-port'] }),
   'replica-announced': live(yesNo, true, REPLICATION),
@@ -100,22 +97,24 @@ export const INERT_SETTINGS = {
   'replica-ignore-disk-write-errors': live(yesNo, false, 'A node always stops when its disk fails.'),
   'propagation-error-behavior': live(oneOf(['ignore', 'panic', 'panic-on-replicas']), 'ignore', REPLICATION),
   'repl-backlog-size': live(size, MB, REPLICATION),
-  'repl-backlog-ttl': live(upTo(LONG), 3600, REPLICATION),
+  'repl-backlog-ttl': live(upTo(LONG_MAX), 3600, REPLICATION),
   'repl-disable-tcp-nodelay': live(yesNo, false, REPLICATION),
   'repl-diskless-load': live(oneOf(['disabled', 'on-empty-db', 'swapdb']), 'disabled', REPLICATION),
   'repl-diskless-sync': live(yesNo, true, REPLICATION),
-  'repl-diskless-sync-delay': live(upTo(INT), 5, REPLICATION),
-  'repl-diskless-sync-max-replicas': live(upTo(INT), 0, REPLICATION),
-  'repl-ping-replica-period': live(upTo(INT, 1), 10, REPLICATION, { aliases: ['repl-ping-slave-period'] }),
-  'repl-timeout': live(upTo(INT, 1), 60, REPLICATION),
+  'repl-diskless-sync-delay': live(upTo(INT32_MAX), 5, REPLICATION),
+  'repl-diskless-sync-max-replicas': live(upTo(INT32_MAX), 0, REPLICATION),
+  'repl-ping-replica-period': live(upTo(INT32_MAX, 1), 10, REPLICATION, { aliases: ['repl-ping-slave-period'] }),
+  'repl-timeout': live(upTo(INT32_MAX, 1), 60, REPLICATION),
   'cluster-require-full-coverage': live(yesNo, false, 'Every partition that has a quorum serves requests.'),
   'cluster-allow-reads-when-down': live(yesNo, false, 'A partition without a quorum serves no requests.'),
   'cluster-allow-pubsubshard-when-down': live(yesNo, true, SLOTS),
   'cluster-allow-replica-migration': live(yesNo, true, REPLICATION),
-  'cluster-migration-barrier': live(upTo(INT), 1, REPLICATION),
+  'cluster-migration-barrier': live(upTo(INT32_MAX), 1, REPLICATION),
   'cluster-replica-no-failover': live(yesNo, false, REPLICATION, { aliases: ['cluster-slave-no-failover'] }),
-  'cluster-replica-validity-factor': live(upTo(INT), 10, REPLICATION, { aliases: ['cluster-slave-validity-factor'] }),
-  'cluster-node-timeout': live(upTo(LONG), 15_000, 'Failure detection uses `election-timeout`.'),
+  'cluster-replica-validity-factor': live(upTo(INT32_MAX), 10, REPLICATION, {
+    aliases: ['cluster-slave-validity-factor'],
+  }),
+  'cluster-node-timeout': live(upTo(LONG_MAX), 15_000, 'Failure detection uses `election-timeout`.'),
   'cluster-config-file': atStart(text(), 'nodes.conf', 'The members are listed in `initial-cluster`.'),
   'cluster-link-sendbuf-limit': live(size, 0, REPLICATION),
   'cluster-announce-bus-port': live(port, 0, 'The ports of the members are listed in `initial-cluster`.'),
@@ -158,9 +157,9 @@ export const INERT_SETTINGS = {
   'socket-mark-id': atStart(upTo(2 ** 32 - 1), 0, SYSTEM),
   'io-threads': atStart(upTo(128, 1), 1, 'A single thread handles commands.'),
   'io-threads-do-reads': atStart(yesNo, false, 'A single thread handles commands.'),
-  hz: live(upTo(INT), 10, 'There is no periodic server timer to tune.'),
+  hz: live(upTo(INT32_MAX), 10, 'There is no periodic server timer to tune.'),
   'dynamic-hz': live(yesNo, true, 'There is no periodic server timer to tune.'),
-  'tcp-backlog': atStart(upTo(INT), 511, 'The backlog is always 511, or less if the system limits it.'),
+  'tcp-backlog': atStart(upTo(INT32_MAX), 511, 'The backlog is always 511, or less if the system limits it.'),
   'bind-source-addr': live(text({ description: 'address' }), '', REPLICATION),
   unixsocketperm: atStart(fileMode, '0', 'Unix domain sockets are not supported.'),
   'shutdown-on-sigint': live(shutdownWays, 'default', 'SIGINT always shuts the node down gracefully.'),
@@ -175,7 +174,7 @@ export const INERT_SETTINGS = {
 
   // TLS
   'tls-session-cache-size': live(
-    upTo(INT),
+    upTo(INT32_MAX),
     20_480,
     'The server has no session cache: clients store TLS sessions as tickets.',
   ),

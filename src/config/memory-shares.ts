@@ -5,8 +5,8 @@
  * test/bin/small-machine.nightly.test.ts checks the shares with real processes.
  */
 import { SETTINGS, type SettingValues } from './settings.ts';
+import { MB } from './units.ts';
 
-const MB = 1024 * 1024;
 /** For the runtime, its garbage, and freed memory that the allocator keeps. The rest is *spare*. */
 const RUNTIME_BYTES = 320 * MB;
 /** With less, the entries between two checkpoints could fill the share of the log. */

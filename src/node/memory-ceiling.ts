@@ -10,7 +10,7 @@ import { getHeapStatistics } from 'node:v8';
 import { resourceLimits } from 'node:worker_threads';
 import type { Logger } from '../base/log.ts';
 import type { Settings } from '../config/live.ts';
-import { residentBytesGoal, residentBytesMax } from '../config/settings.ts';
+import { residentBytesGoal, residentBytesMax } from '../config/effective-limits.ts';
 import { machineMemoryBytes } from './machine-memory.ts';
 
 const MB = 1024 * 1024;

@@ -5,7 +5,8 @@
  */
 import { rmSync } from 'node:fs';
 import { isIPv6, Socket } from 'node:net';
-import { listenAddresses, type SettingValues } from '../config/settings.ts';
+import { listenAddresses } from '../config/network-settings.ts';
+import type { SettingValues } from '../config/settings.ts';
 import { hasPlainPort } from '../config/tls-settings.ts';
 import { consoleUrlOf } from './ready-line.ts';
 import { LINK_DESCRIPTOR, LINK_VARIABLE, type NodeAddress, type StartReport, type StartStage } from './start-report.ts';

@@ -1,6 +1,7 @@
 /** The lines that report a started server: how to connect, and how to open the console. */
 import { resolve } from 'node:path';
-import { listenAddresses, type SettingValues } from '../config/settings.ts';
+import { listenAddresses } from '../config/network-settings.ts';
+import type { SettingValues } from '../config/settings.ts';
 import { hasPlainPort } from '../config/tls-settings.ts';
 
 const LOCAL_ADDRESSES: ReadonlySet<string> = new Set(['0.0.0.0', '127.0.0.1', '::', '::1', 'localhost']);

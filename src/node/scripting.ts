@@ -9,7 +9,7 @@ import { createWarmUp } from '../commands/framework/warm-up-spec.ts';
 import { dataCommands } from '../commands/index.ts';
 import { createScriptCommands } from '../commands/scripts/scripts.ts';
 import type { Settings } from '../config/live.ts';
-import { scriptTimeMsMax, scriptUnpausedMsMax } from '../config/settings.ts';
+import { scriptTimeMsMax, scriptUnpausedMsMax } from '../config/effective-limits.ts';
 import { createScriptHost, type ScriptHost, type ScriptHostOptions } from '../scripting/host.ts';
 import { ScriptCallers } from '../server/access/script-callers.ts';
 import { REDIS_VERSION } from '../server/context.ts';

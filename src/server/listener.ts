@@ -1,7 +1,7 @@
 /** Accepts clients: on each bound address, up to `maxclients`, and from this machine only in protected mode. */
 import { KahunaError, messageOf } from '../base/errors.ts';
 import type { Connection, Listener, ListenOptions } from '../base/platform.ts';
-import { listenAddresses } from '../config/settings.ts';
+import { listenAddresses } from '../config/network-settings.ts';
 import { hasPlainPort } from '../config/tls-settings.ts';
 import { MAX_CLIENTS_REACHED, PROTECTED_MODE } from '../resp/errors.ts';
 import { encodeReply } from '../resp/encode.ts';

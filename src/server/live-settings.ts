@@ -4,7 +4,8 @@
  */
 import { SETTING_NAMES, type Settings } from '../config/live.ts';
 import { type MemoryShares, memorySharesOf } from '../config/memory-shares.ts';
-import { type SettingValues, clientBytesMax } from '../config/settings.ts';
+import { clientBytesMax } from '../config/effective-limits.ts';
+import type { SettingValues } from '../config/settings.ts';
 import type { RequestLimits } from '../resp/requests.ts';
 import { CLIENTS_BYTES_DEFAULT } from './limits.ts';
 import type { OutputLimit } from './output-guard.ts';

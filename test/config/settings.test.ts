@@ -15,13 +15,9 @@ import {
   withText,
 } from '../../src/config/live.ts';
 import { readStartRequest } from '../../src/config/parse.ts';
-import {
-  listenAddresses,
-  residentBytesMax,
-  scriptTimeMsMax,
-  scriptUnpausedMsMax,
-  type SettingValues,
-} from '../../src/config/settings.ts';
+import { residentBytesMax, scriptTimeMsMax, scriptUnpausedMsMax } from '../../src/config/effective-limits.ts';
+import { listenAddresses } from '../../src/config/network-settings.ts';
+import type { SettingValues } from '../../src/config/settings.ts';
 
 type Files = Readonly<Record<string, string | Uint8Array>>;
 

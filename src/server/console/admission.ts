@@ -3,7 +3,7 @@
  * cross-site page cannot reuse a login. The check of the Host header keeps such a page from trying passwords through
  * DNS rebinding.
  */
-import { listenAddresses } from '../../config/settings.ts';
+import { listenAddresses } from '../../config/network-settings.ts';
 import { ErrorReply } from '../../resp/reply.ts';
 import { type Answer, type HttpRequest, plain } from '../observe/http-messages.ts';
 import type { ServerComponents } from '../server-components.ts';

@@ -11,7 +11,7 @@
  */
 import { KahunaError } from '../../base/errors.ts';
 import type { Connection, ConnectionHandler, Listener, TimerHandle } from '../../base/platform.ts';
-import { listenAddresses } from '../../config/settings.ts';
+import { listenAddresses } from '../../config/network-settings.ts';
 import { WebConsole } from '../console/routes.ts';
 import { HTTP_CONNECTIONS_MAX, HTTP_CONSOLE_REQUESTS_MAX, HTTP_HEAD_BYTES_MAX, HTTP_HEAD_MS_MAX } from '../limits.ts';
 import type { ServerComponents } from '../server-components.ts';

@@ -9,7 +9,7 @@
  * as allocated.
  */
 import { METADATA_GROUP } from '../../base/ids.ts';
-import { residentBytesGoal, residentBytesMax } from '../../config/settings.ts';
+import { residentBytesGoal, residentBytesMax } from '../../config/effective-limits.ts';
 import { PACKED_KEY_BYTES } from '../../values/memory.ts';
 import { DATABASE_COUNT } from '../../values/value.ts';
 import type { ServerContext } from '../context.ts';
