@@ -5,7 +5,7 @@
  * drop every node while only one of many partitions is blocked. So a node reports a script of another node only if its
  * own client has sent it, or if there is no other partition.
  */
-import { BUSY_FUNCTION, BUSY_SCRIPT } from '../resp/errors.ts';
+import { BUSY_FUNCTION, BUSY_SCRIPT } from '../commands/scripts/errors.ts';
 import type { ErrorReply } from '../resp/reply.ts';
 import { ANY_SCRIPT, ENTRY } from './command-entry.ts';
 import type { ServerComponents } from './server-components.ts';

@@ -6,26 +6,36 @@
 import type { NodeId } from '../base/ids.ts';
 import { after, integer, many, oneOf, optional, text, token } from '../commands/framework/grammar.ts';
 import type { ArgSpec } from '../commands/framework/spec.ts';
-import {
-  CLIENT_ID_NOT_POSITIVE,
-  fail,
-  INVALID_CLIENT_ID,
-  noSuchUser,
-  SYNTAX_ERROR,
-  unknownClientType,
-} from '../resp/errors.ts';
-import {
-  filterDatabaseRange,
-  filterNotAnInteger,
-  filterNotPositive,
-  unknownFilterLetters,
-} from '../resp/newer-errors.ts';
+import { cString, fail, SYNTAX_ERROR } from '../resp/errors.ts';
+import { ErrorReply } from '../resp/reply.ts';
 import { EPHEMERAL_DATABASE } from '../values/value.ts';
 import { DATABASES, maybeInteger, textAt, upperAt } from './arguments.ts';
 import { isClientOf } from './client-ids.ts';
 import { flagsOf } from './client-line.ts';
 import type { ServerContext } from './context.ts';
 import type { Session } from './session/session.ts';
+
+const INVALID_CLIENT_ID = new ErrorReply('ERR Invalid client ID');
+const CLIENT_ID_NOT_POSITIVE = new ErrorReply('ERR client-id should be greater than 0');
+const unknownClientType = (type: string): ErrorReply => new ErrorReply(`ERR Unknown client type '${cString(type)}'`);
+const noSuchUser = (user: string): ErrorReply => new ErrorReply(`ERR No such user '${cString(user)}'`);
+
+function filterNotAnInteger(filter: string): ErrorReply {
+  return new ErrorReply(`ERR ${filter} is not an integer or out of range`);
+}
+
+function filterNotPositive(filter: string): ErrorReply {
+  return new ErrorReply(`ERR ${filter} should be greater than 0`);
+}
+
+function filterDatabaseRange(filter: string, last: number): ErrorReply {
+  return new ErrorReply(`ERR ${filter} number should be between 0 and ${last}`);
+}
+
+function unknownFilterLetters(what: 'flags' | 'capa', filter: string, letters: string): ErrorReply {
+  const name = filter.startsWith('NOT-') ? filter : 'provided';
+  return new ErrorReply(`ERR Unknown ${what} found in the ${name} filter: ${cString(letters)}`);
+}
 
 type Test = (client: Session) => boolean;
 

@@ -3,14 +3,27 @@ import { KahunaError, messageOf } from '../base/errors.ts';
 import type { Connection, Listener, ListenOptions } from '../base/platform.ts';
 import { listenAddresses } from '../config/network-settings.ts';
 import { hasPlainPort } from '../config/tls-settings.ts';
-import { MAX_CLIENTS_REACHED, PROTECTED_MODE } from '../resp/errors.ts';
 import { encodeReply } from '../resp/encode.ts';
-import type { ErrorReply } from '../resp/reply.ts';
+import { ErrorReply } from '../resp/reply.ts';
 import { logInAtStart } from './access/logins.ts';
 import { isLoopback } from './addresses.ts';
 import type { ClientPorts } from './context.ts';
 import { REFUSED_LINGER_MS, REFUSED_MAX } from './limits.ts';
 import type { ServerComponents } from './server-components.ts';
+
+const MAX_CLIENTS_REACHED = new ErrorReply('ERR max number of clients reached');
+const PROTECTED_MODE = new ErrorReply(
+  'DENIED Redis is running in protected mode because protected mode is enabled and no password is set for the ' +
+    'default user. In this mode connections are only accepted from the loopback interface. If you want to connect ' +
+    'from external computers to Redis you may adopt one of the following solutions: 1) Just disable protected mode ' +
+    "sending the command 'CONFIG SET protected-mode no' from the loopback interface by connecting to Redis from the " +
+    'same host the server is running, however MAKE SURE Redis is not publicly accessible from internet if you do ' +
+    'so. Use CONFIG REWRITE to make this change permanent. 2) Alternatively you can just disable the protected mode ' +
+    "by editing the Redis configuration file, and setting the protected mode option to 'no', and then restarting " +
+    "the server. 3) If you started the server manually just for testing, restart it with the '--protected-mode no' " +
+    'option. 4) Set up an authentication password for the default user. NOTE: You only need to do one of the above ' +
+    'things in order for the server to start accepting connections from the outside.',
+);
 
 /** Handshakes that a full node still makes, so that it can send their clients the error. */
 const HANDSHAKES_MIN = 16;

@@ -1,18 +1,18 @@
 /** The errors for commands that the mode of a session does not allow. */
 import { databaseOfCall } from '../commands/framework/ephemeral.ts';
-import {
-  AS_OF_CHOSEN,
-  AS_OF_READ_ONLY,
-  NOT_BEGUN,
-  NOT_IN_TRANSACTION,
-  SCRIPT_DEBUG,
-  notEphemeral,
-} from '../resp/errors.ts';
-import type { ErrorReply } from '../resp/reply.ts';
+import { AS_OF_CHOSEN, AS_OF_READ_ONLY, SCRIPT_DEBUG, notEphemeral } from '../resp/errors.ts';
+import { ErrorReply } from '../resp/reply.ts';
 import { EPHEMERAL_DATABASE } from '../values/value.ts';
 import { type CommandEntry, ENTRY } from './command-entry.ts';
 import { GATE } from './session/session-state.ts';
 import type { Session } from './session/session.ts';
+
+const NOT_IN_TRANSACTION = new ErrorReply(
+  'ERR MULTI, EXEC, DISCARD, WATCH and UNWATCH have no meaning inside KAHUNA.TX; its commands are atomic already',
+);
+export const NOT_BEGUN = new ErrorReply(
+  'ERR Not executed, because the MULTI or KAHUNA.TX BEGIN that was sent before it was refused',
+);
 
 /** The gates for which `modeRefusal` must be asked. */
 export const MODE_GATES = GATE.asOf | GATE.open | GATE.unbegun | GATE.debugging;

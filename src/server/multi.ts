@@ -15,17 +15,8 @@ import { slotOfKey } from '../base/slots.ts';
 import type { Call, WatchedKey } from '../cluster/work.ts';
 import { guardSpec, placeholderSpec } from '../commands/once/once.ts';
 import { compactReply, encodeReply } from '../resp/encode.ts';
-import {
-  EXEC_ABORT,
-  EXEC_WITHOUT_MULTI,
-  DISCARD_WITHOUT_MULTI,
-  MULTI_NESTED,
-  WATCH_INSIDE_MULTI,
-  execAbortBecause,
-  fail,
-  genericError,
-} from '../resp/errors.ts';
-import { EncodedReply, ErrorReply, NULL_ARRAY, OK, bulkBytes } from '../resp/reply.ts';
+import { execAbortBecause, fail, genericError } from '../resp/errors.ts';
+import { bulkBytes, EncodedReply, ErrorReply, NULL_ARRAY, OK } from '../resp/reply.ts';
 import type { Reply } from '../resp/reply.ts';
 import { callOf, checkedQueue, isLogin } from './access/session-access.ts';
 import { ANY_SCRIPT, ENTRY } from './command-entry.ts';
@@ -40,6 +31,12 @@ import { type QueuedCommand, QueuedTransaction } from './session/queued-transact
 import { ANSWERED_LATER } from './session/session-reply.ts';
 import type { SessionReply } from './session/session-reply.ts';
 import type { Session } from './session/session.ts';
+
+const MULTI_NESTED = new ErrorReply('ERR MULTI calls can not be nested');
+const EXEC_WITHOUT_MULTI = new ErrorReply('ERR EXEC without MULTI');
+const DISCARD_WITHOUT_MULTI = new ErrorReply('ERR DISCARD without MULTI');
+const WATCH_INSIDE_MULTI = new ErrorReply('ERR WATCH inside MULTI is not allowed');
+const EXEC_ABORT = new ErrorReply('EXECABORT Transaction discarded because of previous errors.');
 
 export function beginTransaction(session: Session): Reply {
   if (session.transaction !== null) return fail(MULTI_NESTED);

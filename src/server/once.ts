@@ -10,22 +10,8 @@ import { databaseOfCall } from '../commands/framework/ephemeral.ts';
 import { acceptsArguments, type DataCommand } from '../commands/framework/spec.ts';
 import { ONCE_REQUEST } from '../commands/once/once.ts';
 import { recordKey } from '../commands/once/record.ts';
-import {
-  badOnceId,
-  badOnceTtl,
-  fail,
-  notEphemeral,
-  ONCE_IN_TRANSACTION,
-  ONCE_NEEDS_COMMAND,
-  ONCE_TWICE,
-  onceCannotWait,
-  onceNeedsWrite,
-  onceWithout,
-  unknownCommand,
-  unknownSubcommand,
-  wrongArity,
-} from '../resp/errors.ts';
-import { type ErrorReply, ReplyError } from '../resp/reply.ts';
+import { fail, notEphemeral, unknownCommand, unknownSubcommand, wrongArity } from '../resp/errors.ts';
+import { ErrorReply, ReplyError } from '../resp/reply.ts';
 import { parseInt64 } from '../values/integer.ts';
 import { EPHEMERAL_DATABASE } from '../values/value.ts';
 import { refusalOf as accessRefusal } from './access/session-access.ts';
@@ -37,6 +23,20 @@ import { modeRefusal } from './mode-refusals.ts';
 import type { OnceId, QueuedCommand } from './session/queued-transaction.ts';
 import type { Session } from './session/session.ts';
 import { type Request, wrappedAt } from './wrapped-command.ts';
+
+const ONCE_NEEDS_COMMAND = new ErrorReply('ERR KAHUNA.ONCE needs a command outside MULTI');
+const ONCE_TWICE = new ErrorReply('ERR KAHUNA.ONCE covers the whole transaction, and can occur only once in it');
+const ONCE_IN_TRANSACTION = new ErrorReply('ERR KAHUNA.ONCE takes only KAHUNA.TX COMMIT while a transaction is open');
+const badOnceId = (bytesMax: number): ErrorReply =>
+  new ErrorReply(`ERR KAHUNA.ONCE needs an id of 1 to ${bytesMax} bytes`);
+const badOnceTtl = (msMax: number): ErrorReply =>
+  new ErrorReply(`ERR KAHUNA.ONCE needs a PX of 1 to ${msMax} milliseconds`);
+const onceNeedsWrite = (command: string): ErrorReply =>
+  new ErrorReply(`ERR KAHUNA.ONCE takes a command that writes keys, locks or sequences, which '${command}' does not`);
+const onceCannotWait = (command: string): ErrorReply =>
+  new ErrorReply(`ERR KAHUNA.ONCE cannot wait; use a form of '${command}' that does not block`);
+const onceWithout = (command: string): ErrorReply =>
+  new ErrorReply(`ERR KAHUNA.ONCE cannot cover '${command}' in a transaction, only data commands and SELECT`);
 
 export interface OnceRequest extends OnceId {
   /** Null if the request only gives its id to a MULTI. */

@@ -4,11 +4,14 @@
  */
 import { slotOfKey } from '../base/slots.ts';
 import { firstKeyOf } from '../commands/framework/key-indices.ts';
-import { moved } from '../resp/errors.ts';
-import type { ErrorReply } from '../resp/reply.ts';
+import { ErrorReply } from '../resp/reply.ts';
 import { ClusterView, endpointOf } from './cluster-view.ts';
 import type { CommandEntry } from './command-entry.ts';
 import type { SessionState } from './session/session-state.ts';
+
+function moved(slot: number, address: string): ErrorReply {
+  return new ErrorReply(`MOVED ${slot} ${address}`);
+}
 
 /** For a node that gives up its replicas; null if it answers the command itself. */
 export function redirection(session: SessionState, { data }: CommandEntry, argv: readonly Buffer[]): ErrorReply | null {

@@ -1,6 +1,6 @@
 /** The locks of libraries: their tokens, fences by owner, and `lock-keys`. Complete nodes in virtual time. */
 import { strict as assert } from 'node:assert';
-import { NOT_OWNER, UNKNOWN_TOKEN } from '../../src/resp/lock-errors.ts';
+import { NOT_OWNER, UNKNOWN_TOKEN } from '../../src/commands/locks/errors.ts';
 import { ErrorReply, OK, type Reply } from '../../src/resp/reply.ts';
 import { BUILD_3, BUILD_4 } from '../doubles/builds.ts';
 import { LOCK_SCRIPTS, OTHER_SCRIPTS, UNCLEAR_LOCK_SCRIPTS } from './lock-scripts.ts';

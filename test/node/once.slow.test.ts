@@ -3,9 +3,9 @@ import { strict as assert } from 'node:assert';
 import { encode } from '../../src/base/schema.ts';
 import { ONCE_REQUEST } from '../../src/commands/once/once.ts';
 import { ONCE_RECORD, recordKey } from '../../src/commands/once/record.ts';
-import { NOT_BEGUN } from '../../src/resp/errors.ts';
 import { DoubleReply, ErrorReply, NULL_ARRAY, OK, QUEUED, type Reply, Status } from '../../src/resp/reply.ts';
 import { sha1Hex } from '../../src/scripting/sha1.ts';
+import { NOT_BEGUN } from '../../src/server/mode-refusals.ts';
 import { LEFT, RIGHT, Scene } from './scene.ts';
 import { CLIENT_PORT, type TestClient } from './small-cluster.ts';
 

@@ -2,19 +2,19 @@
  * Proves the built texts against the answers of redis-server 7.0.15 to the same requests.
  */
 import assert from 'node:assert/strict';
+import { unsupportedOption } from '../../src/commands/keys/errors.ts';
 import {
-  configSetFailed,
   execAbortBecause,
   fail,
   invalidExpireTime,
-  OOM,
+  LOADING,
   SYNTAX_ERROR,
   unknownCommand,
   unknownSubcommand,
-  unsupportedOption,
   wrongArity,
 } from '../../src/resp/errors.ts';
 import { ReplyError } from '../../src/resp/reply.ts';
+import { configSetFailed } from '../../src/server/session-commands/config.ts';
 
 const argv = (...words: string[]): Buffer[] => words.map((word) => Buffer.from(word, 'latin1'));
 
@@ -55,8 +55,8 @@ describe('resp/errors', () => {
       "ERR CONFIG SET failed (possibly related to argument 'timeout') - duplicate parameter",
     );
     assert.equal(
-      execAbortBecause(OOM).text,
-      "EXECABORT Transaction discarded because of: OOM command not allowed when used memory > 'maxmemory'.",
+      execAbortBecause(LOADING).text,
+      'EXECABORT Transaction discarded because of: LOADING Redis is loading the dataset in memory',
     );
   });
 

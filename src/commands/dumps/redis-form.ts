@@ -1,6 +1,6 @@
 /** How a collection type appears to Redis's tools. Each type has its form beside its commands; forms.ts lists them. */
 import { ENTRIES_PER_STEP, type InSteps } from '../../base/in-steps.ts';
-import { BAD_DUMPED_VALUE, fail } from '../../resp/errors.ts';
+import { fail } from '../../resp/errors.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import type { ListpackWriter } from '../../values/rdb/listpack.ts';
 import type { DumpedValue } from '../../values/rdb/reader.ts';
@@ -9,6 +9,7 @@ import type { Collection } from '../../values/value.ts';
 import type { Elements, KeyRef } from '../collections/elements.ts';
 import type { AnswerSize } from '../framework/answer-size.ts';
 import type { View } from '../framework/view.ts';
+import { BAD_DUMPED_VALUE } from './errors.ts';
 
 export type Writing = InSteps<DumpWriter>;
 export type Dumped<Type extends CollectionType> = DumpedValue & { readonly type: Type };

@@ -3,18 +3,7 @@
  * version 2.6. Bytes that no DUMP can have returned are refused and change nothing.
  */
 import type { InSteps } from '../../base/in-steps.ts';
-import {
-  BAD_DUMP,
-  BAD_DUMPED_VALUE,
-  BUSY_KEY,
-  INVALID_FREQ,
-  INVALID_IDLETIME,
-  INVALID_TTL,
-  NOT_AN_INTEGER,
-  SYNTAX_ERROR,
-  fail,
-  newerDump,
-} from '../../resp/errors.ts';
+import { NOT_AN_INTEGER, SYNTAX_ERROR, fail } from '../../resp/errors.ts';
 import { OK, type Reply } from '../../resp/reply.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import { clampToSafe, parseInt64 } from '../../values/integer.ts';
@@ -30,6 +19,15 @@ import { after, integer, key, optional, text, token } from '../framework/grammar
 import { REPLACES } from '../framework/key-uses.ts';
 import { takeSteps } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
+import {
+  BAD_DUMP,
+  BAD_DUMPED_VALUE,
+  BUSY_KEY,
+  INVALID_FREQ,
+  INVALID_IDLETIME,
+  INVALID_TTL,
+  newerDump,
+} from './errors.ts';
 import { REDIS_FORMS } from './forms.ts';
 import type { Dumped } from './redis-form.ts';
 

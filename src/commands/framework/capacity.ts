@@ -2,8 +2,7 @@
  * Refuses writes for lack of disk space or of memory in the ephemeral class, and at `max-data-size`. Redis does so for
  * the commands with the flag `denyoom`. A lack of replicas refuses all writes of clients.
  */
-import { EPHEMERAL_FULL, fail } from '../../resp/errors.ts';
-import { NO_REPLICAS } from '../../resp/replica-errors.ts';
+import { EPHEMERAL_FULL, fail, NO_REPLICAS } from '../../resp/errors.ts';
 import type { DataCommand } from './spec.ts';
 import type { View } from './view.ts';
 

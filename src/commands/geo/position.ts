@@ -1,5 +1,5 @@
 /** Positions, units and distances in arguments and answers of the geo commands (geo.c, Redis 7.2). */
-import { fail, invalidPosition, UNSUPPORTED_UNIT } from '../../resp/errors.ts';
+import { fail } from '../../resp/errors.ts';
 import { DoubleReply, type Reply } from '../../resp/reply.ts';
 import { isOnMap, type Position, positionOf } from '../../values/geo/cell.ts';
 import type { Args } from '../framework/args.ts';
@@ -7,6 +7,7 @@ import type { Elements } from '../collections/elements.ts';
 import { oneOf, token } from '../framework/grammar.ts';
 import { readScore, scoreIn } from '../sorted-sets/sorted-set.ts';
 import type { View } from '../framework/view.ts';
+import { invalidPosition, UNSUPPORTED_UNIT } from './errors.ts';
 
 export const UNIT = oneOf('unit', token('M'), token('KM'), token('FT'), token('MI'));
 

@@ -1,21 +1,5 @@
 /** The arguments of a search for members in an area (geo.c georadiusGeneric, Redis 7.2; polygons of Valkey 9). */
-import {
-  ANY_WITHOUT_COUNT,
-  BOX_NEGATIVE,
-  fail,
-  GEO_COUNT_NOT_POSITIVE,
-  HEIGHT_NOT_A_NUMBER,
-  NOT_AN_INTEGER,
-  noSearchArea,
-  noSearchCenter,
-  RADIUS_NEGATIVE,
-  RADIUS_NOT_A_NUMBER,
-  storesNoDetails,
-  SYNTAX_ERROR,
-  UNKNOWN_MEMBER,
-  WIDTH_NOT_A_NUMBER,
-} from '../../resp/errors.ts';
-import { TOO_FEW_VERTICES, VERTEX_COUNT_INVALID } from '../../resp/newer-errors.ts';
+import { fail, NOT_AN_INTEGER, SYNTAX_ERROR } from '../../resp/errors.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
 import type { Area, CenteredArea } from '../../values/geo/area.ts';
 import type { Position } from '../../values/geo/cell.ts';
@@ -25,6 +9,21 @@ import { parseScore } from '../../values/score.ts';
 import type { Args } from '../framework/args.ts';
 import { type Elements, readElement, readKeyRef } from '../collections/elements.ts';
 import type { ChangedKeyRef } from '../sorted-sets/sorted-set.ts';
+import {
+  ANY_WITHOUT_COUNT,
+  BOX_NEGATIVE,
+  GEO_COUNT_NOT_POSITIVE,
+  HEIGHT_NOT_A_NUMBER,
+  noSearchArea,
+  noSearchCenter,
+  RADIUS_NEGATIVE,
+  RADIUS_NOT_A_NUMBER,
+  storesNoDetails,
+  UNKNOWN_MEMBER,
+  WIDTH_NOT_A_NUMBER,
+  TOO_FEW_VERTICES,
+  VERTEX_COUNT_INVALID,
+} from './errors.ts';
 import { positionIn, readPosition, readUnit } from './position.ts';
 
 /**

@@ -1,18 +1,12 @@
 /** Fields that hold numbers (t_hash.c, Redis 7.2). */
-import {
-  HASH_NOT_A_FLOAT,
-  HASH_NOT_AN_INTEGER,
-  INCREMENT_NAN,
-  INCREMENT_OVERFLOW,
-  NAN_OR_INFINITY,
-  fail,
-} from '../../resp/errors.ts';
+import { INCREMENT_NAN, INCREMENT_OVERFLOW, fail } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { addLongDoubles, formatLongDouble, parseLongDouble, ZERO } from '../../values/float.ts';
 import { addInt64, parseInt64Text } from '../../values/integer.ts';
 import { defineCommand } from '../framework/define.ts';
 import { openElements, readElement, readKeyRef } from '../collections/elements.ts';
 import { double, integer, key, text } from '../framework/grammar.ts';
+import { HASH_NOT_A_FLOAT, HASH_NOT_AN_INTEGER, NAN_OR_INFINITY } from './errors.ts';
 import { setExpiringField } from './hash.ts';
 
 const hincrby = defineCommand({

@@ -1,17 +1,5 @@
 /** Reading and setting fields together with their time to live (t_hash.c, Redis 8.8; NX and XX of Valkey 9.1). */
-import {
-  FIELD_COUNT_INVALID,
-  FIELDS_MISSING,
-  FIELDS_TWICE,
-  FXX_FNX_CONFLICT,
-  MISSING_EXPIRE_TIME,
-  SYNTAX_ERROR,
-  TOO_FEW_FIELDS,
-  expirationsConflict,
-  fail,
-  unknownArgument,
-  wrongArity,
-} from '../../resp/errors.ts';
+import { SYNTAX_ERROR, fail, wrongArity } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { parseInt64 } from '../../values/integer.ts';
 import { AnswerSize } from '../framework/answer-size.ts';
@@ -22,6 +10,16 @@ import { UNITS } from '../framework/expiry-time.ts';
 import { block, expiration, key, oneOf, optional, text, token } from '../framework/grammar.ts';
 import { TAKES, UPDATES } from '../framework/key-uses.ts';
 import type { View } from '../framework/view.ts';
+import {
+  FIELD_COUNT_INVALID,
+  FIELDS_MISSING,
+  FIELDS_TWICE,
+  FXX_FNX_CONFLICT,
+  MISSING_EXPIRE_TIME,
+  TOO_FEW_FIELDS,
+  expirationsConflict,
+  unknownArgument,
+} from './errors.ts';
 import {
   blockHere,
   expiryOfField,

@@ -2,15 +2,7 @@
  * `FIELDS numfields field …` and times of expiry, as the commands for fields that expire take them (t_hash.c, Redis
  * 8.8).
  */
-import {
-  FIELD_COUNT_MISMATCH,
-  FIELD_COUNT_NOT_POSITIVE,
-  FIELDS_MISPLACED,
-  NEGATIVE_EXPIRE_TIME,
-  NOT_AN_INTEGER,
-  fail,
-  invalidExpireTime,
-} from '../../resp/errors.ts';
+import { NOT_AN_INTEGER, fail, invalidExpireTime } from '../../resp/errors.ts';
 import type { ErrorReply, Reply } from '../../resp/reply.ts';
 import { parseInt64 } from '../../values/integer.ts';
 import type { Args } from '../framework/args.ts';
@@ -20,6 +12,7 @@ import { fromWall, isRelative, isInSeconds, type ExpiryUnit } from '../framework
 import { after, block, integer, many, text } from '../framework/grammar.ts';
 import { takeEach } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
+import { FIELD_COUNT_MISMATCH, FIELD_COUNT_NOT_POSITIVE, FIELDS_MISPLACED, NEGATIVE_EXPIRE_TIME } from './errors.ts';
 
 /** Latest time in ms since 1970: Redis keeps it in 46 bits (ebuckets.h). */
 const TIME_MAX_MS = 2 ** 46 - 1;

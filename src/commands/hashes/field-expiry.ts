@@ -1,14 +1,5 @@
 /** When fields expire (t_hash.c, Redis 8.8). Partition time decides, as for keys (expiry-time.ts). */
-import {
-  CONDITIONS_CONFLICT,
-  FIELD_COUNT_NOT_GREATER,
-  FIELDS_INCOMPLETE,
-  FIELDS_MISSING,
-  FIELDS_TWICE,
-  TOO_FEW_FIELDS,
-  fail,
-  unknownArgument,
-} from '../../resp/errors.ts';
+import { fail } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
@@ -19,6 +10,15 @@ import { conditionGrammar, Conditions, passes } from '../keys/expiry.ts';
 import { key } from '../framework/grammar.ts';
 import { UPDATES } from '../framework/key-uses.ts';
 import type { View } from '../framework/view.ts';
+import {
+  CONDITIONS_CONFLICT,
+  FIELD_COUNT_NOT_GREATER,
+  FIELDS_INCOMPLETE,
+  FIELDS_MISSING,
+  FIELDS_TWICE,
+  TOO_FEW_FIELDS,
+  unknownArgument,
+} from './errors.ts';
 import {
   blockHere,
   FIELDS_MAX,

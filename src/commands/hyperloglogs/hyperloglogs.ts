@@ -1,5 +1,5 @@
 /** HyperLogLogs: counting different elements without keeping them (hyperloglog.c, Redis 7.2). */
-import { CORRUPT_HYPERLOGLOG, fail, NOT_A_HYPERLOGLOG } from '../../resp/errors.ts';
+import { fail } from '../../resp/errors.ts';
 import { OK, type Reply } from '../../resp/reply.ts';
 import { countOf, REGISTER_COUNT, SKETCH_BYTES_MAX, Sketch } from '../../values/hyperloglog/sketch.ts';
 import { byteLength, stringFromBytes, toBytes } from '../../values/string.ts';
@@ -10,6 +10,7 @@ import { EXTENDS, READS, READS_AND_EXTENDS, READS_AND_REWRITES } from '../framew
 import { asString } from '../framework/lookup.ts';
 import { takeArguments } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
+import { CORRUPT_HYPERLOGLOG, NOT_A_HYPERLOGLOG } from './errors.ts';
 
 const pfadd = defineCommand({
   name: 'PFADD',

@@ -1,12 +1,5 @@
 /** When keys expire (expire.c, Redis 7.2). */
-import {
-  EXPIRE_GT_LT_CONFLICT,
-  EXPIRE_NX_CONFLICT,
-  NOT_AN_INTEGER,
-  fail,
-  invalidExpireTime,
-  unsupportedOption,
-} from '../../resp/errors.ts';
+import { NOT_AN_INTEGER, fail, invalidExpireTime } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { parseInt64 } from '../../values/integer.ts';
 import type { Args } from '../framework/args.ts';
@@ -27,6 +20,7 @@ import { UPDATES } from '../framework/key-uses.ts';
 import type { View } from '../framework/view.ts';
 import { readKeyRef } from '../collections/elements.ts';
 import { leaseChanged } from '../locks/lock-tokens.ts';
+import { EXPIRE_GT_LT_CONFLICT, EXPIRE_NX_CONFLICT, unsupportedOption } from './errors.ts';
 
 /** The words that `Conditions` reads. */
 export const conditionGrammar = optional(oneOf('condition', token('NX'), token('XX'), token('GT'), token('LT')));

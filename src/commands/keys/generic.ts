@@ -2,11 +2,8 @@
 import {
   CROSS_CLASS,
   DB_OUT_OF_RANGE,
-  INVALID_FIRST_DB,
-  INVALID_SECOND_DB,
   NO_SUCH_KEY,
   NOT_AN_INTEGER,
-  SAME_OBJECT,
   SYNTAX_ERROR,
   fail,
   rangeError,
@@ -28,6 +25,7 @@ import { takeArguments } from '../framework/steps.ts';
 import type { KeyObject, View } from '../framework/view.ts';
 import { deleteKey } from '../framework/lookup.ts';
 import { encodingOf } from './encodings.ts';
+import { INVALID_FIRST_DB, INVALID_SECOND_DB, SAME_OBJECT } from './errors.ts';
 
 const INT32_MAX = 2_147_483_647;
 

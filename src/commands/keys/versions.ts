@@ -10,7 +10,7 @@
  */
 import { msOfTimestamp } from '../../base/hlc.ts';
 import type { Timestamp } from '../../base/ids.ts';
-import { BAD_TIMESTAMP, BAD_REVISION, SYNTAX_ERROR, badHistoryCount, fail } from '../../resp/errors.ts';
+import { BAD_TIMESTAMP, SYNTAX_ERROR, badHistoryCount, fail } from '../../resp/errors.ts';
 import { MapReply, NULL_ARRAY, type Reply } from '../../resp/reply.ts';
 import { typeOf } from '../../values/codec.ts';
 import { parseInt64 } from '../../values/integer.ts';
@@ -21,6 +21,7 @@ import { expiryOf, notifyExpiry, toWall } from '../framework/expiry-time.ts';
 import { after, integer, key, many, oneOf, optional, text, token } from '../framework/grammar.ts';
 import { leaseChanged } from '../locks/lock-tokens.ts';
 import { asString } from '../framework/lookup.ts';
+import { BAD_REVISION } from './errors.ts';
 import { readScanCount, readScanCursor, SCAN_COUNT_DEFAULT } from './scans.ts';
 import type { KeyObject, PastKey, View } from '../framework/view.ts';
 

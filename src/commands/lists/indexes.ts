@@ -1,5 +1,5 @@
 /** Elements of lists by their index, negative ones counted from the end (t_list.c, Redis 7.2). */
-import { fail, INDEX_OUT_OF_RANGE, NO_SUCH_KEY } from '../../resp/errors.ts';
+import { fail, NO_SUCH_KEY } from '../../resp/errors.ts';
 import { OK, type Reply } from '../../resp/reply.ts';
 import { clampToSafe } from '../../values/integer.ts';
 import type { Args } from '../framework/args.ts';
@@ -9,6 +9,7 @@ import { integer, key, text } from '../framework/grammar.ts';
 import { REMOVES_FROM, UPDATES } from '../framework/key-uses.ts';
 import { takeEach } from '../framework/steps.ts';
 import { SHORT_COUNT_MAX, shortList, TextList } from '../framework/text-list.ts';
+import { INDEX_OUT_OF_RANGE } from './errors.ts';
 import { findList } from './list.ts';
 
 const FROM_NEARER_END = 'After LREM or LINSERT, a list that is not in memory is read from its nearer end.';

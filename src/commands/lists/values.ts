@@ -1,6 +1,6 @@
 /** Elements of lists by their value (t_list.c, Redis 7.2). */
 import type { InSteps } from '../../base/in-steps.ts';
-import { COUNT_NEGATIVE, fail, MAXLEN_NEGATIVE, RANK_ZERO, rangeError, SYNTAX_ERROR } from '../../resp/errors.ts';
+import { fail, rangeError, SYNTAX_ERROR } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { clampToSafe, INT64_MAX } from '../../values/integer.ts';
 import type { Args } from '../framework/args.ts';
@@ -9,6 +9,7 @@ import { readElement, readKeyRef } from '../collections/elements.ts';
 import { after, integer, key, oneOf, optional, text, token } from '../framework/grammar.ts';
 import { EXTENDS, REMOVES_FROM } from '../framework/key-uses.ts';
 import { takeSteps } from '../framework/steps.ts';
+import { COUNT_NEGATIVE, MAXLEN_NEGATIVE, RANK_ZERO } from './errors.ts';
 import { findList, type List } from './list.ts';
 
 const linsert = defineCommand({

@@ -1,15 +1,5 @@
 /** The arguments of the commands on locks and semaphores. */
-import {
-  BAD_RESOURCE_COUNT,
-  BAD_WAIT,
-  EMPTY_OWNER,
-  EMPTY_RESOURCE,
-  NOT_AN_INTEGER,
-  SYNTAX_ERROR,
-  fail,
-  invalidExpireTime,
-} from '../../resp/errors.ts';
-import { BAD_PERMITS, badLimit, KEEPALIVE_NOT_ALONE, LIMIT_MISSING, ownerTooLong } from '../../resp/lock-errors.ts';
+import { NOT_AN_INTEGER, SYNTAX_ERROR, fail, invalidExpireTime } from '../../resp/errors.ts';
 import { ReplyError } from '../../resp/reply.ts';
 import { clampToSafe, parseInt64 } from '../../values/integer.ts';
 import { EXCLUSIVE, PERMITS_MAX, SHARED, type Terms } from '../../values/locks/lock.ts';
@@ -17,6 +7,17 @@ import { LOCK_NAMESPACE } from '../../values/value.ts';
 import { Args, isToken } from '../framework/args.ts';
 import { after, integer, optional, text, token } from '../framework/grammar.ts';
 import type { ArgSpec, DataCommand } from '../framework/spec.ts';
+import {
+  BAD_RESOURCE_COUNT,
+  BAD_WAIT,
+  EMPTY_OWNER,
+  EMPTY_RESOURCE,
+  BAD_PERMITS,
+  badLimit,
+  KEEPALIVE_NOT_ALONE,
+  LIMIT_MISSING,
+  ownerTooLong,
+} from './errors.ts';
 import type { Claim } from './grants.ts';
 
 export const EPHEMERAL = optional(token('EPHEMERAL'));

@@ -5,7 +5,6 @@
  * the highest.
  */
 import { fail } from '../../resp/errors.ts';
-import { KEY_HAS_OTHER_OWNERS } from '../../resp/lock-errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { NO_GRANTS } from '../../values/locks/grants.ts';
 import { Lock } from '../../values/locks/lock.ts';
@@ -15,6 +14,7 @@ import { after, key, optional, text } from '../framework/grammar.ts';
 import type { DataCommand } from '../framework/spec.ts';
 import type { View } from '../framework/view.ts';
 import { EPHEMERAL, mayHaveOption, readOwner, readResource } from './arguments.ts';
+import { KEY_HAS_OTHER_OWNERS } from './errors.ts';
 import { liveGrants } from './grants.ts';
 import { findLockKey, ownersOfKey } from './holders.ts';
 import { findLock, nextToken, putLock } from './lock-tokens.ts';

@@ -2,8 +2,7 @@
  * The commands with which a holder proves that it still has its lock: KAHUNA.FENCE and the subcommand TOKEN. Both fail
  * closed, so a misspelt name or an invented token protects no write.
  */
-import { BAD_TOKEN, FENCED, NOT_HOLDER, fail } from '../../resp/errors.ts';
-import { NOT_OWNER, UNKNOWN_TOKEN } from '../../resp/lock-errors.ts';
+import { fail } from '../../resp/errors.ts';
 import { OK, type Reply } from '../../resp/reply.ts';
 import { isCollection } from '../../values/codec.ts';
 import { parseInt64 } from '../../values/integer.ts';
@@ -13,6 +12,7 @@ import { after, integer, key, oneOf, optional, text } from '../framework/grammar
 import type { DataCommand } from '../framework/spec.ts';
 import type { View } from '../framework/view.ts';
 import { EPHEMERAL, hasWord, mayHaveOption, readOwner, readResource } from './arguments.ts';
+import { BAD_TOKEN, FENCED, NOT_HOLDER, NOT_OWNER, UNKNOWN_TOKEN } from './errors.ts';
 import { liveGrants } from './grants.ts';
 import { findLockKey } from './holders.ts';
 import { findLock, highestToken } from './lock-tokens.ts';

@@ -12,12 +12,12 @@
  * Hot path (bench: locks in compat/bench).
  */
 import { fail } from '../../resp/errors.ts';
-import { OTHER_TERMS, tooManyHolders } from '../../resp/lock-errors.ts';
 import { type Grants, NO_GRANTS } from '../../values/locks/grants.ts';
 import { type Grant, HOLDERS_MAX, Lock, type Terms, waiterId } from '../../values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
 import { leaseTimeOf } from '../framework/lookup.ts';
 import type { Condition, View } from '../framework/view.ts';
+import { OTHER_TERMS, tooManyHolders } from './errors.ts';
 import { findLock, nextToken, putLock } from './lock-tokens.ts';
 
 /** Lapses that one check of a waiter looks ahead, so that its cost does not grow with the number of holders. */

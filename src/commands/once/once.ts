@@ -13,7 +13,7 @@
 import type { InSteps } from '../../base/in-steps.ts';
 import * as s from '../../base/schema.ts';
 import { KahunaError } from '../../base/errors.ts';
-import { fail, FUNCTION_NOT_FOUND, NOT_COMMITTED, stepMalformed } from '../../resp/errors.ts';
+import { fail, FUNCTION_NOT_FOUND, stepMalformed } from '../../resp/errors.ts';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.ts';
 import { ONCE_NAMESPACE } from '../../values/value.ts';
 import { Args } from '../framework/args.ts';
@@ -24,6 +24,7 @@ import type { CommandDefinition, DataCommand } from '../framework/spec.ts';
 import { takeArguments } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
 import { readScanOptions } from '../keys/scans.ts';
+import { NOT_COMMITTED } from './errors.ts';
 import { recordCommit, recordedReply, recordReply, type RecordRequest } from './record.ts';
 
 /** The second argument of the commands below; the first is the key of the record. On the wire: append-only. */

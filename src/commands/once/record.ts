@@ -7,11 +7,12 @@ import * as s from '../../base/schema.ts';
 import { slotOfKey, tagOfSlot } from '../../base/slots.ts';
 import { assert } from '../../base/assert.ts';
 import { encodeReply } from '../../resp/encode.ts';
-import { fail, ID_REUSED, onceReplyTooLarge } from '../../resp/errors.ts';
+import { fail } from '../../resp/errors.ts';
 import { bulkBytes, EncodedReply, type Reply } from '../../resp/reply.ts';
 import { isStringValue, stringFromBytes, toBytes } from '../../values/string.ts';
 import { ONCE_NAMESPACE } from '../../values/value.ts';
 import type { View } from '../framework/view.ts';
+import { ID_REUSED, onceReplyTooLarge } from './errors.ts';
 
 /** The size of a recorded reply, encoded in either protocol. */
 const REPLY_BYTES_MAX = 64 * 1024;

@@ -3,7 +3,7 @@
  * the libraries that it knows, and the rights of a user with limited ones, in place of the name. So a leader that has
  * not learned of a change yet does not run the old version of the function.
  */
-import { fail, FUNCTION_KEY_COUNT, FUNCTION_NOT_FOUND, tryAgain } from '../../resp/errors.ts';
+import { fail, FUNCTION_NOT_FOUND, tryAgain } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
@@ -12,6 +12,7 @@ import { integer, key, many, optional, text } from '../framework/grammar.ts';
 import { READS_AND_UPDATES } from '../framework/key-uses.ts';
 import type { FoundFunction } from '../framework/libraries.ts';
 import type { ScriptCaller } from '../framework/script-caller.ts';
+import { FUNCTION_KEY_COUNT } from './errors.ts';
 import { clientOf, PLAIN_CLIENT, readerIn, type ScriptClient } from './read-keys.ts';
 import { decodeSender } from './sender.ts';
 import { keyCountOf, type ScriptRunners, WORST_READ, WORST_WRITE } from './script-runner.ts';

@@ -14,20 +14,12 @@
 import { mustExist } from '../../base/assert.ts';
 import type { Clock } from '../../base/platform.ts';
 import {
-  BUSY_FUNCTION,
-  BUSY_SCRIPT,
   CROSS_CLASS,
   DB_OUT_OF_RANGE,
   fail,
-  KEY_COUNT_NEGATIVE,
   KEY_COUNT_TOO_BIG,
   NOT_AN_INTEGER,
-  SCRIPT_NOT_ALLOWED,
-  SCRIPT_READ_ONLY,
-  SCRIPT_UNKNOWN_COMMAND,
-  SCRIPT_WRONG_ARITY,
   tryAgain,
-  UNKILLABLE,
   wrongArity,
 } from '../../resp/errors.ts';
 import { ErrorReply, OK, PONG, type Reply, ReplyError } from '../../resp/reply.ts';
@@ -53,6 +45,16 @@ import { keyNamesIfValid } from '../framework/key-indices.ts';
 import type { ScriptCaller } from '../framework/script-caller.ts';
 import { withValuesHidden } from '../locks/holders.ts';
 import { AbsentKeys, runWithTokens } from '../locks/library-locks.ts';
+import {
+  BUSY_FUNCTION,
+  BUSY_SCRIPT,
+  KEY_COUNT_NEGATIVE,
+  SCRIPT_NOT_ALLOWED,
+  SCRIPT_READ_ONLY,
+  SCRIPT_UNKNOWN_COMMAND,
+  SCRIPT_WRONG_ARITY,
+  UNKILLABLE,
+} from './errors.ts';
 import { ReadKeys, type ScriptClient } from './read-keys.ts';
 import { type CommandCounter, CommandLookup, type NodeCommand, type ScriptEntry } from './script-lookup.ts';
 import { writtenName } from './sender.ts';

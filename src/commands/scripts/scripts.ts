@@ -3,13 +3,14 @@
  * `%EVAL` and its variants: the same requests, with the reader and the rights (read-keys.ts) in place of the name.
  */
 import { latin1Of } from '../../base/latin1.ts';
-import { fail, NO_SCRIPT, NOT_AN_INTEGER, SCRIPT_NOT_ALLOWED } from '../../resp/errors.ts';
+import { fail, NO_SCRIPT, NOT_AN_INTEGER } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { sha1Hex } from '../../scripting/sha1.ts';
 import { declaredFlags } from '../../scripting/shebang.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import type { DataCommand, ScriptRequests } from '../framework/spec.ts';
+import { SCRIPT_NOT_ALLOWED } from './errors.ts';
 import { createFunctionCommands, type FunctionSource } from './functions.ts';
 import { integer, key, many, optional, text } from '../framework/grammar.ts';
 import { READS_AND_UPDATES } from '../framework/key-uses.ts';

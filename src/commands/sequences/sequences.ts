@@ -1,23 +1,8 @@
 /**
  * Durable sequences: KAHUNA.SEQ. values/sequences/sequence.ts describes the guarantees for values and ids.
  */
-import {
-  EMPTY_SEQUENCE_NAME,
-  IDEMPOTENCY_MISMATCH,
-  MAX_BELOW_START,
-  MAX_NEEDS_ASCENT,
-  NO_SEQUENCE,
-  RESERVE_COUNT,
-  SEQUENCE_EXHAUSTED,
-  SEQUENCE_EXISTS,
-  SYNTAX_ERROR,
-  ZERO_INCREMENT,
-  badIdempotencyId,
-  fail,
-  idempotencyWindowFull,
-} from '../../resp/errors.ts';
+import { SYNTAX_ERROR, fail } from '../../resp/errors.ts';
 import { MapReply, OK, type Reply } from '../../resp/reply.ts';
-import { MAX_BELOW_CURRENT, SEQUENCE_REVERSED } from '../../resp/sequence-errors.ts';
 import { int64 } from '../../values/integer.ts';
 import { IDEMPOTENCY_IDS_MAX, IDEMPOTENCY_ID_BYTES_MAX } from '../../values/sequences/idempotency.ts';
 import {
@@ -37,6 +22,21 @@ import { REMOVES } from '../framework/key-uses.ts';
 import { readScanOptions } from '../keys/scans.ts';
 import { defineContainerWithHelp } from '../framework/syntax.ts';
 import type { View } from '../framework/view.ts';
+import {
+  EMPTY_SEQUENCE_NAME,
+  IDEMPOTENCY_MISMATCH,
+  MAX_BELOW_START,
+  MAX_NEEDS_ASCENT,
+  NO_SEQUENCE,
+  RESERVE_COUNT,
+  SEQUENCE_EXHAUSTED,
+  SEQUENCE_EXISTS,
+  ZERO_INCREMENT,
+  badIdempotencyId,
+  idempotencyWindowFull,
+  MAX_BELOW_CURRENT,
+  SEQUENCE_REVERSED,
+} from './errors.ts';
 
 const alwaysDurable = (): boolean => false;
 

@@ -5,14 +5,7 @@
 import { mustExist } from '../../base/assert.ts';
 import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { hashOfName } from '../../base/name-hash.ts';
-import {
-  fail,
-  LIMIT_NEGATIVE,
-  NOT_AN_INTEGER,
-  noInputKeys,
-  SYNTAX_ERROR,
-  WEIGHT_NOT_A_FLOAT,
-} from '../../resp/errors.ts';
+import { fail, LIMIT_NEGATIVE, NOT_AN_INTEGER, SYNTAX_ERROR } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { parseInt64Text } from '../../values/integer.ts';
 import { parseScore, scoreOf } from '../../values/score.ts';
@@ -27,6 +20,7 @@ import { READS, REPLACES } from '../framework/key-uses.ts';
 import { takeSteps } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
 import { answerMembers } from './answer.ts';
+import { noInputKeys, WEIGHT_NOT_A_FLOAT } from './errors.ts';
 import { type Member, sorted, storeMembers } from './sorted-set.ts';
 
 type Operation = 'union' | 'intersection' | 'difference';

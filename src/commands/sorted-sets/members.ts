@@ -2,14 +2,7 @@
  * Setting, removing and reading members by name (t_zset.c, Redis 7.2). A hot path: ZADD and ZSCORE (benchmark:
  * compat/bench).
  */
-import {
-  fail,
-  SCORE_NAN,
-  SYNTAX_ERROR,
-  ZADD_GT_LT_CONFLICT,
-  ZADD_INCR_ALONE,
-  ZADD_NX_CONFLICT,
-} from '../../resp/errors.ts';
+import { fail, SYNTAX_ERROR } from '../../resp/errors.ts';
 import { DoubleReply, type Reply } from '../../resp/reply.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand, NEEDS_NO_CLOCK } from '../framework/define.ts';
@@ -19,6 +12,7 @@ import { INSPECTS, REMOVES_FROM, UPDATES } from '../framework/key-uses.ts';
 import { takeArguments } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
 import { dropNamed, answerNamed } from '../collections/named-elements.ts';
+import { SCORE_NAN, ZADD_GT_LT_CONFLICT, ZADD_INCR_ALONE, ZADD_NX_CONFLICT } from './errors.ts';
 import { findSortedSet, openSortedSet, readScores, scoreIn, setScore } from './sorted-set.ts';
 
 interface AddOptions {

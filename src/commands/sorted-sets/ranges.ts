@@ -1,11 +1,12 @@
 /** Ranges of members by rank, score or name, as commands take them (t_zset.c, Redis 7.2). */
-import { BAD_LEX_RANGE, BAD_SCORE_RANGE, fail, NOT_AN_INTEGER } from '../../resp/errors.ts';
+import { fail, NOT_AN_INTEGER } from '../../resp/errors.ts';
 import type { CountedTree } from '../../values/collections/counted-tree.ts';
 import { NAMES_END, type NameRange, type WantedRange } from '../../values/collections/name-ranges.ts';
 import { FIRST_ORDER_KEY } from '../../values/collections/order-counts.ts';
 import { orderKeyOf } from '../../values/collections/stored-order.ts';
 import { parseInt64Text } from '../../values/integer.ts';
 import { parseScoreBound, scorePayload } from '../../values/score.ts';
+import { BAD_LEX_RANGE, BAD_SCORE_RANGE } from './errors.ts';
 
 /** Members at the bounds of a range that lie outside. */
 const BOUNDS = 2;

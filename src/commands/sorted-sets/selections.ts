@@ -1,6 +1,6 @@
 /** ZRANGE in all its forms, and ZRANGESTORE (t_zset.c zrangeGenericCommand, Redis 7.2). */
 import type { InSteps } from '../../base/in-steps.ts';
-import { fail, LIMIT_BY_RANK, NOT_AN_INTEGER, SCORES_BY_LEX, SYNTAX_ERROR } from '../../resp/errors.ts';
+import { fail, NOT_AN_INTEGER, SYNTAX_ERROR } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { parseInt64Text } from '../../values/integer.ts';
 import type { Args } from '../framework/args.ts';
@@ -12,6 +12,7 @@ import { READS, REPLACES } from '../framework/key-uses.ts';
 import { takeSteps } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
 import { answerMembers, membersAt } from './answer.ts';
+import { LIMIT_BY_RANK, SCORES_BY_LEX } from './errors.ts';
 import { type Limit, NO_LIMIT, parseRange, type Range, type RangeKind } from './ranges.ts';
 import { type ChangedKeyRef, findSortedSet, membersIn, storeMembers } from './sorted-set.ts';
 

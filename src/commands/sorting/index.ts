@@ -1,6 +1,6 @@
 /** SORT and SORT_RO (sort.c, Redis 7.2). The keys that BY and GET name may lie in any partitions. */
 import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
-import { fail, UNSORTABLE, WRONG_TYPE } from '../../resp/errors.ts';
+import { fail, WRONG_TYPE } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { isCollection } from '../../values/codec.ts';
 import { parseScore } from '../../values/score.ts';
@@ -16,6 +16,7 @@ import { membersInOrder } from '../sorted-sets/sorted-set.ts';
 import { eachInSteps, takeSteps } from '../framework/steps.ts';
 import { TextList } from '../framework/text-list.ts';
 import type { View } from '../framework/view.ts';
+import { UNSORTABLE } from './errors.ts';
 import { patternDenial, readSortOptions, sortedKeys, type SortOptions } from './options.ts';
 import { sortedInSteps } from './order.ts';
 import type { Pattern } from './pattern.ts';

@@ -1,8 +1,9 @@
 /** The arguments of SORT and SORT_RO (sort.c, Redis 7.2). */
-import { fail, SORT_BY_DENIED, SORT_GET_DENIED, SYNTAX_ERROR } from '../../resp/errors.ts';
+import { fail, SYNTAX_ERROR } from '../../resp/errors.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
 import { clampToSafe, parseInt64 } from '../../values/integer.ts';
 import { type Args, isToken } from '../framework/args.ts';
+import { SORT_BY_DENIED, SORT_GET_DENIED } from './errors.ts';
 import { Pattern } from './pattern.ts';
 
 export interface SortOptions {

@@ -2,7 +2,6 @@
 import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { fail, SYNTAX_ERROR } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
-import { DELETED_ID_COUNT, DELETED_IDS_MISSING, IDS_REQUIRED } from '../../resp/stream-errors.ts';
 import { ID_MIN, type StreamId } from '../../values/streams/stream-id.ts';
 import { readKeyRef } from '../collections/elements.ts';
 import type { Args } from '../framework/args.ts';
@@ -10,6 +9,7 @@ import { defineCommand } from '../framework/define.ts';
 import { key, many, optional, text } from '../framework/grammar.ts';
 import { REMOVES_FROM } from '../framework/key-uses.ts';
 import { takeEach, takeSteps } from '../framework/steps.ts';
+import { DELETED_ID_COUNT, DELETED_IDS_MISSING, IDS_REQUIRED } from './errors.ts';
 import { findGroup, type Group, groupsOf } from './group.ts';
 import { exactId, idsGrammar, readCountedIds, readIds } from './ids.ts';
 import { dropReferences, isReferenced, maybePolicy, policyGrammar, type ReferencePolicy } from './references.ts';

@@ -3,20 +3,8 @@
  * compat/bench).
  */
 import type { InSteps } from '../../base/in-steps.ts';
-import {
-  ENTRIES_ADDED_NEGATIVE,
-  ENTRIES_ADDED_SMALL,
-  fail,
-  lastIdSmall,
-  NO_SUCH_KEY,
-  STREAM_ID_SMALL,
-  STREAM_ID_ZERO,
-  STREAM_IDS_EXHAUSTED,
-  SYNTAX_ERROR,
-  wrongArity,
-} from '../../resp/errors.ts';
+import { fail, NO_SUCH_KEY, SYNTAX_ERROR, wrongArity } from '../../resp/errors.ts';
 import { NULL_ARRAY, OK, type Reply } from '../../resp/reply.ts';
-import { IDEMPOTENT_WITH_ID } from '../../resp/stream-errors.ts';
 import { clampToSafe, type Int64 } from '../../values/integer.ts';
 import { autoIdempotentId } from '../../values/streams/auto-idempotent-id.ts';
 import {
@@ -39,6 +27,15 @@ import { after, block, integer, key, many, oneOf, optional, text, token } from '
 import { INSPECTS, REMOVES_FROM, UPDATES } from '../framework/key-uses.ts';
 import { takeSteps } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
+import {
+  ENTRIES_ADDED_NEGATIVE,
+  ENTRIES_ADDED_SMALL,
+  lastIdSmall,
+  STREAM_ID_SMALL,
+  STREAM_ID_ZERO,
+  STREAM_IDS_EXHAUSTED,
+  IDEMPOTENT_WITH_ID,
+} from './errors.ts';
 import {
   idempotenceGrammar,
   type IdempotenceOption,

@@ -1,13 +1,6 @@
 /** XGROUP and XACK (t_stream.c, Redis 7.2). */
 import type { InSteps } from '../../base/in-steps.ts';
-import {
-  BAD_ENTRIES_READ,
-  fail,
-  GROUP_EXISTS,
-  GROUP_NEEDS_KEY,
-  noGroupOf,
-  unknownSubcommandOrArity,
-} from '../../resp/errors.ts';
+import { fail, unknownSubcommandOrArity } from '../../resp/errors.ts';
 import { OK, type Reply } from '../../resp/reply.ts';
 import type { Int64 } from '../../values/integer.ts';
 import { UNKNOWN } from '../../values/streams/read-counter.ts';
@@ -20,6 +13,7 @@ import { EXTENDS, REMOVES_FROM, UPDATES } from '../framework/key-uses.ts';
 import { eachInSteps, takeEach, takeSteps } from '../framework/steps.ts';
 import { defineContainerWithHelp } from '../framework/syntax.ts';
 import type { View } from '../framework/view.ts';
+import { BAD_ENTRIES_READ, GROUP_EXISTS, GROUP_NEEDS_KEY, noGroupOf } from './errors.ts';
 import { findGroup, Group, findMembership, type Membership } from './group.ts';
 import { exactId, looseId, readIds } from './ids.ts';
 import { findStream, openStream, type Stream } from './stream.ts';

@@ -2,6 +2,14 @@
 import type { InSteps } from '../../base/in-steps.ts';
 import { fail, NO_SUCH_KEY, SYNTAX_ERROR, genericError } from '../../resp/errors.ts';
 import { OK, type Reply } from '../../resp/reply.ts';
+import type { StreamId } from '../../values/streams/stream-id.ts';
+import { type KeyRef, readElement, readKeyRef } from '../collections/elements.ts';
+import type { Args } from '../framework/args.ts';
+import { defineCommand } from '../framework/define.ts';
+import { after, block, integer, key, oneOf, optional, text } from '../framework/grammar.ts';
+import { UPDATES } from '../framework/key-uses.ts';
+import { takeSteps } from '../framework/steps.ts';
+import type { View } from '../framework/view.ts';
 import {
   emptyIdempotentArgument,
   emptyRecordArgument,
@@ -11,15 +19,7 @@ import {
   parameterRange,
   parameterTwice,
   RECORD_CONFLICT,
-} from '../../resp/stream-errors.ts';
-import type { StreamId } from '../../values/streams/stream-id.ts';
-import { type KeyRef, readElement, readKeyRef } from '../collections/elements.ts';
-import type { Args } from '../framework/args.ts';
-import { defineCommand } from '../framework/define.ts';
-import { after, block, integer, key, oneOf, optional, text } from '../framework/grammar.ts';
-import { UPDATES } from '../framework/key-uses.ts';
-import { takeSteps } from '../framework/steps.ts';
-import type { View } from '../framework/view.ts';
+} from './errors.ts';
 import { exactId } from './ids.ts';
 import { DURATION_SECONDS_MAX, type IdempotentKey, Producers, RECORDS_MAX, timeOfId } from './producers.ts';
 import { findStream, needsStreamState, type Stream } from './stream.ts';

@@ -1,5 +1,5 @@
 /** Ids as arguments (t_stream.c, Redis 7.2). */
-import { BAD_INTERVAL_END, BAD_INTERVAL_START, BAD_STREAM_ID, fail } from '../../resp/errors.ts';
+import { fail } from '../../resp/errors.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
 import {
   ID_MAX,
@@ -12,6 +12,7 @@ import {
 } from '../../values/streams/stream-id.ts';
 import type { Args } from '../framework/args.ts';
 import { after, block, integer, many, text as textArgument } from '../framework/grammar.ts';
+import { BAD_INTERVAL_END, BAD_INTERVAL_START, BAD_STREAM_ID } from './errors.ts';
 
 const TEXT_MAX = 127;
 

@@ -3,7 +3,7 @@
  * they describe, because clients from before Redis 8 may reject a reply with further fields.
  */
 import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
-import { fail, noGroupOf, NO_SUCH_KEY, unknownSubcommandOrArity } from '../../resp/errors.ts';
+import { fail, NO_SUCH_KEY, unknownSubcommandOrArity } from '../../resp/errors.ts';
 import { MapReply, type Reply } from '../../resp/reply.ts';
 import { clampToSafe } from '../../values/integer.ts';
 import { nodeOf } from '../../values/streams/entry.ts';
@@ -18,6 +18,7 @@ import { after, block, integer, key, optional, text, token } from '../framework/
 import { takeSteps } from '../framework/steps.ts';
 import { defineContainerWithHelp } from '../framework/syntax.ts';
 import type { View } from '../framework/view.ts';
+import { noGroupOf } from './errors.ts';
 import { findGroup, type Group, groupCountOf, loadedGroupsOf, type Pending } from './group.ts';
 import { producersOf } from './idempotence.ts';
 import { entrySteps } from './listing.ts';

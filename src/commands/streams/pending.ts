@@ -1,8 +1,7 @@
 /** The pending entries of consumer groups: XPENDING, XCLAIM and XAUTOCLAIM (t_stream.c, Redis 7.2). */
 import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
-import { badClaimArgument, CLAIM_COUNT, fail, noGroup, SYNTAX_ERROR, unknownClaimOption } from '../../resp/errors.ts';
+import { fail, SYNTAX_ERROR } from '../../resp/errors.ts';
 import { NULL_ARRAY, type Reply } from '../../resp/reply.ts';
-import { CLAIM_COUNT_TOO_HIGH } from '../../resp/stream-errors.ts';
 import { clampToSafe, type Int64, parseInt64 } from '../../values/integer.ts';
 import { formatStreamId, ID_MIN, type StreamId } from '../../values/streams/stream-id.ts';
 import { AnswerSize } from '../framework/answer-size.ts';
@@ -15,6 +14,7 @@ import { REMOVES_FROM, UPDATES } from '../framework/key-uses.ts';
 import { takeSteps } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
 import { skipPlaced } from './delivery-order.ts';
+import { badClaimArgument, CLAIM_COUNT, noGroup, unknownClaimOption, CLAIM_COUNT_TOO_HIGH } from './errors.ts';
 import { type Group, findMembership, type Membership, oneMore } from './group.ts';
 import { endId, exactId, type IdRange, maybeId, startId } from './ids.ts';
 import { idOf, showEntry } from './stream.ts';

@@ -1,19 +1,7 @@
 /** XREAD and XREADGROUP (t_stream.c, Redis 8.8). */
 import type { InSteps } from '../../base/in-steps.ts';
-import {
-  fail,
-  GROUP_MISSING,
-  INVALID_TIMEOUT,
-  meaninglessInGroup,
-  NEGATIVE_TIMEOUT,
-  NEW_WITHOUT_GROUP,
-  noGroup,
-  onlyForGroups,
-  SYNTAX_ERROR,
-  unbalancedStreams,
-} from '../../resp/errors.ts';
+import { fail, INVALID_TIMEOUT, NEGATIVE_TIMEOUT, SYNTAX_ERROR } from '../../resp/errors.ts';
 import { type ErrorReply, MapReply, NULL_ARRAY, type Reply, ReplyError } from '../../resp/reply.ts';
-import { blockInScript, MIN_IDLE_NEGATIVE, MIN_IDLE_NOT_INTEGER } from '../../resp/stream-errors.ts';
 import { clampToSafe, parseInt64 } from '../../values/integer.ts';
 import {
   formatStreamId,
@@ -37,6 +25,17 @@ import { takeSteps } from '../framework/steps.ts';
 import type { Condition, View } from '../framework/view.ts';
 import { hasEntryAfter, hasFrom, hasNewsFor, hasNewsOrIdleFor } from './conditions.ts';
 import { type Delivery, newSteps, type Reader, repeatSteps } from './delivering.ts';
+import {
+  GROUP_MISSING,
+  meaninglessInGroup,
+  NEW_WITHOUT_GROUP,
+  noGroup,
+  onlyForGroups,
+  unbalancedStreams,
+  blockInScript,
+  MIN_IDLE_NEGATIVE,
+  MIN_IDLE_NOT_INTEGER,
+} from './errors.ts';
 import { findMembership, type Membership } from './group.ts';
 import { exactId } from './ids.ts';
 import { entrySteps } from './listing.ts';

@@ -1,14 +1,6 @@
 /** XNACK (Redis 8.8): a consumer gives pending entries back, so that others can claim them at once. */
-import { fail, noGroup } from '../../resp/errors.ts';
+import { fail } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
-import {
-  IDS_EXPECTED,
-  NEGATIVE_RETRY_COUNT,
-  RELEASE_MODE,
-  RELEASED_ID_COUNT,
-  RELEASED_IDS_MISSING,
-  unknownReleaseOption,
-} from '../../resp/stream-errors.ts';
 import { addInt64, type Int64, INT64_MAX } from '../../values/integer.ts';
 import { ID_MIN, type StreamId } from '../../values/streams/stream-id.ts';
 import { readKeyRef } from '../collections/elements.ts';
@@ -18,6 +10,15 @@ import { after, integer, key, oneOf, optional, text, token } from '../framework/
 import { UPDATES } from '../framework/key-uses.ts';
 import { takeEach } from '../framework/steps.ts';
 import { skipPlaced } from './delivery-order.ts';
+import {
+  noGroup,
+  IDS_EXPECTED,
+  NEGATIVE_RETRY_COUNT,
+  RELEASE_MODE,
+  RELEASED_ID_COUNT,
+  RELEASED_IDS_MISSING,
+  unknownReleaseOption,
+} from './errors.ts';
 import { findMembership } from './group.ts';
 import { exactId, idsGrammar, readCountedIds } from './ids.ts';
 import { needsStreamState } from './stream.ts';

@@ -1,20 +1,19 @@
 /** Trimming streams: `MAXLEN | MINID [= | ~] threshold [LIMIT count] [KEEPREF | DELREF | ACKED]` (Redis 8.8). */
 import { mustExist } from '../../base/assert.ts';
 import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
-import {
-  fail,
-  LIMIT_WITHOUT_STRATEGY,
-  LIMIT_WITHOUT_TILDE,
-  negativeTrim,
-  NO_TRIM_STRATEGY,
-  SYNTAX_ERROR,
-  TWO_TRIM_STRATEGIES,
-} from '../../resp/errors.ts';
+import { fail, SYNTAX_ERROR } from '../../resp/errors.ts';
 import { clampToSafe } from '../../values/integer.ts';
 import { ID_MAX, ID_MIN } from '../../values/streams/stream-id.ts';
 import type { Args } from '../framework/args.ts';
 import { after, block, integer, oneOf, optional, text, token } from '../framework/grammar.ts';
 import { eachInSteps } from '../framework/steps.ts';
+import {
+  LIMIT_WITHOUT_STRATEGY,
+  LIMIT_WITHOUT_TILDE,
+  negativeTrim,
+  NO_TRIM_STRATEGY,
+  TWO_TRIM_STRATEGIES,
+} from './errors.ts';
 import { groupsOf } from './group.ts';
 import { exactId } from './ids.ts';
 import { dropReferences, maybePolicy, type ReferencePolicy } from './references.ts';

@@ -2,14 +2,7 @@
  * BITFIELD: strings as arrays of integers of 1 to 64 bits (bitops.c bitfieldGeneric, Redis 7.2). All operations are
  * parsed before the key is read; a write grows the string to its last bit even if it then fails by overflow.
  */
-import {
-  BITFIELD_OVERFLOW_TYPE,
-  BITFIELD_READ_ONLY,
-  BITFIELD_TYPE,
-  BIT_OFFSET_OUT_OF_RANGE,
-  SYNTAX_ERROR,
-  fail,
-} from '../../resp/errors.ts';
+import { SYNTAX_ERROR, fail } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { getBits, setBit, setBits } from '../../values/bits.ts';
 import { int64, multiplyInt64, parseInt64 } from '../../values/integer.ts';
@@ -21,6 +14,7 @@ import { after, block, integer, key, many, oneOf, optional, text, token } from '
 import { READS, READS_AND_UPDATES } from '../framework/key-uses.ts';
 import { STRING_BYTES_MAX, PartialString } from '../framework/lookup.ts';
 import type { View } from '../framework/view.ts';
+import { BITFIELD_OVERFLOW_TYPE, BITFIELD_READ_ONLY, BITFIELD_TYPE, BIT_OFFSET_OUT_OF_RANGE } from './errors.ts';
 
 type Overflow = 'WRAP' | 'SAT' | 'FAIL';
 

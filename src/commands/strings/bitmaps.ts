@@ -1,14 +1,6 @@
 /** Single bits and bit ranges of strings (bitops.c, Redis 7.2; BITOP of 8.2). BITFIELD has a file of its own. */
 import type { InSteps } from '../../base/in-steps.ts';
-import {
-  BITOP_NOT_SINGLE,
-  BIT_ARGUMENT,
-  BIT_OFFSET_OUT_OF_RANGE,
-  BIT_OUT_OF_RANGE,
-  SYNTAX_ERROR,
-  fail,
-} from '../../resp/errors.ts';
-import { bitopNeedsTwoSources } from '../../resp/newer-errors.ts';
+import { SYNTAX_ERROR, fail } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import {
   BIT_OPERATIONS,
@@ -30,6 +22,13 @@ import { READS, REPLACES } from '../framework/key-uses.ts';
 import { STRING_BYTES_MAX, PartialString, findString, deleteKey } from '../framework/lookup.ts';
 import { eachInSteps, takeSteps } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
+import {
+  BITOP_NOT_SINGLE,
+  BIT_ARGUMENT,
+  BIT_OFFSET_OUT_OF_RANGE,
+  BIT_OUT_OF_RANGE,
+  bitopNeedsTwoSources,
+} from './errors.ts';
 
 const BITS_PER_STEP = 8 * 1024 * 1024;
 const indexUnit = optional(oneOf('unit', token('BYTE'), token('BIT')));

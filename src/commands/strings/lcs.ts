@@ -1,5 +1,5 @@
 /** LCS: the longest common subsequence of two strings (t_string.c lcsCommand, Redis 7.2). */
-import { LCS_LEN_AND_IDX, LCS_NOT_STRINGS, LCS_TOO_BIG, SYNTAX_ERROR, fail } from '../../resp/errors.ts';
+import { SYNTAX_ERROR, fail } from '../../resp/errors.ts';
 import { MapReply, type Reply } from '../../resp/reply.ts';
 import { clampToSafe } from '../../values/integer.ts';
 import { byteLength, toBytes } from '../../values/string.ts';
@@ -10,6 +10,7 @@ import { defineCommand } from '../framework/define.ts';
 import { after, integer, key, optional, token } from '../framework/grammar.ts';
 import { STRING_BYTES_MAX, isString } from '../framework/lookup.ts';
 import type { View } from '../framework/view.ts';
+import { LCS_LEN_AND_IDX, LCS_NOT_STRINGS, LCS_TOO_BIG } from './errors.ts';
 
 /** Size of a cell in Redis's table. The table's size bounds the work; the error comes for the same strings as in Redis. */
 const CELL_BYTES = 4;

@@ -2,7 +2,7 @@
  * Strings changed or deleted only if they hold what the caller expects, in one step: DIGEST, DELEX and the conditions
  * of SET (Redis 8.4, t_string.c), DELIFEQ (Valkey 9). Digests are XXH3-64 as sixteen hexadecimal digits, ignoring case.
  */
-import { BAD_CONDITION, BAD_DIGEST, CONDITION_NEEDS_STRING, fail, wrongArity } from '../../resp/errors.ts';
+import { fail, wrongArity } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { equalsBytes, toBytes } from '../../values/string.ts';
 import type { StringValue } from '../../values/value.ts';
@@ -12,6 +12,7 @@ import { defineCommand } from '../framework/define.ts';
 import { after, key, oneOf, optional, text } from '../framework/grammar.ts';
 import { findString, isString, deleteKey } from '../framework/lookup.ts';
 import type { View } from '../framework/view.ts';
+import { BAD_CONDITION, BAD_DIGEST, CONDITION_NEEDS_STRING } from './errors.ts';
 
 export type ConditionKind = 'IFEQ' | 'IFNE' | 'IFDEQ' | 'IFDNE';
 

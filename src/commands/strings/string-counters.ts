@@ -3,19 +3,13 @@
  * (benchmark: compat/bench). Integers have 64 bits; floats have 80, see values/float.ts.
  */
 import {
-  DECREMENT_OVERFLOW,
-  ENX_ALONE,
   INCREMENT_NAN,
   INCREMENT_OVERFLOW,
-  LBOUND_ABOVE_UBOUND,
   NOT_AN_INTEGER,
   NOT_A_FLOAT,
   SYNTAX_ERROR,
   fail,
-  notAFloat,
-  notAnInteger,
 } from '../../resp/errors.ts';
-import { APPLIED_INFINITE, APPLIED_OVERFLOW, INCREMENT_INFINITE, VALUE_INFINITE } from '../../resp/newer-errors.ts';
 import { DoubleReply, type Reply } from '../../resp/reply.ts';
 import {
   type FiniteFloat,
@@ -46,6 +40,17 @@ import { type ExpiryOption, expiryOf, maybeExpiryOption, notifyExpiry } from '..
 import { after, double, expiration, integer, key, oneOf, optional, text, token } from '../framework/grammar.ts';
 import { asString, deleteKey } from '../framework/lookup.ts';
 import type { KeyObject, View } from '../framework/view.ts';
+import {
+  DECREMENT_OVERFLOW,
+  ENX_ALONE,
+  LBOUND_ABOVE_UBOUND,
+  notAFloat,
+  notAnInteger,
+  APPLIED_INFINITE,
+  APPLIED_OVERFLOW,
+  INCREMENT_INFINITE,
+  VALUE_INFINITE,
+} from './errors.ts';
 
 const COUNTER = {
   group: 'string',

@@ -1,6 +1,6 @@
 /** Several strings atomically (t_string.c, Redis 7.2; MSETEX of Redis 8.4). */
 import type { InSteps } from '../../base/in-steps.ts';
-import { BAD_KEY_COUNT, BAD_PAIR_COUNT, SYNTAX_ERROR, fail, wrongArity } from '../../resp/errors.ts';
+import { SYNTAX_ERROR, fail, wrongArity } from '../../resp/errors.ts';
 import { OK, type Reply } from '../../resp/reply.ts';
 import { parseInt64 } from '../../values/integer.ts';
 import { byteLength, toReply } from '../../values/string.ts';
@@ -14,6 +14,7 @@ import { isString } from '../framework/lookup.ts';
 import { takeArguments, takeSteps } from '../framework/steps.ts';
 import { CLAIMED, type View } from '../framework/view.ts';
 import { leaseChanged } from '../locks/lock-tokens.ts';
+import { BAD_KEY_COUNT, BAD_PAIR_COUNT } from './errors.ts';
 
 const KEY_COUNT_MAX = 2_147_483_647;
 

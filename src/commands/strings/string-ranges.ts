@@ -1,5 +1,5 @@
 /** Substrings: reading, appending, overwriting (t_string.c, Redis 7.2). */
-import { OFFSET_OUT_OF_RANGE, STRING_TOO_LONG, fail } from '../../resp/errors.ts';
+import { STRING_TOO_LONG, fail } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { clampToSafe } from '../../values/integer.ts';
 import { append, byteLength, setRange, sliceString } from '../../values/string.ts';
@@ -10,6 +10,7 @@ import { EXTENDS, INSPECTS, UPDATES } from '../framework/key-uses.ts';
 import { PartialString, STRING_BYTES_MAX } from '../framework/lookup.ts';
 import type { View } from '../framework/view.ts';
 import type { Heading, DataCommand } from '../framework/spec.ts';
+import { OFFSET_OUT_OF_RANGE } from './errors.ts';
 
 const appendCommand = defineCommand({
   name: 'APPEND',

@@ -6,13 +6,13 @@
  * imported from redis-cell holds that time in nanoseconds instead.
  */
 import { fail, SYNTAX_ERROR } from '../../resp/errors.ts';
-import { badThrottleArgument, NOT_A_RATE_LIMIT, refillTooLong } from '../../resp/throttle-errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { type Args, isToken } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import { integer, key, optional, token } from '../framework/grammar.ts';
 import { asString } from '../framework/lookup.ts';
 import { CLAIMED, type KeyObject, type View } from '../framework/view.ts';
+import { badThrottleArgument, NOT_A_RATE_LIMIT, refillTooLong } from './errors.ts';
 import { decide, type ExactTime, type Rate } from './gcra.ts';
 
 const SECOND_MS = 1000;

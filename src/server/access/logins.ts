@@ -1,9 +1,12 @@
 /** Logs a connection in as a user, and records refused logins. */
-import { MAX_USER_CLIENTS_REACHED } from '../../resp/errors.ts';
+import { ErrorReply } from '../../resp/reply.ts';
 import { describeClient } from '../client-line.ts';
 import { CLIENT_TEXT_BYTES_MAX } from '../limits.ts';
 import type { Session } from '../session/session.ts';
 import type { User } from './users.ts';
+
+/** Clients recognize a full server by the first words. */
+export const MAX_USER_CLIENTS_REACHED = new ErrorReply('ERR max number of clients reached for this user');
 
 /** False if the user already has all the connections that `user-limits` allows, and this is not one of them. */
 export function hasHeadroom(session: Session, user: User): boolean {

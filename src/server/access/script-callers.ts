@@ -5,8 +5,9 @@
  */
 import type { Clock } from '../../base/platform.ts';
 import type { ScriptCaller } from '../../commands/framework/script-caller.ts';
-import { fail, LOADING, SCRIPT_NOT_ALLOWED, scriptDenied } from '../../resp/errors.ts';
-import type { ErrorReply } from '../../resp/reply.ts';
+import { SCRIPT_NOT_ALLOWED } from '../../commands/scripts/errors.ts';
+import { fail, LOADING } from '../../resp/errors.ts';
+import { ErrorReply } from '../../resp/reply.ts';
 import { latin1 } from '../../values/string.ts';
 import type { AclLog } from '../acl-log.ts';
 import type { CommandTable } from '../command-table.ts';
@@ -14,6 +15,8 @@ import type { ServerStats } from '../observe/stats.ts';
 import { missingRight, noteDenial, patternRefusal } from './refusals.ts';
 import { decodeUser, encodeUser } from './stored-users.ts';
 import { User } from './users.ts';
+
+const scriptDenied = (missing: string): ErrorReply => new ErrorReply(`ERR ACL failure in script: ${missing}`);
 
 /** Maximum number of cached callers. */
 const CALLERS_MAX = 1_000;

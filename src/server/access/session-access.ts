@@ -5,7 +5,7 @@ import { databaseOfCall } from '../../commands/framework/ephemeral.ts';
 import { withValuesHidden } from '../../commands/locks/holders.ts';
 import { encodeSender } from '../../commands/scripts/sender.ts';
 import { withReader } from '../../commands/scripts/read-keys.ts';
-import { noPermission, rulesChanged, UNBLOCKED } from '../../resp/errors.ts';
+import { noPermission, UNBLOCKED } from '../../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import { decodedReply } from '../../cluster/requests/decoded-reply.ts';
 import { describeClient } from '../client-line.ts';
@@ -18,6 +18,17 @@ import { missingRight, noteDenial, patternRefusal } from './refusals.ts';
 import type { Denial } from './rights.ts';
 import { encodeRights } from './script-callers.ts';
 import type { User } from './users.ts';
+
+const MISSING_IN_EXEC = {
+  command: 'no permission to execute the command or subcommand',
+  key: 'no permission to touch the specified keys',
+  channel: 'no permission to access one of the channels used as arguments',
+} as const;
+const rulesChanged = (missing: keyof typeof MISSING_IN_EXEC): ErrorReply =>
+  new ErrorReply(
+    'NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC call. ' +
+      `This command is no longer allowed for the following reason: ${MISSING_IN_EXEC[missing]}`,
+  );
 
 /** The error for a command that the user of the session may not send; null if it may. */
 export function refusalOf(session: Session, entry: CommandEntry, argv: readonly Buffer[]): ErrorReply | null {

@@ -5,8 +5,8 @@
 import { timingSafeEqual } from 'node:crypto';
 import type { TextCatalog } from '../../cluster/api.ts';
 import { changeText } from '../../cluster/metadata/shared-text.ts';
-import { genericError, USERS_BUSY } from '../../resp/errors.ts';
-import { ReplyError } from '../../resp/reply.ts';
+import { genericError } from '../../resp/errors.ts';
+import { ErrorReply, ReplyError } from '../../resp/reply.ts';
 import type { CommandTable } from '../command-table.ts';
 import { commandNames } from './command-names.ts';
 import { type Rights, rightsOf } from './rights.ts';
@@ -20,6 +20,8 @@ import {
   type UserRules,
 } from './rules.ts';
 import { decodeUser, encodeUser, type StoredUser } from './stored-users.ts';
+
+const USERS_BUSY = new ErrorReply('ERR other clients are changing users; try again');
 
 export const DEFAULT_USER = 'default';
 /** Users of the cluster, and bytes of all their rules: one atomic change of the data store holds them. */

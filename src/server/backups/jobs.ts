@@ -5,9 +5,19 @@
 import { messageOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Platform, TimerHandle } from '../../base/platform.ts';
-import { backupFailed, backupRunning, fail, NO_BACKUP_RUNNER } from '../../resp/errors.ts';
+import { fail } from '../../resp/errors.ts';
+import { ErrorReply } from '../../resp/reply.ts';
 import { ClusterReader, type ReadCluster } from './cluster-reader.ts';
 import type { BackupRunner, BackupTask, RunningTask } from './runner.ts';
+
+const NO_BACKUP_RUNNER = new ErrorReply('ERR this node cannot store backups; use kahuna-cli backup');
+const backupRunning = (action: string, location: string): ErrorReply =>
+  new ErrorReply(`ERR KAHUNA.BACKUP ${action} ${location} is still running on this node`);
+/** `reason` may have any characters. */
+const backupFailed = (reason: string): ErrorReply =>
+  new ErrorReply(
+    `ERR the backup command has failed: ${Buffer.from(reason.replace(/[\r\n]/g, ' ')).toString('latin1')}`,
+  );
 
 /** A node that shuts down waits this long for the release of a hold. */
 const RELEASE_MS_MAX = 2_000;

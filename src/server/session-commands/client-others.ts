@@ -1,19 +1,16 @@
 /** CLIENT LIST, KILL and UNBLOCK: the other connections of the cluster. CLIENT PAUSE: those of this node. */
 import { integer, many, oneOf, optional, text, token } from '../../commands/framework/grammar.ts';
-import {
-  CLIENT_PAUSE_MODE,
-  CLIENT_UNBLOCK_REASON,
-  NO_SUCH_CLIENT,
-  fail,
-  uncertain,
-  unknownSubcommandOrArity,
-} from '../../resp/errors.ts';
-import { OK, VerbatimReply } from '../../resp/reply.ts';
+import { fail, uncertain, unknownSubcommandOrArity } from '../../resp/errors.ts';
+import { ErrorReply, OK, VerbatimReply } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { isKeyword, mustIntegerAt, mustTimeoutAt, upperAt } from '../arguments.ts';
 import { killClients, listClients, unblockClient } from '../client-actions.ts';
 import { FILTER_GRAMMAR, nodesToAsk } from '../client-filters.ts';
 import { sessionCommand } from '../session/session-command.ts';
+
+const NO_SUCH_CLIENT = new ErrorReply('ERR No such client');
+const CLIENT_PAUSE_MODE = new ErrorReply('ERR CLIENT PAUSE mode must be WRITE or ALL');
+const CLIENT_UNBLOCK_REASON = new ErrorReply('ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR');
 
 const CLIENT_ADMIN = { group: 'connection', flags: ['admin', 'noscript', 'loading', 'stale'] } as const;
 

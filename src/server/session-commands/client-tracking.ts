@@ -2,29 +2,40 @@
  * CLIENT TRACKING and its companions: how a connection learns that what it has cached is outdated (server/tracking/).
  */
 import { after, integer, many, oneOf, optional, text, token } from '../../commands/framework/grammar.ts';
-import {
-  CACHING_NO_WITHOUT_OPTOUT,
-  CACHING_YES_WITHOUT_OPTIN,
-  CLIENT_CACHING_NOT_TRACKING,
-  SYNTAX_ERROR,
-  TRACKING_BCAST_OPT,
-  TRACKING_OPTIN_AND_OPTOUT,
-  TRACKING_PREFIX_WITHOUT_BCAST,
-  TRACKING_REDIRECT_TWICE,
-  TRACKING_REDIRECT_UNKNOWN,
-  TRACKING_SWITCHES_BCAST,
-  TRACKING_SWITCHES_OPT,
-  fail,
-  genericError,
-  trackingPrefixOverlaps,
-} from '../../resp/errors.ts';
-import { MapReply, OK, type Reply, SetReply } from '../../resp/reply.ts';
+import { cString, fail, genericError, SYNTAX_ERROR } from '../../resp/errors.ts';
+import { ErrorReply, MapReply, OK, type Reply, SetReply } from '../../resp/reply.ts';
 import { mustIntegerAt, mustOnOff, textAt, upperAt } from '../arguments.ts';
 import { TRACKED_PREFIX_BYTES_MAX, TRACKED_PREFIXES_MAX } from '../limits.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import type { Session } from '../session/session.ts';
 import type { ClientTracking, TrackingOptions } from '../tracking/client-tracking.ts';
 import type { Tracking } from '../tracking/tracking.ts';
+
+const CLIENT_CACHING_NOT_TRACKING = new ErrorReply(
+  'ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled',
+);
+const TRACKING_REDIRECT_TWICE = new ErrorReply('ERR A client can only redirect to a single other client');
+const TRACKING_REDIRECT_UNKNOWN = new ErrorReply('ERR The client ID you want redirect to does not exist');
+const TRACKING_PREFIX_WITHOUT_BCAST = new ErrorReply('ERR PREFIX option requires BCAST mode to be enabled');
+const TRACKING_BCAST_OPT = new ErrorReply('ERR OPTIN and OPTOUT are not compatible with BCAST');
+const TRACKING_OPTIN_AND_OPTOUT = new ErrorReply("ERR You can't specify both OPTIN mode and OPTOUT mode");
+const TRACKING_SWITCHES_BCAST = new ErrorReply(
+  "ERR You can't switch BCAST mode on/off before disabling tracking for this client, and then re-enabling it with a different mode.",
+);
+const TRACKING_SWITCHES_OPT = new ErrorReply(
+  "ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and then re-enabling it with a different mode.",
+);
+const CACHING_YES_WITHOUT_OPTIN = new ErrorReply(
+  'ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode.',
+);
+const CACHING_NO_WITHOUT_OPTOUT = new ErrorReply(
+  'ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode.',
+);
+const trackingPrefixOverlaps = (prefix: string, other: string, isProvided: boolean): ErrorReply =>
+  new ErrorReply(
+    `ERR Prefix '${cString(prefix)}' overlaps with ${isProvided ? 'another provided' : 'an existing'} prefix '${cString(other)}'. ` +
+      'Prefixes for a single client must not overlap.',
+  );
 
 const TOO_MANY_PREFIXES = genericError(
   `too many or too long prefixes (at most ${TRACKED_PREFIXES_MAX} for a connection, of ${TRACKED_PREFIX_BYTES_MAX} bytes)`,

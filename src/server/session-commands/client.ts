@@ -1,7 +1,7 @@
 /** CLIENT: the name, description and modes of the connection. */
 import { after, many, oneOf, text, token } from '../../commands/framework/grammar.ts';
-import { SYNTAX_ERROR, clientAttributeInvalid, clientAttributeUnknown, fail } from '../../resp/errors.ts';
-import { OK, VerbatimReply } from '../../resp/reply.ts';
+import { cString, fail, SYNTAX_ERROR } from '../../resp/errors.ts';
+import { ErrorReply, OK, VerbatimReply } from '../../resp/reply.ts';
 import { isKeyword, mustOnOff, textAt, upperAt } from '../arguments.ts';
 import { describeClient } from '../client-line.ts';
 import { CLIENT_TEXT_BYTES_MAX } from '../limits.ts';
@@ -12,6 +12,12 @@ import { otherClientsCommands } from './client-others.ts';
 import { trackingCommands } from './client-tracking.ts';
 import { mustClientName } from './connection.ts';
 import { helpCommand } from './help.ts';
+
+/** `attribute` is lib-name or lib-ver. */
+const clientAttributeInvalid = (attribute: string): ErrorReply =>
+  new ErrorReply(`ERR ${attribute} cannot contain spaces, newlines or special characters.`);
+const clientAttributeUnknown = (attribute: string): ErrorReply =>
+  new ErrorReply(`ERR Unrecognized option '${cString(attribute)}'`);
 
 const CLIENT = { group: 'connection', flags: ['noscript', 'loading', 'stale'] } as const;
 

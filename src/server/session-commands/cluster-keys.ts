@@ -14,24 +14,28 @@ import { ANSWER_BYTES_MAX } from '../../commands/framework/answer-size.ts';
 import { after, block, integer, oneOf, optional, pattern, text, token } from '../../commands/framework/grammar.ts';
 import { scan as scanCommand } from '../../commands/keys/scans.ts';
 import { answerTooLarge, fail, SYNTAX_ERROR, unknownSubcommandOrArity } from '../../resp/errors.ts';
-import {
-  CURSOR_OF_OTHER_SLOT,
-  INVALID_CLUSTER_CURSOR,
-  INVALID_SLOT,
-  INVALID_SLOT_OR_COUNT,
-  SLOT_FILTER_TWICE,
-  SLOT_LIMIT_RANGE,
-  SLOT_METRIC_UNKNOWN,
-  SLOT_OPTION_TWICE,
-  SLOT_OUT_OF_RANGE,
-  SLOTS_TOO_LARGE,
-  slotsBackwards,
-} from '../../resp/newer-errors.ts';
 import { ErrorReply, MapReply, type Reply } from '../../resp/reply.ts';
 import { mustIntegerAt, textAt, upperAt } from '../arguments.ts';
 import { partitionsFor } from '../own-slots.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import type { Session } from '../session/session.ts';
+
+const INVALID_SLOT = new ErrorReply('ERR Invalid slot');
+const INVALID_SLOT_OR_COUNT = new ErrorReply('ERR Invalid slot or number of keys');
+const SLOT_OUT_OF_RANGE = new ErrorReply('ERR Invalid or out of range slot');
+const SLOT_METRIC_UNKNOWN = new ErrorReply('ERR Unrecognized sort metric for ORDERBY.');
+const SLOT_LIMIT_RANGE = new ErrorReply('ERR Limit has to lie in between 1 and 16384 (maximum number of slots).');
+const SLOT_FILTER_TWICE = new ErrorReply('ERR Multiple filters of the same type are disallowed.');
+const SLOT_OPTION_TWICE = new ErrorReply('ERR SLOT option can only be specified once');
+const CURSOR_OF_OTHER_SLOT = new ErrorReply('ERR Cursor slot mismatch with SLOT argument');
+const INVALID_CLUSTER_CURSOR = new ErrorReply('ERR Invalid cursor');
+const SLOTS_TOO_LARGE = new ErrorReply(
+  'ERR these slots have too many keys to read within command-timeout; ask for fewer slots, or use CLUSTERSCAN',
+);
+
+function slotsBackwards(first: number, last: number): ErrorReply {
+  return new ErrorReply(`ERR Start slot number ${first} is greater than end slot number ${last}`);
+}
 
 const READS_KEYS = { group: 'cluster', flags: ['stale'], isAfterEarlier: true } as const;
 

@@ -3,8 +3,8 @@ import { createHash } from 'node:crypto';
 import { slotOfKey } from '../../base/slots.ts';
 import type { NodeDescription } from '../../cluster/status.ts';
 import { text } from '../../commands/framework/grammar.ts';
-import { CLUSTER_DISABLED, cString, fail, genericError } from '../../resp/errors.ts';
-import { MapReply, OK, VerbatimReply } from '../../resp/reply.ts';
+import { cString, fail, genericError } from '../../resp/errors.ts';
+import { ErrorReply, MapReply, OK, VerbatimReply } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { textAt } from '../arguments.ts';
 import { ClusterView, endpointOf, clusterHealth, isPresent } from '../cluster-view.ts';
@@ -15,6 +15,8 @@ import type { Session } from '../session/session.ts';
 import { clusterScan, slotKeyCommands } from './cluster-keys.ts';
 import { refusedClusterCommands } from './cluster-refused.ts';
 import { helpCommand } from './help.ts';
+
+const CLUSTER_DISABLED = new ErrorReply('ERR This instance has cluster support disabled');
 
 /** A node in CLUSTER SLOTS: its preferred endpoint, and its other addresses. */
 function slotsNode(session: Session, node: NodeDescription): Reply {

@@ -1,14 +1,16 @@
 /** COMMANDLOG, as in Valkey: the slow log, and the logs of large requests and of large replies. */
 import { integer, oneOf, token } from '../../commands/framework/grammar.ts';
-import { fail, SLOWLOG_COUNT } from '../../resp/errors.ts';
-import { COMMANDLOG_TYPE } from '../../resp/newer-errors.ts';
-import { OK } from '../../resp/reply.ts';
+import { fail } from '../../resp/errors.ts';
+import { ErrorReply, OK } from '../../resp/reply.ts';
 import { mustIntegerAt, upperAt } from '../arguments.ts';
 import type { CommandLog } from '../observe/command-log.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
 import type { Session } from '../session/session.ts';
 import { helpCommand } from './help.ts';
+import { SLOWLOG_COUNT } from './slowlog.ts';
+
+const COMMANDLOG_TYPE = new ErrorReply('ERR type should be one of the following: slow, large-request, large-reply');
 
 const COMMANDLOG = { group: 'server', since: '8.1.0' } as const;
 const ADMIN = { ...COMMANDLOG, flags: ['admin', 'loading', 'stale'] } as const;

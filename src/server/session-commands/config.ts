@@ -5,17 +5,9 @@ import { eventBitsOf } from '../../commands/framework/key-events.ts';
 import { type Changes, findSetting, SettingError, specOf, textOf } from '../../config/live.ts';
 import type { SettingName, SettingValues } from '../../config/settings.ts';
 import { hasPlainPort, hasTlsBetweenNodes } from '../../config/tls-settings.ts';
-import {
-  CONFIG_NO_FILE,
-  SYNTAX_ERROR,
-  configRewriteFailed,
-  configSetFailed,
-  configUnknown,
-  fail,
-  genericError,
-} from '../../resp/errors.ts';
+import { cString, fail, genericError, SYNTAX_ERROR } from '../../resp/errors.ts';
 import { matchesGlob } from '../../resp/glob.ts';
-import type { ErrorReply, Reply } from '../../resp/reply.ts';
+import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { MapReply, OK } from '../../resp/reply.ts';
 import { textAt } from '../arguments.ts';
 import type { ServerContext } from '../context.ts';
@@ -24,6 +16,13 @@ import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
 import type { Tls } from '../tls.ts';
 import { helpCommand } from './help.ts';
+
+const configUnknown = (name: string): ErrorReply =>
+  new ErrorReply(`ERR Unknown option or number of arguments for CONFIG SET - '${cString(name)}'`);
+export const configSetFailed = (name: string, reason: string): ErrorReply =>
+  new ErrorReply(`ERR CONFIG SET failed (possibly related to argument '${name}') - ${reason}`);
+const CONFIG_NO_FILE = new ErrorReply('ERR The server is running without a config file');
+const configRewriteFailed = (reason: string): ErrorReply => new ErrorReply(`ERR Rewriting config file: ${reason}`);
 
 const CONFIG = { group: 'server', since: '2.0.0', flags: ['admin', 'noscript', 'loading', 'stale'] } as const;
 

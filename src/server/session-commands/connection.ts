@@ -1,22 +1,10 @@
 /** Commands about the connection itself: handshake, authentication, database, closing. */
 import { after, block, integer, optional, text } from '../../commands/framework/grammar.ts';
-import {
-  AUTH_WITHOUT_PASSWORD,
-  CLIENT_NAME_INVALID,
-  HELLO_NOAUTH,
-  MAX_USER_CLIENTS_REACHED,
-  NO_PROTO,
-  PROTO_NOT_AN_INTEGER,
-  SYNTAX_ERROR,
-  WRONG_PASS,
-  fail,
-  helloSyntax,
-  wrongArity,
-} from '../../resp/errors.ts';
-import { MapReply, OK, PONG, Status } from '../../resp/reply.ts';
+import { cString, fail, SYNTAX_ERROR, wrongArity } from '../../resp/errors.ts';
+import { ErrorReply, MapReply, OK, PONG, Status } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { isKeyword, mustDatabase, mustIntegerAt, selectedDatabase, textAt } from '../arguments.ts';
-import { hasHeadroom, logIn, noteRefusedLogin } from '../access/logins.ts';
+import { hasHeadroom, logIn, MAX_USER_CLIENTS_REACHED, noteRefusedLogin } from '../access/logins.ts';
 import { DEFAULT_USER } from '../access/users.ts';
 import { REDIS_VERSION } from '../context.ts';
 import { CLIENT_TEXT_BYTES_MAX } from '../limits.ts';
@@ -25,6 +13,21 @@ import { type Role, roleFor } from '../sentinel/role.ts';
 import { busyRefusal } from '../busy-scripts.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import type { Session } from '../session/session.ts';
+
+const WRONG_PASS = new ErrorReply('WRONGPASS invalid username-password pair or user is disabled.');
+const AUTH_WITHOUT_PASSWORD = new ErrorReply(
+  'ERR AUTH <password> called without any password configured for the default user. ' +
+    'Are you sure your configuration is correct?',
+);
+const NO_PROTO = new ErrorReply('NOPROTO unsupported protocol version');
+const PROTO_NOT_AN_INTEGER = new ErrorReply('ERR Protocol version is not an integer or out of range');
+const HELLO_NOAUTH = new ErrorReply(
+  'NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> ' +
+    'option can be used to authenticate the client and select the RESP protocol version at the same time',
+);
+const helloSyntax = (option: string): ErrorReply =>
+  new ErrorReply(`ERR Syntax error in HELLO option '${cString(option)}'`);
+const CLIENT_NAME_INVALID = new ErrorReply('ERR Client names cannot contain spaces, newlines or special characters.');
 
 const ping = sessionCommand({
   name: 'PING',

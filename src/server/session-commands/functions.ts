@@ -1,8 +1,9 @@
 /** FUNCTION: the libraries of functions, which all nodes share. (FCALL is a data command.) */
 import { atOnce } from '../../base/in-steps.ts';
+import { BAD_DUMP, newerDump } from '../../commands/dumps/errors.ts';
 import { after, oneOf, optional, text, token } from '../../commands/framework/grammar.ts';
 import { Libraries } from '../../commands/framework/libraries.ts';
-import { BAD_DUMP, cString, fail, genericError, newerDump, unknownSubcommandOrArity } from '../../resp/errors.ts';
+import { cString, fail, genericError, unknownSubcommandOrArity } from '../../resp/errors.ts';
 import { ErrorReply, MapReply, OK, SetReply, Status } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { type Library, parseLibraryHead } from '../../scripting/library.ts';

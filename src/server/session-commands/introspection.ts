@@ -4,16 +4,9 @@ import { keyIndices, keyUse } from '../../commands/framework/key-indices.ts';
 import { NO_KEY } from '../../commands/framework/key-uses.ts';
 import { acceptsArguments } from '../../commands/framework/spec.ts';
 import { encodeReply } from '../../resp/encode.ts';
-import {
-  COMMAND_ARGUMENTS_INVALID,
-  COMMAND_ARITY_INVALID,
-  COMMAND_INVALID,
-  COMMAND_NO_KEYS,
-  SYNTAX_ERROR,
-  fail,
-} from '../../resp/errors.ts';
+import { SYNTAX_ERROR, fail } from '../../resp/errors.ts';
 import { matchesGlob } from '../../resp/glob.ts';
-import { EncodedReply, MapReply } from '../../resp/reply.ts';
+import { EncodedReply, ErrorReply, MapReply } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { textAt, upperAt } from '../arguments.ts';
 import { commandDocs, commandInfo, keyUseReply } from '../command-docs.ts';
@@ -23,6 +16,11 @@ import { forScriptsToo, sessionCommand } from '../session/session-command.ts';
 import type { Asker } from '../session/session-state.ts';
 import { unwrapped } from '../wrapped-command.ts';
 import { helpCommand } from './help.ts';
+
+const COMMAND_INVALID = new ErrorReply('ERR Invalid command specified');
+const COMMAND_ARITY_INVALID = new ErrorReply('ERR Invalid number of arguments specified for command');
+const COMMAND_ARGUMENTS_INVALID = new ErrorReply('ERR Invalid arguments specified for command');
+const COMMAND_NO_KEYS = new ErrorReply('ERR The command has no key arguments');
 
 const COMMAND = { group: 'server', since: '2.8.13', flags: ['loading', 'stale'], categories: ['connection'] } as const;
 

@@ -7,22 +7,22 @@ import { mustExist } from '../../base/assert.ts';
 import { after, optional, text, token } from '../../commands/framework/grammar.ts';
 import { InvalidValue } from '../../config/kinds.ts';
 import { SETTINGS } from '../../config/settings.ts';
-import {
-  BAD_BACKUP_ID,
-  BAD_BACKUP_RATE,
-  fail,
-  NO_BACKUP_TARGETS,
-  noPermission,
-  SYNTAX_ERROR,
-  unknownBackupTarget,
-} from '../../resp/errors.ts';
-import { MapReply, type Reply } from '../../resp/reply.ts';
+import { fail, noPermission, SYNTAX_ERROR } from '../../resp/errors.ts';
+import { ErrorReply, MapReply, type Reply } from '../../resp/reply.ts';
 import { textAt, upperAt } from '../arguments.ts';
 import type { JobReport } from '../backups/jobs.ts';
 import type { BackupTask } from '../backups/runner.ts';
 import type { ServerComponents } from '../server-components.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import type { Session } from '../session/session.ts';
+
+const NO_BACKUP_TARGETS = new ErrorReply(
+  'ERR this node has no backup targets: start it with the setting backup-place NAME DIRECTORY, or NAME s3://BUCKET/PREFIX',
+);
+const unknownBackupTarget = (names: readonly string[]): ErrorReply =>
+  new ErrorReply(`ERR no such backup target; the setting backup-place of this node names: ${names.join(', ')}`);
+const BAD_BACKUP_ID = new ErrorReply('ERR this is not the id of a backup, as KAHUNA.BACKUP LIST shows it');
+const BAD_BACKUP_RATE = new ErrorReply('ERR RATE must be a size of at most 1024gb, such as 32mb; 0 = no limit');
 
 export const BACKUP = {
   group: 'kahuna',

@@ -1,22 +1,19 @@
 /** KAHUNA.HOLD: keeps a timestamp readable for as long as the client renews a lease. */
 import { timestampFromMs } from '../../base/hlc.ts';
 import { after, integer, text } from '../../commands/framework/grammar.ts';
-import {
-  BAD_HOLD_ID,
-  BAD_TIMESTAMP,
-  badHolder,
-  badLease,
-  fail,
-  futureTimestamp,
-  SYNTAX_ERROR,
-} from '../../resp/errors.ts';
-import { MapReply, type Reply } from '../../resp/reply.ts';
+import { BAD_TIMESTAMP, fail, futureTimestamp, SYNTAX_ERROR } from '../../resp/errors.ts';
+import { ErrorReply, MapReply, type Reply } from '../../resp/reply.ts';
 import { parseInt64 } from '../../values/integer.ts';
 import { textAt, upperAt } from '../arguments.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
 import type { Session } from '../session/session.ts';
 import { helpCommand } from './help.ts';
+
+const badHolder = (bytesMax: number): ErrorReply => new ErrorReply(`ERR a holder must have 1 to ${bytesMax} bytes`);
+const badLease = (leastMs: number, mostMs: number): ErrorReply =>
+  new ErrorReply(`ERR a lease must be ${leastMs} to ${mostMs} milliseconds`);
+const BAD_HOLD_ID = new ErrorReply('ERR the id of a hold is an integer, as KAHUNA.HOLD ACQUIRE returns it');
 
 const HOLDER_BYTES_MAX = 128;
 const LEASE_MIN_MS = 1_000;

@@ -2,8 +2,7 @@
 import { mustExist } from '../../base/assert.ts';
 import { after, block, integer, many, optional, text } from '../../commands/framework/grammar.ts';
 import { commitSpec, guardSpec, outcomeSpec } from '../../commands/once/once.ts';
-import { onceTtlTooShort } from '../../resp/errors.ts';
-import type { Reply } from '../../resp/reply.ts';
+import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { callOf } from '../access/session-access.ts';
 import { ANY_SCRIPT } from '../command-entry.ts';
 import { isInteractiveCommit, readOnce, recordCall } from '../once.ts';
@@ -15,6 +14,11 @@ import { ANSWERED_LATER } from '../session/session-reply.ts';
 import type { Session } from '../session/session.ts';
 import type { Request } from '../wrapped-command.ts';
 import { forget } from './kahuna-forget.ts';
+
+const onceTtlTooShort = (timeoutMs: number): ErrorReply =>
+  new ErrorReply(
+    `ERR KAHUNA.ONCE needs a PX above the transaction's timeout of ${timeoutMs} milliseconds; it was rolled back`,
+  );
 
 const once = sessionCommand({
   name: 'KAHUNA.ONCE',

@@ -2,19 +2,8 @@
 import { timestampFromMs } from '../../base/hlc.ts';
 import type { OpenTransaction } from '../../cluster/api.ts';
 import { after, integer, oneOf, optional, token } from '../../commands/framework/grammar.ts';
-import {
-  ASOF_NEEDS_READONLY,
-  BAD_TIMESTAMP,
-  badTransactionTimeout,
-  fail,
-  futureTimestamp,
-  AS_OF_BUSY,
-  NO_TRANSACTION,
-  SYNTAX_ERROR,
-  TRANSACTION_OPEN,
-  TRANSACTION_UNWATCHED,
-} from '../../resp/errors.ts';
-import { MapReply, OK, type Reply } from '../../resp/reply.ts';
+import { BAD_TIMESTAMP, fail, futureTimestamp, AS_OF_BUSY, SYNTAX_ERROR } from '../../resp/errors.ts';
+import { ErrorReply, MapReply, OK, type Reply } from '../../resp/reply.ts';
 import { parseInt64 } from '../../values/integer.ts';
 import { upperAt } from '../arguments.ts';
 import { TRANSACTION_TIMEOUT_DEFAULT_MS, TRANSACTION_TIMEOUT_MAX_MS } from '../limits.ts';
@@ -22,6 +11,17 @@ import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
 import type { Session } from '../session/session.ts';
 import { helpCommand } from './help.ts';
+
+const NO_TRANSACTION = new ErrorReply('NOTX No transaction on this connection');
+const TRANSACTION_OPEN = new ErrorReply(
+  'ERR A transaction is open on this connection; KAHUNA.TX COMMIT or ROLLBACK ends it',
+);
+const ASOF_NEEDS_READONLY = new ErrorReply(
+  'ERR KAHUNA.TX BEGIN with ASOF must be READONLY: the past cannot be changed',
+);
+const TRANSACTION_UNWATCHED = new ErrorReply('ERR KAHUNA.TX BEGIN with watched keys; UNWATCH them first');
+const badTransactionTimeout = (mostMs: number): ErrorReply =>
+  new ErrorReply(`ERR TIMEOUT must be 1 to ${mostMs} milliseconds`);
 
 const TX = { group: 'kahuna', since: '0.1.0', flags: ['noscript', 'no_multi'] } as const;
 

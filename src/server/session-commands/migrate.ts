@@ -2,8 +2,8 @@
 import { after, block, integer, key, many, oneOf, optional, text, token } from '../../commands/framework/grammar.ts';
 import { TAKES } from '../../commands/framework/key-uses.ts';
 import { fail } from '../../resp/errors.ts';
-import { MIGRATE_IN_TRANSACTION } from '../../resp/migrate-errors.ts';
 import { sessionCommand } from '../session/session-command.ts';
+import { MIGRATE_IN_TRANSACTION } from '../transfer/errors.ts';
 import { KEY_AT, keyIndicesOf, readMigrate, secretIndicesOf } from '../transfer/request.ts';
 import { Transfer } from '../transfer/transfer.ts';
 

@@ -2,15 +2,18 @@
 import { mostTelling } from '../../cluster/requests/group-calls.ts';
 import { many, oneOf, optional, text, token } from '../../commands/framework/grammar.ts';
 import type { ScriptKind } from '../../commands/framework/view.ts';
-import { SCRIPT_DEBUG, SCRIPT_FLUSH_OPTION, fail, genericError } from '../../resp/errors.ts';
-import { NO_SCRIPT_TO_SHOW } from '../../resp/newer-errors.ts';
-import { OK } from '../../resp/reply.ts';
+import { SCRIPT_DEBUG, fail, genericError } from '../../resp/errors.ts';
+import { ErrorReply, OK } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { textAt, upperAt } from '../arguments.ts';
 import type { ServerContext } from '../context.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
 import { helpCommand } from './help.ts';
+
+const SCRIPT_FLUSH_OPTION = new ErrorReply('ERR SCRIPT FLUSH only support SYNC|ASYNC option');
+
+const NO_SCRIPT_TO_SHOW = new ErrorReply('NOSCRIPT No matching script.');
 
 const SCRIPT = { group: 'scripting', since: '2.6.0' } as const;
 

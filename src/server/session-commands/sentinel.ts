@@ -1,15 +1,7 @@
 /** SENTINEL: the subcommands with which clients find the master and the replicas (../sentinel/). */
 import { text } from '../../commands/framework/grammar.ts';
-import {
-  NO_SUCH_MASTER,
-  NOT_A_SENTINEL,
-  SENTINEL_CUT_OFF,
-  SENTINEL_NO_MASTER,
-  SENTINEL_OFF,
-  fail,
-  tooFewSentinels,
-} from '../../resp/errors.ts';
-import { NULL_ARRAY, type Reply, Status } from '../../resp/reply.ts';
+import { fail } from '../../resp/errors.ts';
+import { ErrorReply, NULL_ARRAY, type Reply, Status } from '../../resp/reply.ts';
 import { textAt } from '../arguments.ts';
 import { SENTINEL_ELECTION_WAIT_MS } from '../limits.ts';
 import { mainEndpoint } from '../sentinel/endpoints.ts';
@@ -21,6 +13,19 @@ import { type SessionCommand, sessionCommand } from '../session/session-command.
 import { sessionContainer } from '../session/session-container.ts';
 import type { Session } from '../session/session.ts';
 import { helpCommand } from './help.ts';
+
+const NO_SUCH_MASTER = new ErrorReply('ERR No such master with that name');
+const SENTINEL_OFF = new ErrorReply('ERR this node does not answer as a sentinel: sentinel-master-name is empty');
+const SENTINEL_NO_MASTER = new ErrorReply('IDONTKNOW this node knows no master; ask another sentinel');
+const NOT_A_SENTINEL = new ErrorReply('ERR this node is an ordinary server for this client; connect without Sentinel');
+const SENTINEL_CUT_OFF = new ErrorReply('NOQUORUM this node reaches no majority; ask another sentinel');
+
+function tooFewSentinels(usable: number): ErrorReply {
+  return new ErrorReply(
+    `NOQUORUM ${usable} usable Sentinels. Not enough available Sentinels to reach the specified quorum for this ` +
+      'master. Not enough available Sentinels to reach the majority and authorize a failover',
+  );
+}
 
 const SENTINEL = {
   group: 'sentinel',

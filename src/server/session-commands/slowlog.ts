@@ -1,11 +1,13 @@
 /** SLOWLOG: commands that took long. */
 import { integer, optional } from '../../commands/framework/grammar.ts';
-import { SLOWLOG_COUNT, fail, unknownSubcommandOrArity } from '../../resp/errors.ts';
-import { OK } from '../../resp/reply.ts';
+import { fail, unknownSubcommandOrArity } from '../../resp/errors.ts';
+import { ErrorReply, OK } from '../../resp/reply.ts';
 import { mustIntegerAt } from '../arguments.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
 import { helpCommand } from './help.ts';
+
+export const SLOWLOG_COUNT = new ErrorReply('ERR count should be greater than or equal to -1');
 
 const SLOWLOG_DEFAULT_COUNT = 10;
 

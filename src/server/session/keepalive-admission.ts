@@ -1,14 +1,8 @@
 /** Checks ACQUIRE … KEEPALIVE, and the other requests about the leases that a connection keeps alive. */
 import { mustExist } from '../../base/assert.ts';
+import { KEEPALIVE_NOT_ALONE } from '../../commands/locks/errors.ts';
 import { asksKeepAlive, extendRequest, type LeaseRequest, readLeaseRequest } from '../../commands/locks/keepalive.ts';
-import {
-  badKeptTtl,
-  KEEPALIVE_NOT_ALONE,
-  keptNameTooLong,
-  OTHER_KEPT_TTL,
-  tooManyKeptLeases,
-} from '../../resp/lock-errors.ts';
-import { type ErrorReply, ReplyError } from '../../resp/reply.ts';
+import { ErrorReply, ReplyError } from '../../resp/reply.ts';
 import { refusalOf as accessRefusal } from '../access/session-access.ts';
 import type { CommandTable } from '../command-table.ts';
 import {
@@ -20,6 +14,20 @@ import {
 } from '../limits.ts';
 import type { Request } from '../wrapped-command.ts';
 import type { Session } from './session.ts';
+
+const OTHER_KEPT_TTL = new ErrorReply('ERR This connection keeps the lease alive with another PX');
+
+function badKeptTtl(minMs: number, maxMs: number): ErrorReply {
+  return new ErrorReply(`ERR With KEEPALIVE, PX must be from ${minMs} to ${maxMs}`);
+}
+
+function keptNameTooLong(bytesMax: number): ErrorReply {
+  return new ErrorReply(`ERR With KEEPALIVE, a resource and an owner may each have at most ${bytesMax} bytes`);
+}
+
+function tooManyKeptLeases(holder: 'connection' | 'node', countMax: number): ErrorReply {
+  return new ErrorReply(`ERR A ${holder} may keep at most ${countMax} leases alive; nothing was applied`);
+}
 
 /**
  * The error if the session may not send this request about leases; otherwise null. `isAlone`: it is no part of MULTI,

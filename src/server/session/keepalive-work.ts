@@ -3,8 +3,7 @@ import { assert, mustExist } from '../../base/assert.ts';
 import { decodedReply } from '../../cluster/requests/decoded-reply.ts';
 import { type Call, WriteMark } from '../../cluster/work.ts';
 import { extendRequest, type LeaseName, plainAcquire, readLeaseRequest } from '../../commands/locks/keepalive.ts';
-import { GRANT_UNCONFIRMED } from '../../resp/lock-errors.ts';
-import type { Reply } from '../../resp/reply.ts';
+import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { callOf, refusalOf as accessRefusal } from '../access/session-access.ts';
 import type { CommandTable } from '../command-table.ts';
 import { KEPT_PROBE_IDLE_MS } from '../limits.ts';
@@ -14,6 +13,10 @@ import { KeptLeases } from './kept-leases.ts';
 import { ClusterSlot } from './pending.ts';
 import type { Session } from './session.ts';
 import { STALL } from './stall.ts';
+
+const GRANT_UNCONFIRMED = new ErrorReply(
+  'UNCERTAIN the lease was granted, but could not be renewed in time and is not kept alive; repeat the command',
+);
 
 /** The session's later commands wait for its reply, so that a RELEASE behind it finds the lease. */
 export class KeepAliveWork extends ClusterSlot {

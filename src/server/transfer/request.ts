@@ -1,8 +1,8 @@
 /** The arguments of MIGRATE: host, port, key, database, timeout, and then options. */
 import { fail, SYNTAX_ERROR } from '../../resp/errors.ts';
-import { KEY_BESIDE_KEYS } from '../../resp/migrate-errors.ts';
 import { asBuffer } from '../../values/string.ts';
 import { isKeyword, mustIntegerAt, textAt } from '../arguments.ts';
+import { KEY_BESIDE_KEYS } from './errors.ts';
 
 export interface MigrateRequest {
   readonly host: string;

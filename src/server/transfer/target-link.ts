@@ -4,8 +4,8 @@
  */
 import type { Connection, ListenOptions, Network, TimerHandle, Timers } from '../../base/platform.ts';
 import { fail } from '../../resp/errors.ts';
-import { TARGET_NOT_READABLE, TARGET_NOT_WRITABLE, TARGET_UNREACHABLE } from '../../resp/migrate-errors.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
+import { TARGET_NOT_READABLE, TARGET_NOT_WRITABLE, TARGET_UNREACHABLE } from './errors.ts';
 
 export interface LinkOptions extends ListenOptions {
   readonly timeoutMs: number;

@@ -10,9 +10,9 @@ import type { Call } from '../../cluster/work.ts';
 import { dataCommandsByName } from '../../commands/index.ts';
 import { hasTlsBetweenNodes } from '../../config/tls-settings.ts';
 import { fail } from '../../resp/errors.ts';
-import { changedInTransit, targetRefused } from '../../resp/migrate-errors.ts';
 import { ErrorReply, OK, type Reply, ReplyError, Status } from '../../resp/reply.ts';
 import type { Session } from '../session/session.ts';
+import { changedInTransit, targetRefused } from './errors.ts';
 import type { MigrateRequest } from './request.ts';
 import { TargetLink } from './target-link.ts';
 

@@ -1,6 +1,6 @@
 /** The errors of MIGRATE. Those that Redis also has are in its words. */
-import { genericError } from './errors.ts';
-import { ErrorReply } from './reply.ts';
+import { genericError } from '../../resp/errors.ts';
+import { ErrorReply } from '../../resp/reply.ts';
 
 export const KEY_BESIDE_KEYS = genericError(
   'When using MIGRATE KEYS option, the key argument must be set to the empty string',

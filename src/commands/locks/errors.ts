@@ -1,5 +1,13 @@
-/** The errors of fences, shared locks and semaphores. */
-import { ErrorReply } from './reply.ts';
+/** The errors of locks, semaphores and fences. */
+import { ErrorReply } from '../../resp/reply.ts';
+
+export const FENCED = new ErrorReply('FENCED A newer fencing token was granted; nothing was applied');
+export const NOT_HOLDER = new ErrorReply('FENCED The ephemeral lock is not held with this token; nothing was applied');
+export const EMPTY_RESOURCE = new ErrorReply('ERR The resource must not be empty');
+export const EMPTY_OWNER = new ErrorReply('ERR The owner must not be empty');
+export const BAD_WAIT = new ErrorReply('ERR WAIT is not an integer or out of range');
+export const BAD_TOKEN = new ErrorReply('ERR The token is not an integer or out of range');
+export const BAD_RESOURCE_COUNT = new ErrorReply('ERR The number of resources is not an integer or out of range');
 
 export const UNKNOWN_TOKEN = new ErrorReply('FENCED This token is not known for the resource; nothing was applied');
 export const NOT_OWNER = new ErrorReply('FENCED This owner does not hold the lock; nothing was applied');
@@ -27,19 +35,3 @@ export function tooManyHolders(holdersMax: number): ErrorReply {
 export const KEEPALIVE_NOT_ALONE = new ErrorReply(
   'ERR KEEPALIVE is not allowed in a transaction, a script or KAHUNA.ONCE',
 );
-export const OTHER_KEPT_TTL = new ErrorReply('ERR This connection keeps the lease alive with another PX');
-export const GRANT_UNCONFIRMED = new ErrorReply(
-  'UNCERTAIN the lease was granted, but could not be renewed in time and is not kept alive; repeat the command',
-);
-
-export function badKeptTtl(minMs: number, maxMs: number): ErrorReply {
-  return new ErrorReply(`ERR With KEEPALIVE, PX must be from ${minMs} to ${maxMs}`);
-}
-
-export function keptNameTooLong(bytesMax: number): ErrorReply {
-  return new ErrorReply(`ERR With KEEPALIVE, a resource and an owner may each have at most ${bytesMax} bytes`);
-}
-
-export function tooManyKeptLeases(holder: 'connection' | 'node', countMax: number): ErrorReply {
-  return new ErrorReply(`ERR A ${holder} may keep at most ${countMax} leases alive; nothing was applied`);
-}

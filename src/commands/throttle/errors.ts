@@ -1,5 +1,5 @@
 /** The errors of KAHUNA.THROTTLE and CL.THROTTLE. */
-import { ErrorReply } from './reply.ts';
+import { ErrorReply } from '../../resp/reply.ts';
 
 export const NOT_A_RATE_LIMIT = new ErrorReply('ERR The key holds a string that is not the state of a rate limit');
 export const badThrottleArgument = (name: string, least: number, most: number): ErrorReply =>
