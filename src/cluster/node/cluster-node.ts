@@ -53,6 +53,10 @@ export class ClusterNode implements Cluster {
   readonly rebalancing: Cluster['rebalancing'];
   readonly #topology: LiveTopology;
   readonly #components: NodeComponents;
+  /** Every request uses these, and V8 may store an object as large as `#components` as a hash table. */
+  readonly #requests: NodeComponents['requests'];
+  readonly #router: NodeComponents['router'];
+  readonly #version: NodeComponents['version'];
 
   constructor(options: ClusterNodeOptions, components: NodeComponents) {
     this.clusterId = options.topology.clusterId;
@@ -82,6 +86,9 @@ export class ClusterNode implements Cluster {
     this.rebalancing = components.rebalancing.operations;
     this.#topology = options.topology;
     this.#components = components;
+    this.#requests = components.requests;
+    this.#router = components.router;
+    this.#version = components.version;
   }
 
   get self(): NodeDescription {
@@ -89,15 +96,15 @@ export class ClusterNode implements Cluster {
   }
 
   get version(): number {
-    return this.#components.version.current;
+    return this.#version.current;
   }
 
   get isVersionRising(): boolean {
-    return this.#components.version.isRising;
+    return this.#version.isRising;
   }
 
   hasFeature(feature: Feature): boolean {
-    return this.#components.version.has(feature);
+    return this.#version.has(feature);
   }
 
   get isReady(): boolean {
@@ -143,7 +150,7 @@ export class ClusterNode implements Cluster {
       isSelf,
       state: isDraining ? 'draining' : node.state,
       zone: node.zone,
-      newestVersion: this.#components.version.newestAt(node.id),
+      newestVersion: this.#version.newestAt(node.id),
       isConnected: isSelf || this.#components.transport.isUp(node.id),
     };
   }
@@ -179,11 +186,11 @@ export class ClusterNode implements Cluster {
   }
 
   submit(work: Work): void {
-    this.#components.requests.submit(work);
+    this.#requests.submit(work);
   }
 
   answerAtOnce(read: QuickRead): Reply | undefined {
-    return this.#components.router.answerAtOnce(read);
+    return this.#router.answerAtOnce(read);
   }
 
   beginTransaction(options: TransactionOptions, mark: WriteMark): OpenTransaction {
@@ -191,19 +198,19 @@ export class ClusterNode implements Cluster {
   }
 
   cancel(work: Work): void {
-    this.#components.requests.cancel(work);
+    this.#requests.cancel(work);
   }
 
   delayRetries(delayMs: number): void {
-    this.#components.router.delayRetries(delayMs);
+    this.#router.delayRetries(delayMs);
   }
 
   pauseExpiry(isPaused: boolean): void {
-    this.#components.isExpiryPaused = isPaused;
+    this.#components.expiry.isPaused = isPaused;
   }
 
   unblock(work: Work, how: Unblocking): Promise<boolean> {
-    return this.#components.requests.unblock(work, how);
+    return this.#requests.unblock(work, how);
   }
 
   async keptTimestamp(keepMs: number, deadlineMs: number): Promise<Timestamp> {

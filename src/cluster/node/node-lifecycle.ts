@@ -1,5 +1,5 @@
 /** The order in which the components of a node start, do their periodic work, and close. */
-import { NodeComponents } from './node-components.ts';
+import { createNodeComponents, type NodeComponents } from './node-components.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 
 /** Longest time between two runs of the node's periodic work (preferred leaders, quarantine, first start), in ms. */
@@ -11,7 +11,7 @@ export class NodeLifecycle {
 
   constructor(options: ClusterNodeOptions) {
     this.#options = options;
-    this.components = new NodeComponents(options, () => this.#runDue());
+    this.components = createNodeComponents(options, () => this.#runDue());
     options.space.pendingBytes = () => this.components.engine.unappliedBytes;
   }
 

@@ -1,0 +1,95 @@
+/** Creates the components that all others use: the engine that drives the replicas, and the links to other nodes. */
+import { METADATA_GROUP } from '../../base/ids.ts';
+import { Engine } from '../../partition/replica/engine.ts';
+import { StorageClass } from '../../partition/replica/storage-class.ts';
+import { type Peer, Transport, type TransportEvents } from '../../transport/transport.ts';
+import { ClusterVersion } from '../members/cluster-version.ts';
+import type { Members } from '../members/members.ts';
+import { WorkProgress } from '../members/work-progress.ts';
+import { Messenger } from '../messenger.ts';
+import { RouteTable } from '../requests/route-table.ts';
+import type { Topology } from '../topology.ts';
+import type { ClusterNodeOptions } from './node-options.ts';
+
+export interface CoreComponents {
+  readonly engine: Engine;
+  readonly routes: RouteTable;
+  readonly version: ClusterVersion;
+  readonly transport: Transport;
+  readonly messenger: Messenger;
+  readonly progress: WorkProgress;
+}
+
+interface CoreCallbacks extends Pick<Required<TransportEvents>, 'snapshotConnection' | 'joinConnection' | 'removed'> {
+  readonly beforeTick: () => void;
+  readonly changeMembers: Members['change'];
+}
+
+export function createCoreComponents(options: ClusterNodeOptions, callbacks: CoreCallbacks): CoreComponents {
+  const { platform, data, log, topology, dataDirectory, settings } = options;
+  const { clock } = platform;
+  const { values } = settings;
+  const durable = new StorageClass({
+    ...options,
+    files: platform.disk,
+    history: settings,
+    awaitsSettings: true,
+    checkpointIntervalMs: values['checkpoint-interval'],
+    wakeAt: (atMs) => engine.wakeAt(atMs),
+  });
+  const engine: Engine = new Engine({
+    platform,
+    durable,
+    tickMs: values['heartbeat-interval'],
+    events: {
+      flushMessages: () => transport.flush(),
+      progressed: (group) => progress.noteProgress(group),
+      beforeTick: () => {
+        callbacks.beforeTick();
+        if (engine.ticking.size > 0 || !options.logBudget.isUnused) options.logBudget.recount(replicas.values());
+      },
+    },
+  });
+  const routes = new RouteTable(topology);
+  const { replicas } = engine;
+  const version = new ClusterVersion(options.version, {
+    platform,
+    log,
+    dataDirectory,
+    data,
+    topology,
+    transport: () => transport,
+    mayDecide: () => replicas.get(METADATA_GROUP)?.isServing === true && routes.mayStoreList,
+    changeMembers: callbacks.changeMembers,
+  });
+  const transport: Transport = new Transport({
+    platform,
+    version,
+    identity: options.identity,
+    secret: values['cluster-secret'],
+    listen: options.listen,
+    peers: peersOf(topology),
+    isOpen: options.mayGrow,
+    isRemoved: (id) => topology.isRemoved(id),
+    log,
+    events: {
+      message: (from, kind, payload, isOwned) => messenger.received(from, kind, payload, isOwned),
+      progressed: (node) => progress.linkProgressed(node),
+      linkUp: (from) => {
+        messenger.linkUp(from);
+        version.disconnectIfOutdated(from);
+      },
+      linkDown: (from) => messenger.linkDown(from),
+      snapshotConnection: (from, channel) => callbacks.snapshotConnection(from, channel),
+      removed: () => callbacks.removed(),
+      joinConnection: (channel) => callbacks.joinConnection(channel),
+    },
+  });
+  const messenger = new Messenger(platform, transport);
+  const progress = new WorkProgress({ clock, topology, transport, messenger, engine, routes });
+  return { engine, routes, version, transport, messenger, progress };
+}
+
+export function peersOf({ nodes }: Topology): readonly Peer[] {
+  return nodes.map(({ id, name, host, port }) => ({ node: id, name, host, port }));
+}

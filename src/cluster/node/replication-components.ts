@@ -1,0 +1,102 @@
+/** Creates the components that bootstrap, quiesce, check and repair the replicas of a node. */
+import { ClockCheck } from '../members/clock-check.ts';
+import type { DiskReports } from '../members/disk-reports.ts';
+import { Bootstrap } from '../members/bootstrap.ts';
+import { Quarantine } from '../members/quarantine.ts';
+import { Quiescer } from '../members/quiescer.ts';
+import { TimeLag } from '../members/time-lag.ts';
+import { Scrub } from '../scrub/scrub.ts';
+import { DiskRelief } from '../rebalancing/disk-relief.ts';
+import { SnapshotInstaller } from '../snapshots/snapshot-installer.ts';
+import { SnapshotSender } from '../snapshots/snapshot-sender.ts';
+import type { ClusterNodeOptions } from './node-options.ts';
+import { isFrozen } from './local-placements.ts';
+import { electionTicksOf, idleHeartbeatTicksOf } from './raft-ticks.ts';
+import type { CoreComponents } from './core-components.ts';
+
+export interface ReplicationComponents {
+  readonly snapshotSender: SnapshotSender;
+  readonly snapshotInstaller: SnapshotInstaller;
+  readonly diskRelief: DiskRelief;
+  readonly quarantine: Quarantine;
+  readonly scrub: Scrub;
+  readonly clockCheck: ClockCheck;
+  readonly timeLag: TimeLag;
+  readonly bootstrap: Bootstrap;
+  readonly quiescer: Quiescer;
+}
+
+interface ReplicationInputs extends CoreComponents {
+  readonly disks: DiskReports;
+  readonly clusterCreated: () => void;
+}
+
+export function createReplicationComponents(
+  options: ClusterNodeOptions,
+  inputs: ReplicationInputs,
+): ReplicationComponents {
+  const { platform, log, topology, dataDirectory, settings } = options;
+  const { clock } = platform;
+  const { node } = options.identity;
+  const { engine, version, transport, messenger, disks, clusterCreated } = inputs;
+  const { durable } = engine;
+  const snapshotSender = new SnapshotSender({
+    pace: options.pace,
+    platform,
+    engine,
+    dataDirectory,
+    log,
+    transport: () => transport,
+    bytesPerSecond: () => settings.values['snapshot-rate'],
+  });
+  const snapshotInstaller = new SnapshotInstaller({
+    platform,
+    engine,
+    dataDirectory,
+    log,
+    firstSpan: (group) => topology.firstSpan(group),
+    isFrozen: (replica) => isFrozen(replica, topology.list),
+  });
+  const diskRelief = new DiskRelief({ disks, replicas: durable.replicas, snapshots: snapshotSender });
+  const quarantine = new Quarantine({
+    clock,
+    disk: platform.disk,
+    process: platform.process,
+    log,
+    dataDirectory,
+    messenger,
+    engine,
+    isReceiving: (group) => snapshotInstaller.isReceiving(group),
+    sendCopy: (replica, to) => snapshotSender.sendCopy(replica, to),
+  });
+  const scrub = new Scrub({
+    pace: options.pace,
+    node,
+    platform,
+    log,
+    settings,
+    messenger,
+    replicas: () => durable.replicas,
+  });
+  const clockCheck = new ClockCheck(log, durable.replicas);
+  const timeLag = new TimeLag({ disk: platform.disk, log, dataDirectory, topology, replicas: durable.replicas });
+  const bootstrap = new Bootstrap({
+    node,
+    clock,
+    log,
+    topology,
+    messenger,
+    replicas: durable.replicas,
+    clusterCreated,
+  });
+  const electionTicks = electionTicksOf(settings.values);
+  const quiescer = new Quiescer({
+    platform,
+    engine,
+    messenger,
+    version,
+    electionTicks,
+    idleHeartbeatTicks: idleHeartbeatTicksOf(electionTicks),
+  });
+  return { snapshotSender, snapshotInstaller, diskRelief, quarantine, scrub, clockCheck, timeLag, bootstrap, quiescer };
+}

@@ -1,0 +1,110 @@
+/** Creates the components with which nodes tell each other their state, and those that move leaders because of it. */
+import { DataBound } from '../eviction/data-bound.ts';
+import { ClientQueries } from '../members/client-queries.ts';
+import { Colocation } from '../members/colocation.ts';
+import { NodeDiscovery } from '../members/discovery.ts';
+import { LongStepWarnings } from '../members/long-steps.ts';
+import { SlowScriptReports } from '../members/slow-scripts.ts';
+import { DiskReports } from '../members/disk-reports.ts';
+import { Leaderships } from '../members/leaderships.ts';
+import { NodeHealth } from '../members/node-health.ts';
+import { Peers } from '../members/peers.ts';
+import type { SharedSettings } from '../metadata/shared-settings.ts';
+import { ReportQueries } from '../members/report-queries.ts';
+import type { DistributedTransactions } from '../requests/distributed-transactions.ts';
+import type { ClusterNodeOptions } from './node-options.ts';
+import type { CoreComponents } from './core-components.ts';
+
+export interface StatusComponents {
+  readonly disks: DiskReports;
+  readonly health: NodeHealth;
+  readonly dataBound: DataBound;
+  readonly colocation: Colocation;
+  readonly discovery: NodeDiscovery;
+  readonly leaderships: Leaderships;
+  readonly peers: Peers;
+  readonly longSteps: LongStepWarnings;
+  readonly slowScripts: SlowScriptReports;
+  readonly reports: ReportQueries;
+  readonly peerClients: ClientQueries;
+}
+
+interface StatusInputs extends CoreComponents {
+  readonly sharedSettings: SharedSettings;
+  readonly takeContended: DistributedTransactions['stats']['takeContended'];
+}
+
+export function createStatusComponents(options: ClusterNodeOptions, inputs: StatusInputs): StatusComponents {
+  const { platform, log, topology, settings } = options;
+  const { clock } = platform;
+  const { node, bootEpoch } = options.identity;
+  const { values } = settings;
+  const { engine, routes, version, transport, messenger, sharedSettings, takeContended } = inputs;
+  const { replicas, durable } = engine;
+  const disks = new DiskReports(options.space, messenger);
+  const health = new NodeHealth({
+    node,
+    clock,
+    log,
+    messenger,
+    syncs: engine.syncs,
+    tickMs: values['heartbeat-interval'],
+    electionTimeoutMs: values['election-timeout'],
+    probeDisk: () => {
+      // A probe takes space in the log.
+      if (options.space.level === 'ok') engine.probeDisk();
+    },
+    changed: (state) => {
+      engine.isReluctant = state !== 'ok';
+      leaderships.moveAwayIfUnfit();
+      discovery.onChange();
+    },
+  });
+  const dataBound = new DataBound({
+    node,
+    platform,
+    settings,
+    topology,
+    messenger,
+    isAllowed: () => version.has('eviction'),
+    isVersionRising: () => version.isRising,
+    sharedSettings,
+  });
+  const colocation = new Colocation({
+    node,
+    clock,
+    settings,
+    topology,
+    version,
+    messenger,
+    replicas: durable.replicas,
+    takeContended,
+    leaderOf: (group) => routes.route(group).leader,
+  });
+  const discovery = new NodeDiscovery(messenger, node, (other) => transport.silenceMs(other));
+  const preferences = { topology, colocation, discovery };
+  const leaderships = new Leaderships({ node, platform, log, messenger, replicas, disks, health, ...preferences });
+  const peers = new Peers({ messenger, node, bootEpoch });
+  const longSteps = new LongStepWarnings({
+    messenger,
+    engine,
+    topology,
+    electionTimeoutMs: values['election-timeout'],
+  });
+  const slowScripts = new SlowScriptReports(messenger);
+  const reports = new ReportQueries(messenger);
+  const peerClients = new ClientQueries(messenger, version);
+  return {
+    disks,
+    health,
+    dataBound,
+    colocation,
+    discovery,
+    leaderships,
+    peers,
+    longSteps,
+    slowScripts,
+    reports,
+    peerClients,
+  };
+}
