@@ -3,7 +3,6 @@
  */
 import type { FeatureOf } from '../commands/framework/features.ts';
 import type { CommandFlag, CommandSpec, DataCommand } from '../commands/framework/spec.ts';
-import { leaseVerbOf } from '../commands/locks/keepalive.ts';
 import { CommandStats } from './observe/stats.ts';
 
 /** The properties of a spec that the hot path tests. */
@@ -70,6 +69,18 @@ export interface OwnCommand extends CommandSpec {
   readonly begins?: TransactionKind;
   readonly ends?: TransactionKind;
   readonly commits?: boolean;
+  /** Controls a MULTI or its watched keys, and so has no meaning inside KAHUNA.TX. */
+  readonly controlsMulti?: boolean;
+  /** May change the protocol of the replies that follow. */
+  readonly switchesProtocol?: boolean;
+  /** Stores its last argument as a script, which a later command of the same MULTI may call. */
+  readonly loadsScript?: boolean;
+  /** Decides whether the reads of the next command are tracked. */
+  readonly setsCaching?: boolean;
+  /** Does not count as the next command after CLIENT CACHING. */
+  readonly keepsCaching?: boolean;
+  /** Its client is taken for an operator, whose connection stays open while the node drains. */
+  readonly isByOperator?: boolean;
   /** Refused after KAHUNA.ASOF, because it prepares a write. */
   readonly needsPresent?: boolean;
   /** The database that a request selects; undefined if the request is malformed. */
@@ -162,7 +173,7 @@ function bitsOf(spec: CommandSpec, { data, session }: CommandRunner): number {
   // Redis flags scripts skip_monitor, because other code shows them, before the commands that they call (eval.c).
   if (data !== null && data.script !== null) bits &= ~ENTRY.unmonitored;
   if (((data ?? session)?.featureOf ?? null) !== null) bits |= ENTRY.versioned;
-  if (leaseVerbOf(spec.name) !== null) bits |= ENTRY.lease;
+  if (spec.lease !== null) bits |= ENTRY.lease;
   if (spec.isAudited) bits |= ENTRY.audited;
   if (spec.waitMsOf !== null) bits |= ENTRY.blocking;
   if ((bits & ENTRY.write) === 0) bits |= ENTRY.longReply;

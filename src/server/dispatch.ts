@@ -125,7 +125,7 @@ export class Dispatcher {
       lacksFeature(this.#context().cluster, (entry.data ?? entry.session)?.featureOf ?? null, argv)
     )
       gate |= ENTRY.versioned;
-    if ((entry.bits & ENTRY.lease) !== 0 && asksKeepAlive(entry.spec.name, argv)) gate |= ENTRY.lease;
+    if ((entry.bits & ENTRY.lease) !== 0 && asksKeepAlive(entry.spec, argv)) gate |= ENTRY.lease;
     if ((entry.bits & ORDERED) !== 0 && (gate & GATE.multi) === 0 && session.isTooEarly(entry.bits)) {
       session.park(argv, STALL.earlier);
       return;
@@ -198,12 +198,7 @@ export class Dispatcher {
     const { entry } = slot;
     const tookMs = this.#account(slot.session, entry, slot.argv, slot.startedMs, reply);
     if ((entry.bits & ENTRY.blocking) !== 0)
-      countLockRequest(
-        this.#context().cluster.keyspaceStats.locks,
-        entry.fullName,
-        reply,
-        slot.isBarrier ? tookMs : null,
-      );
+      countLockRequest(this.#context().cluster.keyspaceStats.locks, entry.spec, reply, slot.isBarrier ? tookMs : null);
     return tookMs;
   }
 

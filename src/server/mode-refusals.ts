@@ -24,7 +24,7 @@ export const MODE_GATES = GATE.asOf | GATE.open | GATE.unbegun | GATE.debugging;
  */
 export function modeRefusal(session: Session, entry: CommandEntry, gate: number): ErrorReply | null {
   // `redis-cli --ldb` ignores that SCRIPT DEBUG was refused, and its user expects the script's writes to be discarded.
-  if ((gate & GATE.debugging) !== 0 && entry.fullName === 'eval') {
+  if ((gate & GATE.debugging) !== 0 && entry.data?.script === 'body' && entry.mayWrite) {
     session.setDebugging(false);
     return SCRIPT_DEBUG;
   }
@@ -36,8 +36,8 @@ export function modeRefusal(session: Session, entry: CommandEntry, gate: number)
     if (isEnd) session.setUnbegun(null);
     if (isEnd && unbegun === 'KAHUNA.TX' && session.openTransaction !== null) return NOT_BEGUN;
   }
-  if ((gate & GATE.open) !== 0 && entry.spec.group === 'transactions') {
-    if (own?.begins === 'MULTI') session.setUnbegun('MULTI');
+  if ((gate & GATE.open) !== 0 && own?.controlsMulti === true) {
+    if (own.begins === 'MULTI') session.setUnbegun('MULTI');
     return NOT_IN_TRANSACTION;
   }
   if ((gate & GATE.asOf) === 0) return null;

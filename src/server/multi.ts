@@ -164,11 +164,11 @@ async function execInSteps(
   const { dispatcher } = server;
   // With HELLO among the commands, each reply takes the protocol in force at its position. RESP3 keeps the types that
   // both protocols need.
-  const isMixed = queued.some(({ entry }) => entry.fullName === 'hello');
+  const isMixed = queued.some(({ entry }) => entry.session?.switchesProtocol === true);
   for (const { entry, argv, refusal = null } of queued) {
     if (refusal !== null) continue;
     // A later EVALSHA of the same transaction may call the script that is loaded here.
-    if (entry.fullName === 'script|load') await loadScript(server, argv[2] ?? Buffer.alloc(0));
+    if (entry.session?.loadsScript === true) await loadScript(server, argv.at(-1) ?? Buffer.alloc(0));
     if (!isScript(entry) || isScriptKnown(server, entry, argv)) continue;
     // A refused or unknown script is an error at its position, which its leader returns. If the catalogue fails, EXEC
     // fails.

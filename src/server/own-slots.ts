@@ -8,6 +8,7 @@
 import type { GroupId } from '../base/ids.ts';
 import { slotOfKey } from '../base/slots.ts';
 import type { PartitionDescription } from '../cluster/status.ts';
+import type { DataCommand } from '../commands/framework/spec.ts';
 import { ClusterView } from './cluster-view.ts';
 import type { SessionState } from './session/session-state.ts';
 
@@ -34,19 +35,18 @@ export function coversKey(session: SessionState, key: string): boolean {
   return partitions.has(context.cluster.partitionOfSlot(slotOfKey(key)).id);
 }
 
-const SCAN = 'scan';
-
 /**
  * As `partitionsFor`, for a command. A scan keeps the partitions with which it began: if one moves to another master
  * meanwhile, a client that scans the first masters neither misses it nor reads it twice.
  */
 export function partitionsForCommand(
   session: SessionState,
-  name: string,
+  { allKeys }: DataCommand,
   argv: readonly Buffer[],
 ): readonly PartitionDescription[] | null {
   if (!session.isClusterClient) return null;
-  if (name !== SCAN) return partitionsFor(session);
-  if (session.scanned === null || argv[1]?.toString('latin1') === '0') session.scanned = partitionsFor(session);
+  if (allKeys?.kind !== 'paged' || allKeys.isPerMaster !== true) return partitionsFor(session);
+  if (session.scanned === null || argv[allKeys.cursorAt]?.toString('latin1') === '0')
+    session.scanned = partitionsFor(session);
   return session.scanned;
 }

@@ -4,7 +4,7 @@
  */
 import { strict as assert } from 'node:assert';
 import { mustExist } from '../../src/base/assert.ts';
-import { killSpec } from '../../src/cluster/metadata/internal-specs.ts';
+import { killSpec } from '../../src/commands/scripts/kill-spec.ts';
 import { createScriptCommands } from '../../src/commands/scripts/scripts.ts';
 import { LONG_WRITE_BYTES } from '../../src/partition/limits.ts';
 import { drainPromises } from '../doubles/stepping.ts';

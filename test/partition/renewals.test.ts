@@ -1,8 +1,8 @@
 /** A renewal that reaches the leader while its lease runs keeps the lock, whatever it has to wait for. */
 import { strict as assert } from 'node:assert';
 import { encode } from '../../src/base/schema.ts';
-import { killSpec } from '../../src/cluster/metadata/internal-specs.ts';
 import type { DataCommand } from '../../src/commands/framework/spec.ts';
+import { killSpec } from '../../src/commands/scripts/kill-spec.ts';
 import { createScriptCommands } from '../../src/commands/scripts/scripts.ts';
 import { Suspend } from '../../src/partition/evaluate/evaluation-interrupts.ts';
 import { REPEAT_WITHIN_MS } from '../../src/partition/evaluate/lease-clocks.ts';

@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import type { NodeDescription } from '../../src/cluster/status.ts';
+import { dataCommandsByName } from '../../src/commands/index.ts';
 import { partitionsForCommand } from '../../src/server/own-slots.ts';
 import type { Session } from '../../src/server/session/session.ts';
 import { memoryNode } from '../doubles/memory-cluster.ts';
@@ -246,7 +247,7 @@ describe('the map for a client of Redis Cluster', () => {
   const idsOf = (session: Session, ...argv: readonly string[]): unknown =>
     partitionsForCommand(
       session,
-      argv[0] ?? '',
+      dataCommandsByName.get(argv[0].toUpperCase()),
       argv.map((word) => Buffer.from(word)),
     )?.map(({ id }) => id);
 

@@ -52,7 +52,16 @@ export const memoryCommands: readonly MemoryCommand[] = [
     for (const name of argv.slice(1)) if (keys.remove(database, name)) count++;
     return count;
   }),
-  row({ name: 'PEXPIRE', group: 'generic', flags: ['write'], args: [key(), integer('milliseconds')] }, () => 0),
+  row(
+    {
+      name: 'PEXPIRE',
+      group: 'generic',
+      flags: ['write'],
+      args: [key(), integer('milliseconds')],
+      libraryLockUse: 'renew',
+    },
+    () => 0,
+  ),
   row({ name: 'INCR', group: 'string', flags: ['write', 'fast'], args: [key()] }, (keys, [, name = ''], database) => {
     const value = keys.get(database, name) ?? '0';
     if (!/^-?\d+$/.test(value)) return NOT_AN_INTEGER;

@@ -51,6 +51,25 @@ describe('house rules', () => {
     assert.deepEqual(linesThat(source, /^export \* from\b/), []);
   });
 
+  it('no behavior depends on the name or the group of a command: a field of its spec states the reason', () => {
+    const label = String.raw`(?:\b(?:command|spec|data|own|\w+Spec)\??\.(?:name|group)|\bfullName)`;
+    const name = String.raw`'(?:%[A-Z]|KAHUNA\.)`;
+    const comparison = String.raw`(?: [!=]== |\.(?:starts|ends)With\()`;
+    const pattern = new RegExp(
+      String.raw`${label}${comparison}|\bname${comparison}${name}|(?:\.test|switch )\([\w.?]*${label}\)`,
+    );
+    // The tools are clients, which have no specs, and define.ts derives the defaults of the fields.
+    const exempt = [
+      'src/bin/',
+      'src/migrate/',
+      'src/commands/framework/define.ts',
+      'src/txn/',
+      'src/cluster/requests/pipelines.ts',
+    ];
+    const checked = source.filter(({ path }) => !exempt.some((start) => path.startsWith(start)));
+    assert.deepEqual(linesThat(checked, pattern), []);
+  });
+
   it('no import is made for its side effect alone', () => {
     assert.deepEqual(linesThat(source, /^import '/), []);
   });

@@ -108,6 +108,6 @@ export class ClusterMetadata {
 }
 
 function hasScript({ call, transaction }: Calls): boolean {
-  if (call !== null) return call.command.group === 'scripting';
-  return transaction?.calls.some(({ command }) => command.group === 'scripting') ?? false;
+  if (call !== null) return call.command.script !== null;
+  return transaction?.calls.some(({ command }) => command.script !== null) ?? false;
 }

@@ -5,12 +5,11 @@ import { timestampFromMs } from '../../base/hlc.ts';
 import { defineCommand } from '../../commands/framework/define.ts';
 import type { KeyspaceCounts } from '../../commands/framework/keyspace-counts.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
+import { killSpec } from '../../commands/scripts/kill-spec.ts';
 import { backupChangesSpec, backupLoadSpec, backupPageSpec } from '../../partition/evaluate/backup-specs.ts';
 import { evaluationOf } from '../../partition/evaluate/hold-specs.ts';
-import { KILL_NAME } from '../../partition/leader/request-runner.ts';
 import { databasesSignature } from '../../partition/records/merges.ts';
 import type { MergeFacts } from '../../partition/replica/freezing.ts';
-import { NOT_BUSY } from '../../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import { scriptSpecs } from './script-catalog.ts';
 import { functionSpecs, generationSpecs, memberSpecs, settingSpecs, userSpecs } from './shared-text.ts';
@@ -57,22 +56,6 @@ export const timestampSpec: DataCommand = defineCommand({
   args: [],
   arity: -1,
   run: (view): Reply => Math.max(view.timestamp, timestampFromMs(view.nowMs)),
-});
-
-/**
- * SCRIPT KILL or FUNCTION KILL at one partition, as its argument says. While a script runs there, nothing else is
- * evaluated, and the leader state answers this command itself.
- */
-export const killSpec: DataCommand = defineCommand({
-  name: KILL_NAME,
-  group: 'scripting',
-  since: '0.1.0',
-  summary: 'Ends the script that runs in one partition; internal',
-  complexity: 'O(1)',
-  flags: ['readonly', 'fast'],
-  args: [],
-  arity: -1,
-  run: (): Reply => NOT_BUSY,
 });
 
 /** An empty read: its answer shows that the leader still leads. */

@@ -147,7 +147,7 @@ export class ReplicatedScripts implements ScriptCatalog {
    */
   mustFetch(request: Pick<Job, 'call' | 'transaction'>, then: () => void): boolean {
     const missing = callsOf(request)
-      .filter(({ command }) => /^%?EVALSHA/.test(command.name))
+      .filter(({ command }) => command.script === 'digest')
       .map(({ argv }) => (argv[1]?.toString('latin1') ?? '').toLowerCase())
       .filter((sha) => this.get(sha) === undefined);
     if (missing.length === 0) return false;

@@ -6,9 +6,6 @@ import { EPHEMERAL_FULL, fail, NO_REPLICAS } from '../../resp/errors.ts';
 import type { DataCommand } from './spec.ts';
 import type { View } from './view.ts';
 
-/** Locks and sequences do not count towards `max-data-size`, and KAHUNA.ONCE has a check of its own. */
-const OUTSIDE_DATABASES = /^(KAHUNA\.(LOCK|SEMAPHORE|SEQ)|%ONCE)\b/;
-
 /** Throws ReplyError if the command needs more headroom than is left, or NotResident if it must wait for eviction. */
 export function mustHaveHeadroom(view: View, command: DataCommand): void {
   const { ephemeral, disks, dataLimit } = view;
@@ -31,8 +28,9 @@ export function mustAdmit(view: View, call: { readonly command: DataCommand; rea
   if (flags !== null && !flags.includes('no-writes')) mustHaveReplicas(view);
 }
 
-function mayAddKeys({ flags, origin, name }: DataCommand): boolean {
-  return flags.includes('denyoom') && origin !== 'node' && !OUTSIDE_DATABASES.test(name);
+/** Locks and sequences do not count towards `max-data-size`, and KAHUNA.ONCE has a check of its own. */
+function mayAddKeys({ flags, origin, namespace }: DataCommand): boolean {
+  return flags.includes('denyoom') && origin !== 'node' && namespace === null;
 }
 
 /**

@@ -4,6 +4,7 @@ import type { Schema } from '../../base/schema.ts';
 import { fail, unknownSubcommand } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { Args } from './args.ts';
+import { GROUP_DEFAULTS } from './group-defaults.ts';
 import { withOneKey } from './key-indices.ts';
 import { NO_KEY, usualKeyUses } from './key-uses.ts';
 import { countedKeys, deriveArity, fixedKeys, keysBehindWords, NO_KEYS, numkeysIndex } from './positions.ts';
@@ -25,30 +26,6 @@ import type { View } from './view.ts';
  */
 export const NEEDS_NO_CLOCK = { mayRunLongFrom: 16, tellsTimeFrom: Infinity } as const;
 
-const COLLECTION_GROUPS: readonly CommandGroup[] = ['generic', 'list', 'set', 'sorted-set', 'hash', 'stream', 'geo'];
-
-/** The ACL category of a group (server.c, ACLCommandCategories); null = none. */
-const GROUP_CATEGORIES: Readonly<Record<CommandGroup, string | null>> = {
-  string: 'string',
-  bitmap: 'bitmap',
-  generic: 'keyspace',
-  transactions: 'transaction',
-  connection: 'connection',
-  server: null,
-  scripting: 'scripting',
-  cluster: null,
-  sentinel: null,
-  list: 'list',
-  set: 'set',
-  'sorted-set': 'sortedset',
-  hash: 'hash',
-  stream: 'stream',
-  hyperloglog: 'hyperloglog',
-  geo: 'geo',
-  pubsub: 'pubsub',
-  kahuna: 'kahuna',
-};
-
 /**
  * A data command's spec with everything that follows from it. The arguments that `run` reads start after the command's
  * name, and after the subcommand's for `A|B`. A spec that contradicts itself throws when the module is loaded.
@@ -57,6 +34,10 @@ export function defineCommand(
   definition: CommandDefinition & {
     readonly run: (view: View, args: Args) => Reply;
     readonly request?: Schema<unknown>;
+    readonly worksOn?: DataCommand['worksOn'];
+    readonly libraryLockUse?: DataCommand['libraryLockUse'];
+    readonly showsLockValue?: boolean;
+    readonly wakesOnDeletion?: true;
     readonly perKey?: PerKey;
     readonly storesArgument?: true;
     readonly allKeys?: DataCommand['allKeys'];
@@ -65,7 +46,7 @@ export function defineCommand(
     readonly patternDenial?: DataCommand['patternDenial'];
     /** 'one key': the same request without the other keys. */
     readonly byKey?: 'one key' | ByKey;
-    /** Only for exceptions: commands of the groups that work on collections do, unless they have hidden keys. */
+    /** Only for exceptions: commands that work on collections or on any key do, unless they have hidden keys. */
     readonly runsAtElements?: false | ((argv: readonly Buffer[]) => boolean);
     readonly asksEphemeral?: (argv: readonly Buffer[]) => boolean;
     readonly featureOf?: DataCommand['featureOf'];
@@ -74,7 +55,7 @@ export function defineCommand(
     readonly countsLookups?: boolean;
     /** Only for exceptions: commands in O(1) never run long, all others may. */
     readonly mayRunLongFrom?: number;
-    /** Only for exceptions: commands of the groups that work on collections may, unless they block. */
+    /** Only for exceptions: commands that work on collections or on any key may, unless they block. */
     readonly mayDetach?: true;
     /** Only for exceptions: reads that never run long are quick, all others are not. */
     readonly isQuickRead?: true;
@@ -87,24 +68,28 @@ export function defineCommand(
   const mayRunLongFrom = definition.mayRunLongFrom ?? (complexity === 'O(1)' ? Infinity : 0);
   const isQuickRead = definition.isQuickRead ?? (flags.includes('readonly') && mayRunLongFrom === Infinity);
   const spec = deriveSpec(definition);
-  const { byKey = null, runsAtElements = COLLECTION_GROUPS.includes(group) && spec.hiddenKeys.length === 0 } =
-    definition;
+  const defaults = GROUP_DEFAULTS[group];
+  const { worksOn = defaults.worksOn ?? null } = definition;
+  const usesElements = worksOn === 'collections' || worksOn === 'keys';
+  const { byKey = null, runsAtElements = usesElements && spec.hiddenKeys.length === 0 } = definition;
   // If the spread came first, V8 would give each spec its own hidden class, and reading a field would be slow.
   return {
     mayRunLongFrom,
     ...spec,
     isQuickRead,
-    mayDetach:
-      definition.mayDetach ??
-      (COLLECTION_GROUPS.includes(group) && !flags.includes('blocking') && !name.startsWith('%')),
+    mayDetach: definition.mayDetach ?? (usesElements && !flags.includes('blocking') && !name.startsWith('%')),
     storesArgument: definition.storesArgument ?? false,
     origin: name.startsWith('%') ? 'node' : 'client',
     isStep: name.startsWith('%TX'),
     isReadonly: flags.includes('readonly'),
     mayBlock: flags.includes('blocking'),
     tellsTimeFrom: definition.tellsTimeFrom ?? (isQuickRead ? Infinity : 0),
-    countsLookups: countsLookups ?? (flags.includes('readonly') && group !== 'kahuna' && group !== 'server'),
+    countsLookups: countsLookups ?? (flags.includes('readonly') && defaults.isOutsideDataTypes !== true),
     request: definition.request ?? null,
+    worksOn,
+    libraryLockUse: definition.libraryLockUse ?? null,
+    showsLockValue: definition.showsLockValue ?? false,
+    wakesOnDeletion: definition.wakesOnDeletion ?? false,
     perKey: definition.perKey ?? null,
     allKeys: definition.allKeys ?? null,
     script: definition.script ?? null,
@@ -167,6 +152,7 @@ export function deriveSpec(definition: CommandDefinition): CommandSpec {
     flags,
     arity: definition.arity ?? deriveArity(args, start),
     hasExtraWords: definition.hasExtraWords ?? null,
+    namespace: definition.namespace ?? null,
     keys,
     keysOf,
     keyCount,
@@ -181,6 +167,8 @@ export function deriveSpec(definition: CommandDefinition): CommandSpec {
     mayReplicate: definition.mayReplicate ?? false,
     isAudited: definition.isAudited ?? flags.includes('admin'),
     readsPrefix: definition.readsPrefix ?? false,
+    valueArguments: definition.valueArguments ?? usualValueArguments(group, keys),
+    lease: definition.lease ?? null,
     categories: deriveCategories(definition),
     args,
     subcommands: [],
@@ -189,12 +177,19 @@ export function deriveSpec(definition: CommandDefinition): CommandSpec {
   return spec;
 }
 
+function usualValueArguments(group: CommandGroup, keys: CommandSpec['keys']): CommandSpec['valueArguments'] {
+  const { worksOn, isOutsideDataTypes = false } = GROUP_DEFAULTS[group];
+  // Their options compare values, and they parse nothing but numbers, whose length is checked first.
+  if (worksOn === 'strings') return 'all';
+  return isOutsideDataTypes && keys.first === 0 ? 'none' : 'by grammar';
+}
+
 /** Follows setImplicitACLCategories in server.c. */
 function deriveCategories(definition: CommandDefinition): readonly string[] {
   const { flags } = definition;
   const categories = new Set<string>();
-  const group = definition.groupCategory === undefined ? GROUP_CATEGORIES[definition.group] : definition.groupCategory;
-  if (group !== null) categories.add(group);
+  const { groupCategory = GROUP_DEFAULTS[definition.group].category ?? null } = definition;
+  if (groupCategory !== null) categories.add(groupCategory);
   if (flags.includes('write')) categories.add('write');
   if (flags.includes('readonly') && definition.group !== 'scripting') categories.add('read');
   if (flags.includes('admin')) categories.add('admin').add('dangerous');

@@ -1,7 +1,7 @@
 /** Finds the keys of a request, for routing, COMMAND GETKEYS and KAHUNA.EXPLAIN. */
 import { mustExist } from '../../base/assert.ts';
 import { ReplyError } from '../../resp/reply.ts';
-import { LOCK_NAMESPACE, ONCE_NAMESPACE, SEQUENCE_NAMESPACE, type Namespace } from '../../values/value.ts';
+import type { Namespace } from '../../values/value.ts';
 import type { CommandSpec } from './spec.ts';
 import type { KeyUse } from './key-uses.ts';
 
@@ -57,11 +57,8 @@ export function keyUse(spec: CommandSpec, argv: readonly Uint8Array[], i: number
 }
 
 /** The namespace of the keys that a command names, if the session has selected `database`. */
-export function keyNamespace({ name }: CommandSpec, database: Namespace): Namespace {
-  if (name.startsWith('KAHUNA.LOCK|') || name.startsWith('KAHUNA.SEMAPHORE|') || name === 'KAHUNA.FENCE')
-    return LOCK_NAMESPACE;
-  if (name.startsWith('%ONCE')) return ONCE_NAMESPACE;
-  return name.startsWith('KAHUNA.SEQ|') ? SEQUENCE_NAMESPACE : database;
+export function keyNamespace({ namespace }: CommandSpec, database: Namespace): Namespace {
+  return namespace ?? database;
 }
 
 /** As `keyIndices`, but none if the request is malformed: its evaluation says so. */

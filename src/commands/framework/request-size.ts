@@ -2,13 +2,13 @@
  * Estimates for how long a request blocks a node without a pause (cluster/members/long-steps.ts).
  *
  * A *value* is only copied, or is handled in pages. Any other argument is a *name*: it is hashed, parsed or quoted in
- * one step, often several times. The grammar of a command tells them apart.
+ * one step, often several times. The spec of a command tells them apart.
  *
  * The rates are CPU times on a machine with two cores. test/server/request-stalls.nightly.test.ts checks them for
  * each argument of each command.
  */
 import { keyIndicesIfValid } from './key-indices.ts';
-import type { ArgSpec, CommandSpec } from './spec.ts';
+import type { CommandSpec } from './spec.ts';
 
 const MB = 1024 * 1024;
 /** A request with fewer bytes on the wire needs no estimate. */
@@ -19,10 +19,6 @@ const VALUE_BYTES_PER_SECOND = 512 * MB;
 /** A command may handle a few names in one step, so those of this size count together. */
 const HUGE_NAME_BYTES = 16 * MB;
 const VALUE_NAMES = /^(value|element|pivot|message|arg|serialized-value)$/;
-
-function hasArgument(args: readonly ArgSpec[], isWanted: (arg: ArgSpec) => boolean): boolean {
-  return args.some((arg) => isWanted(arg) || hasArgument(arg.args ?? [], isWanted));
-}
 
 /** About the size of the request on the wire. */
 export function wireBytesOf(argv: readonly Uint8Array[]): number {
@@ -57,12 +53,9 @@ export function longestExecStepMs(memoryBytes: number): number {
 }
 
 /** Tells whether the argument at an index is a value, unless it is a key. */
-function valuePositions({ name, group, keys, args }: CommandSpec, count: number): (at: number) => boolean {
-  // Their options compare values, and they parse nothing but numbers, whose length is checked first.
-  if (group === 'string' || hasArgument(args, (arg) => arg.token === 'IFEQ')) return () => true;
-  // The cursor of a backup contains a stored key, whatever its length is.
-  if (name.startsWith('KAHUNA.BACKUP|') && args.at(-1)?.name === 'cursor') return (at) => at === count - 1;
-  if (group === 'hyperloglog' || (keys.first === 0 && (group === 'server' || group === 'kahuna'))) return () => false;
+function valuePositions({ name, valueArguments, args }: CommandSpec, count: number): (at: number) => boolean {
+  if (valueArguments === 'last') return (at) => at === count - 1;
+  if (valueArguments !== 'by grammar') return () => valueArguments === 'all';
   const start = name.includes('|') ? 2 : 1;
   let last = args.at(-1);
   const hasPairs = last?.type === 'block';

@@ -2,6 +2,8 @@
 import type { Random } from '../../base/platform.ts';
 import type { Schema } from '../../base/schema.ts';
 import type { ErrorReply, Reply } from '../../resp/reply.ts';
+import type { LockKind } from '../../values/locks/grant.ts';
+import type { Namespace } from '../../values/value.ts';
 import type { Args } from './args.ts';
 import type { FeatureOf } from './features.ts';
 import type { KeyUse, KeyUses } from './key-uses.ts';
@@ -78,6 +80,13 @@ export interface KeyWords {
   readonly takesRest?: true;
 }
 
+/** What a command of KAHUNA.LOCK or KAHUNA.SEMAPHORE does with a lease. */
+export interface LeaseUse {
+  readonly verb: 'ACQUIRE' | 'MACQUIRE' | 'EXTEND' | 'RELEASE';
+  readonly kind: Exclude<LockKind, 'key'>;
+}
+
+/** Code that treats some commands differently tests a field that states the reason, never the name or the group. */
 export interface CommandSpec {
   /** Upper case; a subcommand is 'CLIENT|LIST'. */
   readonly name: string;
@@ -93,6 +102,8 @@ export interface CommandSpec {
    * MULTI.
    */
   readonly hasExtraWords: ((argv: readonly Buffer[]) => boolean) | null;
+  /** The namespace of its keys; null for the selected database. */
+  readonly namespace: Namespace | null;
   readonly keys: KeyPositions;
   /**
    * Returns the indices of the keys in argv, for commands without fixed positions (numkeys …). Throws ReplyError if
@@ -135,6 +146,10 @@ export interface CommandSpec {
   readonly isAudited: boolean;
   /** It reads the keys that begin with the argument after PREFIX, and the user needs the right to all of them. */
   readonly readsPrefix: boolean;
+  /** Which arguments besides keys are values, which may be much longer than names (request-size.ts). */
+  readonly valueArguments: 'all' | 'last' | 'none' | 'by grammar';
+  /** Null unless the command takes, extends or releases a lease. */
+  readonly lease: LeaseUse | null;
   /** ACL categories without '@', derived from flags and group, plus extras. */
   readonly categories: readonly string[];
   readonly args: readonly ArgSpec[];
@@ -186,6 +201,14 @@ export interface DataCommand extends CommandSpec {
   readonly run: (view: View, args: Args) => Reply;
   /** The layout of the only argument of a step that nodes send each other; null for other commands. */
   readonly request: Schema<unknown> | null;
+  /** Strings as text or numbers, keys of any type, or the elements of collections; null for anything else. */
+  readonly worksOn: 'strings' | 'keys' | 'collections' | null;
+  /** What lock libraries use the command for, outside scripts. A renewal of this kind does not name the owner. */
+  readonly libraryLockUse: 'acquire' | 'renew' | 'release' | null;
+  /** Without the option NOVALUES, its reply may contain the value of a key that the user has no right to read. */
+  readonly showsLockValue: boolean;
+  /** The deletion of a key ends a wait for that key. */
+  readonly wakesOnDeletion: boolean;
   /** Null if the command needs its keys together. */
   readonly perKey: PerKey | null;
   /** Null if the command names its keys. Otherwise a transaction that contains it involves all partitions. */
@@ -287,6 +310,9 @@ export interface CommandDefinition {
    * seconds. Others are audited if they concern all clients.
    */
   readonly isAudited?: boolean;
+  readonly namespace?: Namespace;
+  readonly valueArguments?: CommandSpec['valueArguments'];
+  readonly lease?: LeaseUse;
   readonly readsPrefix?: true;
   readonly mayReplicate?: true;
   /** Categories besides those of flags and group. */

@@ -149,14 +149,15 @@ const geosearchstore = defineCommand({
   },
 });
 
-/** The older searches for members in a circle; the read-only form ends in _RO. */
+/** The older searches for members in a circle. */
 function defineRadius(spec: {
   readonly name: string;
+  readonly mayStore: boolean;
   readonly form: QueryForm;
   readonly center: readonly ArgSpec[];
   readonly summary: string;
 }): DataCommand {
-  const mayStore = !spec.name.endsWith('_RO');
+  const { mayStore } = spec;
   const mandatory = [key(), ...spec.center, double('radius'), UNIT];
   return defineCommand({
     name: spec.name,
@@ -188,13 +189,25 @@ export const geoSearchCommands = [
   defineRadius({
     ...POSITION,
     name: 'GEORADIUS',
+    mayStore: true,
     summary: 'Finds the members in a circle around a position, and may store them in another key.',
   }),
-  defineRadius({ ...POSITION, name: 'GEORADIUS_RO', summary: 'Finds the members in a circle around a position.' }),
+  defineRadius({
+    ...POSITION,
+    name: 'GEORADIUS_RO',
+    mayStore: false,
+    summary: 'Finds the members in a circle around a position.',
+  }),
   defineRadius({
     ...MEMBER,
     name: 'GEORADIUSBYMEMBER',
+    mayStore: true,
     summary: 'Finds the members in a circle around a member, and may store them in another key.',
   }),
-  defineRadius({ ...MEMBER, name: 'GEORADIUSBYMEMBER_RO', summary: 'Finds the members in a circle around a member.' }),
+  defineRadius({
+    ...MEMBER,
+    name: 'GEORADIUSBYMEMBER_RO',
+    mayStore: false,
+    summary: 'Finds the members in a circle around a member.',
+  }),
 ];

@@ -21,6 +21,7 @@ const pfadd = defineCommand({
   flags: ['write', 'denyoom', 'fast'],
   keyUses: [EXTENDS],
   args: [key(), optional(many(text('element')))],
+  valueArguments: 'none',
   run: (view, args): Reply => {
     const name = args.key();
     const found = findSketch(view, args, name);
@@ -48,6 +49,7 @@ const pfcount = defineCommand({
   keyUses: [READS_AND_REWRITES],
   keyNotes: 'RW because it may change the internal representation of the key, and propagate to replicas',
   args: [many(key())],
+  valueArguments: 'none',
   run: (view, args): Reply => {
     if (args.remaining === 1) {
       const found = findSketch(view, args, args.key());
@@ -72,6 +74,7 @@ const pfmerge = defineCommand({
   keyUses: [READS_AND_EXTENDS, READS],
   keys: { first: 1, last: -1, step: 1 },
   args: [key('destkey'), optional(many(key('sourcekey')))],
+  valueArguments: 'none',
   run: (view, args): Reply => {
     const name = args.key();
     const found = findSketch(view, args, name);

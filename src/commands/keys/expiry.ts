@@ -35,6 +35,7 @@ function defineExpire(name: string, since: string, unit: ExpiryUnit): DataComman
     flags: ['write', 'fast'],
     keyUses: [UPDATES],
     args: [key(), timeGrammar(unit), conditionGrammar],
+    libraryLockUse: 'renew',
     run: (view, args) => expire(view, args, name, unit),
   });
 }

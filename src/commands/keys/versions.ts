@@ -104,6 +104,7 @@ const set = defineCommand({
     optional(after('PX', integer('milliseconds'))),
     optional(token('NOHISTORY')),
   ],
+  valueArguments: 'all',
   run: (view, args): Reply => {
     const name = args.key();
     const value = args.value();

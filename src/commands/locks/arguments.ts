@@ -94,20 +94,22 @@ export function hasOption(argv: readonly Buffer[], word: string): boolean {
   return false;
 }
 
+export type LeaseCommand = Pick<DataCommand, 'name' | 'lease'>;
+
 /** Parses `owner PX ttl` and the options of the command to the end, in any order. */
-export function readClaim(args: Args, command: string, nowMs: number): Claim {
+export function readClaim(args: Args, command: LeaseCommand, nowMs: number): Claim {
   return parseClaim(args, command, nowMs, false);
 }
 
 /** The same at the client's node, which alone accepts KEEPALIVE (keepalive.ts). `expiresAtMs` is the value of PX. */
-export function readClaimAtEntry(args: Args, command: string): Claim {
+export function readClaimAtEntry(args: Args, command: LeaseCommand): Claim {
   return parseClaim(args, command, 0, true);
 }
 
-function parseClaim(args: Args, command: string, nowMs: number, mayKeepAlive: boolean): Claim {
+function parseClaim(args: Args, command: LeaseCommand, nowMs: number, mayKeepAlive: boolean): Claim {
   const owner = readOwner(args);
-  const expiresAtMs = readExpiry(args, command, nowMs);
-  const isSemaphore = command === 'KAHUNA.SEMAPHORE|ACQUIRE';
+  const expiresAtMs = readExpiry(args, command.name, nowMs);
+  const isSemaphore = command.lease?.kind === 'semaphore' && command.lease.verb === 'ACQUIRE';
   let waitMs: number | undefined;
   let limit: number | undefined;
   let permits: number | undefined;
@@ -149,7 +151,7 @@ function readWait(args: Args): number {
 }
 
 /** See CommandSpec.waitMsOf. `readNames` reads the arguments before the owner. */
-export function waitMsOf(argv: readonly Buffer[], command: string, readNames: (args: Args) => unknown): number {
+export function waitMsOf(argv: readonly Buffer[], command: LeaseCommand, readNames: (args: Args) => unknown): number {
   if (!hasOption(argv, 'WAIT')) return 0;
   const args = new Args().reset(argv, LOCK_NAMESPACE);
   args.skip(1);

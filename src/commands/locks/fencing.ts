@@ -6,6 +6,7 @@ import { fail } from '../../resp/errors.ts';
 import { OK, type Reply } from '../../resp/reply.ts';
 import { isCollection } from '../../values/codec.ts';
 import { parseInt64 } from '../../values/integer.ts';
+import { LOCK_NAMESPACE } from '../../values/value.ts';
 import { type KeyRef, openElements } from '../collections/elements.ts';
 import { defineCommand } from '../framework/define.ts';
 import { after, integer, key, oneOf, optional, text } from '../framework/grammar.ts';
@@ -87,6 +88,7 @@ export const fence = defineCommand({
   flags: ['readonly', 'fast'],
   args: [key('resource'), oneOf('holder', integer('token'), OWNER), EPHEMERAL],
   ...mayHaveOption({ word: 'OWNER', at: 2, count: 4 }, 3, { featureOf: null }),
+  namespace: LOCK_NAMESPACE,
   run: (view, args): Reply => {
     const name = { namespace: args.database, key: readResource(args) };
     if (args.maybeToken('OWNER')) return isOwner(view, name, readOwner(args)) ? OK : view.abort(NOT_OWNER);

@@ -11,6 +11,7 @@ import { LOCK_NAMESPACE } from '../../values/value.ts';
 import { type KeyRef, openElements } from '../collections/elements.ts';
 import { toWall } from '../framework/expiry-time.ts';
 import type { Features } from '../framework/features.ts';
+import type { DataCommand } from '../framework/spec.ts';
 import type { KeyObject, View } from '../framework/view.ts';
 import { isLockKey, lockKeysOf } from './lock-keys.ts';
 
@@ -105,10 +106,11 @@ export function clientFields({ client }: Holder): Fields {
  */
 export function withValuesHidden(
   features: Features,
-  { name, argv }: { readonly name: string; readonly argv: readonly Buffer[] },
+  command: DataCommand | null,
+  argv: readonly Buffer[],
   mayRun: (argv: Buffer[]) => boolean,
 ): Buffer[] | null {
-  if (name !== 'KAHUNA.LOCK|INFO' || argv.length !== 3 || !features.hasFeature('libraryLocks')) return null;
+  if (command?.showsLockValue !== true || argv.length !== 3 || !features.hasFeature('libraryLocks')) return null;
   const mayRead = ['GET', 'GETRANGE'].some((read) => mayRun([Buffer.from(read), ...argv.slice(2)]));
   return mayRead ? null : [...argv, Buffer.from('NOVALUES')];
 }

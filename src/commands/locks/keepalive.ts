@@ -4,19 +4,15 @@
  */
 import { LOCK_NAMESPACE } from '../../values/value.ts';
 import { Args } from '../framework/args.ts';
-import { hasOption, hasWord, readClaimAtEntry, readOwner, readResource, readResources } from './arguments.ts';
-
-export type LeaseVerb = 'ACQUIRE' | 'MACQUIRE' | 'EXTEND' | 'RELEASE';
-
-const VERBS: ReadonlyMap<string, LeaseVerb> = new Map([
-  ['KAHUNA.LOCK|ACQUIRE', 'ACQUIRE'],
-  ['KAHUNA.LOCK|MACQUIRE', 'MACQUIRE'],
-  ['KAHUNA.LOCK|EXTEND', 'EXTEND'],
-  ['KAHUNA.LOCK|RELEASE', 'RELEASE'],
-  ['KAHUNA.SEMAPHORE|ACQUIRE', 'ACQUIRE'],
-  ['KAHUNA.SEMAPHORE|EXTEND', 'EXTEND'],
-  ['KAHUNA.SEMAPHORE|RELEASE', 'RELEASE'],
-]);
+import {
+  hasOption,
+  hasWord,
+  type LeaseCommand,
+  readClaimAtEntry,
+  readOwner,
+  readResource,
+  readResources,
+} from './arguments.ts';
 
 /** Identifies the lease of one owner. */
 export interface LeaseName {
@@ -33,32 +29,22 @@ export interface LeaseRequest {
   readonly ttl: { readonly ms: number; readonly at: number } | null;
 }
 
-/** Null unless the command takes, extends or releases a lease. */
-export function leaseVerbOf(command: string): LeaseVerb | null {
-  return VERBS.get(command) ?? null;
-}
-
 /** True for EXTEND and RELEASE, which go before other requests. */
-export function isByHolder(command: string): boolean {
-  return leaseVerbOf(command)?.endsWith('ACQUIRE') === false;
+export function isByHolder({ lease }: LeaseCommand): boolean {
+  return lease?.verb === 'EXTEND' || lease?.verb === 'RELEASE';
 }
 
-/** True for the commands with which a library renews a lock without naming its owner. */
-export function setsTtl(command: string): boolean {
-  return /^(P?EXPIRE(AT)?|GETEX)$/.test(command);
+export function asksKeepAlive(command: LeaseCommand, argv: readonly Buffer[]): boolean {
+  return hasOption(argv, 'KEEPALIVE') && command.lease !== null && !isByHolder(command);
 }
 
-export function asksKeepAlive(command: string, argv: readonly Buffer[]): boolean {
-  return hasOption(argv, 'KEEPALIVE') && leaseVerbOf(command)?.endsWith('ACQUIRE') === true;
-}
-
-/** For a command that has a verb. Throws the ReplyError that the leader would answer to a malformed request. */
-export function readLeaseRequest(command: string, argv: readonly Buffer[]): LeaseRequest {
-  const verb = leaseVerbOf(command);
+/** For a command on a lease. Throws the ReplyError that the leader would answer to a malformed request. */
+export function readLeaseRequest(command: LeaseCommand, argv: readonly Buffer[]): LeaseRequest {
+  const verb = command.lease?.verb;
   const args = new Args().reset(argv, LOCK_NAMESPACE);
   args.skip(1);
   const resources = verb === 'MACQUIRE' ? readResources(args) : [readResource(args)];
-  const family = command.slice(0, command.indexOf('|'));
+  const family = command.name.slice(0, command.name.indexOf('|'));
   const namesOf = (owner: string, isEphemeral: boolean): LeaseName[] =>
     resources.map((resource) => ({ family, resource, owner, isEphemeral }));
   if (verb === 'RELEASE') return { names: namesOf(readOwner(args), hasWord(argv, 4, 'EPHEMERAL')), ttl: null };

@@ -85,8 +85,8 @@ export class AbsentKeys {
   }
 
   afterCommand(view: View, { command, argv, database }: Call, reply: Reply): void {
-    // Only these groups can give a key a TTL. Reads of fields or members do not count, because rate limiters use them.
-    if (command.group !== 'string' && command.group !== 'generic') return;
+    // Only these can give a key a TTL. Reads of fields or members do not count, because rate limiters use them.
+    if (command.worksOn !== 'strings' && command.worksOn !== 'keys') return;
     if (command.isReadonly) {
       if (this.#learnsFromReads && ABSENT_REPLIES.includes(reply))
         this.#note(view, keyNamesIfValid(command, argv, database));

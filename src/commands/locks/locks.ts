@@ -1,6 +1,7 @@
 /** Fenced locks, exclusive and shared: KAHUNA.LOCK and KAHUNA.FENCE. grants.ts has the rules. */
 import type { InSteps } from '../../base/in-steps.ts';
 import { NULL_ARRAY, type Reply } from '../../resp/reply.ts';
+import { LOCK_NAMESPACE } from '../../values/value.ts';
 import { defineCommand } from '../framework/define.ts';
 import type { FeatureOf } from '../framework/features.ts';
 import { integer, key, many, optional, token as word } from '../framework/grammar.ts';
@@ -28,6 +29,7 @@ import {
 const LOCKS: Family = {
   name: 'KAHUNA.LOCK',
   since: '0.1.0',
+  kind: 'lock',
   featureOf: null,
   owns: ({ terms }) => terms.mode !== 'semaphore',
   hasKeys: true,
@@ -43,21 +45,24 @@ const acquire = defineAcquire(
   TERMS,
 );
 
+const MACQUIRE = { name: 'KAHUNA.LOCK|MACQUIRE', lease: { verb: 'MACQUIRE', kind: 'lock' } } as const;
+
 /** It holds nothing while it waits, so it cannot take part in a deadlock. */
 const macquire = defineCommand({
-  name: 'KAHUNA.LOCK|MACQUIRE',
+  ...MACQUIRE,
   group: 'kahuna',
   since: '0.1.0',
   summary: 'Acquires or renews several locks, either all or none. Returns their fencing tokens.',
   complexity: 'O(N) where N is the number of resources.',
   flags: ['write', 'denyoom', 'blocking'],
   args: [integer('numkeys'), many(key('resource')), ...claimArguments(TERMS)],
+  namespace: LOCK_NAMESPACE,
   featureOf: featureOfClaim,
   asksEphemeral: (argv) => hasOption(argv, 'EPHEMERAL'),
-  waitMsOf: (argv) => waitMsOf(argv, 'KAHUNA.LOCK|MACQUIRE', readResources),
+  waitMsOf: (argv) => waitMsOf(argv, MACQUIRE, readResources),
   run: (view, args): Reply => {
     const resources = readResources(args);
-    const claim = readClaim(args, 'KAHUNA.LOCK|MACQUIRE', view.nowMs);
+    const claim = readClaim(args, MACQUIRE, view.nowMs);
     return takeSteps(view, acquireAll(view, resources, claim));
   },
 });

@@ -21,6 +21,7 @@ import {
 const SEMAPHORES: Family = {
   name: 'KAHUNA.SEMAPHORE',
   since: '0.3.0',
+  kind: 'semaphore',
   featureOf: () => 'sharedLocks',
   owns: ({ terms }) => terms.mode === 'semaphore',
   hasKeys: false,

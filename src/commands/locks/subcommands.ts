@@ -7,7 +7,7 @@ import type { KeyRef } from '../collections/elements.ts';
 import { defineCommand } from '../framework/define.ts';
 import type { FeatureOf } from '../framework/features.ts';
 import { after, integer, key, optional, pattern, text, token } from '../framework/grammar.ts';
-import type { ArgSpec, DataCommand } from '../framework/spec.ts';
+import type { ArgSpec, CommandDefinition, DataCommand, LeaseUse } from '../framework/spec.ts';
 import type { View } from '../framework/view.ts';
 import { readScanOptions } from '../keys/scans.ts';
 import {
@@ -41,6 +41,7 @@ export const WAITERS_SHOWN_MAX = 100;
 export interface Family {
   readonly name: string;
   readonly since: string;
+  readonly kind: LeaseUse['kind'];
   /** Null if every cluster version knows the command. */
   readonly featureOf: FeatureOf | null;
   /** True for the grants that the command extends, releases and lists. */
@@ -49,28 +50,39 @@ export interface Family {
   readonly hasKeys: boolean;
 }
 
-type Heading = Pick<DataCommand, 'name' | 'group' | 'since' | 'summary' | 'complexity' | 'featureOf'>;
+type Heading = Pick<CommandDefinition, 'name' | 'group' | 'since' | 'summary' | 'complexity' | 'namespace'> &
+  Pick<DataCommand, 'featureOf'>;
 
 export const BY_HOLDERS = 'O(N) where N is the number of holders.';
 /** The number of holders is small enough for these commands to count as short. */
 export const NEVER_LONG = { mayRunLongFrom: Number.POSITIVE_INFINITY };
 
 export function headingOf({ name, since, featureOf }: Family, subcommand: string, summary: string): Heading {
-  return { name: `${name}|${subcommand}`, group: 'kahuna', since, summary, complexity: 'O(1)', featureOf };
+  return {
+    name: `${name}|${subcommand}`,
+    group: 'kahuna',
+    since,
+    summary,
+    complexity: 'O(1)',
+    namespace: LOCK_NAMESPACE,
+    featureOf,
+  };
 }
 
 export function defineAcquire(family: Family, summary: string, terms: readonly ArgSpec[]): DataCommand {
   const heading = headingOf(family, 'ACQUIRE', summary);
+  const command = { name: heading.name, lease: { verb: 'ACQUIRE', kind: family.kind } } as const;
   return defineCommand({
     ...heading,
+    lease: command.lease,
     ...NEVER_LONG,
     flags: ['write', 'denyoom', 'blocking'],
     args: [key('resource'), ...claimArguments(terms)],
     asksEphemeral: (argv) => hasOption(argv, 'EPHEMERAL'),
-    waitMsOf: (argv) => waitMsOf(argv, heading.name, readResource),
+    waitMsOf: (argv) => waitMsOf(argv, command, readResource),
     run: (view, args): Reply => {
       const resource = readResource(args);
-      const claim = readClaim(args, heading.name, view.nowMs);
+      const claim = readClaim(args, command, view.nowMs);
       const lock = findLock(view, resource);
       const fitsMs = obstacle(view, resource, lock, claim);
       if (fitsMs === null) return grant(view, resource, lock, claim);
@@ -88,6 +100,7 @@ export function defineExtend(family: Family, summary: string): DataCommand {
     flags: ['write', 'fast'],
     args: [key('resource'), text('owner'), after('PX', integer('ttl')), EPHEMERAL],
     ...mayEndInEphemeral(6),
+    lease: { verb: 'EXTEND', kind: family.kind },
     run: (view, args): Reply => {
       const resource = readResource(args);
       const owner = readOwner(args);
@@ -109,6 +122,7 @@ export function defineRelease(family: Family, summary: string): DataCommand {
     flags: ['write', 'fast'],
     args: [key('resource'), text('owner'), EPHEMERAL],
     ...mayEndInEphemeral(4),
+    lease: { verb: 'RELEASE', kind: family.kind },
     run: (view, args): Reply => {
       const resource = readResource(args);
       const owner = readOwner(args);
@@ -161,6 +175,7 @@ export function defineInfo(
     ...NEVER_LONG,
     flags: ['readonly', 'fast'],
     tellsTimeFrom: 0,
+    showsLockValue: family.hasKeys,
     args: [key('resource'), ...(family.hasKeys ? [optional(token('NOVALUES'))] : []), EPHEMERAL],
     ...(family.hasKeys ? mayHaveOption({ word: 'NOVALUES', at: 3, count: 4 }, 3, family) : mayEndInEphemeral(3)),
     run: (view, args): Reply => {

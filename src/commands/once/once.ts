@@ -54,7 +54,13 @@ function internal(
     Partial<Pick<DataCommand, 'allKeys'>>,
 ): DataCommand {
   // The group 'kahuna' would keep these requests out of group commits.
-  const spec = defineCommand({ ...definition, group: 'transactions', since: '0.3.0', complexity: 'O(1)' });
+  const spec = defineCommand({
+    ...definition,
+    group: 'transactions',
+    since: '0.3.0',
+    complexity: 'O(1)',
+    namespace: ONCE_NAMESPACE,
+  });
   return { ...spec, origin: 'node for client' };
 }
 

@@ -410,9 +410,9 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     }
   }
 
-  #limitedToRights(view: View, { name }: DataCommand, argv: Buffer[]): Buffer[] {
+  #limitedToRights(view: View, spec: DataCommand, argv: Buffer[]): Buffer[] {
     if (this.#caller === null) return argv;
-    return withValuesHidden(view, { name, argv }, (read) => this.checkCommand(read) === true) ?? argv;
+    return withValuesHidden(view, spec, argv, (read) => this.checkCommand(read) === true) ?? argv;
   }
 
   #runCommand(view: View, spec: DataCommand, argv: Buffer[]): Reply {

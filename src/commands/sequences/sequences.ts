@@ -38,7 +38,8 @@ import {
   SEQUENCE_REVERSED,
 } from './errors.ts';
 
-const alwaysDurable = (): boolean => false;
+/** Sequences belong to no database, and are always durable. */
+const ON_SEQUENCES = { namespace: SEQUENCE_NAMESPACE, asksEphemeral: (): boolean => false };
 
 const create = defineCommand({
   name: 'KAHUNA.SEQ|CREATE',
@@ -47,7 +48,7 @@ const create = defineCommand({
   summary: 'Creates a sequence. Does nothing if it already exists with the same parameters.',
   complexity: 'O(1)',
   flags: ['write', 'denyoom', 'fast'],
-  asksEphemeral: alwaysDurable,
+  ...ON_SEQUENCES,
   args: [
     key('name'),
     optional(after('START', integer('start'))),
@@ -89,7 +90,7 @@ const updateCommand = defineCommand({
   summary: 'Changes the increment or the maximum of a sequence, or moves it forward. No value can repeat.',
   complexity: 'O(1)',
   flags: ['write', 'fast'],
-  asksEphemeral: alwaysDurable,
+  ...ON_SEQUENCES,
   featureOf: () => 'sequenceUpdates',
   arity: -4,
   args: [
@@ -130,7 +131,7 @@ const next = defineCommand({
   summary: 'Returns the next value of a sequence. A repeated idempotency id returns the same value again.',
   complexity: 'O(1)',
   flags: ['write', 'denyoom', 'fast'],
-  asksEphemeral: alwaysDurable,
+  ...ON_SEQUENCES,
   args: [key('name'), optional(after('IDEMPOTENCY', text('id')))],
   run: (view, args): Reply => {
     const name = readName(args);
@@ -145,7 +146,7 @@ const reserve = defineCommand({
   summary: 'Reserves consecutive values of a sequence, either all or none. Returns the first and the last.',
   complexity: 'O(1)',
   flags: ['write', 'denyoom', 'fast'],
-  asksEphemeral: alwaysDurable,
+  ...ON_SEQUENCES,
   args: [key('name'), integer('count'), optional(after('IDEMPOTENCY', text('id')))],
   run: (view, args): Reply => {
     const name = readName(args);
@@ -183,7 +184,7 @@ const get = defineCommand({
   summary: 'Returns the parameters and the state of a sequence.',
   complexity: 'O(1)',
   flags: ['readonly', 'fast'],
-  asksEphemeral: alwaysDurable,
+  ...ON_SEQUENCES,
   args: [key('name')],
   run: (view, args): Reply => {
     const sequence = findSequence(view, readName(args)) ?? fail(NO_SEQUENCE);
@@ -206,7 +207,7 @@ const deleteCommand = defineCommand({
   summary: 'Deletes a sequence. A sequence created later under the same name starts over.',
   complexity: 'O(1)',
   flags: ['write', 'fast'],
-  asksEphemeral: alwaysDurable,
+  ...ON_SEQUENCES,
   keyUses: [REMOVES],
   args: [key('name')],
   run: (view, args): Reply => (view.remove(SEQUENCE_NAMESPACE, readName(args)) ? 1 : 0),
@@ -219,7 +220,7 @@ const list = defineCommand({
   summary: 'Iterates over the names of sequences.',
   complexity: 'O(1) for every call. O(N) for a complete iteration, where N is the number of sequences.',
   flags: ['readonly'],
-  asksEphemeral: alwaysDurable,
+  ...ON_SEQUENCES,
   args: [integer('cursor'), optional(after('MATCH', pattern())), optional(after('COUNT', integer('count')))],
   allKeys: { kind: 'paged', cursorAt: 2 },
   run: (view, args): Reply => {

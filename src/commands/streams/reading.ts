@@ -117,6 +117,7 @@ const xreadgroup = defineCommand({
     optional(token('NOACK')),
     streams,
   ],
+  wakesOnDeletion: true,
   run: (view, args): Reply => {
     const request = readRequest(args, true);
     const { sources, reader } = request;

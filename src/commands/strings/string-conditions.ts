@@ -76,6 +76,7 @@ const delex = defineCommand({
   complexity: 'O(1) for IFEQ/IFNE, O(N) for IFDEQ/IFDNE where N is the length of the string value.',
   flags: ['write', 'fast'],
   args: [key(), optional(oneOf('condition', ...COMPARISONS))],
+  libraryLockUse: 'release',
   run: (view, args): Reply => {
     const count = args.remaining;
     if (count !== 1 && count !== 3) fail(wrongArity('DELEX'));
@@ -104,6 +105,7 @@ const delifeq = defineCommand({
   complexity: 'O(1)',
   flags: ['write', 'fast'],
   args: [key(), text('value')],
+  libraryLockUse: 'release',
   run: (view, args): Reply => {
     const name = args.key();
     const value = findString(view, args.database, name);

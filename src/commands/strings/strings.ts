@@ -60,6 +60,7 @@ const set = defineCommand({
     optional(token('GET')),
     expiration(token('KEEPTTL')),
   ],
+  libraryLockUse: 'acquire',
   run: (view, args): Reply => {
     const name = args.key();
     const value = args.value();
@@ -143,6 +144,7 @@ const setnx = defineCommand({
   storesArgument: true,
   keyUses: [CREATES],
   args: [key(), text('value')],
+  libraryLockUse: 'acquire',
   run: (view, args): Reply => {
     const name = args.key();
     if (view.find(args.database, name, 'partial') !== undefined) return 0;
@@ -229,6 +231,7 @@ const getex = defineCommand({
   keyNotes: 'RW and UPDATE because it changes the TTL',
   countsLookups: true,
   args: [key(), expiration(token('PERSIST'))],
+  libraryLockUse: 'renew',
   run: (view, args): Reply => {
     const name = args.key();
     const options: ExpiryChoice = { expiry: null, hasWord: false };

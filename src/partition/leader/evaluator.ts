@@ -335,7 +335,7 @@ function tellsTime({ command, argv }: JobCall): boolean {
 function eventsOf(job: Job | null, demand: EventDemand): number {
   const { classes } = demand;
   if (job === null) return classes;
-  if (job.origin === 'node' && job.call?.command.name !== callSpec.name) return classes & KEY_EVENTS.expired;
+  if (job.origin === 'node' && job.call?.command !== callSpec) return classes & KEY_EVENTS.expired;
   return demand.takesEvents(job.node) ? classes : 0;
 }
 

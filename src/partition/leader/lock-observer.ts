@@ -57,7 +57,7 @@ export class LockObserver {
 
   /** The write has changed nothing, and answered nil or 0. */
   sawNoChange({ command, argv, database }: JobCall): void {
-    if (command.script === null && command.name !== 'SET' && command.name !== 'SETNX') return;
+    if (command.script === null && command.libraryLockUse !== 'acquire') return;
     const view = this.#view;
     const name = view.ephemeral === undefined ? firstKeyOf(command, argv) : undefined;
     const held = name === undefined ? undefined : view.residents.get(view.namespaceOf(database), latin1Of(name));

@@ -7,7 +7,6 @@
  *
  * Hot path (bench: compat/bench, SET): `admits` runs once per write.
  */
-import { leaseVerbOf } from '../../commands/locks/keepalive.ts';
 import { tryAgain } from '../../resp/errors.ts';
 import type { Job } from '../evaluate/job.ts';
 import { FULLNESS_MAX, LONG_WRITE_BYTES } from '../limits.ts';
@@ -88,6 +87,6 @@ export class LogHeadroom implements JobHolder {
 
 /** From 0 for a write that is almost long, to 1 for an empty one and for the acquisition of a lock. */
 function shortnessOf({ call, argumentBytes }: Job): number {
-  if (leaseVerbOf(call?.command.name ?? '') === 'ACQUIRE') return 1;
+  if (call?.command.lease?.verb === 'ACQUIRE') return 1;
   return 1 - Math.log1p(argumentBytes) / Math.log1p(LONG_WRITE_BYTES);
 }

@@ -101,7 +101,7 @@ export class RedlockDetector {
 
   /** A write that has come through `node` has changed nothing, and answered nil or 0. */
   sawNoChange({ command, argv }: JobCall, node: NodeId, keys: HeldKeys, namespace: Namespace): void {
-    if (command.script === null && command.group !== 'string') return;
+    if (command.script === null && command.worksOn !== 'strings') return;
     const keyBytes = firstKeyOf(command, argv);
     if (keyBytes === undefined || keyBytes.length > KEY_BYTES_MAX) return;
     const key = latin1Of(keyBytes);

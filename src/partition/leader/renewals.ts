@@ -7,7 +7,7 @@
 import { latin1Of } from '../../base/latin1.ts';
 import { decode } from '../../base/schema.ts';
 import { keyNamespace } from '../../commands/framework/key-indices.ts';
-import { isByHolder, setsTtl } from '../../commands/locks/keepalive.ts';
+import { isByHolder } from '../../commands/locks/keepalive.ts';
 import { isLockKey, lockKeysOf } from '../../commands/locks/lock-keys.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
 import { PackedCollection } from '../../values/collections/packed.ts';
@@ -69,7 +69,7 @@ export class Renewals implements WaitObserver {
 
   /** True if the job appears to renew or release a lock. The leader is busy, so this does not read the disk. */
   isUrgent(job: Job): boolean {
-    if (this.renewedBy(job, 'resident').length === 0) return isByHolder(job.call?.command.name ?? '');
+    if (this.renewedBy(job, 'resident').length === 0) return job.call !== null && isByHolder(job.call.command);
     // A renewal that is too late must not pass the writes for which alone its lease still runs.
     return this.renewedBy(job, 'residentInTime').length > 0;
   }
@@ -115,7 +115,7 @@ export class Renewals implements WaitObserver {
       return !(value instanceof Lock) || words.some((word) => (value.grants.of(word)?.expiresAtMs ?? 0) > clockMs);
     const isOwner = (word: string): boolean =>
       value instanceof PackedCollection ? value.get(word) !== undefined : word === value;
-    return expiresAtMs > clockMs && (setsTtl(command.name) || words.some(isOwner));
+    return expiresAtMs > clockMs && (command.libraryLockUse === 'renew' || words.some(isOwner));
   }
 }
 

@@ -13,6 +13,7 @@ import type { NodeId } from '../../base/ids.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import { type Steps, takeSteps, Unfinished } from '../../commands/framework/steps.ts';
 import { NotResident, type ScriptKind } from '../../commands/framework/view.ts';
+import { killSpec } from '../../commands/scripts/kill-spec.ts';
 import { INTERNAL_ERROR, SCRIPT_LEFT, UNBLOCKED, WRONG_PARTITION, WRONG_TYPE } from '../../resp/errors.ts';
 import { type ErrorReply, NULL_ARRAY, type Reply, ReplyError } from '../../resp/reply.ts';
 import { ReplicaDamaged } from '../damage.ts';
@@ -32,9 +33,6 @@ import type { PendingAnswers } from './pending-answers.ts';
 import type { Renewals } from './renewals.ts';
 import type { Scheduler } from './scheduler.ts';
 import { TOO_MANY_WAITING, type WaitTable } from './wait-table.ts';
-
-/** The internal command with which a node asks a leader to kill a script. */
-export const KILL_NAME = '%KILL';
 
 interface RunnerParts {
   readonly evaluator: Evaluator;
@@ -365,7 +363,7 @@ export class RequestRunner {
   #answerMeanwhile(job: Job): boolean {
     const { script } = this.#parts.evaluator.view;
     if (script === null) return false;
-    if (job.call?.command.name === KILL_NAME) job.owner.complete(job, script.kill(killedKind(job.call)), 0);
+    if (job.call?.command === killSpec) job.owner.complete(job, script.kill(killedKind(job.call)), 0);
     else if (script.isSlow && this.#getsBusy(job)) job.owner.complete(job, script.busyReply, 0);
     else return false;
     return true;

@@ -42,7 +42,7 @@ export function refusalOf(session: Session, entry: CommandEntry, argv: readonly 
 
 /** The request that runs in place of one that would show its user too much; null if it does not. */
 export function limitedToRights({ context }: Session, { user: { rights }, entry, argv }: Request): Buffer[] | null {
-  return rights && withValuesHidden(context.cluster, { name: entry.spec.name, argv }, (read) => rights.allows(read));
+  return rights && withValuesHidden(context.cluster, entry.data, argv, (read) => rights.allows(read));
 }
 
 const NO_BYTES = Buffer.alloc(0);

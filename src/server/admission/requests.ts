@@ -1,7 +1,7 @@
 /** Says which requests wait for admission, and which of them go first. */
 import { keyNamesIfValid } from '../../commands/framework/key-indices.ts';
 import { lockKeysOf } from '../../commands/locks/lock-keys.ts';
-import { isByHolder, setsTtl } from '../../commands/locks/keepalive.ts';
+import { isByHolder } from '../../commands/locks/keepalive.ts';
 import type { SettingValues } from '../../config/settings.ts';
 import { tryAgain } from '../../resp/errors.ts';
 import { type CommandEntry, ENTRY } from '../command-entry.ts';
@@ -19,16 +19,14 @@ export function needsAdmission({ data, session, bits }: CommandEntry, gate: numb
   return data !== null || session?.begins === 'KAHUNA.TX' || (bits & (ENTRY.wraps | ENTRY.publishing)) !== 0;
 }
 
-/** With these commands, libraries release a lock. */
-const RELEASES = /^(DELEX|DELIFEQ)$/;
 /** No library needs more, and the keys of a longer request are not examined. */
 const ARGUMENTS_MAX = 32;
 
 /** True if the request appears to renew or release a lock. Only the leader knows which keys are held as locks. */
 export function isUrgent({ spec, data }: CommandEntry, argv: readonly Buffer[], settings: SettingValues): boolean {
-  if (isByHolder(spec.name)) return true;
+  if (isByHolder(spec)) return true;
   const isLock = lockKeysOf(settings);
-  if (isLock === null) return setsTtl(spec.name) || RELEASES.test(spec.name);
+  if (isLock === null) return data?.libraryLockUse === 'renew' || data?.libraryLockUse === 'release';
   return (
     data?.isReadonly === false &&
     argv.length <= ARGUMENTS_MAX &&

@@ -19,12 +19,12 @@ export function countBlocked(sessions: Iterable<Session>): BlockedCounts {
   let timed = 0;
   for (const { blockedWork: work, database } of sessions) {
     if (work === null) continue;
-    const { spec } = work.entry;
+    const { spec, data } = work.entry;
     if (Number.isFinite(spec.waitMsOf?.(work.argv))) timed++;
     for (const key of awaitedKeys(work)) {
       const name = `${keyNamespace(spec, database)} ${key}`;
       keys.add(name);
-      if (spec.name === 'XREADGROUP') keysOfGroups.add(name);
+      if (data?.wakesOnDeletion === true) keysOfGroups.add(name);
     }
   }
   return { timed, keys: keys.size, keysOfGroups: keysOfGroups.size };

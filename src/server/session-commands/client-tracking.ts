@@ -150,6 +150,7 @@ const caching = sessionCommand({
   summary: 'Decides whether the keys of the next command are tracked.',
   complexity: 'O(1)',
   args: [oneOf('mode', token('YES'), token('NO'))],
+  setsCaching: true,
   run: ({ tracking }, argv) => {
     if (tracking === null) return fail(CLIENT_CACHING_NOT_TRACKING);
     const word = upperAt(argv, 2);

@@ -157,6 +157,7 @@ export const clientCommands = [
       group: 'connection',
       since: '2.4.0',
       summary: 'Commands about client connections.',
+      shared: { keepsCaching: true },
     },
     [
       ...otherClientsCommands,

@@ -126,6 +126,7 @@ const hello = sessionCommand({
     return at === -1 ? [] : [at + 1, at + 2];
   },
   credentialsOf: (argv) => helloOptions(argv).credentials,
+  switchesProtocol: true,
   run: (session, argv, { sentinel }) => {
     let version: 2 | 3 | null = null;
     if (argv.length >= 2) {

@@ -31,6 +31,8 @@ const page = sessionCommand({
   summary: 'Returns the next cursor and a page of all data that existed at a held timestamp.',
   complexity: 'O(N) where N is the size of the page, about 512 KiB',
   args: [integer('timestamp'), text('cursor')],
+  // The cursor contains a stored key, whatever its length is.
+  valueArguments: 'last',
   run: async (session, argv, server): Promise<Reply> => {
     mustReadAllKeys(session, argv, server);
     const deadlineMs = session.nowMs + session.commandTimeoutMs;
@@ -47,6 +49,7 @@ const changes = sessionCommand({
   summary: 'Returns the next cursor and a page of the changes after a held timestamp, up to a later one.',
   complexity: 'O(N) for all pages, where N is the number of keys and of the elements of changed keys',
   args: [integer('after'), integer('timestamp'), text('cursor')],
+  valueArguments: 'last',
   run: async (session, argv, server): Promise<Reply> => {
     mustReadAllKeys(session, argv, server);
     const interval = { after: timestampAt(argv, 2), upTo: timestampAt(argv, 3) };

@@ -199,7 +199,12 @@ export const kahunaClusterCommands = [
   explain,
   time,
   sessionContainer(
-    { ...KAHUNA, name: 'KAHUNA.CLUSTER', summary: 'A container for commands that inspect and change the cluster.' },
+    {
+      ...KAHUNA,
+      name: 'KAHUNA.CLUSTER',
+      summary: 'A container for commands that inspect and change the cluster.',
+      shared: { isByOperator: true },
+    },
     [help, nodes, partitions, settingOrigins, ...topologyCommands],
   ),
 ] as const;

@@ -24,6 +24,7 @@ const load = sessionCommand({
   complexity: 'O(N) with N being the length in bytes of the script body.',
   flags: ['noscript', 'stale'],
   args: [text('script')],
+  loadsScript: true,
   run: ({ context }, argv): Reply | Promise<Reply> => {
     const body = argv[2] ?? Buffer.alloc(0);
     const refusal = context.compileScript(context.scriptDigests.of(body), body);

@@ -17,6 +17,7 @@ const multi = sessionCommand({
   args: [],
   isImmediateInMulti: true,
   begins: 'MULTI',
+  controlsMulti: true,
   run: (session) => beginTransaction(session),
 });
 
@@ -31,6 +32,7 @@ const exec = sessionCommand({
   isImmediateInMulti: true,
   ends: 'MULTI',
   commits: true,
+  controlsMulti: true,
   run: (session, argv, server) => {
     server.cluster.longSteps.expect(longestExecStepMs(session.transaction?.memoryBytes ?? 0));
     return execTransaction(session, argv, server);
@@ -47,6 +49,7 @@ const discard = sessionCommand({
   args: [],
   isImmediateInMulti: true,
   ends: 'MULTI',
+  controlsMulti: true,
   run: (session) => discardTransaction(session),
 });
 
@@ -63,6 +66,7 @@ const watchSpec = sessionCommand({
   isImmediateInMulti: true,
   needsPresent: true,
   hasOwnLimit: true,
+  controlsMulti: true,
   run: (session, argv) => watch(session, argv),
 });
 
@@ -74,6 +78,7 @@ const unwatchSpec = sessionCommand({
   complexity: 'O(1)',
   flags: ['noscript', 'loading', 'stale', 'fast', 'allow_busy'],
   args: [],
+  controlsMulti: true,
   run: (session) => unwatch(session),
 });
 

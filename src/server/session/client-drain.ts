@@ -112,5 +112,5 @@ export function isWithinSomething({ inputBytes, transaction, openTransaction, wa
 
 /** An operator who drains this node, or examines it, must keep the connection. */
 export function isOperator({ lastEntry, isMonitor }: Session): boolean {
-  return isMonitor || lastEntry?.spec.name.startsWith('KAHUNA.CLUSTER') === true;
+  return isMonitor || lastEntry?.session?.isByOperator === true;
 }

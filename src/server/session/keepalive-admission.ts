@@ -42,13 +42,13 @@ export function admitLeaseRequest(
   { entry, argv }: Request,
   isAlone: boolean,
 ): ErrorReply | null {
-  const isKept = asksKeepAlive(entry.spec.name, argv);
+  const isKept = asksKeepAlive(entry.spec, argv);
   const { keptLeases } = session;
   if (!isKept && keptLeases === null) return null;
   if (isKept && !isAlone) return KEEPALIVE_NOT_ALONE;
   let request: LeaseRequest;
   try {
-    request = readLeaseRequest(entry.spec.name, argv);
+    request = readLeaseRequest(entry.spec, argv);
   } catch (error) {
     if (!(error instanceof ReplyError)) throw error;
     // The leader answers other malformed requests, so that an error within MULTI comes at its usual time.

@@ -31,7 +31,7 @@ export class KeepAliveWork extends ClusterSlot {
   /** The request has been admitted (keepalive-admission.ts), and is submitted in the same tick. */
   constructor(session: Session, table: CommandTable, { entry, argv }: Request, waitMs: number) {
     super(session, entry, argv, waitMs);
-    const { names, ttl } = readLeaseRequest(entry.spec.name, argv);
+    const { names, ttl } = readLeaseRequest(entry.spec, argv);
     assert(ttl !== null, 'ACQUIRE has a PX');
     const plain = plainAcquire(argv, ttl.at, withSurplus(ttl.ms));
     this.call = callOf(session, { user: session.user, entry, argv: plain }, session.database);

@@ -139,7 +139,7 @@ export class CommandWork extends ClusterSlot implements Call {
   }
 
   get partitions(): readonly PartitionDescription[] | null {
-    return partitionsForCommand(this.session, this.entry.fullName, this.argv);
+    return partitionsForCommand(this.session, this.command, this.argv);
   }
 }
 

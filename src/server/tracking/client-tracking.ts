@@ -63,7 +63,7 @@ export class ClientTracking {
    */
   begin(entry: CommandEntry | null, isInMulti: boolean): void {
     if (!this.#keepsCaching && !isInMulti) this.isCaching = false;
-    this.#keepsCaching = entry?.fullName.startsWith('client|') ?? false;
+    this.#keepsCaching = entry?.session?.keepsCaching ?? false;
   }
 }
 

@@ -222,7 +222,7 @@ export class Tracking implements ChangeListener, TickMember {
     if (tracking === null) return;
     for (const command of queued) {
       if ((command.refusal ?? null) !== null) continue;
-      if (command.entry.fullName === 'client|caching') tracking.cacheNext(command.argv);
+      if (command.entry.session?.setsCaching === true) tracking.cacheNext(command.argv);
       this.command(client, command, true);
     }
   }
