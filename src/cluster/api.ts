@@ -14,7 +14,7 @@ import type { KeyspaceStats } from '../partition/evaluate/keyspace-stats.ts';
 import type { KeyChange } from '../partition/records/committed-changes.ts';
 import type { KeyFilter } from '../partition/records/past-changes.ts';
 import type { ErrorReply, Protocol, Reply } from '../resp/reply.ts';
-import type { TransactionOptions, TransactionStatus } from '../txn/interactive.ts';
+import type { TransactionOptions, TransactionStatus } from '../txn/interactive/interactive.ts';
 import type { TransactionStats } from '../txn/transaction-stats.ts';
 import type { HoldsApi } from './holds.ts';
 import type { RebalancingApi } from './rebalancing-api.ts';
@@ -353,7 +353,7 @@ export interface Cluster {
   readonly feed: ChangeFeed;
 }
 
-/** See txn/interactive.ts. Promises of one call are awaited before the next; `rollback` may come at any time. */
+/** See txn/interactive/interactive.ts. Promises of one call are awaited before the next; `rollback` may come at any time. */
 export interface OpenTransaction {
   /** Name of the transaction in logs and in KAHUNA.TX STATUS. */
   readonly name: string;

@@ -1,8 +1,8 @@
 /** What an attempt leaves to the request that made it. */
 import type { ChangeNeed } from '../partition/evaluate/evaluation-interrupts.ts';
 import type { Reply } from '../resp/reply.ts';
-import type { TransactionView } from './transaction-view.ts';
-import type { CONFLICT } from './two-phase-client.ts';
+import type { TransactionView } from './evaluation/transaction-view.ts';
+import type { CONFLICT } from './commit/two-phase-client.ts';
 import type { Awaited } from './waiting.ts';
 
 /**

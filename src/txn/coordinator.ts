@@ -46,17 +46,17 @@ import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
 import { TRANSACTION_NAMESPACE } from '../values/value.ts';
 import { AllKeysAttempt } from './all-keys/attempt.ts';
 import { AllKeysNeeded } from './all-keys/interrupts.ts';
-import { type Attempt, KeySet } from './attempt.ts';
+import { type Attempt, KeySet } from './commit/attempt.ts';
 import { type FirstAttempt, type Result, waitAfter } from './attempt-result.ts';
-import { FetchedKeys } from './fetched-keys.ts';
-import { GroupCommit } from './group-commit/group-commit.ts';
-import { ALONE, type Arrival, type Candidate, mayJoin } from './group-commit/member.ts';
-import { declaredKeys, evaluateAtOnce, isReadOnly } from './evaluate.ts';
+import { FetchedKeys } from './evaluation/fetched-keys.ts';
+import { GroupCommit } from './batch/scheduler.ts';
+import { ALONE, type Arrival, type Candidate, mayJoin } from './batch/member.ts';
+import { declaredKeys, evaluateAtOnce, isReadOnly } from './evaluation/evaluate.ts';
 import { evaluateCompletely, type FetchingAttempt } from './key-discovery.ts';
 import { LOCK_FREE_READS_MS, READ_ROUNDS_MAX } from './limits.ts';
-import type { Participants, Request } from './participants.ts';
-import { CONFLICT, type TwoPhaseClient } from './two-phase-client.ts';
-import { TransactionView } from './transaction-view.ts';
+import type { Participants, Request } from './host.ts';
+import { CONFLICT, type TwoPhaseClient } from './commit/two-phase-client.ts';
+import { TransactionView } from './evaluation/transaction-view.ts';
 import { type Awaited, type EndOfWaiting, takeFromFirst, waitForGrant } from './waiting.ts';
 
 interface Try {

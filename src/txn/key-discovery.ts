@@ -12,16 +12,16 @@ import type { ChangeNeed } from '../partition/evaluate/evaluation-interrupts.ts'
 import { callsOf } from '../partition/evaluate/job.ts';
 import type { KeyName } from '../partition/records/transaction-parts.ts';
 import type { Reply } from '../resp/reply.ts';
-import type { Attempt, KeySet } from './attempt.ts';
-import { type Evaluation, isReadOnly } from './evaluate.ts';
-import { Evaluator } from './evaluator.ts';
-import { ANY_KEY } from './fetched-keys.ts';
+import type { Attempt, KeySet } from './commit/attempt.ts';
+import { type Evaluation, isReadOnly } from './evaluation/evaluate.ts';
+import { Evaluator } from './evaluation/evaluator.ts';
+import { ANY_KEY } from './evaluation/fetched-keys.ts';
 import { DISCOVERY_TIMEOUTS_MAX, ROUNDS_BEFORE_RECONNAISSANCE } from './limits.ts';
-import type { Participants, Request } from './participants.ts';
-import { Prefetch } from './prefetch.ts';
-import { Reconnaissance, roundsBeforeReconnaissance } from './reconnaissance.ts';
-import type { RemoteRequest } from './remote-calls.ts';
-import { CONFLICT, type TwoPhaseClient } from './two-phase-client.ts';
+import type { Participants, Request } from './host.ts';
+import { Prefetch } from './fetch/fetcher.ts';
+import { Reconnaissance, roundsBeforeReconnaissance } from './fetch/reconnaissance.ts';
+import type { RemoteRequest } from './evaluation/remote-calls.ts';
+import { CONFLICT, type TwoPhaseClient } from './commit/two-phase-client.ts';
 
 /** An attempt that fetches the keys of its request. It takes no locks if `attempt.isConfirmed`. */
 export interface FetchingAttempt {

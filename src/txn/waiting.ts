@@ -1,6 +1,6 @@
 /**
  * How a request waits for keys of several partitions: in the queue of each, at the leaders
- * (partition/evaluate/steps/grants.ts).
+ * (partition/evaluate/steps/reservations.ts).
  *
  * The first partition that has something for the request wakes it with a grant. The request then leaves the queues of
  * the other partitions, and takes an element with an ordinary request to the granting partition, which is applied
@@ -17,7 +17,7 @@ import { encode } from '../base/schema.ts';
 import { keyIndices } from '../commands/framework/key-indices.ts';
 import type { JobCall } from '../partition/evaluate/job.ts';
 import { releaseSpec } from '../partition/evaluate/steps/participant.ts';
-import { awaitSpec, findSpec } from '../partition/evaluate/steps/grants.ts';
+import { awaitSpec, findSpec } from '../partition/evaluate/steps/reservations.ts';
 import { KEY_NAMES, TRANSACTION_IDS } from '../partition/records/transaction-messages.ts';
 import type { KeyCheck, KeyName } from '../partition/records/transaction-parts.ts';
 import { tryAgain, UNBLOCKED } from '../resp/errors.ts';
@@ -25,10 +25,10 @@ import { isWrongPartition } from '../resp/wrong-partition.ts';
 import { EncodedReply, ErrorReply, NULL_ARRAY, NullArray, type Reply } from '../resp/reply.ts';
 import type { CollectionType } from '../values/collections/types.ts';
 import { LOCK_NAMESPACE } from '../values/value.ts';
-import type { Attempt } from './attempt.ts';
-import { declaredKeys } from './evaluate.ts';
-import { keysByGroup } from './keys-by-group.ts';
-import type { EndOfWait, Participants, Request } from './participants.ts';
+import type { Attempt } from './commit/attempt.ts';
+import { declaredKeys } from './evaluation/evaluate.ts';
+import { keysByGroup } from './keys.ts';
+import type { EndOfWait, Participants, Request } from './host.ts';
 
 /** What a request waits for. */
 export interface Awaited {

@@ -21,7 +21,7 @@ import { KeyspaceStats } from '../../src/partition/evaluate/keyspace-stats.ts';
 import { LOCK_REQUEST, TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';
 import { uncertain } from '../../src/resp/errors.ts';
 import { EncodedReply, ErrorReply, type Reply } from '../../src/resp/reply.ts';
-import { TransactionView } from '../../src/txn/transaction-view.ts';
+import { TransactionView } from '../../src/txn/evaluation/transaction-view.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 import { TestLeader } from '../partition/leader.ts';

@@ -33,7 +33,7 @@ import { KeyspaceStats } from '../../src/partition/evaluate/keyspace-stats.ts';
 import { encodeReply } from '../../src/resp/encode.ts';
 import { NOT_BUSY, UNBLOCKED } from '../../src/resp/errors.ts';
 import { EncodedReply, ErrorReply, NULL_ARRAY, type Reply, ReplyError } from '../../src/resp/reply.ts';
-import type { TransactionOptions } from '../../src/txn/interactive.ts';
+import type { TransactionOptions } from '../../src/txn/interactive/interactive.ts';
 import { TransactionStats } from '../../src/txn/transaction-stats.ts';
 import { MemoryChanges } from './memory-changes.ts';
 

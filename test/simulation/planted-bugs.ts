@@ -12,7 +12,7 @@ import { FUNCTION_BUGS } from './planted/functions.ts';
 import { SENTINEL_BUGS } from './planted/sentinel.ts';
 import { SETTING_BUGS } from './planted/settings.ts';
 import { FEED_BUGS } from './planted/feed.ts';
-import { GROUP_COMMIT_BUGS } from './planted/group-commit.ts';
+import { GROUP_COMMIT_BUGS } from './planted/transaction-batches.ts';
 import { PREFETCH_BUGS } from './planted/prefetch.ts';
 import { HISTORY_BUGS } from './planted/history.ts';
 import { KEEPALIVE_BUGS } from './planted/keepalive.ts';

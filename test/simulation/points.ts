@@ -31,8 +31,8 @@ import { Replacements } from '../../src/storage/data/install.ts';
 import { Sweep } from '../../src/storage/data/sweep.ts';
 import { SegmentedLog } from '../../src/storage/log/segmented-log.ts';
 import { SegmentFiles } from '../../src/storage/log/segments.ts';
-import { InteractiveTransaction } from '../../src/txn/interactive.ts';
-import { TwoPhaseClient } from '../../src/txn/two-phase-client.ts';
+import { InteractiveTransaction } from '../../src/txn/interactive/interactive.ts';
+import { TwoPhaseClient } from '../../src/txn/commit/two-phase-client.ts';
 import type { SimMachine } from '../doubles/sim-platform.ts';
 import { all, type Undo, watched } from './planted/patch.ts';
 

@@ -2,7 +2,7 @@ import { strict as assert } from 'node:assert';
 import { encode } from '../../src/base/schema.ts';
 import { FOUND_KEYS } from '../../src/partition/records/as-of-codec.ts';
 import { cursorAtSlot } from '../../src/partition/records/scanner.ts';
-import { AsOfReads } from '../../src/txn/as-of-reads.ts';
+import { AsOfReads } from '../../src/txn/past/as-of-reads.ts';
 import { ALL_SLOTS_AT_FIRST, callOf, Partitions } from './partitions.ts';
 
 describe('a read at a point in time', () => {

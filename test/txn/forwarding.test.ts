@@ -13,7 +13,7 @@ import { encodeReply } from '../../src/resp/encode.ts';
 import { uncertain } from '../../src/resp/errors.ts';
 import type { Reply } from '../../src/resp/reply.ts';
 import { Coordinator } from '../../src/txn/coordinator.ts';
-import { ContendedKeys } from '../../src/txn/group-commit/contended-keys.ts';
+import { ContendedKeys } from '../../src/txn/batch/contended-keys.ts';
 import {
   COMMON_KEY_BYTES,
   COMMON_KEYS_MAX,
@@ -22,9 +22,9 @@ import {
   INDEPENDENT_PREPARE_MS,
   INDEPENDENT_RUNNING_MAX,
   MEMBER_SLICES_MAX,
-} from '../../src/txn/group-commit/limits.ts';
-import type { Participants } from '../../src/txn/participants.ts';
-import { TwoPhaseClient } from '../../src/txn/two-phase-client.ts';
+} from '../../src/txn/batch/limits.ts';
+import type { Participants } from '../../src/txn/host.ts';
+import { TwoPhaseClient } from '../../src/txn/commit/two-phase-client.ts';
 import { createTestHost } from '../scripting/script-client.ts';
 import { callOf, Partitions, shown } from './partitions.ts';
 

@@ -7,7 +7,7 @@ import {
   INDEPENDENT_PREPARE_MS,
   INDEPENDENT_RUNNING_MAX,
   INDEPENDENT_WAIT_MS,
-} from '../../src/txn/group-commit/limits.ts';
+} from '../../src/txn/batch/limits.ts';
 import { Partitions, shown } from './partitions.ts';
 
 describe('independent requests', () => {

@@ -7,9 +7,9 @@ import { timestampFromMs } from '../../src/base/hlc.ts';
 import { encode } from '../../src/base/schema.ts';
 import { FETCHED } from '../../src/partition/records/transaction-messages.ts';
 import type { Reply } from '../../src/resp/reply.ts';
-import { InteractiveTransaction, type TransactionOptions } from '../../src/txn/interactive.ts';
+import { InteractiveTransaction, type TransactionOptions } from '../../src/txn/interactive/interactive.ts';
 import { READ_BYTES_MAX } from '../../src/txn/limits.ts';
-import { AsOfReads } from '../../src/txn/as-of-reads.ts';
+import { AsOfReads } from '../../src/txn/past/as-of-reads.ts';
 import { stringFromBytes } from '../../src/values/string.ts';
 import { ALL_SLOTS_AT_FIRST, callOf, Partitions } from './partitions.ts';
 

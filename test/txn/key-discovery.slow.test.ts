@@ -13,10 +13,10 @@ import { LOCK_REQUEST, TRANSACTION_IDS } from '../../src/partition/records/trans
 import { ErrorReply, type Reply } from '../../src/resp/reply.ts';
 import type { ScriptHost } from '../../src/scripting/host.ts';
 import type { Library } from '../../src/scripting/library.ts';
-import { AsOfReads } from '../../src/txn/as-of-reads.ts';
-import { Evaluator } from '../../src/txn/evaluator.ts';
-import { TransactionView } from '../../src/txn/transaction-view.ts';
-import { InteractiveTransaction } from '../../src/txn/interactive.ts';
+import { AsOfReads } from '../../src/txn/past/as-of-reads.ts';
+import { Evaluator } from '../../src/txn/evaluation/evaluator.ts';
+import { TransactionView } from '../../src/txn/evaluation/transaction-view.ts';
+import { InteractiveTransaction } from '../../src/txn/interactive/interactive.ts';
 import { createTestHost } from '../scripting/script-client.ts';
 import { ALL_SLOTS_AT_FIRST, addSpecs, callOf, Partitions, shown } from './partitions.ts';
 

@@ -36,10 +36,10 @@ import {
 import { decodeReplies } from '../../src/resp/decode.ts';
 import { encodeReply } from '../../src/resp/encode.ts';
 import { EncodedReply, type Reply } from '../../src/resp/reply.ts';
-import type { SlotMap } from '../../src/txn/as-of-reads.ts';
+import type { SlotMap } from '../../src/txn/past/as-of-reads.ts';
 import { Coordinator } from '../../src/txn/coordinator.ts';
-import type { EndOfWait, Mark, Participants, Request, StepOptions, PartitionStep } from '../../src/txn/participants.ts';
-import { TwoPhaseClient } from '../../src/txn/two-phase-client.ts';
+import type { EndOfWait, Mark, Participants, Request, StepOptions, PartitionStep } from '../../src/txn/host.ts';
+import { TwoPhaseClient } from '../../src/txn/commit/two-phase-client.ts';
 import { TransactionStats } from '../../src/txn/transaction-stats.ts';
 import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';

@@ -5,8 +5,8 @@
 import { strict as assert } from 'node:assert';
 import { silentLogger } from '../../src/base/log.ts';
 import type { OpenDecision } from '../../src/partition/records/open-transactions.ts';
-import type { Participants } from '../../src/txn/participants.ts';
-import { Recovery } from '../../src/txn/recovery.ts';
+import type { Participants } from '../../src/txn/host.ts';
+import { Recovery } from '../../src/txn/commit/recovery.ts';
 import { TransactionStats } from '../../src/txn/transaction-stats.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 

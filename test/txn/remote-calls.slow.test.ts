@@ -8,11 +8,11 @@ import { createScriptCommands } from '../../src/commands/scripts/scripts.ts';
 import { SENT_COLLECTION_BYTES_MAX } from '../../src/partition/limits.ts';
 import { tryAgain } from '../../src/resp/errors.ts';
 import type { Reply } from '../../src/resp/reply.ts';
-import { InteractiveTransaction } from '../../src/txn/interactive.ts';
-import { AsOfReads } from '../../src/txn/as-of-reads.ts';
+import { InteractiveTransaction } from '../../src/txn/interactive/interactive.ts';
+import { AsOfReads } from '../../src/txn/past/as-of-reads.ts';
 import { Coordinator } from '../../src/txn/coordinator.ts';
 import { CALLS_BEFORE_COPY_MAX, CALLS_BEFORE_ELEMENTS_MAX } from '../../src/txn/limits.ts';
-import { Recovery } from '../../src/txn/recovery.ts';
+import { Recovery } from '../../src/txn/commit/recovery.ts';
 import { createTestHost } from '../scripting/script-client.ts';
 import { ALL_SLOTS_AT_FIRST, addSpecs, callOf, Partitions } from './partitions.ts';
 

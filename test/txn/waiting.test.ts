@@ -5,7 +5,7 @@
 import { strict as assert } from 'node:assert';
 import { SENT_COLLECTION_BYTES_MAX } from '../../src/partition/limits.ts';
 import type { Reply } from '../../src/resp/reply.ts';
-import type { Request } from '../../src/txn/participants.ts';
+import type { Request } from '../../src/txn/host.ts';
 import { Partitions, shown } from './partitions.ts';
 
 /** A request that waits, and its answer as soon as it has one. */

@@ -7,7 +7,7 @@ import type { Slot, Timestamp } from '../../base/ids.ts';
 import type { Unblocking } from '../../partition/evaluate/job.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
 import type { Reply } from '../../resp/reply.ts';
-import type { TransactionOptions } from '../../txn/interactive.ts';
+import type { TransactionOptions } from '../../txn/interactive/interactive.ts';
 import type { Cluster, OpenTransaction } from '../api.ts';
 import type {
   EphemeralStatus,

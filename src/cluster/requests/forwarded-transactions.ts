@@ -1,6 +1,6 @@
 /**
  * Takes the cross-partition requests that other nodes have forwarded to a leader here, and gives them to this node's
- * coordinator (txn/group-commit/forwarding.ts).
+ * coordinator (txn/batch/forwarding.ts).
  *
  * Only the first copy of a request is coordinated. A repetition, and a request whose outcome the coordinator does not
  * know, go to the partition's leader, which answers from its log. That answer is final only if no attempt in the same
@@ -17,10 +17,10 @@ import { transactionName } from '../../partition/records/key-locks.ts';
 import { FORWARD_REQUEST, type ForwardRequest } from '../../partition/records/transaction-messages.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { Reply } from '../../resp/reply.ts';
-import { KeySet } from '../../txn/attempt.ts';
+import { KeySet } from '../../txn/commit/attempt.ts';
 import type { Coordinator } from '../../txn/coordinator.ts';
-import { ANSWER_MARGIN_TIMEOUTS } from '../../txn/group-commit/limits.ts';
-import type { Participants, Request } from '../../txn/participants.ts';
+import { ANSWER_MARGIN_TIMEOUTS } from '../../txn/batch/limits.ts';
+import type { Participants, Request } from '../../txn/host.ts';
 
 type Calls = Pick<Request, 'call' | 'transaction'>;
 type Leader = Pick<Replica, 'group' | 'term' | 'isServing'>;

@@ -1,5 +1,5 @@
 /**
- * Sends a read-only step of a transaction to several partitions at once (txn/two-phase-client.ts): each node that leads
+ * Sends a read-only step of a transaction to several partitions at once (txn/commit/two-phase-client.ts): each node that leads
  * some of them gets one message with a *sub-read* per partition, and answers once (forwarded-reads.ts). Sent as
  * single requests, they would cost a job, a route and a reply each on both sides.
  *
@@ -20,7 +20,7 @@ import type { DataCommand } from '../../commands/framework/spec.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { tryAgain } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
-import type { PartitionStep } from '../../txn/participants.ts';
+import type { PartitionStep } from '../../txn/host.ts';
 import type { Messenger } from '../messenger.ts';
 import { type CallOutcome, PeerCalls } from '../peer-calls.ts';
 import type { Route } from '../route.ts';

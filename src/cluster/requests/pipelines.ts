@@ -5,7 +5,7 @@
  * commit of its own. Consecutive ones that wait for their turn are therefore *combined* into one `EXEC`, whose reply is
  * divided among them. They get the replies of an order in which nothing came between them, because a command that fails
  * within `EXEC` does not affect the others. No blocked client is served between them, so the `EXEC` fails if one
- * request takes an element that another has pushed to an absent key (txn/filled-keys.ts).
+ * request takes an element that another has pushed to an absent key (txn/evaluation/filled-keys.ts).
  *
  * An error of the whole `EXEC` may be the fault of one request. Unless the outcome is unknown, nothing was applied, and
  * the requests then run one by one.
@@ -15,11 +15,11 @@ import { keyNamesIfValid } from '../../commands/framework/key-indices.ts';
 import { guardSpec } from '../../commands/once/once.ts';
 import { callsOf } from '../../partition/evaluate/job.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
-import { KeySet } from '../../txn/attempt.ts';
-import { isReadOnly } from '../../txn/evaluate.ts';
-import { commitDelay, type LastCommit } from '../../txn/group-commit/commit-delay.ts';
-import { MEMBER_BYTES_MAX, MEMBER_KEYS_MAX } from '../../txn/group-commit/limits.ts';
-import type { Request } from '../../txn/participants.ts';
+import { KeySet } from '../../txn/commit/attempt.ts';
+import { isReadOnly } from '../../txn/evaluation/evaluate.ts';
+import { commitDelay, type LastCommit } from '../../txn/batch/commit-delay.ts';
+import { MEMBER_BYTES_MAX, MEMBER_KEYS_MAX } from '../../txn/batch/limits.ts';
+import type { Request } from '../../txn/host.ts';
 import { isUncertain } from '../../txn/step-replies.ts';
 import { EPHEMERAL_DATABASE } from '../../values/value.ts';
 import type { QueuedWork, Work, WriteMark } from '../work.ts';
@@ -92,7 +92,7 @@ export function divided(works: readonly Work[], answer: Reply): readonly Reply[]
 
 /**
  * A client that keeps its pipeline full sends a request for each reply. This waits for them as a group does
- * (txn/group-commit/commit-delay.ts), but not once the session has a request that cannot be combined.
+ * (txn/batch/commit-delay.ts), but not once the session has a request that cannot be combined.
  */
 export function untilRefilled(
   mark: WriteMark,

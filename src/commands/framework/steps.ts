@@ -1,7 +1,7 @@
 /**
  * Commands that may take long run in steps. Between two steps the evaluation may pause, if its view requests it, and
  * continue in a later tick of the event loop: the command then throws `Unfinished`, and its evaluator takes the further
- * steps (partition/leader/request-runner.ts, txn/evaluate.ts).
+ * steps (partition/leader/request-runner.ts, txn/evaluation/evaluate.ts).
  *
  * No other evaluation uses the view before the last step. But keys may leave memory during a pause: each step looks up
  * its keys itself.

@@ -291,7 +291,7 @@ interface Nesting {
   readonly fetching?: Fetching | undefined;
 }
 
-/** How a script runs on a view whose keys are fetched from other nodes (txn/evaluator.ts, txn/reconnaissance.ts). */
+/** How a script runs on a view whose keys are fetched from other nodes (txn/evaluation/evaluator.ts, txn/fetch/reconnaissance.ts). */
 export interface Fetching {
   /** The view guesses the keys that it lacks. Nothing that the script does may be visible outside of the view. */
   readonly isSpeculative: boolean;

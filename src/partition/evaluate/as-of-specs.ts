@@ -1,5 +1,5 @@
 /**
- * Internal commands that nodes use for the point-in-time reads of their sessions (txn/as-of-reads.ts). Clients cannot
+ * Internal commands that nodes use for the point-in-time reads of their sessions (txn/past/as-of-reads.ts). Clients cannot
  * call them.
  */
 import { assert } from '../../base/assert.ts';

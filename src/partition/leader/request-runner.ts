@@ -19,7 +19,7 @@ import { type ErrorReply, NULL_ARRAY, type Reply, ReplyError } from '../../resp/
 import { ReplicaDamaged } from '../damage.ts';
 import { type Need, RequestAborted, Suspend, WrongPartition } from '../evaluate/evaluation-interrupts.ts';
 import type { DirectCall, Job, JobCall, Unblocking } from '../evaluate/job.ts';
-import { findSpec } from '../evaluate/steps/grants.ts';
+import { findSpec } from '../evaluate/steps/reservations.ts';
 import { commitSpec, lockSpec, prepareSpec, readSpec } from '../evaluate/steps/participant.ts';
 import type { DetachedEvaluations } from './detached-evaluations.ts';
 import type { DiskReads } from './disk-reads.ts';

@@ -1,6 +1,6 @@
 /**
  * Parts of large collections, which a coordinator fetches together with the keys that it expects to need
- * (txn/prefetch.ts).
+ * (txn/fetch/fetcher.ts).
  *
  * On the wire: append-only.
  */

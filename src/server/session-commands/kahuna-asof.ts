@@ -1,4 +1,4 @@
-/** KAHUNA.ASOF: later commands of the connection read a snapshot at a past timestamp (txn/as-of-reads.ts). */
+/** KAHUNA.ASOF: later commands of the connection read a snapshot at a past timestamp (txn/past/as-of-reads.ts). */
 import { timestampFromMs } from '../../base/hlc.ts';
 import { integer, oneOf, token } from '../../commands/framework/grammar.ts';
 import { BAD_TIMESTAMP, fail, futureTimestamp, AS_OF_BUSY } from '../../resp/errors.ts';

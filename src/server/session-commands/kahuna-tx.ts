@@ -1,4 +1,4 @@
-/** KAHUNA.TX: interactive transactions, which a client runs command by command (txn/interactive.ts). */
+/** KAHUNA.TX: interactive transactions, which a client runs command by command (txn/interactive/interactive.ts). */
 import { timestampFromMs } from '../../base/hlc.ts';
 import type { OpenTransaction } from '../../cluster/api.ts';
 import { after, integer, oneOf, optional, token } from '../../commands/framework/grammar.ts';

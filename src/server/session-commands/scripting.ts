@@ -89,7 +89,7 @@ const kill = sessionCommand({
 
 /**
  * Scripts over one partition run at its leader. Scripts over several run at the node of their client, or return there
- * if they were forwarded and run long (txn/group-commit/forwarding.ts).
+ * if they were forwarded and run long (txn/batch/forwarding.ts).
  */
 export async function killScripts(
   { platform, settings, pausedScripts, cluster }: ServerContext,

@@ -19,11 +19,11 @@ import { cursorAtSlot, slotOfCursor } from '../../partition/records/scanner.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
 import { allKeysTooLarge } from '../../resp/errors.ts';
 import { ReplyError } from '../../resp/reply.ts';
-import type { Attempt } from '../attempt.ts';
-import { fetchedBytes } from '../fetched-keys.ts';
-import { keysByGroup } from '../keys-by-group.ts';
+import type { Attempt } from '../commit/attempt.ts';
+import { fetchedBytes } from '../evaluation/fetched-keys.ts';
+import { keysByGroup } from '../keys.ts';
 import { FETCHED_KEY_BYTES, READ_BYTES_MAX } from '../limits.ts';
-import type { Participants } from '../participants.ts';
+import type { Participants } from '../host.ts';
 import { globalLockOf } from '../step-replies.ts';
 import type { LockedKeyspace } from './locked-keyspace.ts';
 

@@ -10,8 +10,8 @@ import type { FetchedObject, KeyName } from '../../partition/records/transaction
 import type { ValueBlob } from '../../values/blob.ts';
 import { typeOf } from '../../values/codec.ts';
 import { DATABASE_COUNT, type Namespace, VALUE_TYPES } from '../../values/value.ts';
-import { FetchedKeys } from '../fetched-keys.ts';
-import type { Participants } from '../participants.ts';
+import { FetchedKeys } from '../evaluation/fetched-keys.ts';
+import type { Participants } from '../host.ts';
 import { ChangedDatabases } from './databases.ts';
 import { Listings } from './listings.ts';
 

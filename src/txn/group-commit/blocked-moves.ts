@@ -6,8 +6,8 @@
  * may overtake waiters of other nodes. None of those starves, because each grant goes to the oldest waiter of all.
  */
 import { isCollection } from '../../values/codec.ts';
-import type { FetchedKeys } from '../fetched-keys.ts';
-import type { Candidate, Member } from './member.ts';
+import type { FetchedKeys } from '../evaluation/fetched-keys.ts';
+import type { Candidate, Member } from '../batch/member.ts';
 
 export interface BlockedMove {
   readonly candidate: Candidate;

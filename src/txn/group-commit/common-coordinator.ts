@@ -13,16 +13,16 @@
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import { callsOf } from '../../partition/evaluate/job.ts';
 import type { Result } from '../attempt-result.ts';
-import type { Participants } from '../participants.ts';
-import { forward, mayForward } from './forwarding.ts';
+import type { Participants } from '../host.ts';
+import { forward, mayForward } from '../batch/forwarding.ts';
 import {
   COMMON_KEY_BYTES,
   COMMON_KEYS_MAX,
   INDEPENDENT_PAUSE_MS,
   INDEPENDENT_PREPARE_MS,
   INDEPENDENT_RUNNING_MAX,
-} from './limits.ts';
-import type { ALONE, Candidate } from './member.ts';
+} from '../batch/limits.ts';
+import type { ALONE, Candidate } from '../batch/member.ts';
 
 /** A node stays busy for this long, in ms. The requests of a group end together, which leaves it idle for a moment. */
 const BUSY_MS = 250;

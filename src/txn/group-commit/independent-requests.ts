@@ -16,10 +16,10 @@ import type { GroupId } from '../../base/ids.ts';
 import type { TimerHandle } from '../../base/platform.ts';
 import { callsOf } from '../../partition/evaluate/job.ts';
 import type { Result } from '../attempt-result.ts';
-import { commitDelay } from './commit-delay.ts';
+import { commitDelay } from '../batch/commit-delay.ts';
 import type { CommonCoordinator } from './common-coordinator.ts';
-import { GroupAttempt } from './group-attempt.ts';
-import type { GroupTools } from './group-evaluation.ts';
+import { GroupAttempt } from '../batch/transaction-batch.ts';
+import type { GroupTools } from '../batch/batch-evaluation.ts';
 import {
   INDEPENDENT_PAUSE_MS,
   INDEPENDENT_PREPARE_MS,
@@ -27,8 +27,8 @@ import {
   INDEPENDENT_WAIT_MS,
   MEMBERS_MAX,
   TIME_LEFT_TIMEOUTS_MIN,
-} from './limits.ts';
-import { ALONE, type Candidate, mayJoin, type Member, memberOf, withOneAnchor } from './member.ts';
+} from '../batch/limits.ts';
+import { ALONE, type Candidate, mayJoin, type Member, memberOf, withOneAnchor } from '../batch/member.ts';
 
 export class IndependentRequests {
   readonly #tools: GroupTools;

@@ -1,6 +1,6 @@
 /** Bugs in transactions that read or change all keys. */
 import { isPartitionLock, KeyLocks } from '../../../src/partition/records/key-locks.ts';
-import { TwoPhaseClient } from '../../../src/txn/two-phase-client.ts';
+import { TwoPhaseClient } from '../../../src/txn/commit/two-phase-client.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { getter, method } from './patch.ts';
 

@@ -1,5 +1,5 @@
 /** Bugs of KAHUNA.ONCE. */
-import { TransactionView } from '../../../src/txn/transaction-view.ts';
+import { TransactionView } from '../../../src/txn/evaluation/transaction-view.ts';
 import { ONCE_NAMESPACE } from '../../../src/values/value.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';

@@ -1,7 +1,7 @@
 /** Bugs in the evaluation on partial collections, and in the combining of pipelined requests. */
 import { WriteMark } from '../../../src/cluster/work.ts';
 import { PartialCollections } from '../../../src/partition/evaluate/overlay/partial-collections.ts';
-import { FetchedKeys } from '../../../src/txn/fetched-keys.ts';
+import { FetchedKeys } from '../../../src/txn/evaluation/fetched-keys.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';
 

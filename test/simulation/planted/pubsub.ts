@@ -1,7 +1,7 @@
 /** Bugs on the way of published messages. */
 import { MessageBus } from '../../../src/cluster/pubsub/message-bus.ts';
 import { EventDemand } from '../../../src/partition/evaluate/event-demand.ts';
-import { InteractiveTransaction } from '../../../src/txn/interactive.ts';
+import { InteractiveTransaction } from '../../../src/txn/interactive/interactive.ts';
 import { decodeAs } from '../../cluster/all-messages.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';

@@ -1,6 +1,6 @@
 /**
  * Sends a large collection to a node that needs all of its elements, because a command uses them together with keys of
- * other partitions (txn/copied-elements.ts). The leader copies the collection atomically, which takes a few ms for a
+ * other partitions (txn/fetch/copied-elements.ts). The leader copies the collection atomically, which takes a few ms for a
  * million elements, and sends the copy page by page. So the transfer blocks no other request, and other requests may
  * change the key meanwhile.
  *

@@ -1,4 +1,4 @@
-/** Reads the parts of large collections that a coordinator expects to need (txn/prefetch.ts). */
+/** Reads the parts of large collections that a coordinator expects to need (txn/fetch/fetcher.ts). */
 import { mustExist } from '../../../base/assert.ts';
 import type { InSteps } from '../../../base/in-steps.ts';
 import { type Elements, openElements } from '../../../commands/collections/elements.ts';

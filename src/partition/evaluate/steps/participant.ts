@@ -76,7 +76,7 @@ import {
   withoutLapsed,
 } from './transaction-steps.ts';
 import type { LocalParticipants } from '../local-participants.ts';
-import { awaitSpec, findSpec } from './grants.ts';
+import { awaitSpec, findSpec } from './reservations.ts';
 import { globalLockSpecs } from '../partition-wide/global-lock-specs.ts';
 
 const REFUSED = encode(OUTCOME, { isDone: false, timestamp: 0 });
@@ -131,7 +131,7 @@ function* lock(view: EvaluationView, request: LockRequest, payload: Uint8Array):
   return yield* fetch(view, keys, request.isConfirmed);
 }
 
-/** Answers which transactions wait for which (txn/deadlocks.ts). */
+/** Answers which transactions wait for which (txn/commit/deadlocks.ts). */
 export const waitsSpec = spec('%TXWAITS', 'readonly', constant(null), (view) => {
   view.isUnconfirmed = true;
   return encode(LOCK_WAITS, [...view.participants.locks.waits()]);
@@ -291,7 +291,7 @@ export const forgetSpec = spec('%TXFORGET', 'write', TRANSACTION_IDS, (view, ids
 });
 
 /**
- * A request that this leader's node is to coordinate (txn/group-commit/forwarding.ts). The leader itself evaluates only
+ * A request that this leader's node is to coordinate (txn/batch/forwarding.ts). The leader itself evaluates only
  * a repetition for which its log has no answer.
  */
 export const forwardSpec = spec('%TXFORWARD', 'write', FORWARD_REQUEST, () =>

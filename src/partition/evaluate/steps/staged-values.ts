@@ -1,5 +1,5 @@
 /**
- * Receives a large collection that a transaction will store at a key of this partition (txn/staging.ts), page by page
+ * Receives a large collection that a transaction will store at a key of this partition (txn/commit/staging.ts), page by page
  * and before the commit. When all elements have arrived, they are staged in many short log entries
  * (leader/staged-writes.ts). The commit then only has to name the collection, so its elements block no other request.
  *

@@ -1,0 +1,284 @@
+/**
+ * The coordinator's side of two-phase commit, with one function for each step: read, lock, confirm, commit, release.
+ * coordinator.ts describes how they work together.
+ */
+import { assert, mustExist } from '../../base/assert.ts';
+import type { GroupId, Timestamp } from '../../base/ids.ts';
+import { encode } from '../../base/schema.ts';
+import type { DataCommand } from '../../commands/framework/spec.ts';
+import { checkSpec, lockSpec, readSpec, releaseSpec, renewSpec } from '../../partition/evaluate/steps/participant.ts';
+import { CHECK_REQUEST, KEY_NAMES } from '../../partition/records/transaction-messages.ts';
+import type { KeyCheck, KeyName, TransactionId } from '../../partition/records/transaction-parts.ts';
+import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
+import { Attempt, byKey } from './attempt.ts';
+import { ClosedTimestamps } from './closed-timestamps.ts';
+import { type Changes, Committer } from './committer.ts';
+import { DeadlockDetector } from './deadlocks.ts';
+import { Decisions } from './decisions.ts';
+import { keysByGroup } from '../keys.ts';
+import { COMMIT_TIMEOUTS_MIN, CONFLICT_PAUSE_MAX_MS, CONFLICT_PAUSE_STEP_MS } from '../limits.ts';
+import { clientOf, type Mark, type Participants, type PartitionStep } from '../host.ts';
+import { RemoteRequester } from '../fetch/remote-requester.ts';
+import { fetchedOf } from '../step-replies.ts';
+import type { TransactionView } from '../evaluation/transaction-view.ts';
+
+/** Another transaction interfered; nothing of the attempt remains. */
+export const CONFLICT = Symbol('conflict');
+
+export class TwoPhaseClient {
+  readonly #participants: Participants;
+  #counter = 0;
+  readonly #committer: Committer;
+  readonly #closed = new ClosedTimestamps();
+
+  readonly deadlocks: DeadlockDetector;
+  readonly decisions: Decisions;
+  readonly remoteRequester: RemoteRequester;
+
+  constructor(participants: Participants) {
+    this.#participants = participants;
+    this.deadlocks = new DeadlockDetector(participants);
+    this.decisions = new Decisions(participants);
+    this.#committer = new Committer(participants, this.decisions, this);
+    this.remoteRequester = new RemoteRequester(participants, {
+      newId: () => this.#newId(),
+      goesOn: (attempt) => {
+        this.prolong(attempt);
+      },
+    });
+  }
+
+  begin(
+    view: TransactionView,
+    fields: {
+      readonly sessionMark: Mark;
+      /** Defaults to the present time. */
+      readonly sinceMs?: number;
+      readonly deadlineMs: number;
+      readonly isConfirmed: boolean;
+      readonly leaseUntilMs?: number;
+    },
+  ): Attempt {
+    const id = this.#newId();
+    const { sessionMark, sinceMs = this.#nowMs(), deadlineMs, isConfirmed } = fields;
+    const leaseUntilMs = fields.leaseUntilMs ?? deadlineMs + this.#participants.commandTimeoutMs;
+    const mark = this.#participants.newMark();
+    const { groups } = this.#participants;
+    view.client = clientOf(this.#participants, sessionMark);
+    return new Attempt(view, { id, sessionMark, mark, groups, sinceMs, deadlineMs, isConfirmed, leaseUntilMs });
+  }
+
+  /** A random pause after this many conflicts, so that attempts which interfere with each other drift apart. */
+  pause(conflicts: number): Promise<void> {
+    const most = Math.min(CONFLICT_PAUSE_MAX_MS, conflicts * CONFLICT_PAUSE_STEP_MS);
+    return new Promise((resolve) => this.#participants.after(this.#participants.random.u32() % (most + 1), resolve));
+  }
+
+  #newId(): TransactionId {
+    this.#counter++;
+    const { node, bootEpoch } = this.#participants;
+    return { node, epoch: bootEpoch, counter: this.#counter };
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Reading and locking. All of them throw ReplyError if a partition does not answer.
+
+  /** Reads committed objects at the leaders of their partitions. */
+  async read(attempt: Attempt, names: readonly KeyName[]): Promise<void> {
+    assert(attempt.isConfirmed, 'what is read without locks has committed');
+    const shares = this.#sharesOf(names);
+    if (attempt.participants.size === 0) for (const [group] of shares) this.#noteClosed(attempt, group);
+    const parts = shares.map(([group, own]) => ({ group, payload: encode(KEY_NAMES, own) }));
+    await this.#readEach(readSpec, parts, attempt, (position, reply) => {
+      const [group, own] = mustExist(shares[position], 'an answer belongs to a partition');
+      const fetched = fetchedOf(reply, own.length, false);
+      this.#closed.heard(group, fetched);
+      attempt.participant(group).heardMs = this.#nowMs();
+      attempt.take(group, own, fetched);
+    });
+  }
+
+  /** Compares all later reads of the attempt, in any partition, with the promises known now. */
+  noteAllClosed(attempt: Attempt): void {
+    for (const group of this.#closed.groups) this.#noteClosed(attempt, group);
+  }
+
+  #noteClosed(attempt: Attempt, group: GroupId): void {
+    const { term, timestamp } = this.#closed.of(group);
+    const participant = attempt.participant(group);
+    participant.closedTerm = term;
+    participant.closed = timestamp;
+  }
+
+  /** True if all values read are still current and committed: then all were current at one instant. */
+  async confirm(attempt: Attempt, reads: readonly KeyCheck[]): Promise<boolean> {
+    if (attempt.groups !== this.#participants.groups) return false;
+    const parts = this.#sharesOf(reads).map(([group, checks]) => ({
+      group,
+      payload: encode(CHECK_REQUEST, { term: attempt.participant(group).term, checks }),
+    }));
+    let isUnchanged = true;
+    await this.#readEach(checkSpec, parts, attempt, (_position, reply) => {
+      if (Number(reply) !== 1) isUnchanged = false;
+    });
+    return isUnchanged;
+  }
+
+  /** Locks keys without waiting. False if a key was taken; some of the others may be locked then. */
+  async lockAtOnce(attempt: Attempt, names: readonly KeyName[]): Promise<boolean> {
+    const granted = await Promise.allSettled(
+      this.#sharesOf(names).map(([group, own]) => this.#lock(attempt, group, { names: own, waits: false })),
+    );
+    // Wait for all answers first: a release must not overtake a lock request.
+    for (const one of granted) if (one.status === 'rejected') throw one.reason;
+    return granted.every((one) => one.status === 'fulfilled' && one.value);
+  }
+
+  /**
+   * Locks by partition, and within each by key. No cycle can form among attempts that call this once. If it throws, the
+   * attempt holds no locks.
+   */
+  async lockInOrder(attempt: Attempt, keys: readonly KeyName[]): Promise<boolean> {
+    const groups = this.#sharesOf(keys).toSorted(([a], [b]) => a - b);
+    try {
+      for (const [group, names] of groups) {
+        if (!(await this.#lock(attempt, group, { names: [...names].sort(byKey), waits: true }))) return false;
+      }
+      return true;
+    } catch (thrown) {
+      this.release(attempt);
+      throw thrown;
+    }
+  }
+
+  async #lock(
+    attempt: Attempt,
+    group: GroupId,
+    { names, waits }: { readonly names: readonly KeyName[]; readonly waits: boolean },
+  ): Promise<boolean> {
+    const { id, isConfirmed } = attempt;
+    const leaseMs = Math.max(1, Math.ceil(attempt.leaseUntilMs - this.#nowMs()));
+    const keys = names.map(({ namespace, key }) => ({ namespace, key, mode: 'write' as const }));
+    const participant = attempt.participant(group);
+    participant.isLocked = true;
+    participant.isWaiting = waits;
+    const request = { id, waits, isConfirmed, leaseMs, keys };
+    // The attempt's mark orders its steps: a release arrives after the lock request.
+    const { deadlineMs, mark, sinceMs } = attempt;
+    const reply = await this.#participants.step(group, lockSpec, request, { deadlineMs, mark, sinceMs });
+    participant.isWaiting = false;
+    const fetched = fetchedOf(reply, names.length, true);
+    this.#closed.heard(group, fetched);
+    participant.heardMs = this.#nowMs();
+    participant.isLocked = fetched.isGranted;
+    return fetched.isGranted && !attempt.isAbandoned && attempt.take(group, names, fetched);
+  }
+
+  /** Gives an attempt that has waited as much time as a new one. */
+  renew(attempt: Attempt): void {
+    attempt.deadlineMs = this.#laterMs();
+    attempt.leaseUntilMs = attempt.deadlineMs + this.#participants.commandTimeoutMs;
+  }
+
+  /** Is called when an attempt has the locks for which it has waited. */
+  leaveTimeToCommit(attempt: Attempt): void {
+    const leastMs = Math.ceil(COMMIT_TIMEOUTS_MIN * this.#participants.commandTimeoutMs);
+    attempt.deadlineMs = Math.max(attempt.deadlineMs, this.#nowMs() + leastMs);
+  }
+
+  /**
+   * Gives a long evaluation its initial time limit again. Its locks, and the requests that wait for them, are extended
+   * too.
+   */
+  prolong(attempt: Attempt): void {
+    const { commandTimeoutMs } = this.#participants;
+    if (attempt.deadlineMs - this.#nowMs() > commandTimeoutMs / 2) return;
+    const { id, mark } = attempt;
+    attempt.deadlineMs = this.#laterMs();
+    attempt.leaseUntilMs = attempt.deadlineMs + commandTimeoutMs;
+    const renewal = { id, leaseMs: 2 * commandTimeoutMs };
+    for (const [group, participant] of attempt.participants) {
+      // If this step is lost and the lock expires, the prepare step detects that.
+      if (participant.isLocked)
+        void this.#participants.step(group, renewSpec, renewal, { deadlineMs: this.#laterMs(), mark });
+    }
+  }
+
+  /** Releases the attempt's locks, except in partitions `but`, where it is prepared or committed. */
+  release({ id, mark, participants }: Attempt, but: readonly GroupId[] = []): void {
+    for (const [group, participant] of participants) {
+      // A request that still waits may have taken locks at a new leader since an earlier release.
+      if (!(participant.isLocked || participant.isWaiting) || but.includes(group)) continue;
+      participant.isLocked = false;
+      // This mark queues behind a lock request that is still waiting, so locks already held are released first, with a
+      // mark of their own.
+      const marks = participant.isWaiting ? [this.#participants.newMark(), mark] : [mark];
+      for (const one of marks) {
+        // If the release is lost, the lock expires with its lease.
+        void this.#participants.step(group, releaseSpec, [id], { deadlineMs: this.#laterMs(), mark: one });
+      }
+    }
+  }
+
+  /**
+   * Prepares and decides; the participants carry out the decision after the answer. Returns the commit timestamp. After
+   * CONFLICT and after an error nothing of the transaction remains, except that after UNCERTAIN the outcome is unknown.
+   */
+  async commit(attempt: Attempt, changes: Changes): Promise<Timestamp | ErrorReply | typeof CONFLICT> {
+    return (await this.#committer.commit(attempt, changes)) ?? CONFLICT;
+  }
+
+  /**
+   * Frees the keys of an attempt that still waits for a partition; it ends in a conflict when that has answered. False
+   * if it may take effect already.
+   */
+  abandon(attempt: Attempt): boolean {
+    if (!attempt.abandon()) return false;
+    this.decisions.abort(attempt.id, attempt.preparing);
+    this.release(attempt);
+    return true;
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Pieces
+
+  #nowMs(): number {
+    return this.#participants.clock.monotonicMs();
+  }
+
+  #laterMs(): number {
+    return this.#nowMs() + this.#participants.commandTimeoutMs;
+  }
+
+  /** Number of partitions in which the keys lie. */
+  groupCount(names: readonly KeyName[]): number {
+    return this.#sharesOf(names).length;
+  }
+
+  #sharesOf<T extends KeyName>(names: readonly T[]): readonly (readonly [GroupId, readonly T[]])[] {
+    return [...keysByGroup(names, (key) => this.#participants.groupOf(key))];
+  }
+
+  /**
+   * Calls `take` for each answer; it may throw ReplyError. After all answers, throws the first ReplyError if there was
+   * any.
+   */
+  async #readEach(
+    spec: DataCommand,
+    parts: readonly PartitionStep[],
+    { deadlineMs }: Attempt,
+    take: (position: number, reply: Reply) => void,
+  ): Promise<void> {
+    const failures: ReplyError[] = [];
+    await this.#participants.readEach(spec, parts, deadlineMs, (position, reply) => {
+      try {
+        if (reply instanceof ErrorReply) failures.push(new ReplyError(reply));
+        else take(position, reply);
+      } catch (thrown) {
+        if (!(thrown instanceof ReplyError)) throw thrown;
+        failures.push(thrown);
+      }
+    });
+    if (failures[0] !== undefined) throw failures[0];
+  }
+}

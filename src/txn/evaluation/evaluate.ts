@@ -1,0 +1,114 @@
+/** Runs requests on an overlay, at the node that the client called. */
+import { mustExist, AssertionFailure } from '../../base/assert.ts';
+import type { Logger } from '../../base/log.ts';
+import { isPauseDue } from '../../base/pause.ts';
+import { Args } from '../../commands/framework/args.ts';
+import { keyNames } from '../../commands/framework/key-indices.ts';
+import { takeSteps, Unfinished } from '../../commands/framework/steps.ts';
+import { NotResident, type View } from '../../commands/framework/view.ts';
+import { type AbsentKeys, runWithTokens } from '../../commands/locks/library-locks.ts';
+import { type ChangeNeed, isSuspend, RequestAborted } from '../../partition/evaluate/evaluation-interrupts.ts';
+import { callsOf, type JobCall, type JobTransaction } from '../../partition/evaluate/job.ts';
+import { runTransaction } from '../../partition/evaluate/multi-exec.ts';
+import type { Overlay } from '../../partition/evaluate/overlay/overlay.ts';
+import type { KeyName } from '../../partition/records/transaction-parts.ts';
+import { INTERNAL_ERROR } from '../../resp/errors.ts';
+import { type Reply, ReplyError } from '../../resp/reply.ts';
+import { yieldTick } from './yield-tick.ts';
+import type { Participants } from '../host.ts';
+import type { RemoteRequest } from './remote-calls.ts';
+import { NotFetched } from './fetched-keys.ts';
+import type { TransactionView } from './transaction-view.ts';
+
+export interface Evaluated {
+  readonly call: JobCall | null;
+  readonly transaction: JobTransaction | null;
+  /** See Request. */
+  readonly isCombined?: boolean;
+  /** Of the interactive transaction to which the call belongs. */
+  readonly absentKeys?: AbsentKeys;
+}
+
+/** `missing`: keys to fetch; `remoteRequests`: to send to the partitions of large collections (remote-calls.ts). */
+export type Lack = { readonly missing: readonly KeyName[] } | { readonly remoteRequests: readonly RemoteRequest[] };
+
+/** `isAborted`: the whole request ends with this error. `waitsFor`: it waits for keys. */
+export type Evaluation =
+  | { readonly reply: Reply; readonly isAborted?: true }
+  | Lack
+  | { readonly waitsFor: ChangeNeed };
+
+/**
+ * Calls `first`, and takes the remaining steps over as many ticks of the event loop as they need; nothing else may
+ * change the view meanwhile. Null if the answer is not wanted any more. Throws Unfinished if a script is suspended.
+ */
+export async function runOverTicks(
+  first: () => Reply,
+  view: Overlay,
+  participants: Pick<Participants, 'clock' | 'after'>,
+  isWanted: () => boolean,
+): Promise<Reply> {
+  const { clock } = participants;
+  let goOn = first;
+  for (;;) {
+    const sinceMs = clock.monotonicMs();
+    view.isSliceOver = () => isPauseDue(clock, sinceMs);
+    view.mayPause = true;
+    try {
+      return goOn();
+    } catch (thrown) {
+      if (!(thrown instanceof Unfinished) || view.fetching?.isSuspended === true) throw thrown;
+      const { steps } = thrown;
+      goOn = () => (isWanted() ? takeSteps(view, steps) : (steps.return(null).value ?? null));
+    } finally {
+      view.mayPause = false;
+    }
+    await yieldTick(participants);
+  }
+}
+
+/** Evaluates a command that takes little time, in one tick. A failed evaluation changes nothing. */
+export function evaluateAtOnce(request: Evaluated, view: TransactionView, log: Logger): Evaluation {
+  const start = view.savepoint();
+  try {
+    return { reply: runRequest(request, view) };
+  } catch (thrown) {
+    view.rollback(start);
+    return endOf(thrown, request, log);
+  }
+}
+
+export function runRequest({ call, transaction, absentKeys }: Evaluated, view: View): Reply {
+  const args = new Args();
+  if (call === null) return runTransaction(view, args, mustExist(transaction, 'a request has work'));
+  args.reset(call.argv, call.database);
+  view.countsLookups = call.command.countsLookups;
+  return runWithTokens(view, call.command, args, absentKeys ?? null);
+}
+
+/** The outcome of an evaluation that has thrown. Interrupts other than NotFetched are thrown again. */
+export function endOf(thrown: unknown, { call }: Evaluated, log: Logger): Evaluation {
+  if (thrown instanceof NotFetched) return { missing: thrown.names };
+  if (isSuspend(thrown, 'change')) return { waitsFor: thrown.need };
+  if (thrown instanceof NotResident || thrown instanceof AssertionFailure) throw thrown;
+  if (thrown instanceof ReplyError) return { reply: thrown.reply };
+  if (thrown instanceof RequestAborted) return { reply: thrown.reply, isAborted: true };
+  log.error('evaluation failed', { command: call?.command.name ?? 'EXEC', error: thrown });
+  return { reply: INTERNAL_ERROR };
+}
+
+export function isReadOnly(request: Evaluated): boolean {
+  return callsOf(request).every(({ command }) => command.flags.includes('readonly'));
+}
+
+/** Throws ReplyError if movable keys cannot be found in a malformed request. */
+export function declaredKeys(request: Evaluated): readonly KeyName[] {
+  const names: KeyName[] = [];
+  for (const { command, argv, database } of callsOf(request)) {
+    for (const name of keyNames(command, argv, database)) names.push(name);
+  }
+  for (const { database, key } of request.transaction?.watched ?? []) {
+    names.push({ namespace: database, key: key.toString('latin1') });
+  }
+  return names;
+}

@@ -1,0 +1,423 @@
+/**
+ * The keys that a transaction has fetched from their leaders: the source of its overlay.
+ *
+ * A key that was not fetched interrupts the evaluation with NotFetched; the coordinator fetches it (evaluator.ts).
+ * A large collection is fetched as its head only, and predicted parts of it may follow (prefetch.ts). Commands that
+ * need other elements are evaluated in its partition (remote-calls.ts); those that need keys of other partitions as
+ * well get all elements, if these are not too many.
+ *
+ * Time: each partition has its own. `nowMs` is the latest of those concerned, so nothing expires earlier than promised.
+ * Whether a key has expired is decided by the time of its own partition, when it returns the object; otherwise a
+ * transaction could miss a key that the next read shows. The same holds for locks: by the latest of the times, a lock
+ * could be taken while its lease lasts.
+ */
+import { mustExist } from '../../base/assert.ts';
+import { nextTimestamp } from '../../base/hlc.ts';
+import type { Timestamp } from '../../base/ids.ts';
+import type { Random } from '../../base/platform.ts';
+import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
+import type { Features } from '../../commands/framework/features.ts';
+import { leaseTimeOf } from '../../commands/framework/lookup.ts';
+import { type Databases, NotResident, type WantedElements } from '../../commands/framework/view.ts';
+import type { KeySource, Refusable } from '../../partition/evaluate/overlay/key-source.ts';
+import { isHead } from '../../partition/evaluate/overlay/heads.ts';
+import type { CollectionPart } from '../../partition/records/collection-parts.ts';
+import { KeyMap } from '../../partition/records/key-map.ts';
+import type { Fetched } from '../../partition/records/transaction-messages.ts';
+import {
+  changeOf,
+  type FetchedObject,
+  type KeyCheck,
+  type KeyName,
+} from '../../partition/records/transaction-parts.ts';
+import { fail, notAcrossPartitions, PAST_ACROSS_PARTITIONS, remoteCollectionTooLarge } from '../../resp/errors.ts';
+import { blobSize, type ValueBlob } from '../../values/blob.ts';
+import { isCollection } from '../../values/codec.ts';
+import { fitted, LargeCollection, unpack } from '../../values/collections/large.ts';
+import { Lock } from '../../values/locks/lock.ts';
+import type { Namespace } from '../../values/value.ts';
+import { AllKeysNeeded } from '../all-keys/interrupts.ts';
+import { FETCHED_ELEMENT_BYTES_MAX, FETCHED_KEY_BYTES } from '../limits.ts';
+import type { Participants } from '../host.ts';
+
+/** The partition of this key gives the time to transactions that name no key. */
+export const ANY_KEY: KeyName = { namespace: 0, key: '' };
+
+const NO_PARTS: readonly CollectionPart[] = [];
+
+/** The evaluation needs a key that was not fetched. */
+export class NotFetched extends NotResident {
+  override readonly kind = 'fetch';
+  readonly names: readonly KeyName[];
+  constructor(names: readonly KeyName[]) {
+    super();
+    this.names = names;
+  }
+}
+
+/** The evaluation needs the elements of large collections, which lie in one partition or several. */
+export class ElementsNotFetched extends NotFetched {
+  /** The evaluation also needs their order. */
+  readonly isIndexed: boolean;
+  constructor(names: readonly KeyName[], isIndexed: boolean) {
+    super(names);
+    this.isIndexed = isIndexed;
+  }
+}
+
+/** A source of fetched keys, which can be inspected without counting as a read. */
+export interface KnownKeys extends KeySource {
+  objectAt(name: KeyName): ValueBlob | null;
+  loadedAt?(name: KeyName): LargeCollection | null;
+}
+
+/** Estimated memory of these keys and their objects. */
+export function fetchedBytes(source: KnownKeys, names: readonly KeyName[]): number {
+  return names.reduce((sum, name) => {
+    const object = source.objectAt(name);
+    return sum + FETCHED_KEY_BYTES + name.key.length + (object === null ? 0 : blobSize(object));
+  }, 0);
+}
+
+interface FetchedKey extends KeyName {
+  /** The object at its leader. */
+  found: FetchedObject;
+  /** Time of its partition when it was fetched, less the time that had passed in the transaction by then, ms. */
+  baseMs: number;
+  /** See View.stoppedClockOf. */
+  stoppedClockMs: number | undefined;
+  /** The leader's wall clock was ahead of that time by this many ms. */
+  wallAheadMs: number;
+  /** The version for later checks: see View.version. */
+  checkedVersion: Timestamp;
+  isRead: boolean;
+  /** The parts of its large collection that were fetched. */
+  parts: readonly CollectionPart[];
+  /** The large collection with all elements; null if it was not needed. */
+  fullyLoaded: LargeCollection | null;
+}
+
+export class FetchedKeys implements KnownKeys {
+  readonly random: Random;
+  readonly encodingLimits: EncodingLimits;
+  readonly events: KeySource['events'];
+  readonly features: Features;
+  /** Nothing expires in the course of a transaction. */
+  readonly endedUntilMs = 0;
+  changeable: KeySource['changeable'] = 'all';
+  /** Set for a single command that flushes or swaps databases: see Coordinator.changeAllPartitions. */
+  databases?: Databases;
+  /** If these support the global lock, a keyspace-wide command is evaluated again under it instead of being refused. */
+  partitions: Pick<Participants, 'mayLockGlobally'> | null = null;
+  /** A collection was fetched without its elements. */
+  hasHeads = false;
+  /** The current command has an alternative to reading elements here, so a fully fetched collection counts as missing. */
+  hidesElements = false;
+  /** Bytes of all elements that were fetched. */
+  elementBytes = 0;
+  /**
+   * Set while a suspended script keeps the time still. Returns the ms that have passed since, which are subtracted from
+   * the times that partitions report.
+   */
+  stoppedForMs: (() => number) | null = null;
+  #keys = new KeyMap<FetchedKey>();
+  #fetched: FetchedKey[] = [];
+  /** The keys that evaluations have read since `begin`. */
+  readonly #read: FetchedKey[] = [];
+  readonly #clockKey: KeyName;
+  #nowMs = 0;
+  #wallMs = 0;
+  /** Monotonic ms of the last `advance`; 0 if a partition has reported its time since. */
+  #heardAtMs = 0;
+  /** Time that has passed between commands, ms. */
+  #passedMs = 0;
+  #timestamp: Timestamp = 0;
+
+  /** If the time is needed before any key was fetched, `clockKey` is fetched for it. */
+  constructor(
+    node: Pick<Participants, 'random' | 'encodingLimits' | 'eventDemand' | 'hasFeature'>,
+    clockKey = ANY_KEY,
+  ) {
+    this.random = node.random;
+    this.events = node.eventDemand;
+    this.features = node;
+    this.encodingLimits = node.encodingLimits();
+    this.#clockKey = clockKey;
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Fetching
+
+  /** Stores an object as its leader holds it; `answer` is the answer that contained it. */
+  add({ namespace, key }: KeyName, given: FetchedObject, answer?: Pick<Fetched, 'settled' | 'nowMs' | 'wallMs'>): void {
+    const { settled, nowMs, wallMs } = answer ?? { settled: 0, nowMs: this.#nowMs, wallMs: this.#wallMs };
+    const found = given.object === null ? given : { ...given, object: this.#held(given.object) };
+    let state = this.#keys.get(namespace, key);
+    if (state === undefined) {
+      state = {
+        namespace,
+        key,
+        found,
+        baseMs: 0,
+        stoppedClockMs: undefined,
+        wallAheadMs: 0,
+        checkedVersion: 0,
+        isRead: false,
+        parts: NO_PARTS,
+        fullyLoaded: null,
+      };
+      this.#keys.set(namespace, key, state);
+      this.#fetched.push(state);
+    }
+    // Elements belong to one version of the key.
+    if (changeOf(found) !== changeOf(state.found)) [state.parts, state.fullyLoaded] = [NO_PARTS, null];
+    state.found = found;
+    state.baseMs = (answer === undefined ? nowMs : this.#stopped(nowMs)) - this.#passedMs;
+    state.stoppedClockMs = answer === undefined ? undefined : this.#stoppedClock(found.object, nowMs);
+    state.wallAheadMs = wallMs - nowMs;
+    state.checkedVersion = found.object === null ? Math.max(found.version, settled) : changeOf(found);
+    if (isHead(found.object?.value)) this.hasHeads = true;
+  }
+
+  /** A leader sends a lease that is over by its time only if it has stopped the clock of that lock. */
+  #stoppedClock(object: ValueBlob | null, nowMs: number): number | undefined {
+    if (object === null) return undefined;
+    const endMs = object.value instanceof Lock ? object.value.grants.firstEndMs : object.expiresAtMs;
+    return endMs !== 0 && endMs <= nowMs && this.features.hasFeature('libraryLocks') ? endMs - 1 : undefined;
+  }
+
+  addPart(name: KeyName, part: CollectionPart): void {
+    const state = this.#fetchedKey(name);
+    state.parts = [...state.parts, part];
+    for (const element of part.elements) this.elementBytes += element.name.length + (element.payload?.length ?? 0);
+  }
+
+  /** Stores all that the key holds at its leader. */
+  addElements({ namespace, key }: KeyName, object: ValueBlob | null): void {
+    const value = object === null ? undefined : this.#held(object).value;
+    const state = this.#keys.get(namespace, key);
+    // A transaction that has failed meanwhile has forgotten its keys.
+    if (state === undefined || value === undefined || typeof value === 'string' || !isCollection(value)) return;
+    // The collection may have become small while its elements are still stored as separate records.
+    const collection = value instanceof LargeCollection ? value : unpack(value, this.random.u32());
+    state.fullyLoaded = collection;
+    this.elementBytes += collection.bytes;
+  }
+
+  #held({ value, expiresAtMs, isClaimed = false }: ValueBlob): ValueBlob {
+    return isClaimed ? { value, expiresAtMs, isClaimed } : { value: fitted(value, this.random), expiresAtMs };
+  }
+
+  /** Forgets keys that earlier steps fetched and no evaluation has read, so that later steps do not compare them. */
+  forgetUnread(latest: readonly KeyName[]): void {
+    const kept = new Set(latest.map(({ namespace, key }) => this.#keys.get(namespace, key)));
+    this.#fetched = this.#fetched.filter((state) => {
+      if (state.isRead || kept.has(state)) return true;
+      this.#keys.delete(state.namespace, state.key);
+      return false;
+    });
+  }
+
+  /** Frees the memory of a failed transaction: its client may take long to notice the failure. */
+  forgetAll(): void {
+    this.#fetched = [];
+    this.#keys = new KeyMap();
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Evaluating
+
+  /** The transaction is evaluated from its start. */
+  begin(): void {
+    for (const state of this.#read) state.isRead = false;
+    this.#read.length = 0;
+    this.#timestamp = 0;
+  }
+
+  has({ namespace, key }: KeyName): boolean {
+    return this.#keys.get(namespace, key) !== undefined;
+  }
+
+  /** What the key holds, without counting as a read; null if it is absent or was not fetched. */
+  objectAt({ namespace, key }: KeyName): ValueBlob | null {
+    return this.#keys.get(namespace, key)?.found.object ?? null;
+  }
+
+  miss(names: readonly KeyName[]): never {
+    throw new NotFetched(names);
+  }
+
+  read(namespace: Namespace, key: string): FetchedObject {
+    const state = this.#needed(namespace, key);
+    if (!state.isRead) {
+      state.isRead = true;
+      this.#read.push(state);
+    }
+    return state.found;
+  }
+
+  #needed(namespace: Namespace, key: string): FetchedKey {
+    return this.#keys.get(namespace, key) ?? this.miss([{ namespace, key }]);
+  }
+
+  version(namespace: Namespace, key: string): Timestamp {
+    this.read(namespace, key);
+    return this.#keys.get(namespace, key)?.checkedVersion ?? 0;
+  }
+
+  isUnchanged(namespace: Namespace, key: string, version: Timestamp): boolean {
+    const found = this.read(namespace, key);
+    return found.object === null ? found.version <= version : changeOf(found) === version;
+  }
+
+  partsOf({ namespace, key }: KeyName): readonly CollectionPart[] {
+    return this.#keys.get(namespace, key)?.parts ?? NO_PARTS;
+  }
+
+  /** The key's large collection with all elements; null if they were not fetched. */
+  loadedAt({ namespace, key }: KeyName): LargeCollection | null {
+    return this.#keys.get(namespace, key)?.fullyLoaded ?? null;
+  }
+
+  elementsOf(name: KeyName, wanted?: WantedElements): LargeCollection {
+    const collection = this.hidesElements ? null : this.loadedAt(name);
+    if (collection !== null) return collection;
+    const isIndexed = wanted === 'index' || wanted === 'counts' || (wanted !== undefined && 'members' in wanted);
+    throw new ElementsNotFetched([name], isIndexed);
+  }
+
+  holds({ namespace, key }: KeyName, collection: LargeCollection): boolean {
+    const state = this.#keys.get(namespace, key);
+    return collection === state?.found.object?.value || collection === state?.fullyLoaded;
+  }
+
+  toChange(collection: LargeCollection): LargeCollection {
+    return collection.copy();
+  }
+
+  beforeAllKeys(): void {
+    if (this.partitions?.mayLockGlobally === true) throw new AllKeysNeeded();
+  }
+
+  refuse(what: Refusable): never {
+    if (what === 'elements') fail(remoteCollectionTooLarge(FETCHED_ELEMENT_BYTES_MAX));
+    // Point-in-time reads across partitions go through KAHUNA.ASOF.
+    return fail(what === 'past' ? PAST_ACROSS_PARTITIONS : notAcrossPartitions());
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Validating
+
+  /** Keys that were read, with their versions. */
+  reads(): readonly KeyCheck[] {
+    return this.#read.map(checkOf);
+  }
+
+  /** All keys that were fetched, with their versions. */
+  allFetched(): readonly KeyCheck[] {
+    return this.#fetched.map(checkOf);
+  }
+
+  get count(): number {
+    return this.#fetched.length;
+  }
+
+  /** The given keys, which were fetched, with their versions. */
+  checksOf(names: readonly KeyName[]): readonly KeyCheck[] {
+    return names.map((name) => checkOf(this.#fetchedKey(name)));
+  }
+
+  /** True if one of the keys, which were fetched, may have changed since the timestamp. */
+  hasChangedSince(timestamp: Timestamp, names: readonly KeyName[]): boolean {
+    return names.some((name) => changeOf(this.#fetchedKey(name).found) > timestamp);
+  }
+
+  #fetchedKey({ namespace, key }: KeyName): FetchedKey {
+    return mustExist(this.#keys.get(namespace, key), 'the key was fetched');
+  }
+
+  /**
+   * True if one of the keys had ended for this transaction but not for `now`, which has fetched them again. A key has
+   * ended if it is absent at the transaction's read timestamp; a lock, if a grant has lapsed. Clocks differ.
+   */
+  hasSeenEndOf(names: readonly KeyName[], now: FetchedKeys): boolean {
+    return names.some((name) => {
+      const value = now.objectAt(name)?.value;
+      if (!this.has(name) || value === undefined) return false;
+      if (this.objectAt(name) === null) return true;
+      if (!(value instanceof Lock)) return false;
+      const seen = value.grantsAt(leaseTimeOf(this, name.namespace, name.key));
+      return seen.length < value.grantsAt(leaseTimeOf(now, name.namespace, name.key)).length;
+    });
+  }
+
+  /** Bytes fetched for these keys. */
+  bytesOf(names: readonly KeyName[]): number {
+    return names.reduce((sum, { namespace, key }) => {
+      const object = this.#keys.get(namespace, key)?.found.object ?? null;
+      return sum + (object === null ? 0 : blobSize(object));
+    }, 0);
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Time
+
+  /** Records the time of the partition that an object comes from, and its leader's wall clock, ms. */
+  heard(nowMs: number, wallMs: number): void {
+    this.#nowMs = Math.max(this.#nowMs, this.#stopped(nowMs));
+    if (this.stoppedForMs !== null && this.#wallMs !== 0) return;
+    this.#wallMs = wallMs;
+    this.#heardAtMs = 0;
+  }
+
+  /** A time that a partition reports now, as it was when the time of the transaction stopped. */
+  #stopped(nowMs: number): number {
+    return nowMs - Math.ceil(this.stoppedForMs?.() ?? 0);
+  }
+
+  /** The next command of the same transaction runs at this monotonic time (ms). */
+  advance(monotonicMs: number): void {
+    this.#timestamp = 0;
+    if (this.#heardAtMs !== 0 && this.#nowMs !== 0) {
+      const passedMs = Math.max(0, Math.floor(monotonicMs - this.#heardAtMs));
+      this.#nowMs += passedMs;
+      this.#wallMs += passedMs;
+      this.#passedMs += passedMs;
+    }
+    this.#heardAtMs = monotonicMs;
+  }
+
+  get timestamp(): Timestamp {
+    if (this.#timestamp === 0) {
+      let last = 0;
+      for (const { found } of this.#fetched) last = Math.max(last, changeOf(found));
+      this.#timestamp = nextTimestamp(last, this.nowMs);
+    }
+    return this.#timestamp;
+  }
+
+  get nowMs(): number {
+    return this.#nowMs === 0 ? this.miss([this.#clockKey]) : this.#nowMs;
+  }
+
+  nowOf(namespace: Namespace, key: string): number {
+    const state = this.#keys.get(namespace, key);
+    return state === undefined ? this.nowMs : state.baseMs + this.#passedMs;
+  }
+
+  stoppedClockOf(namespace: Namespace, key: string): number | undefined {
+    return this.#keys.get(namespace, key)?.stoppedClockMs;
+  }
+
+  get wallMs(): number {
+    return this.#wallMs === 0 ? this.miss([this.#clockKey]) : this.#wallMs;
+  }
+
+  wallAheadOf(namespace: Namespace, key: string): number {
+    return this.#needed(namespace, key).wallAheadMs;
+  }
+}
+
+function checkOf({ namespace, key, checkedVersion }: FetchedKey): KeyCheck {
+  return { namespace, key, version: checkedVersion };
+}

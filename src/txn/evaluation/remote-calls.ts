@@ -1,0 +1,477 @@
+/**
+ * Remote calls: commands of a transaction that need elements of a large collection which the coordinator does not have
+ * (partition/evaluate/overlay/partial-collections.ts). They are sent to the partition of their keys and evaluated
+ * there, together with what the transaction has written to these keys (partition/evaluate/steps/transaction-calls.ts).
+ * The answer has the reply and the changes, so the collection itself is never transferred.
+ *
+ * A command that was not sent yet interrupts the evaluation with NotAnswered. When its answer has arrived, the
+ * command or the whole evaluation runs again (evaluator.ts), and finds the answers in the same order. If a call differs
+ * from the one that was answered, it is sent again: a script may take another branch, since it may use random numbers.
+ *
+ * A script that keeps making such calls fetches the elements instead, sooner if there are few, and works on them
+ * locally.
+ *
+ * A command with keys in several partitions is evaluated here. Where it treats each key by itself, or only takes
+ * elements from one key and gives them to another, it is replaced by commands that each have one key (`#runAcross`).
+ */
+import { assert, mustExist } from '../../base/assert.ts';
+import type { GroupId } from '../../base/ids.ts';
+import type { InSteps } from '../../base/in-steps.ts';
+import { encode } from '../../base/schema.ts';
+import { Args } from '../../commands/framework/args.ts';
+import type { DataCommand, PerKey } from '../../commands/framework/spec.ts';
+import { dataCommandsByName } from '../../commands/index.ts';
+import { keyIndices, keyNamespace } from '../../commands/framework/key-indices.ts';
+import { isKeyEvent } from '../../commands/framework/publication.ts';
+import { takeSteps, Unfinished } from '../../commands/framework/steps.ts';
+import { NotResident, type Runnable } from '../../commands/framework/view.ts';
+import type { JobCall } from '../../partition/evaluate/job.ts';
+import { headOf, isHead } from '../../partition/evaluate/overlay/heads.ts';
+import type { Overlay } from '../../partition/evaluate/overlay/overlay.ts';
+import type { WriteSet, Written } from '../../partition/evaluate/overlay/write-set.ts';
+import { SENT_COLLECTION_BYTES_MAX } from '../../partition/limits.ts';
+import { KEY_WRITES, type SentCall } from '../../partition/records/transaction-messages.ts';
+import type { KeyName } from '../../partition/records/transaction-parts.ts';
+import { ErrorReply, type Protocol, type Reply, ReplyError } from '../../resp/reply.ts';
+import { LargeCollection, packAll } from '../../values/collections/large.ts';
+import type { Value } from '../../values/value.ts';
+import { keysByGroup } from '../keys.ts';
+import {
+  CALLS_AT_ONCE_MAX,
+  CALLS_BEFORE_COPY_MAX,
+  CALLS_BEFORE_ELEMENTS_MAX,
+  PARTIAL_ARGUMENTS_MAX,
+  PREDICTED_ELEMENT_BYTES_MAX,
+} from '../limits.ts';
+import type { Called, CalledReply } from '../step-replies.ts';
+import { ElementsNotFetched, type FetchedKeys } from './fetched-keys.ts';
+import { writeOf } from './write-encoding.ts';
+
+/** A request to the partition in which all of the keys lie. */
+export interface RemoteRequest {
+  /**
+   * Asks for the answers to `calls`, or for all elements of the keys. These come in one answer or, if there are many,
+   * from a copy of one key (copied-elements.ts).
+   */
+  readonly kind: 'calls' | 'elements' | 'copy';
+  readonly names: readonly KeyName[];
+  /** For a copy: the order of its elements will be needed. */
+  readonly isIndexed?: boolean;
+  /** For calls: the transaction's changes of the keys so far. Elements come as they are stored. */
+  readonly written: readonly (Written | null)[];
+  readonly protocol: Protocol;
+  readonly calls: readonly SentCall[];
+}
+
+/** The evaluation needs the answers to these remote requests, in this order. */
+class NotAnswered extends NotResident {
+  override readonly kind = 'call';
+  readonly remoteRequests: readonly RemoteRequest[];
+  constructor(...remoteRequests: readonly RemoteRequest[]) {
+    super();
+    this.remoteRequests = remoteRequests;
+  }
+}
+
+interface Answered {
+  readonly remoteRequest: RemoteRequest;
+  /** The index of the call in the remote request. */
+  readonly at: number;
+  readonly reply: Reply;
+  readonly events: CalledReply['events'];
+  readonly changes: readonly (KeyName & { readonly written: Written })[];
+}
+
+/** How many answers an evaluation has used, and to how many remote requests they belong. */
+interface Position {
+  readonly used: number;
+  readonly remoteRequestCount: number;
+}
+
+export interface AnsweredCall extends Pick<Answered, 'reply' | 'changes'> {
+  readonly call: SentCall;
+}
+
+export class RemoteCalls {
+  readonly #source: FetchedKeys;
+  readonly #writes: WriteSet;
+  readonly #groupOf: (key: string) => GroupId;
+  readonly #answers: Answered[] = [];
+  /** The changes that answers have brought. Nothing alters them. */
+  readonly #answeredChanges = new WeakSet<Written>();
+  /** Number of answers that this evaluation has used. */
+  #used = 0;
+  /** Number of remote requests to which they belong. */
+  #remoteRequestCount = 0;
+  /** The commands of EXEC, and the number of those that this evaluation has begun. */
+  #calls: readonly JobCall[] = [];
+  #begun = 0;
+
+  constructor(source: FetchedKeys, writes: WriteSet, groupOf: (key: string) => GroupId) {
+    this.#source = source;
+    this.#writes = writes;
+    this.#groupOf = groupOf;
+  }
+
+  /** Begins an evaluation. `calls` are the commands of EXEC. */
+  begin(calls: readonly JobCall[]): void {
+    this.#calls = calls;
+    this.#begun = 0;
+    this.#used = 0;
+    this.#remoteRequestCount = 0;
+  }
+
+  get position(): Position {
+    return { used: this.#used, remoteRequestCount: this.#remoteRequestCount };
+  }
+
+  /** The commands since this position will be repeated. */
+  rewind({ used, remoteRequestCount }: Position): void {
+    this.#used = used;
+    this.#remoteRequestCount = remoteRequestCount;
+  }
+
+  /** The calls that were answered so far, in their order. */
+  answeredCalls(): readonly AnsweredCall[] {
+    return this.#answers.map((answer) => ({ call: callOf(answer), reply: answer.reply, changes: answer.changes }));
+  }
+
+  /** Requests for the stored elements of those collections that are short and not fetched yet. */
+  elementRequestsFor(collections: readonly KeyName[], protocol: Protocol): readonly RemoteRequest[] {
+    // Until then, commands are sent to the collections.
+    if (this.#remoteRequestCount < CALLS_BEFORE_ELEMENTS_MAX) return [];
+    let bytes = 0;
+    const chosen = collections.filter((name) => {
+      if (!this.#holdsHead(name) || !this.#isShort(name)) return false;
+      bytes += this.headAt(name).bytes;
+      return bytes <= PREDICTED_ELEMENT_BYTES_MAX && this.#source.loadedAt(name) === null;
+    });
+    return [...keysByGroup(chosen, this.#groupOf).values()].map((names) => ({
+      kind: 'elements',
+      names,
+      written: [],
+      protocol,
+      calls: [],
+    }));
+  }
+
+  /** The answers so far are not needed again. */
+  forget(): void {
+    this.#answers.length = 0;
+  }
+
+  /**
+   * The remote requests that must be answered for an evaluation that threw this exception. Call it before the rollback.
+   */
+  remoteRequestsFor(thrown: unknown, protocol: Protocol): readonly RemoteRequest[] {
+    if (thrown instanceof NotAnswered) return thrown.remoteRequests;
+    if (!(thrown instanceof ElementsNotFetched)) return [];
+    const short = thrown.names.filter((name) => this.#isShort(name));
+    const long = thrown.names.filter((name) => !short.includes(name));
+    const elementsOf = (kind: 'elements' | 'copy', names: readonly KeyName[]): RemoteRequest => ({
+      kind,
+      names,
+      written: [],
+      protocol,
+      calls: [],
+    });
+    return [
+      ...[...keysByGroup(short, this.#groupOf).values()].map((names) => elementsOf('elements', names)),
+      ...long.map((name) => ({ ...elementsOf('copy', [name]), isIndexed: thrown.isIndexed })),
+    ];
+  }
+
+  /** Stores the answer to a remote request. */
+  answered(remoteRequest: RemoteRequest, { replies, writes }: Called): void {
+    const { kind, names, written } = remoteRequest;
+    if (kind === 'elements') {
+      for (const name of names)
+        this.#source.addElements(name, writes.find((write) => isSameName(write, name))?.object ?? null);
+      return;
+    }
+    const changes = writes.map(({ namespace, key, object, elements }) => {
+      const before = written[names.findIndex((name) => isSameName(name, { namespace, key }))];
+      return {
+        namespace,
+        key,
+        written: {
+          object,
+          elements: elements === undefined ? null : new Map(elements),
+          forgetsPast: before?.forgetsPast === true,
+        },
+      };
+    });
+    for (const change of changes) this.#answeredChanges.add(change.written);
+    // An error reply undoes the changes made since the previous command.
+    const last = replies.findLastIndex(({ reply }) => !(reply instanceof ErrorReply));
+    replies.forEach((called, at) => {
+      this.#answers.push({ remoteRequest, at, ...called, changes: at === last ? changes : [] });
+    });
+  }
+
+  /** Runs a command on the view, or in the partition of its elements. */
+  run(view: Overlay, runnable: Runnable, args: Args): Reply {
+    // The commands of a script are not among those of EXEC.
+    const at = this.#calls[this.#begun]?.argv === args.argv ? this.#begun++ : -1;
+    const command = dataCommandsByName.get(runnable.name);
+    const sent = { name: runnable.name, argv: args.argv, database: args.database };
+    const names = command === undefined ? [] : this.#elementKeys(command, sent);
+    if (command === undefined || names.length === 0) return runnable.run(view, args);
+    if (!this.#isOfOnePartition(names)) return this.#runAcross(command, { args, sent, names }, view);
+    const isShort = names.every((name) => this.#isShort(name));
+    // The changes of all calls of a remote request come with the last answer, so none of the answers may be skipped.
+    const wasSentAlong = (this.#answers[this.#used]?.at ?? 0) > 0;
+    if (!wasSentAlong && this.#remoteRequestCount >= (isShort ? CALLS_BEFORE_ELEMENTS_MAX : CALLS_BEFORE_COPY_MAX))
+      return command.run(view, args);
+    return this.#send(sent, names, { view, at });
+  }
+
+  /** The keys of the command if it needs elements from another partition; otherwise none. */
+  #elementKeys(command: DataCommand, { argv, database }: SentCall): readonly KeyName[] {
+    if (!command.runsAtElements(argv)) return [];
+    const namespace = keyNamespace(command, database);
+    const names: KeyName[] = [];
+    for (const i of keyIndices(command, argv)) {
+      const key = mustExist(argv[i], 'a key is an argument').toString('latin1');
+      if (!names.some((name) => name.key === key)) names.push({ namespace, key });
+    }
+    return names.some((name) => this.#holdsHead(name)) ? names : [];
+  }
+
+  #isOfOnePartition(names: readonly KeyName[]): boolean {
+    const [first, ...others] = names.map(({ key }) => this.#groupOf(key));
+    return others.every((group) => group === first);
+  }
+
+  /** Evaluates the command here if the elements that it needs are known, and otherwise in the partition of its keys. */
+  #send(
+    sent: SentCall,
+    names: readonly KeyName[],
+    { view, at }: { readonly view: Overlay; readonly at: number },
+  ): Reply {
+    this.#readWritten(names);
+    const answer = this.#answers[this.#used];
+    if (answer === undefined || !this.#isAnswerTo(answer, sent, view.protocol)) {
+      const reply = this.#runHere(sent, names, view);
+      if (reply !== undefined) return reply;
+      this.#answers.length = this.#used;
+      throw new NotAnswered(this.#remoteRequest(sent, names, { view, at }));
+    }
+    this.#used++;
+    if (answer.at === 0) this.#remoteRequestCount++;
+    for (const change of answer.changes) this.#writes.extend(change, change.written);
+    for (const event of answer.events) {
+      view.outbox.add(isKeyEvent(event) ? { ...event, database: view.databaseOf(event.database) } : event);
+    }
+    if (answer.reply instanceof ErrorReply) throw new ReplyError(answer.reply);
+    return answer.reply;
+  }
+
+  /** Undefined if elements are missing; nothing has changed then. The command must be short: it cannot pause. */
+  #runHere({ name, argv, database }: SentCall, names: readonly KeyName[], view: Overlay): Reply | undefined {
+    if (argv.length > PARTIAL_ARGUMENTS_MAX || names.some((key) => this.#hasFieldTtls(key))) return undefined;
+    const command = mustExist(dataCommandsByName.get(name), 'the command exists');
+    const { mayPause, mayWait } = view;
+    view.mayPause = false;
+    view.mayWait = false;
+    try {
+      return this.#unlessElementsLack(view, () => command.run(view, new Args().reset(argv, database))).reply;
+    } finally {
+      view.mayPause = mayPause;
+      view.mayWait = mayWait;
+    }
+  }
+
+  /** Evaluates on partial collections only. If they lack elements, it undoes the changes and tells whose are missing. */
+  #unlessElementsLack(view: Overlay, run: () => Reply): { readonly reply?: Reply; readonly lacking?: KeyName } {
+    const { hits, misses } = view;
+    const start = view.savepoint();
+    this.#source.hidesElements = true;
+    try {
+      return { reply: run() };
+    } catch (thrown) {
+      if (!(thrown instanceof ElementsNotFetched)) throw thrown;
+      view.rollback(start);
+      view.hits = hits;
+      view.misses = misses;
+      return { lacking: mustExist(thrown.names[0], 'a key holds the elements') };
+    } finally {
+      this.#source.hidesElements = false;
+    }
+  }
+
+  /** Only the leader decides which fields have expired. */
+  #hasFieldTtls(name: KeyName): boolean {
+    const value = this.#valueAt(name);
+    return isHead(value) && value.nextFieldExpiryMs !== 0;
+  }
+
+  #isAnswerTo(answer: Answered, { name, argv, database }: SentCall, protocol: Protocol): boolean {
+    const { remoteRequest, at } = answer;
+    const asked = callOf(answer);
+    const isSameCall =
+      remoteRequest.protocol === protocol &&
+      asked.name === name &&
+      asked.database === database &&
+      asked.argv.length === argv.length &&
+      asked.argv.every((word, i) => word.equals(argv[i] as Buffer));
+    if (!isSameCall || at > 0) return isSameCall;
+    // The commands after the first one were evaluated on top of it.
+    const written = this.#readWritten(remoteRequest.names);
+    return remoteRequest.names.every((key, i) => isSameChange(key, written[i], remoteRequest.written[i]));
+  }
+
+  /** The commands of EXEC that follow and concern the same partition are sent in the same request. */
+  #remoteRequest(
+    first: SentCall,
+    names: readonly KeyName[],
+    { view, at }: { readonly view: Overlay; readonly at: number },
+  ): RemoteRequest {
+    const all = [...names];
+    const calls = [copied(first)];
+    for (let next = at + 1; at !== -1 && next < this.#calls.length && calls.length < CALLS_AT_ONCE_MAX; next++) {
+      const { command, argv, database } = mustExist(this.#calls[next], 'a command is left');
+      const sent = { name: command.name, argv, database: view.namespaceOf(database) };
+      const own = this.#elementKeys(command, sent);
+      const isAlong =
+        own.length > 0 && this.#isOfOnePartition([...names, ...own]) && own.every((name) => this.#source.has(name));
+      if (!isAlong) break;
+      for (const name of own) if (!all.some((known) => isSameName(known, name))) all.push(name);
+      calls.push(sent);
+    }
+    const written = this.#readWritten(all).map((change) =>
+      change === null || this.#answeredChanges.has(change) ? change : snapshotOf(change),
+    );
+    return { kind: 'calls', names: all, written, protocol: view.protocol, calls };
+  }
+
+  /** Keys in several partitions, and at least one holds a large collection. */
+  #runAcross(
+    command: DataCommand,
+    { args, sent, names }: { readonly args: Args; readonly sent: SentCall; readonly names: readonly KeyName[] },
+    view: Overlay,
+  ): Reply {
+    const { perKey, byKey } = command;
+    if (perKey !== null) return takeSteps(view, this.#keySteps(perKey, { args, sent }, view));
+    if (byKey === null) return this.#runOverElements(command, { args, names }, view);
+    // This validates the request, and blocks if there is nothing to pop.
+    const { reply = null, lacking } = this.#unlessElementsLack(view, () => command.run(view, args));
+    if (lacking === undefined) return reply;
+    const at = keyIndices(command, sent.argv).find((i) => sent.argv[i]?.toString('latin1') === lacking.key);
+    const call = (name: string, argv: readonly Buffer[]): Reply => this.#runAt({ ...sent, name, argv }, view);
+    return byKey(sent.argv, call, mustExist(at, 'the request names the key'));
+  }
+
+  /**
+   * Splits the command by key, and evaluates each piece in its key's partition. Pieces without an answer are requested
+   * together.
+   */
+  *#keySteps(
+    { requests, join }: PerKey,
+    { args, sent: { name, argv: all, database } }: { readonly args: Args; readonly sent: SentCall },
+    view: Overlay,
+  ): InSteps<Reply> {
+    const replies: Reply[] = [];
+    const remoteRequests: RemoteRequest[] = [];
+    for (const argv of requests(view, args)) {
+      try {
+        replies.push(this.#runAt({ name, argv, database }, view));
+      } catch (thrown) {
+        if (thrown instanceof NotAnswered) remoteRequests.push(...thrown.remoteRequests);
+        else if (thrown instanceof Unfinished) replies.push(yield* thrown.steps);
+        // The answers for earlier keys may contain an error, which takes precedence.
+        else if (remoteRequests.length === 0 || thrown instanceof Error) throw thrown;
+      }
+    }
+    if (remoteRequests.length > 0) throw new NotAnswered(...remoteRequests);
+    return join(view, new Args().reset(all, database), replies);
+  }
+
+  /**
+   * Fetches together what the command needs of several collections: it asks for the first, and then for the following
+   * ones.
+   */
+  #runOverElements(
+    command: DataCommand,
+    { args, names }: { readonly args: Args; readonly names: readonly KeyName[] },
+    view: Overlay,
+  ): Reply {
+    try {
+      return command.run(view, args);
+    } catch (thrown) {
+      if (!(thrown instanceof ElementsNotFetched)) throw thrown;
+      const from = names.findIndex((name) => thrown.names.some((needed) => isSameName(name, needed)));
+      const isMissing = (name: KeyName): boolean => this.#holdsHead(name) && this.#source.loadedAt(name) === null;
+      throw new ElementsNotFetched(names.slice(from).filter(isMissing), thrown.isIndexed);
+    }
+  }
+
+  /** Evaluates a single-key command remotely or locally, depending on where its elements are. */
+  #runAt(sent: SentCall, view: Overlay): Reply {
+    const command = mustExist(dataCommandsByName.get(sent.name), 'the command exists');
+    const names = this.#elementKeys(command, sent);
+    if (names.length > 0) return this.#send(sent, names, { view, at: -1 });
+    return command.run(view, new Args().reset(sent.argv, sent.database));
+  }
+
+  /** The head of the large collection that the key's partition stores. */
+  headAt(name: KeyName): LargeCollection {
+    const value = this.#source.objectAt(name)?.value;
+    assert(value instanceof LargeCollection, 'the key holds a large collection');
+    return value;
+  }
+
+  #holdsHead(name: KeyName): boolean {
+    return isHead(this.#valueAt(name));
+  }
+
+  /** True if all that the key holds can be sent at once. */
+  #isShort(name: KeyName): boolean {
+    return !this.#holdsHead(name) || this.headAt(name).bytes <= SENT_COLLECTION_BYTES_MAX;
+  }
+
+  #valueAt(name: KeyName): Value | undefined {
+    const written = this.#writtenAt(name);
+    return (written === null ? this.#source.objectAt(name) : written.object)?.value;
+  }
+
+  #writtenAt({ namespace, key }: KeyName): Written | null {
+    return this.#writes.at(namespace, key);
+  }
+
+  /** The transaction's changes of these keys, which count as read. */
+  #readWritten(names: readonly KeyName[]): readonly (Written | null)[] {
+    const missing = names.filter((name) => !this.#source.has(name));
+    if (missing.length > 0) this.#source.miss(missing);
+    for (const { namespace, key } of names) this.#source.read(namespace, key);
+    return names.map((name) => this.#writtenAt(name));
+  }
+}
+
+function callOf({ remoteRequest, at }: Answered): SentCall {
+  return mustExist(remoteRequest.calls[at], 'an answer belongs to a call');
+}
+
+/** A large collection is changed in place, and the evaluation is undone before its request is sent. */
+function snapshotOf(written: Written): Written {
+  const { object, elements } = written;
+  if (!(object?.value instanceof LargeCollection)) return written;
+  const value = elements === null ? packAll(object.value) : headOf(object.value);
+  return { ...written, object: { ...object, value }, elements: elements && new Map(elements) };
+}
+
+/** A local change is made again in each evaluation. */
+function isSameChange(name: KeyName, a: Written | null = null, b: Written | null = null): boolean {
+  if (a === b) return true;
+  if (a === null || b === null) return false;
+  return encode(KEY_WRITES, [writeOf(name, a)]).equals(encode(KEY_WRITES, [writeOf(name, b)]));
+}
+
+function isSameName(a: KeyName, b: KeyName): boolean {
+  return a.namespace === b.namespace && a.key === b.key;
+}
+
+/** The arguments of a script's call are valid during the call only. */
+function copied({ name, argv, database }: SentCall): SentCall {
+  return { name, argv: argv.map((word) => Buffer.from(word)), database };
+}

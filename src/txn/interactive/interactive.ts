@@ -1,0 +1,477 @@
+/**
+ * Interactive transactions, which a client runs command by command (KAHUNA.TX).
+ *
+ * Commands run at once, on a view that lasts for the whole transaction: it has the objects that were read, and on top
+ * of them the transaction's own writes, which others do not see before the commit.
+ *
+ * Optimistic: nothing is locked before the commit. When the transaction reads another key that may have changed since
+ * its first read, the leaders compare all earlier reads again, after the new one. If one has changed, the transaction
+ * ends with CONFLICT at once. So everything that the client has seen was current at one instant: that of the first
+ * read, or the present one. The commit compares once more, under the locks of two-phase commit. If another transaction
+ * holds a key, the commit queues for the locks and tries again; the values read must still be current then.
+ *
+ * Pessimistic: every key is locked before it is read or written, until the end of the transaction. A command waits
+ * for a lock no longer than its time limit. In a deadlock, one of the transactions fails (deadlocks.ts).
+ *
+ * Serializable: in both modes the commit validates all reads, absent keys included, even if nothing was written. So
+ * correctness depends on no clock and on no lock in a leader's memory. A change of leader does no harm, unless a lock
+ * was lost and another transaction took advantage of that: then the answer is CONFLICT.
+ *
+ * Snapshot: all reads see the snapshot taken at BEGIN, whatever is committed meanwhile (as-of-reads.ts). Others must
+ * not have changed the keys that the transaction writes (first committer wins, Berenson et al. 1995, §4.2); they may
+ * have changed keys that it only read. Locks are the exception: a lock that the transaction has looked at must be
+ * unchanged, and a fence must hold at the commit. A read-only transaction evaluates its commands directly on the
+ * snapshot, scans included; so does BEGIN … ASOF.
+ */
+import { msOfTimestamp } from '../../base/hlc.ts';
+import type { Timestamp } from '../../base/ids.ts';
+import type { TimerHandle } from '../../base/platform.ts';
+import type { Publication } from '../../commands/framework/publication.ts';
+import { AbsentKeys } from '../../commands/locks/library-locks.ts';
+import { RequestAborted } from '../../partition/evaluate/evaluation-interrupts.ts';
+import type { JobCall } from '../../partition/evaluate/job.ts';
+import type { KeyCheck, KeyName, KeyWrite } from '../../partition/records/transaction-parts.ts';
+import { steady } from '../../partition/wall-time.ts';
+import { conflict, genericError, TRANSACTION_READ_ONLY } from '../../resp/errors.ts';
+import { isWrongPartition } from '../../resp/wrong-partition.ts';
+import { ErrorReply, type Protocol, type Reply, ReplyError } from '../../resp/reply.ts';
+import { LOCK_NAMESPACE } from '../../values/value.ts';
+import { type Attempt, KeySet } from '../commit/attempt.ts';
+import { ANY_KEY } from '../evaluation/fetched-keys.ts';
+import { declaredKeys, type Lack } from '../evaluation/evaluate.ts';
+import { Evaluator } from '../evaluation/evaluator.ts';
+import { Fences } from './fences.ts';
+import { READ_BYTES_MAX, TRANSACTION_KEYS_MAX, WRITTEN_BYTES_MAX } from '../limits.ts';
+import type { AsOfReads } from '../past/as-of-reads.ts';
+import type { Mark, Participants } from '../host.ts';
+import { CONFLICT, type TwoPhaseClient } from '../commit/two-phase-client.ts';
+import { TransactionView } from '../evaluation/transaction-view.ts';
+
+export interface TransactionOptions {
+  readonly mode: 'optimistic' | 'pessimistic';
+  readonly isolation: 'serializable' | 'snapshot';
+  /** The read timestamp; 0 = the present, for a serializable transaction. */
+  readonly timestamp: Timestamp;
+  readonly isReadOnly: boolean;
+  /** The server rolls back after this time, ms. */
+  readonly timeoutMs: number;
+}
+
+export interface TransactionStatus extends TransactionOptions {
+  readonly name: string;
+  /** 'conflict' and 'expired': the transaction cannot commit any more; COMMIT and ROLLBACK end it. */
+  readonly state: 'open' | 'conflict' | 'expired';
+  readonly leftMs: number;
+  readonly reads: number;
+  readonly writes: number;
+}
+
+const EXPIRED = conflict('the transaction has passed its deadline and was rolled back; begin a new one');
+
+export class InteractiveTransaction {
+  readonly #participants: Participants;
+  readonly #twoPhase: TwoPhaseClient;
+  readonly #asOfReads: AsOfReads;
+  readonly #options: TransactionOptions;
+  readonly #view: TransactionView;
+  readonly #attempt: Attempt;
+  readonly #deadlineMs: number;
+  readonly #timer: TimerHandle;
+  readonly #fences = new Fences();
+  readonly #absentKeys = AbsentKeys.ofInteractive();
+  /** Bytes of all objects that were fetched. */
+  #readBytes = 0;
+  /** The reason why it can only be rolled back; null while it is open. */
+  #failure: ErrorReply | null = null;
+  #isOver = false;
+
+  constructor(
+    {
+      participants,
+      twoPhase,
+      asOfReads,
+    }: { participants: Participants; twoPhase: TwoPhaseClient; asOfReads: AsOfReads },
+    { options, mark }: { options: TransactionOptions; mark: Mark },
+  ) {
+    this.#participants = participants;
+    this.#twoPhase = twoPhase;
+    this.#asOfReads = asOfReads;
+    this.#options = options;
+    this.#deadlineMs = participants.clock.monotonicMs() + options.timeoutMs;
+    this.#view = new TransactionView(participants);
+    // Fetching a key locks it.
+    if (options.mode === 'pessimistic') this.#view.source.changeable = 'present';
+    if (options.timestamp !== 0) {
+      const timestampMs = msOfTimestamp(options.timestamp);
+      this.#view.source.heard(timestampMs, timestampMs + steady(participants.clock.wallMs() - timestampMs, 0));
+    }
+    this.#attempt = twoPhase.begin(this.#view, {
+      sessionMark: mark,
+      deadlineMs: this.#deadlineMs,
+      isConfirmed: true,
+      leaseUntilMs: this.#deadlineMs + participants.commandTimeoutMs,
+    });
+    this.#timer = participants.after(options.timeoutMs, () => {
+      if (this.#failure === null) this.#fail(EXPIRED);
+    });
+  }
+
+  get name(): string {
+    return this.#attempt.name;
+  }
+
+  /** Memory of the objects that the transaction has read or will write. */
+  get memoryBytes(): number {
+    return this.#failure === null ? this.#readBytes + this.#view.source.elementBytes + this.#view.writes.bytes : 0;
+  }
+
+  /** Runs one command. An error undoes this command alone; CONFLICT and FENCED end the transaction. */
+  async run(call: JobCall, protocol: Protocol): Promise<Reply> {
+    // Never fall back to running the command outside the transaction: the client may not have noticed that it is over.
+    if (this.#failure !== null) {
+      return new ErrorReply(`${this.#failure.text} (KAHUNA.TX ROLLBACK frees the connection)`);
+    }
+    if (this.#options.isReadOnly && !call.command.flags.includes('readonly')) return TRANSACTION_READ_ONLY;
+    try {
+      return await this.#run(call, protocol);
+    } catch (thrown) {
+      if (thrown instanceof ReplyError) return this.#fail(explained(thrown.reply));
+      throw thrown;
+    }
+  }
+
+  /** The message is sent after the commit. Returns the error that ended the transaction, if it is over. */
+  publish(publication: Publication): ErrorReply | null {
+    if (this.#failure !== null) return this.#failure;
+    try {
+      this.#view.publish(publication);
+      return null;
+    } catch (thrown) {
+      if (thrown instanceof RequestAborted) return this.#fail(thrown.reply);
+      throw thrown;
+    }
+  }
+
+  async #run(call: JobCall, protocol: Protocol): Promise<Reply> {
+    if (this.#options.isReadOnly && this.#options.timestamp !== 0) return this.#runAtTimestamp(call, protocol);
+    const view = this.#view;
+    view.remote.forget();
+    const evaluator = new Evaluator(
+      { call, transaction: null, absentKeys: this.#absentKeys },
+      view,
+      this.#participants,
+      {
+        begin: () => {
+          view.next(protocol);
+          view.source.advance(this.#participants.clock.monotonicMs());
+        },
+        isWanted: () => this.#failure === null && !this.#isOver,
+      },
+    );
+    try {
+      return await this.#evaluate(call, evaluator);
+    } finally {
+      evaluator.close();
+    }
+  }
+
+  async #evaluate(call: JobCall, evaluator: Evaluator): Promise<Reply> {
+    const view = this.#view;
+    // The reads of a suspended script are compared once at its end: the client sees nothing of them before that.
+    let isUncompared = false;
+    for (;;) {
+      this.#startStep();
+      const evaluation = await evaluator.next();
+      if (this.#failure !== null) return this.#failure;
+      if ('missing' in evaluation || 'remoteRequests' in evaluation) {
+        isUncompared ||= evaluator.isSuspended;
+        const failure = await this.#supply(call, evaluation, !isUncompared);
+        if (failure !== null) return failure;
+        continue;
+      }
+      const isOptimistic = this.#options.mode === 'optimistic' && this.#options.timestamp === 0;
+      if (isUncompared && isOptimistic && !this.#attempt.isOfOneSnapshot) {
+        this.#startStep();
+        view.source.forgetUnread([]);
+        if (!(await this.#isStillSo(view.source.reads()))) return this.#fail(await this.#fencedOr(CHANGED));
+        const failure = this.#whyOver();
+        if (failure !== null) return failure;
+      }
+      // Commands do not wait inside a transaction.
+      if ('waitsFor' in evaluation) return null;
+      this.#participants.keyspaceStats.count(view);
+      if (evaluation.isAborted === true && evaluation.reply instanceof ErrorReply) return this.#fail(evaluation.reply);
+      if (!(evaluation.reply instanceof ErrorReply)) this.#fences.note(call);
+      return this.#exceededLimit() ?? evaluation.reply;
+    }
+  }
+
+  /** Fetches what the command lacks. Returns the error if the transaction has ended. */
+  async #supply(call: JobCall, lack: Lack, compares: boolean): Promise<ErrorReply | null> {
+    const { source } = this.#view;
+    this.#startStep();
+    if ('remoteRequests' in lack) {
+      const isCurrent = await this.#twoPhase.remoteRequester.ask(this.#attempt, lack.remoteRequests);
+      return isCurrent ? this.#failure : this.#fail(await this.#fencedOr(CHANGED));
+    }
+    const names = new KeySet(
+      compares ? declaredKeys({ call, transaction: null }).filter((name) => !source.has(name)) : [],
+    );
+    const [missing] = lack.missing;
+    if (missing?.namespace !== ANY_KEY.namespace || missing.key !== '' || names.names.length === 0) {
+      names.addAll(lack.missing);
+    }
+    if (!(await this.#fetch(names.names, compares))) {
+      return this.#fail(await this.#fencedOr(this.#options.timestamp === 0 ? CHANGED : TAKEN_LATE));
+    }
+    this.#readBytes += source.bytesOf(names.names);
+    // Meanwhile the transaction may have expired, or its client may have gone. Locks granted after that must be
+    // released.
+    const failure = this.#whyOver();
+    if (failure !== null) this.#twoPhase.release(this.#attempt);
+    return failure ?? this.#exceededLimit();
+  }
+
+  /** This is a method because the compiler assumes that a field keeps its value over an await. */
+  #whyOver(): ErrorReply | null {
+    return this.#failure;
+  }
+
+  #runAtTimestamp(call: JobCall, protocol: Protocol): Promise<Reply> {
+    this.#startStep();
+    const { deadlineMs, sessionMark: mark } = this.#attempt;
+    const request = { call, transaction: null, protocol, isNoTouch: false, deadlineMs, mark };
+    return this.#asOfReads.run(request, this.#options.timestamp);
+  }
+
+  /** False if a key that was read earlier has changed. An optimistic transaction checks that only if `compares`. */
+  async #fetch(names: readonly KeyName[], compares: boolean): Promise<boolean> {
+    const { timestamp } = this.#options;
+    if (timestamp !== 0) {
+      if (this.#options.mode === 'pessimistic' && !(await this.#lockForSnapshot(names))) return false;
+      const objects = await this.#asOfReads.fetch(names, { at: timestamp, deadlineMs: this.#attempt.deadlineMs });
+      names.forEach((name, i) => {
+        const object = objects[i] ?? null;
+        this.#view.source.add(name, { version: object?.version ?? 0, object });
+      });
+      return true;
+    }
+    if (this.#options.mode === 'pessimistic') return this.#lock(this.#attempt, names);
+    if (this.#attempt.participants.size === 0) this.#twoPhase.noteAllClosed(this.#attempt);
+    await this.#twoPhase.read(this.#attempt, names);
+    // Either all reads are current as of the first one, or the transaction is over.
+    if (this.#attempt.isOfOneSnapshot || this.#failure !== null || !compares) return true;
+    this.#view.source.forgetUnread(names);
+    // Objects from one leader belong to one snapshot, so only the earlier reads must be checked against it.
+    const earlier = this.#view.source.reads();
+    const isOfOneLeader = this.#twoPhase.groupCount(names) === 1;
+    const reads = isOfOneLeader ? earlier : [...earlier, ...this.#view.source.checksOf(names)];
+    return reads.length === 0 || this.#isStillSo(reads);
+  }
+
+  /** True if no key that was read has changed, except for renewed leases of locks. */
+  async #isStillSo(reads: readonly KeyCheck[]): Promise<boolean> {
+    if (await this.#twoPhase.confirm(this.#attempt, reads)) return true;
+    const renewable = reads.filter(this.#fences.renewable(this.#view.keyWrites()));
+    if (renewable.length === 0) return false;
+    await this.#twoPhase.read(this.#attempt, renewable);
+    // The transaction may be over by now: then the view is empty, and the result does not matter.
+    if (this.#failure !== null) return true;
+    if (this.#fences.broken(this.#view, this.#participants.log) !== null) return false;
+    return this.#twoPhase.confirm(this.#attempt, this.#view.source.checksOf(reads));
+  }
+
+  /** As `TwoPhaseClient.lockInOrder`, but throws ReplyError if this transaction is chosen to end a deadlock. */
+  #lock(attempt: Attempt, names: readonly KeyName[]): Promise<boolean> {
+    const twoPhase = this.#twoPhase;
+    return new Promise((resolve, reject) => {
+      const giveWay = (): void => {
+        twoPhase.abandon(attempt);
+        reject(new ReplyError(DEADLOCKED));
+      };
+      twoPhase.deadlocks.watch(attempt.name, twoPhase.lockInOrder(attempt, names), giveWay).then(resolve, reject);
+    });
+  }
+
+  /** Locks the keys against changes; false if one has changed since the read timestamp. */
+  async #lockForSnapshot(names: readonly KeyName[]): Promise<boolean> {
+    const view = new TransactionView(this.#participants);
+    const locked = await this.#lock(this.#attempt.over(view), names);
+    return locked && !view.source.hasChangedSince(this.#options.timestamp, names);
+  }
+
+  /** Ends the transaction if it exceeds a limit, and returns the error then. */
+  #exceededLimit(): ErrorReply | null {
+    const { source, writes } = this.#view;
+    const isWithin = this.#readBytes + source.elementBytes <= READ_BYTES_MAX && writes.bytes <= WRITTEN_BYTES_MAX;
+    if (Math.max(source.count, writes.keyCount, this.#fences.count) <= TRANSACTION_KEYS_MAX && isWithin) return null;
+    return this.#fail(
+      genericError(
+        `a transaction may touch at most ${TRANSACTION_KEYS_MAX} keys, read ${READ_BYTES_MAX} bytes and write ${WRITTEN_BYTES_MAX}; ` +
+          'it was rolled back',
+      ),
+    );
+  }
+
+  /**
+   * The commit timestamp, or an error with the reason why nothing was applied. The transaction is over in both cases.
+   */
+  async commit(): Promise<Reply> {
+    if (this.#failure !== null) {
+      this.#end();
+      return this.#failure;
+    }
+    this.#timer.cancel();
+    this.#startStep();
+    try {
+      const reply = await this.#commit();
+      if (reply === CHANGED) return await this.#fencedOr(CHANGED);
+      if (reply === OVERTAKEN) return await this.#fencedOr(OVERTAKEN);
+      if (!(reply instanceof ErrorReply)) this.#participants.publish(this.#view.outbox.publications);
+      return reply;
+    } catch (thrown) {
+      if (!(thrown instanceof ReplyError)) throw thrown;
+      return this.#participants.clock.monotonicMs() >= this.#deadlineMs ? EXPIRED : explained(thrown.reply);
+    } finally {
+      this.#end();
+    }
+  }
+
+  async #commit(): Promise<Reply> {
+    const { timestamp } = this.#options;
+    const reads = timestamp === 0 ? this.#view.source.reads() : [];
+    const writes = this.#view.keyWrites();
+    if (writes.length === 0 && timestamp !== 0) return timestamp;
+    if (timestamp !== 0) return this.#commitSnapshot(writes);
+    if (writes.length === 0) {
+      if (reads.length > 0 && !(await this.#isStillSo(reads))) return CHANGED;
+      return reads.reduce<Timestamp>((latest, { version }) => Math.max(latest, version), 0);
+    }
+    const first = await this.#twoPhase.commit(this.#attempt, { reads, writes });
+    if (first !== CONFLICT) return first;
+    if (this.#options.mode === 'pessimistic') return CHANGED;
+    // Another transaction briefly held a key, or has changed it. Queue behind it and compare again.
+    const view = new TransactionView(this.#participants);
+    const { sessionMark, deadlineMs } = this.#attempt;
+    const attempt = this.#twoPhase.begin(view, { sessionMark, deadlineMs, isConfirmed: true });
+    const isRenewable = this.#fences.renewable(writes);
+    const isUnchanged = (read: KeyCheck): boolean =>
+      isRenewable(read) || view.isUnchanged(read.namespace, read.key, read.version);
+    const isLocked = await this.#lock(attempt, new KeySet([...reads, ...writes]).names);
+    if (!isLocked || !reads.every(isUnchanged) || this.#fences.broken(view, this.#participants.log) !== null) {
+      this.#twoPhase.release(attempt);
+      return CHANGED;
+    }
+    const second = await this.#twoPhase.commit(attempt, { reads: view.source.checksOf(reads), writes });
+    return second === CONFLICT ? CHANGED : second;
+  }
+
+  async #commitSnapshot(writes: readonly KeyWrite[]): Promise<Reply> {
+    const guards = await this.#guards(writes);
+    if (guards instanceof ErrorReply) return guards;
+    const view = new TransactionView(this.#participants);
+    const attempt = this.#attempt.over(view);
+    const isLocked = await this.#lock(attempt, writes);
+    const isLate = (): boolean =>
+      view.source.hasChangedSince(this.#options.timestamp, writes) ||
+      this.#view.source.hasSeenEndOf(writes, view.source);
+    if (!isLocked || isLate()) {
+      this.#twoPhase.release(attempt);
+      return OVERTAKEN;
+    }
+    const reads = view.source.checksOf(writes);
+    const done = await this.#twoPhase.commit(attempt, { reads: [...reads, ...guards], writes });
+    return done === CONFLICT ? OVERTAKEN : done;
+  }
+
+  /**
+   * The present versions of locks that the transaction has read, for validation; or the error that prevents the commit.
+   */
+  async #guards(writes: readonly KeyWrite[]): Promise<readonly KeyCheck[] | ErrorReply> {
+    const reads = this.#view.source.reads();
+    const locks = new Set(reads.filter(({ namespace }) => namespace === LOCK_NAMESPACE).map(({ key }) => key));
+    const written = new KeySet(writes);
+    // A fence by OWNER, also one in a script, reads the key of the same name beside the record.
+    const names = reads.filter((name) => locks.has(name.key) && !written.has(name));
+    if (names.length === 0) return [];
+    const view = await this.#readAgain(new KeySet([...names, ...this.#fences.names]).names);
+    const checks = view.source.checksOf(names);
+    const changed = checks.filter(({ version }) => version > this.#options.timestamp);
+    if (changed.length === 0) return checks;
+    const fenced = new KeySet(this.#fences.names);
+    if (!changed.every((name) => fenced.has(name))) return OVERTAKEN;
+    return this.#fences.broken(view, this.#participants.log) ?? checks;
+  }
+
+  /** The given conflict, or FENCED if a fence held earlier and does not hold now. */
+  async #fencedOr(conflicting: ErrorReply): Promise<ErrorReply> {
+    const { names } = this.#fences;
+    if (names.length === 0) return conflicting;
+    return this.#fences.broken(await this.#readAgain(names), this.#participants.log) ?? conflicting;
+  }
+
+  /** The present state of the keys, independent of the transaction's own view. */
+  async #readAgain(names: readonly KeyName[]): Promise<TransactionView> {
+    const view = new TransactionView(this.#participants);
+    await this.#twoPhase.read(this.#attempt.over(view), names);
+    return view;
+  }
+
+  /** Ends the transaction; none of its writes is applied. */
+  rollback(): void {
+    this.#end();
+  }
+
+  status(): TransactionStatus {
+    return {
+      ...this.#options,
+      name: this.name,
+      state: this.#failure === null ? 'open' : this.#failure === EXPIRED ? 'expired' : 'conflict',
+      leftMs: Math.max(0, Math.ceil(this.#deadlineMs - this.#participants.clock.monotonicMs())),
+      reads: this.#view.source.reads().length,
+      writes: this.#view.keyWrites().length,
+    };
+  }
+
+  #startStep(): void {
+    const { clock, commandTimeoutMs } = this.#participants;
+    this.#attempt.deadlineMs = Math.min(this.#deadlineMs, clock.monotonicMs() + commandTimeoutMs);
+  }
+
+  #fail(failure: ErrorReply): ErrorReply {
+    this.#failure ??= failure;
+    this.#view.begin(2);
+    this.#view.source.forgetAll();
+    this.#timer.cancel();
+    this.#twoPhase.release(this.#attempt);
+    this.#twoPhase.remoteRequester.free(this.#attempt);
+    return this.#failure;
+  }
+
+  #end(): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#failure ??= EXPIRED;
+    this.#timer.cancel();
+    this.#twoPhase.release(this.#attempt);
+    this.#twoPhase.remoteRequester.free(this.#attempt);
+  }
+}
+
+const OVERTAKEN = conflict(
+  'something that the transaction writes was changed since it began; nothing was applied. Begin a new one',
+);
+const TAKEN_LATE = conflict(
+  'something that the transaction would lock was changed since it began; nothing was applied. Begin a new one',
+);
+const DEADLOCKED = conflict('the transaction was rolled back to end a deadlock; nothing was applied. Begin a new one');
+const CHANGED = conflict('something that the transaction has read was changed; nothing was applied. Begin a new one');
+
+/** Turns the refusal of a step into the error that ends the transaction. */
+function explained(error: ErrorReply): ErrorReply {
+  if (isWrongPartition(error)) return conflict('a partition was split; nothing was applied. Begin a new one');
+  if (!error.text.startsWith('TRYAGAIN')) return error;
+  return conflict(
+    'a key could not be had in time, perhaps because of a deadlock; nothing was applied. Begin a new one',
+  );
+}
