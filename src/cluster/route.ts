@@ -34,6 +34,8 @@ export class EntryJob extends Job {
   addedMs = 0;
   /** How often it was sent to another node. */
   sendCount = 0;
+  /** True if its partition was split or merged after it was routed. */
+  isRouteOutdated = false;
 
   constructor(
     work: Work,

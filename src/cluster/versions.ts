@@ -49,6 +49,8 @@ export type Feature =
   | 'appointments'
   /** Leaders tell coordinators which transactions wait for each other. */
   | 'deadlockDetection'
+  /** After a request that needs another partition, a leader returns the later ones of its pipeline. */
+  | 'pipelineOrder'
   | 'ephemeral';
 
 export interface Version {
@@ -106,6 +108,7 @@ export const VERSIONS: KnownVersions = [
       'tokenFloors',
       'libraryLocks',
       'deadlockDetection',
+      'pipelineOrder',
     ],
   },
 ];

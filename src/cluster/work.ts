@@ -3,6 +3,7 @@ import type { GroupId, LogIndex, NodeId, Timestamp } from '../base/ids.ts';
 import type { DataCommand } from '../commands/framework/spec.ts';
 import { authorNumber } from '../partition/leader/change-authors.ts';
 import type { Protocol, Reply } from '../resp/reply.ts';
+import { PipelineOrder } from './pipeline-order.ts';
 import type { PartitionDescription } from './status.ts';
 
 /** One command to be evaluated at a leader. The buffers belong to the call: the server does not reuse them. */
@@ -75,8 +76,8 @@ export interface QueuedWork {
   /** Runs work across partitions; null for work in one partition, or if that is not known yet. */
   readonly run: (() => Promise<Reply>) | null;
   /**
-   * The sort key. A request that was routed to one partition and then turned out to need several keeps its request
-   * counter, so it comes before all requests that have none (Infinity).
+   * The sort key. A request that was routed to one partition and has come back keeps its request counter, so it
+   * comes before all requests that have none (Infinity).
    */
   readonly count: number;
 }
@@ -86,16 +87,18 @@ export interface QueuedWork {
  * either calls this class.
  *
  * Requests in one partition share a session order, so they are evaluated there in order of submission. A request across
- * partitions begins when all earlier ones are done; later ones wait here meanwhile.
+ * partitions begins when all earlier ones are done; later ones wait here meanwhile. So do those that
+ * pipeline-order.ts does not admit yet.
  */
 export class WriteMark {
   #group: GroupId = 0;
   #index: LogIndex = 0;
   #sessionOrder = 0;
   #underWay = 0;
-  /** In order; null unless a request across partitions is running or waits. */
+  /** In order; null unless new requests must wait. */
   #waiting: QueuedWork[] | null = null;
   #isAcrossUnderWay = false;
+  #pipeline: PipelineOrder | null = null;
   /** Monotonic ms; waiting requests do not time out before this. */
   #graceUntilMs = 0;
   /** The session, as the locks that it takes name it (values/locks/client.ts). */
@@ -133,6 +136,11 @@ export class WriteMark {
     return authorNumber(node, this.#sessionOrder);
   }
 
+  get pipeline(): PipelineOrder {
+    this.#pipeline ??= new PipelineOrder();
+    return this.#pipeline;
+  }
+
   /** Number of requests that are running in one partition each. */
   get underWay(): number {
     return this.#underWay;
@@ -148,7 +156,22 @@ export class WriteMark {
     this.#underWay--;
   }
 
-  /** True if a new request must wait (`waitBehind`) for one across partitions. */
+  /** New requests must wait until none is under way. */
+  hold(): void {
+    this.#waiting ??= [];
+  }
+
+  /** True if a request from before the one with this counter has come back, and waits. */
+  hasWaitingBefore(counter: number): boolean {
+    return (this.#waiting?.[0]?.count ?? counter) < counter;
+  }
+
+  /** The requests that wait do not time out before this monotonic ms. */
+  extendGrace(untilMs: number): void {
+    this.#graceUntilMs = untilMs;
+  }
+
+  /** True if a new request must wait (`waitBehind`). */
   get isHeld(): boolean {
     return this.#waiting !== null;
   }
@@ -167,8 +190,7 @@ export class WriteMark {
   /** Adds a request at its sorted position. */
   enqueue(queued: QueuedWork): void {
     this.#waiting ??= [];
-    const younger = this.#waiting.findIndex(({ count }) => count > queued.count);
-    this.#waiting.splice(younger === -1 ? this.#waiting.length : younger, 0, queued);
+    this.#waiting.splice(this.#waiting.findLastIndex(({ count }) => count <= queued.count) + 1, 0, queued);
   }
 
   /** Begins the next request if it is one across partitions; `endAcross` must follow. */
@@ -207,7 +229,8 @@ export class WriteMark {
     const waiting = this.#waiting ?? [];
     this.#waiting = null;
     for (const { work } of waiting) this.#putOff(work);
-    return waiting;
+    // Those that must wait again do so in this order, whether or not they had a counter.
+    return waiting.map(({ work, run }) => ({ work, run, count: Number.POSITIVE_INFINITY }));
   }
 
   /** Removes waiting work; false if it does not wait. */

@@ -175,6 +175,8 @@ export const SCRIPTS_FULL = error('OOM the cluster has reached its limit of stor
 export const stepMalformed = (what: string): ErrorReply => error(`ERR a step of a transaction cannot be read: ${what}`);
 /** A leader's answer to a request that needs a key of another partition; never sent to clients. */
 export const WRONG_PARTITION = error('CROSSSLOT A key lies in another partition; nothing was applied');
+/** A leader's answer to the later requests of that pipeline; never sent to clients. */
+export const PIPELINE_STOPPED = error('TRYAGAIN an earlier request needs another partition');
 export const transactionTooLarge = (bytesMax: number): ErrorReply =>
   error(`ERR a transaction over several partitions may write at most ${bytesMax} bytes; nothing was applied`);
 /** For a request that discovers keys one by one where it cannot be suspended. */

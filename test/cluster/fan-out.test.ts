@@ -96,31 +96,34 @@ function textOf(reply: Reply): string {
 }
 
 describe('fan-out', () => {
-  it('adds up, joins, and picks answers in any order and form', () => {
+  it('adds up, joins, and picks answers in any order and form', async () => {
     const size = bench(['DBSIZE']);
     for (const i of [2, 0, 3, 1]) size.asked[i]?.work.complete(i % 2 === 0 ? i : new EncodedReply(encodeReply(i, 2)));
+    await drainPromises();
     assert.deepEqual([size.asked.map(({ group }) => group), size.replies], [[1, 2, 3, 4], [6]]);
     const keys = bench(['KEYS', '*']);
     keys.asked.forEach(({ work }, i) => {
       work.complete(new EncodedReply(encodeReply(i === 1 ? [] : [`k${i}`], 2)));
     });
+    await drainPromises();
     assert.deepEqual(keys.replies, [['k0', 'k2', 'k3']]);
     const some = bench(['RANDOMKEY']);
     some.asked.forEach(({ work }, i) => {
       work.complete(i === 2 ? 'k' : null);
     });
+    await drainPromises();
     assert.deepEqual(some.replies, ['k']);
   });
 
   it('asks only the partitions that the client wants to hear of', async () => {
     const size = bench(['DBSIZE'], 'DBSIZE', new SeededRandom(1), [2, 4]);
     for (const { work } of size.asked) work.complete(5);
+    await drainPromises();
     assert.deepEqual([size.asked.map(({ group }) => group), size.replies], [[2, 4], [10]]);
     const none = (...argv: readonly string[]): Reply[] => bench(argv, argv[0], new SeededRandom(1), []).replies;
-    assert.deepEqual([none('DBSIZE'), none('KEYS', '*'), none('RANDOMKEY')], [[0], [[]], [null]]);
-    const scanned = none('SCAN', '0');
+    const replies = [none('DBSIZE'), none('KEYS', '*'), none('RANDOMKEY'), none('SCAN', '0')];
     await drainPromises();
-    assert.deepEqual(scanned, [['0', []]]);
+    assert.deepEqual(replies, [[0], [[]], [null], [['0', []]]]);
   });
 
   it('leads a scan through those partitions alone', async () => {
@@ -159,7 +162,7 @@ describe('fan-out', () => {
     assert.deepEqual(await after(new ErrorReply('TRYAGAIN')), [asked, [at(4096), ['a']]]);
   });
 
-  it('may answer RANDOMKEY with a key of any partition', () => {
+  it('may answer RANDOMKEY with a key of any partition', async () => {
     const random = new SeededRandom(1);
     const seen = new Set<Reply>();
     for (let i = 0; i < 100; i++) {
@@ -167,26 +170,30 @@ describe('fan-out', () => {
       asked.forEach(({ work }, at) => {
         work.complete(at === 1 ? null : `k${at}`);
       });
+      await drainPromises();
       seen.add(replies[0] ?? null);
     }
     assert.deepEqual([...seen].sort(), ['k0', 'k2', 'k3']);
   });
 
-  it('answers with the error if one partition fails, and only once all have answered', () => {
+  it('answers with the error if one partition fails, and only once all have answered', async () => {
     const { asked, replies } = bench(['DBSIZE']);
     const error = new ErrorReply('TRYAGAIN');
     asked[1]?.work.complete(new EncodedReply(encodeReply(error, 2)));
+    await drainPromises();
     assert.deepEqual(replies, []);
     for (const i of [0, 2, 3]) asked[i]?.work.complete(1);
+    await drainPromises();
     assert.deepEqual(replies.map(textOf), ['TRYAGAIN']);
   });
 
-  it('answers with an error if the answer of a partition is malformed', () => {
+  it('answers with an error if the answer of a partition is malformed', async () => {
     for (const text of ['', ':', '?', ':1\r\n:2\r\n']) {
       const { asked, replies } = bench(['DBSIZE']);
       asked.forEach(({ work }, i) => {
         work.complete(i === 1 ? new EncodedReply(Buffer.from(text)) : i);
       });
+      await drainPromises();
       assert.deepEqual(replies.map(textOf), ['UNCERTAIN what another node answered cannot be read'], text);
     }
   });

@@ -51,6 +51,7 @@ const header = fc.record({
   isSupported: fc.boolean(),
   waitedMs: fc.integer({ min: 0, max: 2 ** 32 - 1 }),
   client: fc.string({ maxLength: 129 }),
+  pipeline: fc.oneof(fc.constant(0), fc.maxSafeNat()),
   remainingMs: fc.oneof(fc.integer({ min: 0, max: 2 ** 31 }), fc.constant(Number.POSITIVE_INFINITY)),
 });
 
@@ -68,6 +69,7 @@ const PLAIN: Header = {
   isSupported: false,
   waitedMs: 0,
   client: '',
+  pipeline: 0,
   remainingMs: 5,
 };
 
@@ -90,6 +92,7 @@ function encode(fields: { readonly header: Header; readonly what: Pick<Job, 'cal
   job.isNoTouch = isNoTouch;
   job.waitedMs = waitedMs;
   job.client = fields.header.client;
+  job.pipeline = fields.header.pipeline;
   const writer = new ByteWriter(64);
   writeRequest(writer, job, { group, term, isSupported, nowMs: 1_000 });
   return writer.finishCopy();
@@ -114,6 +117,14 @@ describe('request between nodes', () => {
       what: { call: null, transaction: { calls: [], watched: [] } },
     });
     assert.equal(Buffer.from(bytes).toString('hex', 24), '4202' + '05000000' + '03612062' + '0000000000000000');
+  });
+
+  it('has these bytes if it names its pipeline', () => {
+    const bytes = encode({
+      header: { ...PLAIN, pipeline: 7 },
+      what: { call: null, transaction: { calls: [], watched: [] } },
+    });
+    assert.equal(Buffer.from(bytes).toString('hex', 24), '8202' + '05000000' + '0700000000000000' + '0000000000000000');
   });
 
   it('keeps nothing of the memory that it is read from', () => {
@@ -197,11 +208,17 @@ describe('request between nodes', () => {
 });
 
 describe('answer between nodes', () => {
+  it('has outcome 2 if its pipeline is stopped', () => {
+    const writer = new ByteWriter(64);
+    writeAnswer(writer, { counter: 1, outcome: 'stopped', group: 1, term: 1, index: 0, reply: new Uint8Array(0) });
+    assert.equal(writer.finishCopy()[8], 2);
+  });
+
   it('comes out as it went in, and is refused by name wherever it is cut', () => {
     const answer = fc.record(
       {
         counter: fc.maxSafeNat(),
-        isRepeat: fc.boolean(),
+        outcome: fc.constantFrom('reply', 'repeat', 'stopped'),
         group: fc.integer({ min: 0, max: 2 ** 32 - 1 }),
         term: fc.maxSafeNat(),
         index: fc.maxSafeNat(),

@@ -11,6 +11,8 @@ import type { Router } from '../../src/cluster/requests/router.ts';
 import { type EntryJob, SENDS_MAX } from '../../src/cluster/route.ts';
 import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import { dataCommands } from '../../src/commands/index.ts';
+import { encodeReply } from '../../src/resp/encode.ts';
+import { WRONG_PARTITION } from '../../src/resp/errors.ts';
 import { EncodedReply, ErrorReply, type Reply } from '../../src/resp/reply.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
 import { LinkDouble } from './link-double.ts';
@@ -143,7 +145,8 @@ class World {
     if (sent === undefined) throw new Error('nothing was sent');
     const { text = '', isRepeat = false, term } = fields;
     const reply = Buffer.from(text);
-    this.router.answered(sent.to, { counter: sent.job.counter, group: GROUP, term, index: 7, isRepeat, reply });
+    const outcome = isRepeat ? 'repeat' : 'reply';
+    this.router.answered(sent.to, { counter: sent.job.counter, group: GROUP, term, index: 7, outcome, reply });
     this.endTurn();
   }
 
@@ -515,6 +518,50 @@ describe('router', () => {
     const asked = world.router.unblock(world.submit('KAHUNA.LOCK|ACQUIRE'), 'error');
     await world.linkTime.pass(TIMEOUT_MS);
     assert.equal(await asked, false);
+  });
+
+  it('repeats no request at the next leader before an earlier one has run as a transaction', () => {
+    const sent: EntryJob[] = [];
+    const mark = new WriteMark();
+    const router = routerOf(topologyWith(['a', 'b', 'c'], 2), {
+      clock: { monotonicMs: () => 0, wallMs: () => 0 },
+      peers: {
+        sendRequest: (_to, _route, job) => sent.push(job) > 0,
+        sendCancel: () => undefined,
+        sendUnblock: () => undefined,
+      },
+      submitAcross: (work, count) => mark.enqueue({ work, run: () => assert.fail(), count }),
+      sessionIsIdle: () => undefined,
+    });
+    router.leaderServes(GROUP, 2, 1);
+    for (const words of [
+      ['SORT', 'b', 'GET', '*'],
+      ['INCR', 'b'],
+    ]) {
+      const call = { command: spec(words[0]), argv: words.map((word) => Buffer.from(word)), database: 0 };
+      router.submit({
+        call,
+        transaction: null,
+        protocol: 2,
+        isNoTouch: false,
+        deadlineMs: 100,
+        mark,
+        complete: () => assert.fail(),
+      });
+    }
+    const [sort, incr] = sent.splice(0);
+    const reply = encodeReply(WRONG_PARTITION, 2);
+    router.answered(2, { counter: sort.counter, group: GROUP, term: 1, index: 0, outcome: 'reply', reply });
+    router.leaderServes(GROUP, 3, 2);
+    assert.equal(sent.length, 0);
+    assert.equal(mark.beginAcross()?.work, sort.work);
+    mark.endAcross(0);
+    for (const { work } of mark.release()) router.submit(work);
+    assert.deepEqual(
+      sent.map(({ counter, isRetry }) => [counter, isRetry]),
+      [[sort.counter + 1, true]],
+    );
+    assert.ok(incr.pipeline > sort.pipeline);
   });
 
   it('has keys of several partitions coordinated', () => {

@@ -33,7 +33,7 @@ export function routerOf(topology: LiveTopology, host: Partial<RouterHost> & Pic
     progress: { lastProgressTo: () => Number.NEGATIVE_INFINITY },
     alarm: { at: () => undefined },
     submitAcross: () => assert.fail('there is one partition'),
-    submitAgain: () => assert.fail('no partition is split'),
+    namesPipeline: () => true,
     sessionIsIdle: () => assert.fail('there is one partition'),
     leaderChanged: () => undefined,
     ...host,

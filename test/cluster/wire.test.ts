@@ -128,8 +128,8 @@ function requestExamples(): void {
   example('request', (writer) => writeRequest(writer, plain as never, to));
   example('request that was sent before', (writer) => writeRequest(writer, late as never, to));
   const answer = { counter: 7, group: 2, term: 4, index: 9, reply: bytes('+OK\r\n') };
-  example('answer', (writer) => writeAnswer(writer, { ...answer, isRepeat: false }));
-  example('answer to repeat', (writer) => writeAnswer(writer, { ...answer, isRepeat: true }));
+  example('answer', (writer) => writeAnswer(writer, { ...answer, outcome: 'reply' }));
+  example('answer to repeat', (writer) => writeAnswer(writer, { ...answer, outcome: 'repeat' }));
   exampleOf('cancel', 7);
   exampleOf('unblock', { id: 7, how: 'error' });
   exampleOf('unblockAnswer', { id: 7, wasWaiting: true });

@@ -22,6 +22,7 @@ import { MOVE_BUGS } from './planted/moves.ts';
 import { LOCK_BUGS } from './planted/locks.ts';
 import { ONCE_BUGS } from './planted/once.ts';
 import { PARTITION_BUGS } from './planted/partition.ts';
+import { PIPELINE_BUGS } from './planted/pipelines.ts';
 import { PUBSUB_BUGS } from './planted/pubsub.ts';
 import { RAFT_BUGS } from './planted/raft.ts';
 import { SCRUB_BUGS } from './planted/scrub.ts';
@@ -56,6 +57,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...SLEEP_BUGS,
   ...SNAPSHOT_BUGS,
   ...SPLIT_BUGS,
+  ...PIPELINE_BUGS,
   ...STORAGE_BUGS,
   ...TRACKING_BUGS,
   ...TRANSACTION_BUGS,

@@ -23,6 +23,7 @@ const LATE_WORKLOADS: readonly string[] = [
   'sharedLock',
   'sentinel',
   'libraryLock',
+  'pipeline',
 ];
 /** A node that joins with an outdated build stays out, and clock steps cannot be combined with restarts. */
 const UNFIT_FAULTS: readonly string[] = ['leave', 'replace', 'stepClock'];

@@ -14,10 +14,6 @@ export interface Pair {
   readonly protocol: 2 | 3;
   /** The node to which client 0 connects; rises by one with each stream. */
   readonly firstNode: number;
-  /**
-   * Such a server refuses commands about all keys within transactions. Scripts with undeclared keys run after the other
-   * commands of a pipeline.
-   */
   readonly hasSeveralPartitions: boolean;
   /** The oracle is older than Redis 7.2. */
   readonly isOlder: boolean;
@@ -102,7 +98,7 @@ async function runOnBoth(pair: Pair, stream: Stream, sent: Step[]): Promise<Stre
       listeners.push(await EventListener.open(side, firstNode));
     }
     const run = new StreamRun(oracle, target, pair.isValkey);
-    const isWhole = await runParts(run, parts(stream, pair.hasSeveralPartitions), sent);
+    const isWhole = await runParts(run, parts(stream), sent);
     run.checkUnsolicited();
     if (isWhole && isHeard) {
       const isComparable = pair.isOlder && stream.steps.some(({ args }) => claims(args)) ? isNoNewConsumer : () => true;
@@ -167,7 +163,7 @@ class Incomparable extends Error {
  * Groups of steps that are sent in one write: single steps, or consecutive steps of one client that need no wait in
  * between.
  */
-function parts(stream: Stream, areScriptsAlone: boolean): Step[][] {
+function parts(stream: Stream): Step[][] {
   const result: Step[][] = [];
   let open: CommandStep[] = [];
   let expirySeen = false;
@@ -184,8 +180,7 @@ function parts(stream: Stream, areScriptsAlone: boolean): Step[][] {
     if (open[0] !== undefined && open[0].client !== step.client) close();
     open.push(step);
     expirySeen ||= mustSettle(step.args);
-    const isAlone = areScriptsAlone && isScript(step.args);
-    if (isAlone || mustSettle(step.args) || (expirySeen && isExec(step.args))) close();
+    if (mustSettle(step.args) || (expirySeen && isExec(step.args))) close();
   }
   close();
   return result;
@@ -332,10 +327,6 @@ const GROWING_SCRIPTS = SCRIPTS.filter((script) => script.includes(`'FAIL'`));
 
 function isFailedExec(oracle: Frame, target: Frame): boolean {
   return oracle.value.type === 'array' && target.value.type === 'null';
-}
-
-function isScript(args: readonly string[]): boolean {
-  return /^(EVAL|EVALSHA|FCALL)(_RO)?$/i.test(args[0] ?? '');
 }
 
 function countsKeys(args: readonly string[]): boolean {

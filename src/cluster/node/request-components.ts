@@ -89,7 +89,7 @@ export function createRequestComponents(options: ClusterNodeOptions, inputs: Req
     progress,
     leaderChanged: (group) => groupReads.leaderChanged(group),
     submitAcross: (work, count) => transactions.submit(work, count),
-    submitAgain: submit,
+    namesPipeline: () => version.has('pipelineOrder'),
     sessionIsIdle: (mark) => transactions.mayBegin(mark),
   });
   remoteLeaders.answerTo(router);
@@ -118,7 +118,7 @@ export function createRequestComponents(options: ClusterNodeOptions, inputs: Req
     leaderOf: (group) => routes.route(group).leader,
     pubsub,
     submit,
-    isAcross: (work) => routes.routeOf(work) === 'several',
+    isAcross: (work) => routes.routeOf(work) === 'several' && !router.mayHaveApplied(work),
     readEach: (...asked) => groupReads.read(...asked),
   });
   const appliedBarrier = new AppliedBarrier({ timers, messenger, replicas });

@@ -14,11 +14,6 @@ import type { LiveTopology } from '../topology.ts';
 import { decodedReply } from './decoded-reply.ts';
 import { cursorOf, readScanPage, slotToAsk } from './scan-pages.ts';
 
-/** True for a read that every partition must answer. */
-export function isAboutAllKeys({ call }: Pick<Work, 'call'>): boolean {
-  return call?.command.allKeys?.kind === 'joined';
-}
-
 /** True for a change of whole databases. */
 export function changesDatabases({ call }: Pick<Work, 'call'>): boolean {
   return call?.command.allKeys?.kind === 'changed';
@@ -60,7 +55,8 @@ export function fanOut(work: Work, host: FanOutHost): boolean {
   const { allKeys } = call.command;
   if (allKeys === null) return false;
   if (allKeys.kind === 'changed') host.transactions.changeAllPartitions(work);
-  else if (allKeys.kind === 'joined') askAll(work, allKeys, host);
+  else if (allKeys.kind === 'joined')
+    host.transactions.runInOrder(work, () => new Promise((resolve) => askAll(work, allKeys, host, resolve)));
   else {
     const partitions = allKeys.isPerMaster === true ? (work.partitions ?? null) : null;
     host.transactions.runInOrder(work, () =>
@@ -70,14 +66,20 @@ export function fanOut(work: Work, host: FanOutHost): boolean {
   return true;
 }
 
-function askAll(work: Work, { join }: Extract<AllKeys, { kind: 'joined' }>, host: FanOutHost): void {
+function askAll(
+  work: Work,
+  allKeys: Extract<AllKeys, { kind: 'joined' }>,
+  host: FanOutHost,
+  done: (reply: Reply) => void,
+): void {
+  const { join } = allKeys;
   const { topology, router } = host;
   const present = topology.groups;
   const groups = work.partitions?.map(({ firstSlot }) => topology.groupOfSlot(firstSlot));
   const asked = present.filter((group) => groups?.includes(group) ?? true);
   const replies: Reply[] = [];
   let left = asked.length;
-  if (left === 0) work.complete(join([], host.random));
+  if (left === 0) done(join([], host.random));
   asked.forEach((group, i) => {
     router.submitToGroup(group, {
       call: work.call,
@@ -94,8 +96,8 @@ function askAll(work: Work, { join }: Extract<AllKeys, { kind: 'joined' }>, host
         // The answer of a partition may lack the keys that it has given up, and two that were merged may return the
         // same key.
         if (present !== topology.groups && (groups?.some((one) => !topology.groups.includes(one)) ?? true))
-          fanOut(work, host);
-        else work.complete(replies.find((one) => one instanceof ErrorReply) ?? join(replies, host.random));
+          askAll(work, allKeys, host, done);
+        else done(replies.find((one) => one instanceof ErrorReply) ?? join(replies, host.random));
       },
     });
   });

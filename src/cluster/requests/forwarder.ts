@@ -14,12 +14,13 @@ import { Job, type JobOwner, type Unblocking } from '../../partition/evaluate/jo
 import { forwardSpec } from '../../partition/evaluate/steps/participant.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { encodeChunks } from '../../resp/encode.ts';
-import { tryAgain, uncertain } from '../../resp/errors.ts';
+import { PIPELINE_STOPPED, tryAgain, uncertain } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { Messenger } from '../messenger.ts';
 import {
   ANSWER,
   CANCEL,
+  type DecodedAnswer,
   type DecodedRequest,
   REQUEST,
   readRequest,
@@ -104,6 +105,7 @@ export class Forwarder implements JobOwner {
     job.isNoTouch = request.isNoTouch;
     job.waitedMs = request.waitedMs;
     job.client = request.client;
+    job.pipeline = request.pipeline;
     if (request.isSupported) job.supporter = from;
     this.#jobsOf(from).set(counter, job);
     this.#take(job);
@@ -120,7 +122,8 @@ export class Forwarder implements JobOwner {
       ? uncertain(`${why}; another may have applied it`)
       : tryAgain(`${why}; nothing was applied`);
     const reply = isRepeat ? NOTHING : encodeChunks(refusal, protocol);
-    this.#send(from, sessionOrder, { head: { counter, group, term, reply: NO_BYTES, index: 0, isRepeat }, reply });
+    const outcome = isRepeat ? 'repeat' : 'reply';
+    this.#send(from, sessionOrder, { head: { counter, group, term, reply: NO_BYTES, index: 0, outcome }, reply });
   }
 
   #take(job: RemoteJob): void {
@@ -203,24 +206,26 @@ export class Forwarder implements JobOwner {
   // JobOwner
 
   complete(job: Job, reply: Reply, index: LogIndex): void {
-    if (job instanceof RemoteJob) this.#answer(job, encodeChunks(reply, job.protocol), { index, isRepeat: false });
+    if (!(job instanceof RemoteJob)) return;
+    if (reply === PIPELINE_STOPPED) this.#answer(job, NOTHING, { index, outcome: 'stopped' });
+    else this.#answer(job, encodeChunks(reply, job.protocol), { index, outcome: 'reply' });
   }
 
   retry(job: Job): void {
-    if (job instanceof RemoteJob) this.#answer(job, NOTHING, { index: 0, isRepeat: true });
+    if (job instanceof RemoteJob) this.#answer(job, NOTHING, { index: 0, outcome: 'repeat' });
   }
 
   #answer(
     job: RemoteJob,
     reply: readonly Uint8Array[],
-    { index, isRepeat }: { readonly index: LogIndex; readonly isRepeat: boolean },
+    { index, outcome }: Pick<DecodedAnswer, 'index' | 'outcome'>,
   ): void {
     const jobs = this.#jobs.get(job.node);
     // After a broken link, the same request may be here again as another job.
     if (jobs?.get(job.counter) === job) jobs.delete(job.counter);
     if (job.isCancelled) return;
     const { counter, group, term } = job;
-    this.#send(job.node, job.sessionOrder, { head: { counter, group, term, reply: NO_BYTES, index, isRepeat }, reply });
+    this.#send(job.node, job.sessionOrder, { head: { counter, group, term, reply: NO_BYTES, index, outcome }, reply });
   }
 
   #send(

@@ -3,13 +3,14 @@
  *
  *   request: u32 group | u64 term | u64 counter | u32 session order | u8 flags (1 = may have been applied before,
  *            2 = transaction, 4 = waits no more, 8 = touches no key, 16 = has waited,
- *            32 = the sender supports the leader, 64 = names its client, from cluster version 5) | u8 protocol |
+ *            32 = the sender supports the leader; from cluster version 5: 64 = names its client,
+ *            128 = names its pipeline) | u8 protocol |
  *            u32 remaining ms (2^32 - 1 = no limit) | with 16: u32 ms that it has waited at earlier leaders |
- *            with 64: u8 length, client | calls | watched keys
+ *            with 64: u8 length, client | with 128: u64 pipeline | calls | watched keys
  *     calls: u32 number, each: u8 database | u8 length, command name | u32 number of arguments, each: u32 length, bytes
  *     watched keys (transactions only): u32 number, each: u8 database | u64 version | u32 length, key
- *   answer:  u64 counter | u8 outcome (0 = reply, 1 = repeat at the next leader) | u32 group | u64 term |
- *            u64 log index | encoded reply to the end
+ *   answer:  u64 counter | u8 outcome (0 = reply, 1 = repeat at the next leader, 2 = its pipeline is stopped) |
+ *            u32 group | u64 term | u64 log index | encoded reply to the end
  *
  * Little-endian. Hot path for commands that enter through a node that does not lead (bench: compat/bench, SET through a
  * follower): arguments are copied once on each side.
@@ -59,8 +60,7 @@ const FLAG_NO_TOUCH = 8;
 const FLAG_WAITED = 16;
 const FLAG_SUPPORTED = 32;
 const FLAG_CLIENT = 64;
-const FLAGS_KNOWN =
-  FLAG_RETRY | FLAG_TRANSACTION | FLAG_UNBLOCKED | FLAG_NO_TOUCH | FLAG_WAITED | FLAG_SUPPORTED | FLAG_CLIENT;
+const FLAG_PIPELINE = 128;
 const WAITED_MS_MAX = 0xffff_ffff;
 const NO_LIMIT = 0xffff_ffff;
 
@@ -78,6 +78,7 @@ export interface DecodedRequest {
   readonly waitedMs: number;
   /** See Job. */
   readonly client: string;
+  readonly pipeline: number;
   readonly protocol: Protocol;
   /** Infinity = no limit. */
   readonly remainingMs: number;
@@ -94,7 +95,7 @@ export function writeRequest(
   job: Job,
   to: { readonly group: GroupId; readonly term: Term; readonly isSupported: boolean; readonly nowMs: number },
 ): void {
-  const { call, transaction, client } = job;
+  const { call, transaction, client, pipeline } = job;
   const waitedMs = Math.min(WAITED_MS_MAX, Math.floor(job.waitedMs));
   writer.u32(to.group);
   writer.u64(to.term);
@@ -107,13 +108,15 @@ export function writeRequest(
       (job.isNoTouch ? FLAG_NO_TOUCH : 0) |
       (waitedMs > 0 ? FLAG_WAITED : 0) |
       (to.isSupported ? FLAG_SUPPORTED : 0) |
-      (client === '' ? 0 : FLAG_CLIENT),
+      (client === '' ? 0 : FLAG_CLIENT) |
+      (pipeline > 0 ? FLAG_PIPELINE : 0),
   );
   writer.u8(job.protocol);
   const remaining = Math.ceil(job.deadlineMs - to.nowMs);
   writer.u32(remaining >= NO_LIMIT ? NO_LIMIT : Math.max(0, remaining));
   if (waitedMs > 0) writer.u32(waitedMs);
   if (client !== '') writeShortText(writer, client);
+  if (pipeline > 0) writer.u64(pipeline);
   if (call !== null) {
     writer.u32(1);
     writeCall(writer, call);
@@ -165,7 +168,6 @@ export function readRequest(
   const counter = reader.u64();
   const sessionOrder = reader.u32();
   const flags = reader.u8();
-  if ((flags & ~FLAGS_KNOWN) !== 0) throw malformed(`its flags are ${flags}`);
   const protocol = reader.u8();
   if (protocol !== 2 && protocol !== 3) throw malformed(`there is no protocol ${protocol}`);
   const remaining = reader.u32();
@@ -173,6 +175,8 @@ export function readRequest(
   if ((flags & FLAG_WAITED) !== 0 && waitedMs === 0) throw malformed('it says that it has waited, and for 0 ms');
   const client = (flags & FLAG_CLIENT) === 0 ? '' : readShortText(reader);
   if ((flags & FLAG_CLIENT) !== 0 && client === '') throw malformed('it names an empty client');
+  const pipeline = (flags & FLAG_PIPELINE) === 0 ? 0 : reader.u64();
+  if ((flags & FLAG_PIPELINE) !== 0 && pipeline === 0) throw malformed('it names pipeline 0');
   const count = reader.u32();
   const calls: JobCall[] = [];
   let unknownCommand: string | null = null;
@@ -203,6 +207,7 @@ export function readRequest(
     isSupported: (flags & FLAG_SUPPORTED) !== 0,
     waitedMs,
     client,
+    pipeline,
     protocol,
     remainingMs: remaining === NO_LIMIT ? Number.POSITIVE_INFINITY : remaining,
     unknownCommand,
@@ -246,11 +251,11 @@ function readBuffer(reader: ByteReader, memory: ArrayBufferLike): Buffer {
   return pieceOf(memory, reader.memory.byteOffset + start, length);
 }
 
-const OUTCOMES = { reply: 0, repeat: 1 } as const;
+const OUTCOMES = ['reply', 'repeat', 'stopped'] as const;
 
 export interface DecodedAnswer {
   readonly counter: number;
-  readonly isRepeat: boolean;
+  readonly outcome: (typeof OUTCOMES)[number];
   readonly group: GroupId;
   readonly term: Term;
   readonly index: LogIndex;
@@ -263,7 +268,7 @@ export function writeAnswer(
   answer: Omit<DecodedAnswer, 'reply'> & { readonly reply: Uint8Array },
 ): void {
   writer.u64(answer.counter);
-  writer.u8(answer.isRepeat ? OUTCOMES.repeat : OUTCOMES.reply);
+  writer.u8(answer.outcome === 'reply' ? 0 : OUTCOMES.indexOf(answer.outcome));
   writer.u32(answer.group);
   writer.u64(answer.term);
   writer.u64(answer.index);
@@ -274,11 +279,11 @@ export function writeAnswer(
 export function readAnswer(payload: Uint8Array): DecodedAnswer {
   const reader = new ByteReader(payload);
   const counter = reader.u64();
-  const outcome = reader.u8();
-  if (outcome !== OUTCOMES.reply && outcome !== OUTCOMES.repeat) throw malformed(`there is no outcome ${outcome}`);
-  const isRepeat = outcome === OUTCOMES.repeat;
+  const code = reader.u8();
+  const outcome = OUTCOMES[code];
+  if (outcome === undefined) throw malformed(`there is no outcome ${code}`);
   const group = reader.u32();
   const term = reader.u64();
   const index = reader.u64();
-  return { counter, isRepeat, group, term, index, reply: reader.rest() };
+  return { counter, outcome, group, term, index, reply: reader.rest() };
 }

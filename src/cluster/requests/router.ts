@@ -20,15 +20,15 @@ import { pooledCopy } from '../../base/buffer-piece.ts';
 import type { GroupId, LogIndex, NodeId, Term } from '../../base/ids.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import { SuspendWatch } from '../../base/suspend-watch.ts';
-import type { Job, JobOwner, Unblocking } from '../../partition/evaluate/job.ts';
+import { callsOf, type Job, type JobOwner, type Unblocking } from '../../partition/evaluate/job.ts';
 import { hasPublications } from '../../partition/records/publications.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
-import { clusterDown, WRONG_PARTITION, tryAgain, uncertain } from '../../resp/errors.ts';
+import { clusterDown, PIPELINE_STOPPED, WRONG_PARTITION, tryAgain, uncertain } from '../../resp/errors.ts';
 import { isWrongPartition } from '../../resp/wrong-partition.ts';
 import { EncodedReply, type Reply } from '../../resp/reply.ts';
 import type { QuickRead, Work, WriteMark } from '../work.ts';
 import { EntryJob, Route } from '../route.ts';
-import { isAboutAllKeys } from './fan-out.ts';
+import { mayUseUndeclaredKeys } from '../pipeline-order.ts';
 import type { DecodedAnswer } from './request-codec.ts';
 import type { RouteTable } from './route-table.ts';
 
@@ -52,6 +52,8 @@ export interface RouterHost {
   readonly peers: RequestSender;
   /** True if the leader must know the client of this request (Job.client). */
   readonly namesClient?: (job: Job) => boolean;
+  /** True if all leaders know Job.pipeline. */
+  readonly namesPipeline: () => boolean;
   /** `released` publishes the messages that an answer carries, and returns the answer itself. */
   readonly pubsub: { released(reply: Reply): Reply };
   /**
@@ -66,9 +68,7 @@ export interface RouterHost {
    * partition; otherwise Infinity.
    */
   submitAcross(work: Work, count: number): void;
-  /** The answer to this work covered only one partition: resubmits the work as a session does. */
-  submitAgain(work: Work): void;
-  /** No request of this session is running in one partition, and one across partitions may wait for that. */
+  /** No request of this session is running in one partition, and others may wait for that. */
   sessionIsIdle(mark: WriteMark): void;
   /** There is a new leader, and unanswered requests are sent to it. */
   leaderChanged(group: GroupId): void;
@@ -87,8 +87,9 @@ export class Router implements JobOwner {
   readonly #routes: RouteTable;
   /** There has been only one partition since the start, so no request concerns several. */
   #wasAlwaysAlone: boolean;
-  /** Count of the last request that was made while there was only one partition. */
-  #aloneUpTo = 0;
+  /** The jobs of work that waits in its session's mark again (pipeline-order.ts). */
+  readonly #takenBack = new WeakMap<Work, EntryJob>();
+  #lastPipeline = 0;
   #counter = 0;
   #sessionOrder = 0;
   /** Work that waits for a key, so that it can be cancelled or unblocked. */
@@ -123,13 +124,17 @@ export class Router implements JobOwner {
       // The replica has not noticed yet that there is a later leader: its requests are retried there.
       if (replica?.isListed === false && replica.core.role === 'leader') resign(replica);
     }
-    if (this.#routes.only !== null) this.#aloneUpTo = this.#counter;
     const nowMs = this.#host.clock.monotonicMs();
     const routes = groups.flatMap((group) => this.#routes.byGroup.get(group) ?? []);
     const merged = this.#routes.follow(groups);
     if (this.#routes.only === null) this.#wasAlwaysAlone = false;
     for (const route of routes) {
       route.splitAfter = this.#counter;
+      for (const job of [...route.inflight.values(), ...route.held]) {
+        if (job.work.isPart === true) continue;
+        job.isRouteOutdated = true;
+        job.work.mark.hold();
+      }
       for (const job of route.inflight.values()) {
         if (this.#routes.currentRouteOf(job) === route || !route.inflight.delete(job.counter)) continue;
         job.isRetry = true;
@@ -153,9 +158,59 @@ export class Router implements JobOwner {
 
   submit(work: Work): void {
     const route = this.#routes.routeOf(work);
-    if (route instanceof Route) this.#submitTo(route, work);
+    const applied = this.#possiblyApplied(work);
+    if (route instanceof Route) {
+      if (this.#wasAlwaysAlone) this.#submitTo(route, work);
+      else this.#submitInOrder(applied === undefined ? route : this.#routes.currentRouteOf(applied), work, false);
+    } else if (applied !== undefined) this.#submitInOrder(this.#routes.currentRouteOf(applied), work, true);
     else if (route === 'several') this.#host.submitAcross(work, Number.POSITIVE_INFINITY);
     else work.complete(route);
+  }
+
+  /** True if the work must go to the partition that knows whether it was applied, whatever its keys are. */
+  mayHaveApplied(work: Work): boolean {
+    return this.#possiblyApplied(work) !== undefined;
+  }
+
+  #possiblyApplied(work: Work): EntryJob | undefined {
+    const job = this.#wasAlwaysAlone ? undefined : this.#takenBack.get(work);
+    return job?.isRetry === true && job.mayWrite ? job : undefined;
+  }
+
+  #submitInOrder(route: Route, work: Work, isAcross: boolean): void {
+    const { mark } = work;
+    const { pipeline } = mark;
+    if (mark.underWay === 0) pipeline.restart(this.#host.namesPipeline() ? ++this.#lastPipeline : 0, route.group);
+    else if (!pipeline.admits(work.call, route.group, mark.underWay)) {
+      mark.waitBehind(work);
+      return;
+    }
+    pipeline.started(route.group, this.#routes.only === null && (isAcross || callsOf(work).some(mayUseUndeclaredKeys)));
+    const job = this.#resumedJob(route, work) ?? this.#newJob(route, work);
+    job.pipeline = pipeline.number;
+    this.#start(job);
+  }
+
+  #resumedJob(route: Route, work: Work): EntryJob | undefined {
+    const job = this.#takenBack.get(work);
+    if (job === undefined) return undefined;
+    if (!this.mayHaveApplied(work)) job.deadlineMs = work.deadlineMs;
+    this.#takenBack.delete(work);
+    job.route = route;
+    job.isRouteOutdated = false;
+    return job;
+  }
+
+  /** No leader has the job. It is submitted again when its session has no request under way. */
+  #takeBack(job: EntryJob): void {
+    const { work } = job;
+    const { mark } = work;
+    this.#blocking.delete(work);
+    if (job.isCancelled) return;
+    this.#takenBack.set(work, job);
+    mark.end();
+    mark.enqueue({ work, run: null, count: job.counter });
+    if (mark.isNextDue) this.#host.sessionIsIdle(mark);
   }
 
   /** See Cluster.answerAtOnce. A read behind an unanswered request of its session must keep the order, so it waits. */
@@ -171,12 +226,15 @@ export class Router implements JobOwner {
   }
 
   #submitTo(route: Route, work: Work): void {
+    this.#start(this.#newJob(route, work));
+  }
+
+  #newJob(route: Route, work: Work): EntryJob {
     const { mark } = work;
     if (mark.sessionOrder === 0) {
       this.#sessionOrder = (this.#sessionOrder + 1) >>> 0 || 1;
       mark.joinSessionOrder(this.#sessionOrder);
     }
-    mark.begin();
     const { node, bootEpoch } = this.#host;
     const job = new EntryJob(work, route, { owner: this, node, epoch: bootEpoch, counter: this.nextCounter() });
     if (this.#host.namesClient?.(job) === true) job.client = mark.client;
@@ -186,11 +244,8 @@ export class Router implements JobOwner {
       job.takenMs = work.sinceMs ?? nowMs;
       job.waitedMs = nowMs - job.takenMs;
     }
-    if (job.mayBlock) {
-      this.#blocking.set(work, job);
-      job.isUnblocked = work.isUnblocked ?? false;
-    }
-    this.#dispatch(job);
+    if (job.mayBlock) job.isUnblocked = work.isUnblocked ?? false;
+    return job;
   }
 
   cancel(work: Work): void {
@@ -229,8 +284,10 @@ export class Router implements JobOwner {
     });
   }
 
-  #dispatch(job: EntryJob): void {
-    const { route } = job;
+  #start(job: EntryJob): void {
+    const { route, work } = job;
+    work.mark.begin();
+    if (job.mayBlock) this.#blocking.set(work, job);
     if (route.held.length > 0 || !this.#send(job)) this.#hold(job, this.#host.clock.monotonicMs());
   }
 
@@ -301,8 +358,11 @@ export class Router implements JobOwner {
     route.held = [];
     for (let i = 0; i < waiting.length; i++) {
       const job = waiting[i] as EntryJob;
-      if (job.isCancelled || (route.held.length === 0 && this.#mayLeaveHold(job) && this.#send(job))) continue;
-      this.#hold(job, job.heldSinceMs === 0 ? this.#host.clock.monotonicMs() : job.heldSinceMs);
+      if (job.isCancelled) continue;
+      const mayLeave = this.#mayLeaveHold(job);
+      if (mayLeave && mustStartAgain(job)) this.#takeBack(job);
+      else if (!mayLeave || route.held.length > 0 || !this.#send(job))
+        this.#hold(job, job.heldSinceMs === 0 ? this.#host.clock.monotonicMs() : job.heldSinceMs);
     }
   }
 
@@ -311,13 +371,21 @@ export class Router implements JobOwner {
 
   complete(job: Job, reply: Reply, index: LogIndex): void {
     assert(job instanceof EntryJob, 'the router owns the jobs that it made');
-    this.#finish(job, reply, index);
+    if (reply === PIPELINE_STOPPED) this.#takeBack(job);
+    else this.#finish(job, reply, index);
   }
 
   retry(job: Job): void {
     assert(job instanceof EntryJob, 'the router owns the jobs that it made');
     job.isRetry = true;
     if (!job.isCancelled) this.#holdAgain(job);
+  }
+
+  /** A pipeline may take longer than one request, as long as its requests are answered well before their deadlines. */
+  #extendGrace({ work, deadlineMs }: EntryJob): void {
+    const nowMs = this.#host.clock.monotonicMs();
+    const timeoutMs = this.#host.commandTimeoutMs();
+    if (nowMs + timeoutMs / 2 < deadlineMs) work.mark.extendGrace(nowMs + timeoutMs);
   }
 
   #finish(job: EntryJob, answer: Reply, index: LogIndex): void {
@@ -333,9 +401,10 @@ export class Router implements JobOwner {
       work.complete(reply);
       return;
     }
-    if (job.counter <= this.#aloneUpTo && isDurable && isAboutAllKeys(work) && work.isPart !== true)
-      this.#host.submitAgain(work);
-    else if (index === 0 && isWrongPartition(reply) && work.isPart !== true) this.#host.submitAcross(work, job.counter);
+    const needsOthers = index === 0 && isWrongPartition(reply) && work.isPart !== true;
+    if (work.isPart !== true) mark.pipeline.answered(needsOthers);
+    if (mark.isNextDue) this.#extendGrace(job);
+    if (needsOthers) this.#host.submitAcross(work, job.counter);
     else work.complete(reply);
     if (mark.isNextDue) this.#host.sessionIsIdle(mark);
   }
@@ -344,7 +413,7 @@ export class Router implements JobOwner {
   // Messages of other nodes
 
   /**
-   * Another node has answered a request. If `isRepeat`, the node does not lead in `term`, and the request waits for the
+   * Another node has answered a request. With 'repeat', the node does not lead in `term`, and the request waits for the
    * next leader. The reply is valid only during the call, unless `isOwned`.
    */
   answered(from: NodeId, answer: DecodedAnswer, isOwned = false): void {
@@ -354,8 +423,13 @@ export class Router implements JobOwner {
     // The request was sent again since then. Only the answer to the later copy counts.
     if (job.sentTo !== from || job.sentTerm !== answer.term) return;
     route.inflight.delete(answer.counter);
-    if (!answer.isRepeat) {
+    if (answer.outcome === 'reply') {
       this.#finish(job, new EncodedReply(isOwned ? bufferOf(answer.reply) : pooledCopy(answer.reply)), answer.index);
+      return;
+    }
+    if (answer.outcome === 'stopped') {
+      job.sendCount--;
+      this.#takeBack(job);
       return;
     }
     job.isRetry = true;
@@ -466,6 +540,11 @@ export class Router implements JobOwner {
 function resign(replica: Replica): void {
   replica.core.resign();
   replica.runDue();
+}
+
+/** True if the job could overtake an earlier request of its session if it were simply sent. */
+function mustStartAgain({ work, counter, isRouteOutdated }: EntryJob): boolean {
+  return isRouteOutdated || (work.isPart !== true && work.mark.hasWaitingBefore(counter));
 }
 
 function isWaitingPart(job: EntryJob): boolean {

@@ -39,7 +39,7 @@ export class SessionRequests {
     else if (asOf !== 0) this.#submitAsOf(work, asOf);
     else if (mark.isHeld) mark.waitBehind(work);
     else if (storage === 'ephemeral') router.submitToGroup(EPHEMERAL_GROUP, work);
-    else if (routes.only !== null || !fanOut(work, this.#host)) router.submit(work);
+    else if (routes.only !== null || router.mayHaveApplied(work) || !fanOut(work, this.#host)) router.submit(work);
   }
 
   /** See Cluster.cancel. */

@@ -278,6 +278,8 @@ export interface ScriptRequests {
   flagsOf(argv: readonly Buffer[]): readonly string[] | null;
   /** The reader that tracks the script's reads (scripts/read-keys.ts); null if there is none. */
   readerOf(argv: readonly Buffer[]): string | null;
+  /** True only if that is proven (scripting/key-analysis.ts). */
+  usesOnlyDeclaredKeys(argv: readonly Buffer[]): boolean;
 }
 
 /** The fields that a spec states; the rest of CommandSpec follows from them. */

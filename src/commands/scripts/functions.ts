@@ -48,6 +48,7 @@ export function createFunctionCommands(
   const scriptRequests: ScriptRequests = {
     flagsOf: (argv) => source.find(argv[1]?.toString('latin1') ?? '')?.called.flags ?? null,
     readerOf: (argv) => readerIn(decodeSender(argv[0] ?? NO_BYTES).rights),
+    usesOnlyDeclaredKeys: () => false,
   };
   const shared = {
     group: 'scripting',

@@ -11,6 +11,7 @@ import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import type { DataCommand, ScriptRequests } from '../framework/spec.ts';
 import { SCRIPT_NOT_ALLOWED } from './errors.ts';
+import { DeclaredKeys } from './declared-keys.ts';
 import { createFunctionCommands, type FunctionSource } from './functions.ts';
 import { integer, key, many, optional, text } from '../framework/grammar.ts';
 import { READS_AND_UPDATES } from '../framework/key-uses.ts';
@@ -36,10 +37,19 @@ export function createScriptCommands(options: ScriptCommandOptions): readonly Da
   const complexity = 'Depends on the script that is executed.';
   const flags = ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys'] as const;
   const rest = [integer('numkeys'), optional(many(key())), optional(many(text('arg')))];
-  const byBody: ScriptRequests = { flagsOf: (argv) => declaredFlags(argv[1]), readerOf };
-  const byDigest: ScriptRequests = {
-    flagsOf: (argv) => declaredFlags(options.bodyOf(latin1Of(argv[1] ?? NO_BYTES).toLowerCase())),
+  const declaredKeys = new DeclaredKeys(options.commandOf);
+  const byBody: ScriptRequests = {
+    flagsOf: (argv) => declaredFlags(argv[1]),
     readerOf,
+    usesOnlyDeclaredKeys: (argv) => declaredKeys.areAllOf(argv[1], (body) => runner.shas.of(body)),
+  };
+  const byDigest: ScriptRequests = {
+    flagsOf: (argv) => declaredFlags(options.bodyOf(digestOf(argv))),
+    readerOf,
+    usesOnlyDeclaredKeys: (argv) => {
+      const sha = digestOf(argv);
+      return declaredKeys.areAllOf(options.bodyOf(sha), () => sha);
+    },
   };
   const specs = [
     defineCommand({
@@ -103,6 +113,10 @@ export function createScriptCommands(options: ScriptCommandOptions): readonly Da
   ];
 }
 
+function digestOf(argv: readonly Buffer[]): string {
+  return latin1Of(argv[1] ?? NO_BYTES).toLowerCase();
+}
+
 function readerOf(argv: readonly Buffer[]): string | null {
   return readerIn(argv[0] ?? NO_BYTES);
 }
@@ -127,7 +141,7 @@ const NO_BYTES = Buffer.alloc(0);
 class StoredScripts {
   readonly #runners: ScriptRunners;
   readonly #bodyOf: ScriptCommandOptions['bodyOf'];
-  readonly #shas = new ShaCache();
+  readonly shas = new ShaCache();
 
   constructor(runners: ScriptRunners, bodyOf: ScriptCommandOptions['bodyOf']) {
     this.#runners = runners;
@@ -138,7 +152,7 @@ class StoredScripts {
     const { argv } = args;
     const keyCount = scriptKeyCount(argv);
     const body = argv[1] as Buffer;
-    const name = this.#shas.of(body);
+    const name = this.shas.of(body);
     return this.#runners.run(view, args.database, { name, body, library: null, argv, keyCount, readOnly, client });
   }
 

@@ -67,6 +67,11 @@ export class Job implements RequestId {
   readonly node: NodeId;
   readonly epoch: number;
   readonly counter: number;
+  /**
+   * Shared by the requests of a session that overlap (cluster/pipeline-order.ts), and rising at each entry node. It is 0
+   * for a node's own requests, and while there has been only one partition.
+   */
+  pipeline = 0;
   /** True if an earlier attempt may have been applied. */
   isRetry = false;
   /** True once the client is gone. */

@@ -14,7 +14,14 @@ import type { DataCommand } from '../../commands/framework/spec.ts';
 import { type Steps, takeSteps, Unfinished } from '../../commands/framework/steps.ts';
 import { NotResident, type ScriptKind } from '../../commands/framework/view.ts';
 import { killSpec } from '../../commands/scripts/kill-spec.ts';
-import { INTERNAL_ERROR, SCRIPT_LEFT, UNBLOCKED, WRONG_PARTITION, WRONG_TYPE } from '../../resp/errors.ts';
+import {
+  INTERNAL_ERROR,
+  PIPELINE_STOPPED,
+  SCRIPT_LEFT,
+  UNBLOCKED,
+  WRONG_PARTITION,
+  WRONG_TYPE,
+} from '../../resp/errors.ts';
 import { type ErrorReply, NULL_ARRAY, type Reply, ReplyError } from '../../resp/reply.ts';
 import { ReplicaDamaged } from '../damage.ts';
 import { type Need, RequestAborted, Suspend, WrongPartition } from '../evaluate/evaluation-interrupts.ts';
@@ -120,6 +127,10 @@ export class RequestRunner {
       if (waits.isFull) waitTable.refuse(job, job.refusal(TOO_MANY_WAITING));
       else waitTable.putBehind(job);
       this.#parts.renewals.waitsBehind(job);
+      return;
+    }
+    if (waitTable.stoppedPipelines.has(job)) {
+      waitTable.refuse(job, PIPELINE_STOPPED);
       return;
     }
     if (job.isRetry && this.answerRecorded(job)) return;

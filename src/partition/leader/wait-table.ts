@@ -9,12 +9,14 @@
  * wait, also within an evaluation or a background task.
  */
 import { Deadlines } from '../../base/deadlines.ts';
+import { WRONG_PARTITION } from '../../resp/errors.ts';
 import type { ErrorReply, Reply } from '../../resp/reply.ts';
 import type { Job } from '../evaluate/job.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { LeaderTime } from './leader-time.ts';
 import type { PendingAnswers } from './pending-answers.ts';
 import type { Scheduler } from './scheduler.ts';
+import { StoppedPipelines } from './stopped-pipelines.ts';
 
 export const TOO_MANY_WAITING = 'too many requests are waiting';
 const TIMED_OUT = 'the request timed out in the queue';
@@ -55,6 +57,7 @@ interface WaitTableParts {
 }
 
 export class WaitTable {
+  readonly stoppedPipelines = new StoppedPipelines();
   readonly #host: WaitHost;
   readonly #parts: WaitTableParts;
   /** In order of arrival. */
@@ -181,6 +184,7 @@ export class WaitTable {
 
   /** Answers the request at once, with an error that says nothing about its keys. */
   refuse(job: Job, error: ErrorReply): void {
+    if (error === WRONG_PARTITION) this.stoppedPipelines.add(job);
     this.#parts.observer?.refused(job, error);
     this.remove(job);
     job.complete(error, 0);

@@ -99,6 +99,7 @@ export function requestBytes(fields: {
   });
   job.waitedMs = isTransaction ? 250 : 0;
   job.client = isTransaction ? 'host:1 name' : '';
+  job.pipeline = isTransaction ? 4 : 0;
   const writer = new ByteWriter(64);
   writeRequest(writer, job, { group, term, isSupported: isTransaction, nowMs: 0 });
   return writer.finishCopy();
@@ -120,8 +121,8 @@ function requestAgain(input: Buffer): Uint8Array {
     epoch: 1,
     counter,
   });
-  const { isRetry, isUnblocked, isNoTouch, isSupported, waitedMs, client } = decoded;
-  Object.assign(job, { isRetry, isUnblocked, isNoTouch, waitedMs, client });
+  const { isRetry, isUnblocked, isNoTouch, isSupported, waitedMs, client, pipeline } = decoded;
+  Object.assign(job, { isRetry, isUnblocked, isNoTouch, waitedMs, client, pipeline });
   const writer = new ByteWriter(64);
   writeRequest(writer, job, { group, term, isSupported, nowMs: 0 });
   return writer.finishCopy();
@@ -185,8 +186,8 @@ export const peerTargets = [
     name: 'answer',
     about: 'answers to forwarded requests',
     seeds: () => [
-      answerBytes({ counter: 9, isRepeat: false, group: 1, term: 3, index: 70, reply: Buffer.from('+OK\r\n') }),
-      answerBytes({ counter: 2 ** 40, isRepeat: true, group: 1, term: 3, index: 0, reply: new Uint8Array(0) }),
+      answerBytes({ counter: 9, outcome: 'reply', group: 1, term: 3, index: 70, reply: Buffer.from('+OK\r\n') }),
+      answerBytes({ counter: 2 ** 40, outcome: 'repeat', group: 1, term: 3, index: 0, reply: new Uint8Array(0) }),
     ],
     again: (input) => answerBytes(readAnswer(input)),
   }),

@@ -14,10 +14,7 @@ import { isScriptError, type Request, type Stage } from './stage.ts';
 const KINDS = ['add', 'take', 'finish'] as const;
 type Kind = (typeof KINDS)[number];
 
-/**
- * A pipelined script may be overtaken if it begins in one partition and then needs another. The first and the last key
- * are in the first and the last slot, so that the order is promised however the partitions are split.
- */
+/** The first and the last key are in the first and the last slot, so that any split separates them. */
 const KEYS = [
   `add{${tagOfSlot(0)}}`,
   'take',

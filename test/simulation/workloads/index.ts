@@ -38,6 +38,7 @@ import { OwnKeysWorkload } from './own-keys.ts';
 import { PairWorkload } from './pair.ts';
 import { PastWorkload } from './past.ts';
 import { SemaphoreWorkload, SharedLockWorkload } from './permits.ts';
+import { PipelineWorkload } from './pipeline.ts';
 import { PoolWorkload } from './pool.ts';
 import { RegisterWorkload } from './register.ts';
 import { ScanWorkload } from './scan.ts';
@@ -107,6 +108,7 @@ const CREATE: Readonly<Record<WorkloadName, new (stage: Stage) => Workload>> = {
   settings: SettingsWorkload,
   sentinel: SentinelWorkload,
   libraryLock: LibraryLockWorkload,
+  pipeline: PipelineWorkload,
   eviction: EvictionWorkload,
 };
 

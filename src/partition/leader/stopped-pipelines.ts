@@ -1,0 +1,32 @@
+/**
+ * The pipelines (Job.pipeline) of which this leader has refused a request because it needs another partition. The entry
+ * node runs that request as a transaction, so the leader must return the later ones without evaluating them.
+ *
+ * A leader does not learn when a session ends. To bound the memory, the sessions of a node share a fixed number of
+ * buckets, and a bucket stops all pipelines up to a number. If that stops the pipeline of another session, its entry
+ * node merely sends the requests again, in order and under a greater number.
+ */
+import type { Job } from '../evaluate/job.ts';
+
+const BUCKETS_PER_NODE = 1_024;
+
+type Request = Pick<Job, 'node' | 'epoch' | 'sessionOrder' | 'pipeline'>;
+
+export class StoppedPipelines {
+  readonly #buckets = new Map<number, { readonly epoch: number; readonly upTo: number }>();
+
+  add(request: Request): void {
+    if (request.pipeline === 0 || this.has(request)) return;
+    this.#buckets.set(bucketOf(request), { epoch: request.epoch, upTo: request.pipeline });
+  }
+
+  has(request: Request): boolean {
+    if (request.pipeline === 0) return false;
+    const bucket = this.#buckets.get(bucketOf(request));
+    return bucket?.epoch === request.epoch && request.pipeline <= bucket.upTo;
+  }
+}
+
+function bucketOf({ node, sessionOrder }: Request): number {
+  return node * BUCKETS_PER_NODE + (sessionOrder % BUCKETS_PER_NODE);
+}

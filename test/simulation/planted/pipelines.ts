@@ -1,0 +1,22 @@
+/** Bugs in the order of pipelined requests. */
+import { PipelineOrder } from '../../../src/cluster/pipeline-order.ts';
+import { StoppedPipelines } from '../../../src/partition/leader/stopped-pipelines.ts';
+import { aimed, type PlantedBug } from './bug.ts';
+import { method } from './patch.ts';
+
+const pipelining = { workloads: ['pipeline'] as const, clientCount: 4, thinkMs: 5, faultTimeMs: 2_000 };
+
+export const PIPELINE_BUGS: readonly PlantedBug[] = [
+  {
+    name: 'a pipeline goes on in other partitions behind a script with undeclared keys',
+    plant: () => method(PipelineOrder.prototype, 'admits', () => () => true),
+    options: aimed({ ...pipelining, partitions: 4, faults: ['transfer'] }),
+    caughtBy: 'pipeline',
+  },
+  {
+    name: 'a leader goes on with a pipeline after a request that needs another partition',
+    plant: () => method(StoppedPipelines.prototype, 'add', () => () => undefined),
+    options: aimed({ ...pipelining, partitions: 4, faults: ['transfer'] }),
+    caughtBy: 'pipeline',
+  },
+];

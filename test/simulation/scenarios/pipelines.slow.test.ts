@@ -1,0 +1,129 @@
+/** The order of pipelined requests with several partitions, and what it costs. */
+import { strict as assert } from 'node:assert';
+import { Forwarder } from '../../../src/cluster/requests/forwarder.ts';
+import { sha1Hex } from '../../../src/scripting/sha1.ts';
+import type { SimMachine } from '../../doubles/sim-platform.ts';
+import { SimClient } from '../client.ts';
+import { method } from '../planted/patch.ts';
+import { ScriptedCluster } from '../scripted-cluster.ts';
+import { plain, type Request } from '../workloads/stage.ts';
+
+const LATENCY_MS = 20;
+/** In the first and in the second half of the slots. */
+const [LOW, HIGH] = ['b', 'a'];
+const UNDECLARED = "return redis.call('INCR', ARGV[1])";
+const DECLARED = "return redis.call('INCR', KEYS[1])";
+
+class Pipelines extends ScriptedCluster {
+  #count = 0;
+
+  static async withTwoPartitions(): Promise<Pipelines> {
+    const cluster = await Pipelines.start({ latencyMs: { min: LATENCY_MS, max: LATENCY_MS } });
+    for (const script of [UNDECLARED, DECLARED]) await cluster.mustCall(cluster.follower, 'SCRIPT', 'LOAD', script);
+    return cluster;
+  }
+
+  /** A machine that does not lead the first partition. */
+  get follower(): SimMachine {
+    return this.rolesOf(1).others[0];
+  }
+
+  async run(requests: readonly Request[], machine = this.follower): Promise<{ replies: unknown[]; ms: number }> {
+    const client = new SimClient(this.world, `pipeline${++this.#count}`, machine.name);
+    let replies: unknown[] = [];
+    void client.pipeline(requests).then((outcomes) => {
+      replies = outcomes.map((outcome) => (outcome.kind === 'ok' ? plain(outcome.reply) : outcome.error));
+    });
+    const ms = await this.until('the pipeline is answered', () => replies.length > 0);
+    client.disconnect();
+    return { replies, ms };
+  }
+}
+
+function shaOf(script: string): string {
+  return sha1Hex(Buffer.from(script));
+}
+
+function times<T>(length: number, make: (i: number) => T): T[] {
+  return Array.from({ length }, (_, i) => make(i));
+}
+
+describe('a pipeline with several partitions', () => {
+  it('keeps its order around all kinds of requests with undeclared keys', async () => {
+    const cluster = await Pipelines.withTwoPartitions();
+    const list = `{${LOW}}list`;
+    const steps: [Request, unknown][] = [
+      [['FLUSHALL'], 'OK'],
+      [['INCR', HIGH], 1],
+      [['EVAL', UNDECLARED, 1, LOW, HIGH], 2],
+      [['INCR', HIGH], 3],
+      [['EVAL', "return redis.call('DBSIZE')", 1, LOW], 1],
+      [['RPUSH', list, HIGH], 1],
+      [['SORT', list, 'BY', 'nosort', 'GET', '*'], ['3']],
+      [['DEL', list], 1],
+      [['INCR', HIGH], 4],
+      [['MULTI'], 'OK'],
+      [['EVAL', UNDECLARED, 1, LOW, HIGH], 'QUEUED'],
+      [['EXEC'], [5]],
+      [['GET', HIGH], '5'],
+      [['EVAL', "return redis.call('RPUSH', KEYS[1], redis.call('GET', ARGV[1]))", 1, list, HIGH], 1],
+      [
+        ['BLPOP', list, 0],
+        [list, '5'],
+      ],
+    ];
+    for (const machine of cluster.world.machines) {
+      const { replies } = await cluster.run(
+        steps.map(([request]) => request),
+        machine,
+      );
+      assert.deepEqual(
+        replies,
+        steps.map(([, reply]) => reply),
+      );
+    }
+  });
+
+  it('overlaps the scripts of one hash tag, and scripts that use only their declared keys', async () => {
+    const cluster = await Pipelines.withTwoPartitions();
+    const roundTrips = async (make: (i: number) => Request): Promise<number> =>
+      (await cluster.run(times(40, make))).ms / (2 * LATENCY_MS);
+    const tagged = await roundTrips((i) => ['EVALSHA', shaOf(UNDECLARED), 1, LOW, `{${LOW}}${i}`]);
+    const declared = await roundTrips((i) => ['EVALSHA', shaOf(DECLARED), 1, i % 2 === 0 ? LOW : HIGH]);
+    // One after the other, each script would take at least one.
+    assert.ok(Math.max(tagged, declared) < 15, `${tagged} and ${declared} round trips`);
+  });
+
+  it('keeps its order if its partition is split while it is under way', async () => {
+    const cluster = await Pipelines.start({ partitions: 1, latencyMs: { min: LATENCY_MS, max: LATENCY_MS } });
+    const { follower } = cluster;
+    const both = ['EVAL', "return redis.call('INCR', KEYS[2])", 2, LOW, HIGH];
+    const requests = [both, ['INCR', HIGH], ['EVAL', UNDECLARED, 1, LOW, HIGH], ['INCR', HIGH]];
+    let count = 0;
+    for (let round = 0; cluster.world.leaderOf(2) === undefined; round++) {
+      assert.ok(round < 200, 'the partition is split');
+      if (round === 1) cluster.send(follower, ['KAHUNA.CLUSTER', 'SPLIT', 1]);
+      assert.deepEqual(
+        (await cluster.run(requests, follower)).replies,
+        times(requests.length, () => ++count),
+      );
+    }
+  });
+
+  it('sends each script only a few times if all of them need a transaction', async () => {
+    const cluster = await Pipelines.withTwoPartitions();
+    let sentCount = 0;
+    const restore = method(Forwarder.prototype, 'received', (received) => {
+      return function (this: Forwarder, from, payload, isOwned) {
+        if (payload.includes(UNDECLARED)) sentCount++;
+        received.call(this, from, payload, isOwned);
+      };
+    });
+    const { replies } = await cluster.run(times(30, () => ['EVAL', UNDECLARED, 1, LOW, HIGH])).finally(restore);
+    assert.deepEqual(
+      replies,
+      times(30, (i) => i + 1),
+    );
+    assert.ok(sentCount <= 3 * 30, `${sentCount} requests`);
+  });
+});
