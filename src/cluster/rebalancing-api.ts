@@ -42,6 +42,25 @@ export interface BalancePlan {
   readonly state: string;
   /** The next steps, in order. `action`: in the syntax of KAHUNA.CLUSTER. */
   readonly steps: readonly { readonly action: string; readonly reason: string }[];
+  readonly postponed: readonly PostponedSplit[];
+}
+
+/** An automatic split that is due, but would separate keys that requests use together. */
+export interface PostponedSplit {
+  readonly partition: GroupId;
+  /** The setting that the partition exceeds. */
+  readonly setting: string;
+  readonly bytes: number;
+  /** The size above which the partition is split nevertheless; 0 = none. */
+  readonly bytesMax: number;
+  /** Some prefixes of those keys, with one character per byte. An empty one stands for any key. */
+  readonly prefixes: readonly string[];
+}
+
+const IMMINENT_SHARE = 0.75;
+
+export function isSplitImminent({ bytes, bytesMax }: PostponedSplit): boolean {
+  return bytesMax > 0 && bytes > IMMINENT_SHARE * bytesMax;
 }
 
 /** The size and the work of a partition, as its leader has reported them. */

@@ -51,6 +51,8 @@ export type Feature =
   | 'deadlockDetection'
   /** After a request that needs another partition, a leader returns the later ones of its pipeline. */
   | 'pipelineOrder'
+  /** The metadata group stores which keys requests use together. */
+  | 'keyRelations'
   | 'ephemeral';
 
 export interface Version {
@@ -106,6 +108,7 @@ export const VERSIONS: KnownVersions = [
       'appointments',
       'lockPages',
       'tokenFloors',
+      'keyRelations',
       'libraryLocks',
       'deadlockDetection',
       'pipelineOrder',

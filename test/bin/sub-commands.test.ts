@@ -203,8 +203,10 @@ describe('sub-commands of kahuna-cli', () => {
       clockAheadMs: { min: 9_000, max: 9_001 },
       needsNoPassword: true,
       balancer: 'working',
+      postponedSplits: [],
       disk: { freeBytes: 5e10, totalBytes: 1e11, reserveBytes: 5e8, isLow: false },
     };
+    const split = { partition: 1, setting: 'split-size', bytes: 10, bytesMax: 100, prefixes: ['a:'] };
     const cases: readonly (readonly [Partial<NodeFacts>, string])[] = [
       [{}, ''],
       [{ clockAheadMs: { min: 5_000, max: 13_000 } }, ''],
@@ -227,6 +229,9 @@ describe('sub-commands of kahuna-cli', () => {
       [{ disk: { freeBytes: 5e9, totalBytes: 1e11, reserveBytes: 5e8, isLow: false } }, 'warning disks'],
       [{ disk: { freeBytes: 1e6, totalBytes: 1e11, reserveBytes: 5e8, isLow: true } }, 'fault disks'],
       [{ disk: null }, 'skipped disks'],
+      [{ postponedSplits: [split] }, 'warning splits'],
+      [{ postponedSplits: [{ ...split, bytesMax: 0 }] }, 'warning splits'],
+      [{ postponedSplits: [{ ...split, bytes: 80 }] }, 'fault splits'],
       [{ fields: texts({ server_time_usec: 9_000e6, redlock_last_failure_time: 8_000 }) }, 'warning locks'],
       [{ fields: texts({ server_time_usec: 9_000e6, redlock_last_failure_time: 5_000 }) }, ''],
     ];

@@ -1,12 +1,9 @@
 import { strict as assert } from 'node:assert';
 import { splitPointsOf } from '../../src/cluster/rebalancing/split-points.ts';
-import { RelatedKeys } from '../../src/partition/evaluate/related-keys.ts';
 
 /** Each of 100 slots has the same amount. */
 function pointsWith(first: number, last: number) {
-  const related = new RelatedKeys();
-  related.noteSpan(first, last);
-  return splitPointsOf({ first: 0, last: 99 }, async (span) => span.last - span.first + 1, related);
+  return splitPointsOf({ first: 0, last: 99 }, async (span) => span.last - span.first + 1, [{ first, last }]);
 }
 
 describe('the slot at which a partition is split', () => {

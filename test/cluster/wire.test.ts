@@ -131,6 +131,8 @@ function requestExamples(): void {
   example('answer', (writer) => writeAnswer(writer, { ...answer, outcome: 'reply' }));
   example('answer to repeat', (writer) => writeAnswer(writer, { ...answer, outcome: 'repeat' }));
   exampleOf('cancel', 7);
+  const split = { partition: 3, setting: 'split-size', bytes: 600, bytesMax: 4_000, prefixes: ['bull:'] };
+  exampleOf('splitStatus', { diskBytes: 10_000, postponed: [split] });
   exampleOf('unblock', { id: 7, how: 'error' });
   exampleOf('unblockAnswer', { id: 7, wasWaiting: true });
   const parts = [{ group: 2, term: 4, isSupported: true, payload: bytes('part') }];
@@ -282,13 +284,23 @@ async function sideExamples(): Promise<void> {
   await leaderships.handOver(0);
   const requests = {
     sample: { takeCount: () => 40, samplesIn: ({ first, last }) => last - first + 1 },
-    relatedKeys: { spanAcross: () => null },
   };
   const replicas = new Map([[3, { group: 3, isServing: true, slots: { first: 0, last: 99 }, requests }]]);
   const limits = { settings: { values: { 'split-size': 0, 'split-load': 1 } } };
   const data = { sizeOf: async () => 5_000 };
-  const splits = { isPostponed: () => false };
-  await new LoadMetrics({ ...host, ...limits, topology, replicas, data, splits } as never).report();
+  const splits = { hasGivenUp: () => false };
+  const relations = { add: () => undefined, store: () => undefined, active: () => [] };
+  const postponed = { report: () => undefined };
+  await new LoadMetrics({
+    ...host,
+    ...limits,
+    topology,
+    replicas,
+    data,
+    splits,
+    relations,
+    postponed,
+  } as never).report();
   const queries = new SubscriptionQueries(messenger);
   queries.attach({ names: () => ['news'], counts: () => [300] } as never);
   const ask = (names: readonly string[] | null): void =>

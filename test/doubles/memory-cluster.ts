@@ -208,7 +208,7 @@ export class MemoryCluster implements Cluster {
         .map((change) => [change, () => Promise.resolve()]),
     ),
     requestRates: new Map(),
-    balancePlan: () => ({ state: 'balanced', steps: [] }),
+    balancePlan: () => ({ state: 'balanced', steps: [], postponed: [] }),
     placementOf: () => ({ state: 'steady', factor: 3, isPinned: false, load: undefined }),
   } as unknown as Cluster['rebalancing'];
 

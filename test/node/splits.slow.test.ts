@@ -195,7 +195,8 @@ describe('a split that would separate a held version of a renamed value from its
   });
 
   it('is not begun again and again by the balancer', async () => {
-    const scene = await Scene.start({ values: { partitions: 1, 'balance-interval': 5_000 } });
+    const scene = await Scene.start({ values: { partitions: 1, 'balance-interval': 500 } });
+    // The balancer waits 30 rounds, because RENAME has used both names together.
     await renameAndHold(scene);
     for (const key of ['a', 'b']) await scene.ask(`SET ${key} ${'x'.repeat(100_000)}`);
     await scene.ask('CONFIG SET split-size 150000');

@@ -76,6 +76,23 @@ describe('the views of the console', () => {
     assert.deepEqual(await run('ACL LOG'), []);
   });
 
+  it('names the keys that postpone a split, as text, and only to those who may list and read all keys', async () => {
+    await start(['n1'], { 'balance-interval': 500, 'split-size': 5_000 });
+    await cluster.must('MSET', ...Array.from({ length: 200 }, (_, i) => [`pay\x1b:${i}`, 'v'.repeat(100)]).flat());
+    await cluster.world.time.pass(4_000);
+    const ada = await cluster.world.client('n1');
+    await ada.call('AUTH', 'ada', 'secret');
+    const plan = async () => JSON.stringify(await ada.call('KAHUNA.CLUSTER', 'BALANCE', 'PLAN'));
+    assert.match((await findings('warning')).join(), /splits: partition 1 .* exceeds split-size.*: pay\\x1b:\*/);
+    assert.match(await plan(), /postponed-splits.*pay/);
+    for (const rules of ['-scan', '+scan resetkeys ~other:*']) {
+      await run(`ACL SETUSER ada ${rules}`);
+      const seen = `${await findings('warning')} ${await plan()}`;
+      assert.match(seen, /hidden from this user.*postponed-splits/);
+      assert.doesNotMatch(seen, /pay/);
+    }
+  });
+
   it('keeps one hour of history, with gaps where nothing was measured', async () => {
     await start();
     // It has a time of its own, so that the node need not run for an hour.

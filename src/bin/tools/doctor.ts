@@ -2,11 +2,12 @@
 import type { Command } from 'commander';
 import { diagnose, type Finding } from '../../server/health/checks.ts';
 import { diskOf, type NodeFacts } from '../../server/health/node-facts.ts';
+import { splitFromReply } from '../../server/health/postponed-splits.ts';
 import { latin1, utf8 } from '../cli-connection.ts';
 import { fieldsOf, itemsOf, rawText } from '../cli-docs.ts';
 import type { ToolContext } from './context.ts';
 import { addSurveyTool, type Caller, readInfo, type SurveyFlags, survey } from './survey.ts';
-import { cell, mapOf, rowOf } from './tables.ts';
+import { cell, mapOf, rowOf, rowsOf } from './tables.ts';
 
 export function addDoctorCommand(program: Command, context: ToolContext): void {
   addSurveyTool(program, 'doctor', 'check nodes, replicas, versions, clocks, settings and disks, and say what to do')
@@ -37,12 +38,14 @@ async function examine(node: Caller): Promise<NodeFacts> {
   const clockMs = Number(seconds) * 1000 + Number(microseconds) / 1000;
   const clockAheadMs = { min: clockMs - Date.now(), max: clockMs - sentMs };
   const defaultUser = itemsOf(fieldsOf(await node.call('ACL', 'GETUSER', 'default')).get('flags')).map(rawText);
+  const plan = fieldsOf(await node.call('KAHUNA.CLUSTER', 'BALANCE', 'PLAN'));
   return {
     fields,
     settings,
     clockAheadMs,
     needsNoPassword: defaultUser.includes('on') && defaultUser.includes('nopass'),
-    balancer: cell(fieldsOf(await node.call('KAHUNA.CLUSTER', 'BALANCE', 'PLAN')).get('state')),
+    balancer: cell(plan.get('state')),
+    postponedSplits: rowsOf(plan.get('postponed-splits')).map(splitFromReply),
     disk: diskOf(fields),
   };
 }

@@ -121,9 +121,13 @@ function addBalancerCommands(group: Command, context: ToolContext): void {
     const plan = fieldsOf(await context.call(CLUSTER, 'BALANCE', 'PLAN'));
     const state = plan.get('state') ?? null;
     const steps = rowsOf(plan.get('steps'));
+    const splits = rowsOf(plan.get('postponed-splits'));
+    const postponed =
+      splits.length === 0 ? '' : `postponed splits:\n${rowTable(splits, ['partition', 'setting', 'prefixes'])}`;
     const forPeople = (): string =>
-      `${cell(state)}\n${steps.length === 0 ? 'no step is due\n' : rowTable(steps, ['action', 'reason'])}`;
-    context.show(mapOf(rowOf({ state, steps: steps.map(mapOf) })), forPeople);
+      `${cell(state)}\n${steps.length === 0 ? 'no step is due\n' : rowTable(steps, ['action', 'reason'])}${postponed}`;
+    const more = splits.length === 0 ? {} : { 'postponed-splits': splits.map(mapOf) };
+    context.show(mapOf(rowOf({ state, steps: steps.map(mapOf), ...more })), forPeople);
   });
   const actions = {
     pause: 'stop it, repairs included',

@@ -14,6 +14,7 @@ import {
   functionSpecs,
   generationSpecs,
   memberSpecs,
+  relationSpecs,
   settingSpecs,
   SharedText,
   type TextGroup,
@@ -39,6 +40,7 @@ export class ClusterMetadata {
   readonly members: SharedText;
   readonly generation: SharedText;
   readonly settings: SharedText;
+  readonly relations: SharedText;
   /** The texts that a node asks for at its start. */
   readonly #texts: readonly SharedText[];
   /** The texts whose owners decide when to ask for them. */
@@ -70,8 +72,9 @@ export class ClusterMetadata {
     this.members = new SharedText(memberSpecs, this.reader, group);
     this.generation = new SharedText(generationSpecs, this.reader, group);
     this.settings = new SharedText(settingSpecs, this.reader, group);
+    this.relations = new SharedText(relationSpecs, this.reader, group);
     this.#texts = [this.users, functions, this.members];
-    this.#textsOnDemand = [this.generation, this.settings];
+    this.#textsOnDemand = [this.generation, this.settings, this.relations];
   }
 
   start(): void {

@@ -12,7 +12,7 @@ import { databasesSignature } from '../../partition/records/merges.ts';
 import type { MergeFacts } from '../../partition/replica/freezing.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import { scriptSpecs } from './script-catalog.ts';
-import { functionSpecs, generationSpecs, memberSpecs, settingSpecs, userSpecs } from './shared-text.ts';
+import { functionSpecs, generationSpecs, memberSpecs, relationSpecs, settingSpecs, userSpecs } from './shared-text.ts';
 
 /** Answers with the key counts of the session's database in a partition; `keyspaceOf` reads the answer. */
 export const keyspaceSpec: DataCommand = defineCommand({
@@ -108,6 +108,8 @@ export const internalSpecs: readonly DataCommand[] = [
   settingSpecs.read,
   generationSpecs.replace,
   generationSpecs.read,
+  relationSpecs.replace,
+  relationSpecs.read,
   backupPageSpec,
   backupChangesSpec,
   backupLoadSpec,

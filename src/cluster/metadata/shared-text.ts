@@ -91,6 +91,8 @@ export const memberSpecs = textSpecs('members');
 export const settingSpecs = textSpecs('settings');
 /** See ephemeral/generation.ts. */
 export const generationSpecs = textSpecs('generation');
+/** See rebalancing/key-relations.ts. From cluster version 5 on. */
+export const relationSpecs = textSpecs('relations');
 
 function bytesOf(value: Value | null | undefined): Buffer {
   assert(value !== undefined && value !== null && isStringValue(value), 'a piece of a shared text is missing');

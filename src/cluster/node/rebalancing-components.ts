@@ -11,11 +11,13 @@ import type { DistributedTransactions } from '../requests/distributed-transactio
 import type { GroupCalls } from '../requests/group-calls.ts';
 import type { RouteTable } from '../requests/route-table.ts';
 import { Balancer } from '../rebalancing/balancer.ts';
+import { KeyRelations } from '../rebalancing/key-relations.ts';
 import { LoadMetrics } from '../rebalancing/load-metrics.ts';
 import { requestMerge } from '../rebalancing/merge-request.ts';
 import { MergeStages } from '../rebalancing/merge-stages.ts';
 import { Merges, type MergesHost } from '../rebalancing/merges.ts';
 import { Operations } from '../rebalancing/operations.ts';
+import { PostponedSplits } from '../rebalancing/postponed-splits.ts';
 import { ReplicaReconciler } from '../rebalancing/replica-reconciler.ts';
 import { SplitDefaults } from '../rebalancing/split-defaults.ts';
 import { Splits } from '../rebalancing/splits.ts';
@@ -46,7 +48,7 @@ export class RebalancingComponents {
   readonly operations: Operations;
 
   constructor(
-    { platform, topology, log, data, settings, dataDirectory }: ClusterNodeOptions,
+    { platform, topology, log, data, settings, dataDirectory, space }: ClusterNodeOptions,
     components: OtherComponents,
     stageOf: MergesHost['stageOf'],
   ) {
@@ -88,8 +90,19 @@ export class RebalancingComponents {
     const factsOf = (group: GroupId) => components.calls.call(group, mergeFactsSpec, []).then(mergeFactsOf);
     const merge = (pair: readonly [GroupId, GroupId]) =>
       requestMerge({ ...host, areAllReady: areAllReadyFor('merges'), factsOf }, pair);
-    this.loadMetrics = new LoadMetrics({ ...host, settings, data, messenger, splits: this.splits });
-    this.balancer = new Balancer({ ...host, settings, loads: this.loadMetrics, splits: this.splits, merge });
+    const isShared = (): boolean => version.has('keyRelations');
+    const relations = new KeyRelations({ ...host, settings, text: components.metadata.relations, isShared });
+    const postponed = new PostponedSplits({ ...host, messenger, space });
+    this.loadMetrics = new LoadMetrics({
+      ...host,
+      settings,
+      data,
+      messenger,
+      splits: this.splits,
+      relations,
+      postponed,
+    });
+    this.balancer = new Balancer({ ...host, settings, loads: this.loadMetrics, splits: this.splits, postponed, merge });
     this.operations = new Operations({
       ...host,
       loads: this.loadMetrics,

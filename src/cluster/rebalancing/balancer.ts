@@ -15,6 +15,7 @@ import { actionOf, type BalanceStep, nextImprovement, nextRepair, type Situation
 import { ColdPairs } from './cold-pairs.ts';
 import { SingleBackgroundTask } from '../single-background-task.ts';
 import type { Load, LoadMetrics } from './load-metrics.ts';
+import type { PostponedSplits } from './postponed-splits.ts';
 import type { Splits } from './splits.ts';
 
 /** Steps that a plan shows, and repairs that one round begins. */
@@ -32,6 +33,7 @@ export interface BalancerHost {
   readonly loads: Pick<LoadMetrics, 'of' | 'report'>;
   readonly members: Pick<Members, 'change'>;
   readonly splits: Pick<Splits, 'begin'>;
+  readonly postponed: Pick<PostponedSplits, 'all'>;
   /** See requestMerge. */
   readonly merge: (pair: readonly [GroupId, GroupId]) => Promise<void>;
   readonly routes: { readonly mayStoreList: boolean };
@@ -82,6 +84,7 @@ export class Balancer {
     return {
       state: this.#stopped() ?? this.#waiting() ?? (steps.length === 0 ? 'balanced' : 'working'),
       steps: steps.map((step) => ({ action: actionOf(list, step), reason: step.reason })),
+      postponed: this.#host.postponed.all.filter(({ partition }) => list.pinned?.includes(partition) !== true),
     };
   }
 

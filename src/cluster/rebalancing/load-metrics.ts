@@ -7,19 +7,21 @@ import { type GroupId, METADATA_GROUP, type Slot } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
 import * as s from '../../base/schema.ts';
 import type { CurrentSettings } from '../../config/live.ts';
-import type { RelatedKeys } from '../../partition/evaluate/related-keys.ts';
+import type { RelatedSpan } from '../../partition/evaluate/related-keys.ts';
 import { partitionRange } from '../../partition/records/ranges.ts';
 import type { SlotSpan } from '../../partition/records/slot-spans.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import { defineMessage } from '../message-table.ts';
 import type { Messenger } from '../messenger.ts';
-import type { PartitionLoad } from '../rebalancing-api.ts';
+import type { PartitionLoad, PostponedSplit } from '../rebalancing-api.ts';
 import type { LiveTopology, TopologyPartition } from '../topology.ts';
+import type { KeyRelations } from './key-relations.ts';
 import { PartitionSizes } from './partition-sizes.ts';
+import type { PostponedSplits } from './postponed-splits.ts';
 import { RequestRates } from './request-rates.ts';
 import { SingleBackgroundTask } from '../single-background-task.ts';
-import { splitPointsOf } from './split-points.ts';
+import { type AmountIn, splitPointsOf } from './split-points.ts';
 import type { Splits } from './splits.ts';
 
 const LOAD = s.struct({
@@ -40,8 +42,8 @@ const LOADS = defineMessage({
 
 /** Weight of a new measurement in a moving average, so that a short burst moves nothing. */
 const NEW_SHARE = 0.25;
-/** Keys count as related for between one and two times so many rounds after a request has used them together. */
-const RELATED_ROUNDS = 30;
+/** Prefixes that a postponed split names. */
+const PREFIXES_MAX = 8;
 
 export interface Load extends PartitionLoad {
   /** Tells whether the partition was split since. */
@@ -58,12 +60,20 @@ export interface LoadsHost {
   readonly messenger: Messenger;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly settings: CurrentSettings<'split-size' | 'split-load'>;
-  readonly splits: Pick<Splits, 'isPostponed'>;
+  readonly splits: Pick<Splits, 'hasGivenUp'>;
+  readonly relations: Pick<KeyRelations, 'add' | 'store' | 'active'>;
+  readonly postponed: Pick<PostponedSplits, 'bytesMaxOf' | 'report'>;
 }
 
 interface Measured {
   readonly group: GroupId;
   readonly load: Load;
+}
+
+/** A partition that exceeds a setting. */
+interface DueSplit extends Omit<PostponedSplit, 'prefixes'> {
+  readonly slots: SlotSpan;
+  readonly amountIn: AmountIn;
 }
 
 export class LoadMetrics {
@@ -73,7 +83,6 @@ export class LoadMetrics {
   readonly #sizeTask = new SingleBackgroundTask();
   readonly #loads = new Map<GroupId, Load>();
   #measuredMs: number;
-  #roundCount = 0;
 
   constructor(host: LoadsHost) {
     this.#host = host;
@@ -99,7 +108,11 @@ export class LoadMetrics {
   }
 
   tick(): void {
-    if (this.rates.isDue) this.rates.measure(this.#led());
+    if (this.rates.isDue) {
+      this.rates.measure(this.#led());
+      // A leader's observations end with its term, so they are also collected between rounds.
+      this.#collectRelatedKeys();
+    }
     if (this.#sizes.isDue) this.#sizeTask.run(() => this.#reportSizes());
   }
 
@@ -108,15 +121,20 @@ export class LoadMetrics {
     const seconds = Math.max(1, clock.monotonicMs() - this.#measuredMs) / 1_000;
     this.#measuredMs = clock.monotonicMs();
     const measured: Measured[] = [];
-    this.#roundCount++;
+    const postponed = new Map<GroupId, PostponedSplit>();
+    this.#collectRelatedKeys();
     for (const replica of [...replicas.values()]) {
-      const { sample, relatedKeys } = replica.requests;
-      const rate = sample.takeCount() / seconds;
-      if (relatedKeys === null || !replica.isServing || replica.group === METADATA_GROUP) continue;
-      measured.push({ group: replica.group, load: await this.#measure(replica, rate, relatedKeys) });
-      if (this.#roundCount % RELATED_ROUNDS === 0) relatedKeys.age();
+      const rate = replica.requests.sample.takeCount() / seconds;
+      if (!replica.isServing || replica.group === METADATA_GROUP) continue;
+      measured.push({ group: replica.group, load: await this.#measure(replica, rate, postponed) });
     }
     this.#publish(measured);
+    this.#host.postponed.report([...postponed.values()]);
+    this.#host.relations.store();
+  }
+
+  #collectRelatedKeys(): void {
+    this.#host.relations.add(this.#led().flatMap(({ requests }) => requests.relatedKeys?.take() ?? []));
   }
 
   #led(): readonly Replica[] {
@@ -140,7 +158,7 @@ export class LoadMetrics {
     if (measured.length > 0) for (const node of topology.others) messenger.send(node, LOADS, measured);
   }
 
-  async #measure(replica: Replica, rate: number, related: RelatedKeys): Promise<Load> {
+  async #measure(replica: Replica, rate: number, postponed: Map<GroupId, PostponedSplit>): Promise<Load> {
     const { data, settings, splits } = this.#host;
     const slots = { ...replica.slots };
     const before = this.of({ id: replica.group, lastSlot: slots.last })?.requestsPerSecond ?? 0;
@@ -148,19 +166,35 @@ export class LoadMetrics {
     const sizeOf = (span: SlotSpan): Promise<number> => data.sizeOf(partitionRange(span));
     const samplesIn = (span: SlotSpan): Promise<number> => Promise.resolve(replica.requests.sample.samplesIn(span));
     const bytes = await this.#sizes.estimate(replica.group, slots);
-    if (splits.isPostponed(replica.group))
-      return { lastSlot: slots.last, bytes, requestsPerSecond, sizeSlot: 0, requestSlot: 0 };
-    const bySize = exceeds(bytes, settings.values['split-size']) ? await splitPointsOf(slots, sizeOf, related) : null;
-    const isBusy = exceeds(Math.min(rate, requestsPerSecond), settings.values['split-load']);
-    return {
-      lastSlot: slots.last,
-      bytes,
-      requestsPerSecond,
-      // A partition that is too large must be split even if that makes some requests slower.
-      sizeSlot: bySize === null ? 0 : bySize.unrelated || bySize.middle,
-      requestSlot: isBusy ? (await splitPointsOf(slots, samplesIn, related)).unrelated : 0,
-    };
+    const load = { lastSlot: slots.last, bytes, requestsPerSecond, sizeSlot: 0, requestSlot: 0 };
+    if (splits.hasGivenUp(replica.group)) return load;
+    const due = { partition: replica.group, slots, bytes };
+    if (exceeds(Math.min(rate, requestsPerSecond), settings.values['split-load']))
+      load.requestSlot = await this.#slotFor(
+        { ...due, setting: 'split-load', amountIn: samplesIn, bytesMax: 0 },
+        postponed,
+      );
+    if (exceeds(bytes, settings.values['split-size'])) {
+      const bytesMax = this.#host.postponed.bytesMaxOf(replica.group);
+      load.sizeSlot = await this.#slotFor({ ...due, setting: 'split-size', amountIn: sizeOf, bytesMax }, postponed);
+    }
+    return load;
   }
+
+  /** Where to split; 0 = nowhere. If related keys are in the way, it adds the split to `postponed`. */
+  async #slotFor({ slots, amountIn, ...split }: DueSplit, postponed: Map<GroupId, PostponedSplit>): Promise<Slot> {
+    const related = this.#host.relations.active();
+    if (related === null) return 0;
+    const { middle, unrelated } = await splitPointsOf(slots, amountIn, related);
+    if (middle === 0 || unrelated !== 0) return unrelated;
+    postponed.set(split.partition, { ...split, prefixes: prefixesIn(slots, related) });
+    return exceeds(split.bytes, split.bytesMax) ? middle : 0;
+  }
+}
+
+function prefixesIn(slots: SlotSpan, related: readonly RelatedSpan[]): readonly string[] {
+  const within = related.filter(({ first, last }) => first < slots.last && last > slots.first);
+  return [...new Set(within.map(({ prefix }) => prefix))].slice(0, PREFIXES_MAX);
 }
 
 function exceeds(amount: number, limit: number): boolean {

@@ -1,7 +1,7 @@
 /** Chooses the slot at which a partition is split. That slot is the first one of the new partition; 0 means none. */
 import type { Slot } from '../../base/ids.ts';
-import type { RelatedKeys } from '../../partition/evaluate/related-keys.ts';
 import type { SlotSpan } from '../../partition/records/slot-spans.ts';
+import { spanAcross } from './relation-table.ts';
 
 /**
  * A split is useful only if each side gets at least this share. A single hot key, or one hash tag, cannot be divided.
@@ -21,7 +21,7 @@ export interface SplitPoints {
 export async function splitPointsOf(
   slots: SlotSpan,
   amountIn: AmountIn,
-  related: Pick<RelatedKeys, 'spanAcross'>,
+  related: readonly SlotSpan[],
 ): Promise<SplitPoints> {
   const total = await amountIn(slots);
   const amountBefore = (at: Slot): Promise<number> => amountIn({ first: slots.first, last: at - 1 });
@@ -33,7 +33,7 @@ export async function splitPointsOf(
     if (before * 2 < total) low = at + 1;
     else high = at - 1;
   }
-  const span = middle.at === 0 ? null : related.spanAcross(middle.at);
+  const span = middle.at === 0 ? null : spanAcross(related, middle.at);
   if (span === null) return { middle: middle.at, unrelated: middle.at };
   const unrelated = new BestPoint(total);
   for (const at of [span.first, span.last + 1])

@@ -30,7 +30,7 @@ const AGAIN_MS = 1_000;
 /** A split is given up if it meets an obstacle this long after the first one, in ms. */
 const OBSTRUCTED_MAX_MS = 60_000;
 /** Time for which the balancer then leaves the partition alone, so that others get their turn, in ms. */
-const POSTPONED_MS = 1_800_000;
+const GIVEN_UP_MS = 1_800_000;
 
 /** A split that this node has tried to carry out. */
 interface Tried {
@@ -103,9 +103,9 @@ export class Splits {
   }
 
   /** True if this node has recently given up a split of the partition. */
-  isPostponed(group: GroupId): boolean {
+  hasGivenUp(group: GroupId): boolean {
     const givenUpMs = this.#givenUpMs.get(group);
-    return givenUpMs !== undefined && this.#host.clock.monotonicMs() - givenUpMs < POSTPONED_MS;
+    return givenUpMs !== undefined && this.#host.clock.monotonicMs() - givenUpMs < GIVEN_UP_MS;
   }
 
   #forget({ split }: Tried): void {

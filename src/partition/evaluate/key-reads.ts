@@ -24,7 +24,7 @@ import type { NewestKey, StoredKeys } from './stored-keys.ts';
 
 export class KeyReads {
   observedIndex: LogIndex = 0;
-  readonly related = new RelatedKeys();
+  readonly related: RelatedKeys;
   readonly #context: EvaluationContext;
   readonly #batch: Batch;
   readonly #residents: ResidentTable;
@@ -35,6 +35,7 @@ export class KeyReads {
 
   constructor(context: EvaluationContext, state: ChangedState, stored: StoredKeys, participants: LocalParticipants) {
     this.#context = context;
+    this.related = new RelatedKeys(context.host);
     this.#batch = context.batch;
     this.#residents = state.residents;
     this.#namespaces = state.namespaces;
@@ -51,7 +52,7 @@ export class KeyReads {
 
   /** The resident key if the partition has the key, expired or not. Loads it if necessary. */
   resident(namespace: Namespace, key: string): ResidentKey | undefined {
-    this.related.note(key);
+    this.related.note(namespace, key);
     const resident = this.#residents.get(namespace, key);
     if (resident === undefined) {
       this.#participants.passToRead(namespace, key);

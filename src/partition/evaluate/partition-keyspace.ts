@@ -58,7 +58,7 @@ export class PartitionKeyspace implements Keyspace, Databases {
   mustHaveAllSlots(): void {
     const { first, last } = this.#context.host.slots;
     if (first !== 0 || last !== SLOT_COUNT - 1) throw new WrongPartition();
-    this.#reads.related.noteSpan(first, last);
+    this.#reads.related.noteAll();
   }
 
   scan(request: ScanRequest): ScanPage {

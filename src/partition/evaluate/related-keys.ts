@@ -1,65 +1,141 @@
 /**
  * Records which slots single requests use together, so that the balancer does not turn such requests into
- * cross-partition transactions. It sees the keys that are looked up, and therefore also those that a script computes.
+ * cross-partition transactions (cluster/rebalancing/key-relations.ts). It sees every request, and all keys that are
+ * looked up, including those that a script computes.
  *
  * Hot path: `note` runs for each look-up. It computes no slot for a request that has a single key.
+ *
+ * Invariant: the slots of each request lie within one recorded span. The bounds on memory cost only names.
  */
-import type { Slot } from '../../base/ids.ts';
+import { SLOT_COUNT } from '../../base/ids.ts';
 import { slotOfKey } from '../../base/slots.ts';
-import type { SlotSpan } from '../records/slot-spans.ts';
+import { keyIndicesIfValid } from '../../commands/framework/key-indices.ts';
+import type { DataCommand } from '../../commands/framework/spec.ts';
+import { type Namespace, TRANSACTION_NAMESPACE } from '../../values/value.ts';
+import { hasSlot, type SlotSpan } from '../records/slot-spans.ts';
+import type { Job, JobCall } from './job.ts';
+import { commonPrefix, stemOf } from './key-prefixes.ts';
+
+/** Further stems are recorded under the empty prefix. */
+const STEMS_MAX = 32;
+/** The prefixes of a request are those of its first keys, and of later ones that widen its span. */
+const NAMED_KEYS = { first: 4, max: 16 } as const;
+/** Further keys of a request count only if they are looked up, because noting the declared ones cannot pause. */
+const DECLARED_KEYS_MAX = 1_000;
+
+/** Requests with keys that have this prefix have used several slots in this range. */
+export interface RelatedSpan extends SlotSpan {
+  readonly prefix: string;
+}
 
 export class RelatedKeys {
-  /** By the lowest slot of a request, the highest slot of any such request. The slots bound its size. */
-  #recent = new Map<Slot, Slot>();
-  #earlier = new Map<Slot, Slot>();
+  readonly #partition: { readonly slots: SlotSpan };
+  /** By stem. */
+  readonly #spans = new Map<string, RelatedSpan>();
   #isRecording = false;
   #previousKey: string | null = null;
-  /** The slots of the present request; -1 before its second key. */
-  #first = -1;
+  /** The slots of the present request; `#last` is -1 before its second key. */
+  #first = SLOT_COUNT;
   #last = -1;
+  /** Keys of the present request that are not in `#spans` yet. */
+  #keys: string[] = [];
+
+  constructor(partition: { readonly slots: SlotSpan }) {
+    this.#partition = partition;
+  }
 
   /** An evaluation begins. Background work, such as expiry, handles unrelated keys together and is not recorded. */
   begin(isRecording: boolean): void {
+    if (this.#last !== -1) {
+      this.#record();
+      this.#first = SLOT_COUNT;
+      this.#last = -1;
+    }
     this.#isRecording = isRecording;
     this.#previousKey = null;
-    this.#first = -1;
   }
 
-  note(key: string): void {
+  beginCall(call: JobCall): void {
+    this.begin(relatesKeys(call.command));
+    this.#noteDeclared(call, DECLARED_KEYS_MAX);
+  }
+
+  beginJob({ call, transaction }: Pick<Job, 'call' | 'transaction'>): void {
+    if (call !== null) {
+      this.beginCall(call);
+      return;
+    }
+    this.begin(true);
+    let countMax = DECLARED_KEYS_MAX;
+    for (const one of transaction?.calls ?? []) if (countMax > 0) countMax -= this.#noteDeclared(one, countMax);
+  }
+
+  /** A script or a pop is routed by all the keys that it names, but may look up only some. Returns their number. */
+  #noteDeclared({ command, argv, database }: JobCall, countMax: number): number {
+    const { keys, keysOf, flags } = command;
+    if (keysOf === null && (keys.first === keys.last || !flags.includes('blocking'))) return 0;
+    const indices = keyIndicesIfValid(command, argv);
+    for (const i of indices.slice(0, countMax)) this.note(database, argv[i]?.toString('latin1') ?? '');
+    return indices.length;
+  }
+
+  note(namespace: Namespace, key: string): void {
+    // Each partition has its own records of transactions, wherever it is split.
+    if (namespace === TRANSACTION_NAMESPACE) return;
     const previous = this.#previousKey;
     this.#previousKey = key;
-    if (previous !== null && this.#isRecording && previous !== key) this.#extend(previous, key);
+    if (previous === null || !this.#isRecording || previous === key) return;
+    if (this.#last === -1) this.#add(previous);
+    this.#add(key);
   }
 
-  #extend(previous: string, key: string): void {
-    if (this.#first === -1) this.#first = this.#last = slotOfKey(previous);
+  /** The present transaction or script has a command that covers all keys. */
+  noteAll(): void {
+    this.#widen('', this.#partition.slots);
+  }
+
+  /** The spans since the previous call. */
+  take(): readonly RelatedSpan[] {
+    this.#record();
+    const spans = [...this.#spans.values()];
+    this.#spans.clear();
+    return spans;
+  }
+
+  #add(key: string): void {
     const slot = slotOfKey(key);
-    if (slot < this.#first) this.#first = slot;
-    else if (slot > this.#last) this.#last = slot;
-    else return;
-    this.noteSpan(this.#first, this.#last);
-  }
-
-  noteSpan(first: Slot, last: Slot): void {
-    if (last > (this.#recent.get(first) ?? first)) this.#recent.set(first, last);
-  }
-
-  /** Forgets the requests from before the previous call. */
-  age(): void {
-    this.#earlier = this.#recent;
-    this.#recent = new Map();
-  }
-
-  /** The slots that a split must keep together with the one before `at`; null if a split before `at` separates none. */
-  spanAcross(at: Slot): SlotSpan | null {
-    const span = { first: -1, last: -1 };
-    for (const [first, last] of [...this.#earlier, ...this.#recent].sort(([a], [b]) => a - b)) {
-      if (first > span.last) {
-        if (first >= at) break;
-        span.first = first;
-      }
-      span.last = Math.max(span.last, last);
+    const isWider = slot < this.#first || slot > this.#last;
+    if (isWider) {
+      if (!hasSlot(this.#partition.slots, slot)) return;
+      this.#first = Math.min(this.#first, slot);
+      this.#last = Math.max(this.#last, slot);
     }
-    return span.first < at && at <= span.last ? span : null;
+    if (this.#keys.length < (isWider ? NAMED_KEYS.max : NAMED_KEYS.first)) this.#keys.push(key);
   }
+
+  #record(): void {
+    const span = { first: this.#first, last: this.#last };
+    if (span.first < span.last) for (const key of this.#keys) this.#widen(key, span);
+    this.#keys = [];
+  }
+
+  #widen(key: string, { first, last }: SlotSpan): void {
+    const stem = stemOf(key);
+    const known = this.#spans.get(stem);
+    if (known === undefined && key !== '' && this.#spans.size >= STEMS_MAX) {
+      this.#widen('', { first, last });
+    } else if (known === undefined || first < known.first || last > known.last || !key.startsWith(known.prefix)) {
+      const prefix = commonPrefix(known?.prefix ?? key, key);
+      this.#spans.set(stemOf(prefix), {
+        prefix,
+        first: Math.min(first, known?.first ?? first),
+        last: Math.max(last, known?.last ?? last),
+      });
+    }
+  }
+}
+
+/** Listings such as SCAN, and a node's own requests, visit keys that have nothing to do with each other. */
+function relatesKeys({ origin, isStep, keys, keysOf }: DataCommand): boolean {
+  return origin === 'node' ? isStep : keys.first !== 0 || keysOf !== null;
 }

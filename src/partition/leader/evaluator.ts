@@ -107,13 +107,13 @@ export class Evaluator {
   /** Begins the evaluation of a read that has no job. */
   beginRead(call: JobCall): void {
     this.#begin(null, tellsTime(call));
-    this.view.reads.related.begin(true);
+    this.view.reads.related.beginCall(call);
   }
 
   beginJob(job: Job): void {
     this.#begin(job, job.call === null || tellsTime(job.call));
     const { view } = this;
-    view.reads.related.begin(true);
+    view.reads.related.beginJob(job);
     view.mayPause = true;
     view.mayWait = job.call !== null && !job.isUnblocked;
     view.isUnblocked = job.isUnblocked;

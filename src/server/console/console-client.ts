@@ -3,12 +3,14 @@
  * rights, ACL LOG, MONITOR and limits apply as they do to any client.
  */
 import type { Connection } from '../../base/platform.ts';
+import type { PostponedSplit } from '../../cluster/rebalancing-api.ts';
 import { hasPlainPort } from '../../config/tls-settings.ts';
 import { ReplyDecoder } from '../../resp/decode.ts';
 import { encodeReply } from '../../resp/encode.ts';
 import { genericError, noPermission } from '../../resp/errors.ts';
 import type { ErrorReply, Reply } from '../../resp/reply.ts';
 import { missingRight } from '../access/refusals.ts';
+import { visibleSplits } from '../health/postponed-splits.ts';
 import type { ServerComponents } from '../server-components.ts';
 import type { Session } from '../session/session.ts';
 
@@ -74,6 +76,11 @@ export class ConsoleClient {
     if (entry === undefined) return null;
     const denial = user.rights.denial(entry, argv);
     return denial === null ? null : noPermission(missingRight(denial, { user, entry, argv }));
+  }
+
+  /** The splits without the key names that the user may not see. */
+  visibleSplits(splits: readonly PostponedSplit[]): readonly PostponedSplit[] {
+    return visibleSplits(splits, this.#session.user.rights, this.#server.table);
   }
 
   /** Never rejects. A command that the session would refuse is not sent: a page that refreshes would fill ACL LOG. */

@@ -30,7 +30,13 @@ export async function health(sources: ViewSources): Promise<ConsoleView> {
   const [nodes = [], partitions = []] = replies.map((reply) => itemsOf(reply).map(fieldsOf));
   const failures = new Map(reports.silent.map((name) => [name, `no answer within ${REPORT_TIMEOUT_MS} ms`]));
   const mayReadSettings = client.refusalOf(['CONFIG', 'GET', '*']) === null;
-  const findings = diagnose({ nodes, partitions, answers: reports.answers, failures }).map((finding) =>
+  const answers = new Map(
+    [...reports.answers].map(([name, facts]) => [
+      name,
+      { ...facts, postponedSplits: client.visibleSplits(facts.postponedSplits) },
+    ]),
+  );
+  const findings = diagnose({ nodes, partitions, answers, failures }).map((finding) =>
     mayReadSettings || !SETTING_CHECKS.includes(finding.check)
       ? finding
       : skipped(finding.check, 'this user may not read settings', 'Grant +config|get, or run kahuna-cli doctor.'),

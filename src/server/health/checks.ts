@@ -2,6 +2,7 @@
  * The checks of `kahuna-cli doctor` and of the console: pure functions from the facts of a cluster to findings with
  * advice.
  */
+import { isSplitImminent } from '../../cluster/rebalancing-api.ts';
 import { CLUSTER_SETTING_NAMES } from '../../config/live.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { itemsOf, shown, shownSize } from '../console/cells.ts';
@@ -15,6 +16,7 @@ const UNAPPLIED_ENTRIES_MAX = 10_000;
 const DATA_SHARE_MAX = 0.99;
 const USED_SHARE_MAX = 0.9;
 const REDLOCK_REPORTED_SECONDS = 3_600;
+const SPLITS_SHOWN_MAX = 8;
 
 const RECOVERY_ADVICE =
   'Bring the others back. If they are lost for good, stop all nodes and follow docs/operations/disaster-recovery.md: ' +
@@ -56,7 +58,7 @@ type Remarks = Iterable<Remark>;
 /** At least one finding for each check that has facts to look at. */
 export function diagnose(cluster: Cluster): Finding[] {
   const ofAnswers =
-    cluster.answers.size > 0 ? { replicas, versions, clocks, settings, security, capacity, disks, locks } : {};
+    cluster.answers.size > 0 ? { replicas, versions, clocks, settings, security, capacity, disks, splits, locks } : {};
   return Object.entries<(cluster: Cluster) => Remarks>({ nodes, majority, partitions, ...ofAnswers }).flatMap(
     ([check, run]) => {
       const remarks = [...run(cluster)];
@@ -291,6 +293,25 @@ function* disks(cluster: Cluster): Remarks {
   if (unseen !== '') {
     yield ['skipped', `${unseen} did not report free space`, 'Check it with df on that machine.'];
   }
+}
+
+function* splits({ answers }: Cluster): Remarks {
+  const reported = [...answers.values()].flatMap(({ postponedSplits }) => postponedSplits);
+  const all = [...new Map(reported.map((split) => [split.partition, split])).values()];
+  all.sort((a, b) => Number(isSplitImminent(b)) - Number(isSplitImminent(a)) || b.bytes - a.bytes);
+  for (const split of all.slice(0, SPLITS_SHOWN_MAX)) {
+    const { partition, setting, bytes, bytesMax, prefixes } = split;
+    const keys = prefixes.map((prefix) => shown(`${prefix}*`)).join(', ') || '(hidden from this user)';
+    const limit = bytesMax === 0 ? '' : ` until it has ${shownSize(bytesMax)}`;
+    yield [
+      isSplitImminent(split) ? 'fault' : 'warning',
+      `partition ${partition} (${shownSize(bytes)}) exceeds ${setting}, but its split is postponed${limit}, ` +
+        `because requests use these keys together: ${keys}`,
+      'Give the keys of each request the same hash tag: see "Postponed splits" in docs/operations/topology.md.',
+    ];
+  }
+  if (all.length > SPLITS_SHOWN_MAX)
+    yield ['warning', `${all.length} splits are postponed in all`, 'kahuna-cli balancer plan lists them.'];
 }
 
 function* locks(cluster: Cluster): Remarks {

@@ -1,4 +1,5 @@
 /** What the checks know about one node. `doctor` gets it with commands, and the console from the node's report. */
+import type { PostponedSplit } from '../../cluster/rebalancing-api.ts';
 
 export interface NodeFacts {
   /** Of INFO. */
@@ -8,6 +9,8 @@ export interface NodeFacts {
   readonly clockAheadMs: { readonly min: number; readonly max: number };
   readonly needsNoPassword: boolean;
   readonly balancer: string;
+  /** Those of the whole cluster. */
+  readonly postponedSplits: readonly PostponedSplit[];
   /** Null if the node does not report it. `isLow`: it is below its reserve. */
   readonly disk: {
     readonly freeBytes: number;

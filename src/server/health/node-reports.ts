@@ -88,13 +88,15 @@ export class ReportCollector {
     if (fields === null) return null;
     const clockMs = Number(fields.get('server_time_usec')) / 1000;
     const settings = [...fields].filter(([name]) => name.startsWith(SETTING));
+    // All nodes know the state of the balancer.
+    const plan = isSelf ? cluster.rebalancing.balancePlan() : null;
     return {
       fields,
       settings: new Map(settings.map(([name, value]) => [name.slice(SETTING.length), value])),
       clockAheadMs: { min: clockMs - platform.clock.wallMs(), max: clockMs - sentMs },
       needsNoPassword: fields.get('needs_no_password') === '1',
-      // All nodes know the state of the balancer.
-      balancer: isSelf ? cluster.rebalancing.balancePlan().state : '',
+      balancer: plan?.state ?? '',
+      postponedSplits: plan?.postponed ?? [],
       disk: diskOf(fields),
       adminPort: Number(fields.get('admin_port')),
       hasAdminTls: fields.get('admin_tls') === '1',

@@ -3,6 +3,7 @@ import { after, integer, oneOf, optional, text, token } from '../../commands/fra
 import { SYNTAX_ERROR } from '../../resp/errors.ts';
 import { MapReply, OK, type Reply } from '../../resp/reply.ts';
 import { mustIntegerAt, textAt, upperAt } from '../arguments.ts';
+import { splitToReply, visibleSplits } from '../health/postponed-splits.ts';
 import { sessionCommand } from '../session/session-command.ts';
 
 const CHANGE = {
@@ -92,16 +93,18 @@ const balance = sessionCommand({
   name: 'KAHUNA.CLUSTER|BALANCE',
   summary: 'Shows the plan of the balancer, pauses or resumes it, or removes the pins set by MOVE and TRANSFER.',
   args: [oneOf('action', token('PLAN'), token('PAUSE'), token('RESUME'), token('UNPIN'))],
-  run: ({ context: { cluster } }, argv) => {
+  run: ({ context: { cluster }, user }, argv, { table }) => {
     const action = upperAt(argv, 2);
     if (action === 'PAUSE' || action === 'RESUME')
       return okAfter(cluster.rebalancing.pauseBalancer(action === 'PAUSE'));
     if (action === 'UNPIN') return okAfter(cluster.rebalancing.unpin());
     if (action !== 'PLAN') return SYNTAX_ERROR;
-    const { state, steps } = cluster.rebalancing.balancePlan();
+    const { state, steps, postponed } = cluster.rebalancing.balancePlan();
+    const splits = visibleSplits(postponed, user.rights, table).map(splitToReply);
     return new MapReply([
       ['state', state],
       ['steps', steps.map((step) => new MapReply(Object.entries(step)))],
+      ...(splits.length === 0 ? [] : [['postponed-splits', splits] as const]),
     ]);
   },
 });
