@@ -25,6 +25,7 @@ const STEPS: readonly Step[] = [
   { name: 'thorough-oracle', program: 'comparisons/oracle/run.ts', args: ['--thorough'] },
   { name: 'clients', program: 'comparisons/clients/run.ts', args: [] },
   { name: 'queues', program: 'comparisons/queues/run.ts', args: [] },
+  { name: 'queue-growth', program: 'comparisons/queues/growth.ts', args: [] },
   { name: 'coordination', program: 'comparisons/coordination/run.ts', args: [] },
   { name: 'lock-libraries', program: 'comparisons/lock-libraries/run.ts', args: [] },
   { name: 'lock-programs', program: 'faults/lock-programs/run.ts', args: [] },
