@@ -192,7 +192,8 @@ export const CLUSTER_SETTINGS = {
     kind: memory({ min: 0, max: 1024 * GB }),
     default: 512 * MB,
     doc:
-      'The balancer splits a partition whose size on disk exceeds this value. 0 disables splitting by size, and is ' +
+      'The balancer splits a partition whose size on disk exceeds this value. While requests use keys of both ' +
+      'halves together, it waits until the partition takes 40% of a disk. 0 disables splitting by size, and is ' +
       'the default for a single node and for a cluster that was restored, or created by 0.2.0 or earlier.',
   }),
   'split-load': ownShared('cluster', {
