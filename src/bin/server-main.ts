@@ -183,7 +183,7 @@ function whenReady(node: RunningNode, say: (node: RunningNode) => void): void {
     if (!node.cluster.isReady) return;
     clearInterval(timer);
     // A node that has said that it is ready must not answer LOADING if an election follows at once.
-    node.server.context.dispatcher.maybeEndLoading();
+    node.server.context.gate.maybeEndLoading();
     say(node);
   }, READY_CHECK_MS);
   timer.unref();

@@ -25,9 +25,9 @@ export class Housekeeping {
   }
 
   #run(): void {
-    const { clients, dispatcher, platform, stats, tracking } = this.#server;
+    const { clients, gate, platform, stats, tracking } = this.#server;
     const nowMs = platform.clock.monotonicMs();
-    dispatcher.maybeEndLoading();
+    gate.maybeEndLoading();
     stats.sample(nowMs);
     clients.sweep(nowMs);
     tracking.tick();

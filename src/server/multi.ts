@@ -78,7 +78,7 @@ export function execTransaction(
     calls = callsOf(session, queued);
   }
   if (server.audit !== null) {
-    // The dispatcher records session commands when it runs them.
+    // The executor records session commands when it runs them.
     for (const one of queued) if (one.entry.data !== null && !one.refusal) server.audit.command(session, one);
   }
   if (calls.length < queued.length || !areScriptsKnown(session, queued)) {
@@ -93,7 +93,7 @@ export function execTransaction(
     calls: guarded(guard, calls),
     watched,
     entries: queued.map((command) => command.entry),
-    counter: server.dispatcher,
+    counter: server.recorder,
     bytes: transaction.memoryBytes,
   });
   session.appendWork(work);
@@ -106,13 +106,13 @@ export function execTransaction(
 function showQueued(
   session: Session,
   queued: readonly QueuedCommand[],
-  { dispatcher, monitors }: ServerComponents,
+  { recorder, monitors }: ServerComponents,
 ): void {
   if (monitors.count === 0) return;
   let { database } = session;
   for (const { entry, argv } of queued) {
     database = entry.session?.databaseOf?.(argv) ?? database;
-    dispatcher.feedMonitors(session, entry, argv, database);
+    recorder.feedMonitors(session, entry, argv, database);
   }
 }
 
@@ -161,7 +161,7 @@ async function execInSteps(
   queued: readonly QueuedCommand[],
   { guard, watched }: { readonly guard: Call | null; readonly watched: TransactionCalls['watched'] },
 ): Promise<Reply> {
-  const { dispatcher } = server;
+  const { recorder } = server;
   // With HELLO among the commands, each reply takes the protocol in force at its position. RESP3 keeps the types that
   // both protocols need.
   const isMixed = queued.some(({ entry }) => entry.session?.switchesProtocol === true);
@@ -198,13 +198,13 @@ async function execInSteps(
     const own = new SessionAnswers(session, server);
     for (const { entry, argv, refusal = null } of queued) {
       if (refusal !== null) {
-        dispatcher.recordInExec(entry, refusal);
+        recorder.recordInExec(entry, refusal);
         add(refusal);
       } else if (!isSent(entry)) {
         add(await own.run(entry, argv));
       } else {
         const reply = answers[answered++] ?? null;
-        dispatcher.recordInExec(entry, reply);
+        recorder.recordInExec(entry, reply);
         add(reply);
       }
     }
@@ -232,13 +232,13 @@ class SessionAnswers {
 
   async run(entry: CommandEntry, argv: readonly Buffer[]): Promise<Reply> {
     const session = this.#session;
-    const { dispatcher, platform } = this.#server;
+    const { executor, platform } = this.#server;
     if (this.#bytes > EXEC_ANSWER_BYTES_MAX) return EXEC_ANSWER_TOO_LARGE;
     if (this.#tickBytes > TICK_ANSWER_BYTES) {
       this.#tickBytes = 0;
       await new Promise<void>((resolve) => platform.timers.endOfTick(resolve));
     }
-    const reply = compactReply(await dispatcher.runInExec(session, entry, argv), session.protocol);
+    const reply = compactReply(await executor.runInExec(session, entry, argv), session.protocol);
     const bytes = bulkBytes(reply);
     this.#bytes += bytes;
     this.#tickBytes += bytes + ANSWER_BYTES_MIN;

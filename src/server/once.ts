@@ -10,16 +10,14 @@ import { databaseOfCall } from '../commands/framework/ephemeral.ts';
 import { acceptsArguments, type DataCommand } from '../commands/framework/spec.ts';
 import { ONCE_REQUEST } from '../commands/once/once.ts';
 import { recordKey } from '../commands/once/record.ts';
-import { fail, notEphemeral, unknownCommand, unknownSubcommand, wrongArity } from '../resp/errors.ts';
+import { AS_OF_READ_ONLY, fail, notEphemeral, unknownCommand, unknownSubcommand, wrongArity } from '../resp/errors.ts';
 import { ErrorReply, ReplyError } from '../resp/reply.ts';
 import { parseInt64 } from '../values/integer.ts';
 import { EPHEMERAL_DATABASE } from '../values/value.ts';
-import { refusalOf as accessRefusal } from './access/session-access.ts';
 import { textAt } from './arguments.ts';
 import { type CommandEntry, ENTRY } from './command-entry.ts';
 import type { CommandTable } from './command-table.ts';
 import { ONCE_ID_BYTES_MAX, ONCE_TTL_DEFAULT_MS, ONCE_TTL_MAX_MS } from './limits.ts';
-import { modeRefusal } from './mode-refusals.ts';
 import type { OnceId, QueuedCommand } from './session/queued-transaction.ts';
 import type { Session } from './session/session.ts';
 import { type Request, wrappedAt } from './wrapped-command.ts';
@@ -39,18 +37,33 @@ const onceWithout = (command: string): ErrorReply =>
   new ErrorReply(`ERR KAHUNA.ONCE cannot cover '${command}' in a transaction, only data commands and SELECT`);
 
 export interface OnceRequest extends OnceId {
-  /** Null if the request only gives its id to a MULTI. */
+  /** Null if the request only gives its id to a MULTI, or is malformed. */
   readonly wrapped: Request | null;
+  /** Set if the request is malformed. The client gets this error only after those of authentication and rights. */
+  readonly error: ErrorReply | null;
 }
 
-/** Throws ReplyError. */
 export function readOnce(table: CommandTable, argv: readonly Buffer[]): OnceRequest {
+  try {
+    return parseOnce(table, argv);
+  } catch (thrown) {
+    if (thrown instanceof ReplyError) return { id: '', ttlMs: 0, wrapped: null, error: thrown.reply };
+    throw thrown;
+  }
+}
+
+function parseOnce(table: CommandTable, argv: readonly Buffer[]): OnceRequest {
   const idBytes = argv[1]?.length ?? 0;
   if (idBytes < 1 || idBytes > ONCE_ID_BYTES_MAX) fail(badOnceId(ONCE_ID_BYTES_MAX));
   const at = wrappedAt(argv);
   const ttlMs = at === 2 ? ONCE_TTL_DEFAULT_MS : parseInt64(argv[3] ?? Buffer.alloc(0));
   if (typeof ttlMs !== 'number' || ttlMs < 1 || ttlMs > ONCE_TTL_MAX_MS) return fail(badOnceTtl(ONCE_TTL_MAX_MS));
-  return { id: textAt(argv, 1), ttlMs, wrapped: at < argv.length ? resolved(table, argv.slice(at)) : null };
+  return {
+    id: textAt(argv, 1),
+    ttlMs,
+    wrapped: at < argv.length ? resolved(table, argv.slice(at)) : null,
+    error: null,
+  };
 }
 
 function resolved(table: CommandTable, argv: readonly Buffer[]): Request {
@@ -59,30 +72,15 @@ function resolved(table: CommandTable, argv: readonly Buffer[]): Request {
   return acceptsArguments(entry, argv) ? { entry, argv } : fail(wrongArity(entry.fullName));
 }
 
-/** The request, or the error if this session may not send it now. */
-export function admitOnce(
-  session: Session,
-  table: CommandTable,
-  argv: readonly Buffer[],
-  gate: number,
-): OnceRequest | ErrorReply {
-  try {
-    const once = readOnce(table, argv);
-    const refusal = refusalOf(session, once);
-    return refusal ?? (once.wrapped === null ? null : modeRefusal(session, once.wrapped.entry, gate)) ?? once;
-  } catch (error) {
-    if (error instanceof ReplyError) return error.reply;
-    throw error;
-  }
-}
-
-function refusalOf(session: Session, { wrapped }: OnceRequest): ErrorReply | null {
+/** The error if KAHUNA.ONCE cannot cover this command in the present state of the session. */
+export function onceRefusal(session: Session, { wrapped, error }: OnceRequest): ErrorReply | null {
+  // It writes a record, whatever its command does.
+  if (session.asOf !== 0) return AS_OF_READ_ONLY;
+  if (error !== null) return error;
   const { transaction } = session;
   if (transaction !== null && transaction.once !== null) return ONCE_TWICE;
   if (wrapped === null) return transaction === null ? ONCE_NEEDS_COMMAND : null;
   const { entry, argv } = wrapped;
-  const denied = accessRefusal(session, entry, argv);
-  if (denied !== null) return denied;
   if (transaction !== null) return entry.data === null ? onceWithout(entry.fullName) : null;
   if (isInteractiveCommit(entry)) return null;
   if (session.openTransaction !== null) return ONCE_IN_TRANSACTION;

@@ -24,9 +24,13 @@ import { BackupJobs } from './backups/jobs.ts';
 import type { BackupRunner } from './backups/runner.ts';
 import { ClientMemory } from './client-memory.ts';
 import { Clients } from './clients.ts';
+import { CommandExecutor } from './command-executor.ts';
 import { CommandTable } from './command-table.ts';
 import type { CompileScript, LoadLibrary, ShutdownRequest } from './context.ts';
 import { Dispatcher } from './dispatch.ts';
+import { CommandRecorder } from './observe/command-recorder.ts';
+import { RequestChecks } from './request-checks.ts';
+import { ServerGate } from './server-gate.ts';
 import { sessionCommands } from './session-commands/all.ts';
 import { ownReport } from './health/node-reports.ts';
 import { Housekeeping } from './housekeeping.ts';
@@ -184,12 +188,12 @@ function buildComponents(
   const monitors = new Monitors();
   const clients = new Clients(options.cluster.self.id, monitors);
   const remoteClients = new RemoteClients(options.cluster.peerClients, clients, () => server);
-  const dispatcher = new Dispatcher((command, session, argv) => runOf(command)(session, argv, server));
   const pause = new Pause(platform.clock, platform.timers, () => {
-    dispatcher.updateGate();
+    gate.update();
     options.cluster.pauseExpiry(pause.mode !== 'none');
     if (pause.mode === 'none') clients.resume('paused');
   });
+  const gate: ServerGate = new ServerGate({ cluster: options.cluster, monitors, pause });
   const freezeWatch = new FreezeWatch({
     ...options,
     outlasted: () => server.sentinel.dropClients(),
@@ -232,7 +236,7 @@ function buildComponents(
     record: options.settingsRecord ?? new SettingsRecord(),
     users,
   });
-  const server: ServerComponents = {
+  const context: Omit<ServerComponents, 'recorder' | 'executor' | 'dispatcher'> = {
     platform,
     tls: options.tls ?? noTls,
     settings,
@@ -240,7 +244,7 @@ function buildComponents(
     cluster: options.cluster,
     table,
     watchVersions: options.watchVersions ?? null,
-    dispatcher,
+    gate,
     clients,
     remoteClients,
     admission: new Admission({ platform, tickQueue, cluster: options.cluster, live }),
@@ -301,9 +305,14 @@ function buildComponents(
     ...listening,
     onShutdown: options.onShutdown,
   };
+  const recorder = new CommandRecorder(context);
+  const executor = new CommandExecutor(context, recorder, (command, session, argv) =>
+    runOf(command)(session, argv, server),
+  );
+  const dispatcher = new Dispatcher(context, new RequestChecks(context, gate), executor);
+  const server: ServerComponents = { ...context, recorder, executor, dispatcher };
   options.cluster.pubsub.onScriptReads = (reads) => server.tracking.scriptHasRead(reads);
   settings.onChange('tracking-table-max-keys', () => server.tracking.limitChanged());
-  dispatcher.attach(server);
   clients.attach(server);
   return server;
 }

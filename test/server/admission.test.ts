@@ -97,9 +97,11 @@ describe('admission control', () => {
 
   for (const [lockKeys, urgent, ordinary] of [
     ['', 'PEXPIRE job 3000', 'INCR job'],
+    ['', 'KAHUNA.ONCE a PEXPIRE job 3000', 'KAHUNA.ONCE b INCR job'],
     ['lock:*', 'DEL lock:1', 'PEXPIRE cached 3000'],
   ]) {
     it(`starts ${urgent} at once while other requests wait`, async () => {
+      world.cluster.hasFeature = () => true;
       world.settings.set([['lock-keys', lockKeys]]);
       await flood(2 * LIMIT_MIN, 1);
       const { submitted } = world.cluster;

@@ -173,7 +173,7 @@ function persistence(context: ServerComponents): InfoFields {
   const { clock } = context.platform;
   const startedMs = clock.wallMs() - (clock.monotonicMs() - context.startedMs);
   return [
-    ['loading', context.dispatcher.isLoading ? 1 : 0],
+    ['loading', context.gate.isLoading ? 1 : 0],
     ['async_loading', 0],
     ['current_cow_peak', 0],
     ['current_cow_size', 0],

@@ -31,12 +31,12 @@ const monitor = sessionCommand({
   complexity: 'O(1)',
   flags: ['admin', 'noscript', 'loading', 'stale'],
   args: [],
-  run: (session, _argv, { dispatcher, monitors }) => {
+  run: (session, _argv, { gate, monitors }) => {
     if (session.isInExec) return fail(MONITOR_IN_EXEC);
     if (session.isMonitor) return NO_REPLY;
     session.isMonitor = true;
     monitors.add(session);
-    dispatcher.updateGate();
+    gate.update();
     return OK;
   },
 });

@@ -54,9 +54,9 @@ const databases = Array.from({ length: DATABASES }, (_, database) => database);
 
 async function countKeys(
   session: Session,
-  { cluster, dispatcher, platform }: ServerComponents,
+  { cluster, gate, platform }: ServerComponents,
 ): Promise<readonly KeyspaceCounts[]> {
-  if (dispatcher.isLoading) return [];
+  if (gate.isLoading) return [];
   const deadlineMs = platform.clock.monotonicMs() + KEYSPACE_TIMEOUT_MS;
   const partitions = partitionsFor(session);
   const counting = Promise.allSettled(

@@ -1,4 +1,4 @@
-/** KAHUNA.ONCE outside MULTI. The dispatcher has admitted the request (../once.ts); ../multi.ts runs the other form. */
+/** KAHUNA.ONCE outside MULTI. The dispatcher has admitted the request; ../multi.ts runs the other form. */
 import { mustExist } from '../../base/assert.ts';
 import { after, block, integer, many, optional, text } from '../../commands/framework/grammar.ts';
 import { commitSpec, guardSpec, outcomeSpec } from '../../commands/once/once.ts';

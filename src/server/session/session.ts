@@ -49,6 +49,8 @@ const UNKNOWN_BYTES = Number.POSITIVE_INFINITY;
 export interface SessionServer extends ServerContext {
   readonly dispatcher: {
     dispatch(session: Session, argv: readonly Buffer[]): void;
+  };
+  readonly recorder: {
     /** Counts a command that the cluster has answered. */
     record(slot: ClusterSlot, reply: Reply): number;
     recordSizes(slot: ClusterSlot, reply: Reply, encodedBytes: number): void;
@@ -359,12 +361,12 @@ export class Session extends SessionState implements ConnectionHandler, Applican
   /** Called by the cluster through the work, exactly once; never throws. */
   completed(slot: ClusterSlot, reply: Reply): void {
     try {
-      const tookMs = this.#server.dispatcher.record(slot, reply);
+      const tookMs = this.#server.recorder.record(slot, reply);
       this.#pending.remove(slot, tookMs);
       if (this.#isClosed) this.context.admission.ended(slot);
       else this.context.admission.answered(slot, tookMs);
       if (slot.isBarrier) this.unstall(STALL.barrier);
-      this.#server.dispatcher.recordSizes(slot, reply, this.settle(slot, reply));
+      this.#server.recorder.recordSizes(slot, reply, this.settle(slot, reply));
       if (slot.isBarrier) for (const reached of this.#behindBlocked.splice(0)) this.afterReplies(reached);
       if ((this.#stall & STALL.pending) !== 0 && this.#pending.isHalfAnswered(this.context.clientMemory.windowShift))
         this.unstall(STALL.pending);
