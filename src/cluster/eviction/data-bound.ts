@@ -10,11 +10,13 @@
  * say how cold each node's next victim is, and a node evicts only while no other has a colder one. Above the bound, a
  * write that adds data waits for eviction, and is refused if no node has anything to evict.
  *
+ * This file admits writes and schedules the work. evictor.ts decides when to evict, and size-reporter.ts when to report.
+ *
  * Invariants:
  * - A node accepts a write that adds data only while the total that it knows is within the bound. The true total may be
  *   greater by that write, by reports that are under way, and by partitions that have not been counted yet.
- * - The exception is a bound that was lowered, or has just come into force. Until the data fits, writes may add half of
- *   what eviction has removed, so the excess shrinks while clients go on.
+ * - The exception is a bound that was lowered, or has just come into force. Until the data fits, writes may add a part
+ *   of what eviction has removed (data-usage.ts).
  * - The bound is the greatest `max-data-size` among the connected nodes. Otherwise the first node to get a lower value
  *   would evict the whole difference from its own partitions. Until the nodes have agreed on their settings, those
  *   that are down count too, so that a rolling upgrade evicts nothing. A node without a bound reports none, so
@@ -24,7 +26,6 @@
  */
 import { Alarm } from '../../base/alarm.ts';
 import type { NodeId } from '../../base/ids.ts';
-import { isPauseDue } from '../../base/pause.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import type { CurrentSettings, Settings } from '../../config/live.ts';
 import { Suspend } from '../../partition/evaluate/evaluation-interrupts.ts';
@@ -35,30 +36,18 @@ import { fail } from '../../resp/errors.ts';
 import type { DataSizeStatus } from '../api.ts';
 import type { Messenger } from '../messenger.ts';
 import type { Topology } from '../topology.ts';
-import { type PartitionSize, RANKS, rankOf, SizeReports } from './size-reports.ts';
-import { Victims } from './victims.ts';
+import { DataUsage } from './data-usage.ts';
+import { Evictor } from './evictor.ts';
+import { PartitionSizes } from './partition-sizes.ts';
+import { REPORT_PERIOD_MS, SizeReporter } from './size-reporter.ts';
+import { SizeReports } from './size-reports.ts';
 
-/** Shares of the bound: above the first a node looks for its next victim, and above the second keys are evicted. */
-const NEAR = 0.9;
-const GOAL = 0.98;
-/** A node reports at once when its data has changed by this share of the bound, and evicts at most this much a tick. */
-const REPORTED_SHARE = 1 / 512;
-const EVICTED_SHARE = 1 / 100;
-/** While an excess is evicted, the writes of all nodes may add this share of the bytes that have gone. */
-const REFILLED_SHARE = 1 / 2;
-/** Nodes whose victims are this close in rank, about a tenth in coldness, evict at the same time. */
-const RANK_TOLERANCE = 36;
-/** The time between two reports at most, and between two attempts while writes wait, in ms. */
-const PERIOD_MS = 250;
+/** The time between two attempts to evict while writes wait, in ms. */
 const RETRY_MS = 10;
-/** If the data stays above the bound and does not shrink for this long, a node no longer waits for others; in ms. */
-const PATIENCE_MS = 300;
 /** Writes wait at most this long for the count of a partition whose size is unknown, in ms. */
 const COUNT_WAIT_MS = 1_000;
 /** After a flush, the other partitions need a moment to apply and report it. Writes are not refused meanwhile; in ms. */
 const FLUSH_WAIT_MS = 500;
-/** A greater `maxmemory-samples` only costs time. */
-const SAMPLES_MAX = 64;
 const SETTING_NAMES = [
   'max-data-size',
   'maxmemory-policy',
@@ -88,46 +77,38 @@ export interface DataBoundHost {
 }
 
 export class DataBound implements NodeDataLimit {
-  limitBytes = 0;
   hasLockKeys = false;
   readonly #host: DataBoundHost;
   readonly #leaders = new Set<Eviction>();
   readonly #reports: SizeReports;
   readonly #alarm: Alarm;
-  /** Null under `noeviction`. */
-  #victims: Victims | null = null;
-  #totalBytes = 0;
+  readonly #usage: DataUsage;
+  readonly #sizes: PartitionSizes;
+  readonly #evictor: Evictor;
+  readonly #reporter: SizeReporter;
   /** Writes that add data pass while the total does not exceed this. It is negative while they wait for a count. */
   #passBytes = Number.POSITIVE_INFINITY;
   /** A total above this needs attention at the end of the tick. */
   #wakeBytes = Number.POSITIVE_INFINITY;
-  /** The bytes that writes may still add above a lowered bound; null once the data has been within the bound. */
-  #creditBytes: number | null = null;
-  #unreportedBytes = 0;
-  #rank: number = RANKS.unknown;
-  #reported = { limitBytes: 0, rank: 0, atMs: 0 };
   #isScheduled = false;
   #isClosed = false;
   /** Times are monotonic ms. */
   #countWaitEndMs = 0;
   #flushWaitEndMs = 0;
-  /** Set while the total is above the bound: its lowest value so far, and when it fell to that. */
-  #excess: { bytes: number; sinceMs: number } | null = null;
-  #isImpatient = false;
   #waiting: { readonly ended: Promise<void>; readonly end: () => void; readonly sinceMs: number } | null = null;
 
   constructor(host: DataBoundHost) {
     this.#host = host;
     this.#reports = new SizeReports(host.messenger, () => this.wake());
+    this.#usage = new DataUsage(() => host.messenger.connected.length + 1);
+    this.#sizes = new PartitionSizes(host.topology, this.#leaders, this.#reports);
+    this.#evictor = new Evictor(host.platform.clock, this.#leaders, this.#usage, this.#reports);
+    this.#reporter = new SizeReporter(this.#usage, this.#sizes, this.#reports);
     this.#alarm = new Alarm(host.platform, { gapMs: 0, ring: () => this.#run() });
     const configure = (): void => {
       const { values } = host.settings;
-      const policy = policyOf(values['maxmemory-policy'], values);
       this.hasLockKeys = values['lock-keys'] !== '';
-      // A sample is not kept for later evictions, as Redis's pool is, so it is twice as large.
-      const ratio = 2 * Math.min(SAMPLES_MAX, values['maxmemory-samples']);
-      this.#victims = policy === null ? null : new Victims(host.platform.clock, this.#leaders, policy, ratio);
-      this.#rank = policy === null ? RANKS.none : RANKS.unknown;
+      this.#evictor.setPolicy(policyOf(values['maxmemory-policy'], values), values['maxmemory-samples']);
       // The next write must already see a new bound.
       if (this.#leaders.size > 0) this.#measure();
       this.wake();
@@ -141,16 +122,7 @@ export class DataBound implements NodeDataLimit {
     const { limitBytes } = this;
     if (limitBytes === 0)
       return { state: settings.values['max-data-size'] === 0 ? 'off' : 'upgrading', bytes: 0, limitBytes };
-    return { state: this.#isCounted() ? 'ok' : 'counting', bytes: this.#sum(), limitBytes };
-  }
-
-  /** True if the size of every partition is known. */
-  #isCounted(): boolean {
-    const led = new Map([...this.#leaders].map(({ group, size }) => [group, size?.isCounted === true]));
-    return this.#host.topology.partitions.every(
-      ({ id, firstSlot, lastSlot }) =>
-        led.get(id) ?? this.#reports.bytesOf(id, { first: firstSlot, last: lastSlot }) !== null,
-    );
+    return { state: this.#sizes.areAllKnown() ? 'ok' : 'counting', bytes: this.#sizes.sum(), limitBytes };
   }
 
   close(): void {
@@ -161,6 +133,10 @@ export class DataBound implements NodeDataLimit {
   // -------------------------------------------------------------------------------------------------------------
   // The leaders' side
 
+  get limitBytes(): number {
+    return this.#usage.limitBytes;
+  }
+
   join(leader: Eviction): void {
     this.#leaders.add(leader);
     this.#countWaitEndMs = this.#now() + COUNT_WAIT_MS;
@@ -169,50 +145,38 @@ export class DataBound implements NodeDataLimit {
   }
 
   leave(leader: Eviction): void {
-    if (this.limitBytes !== 0) this.#reports.note(this.#host.node, this.#sizeOf(leader));
+    if (this.limitBytes !== 0) this.#reports.note(this.#host.node, this.#sizes.sizeOf(leader));
     this.#leaders.delete(leader);
     this.wake();
   }
 
   changed(bytes: number): void {
-    this.#totalBytes += bytes;
-    this.#unreportedBytes += bytes;
-    if (this.#creditBytes !== null) this.#account(bytes);
+    this.#usage.add(bytes);
+    this.#reporter.changed(bytes);
     if (this.#isScheduled) return;
-    const isLarge = Math.abs(this.#unreportedBytes) > this.limitBytes * REPORTED_SHARE;
-    if (isLarge || this.#totalBytes + Math.max(0, -bytes) > this.#wakeBytes) this.wake();
+    if (this.#reporter.hasLargeChange || this.#usage.totalBytes + Math.max(0, -bytes) > this.#wakeBytes) this.wake();
   }
 
   flushed(): void {
-    this.#totalBytes = this.#sum();
+    this.#usage.totalBytes = this.#sizes.sum();
     this.#flushWaitEndMs = this.#now() + FLUSH_WAIT_MS;
-    this.#reported.atMs = Number.NEGATIVE_INFINITY;
+    this.#reporter.makeDue();
     this.wake();
   }
 
   get isFull(): boolean {
-    return this.#totalBytes > this.#passBytes && ((this.#creditBytes ?? 0) <= 0 || this.#hasNothingToEvict());
+    return this.#usage.totalBytes > this.#passBytes && (!this.#usage.hasCredit || this.#evictor.isExhausted);
   }
 
   get isHalfFull(): boolean {
-    return this.limitBytes !== 0 && 2 * this.#totalBytes > this.limitBytes;
-  }
-
-  #hasNothingToEvict(): boolean {
-    return this.#rank === RANKS.none && this.#reports.rankAt(this.#now()) === RANKS.none;
+    return this.limitBytes !== 0 && 2 * this.#usage.totalBytes > this.limitBytes;
   }
 
   mustHaveRoom(): void {
     if (!this.isFull) return;
-    if (this.#isHopeless()) fail(this.#victims === null || this.hasLockKeys ? DATA_FULL : DATA_FULL_OF_LOCKS);
+    if (this.#isHopeless()) fail(!this.#evictor.hasPolicy || this.hasLockKeys ? DATA_FULL : DATA_FULL_OF_LOCKS);
     this.wake();
     throw new Suspend({ kind: 'read', read: () => this.#nextChance() });
-  }
-
-  /** Writes use the credit up, and a decline of the total adds to it. It is capped, in case eviction comes to a halt. */
-  #account(bytes: number): void {
-    const share = bytes > 0 ? 1 : REFILLED_SHARE / (this.#host.messenger.connected.length + 1);
-    this.#creditBytes = Math.min((this.#creditBytes ?? 0) - bytes * share, this.limitBytes * EVICTED_SHARE);
   }
 
   /**
@@ -228,11 +192,11 @@ export class DataBound implements NodeDataLimit {
   /** True if waiting would not bring the total below the bound. */
   #isHopeless(): boolean {
     const nowMs = this.#now();
-    if (this.#totalBytes <= this.limitBytes || nowMs < this.#flushWaitEndMs) return false;
+    if (this.#usage.totalBytes <= this.limitBytes || nowMs < this.#flushWaitEndMs) return false;
     if (!this.#areSettingsFinal()) return false;
-    if (this.#victims === null) return true;
+    if (!this.#evictor.hasPolicy) return true;
     // The writes of this tick may have added keys that can be evicted.
-    return this.#unreportedBytes <= 0 && this.#hasNothingToEvict();
+    return !this.#reporter.hasUnreportedGrowth && this.#evictor.isExhausted;
   }
 
   #nextChance(): Promise<void> {
@@ -247,7 +211,7 @@ export class DataBound implements NodeDataLimit {
   }
 
   wake(): void {
-    const isOff = this.#reported.limitBytes === 0 && this.#host.settings.values['max-data-size'] === 0;
+    const isOff = !this.#reporter.hasReportedBound && this.#host.settings.values['max-data-size'] === 0;
     if (this.#isScheduled || (isOff && this.#waiting === null)) return;
     this.#isScheduled = true;
     this.#host.platform.timers.endOfTick(() => {
@@ -265,30 +229,29 @@ export class DataBound implements NodeDataLimit {
     let isSettled = true;
     for (const leader of this.#leaders) isSettled = leader.setAccounting(this.limitBytes !== 0) && isSettled;
     this.#measure();
-    const hasMore = this.#evict();
-    this.#report();
+    const hasMore = this.#evictor.run(() => this.#areSettingsFinal());
     const nowMs = this.#now();
+    const ownLimitBytes = this.#host.settings.values['max-data-size'];
+    this.#reporter.sendIfDue(ownLimitBytes, this.#evictor.rank, nowMs);
     const waiting = this.#waiting;
     // A request notices that its deadline has passed only when it is evaluated again.
-    if (waiting !== null && (!this.isFull || this.#isHopeless() || nowMs >= waiting.sinceMs + PERIOD_MS)) {
+    if (waiting !== null && (!this.isFull || this.#isHopeless() || nowMs >= waiting.sinceMs + REPORT_PERIOD_MS)) {
       this.#waiting = null;
       waiting.end();
     }
     if (hasMore) this.wake();
     else if (this.#waiting !== null) this.#alarm.at(nowMs + RETRY_MS);
-    else if (!isSettled || this.#host.settings.values['max-data-size'] !== 0) this.#alarm.at(nowMs + PERIOD_MS);
+    else if (!isSettled || ownLimitBytes !== 0) this.#alarm.at(nowMs + REPORT_PERIOD_MS);
   }
 
-  /** Takes up the settings, the reports and the progress of the counts. */
+  /** Updates the bound and the total from the settings, the reports and the progress of the counts. */
   #measure(): void {
     const wanted = this.#host.settings.values['max-data-size'];
     const ofOthers = this.#reports.limitBytesOf(this.#host.sharedSettings.areAgreed ? 'connected' : 'all');
     const limitBytes = wanted === 0 || !this.#host.isAllowed() ? 0 : Math.max(wanted, ofOthers);
     if (limitBytes === 0) {
       if (this.limitBytes !== 0) this.#reports.forgetSizes();
-      this.limitBytes = 0;
-      this.#totalBytes = 0;
-      this.#creditBytes = null;
+      this.#usage.removeBound();
       // The first locks of a new cluster must be marked too.
       const isAboutToBegin = wanted !== 0 && this.#now() < this.#countWaitEndMs && this.#host.isVersionRising();
       this.#passBytes = isAboutToBegin ? -1 : Number.POSITIVE_INFINITY;
@@ -296,96 +259,9 @@ export class DataBound implements NodeDataLimit {
       return;
     }
     if (this.limitBytes === 0) this.#countWaitEndMs = this.#now() + COUNT_WAIT_MS;
-    if (this.limitBytes === 0 || limitBytes < this.limitBytes) this.#creditBytes ??= 0;
-    this.limitBytes = limitBytes;
-    const bytes = this.#sum();
-    // The other nodes may be the ones that evict.
-    if (this.#creditBytes !== null && bytes < this.#totalBytes) this.#account(bytes - this.#totalBytes);
-    if (this.#creditBytes !== null && bytes <= limitBytes && this.#isCounted()) this.#creditBytes = null;
-    this.#totalBytes = bytes;
-    this.#passBytes = this.#now() < this.#countWaitEndMs && this.#lacksCount() ? -1 : limitBytes;
-    this.#wakeBytes = limitBytes * GOAL;
-  }
-
-  #lacksCount(): boolean {
-    for (const { group, slots, size } of this.#leaders)
-      if (size?.isCounted !== true && this.#reports.bytesOf(group, slots) === null) return true;
-    return false;
-  }
-
-  #sizeOf({ group, term, slots, size }: Eviction): PartitionSize {
-    const earlierBytes = this.#reports.bytesOf(group, slots) ?? 0;
-    return { group, term, first: slots.first, last: slots.last, bytes: size?.bytes(earlierBytes) ?? earlierBytes };
-  }
-
-  /** Follows the member list, so that no key counts twice during a split or a merge. */
-  #sum(): number {
-    const led = new Map([...this.#leaders].map((leader) => [leader.group, leader]));
-    let bytes = 0;
-    for (const { id, firstSlot: first, lastSlot: last } of this.#host.topology.partitions) {
-      const leader = led.get(id);
-      const isHere = leader?.slots.first === first && leader.slots.last === last;
-      bytes += isHere ? this.#sizeOf(leader).bytes : (this.#reports.bytesOf(id, { first, last }) ?? 0);
-    }
-    return bytes;
-  }
-
-  /** Evicts keys, and updates the rank of this node. Returns true if it must go on in the next tick. */
-  #evict(): boolean {
-    const victims = this.#victims;
-    const { limitBytes } = this;
-    const nowMs = this.#now();
-    const goalBytes = limitBytes * GOAL;
-    this.#watchExcess(nowMs);
-    if (victims === null || limitBytes === 0 || this.#totalBytes <= limitBytes * NEAR || !this.#areSettingsFinal()) {
-      this.#rank = victims === null ? RANKS.none : RANKS.unknown;
-      return false;
-    }
-    const rankMin = this.#isImpatient ? 0 : this.#reports.rankAt(nowMs) - RANK_TOLERANCE;
-    const endBytes = this.#totalBytes - limitBytes * EVICTED_SHARE;
-    victims.refresh(nowMs, this.#totalBytes > goalBytes);
-    for (;;) {
-      const victim = victims.peek();
-      if (victim === 'soon') {
-        if (this.#rank === RANKS.none) this.#rank = RANKS.unknown;
-        return false;
-      }
-      this.#rank =
-        typeof victim === 'object' ? rankOf(victim.coldness) : victim === 'none' ? RANKS.none : RANKS.perhaps;
-      if (victim === 'none' || victim === 'perhaps') return false;
-      if (victim !== 'sweeping' && (this.#totalBytes <= goalBytes || this.#rank < rankMin)) return false;
-      // The other nodes may be evicting too, so their reports are read before much is done.
-      if (this.#totalBytes < endBytes || isPauseDue(this.#host.platform.clock, nowMs)) return true;
-      if (victim !== 'sweeping') victims.evict(victim);
-    }
-  }
-
-  /** The node with the coldest keys may be unable to evict them, or may see a lower total. */
-  #watchExcess(nowMs: number): void {
-    const bytes = this.#totalBytes;
-    if (bytes <= this.limitBytes * GOAL) this.#isImpatient = false;
-    if (bytes <= this.limitBytes || this.limitBytes === 0) this.#excess = null;
-    else if (this.#excess === null || bytes < this.#excess.bytes) this.#excess = { bytes, sinceMs: nowMs };
-    else if (nowMs >= this.#excess.sinceMs + PATIENCE_MS) this.#isImpatient = true;
-  }
-
-  #report(): void {
-    const limitBytes = this.limitBytes === 0 ? 0 : this.#host.settings.values['max-data-size'];
-    const rank = this.#rank;
-    const last = this.#reported;
-    if (limitBytes === 0 && last.limitBytes === 0) return;
-    const nowMs = this.#now();
-    const changedBytes = Math.abs(this.#unreportedBytes);
-    const isAtBound = this.#totalBytes + changedBytes > this.limitBytes;
-    const hasSameRank =
-      rank === last.rank ||
-      (Math.min(rank, last.rank) > RANKS.perhaps && Math.abs(rank - last.rank) < RANK_TOLERANCE / 2);
-    const hasSameSize = changedBytes <= (isAtBound ? 0 : this.limitBytes * REPORTED_SHARE);
-    if (hasSameRank && hasSameSize && limitBytes === last.limitBytes && nowMs < last.atMs + PERIOD_MS / 2) return;
-    const partitions = limitBytes === 0 ? [] : [...this.#leaders].map((leader) => this.#sizeOf(leader));
-    this.#reports.send({ limitBytes, rank, partitions });
-    this.#reported = { limitBytes, rank, atMs: nowMs };
-    this.#unreportedBytes = 0;
+    this.#usage.update(limitBytes, this.#sizes);
+    this.#passBytes = this.#now() < this.#countWaitEndMs && this.#sizes.lacksCount() ? -1 : limitBytes;
+    this.#wakeBytes = this.#usage.goalBytes;
   }
 
   #now(): number {

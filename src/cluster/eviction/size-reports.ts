@@ -30,6 +30,8 @@ export const RANKS = {
   unknown: 0xffff,
 } as const;
 
+/** Nodes whose victims are this close in rank, about a tenth in coldness, evict at the same time. */
+export const RANK_TOLERANCE = 36;
 /** The rank of a node is ignored if it has not repeated it for this long, in ms. */
 const RANK_AGE_MS = 1_500;
 
