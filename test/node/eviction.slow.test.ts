@@ -239,9 +239,10 @@ describe('max-data-size', () => {
     ]);
     assert.deepEqual(replies, new Array(550).fill(OK));
     assert.ok(scene.nodes.get('n1').cluster.dataSize.bytes <= BOUND + 1_100);
+    // Either partition may get all the room, so each gets more writes than fit.
     const lasting = await pipeline(
       scene,
-      names('SET lasting', 60).map((set) => `${set} ${VALUE}`),
+      names('SET lasting', 120).map((set) => `${set} ${VALUE}`),
     );
     assert.equal(lasting.at(-1), DATA_FULL_OF_LOCKS.text);
     assert.equal(await countOf(scene, names('k', 500)), 0);

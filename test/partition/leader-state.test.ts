@@ -5,11 +5,12 @@
 import { strict as assert } from 'node:assert';
 import { slotOfKey } from '../../src/base/slots.ts';
 import { ReplicaDamaged } from '../../src/partition/damage.ts';
+import { Suspend } from '../../src/partition/evaluate/evaluation-interrupts.ts';
 import type { Job } from '../../src/partition/evaluate/job.ts';
 import { CHANGES_BYTES_MAX, ENTRY_BYTES_MAX, BATCH_BYTES_MAX, WRITE_SLICE_MS } from '../../src/partition/limits.ts';
 import type { ScannedRecord } from '../../src/partition/records/scanned-record.ts';
 import { encodeRecordKey } from '../../src/storage/data/keys.ts';
-import { TestLeader } from './leader.ts';
+import { specOf, TestLeader } from './leader.ts';
 
 const HOLD = ['KAHUNA.LOCK', 'ACQUIRE', 'r', 'holder', 'PX', '60000'];
 const wait = (owner: string, ms = 50_000, ttl = 60_000): string[] => [
@@ -235,6 +236,20 @@ describe('leader state', () => {
     leader.submit('behind', ['GET', 'k'], { sessionOrder: 7 });
     await leader.settle();
     assert.deepEqual(leader.answers, ['get: -TRYAGAIN its keys could not be loaded in time', 'behind: $-1']);
+  });
+
+  it('refuses a write that waits for eviction at its deadline, and names the reason', async () => {
+    const leader = await TestLeader.create();
+    const argv = ['SET', 'k', 'v'];
+    const run = (): never => {
+      throw new Suspend({ kind: 'eviction' });
+    };
+    const { deadlineMs } = leader.submitSpec('set', { ...specOf(argv), run }, argv);
+    await leader.settle();
+    assert.deepEqual(leader.answers, []);
+    leader.pass(deadlineMs - leader.nowMs + 100);
+    assert.match(leader.answers.join(), /^set: -TRYAGAIN .*max-data-size$/);
+    assert.equal(leader.leaderState.waitTable.hasEvictionWaits, false);
   });
 
   it('runs nothing for a client that went while its key was loaded', async () => {

@@ -83,7 +83,7 @@ describe('the table of waits', () => {
   });
 
   it('does not queue a job twice', () => {
-    for (const wait of ['defer', 'putBehind', 'pause', 'suspend'] as const) {
+    for (const wait of ['defer', 'putBehind', 'pause', 'suspend', 'awaitEviction'] as const) {
       const job = world.running();
       table[wait](job);
       assert.throws(() => table[wait](job), AssertionFailure, wait);
@@ -92,6 +92,16 @@ describe('the table of waits', () => {
     const [job] = world.session(0);
     table.resume(job);
     assert.throws(() => table.resume(job), AssertionFailure);
+  });
+
+  it('resumes after eviction, once and in order, only the jobs that still wait for it', () => {
+    const jobs = [world.running(), world.running(), world.running()] as const;
+    for (const job of jobs) table.awaitEviction(job);
+    table.suspend(world.running());
+    table.cancel(jobs[1]);
+    assert.deepEqual([table.hasEvictionWaits, world.readyAt(99)], [true, []]);
+    table.endEvictionWaits();
+    assert.deepEqual([table.hasEvictionWaits, world.readyAt(99)], [false, [1, 3]]);
   });
 
   it('does not complete a job twice', () => {

@@ -28,6 +28,7 @@ import { Alarm } from '../../base/alarm.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import type { CurrentSettings, Settings } from '../../config/live.ts';
+import type { EvictionWaits } from '../../partition/evaluate/data-size.ts';
 import { Suspend } from '../../partition/evaluate/evaluation-interrupts.ts';
 import type { Eviction, NodeDataLimit } from '../../partition/leader/eviction.ts';
 import { policyOf } from '../../partition/leader/eviction-policies.ts';
@@ -80,6 +81,8 @@ export class DataBound implements NodeDataLimit {
   hasLockKeys = false;
   readonly #host: DataBoundHost;
   readonly #leaders = new Set<Eviction>();
+  /** The leaders at which writes wait, first come, first served. */
+  readonly #waiting = new Set<EvictionWaits>();
   readonly #reports: SizeReports;
   readonly #alarm: Alarm;
   readonly #usage: DataUsage;
@@ -95,7 +98,6 @@ export class DataBound implements NodeDataLimit {
   /** Times are monotonic ms. */
   #countWaitEndMs = 0;
   #flushWaitEndMs = 0;
-  #waiting: { readonly ended: Promise<void>; readonly end: () => void; readonly sinceMs: number } | null = null;
 
   constructor(host: DataBoundHost) {
     this.#host = host;
@@ -176,7 +178,11 @@ export class DataBound implements NodeDataLimit {
     if (!this.isFull) return;
     if (this.#isHopeless()) fail(!this.#evictor.hasPolicy || this.hasLockKeys ? DATA_FULL : DATA_FULL_OF_LOCKS);
     this.wake();
-    throw new Suspend({ kind: 'read', read: () => this.#nextChance() });
+    throw new Suspend({ kind: 'eviction' });
+  }
+
+  addWaiting(waits: EvictionWaits): void {
+    this.#waiting.add(waits);
   }
 
   /**
@@ -199,20 +205,9 @@ export class DataBound implements NodeDataLimit {
     return !this.#reporter.hasUnreportedGrowth && this.#evictor.isExhausted;
   }
 
-  #nextChance(): Promise<void> {
-    if (this.#waiting === null) {
-      let end = (): void => undefined;
-      const ended = new Promise<void>((resolve) => {
-        end = resolve;
-      });
-      this.#waiting = { ended, end, sinceMs: this.#now() };
-    }
-    return this.#waiting.ended;
-  }
-
   wake(): void {
     const isOff = !this.#reporter.hasReportedBound && this.#host.settings.values['max-data-size'] === 0;
-    if (this.#isScheduled || (isOff && this.#waiting === null)) return;
+    if (this.#isScheduled || (isOff && this.#waiting.size === 0)) return;
     this.#isScheduled = true;
     this.#host.platform.timers.endOfTick(() => {
       this.#isScheduled = false;
@@ -233,14 +228,12 @@ export class DataBound implements NodeDataLimit {
     const nowMs = this.#now();
     const ownLimitBytes = this.#host.settings.values['max-data-size'];
     this.#reporter.sendIfDue(ownLimitBytes, this.#evictor.rank, nowMs);
-    const waiting = this.#waiting;
-    // A request notices that its deadline has passed only when it is evaluated again.
-    if (waiting !== null && (!this.isFull || this.#isHopeless() || nowMs >= waiting.sinceMs + REPORT_PERIOD_MS)) {
-      this.#waiting = null;
-      waiting.end();
+    for (const waits of this.#waiting) {
+      if (!this.isFull || this.#isHopeless()) waits.endEvictionWaits();
+      if (!waits.hasEvictionWaits) this.#waiting.delete(waits);
     }
     if (hasMore) this.wake();
-    else if (this.#waiting !== null) this.#alarm.at(nowMs + RETRY_MS);
+    else if (this.#waiting.size > 0) this.#alarm.at(nowMs + RETRY_MS);
     else if (!isSettled || ownLimitBytes !== 0) this.#alarm.at(nowMs + REPORT_PERIOD_MS);
   }
 

@@ -11,6 +11,12 @@ import { storedSize } from '../../values/stored-size.ts';
 import { DATABASE_COUNT, NAMESPACE_COUNT, type Namespace, ONCE_NAMESPACE } from '../../values/value.ts';
 import type { ResidentKey } from './cache/resident-key.ts';
 
+/** The writes that wait for eviction at one leader (leader/wait-table.ts). */
+export interface EvictionWaits {
+  readonly hasEvictionWaits: boolean;
+  endEvictionWaits(): void;
+}
+
 /** The node's view of `max-data-size` (cluster/eviction/data-bound.ts). */
 export interface DataLimit extends DataLimitView {
   /** 0 = there is no bound. */
@@ -23,6 +29,8 @@ export interface DataLimit extends DataLimitView {
   changed(bytes: number): void;
   /** A database was flushed, or that was undone. */
   flushed(): void;
+  /** The node ends these waits when there is room, or when it knows that eviction cannot make any. */
+  addWaiting(waits: EvictionWaits): void;
 }
 
 interface DatabaseSize {

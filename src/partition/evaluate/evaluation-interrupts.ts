@@ -40,10 +40,15 @@ export type DataNeed =
   | { readonly kind: 'pages'; readonly name: KeyName; readonly bytes: ByteRange }
   /** Elements of a large collection; all of them if `wanted` is null. */
   | { readonly kind: 'elements'; readonly name: KeyName; readonly wanted: WantedElements | null }
-  /** Anything else. `read` keeps its result for the next evaluation of the job. */
+  /** Any other data. `read` keeps its result for the next evaluation of the job. */
   | { readonly kind: 'read'; readonly read: (job: Job) => Promise<void> };
 
-export type Need = ChangeNeed | ReleaseNeed | DataNeed;
+/** A write that adds data needs eviction to bring the data below `max-data-size`. */
+interface EvictionNeed {
+  readonly kind: 'eviction';
+}
+
+export type Need = ChangeNeed | ReleaseNeed | DataNeed | EvictionNeed;
 
 /** The evaluation is undone, and starts again when its need is met, also within EXEC and scripts. */
 export class Suspend extends NotResident {

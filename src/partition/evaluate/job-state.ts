@@ -15,7 +15,7 @@ export type JobState =
   | 'paused'
   /** It waits for a key to change, or for a transaction to release one. */
   | 'blocked'
-  /** It waits for work that is done on its behalf, such as a disk read. */
+  /** It waits for work that is done on its behalf, such as a disk read or eviction. */
   | 'suspended'
   /** Its wait is over, and it is evaluated again before all deferred ones. */
   | 'ready'

@@ -52,7 +52,7 @@ export class Renewals implements WaitObserver {
     const { leases } = this.#view;
     // It has seen the lock, and now waits for the lease to end.
     if (need.kind === 'change') leases.end(job);
-    else if (need.kind === 'read') leases.narrow(job, () => lockedKeys(job));
+    else if (need.kind === 'read' || need.kind === 'eviction') leases.narrow(job, () => lockedKeys(job));
     else if (need.name.namespace !== ALL_PARTICIPANTS.namespace)
       leases.narrow(job, () => [need.name.key, ...lockedKeys(job)]);
   }

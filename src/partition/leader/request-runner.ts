@@ -305,7 +305,10 @@ export class RequestRunner {
       job.remembered = evaluator.view.remembered;
       waits.awaitChange(job, need);
     } else if (need.kind === 'release') waits.awaitRelease(job, need);
-    else diskReads.load(job, need);
+    else if (need.kind === 'eviction') {
+      waitTable.awaitEviction(job);
+      this.#host.dataLimit?.addWaiting(waitTable);
+    } else diskReads.load(job, need);
     this.#parts.renewals.awaits(job, need);
     if (job.isCancelled) waitTable.cancel(job);
   }

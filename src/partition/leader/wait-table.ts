@@ -20,6 +20,7 @@ import { StoppedPipelines } from './stopped-pipelines.ts';
 
 export const TOO_MANY_WAITING = 'too many requests are waiting';
 const TIMED_OUT = 'the request timed out in the queue';
+const NO_ROOM = 'the request timed out while it waited for room below max-data-size';
 
 /** Holds something for jobs, such as pinned keys or positions in queues. */
 export interface JobHolder {
@@ -67,6 +68,8 @@ export class WaitTable {
   readonly #timeouts = new Deadlines<Wait>();
   /** The waits that have a `lateReply`. Each ends within the timeout of a command. */
   readonly #limited = new Set<Wait>();
+  /** The suspended jobs that wait for eviction, in the order in which they began to. */
+  readonly #evictionWaits = new Set<Job>();
   #behindCount = 0;
   #lastNumber = 0;
 
@@ -82,6 +85,10 @@ export class WaitTable {
   /** Number of requests that wait behind others of their session. */
   get behindCount(): number {
     return this.#behindCount;
+  }
+
+  get hasEvictionWaits(): boolean {
+    return this.#evictionWaits.size !== 0;
   }
 
   /** In order of arrival. Jobs may leave during the iteration. */
@@ -136,6 +143,12 @@ export class WaitTable {
     this.#refuseIfLate(job, lateReply);
   }
 
+  /** The job is suspended until `endEvictionWaits`, and is refused if its deadline passes first. */
+  awaitEviction(job: Job): void {
+    this.suspend(job, job.refusal(NO_ROOM));
+    this.#evictionWaits.add(job);
+  }
+
   /** False once the job's client is gone, its deadline has passed, or leadership has ended. */
   isSuspended(job: Job): boolean {
     return job.state === 'suspended' && this.#waits.has(job);
@@ -176,6 +189,12 @@ export class WaitTable {
     this.#parts.scheduler.addReady(job);
   }
 
+  /** Eviction has made room, or cannot make any. The next evaluation of each job finds out which. */
+  endEvictionWaits(): void {
+    for (const job of this.#evictionWaits) this.resume(job);
+    this.#evictionWaits.clear();
+  }
+
   /** Answers a request that has changed nothing. */
   answer(job: Job, reply: Reply): void {
     this.remove(job);
@@ -212,6 +231,7 @@ export class WaitTable {
     this.#parts.observer?.left(job);
     this.#timeouts.delete(wait);
     this.#limited.delete(wait);
+    this.#evictionWaits.delete(job);
     if (job.state === 'behind') this.#behindCount--;
     for (const holder of wait.holders) holder.finish(job);
     const { earlier, later } = wait;
@@ -231,6 +251,7 @@ export class WaitTable {
     this.#waits.clear();
     this.#timeouts.clear();
     this.#limited.clear();
+    this.#evictionWaits.clear();
     this.#lastOfSession.clear();
     this.#behindCount = 0;
     return jobs;
