@@ -21,7 +21,7 @@ import {
 import type { Claim } from './grants.ts';
 
 export const EPHEMERAL = optional(token('EPHEMERAL'));
-/** Of an owner that shares the record with others. */
+/** The longest owner name of a shared lock or a semaphore, whose record holds many owners. */
 const OWNER_BYTES_MAX = 256;
 const BAD_LIMIT = badLimit(PERMITS_MAX);
 /** The name, the subcommand, a resource, the owner, PX and its value. */
@@ -54,7 +54,8 @@ export function readOwner(args: Args): string {
 }
 
 /**
- * For a command of `count` words, after which only EPHEMERAL may follow. A misspelt option must not let a MULTI pass.
+ * The parts of a spec for a command of `count` words, after which only EPHEMERAL may follow. Any other word is refused
+ * when the command is queued, so that a misspelt option aborts the whole MULTI.
  */
 export function mayEndInEphemeral(
   count: number,
@@ -86,7 +87,7 @@ export function hasWord(argv: readonly Buffer[], index: number, word: string): b
   return argument !== undefined && isToken(argument, word);
 }
 
-/** True if the word is among the options of a claim, which follow PX. Its resources and its owner may be any word. */
+/** True if the word is among the options after PX. Earlier words are names, which may look like an option. */
 export function hasOption(argv: readonly Buffer[], word: string): boolean {
   for (let i = argv.length - 1; i >= CLAIM_WORDS_MIN && !hasWord(argv, i, 'PX'); i--) {
     if (hasWord(argv, i, word)) return true;

@@ -1,8 +1,8 @@
 /**
  * BREAK: an administrator takes a lock or permits away from their holders.
  *
- * A fence accepts the highest token even without a grant. So BREAK uses up one token, unless a holder that stays has
- * the highest.
+ * KAHUNA.FENCE accepts the highest token even after its grant has ended. To fence the holder that it removes, BREAK
+ * therefore advances the token by one, unless the highest token belongs to a holder that remains.
  */
 import { fail } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
@@ -25,7 +25,7 @@ export function defineBreak(family: Family, summary: string): DataCommand {
     ...headingOf({ ...family, since: '0.4.0' }, 'BREAK', summary),
     complexity: BY_HOLDERS,
     ...NEVER_LONG,
-    // The audit log does not see the calls of scripts.
+    // Scripts may not call it, because their calls would be missing from the audit log.
     flags: ['write', 'admin', 'noscript'],
     args: [key('resource'), optional(after('OWNER', text('owner'))), EPHEMERAL],
     ...mayHaveOption({ word: 'OWNER', at: 3, count: 5 }, 3, { featureOf: () => 'libraryLocks' }),

@@ -38,7 +38,7 @@ function tokenOfOwner(view: View, name: KeyRef, owner: string): number | null {
   const lock = findLock(view, name.key);
   const own = liveGrants(view, name.key, lock).of(owner);
   if (own !== undefined) return own.token;
-  // A key that is no lock was granted nothing, so the token is that of an earlier owner.
+  // If the key does not count as a lock, its owner got no token, and the token in the record is an earlier owner's.
   if (lock === undefined || lock.isTokenSkipped || findLockKey(view, name) === undefined) return null;
   return isInKey(view, name, owner) ? lock.highestToken : null;
 }
@@ -48,16 +48,18 @@ function isOwner(view: View, name: KeyRef, owner: string): boolean {
   const own = liveGrants(view, name.key, lock).of(owner);
   if (own !== undefined) return !own.isOutdated;
   if (lock?.isTokenSkipped === true) return false;
-  // Unless a key has got the last token, an ordinary key of that name is data, and may mention a former holder.
+  // An application may keep data under the name of a KAHUNA.LOCK, and that data may name a former holder. So the key
+  // proves ownership only if it counts as a lock, or if the last token was issued for a key.
   const isData = lock?.keyClient === '' && findLockKey(view, name) === undefined;
   return !isData && isInKey(view, name, owner);
 }
 
 function fenceByToken(view: View, resource: string, token: number | bigint): Reply {
   const lock = findLock(view, resource);
-  // A new grant removes the lapsed ones at the latest. So no grant in the record has a successor, whatever the time is.
+  // Each acquisition removes the lapsed grants from the record. So if a grant is still there, nobody has taken over
+  // from it, and its token is valid even after its lease has ended.
   if (lock?.grants.some((held) => held.token === token && !held.isOutdated) === true) return OK;
-  // The record of a free ephemeral lock is gone, and with it the knowledge of later tokens.
+  // A free ephemeral lock has no record, so it is unknown whether a later token was issued.
   if (view.ephemeral !== undefined) return view.abort(NOT_HOLDER);
   const highest = lock?.highestToken ?? 0;
   return token === highest && lock?.isTokenSkipped !== true ? OK : view.abort(token < highest ? FENCED : UNKNOWN_TOKEN);

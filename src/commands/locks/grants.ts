@@ -83,18 +83,19 @@ export function obstacle(
   const grants = liveGrants(view, resource, lock);
   const own = grants.of(owner)?.terms;
   if (own !== undefined) {
-    // An upgrade would wait behind requests that wait for the owner's present grant.
+    // A holder cannot change its terms, as from shared to exclusive. It would queue behind requests that wait for its
+    // present grant, which is a deadlock.
     const isSame = own.mode === terms.mode && own.permits === terms.permits && own.limit === terms.limit;
     return isSame ? null : fail(OTHER_TERMS);
   }
   const atMs = fitsAtMs(grants, terms);
-  // A lease may be overdue, and still run.
+  // The lock's clock may be stopped for a waiting renewal, so the time that is left is added to the present time.
   if (atMs !== 0) return view.nowMs + Math.max(1, atMs - view.nowOf(LOCK_NAMESPACE, resource));
   if (view.hasEarlierWaiter(resource, lock, owner)) return Number.POSITIVE_INFINITY;
   return grants.length < HOLDERS_MAX ? null : fail(tooManyHolders(HOLDERS_MAX));
 }
 
-/** Returns only if the request may not wait, or not any longer. */
+/** Blocks the request by throwing. It returns only if the request may not wait, or if its time is up. */
 export function maybeWait(view: View, key: string, { owner, terms, waitMs }: Claim, fitsMs: number): void {
   if (!view.mayWait || view.nowMs >= view.firstRunMs + waitMs) return;
   const awaited = { namespace: LOCK_NAMESPACE, key, condition: { ...hasRoomFor(terms, owner), owner } };
@@ -124,7 +125,7 @@ export function grant(view: View, resource: string, lock: Lock | undefined, clai
   return token;
 }
 
-/** The new lease may also be shorter. A spread would take several times as long. */
+/** The grant with a new expiry, which may be earlier. The fields are listed, because object spread is much slower. */
 export function renewed(own: Grant, expiresAtMs: number, client = own.client): Grant {
   const { owner, terms, token, acquiredAt, isOutdated } = own;
   return { owner, terms, token, expiresAtMs, acquiredAt, isOutdated, client };

@@ -39,7 +39,10 @@ export function findLockKey(view: View, name: KeyRef): KeyObject | undefined {
   return found !== undefined && isLockKey(lockKeysOf(view.encodingLimits), name.key, found) ? found : undefined;
 }
 
-/** Its string, the fields of its hash or the members of its sorted set. None for other types, or if there are too many. */
+/**
+ * The owners that a key names: its string, the fields of its hash or the members of its sorted set. It returns none for
+ * other types, or if there are too many.
+ */
 export function ownersOfKey(view: View, name: KeyRef, { value }: KeyObject): readonly string[] {
   if (typeof value === 'string') return value.length <= KEY_OWNER_BYTES_MAX ? [value] : [];
   if (!isCollection(value) || (value.type !== 'hash' && value.type !== 'zset') || value.count > HOLDERS_MAX) return [];
@@ -48,7 +51,10 @@ export function ownersOfKey(view: View, name: KeyRef, { value }: KeyObject): rea
   return names.every(({ length }) => length <= KEY_OWNER_BYTES_MAX) ? names : [];
 }
 
-/** None if the key is no held lock. All of them have the token of the newest, or 0 if a restore has outdated it. */
+/**
+ * The holders of a library's lock; none if the key is not a held lock. They all show the token of the newest holder, or
+ * 0 if a restore has invalidated that token.
+ */
 export function holdersOfKey(
   view: View,
   name: KeyRef,

@@ -37,7 +37,10 @@ const NUMBERS = /^-?\d[\d.:/|e+-]{0,30}$/;
 /** The replies by which reads say that a key is absent: those of GET, EXISTS and TTL. */
 const ABSENT_REPLIES: readonly Reply[] = [null, 0, -2];
 
-/** Runs a command of a client, and grants the tokens that it earns. `absent`: of its script or transaction. */
+/**
+ * Runs a client's command, and issues a token for each lock that it takes. `absent` holds the keys that the enclosing
+ * script or transaction has found absent.
+ */
 export function runWithTokens(view: View, command: DataCommand, args: Args, absent: AbsentKeys | null): Reply {
   const lockKeys = lockKeysOf(view.encodingLimits);
   if (lockKeys !== null) return runOnLockKeys(view, command, args, lockKeys);
@@ -60,7 +63,7 @@ interface Call {
 /** The keys that one script or transaction has found absent. */
 export class AbsentKeys {
   readonly #learnsFromReads: boolean;
-  /** Null in a transaction, where nothing tells an argument from a constant. */
+  /** The arguments of the script, among which the owner must be. Null in a transaction, where any value may be one. */
   readonly #scriptArgs: readonly Buffer[] | null;
   #names: Set<string> | null = null;
 
@@ -113,7 +116,8 @@ export class AbsentKeys {
     if (owner === null || !IDENTIFIER.test(owner) || !view.hasFeature('libraryLocks')) return;
     if (this.#scriptArgs?.some((word) => word.length === owner.length && word.toString('latin1') === owner) === false)
       return;
-    // A random owner may look like data by chance, and must still fence the owner before it.
+    // Numbers, paths and URLs are usually cached data. But a random owner can look like one, so it still gets a token
+    // if the name has been a lock before. Otherwise the token of the previous owner would stay valid.
     const looksLikeData = NUMBERS.test(owner) || (LOCATION.test(owner) && !BASE64.test(owner));
     if (looksLikeData && !mayHaveBeenKeyLock(view, name.key)) return;
     // A holder of KAHUNA.LOCK may keep its data under the name of its lock, and a new token would fence it.
@@ -137,11 +141,14 @@ function idOf({ namespace, key }: KeyRef): string {
 // ---------------------------------------------------------------------------------------------------------------
 // With the setting
 
-/** A copy of what matters about a lock, because a command changes its key in place: the string, or its size. */
+/**
+ * What shows whether a lock has got a new owner: its string, or the size of its collection. The collection itself
+ * cannot be compared, because commands change it in place.
+ */
 type Owners = Value | number;
 
 function runOnLockKeys(view: View, command: DataCommand, args: Args, isLock: LockKeys): Reply {
-  // The commands of a script come here one by one.
+  // A script is skipped as a whole, because each of its commands passes through this function.
   if (command.isReadonly || command.script !== null || command.origin !== 'client') return view.run(command, args);
   const names = keyNamesIfValid(command, args.argv, args.database).filter(
     ({ namespace, key }) => namespace < DATABASE_COUNT && isLock(key),
@@ -149,7 +156,7 @@ function runOnLockKeys(view: View, command: DataCommand, args: Args, isLock: Loc
   if (names.length === 0) return view.run(command, args);
   const before = new Map(names.map((name) => [name.key, { name, owners: ownersOf(view, name) }]));
   const { mayPause } = view;
-  // A command that pauses would end elsewhere, without its tokens.
+  // A paused command is resumed outside this function, which would skip the tokens below.
   view.mayPause = false;
   try {
     const reply = view.run(command, args);

@@ -48,7 +48,10 @@ function floorNameOf(name: string): string {
   return `${FLOOR_PREFIX}{${tagOfSlot(slotOfKey(name))}}`;
 }
 
-/** These names have no record, and will get tokens. A coordinator would otherwise start again for each floor. */
+/**
+ * Announces that the floors of these names will be read, so that the coordinator of a cross-partition request fetches
+ * them together. It would otherwise restart the evaluation for each one.
+ */
 export function expectFloors(view: View, names: readonly string[]): void {
   view.expect?.(() => [...new Set(names.map(floorNameOf))].map((key) => ({ namespace: LOCK_NAMESPACE, key })));
 }
@@ -68,8 +71,8 @@ export function nextToken(view: View, name: string, lock: Lock | undefined): num
 }
 
 /**
- * A command has given the claimed key `name` this expiry. `beforeMs` is 0 if it had none, or was absent. Its first TTL
- * makes it a lock, unless `lock-keys` decides that.
+ * Called when a command sets the expiry of a key with the lock hint. `beforeMs` is 0 if the key had no TTL or was
+ * absent. Its first TTL makes it a lock, unless `lock-keys` decides that.
  */
 export function leaseChanged(view: View, name: string, beforeMs: number, expiresAtMs: number): void {
   if (beforeMs === 0 && expiresAtMs !== 0 && lockKeysOf(view.encodingLimits) === null) grantByKey(view, name);
@@ -104,7 +107,8 @@ export function collectLock(view: View, name: string): boolean {
   const lock = peekLock(view, name);
   if (lock === undefined) return true;
   if (name.startsWith(FLOOR_PREFIX) || isGranted(view, name) || view.hasEarlierWaiter(name, lock, '')) return false;
-  // A restore moves tokens ahead of the clock, and `grantByKey` does not read the floor.
+  // `grantByKey` ignores the floor, and relies on timestamps being above all collected tokens. After a restore, a token
+  // may be ahead of the clock, so its record stays until the clock has passed it.
   if (lock.highestToken >= view.timestamp) return false;
   for (let namespace = 0; namespace < DATABASE_COUNT; namespace++) {
     const key = view.peek(namespace, name);

@@ -147,7 +147,7 @@ export interface Holders {
   readonly waiterCount: number;
 }
 
-/** Null if the resource is free. Grants hide a key of the same name. */
+/** Null if the resource is free. If it has grants, a library's lock of the same name is not shown. */
 function holdersOf(view: View, name: KeyRef, { hasKeys }: Family, showsValues: boolean): Holders | null {
   const lock = findLock(view, name.key);
   const grants = liveGrants(view, name.key, lock);
@@ -163,7 +163,7 @@ function holdersOf(view: View, name: KeyRef, { hasKeys }: Family, showsValues: b
   return { kind: any === undefined ? 'key' : kindOf(any), mode, limit, first, all, waiterCount };
 }
 
-/** `describe` returns null if the holders are none of the command's. */
+/** `describe` returns null if the holders are of the other kind, such as those of a semaphore for KAHUNA.LOCK. */
 export function defineInfo(
   family: Family,
   summary: string,

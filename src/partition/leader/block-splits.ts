@@ -32,7 +32,7 @@ export class BlockSplits {
     this.#parts = parts;
   }
 
-  /** As `split`, if no request waits for it. */
+  /** Starts `split` in the background, for callers that do not wait for its end. */
   start(resident: ResidentKey): void {
     this.split(resident).catch((error: unknown) => {
       if (!this.#parts.evaluator.isOver && !(error instanceof WrongPartition)) this.#host.reader.fail(error);

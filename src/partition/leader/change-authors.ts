@@ -6,7 +6,7 @@
 import type { LogIndex } from '../../base/ids.ts';
 import type { Job } from '../evaluate/job.ts';
 
-/** By key; 0 = nobody, or several. */
+/** The number of the client that has changed each key; 0 if no client has, or more than one. */
 export type Authors = ReadonlyMap<string, number>;
 
 const CLIENTS_PER_NODE = 2 ** 32;

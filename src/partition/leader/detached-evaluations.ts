@@ -41,9 +41,9 @@ import type { Scheduler, Task } from './scheduler.ts';
 import type { StagedWrites } from './staged-writes.ts';
 import type { JobHolder, WaitTable } from './wait-table.ts';
 
-/** Detached evaluations of a request before it pauses in place. */
+/** After this many detached attempts, a request runs on the leader's own keys and blocks the partition. */
 const TRIES_MAX = 3;
-/** A write with more keys pauses in place. */
+/** A write with more keys is never detached. */
 const KEYS_MAX = 1_000;
 /**
  * With more than SHORT_ARGUMENTS arguments, a write's work is proportional to their number, so it finishes quickly if
@@ -92,7 +92,7 @@ export class DetachedEvaluations implements JobHolder {
     const { isReadonly } = call.command;
     if (!isReadonly && !isLongWrite(call)) return false;
     const large = this.#largeInputsOf(call);
-    // If it has loaded none of its collections fully, it does not need all of their elements.
+    // A command that has loaded only parts of its collections is not detached, because it needs few of their elements.
     return large.length === 0 ? !isReadonly : !large.every(isPartial);
   }
 
@@ -144,8 +144,9 @@ export class DetachedEvaluations implements JobHolder {
         });
         return waitTable.refuse(job, INTERNAL_ERROR);
       }
-      // An ordinary evaluation waits for keys that could not be copied, and answers a command that needs more than the
-      // copies or has ended late with an error.
+      // The job falls back to an ordinary evaluation. If its keys could not be copied, that evaluation waits for them.
+      // If the command itself has failed or needs more than the copies, it would do so again, so it is not detached
+      // again.
       if (overlay !== null) this.#tries.set(job, TRIES_MAX);
       return waitTable.resume(job);
     }

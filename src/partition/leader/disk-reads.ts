@@ -208,10 +208,10 @@ export class DiskReads implements JobHolder {
         const round = job === null ? 0 : this.#nextRound(job, collection);
         if (wanted === 'counts') await this.#parts.blockSplits.split(resident);
         else if (wanted === null || wanted === 'index') await this.#loadAll(source, collection);
-        // The entries of a stream may be far more than those that are pending.
+        // Only the pending entries are loaded, because the whole stream may be far larger.
         else if ('members' in wanted && round >= RANGES_MAX && collection.type === 'stream')
           await readMembers(source, collection, { ...ALL_PENDING, count: Number.POSITIVE_INFINITY });
-        // Only so many ranges are remembered. With more, each round would displace one that the job needs again.
+        // A collection remembers only RANGES_MAX loaded ranges. A job that needs more would lose one in each round.
         else if (('from' in wanted || 'members' in wanted) && round >= RANGES_MAX)
           await this.#loadAll(source, collection);
         else if ('from' in wanted) await this.#loadRange(source, collection, wanted, job);

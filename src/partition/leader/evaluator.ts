@@ -262,7 +262,7 @@ export class Evaluator {
     if (!job.mayWrite || !this.view.hasChanged) return;
     const refusal = this.#host.disks?.refusalOfSize(this.batch.sizeBytes + this.view.changes.unsaved.bytesMax) ?? null;
     if (refusal !== null && !job.isStep) throw new RequestAborted(refusal);
-    // It would evict all other keys, and then its own.
+    // A write that is larger than `max-data-size` would cause all other keys to be evicted, and then its own key.
     const limitBytes = this.view.dataLimit?.limitBytes ?? 0;
     if (limitBytes !== 0 && !job.isStep && (this.view.changes.size?.growthBytes ?? 0) > limitBytes)
       throw new RequestAborted(DATA_TOO_LARGE);

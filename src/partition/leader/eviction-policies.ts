@@ -23,7 +23,7 @@ export interface EvictionPolicy {
   readonly isVolatile: boolean;
   readonly order: 'lru' | 'lfu' | 'lrm' | 'ttl' | 'random';
   readonly frequency: FrequencySettings;
-  /** Null if claims say which keys are locks. */
+  /** The patterns of `lock-keys`. Null if the setting is empty: the lock hint of each key decides then. */
   readonly lockKeys: LockKeys | null;
 }
 
@@ -59,7 +59,7 @@ export function mayEvict(policy: EvictionPolicy, key: KeyFacts, nowMs: number): 
   return isGraceOver || !isProtected(policy, key);
 }
 
-/** True for a lock, and for the state of a rate limit, which is claimed too and must stay exact. */
+/** True for a lock, and for the state of a rate limit, which also has the lock hint because it must stay exact. */
 export function isProtected({ lockKeys }: EvictionPolicy, { key, value, isClaimed }: KeyFacts): boolean {
   return lockKeys === null ? isClaimed : lockKeys(key) || (isClaimed && isThrottleState(value));
 }
@@ -78,7 +78,8 @@ export function coldnessOf(policy: EvictionPolicy, key: KeyFacts, known: Accesse
   };
   const nowSeconds = Math.floor(nowMs / 1_000);
   const idleSeconds = Math.max(0, nowSeconds - accesses.accessedAtSeconds);
-  // Each measure breaks the ties of the other. Within a node, random keys are not ranked, but between nodes they are.
+  // LFU breaks ties by idle time, and LRU by the number of accesses. The random policies use the LRU value, but only to
+  // decide which node evicts.
   if (policy.order === 'lfu') return 1 / (decayedCount(accesses, nowSeconds, policy.frequency) + 1 / (2 + idleSeconds));
   return 1 + idleSeconds + 1 / (2 + accesses.accessCount);
 }

@@ -67,7 +67,7 @@ export class Eviction {
     return this.#parts.evaluator.view.changes.size;
   }
 
-  /** Before the count has begun, an eviction would not be seen to make the data smaller. */
+  /** True while no key may be evicted. That includes the time before the count, when deletions are not subtracted. */
   get isBusy(): boolean {
     return this.size === null || this.#parts.isBusy();
   }

@@ -22,7 +22,7 @@ import type { LeaderHost } from './leader-host.ts';
 /** A key's record, or that of an element. */
 type RecordName = Pick<DecodedKey, 'slot' | 'namespace' | 'key' | 'kind' | 'element'>;
 
-/** A key in memory, or else its live record. Neither: the key is absent. */
+/** `resident` is set if the key is in memory, and otherwise `stored` if it is on disk. An absent key has neither. */
 interface FoundKey extends KeyName {
   readonly resident: ResidentKey | undefined;
   /** A long string comes without its pages. */
@@ -90,7 +90,7 @@ export class ExpiredRecords {
     if (resident === undefined || !isCollectionWith(id, hash)) return true;
     const name = hash.nameOf(element);
     if (hash.find(name) !== null) return true;
-    // Neither the fields that wait for their deletion nor the names of deleted ones may pile up.
+    // To bound memory, loading stops while the hash has too many expired fields or remembers too many deleted ones.
     if (hash.endedCount(nowMs) >= EXPIRED_PER_CYCLE_MAX) return false;
     if (hash.isForgetful && !hash.forgetAbsent(resident.changedIndex, appliedIndex)) return this.#afterApplying();
     hash.admit(name, payload);

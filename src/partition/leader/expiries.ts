@@ -35,7 +35,7 @@ const PAUSED_CHECK_MS = 100;
 /** Entries of the index that one cycle checks, obsolete ones included, and the bytes that it loads. */
 const CHECKED_PER_CYCLE_MAX = 4 * EXPIRED_PER_CYCLE_MAX;
 const LOADED_BYTES_PER_CYCLE_MAX = 4 * 1024 * 1024;
-/** Counts of keys wait at most this long after the beginning of a term, in ms. */
+/** Commands that count keys wait at most this long for a new leader to delete the expired ones, in ms. */
 const CATCH_UP_MS_MAX = 1_000;
 
 /** A new leader deletes the keys that have expired before it began. */
@@ -72,7 +72,7 @@ export class Expiries {
     return this.#stored.isIndexed;
   }
 
-  /** The leader begins with keys of which none is in memory. */
+  /** Called when a new leader inherits keys. None of them is in memory, so their expiries must come from the index. */
   takeUpStored(): void {
     this.#catchUp = { sinceMs: this.#host.time.now(), waiters: [] };
     this.#stored.rewind(0);
@@ -196,8 +196,8 @@ export class Expiries {
   }
 
   /**
-   * Throws Suspend while a new leader still counts keys that have expired before it began. Any number may have, since
-   * the node may have been down for long. Later, as in Redis, a key counts until it is deleted.
+   * Throws Suspend until a new leader has deleted the keys that expired before its term, so that counts of keys do not
+   * include them. After a long downtime there may be very many. Later, as in Redis, a key counts until it is deleted.
    */
   mustHaveCaughtUp(): void {
     if (this.#catchUp === null) return;

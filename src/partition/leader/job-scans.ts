@@ -96,7 +96,8 @@ export class JobScans {
     for (const names of this.#changedAfter(range.appliedIndex)) {
       for (const { namespace, key } of names) if (namespace === request.namespace) changed.add(key);
     }
-    // Only the key itself tells whether it is a lock whose clock is stopped.
+    // A lock that looks expired may be kept alive by a waiting renewal. The page does not show that, so such a key is
+    // looked up like a changed one.
     for (const { key, expiresAtMs } of range.keys) {
       if (hasFieldExpired(expiresAtMs, nowMs) && this.#mayBeOverdue({ ...request, key }, expiresAtMs)) changed.add(key);
     }

@@ -55,9 +55,9 @@ export class KeyWaits implements JobHolder, KeyChecks {
   #round: WakeRound | null = null;
   /** By partition time: the queues whose key will meet a condition without a change. */
   readonly #lapses = new Deadlines<KeyQueue>();
-  /** Queues in which a request began to wait under the partition lock, which prevents grants. */
+  /** No key can be reserved while the partition is locked, so these queues get another pass when it is unlocked. */
   readonly #behindPartitionLock = new Set<KeyQueue>();
-  /** For the queue of a lock: the grants whose owners a pass has looked for among the waiters. */
+  /** The grants of each lock at the last call of `takeNewHolders`, which returns only those that have changed since. */
   readonly #seenGrants = new WeakMap<KeyQueue, Grants>();
   /** The job that is being evaluated, or was evaluated last. */
   #job: Job | null = null;
@@ -126,7 +126,7 @@ export class KeyWaits implements JobHolder, KeyChecks {
     this.#host.wake();
   }
 
-  /** All requests that wait for a key of a database will be woken, because the key may be another one now. */
+  /** Wakes all requests that wait for a key of a database, because after SWAPDB its name may refer to another value. */
   databasesSwapped(): void {
     for (const queue of this.parked.queues()) if (queue.namespace < DATABASE_COUNT) this.#schedule(queue, true);
   }
@@ -160,7 +160,7 @@ export class KeyWaits implements JobHolder, KeyChecks {
     }
   }
 
-  /** Takes up the queues whose lock has lapsed, and asks to be woken for the others. */
+  /** Schedules a pass over the queues whose lock has lapsed, and sets the timer for the others. */
   runDue(): void {
     this.lockOrder.runDue();
     if (this.#lapses.nextMs === Number.POSITIVE_INFINITY) return;
@@ -193,7 +193,8 @@ export class KeyWaits implements JobHolder, KeyChecks {
   }
 
   mayContinue(queue: KeyQueue, job: Job): boolean {
-    // A grant keeps others only from taking. Pushes must go on, or each grant would find a single element.
+    // While a key is reserved for a blocked client, only steps of transactions and requests that take elements wait. If
+    // pushes waited too, they would alternate with reservations, and each reservation would find only one element.
     return (this.#lockOf(queue)?.taker ?? null) === null || !(job.isTaking || job.isStep) || this.#isStream(queue);
   }
 
@@ -226,7 +227,7 @@ export class KeyWaits implements JobHolder, KeyChecks {
     return locks.isEmpty ? undefined : locks.find(namespace, key);
   }
 
-  /** Requests that only read a stream need not wait for the one that holds its grant. */
+  /** Reading a stream removes nothing, so its readers need not wait for the client that has reserved it. */
   #isStream({ namespace, key }: KeyName): boolean {
     const value = this.#parts.residents.get(namespace, key)?.value;
     return value !== undefined && isCollection(value) && value.type === 'stream';
@@ -255,7 +256,8 @@ export class KeyWaits implements JobHolder, KeyChecks {
   awaitChange(job: Job, { keys, deadlineMs, metAtMs }: ChangeNeed): void {
     for (const queue of this.#block(job, keys, deadlineMs)) {
       this.#scheduleAt(queue, metAtMs);
-      // A request that has waited at an earlier leader may go before those to which it has just given way.
+      // If the request has waited at an earlier leader, `joined` may have moved it to the front, so it is checked
+      // again.
       if (queue.namespace === LOCK_NAMESPACE && this.lockOrder.joined(job, queue) && job.waitedMs > 0)
         this.#schedule(queue);
       if (this.#parts.locks.isPartitionLocked) this.#behindPartitionLock.add(queue);

@@ -35,7 +35,10 @@ export interface LeaderHost extends EvaluationHost {
   readonly fullnessForShort: number;
   /** True while the leader may log short changes of its own, such as evictions. A bulk load does not stop them. */
   readonly takesUpkeep: boolean;
-  /** Called again and again while a write waits. It suspends deadlines if entries only have to age to make headroom. */
+  /**
+   * Called repeatedly while a write waits for room in the log. If the log is full only of entries that are kept for
+   * retries, room will come by itself, so the deadlines of requests are suspended.
+   */
   noteWaitForHeadroom(): void;
   /** Size of the long entries that are not committed yet. */
   readonly longUncommittedBytes: number;

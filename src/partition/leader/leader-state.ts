@@ -211,7 +211,7 @@ export class LeaderState implements EvaluationContext {
     this.#requests.runReady();
   }
 
-  /** A transfer of leadership has failed: takes up what has happened during it. */
+  /** Resumes the work that was held back during a transfer of leadership, after that transfer has failed. */
   goOn(): void {
     for (const job of this.waitTable.jobs()) if (job.isCancelled) this.waitTable.cancel(job);
     if (this.locks.participantCount + this.decisions.size > 0) this.host.transactionOpened();

@@ -42,7 +42,7 @@ export class LeaderTime {
     return this.#wallAheadMs;
   }
 
-  /** A coordinator of an earlier release would take an overdue lease for ended, so it is 0 until all are upgraded. */
+  /** It is 0 until all nodes are upgraded, because an older coordinator would not extend leases by this delay. */
   get inputDelayMs(): number {
     const { ms } = this.#host.time.inputDelay;
     return ms > 0 && this.#host.hasFeature('libraryLocks') ? ms : 0;

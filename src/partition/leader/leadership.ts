@@ -55,7 +55,7 @@ export class Leadership {
   #isTransferring = false;
   /** The partition was split or frozen: this replica takes no more requests in this term. */
   #hasWrittenLast = false;
-  /** The index of that entry, until the followers were told that it has committed; else 0. */
+  /** The index of the entry that has split or frozen the partition, until its commit is announced; otherwise 0. */
   #untoldIndex: LogIndex = 0;
   /** True while the records of open transactions are being read, before the replica serves. */
   #isTakingUp = false;
@@ -147,8 +147,8 @@ export class Leadership {
     const { core, appliedIndex, isQuarantined } = this.#replica;
     if (isQuarantined || this.#leaderState !== null || this.#isClosed) return false;
     if (this.#role !== 'leader' || appliedIndex < this.#ownTermIndex) return false;
-    // The core may have stepped down since its last Ready. Whether it is listed comes last, because that takes a
-    // search.
+    // The core may have stepped down since its last Ready. `isListed` is checked last, because it is the most
+    // expensive.
     return core.role === 'leader' && core.term === this.#term && this.#replica.isListed;
   }
 
@@ -228,8 +228,8 @@ export class Leadership {
   }
 
   /**
-   * The term's last entry was applied here: if this replica has led until now, the next term begins. Returns whether it
-   * has.
+   * Called when the entry of a split or a freeze has been applied. If this replica has written it, it begins the
+   * next term and returns true.
    */
   lastApplied(): boolean {
     if (!this.#hasWrittenLast) return false;

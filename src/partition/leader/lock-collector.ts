@@ -86,7 +86,7 @@ export class LockCollector {
       this.#parts.target.wakeAt(this.#recountAtMs);
       return false;
     }
-    // An older leader would not read the floors.
+    // A leader of an earlier release ignores the token floors, and would repeat the tokens of a deleted record.
     return host.ephemeral === undefined && host.hasFeature('tokenFloors');
   }
 

@@ -90,7 +90,7 @@ export class LockObserver {
 
   #countGrants({ key, value }: ResidentKey, before: Lock, events: KeyEvent[]): void {
     const after = lockOf(value);
-    // A renewal. Each new grant has a new token.
+    // The same highest token and the same number of grants mean a renewal, because a new grant raises the token.
     if (after.highestToken === before.highestToken && after.grants.length === before.grants.length) return;
     const { locks } = this.#host.keyspaceStats;
     const { nowMs } = this.#view;
@@ -107,11 +107,11 @@ export class LockObserver {
     }
   }
 
-  /** The event of such a key is `expired`, as in Redis. */
+  /** Counts a change of a library's lock. It emits no `lease_expired`, because the key emits `expired` as in Redis. */
   #countKey(resident: ResidentKey, before: UndoRecord, changes: Changes, lockKeys: LockKeys | null): void {
     const counts = this.#host.keyspaceStats.locks.key;
     const { nowMs, residents } = this.#view;
-    // Only an acquisition has certainly loaded the record.
+    // The record with the token is certain to be in memory only if this change has acquired the lock.
     const record = residents.get(LOCK_NAMESPACE, resident.key);
     const earlier = lockOf(record && (changes.get(record) ?? record).value);
     const hasNewToken = lockOf(record?.value).highestToken > earlier.highestToken;

@@ -35,7 +35,7 @@ interface Place extends Position {
 interface KeptPlaces {
   /** In the order of the queue. */
   places: readonly Place[];
-  /** The queue of the record with which they were last compared. */
+  /** The record's queue when `places` was last filtered by it, so that an unchanged queue is not searched again. */
   recorded: readonly number[] | null;
 }
 
@@ -58,7 +58,7 @@ export class LockOrder {
   /** Partition time until which the places of earlier leaders are kept. */
   readonly #inheritedUntilMs: number;
   readonly #places = new Map<string, KeptPlaces>();
-  /** By partition time: the keys whose queue must be copied, or which have a place that ends. */
+  /** For each key, the partition time at which its queue is next copied to the record, or one of its places expires. */
   readonly #copies = new Deadlines<string>();
   readonly #due = new Set<string>();
   /** Keys whose last copy has failed. */
@@ -77,7 +77,7 @@ export class LockOrder {
   hasEarlier(job: Job | null, key: string, lock: Lock | undefined, claimant: string): boolean {
     const queue = this.#queueOf(key);
     if (queue === undefined && (lock === undefined || lock.queue.length === 0)) return false;
-    // The record names waiters that may be gone for good.
+    // The record lists waiters, but none waits here. The copy removes them from the record unless they return.
     if (queue === undefined) this.#copySoon(key);
     const places = this.#placesOf(key, lock);
     const id = places.length === 0 ? null : waiterId(claimant);
@@ -88,7 +88,10 @@ export class LockOrder {
     return [places[0], queue && firstClaimant(queue)].some((first) => first !== undefined && isBefore(first, own));
   }
 
-  /** The lock with its queue as it is now. A transaction that is evaluated elsewhere needs it, and may store it. */
+  /**
+   * Returns the lock with its current waiters, which the record may lack. The coordinator of a cross-partition
+   * transaction needs them to keep their order, and may write them back with the lock.
+   */
   withWaiters(key: string, lock: Lock): Lock {
     const queue = this.#queueOf(key);
     if (queue === undefined && lock.queue.length === 0) return lock;
@@ -120,7 +123,10 @@ export class LockOrder {
   // -------------------------------------------------------------------------------------------------------------
   // Places
 
-  /** The job has been parked because it cannot have the lock. Returns false if that has happened before. */
+  /**
+   * Registers a blocked job as a waiter for the lock, and moves it to the place that was kept for its owner, if there
+   * is one. Returns false if it is already registered.
+   */
   joined(job: Job, queue: KeyQueue): boolean {
     const { parked, residentLock } = this.#parts;
     const waiter = parked.waiterOf(job, queue);
@@ -150,7 +156,8 @@ export class LockOrder {
     const places = this.#placesOf(key, lock);
     if (lock?.queue.includes(id) === false || places.length >= QUEUE_MAX) return;
     if (places.some((place) => place.waiterId === id)) return;
-    // The client may notice the loss before the leader does, and then waits twice for a while.
+    // The client may have repeated its request through another node before this leader noticed the broken link. The
+    // repeated request then inherits the position, and no place needs to be kept.
     const [again] = (condition?.owner === undefined ? undefined : queue.byOwner.get(condition.owner)) ?? [];
     if (again !== undefined) {
       if (isBefore(waiter, again)) this.#parts.parked.move(again, queue, waiter);
@@ -165,13 +172,16 @@ export class LockOrder {
     this.#copySoon(key);
   }
 
-  /** The places that count now. Without the record, some of them may have been served. */
+  /**
+   * Returns the places that have not expired. If `lock` is given, it also drops those that the record no longer lists,
+   * because their owners have got the lock.
+   */
   #placesOf(key: string, lock: Lock | undefined): readonly Place[] {
     if (this.#places.size === 0 && (lock === undefined || lock.queue.length === 0)) return NO_PLACES;
     const nowMs = this.#parts.time.now();
     const untilMs = this.#inheritedUntilMs;
     if (nowMs < untilMs && lock !== undefined && lock.queue.length > 0 && !this.#places.has(key)) {
-      // They come before all that begin to wait in this term.
+      // Waiters that were inherited from an earlier leader come before all that begin to wait in this term.
       this.#keep(
         key,
         lock.queue.map((id, number) => ({ waiterId: id, sinceMs: -1, number, untilMs })),
@@ -192,7 +202,10 @@ export class LockOrder {
   // -------------------------------------------------------------------------------------------------------------
   // The copy in the record
 
-  /** A transaction has released the key. The copy goes first, or a series of transactions could prevent it. */
+  /**
+   * Called when a transaction has released the key. If a copy of the queue has failed meanwhile, it is retried before
+   * any waiter runs. Otherwise consecutive transactions could keep the key locked and postpone the copy for ever.
+   */
   released(key: string): void {
     if (this.#overdue.has(key)) {
       this.#due.add(key);
@@ -239,7 +252,8 @@ export class LockOrder {
     else if (this.#places.has(key)) this.#copyAt(key, this.#inheritedUntilMs);
     this.#overdue.delete(key);
     if (queue === undefined) return;
-    // A place may have ended. And if the record has left memory, the first waiter loads it.
+    // The first waiter is checked again, because a place before it may have expired. If the copy has failed because the
+    // record is not in memory, the evaluation of that waiter also loads it.
     wake(queue);
     if (isCopied) return;
     this.#overdue.add(key);
@@ -254,7 +268,7 @@ export class LockOrder {
   }
 }
 
-/** Other requests in the queue, such as a release, only wait for a transaction. */
+/** The first waiter that wants to acquire the lock. Others, such as a RELEASE, only wait for a transaction to end. */
 function firstClaimant(queue: KeyQueue): Waiter | undefined {
   return queue.waiters.find((waiter) => waiter.waiterId !== null);
 }

@@ -17,7 +17,7 @@ import type { Scheduler, Task } from './scheduler.ts';
 import type { JobHolder, WaitTable } from './wait-table.ts';
 
 export const LOG_FULL = tryAgain('the log is full of writes that wait; nothing was applied');
-/** Resumed requests are evaluated without a pause. */
+/** Resumed requests are evaluated without yielding to the event loop, so their number in each tick is limited. */
 const RESUMED_PER_TICK = 64;
 
 interface HeadroomParts {
@@ -43,7 +43,7 @@ export class LogHeadroom implements JobHolder {
   admits(job: Job): boolean {
     const { answers, waitTable, scheduler } = this.#parts;
     if (!answers.isLogFull || this.#mayPass(job, answers.fullnessForShort)) return true;
-    // The time for which it was blocked does not count.
+    // A blocking command may have spent its time waiting for a key, so it gets a new deadline for this wait.
     if (job.waits !== 0) waitTable.extendDeadline(job);
     waitTable.suspend(job, LOG_FULL);
     waitTable.addHolder(job, this);

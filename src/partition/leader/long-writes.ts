@@ -52,7 +52,7 @@ export class LongWrites implements JobHolder {
   readonly #host: LeaderHost;
   readonly #parts: LongWritesParts;
   readonly #queue: TaskQueue;
-  /** The job that may be evaluated. If it must wait for something else until the next is admitted, it queues again. */
+  /** The one long write that may be evaluated. If it has to wait again and another is admitted, it must queue again. */
   #admitted: Job | null = null;
   /** Evaluated writes whose entries are not committed yet. */
   readonly #uncommitted: { readonly index: LogIndex; readonly bytes: number }[] = [];
@@ -86,7 +86,10 @@ export class LongWrites implements JobHolder {
     return false;
   }
 
-  /** The budget of this node's clients covers neither the requests of other nodes nor those of clients that have left. */
+  /**
+   * Counts the job's arguments against the memory for waiting writes, and returns false if they do not fit. The limit
+   * on the memory of clients is not enough, because it omits forwarded requests and those of disconnected clients.
+   */
   #tryHold(job: Job): boolean {
     if (this.#held.has(job)) return true;
     const bytes = job.argumentBytes;
@@ -157,7 +160,7 @@ export class LongWrites implements JobHolder {
   }
 }
 
-/** The long strings that the job sets; none if much of the job would remain for its entry. */
+/** The long strings that the job sets. It returns none if staging them would still leave a long log entry. */
 function stringsToStage(job: Job, host: LeaderHost): readonly StagedString[] {
   const { data, slots, random } = host;
   // Where only some older versions are kept, pages are stored under the key, and deleted with their version.

@@ -22,7 +22,9 @@ export interface Position {
 /** A job in the queue of one key. */
 export interface Waiter extends Position {
   readonly job: Job;
-  /** Set once the job has asked for the lock of this queue, also while a transaction holds it up (lock-order.ts). */
+  /**
+   * Null unless the job waits to acquire this lock (lock-order.ts). It stays set while a transaction delays the job.
+   */
   waiterId: number | null;
   /** Undefined: any change of the key may end the wait. */
   condition: Condition | undefined;
@@ -187,8 +189,8 @@ export class Parked {
 }
 
 /**
- * The position of a request in the queue of a lock for which it does not wait. Within one millisecond, a new request is
- * last, and one that has waited in another partition is first.
+ * The position that a request would get if it joined the queue of a lock now. Among requests that began in the same
+ * millisecond, a new one is last, and one that has already waited in another partition is first.
  */
 export function arrivalOf(job: Job | null): Position {
   if (job === null) return { sinceMs: Number.POSITIVE_INFINITY, number: 0 };

@@ -65,7 +65,7 @@ export class PendingAnswers {
   }
 
   // -------------------------------------------------------------------------------------------------------------
-  // Answers of what changed something
+  // Answers to writes
 
   /** True if the log accepts no writes, because too many bytes are uncommitted. */
   get isLogFull(): boolean {
@@ -75,7 +75,9 @@ export class PendingAnswers {
     );
   }
 
-  /** 1 if the log is just full. Long entries do not count, so one long value does not stop short writes. */
+  /**
+   * The backlog of the log as a multiple of its limit. It omits long entries, so that they do not stop short writes.
+   */
   get fullnessForShort(): number {
     const openBytes = Math.min(this.#batch.sizeBytes, UNCOUNTED_ENTRY_BYTES);
     const bytes = this.#inflightBytes - this.#host.longUncommittedBytes + openBytes;
@@ -100,7 +102,10 @@ export class PendingAnswers {
     this.#repetitions.add(id, reply, this.#batch.index);
   }
 
-  /** The present request does not close the batch. Another write does, or a read of its changes, or a timer. */
+  /**
+   * Lets the changes of the present request wait in the open batch, to save a log entry. The batch is proposed when
+   * another write joins it, when a read depends on it, or after DEFERRED_BATCH_MS.
+   */
   defer(): void {
     if (this.#deferredCount++ === 0) this.#deferredUntilMs = this.#host.clock.monotonicMs() + DEFERRED_BATCH_MS;
     this.#time.wakeAt(this.#deferredUntilMs);
@@ -129,7 +134,7 @@ export class PendingAnswers {
   /** Proposes the open batch and begins the next. Returns the data of the new entry. */
   closeBatch(): Uint8Array {
     const { jobs, sizeBytes: bytes } = this.#batch;
-    // The next batch uses an empty list again.
+    // The batch reuses its array if that is empty, so an empty one must not be kept here.
     const announced = this.#batch.announced.length === 0 ? NONE : this.#batch.announced;
     const data = this.#batch.encode();
     const index = this.#host.propose(data);
@@ -170,7 +175,7 @@ export class PendingAnswers {
   }
 
   // -------------------------------------------------------------------------------------------------------------
-  // Answers of what changed nothing
+  // Answers to requests that changed nothing
 
   addRead(job: Job, reply: Reply): void {
     job.enter('answered');

@@ -58,13 +58,13 @@ class Round {
     this.nodes.add(node);
   }
 
-  /** The request that has changed the key is not among them. */
+  /** One node is not expected, because its request has succeeded and the detector sees only those that failed. */
   get hasAllButOne(): boolean {
     return this.nodes.size >= NODES_MIN - 1;
   }
 }
 
-/** A key whose own value was refused. */
+/** A key for which a request was refused although it named the value that the key holds. */
 interface Suspect {
   readonly value: string;
   readonly refusals: Round;
@@ -139,7 +139,7 @@ export class RedlockDetector {
     const known = this.#suspects.get(key);
     if (known?.value === value && nowMs - known.refusedAtMs <= SUSPECT_KEPT_MS) return known;
     this.#suspects.delete(key);
-    // Deleting the oldest entry of a Map again and again is slow, and a client that fails will do so again.
+    // Clearing the map is cheaper than deleting its oldest entry each time. A Redlock client will soon show up again.
     if (this.#suspects.size >= SUSPECTS_MAX) this.#suspects.clear();
     const suspect = { value, refusals: new Round(), releases: new Round(), refusedAtMs: nowMs, fullRounds: 0 };
     this.#suspects.set(key, suspect);

@@ -164,11 +164,11 @@ export class Relocations {
       if (!view.residents.holds(resident)) return null;
       return isStoredApart(value) && idsOf(value).every((id) => copies.has(id)) ? value : null;
     };
-    // The sweeper must leave the new ids alone from the first change that is repeated.
+    // Staging empty content registers the new ids, so that the sweeper does not delete the changes that are copied.
     for (const copy of copies.values()) yield* this.#parts.staged.write(this, copy.contentOf([]));
     evaluator.closeBatch();
     evaluator.beforeClose = (batch) => {
-      // The changes refer to the memory of the batch, which is about to grow.
+      // The changes are copied first, because `follow` appends to the batch and may reallocate its buffer.
       for (const change of recordChangesIn(Buffer.from(batch.changes())))
         for (const copy of copies.values()) copy.follow(batch, change);
     };

@@ -28,7 +28,7 @@ const ASKS_TO_REPEAT = /^(TRYAGAIN|UNCERTAIN) /;
 const RECOGNIZED_MAX = 16;
 const OWNER_BYTES_MAX = 1_024;
 
-/** Which locks count: all, those in memory, or those of them whose lease a request that arrives now can renew. */
+/** The locks to consider: all, only those in memory, or only those in memory that a new request could still renew. */
 type Scope = 'any' | 'resident' | 'residentInTime';
 
 export class Renewals implements WaitObserver {
@@ -42,7 +42,7 @@ export class Renewals implements WaitObserver {
 
   entered(job: Job): void {
     const isLockStep = job.call?.command === lockSpec;
-    // A coordinator of an earlier release would take an overdue lease for ended.
+    // Clocks are stopped only once all nodes are upgraded. An older coordinator would still treat the lease as expired.
     if (!(isLockStep || mayRenew(job)) || !this.#view.hasFeature('libraryLocks')) return;
     this.#view.leases.stop(job, this.#time.now(), isLockStep || callsOf(job).some(isScript));
   }
@@ -50,7 +50,7 @@ export class Renewals implements WaitObserver {
   /** An evaluation of the job has ended with this need. */
   awaits(job: Job, need: Need): void {
     const { leases } = this.#view;
-    // It has seen the lock, and now waits for the lease to end.
+    // A blocked request may be waiting for this very lease to expire, so it must not keep the clock stopped.
     if (need.kind === 'change') leases.end(job);
     else if (need.kind === 'read' || need.kind === 'eviction') leases.narrow(job, () => lockedKeys(job));
     else if (need.name.namespace !== ALL_PARTICIPANTS.namespace)
@@ -70,7 +70,8 @@ export class Renewals implements WaitObserver {
   /** True if the job appears to renew or release a lock. The leader is busy, so this does not read the disk. */
   isUrgent(job: Job): boolean {
     if (this.renewedBy(job, 'resident').length === 0) return job.call !== null && isByHolder(job.call.command);
-    // A renewal that is too late must not pass the writes for which alone its lease still runs.
+    // A lease that is past its expiry may still run because earlier writes have stopped its clock. A renewal that
+    // arrives after the expiry must not overtake those writes, or it would revive the lease.
     return this.renewedBy(job, 'residentInTime').length > 0;
   }
 

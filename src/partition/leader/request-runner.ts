@@ -58,7 +58,7 @@ interface RunnerParts {
 export class RequestRunner {
   readonly #host: LeaderHost;
   readonly #parts: RunnerParts;
-  /** The queue is searched after each slice of a slow script, but each renewal is recognized only once. */
+  /** Jobs that are known to renew a lock. It saves examining them again after each slice of a slow script. */
   readonly #sparedRenewals = new WeakSet<Job>();
   #isRunningReady = false;
 
@@ -79,7 +79,7 @@ export class RequestRunner {
     if (this.#isOver()) job.owner.retry(job);
     else if (this.#isBusy()) waitTable.defer(job, !waitTable.hasEarlier(job) && this.#parts.renewals.isUrgent(job));
     else this.#start(job);
-    // If the answer is delayed, a new round must confirm it.
+    // The sender's confirmation of our leadership counts only on arrival. A later evaluation needs a ReadIndex round.
     job.supporter = 0;
     this.runReady();
   }
@@ -98,7 +98,7 @@ export class RequestRunner {
     return reply;
   }
 
-  /** The same for a client's quick read, whose session has no unanswered request. */
+  /** Like `answerAtOnce`, for a read from a local client that has no other request in flight. */
   readAtOnce(call: DirectCall): Reply | undefined {
     const { evaluator, answers } = this.#parts;
     const { view } = evaluator;
@@ -119,7 +119,7 @@ export class RequestRunner {
     return this.#parts.evaluator.isOver;
   }
 
-  /** Takes up a job that this leader has not evaluated yet. */
+  /** Starts a job that this leader has not evaluated yet. */
   #start(job: Job): void {
     const { waitTable, waits, scheduler } = this.#parts;
     job.enter('running');
@@ -203,8 +203,8 @@ export class RequestRunner {
   }
 
   /**
-   * Ends the wait of a job for a key; false if it does not wait for one. A waiting job has changed nothing at any
-   * leader: this leader knows what earlier ones did with it, and later ones get it only if it is repeated.
+   * Implements CLIENT UNBLOCK. Returns false if the job is not waiting for a key. It is safe to tell the client that
+   * nothing was applied: had an earlier leader applied the job, this one would have answered it from the log.
    */
   unblock(job: Job, how: Unblocking): boolean {
     const { waits, waitTable } = this.#parts;
@@ -276,7 +276,8 @@ export class RequestRunner {
     } else if (thrown instanceof ReplyError || thrown instanceof RequestAborted) {
       evaluator.countLookups();
       job.observedIndex = Math.max(job.observedIndex, expiries.deleteSeen());
-      // A key that got another type did not end the wait, so it does not change the answer at its end either.
+      // A blocked command such as BLPOP keeps waiting if its key gets a value of another type. Its last evaluation, at
+      // the timeout, then fails with WRONGTYPE, but the client must get the usual nil reply of a timeout.
       const isLate = thrown.reply === WRONG_TYPE && hasWaitedOut(job, evaluator.view.nowMs);
       waitTable.answer(job, isLate ? NULL_ARRAY : thrown.reply);
     } else if (thrown instanceof WrongPartition) {
@@ -332,8 +333,9 @@ export class RequestRunner {
       detached.take(job);
       return;
     }
-    // The batch holds changes of others, whose answers would have to wait: the evaluation starts again, in a batch of
-    // its own. It enters the table first, so that the time of its arrival counts.
+    // The batch cannot be proposed while an evaluation is paused, and it holds the changes of other requests. So it is
+    // closed, and the evaluation restarts in a new one. The job enters the wait table first, so that any lease that it
+    // renews is judged by the time of its arrival (renewals.ts).
     waitTable.pause(job);
     job.enter('running');
     evaluator.closeBatch();

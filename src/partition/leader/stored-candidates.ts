@@ -22,7 +22,7 @@ const PAGE_KEYS = 256;
 const PAGE_BUDGET = { entries: 10_000, bytes: 2 * 1024 * 1024 };
 /** A page is worth waiting for if the last one had candidates among this share of its keys. */
 const DENSE = 1 / 16;
-/** Pause between two pages that are not, in ms. */
+/** Pause between two pages after one that had fewer candidates, in ms. */
 const SPARSE_PAUSE_MS = 20;
 /** Least pause after a whole walk that has found nothing, in ms. Then only time can make a stored key evictable. */
 const REST_MS_MIN = 10_000;
@@ -79,7 +79,7 @@ export class StoredCandidates {
     this.#candidates.pop();
   }
 
-  /** Other keys have been evicted. Without this, a page of warm keys would stop the walk. */
+  /** Discards old candidates that were never the coldest. Otherwise a page of warm keys would stop the walk. */
   passedOver(nowMs: number): void {
     if (nowMs > this.#readAtMs + CANDIDATE_AGE_MS) this.#candidates = [];
   }

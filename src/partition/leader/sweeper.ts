@@ -52,7 +52,7 @@ export interface Swept {
   readonly count: number;
   /** The last record is an element of a collection in which others may have expired. */
   readonly mayHoldExpired: boolean;
-  /** None of the records is dead, or must be visited again. */
+  /** True if no record is dead and none needs another visit. */
   readonly areLasting: boolean;
 }
 
@@ -180,7 +180,7 @@ export class Sweeper {
     const { records, next } = await this.#read(dead.range, true);
     // A newer entry for the collection waits until LevelDB has all of its elements.
     if (this.#target.isOver || this.#target.isBusy || this.#dead.get(dead.id) !== dead) return;
-    // If nothing is deleted, the collection is there: its deletion was undone.
+    // If the sweep deletes nothing, the collection still exists, because its deletion was undone.
     const isDead = records.length === 0 || this.#target.sweep(records).count > 0;
     if (isDead && next !== undefined) dead.range = { start: next, end: dead.range.end };
     else this.#dead.delete(dead.id);
@@ -207,12 +207,12 @@ export class Sweeper {
     const swept = this.#target.sweep(records);
     if (!swept.areLasting) this.#lastingAt = null;
     this.#nextMs = swept.count > records.length * DENSE ? nowMs : nowMs + STEP_PAUSE_MS;
-    // The other elements live as long as the collection does.
+    // The collection is alive and has no expired elements, so the walk skips the rest of its records.
     if (swept.count === 0 && !swept.mayHoldExpired && last !== undefined && isElement(last.recordKey))
       this.#position = rangeOfKeyRecord(last.recordKey).end;
   }
 
-  /** `keysOnly`: what is dead need not be copied and checked, and the pages of a long string are large. */
+  /** Reads only the keys of records, because deleting needs no payloads, and those of long strings are large. */
   async #read(
     range: RecordRange,
     keysOnly: boolean,

@@ -97,7 +97,7 @@ export class SweptKeys implements SweepTarget {
           if (collection.owner.mayHoldExpired && this.#loadIfExpired(record)) swept++;
           continue;
         }
-        // For elements, any earlier timestamp indicates that there is a record.
+        // A deletion names the version that it replaces. For an element, any earlier timestamp will do.
         view.changes.dropDead(record.recordKey, view.timestamp - 1);
         swept++;
         continue;

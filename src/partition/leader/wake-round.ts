@@ -16,7 +16,10 @@ export interface KeyChecks {
   mayServe(queue: KeyQueue, condition: Condition): boolean;
   /** The same for one waiter without a condition. */
   mayContinue(queue: KeyQueue, job: Job): boolean;
-  /** At least the grants that the key's lock record has got since the last call; none if a transaction holds the key. */
+  /**
+   * Returns the lock's grants that are new since the last call, and possibly older ones. It returns none while a
+   * transaction holds the key.
+   */
   takeNewHolders(queue: KeyQueue): readonly { readonly owner: string }[];
 }
 
@@ -38,7 +41,7 @@ export class WakeRound {
   readonly #holders = new Set<string>();
   #lastReturned: Waiter | null = null;
 
-  /** `wakesAll`: the name may stand for another key now, so no condition is checked. */
+  /** With `wakesAll`, as after SWAPDB, every waiter is returned without a check of its condition. */
   constructor(queue: KeyQueue, checks: KeyChecks, wakesAll: boolean) {
     this.queue = queue;
     this.#checks = checks;
