@@ -49,6 +49,8 @@ export type Feature =
   | 'appointments'
   /** Leaders tell coordinators which transactions wait for each other. */
   | 'deadlockDetection'
+  /** A coordinator may choose the commit timestamp, and then prepares the anchor too. */
+  | 'chosenTimestamps'
   /** After a request that needs another partition, a leader returns the later ones of its pipeline. */
   | 'pipelineOrder'
   /** The metadata group stores which keys requests use together. */
@@ -111,6 +113,7 @@ export const VERSIONS: KnownVersions = [
       'keyRelations',
       'libraryLocks',
       'deadlockDetection',
+      'chosenTimestamps',
       'pipelineOrder',
     ],
   },

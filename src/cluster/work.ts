@@ -3,6 +3,7 @@ import type { GroupId, LogIndex, NodeId, Timestamp } from '../base/ids.ts';
 import type { DataCommand } from '../commands/framework/spec.ts';
 import { authorNumber } from '../partition/leader/change-authors.ts';
 import type { Protocol, Reply } from '../resp/reply.ts';
+import type { Trace } from '../txn/trace.ts';
 import { PipelineOrder } from './pipeline-order.ts';
 import type { PartitionDescription } from './status.ts';
 
@@ -60,6 +61,8 @@ export interface Work {
    * write.
    */
   readonly mark: WriteMark;
+  /** The cluster sets this if the work runs as a cross-partition transaction. */
+  trace?: Trace | undefined;
   complete(reply: Reply): void;
 }
 
@@ -74,7 +77,7 @@ export interface QuickRead extends Call {
 export interface QueuedWork {
   readonly work: Work;
   /** Runs work across partitions; null for work in one partition, or if that is not known yet. */
-  readonly run: (() => Promise<Reply>) | null;
+  readonly run: ((trace: Trace) => Promise<Reply>) | null;
   /**
    * The sort key. A request that was routed to one partition and has come back keeps its request counter, so it
    * comes before all requests that have none (Infinity).
@@ -194,7 +197,7 @@ export class WriteMark {
   }
 
   /** Begins the next request if it is one across partitions; `endAcross` must follow. */
-  beginAcross(): (QueuedWork & { readonly run: () => Promise<Reply> }) | null {
+  beginAcross(): (QueuedWork & { readonly run: (trace: Trace) => Promise<Reply> }) | null {
     const first = this.#waiting?.[0];
     if (first === undefined || first.run === null) return null;
     this.#waiting?.shift();

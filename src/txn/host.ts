@@ -1,11 +1,11 @@
-/** The interface through which a coordinator reaches partitions; cluster/ implements it. */
-import type { EncodingLimits } from '../commands/framework/encoding-limits.ts';
-import type { Features } from '../commands/framework/features.ts';
+/** What transactions need of their node. cluster/requests/transactions/ implements these interfaces. */
 import type { GroupId, LogIndex, NodeId } from '../base/ids.ts';
 import type { Logger } from '../base/log.ts';
-import type { Clock, Random, TimerHandle } from '../base/platform.ts';
-import type { DataCommand } from '../commands/framework/spec.ts';
+import type { Clock, Random, Timers } from '../base/platform.ts';
+import type { EncodingLimits } from '../commands/framework/encoding-limits.ts';
+import type { CommandFeature, Features } from '../commands/framework/features.ts';
 import type { Announcement } from '../commands/framework/publication.ts';
+import type { DataCommand } from '../commands/framework/spec.ts';
 import type { EventDemand } from '../partition/evaluate/event-demand.ts';
 import type { JobCall, JobTransaction, Unblocking } from '../partition/evaluate/job.ts';
 import type { KeyspaceStats } from '../partition/evaluate/keyspace-stats.ts';
@@ -47,10 +47,14 @@ export function clientOf(features: Features, { client }: Mark): string {
   return features.hasFeature('libraryLocks') ? client : '';
 }
 
-export interface Participants extends Features {
+/** The features of cluster versions that concern only coordinators. */
+type CoordinatorFeature = 'forwardedTransactions' | 'collectionParts' | 'deadlockDetection' | 'chosenTimestamps';
+
+export interface TransactionHost {
   readonly node: NodeId;
   readonly bootEpoch: number;
   readonly clock: Clock;
+  readonly timers: Pick<Timers, 'after'>;
   readonly random: Random;
   readonly log: Logger;
   readonly keyspaceStats: KeyspaceStats;
@@ -58,32 +62,36 @@ export interface Participants extends Features {
   readonly encodingLimits: () => EncodingLimits;
   readonly stats: TransactionStats;
   readonly commandTimeoutMs: number;
-  groupOf(key: string): GroupId;
-  /** The partitions. The array is replaced when one is split. */
+  /** True while this node keeps old versions, for `version-retention` or for a hold. */
+  readonly keepsHistory: boolean;
+  readonly partitions: Partitions;
+  readonly leaders: Leaders;
+  readonly clients: Clients;
+  hasFeature(feature: CommandFeature | CoordinatorFeature): boolean;
+}
+
+export interface Partitions {
+  /** The array is replaced when a partition is split or merged. */
   readonly groups: readonly GroupId[];
   /** The same, for flushes and swaps of databases. */
   readonly lockablePartitions: readonly LockablePartition[];
-  /** False while a node runs a build that does not support the global lock (all-keys/attempt.ts). */
-  readonly mayLockGlobally: boolean;
-  /** False while a node runs a build that takes no forwarded requests (group-commit/forwarding.ts). */
-  readonly mayForward: boolean;
-  /** The node that leads the partition; 0 if none is known. */
+  groupOf(key: string): GroupId;
+  /** 0 if no leader is known. */
   leaderOf(group: GroupId): NodeId;
   replicasOf(group: GroupId): readonly NodeId[];
-  /** False while a node runs a build that cannot send parts of large collections (prefetch.ts). */
-  readonly mayFetchParts: boolean;
-  /** False while a node runs a build that cannot list the waits for locks (deadlocks.ts). */
-  readonly mayListWaits: boolean;
-  /** True while this node keeps old versions, for `version-retention` or for a hold. */
-  readonly keepsHistory: boolean;
-  newMark(): Mark;
-  after(ms: number, callback: () => void): TimerHandle;
-  /**
-   * Registers that the request waits for keys. `end` is called, possibly at once, if its client disconnects or CLIENT
-   * UNBLOCK ends the wait.
-   */
+}
+
+export interface Clients {
+  /** Calls `end`, possibly at once, if the client of a blocked request disconnects or CLIENT UNBLOCK ends its wait. */
   waits(request: Request, end: (how: EndOfWait) => void): void;
   waitsNoMore(request: Request): void;
+  /** Sends the messages of a committed transaction to the subscribers. */
+  publish(publications: readonly Announcement[]): void;
+}
+
+/** Sends requests to the leaders of partitions. All answers are decoded. */
+export interface Leaders {
+  newMark(): Mark;
   /**
    * Sends a read-only step that may wait for long, and calls `complete` with the answer, perhaps at once. Returns a
    * function that withdraws it: there is no answer then.
@@ -100,12 +108,6 @@ export interface Participants extends Features {
    * the write. A single call does not block, but is answered after earlier ones.
    */
   runIn(group: GroupId, calls: readonly JobCall[], request: Request): Promise<Reply>;
-  /** Sends the messages of a committed transaction to the subscribers. */
-  publish(publications: readonly Announcement[]): void;
-  /**
-   * Announces decisions that anchors may forget: `Decisions.forgetSettled` must be called within about a second.
-   */
-  settledLater(): void;
   /**
    * Has the group's leader carry out a step. A write is applied exactly once, even if leaders change meanwhile. Never
    * rejects. The answer may be an error: after TRYAGAIN and CLUSTERDOWN the step was not and will not be carried out,
@@ -127,13 +129,13 @@ export interface Participants extends Features {
 
 /** Sends a step that is ordered with no other, with the command timeout as its deadline. */
 export function stepAlone<T>(
-  participants: Participants,
+  host: TransactionHost,
   group: GroupId,
   step: Step<T>,
   request: NoInfer<T>,
 ): Promise<Reply> {
-  const deadlineMs = participants.clock.monotonicMs() + participants.commandTimeoutMs;
-  return participants.step(group, step, request, { deadlineMs, mark: participants.newMark() });
+  const deadlineMs = host.clock.monotonicMs() + host.commandTimeoutMs;
+  return host.leaders.step(group, step, request, { deadlineMs, mark: host.leaders.newMark() });
 }
 
 /** 'gone': the client has disconnected. */
@@ -143,11 +145,11 @@ export type EndOfWait = Unblocking | 'gone';
 export interface Request {
   readonly call: JobCall | null;
   readonly transaction: JobTransaction | null;
-  /** The transaction consists of pipelined requests (cluster/requests/pipelines.ts). */
+  /** The transaction consists of pipelined requests (cluster/requests/transactions/pipelines.ts). */
   readonly isCombined?: boolean;
   readonly protocol: Protocol;
   readonly isNoTouch: boolean;
-  /** Monotonic ms. The discovery of keys may extend it (key-discovery.ts). */
+  /** Monotonic ms. The discovery of keys may extend it (batch/batch-evaluation.ts). */
   deadlineMs: number;
   /** The mark of the session, which has no other request under way; it receives the position of the last write. */
   readonly mark: Mark;

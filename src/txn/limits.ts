@@ -38,8 +38,8 @@ export const TRANSACTION_KEYS_MAX = 10_000;
 export const RESTARTS_BEFORE_SUSPENSION = 16;
 /** Restarts of an evaluation that cannot be suspended, in one attempt. Their cost is quadratic. */
 export const RESTARTS_MAX = 1_000;
-/** Rounds of fetching after which further keys are predicted (reconnaissance.ts). Most requests need no more. */
-export const ROUNDS_BEFORE_RECONNAISSANCE = 2;
+/** Time that a request which shows its revision first allows for its preparation, in ms. It grows after a miss. */
+export const REVISION_LEAD_MS = 4;
 /**
  * The time in which a request discovers keys does not count against its deadline, up to this age of the request, in
  * command timeouts.
@@ -50,8 +50,8 @@ export const DISCOVERY_TIMEOUTS_MAX = 24;
  * those that fit into one answer, and of all others. A script sends its commands one by one, and each carries all
  * changes before it.
  */
-export const CALLS_BEFORE_ELEMENTS_MAX = 16;
-export const CALLS_BEFORE_COPY_MAX = 1_000;
+export const CALLS_BEFORE_SHORT_COPY = 16;
+export const CALLS_BEFORE_LONG_COPY = 1_000;
 /** Arguments of a command that is tried on partial collections. A longer one is a remote call, which can pause. */
 export const PARTIAL_ARGUMENTS_MAX = 1_000;
 /** Total size of the predicted collections whose elements are fetched in one round, in bytes. */

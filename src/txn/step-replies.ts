@@ -4,14 +4,11 @@
  */
 import type { ByteReader } from '../base/bytes.ts';
 import { KahunaError } from '../base/errors.ts';
-import * as s from '../base/schema.ts';
 import type { Announcement } from '../commands/framework/publication.ts';
 import { GLOBAL_LOCK_ANSWER } from '../partition/records/global-lock-codec.ts';
 import { hasPublications, splitPublications } from '../partition/records/publications.ts';
 import {
   CALL_ANSWER,
-  COPY_ANSWER,
-  type CopyAnswer,
   FETCHED,
   type Fetched,
   LOCK_WAITS,
@@ -23,7 +20,10 @@ import type { KeyWrite } from '../partition/records/transaction-parts.ts';
 import { decodeReplies } from '../resp/decode.ts';
 import { fail, tryAgain, uncertain } from '../resp/errors.ts';
 import { EncodedReply, ErrorReply, type Reply } from '../resp/reply.ts';
+import * as s from '../base/schema.ts';
 
+/** Another transaction has interfered, and nothing of the attempt remains. A client sees this only at its deadline. */
+export const CONFLICT = tryAgain('other transactions kept its keys; nothing was applied');
 const UNREADABLE = 'what a partition answered cannot be read';
 const NOT_APPLIED = tryAgain(`${UNREADABLE}; nothing was applied`);
 
@@ -86,11 +86,6 @@ function decodeCarrier(bytes: Uint8Array): readonly CalledReply[] {
     ? splitPublications(answer)
     : { publications: [], reply: answer };
   return decodeReplies(inner.bytes).map((reply) => ({ reply, events }));
-}
-
-/** A page of a copy; null if there is none. Throws ReplyError. */
-export function copiedOf(reply: Reply): CopyAnswer | null {
-  return answerOf(COPY_ANSWER, reply);
 }
 
 /**

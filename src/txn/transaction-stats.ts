@@ -8,7 +8,7 @@ export class TransactionStats {
   committed = 0;
   /** Attempts that ended because another transaction interfered; most of them were repeated. */
   conflicts = 0;
-  /** Requests that this node sent to another coordinator for group commit. */
+  /** Requests that this node sent to another coordinator. */
   forwarded = 0;
   /** Transactions whose outcome the client does not know. */
   uncertain = 0;
@@ -16,7 +16,7 @@ export class TransactionStats {
   settled = 0;
   #contended = new Map<GroupId, number>();
 
-  /** A group of `count` requests that contend for keys has used these partitions. */
+  /** A batch of `count` requests that contend for keys has used these partitions. */
   noteContended(groups: Iterable<GroupId>, count: number): void {
     for (const group of groups) this.#contended.set(group, (this.#contended.get(group) ?? 0) + count);
   }

@@ -2,14 +2,14 @@
  * How a request waits for keys of several partitions: in the queue of each, at the leaders
  * (partition/evaluate/steps/reservations.ts).
  *
- * The first partition that has something for the request wakes it with a grant. The request then leaves the queues of
- * the other partitions, and takes an element with an ordinary request to the granting partition, which is applied
+ * The first partition that has something for the request wakes it with a reservation. The request then leaves the queues of
+ * the other partitions, and takes an element with an ordinary request to that partition, which is applied
  * exactly once. If something intervened, it returns to its positions in the queues. A request that needs more than one
- * of its keys (BLMOVE, KAHUNA.LOCK MACQUIRE) is instead evaluated again in full, and keeps its grant until then.
+ * of its keys (BLMOVE, KAHUNA.LOCK MACQUIRE) is instead evaluated again in full, and keeps its reservation until then.
  *
  * First come, first served: the position in a queue is determined by the start time of the request, so the queues of
- * all partitions have the same order, and a new leader has it too. No request holds a grant while it waits for a lock,
- * so no cycle can form. One grant may serve several moves of a node (group-commit/blocked-moves.ts).
+ * all partitions have the same order, and a new leader has it too. No request holds a reservation while it waits for a lock,
+ * so no cycle can form.
  */
 import { assert, mustExist } from '../base/assert.ts';
 import type { GroupId } from '../base/ids.ts';
@@ -22,13 +22,13 @@ import { KEY_NAMES, TRANSACTION_IDS } from '../partition/records/transaction-mes
 import type { KeyCheck, KeyName } from '../partition/records/transaction-parts.ts';
 import { tryAgain, UNBLOCKED } from '../resp/errors.ts';
 import { isWrongPartition } from '../resp/wrong-partition.ts';
-import { EncodedReply, ErrorReply, NULL_ARRAY, NullArray, type Reply } from '../resp/reply.ts';
+import { ErrorReply, NULL_ARRAY, NullArray, type Reply } from '../resp/reply.ts';
 import type { CollectionType } from '../values/collections/types.ts';
 import { LOCK_NAMESPACE } from '../values/value.ts';
 import type { Attempt } from './commit/attempt.ts';
 import { declaredKeys } from './evaluation/evaluate.ts';
 import { keysByGroup } from './keys.ts';
-import type { EndOfWait, Participants, Request } from './host.ts';
+import type { EndOfWait, Request, TransactionHost } from './host.ts';
 
 /** What a request waits for. */
 export interface Awaited {
@@ -43,21 +43,16 @@ export interface Awaited {
 export interface Waiting extends Awaited {
   /** Monotonic ms at which the request began. */
   readonly sinceMs: number;
-  /** An attempt that has not begun; it gets the grant. */
+  /** An attempt that has not begun; it gets the reservation. */
   readonly attempt: Attempt;
-  /**
-   * Is called when the request has entered the queues; the function that it returns is called when it leaves them.
-   * `leave` ends the wait without a grant.
-   */
-  readonly whileQueued?: (leave: () => void) => () => void;
 }
 
 /** The answer, or the attempt with which the request is to be evaluated again; null: with a new one. */
 export type EndOfWaiting =
   | { readonly reply: Reply }
-  | { readonly grant: Attempt | null; readonly turns?: readonly string[] };
+  | { readonly reservation: Attempt | null; readonly turns?: readonly string[] };
 
-type EndOfQueuing = Call | EndOfWait | 'left' | ErrorReply;
+type EndOfQueuing = Call | EndOfWait | ErrorReply;
 
 interface Call {
   readonly group: GroupId;
@@ -65,8 +60,8 @@ interface Call {
 }
 
 /** Waits until the request can be answered or evaluated again. */
-export async function waitForGrant(
-  participants: Participants,
+export async function waitForReservation(
+  host: TransactionHost,
   request: Request,
   waiting: Waiting,
 ): Promise<EndOfWaiting> {
@@ -75,8 +70,7 @@ export async function waitForGrant(
   const { attempt } = waiting;
   let { keys } = waiting;
   for (;;) {
-    const end = await nextCall(participants, request, { ...waiting, keys, takes });
-    if (end === 'left') return { grant: null };
+    const end = await nextCall(host, request, { ...waiting, keys, takes });
     if (end === 'gone') return { reply: null };
     if (end === 'error') return { reply: UNBLOCKED };
     if (end === 'timeout') return { reply: NULL_ARRAY };
@@ -84,33 +78,33 @@ export async function waitForGrant(
     if (end instanceof ErrorReply && isWrongPartition(end)) continue;
     if (end instanceof ErrorReply) return { reply: end };
     const { group, key } = end;
-    if (!takes) return { grant: null };
+    if (!takes) return { reservation: null };
     const alone = aboutOne(call, key);
     if (alone === null) {
       attempt.participant(group).isLocked = true;
-      if (key.namespace !== LOCK_NAMESPACE) return { grant: attempt };
-      return { grant: attempt, turns: await turnsOf(participants, request, waiting, key) };
+      if (key.namespace !== LOCK_NAMESPACE) return { reservation: attempt };
+      return { reservation: attempt, turns: await turnsOf(host, request, waiting, key) };
     }
     const release = { command: releaseSpec, argv: [STEP_NAME, encode(TRANSACTION_IDS, [attempt.id])], database: 0 };
-    const reply = firstOf(await participants.runIn(group, [alone, release], request));
+    const reply = firstOf(await host.leaders.runIn(group, [alone, release], request));
     if (!isNothing(reply) && !isWrongPartition(reply)) return { reply };
     keys = keys.map((one) => (one.key === key.key && one.namespace === key.namespace ? key : one));
   }
 }
 
-/** A MACQUIRE has got the grant of one lock. Asks the leaders of its other locks whether it is first there too. */
+/** A MACQUIRE has got the reservation of one lock. Asks the leaders of its other locks whether it is first there too. */
 async function turnsOf(
-  participants: Participants,
+  host: TransactionHost,
   request: Request,
   { attempt: { id, mark }, sinceMs }: Waiting,
-  granted: KeyName,
+  reserved: KeyName,
 ): Promise<readonly string[]> {
-  const deadlineMs = Math.min(request.deadlineMs, participants.clock.monotonicMs() + participants.commandTimeoutMs);
+  const deadlineMs = Math.min(request.deadlineMs, host.clock.monotonicMs() + host.commandTimeoutMs);
   const isFirstFor = async (name: KeyName): Promise<boolean> => {
-    if (name.key === granted.key) return true;
+    if (name.key === reserved.key) return true;
     const ask = { id, takes: false, type: null, group: '', waitMs: 0, keys: [{ ...name, version: 0 }] };
     const options = { deadlineMs, mark, sinceMs };
-    return Array.isArray(await participants.step(participants.groupOf(name.key), awaitSpec, ask, options));
+    return Array.isArray(await host.leaders.step(host.partitions.groupOf(name.key), awaitSpec, ask, options));
   };
   const names = declaredKeys(request);
   const answers = await Promise.all(names.map(isFirstFor));
@@ -118,50 +112,50 @@ async function turnsOf(
 }
 
 /**
- * Pops from the first non-empty key, in its partition, or waits for a grant. An earlier key may receive an element
+ * Pops from the first non-empty key, in its partition, or waits for a reservation. An earlier key may receive an element
  * between the check of the keys and the pop.
  */
-export async function takeFromFirst(participants: Participants, request: Request, waiting: Waiting): Promise<Reply> {
+export async function takeFromFirst(host: TransactionHost, request: Request, waiting: Waiting): Promise<Reply> {
   const call = mustExist(request.call, 'only a single command waits');
   for (;;) {
-    const first = await findFirst(participants, request, waiting.keys);
+    const first = await findFirst(host, request, waiting.keys);
     if (first instanceof ErrorReply && isWrongPartition(first)) continue;
     if (first instanceof ErrorReply) return first;
     if (first === null) {
-      const end = await waitForGrant(participants, request, waiting);
+      const end = await waitForReservation(host, request, waiting);
       assert('reply' in end, 'who takes from one key needs no other');
       return end.reply;
     }
     const alone = mustExist(aboutOne(call, first), 'the command needs one key');
-    const reply = await participants.runIn(participants.groupOf(first.key), [alone], request);
+    const reply = await host.leaders.runIn(host.partitions.groupOf(first.key), [alone], request);
     if (!isNothing(reply) && !isWrongPartition(reply)) return reply;
-    if (participants.clock.monotonicMs() >= request.deadlineMs) return tryAgain('others took from its keys before it');
+    if (host.clock.monotonicMs() >= request.deadlineMs) return tryAgain('others took from its keys before it');
   }
 }
 
 /** The first key that exists; null if none does. */
 async function findFirst(
-  participants: Participants,
+  host: TransactionHost,
   { deadlineMs: lastMs }: Request,
   keys: readonly KeyName[],
 ): Promise<KeyName | ErrorReply | null> {
-  const groups = [...keysByGroup(keys, (key) => participants.groupOf(key))];
+  const groups = [...keysByGroup(keys, host.partitions)];
   const parts = groups.map(([group, own]) => ({ group, payload: encode(KEY_NAMES, own) }));
-  const deadlineMs = Math.min(lastMs, participants.clock.monotonicMs() + participants.commandTimeoutMs);
+  const deadlineMs = Math.min(lastMs, host.clock.monotonicMs() + host.commandTimeoutMs);
   const found = new Set<KeyName | undefined>();
   const errors: ErrorReply[] = [];
-  await participants.readEach(findSpec, parts, deadlineMs, (position, reply) => {
+  await host.leaders.readEach(findSpec, parts, deadlineMs, (position, reply) => {
     if (reply instanceof ErrorReply) errors.push(reply);
     else found.add(groups[position]?.[1][Number(reply)]);
   });
   return errors[0] ?? keys.find((key) => found.has(key)) ?? null;
 }
 
-/** Waits in the queues of all partitions until one gives a grant, or the wait ends. */
+/** Waits in the queues of all partitions until one gives a reservation, or the wait ends. */
 function nextCall(
-  participants: Participants,
+  host: TransactionHost,
   request: Request,
-  { keys, type, group: consumers, sinceMs, attempt, takes, whileQueued }: Waiting & { readonly takes: boolean },
+  { keys, type, group: consumers, sinceMs, attempt, takes }: Waiting & { readonly takes: boolean },
 ): Promise<EndOfQueuing> {
   const { call } = request;
   const waitMs = call?.command.waitMsOf?.(call.argv) ?? 0;
@@ -169,28 +163,26 @@ function nextCall(
   const { deadlineMs } = request;
   return new Promise((resolve) => {
     const withdrawals = new Map<GroupId, () => void>();
-    let onEnd = (): void => undefined;
     let hasEnded = false;
     const isOver = (): boolean => hasEnded;
     const end = (how: EndOfQueuing, from: GroupId = 0): void => {
       if (hasEnded) return;
       hasEnded = true;
-      onEnd();
-      participants.waitsNoMore(request);
+      host.clients.waitsNoMore(request);
       for (const [group, withdraw] of withdrawals) {
         if (group === from) continue;
         withdraw();
-        // It may have received a grant there meanwhile. The mark makes this step arrive last.
+        // It may have received a reservation there meanwhile. The mark makes this step arrive last.
         if (takes) {
-          const laterMs = participants.clock.monotonicMs() + participants.commandTimeoutMs;
-          void participants.step(group, releaseSpec, [id], { deadlineMs: laterMs, mark });
+          const laterMs = host.clock.monotonicMs() + host.commandTimeoutMs;
+          void host.leaders.step(group, releaseSpec, [id], { deadlineMs: laterMs, mark });
         }
       }
       resolve(how);
     };
-    for (const [group, own] of keysByGroup(keys, (key) => participants.groupOf(key))) {
+    for (const [group, own] of keysByGroup(keys, host.partitions)) {
       const wait = { id, takes, type, group: consumers, waitMs, keys: own };
-      const withdraw = participants.await(group, awaitSpec, wait, { deadlineMs, mark, sinceMs }, (reply) => {
+      const withdraw = host.leaders.await(group, awaitSpec, wait, { deadlineMs, mark, sinceMs }, (reply) => {
         if (reply === null) end('timeout', group);
         else if (reply instanceof ErrorReply) end(reply, group);
         else end({ group, key: calledKey(reply, own) }, group);
@@ -198,12 +190,7 @@ function nextCall(
       if (isOver()) return;
       withdrawals.set(group, withdraw);
     }
-    if (whileQueued !== undefined) {
-      onEnd = whileQueued(() => {
-        end('left');
-      });
-    }
-    participants.waits(request, end);
+    host.clients.waits(request, end);
   });
 }
 
@@ -221,22 +208,12 @@ function aboutOne({ command, argv, database }: JobCall, { key }: KeyName): JobCa
 }
 
 const STEP_NAME = Buffer.from('%');
-/** The bytes before and after the first reply in an array of two replies whose second is 1. */
-const HEAD = '*2\r\n'.length;
-const TAIL = ':1\r\n'.length;
-const NULLS: readonly string[] = ['*-1\r\n', '$-1\r\n', '_\r\n'];
-const NULL_BYTES_MAX = 5;
-const ERROR = '-'.charCodeAt(0);
 
+/** An error of the whole request is not wrapped in an array. */
 function firstOf(reply: Reply): Reply {
-  if (!(reply instanceof EncodedReply)) return Array.isArray(reply) ? ((reply as readonly Reply[])[0] ?? null) : reply;
-  const { bytes } = reply;
-  // An error is not wrapped in an array.
-  return bytes[0] === ERROR ? reply : new EncodedReply(bytes.subarray(HEAD, bytes.length - TAIL));
+  return Array.isArray(reply) ? ((reply as readonly Reply[])[0] ?? null) : reply;
 }
 
 function isNothing(reply: Reply): boolean {
-  if (!(reply instanceof EncodedReply)) return reply === null || reply instanceof NullArray;
-  const { bytes } = reply;
-  return bytes.length <= NULL_BYTES_MAX && NULLS.includes(Buffer.from(bytes).toString('latin1'));
+  return reply === null || reply instanceof NullArray;
 }

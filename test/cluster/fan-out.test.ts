@@ -39,8 +39,7 @@ function bench(
     topology: TOPOLOGY,
     router: { submitToGroup: (group, work) => asked.push({ group, work }) },
     transactions: {
-      changeAllPartitions: () => replies.push('flushed'),
-      submitOverAll: () => assert.fail(),
+      submit: () => replies.push('flushed'),
       runInOrder: (work, run) => void run().then(work.complete),
     },
     random,
@@ -225,8 +224,7 @@ describe('fan-out', () => {
         topology: TOPOLOGY,
         router: { submitToGroup: () => assert.fail() },
         transactions: {
-          changeAllPartitions: () => assert.fail(),
-          submitOverAll: () => replies.push('over all'),
+          submit: () => replies.push('over all'),
           runInOrder: () => assert.fail(),
         },
         random: new SeededRandom(1),
@@ -243,8 +241,7 @@ describe('fan-out', () => {
         topology: TOPOLOGY,
         router: { submitToGroup: () => assert.fail() },
         transactions: {
-          changeAllPartitions: () => assert.fail(),
-          submitOverAll: () => assert.fail(),
+          submit: () => assert.fail(),
           runInOrder: () => assert.fail(),
         },
         random: new SeededRandom(1),

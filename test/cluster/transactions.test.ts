@@ -9,7 +9,7 @@ import type { GroupId } from '../../src/base/ids.ts';
 import type { LogFields } from '../../src/base/log.ts';
 import { silentLogger } from '../../src/base/log.ts';
 import { type Work, WriteMark } from '../../src/cluster/work.ts';
-import { DistributedTransactions } from '../../src/cluster/requests/distributed-transactions.ts';
+import { createTransactions, type Transactions } from '../../src/cluster/requests/transactions/transactions.ts';
 import { RouteTable } from '../../src/cluster/requests/route-table.ts';
 import type { Router } from '../../src/cluster/requests/router.ts';
 import { Args } from '../../src/commands/framework/args.ts';
@@ -47,7 +47,7 @@ const STRANGER = 1_000;
 class World {
   readonly leaders: ReadonlyMap<GroupId, TestLeader>;
   readonly router: Router;
-  readonly transactions: DistributedTransactions;
+  readonly transactions: Transactions;
   /** `name: reply`, in the order in which the replies left. */
   readonly replies: string[] = [];
   readonly failures: string[] = [];
@@ -87,10 +87,10 @@ class World {
           unblock: () => false,
         },
       })),
-      submitAcross: (...work) => this.transactions.submit(...work),
-      sessionIsIdle: (mark) => this.transactions.mayBegin(mark),
+      submitAcross: (...work) => this.transactions.sessions.submit(...work),
+      sessionIsIdle: (mark) => this.transactions.sessions.mayBegin(mark),
     });
-    this.transactions = new DistributedTransactions({
+    this.transactions = createTransactions({
       node: 1,
       bootEpoch: 1,
       clock,
@@ -122,7 +122,7 @@ class World {
           parts.map(
             (part, position) =>
               new Promise<void>((resolve) => {
-                this.transactions.readAlone(command, part, deadlineMs, (reply) => {
+                this.transactions.leaders.readAlone(command, part, deadlineMs, (reply) => {
                   take(position, reply);
                   resolve();
                 });
@@ -471,8 +471,8 @@ describe('work of a session across partitions', () => {
       world.send('get', ['GET', B]),
       world.send('incr', ['INCR', A], ['INCR', B]),
     ];
-    for (const work of works) assert.ok(world.transactions.cancel(work));
-    assert.equal(world.transactions.cancel(works[0] as Work), false, 'it is out already');
+    for (const work of works) assert.ok(world.transactions.sessions.cancel(work));
+    assert.equal(world.transactions.sessions.cancel(works[0] as Work), false, 'it is out already');
     await world.letGo(1);
     assert.deepEqual(world.replies, ['set: +OK']);
     world.send('mget', ['MGET', A, B]);
@@ -484,7 +484,7 @@ describe('work of a session across partitions', () => {
     const world = await World.create();
     world.hold(1);
     const work = world.send('mset', ['MSET', A, '2', B, '2']);
-    assert.equal(world.transactions.cancel(work), false);
+    assert.equal(world.transactions.sessions.cancel(work), false);
     await world.letGo(1);
     assert.deepEqual(world.replies, ['mset: +OK']);
   });

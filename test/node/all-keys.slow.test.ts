@@ -5,7 +5,7 @@ import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
 import type { SettingValues } from '../../src/config/settings.ts';
 import type { RunningNode } from '../../src/node/compose.ts';
-import { allKeysTooLarge, allKeysTooLong, notAcrossPartitions } from '../../src/resp/errors.ts';
+import { allKeysTooLarge, allKeysTooLong } from '../../src/resp/errors.ts';
 import { ErrorReply, NULL_ARRAY, OK, type Reply } from '../../src/resp/reply.ts';
 import { READ_BYTES_MAX } from '../../src/txn/limits.ts';
 import { BUILD_3, BUILD_4 } from '../doubles/builds.ts';
@@ -370,13 +370,5 @@ describe('commands about all keys, within a transaction over several partitions'
     const listings = Array.from({ length: 256 }, (_, i) => ['KEYS', `[k${i}]*`]);
     assert.deepEqual(await exec(client, ['SET', 'a', 'x'], ...listings), allKeysTooLarge(READ_BYTES_MAX));
     assert.equal(await client.call('GET', 'a'), null);
-  });
-
-  it('are refused while a node runs an earlier build', async () => {
-    const { client } = await open({}, { members: THREE, builds: { n1: BUILD_4, n2: BUILD_4, n3: BUILD_3 } });
-    await fill(client, KEYS);
-    assert.deepEqual(await exec(client, ['SET', 'f', 'x'], ['DBSIZE']), notAcrossPartitions());
-    assert.deepEqual(await client.call('EVAL', `return redis.pcall('FLUSHDB')`, '0'), notAcrossPartitions());
-    assert.equal(await client.call('DBSIZE'), KEYS.length);
   });
 });

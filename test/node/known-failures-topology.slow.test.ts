@@ -3,7 +3,7 @@
  * (../known-failures.md).
  */
 import { strict as assert } from 'node:assert';
-import { DistributedTransactions } from '../../src/cluster/requests/distributed-transactions.ts';
+import { LeaderSteps } from '../../src/cluster/requests/transactions/leader-steps.ts';
 import { ErrorReply, OK } from '../../src/resp/reply.ts';
 import { method } from '../simulation/planted/patch.ts';
 import { preparedAt } from '../support/open-transactions.ts';
@@ -38,8 +38,8 @@ describe('a cluster that changes its topology', () => {
       const settling = new Promise<void>((resolve) => {
         settle = resolve;
       });
-      const mend = method(DistributedTransactions.prototype, 'step', (step) => {
-        return async function (this: DistributedTransactions, ...sent) {
+      const mend = method(LeaderSteps.prototype, 'step', (step) => {
+        return async function (this: LeaderSteps, ...sent) {
           if (sent[1].name === '%TXRESOLVE') await settling;
           return step.apply(this, sent);
         };

@@ -3,9 +3,10 @@ import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/framework/encoding-l
 import { KEY_EVENTS } from '../../src/commands/framework/key-events.ts';
 import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';
 import { Overlay } from '../../src/partition/evaluate/overlay/overlay.ts';
-import { AS_OF_NAMED, AS_OF_READ_ONLY, notAcrossPartitions, PAST_ACROSS_PARTITIONS } from '../../src/resp/errors.ts';
+import { AS_OF_NAMED, AS_OF_READ_ONLY, notAcrossPartitions } from '../../src/resp/errors.ts';
 import { type ErrorReply, ReplyError } from '../../src/resp/reply.ts';
-import { FetchedKeys, NotFetched } from '../../src/txn/evaluation/fetched-keys.ts';
+import { NotFetched, PastNeeded } from '../../src/txn/evaluation/needs.ts';
+import { FetchedKeys } from '../../src/txn/evaluation/fetched-keys.ts';
 import { PastKeys } from '../../src/txn/past/past-keys.ts';
 import { LargeCollection } from '../../src/values/collections/large.ts';
 import type { Value } from '../../src/values/value.ts';
@@ -118,7 +119,7 @@ describe('an overlay', () => {
     const transaction = overlayOn({});
     refuses(notAcrossPartitions(), () => transaction.keyspace);
     refuses(notAcrossPartitions(), () => transaction.databases);
-    refuses(PAST_ACROSS_PARTITIONS, () => transaction.past);
+    assert.throws(() => transaction.past, PastNeeded);
     const past = new Overlay(new PastKeys(4_096_000, new SeededRandom(1), { hasFeature: () => false }));
     assert.equal(past.hasFeature('eviction'), false);
     refuses(AS_OF_NAMED, () => past.past);

@@ -9,7 +9,7 @@
  */
 import { strict as assert } from 'node:assert';
 import { slotOfKey } from '../../src/base/slots.ts';
-import { DistributedTransactions } from '../../src/cluster/requests/distributed-transactions.ts';
+import { LeaderSteps } from '../../src/cluster/requests/transactions/leader-steps.ts';
 import { ABORT_KEPT_MS } from '../../src/partition/limits.ts';
 import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 import type { SimMachine } from '../doubles/sim-platform.ts';
@@ -136,8 +136,8 @@ class Theatre extends ScriptedCluster {
     super(world);
     const watch = (row: string, phase: 'before' | 'sent' | 'answer'): Promise<void> | undefined =>
       this.#onStep?.(row, phase);
-    this.undo = method(DistributedTransactions.prototype, 'step', (step) => {
-      return async function (this: DistributedTransactions, group, command, payload, options) {
+    this.undo = method(LeaderSteps.prototype, 'step', (step) => {
+      return async function (this: LeaderSteps, group, command, payload, options) {
         // Only steps of the coordinator, which is on the first node.
         if (this.node !== 1) return step.call(this, group, command, payload, options);
         await watch(command.name, 'before');

@@ -12,7 +12,7 @@ import { FUNCTION_BUGS } from './planted/functions.ts';
 import { SENTINEL_BUGS } from './planted/sentinel.ts';
 import { SETTING_BUGS } from './planted/settings.ts';
 import { FEED_BUGS } from './planted/feed.ts';
-import { GROUP_COMMIT_BUGS } from './planted/transaction-batches.ts';
+import { TRANSACTION_BATCH_BUGS } from './planted/transaction-batches.ts';
 import { PREFETCH_BUGS } from './planted/prefetch.ts';
 import { HISTORY_BUGS } from './planted/history.ts';
 import { KEEPALIVE_BUGS } from './planted/keepalive.ts';
@@ -44,7 +44,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...SETTING_BUGS,
   ...SENTINEL_BUGS,
   ...FEED_BUGS,
-  ...GROUP_COMMIT_BUGS,
+  ...TRANSACTION_BATCH_BUGS,
   ...PREFETCH_BUGS,
   ...HISTORY_BUGS,
   ...MEMBER_BUGS,

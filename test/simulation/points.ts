@@ -9,7 +9,7 @@
  */
 import { Quarantine } from '../../src/cluster/members/quarantine.ts';
 import { ReplicatedScripts } from '../../src/cluster/metadata/script-catalog.ts';
-import { DistributedTransactions } from '../../src/cluster/requests/distributed-transactions.ts';
+import { LeaderSteps } from '../../src/cluster/requests/transactions/leader-steps.ts';
 import { Forwarder } from '../../src/cluster/requests/forwarder.ts';
 import { ScrubParticipant } from '../../src/cluster/scrub/scrub-participant.ts';
 import { SnapshotStage } from '../../src/cluster/snapshots/snapshot-stage.ts';
@@ -50,7 +50,7 @@ function after<T extends object>(prototype: T, name: keyof T & string): Point {
 /** The point before a coordinator sends this step to a partition. */
 function step(row: string): Point {
   return (pass) =>
-    watched(DistributedTransactions.prototype, 'step', {
+    watched(LeaderSteps.prototype, 'step', {
       before: (_group, command) => {
         if (isNamed(command) && command.name === row) pass();
       },

@@ -1,7 +1,6 @@
-/** Transactions that share commits break no rule if nodes fail in the middle of a group, or partitions change. */
+/** Transactions that share commits break no rule if nodes fail in the middle of a batch, or partitions change. */
 import { LocalParticipants } from '../../src/partition/evaluate/local-participants.ts';
-import { GroupAttempt } from '../../src/txn/batch/transaction-batch.ts';
-import { IndependentRequests } from '../../src/txn/group-commit/independent-requests.ts';
+import { BatchScheduler } from '../../src/txn/batch/scheduler.ts';
 import { MERGED } from './faults/merges.ts';
 import { aimed } from './planted/bug.ts';
 import { all, watched } from './planted/patch.ts';
@@ -25,34 +24,35 @@ const BUSY: Partial<Profile> = {
 const COLOCATING: Partial<Profile> = { colocatesLeaders: true, nodeCount: 3, faultGapMs: 2_500, thinkMs: 80 };
 const FOLLOWED = 'log: hands leadership to the coordinator of its transactions';
 
-/** Runs seeds until the mark has appeared. They must have groups of forwarded and of independent requests. */
+/** Runs seeds until the mark has appeared. They must have batches of forwarded and of independent requests. */
 async function mustHold(change: Parameters<typeof aimed>[0], mark: string): Promise<void> {
   const seen = new Set<string>();
   const undo = all(
     watched(LocalParticipants.prototype, 'record', { before: () => void seen.add('forwarded') }),
-    watched(IndependentRequests.prototype, 'runForwarded', { before: () => void seen.add('common') }),
-    watched(GroupAttempt.prototype, 'runIndependent', { before: () => void seen.add('independent') }),
+    watched(BatchScheduler.prototype, 'start', {
+      before: (members, queue) => void (queue?.isIndependent && members.length > 1 && seen.add('independent')),
+    }),
   );
-  await runUntilMarked({ [mark]: 1 }, aimed({ ...BUSY, ...change }).adjust, () => seen.size === 3).finally(undo);
+  await runUntilMarked({ [mark]: 1 }, aimed({ ...BUSY, ...change }).adjust, () => seen.size === 2).finally(undo);
 }
 
-describe('simulated group commit', function () {
+describe('simulated batches of transactions', function () {
   this.timeout(600_000);
 
-  it('survives the loss of the coordinator or of a participant', async () => {
+  it('survive the loss of the coordinator or of a participant', async () => {
     const ofCoordinator = ['a preparation is sent', 'a commit is sent', 'the others are told of a decision'] as const;
     const points = [...ofCoordinator, 'a part is prepared', 'a transaction is decided'] as const;
     await mustHold({ faults: ['atPoint'], faultGapMs: 250, points }, 'at a point: kill');
   });
 
-  it('survives leaders that follow the coordinator while nodes are killed', async () => {
+  it('survive leaders that follow the coordinator while nodes are killed', async () => {
     await runUntilMarked(
       { [FOLLOWED]: 1, 'fault: kill': 1 },
       aimed({ ...BUSY, ...COLOCATING, faults: ['kill'] }).adjust,
     );
   });
 
-  it('survives splits and merges', async () => {
+  it('survive splits and merges', async () => {
     await mustHold({ faults: ['split', 'merge'] }, `log: ${MERGED}`);
   });
 });

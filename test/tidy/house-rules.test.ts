@@ -59,13 +59,7 @@ describe('house rules', () => {
       String.raw`${label}${comparison}|\bname${comparison}${name}|(?:\.test|switch )\([\w.?]*${label}\)`,
     );
     // The tools are clients, which have no specs, and define.ts derives the defaults of the fields.
-    const exempt = [
-      'src/bin/',
-      'src/migrate/',
-      'src/commands/framework/define.ts',
-      'src/txn/',
-      'src/cluster/requests/pipelines.ts',
-    ];
+    const exempt = ['src/bin/', 'src/migrate/', 'src/commands/framework/define.ts'];
     const checked = source.filter(({ path }) => !exempt.some((start) => path.startsWith(start)));
     assert.deepEqual(linesThat(checked, pattern), []);
   });

@@ -39,18 +39,10 @@ describe('a read at a point in time', () => {
     const world = await Partitions.create();
     await world.run(['SET', '1key', 'a']);
     const deadlineMs = world.clock.monotonicMs() + 1_000;
-    const participants = {
-      groups: world.groups,
-      random: world.random,
-      keyspaceStats: world.keyspaceStats,
-      groupOf: (key) => world.groupOf(key),
-      newMark: () => world.newMark(),
-      step: (...step) => world.step(...step),
-      clock: { monotonicMs: () => deadlineMs },
-    };
+    const host = { ...world, clock: { monotonicMs: () => deadlineMs } };
     const request = { call: callOf(['KEYS', '*']), transaction: null, protocol: 2, deadlineMs };
     const at = world.leader(1).leaderState.view.clock.last;
-    const reply = await world.settled(new AsOfReads(participants, ALL_SLOTS_AT_FIRST).run(request, at));
+    const reply = await world.settled(new AsOfReads(host, ALL_SLOTS_AT_FIRST).run(request, at));
     assert.match(reply, /^-TRYAGAIN the read at a point in time did not finish before the deadline/);
   });
 });

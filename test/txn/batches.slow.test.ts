@@ -8,12 +8,7 @@ import { lockSpec, releaseSpec } from '../../src/partition/evaluate/steps/partic
 import { LOCK_REQUEST, TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';
 import { uncertain } from '../../src/resp/errors.ts';
 import { ErrorReply, type Reply } from '../../src/resp/reply.ts';
-import {
-  COMMIT_DELAY_BLOCKING_FACTOR,
-  COMMIT_DELAY_MS_MAX,
-  MEMBERS_MAX,
-  QUEUE_WAIT_MS,
-} from '../../src/txn/batch/limits.ts';
+import { MEMBERS_MAX, QUEUE_WAIT_MS } from '../../src/txn/batch/limits.ts';
 import type { Request } from '../../src/txn/host.ts';
 import { createTestHost } from '../scripting/script-client.ts';
 import { addSpecs, Partitions, type SentStep, shown } from './partitions.ts';
@@ -44,7 +39,7 @@ const announce = defineCommand({
   },
 });
 
-describe('group commit', () => {
+describe('a batch of transactions', () => {
   let world: Partitions;
 
   before(async () => {
@@ -100,26 +95,12 @@ describe('group commit', () => {
     assert.deepEqual(world.leftovers, []);
   });
 
-  it('limits the size of a group', async () => {
+  it('limits the size of a batch', async () => {
     await together(...times(MEMBERS_MAX + 2, () => COUNTS));
     assert.equal(count(/COMMIT/), 3);
   });
 
-  for (const key of ['1a', '2b'])
-    it(`takes in requests that arrive while it waits for ${key}`, async () => {
-      await otherLocks(key);
-      const first = world.start(...COUNTS);
-      await world.settle();
-      await world.pass(50);
-      const late = world.start(['SET', '1a', 'x', 'PX', '1000'], ['INCR', '2b']);
-      await otherReleases(world.groupOf(key));
-      assert.deepEqual(await repliesOf([first, late]), ['*2 :1 :1', '*2 +OK :2']);
-      assert.equal(count(/COMMIT/), 1);
-    });
-
   it('does not measure a TTL from a lock that was granted before the request arrived', async () => {
-    // The group then waits in the leaders' queues from the start.
-    world.mayForward = false;
     const late: Promise<Reply>[] = [];
     const delayed = async ({ run }: SentStep): Promise<Reply> => {
       const granted = await run();
@@ -127,7 +108,7 @@ describe('group commit', () => {
       late.push(world.start(['SET', '1a', 'x', 'PX', '1000'], ['INCR', '2b']));
       return granted;
     };
-    world.interfere = (step) => (step.line === '2 LOCK-WAIT b' && late.length === 0 ? delayed(step) : undefined);
+    world.interfere = (step) => (step.line === '2 LOCK b' && late.length === 0 ? delayed(step) : undefined);
     await together(COUNTS, COUNTS);
     assert.deepEqual([await repliesOf(late), count(/COMMIT/)], [['*2 +OK :3'], 2]);
     assert.equal(await world.ask('PTTL', '1a'), `:${1_050 - world.nowMs}`);
@@ -148,7 +129,7 @@ describe('group commit', () => {
     assert.equal(count(/COMMIT/), 2);
   });
 
-  it('publishes the messages of each member once, although the group is retried', async () => {
+  it('publishes the messages of each member once, although the batch is retried', async () => {
     let commits = 0;
     world.interfere = ({ line }) =>
       line.includes('COMMIT') && ++commits === 2 ? new ErrorReply('TRYAGAIN later') : undefined;
@@ -228,7 +209,7 @@ describe('group commit', () => {
 
     for (const mayForward of [true, false])
       it(`answers a request within three commits, ${mayForward ? 'with' : 'without'} forwarding`, async () => {
-        world.mayForward = mayForward;
+        if (!mayForward) world.lacks.add('forwardedTransactions');
         const commitsMeanwhile: number[] = [];
         const started: Promise<Reply>[] = [];
         for (let i = 0; i < 30; i++) {
@@ -256,7 +237,7 @@ describe('group commit', () => {
       assert.equal(count(/COMMIT/), 1);
     });
 
-    it('keeps a group together when the time of its oldest member is up', async () => {
+    it('keeps a batch together when the time of its oldest member is up', async () => {
       await otherLocks('1a');
       const first = world.start(...COUNTS);
       const old = world.coordinator.run(world.request({ calls: COUNTS, deadlineMs: world.nowMs + 1_000 }));
@@ -369,30 +350,13 @@ describe('group commit', () => {
       return replies;
     }
 
-    it('serves as many as there are elements with one grant, oldest first, and leaves the others alone', async () => {
+    it('serves as many as there are elements, oldest first, and leaves the others alone', async () => {
       const replies = await block(8);
       await world.ask('RPUSH', '1from', ...elements(5));
       assert.deepEqual(replies, [...elements(5).map(bulk), ...times(3, () => '(waits)')]);
-      assert.deepEqual([count(/COMMIT/), count(/withdrawn/), count(/AWAIT/)], [1, 4, 0]);
       await world.ask('RPUSH', '1from', 'x');
       assert.deepEqual(replies.slice(5), ['$1 x', '(waits)', '(waits)']);
-      assert.equal(count(/withdrawn/), 4);
-    });
-
-    it('leaves workers the time to acknowledge their jobs before the next group starts', async () => {
-      const move = (): Promise<Reply> => world.start(['BLMOVE', '1from', '2to', 'LEFT', 'RIGHT', '0']);
-      await world.ask('RPUSH', '1from', ...elements(20));
-      world.interfere = ({ line, run }) =>
-        line.includes('COMMIT') ? world.pass(COMMIT_DELAY_MS_MAX).then(run) : undefined;
-      await repliesOf(times(7, move));
-      world.lines.length = 0;
-      void times(5, move);
-      await world.pass(COMMIT_DELAY_BLOCKING_FACTOR * COMMIT_DELAY_MS_MAX - 1);
-      await world.settle();
-      assert.equal(count(/COMMIT/), 0);
-      await world.pass(1);
-      await world.settle();
-      assert.equal(count(/COMMIT/), 1);
+      assert.equal(count(/withdrawn/), 0);
     });
 
     it('does not serve one whose client has gone', async () => {

@@ -53,8 +53,8 @@ describe('a coordinator of reads', () => {
     await world.ask('RPUSH', '1l', '2a', '3b', '2c', '2a');
     await world.ask('MSET', '2a', '5', '2c', '-5');
     assert.equal(await world.run(['SORT_RO', '1l', 'BY', '*', 'GET', '*']), '*4 $2 -5 $-1 $1 5 $1 5');
-    assert.deepEqual(world.lines.slice(0, 3), ['1 GET l', '2 GET a c', '3 GET b']);
-    assert.equal(world.lines.filter((line) => line.includes('GET')).length, 3);
+    assert.deepEqual(world.lines.slice(0, 3), ['1 GET l', '2 PARTS a c', '3 PARTS b']);
+    assert.equal(world.lines.filter((line) => /GET|PARTS/.test(line)).length, 3);
   });
 
   it('evaluates a long request over several ticks', async () => {
@@ -70,7 +70,7 @@ describe('a coordinator of reads', () => {
 
   it('gives a long evaluation its time, and has others wait for its keys', async () => {
     const world = await Partitions.create();
-    for (const leader of world.leaders.values()) {
+    for (const leader of world.byGroup.values()) {
       leader.noteProgress = () => {
         leader.graceUntilMs = leader.nowMs + leader.commandTimeoutMs;
       };
@@ -228,7 +228,7 @@ describe('a coordinator of writes', () => {
       '3 RESOLVE commit',
       '2 RESOLVE commit',
     ]);
-    assert.deepEqual([world.forgetsAsked, world.leftovers], [1, ['1: 1 records']]);
+    assert.deepEqual(world.leftovers, ['1: 1 records']);
     world.twoPhase.decisions.forgetSettled();
     await world.settle();
     assert.deepEqual(world.leftovers, []);
@@ -498,7 +498,7 @@ describe('a coordinator', () => {
     assert.equal(await world.ask('EXISTS', '1a'), ':0');
   });
 
-  it('runs scripts with undeclared keys, and locks each key when the script reaches it', async () => {
+  it('runs scripts with undeclared keys, and fetches each key when the script reaches it', async () => {
     const world = await Partitions.create();
     await world.ask('SET', '1a', '2b');
     await world.ask('SET', '2b', '3c');
@@ -521,7 +521,7 @@ describe('a coordinator', () => {
     };
     const request = { ...world.request({ calls: [calls] }), call: { ...callOf(calls), command: follow } };
     assert.equal(await world.settled(world.coordinator.run(request)), '$2 3c');
-    assert.deepEqual(world.lines.slice(0, 4), ['1 LOCK a', '2 LOCK b', '3 LOCK c', '1 PREPARE read a']);
+    assert.deepEqual(world.lines.slice(0, 4), ['1 LOCK a', '2 PARTS b', '3 PARTS c', '1 PREPARE read a']);
     assert.equal(await world.ask('GET', '3c'), '$3 end');
   });
 
@@ -547,7 +547,9 @@ describe('a coordinator', () => {
     world.interfere = ({ line }) => (line === '2 RESOLVE commit' ? clusterDown('x') : undefined);
     assert.equal(await world.run(['INCR', '1a'], ['INCR', '2b']), '*2 :1 :1');
     assert.equal(world.lines.filter((line) => line === '2 RESOLVE commit').length, 3);
-    assert.deepEqual([world.forgetsAsked, world.leftovers], [0, ['1: 1 records', '2: 7.3.1 prepared', '2: 1 records']]);
+    world.twoPhase.decisions.forgetSettled();
+    await world.settle();
+    assert.deepEqual(world.leftovers, ['1: 1 records', '2: 7.3.1 prepared', '2: 1 records']);
   });
 
   it('notes the entry of the decision as the last write of the session', async () => {
@@ -584,9 +586,7 @@ describe('a coordinator', () => {
   it('empties all partitions atomically', async () => {
     const world = await Partitions.create();
     for (const key of ['1a', '2b', '3c']) await world.ask('SET', key, 'x');
-    const reply = await world.settled(
-      world.coordinator.changeAllPartitions(world.request({ calls: [['FLUSHALL']], isExec: false })),
-    );
+    const reply = await world.settled(world.coordinator.run(world.request({ calls: [['FLUSHALL']], isExec: false })));
     assert.equal(reply, '+OK');
     assert.equal(await world.run(['MGET', '1a', '2b', '3c']), '*3 $-1 $-1 $-1');
     world.twoPhase.decisions.forgetSettled();
@@ -598,7 +598,7 @@ describe('a coordinator', () => {
     const world = await Partitions.create();
     world.interfere = ({ line }) => (/^2 (PREPARE|LOCK)/.test(line) ? tryAgain('late') : undefined);
     const flush = world.request({ calls: [['FLUSHALL']], isExec: false });
-    assert.match(await world.settled(world.coordinator.changeAllPartitions(flush)), /^-TRYAGAIN/);
+    assert.match(await world.settled(world.coordinator.run(flush)), /^-TRYAGAIN/);
     assert.deepEqual(world.leftovers, []);
   });
 
@@ -639,7 +639,7 @@ describe('a coordinator', () => {
 
   it('has the past of a key forgotten if that was asked for, also of one that it deletes then', async () => {
     const world = await Partitions.create();
-    for (const { data } of world.leaders.values()) data.setHistory({ retentionMs: 60_000, heldFloor: 0 });
+    for (const { data } of world.byGroup.values()) data.setHistory({ retentionMs: 60_000, heldFloor: 0 });
     for (const key of ['1a', '2b', '2c', '2d']) await world.ask('SET', key, 'secret');
     const forget = (key: string): readonly string[] => ['KAHUNA.SET', key, 'new', 'NOHISTORY'];
     await world.run(

@@ -1,7 +1,7 @@
 /** An entry node forwards requests to the node that leads all partitions here. */
 import { strict as assert } from 'node:assert';
 import { encode } from '../../src/base/schema.ts';
-import { ForwardedTransactions } from '../../src/cluster/requests/forwarded-transactions.ts';
+import { ForwardedTransactions } from '../../src/cluster/requests/transactions/forwarded-transactions.ts';
 import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import type { RunningScript } from '../../src/commands/framework/view.ts';
 import { dataCommandsByName } from '../../src/commands/index.ts';
@@ -14,16 +14,8 @@ import { uncertain } from '../../src/resp/errors.ts';
 import type { Reply } from '../../src/resp/reply.ts';
 import { Coordinator } from '../../src/txn/coordinator.ts';
 import { ContendedKeys } from '../../src/txn/batch/contended-keys.ts';
-import {
-  COMMON_KEY_BYTES,
-  COMMON_KEYS_MAX,
-  CONTENDED_MS,
-  INDEPENDENT_PAUSE_MS,
-  INDEPENDENT_PREPARE_MS,
-  INDEPENDENT_RUNNING_MAX,
-  MEMBER_SLICES_MAX,
-} from '../../src/txn/batch/limits.ts';
-import type { Participants } from '../../src/txn/host.ts';
+import { CONTENDED_MS, MEMBER_SLICES_MAX } from '../../src/txn/batch/limits.ts';
+import type { Leaders } from '../../src/txn/host.ts';
 import { TwoPhaseClient } from '../../src/txn/commit/two-phase-client.ts';
 import { createTestHost } from '../scripting/script-client.ts';
 import { callOf, Partitions, shown } from './partitions.ts';
@@ -47,23 +39,18 @@ class EntryNode {
 
   constructor(world: Partitions) {
     this.#world = world;
-    const own: Partial<Participants> = { node: 8, step: this.#step };
-    const participants = new Proxy(world, {
-      get: (_, name) => {
-        const value: unknown = Reflect.get(own, name) ?? Reflect.get(world, name);
-        return typeof value === 'function' ? (value.bind(world) as unknown) : value;
-      },
-    });
-    this.#coordinator = new Coordinator(participants, new TwoPhaseClient(participants));
-    const { clock, log, commandTimeoutMs } = world;
+    const leaders = {
+      step: this.#step,
+      newMark: () => world.newMark(),
+      await: world.await.bind(world),
+      readEach: world.readEach.bind(world),
+    };
+    const host = Object.assign(Object.create(world), { node: 8, leaders });
+    this.#coordinator = new Coordinator(host, new TwoPhaseClient(host));
     this.#forwarded = new ForwardedTransactions({
       commands: this.remoteCommands,
       metadata: { mustFetch: () => false },
-      coordinator: {
-        ...{ clock, log, commandTimeoutMs },
-        newMark: () => world.newMark(),
-        runForwarded: (...request) => world.coordinator.runForwarded(...request),
-      },
+      transactions: { host: world, coordinator: world.coordinator },
     });
   }
 
@@ -72,7 +59,7 @@ class EntryNode {
   }
 
   /** Only the answer to the latest copy of a request counts, as in the router. */
-  readonly #step: Participants['step'] = (group, step, request, { deadlineMs, mark, ...rest }) => {
+  readonly #step: Leaders['step'] = (group, step, request, { deadlineMs, mark, ...rest }) => {
     if (step.name !== forwardSpec.name) return this.#world.step(group, step, request, { deadlineMs, mark, ...rest });
     const leader = this.#world.leader(group);
     const call = { command: step, argv: [Buffer.from('%'), encode(step.request, request)], database: 0 };
@@ -137,9 +124,9 @@ describe('forwarding of contending requests', () => {
   });
 
   it('ends when the keys are no longer contended, and needs the cluster version', async () => {
-    world.mayForward = false;
+    world.lacks.add('forwardedTransactions');
     await repliesOf([entry.start(COUNTS), entry.start(COUNTS)]);
-    world.mayForward = true;
+    world.lacks.clear();
     await world.pass(3 * CONTENDED_MS);
     assert.deepEqual([await repliesOf([entry.start(COUNTS)]), world.stats.forwarded], [counted(5), 0]);
   });
@@ -180,7 +167,7 @@ describe('forwarding of contending requests', () => {
     assert.equal(await world.settled(moved), '$3 job');
   });
 
-  it('returns a long script to its entry node, where it can be killed, and commits the rest of its group', async () => {
+  it('returns a long script to its entry node, where it can be killed, and commits the rest of its batch', async () => {
     const host = await createTestHost();
     const evalWith = (paused: Set<RunningScript>): DataCommand =>
       createScriptCommands({ host, paused, bodyOf: () => undefined, commandOf: () => undefined }).find(
@@ -216,107 +203,5 @@ describe('forwarding of contending requests', () => {
     assert.deepEqual([contended.anchorOf(names('3b', '3c')), contended.anchorOf(names('2c', '3c'))], [2, null]);
     contended.note(names('1d', '3b'));
     assert.equal(contended.anchorOf(names('2a', '3b')), 1);
-  });
-});
-
-describe('forwarding of independent requests', () => {
-  let world: Partitions;
-  let entry: EntryNode;
-  let next: number;
-
-  beforeEach(async () => {
-    world = await Partitions.create();
-    entry = new EntryNode(world);
-    next = 0;
-  });
-
-  afterEach(() => {
-    assert.deepEqual(world.failures, []);
-  });
-
-  const count = (pattern: RegExp): number => world.lines.filter((line) => pattern.test(line)).length;
-  const times = <T>(length: number, make: () => T): T[] => Array.from({ length }, make);
-  const increments = (): Calls => [
-    ['INCR', `2a${++next}`],
-    ['INCR', `3b${next}`],
-  ];
-  /** Each node runs its first requests by themselves, and this many follow. */
-  const ofEntry = (more: number) => times(INDEPENDENT_RUNNING_MAX + more, () => entry.start(increments()));
-  const ofLeader = (more: number) => times(INDEPENDENT_RUNNING_MAX + more, () => world.start(...increments()));
-
-  async function mustApplyOnce(started: readonly Promise<Reply>[]): Promise<void> {
-    for (const reply of started) assert.equal(await world.settled(reply), '*2 :1 :1');
-    for (let i = 1; i <= next; i++) assert.equal(await world.run(['MGET', `2a${i}`, `3b${i}`]), '*2 $1 1 $1 1');
-  }
-
-  it('commits those of two busy nodes together, with the first partition as the anchor', async () => {
-    await mustApplyOnce([...ofLeader(3), ...ofEntry(3)]);
-    assert.deepEqual([world.stats.forwarded, count(/^1 COMMIT/)], [3, 1]);
-    assert.equal(count(/COMMIT/), 2 * INDEPENDENT_RUNNING_MAX + 1);
-  });
-
-  it('goes on while the nodes are busy, and ends afterwards', async () => {
-    await mustApplyOnce([...ofLeader(1), ...ofEntry(1)]);
-    await mustApplyOnce([entry.start(increments())]);
-    assert.equal(world.stats.forwarded, 2);
-    await world.pass(INDEPENDENT_PAUSE_MS);
-    await mustApplyOnce(ofEntry(0));
-    assert.equal(world.stats.forwarded, 2);
-  });
-
-  it('pauses if no other node is busy', async () => {
-    await mustApplyOnce(ofEntry(2));
-    await mustApplyOnce(ofEntry(2));
-    assert.equal(world.stats.forwarded, 2);
-  });
-
-  it('pauses if the node has enough work for its own groups', async () => {
-    const long = entry.start([['MSET', '2x', 'x'.repeat(COMMON_KEYS_MAX * COMMON_KEY_BYTES), '3y', 'y']]);
-    await mustApplyOnce([...ofLeader(1), ...ofEntry(2)]);
-    assert.deepEqual([await world.settled(long), world.stats.forwarded], ['+OK', 0]);
-  });
-
-  it('chooses a partition with the same replicas as those of the request', async () => {
-    world.replicasOf = (group) => (group === 1 ? [4, 5, 7] : [1, 2, 7]);
-    await mustApplyOnce([...ofLeader(1), ...ofEntry(1)]);
-    assert.deepEqual([world.stats.forwarded, count(/^1 /)], [1, 0]);
-  });
-
-  it('sends no more requests to a coordinator that does not answer', async () => {
-    world.interfere = ({ group }) => (group === 1 ? new Promise<Reply>(() => undefined) : undefined);
-    void [...ofLeader(1), ...ofEntry(1)];
-    await world.settle();
-    await world.pass(INDEPENDENT_PREPARE_MS - 1);
-    void ofEntry(0);
-    const { forwarded } = world.stats;
-    await world.pass(2);
-    assert.equal(await world.settled(entry.start(increments())), '*2 :1 :1');
-    assert.deepEqual([forwarded, world.stats.forwarded], [1 + INDEPENDENT_RUNNING_MAX, forwarded]);
-  });
-
-  it('returns the requests of an abandoned group, which then applies nothing', async () => {
-    let answer = (): void => undefined;
-    const held = new Promise<void>((resolve) => (answer = resolve));
-    world.interfere = ({ line, run }) => (/^3 PREPARE .*write \S+ \S+/.test(line) ? held.then(run) : undefined);
-    const started = [...ofLeader(1), ...ofEntry(2)];
-    await world.settle();
-    await world.pass(INDEPENDENT_PREPARE_MS);
-    answer();
-    await mustApplyOnce(started);
-    assert.deepEqual([world.stats.forwarded, count(/^1 COMMIT/)], [2, 0]);
-  });
-
-  it('answers a repetition with the reply of the first copy', async () => {
-    const started = [...ofLeader(1), ...ofEntry(2)];
-    entry.repeats[0]?.();
-    await mustApplyOnce(started);
-    assert.equal(entry.repeats.length, 2);
-  });
-
-  it('lets a request wait for a forwarded one that has one of its keys', async () => {
-    const started = [...ofLeader(1), ...ofEntry(1)];
-    const same = world.start(['INCR', `2a${next}`], ['INCR', '3c']);
-    for (const reply of started) assert.equal(await world.settled(reply), '*2 :1 :1');
-    assert.deepEqual([await world.settled(same), count(/LOCK-WAIT/)], ['*2 :2 :1', 0]);
   });
 });

@@ -6,9 +6,12 @@ import {
   COMMIT_DELAY_MS_MAX,
   INDEPENDENT_PREPARE_MS,
   INDEPENDENT_RUNNING_MAX,
-  INDEPENDENT_WAIT_MS,
+  QUEUE_WAIT_MS,
 } from '../../src/txn/batch/limits.ts';
 import { Partitions, shown } from './partitions.ts';
+
+/** The last of this many requests opens the common queue, in which the following ones wait. */
+const BUSY_COUNT = INDEPENDENT_RUNNING_MAX + 1;
 
 describe('independent requests', () => {
   let world: Partitions;
@@ -27,7 +30,7 @@ describe('independent requests', () => {
   const times = <T>(length: number, make: () => T): T[] => Array.from({ length }, make);
   const set = (): Promise<Reply> => world.start(['MSET', `1a${++next}`, 'x', `2b${next}`, 'y']);
   const increment = (other = 2): Promise<Reply> => world.start(['INCR', `1a${++next}`], ['INCR', `${other}b${next}`]);
-  const makeBusy = (): unknown => times(INDEPENDENT_RUNNING_MAX, set);
+  const makeBusy = (): unknown => times(BUSY_COUNT, set);
 
   /** The replies that have arrived when nothing more happens without time passing. */
   async function repliesSoFar(started: readonly Promise<Reply>[]): Promise<readonly string[]> {
@@ -43,7 +46,7 @@ describe('independent requests', () => {
       await repliesSoFar(times(10, set)),
       times(10, () => '+OK'),
     );
-    assert.deepEqual([count(/COMMIT/), count(/LOCK/)], [INDEPENDENT_RUNNING_MAX + 1, 0]);
+    assert.deepEqual([count(/COMMIT/), count(/LOCK/)], [BUSY_COUNT + 1, 0]);
     assert.equal(await world.run(['MGET', `1a${next}`, `2b${next}`]), '*2 $1 x $1 y');
   });
 
@@ -56,8 +59,8 @@ describe('independent requests', () => {
   it('share none with requests whose partitions are on other nodes', async () => {
     world.replicasOf = (group) => (group === 3 ? [4, 5, 6] : [1, 2, 3]);
     makeBusy();
-    await repliesSoFar([increment(2), increment(3), increment(2), increment(3)]);
-    assert.equal(count(/COMMIT/), INDEPENDENT_RUNNING_MAX + 2);
+    await repliesSoFar([increment(3), increment(2), increment(3), increment(2), increment(3)]);
+    assert.equal(count(/COMMIT/), BUSY_COUNT + 3);
   });
 
   it('run by themselves after a conflict, and so do the next ones', async () => {
@@ -71,13 +74,13 @@ describe('independent requests', () => {
 
   it('do not wait long for requests that are stuck', async () => {
     world.interfere = ({ group }) => (group === 3 ? new Promise<Reply>(() => undefined) : undefined);
-    void times(INDEPENDENT_RUNNING_MAX, () => increment(3));
+    void times(BUSY_COUNT, () => increment(3));
     assert.equal(await world.settled(set()), '+OK');
-    assert.equal(world.nowMs, INDEPENDENT_WAIT_MS);
+    assert.equal(world.nowMs, QUEUE_WAIT_MS);
   });
 
   for (const step of ['LOCK', 'PREPARE'])
-    it(`leave a group whose ${step} one partition does not answer, and are applied once`, async () => {
+    it(`leave a batch whose ${step} one partition does not answer, and are applied once`, async () => {
       let answer = (): void => undefined;
       const held = new Promise<void>((resolve) => (answer = resolve));
       world.interfere = ({ line, run }) => (line.startsWith(`3 ${step}`) ? held.then(run) : undefined);
@@ -97,15 +100,15 @@ describe('independent requests', () => {
     ['them', set],
     ['contending requests', () => world.start(['INCR', '1a'], ['INCR', '2b'])],
   ] as const)
-    it(`delay the commit after a large group of ${kind} until as many have arrived, but not for long`, async () => {
+    it(`delay the commit after a large batch of ${kind} until as many have arrived, but not for long`, async () => {
       world.interfere = ({ line, run }) =>
-        line.includes('COMMIT') ? world.pass(COMMIT_DELAY_MS_MAX).then(run) : undefined;
+        /COMMIT (read|write \S+ a)/.test(line) ? world.pass(COMMIT_DELAY_MS_MAX).then(run) : undefined;
       const commitsOf = async (started: readonly Promise<Reply>[]): Promise<number> => {
         const before = count(/COMMIT/);
         await repliesSoFar(started);
         return count(/COMMIT/) - before;
       };
-      await commitsOf(times(kind === 'them' ? INDEPENDENT_RUNNING_MAX + 6 : 1 + 6, start));
+      await commitsOf(times(kind === 'them' ? BUSY_COUNT + 6 : 1 + 6, start));
       assert.deepEqual([await commitsOf(times(5, start)), await commitsOf([start()])], [0, 1]);
       assert.equal(await commitsOf([start()]), 0);
       const passing = world.pass(COMMIT_DELAY_MS_MAX);

@@ -22,7 +22,7 @@ const OPTIONS: TransactionOptions = {
 };
 
 function open(world: Partitions, options: Partial<TransactionOptions>): InteractiveTransaction {
-  const tools = { participants: world, twoPhase: world.twoPhase, asOfReads: new AsOfReads(world, ALL_SLOTS_AT_FIRST) };
+  const tools = { host: world, twoPhase: world.twoPhase, asOfReads: new AsOfReads(world, ALL_SLOTS_AT_FIRST) };
   return new InteractiveTransaction(tools, { options: { ...OPTIONS, ...options }, mark: world.newMark() });
 }
 
@@ -383,7 +383,7 @@ describe('a deadlock', () => {
 
   it('ends by a timeout while a member runs an earlier release', async () => {
     const world = await heardOf();
-    world.mayListWaits = false;
+    world.lacks.add('deadlockDetection');
     const [first] = await ring(world, ['1a', '2b']);
     assert.match(await world.settled(first), /^-CONFLICT a key could not be had in time/);
   });

@@ -127,13 +127,13 @@ function otherReleases(world: Partitions): void {
 function begin(world: Partitions, mode: 'optimistic' | 'pessimistic'): InteractiveTransaction {
   const options = { mode, isolation: 'serializable', timestamp: 0, isReadOnly: false, timeoutMs: 60_000 } as const;
   return new InteractiveTransaction(
-    { participants: world, twoPhase: world.twoPhase, asOfReads: new AsOfReads(world, ALL_SLOTS_AT_FIRST) },
+    { host: world, twoPhase: world.twoPhase, asOfReads: new AsOfReads(world, ALL_SLOTS_AT_FIRST) },
     { options, mark: world.newMark() },
   );
 }
 
 function runInPast(world: Partitions, argv: readonly string[]): Promise<string> {
-  const at = Math.max(...[...world.leaders.values()].map(({ leaderState }) => leaderState.view.clock.last));
+  const at = Math.max(...[...world.byGroup.values()].map(({ leaderState }) => leaderState.view.clock.last));
   return world.settled(new AsOfReads(world, ALL_SLOTS_AT_FIRST).run(world.request({ calls: [argv] }), at));
 }
 
@@ -266,11 +266,16 @@ describe('a script whose keys each depend on the one before', () => {
       const script = `redis.call('SET', '1a', 1) for i = 1, ${count} do redis.call('EXISTS', i) end return 1`;
       const view = new TransactionView(world);
       view.source.heard(1, 1);
-      const hooks = { begin: () => view.begin(2), isWanted: () => true };
-      const evaluator = new Evaluator(world.request({ calls: [['EVAL', script, '0']] }), view, world, hooks);
-      let evaluation = await evaluator.next();
-      for (; 'missing' in evaluation; evaluation = await evaluator.next())
-        for (const name of evaluation.missing) view.source.add(name, found);
+      const supply = ({ names }): void => {
+        for (const name of names) view.source.add(name, found);
+      };
+      const hooks = { begin: () => view.begin(2), isWanted: () => true, supply };
+      const evaluation = await new Evaluator(
+        world.request({ calls: [['EVAL', script, '0']] }),
+        view,
+        world,
+        hooks,
+      ).run();
       return ['reply' in evaluation ? shown(evaluation.reply) : 'no reply', view.hasChanged];
     };
     assert.deepEqual(await evaluate(250), [':1', true]);

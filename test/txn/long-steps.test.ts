@@ -23,7 +23,7 @@ async function withPauses(pausing: () => void = () => undefined): Promise<{ worl
 }
 
 async function all(world: Partitions, reply: Reply): Promise<void> {
-  for (const leader of world.leaders.values()) leader.pauses = () => false;
+  for (const leader of world.byGroup.values()) leader.pauses = () => false;
   for (const key of ['1key0', '2key1', '1key1998', '2key1999']) {
     assert.equal(await world.ask('GET', key), reply, key);
   }

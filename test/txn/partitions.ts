@@ -38,7 +38,7 @@ import { encodeReply } from '../../src/resp/encode.ts';
 import { EncodedReply, type Reply } from '../../src/resp/reply.ts';
 import type { SlotMap } from '../../src/txn/past/as-of-reads.ts';
 import { Coordinator } from '../../src/txn/coordinator.ts';
-import type { EndOfWait, Mark, Participants, Request, StepOptions, PartitionStep } from '../../src/txn/host.ts';
+import type { EndOfWait, Mark, TransactionHost, Request, StepOptions, PartitionStep } from '../../src/txn/host.ts';
 import { TwoPhaseClient } from '../../src/txn/commit/two-phase-client.ts';
 import { TransactionStats } from '../../src/txn/transaction-stats.ts';
 import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
@@ -95,7 +95,11 @@ export interface SentStep {
 /** The test's reaction to a step: its answer, or undefined to let the partition carry it out. */
 export type Interference = (step: SentStep) => Promise<Reply> | Reply | undefined;
 
-export class Partitions implements Participants {
+export class Partitions implements TransactionHost {
+  readonly partitions = this;
+  readonly leaders = this;
+  readonly clients = this;
+  readonly timers = this;
   readonly node = 7;
   readonly bootEpoch = 3;
   readonly commandTimeoutMs = 5_000;
@@ -106,26 +110,22 @@ export class Partitions implements Participants {
   readonly stats = new TransactionStats();
   readonly lockablePartitions: readonly LockablePartition[];
   readonly groups: readonly GroupId[];
-  /** Each leader here has all slots, so their keys cannot be listed in order. */
-  readonly mayLockGlobally = false;
-  mayFetchParts = true;
-  mayListWaits = true;
+  /** The features that the cluster does not have yet. */
+  readonly lacks = new Set<string>();
   keepsHistory = false;
-  readonly hasFeature = (): boolean => true;
-  mayForward = true;
+  readonly hasFeature = (feature: string): boolean => !this.lacks.has(feature);
   leaderOf: (group: GroupId) => NodeId = () => this.node;
   replicasOf: (group: GroupId) => readonly NodeId[] = () => [this.node];
   readonly log: Logger;
   readonly clock = { monotonicMs: () => this.nowMs, wallMs: () => 1_700_000_000_000 + this.nowMs };
   nowMs = 0;
-  readonly leaders = new Map<GroupId, TestLeader>();
+  readonly byGroup = new Map<GroupId, TestLeader>();
   /** Steps in the order in which they were sent. */
   readonly lines: string[] = [];
   readonly failures: string[] = [];
   /** Ends the wait of a request for keys. */
   readonly waiting = new Map<Request, (how: EndOfWait) => void>();
   interfere: Interference = () => undefined;
-  forgetsAsked = 0;
   /** The start times that determine the positions of lock requests in the queues. */
   readonly queuedSince = new Set<number>();
   readonly twoPhase: TwoPhaseClient;
@@ -142,7 +142,7 @@ export class Partitions implements Participants {
 
   private constructor(leaders: readonly TestLeader[]) {
     leaders.forEach((leader, i) => {
-      this.leaders.set(i + 1, leader);
+      this.byGroup.set(i + 1, leader);
       leader.onAnswer = (name, reply, index) => {
         const answer = this.#waiting.get(name);
         this.#waiting.delete(name);
@@ -150,7 +150,7 @@ export class Partitions implements Participants {
       };
     });
     this.lockablePartitions = leaders.map((_, i) => ({ transactionTag: `${TAG_PREFIX}${i + 1}`, lastSlot: null }));
-    this.groups = [...this.leaders.keys()];
+    this.groups = [...this.byGroup.keys()];
     this.log = {
       ...silentLogger,
       error: (event: string, fields?: LogFields) => {
@@ -163,18 +163,18 @@ export class Partitions implements Participants {
   }
 
   leader(group: GroupId): TestLeader {
-    const leader = this.leaders.get(group);
+    const leader = this.byGroup.get(group);
     if (leader === undefined) throw new Error(`no partition ${group}`);
     return leader;
   }
 
   // -------------------------------------------------------------------------------------------------------------
-  // Participants
+  // TransactionHost
 
   groupOf(key: string): GroupId {
     const group = Number(/^\{tag(\d)\}/.exec(key)?.[1] ?? key[0]);
-    if (this.leaders.has(group)) return group;
-    return ((key.charCodeAt(0) || 0) % this.leaders.size) + 1;
+    if (this.byGroup.has(group)) return group;
+    return ((key.charCodeAt(0) || 0) % this.byGroup.size) + 1;
   }
 
   newMark(): TestMark {
@@ -244,10 +244,6 @@ export class Partitions implements Participants {
 
   publish(publications: readonly Publication[]): void {
     for (const { payload } of publications) this.published.push(Buffer.from(payload).toString('latin1'));
-  }
-
-  settledLater(): void {
-    this.forgetsAsked++;
   }
 
   step<T>(group: GroupId, command: Step<T>, request: T, options: StepOptions): Promise<Reply> {
@@ -336,7 +332,7 @@ export class Partitions implements Participants {
   async settle(): Promise<void> {
     for (let quiet = 0, before = -1; quiet < 4; ) {
       let isOpen = false;
-      for (const leader of this.leaders.values()) {
+      for (const leader of this.byGroup.values()) {
         leader.leaderState.nextSlice();
         leader.endTurn();
         leader.commit();
@@ -345,7 +341,7 @@ export class Partitions implements Participants {
       await drainPromises();
       const moved =
         this.lines.length +
-        [...this.leaders.values()].reduce((sum, { answers, applier }) => sum + answers.length + applier.index, 0);
+        [...this.byGroup.values()].reduce((sum, { answers, applier }) => sum + answers.length + applier.index, 0);
       quiet = moved === before && !isOpen ? quiet + 1 : 0;
       before = moved;
     }
@@ -372,7 +368,7 @@ export class Partitions implements Participants {
 
   async pass(ms: number): Promise<void> {
     this.nowMs += ms;
-    for (const leader of this.leaders.values()) leader.pass(ms);
+    for (const leader of this.byGroup.values()) leader.pass(ms);
     for (const timer of [...this.#timers]) {
       if (timer.atMs > this.nowMs) continue;
       this.#timers.splice(this.#timers.indexOf(timer), 1);
@@ -383,7 +379,7 @@ export class Partitions implements Participants {
 
   /** Remaining participants and records, by partition. */
   get leftovers(): readonly string[] {
-    return [...this.leaders].flatMap(([group, { leaderState, applier }]) => {
+    return [...this.byGroup].flatMap(([group, { leaderState, applier }]) => {
       const records = applier.state.keyCounts[TRANSACTION_NAMESPACE] ?? 0;
       const parts = [...leaderState.locks.participants].map(
         ({ name, isPrepared }) => `${group}: ${name}${isPrepared ? ' prepared' : ''}`,
@@ -414,11 +410,11 @@ function lineOf(name: string, payload: Buffer): string {
     case 'CHECK':
       return [short, ...decode(CHECK_REQUEST, payload).checks.map(bare)].join(' ');
     case 'CALL': {
-      const { checks, writes, calls } = decode(CALL_REQUEST, payload);
+      const { writes, calls } = decode(CALL_REQUEST, payload);
       const asked = calls.map(({ argv }) => argv.map(String).join(' ')).join(', ');
       const changed = writes.flatMap(({ elements }) => [...(elements?.keys() ?? ['all'])]);
       const besides = changed.length === 0 ? '' : ` besides ${changed.join(' ')}`;
-      return `${short} ${asked === '' ? `(elements) ${checks.map(bare).join(' ')}` : asked}${besides}`;
+      return `${short} ${asked}${besides}`;
     }
     case 'PARTS': {
       const { keys, parts } = decode(PARTS_REQUEST, payload);

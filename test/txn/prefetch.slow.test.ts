@@ -1,5 +1,5 @@
 /**
- * A group predicts and fetches the keys and elements of all its members together, and evaluates them on partial
+ * A batch predicts and fetches the keys and elements of all its members together, and evaluates them on partial
  * collections. A key's first character is its partition.
  */
 import { strict as assert } from 'node:assert';
@@ -29,7 +29,7 @@ const TAKE = `${JOB} if #redis.call('ZRANGEBYSCORE', KEYS[5], 0, 10, 'LIMIT', 0,
   redis.call('XADD', KEYS[4], '*', 'active', id)
   return tonumber(redis.call('HGET', job(id), 'data'))`;
 
-describe('a group on large collections', () => {
+describe('a batch on large collections', () => {
   let host: ScriptHost;
   let world: Partitions;
   let runCount = 0;
@@ -54,8 +54,8 @@ describe('a group on large collections', () => {
 
   const count = (pattern: RegExp): number => world.lines.filter((line) => pattern.test(line)).length;
 
-  /** Runs the requests as one group, behind a request that has the key `1id`. */
-  async function inGroup(requests: readonly (readonly Argv[])[]): Promise<readonly string[]> {
+  /** Runs the requests as one batch, behind a request that has the key `1id`. */
+  async function inBatch(requests: readonly (readonly Argv[])[]): Promise<readonly string[]> {
     world.lines.length = 0;
     runCount = 0;
     const started = [
@@ -72,14 +72,14 @@ describe('a group on large collections', () => {
 
   async function fillQueue(): Promise<void> {
     await world.ask('ZADD', '2delayed', ...times(MANY, (i) => [`${5_000 + i}`, `later${i}`]).flat());
-    for (let i = 0; i < 2; i++) await inGroup(times(MANY / 2, () => [['EVAL', ADD, ...QUEUE]]));
+    for (let i = 0; i < 2; i++) await inBatch(times(MANY / 2, () => [['EVAL', ADD, ...QUEUE]]));
   }
 
   for (const size of [10, 100]) {
     it(`adds ${size} jobs with two runs of each script and at most two rounds`, async () => {
       await fillQueue();
       assert.deepEqual(
-        await inGroup(times(size, () => [['EVAL', ADD, ...QUEUE]])),
+        await inBatch(times(size, () => [['EVAL', ADD, ...QUEUE]])),
         times(size, (i) => `:${MANY + i + 1}`),
       );
       assert.deepEqual([count(/COMMIT/), count(/CALL/)], [2, 0]);
@@ -89,7 +89,7 @@ describe('a group on large collections', () => {
     it(`takes ${size} jobs in a constant number of rounds and runs`, async () => {
       await fillQueue();
       assert.deepEqual(
-        await inGroup(times(size, () => [['EVAL', TAKE, ...QUEUE]])),
+        await inBatch(times(size, () => [['EVAL', TAKE, ...QUEUE]])),
         times(size, (i) => `:${i + 1}`),
       );
       assert.deepEqual([count(/COMMIT/), count(/CALL/)], [2, 0]);
@@ -97,23 +97,11 @@ describe('a group on large collections', () => {
     });
   }
 
-  it('reads the ends of a declared list for scripts that end early in the first run', async () => {
-    await fillQueue();
-    await world.ask('SET', '3lock', 'mine');
-    const script = `if not redis.call('GET', '3lock') then return 0 end ${TAKE}`;
-    await world.ask('DEL', '2delayed');
-    assert.deepEqual(
-      await inGroup(times(10, () => [['EVAL', script, ...QUEUE]])),
-      times(10, (i) => `:${i + 1}`),
-    );
-    assert.ok(runCount <= 3 * 10 + 2, `${runCount} runs`);
-  });
-
   it('sends no step that release 0.2.0 lacks while the cluster may contain it', async () => {
-    world.mayFetchParts = false;
+    world.lacks.add('collectionParts');
     await fillQueue();
     assert.deepEqual(
-      await inGroup(times(5, () => [['EVAL', TAKE, ...QUEUE]])),
+      await inBatch(times(5, () => [['EVAL', TAKE, ...QUEUE]])),
       times(5, (i) => `:${i + 1}`),
     );
     assert.equal(count(/PARTS/), 0);
@@ -132,7 +120,7 @@ describe('a group on large collections', () => {
       ['HINCRBY', '2h', field, '1'],
       ['INCR', '1id'],
     ];
-    assert.deepEqual(await inGroup([add('f0'), add('f1')]), ['*2 :1 :1', '*2 :11 :2']);
+    assert.deepEqual(await inBatch([add('f0'), add('f1')]), ['*2 :1 :1', '*2 :11 :2']);
   });
 
   it('reads ahead only a limited number of bytes', async () => {
@@ -146,7 +134,7 @@ describe('a group on large collections', () => {
       if (line.includes('PARTS')) bytesMax = Math.max(bytesMax, shown(answer).length);
       return answer;
     };
-    const replies = await inGroup(
+    const replies = await inBatch(
       times(8, () => [
         ['LPOP', '2l'],
         ['INCR', '1id'],
@@ -185,7 +173,7 @@ describe('a group on large collections', () => {
           const replies = await Promise.all([...calls.map((argv) => world.submit(3, twin(argv))), world.settle()]);
           expected.push(shown(replies.slice(0, -1)));
         }
-        const replies = await inGroup(requests.map((calls) => calls.map(perhapsInScript)));
+        const replies = await inBatch(requests.map((calls) => calls.map(perhapsInScript)));
         // Lua has only one kind of null.
         const alike = (reply: string): string => reply.replaceAll('*-1', '$-1');
         assert.deepEqual(replies.map(alike), expected.map(alike), JSON.stringify(requests));

@@ -5,7 +5,6 @@
 import { strict as assert } from 'node:assert';
 import { silentLogger } from '../../src/base/log.ts';
 import type { OpenDecision } from '../../src/partition/records/open-transactions.ts';
-import type { Participants } from '../../src/txn/host.ts';
 import { Recovery } from '../../src/txn/commit/recovery.ts';
 import { TransactionStats } from '../../src/txn/transaction-stats.ts';
 import { drainPromises } from '../doubles/stepping.ts';
@@ -21,18 +20,20 @@ const DECISION: OpenDecision = {
 describe('the recovery of transactions', () => {
   it('tells participants of a decision only when it has committed: the next leader might abort', async () => {
     const steps: string[] = [];
-    const participants: Partial<Participants> = {
+    const host = {
       clock: { monotonicMs: () => 0, wallMs: () => 0 },
       commandTimeoutMs: 1_000,
       log: silentLogger,
       stats: new TransactionStats(),
-      newMark: () => ({ group: 0, index: 0, sessionOrder: 1, client: '', wrote: () => undefined }),
-      step: (group, command) => {
-        steps.push(`${group} ${command.name}`);
-        return Promise.resolve(1);
+      leaders: {
+        newMark: () => ({ group: 0, index: 0, sessionOrder: 1, client: '', wrote: () => undefined }),
+        step: (group, command) => {
+          steps.push(`${group} ${command.name}`);
+          return Promise.resolve(1);
+        },
       },
     };
-    const recovery = new Recovery(participants as Participants, () => true);
+    const recovery = new Recovery(host, () => true);
     const partition = { group: 1, nowMs: 0, preparedParticipants: [], openDecisions: [DECISION] };
     recovery.settleDue([{ ...partition, commitIndex: 4 }]);
     await drainPromises();

@@ -11,7 +11,7 @@ import type { Reply } from '../../src/resp/reply.ts';
 import { InteractiveTransaction } from '../../src/txn/interactive/interactive.ts';
 import { AsOfReads } from '../../src/txn/past/as-of-reads.ts';
 import { Coordinator } from '../../src/txn/coordinator.ts';
-import { CALLS_BEFORE_COPY_MAX, CALLS_BEFORE_ELEMENTS_MAX } from '../../src/txn/limits.ts';
+import { CALLS_BEFORE_LONG_COPY, CALLS_BEFORE_SHORT_COPY } from '../../src/txn/limits.ts';
 import { Recovery } from '../../src/txn/commit/recovery.ts';
 import { createTestHost } from '../scripting/script-client.ts';
 import { ALL_SLOTS_AT_FIRST, addSpecs, callOf, Partitions } from './partitions.ts';
@@ -22,6 +22,8 @@ const names = (prefix: string): readonly string[] => Array.from({ length: MANY }
 /** A hash, a list, a set and a sorted set, too large to travel, in the second partition, and a set in the third. */
 async function withLarge(): Promise<Partitions> {
   const world = await Partitions.create();
+  // Without predictions, each command that needs elements is a remote call.
+  world.lacks.add('collectionParts');
   await world.ask('HSET', '2hash', ...names('f').flatMap((name) => [name, `of ${name}`]));
   await world.ask('RPUSH', '2list', ...names('e'));
   await world.ask('SADD', '2set', ...names('m'));
@@ -97,7 +99,7 @@ describe('a transaction with a remote large collection', () => {
     assert.equal(await world.ask('HTTL', '2hash', 'FIELDS', '2', 'f2', 'f3'), '*2 :1 :9');
     // Nothing but the reads can delete them.
     world.nowMs += 600;
-    for (const leader of world.leaders.values()) leader.nowMs += 600;
+    for (const leader of world.byGroup.values()) leader.nowMs += 600;
     assert.equal(
       await world.run(['SET', '1a', 'y'], ['HLEN', '2hash'], ['HGET', '2hash', 'f1'], ['HGET', '2hash', 'f3']),
       `*4 +OK :${MANY - 2} $-1 $3 new`,
@@ -123,7 +125,7 @@ describe('a transaction with a remote large collection', () => {
 
   it('keeps all changes of the last commands that it sends before it fetches the elements', async () => {
     const world = await withLarge();
-    const apart = Array.from({ length: CALLS_BEFORE_ELEMENTS_MAX - 1 }, () => [
+    const apart = Array.from({ length: CALLS_BEFORE_SHORT_COPY - 1 }, () => [
       ['ZCOUNT', '2ranks', '50', '150'],
       ['INCR', '1a'],
     ]);
@@ -163,9 +165,9 @@ describe('a transaction with a remote large collection', () => {
       return undefined;
     };
     assert.equal(await world.run(['EVAL', script, '2', '1a', '2hash']), `:${MANY + 5}`);
-    const calls = world.lines.filter((line) => line.includes('CALL'));
+    const calls = world.lines.filter((line) => /CALL|COPY/.test(line));
     assert.equal(calls.length, 17);
-    assert.match(calls.at(-1) ?? '', /^2 CALL \(elements\) hash$/);
+    assert.match(calls.at(-1) ?? '', /^2 COPY hash from 0$/);
     assert.ok((prepared[0] ?? Infinity) < 300, `${prepared.join(' ')} bytes`);
     assert.equal(await world.ask('HMGET', '2hash', 'n0', 'n1', 'n6', 'f3', 'f4'), '*5 $-1 $3 286 $3 285 $-1 $5 of f4');
     assert.equal(await world.ask('HLEN', '2hash'), `:${MANY + 5}`);
@@ -182,7 +184,7 @@ describe('a transaction with a remote large collection', () => {
       end
       return redis.call('SET', KEYS[1], 'x')`;
     assert.equal(await world.run(['EVAL', script, '2', '1a', '2hash']), '+OK');
-    assert.equal(world.lines.filter((line) => line.includes('CALL')).length, CALLS_BEFORE_COPY_MAX);
+    assert.equal(world.lines.filter((line) => line.includes('CALL')).length, CALLS_BEFORE_LONG_COPY);
     assert.equal(await world.ask('HMGET', '2hash', 'n1', 'n6', 'f4'), '*3 $3 715 $3 714 $5 of f4');
     assert.equal(await world.ask('HLEN', '2hash'), `:${MANY + 8}`);
   });
@@ -385,7 +387,7 @@ describe('a transaction with a remote large collection', () => {
         const timestamp = isolation === 'snapshot' ? world.leader(2).leaderState.view.clock.last : 0;
         const options = { mode, isolation, timestamp, isReadOnly: false, timeoutMs: 60_000 };
         return new InteractiveTransaction(
-          { participants: world, twoPhase: world.twoPhase, asOfReads },
+          { host: world, twoPhase: world.twoPhase, asOfReads },
           { options, mark: world.newMark() },
         );
       };

@@ -19,7 +19,6 @@ import {
 } from '../../compat/comparisons/oracle/generators/arguments.ts';
 import type { CommandGenerator } from '../../compat/comparisons/oracle/generators/table.ts';
 import { numbered } from '../../compat/comparisons/oracle/steps.ts';
-import { notAcrossPartitions } from '../../src/resp/errors.ts';
 import { TestLeader } from '../partition/leader.ts';
 import { callOf, Partitions, shown } from './partitions.ts';
 import { TEST_SEED } from '../support/seed.ts';
@@ -165,13 +164,5 @@ async function agree(steps: readonly Step[]): Promise<void> {
 describe('the view of a transaction', () => {
   it(`answers every command as the leader of all keys does (SEED=${TEST_SEED}) @slow`, async () => {
     await fc.assert(fc.asyncProperty(fc.array(step, { maxLength: 25 }), agree), { numRuns: 60 });
-  });
-
-  it('refuses keyspace-wide commands while the global lock is unavailable, and names the alternative', async () => {
-    for (const argv of [['KEYS', '*'], ['SCAN', '0'], ['RANDOMKEY'], ['DBSIZE'], ['FLUSHDB'], ['FLUSHALL']]) {
-      const world = await Partitions.create();
-      const refusal = shown(notAcrossPartitions());
-      assert.equal(await world.run(argv, ['SET', '1a', 'x'], ['SET', '2b', 'x']), `*3 ${refusal} +OK +OK`);
-    }
   });
 });

@@ -157,7 +157,7 @@ describe('a request that waits for keys of several partitions', () => {
     await world.ask('DEL', '1a');
   });
 
-  it('moves an element to another partition when it gets the grant', async () => {
+  it('moves an element to another partition when it gets the reservation', async () => {
     const first = await wait('BLMOVE', '1a', '2b', 'LEFT', 'RIGHT', '0');
     const second = await waitThere('BLPOP', '1a', '0');
     const third = await wait('BRPOPLPUSH', '1a', '3c', '0');
@@ -191,11 +191,12 @@ describe('a request that waits for keys of several partitions', () => {
     assert.equal(consumers[1]?.reply, '*1 *2 $2 1a *1 *2 $3 6-1 *2 $1 f $1 w');
   });
 
-  it('gets several locks with its grant, when they are released and when a lease ends', async () => {
+  it('gets several locks with its reservation, when they are released and when a lease ends', async () => {
     const acquire = (owner: string, ttl = '60000'): readonly string[] => ['2', '1r', '2s', owner, 'PX', ttl];
     assert.equal(await world.run(['KAHUNA.LOCK', 'MACQUIRE', ...acquire('a')]), '*2 :1 :1');
     const first = await wait('KAHUNA.LOCK', 'MACQUIRE', ...acquire('b', '1000'), 'WAIT', '900000');
     const last = await wait('KAHUNA.LOCK', 'MACQUIRE', ...acquire('c'), 'WAIT', '900000');
+    world.twoPhase.decisions.forgetSettled();
     world.lines.length = 0;
     await world.pass(10_000);
     assert.deepEqual(world.lines, []);

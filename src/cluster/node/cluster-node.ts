@@ -75,7 +75,7 @@ export class ClusterNode implements Cluster {
     this.backups = new BackupRequests(components.calls, options.topology, options.pace);
     this.load = new LoadProbes(components.messenger, components.engine.syncs, options.pace);
     this.keyspaceStats = components.keyspaceStats;
-    this.transactionStats = components.transactions.stats;
+    this.transactionStats = components.transactions.host.stats;
     this.scrub = components.scrub;
     this.pubsub = components.pubsub;
     this.discovery = components.discovery;

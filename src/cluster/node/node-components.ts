@@ -69,7 +69,7 @@ export function createNodeComponents(options: ClusterNodeOptions, runDue: () => 
   const status: StatusComponents = createStatusComponents(options, {
     ...core,
     sharedSettings,
-    takeContended: () => transactions.stats.takeContended(),
+    takeContended: () => transactions.host.stats.takeContended(),
   });
   const { peers, disks, discovery } = status;
   const routing: RequestComponents = createRequestComponents(options, {
@@ -114,7 +114,7 @@ export function createNodeComponents(options: ClusterNodeOptions, runDue: () => 
   const earlyPreVote = new EarlyPreVote();
   // After the quiescer, which wakes the replicas before they learn that a link is lost.
   const raftMessages = new RaftMessages({ messenger, transport, engine, earlyPreVote });
-  messenger.onLinkDown((id) => transactions.nodeLost(id));
+  messenger.onLinkDown((id) => transactions.abandoned.nodeLost(id));
 
   const built = { ...core, ...status, ...routing, ...replication, sharedSettings, alarm, members };
   const ephemeral: EphemeralClass = createEphemeralClass(options, built, (storage, begun) =>
@@ -144,7 +144,15 @@ export function createNodeComponents(options: ClusterNodeOptions, runDue: () => 
     merges: rebalancing.merges,
     hostOf: (storage) => createReplicaHost(options, services, storage),
   });
-  const requests = new SessionRequests({ topology, random, log, routes, router, transactions, ephemeral });
+  const requests = new SessionRequests({
+    topology,
+    random,
+    log,
+    routes,
+    router,
+    transactions: transactions.sessions,
+    ephemeral,
+  });
   const components: NodeComponents = {
     ...built,
     ...createHolds(options, built),

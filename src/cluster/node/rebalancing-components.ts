@@ -7,7 +7,7 @@ import type { Members } from '../members/members.ts';
 import type { Messenger } from '../messenger.ts';
 import { confirmSpec, mergeFactsOf, mergeFactsSpec } from '../metadata/internal-specs.ts';
 import type { ClusterMetadata } from '../metadata/cluster-metadata.ts';
-import type { DistributedTransactions } from '../requests/distributed-transactions.ts';
+import type { Transactions } from '../requests/transactions/transactions.ts';
 import type { GroupCalls } from '../requests/group-calls.ts';
 import type { RouteTable } from '../requests/route-table.ts';
 import { Balancer } from '../rebalancing/balancer.ts';
@@ -35,7 +35,7 @@ interface OtherComponents {
   readonly version: ClusterVersion;
   readonly members: Members;
   readonly metadata: ClusterMetadata;
-  readonly transactions: DistributedTransactions;
+  readonly transactions: Transactions;
 }
 
 export class RebalancingComponents {
@@ -85,7 +85,7 @@ export class RebalancingComponents {
       ...host,
       stageOf,
       stages: new MergeStages({ node: topology.self.id, clock: platform.clock, messenger }),
-      carryOutDecisions: (replica) => components.transactions.carryOutDecisions(replica),
+      carryOutDecisions: (replica) => components.transactions.abandoned.carryOutDecisions(replica),
     });
     const factsOf = (group: GroupId) => components.calls.call(group, mergeFactsSpec, []).then(mergeFactsOf);
     const merge = (pair: readonly [GroupId, GroupId]) =>

@@ -20,7 +20,7 @@ import type { Serving } from '../members/serving.ts';
 import type { TimeLag } from '../members/time-lag.ts';
 import type { ClusterMetadata } from '../metadata/cluster-metadata.ts';
 import type { ClusterPubSub } from '../pubsub/pubsub.ts';
-import type { DistributedTransactions } from '../requests/distributed-transactions.ts';
+import type { Transactions } from '../requests/transactions/transactions.ts';
 import type { SnapshotInstaller } from '../snapshots/snapshot-installer.ts';
 import type { SnapshotSender } from '../snapshots/snapshot-sender.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
@@ -50,7 +50,7 @@ export interface ReplicaServices {
   readonly snapshotInstaller: Pick<SnapshotInstaller, 'install'>;
   readonly snapshotSender: Pick<SnapshotSender, 'send'>;
   readonly splits: Pick<Splits, 'completed'>;
-  readonly transactions: Pick<DistributedTransactions, 'mayBeOpen'>;
+  readonly transactions: Pick<Transactions, 'abandoned'>;
 }
 
 /** Hot path. V8 would store an object literal with getters as a hash table, so this one has none. */
@@ -120,6 +120,6 @@ export function createReplicaHost(
     },
     hasFrozen: () => services.replicas().mergeIn.look(),
     slotsChanged: () => services.replicas().openNew(),
-    transactionOpened: () => services.transactions.mayBeOpen(),
+    transactionOpened: () => services.transactions.abandoned.mayBeOpen(),
   };
 }

@@ -18,9 +18,9 @@ import { ReplicaWait } from '../members/replica-wait.ts';
 import { internalSpecs } from '../metadata/internal-specs.ts';
 import { ClusterMetadata } from '../metadata/cluster-metadata.ts';
 import { ClusterPubSub } from '../pubsub/pubsub.ts';
-import { DistributedTransactions } from '../requests/distributed-transactions.ts';
+import { createTransactions, type Transactions } from '../requests/transactions/transactions.ts';
 import { ForwardedReads } from '../requests/forwarded-reads.ts';
-import { ForwardedTransactions } from '../requests/forwarded-transactions.ts';
+import { ForwardedTransactions } from '../requests/transactions/forwarded-transactions.ts';
 import { Forwarder } from '../requests/forwarder.ts';
 import { GroupCalls } from '../requests/group-calls.ts';
 import { GroupReads } from '../requests/group-reads.ts';
@@ -38,7 +38,7 @@ export interface RequestComponents {
   readonly changes: ClusterChanges;
   readonly calls: GroupCalls;
   readonly feed: ClusterChangeFeed;
-  readonly transactions: DistributedTransactions;
+  readonly transactions: Transactions;
   readonly metadata: ClusterMetadata;
   readonly forwarder: Forwarder;
   readonly replicaWait: ReplicaWait;
@@ -88,16 +88,16 @@ export function createRequestComponents(options: ClusterNodeOptions, inputs: Req
     pubsub,
     progress,
     leaderChanged: (group) => groupReads.leaderChanged(group),
-    submitAcross: (work, count) => transactions.submit(work, count),
+    submitAcross: (work, count) => transactions.sessions.submit(work, count),
     namesPipeline: () => version.has('pipelineOrder'),
-    sessionIsIdle: (mark) => transactions.mayBegin(mark),
+    sessionIsIdle: (mark) => transactions.sessions.mayBegin(mark),
   });
   remoteLeaders.answerTo(router);
   const changes = new ClusterChanges({ node, groups: topology.groups, timers, messenger, routes, replicas });
   const calls = new GroupCalls({ clock, commandTimeoutMs, topology, routes, router });
   const { subscriptions } = changes;
   const feed = new ClusterChangeFeed({ clock, timers, commandTimeoutMs, topology, calls, subscriptions });
-  const transactions: DistributedTransactions = new DistributedTransactions({
+  const transactions: Transactions = createTransactions({
     node,
     bootEpoch,
     clock,
@@ -125,7 +125,7 @@ export function createRequestComponents(options: ClusterNodeOptions, inputs: Req
   const metadata = new ClusterMetadata({ platform, durable, calls, appliedBarrier });
   const dataCommands = options.dataCommands(metadata.scripts, metadata.functions);
   const commands = commandsByName([...dataCommands, ...INTERNAL_SPECS]);
-  const forwarded = new ForwardedTransactions({ commands, metadata, coordinator: transactions });
+  const forwarded = new ForwardedTransactions({ commands, metadata, transactions });
   const forwarder = new Forwarder({ clock, messenger, peers, replicas, commands, metadata, transactions: forwarded });
   const groupReads = new GroupReads({
     node,
@@ -135,7 +135,7 @@ export function createRequestComponents(options: ClusterNodeOptions, inputs: Req
     router,
     replicas,
     supports,
-    submitAlone: (...part) => transactions.readAlone(...part),
+    submitAlone: (...part) => transactions.leaders.readAlone(...part),
   });
   // It registers its handlers with the messenger, and nothing else calls it.
   new ForwardedReads({ messenger, peers, replicas, commands, supports });

@@ -1,19 +1,19 @@
 /** Creates the components with which nodes tell each other their state, and those that move leaders because of it. */
+import { TransactionStats } from '../../txn/transaction-stats.ts';
 import { DataBound } from '../eviction/data-bound.ts';
 import { ClientQueries } from '../members/client-queries.ts';
 import { Colocation } from '../members/colocation.ts';
 import { NodeDiscovery } from '../members/discovery.ts';
-import { LongStepWarnings } from '../members/long-steps.ts';
-import { SlowScriptReports } from '../members/slow-scripts.ts';
 import { DiskReports } from '../members/disk-reports.ts';
 import { Leaderships } from '../members/leaderships.ts';
+import { LongStepWarnings } from '../members/long-steps.ts';
 import { NodeHealth } from '../members/node-health.ts';
 import { Peers } from '../members/peers.ts';
-import type { SharedSettings } from '../metadata/shared-settings.ts';
 import { ReportQueries } from '../members/report-queries.ts';
-import type { DistributedTransactions } from '../requests/distributed-transactions.ts';
-import type { ClusterNodeOptions } from './node-options.ts';
+import { SlowScriptReports } from '../members/slow-scripts.ts';
+import type { SharedSettings } from '../metadata/shared-settings.ts';
 import type { CoreComponents } from './core-components.ts';
+import type { ClusterNodeOptions } from './node-options.ts';
 
 export interface StatusComponents {
   readonly disks: DiskReports;
@@ -31,7 +31,7 @@ export interface StatusComponents {
 
 interface StatusInputs extends CoreComponents {
   readonly sharedSettings: SharedSettings;
-  readonly takeContended: DistributedTransactions['stats']['takeContended'];
+  readonly takeContended: TransactionStats['takeContended'];
 }
 
 export function createStatusComponents(options: ClusterNodeOptions, inputs: StatusInputs): StatusComponents {

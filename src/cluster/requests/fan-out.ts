@@ -24,10 +24,8 @@ export interface FanOutHost {
   readonly random: Random;
   readonly router: { submitToGroup(group: GroupId, work: Work): void };
   readonly transactions: {
-    /** Flushes or swaps databases atomically in all partitions. */
-    changeAllPartitions(work: Work): void;
-    /** Runs EXEC with a command about all keys. */
-    submitOverAll(work: Work): void;
+    /** Runs work atomically in all partitions. */
+    submit(work: Work): void;
     /** Runs work after the earlier requests of its session, and before the later ones. */
     runInOrder(work: Work, run: () => Promise<Reply>): void;
   };
@@ -54,7 +52,7 @@ export function fanOut(work: Work, host: FanOutHost): boolean {
   if (call === null) return fanOutTransaction(work, host);
   const { allKeys } = call.command;
   if (allKeys === null) return false;
-  if (allKeys.kind === 'changed') host.transactions.changeAllPartitions(work);
+  if (allKeys.kind === 'changed') host.transactions.submit(work);
   else if (allKeys.kind === 'joined')
     host.transactions.runInOrder(work, () => new Promise((resolve) => askAll(work, allKeys, host, resolve)));
   else {
@@ -105,6 +103,6 @@ function askAll(
 
 function fanOutTransaction(work: Work, host: FanOutHost): boolean {
   if (work.transaction?.calls.some(({ command }) => command.allKeys !== null) !== true) return false;
-  host.transactions.submitOverAll(work);
+  host.transactions.submit(work);
   return true;
 }

@@ -10,7 +10,7 @@ import { CROSS_CLASS, notEphemeral, tryAgain } from '../../resp/errors.ts';
 import type { ErrorReply, Reply } from '../../resp/reply.ts';
 import { EPHEMERAL_DATABASE } from '../../values/value.ts';
 import type { Work } from '../work.ts';
-import type { DistributedTransactions } from './distributed-transactions.ts';
+import type { SessionTransactions } from './transactions/session-transactions.ts';
 import { answerOfNoKeys, fanOut, type FanOutHost } from './fan-out.ts';
 import type { RouteTable } from './route-table.ts';
 import type { Router } from './router.ts';
@@ -19,7 +19,7 @@ export interface SessionRequestsHost extends FanOutHost {
   readonly log: Logger;
   readonly routes: RouteTable;
   readonly router: Router;
-  readonly transactions: DistributedTransactions;
+  readonly transactions: SessionTransactions;
   readonly ephemeral: { refusal(): ErrorReply | undefined };
 }
 
@@ -49,7 +49,9 @@ export class SessionRequests {
 
   /** See Cluster.unblock. */
   unblock(work: Work, how: Unblocking): Promise<boolean> {
-    return this.#host.transactions.unblock(work, how) ? Promise.resolve(true) : this.#host.router.unblock(work, how);
+    return this.#host.transactions.blocked.unblock(work, how)
+      ? Promise.resolve(true)
+      : this.#host.router.unblock(work, how);
   }
 
   /** Undefined if the leader of the ephemeral class must answer. */

@@ -61,7 +61,9 @@ const get = defineCommand({
     const name = args.key();
     if (args.remaining === 0) {
       const found = view.find(args.database, name);
-      return found === undefined ? NULL_ARRAY : shown(found, view.nowOf(args.database, name));
+      if (found === undefined) return NULL_ARRAY;
+      const { value, expiresAtMs } = found;
+      return shown({ value, expiresAtMs, version: revisionOf(view, found) }, view.nowOf(args.database, name));
     }
     const isRevision = args.maybeToken('REVISION');
     if (!isRevision && !args.maybeToken('ASOF')) fail(SYNTAX_ERROR);
@@ -113,7 +115,7 @@ const set = defineCommand({
     const expiresAtMs = options.ttl === null ? 0 : expiryOf(view, { unit: 'PX', argument: options.ttl }, expiring);
     const isConditional = hasCondition(options);
     const present = isConditional ? view.find(args.database, name) : undefined;
-    if (isConditional && !isAsExpected(present, options)) return null;
+    if (isConditional && !isAsExpected(view, present, options)) return null;
     const { revision } = view;
     // As with SET, a conditional write of a claimed key renews a lock.
     const isClaimed = options.presence === 'NX' || present?.isClaimed === true;
@@ -145,11 +147,16 @@ function hasCondition({ presence, equals, revision }: SetOptions): boolean {
   return presence !== null || equals !== null || revision !== null;
 }
 
-function isAsExpected(present: KeyObject | undefined, { presence, equals, revision }: SetOptions): boolean {
+/** A change that a transaction has not committed yet may have no version. */
+function revisionOf(view: View, { version }: KeyObject): Timestamp {
+  return version === 0 ? view.revision : version;
+}
+
+function isAsExpected(view: View, present: KeyObject | undefined, { presence, equals, revision }: SetOptions): boolean {
   if (presence !== null) return (present === undefined) === (presence === 'NX');
   if (equals !== null) return present !== undefined && equalsBytes(asString(present.value), equals);
-  // A key that the same transaction has set has no revision yet, if the transaction covers several partitions.
-  return revision === 0 || revision === null ? present === undefined : present?.version === revision;
+  if (revision === 0 || revision === null) return present === undefined;
+  return present !== undefined && revisionOf(view, present) === revision;
 }
 
 const history = defineCommand({

@@ -53,7 +53,6 @@ function internal(
     Pick<DataCommand, 'run'> &
     Partial<Pick<DataCommand, 'allKeys'>>,
 ): DataCommand {
-  // The group 'kahuna' would keep these requests out of group commits.
   const spec = defineCommand({
     ...definition,
     group: 'transactions',

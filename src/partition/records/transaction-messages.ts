@@ -105,7 +105,7 @@ export const CALL_REQUEST = s.struct({
   checks: KEY_CHECKS,
   /** The transaction's changes of these keys so far. */
   writes: KEY_WRITES,
-  /** Without any, the answer has the fully loaded objects of the keys. */
+  /** Without any, the answer has the fully loaded objects of the keys. Only earlier releases ask for that. */
   calls: s.list(SENT_CALL),
 });
 export type CallRequest = s.Infer<typeof CALL_REQUEST>;
@@ -197,6 +197,7 @@ export const INTENT = s.struct({
 export type Intent = s.Infer<typeof INTENT>;
 
 export const COMMIT_REQUEST = s.struct({
+  /** The commit timestamp is greater, or equal if the anchor is prepared too. That needs `chosenTimestamps`. */
   timestampMin: s.timestamp,
   participants: s.list(s.groupId),
   /** Earlier decisions of the same coordinator that every participant has carried out. */
@@ -240,7 +241,7 @@ export const FORWARD_REQUEST = s.merge(
     isExec: 1,
     isNoTouch: 2,
     isCombined: 4,
-    /** It was sent because its node is busy, and not because its keys are contended. */
+    /** Release 0.3.0 sets this flag, and this build ignores it. */
     isIndependent: 8,
   }),
   s.struct({
@@ -256,10 +257,7 @@ export type ForwardRequest = s.Infer<typeof FORWARD_REQUEST>;
 
 /** Nothing was applied unless the outcome is `reply`. */
 export const FORWARD_ANSWER = s.union('outcome', {
-  /**
-   * The reply is in RESP. `hasMetOthers`: another request was using one of its keys when it arrived, or, for an
-   * independent request, another busy node uses the coordinator.
-   */
+  /** The reply is in RESP. `hasMetOthers`: another request was using one of its keys when it arrived. */
   reply: [0, { hasMetOthers: s.bool, reply: s.buffer }],
   /** The request must wait for keys, as in AWAIT_REQUEST. */
   waits: [1, { keys: KEY_CHECKS, type: AWAITED_TYPE, group: s.latin1, first: FIRST_EVALUATION }],

@@ -2,11 +2,12 @@
  * A log of the latest commands that passed a threshold, newest first, in memory only: the slow log, or the log of large
  * requests or large replies.
  */
+import type { Work } from '../../cluster/work.ts';
 import { bulkBytes, MapReply, type Reply, SetReply, VerbatimReply } from '../../resp/reply.ts';
 import type { CommandEntry } from '../command-entry.ts';
 import {
-  SLOWLOG_ARGUMENTS_MAX,
   SLOWLOG_ARGUMENT_BYTES_MAX,
+  SLOWLOG_ARGUMENTS_MAX,
   SLOWLOG_ENTRIES_MAX,
   SLOWLOG_RECORDS_PER_SECOND_MAX,
 } from '../limits.ts';
@@ -17,6 +18,7 @@ export interface LoggedCommand {
   readonly amount: number;
   readonly entry: Pick<CommandEntry, 'session'>;
   readonly argv: readonly Buffer[];
+  readonly trace?: Work['trace'];
   readonly client: { readonly name: string; readonly connection: { readonly remoteAddress: string } };
 }
 
@@ -47,7 +49,7 @@ export class CommandLog {
    * Keeps a truncated copy of the arguments, without secrets. It keeps only SLOWLOG_RECORDS_PER_SECOND_MAX commands a
    * second: logging must not slow down a node on which every command is slow.
    */
-  record({ wallSeconds, amount, entry, argv, client }: LoggedCommand, lengthMax: number): void {
+  record({ wallSeconds, amount, entry, argv, trace, client }: LoggedCommand, lengthMax: number): void {
     if (wallSeconds !== this.#second) this.#keptInSecond = 0;
     this.#second = wallSeconds;
     if (this.#keptInSecond >= SLOWLOG_RECORDS_PER_SECOND_MAX) return;
@@ -56,11 +58,15 @@ export class CommandLog {
       return;
     }
     this.#keptInSecond++;
+    const shown = cutArguments(argv, entry.session?.secretsOf?.(argv.slice(0, SLOWLOG_ARGUMENTS_MAX)) ?? []);
+    // A note among the arguments, like those of Redis, keeps the format that clients parse.
+    const steps = trace?.describe() ?? null;
+    if (steps !== null) shown.push(`... (${steps})`);
     this.#entries.unshift({
       id: this.#nextId++,
       wallSeconds,
       amount: Math.round(amount),
-      argv: cutArguments(argv, entry.session?.secretsOf?.(argv.slice(0, SLOWLOG_ARGUMENTS_MAX)) ?? []),
+      argv: shown,
       clientAddress: client.connection.remoteAddress,
       clientName: client.name,
     });

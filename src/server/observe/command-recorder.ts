@@ -2,16 +2,15 @@
  * Records commands in the statistics and the command logs, and shows them to MONITOR. (Hot path: `record` and
  * `recordSizes` run once per command. Bench: test/server/dispatch-cost.)
  */
-import { errorOf } from '../../resp/reply.ts';
-import type { Reply } from '../../resp/reply.ts';
+import { errorOf, type Reply } from '../../resp/reply.ts';
 import { type CommandEntry, ENTRY } from '../command-entry.ts';
 import type { ServerContext } from '../context.ts';
-import { replyBytes } from './command-log.ts';
-import { countLockRequest } from './lock-requests.ts';
-import type { Monitors } from './monitor.ts';
 import type { ClusterSlot } from '../session/pending.ts';
 import type { SessionState } from '../session/session-state.ts';
 import type { Session } from '../session/session.ts';
+import { type LoggedCommand, replyBytes } from './command-log.ts';
+import { countLockRequest } from './lock-requests.ts';
+import type { Monitors } from './monitor.ts';
 
 interface RecorderContext extends ServerContext {
   readonly monitors: Monitors;
@@ -27,7 +26,7 @@ export class CommandRecorder {
   /** Counts a command that the cluster has answered. Returns how long it took, in ms. */
   record(slot: ClusterSlot, reply: Reply): number {
     const { entry } = slot;
-    const tookMs = this.recordCall(slot.session, entry, slot.argv, slot.startedMs, reply);
+    const tookMs = this.recordCall(slot.session, entry, slot.argv, slot.startedMs, reply, slot.trace);
     if ((entry.bits & ENTRY.blocking) !== 0)
       countLockRequest(this.#context.cluster.keyspaceStats.locks, entry.spec, reply, slot.isBarrier ? tookMs : null);
     return tookMs;
@@ -72,6 +71,7 @@ export class CommandRecorder {
     argv: readonly Buffer[],
     startedMs: number,
     reply: Reply,
+    trace?: ClusterSlot['trace'],
   ): number {
     const { live, stats, platform } = this.#context;
     const tookMs = platform.clock.monotonicMs() - startedMs;
@@ -83,7 +83,7 @@ export class CommandRecorder {
       stats.recordError(error);
       this.#context.audit?.failed(session, entry, error);
     }
-    if (usec >= live.slowestOrdinaryUsec) this.#recordSlow(session, entry, argv, usec);
+    if (usec >= live.slowestOrdinaryUsec) this.#recordSlow({ client: session, entry, argv, trace }, usec);
     return tookMs;
   }
 
@@ -112,7 +112,11 @@ export class CommandRecorder {
     }
   }
 
-  #recordSlow(session: SessionState, entry: CommandEntry, argv: readonly Buffer[], tookUsec: number): void {
+  #recordSlow(
+    call: Pick<LoggedCommand, 'client' | 'argv' | 'trace'> & { entry: CommandEntry },
+    tookUsec: number,
+  ): void {
+    const { client, entry, argv, trace } = call;
     // The pages of one backup would fill the whole slow log.
     if (entry.session?.takesLong === 'working') return;
     // The wait of a blocking command is no slowness, and this node cannot tell it from the rest.
@@ -121,7 +125,7 @@ export class CommandRecorder {
     const { live, platform, slowLog, latency } = this.#context;
     const wallSeconds = Math.floor(platform.clock.wallMs() / 1000);
     const isLogged = live.slowLogUsec >= 0 && usec >= live.slowLogUsec;
-    const command = { wallSeconds, amount: usec, entry, argv, client: session };
+    const command = { wallSeconds, amount: usec, entry, argv, trace, client };
     if (isLogged && mayWait) slowLog.recordWoken(command, live.slowLogLengthMax);
     else if (isLogged) slowLog.record(command, live.slowLogLengthMax);
     if (live.latencyThresholdMs > 0 && usec >= live.latencyThresholdMs * 1000) {

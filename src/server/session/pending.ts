@@ -81,6 +81,7 @@ export abstract class ClusterSlot extends ReplySlot implements Work, Admitted {
   readonly isNoTouch: boolean;
   readonly asOf: Timestamp;
   tally: Tally | null = null;
+  trace: Work['trace'] = undefined;
 
   constructor(session: SlotSession, entry: CommandEntry, argv: readonly Buffer[], waitMs: number, heldBytes = 0) {
     super(session);

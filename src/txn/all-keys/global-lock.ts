@@ -1,13 +1,23 @@
 /**
- * Sends the steps of one attempt to the partitions in which it holds the global lock
- * (partition/evaluate/partition-wide/global-lock-specs.ts), and passes their answers to its source. All methods throw
- * GlobalLockLost, or ReplyError if a partition does not answer or a limit is exceeded. They wait for all of their
- * steps, even if one fails: no step may be sent once the attempt has ended.
+ * The keys of an EXEC or a script that reads or changes all keys: KEYS, SCAN, RANDOMKEY, DBSIZE, flushes and SWAPDB.
+ *
+ * Problem: its answer depends on keys that it cannot name in advance, so key locks do not prevent phantoms. Checking
+ * afterwards that nothing has changed would never succeed under steady writes.
+ *
+ * Idea: as Redis does, let nothing else run in the meantime. The attempt first takes the partition lock of every
+ * partition, which keeps out other cross-partition transactions, and then the *global lock*, which makes all other
+ * requests wait (partition/evaluate/partition-wide/global-lock-specs.ts). At the commit, each partition checks that lock
+ * instead of the versions of keys.
+ *
+ * Why this is strictly serializable: a global lock that was lost is never regained, so each partition is unchanged from
+ * then until the decision.
+ *
+ * All methods wait for all of their steps, even if one fails, because no step may be sent once the attempt has ended.
  */
 import { mustExist } from '../../base/assert.ts';
-import { type GroupId, SLOT_COUNT, type Slot } from '../../base/ids.ts';
+import { type GroupId, type Slot, SLOT_COUNT } from '../../base/ids.ts';
 import { allWhenSettled } from '../../base/when-settled.ts';
-import type { ScanPage, ScanRequest } from '../../commands/framework/view.ts';
+import { NotResident, type ScanPage, type ScanRequest } from '../../commands/framework/view.ts';
 import {
   fetchSpec,
   globalLockSpec,
@@ -15,16 +25,22 @@ import {
   stillSpec,
 } from '../../partition/evaluate/partition-wide/global-lock-specs.ts';
 import type { Step } from '../../partition/evaluate/steps/transaction-steps.ts';
+import { globalLockKey, type PartitionWideChange } from '../../partition/records/open-transactions.ts';
 import { cursorAtSlot, slotOfCursor } from '../../partition/records/scanner.ts';
-import type { KeyName } from '../../partition/records/transaction-parts.ts';
-import { allKeysTooLarge } from '../../resp/errors.ts';
-import { ReplyError } from '../../resp/reply.ts';
+import type { KeyName, KeyWrite, TransactionId } from '../../partition/records/transaction-parts.ts';
+import { allKeysTooLarge, allKeysTooLong, fail } from '../../resp/errors.ts';
+import { ErrorReply, ReplyError } from '../../resp/reply.ts';
+import { TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import type { Attempt } from '../commit/attempt.ts';
+import type { Changes } from '../commit/committer.ts';
+import type { TransactionTools } from '../commit/two-phase-client.ts';
 import { fetchedBytes } from '../evaluation/fetched-keys.ts';
+import { NotFetched, NotListed } from '../evaluation/needs.ts';
+import { writesOf } from '../evaluation/write-encoding.ts';
+import { type KeyAccess, mustGoOn } from '../fetch/fetcher.ts';
 import { keysByGroup } from '../keys.ts';
-import { FETCHED_KEY_BYTES, READ_BYTES_MAX } from '../limits.ts';
-import type { Participants } from '../host.ts';
-import { globalLockOf } from '../step-replies.ts';
+import { FETCHED_KEY_BYTES, GLOBAL_LOCK_TIMEOUTS_MAX, READ_BYTES_MAX } from '../limits.ts';
+import { CONFLICT, globalLockOf } from '../step-replies.ts';
 import type { LockedKeyspace } from './locked-keyspace.ts';
 
 /** Keys that a partition looks at for one answer. */
@@ -40,64 +56,98 @@ const PREFETCH_KEYS_MAX = 100_000;
 /** Bytes of their values in one answer. */
 const PREFETCH_BYTES_MAX = 16 * 1024 * 1024;
 
-/** The attempt has lost the global lock in a partition, because the partition's leader or slots have changed. */
-export class GlobalLockLost extends Error {
-  override readonly name = 'HaltLost';
-}
-
-export interface GlobalLockOptions {
-  readonly attempt: Attempt;
-  readonly source: LockedKeyspace;
-  /** In order of their slots. The attempt has locked them. */
-  readonly groups: readonly GroupId[];
-  /** Called before each step; may throw. */
-  readonly goesOn: () => void;
-}
-
-export class GlobalLock {
-  readonly #participants: Participants;
-  readonly #options: GlobalLockOptions;
-  /** By partition. */
+export class GlobalLock implements KeyAccess {
+  readonly #tools: TransactionTools;
+  readonly #attempt: Attempt;
+  readonly #source: LockedKeyspace;
+  /** In order of their slots: the partitions, their partition locks, and their last slots. */
+  readonly #groups: readonly GroupId[];
+  readonly #locks: readonly KeyName[];
   readonly #lastSlots: Slot[] = [];
+  /** The keys that are fetched with the first one that is needed. */
+  #declared: readonly KeyName[] = [];
+  /** Monotonic ms at which the attempt got the partition locks. */
+  #sinceMs = 0;
   #bytes = 0;
   #prefetchCount = PREFETCH_KEYS_MIN;
 
-  constructor(participants: Participants, options: GlobalLockOptions) {
-    this.#participants = participants;
-    this.#options = options;
+  constructor(tools: TransactionTools, attempt: Attempt, source: LockedKeyspace) {
+    const { partitions } = tools.host;
+    this.#tools = tools;
+    this.#attempt = attempt;
+    this.#source = source;
+    this.#locks = partitions.lockablePartitions.map((partition) => ({
+      namespace: TRANSACTION_NAMESPACE,
+      key: globalLockKey(partition, attempt.id),
+    }));
+    this.#groups = this.#locks.map(({ key }) => partitions.groupOf(key));
   }
 
-  async acquire(): Promise<void> {
-    const { attempt, groups } = this.#options;
-    await allWhenSettled(
-      groups.map(async (group, index) => {
-        await this.#ask(index, globalLockSpec, attempt.id);
-        attempt.participant(group).heardMs = this.#participants.clock.monotonicMs();
-      }),
-    );
+  async open(keys: readonly KeyName[], isOrdered: boolean): Promise<void> {
+    const { host, twoPhase } = this.#tools;
+    this.#declared = keys;
+    await twoPhase.mustLock(this.#attempt, this.#locks, isOrdered);
+    this.#sinceMs = host.clock.monotonicMs();
+    await this.#askAll(globalLockSpec);
+    for (const group of this.#groups) this.#attempt.participant(group).heardMs = host.clock.monotonicMs();
+    this.#attempt.trace?.lap('global lock');
   }
 
-  /** Resolves if every partition has held the global lock without interruption. */
-  async confirm(): Promise<void> {
-    const { attempt, groups } = this.#options;
-    await allWhenSettled(groups.map((_, index) => this.#ask(index, stillSpec, attempt.id)));
+  goOn(): ErrorReply | null {
+    const { host, twoPhase } = this.#tools;
+    const limitMs = GLOBAL_LOCK_TIMEOUTS_MAX * host.commandTimeoutMs;
+    if (host.clock.monotonicMs() > this.#sinceMs + limitMs) return allKeysTooLong(limitMs);
+    twoPhase.prolong(this.#attempt);
+    return null;
+  }
+
+  async supply(need: NotResident): Promise<void> {
+    if (need instanceof NotListed) need.take(await this.#list(need.request));
+    else if (need instanceof NotFetched) {
+      await this.#fetch([...need.names, ...this.#declared]);
+      this.#declared = [];
+    } else if (!(await this.#tools.twoPhase.remoteRequester.supply(this.#attempt, need))) fail(CONFLICT);
+    this.#attempt.trace?.lap(need.kind);
+  }
+
+  changes(): Changes {
+    const { view } = this.#attempt;
+    const { changed } = this.#source;
+    const everywhere = (change: PartitionWideChange): readonly KeyWrite[] =>
+      writesOf(change, this.#tools.host.partitions);
+    // The flushes have made the other deletions.
+    const isLeft = ({ namespace, object, forgetsPast }: KeyWrite): boolean =>
+      object !== null || forgetsPast === true || !changed.isFlushed(namespace);
+    const flushes = changed.flushes.flatMap(everywhere);
+    const writes = [...flushes, ...view.keyWrites().filter(isLeft), ...changed.swaps.flatMap(everywhere)];
+    // Flushes get the commit timestamp, and the other changes get the next one.
+    const at = view.chosenRevision !== undefined && flushes.length > 0 ? view.chosenRevision - 1 : view.chosenRevision;
+    return { reads: this.#locks.map((name) => ({ ...name, version: 0 })), writes, at };
+  }
+
+  confirm(): Promise<void> {
+    return this.#askAll(stillSpec);
+  }
+
+  async #askAll(step: Step<TransactionId>): Promise<void> {
+    await allWhenSettled(this.#groups.map((_, index) => this.#ask(index, step, this.#attempt.id)));
   }
 
   /**
    * Fetches the keys. A script that needs a listed key usually needs the following ones next, so they are prefetched.
    */
-  async fetch(needed: readonly KeyName[]): Promise<void> {
-    const { attempt, groups } = this.#options;
-    const groupOf = (key: string): GroupId => this.#participants.groupOf(key);
-    const neededIn = keysByGroup(needed, groupOf);
-    const prefetchIn = keysByGroup(this.#prefetch(needed), groupOf);
+  async #fetch(needed: readonly KeyName[]): Promise<void> {
+    const [attempt, groups] = [this.#attempt, this.#groups];
+    const { partitions } = this.#tools.host;
+    const neededIn = keysByGroup(needed, partitions);
+    const prefetchIn = keysByGroup(this.#prefetch(needed), partitions);
     const asked = [...new Set([...neededIn.keys(), ...prefetchIn.keys()])];
     const bytes = Math.min(PREFETCH_BYTES_MAX, Math.floor((READ_BYTES_MAX - this.#bytes) / 2 / asked.length));
     await allWhenSettled(
       asked.map(async (group) => {
         const own = neededIn.get(group) ?? [];
         const keys = [...own, ...(prefetchIn.get(group) ?? [])];
-        if (!groups.includes(group)) throw new GlobalLockLost();
+        if (!groups.includes(group)) fail(CONFLICT);
         const request = { id: attempt.id, keys, neededCount: own.length, bytes };
         await this.#ask(groups.indexOf(group), fetchSpec, request, keys);
       }),
@@ -105,7 +155,7 @@ export class GlobalLock {
   }
 
   #prefetch([first]: readonly KeyName[]): readonly KeyName[] {
-    const { source } = this.#options;
+    const source = this.#source;
     const countMax = Math.min(this.#prefetchCount, (READ_BYTES_MAX - this.#bytes) / 4 / FETCHED_KEY_BYTES);
     const names: KeyName[] = [];
     for (const name of first === undefined ? [] : source.listings.following(first)) {
@@ -117,7 +167,7 @@ export class GlobalLock {
   }
 
   /** The stored keys from the cursor on, through as many partitions as `count` reaches. */
-  async list(request: ScanRequest): Promise<ScanPage> {
+  async #list(request: ScanRequest): Promise<ScanPage> {
     const pages = await allWhenSettled(
       this.#sharesOf(request).map(({ index, ...share }) => this.#listIn(index, { ...request, ...share })),
     );
@@ -133,7 +183,7 @@ export class GlobalLock {
     for (const [index, lastSlot] of this.#lastSlots.entries()) {
       if (left <= 0) break;
       if (lastSlot < slotOfCursor(cursor)) continue;
-      const keyCount = this.#options.source.listings.censuses[index]?.[namespace]?.keyCount ?? 0;
+      const keyCount = this.#source.listings.censuses[index]?.[namespace]?.keyCount ?? 0;
       shares.push({ index, cursor, count: keyCount === 0 ? 0 : left });
       left -= keyCount;
     }
@@ -150,9 +200,9 @@ export class GlobalLock {
     let { cursor, count: left } = request;
     while (left > 0) {
       const count = Math.min(left, LISTED_PER_STEP);
-      const page = await this.#ask(index, listSpec, { ...request, id: this.#options.attempt.id, cursor, count });
+      const page = await this.#ask(index, listSpec, { ...request, id: this.#attempt.id, cursor, count });
       this.#count(page.keys.reduce((sum, key) => sum + key.length + LISTED_KEY_BYTES, 0));
-      this.#options.source.listings.note(request.namespace, page.keys);
+      this.#source.listings.note(request.namespace, page.keys);
       pages.push(page.keys);
       cursor = page.next;
       left -= count;
@@ -168,14 +218,14 @@ export class GlobalLock {
 
   /** `keys`: the keys whose objects were requested. */
   async #ask<T>(index: number, step: Step<T>, request: T, keys: readonly KeyName[] = []): Promise<ScanPage> {
-    const { attempt, source, groups, goesOn } = this.#options;
-    goesOn();
-    const group = mustExist(groups[index], 'the partition is one of the attempt');
+    const [attempt, source] = [this.#attempt, this.#source];
+    mustGoOn(this);
+    const group = mustExist(this.#groups[index], 'the partition is one of the attempt');
     const { deadlineMs, mark } = attempt;
-    const reply = await this.#participants.step(group, step, request, { deadlineMs, mark });
+    const reply = await this.#tools.host.leaders.step(group, step, request, { deadlineMs, mark });
     const answer = globalLockOf(reply, keys.length);
     const names = keys.slice(0, answer?.fetched.objects.length);
-    if (answer === null || !attempt.take(group, names, answer.fetched)) throw new GlobalLockLost();
+    if (answer === null || !attempt.take(group, names, answer.fetched)) fail(CONFLICT);
     this.#lastSlots[index] = answer.lastSlot;
     source.listings.censuses[index] = answer.namespaces;
     this.#count(fetchedBytes(source, names));

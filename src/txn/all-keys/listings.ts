@@ -3,10 +3,10 @@
  */
 import type { ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import type { NamespaceCensus } from '../../partition/records/global-lock-codec.ts';
+import { KeyMap } from '../../partition/records/key-map.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
 import type { Namespace } from '../../values/value.ts';
-import { KeyMap } from '../../partition/records/key-map.ts';
-import { NotListed } from './interrupts.ts';
+import { NotListed } from '../evaluation/needs.ts';
 import { type OwnChanges, type Position, Walk } from './walk.ts';
 
 const NOTHING: ScanPage = { keys: [], next: 0n };

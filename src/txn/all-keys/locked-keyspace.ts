@@ -11,7 +11,7 @@ import type { ValueBlob } from '../../values/blob.ts';
 import { typeOf } from '../../values/codec.ts';
 import { DATABASE_COUNT, type Namespace, VALUE_TYPES } from '../../values/value.ts';
 import { FetchedKeys } from '../evaluation/fetched-keys.ts';
-import type { Participants } from '../host.ts';
+import type { TransactionHost } from '../host.ts';
 import { ChangedDatabases } from './databases.ts';
 import { Listings } from './listings.ts';
 
@@ -36,7 +36,7 @@ export class LockedKeyspace extends FetchedKeys implements Keyspace, Databases {
   /** By namespace: where the next RANDOMKEY looks. */
   #randomCursors: bigint[] = [];
 
-  constructor(node: Participants, writes: WriteSet) {
+  constructor(node: TransactionHost, writes: WriteSet) {
     super(node);
     this.#writes = writes;
     writes.onSet = ({ namespace, key }) => this.#setKeysOf(namespace).push(key);

@@ -8,15 +8,15 @@
  * Hot path (bench: compat/bench, the queues without hash tags).
  */
 import type { GroupId } from '../../base/ids.ts';
+import type { Clock } from '../../base/platform.ts';
 import { KeyMap } from '../../partition/records/key-map.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
-import type { Participants } from '../host.ts';
+import type { Partitions, TransactionHost } from '../host.ts';
 import { CONTENDED_KEY_BYTES_MAX, CONTENDED_KEYS_MAX, CONTENDED_MS } from './limits.ts';
-
-type Partitions = Pick<Participants, 'clock' | 'groups' | 'groupOf'>;
 
 export class ContendedKeys {
   readonly #partitions: Partitions;
+  readonly #clock: Clock;
   /** Two generations, so that keys are forgotten without a timer and without being visited. */
   #newer = new KeyMap<GroupId>();
   #older = new KeyMap<GroupId>();
@@ -24,7 +24,8 @@ export class ContendedKeys {
   /** Monotonic ms at which the newer generation began. */
   #sinceMs = Number.NEGATIVE_INFINITY;
 
-  constructor(partitions: Partitions) {
+  constructor({ partitions, clock }: TransactionHost) {
+    this.#clock = clock;
     this.#partitions = partitions;
   }
 
@@ -35,7 +36,7 @@ export class ContendedKeys {
       this.#older = this.#isOlderThan(2 * CONTENDED_MS) ? new KeyMap() : this.#newer;
       this.#newer = new KeyMap();
       this.#newerCount = 0;
-      this.#sinceMs = this.#partitions.clock.monotonicMs();
+      this.#sinceMs = this.#clock.monotonicMs();
     }
     for (const { namespace, key } of names) {
       if (key.length > CONTENDED_KEY_BYTES_MAX) continue;
@@ -61,6 +62,6 @@ export class ContendedKeys {
   }
 
   #isOlderThan(ms: number): boolean {
-    return this.#partitions.clock.monotonicMs() - this.#sinceMs >= ms;
+    return this.#clock.monotonicMs() - this.#sinceMs >= ms;
   }
 }

@@ -1,6 +1,5 @@
 /**
- * Sends the requests that contend for keys to one coordinator, so that those of all nodes share its groups.
- * Busy nodes may send other requests too (common-coordinator.ts).
+ * Sends the requests that contend for keys to one coordinator, so that those of all nodes share its batches.
  *
  * The request travels as a step to the leader of a partition (contended-keys.ts). That node coordinates it, with the
  * partition as the anchor. The router repeats the step at the next leader if it gets no answer, as it does any write.
@@ -9,10 +8,9 @@
  * - The entry of the decision has the answer under the id of the step, so a repetition finds it in the log.
  * - The anchor accepts the commit only in the term in which its leader took the step. So if a later leader finds no
  *   answer, there will never be one. The same leader looks only when its own attempt has ended
- *   (cluster/requests/forwarded-transactions.ts).
+ *   (cluster/requests/transactions/forwarded-transactions.ts).
  *
- * The coordinator only makes attempts in groups. A request that must wait for a key, runs long, or needs a commit of
- * its own, returns to its entry node.
+ * A request that must wait for a key, runs long, or needs a commit of its own, returns to its entry node.
  */
 import type { GroupId } from '../../base/ids.ts';
 import { encode } from '../../base/schema.ts';
@@ -27,45 +25,44 @@ import {
   type ForwardRequest,
 } from '../../partition/records/transaction-messages.ts';
 import { encodeReply } from '../../resp/encode.ts';
-import { uncertain } from '../../resp/errors.ts';
-import { EncodedReply, ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
-import type { Result } from '../attempt-result.ts';
-import type { Participants } from '../host.ts';
+import { fail, transactionTooLarge, uncertain } from '../../resp/errors.ts';
+import { EncodedReply, ErrorReply, type Reply } from '../../resp/reply.ts';
+import type { Forwarded } from '../commit/committer.ts';
+import type { TransactionHost } from '../host.ts';
 import { answerOf, isUncertain } from '../step-replies.ts';
-import { CONFLICT } from '../commit/two-phase-client.ts';
-import type { Evaluated } from './batch-evaluation.ts';
-import { ANSWER_MARGIN_TIMEOUTS, TIME_LEFT_TIMEOUTS_MIN } from './limits.ts';
-import { ALONE, type Candidate, mayJoin } from './member.ts';
+import { ANSWER_MARGIN_TIMEOUTS, BATCH_BYTES_MAX, TIME_LEFT_TIMEOUTS_MIN } from './limits.ts';
+import { type EvaluatedMember, Member, type Outcome } from './member.ts';
 
 const UNREADABLE = uncertain('what the coordinator answered cannot be read');
 
 // ---------------------------------------------------------------------------------------------------------------
 // At the entry node
 
-/** True if another node leads the partition, and would take the request into a group. */
-export function mayForward(participants: Participants, candidate: Candidate, group: GroupId): boolean {
-  const { node, clock, commandTimeoutMs } = participants;
-  const leader = participants.leaderOf(group);
-  if (!participants.mayForward || leader === 0 || leader === node) return false;
-  const leftMs = candidate.request.deadlineMs - clock.monotonicMs();
-  return leftMs > (TIME_LEFT_TIMEOUTS_MIN + ANSWER_MARGIN_TIMEOUTS) * commandTimeoutMs && mayJoin(candidate);
+/** True if another node leads the partition, and the request has time to go there. */
+export function mayForward(host: TransactionHost, { request }: Member, group: GroupId): boolean {
+  const { node, clock, commandTimeoutMs } = host;
+  const leader = host.partitions.leaderOf(group);
+  if (!host.hasFeature('forwardedTransactions') || leader === 0 || leader === node) return false;
+  const leftMs = request.deadlineMs - clock.monotonicMs();
+  return leftMs > (TIME_LEFT_TIMEOUTS_MIN + ANSWER_MARGIN_TIMEOUTS) * commandTimeoutMs;
 }
 
 /** Calls `metOthers` if the request has met others at the coordinator. Throws ReplyError. */
 export async function forward(
-  participants: Participants,
-  candidate: Candidate,
-  { group, isIndependent }: { readonly group: GroupId; readonly isIndependent: boolean },
+  host: TransactionHost,
+  member: Member,
+  group: GroupId,
   metOthers: () => void,
-): Promise<Result | typeof ALONE> {
-  const { request, first } = candidate;
-  const deadlineMs = Math.min(request.deadlineMs, participants.clock.monotonicMs() + participants.commandTimeoutMs);
-  const mark = participants.newMark();
+): Promise<Outcome> {
+  const { request, sinceMs, trace } = member;
+  const deadlineMs = Math.min(request.deadlineMs, host.clock.monotonicMs() + host.commandTimeoutMs);
+  const mark = host.leaders.newMark();
   mark.client = request.mark.client;
-  const options = { deadlineMs, mark, sinceMs: first.sinceMs };
-  participants.stats.forwarded++;
-  const reply = await participants.step(group, forwardSpec, sentOf(candidate, isIndependent), options);
-  if (reply instanceof ErrorReply) return isUncertain(reply) ? { reply } : ALONE;
+  const options = { deadlineMs, mark, sinceMs };
+  host.stats.forwarded++;
+  const reply = await host.leaders.step(group, forwardSpec, sentOf(member), options);
+  trace.lap(`forward to partition ${group}`);
+  if (reply instanceof ErrorReply) return isUncertain(reply) ? { reply } : 'alone';
   const answer = answerOf(FORWARD_ANSWER, reply, UNREADABLE);
   switch (answer.outcome) {
     case 'reply':
@@ -73,17 +70,16 @@ export async function forward(
       if (answer.hasMetOthers) metOthers();
       return { reply: new EncodedReply(answer.reply) };
     case 'waits':
-      first.ms = answer.first.ms;
-      first.remembered = answer.first.remembered;
+      member.first = answer.first;
       return { waitsFor: { keys: answer.keys, type: answer.type, group: answer.group } };
     case 'alone':
-      return ALONE;
+      return 'alone';
     case 'lost':
-      return CONFLICT;
+      return 'conflict';
   }
 }
 
-function sentOf({ request, keys, first }: Candidate, isIndependent: boolean): ForwardRequest {
+function sentOf({ request, keys, first }: Member): ForwardRequest {
   const { transaction, protocol, isNoTouch, isCombined = false } = request;
   const calls = callsOf(request).map(({ command, argv, database }) => ({ name: command.name, argv, database }));
   const watched = (transaction?.watched ?? []).map(({ database, key, version }) => ({
@@ -91,17 +87,8 @@ function sentOf({ request, keys, first }: Candidate, isIndependent: boolean): Fo
     key: key.toString('latin1'),
     version,
   }));
-  return {
-    isExec: transaction !== null,
-    isNoTouch,
-    isCombined,
-    isIndependent,
-    protocol,
-    calls,
-    watched,
-    keys: keys.names,
-    first,
-  };
+  const isExec = transaction !== null;
+  return { isExec, isNoTouch, isCombined, isIndependent: false, protocol, calls, watched, keys: keys.names, first };
 }
 
 // ---------------------------------------------------------------------------------------------------------------
@@ -111,34 +98,33 @@ function sentOf({ request, keys, first }: Candidate, isIndependent: boolean): Fo
  * Replaces the reply of a forwarded member by the answer for its entry node. The answer carries the member's messages,
  * which that node publishes, so they keep their order with the client's others.
  */
-export function withAnswer(evaluated: Evaluated): Evaluated {
+export function withAnswer(evaluated: EvaluatedMember): EvaluatedMember {
   const { member, result, mayHaveWritten, publications, hits, misses } = evaluated;
-  if (member.origin === null || result === CONFLICT || !('reply' in result)) return evaluated;
+  if (member.origin === null || !('reply' in result)) return evaluated;
   const reply = encodeReply(result.reply, member.request.protocol);
   const answer = encoded({ outcome: 'reply', hasMetOthers: member.origin.hasMetOthers, reply }, publications);
   return { member, result: { reply: answer }, mayHaveWritten, publications: [], hits, misses };
 }
 
-/** The answers that the decision must log, after `withAnswer`. A member that has written nothing may run again. */
-export function recordedAnswers(evaluated: readonly Evaluated[]): readonly RecordedAnswer[] {
+/** The answers that the decision must log, after `withAnswer`. Throws ReplyError if they are too long. */
+export function forwardedOf(evaluated: readonly EvaluatedMember[]): Forwarded | undefined {
+  const origin = evaluated.find(({ member }) => member.origin !== null)?.member.origin ?? null;
+  if (origin === null) return undefined;
   const answers: RecordedAnswer[] = [];
   for (const { member, result, mayHaveWritten } of evaluated) {
-    const reply = result !== CONFLICT && 'reply' in result ? result.reply : null;
+    const reply = 'reply' in result ? result.reply : null;
     if (member.origin === null || !mayHaveWritten || !(reply instanceof EncodedReply)) continue;
     const { node, epoch, counter } = member.origin.id;
     answers.push({ node, epoch, counter, reply: reply.bytes });
   }
-  return answers;
+  const bytes = answers.reduce((sum, { reply }) => sum + reply.length, 0);
+  if (bytes > BATCH_BYTES_MAX) fail(transactionTooLarge(BATCH_BYTES_MAX));
+  return { group: origin.group, term: origin.term, answers };
 }
 
 /** The answer for the entry node once the member has its result; null if the outcome is unknown. */
-export async function answerAfter({ first }: Candidate, running: Promise<Result | typeof ALONE>): Promise<Reply> {
-  const result = await running.catch((thrown: unknown): typeof ALONE => {
-    if (thrown instanceof ReplyError) return ALONE;
-    throw thrown;
-  });
-  if (result === ALONE) return encoded({ outcome: 'alone' });
-  if (result === CONFLICT) return encoded({ outcome: 'lost' });
+export function answerFor({ first }: Member, result: Outcome): Reply {
+  if (typeof result === 'string') return encoded({ outcome: result === 'conflict' ? 'lost' : 'alone' });
   if ('waitsFor' in result) return encoded({ outcome: 'waits', ...result.waitsFor, first });
   return result.reply instanceof EncodedReply ? result.reply : null;
 }

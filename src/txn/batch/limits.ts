@@ -1,33 +1,30 @@
-/** Limits of group commit, with unit and reason. None of them fails a request: it waits for a later attempt. */
+/** Limits of batches, with unit and reason. None of them fails a request: it waits for a later attempt. */
 
-/** Requests in one group. They are evaluated without a pause between them. */
+/** Requests in one batch. They are evaluated without a pause between them. */
 export const MEMBERS_MAX = 128;
-/** Keys of a request that may join a group. A larger request gains little, and would delay the others. */
+/** Keys of a request that may join a batch. A larger request gains little, and would delay the others. */
 export const MEMBER_KEYS_MAX = 64;
 /** The same for its arguments, and for what it writes, in bytes. */
 export const MEMBER_BYTES_MAX = 256 * 1024;
-/** A group that has written this many bytes leaves its remaining members to the next one. */
-export const GROUP_BYTES_MAX = 4 * 1024 * 1024;
-/** The same for the time that it has spent evaluating, in ms: other nodes wait for its locks. */
-export const GROUP_EVALUATION_MS = 100;
-/** The same with the round trips for missing keys, in command timeouts. The next group would need them again. */
-export const GROUP_FETCH_TIMEOUTS = 0.2;
+/** A batch that has written this many bytes leaves its remaining members to the next one. */
+export const BATCH_BYTES_MAX = 4 * 1024 * 1024;
+/** The same for the time that it has spent evaluating and fetching, in command timeouts. Others wait for its locks. */
+export const BATCH_TIMEOUTS_MAX = 0.2;
 /**
- * Time slices for which one member may be evaluated in a group with forwarded requests. Their entry nodes wait for no
- * more than a command timeout, and SCRIPT KILL looks for a script at the node of its client. The time between slices
- * does not count, because a busy node would then discard short scripts.
+ * Time slices for which one member may be evaluated while the others wait. SCRIPT KILL looks for a script at the node of
+ * its client, so this also holds for a single forwarded request.
  */
 export const MEMBER_SLICES_MAX = 10;
 /** Round trips that the evaluation of one member may need while the others wait. */
 export const MEMBER_ROUNDS_MAX = 32;
-/** Conflicts in groups after which a request continues alone. */
+/** Conflicts in batches after which a request continues alone. */
 export const MEMBER_CONFLICTS_MAX = 4;
 /**
- * Time for which requests wait for the running attempt, in ms. After that they start a group beside it, unless it
+ * Time for which requests wait for the running attempt, in ms. After that they start a batch beside it, unless it
  * blocks them: it may be waiting for a key or a partition that they do not need.
  */
-export const QUEUE_WAIT_MS = 100;
-/** Time for which a group waits for keys that only some of its members need, in command timeouts. */
+export const QUEUE_WAIT_MS = 50;
+/** Time for which a batch waits for keys that only some of its members need, in command timeouts. */
 export const FOREIGN_LOCK_TIMEOUTS = 0.25;
 /**
  * Time that a request must have left to be forwarded, or to share a commit with requests for other keys, in command
@@ -42,20 +39,12 @@ export const CONTENDED_MS = 500;
 export const CONTENDED_KEYS_MAX = 4_096;
 /** Longer keys are not noted, to bound the memory; in bytes. */
 export const CONTENDED_KEY_BYTES_MAX = 1_024;
-/** Requests without common keys that may be under way at a node before further ones wait to share a commit. */
+/** Requests that may be under way at a node before further ones share a commit even without common keys. */
 export const INDEPENDENT_RUNNING_MAX = 4;
-/** The longest time for which they wait, in ms. */
-export const INDEPENDENT_WAIT_MS = 50;
-/** Time within which their group must be prepared, in ms; at most a quarter of the command timeout. */
+/** Time within which their batch must be prepared, in ms. */
 export const INDEPENDENT_PREPARE_MS = 250;
-/** Time for which they form no groups after one has failed or was slow, in ms. */
+/** Time for which they form no batches after one has failed or was slow, in ms. */
 export const INDEPENDENT_PAUSE_MS = 1_000;
-/** Keys that they may have under way at a node which forwards them to a common coordinator (common-coordinator.ts). */
-export const COMMON_KEYS_MAX = 64;
-/** Bytes of their arguments that count as one more key. */
-export const COMMON_KEY_BYTES = 1_024;
-/** Members of a group after which the next one is delayed (commit-delay.ts), and the longest delay, in ms. */
+/** Members of a batch after which the next one is delayed (commit-delay.ts), and the longest delay, in ms. */
 export const COMMIT_DELAY_MEMBERS_MIN = 4;
 export const COMMIT_DELAY_MS_MAX = 12;
-/** The delay may be this many times as long after a group with blocking commands. */
-export const COMMIT_DELAY_BLOCKING_FACTOR = 3;

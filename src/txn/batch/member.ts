@@ -1,24 +1,29 @@
-/** A request that may be committed together with others (group-commit.ts), and the rules for which requests may. */
-import { mustExist } from '../../base/assert.ts';
+/** A cross-partition request, with what its attempts have learned about it. */
 import type { GroupId, Term } from '../../base/ids.ts';
+import type { Clock } from '../../base/platform.ts';
+import type { Announcement } from '../../commands/framework/publication.ts';
 import { callsOf } from '../../partition/evaluate/job.ts';
 import type { RequestId } from '../../partition/records/entry-format.ts';
-import type { KeySet } from '../commit/attempt.ts';
-import type { FirstAttempt, Result } from '../attempt-result.ts';
+import type { KeyName } from '../../partition/records/transaction-parts.ts';
+import type { Reply } from '../../resp/reply.ts';
+import { LOCK_NAMESPACE, SEQUENCE_NAMESPACE } from '../../values/value.ts';
+import { Attempt } from '../commit/attempt.ts';
+import { type Evaluated, isReadOnly } from '../evaluation/evaluate.ts';
 import type { Request } from '../host.ts';
-import { MEMBER_BYTES_MAX, MEMBER_KEYS_MAX } from './limits.ts';
+import { KeySet } from '../keys.ts';
+import { REVISION_LEAD_MS } from '../limits.ts';
+import { Trace } from '../trace.ts';
+import type { Awaited } from '../waiting.ts';
+import { MEMBER_BYTES_MAX, MEMBER_CONFLICTS_MAX, MEMBER_KEYS_MAX } from './limits.ts';
 
-/** Nothing of the request was applied, and it must continue with attempts of its own. */
-export const ALONE = Symbol('alone');
+/** The reply of a request, or the keys for which it must wait. */
+export type Result = { readonly reply: Reply } | { readonly waitsFor: Awaited };
 
-export interface Candidate {
-  readonly request: Request;
-  /** The keys that it names, and those that its evaluations have asked for. */
-  readonly keys: KeySet;
-  readonly first: FirstAttempt;
-  /** Null for a request of this node's own clients. */
-  readonly origin: Origin | null;
-}
+/**
+ * The outcome of one attempt. After a string, nothing of the request was applied: it had a conflict, it is left to a later
+ * batch, it needs a commit of its own, or it needs the global lock.
+ */
+export type Outcome = Result | 'conflict' | 'later' | 'alone' | 'all keys';
 
 /** Where a forwarded request came from (forwarding.ts). */
 export interface Origin {
@@ -29,61 +34,82 @@ export interface Origin {
   /** False once that term is over. */
   readonly isCurrent: () => boolean;
   /** See FORWARD_ANSWER. */
-  readonly hasMetOthers: boolean;
+  hasMetOthers: boolean;
 }
 
-/** What is known of a forwarded request when it arrives. `isIndependent`: see FORWARD_REQUEST. */
-export type Arrival = Omit<Origin, 'hasMetOthers'> & { readonly isIndependent: boolean };
+/** What a member gets if its batch commits. */
+export interface EvaluatedMember {
+  readonly member: Member;
+  readonly result: Result;
+  /** False if it has certainly changed nothing. */
+  readonly mayHaveWritten: boolean;
+  readonly publications: readonly Announcement[];
+  readonly hits: number;
+  readonly misses: number;
+}
 
-export interface Member extends Candidate {
-  /** The number of its attempts in groups that had a conflict. */
-  conflicts: number;
-  /** An attempt of it has had a conflict, in a group or not, so the next one waits in the leaders' queues. */
-  mustQueue: boolean;
-  readonly resolve: (result: Result | typeof ALONE) => void;
-  readonly reject: (error: unknown) => void;
+export class Member {
+  readonly request: Request;
+  /** The keys that it names, and those that its evaluations have used. */
+  readonly keys: KeySet;
+  readonly trace: Trace;
+  /** Monotonic ms at which it began. Each attempt queues for locks as if it had come then. */
+  sinceMs: number;
+  /** Null for a request of this node's own clients. */
+  origin: Origin | null = null;
+  scope: 'shared' | 'alone' | 'all keys';
+  /** The number of its attempts that had a conflict. */
+  conflicts = 0;
+  /** See TransactionView. */
+  leadMs = REVISION_LEAD_MS;
+  /** For a blocking request: the partition time of its first evaluation, and View.remembered. */
+  first = { ms: 0, remembered: '' };
+  /** What its last wait has brought (waiting.ts). */
+  reservation: Attempt | null = null;
+  turns: readonly string[] = [];
+  /** Is set while the scheduler has the request. */
+  caller: { resolve(outcome: Outcome): void; reject(error: unknown): void } | null = null;
+
+  constructor(request: Request, keys: readonly KeyName[], clock: Clock, trace = new Trace(clock)) {
+    this.request = request;
+    this.keys = new KeySet(keys);
+    this.trace = trace;
+    this.sinceMs = clock.monotonicMs();
+    this.scope = mayShareCommit(request) ? 'shared' : 'alone';
+  }
+
+  /** The running batch may be waiting for a reserved key, so the holder of the reservation cannot wait for that batch. */
+  get mayJoin(): boolean {
+    const keyCount = this.keys.names.length;
+    if (keyCount === 0 || keyCount > MEMBER_KEYS_MAX || this.conflicts > MEMBER_CONFLICTS_MAX) return false;
+    return this.scope === 'shared' && this.reservation === null;
+  }
+
+  wake(reservation: Attempt | null, turns: readonly string[]): void {
+    this.reservation = reservation;
+    this.turns = turns;
+    this.conflicts = 0;
+  }
+
+  /** Takes note of why an attempt has failed. */
+  retry(reason: Exclude<Outcome, Result>): void {
+    if (reason === 'conflict') this.conflicts++;
+    else if (reason !== 'later') this.scope = reason;
+  }
 }
 
 /**
- * True if a request that writes may join a group. Kahuna's own commands may not: they show revisions, and a change of
- * an earlier member has none yet. Of the requests that block, only those that move an element may.
+ * Reads are left out, because by themselves they take no locks and never get UNCERTAIN. So are commands for locks and
+ * sequences, whose watchers must see each change. Of the requests that block, only those that move an element qualify.
  */
-export function mayJoin({ request, keys }: Candidate): boolean {
-  if (keys.names.length === 0 || keys.names.length > MEMBER_KEYS_MAX) return false;
-  if (request.call?.command.mayBlock === true && request.call.command.byKey === null) return false;
+export function mayShareCommit(request: Evaluated): boolean {
+  if (isReadOnly(request) || (request.call?.command.mayBlock === true && request.call.command.byKey === null))
+    return false;
   let bytes = 0;
   for (const { command, argv } of callsOf(request)) {
-    if (command.group === 'kahuna' || command.allKeys !== null) return false;
+    if (command.allKeys !== null || command.namespace === LOCK_NAMESPACE || command.namespace === SEQUENCE_NAMESPACE)
+      return false;
     for (const word of argv) bytes += word.length;
   }
   return bytes <= MEMBER_BYTES_MAX;
-}
-
-/** A commit has one anchor. Returns a filter for requests that agree on it with the members, and with each other. */
-export function withOneAnchor(members: readonly Candidate[]): (candidate: Candidate) => boolean {
-  let anchor = originOf(members);
-  return ({ origin }) => {
-    anchor ??= origin;
-    return origin === null || (origin.group === anchor?.group && origin.term === anchor.term);
-  };
-}
-
-/** The origin of the first forwarded member; null if there is none. */
-export function originOf(members: readonly Candidate[]): Origin | null {
-  return members.find(({ origin }) => origin !== null)?.origin ?? null;
-}
-
-export function byAge(a: Candidate, b: Candidate): number {
-  return a.first.sinceMs - b.first.sinceMs;
-}
-
-export function memberOf({ request, keys, first, origin }: Candidate): {
-  readonly member: Member;
-  readonly result: Promise<Result | typeof ALONE>;
-} {
-  let member: Member | undefined;
-  const result = new Promise<Result | typeof ALONE>((resolve, reject) => {
-    member = { request, keys, first, origin, conflicts: 0, mustQueue: false, resolve, reject };
-  });
-  return { member: mustExist(member, 'the executor of a promise runs at once'), result };
 }

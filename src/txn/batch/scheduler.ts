@@ -1,293 +1,161 @@
 /**
- * Group commit for cross-partition transactions that contend for keys.
+ * Forms the batches of cross-partition requests, and repeats their attempts.
  *
- * A transaction holds its locks through a whole two-phase commit, so a key passes only one commit at a time. Requests
- * that name a key of an attempt which is running at this node therefore wait for it here. They then form a *group*,
- * which is evaluated in order of arrival on one overlay and committed as one transaction (group-attempt.ts). The
- * participants cannot tell a group from a single request. Once a node knows that keys are contended, it forwards their
- * requests to one coordinator (forwarding.ts). Until then, groups of different nodes take turns at the leaders' locks.
- *
- * Why this is strictly serializable: no member is answered before the decision, and each had arrived before the
- * preparation compared the versions that the group has read. So all members take effect at the decision, in the order
- * of their evaluation. A session has one cross-partition request under way at most, so any order is permitted.
- *
- * A request starts a group beside a slow attempt only if that attempt does not block it. Otherwise slow commits would
- * make groups smaller, and the queue at the leader would grow with each request, until all of them time out.
- *
- * A request that meets no other makes its first attempt by itself, unless the node is busy (independent-requests.ts).
+ * A key passes only one two-phase commit at a time, and most of the cost of a commit does not depend on the number of its
+ * keys. So requests share commits. Each attempt of a request follows the first rule that applies:
+ *   1. A request that cannot share a commit starts as a batch of one.
+ *   2. A request for contended keys is forwarded to their coordinator (forwarding.ts).
+ *   3. A request that names a key of a running batch waits in the queue of that batch.
+ *   4. At a busy node, a request joins the queue of all *independent* requests whose partitions are on the same nodes. So
+ *      it is not left in doubt by an anchor that has lost its majority while its own partitions have theirs.
+ *   5. Any other request starts as a batch of one, with a new queue.
  */
-import type { TimerHandle } from '../../base/platform.ts';
+import type { Timers } from '../../base/platform.ts';
+import { callsOf } from '../../partition/evaluate/job.ts';
 import { KeyMap } from '../../partition/records/key-map.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
-import type { Reply } from '../../resp/reply.ts';
-import type { Attempt } from '../commit/attempt.ts';
-import type { Result } from '../attempt-result.ts';
-import { CONFLICT } from '../commit/two-phase-client.ts';
-import { BlockedMoves } from '../group-commit/blocked-moves.ts';
-import { commitDelay } from './commit-delay.ts';
-import { CommonCoordinator } from '../group-commit/common-coordinator.ts';
+import { TRANSACTION_NAMESPACE } from '../../values/value.ts';
+import type { TransactionTools } from '../commit/two-phase-client.ts';
+import { keysByGroup } from '../keys.ts';
+import { CONFLICT } from '../step-replies.ts';
 import { ContendedKeys } from './contended-keys.ts';
-import { answerAfter, forward, mayForward } from './forwarding.ts';
-import { GroupAttempt, keysOf } from './transaction-batch.ts';
-import type { GroupTools } from './batch-evaluation.ts';
-import { IndependentRequests } from '../group-commit/independent-requests.ts';
-import { MEMBER_CONFLICTS_MAX, MEMBERS_MAX, QUEUE_WAIT_MS } from './limits.ts';
-import { ALONE, type Arrival, byAge, type Candidate, mayJoin, type Member, memberOf, withOneAnchor } from './member.ts';
+import { forward, mayForward } from './forwarding.ts';
+import { INDEPENDENT_PAUSE_MS, INDEPENDENT_RUNNING_MAX, TIME_LEFT_TIMEOUTS_MIN } from './limits.ts';
+import { Member, type Outcome } from './member.ts';
+import { BatchQueue } from './queue.ts';
+import { TransactionBatch } from './transaction-batch.ts';
 
-/** The requests that wait for a running attempt. */
-class Queue {
-  /** The keys under which requests find this queue. */
-  names: readonly KeyName[] = [];
-  waiting: Member[] = [];
-  /** The attempts of its groups that have not ended. */
-  readonly running = new Set<GroupAttempt>();
-  /** Counts the attempts that have started. Only the end of the latest starts the next. */
-  turn = 0;
-  /** Is set while requests wait, and during a commit delay. */
-  timer: TimerHandle | null = null;
-  /** During a commit delay: the number of waiting requests that ends it. */
-  startCount = Number.POSITIVE_INFINITY;
-}
-
-export class GroupCommit {
-  readonly #tools: GroupTools;
-  readonly #queues = new KeyMap<Queue>();
-  readonly #blocked = new BlockedMoves();
+export class BatchScheduler {
+  readonly timers: Pick<Timers, 'after'>;
+  readonly #tools: TransactionTools;
+  readonly #queues = new KeyMap<BatchQueue>();
   readonly #contended: ContendedKeys;
-  readonly #common: CommonCoordinator;
-  readonly #independent: IndependentRequests;
+  /** The requests under way that may share a commit. */
+  #sharingCount = 0;
+  /** Monotonic ms before which rule 4 does not apply, because such a batch has failed. */
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(tools: GroupTools) {
+  constructor(tools: TransactionTools) {
+    this.timers = tools.host.timers;
     this.#tools = tools;
-    this.#contended = new ContendedKeys(tools.participants);
-    this.#common = new CommonCoordinator(tools.participants);
-    this.#independent = new IndependentRequests(tools, this.#common);
+    this.#contended = new ContendedKeys(tools.host);
   }
 
-  /**
-   * Makes attempts for a request that writes, in groups if it contends with others. `byItself` makes its first attempt
-   * without a group, with the grant if it has one. After ALONE, the grant is released.
-   */
-  async run(
-    candidate: Candidate,
-    grant: Attempt | null,
-    byItself: () => Promise<Result>,
-  ): Promise<Result | typeof ALONE> {
-    const found = this.#queueOf(candidate.keys.names);
-    if (grant !== null && (found !== undefined || this.#blocked.hasSameAs(candidate))) {
-      // The running attempt may be waiting for this grant, so the request cannot wait for that attempt.
-      return this.#join(candidate, (member) => {
-        const queue = found ?? this.#open(candidate.keys.names);
-        this.#runGroup(queue, new GroupAttempt(this.#tools, [member], grant), found === undefined);
-      });
-    }
-    if (found !== undefined) this.#contended.note(candidate.keys.names);
-    const forwarded = grant === null ? this.#forward(candidate) : null;
-    if (forwarded !== null) return forwarded;
-    if (found !== undefined) {
-      return this.#join(candidate, (member) => {
-        this.#wait(found, [member]);
-      });
-    }
-    const queue = this.#open(candidate.keys.names);
-    const { turn } = queue;
-    let retried: Promise<Result | typeof ALONE>;
+  /** Makes attempts until the request has a result. A forwarded request may instead have to return to its node. */
+  async run(member: Member): Promise<Outcome> {
+    const count = Number(member.mayJoin);
+    this.#sharingCount += count;
     try {
-      const result = await (grant === null ? this.#independent.run(candidate, byItself) : byItself());
-      if (result !== CONFLICT) return result;
-      this.#contended.note(candidate.keys.names);
-      retried =
-        this.#forward(candidate) ??
-        this.#join(candidate, (member) => {
-          member.mustQueue = true;
-          this.#retry([member], queue.turn === turn ? queue : undefined);
-        });
+      return await new Promise((resolve, reject) => {
+        member.caller = { resolve, reject };
+        this.#place(member)?.advance();
+      });
     } finally {
-      if (queue.turn === turn) this.#next(queue);
-    }
-    return retried;
-  }
-
-  /** Sends the request to the coordinator of its keys; null if they are not contended, or if that is this node. */
-  #forward(candidate: Candidate): Promise<Result | typeof ALONE> | null {
-    const { participants } = this.#tools;
-    const { names } = candidate.keys;
-    const group = this.#contended.anchorOf(names);
-    if (group === null || !mayForward(participants, candidate, group)) return null;
-    return forward(participants, candidate, { group, isIndependent: false }, () => {
-      this.#contended.note(names, group);
-    });
-  }
-
-  /** See Coordinator.runForwarded. */
-  async runForwarded(
-    { request, keys, first }: Omit<Candidate, 'origin'>,
-    { id, group, term, isCurrent, isIndependent }: Arrival,
-  ): Promise<Reply> {
-    const isContended = this.#queueOf(keys.names) !== undefined;
-    if (isContended) this.#contended.note(keys.names, isIndependent ? undefined : group);
-    const hasMetOthers = isIndependent ? this.#common.noteBusy(id.node) : isContended;
-    const candidate = { request, keys, first, origin: { id, group, term, isCurrent, hasMetOthers } };
-    if (isIndependent && !isContended) return answerAfter(candidate, this.#runIndependent(candidate));
-    const result = this.#join(candidate, (member) => {
-      this.#retry([member], undefined);
-    });
-    return answerAfter(candidate, result);
-  }
-
-  /** Makes the attempt of a forwarded request, while others that name its keys wait. */
-  async #runIndependent(candidate: Candidate): Promise<Result | typeof ALONE> {
-    const queue = this.#open(candidate.keys.names);
-    const { turn } = queue;
-    try {
-      return await this.#independent.runForwarded(candidate);
-    } finally {
-      if (queue.turn === turn) this.#next(queue);
+      this.#sharingCount -= count;
     }
   }
 
-  /**
-   * Registers a blocked request that a group may serve, and returns the function that removes it. `recall` must end the
-   * wait and call that function; it gets the result of the request.
-   */
-  blocks(candidate: Candidate, recall: (result: Promise<Result | typeof ALONE>) => void): () => void {
-    return this.#blocked.add({
-      candidate,
-      recall: () => {
-        const { member, result } = memberOf(candidate);
-        recall(result);
-        return member;
-      },
-    });
-  }
-
-  #join(candidate: Candidate, add: (member: Member) => void): Promise<Result | typeof ALONE> {
-    const { member, result } = memberOf(candidate);
-    add(member);
-    return result;
-  }
-
-  #queueOf(names: readonly KeyName[]): Queue | undefined {
-    for (const { namespace, key } of names) {
-      const queue = this.#queues.get(namespace, key);
-      if (queue !== undefined) return queue;
+  /** Applies the rules above. Returns the queue if the request has joined one. */
+  #place(member: Member): BatchQueue | null {
+    const { host } = this.#tools;
+    const { origin, keys } = member;
+    if (this.dismiss(member)) return null;
+    if (!member.mayJoin) {
+      if (origin === null) this.start([member], null);
+      else member.caller?.resolve('alone');
+      return null;
     }
-    return undefined;
-  }
-
-  #open(names: readonly KeyName[]): Queue {
-    const queue = new Queue();
-    this.#claim(queue, names);
+    const found = this.#queueOf(keys.names);
+    if (found !== undefined || member.conflicts > 0) {
+      this.#contended.note(keys.names, origin?.group);
+      if (origin !== null) origin.hasMetOthers = true;
+    }
+    const anchor = origin?.group ?? this.#contended.anchorOf(keys.names);
+    if (origin === null && anchor !== null && mayForward(host, member, anchor)) {
+      forward(host, member, anchor, () => this.#contended.note(keys.names, anchor))
+        .then((outcome) => this.#settle(new Map([[member, outcome]])))
+        .catch((error: unknown) => member.caller?.reject(error));
+      return null;
+    }
+    const queue = found ?? (anchor === null ? this.#independentQueue(member) : null) ?? this.#open(keys.names, false);
+    queue.waiting.push(member);
     return queue;
   }
 
-  /** A key that another queue has stays there; the leader's lock decides between the two attempts. */
-  #claim(queue: Queue, names: readonly KeyName[]): void {
-    for (const { namespace, key } of queue.names) this.#queues.delete(namespace, key);
-    queue.names = names.filter(({ namespace, key }) => this.#queues.get(namespace, key) === undefined);
-    for (const { namespace, key } of queue.names) this.#queues.set(namespace, key, queue);
-  }
-
-  #wait(queue: Queue, members: readonly Member[]): void {
-    queue.waiting.push(...members);
-    if (queue.waiting.length >= queue.startCount) this.#next(queue);
-    else if (queue.waiting.length > 0 && queue.timer === null) {
-      queue.timer = this.#tools.participants.after(QUEUE_WAIT_MS, () => {
-        this.#startBeside(queue);
-      });
+  /** Gives members their results, and places the others again. */
+  #settle(outcomes: ReadonlyMap<Member, Outcome>): void {
+    const queues = new Set<BatchQueue | null>();
+    for (const [member, outcome] of outcomes) {
+      if (typeof outcome === 'string') {
+        member.retry(outcome);
+        queues.add(this.#place(member));
+      } else member.caller?.resolve(outcome);
     }
+    for (const queue of queues) queue?.advance();
   }
 
-  /** Starts a group of the waiting requests that no running attempt blocks. */
-  #startBeside(queue: Queue): void {
-    const running = [...queue.running];
-    const hasSameAnchor = withOneAnchor([]);
-    const accepts = (member: Member): boolean => !running.some((one) => one.blocks(member)) && hasSameAnchor(member);
-    const members = this.#take(queue, accepts, MEMBERS_MAX);
-    if (members.length === 0) return;
-    queue.turn++;
-    this.#claim(queue, [...keysOf(queue.waiting), ...keysOf(members)]);
-    this.#runGroup(queue, new GroupAttempt(this.#tools, members, null), true);
-  }
-
-  #nextAfter(queue: Queue, ms: number): void {
-    queue.timer?.cancel();
-    queue.timer = this.#tools.participants.after(ms, () => {
-      this.#next(queue);
-    });
-  }
-
-  /** Queues members for another attempt. `ending` is their queue if it is about to start its next attempt. */
-  #retry(members: readonly Member[], ending: Queue | undefined): void {
-    if (members.length === 0) return;
-    const running = ending ?? this.#queueOf(keysOf(members));
-    const queue = running ?? new Queue();
-    this.#wait(queue, members);
-    if (running === undefined) this.#next(queue);
-  }
-
-  /** Starts a group of the requests that wait. If there are none, the queue ends. */
-  #next(queue: Queue): void {
-    queue.turn++;
-    queue.startCount = Number.POSITIVE_INFINITY;
-    const members = this.#take(queue, withOneAnchor([]), MEMBERS_MAX);
-    this.#claim(queue, members.length === 0 ? [] : keysOf(members));
-    if (members.length > 0) this.#runGroup(queue, new GroupAttempt(this.#tools, members, null), true);
-  }
-
-  /** Removes the oldest requests that are accepted. Those that no longer qualify for a group continue alone. */
-  #take(queue: Queue, accepts: (member: Member) => boolean, countMax: number): readonly Member[] {
-    const nowMs = this.#tools.participants.clock.monotonicMs();
-    const taken: Member[] = [];
-    const left: Member[] = [];
-    for (const member of queue.waiting.sort(byAge)) {
-      if (member.request.deadlineMs <= nowMs || member.conflicts >= MEMBER_CONFLICTS_MAX) member.resolve(ALONE);
-      else if (member.origin?.isCurrent() === false) member.resolve(CONFLICT);
-      else if (taken.length === countMax || !accepts(member)) left.push(member);
-      else if (mayJoin(member)) taken.push(member);
-      else member.resolve(ALONE);
-    }
-    queue.waiting = left;
-    // A group with a grant may take requests during a commit delay, which goes on.
-    if (queue.startCount === Number.POSITIVE_INFINITY) {
-      queue.timer?.cancel();
-      queue.timer = null;
-      this.#wait(queue, []);
-    }
-    return taken;
-  }
-
-  /** `isAwaited`: the queue starts its next attempt when this one ends. */
-  #runGroup(queue: Queue, attempt: GroupAttempt, isAwaited: boolean): void {
-    const { clock } = this.#tools.participants;
-    const { turn } = queue;
-    const startMs = clock.monotonicMs();
-    queue.running.add(attempt);
-    attempt
-      .run({
-        blocked: (members, fetched, countMax) => this.#blocked.recall(members, fetched, countMax),
-        queued: (accepts, countMax) => this.#take(queue, accepts, countMax),
-      })
-      .then((left) => {
-        queue.running.delete(attempt);
-        const isLatest = isAwaited && queue.turn === turn;
-        this.#retry(left, isLatest ? queue : undefined);
-        if (!isLatest) return;
-        const last = {
-          count: left.length === 0 ? attempt.memberCount : 0,
-          hasCombined: attempt.hasCombined,
-          hasBlocking: attempt.hasBlocking,
-          ms: clock.monotonicMs() - startMs,
-        };
-        const delay = commitDelay(last, queue.waiting.length);
-        if (delay === null) this.#next(queue);
-        else {
-          queue.startCount = delay.untilCount;
-          this.#nextAfter(queue, delay.ms);
-        }
+  start(members: readonly Member[], queue: BatchQueue | null): TransactionBatch {
+    const startMs = this.#nowMs();
+    const isIndependent = queue?.isIndependent === true;
+    const batch = new TransactionBatch(this.#tools, members, isIndependent);
+    const last = { count: 0, hasCombined: members.some(({ request }) => request.isCombined === true) };
+    batch
+      .run()
+      .then((outcomes) => {
+        if ([...outcomes.values()].every((outcome) => typeof outcome !== 'string')) last.count = members.length;
+        if (isIndependent && batch.hasFailed) this.#pausedUntilMs = this.#nowMs() + INDEPENDENT_PAUSE_MS;
+        this.#settle(outcomes);
       })
       .catch((error: unknown) => {
-        this.#tools.participants.log.error('starting a group of transactions failed', { error });
-      });
+        for (const { caller } of members) caller?.reject(error);
+      })
+      .finally(() => queue?.ended(batch, { ...last, ms: this.#nowMs() - startMs }));
+    return batch;
+  }
+
+  dismiss({ request, origin, caller }: Member): boolean {
+    if (this.#nowMs() >= request.deadlineMs) caller?.resolve(origin === null ? { reply: CONFLICT } : 'alone');
+    else if (origin?.isCurrent() === false) caller?.resolve('conflict');
+    else return false;
+    return true;
+  }
+
+  /** A key that another queue has stays there. The leader's lock then decides between their batches. */
+  register(queue: BatchQueue, keys: readonly KeyName[]): void {
+    for (const { namespace, key } of queue.keys) this.#queues.delete(namespace, key);
+    queue.keys = keys.filter(({ namespace, key }) => this.#queues.get(namespace, key) === undefined);
+    for (const { namespace, key } of queue.keys) this.#queues.set(namespace, key, queue);
+  }
+
+  #open(keys: readonly KeyName[], isIndependent: boolean): BatchQueue {
+    const queue = new BatchQueue(this, isIndependent);
+    this.register(queue, keys);
+    return queue;
+  }
+
+  #queueOf(keys: readonly KeyName[]): BatchQueue | undefined {
+    const name = keys.find(({ namespace, key }) => this.#queues.get(namespace, key) !== undefined);
+    return name && this.#queues.get(name.namespace, name.key);
+  }
+
+  /** The queue of rule 4. A script may need any key and any time, so it does not qualify. */
+  #independentQueue({ request, keys }: Member): BatchQueue | null {
+    const { partitions, commandTimeoutMs } = this.#tools.host;
+    const nowMs = this.#nowMs();
+    if (nowMs < this.#pausedUntilMs || request.deadlineMs - nowMs < TIME_LEFT_TIMEOUTS_MIN * commandTimeoutMs)
+      return null;
+    if (callsOf(request).some(({ command }) => command.script !== null || command.mayBlock)) return null;
+    const groups = [...keysByGroup(keys.names, partitions).keys()];
+    if (groups.some((group) => partitions.leaderOf(group) === 0)) return null;
+    const nodeSets = new Set(groups.map((group) => partitions.replicasOf(group).toSorted().join()));
+    // No key of a client is in this namespace.
+    const name = [{ namespace: TRANSACTION_NAMESPACE, key: [...nodeSets].sort().join(' ') }];
+    const queue = this.#queueOf(name);
+    if (this.#sharingCount <= INDEPENDENT_RUNNING_MAX && queue?.delay.isActive !== true) return null;
+    return queue ?? this.#open(name, true);
+  }
+
+  #nowMs(): number {
+    return this.#tools.host.clock.monotonicMs();
   }
 }

@@ -1,350 +1,216 @@
 /**
- * One attempt of a group: it locks the keys of its members, evaluates them, and commits them in one two-phase commit.
+ * One attempt of one or more requests: it evaluates them in order of arrival, and commits them as one transaction.
  *
- * If the contenders of all nodes come here, the keys are usually free, so the group first asks for all of them at once.
- * Otherwise it waits in the leaders' queues only for keys that several members need, and then takes the others without
- * waiting. So a key that one member needs rarely holds up the others. After a conflict it waits for all keys, but only
- * for a short time if its members differ.
- *
- * Most of an attempt on a contended key is spent waiting for the lock, so requests may join until it is granted. The
- * keys are then fetched again, because a TTL must not be measured from a time before its request arrived.
+ * Why this is strictly serializable: no member is answered before the decision, and each had arrived before the batch
+ * read anything. So all members take effect at the decision, in the order of their evaluation. A session has at most one
+ * cross-partition request under way, so any order is permitted.
  */
-import type { GroupId } from '../../base/ids.ts';
-import { allWhenSettled } from '../../base/when-settled.ts';
+import { mustExist } from '../../base/assert.ts';
+import type { TimerHandle } from '../../base/platform.ts';
 import { callsOf } from '../../partition/evaluate/job.ts';
-import { KeyMap } from '../../partition/records/key-map.ts';
-import type { KeyName, KeyWrite } from '../../partition/records/transaction-parts.ts';
-import { transactionTooLarge } from '../../resp/errors.ts';
+import { WriteSet } from '../../partition/evaluate/overlay/write-set.ts';
+import { fail } from '../../resp/errors.ts';
 import { ErrorReply, ReplyError } from '../../resp/reply.ts';
 import { isWrongPartition } from '../../resp/wrong-partition.ts';
-import { type Attempt, KeySet } from '../commit/attempt.ts';
-import type { Forwarded } from '../commit/committer.ts';
+import { TRANSACTION_NAMESPACE } from '../../values/value.ts';
+import { GlobalLock } from '../all-keys/global-lock.ts';
+import { LockedKeyspace } from '../all-keys/locked-keyspace.ts';
+import { Attempt } from '../commit/attempt.ts';
+import type { TransactionTools } from '../commit/two-phase-client.ts';
+import { hasScript, isReadOnly } from '../evaluation/evaluate.ts';
 import { FetchedKeys } from '../evaluation/fetched-keys.ts';
-import type { Participants } from '../host.ts';
-import { isUncertain } from '../step-replies.ts';
-import { CONFLICT } from '../commit/two-phase-client.ts';
-import { recordedAnswers, withAnswer } from './forwarding.ts';
-import { type Evaluated, GroupEvaluation, type GroupTools, GroupView, type Lock } from './batch-evaluation.ts';
-import { COMMIT_DELAY_MEMBERS_MIN, FOREIGN_LOCK_TIMEOUTS, GROUP_BYTES_MAX, MEMBERS_MAX } from './limits.ts';
-import { ALONE, byAge, type Member, originOf, withOneAnchor } from './member.ts';
+import { TransactionView } from '../evaluation/transaction-view.ts';
+import { Fetcher, type KeyAccess } from '../fetch/fetcher.ts';
+import { KeySet } from '../keys.ts';
+import { LOCK_FREE_READS_MS, READ_ROUNDS_MAX } from '../limits.ts';
+import { CONFLICT, isUncertain } from '../step-replies.ts';
+import { Trace } from '../trace.ts';
+import { evaluateBatch } from './batch-evaluation.ts';
+import { forwardedOf } from './forwarding.ts';
+import { COMMIT_DELAY_MEMBERS_MIN, FOREIGN_LOCK_TIMEOUTS, INDEPENDENT_PREPARE_MS } from './limits.ts';
+import { type EvaluatedMember, Member, type Outcome, type Result } from './member.ts';
 
-/** Where a group finds more members once it has its first locks. Each function returns at most `countMax`. */
-export interface Joiners {
-  /** Blocked requests for which the fetched keys have elements. */
-  blocked(members: readonly Member[], fetched: FetchedKeys, countMax: number): readonly Member[];
-  /** Requests that wait for the group, and that `accepts` returns true for. */
-  queued(accepts: (member: Member) => boolean, countMax: number): readonly Member[];
-}
+type Outcomes = ReadonlyMap<Member, Outcome>;
 
-export class GroupAttempt {
-  readonly #tools: GroupTools;
-  readonly #view: GroupView;
+export class TransactionBatch {
+  /** The keys that its members are known to use. */
+  readonly keys = new KeySet([]);
+  /** True after a conflict, an error or a wait that has ended the attempt for all members. */
+  hasFailed = false;
+  readonly #tools: TransactionTools;
+  readonly #members: readonly Member[];
+  readonly #isIndependent: boolean;
+  readonly #conflicts: number;
   readonly #attempt: Attempt;
-  readonly #hasGrant: boolean;
-  /** The members that have no result yet, oldest first. */
-  #members: readonly Member[];
-  /** Monotonic ms before which none of the fetched keys was asked for. */
-  #askedMs = 0;
-  /** The declared keys that it locks. */
-  readonly #wanted = new KeySet([]);
+  readonly #access: KeyAccess;
+  #timer: TimerHandle | null = null;
 
-  /** `grant`: the attempt that holds the grant of a member which has waited for a key. */
-  constructor(tools: GroupTools, members: readonly Member[], grant: Attempt | null) {
-    const { participants, twoPhase } = tools;
+  /** `members` begins with the oldest. `isIndependent`: they need not have a key in common. */
+  constructor(tools: TransactionTools, members: readonly Member[], isIndependent: boolean) {
+    const { host, twoPhase } = tools;
+    const first = mustExist(members[0], 'a batch has a member');
+    const { request, scope, sinceMs, reservation } = first;
+    const nowMs = host.clock.monotonicMs();
     this.#tools = tools;
     this.#members = members;
-    this.#hasGrant = grant !== null;
-    this.#view = new GroupView(participants, new FetchedKeys(participants));
-    this.#view.source.partitions = participants;
-    const sinceMs = Math.min(...members.map(({ first }) => first.sinceMs));
-    const fields = { sessionMark: participants.newMark(), sinceMs, deadlineMs: this.#deadlineMs(), isConfirmed: false };
-    this.#attempt = grant?.over(this.#view) ?? twoPhase.begin(this.#view, fields);
-    // The session that has waited for the grant may write nothing.
-    this.#attempt.sessionMark = fields.sessionMark;
+    this.#isIndependent = isIndependent && members.length > 1;
+    this.#conflicts = Math.max(...members.map(({ conflicts }) => conflicts));
+    for (const { keys } of members) this.keys.addAll(keys.names);
+
+    const writes = new WriteSet();
+    const locked = scope === 'all keys' ? new LockedKeyspace(host, writes) : null;
+    const view = new TransactionView(host, locked ?? new FetchedKeys(host, this.keys.names[0]), writes);
+    view.source.mayLockGlobally = locked === null;
+    view.isShared = members.length > 1 || first.origin !== null;
+    // A read takes no locks, unless its keys keep changing.
+    const isEarly =
+      this.#conflicts === 0 || (this.#conflicts < READ_ROUNDS_MAX && nowMs < sinceMs + LOCK_FREE_READS_MS);
+    const isConfirmed = locked === null && isEarly && isReadOnly(request);
+    const deadlineMs = Math.min(nowMs + host.commandTimeoutMs, ...members.map((one) => one.request.deadlineMs));
+    const sessionMark = view.isShared ? host.leaders.newMark() : request.mark;
+    first.reservation = null;
+    if (reservation !== null) twoPhase.renew(reservation);
+    this.#attempt = reservation?.over(view) ?? twoPhase.begin(view, { sessionMark, sinceMs, deadlineMs, isConfirmed });
+    this.#access = locked === null ? new Fetcher(tools, this.#attempt) : new GlobalLock(tools, this.#attempt, locked);
   }
 
-  /** Gives members their results, and returns those that need another attempt. Never rejects. */
-  run(joiners: Joiners): Promise<readonly Member[]> {
-    return this.#run(async () => ((await this.#lock(joiners)) ? this.#evaluateAndCommit(null) : CONFLICT));
+  async run(): Promise<Outcomes> {
+    for (const { trace } of this.#members) trace.lap('queue');
+    const trace = new Trace(this.#tools.host.clock);
+    this.#attempt.trace = trace;
+    const outcomes = await new Promise<Outcomes>((resolve, reject) => {
+      if (this.#members.length > 1) this.#watch(resolve);
+      this.#run().then(resolve, reject);
+    });
+    if (this.hasFailed) trace.lap('abort');
+    for (const member of this.#members) member.trace.addAttempt(trace, this.#members.length);
+    return outcomes;
   }
 
-  /** The same for members that have no key in common. If they only set keys, the group takes no locks. */
-  runIndependent(): Promise<readonly Member[]> {
-    return this.#run(() =>
-      this.#evaluateAndCommit(() => this.#tools.twoPhase.lockAtOnce(this.#attempt, keysOf(this.#members))),
-    );
-  }
-
-  get memberCount(): number {
-    return this.#members.length;
-  }
-
-  get hasCombined(): boolean {
-    return this.#members.some(({ request }) => request.isCombined === true);
-  }
-
-  /** True if the request needs a key that this attempt has locked, or all keys for which it waits in a partition. */
+  /**
+   * True if a request would have to wait for this batch at the leaders anyway. That is so if the batch has one of its keys,
+   * or will get one without first waiting for a key that the request does not need.
+   */
   blocks({ keys }: Member): boolean {
-    const { participants } = this.#tools;
-    return keys.names.some((name) => {
-      if (!this.#wanted.has(name)) return false;
-      const group = participants.groupOf(name.key);
-      const progress = this.#attempt.participants.get(group);
-      if (progress?.isLocked !== true) return false;
-      if (!progress.isWaiting) return true;
-      return this.#wanted.names.every((other) => keys.has(other) || participants.groupOf(other.key) !== group);
+    const { view, participants } = this.#attempt;
+    if (keys.names.some((name) => view.source.has(name))) return true;
+    const awaited = [...participants.values()].find(({ isWaiting }) => isWaiting)?.requested ?? [];
+    return keys.names.some((name) => this.keys.has(name)) && awaited.every((name) => keys.has(name));
+  }
+
+  /** Lets the members continue alone if some of them are held up by a key or a partition that only others need. */
+  #watch(resolve: (outcomes: Outcomes) => void): void {
+    const { host, twoPhase } = this.#tools;
+    const ms = Math.ceil(FOREIGN_LOCK_TIMEOUTS * host.commandTimeoutMs);
+    this.#timer = host.timers.after(this.#isIndependent ? Math.min(ms, INDEPENDENT_PREPARE_MS) : ms, () => {
+      const awaited = [...this.#attempt.participants.values()].flatMap(({ requested }) => requested);
+      const isCommon = this.#members.every(({ keys }) => awaited.every((name) => keys.has(name)));
+      if (isCommon && !this.#isIndependent) this.#watch(resolve);
+      else if (twoPhase.abandon(this.#attempt)) resolve(this.#failAll(() => 'alone'));
     });
   }
 
-  get hasBlocking(): boolean {
-    return this.#members.some(({ request }) => request.call?.command.mayBlock === true);
-  }
-
-  /** See TwoPhaseClient.abandon. After true, the attempt applies nothing. */
-  abandon(): boolean {
-    return this.#tools.twoPhase.abandon(this.#attempt);
-  }
-
-  async #run(steps: () => Promise<readonly Member[] | typeof CONFLICT>): Promise<readonly Member[]> {
+  async #run(): Promise<Outcomes> {
     const { twoPhase } = this.#tools;
-    try {
-      const later = await steps();
-      if (later !== CONFLICT) return later;
-      twoPhase.release(this.#attempt);
-    } catch (thrown) {
-      twoPhase.release(this.#attempt);
-      if (!(thrown instanceof ReplyError && isWrongPartition(thrown.reply))) {
-        return this.#fail(thrown);
-      }
-    } finally {
-      twoPhase.remoteRequester.free(this.#attempt);
-    }
-    for (const member of this.#members) {
-      member.conflicts++;
-      member.mustQueue = true;
-    }
-    return this.#members;
-  }
-
-  /**
-   * After an error reply nothing was applied. If the time of a member was up, the others stay together, and are
-   * returned. Otherwise one member may have caused the error, so each of several tries alone.
-   */
-  #fail(thrown: unknown): readonly Member[] {
-    const members = this.#members;
-    const mayGoOn = thrown instanceof ReplyError && members.length > 1;
-    const left = members.filter(({ request }) => mayGoOn && this.#nowMs() < request.deadlineMs);
-    for (const member of members) if (!left.includes(member)) member.reject(thrown);
-    if (left.length < members.length) return left;
-    for (const { resolve } of left) resolve(ALONE);
-    return [];
-  }
-
-  /** The earliest deadline of the members, but no more than this many command timeouts from now. */
-  #deadlineMs(timeouts = 1): number {
-    const { clock, commandTimeoutMs } = this.#tools.participants;
-    const latestMs = clock.monotonicMs() + Math.ceil(timeouts * commandTimeoutMs);
-    return Math.min(latestMs, ...this.#members.map(({ request }) => request.deadlineMs));
-  }
-
-  /** Limits the time for locking these keys, unless every member needs all of them. */
-  #limitWaitFor(names: readonly KeyName[]): void {
-    const isCommon = this.#members.every(({ keys }) => names.every((name) => keys.has(name)));
-    this.#attempt.deadlineMs = this.#deadlineMs(isCommon ? 1 : FOREIGN_LOCK_TIMEOUTS);
-  }
-
-  /** Locks the keys of all members, including those that join meanwhile. False after a conflict. */
-  async #lock(joiners: Joiners): Promise<boolean> {
-    const { participants, twoPhase } = this.#tools;
-    const { source } = this.#view;
-    if (this.#conflictCount() > 1) await twoPhase.pause(this.#conflictCount());
-    const isAtOnce = participants.mayForward && !this.#hasGrant && !this.#members.some(({ mustQueue }) => mustQueue);
-    const shared = this.#conflictCount() > 0 || isAtOnce ? [] : sharedKeys(this.#members);
-    const awaited = shared.length > 0 ? shared : keysOf(this.#members);
-    this.#wanted.addAll(awaited);
-    this.#limitWaitFor(awaited);
-    this.#askedMs = this.#nowMs();
-    // The holder of a grant must not wait for a lock (waiting.ts).
-    const isLocked = await (this.#hasGrant || isAtOnce
-      ? twoPhase.lockAtOnce(this.#attempt, awaited)
-      : this.#queueFor(awaited, joiners));
-    // Blocked requests join even after a conflict. Otherwise each would get the grant in turn and fail likewise.
-    this.#add(joiners.blocked(this.#members, source, MEMBERS_MAX - this.#members.length));
-    if (!isLocked) return false;
-    if (this.#hasGrant) this.#admit(joiners, awaited);
-    const isStale = this.#isStale();
-    const rest = keysOf(this.#members).filter((name) => isStale || !source.has(name));
-    if (rest.length > 0) {
-      this.#wanted.addAll(rest);
-      this.#limitWaitFor(rest);
-      if (!(await twoPhase.lockAtOnce(this.#attempt, rest))) return false;
-    }
-    this.#attempt.deadlineMs = this.#deadlineMs();
-    twoPhase.leaveTimeToCommit(this.#attempt);
-    return true;
-  }
-
-  /**
-   * Locks the keys in order. The long wait is usually in the first partition, so requests join after it, and its keys
-   * are fetched again while the others are locked.
-   */
-  async #queueFor(names: readonly KeyName[], joiners: Joiners): Promise<boolean> {
-    const { participants, twoPhase } = this.#tools;
     const attempt = this.#attempt;
-    const firstGroup = Math.min(...names.map(({ key }) => participants.groupOf(key)));
-    const first = names.filter(({ key }) => participants.groupOf(key) === firstGroup);
-    const others = names.filter(({ key }) => participants.groupOf(key) !== firstGroup);
-    const startMs = this.#nowMs();
-    this.#limitWaitFor(first);
-    if (!(await twoPhase.lockInOrder(attempt, first))) return false;
-    // After a split, the remaining keys may come earlier in the order.
-    if (attempt.groups !== participants.groups) return false;
-    this.#admit(joiners, names);
-    if (others.length === 0) return true;
-    const grantedMs = this.#nowMs();
-    this.#limitWaitFor(others);
-    const locking = [twoPhase.lockInOrder(attempt, others)];
-    if (this.#isStale()) {
-      this.#askedMs = grantedMs;
-      locking.push(twoPhase.lockAtOnce(attempt, first));
-    }
-    // A release must not overtake a lock request.
-    if ((await allWhenSettled(locking)).includes(false)) return false;
-    if (this.#nowMs() - grantedMs > grantedMs - startMs) this.#admit(joiners, names);
-    return true;
-  }
-
-  /** Takes in queued requests. A retry takes none with other keys than `names`, so that these cannot fail it again. */
-  #admit(joiners: Joiners, names: readonly KeyName[]): void {
-    const awaited = new KeySet(names);
-    const isRetry = this.#conflictCount() > 0;
-    const hasSameAnchor = withOneAnchor(this.#members);
-    const accepts = (member: Member): boolean =>
-      ((!isRetry && member.conflicts === 0) || member.keys.names.every((name) => awaited.has(name))) &&
-      hasSameAnchor(member);
-    this.#add(joiners.queued(accepts, MEMBERS_MAX - this.#members.length));
-  }
-
-  /** True if a member has arrived since the fetched keys were asked for. */
-  #isStale(): boolean {
-    return this.#members.some(({ first }) => first.sinceMs > this.#askedMs);
-  }
-
-  #conflictCount(): number {
-    return Math.max(...this.#members.map(({ conflicts }) => conflicts));
-  }
-
-  #nowMs(): number {
-    return this.#tools.participants.clock.monotonicMs();
-  }
-
-  #add(members: readonly Member[]): void {
-    if (members.length > 0) this.#members = [...this.#members, ...members].sort(byAge);
-  }
-
-  /**
-   * Returns the members that are left to the next group. Throws ReplyError if nothing was applied. `lock` is given if
-   * their keys are not locked yet.
-   */
-  async #evaluateAndCommit(lock: Lock | null): Promise<readonly Member[] | typeof CONFLICT> {
-    const { participants, twoPhase } = this.#tools;
-    const [attempt, view] = [this.#attempt, this.#view];
-    const evaluation = new GroupEvaluation(this.#tools, attempt, view);
-    const later = await evaluation.run(this.#members, lock);
-    if (later === CONFLICT) return CONFLICT;
-    const { alone } = evaluation;
-    const evaluated = evaluation.evaluated.map(withAnswer);
-    this.#members = this.#members.filter((member) => !alone.includes(member));
-    for (const { resolve } of alone) resolve(ALONE);
-    if (view.hasChanged) {
-      const writes = anchorFirst(participants, view.keyWrites(), lock === null);
-      const forwarded = this.#forwarded(evaluated);
-      const isFollowed = evaluated.length >= COMMIT_DELAY_MEMBERS_MIN;
-      const timestamp = await twoPhase.commit(attempt, { reads: view.source.reads(), writes, forwarded, isFollowed });
-      if (timestamp === CONFLICT) return CONFLICT;
-      if (timestamp instanceof ErrorReply && !isUncertain(timestamp)) throw new ReplyError(timestamp);
-      // The commit has counted one transaction.
-      const otherCount = evaluated.filter(({ mayHaveWritten }) => mayHaveWritten).length - 1;
-      participants.stats[timestamp instanceof ErrorReply ? 'uncertain' : 'committed'] += otherCount;
-      if (timestamp instanceof ErrorReply) return [...this.#endUncertain(evaluated, timestamp), ...later];
-    } else {
-      // A request that goes on to wait reveals nothing of what it has read.
-      const reveals = evaluated.some(({ result }) => result !== CONFLICT && 'reply' in result);
-      if (reveals && !(await twoPhase.confirm(attempt, view.source.reads()))) return CONFLICT;
-      if (!attempt.conclude()) return CONFLICT;
+    try {
+      if (this.#conflicts > 1) await twoPhase.pause(this.#conflicts);
+      const willRead = attempt.isConfirmed || this.#members.some(({ request }) => hasScript(request));
+      await this.#access.open(this.keys.names, this.#conflicts > 0, willRead);
+      const outcomes = new Map<Member, Outcome>(this.#members.map((member) => [member, 'later']));
+      const evaluated = await evaluateBatch({ host: this.#tools.host, attempt, access: this.#access }, outcomes);
+      const uncertain = await this.#commit(evaluated);
+      for (const one of evaluated) {
+        if (uncertain === null) outcomes.set(one.member, this.#announce(one));
+        // A member without writes may have seen changes that were not committed, and can safely run again.
+        else if (one.mayHaveWritten) outcomes.set(one.member, { reply: uncertain });
+      }
+      return outcomes;
+    } catch (thrown) {
       twoPhase.release(attempt);
+      if (!(thrown instanceof ReplyError)) throw thrown;
+      return this.#failed(thrown.reply);
+    } finally {
+      this.#timer?.cancel();
+      twoPhase.remoteRequester.free(attempt);
     }
-    if (lock === null) participants.stats.noteContended(attempt.participants.keys(), requestCountOf(evaluated));
-    for (const one of evaluated) this.#end(one);
-    return later;
   }
 
-  /** Throws ReplyError if the answers are too long for the entry of the decision. */
-  #forwarded(evaluated: readonly Evaluated[]): Forwarded | undefined {
-    const origin = originOf(evaluated.map(({ member }) => member));
-    if (origin === null) return undefined;
-    const answers = recordedAnswers(evaluated);
-    if (answers.reduce((sum, { reply }) => sum + reply.length, 0) > GROUP_BYTES_MAX)
-      throw new ReplyError(transactionTooLarge(GROUP_BYTES_MAX));
-    return { group: origin.group, term: origin.term, answers };
+  /** Returns the error if the outcome is unknown. Throws ReplyError if nothing was applied. */
+  async #commit(evaluated: readonly EvaluatedMember[]): Promise<ErrorReply | null> {
+    const { host, twoPhase } = this.#tools;
+    const attempt = this.#attempt;
+    const { reads, writes, at } = await this.#access.changes();
+    if (attempt.isConfirmed || writes.length === 0) {
+      // A request that goes on to wait reveals nothing of what it has read.
+      if (evaluated.some(({ result }) => 'reply' in result)) await this.#access.confirm();
+      attempt.trace?.lap('confirm');
+      if (!attempt.conclude()) fail(CONFLICT);
+      twoPhase.release(attempt);
+      return null;
+    }
+    const isFollowed = evaluated.length >= COMMIT_DELAY_MEMBERS_MIN;
+    const timestamp = await twoPhase.commit(attempt, {
+      reads,
+      writes,
+      at,
+      isFollowed,
+      forwarded: forwardedOf(evaluated),
+    });
+    const error = timestamp instanceof ErrorReply ? timestamp : null;
+    if (error !== null && !isUncertain(error)) fail(error);
+    // The commit has counted one transaction.
+    host.stats[error === null ? 'committed' : 'uncertain'] += evaluated.filter((one) => one.mayHaveWritten).length - 1;
+    if (attempt.view.isShared && !this.#isIndependent)
+      host.stats.noteContended(attempt.participants.keys(), requestCountOf(this.#members));
+    return error;
   }
 
-  #end({ member, result, mayHaveWritten, publications, hits, misses }: Evaluated): void {
-    const { participants } = this.#tools;
+  /** Makes the effects of a committed member known, and returns its result. */
+  #announce({ member, result, mayHaveWritten, publications, hits, misses }: EvaluatedMember): Result {
+    const { host } = this.#tools;
     const { group, index } = this.#attempt.sessionMark;
     if (mayHaveWritten && index > 0) member.request.mark.wrote(group, index);
-    participants.keyspaceStats.count({ hits, misses });
-    participants.publish(publications);
-    member.resolve(result);
+    if ('reply' in result) host.keyspaceStats.count({ hits, misses });
+    host.clients.publish(publications);
+    return result;
   }
 
-  /**
-   * Returns the members that have written nothing. Their results may rest on changes that were not committed, and they
-   * can safely be evaluated again.
-   */
-  #endUncertain(evaluated: readonly Evaluated[], reply: ErrorReply): readonly Member[] {
-    for (const { member, mayHaveWritten } of evaluated) if (mayHaveWritten) member.resolve({ reply });
-    return evaluated.filter(({ mayHaveWritten }) => !mayHaveWritten).map(({ member }) => member);
+  /** Nothing was applied. */
+  #failed(reply: ErrorReply): Outcomes {
+    const { isShared } = this.#attempt.view;
+    if (reply === CONFLICT || isWrongPartition(reply)) {
+      if (!isShared) this.#prepareRetry(mustExist(this.#members[0], 'a batch has a member'));
+      // Few independent members have a part in the conflict, so the keys of the others must not count as contended.
+      return this.#failAll(() => (this.#isIndependent ? 'later' : 'conflict'));
+    }
+    const isLate = ({ request }: Member): boolean => this.#tools.host.clock.monotonicMs() >= request.deadlineMs;
+    // If the time of a member was up, the others stay together. Otherwise any of them may have caused the error.
+    const others = this.#members.some(isLate) ? 'later' : 'alone';
+    return this.#failAll((member) => (!isShared || (isLate(member) && member.origin === null) ? { reply } : others));
   }
-}
 
-/**
- * The first write determines the anchor. It releases its locks first, so contenders choose the partition in which the
- * next group asks for locks first. Others choose one that is led here, which saves a round trip.
- */
-function anchorFirst(
-  participants: Participants,
-  writes: readonly KeyWrite[],
-  isContended: boolean,
-): readonly KeyWrite[] {
-  const groupOf = ({ key }: KeyWrite): GroupId => participants.groupOf(key);
-  if (isContended) return writes.toSorted((a, b) => groupOf(a) - groupOf(b));
-  const local = writes.find((write) => participants.leaderOf(groupOf(write)) === participants.node);
-  return local === undefined ? writes : [local, ...writes.filter((write) => write !== local)];
+  /** The next attempt of a lone request queues for all keys that this one has used, and allows for its duration. */
+  #prepareRetry(member: Member): void {
+    const { view, lateMs, deadlineMs } = this.#attempt;
+    const { clock, commandTimeoutMs } = this.#tools.host;
+    const used = member.scope === 'all keys' ? [] : [...view.source.reads(), ...view.writes.keys()];
+    // The names of partition locks change with a split.
+    member.keys.addAll(used.filter(({ namespace }) => namespace !== TRANSACTION_NAMESPACE));
+    if (this.#conflicts === 0) member.request.deadlineMs = Math.max(member.request.deadlineMs, deadlineMs);
+    if (lateMs === 0) return;
+    // A greater delay comes from a clock that is ahead, which the next attempt will have seen.
+    const neededMs = member.leadMs + Math.min(lateMs, clock.monotonicMs() - member.sinceMs);
+    member.leadMs = neededMs + Math.min(neededMs, commandTimeoutMs / 4);
+  }
+
+  #failAll(outcomeOf: (member: Member) => Outcome): Outcomes {
+    this.hasFailed = true;
+    return new Map(this.#members.map((member) => [member, outcomeOf(member)]));
+  }
 }
 
 /** A combined pipeline counts as the requests that its client has sent. */
-function requestCountOf(evaluated: readonly Evaluated[]): number {
-  return evaluated.reduce(
-    (sum, { member: { request } }) => sum + (request.isCombined === true ? callsOf(request).length : 1),
-    0,
-  );
-}
-
-export function keysOf(members: readonly Member[]): readonly KeyName[] {
-  const all = new KeySet([]);
-  for (const { keys } of members) all.addAll(keys.names);
-  return all.names;
-}
-
-/** The keys that more than one member needs. */
-function sharedKeys(members: readonly Member[]): readonly KeyName[] {
-  const counts = new KeyMap<number>();
-  return members
-    .flatMap(({ keys }) => keys.names)
-    .filter(({ namespace, key }) => {
-      const count = (counts.get(namespace, key) ?? 0) + 1;
-      counts.set(namespace, key, count);
-      return count === 2;
-    });
+function requestCountOf(members: readonly Member[]): number {
+  return members.reduce((sum, { request }) => sum + (request.isCombined === true ? callsOf(request).length : 1), 0);
 }

@@ -3,10 +3,10 @@ import { assert, mustExist } from '../../base/assert.ts';
 import type { GroupId, Term, Timestamp } from '../../base/ids.ts';
 import { transactionName } from '../../partition/records/key-locks.ts';
 import type { Fetched } from '../../partition/records/transaction-messages.ts';
-import { KeyMap } from '../../partition/records/key-map.ts';
 import { changeOf, type KeyName, type TransactionId } from '../../partition/records/transaction-parts.ts';
-import type { Mark } from '../host.ts';
 import type { TransactionView } from '../evaluation/transaction-view.ts';
+import type { Mark } from '../host.ts';
+import { Trace } from '../trace.ts';
 
 /** The coordinator's state for one participant. */
 export interface ParticipantProgress {
@@ -17,7 +17,9 @@ export interface ParticipantProgress {
   /** Monotonic ms at which that answer came. */
   heardMs: number;
   isLocked: boolean;
-  /** A lock was requested there, and the request may be queued behind other transactions. */
+  /** The keys of a lock request that has no answer yet. */
+  requested: readonly KeyName[];
+  /** That request may be queued behind other transactions. */
   isWaiting: boolean;
   /**
    * The timestamp that the partition's leader, in this term, had closed before the attempt read anything; 0 if unknown.
@@ -55,6 +57,10 @@ export class Attempt {
   isOfOneSnapshot = true;
   /** Memory for the elements of large collections that it has fetched in pages, in bytes. */
   elementBytes = 0;
+  /** Records its steps for the slow log, unless the transaction is interactive. */
+  trace: Trace | null = null;
+  /** The time by which its preparation has missed the commit timestamp that it had chosen, in ms. */
+  lateMs = 0;
   /** The partitions that it has asked to prepare. */
   preparing: readonly GroupId[] = [];
   #fate: 'open' | 'concluding' | 'abandoned' = 'open';
@@ -104,7 +110,16 @@ export class Attempt {
   participant(group: GroupId): ParticipantProgress {
     const present = this.participants.get(group);
     if (present !== undefined) return present;
-    const participant = { term: 0, nowMs: 0, heardMs: 0, isLocked: false, isWaiting: false, closedTerm: 0, closed: 0 };
+    const participant = {
+      term: 0,
+      nowMs: 0,
+      heardMs: 0,
+      isLocked: false,
+      requested: [],
+      isWaiting: false,
+      closedTerm: 0,
+      closed: 0,
+    };
     this.participants.set(group, participant);
     return participant;
   }
@@ -127,34 +142,4 @@ export class Attempt {
     }
     return true;
   }
-}
-
-/** Keys without repetition, in order of first mention. */
-export class KeySet {
-  readonly names: KeyName[] = [];
-  readonly #known = new KeyMap<true>();
-
-  constructor(names: readonly KeyName[]) {
-    this.addAll(names);
-  }
-
-  addAll(names: readonly KeyName[]): void {
-    for (const name of names) this.add(name);
-  }
-
-  has({ namespace, key }: KeyName): boolean {
-    return this.#known.get(namespace, key) === true;
-  }
-
-  add({ namespace, key }: KeyName): void {
-    if (this.#known.get(namespace, key) === true) return;
-    this.#known.set(namespace, key, true);
-    this.names.push({ namespace, key });
-  }
-}
-
-/** The order in which every transaction locks the keys of a partition. */
-export function byKey(a: KeyName, b: KeyName): number {
-  if (a.namespace !== b.namespace) return a.namespace - b.namespace;
-  return a.key < b.key ? -1 : Number(a.key > b.key);
 }

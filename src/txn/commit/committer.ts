@@ -1,5 +1,6 @@
 /** The steps of two-phase commit that follow the evaluation: prepare, decide, and settle (see coordinator.ts). */
 import { mustExist } from '../../base/assert.ts';
+import { msOfTimestamp } from '../../base/hlc.ts';
 import type { GroupId, Term, Timestamp } from '../../base/ids.ts';
 import { elementsSize } from '../../partition/evaluate/overlay/write-set.ts';
 import { commitSpec, prepareSpec, statusSpec } from '../../partition/evaluate/steps/participant.ts';
@@ -11,12 +12,13 @@ import { transactionTooLarge, tryAgain } from '../../resp/errors.ts';
 import { ErrorReply } from '../../resp/reply.ts';
 import { isWrongPartition } from '../../resp/wrong-partition.ts';
 import { blobSize } from '../../values/blob.ts';
+import { type Mark, stepAlone, type TransactionHost } from '../host.ts';
+import { keysByGroup } from '../keys.ts';
+import { WRITTEN_BYTES_MAX } from '../limits.ts';
+import { CONFLICT, isUncertain, outcomeOf } from '../step-replies.ts';
 import type { Attempt } from './attempt.ts';
 import type { Decisions } from './decisions.ts';
-import { WRITTEN_BYTES_MAX } from '../limits.ts';
-import { type Mark, type Participants, stepAlone } from '../host.ts';
 import { withStagedValue } from './staging.ts';
-import { isUncertain, outcomeOf } from '../step-replies.ts';
 
 /** A write of more bytes than this determines which partition is the anchor. */
 const LONG_WRITE_BYTES = 64 * 1024;
@@ -24,10 +26,12 @@ const LONG_WRITE_BYTES = 64 * 1024;
 export interface Changes {
   readonly reads: readonly KeyCheck[];
   readonly writes: readonly KeyWrite[];
-  /** Set if the transaction has forwarded requests (group-commit/forwarding.ts). */
+  /** Set if the transaction has forwarded requests (batch/forwarding.ts). */
   readonly forwarded?: Forwarded | undefined;
   /** Another commit in the same partitions is expected soon, whose entries can carry out this decision. */
   readonly isFollowed?: boolean;
+  /** Set if the transaction has shown its revision. It then commits at exactly this timestamp, or not at all. */
+  readonly at?: Timestamp | undefined;
 }
 
 /** The anchor is this partition. It commits only in this term, and logs the answers with the decision. */
@@ -38,13 +42,6 @@ export interface Forwarded {
 }
 
 const ABANDONED: Outcome = { isDone: false, timestamp: 0 };
-const NO_SHARE: Share = { checks: [], writes: [] };
-
-/** The share of one partition in what a transaction read and writes. */
-interface Share {
-  readonly checks: KeyCheck[];
-  readonly writes: KeyWrite[];
-}
 
 /** See TwoPhaseClient. */
 interface Locks {
@@ -53,80 +50,93 @@ interface Locks {
 }
 
 export class Committer {
-  readonly #participants: Participants;
+  readonly #host: TransactionHost;
   readonly #decisions: Decisions;
   readonly #locks: Locks;
 
-  constructor(participants: Participants, decisions: Decisions, locks: Locks) {
-    this.#participants = participants;
+  constructor(host: TransactionHost, decisions: Decisions, locks: Locks) {
+    this.#host = host;
     this.#decisions = decisions;
     this.#locks = locks;
   }
 
-  /** See TwoPhaseClient.commit. Null stands for a conflict. */
+  /** See TwoPhaseClient.commit. */
   async commit(
     attempt: Attempt,
-    { reads, writes: changes, forwarded, isFollowed = false }: Changes,
-  ): Promise<Timestamp | ErrorReply | null> {
+    { reads, writes: changes, forwarded, isFollowed = false, at }: Changes,
+  ): Promise<Timestamp | ErrorReply> {
     const { id, mark } = attempt;
-    const goesOn = (): void => {
-      this.#locks.prolong(attempt);
-    };
+    const goesOn = (): void => this.#locks.prolong(attempt);
     // A staged value would choose the anchor.
     const writes =
-      forwarded === undefined
-        ? await withStagedValue(changes, { participants: this.#participants, attempt, goesOn })
-        : changes;
-    if (writes === null || attempt.isAbandoned) {
+      forwarded === undefined ? await withStagedValue(changes, { host: this.#host, attempt, goesOn }) : changes;
+    const isOutdated = attempt.groups !== this.#host.partitions.groups || hasOtherTerm(attempt, forwarded);
+    if (writes === null || attempt.isAbandoned || isOutdated) {
       this.#locks.release(attempt);
-      return null;
+      return CONFLICT;
     }
     if (writes.reduce((sum, write) => sum + sizeOf(write), 0) > WRITTEN_BYTES_MAX) {
       this.#locks.release(attempt);
       return transactionTooLarge(WRITTEN_BYTES_MAX);
     }
-    const shares = this.#shares(reads, writes);
-    if (attempt.groups !== this.#participants.groups || (forwarded !== undefined && hasOtherTerm(attempt, forwarded))) {
-      this.#locks.release(attempt);
-      return null;
-    }
-    const anchor = forwarded?.group ?? this.#participants.groupOf(decisive(writes).key);
-    const others = [...shares.keys()].filter((group) => group !== anchor);
+    const checksIn = keysByGroup(reads, this.#host.partitions);
+    const writesIn = keysByGroup(writes, this.#host.partitions);
+    const anchor = forwarded?.group ?? this.#host.partitions.groupOf(decisive(writes).key);
+    const others = [...new Set([...checksIn.keys(), ...writesIn.keys()])].filter((group) => group !== anchor);
     const decideByMs = this.#decideBy(attempt, anchor);
     const intentOf = (group: GroupId): Intent => {
-      const { checks, writes: own } = shares.get(group) ?? NO_SHARE;
+      const checks = checksIn.get(group) ?? [];
       const readTerm = checks.length === 0 ? 0 : attempt.participant(group).term;
       const term = group === forwarded?.group ? forwarded.term : readTerm;
-      return { id, anchor, term, decideByMs, checks, writes: own };
+      return { id, anchor, term, decideByMs, checks, writes: writesIn.get(group) ?? [] };
     };
-    attempt.preparing = others;
+    // Only a prepared participant can take a timestamp that has passed, so the anchor may have to prepare too.
+    attempt.preparing = at === undefined ? others : [...others, anchor];
+    const sentMs = this.#nowMs();
     const prepared = await Promise.all(
-      others.map((group) => this.#stepOnce(group, prepareSpec, intentOf(group), attempt, mark)),
+      attempt.preparing.map((group) => this.#stepOnce(group, prepareSpec, intentOf(group), attempt, mark)),
     );
+    attempt.trace?.lap('prepare');
     const refusal = prepared.find((outcome) => outcome instanceof ErrorReply || !outcome.isDone);
-    if (refusal !== undefined) return this.#abort(attempt, others, refusal);
-    if (!attempt.conclude()) return this.#abort(attempt, others, ABANDONED);
-    const timestampMin = Math.max(0, ...prepared.map((outcome) => (outcome as Outcome).timestamp));
-    const commitMark = this.#participants.newMark();
+    if (refusal !== undefined) return this.#abort(attempt, refusal);
+    if (!attempt.conclude()) return this.#abort(attempt, ABANDONED);
+    const preparedAt = Math.max(0, ...prepared.map((outcome) => (outcome as Outcome).timestamp));
+    if (at !== undefined) {
+      const aheadMs = msOfTimestamp(at) - msOfTimestamp(preparedAt);
+      attempt.lateMs = Math.max(0, 1 - aheadMs);
+      if (attempt.lateMs > 0) return this.#abort(attempt, ABANDONED);
+      // A timestamp in the future would advance the clocks of the partitions beyond those that others have chosen.
+      const waitMs = Math.min(sentMs + aheadMs - this.#nowMs(), (attempt.deadlineMs - this.#nowMs()) / 2);
+      if (waitMs > 0) await new Promise<void>((resolve) => this.#host.timers.after(Math.ceil(waitMs), resolve));
+    }
+    const commitMark = this.#host.leaders.newMark();
     const settled = this.#decisions.takeSettled(anchor);
     const answers = forwarded === undefined ? null : { answers: forwarded.answers };
-    const request = { timestampMin, participants: others, settled, intent: intentOf(anchor), ...answers };
+    const request = {
+      timestampMin: at ?? preparedAt,
+      participants: others,
+      settled,
+      intent: intentOf(anchor),
+      ...answers,
+    };
     const decided = await this.#stepOnce(anchor, commitSpec, request, attempt, commitMark);
+    attempt.trace?.lap('commit');
     if (decided instanceof ErrorReply || !decided.isDone) {
       this.#decisions.addSettled(anchor, settled);
       if (decided instanceof ErrorReply && isUncertain(decided)) {
-        this.#participants.stats.uncertain++;
+        this.#host.stats.uncertain++;
         this.#settleUnknown(attempt, anchor, { others, decideByMs }).catch((error: unknown) => {
-          this.#participants.log.error('settling a transaction failed', { error });
+          this.#host.log.error('settling a transaction failed', { error });
         });
         return decided;
       }
-      return this.#abort(attempt, others, decided);
+      return this.#abort(attempt, decided);
     }
-    this.#participants.stats.committed++;
+    this.#host.stats.committed++;
     attempt.sessionMark.wrote(commitMark.group, commitMark.index);
     this.#locks.release(attempt, [...others, anchor]);
-    const deferrable = isFollowed && this.#participants.mayForward ? { isDeferrable: true as const } : null;
+    const deferrable =
+      isFollowed && this.#host.hasFeature('forwardedTransactions') ? { isDeferrable: true as const } : null;
     this.#decisions.commit({ id, timestamp: decided.timestamp, ...deferrable }, anchor, others);
     return decided.timestamp;
   }
@@ -139,17 +149,17 @@ export class Committer {
     const participant = attempt.participants.get(anchor);
     const [thenMs, heardMs] =
       participant === undefined || participant.nowMs === 0
-        ? [Math.floor(this.#participants.clock.wallMs()), this.#nowMs()]
+        ? [Math.floor(this.#host.clock.wallMs()), this.#nowMs()]
         : [participant.nowMs, participant.heardMs];
     return thenMs + Math.max(0, Math.ceil(attempt.deadlineMs - heardMs));
   }
 
-  #abort(attempt: Attempt, others: readonly GroupId[], why: Outcome | ErrorReply): ErrorReply | null {
-    this.#participants.stats.conflicts++;
-    this.#decisions.abort(attempt.id, others);
-    this.#locks.release(attempt, others);
-    if (!(why instanceof ErrorReply)) return null;
-    if (isTransient(why) && this.#nowMs() < attempt.deadlineMs) return null;
+  #abort(attempt: Attempt, why: Outcome | ErrorReply): ErrorReply {
+    this.#host.stats.conflicts++;
+    this.#decisions.abort(attempt.id, attempt.preparing);
+    this.#locks.release(attempt, attempt.preparing);
+    if (!(why instanceof ErrorReply)) return CONFLICT;
+    if (isTransient(why) && this.#nowMs() < attempt.deadlineMs) return CONFLICT;
     return isUncertain(why) ? tryAgain('a partition did not answer in time; nothing was applied') : why;
   }
 
@@ -164,28 +174,15 @@ export class Committer {
     { others, decideByMs }: { readonly others: readonly GroupId[]; readonly decideByMs: number },
   ): Promise<void> {
     const { id } = attempt;
-    const status = outcomeOf(await stepAlone(this.#participants, anchor, statusSpec, { id, decideByMs }));
+    const status = outcomeOf(await stepAlone(this.#host, anchor, statusSpec, { id, decideByMs }));
     this.#locks.release(attempt, others);
     if (status instanceof ErrorReply) return;
     if (status.isDone) this.#decisions.commit({ id, timestamp: status.timestamp }, anchor, others);
-    else this.#decisions.abort(id, others);
+    else this.#decisions.abort(id, attempt.preparing);
   }
 
   #nowMs(): number {
-    return this.#participants.clock.monotonicMs();
-  }
-
-  #shares(reads: readonly KeyCheck[], writes: readonly KeyWrite[]): Map<GroupId, Share> {
-    const shares = new Map<GroupId, Share>();
-    const shareOf = (key: string): Share => {
-      const group = this.#participants.groupOf(key);
-      const share = shares.get(group) ?? { checks: [], writes: [] };
-      shares.set(group, share);
-      return share;
-    };
-    for (const check of reads) shareOf(check.key).checks.push(check);
-    for (const write of writes) shareOf(write.key).writes.push(write);
-    return shares;
+    return this.#host.clock.monotonicMs();
   }
 
   async #stepOnce<T>(
@@ -195,14 +192,14 @@ export class Committer {
     { deadlineMs }: Attempt,
     mark: Mark,
   ): Promise<Outcome | ErrorReply> {
-    return outcomeOf(await this.#participants.step(group, step, request, { deadlineMs, mark }));
+    return outcomeOf(await this.#host.leaders.step(group, step, request, { deadlineMs, mark }));
   }
 }
 
 /** True if the attempt has read from another leader of the anchor than the one that took the requests. */
-function hasOtherTerm({ participants }: Attempt, { group, term }: Forwarded): boolean {
-  const readTerm = participants.get(group)?.term ?? 0;
-  return readTerm !== 0 && readTerm !== term;
+function hasOtherTerm({ participants }: Attempt, forwarded: Forwarded | undefined): boolean {
+  const readTerm = forwarded === undefined ? 0 : (participants.get(forwarded.group)?.term ?? 0);
+  return readTerm !== 0 && readTerm !== forwarded?.term;
 }
 
 /**

@@ -15,17 +15,17 @@ import { waitsSpec } from '../../partition/evaluate/steps/participant.ts';
 import { transactionName } from '../../partition/records/key-locks.ts';
 import type { LockWait } from '../../partition/records/transaction-messages.ts';
 import { DEADLOCK_CHECK_TIMEOUTS } from '../limits.ts';
-import { type Participants, stepAlone } from '../host.ts';
+import { type TransactionHost, stepAlone } from '../host.ts';
 import { lockWaitsOf } from '../step-replies.ts';
 
 export class DeadlockDetector {
-  readonly #participants: Participants;
+  readonly #host: TransactionHost;
   /** The callbacks of the waiting transactions, by name. */
   readonly #waiting = new Map<string, () => void>();
   #timer: TimerHandle | null = null;
 
-  constructor(participants: Participants) {
-    this.#participants = participants;
+  constructor(host: TransactionHost) {
+    this.#host = host;
   }
 
   /** Until `locking` settles, calls `giveWay` if the transaction must release its locks to end a deadlock. */
@@ -44,19 +44,19 @@ export class DeadlockDetector {
   }
 
   #schedule(): void {
-    const intervalMs = Math.ceil(DEADLOCK_CHECK_TIMEOUTS * this.#participants.commandTimeoutMs);
+    const intervalMs = Math.ceil(DEADLOCK_CHECK_TIMEOUTS * this.#host.commandTimeoutMs);
     const earlier = [...this.#waiting.keys()];
-    this.#timer = this.#participants.after(intervalMs, () => {
+    this.#timer = this.#host.timers.after(intervalMs, () => {
       this.#schedule();
-      if (this.#participants.mayListWaits && earlier.some((name) => this.#waiting.has(name))) this.#check();
+      if (this.#host.hasFeature('deadlockDetection') && earlier.some((name) => this.#waiting.has(name))) this.#check();
     });
   }
 
   /** Each answer is examined when it arrives, so that a leader which does not answer delays nothing. */
   #check(): void {
     const waits = new Map<string, LockWait>();
-    for (const group of this.#participants.groups) {
-      void stepAlone(this.#participants, group, waitsSpec, null).then((reply) => {
+    for (const group of this.#host.partitions.groups) {
+      void stepAlone(this.#host, group, waitsSpec, null).then((reply) => {
         const added = lockWaitsOf(reply).map((wait) => [transactionName(wait.waiter), wait] as const);
         for (const [name, wait] of added) waits.set(name, wait);
         const visited = new Set<string>();

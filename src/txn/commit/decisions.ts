@@ -3,20 +3,24 @@
  * these steps may be lost: recovery.ts then repeats it.
  */
 import type { GroupId } from '../../base/ids.ts';
+import type { TimerHandle } from '../../base/platform.ts';
 import { forgetSpec, resolveSpec } from '../../partition/evaluate/steps/participant.ts';
 import type { ResolveRequest } from '../../partition/records/transaction-messages.ts';
 import type { TransactionId } from '../../partition/records/transaction-parts.ts';
 import { ErrorReply } from '../../resp/reply.ts';
-import { RESOLVE_TRIES_MAX, SETTLED_MAX } from '../limits.ts';
-import { type Participants, stepAlone } from '../host.ts';
+import { stepAlone, type TransactionHost } from '../host.ts';
+import { RESOLVE_TRIES_MAX, SETTLED_KEPT_MS, SETTLED_MAX } from '../limits.ts';
 
 export class Decisions {
-  readonly #participants: Participants;
+  /** The node is stopping. */
+  isClosed = false;
+  readonly #host: TransactionHost;
   /** Decisions that are carried out everywhere; their anchors forget them with the next commit. */
   readonly #settled = new Map<GroupId, TransactionId[]>();
+  #timer: TimerHandle | null = null;
 
-  constructor(participants: Participants) {
-    this.#participants = participants;
+  constructor(host: TransactionHost) {
+    this.#host = host;
   }
 
   /** Sends a commit to the participants besides the anchor, then notes that the anchor may forget it. */
@@ -27,7 +31,7 @@ export class Decisions {
         if (known.every((isKnown) => isKnown)) this.addSettled(anchor, [decision.id]);
       },
       (error: unknown) => {
-        this.#participants.log.error('settling a transaction failed', { error });
+        this.#host.log.error('settling a transaction failed', { error });
       },
     );
   }
@@ -35,14 +39,14 @@ export class Decisions {
   abort(id: TransactionId, others: readonly GroupId[]): void {
     for (const group of others) {
       this.#resolve(group, { id, timestamp: 0 }).catch((error: unknown) => {
-        this.#participants.log.error('aborting a transaction failed', { error });
+        this.#host.log.error('aborting a transaction failed', { error });
       });
     }
   }
 
   async #resolve(group: GroupId, decision: ResolveRequest): Promise<boolean> {
     for (let tries = 0; tries < RESOLVE_TRIES_MAX; tries++) {
-      const reply = await stepAlone(this.#participants, group, resolveSpec, decision);
+      const reply = await stepAlone(this.#host, group, resolveSpec, decision);
       if (!(reply instanceof ErrorReply)) return true;
     }
     return false;
@@ -61,12 +65,15 @@ export class Decisions {
     settled.push(...ids);
     this.#settled.set(anchor, settled);
     if (settled.length >= SETTLED_MAX) this.forgetSettled();
-    else this.#participants.settledLater();
+    else this.#timer ??= this.#host.timers.after(SETTLED_KEPT_MS, () => this.forgetSettled());
   }
 
   /** Tells anchors to forget the decisions that no commit has mentioned. */
   forgetSettled(): void {
-    for (const [anchor, ids] of this.#settled) void stepAlone(this.#participants, anchor, forgetSpec, ids);
+    this.#timer?.cancel();
+    this.#timer = null;
+    if (this.isClosed) return;
+    for (const [anchor, ids] of this.#settled) void stepAlone(this.#host, anchor, forgetSpec, ids);
     this.#settled.clear();
   }
 }

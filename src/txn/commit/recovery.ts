@@ -18,7 +18,7 @@ import type { OpenDecision } from '../../partition/records/open-transactions.ts'
 import type { TransactionId } from '../../partition/records/transaction-parts.ts';
 import { ErrorReply } from '../../resp/reply.ts';
 import { DECISION_GRACE_MS, SETTLE_SLACK_MS, SETTLEMENTS_MAX } from '../limits.ts';
-import { type Participants, stepAlone } from '../host.ts';
+import { type TransactionHost, stepAlone } from '../host.ts';
 import { outcomeOf } from '../step-replies.ts';
 
 /** A partition that this node leads. */
@@ -32,14 +32,14 @@ export interface LedPartition {
 }
 
 export class Recovery {
-  readonly #participants: Participants;
+  readonly #host: TransactionHost;
   /** True if, as far as this node can tell, the coordinator of a transaction cannot end it any more. */
   readonly #isLost: (id: TransactionId) => boolean;
   /** Settlements under way, by partition and transaction. */
   readonly #underWay = new Set<string>();
 
-  constructor(participants: Participants, isLost: (id: TransactionId) => boolean) {
-    this.#participants = participants;
+  constructor(host: TransactionHost, isLost: (id: TransactionId) => boolean) {
+    this.#host = host;
     this.#isLost = isLost;
   }
 
@@ -51,7 +51,7 @@ export class Recovery {
     for (const partition of led) {
       const { group, nowMs, commitIndex } = partition;
       for (const participant of partition.preparedParticipants) {
-        const isLate = nowMs - participant.preparedMs > this.#participants.commandTimeoutMs + SETTLE_SLACK_MS;
+        const isLate = nowMs - participant.preparedMs > this.#host.commandTimeoutMs + SETTLE_SLACK_MS;
         if (isLate || this.#isLost(participant.id))
           this.#start(group, participant.name, () => this.#settle(group, participant));
       }
@@ -86,7 +86,7 @@ export class Recovery {
       },
       (error: unknown) => {
         this.#underWay.delete(key);
-        this.#participants.log.error('settling a transaction failed', { group, transaction: name, error });
+        this.#host.log.error('settling a transaction failed', { group, transaction: name, error });
       },
     );
   }
@@ -96,24 +96,23 @@ export class Recovery {
     const { id, intent } = participant;
     if (intent === null) return;
     const status = outcomeOf(
-      await stepAlone(this.#participants, intent.anchor, statusSpec, { id, decideByMs: intent.decideByMs }),
+      await stepAlone(this.#host, intent.anchor, statusSpec, { id, decideByMs: intent.decideByMs }),
     );
     if (status instanceof ErrorReply) return;
     const { isDone, timestamp } = status;
-    this.#participants.stats.settled++;
-    this.#participants.log.info('settled a transaction whose coordinator is silent', {
+    this.#host.stats.settled++;
+    this.#host.log.info('settled a transaction whose coordinator is silent', {
       group,
       transaction: participant.name,
       outcome: isDone ? 'committed' : 'aborted',
     });
-    await stepAlone(this.#participants, group, resolveSpec, { id, timestamp: isDone ? timestamp : 0 });
+    await stepAlone(this.#host, group, resolveSpec, { id, timestamp: isDone ? timestamp : 0 });
   }
 
   async #carryOut(anchor: GroupId, { id, timestamp, participants }: OpenDecision): Promise<void> {
     const replies = await Promise.all(
-      participants.map((group) => stepAlone(this.#participants, group, resolveSpec, { id, timestamp })),
+      participants.map((group) => stepAlone(this.#host, group, resolveSpec, { id, timestamp })),
     );
-    if (!replies.some((reply) => reply instanceof ErrorReply))
-      await stepAlone(this.#participants, anchor, forgetSpec, [id]);
+    if (!replies.some((reply) => reply instanceof ErrorReply)) await stepAlone(this.#host, anchor, forgetSpec, [id]);
   }
 }

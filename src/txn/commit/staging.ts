@@ -11,7 +11,7 @@ import { ErrorReply } from '../../resp/reply.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { pack, type PackedCollection } from '../../values/collections/packed.ts';
 import type { Attempt } from './attempt.ts';
-import type { Participants } from '../host.ts';
+import type { TransactionHost } from '../host.ts';
 import { headOf } from '../../partition/evaluate/overlay/heads.ts';
 
 /** A collection with more elements, or more bytes, is sent before the commit. */
@@ -32,19 +32,19 @@ interface LongWrite {
 /** The writes as they are committed; null if the staged value was lost. `goesOn` is called on progress. */
 export async function withStagedValue(
   writes: readonly KeyWrite[],
-  { participants, attempt, goesOn }: { participants: Participants; attempt: Attempt; goesOn: () => void },
+  { host, attempt, goesOn }: { host: TransactionHost; attempt: Attempt; goesOn: () => void },
 ): Promise<readonly KeyWrite[] | null> {
   const long = longest(writes);
   if (long === null || long.collection.bytes > STAGED_VALUES_BYTES_MAX) return writes;
   const { write, collection } = long;
-  const group = participants.groupOf(write.key);
+  const group = host.partitions.groupOf(write.key);
   const { id, mark } = attempt;
-  const { clock } = participants;
+  const { clock } = host;
   const ask = async (position: number, elements: PackedCollection | null): Promise<number | ErrorReply> => {
     const isLast = elements !== null && position + elements.count === collection.count;
     const request = { id, name: write, position, elements, isLast };
-    const deadlineMs = clock.monotonicMs() + participants.commandTimeoutMs;
-    const reply = await participants.step(group, stageSpec, request, { deadlineMs, mark });
+    const deadlineMs = clock.monotonicMs() + host.commandTimeoutMs;
+    const reply = await host.leaders.step(group, stageSpec, request, { deadlineMs, mark });
     goesOn();
     return reply instanceof ErrorReply ? reply : Number(reply);
   };
@@ -62,7 +62,7 @@ export async function withStagedValue(
     const state = await ask(position, null);
     if (state === STAGE_STATES.written) return writes.map((one) => (one === write ? staged(write) : one));
     if (state !== STAGE_STATES.open) return null;
-    await new Promise<void>((resolve) => participants.after(ASK_MS, resolve));
+    await new Promise<void>((resolve) => host.timers.after(ASK_MS, resolve));
   }
   return null;
 }

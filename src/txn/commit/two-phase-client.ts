@@ -5,28 +5,32 @@
 import { assert, mustExist } from '../../base/assert.ts';
 import type { GroupId, Timestamp } from '../../base/ids.ts';
 import { encode } from '../../base/schema.ts';
+import { allWhenSettled } from '../../base/when-settled.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import { checkSpec, lockSpec, readSpec, releaseSpec, renewSpec } from '../../partition/evaluate/steps/participant.ts';
 import { CHECK_REQUEST, KEY_NAMES } from '../../partition/records/transaction-messages.ts';
 import type { KeyCheck, KeyName, TransactionId } from '../../partition/records/transaction-parts.ts';
+import { fail } from '../../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
-import { Attempt, byKey } from './attempt.ts';
+import type { TransactionView } from '../evaluation/transaction-view.ts';
+import { RemoteRequester } from '../fetch/remote-requester.ts';
+import { clientOf, type Mark, type PartitionStep, type TransactionHost } from '../host.ts';
+import { byKey, keysByGroup } from '../keys.ts';
+import { COMMIT_TIMEOUTS_MIN, CONFLICT_PAUSE_MAX_MS, CONFLICT_PAUSE_STEP_MS } from '../limits.ts';
+import { CONFLICT, fetchedOf } from '../step-replies.ts';
+import { Attempt } from './attempt.ts';
 import { ClosedTimestamps } from './closed-timestamps.ts';
 import { type Changes, Committer } from './committer.ts';
 import { DeadlockDetector } from './deadlocks.ts';
 import { Decisions } from './decisions.ts';
-import { keysByGroup } from '../keys.ts';
-import { COMMIT_TIMEOUTS_MIN, CONFLICT_PAUSE_MAX_MS, CONFLICT_PAUSE_STEP_MS } from '../limits.ts';
-import { clientOf, type Mark, type Participants, type PartitionStep } from '../host.ts';
-import { RemoteRequester } from '../fetch/remote-requester.ts';
-import { fetchedOf } from '../step-replies.ts';
-import type { TransactionView } from '../evaluation/transaction-view.ts';
 
-/** Another transaction interfered; nothing of the attempt remains. */
-export const CONFLICT = Symbol('conflict');
+export interface TransactionTools {
+  readonly host: TransactionHost;
+  readonly twoPhase: TwoPhaseClient;
+}
 
 export class TwoPhaseClient {
-  readonly #participants: Participants;
+  readonly #host: TransactionHost;
   #counter = 0;
   readonly #committer: Committer;
   readonly #closed = new ClosedTimestamps();
@@ -35,16 +39,14 @@ export class TwoPhaseClient {
   readonly decisions: Decisions;
   readonly remoteRequester: RemoteRequester;
 
-  constructor(participants: Participants) {
-    this.#participants = participants;
-    this.deadlocks = new DeadlockDetector(participants);
-    this.decisions = new Decisions(participants);
-    this.#committer = new Committer(participants, this.decisions, this);
-    this.remoteRequester = new RemoteRequester(participants, {
+  constructor(host: TransactionHost) {
+    this.#host = host;
+    this.deadlocks = new DeadlockDetector(host);
+    this.decisions = new Decisions(host);
+    this.#committer = new Committer(host, this.decisions, this);
+    this.remoteRequester = new RemoteRequester(host, {
       newId: () => this.#newId(),
-      goesOn: (attempt) => {
-        this.prolong(attempt);
-      },
+      goesOn: (attempt) => this.prolong(attempt),
     });
   }
 
@@ -61,22 +63,22 @@ export class TwoPhaseClient {
   ): Attempt {
     const id = this.#newId();
     const { sessionMark, sinceMs = this.#nowMs(), deadlineMs, isConfirmed } = fields;
-    const leaseUntilMs = fields.leaseUntilMs ?? deadlineMs + this.#participants.commandTimeoutMs;
-    const mark = this.#participants.newMark();
-    const { groups } = this.#participants;
-    view.client = clientOf(this.#participants, sessionMark);
+    const leaseUntilMs = fields.leaseUntilMs ?? deadlineMs + this.#host.commandTimeoutMs;
+    const mark = this.#host.leaders.newMark();
+    const { groups } = this.#host.partitions;
+    view.client = clientOf(this.#host, sessionMark);
     return new Attempt(view, { id, sessionMark, mark, groups, sinceMs, deadlineMs, isConfirmed, leaseUntilMs });
   }
 
   /** A random pause after this many conflicts, so that attempts which interfere with each other drift apart. */
   pause(conflicts: number): Promise<void> {
     const most = Math.min(CONFLICT_PAUSE_MAX_MS, conflicts * CONFLICT_PAUSE_STEP_MS);
-    return new Promise((resolve) => this.#participants.after(this.#participants.random.u32() % (most + 1), resolve));
+    return new Promise((resolve) => this.#host.timers.after(this.#host.random.u32() % (most + 1), resolve));
   }
 
   #newId(): TransactionId {
     this.#counter++;
-    const { node, bootEpoch } = this.#participants;
+    const { node, bootEpoch } = this.#host;
     return { node, epoch: bootEpoch, counter: this.#counter };
   }
 
@@ -112,7 +114,7 @@ export class TwoPhaseClient {
 
   /** True if all values read are still current and committed: then all were current at one instant. */
   async confirm(attempt: Attempt, reads: readonly KeyCheck[]): Promise<boolean> {
-    if (attempt.groups !== this.#participants.groups) return false;
+    if (attempt.groups !== this.#host.partitions.groups) return false;
     const parts = this.#sharesOf(reads).map(([group, checks]) => ({
       group,
       payload: encode(CHECK_REQUEST, { term: attempt.participant(group).term, checks }),
@@ -124,14 +126,21 @@ export class TwoPhaseClient {
     return isUnchanged;
   }
 
+  /** Locks the keys in order or at once. Throws ReplyError with CONFLICT if that fails. */
+  async mustLock(attempt: Attempt, names: readonly KeyName[], isOrdered: boolean): Promise<void> {
+    const locking = isOrdered ? this.lockInOrder(attempt, names) : this.lockAtOnce(attempt, names);
+    if (!(await locking.finally(() => attempt.trace?.lap('lock')))) fail(CONFLICT);
+    const leastMs = Math.ceil(COMMIT_TIMEOUTS_MIN * this.#host.commandTimeoutMs);
+    attempt.deadlineMs = Math.max(attempt.deadlineMs, this.#nowMs() + leastMs);
+  }
+
   /** Locks keys without waiting. False if a key was taken; some of the others may be locked then. */
   async lockAtOnce(attempt: Attempt, names: readonly KeyName[]): Promise<boolean> {
-    const granted = await Promise.allSettled(
-      this.#sharesOf(names).map(([group, own]) => this.#lock(attempt, group, { names: own, waits: false })),
+    const locking = this.#sharesOf(names).map(([group, own]) =>
+      this.#lock(attempt, group, { names: own, waits: false }),
     );
-    // Wait for all answers first: a release must not overtake a lock request.
-    for (const one of granted) if (one.status === 'rejected') throw one.reason;
-    return granted.every((one) => one.status === 'fulfilled' && one.value);
+    // A release must not overtake a lock request.
+    return !(await allWhenSettled(locking)).includes(false);
   }
 
   /**
@@ -161,11 +170,13 @@ export class TwoPhaseClient {
     const keys = names.map(({ namespace, key }) => ({ namespace, key, mode: 'write' as const }));
     const participant = attempt.participant(group);
     participant.isLocked = true;
+    participant.requested = names;
     participant.isWaiting = waits;
     const request = { id, waits, isConfirmed, leaseMs, keys };
     // The attempt's mark orders its steps: a release arrives after the lock request.
     const { deadlineMs, mark, sinceMs } = attempt;
-    const reply = await this.#participants.step(group, lockSpec, request, { deadlineMs, mark, sinceMs });
+    const reply = await this.#host.leaders.step(group, lockSpec, request, { deadlineMs, mark, sinceMs });
+    participant.requested = [];
     participant.isWaiting = false;
     const fetched = fetchedOf(reply, names.length, true);
     this.#closed.heard(group, fetched);
@@ -177,13 +188,7 @@ export class TwoPhaseClient {
   /** Gives an attempt that has waited as much time as a new one. */
   renew(attempt: Attempt): void {
     attempt.deadlineMs = this.#laterMs();
-    attempt.leaseUntilMs = attempt.deadlineMs + this.#participants.commandTimeoutMs;
-  }
-
-  /** Is called when an attempt has the locks for which it has waited. */
-  leaveTimeToCommit(attempt: Attempt): void {
-    const leastMs = Math.ceil(COMMIT_TIMEOUTS_MIN * this.#participants.commandTimeoutMs);
-    attempt.deadlineMs = Math.max(attempt.deadlineMs, this.#nowMs() + leastMs);
+    attempt.leaseUntilMs = attempt.deadlineMs + this.#host.commandTimeoutMs;
   }
 
   /**
@@ -191,16 +196,15 @@ export class TwoPhaseClient {
    * too.
    */
   prolong(attempt: Attempt): void {
-    const { commandTimeoutMs } = this.#participants;
+    const { commandTimeoutMs } = this.#host;
     if (attempt.deadlineMs - this.#nowMs() > commandTimeoutMs / 2) return;
     const { id, mark } = attempt;
-    attempt.deadlineMs = this.#laterMs();
-    attempt.leaseUntilMs = attempt.deadlineMs + commandTimeoutMs;
+    this.renew(attempt);
     const renewal = { id, leaseMs: 2 * commandTimeoutMs };
     for (const [group, participant] of attempt.participants) {
       // If this step is lost and the lock expires, the prepare step detects that.
       if (participant.isLocked)
-        void this.#participants.step(group, renewSpec, renewal, { deadlineMs: this.#laterMs(), mark });
+        void this.#host.leaders.step(group, renewSpec, renewal, { deadlineMs: this.#laterMs(), mark });
     }
   }
 
@@ -208,24 +212,24 @@ export class TwoPhaseClient {
   release({ id, mark, participants }: Attempt, but: readonly GroupId[] = []): void {
     for (const [group, participant] of participants) {
       // A request that still waits may have taken locks at a new leader since an earlier release.
-      if (!(participant.isLocked || participant.isWaiting) || but.includes(group)) continue;
+      if (!(participant.isLocked || participant.requested.length > 0) || but.includes(group)) continue;
       participant.isLocked = false;
       // This mark queues behind a lock request that is still waiting, so locks already held are released first, with a
       // mark of their own.
-      const marks = participant.isWaiting ? [this.#participants.newMark(), mark] : [mark];
+      const marks = participant.isWaiting ? [this.#host.leaders.newMark(), mark] : [mark];
       for (const one of marks) {
         // If the release is lost, the lock expires with its lease.
-        void this.#participants.step(group, releaseSpec, [id], { deadlineMs: this.#laterMs(), mark: one });
+        void this.#host.leaders.step(group, releaseSpec, [id], { deadlineMs: this.#laterMs(), mark: one });
       }
     }
   }
 
   /**
    * Prepares and decides; the participants carry out the decision after the answer. Returns the commit timestamp. After
-   * CONFLICT and after an error nothing of the transaction remains, except that after UNCERTAIN the outcome is unknown.
+   * an error such as CONFLICT, nothing of the transaction remains, except that after UNCERTAIN the outcome is unknown.
    */
-  async commit(attempt: Attempt, changes: Changes): Promise<Timestamp | ErrorReply | typeof CONFLICT> {
-    return (await this.#committer.commit(attempt, changes)) ?? CONFLICT;
+  commit(attempt: Attempt, changes: Changes): Promise<Timestamp | ErrorReply> {
+    return this.#committer.commit(attempt, changes);
   }
 
   /**
@@ -243,20 +247,15 @@ export class TwoPhaseClient {
   // Pieces
 
   #nowMs(): number {
-    return this.#participants.clock.monotonicMs();
+    return this.#host.clock.monotonicMs();
   }
 
   #laterMs(): number {
-    return this.#nowMs() + this.#participants.commandTimeoutMs;
-  }
-
-  /** Number of partitions in which the keys lie. */
-  groupCount(names: readonly KeyName[]): number {
-    return this.#sharesOf(names).length;
+    return this.#nowMs() + this.#host.commandTimeoutMs;
   }
 
   #sharesOf<T extends KeyName>(names: readonly T[]): readonly (readonly [GroupId, readonly T[]])[] {
-    return [...keysByGroup(names, (key) => this.#participants.groupOf(key))];
+    return [...keysByGroup(names, this.#host.partitions)];
   }
 
   /**
@@ -270,7 +269,7 @@ export class TwoPhaseClient {
     take: (position: number, reply: Reply) => void,
   ): Promise<void> {
     const failures: ReplyError[] = [];
-    await this.#participants.readEach(spec, parts, deadlineMs, (position, reply) => {
+    await this.#host.leaders.readEach(spec, parts, deadlineMs, (position, reply) => {
       try {
         if (reply instanceof ErrorReply) failures.push(new ReplyError(reply));
         else take(position, reply);

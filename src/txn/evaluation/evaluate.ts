@@ -1,5 +1,5 @@
 /** Runs requests on an overlay, at the node that the client called. */
-import { mustExist, AssertionFailure } from '../../base/assert.ts';
+import { AssertionFailure, mustExist } from '../../base/assert.ts';
 import type { Logger } from '../../base/log.ts';
 import { isPauseDue } from '../../base/pause.ts';
 import { Args } from '../../commands/framework/args.ts';
@@ -14,10 +14,7 @@ import type { Overlay } from '../../partition/evaluate/overlay/overlay.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
 import { INTERNAL_ERROR } from '../../resp/errors.ts';
 import { type Reply, ReplyError } from '../../resp/reply.ts';
-import { yieldTick } from './yield-tick.ts';
-import type { Participants } from '../host.ts';
-import type { RemoteRequest } from './remote-calls.ts';
-import { NotFetched } from './fetched-keys.ts';
+import type { TransactionHost } from '../host.ts';
 import type { TransactionView } from './transaction-view.ts';
 
 export interface Evaluated {
@@ -29,14 +26,8 @@ export interface Evaluated {
   readonly absentKeys?: AbsentKeys;
 }
 
-/** `missing`: keys to fetch; `remoteRequests`: to send to the partitions of large collections (remote-calls.ts). */
-export type Lack = { readonly missing: readonly KeyName[] } | { readonly remoteRequests: readonly RemoteRequest[] };
-
 /** `isAborted`: the whole request ends with this error. `waitsFor`: it waits for keys. */
-export type Evaluation =
-  | { readonly reply: Reply; readonly isAborted?: true }
-  | Lack
-  | { readonly waitsFor: ChangeNeed };
+export type Evaluation = { readonly reply: Reply; readonly isAborted?: true } | { readonly waitsFor: ChangeNeed };
 
 /**
  * Calls `first`, and takes the remaining steps over as many ticks of the event loop as they need; nothing else may
@@ -45,10 +36,10 @@ export type Evaluation =
 export async function runOverTicks(
   first: () => Reply,
   view: Overlay,
-  participants: Pick<Participants, 'clock' | 'after'>,
+  host: Pick<TransactionHost, 'clock' | 'timers'>,
   isWanted: () => boolean,
 ): Promise<Reply> {
-  const { clock } = participants;
+  const { clock } = host;
   let goOn = first;
   for (;;) {
     const sinceMs = clock.monotonicMs();
@@ -63,12 +54,17 @@ export async function runOverTicks(
     } finally {
       view.mayPause = false;
     }
-    await yieldTick(participants);
+    await yieldTick(host);
   }
 }
 
+/** Resolves in a later tick of the event loop. */
+export function yieldTick({ timers }: Pick<TransactionHost, 'timers'>): Promise<void> {
+  return new Promise((resolve) => timers.after(0, resolve));
+}
+
 /** Evaluates a command that takes little time, in one tick. A failed evaluation changes nothing. */
-export function evaluateAtOnce(request: Evaluated, view: TransactionView, log: Logger): Evaluation {
+export function evaluateAtOnce(request: Evaluated, view: TransactionView, log: Logger): Evaluation | NotResident {
   const start = view.savepoint();
   try {
     return { reply: runRequest(request, view) };
@@ -86,15 +82,19 @@ export function runRequest({ call, transaction, absentKeys }: Evaluated, view: V
   return runWithTokens(view, call.command, args, absentKeys ?? null);
 }
 
-/** The outcome of an evaluation that has thrown. Interrupts other than NotFetched are thrown again. */
-export function endOf(thrown: unknown, { call }: Evaluated, log: Logger): Evaluation {
-  if (thrown instanceof NotFetched) return { missing: thrown.names };
+/** The outcome of an evaluation that has thrown, or what it needs. */
+export function endOf(thrown: unknown, { call }: Evaluated, log: Logger): Evaluation | NotResident {
   if (isSuspend(thrown, 'change')) return { waitsFor: thrown.need };
-  if (thrown instanceof NotResident || thrown instanceof AssertionFailure) throw thrown;
+  if (thrown instanceof NotResident) return thrown;
+  if (thrown instanceof AssertionFailure) throw thrown;
   if (thrown instanceof ReplyError) return { reply: thrown.reply };
   if (thrown instanceof RequestAborted) return { reply: thrown.reply, isAborted: true };
   log.error('evaluation failed', { command: call?.command.name ?? 'EXEC', error: thrown });
   return { reply: INTERNAL_ERROR };
+}
+
+export function hasScript(request: Evaluated): boolean {
+  return callsOf(request).some(({ command }) => command.script !== null);
 }
 
 export function isReadOnly(request: Evaluated): boolean {

@@ -4,8 +4,8 @@
  * Problem: a script computes the names of its keys, so each of them is discovered only when the script reaches it. If
  * the evaluation restarted for each key, its cost would be quadratic.
  *
- * Idea: the command that lacks something is undone, and the script is suspended in it. When the caller has fetched what
- * is missing, the command is repeated and the script continues. A suspended script occupies a Lua engine, which costs
+ * Idea: the command that lacks something is undone, and the script is suspended in it. When the hook `supply` has
+ * fetched it, the command is repeated and the script continues. A suspended script occupies a Lua engine, which costs
  * much more than a short run, so an evaluation restarts a few times first. It also restarts where a script cannot pause
  * (scripting/threads.ts), and for commands outside of scripts, which ask for their keys in batches.
  *
@@ -13,17 +13,18 @@
  * - During a suspension, keys are only added to the view's source. Nothing else changes the view.
  * - The time of the view stands still from the start of a run to its end, as it does for any script.
  */
-import type { Fetching } from '../../commands/framework/view.ts';
-import { takeSteps, type Steps, Unfinished } from '../../commands/framework/steps.ts';
+import { type Steps, takeSteps, Unfinished } from '../../commands/framework/steps.ts';
+import { type Fetching, NotResident } from '../../commands/framework/view.ts';
 import type { Overlay } from '../../partition/evaluate/overlay/overlay.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
 import { discoveredKeysTooLarge, tooManyRestarts } from '../../resp/errors.ts';
 import type { ErrorReply, Reply } from '../../resp/reply.ts';
-import { KeySet } from '../commit/attempt.ts';
-import { endOf, type Evaluated, type Evaluation, type Lack, runOverTicks, runRequest } from './evaluate.ts';
-import { fetchedBytes, type KnownKeys, NotFetched } from './fetched-keys.ts';
+import type { TransactionHost } from '../host.ts';
+import { KeySet } from '../keys.ts';
 import { READ_BYTES_MAX, RESTARTS_BEFORE_SUSPENSION, RESTARTS_MAX } from '../limits.ts';
-import type { Participants } from '../host.ts';
+import { endOf, type Evaluated, type Evaluation, runOverTicks, runRequest } from './evaluate.ts';
+import { fetchedBytes, type KnownKeys } from './fetched-keys.ts';
+import { Missing, NotFetched } from './needs.ts';
 import { TransactionView } from './transaction-view.ts';
 
 export interface EvaluatorHooks {
@@ -31,14 +32,18 @@ export interface EvaluatorHooks {
   readonly begin: () => void;
   /** Is called before each further tick of long work. Once it is false, the work stops and its reply is null. */
   readonly isWanted: () => boolean;
+  /** Adds what the evaluation needs to the view's source. An exception ends the evaluation. */
+  readonly supply: (need: NotResident, workSoFar: number) => Promise<void>;
+  /** True if a script must always restart, because `supply` looks at the changes of the requests before it. */
+  readonly mustRestart?: boolean;
 }
 
-type Node = Pick<Participants, 'clock' | 'log' | 'after'>;
+type Node = Pick<TransactionHost, 'clock' | 'log' | 'timers'>;
 
 export class Evaluator implements Fetching {
   readonly isSpeculative = false;
   /** Units of work of the present run. */
-  work = 0;
+  #work = 0;
   readonly #request: Evaluated;
   readonly #view: Overlay<KnownKeys>;
   /** The same view if it may have large collections without their elements. */
@@ -50,15 +55,13 @@ export class Evaluator implements Fetching {
   /** The state of the view, and the monotonic time in ms, at the start of the present run. */
   #start: { readonly savepoint: ReturnType<Overlay['savepoint']>; readonly ms: number } | null = null;
   /** What the suspended command lacks. */
-  #lack: Lack | null = null;
+  #lack: Missing | null = null;
   /** The rest of the suspended run. */
   #steps: Steps | null = null;
   /** Number of times that the present command was suspended. */
   #repetitions = 0;
-  /** Memory of everything that was fetched during suspensions. */
+  /** Memory of the keys that were fetched during suspensions. */
   #fetchedBytes = 0;
-  /** Bytes of the elements that the source had at the last suspension. */
-  #elementBytesBefore = 0;
 
   constructor(request: Evaluated, view: Overlay<KnownKeys>, node: Node, hooks: EvaluatorHooks) {
     this.#request = request;
@@ -68,12 +71,21 @@ export class Evaluator implements Fetching {
     this.#hooks = hooks;
   }
 
-  /**
-   * Evaluates until the request has an outcome or lacks something. In that case, the caller fetches it and calls `next`
-   * again, or calls `close`. A failed evaluation changes nothing. Throws the exceptions of all-keys/interrupts.ts and
-   * past-keys.ts, after which `next` may be called again.
-   */
-  async next(): Promise<Evaluation> {
+  /** Evaluates the request, and has its needs supplied. An evaluation that fails or throws changes nothing. */
+  async run(): Promise<Evaluation> {
+    this.#transaction?.remote.forget();
+    try {
+      for (;;) {
+        const outcome = await this.#next();
+        if (!(outcome instanceof NotResident)) return outcome;
+        await this.#hooks.supply(outcome, this.#work);
+      }
+    } finally {
+      if (this.#steps !== null) this.#undo();
+    }
+  }
+
+  async #next(): Promise<Evaluation | NotResident> {
     const view = this.#view;
     const steps = this.#steps;
     const exceeded = steps === null ? this.#begin() : this.#resume();
@@ -89,16 +101,9 @@ export class Evaluator implements Fetching {
       return { reply };
     } catch (thrown) {
       if (thrown instanceof Unfinished && this.#lack !== null) return this.#suspend(thrown.steps, this.#lack);
-      const lack = this.#lackOf(thrown);
       this.#undo();
-      return lack ?? endOf(thrown, this.#request, this.#node.log);
+      return endOf(thrown, this.#request, this.#node.log);
     }
-  }
-
-  /** Undoes the run if it is suspended. */
-  close(): void {
-    if (this.#steps === null) this.#end();
-    else this.#undo();
   }
 
   #end(): void {
@@ -114,29 +119,30 @@ export class Evaluator implements Fetching {
   }
 
   countWork(): boolean {
-    this.work++;
+    this.#work++;
     return true;
   }
 
   suspendable(run: () => Reply, keys: () => readonly KeyName[]): Reply | undefined {
     const view = this.#view;
     const { hits, misses } = view;
-    const savepoint = this.#maySuspend ? view.savepoint() : null;
-    const position = this.#maySuspend ? this.#transaction?.remote.position : undefined;
+    const savepoint = this.#maySuspend && this.#hooks.mustRestart !== true ? view.savepoint() : null;
+    const position = this.#transaction?.remote.position ?? 0;
     try {
       const reply = run();
       this.#repetitions = 0;
       return reply;
     } catch (thrown) {
-      const lack = this.#lackOf(thrown, keys);
-      if (lack === null) this.#repetitions = 0;
-      if (lack === null || savepoint === null)
-        throw lack !== null && 'missing' in lack ? new NotFetched(lack.missing) : thrown;
+      const lack = thrown instanceof NotFetched ? this.#withOthers(thrown, keys()) : thrown;
+      if (!(lack instanceof Missing) || savepoint === null) {
+        this.#repetitions = 0;
+        throw lack;
+      }
       if (++this.#repetitions > RESTARTS_MAX) view.abort(tooManyRestarts(RESTARTS_MAX));
       view.rollback(savepoint);
       view.hits = hits;
       view.misses = misses;
-      if (position !== undefined) this.#transaction?.remote.rewind(position);
+      if (this.#transaction !== null) this.#transaction.remote.position = position;
       this.#lack = lack;
       return undefined;
     }
@@ -154,15 +160,14 @@ export class Evaluator implements Fetching {
     this.#start = { savepoint: this.#view.savepoint(), ms: this.#node.clock.monotonicMs() };
     this.#transaction?.beginRequest(this.#request);
     this.#view.fetching = this;
-    this.work = 0;
+    this.#work = 0;
     this.#repetitions = 0;
     this.#maySuspend ||= this.#runCount >= RESTARTS_BEFORE_SUSPENSION;
     return this.#runCount++ > RESTARTS_MAX ? tooManyRestarts(RESTARTS_MAX) : null;
   }
 
-  #suspend(steps: Steps, lack: Lack): Lack {
+  #suspend(steps: Steps, lack: Missing): Missing {
     this.#steps = steps;
-    this.#elementBytesBefore = this.#elementBytes();
     const sinceMs = this.#start?.ms ?? 0;
     const { clock } = this.#node;
     if (this.#transaction !== null) this.#transaction.source.stoppedForMs ??= () => clock.monotonicMs() - sinceMs;
@@ -173,16 +178,8 @@ export class Evaluator implements Fetching {
   #resume(): ErrorReply | null {
     const lack = this.#lack;
     this.#lack = null;
-    if (lack !== null && 'missing' in lack) this.#fetchedBytes += fetchedBytes(this.#view.source, lack.missing);
-    // The elements of a copy are limited with those of all other requests (remote-requester.ts).
-    if (lack !== null && 'remoteRequests' in lack && lack.remoteRequests.every(({ kind }) => kind !== 'copy')) {
-      this.#fetchedBytes += this.#elementBytes() - this.#elementBytesBefore;
-    }
+    if (lack instanceof NotFetched) this.#fetchedBytes += fetchedBytes(this.#view.source, lack.names);
     return this.#fetchedBytes > READ_BYTES_MAX ? discoveredKeysTooLarge(READ_BYTES_MAX) : null;
-  }
-
-  #elementBytes(): number {
-    return this.#transaction?.source.elementBytes ?? 0;
   }
 
   #undo(): void {
@@ -190,16 +187,10 @@ export class Evaluator implements Fetching {
     if (this.#start !== null) this.#view.rollback(this.#start.savepoint);
   }
 
-  /**
-   * What must be fetched after this exception; null if it is of another kind. Call it before the rollback. If a command
-   * lacks one of its `keys`, the others are fetched with it.
-   */
-  #lackOf(thrown: unknown, keys: () => readonly KeyName[] = () => []): Lack | null {
-    const { source, writes, protocol } = this.#view;
-    const remoteRequests = this.#transaction?.remote.remoteRequestsFor(thrown, protocol) ?? [];
-    if (remoteRequests.length > 0) return { remoteRequests };
-    if (!(thrown instanceof NotFetched)) return null;
-    const others = keys().filter((name) => !source.has(name) && writes.at(name.namespace, name.key) === null);
-    return { missing: others.length === 0 ? thrown.names : new KeySet([...thrown.names, ...others]).names };
+  /** If a command lacks one of its keys, the others are fetched with it. */
+  #withOthers({ names }: NotFetched, keys: readonly KeyName[]): NotFetched {
+    const { source, writes } = this.#view;
+    const others = keys.filter((name) => !source.has(name) && writes.at(name.namespace, name.key) === null);
+    return new NotFetched(others.length === 0 ? names : new KeySet([...names, ...others]).names);
   }
 }

@@ -2,7 +2,7 @@
  * The keys that a transaction has fetched from their leaders: the source of its overlay.
  *
  * A key that was not fetched interrupts the evaluation with NotFetched; the coordinator fetches it (evaluator.ts).
- * A large collection is fetched as its head only, and predicted parts of it may follow (prefetch.ts). Commands that
+ * A large collection is fetched as its head only, and predicted parts of it may follow (fetch/fetcher.ts). Commands that
  * need other elements are evaluated in its partition (remote-calls.ts); those that need keys of other partitions as
  * well get all elements, if these are not too many.
  *
@@ -18,9 +18,9 @@ import type { Random } from '../../base/platform.ts';
 import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
 import type { Features } from '../../commands/framework/features.ts';
 import { leaseTimeOf } from '../../commands/framework/lookup.ts';
-import { type Databases, NotResident, type WantedElements } from '../../commands/framework/view.ts';
-import type { KeySource, Refusable } from '../../partition/evaluate/overlay/key-source.ts';
+import type { Databases, WantedElements } from '../../commands/framework/view.ts';
 import { isHead } from '../../partition/evaluate/overlay/heads.ts';
+import type { KeySource, Refusable } from '../../partition/evaluate/overlay/key-source.ts';
 import type { CollectionPart } from '../../partition/records/collection-parts.ts';
 import { KeyMap } from '../../partition/records/key-map.ts';
 import type { Fetched } from '../../partition/records/transaction-messages.ts';
@@ -30,52 +30,36 @@ import {
   type KeyCheck,
   type KeyName,
 } from '../../partition/records/transaction-parts.ts';
-import { fail, notAcrossPartitions, PAST_ACROSS_PARTITIONS, remoteCollectionTooLarge } from '../../resp/errors.ts';
+import { fail, notAcrossPartitions, remoteCollectionTooLarge } from '../../resp/errors.ts';
 import { blobSize, type ValueBlob } from '../../values/blob.ts';
-import { isCollection } from '../../values/codec.ts';
-import { fitted, LargeCollection, unpack } from '../../values/collections/large.ts';
+import { fitted, LargeCollection } from '../../values/collections/large.ts';
 import { Lock } from '../../values/locks/lock.ts';
 import type { Namespace } from '../../values/value.ts';
-import { AllKeysNeeded } from '../all-keys/interrupts.ts';
+import type { TransactionHost } from '../host.ts';
 import { FETCHED_ELEMENT_BYTES_MAX, FETCHED_KEY_BYTES } from '../limits.ts';
-import type { Participants } from '../host.ts';
+import { ElementsNotFetched, NotFetched, PastNeeded, ScopeNeeded } from './needs.ts';
 
 /** The partition of this key gives the time to transactions that name no key. */
 export const ANY_KEY: KeyName = { namespace: 0, key: '' };
 
 const NO_PARTS: readonly CollectionPart[] = [];
 
-/** The evaluation needs a key that was not fetched. */
-export class NotFetched extends NotResident {
-  override readonly kind = 'fetch';
-  readonly names: readonly KeyName[];
-  constructor(names: readonly KeyName[]) {
-    super();
-    this.names = names;
-  }
-}
-
-/** The evaluation needs the elements of large collections, which lie in one partition or several. */
-export class ElementsNotFetched extends NotFetched {
-  /** The evaluation also needs their order. */
-  readonly isIndexed: boolean;
-  constructor(names: readonly KeyName[], isIndexed: boolean) {
-    super(names);
-    this.isIndexed = isIndexed;
-  }
-}
-
 /** A source of fetched keys, which can be inspected without counting as a read. */
 export interface KnownKeys extends KeySource {
+  readonly elementBytes?: number;
   objectAt(name: KeyName): ValueBlob | null;
   loadedAt?(name: KeyName): LargeCollection | null;
 }
 
 /** Estimated memory of these keys and their objects. */
 export function fetchedBytes(source: KnownKeys, names: readonly KeyName[]): number {
+  return names.reduce((sum, { key }) => sum + FETCHED_KEY_BYTES + key.length, objectBytes(source, names));
+}
+
+export function objectBytes(source: KnownKeys, names: readonly KeyName[]): number {
   return names.reduce((sum, name) => {
     const object = source.objectAt(name);
-    return sum + FETCHED_KEY_BYTES + name.key.length + (object === null ? 0 : blobSize(object));
+    return sum + (object === null ? 0 : blobSize(object));
   }, 0);
 }
 
@@ -105,10 +89,12 @@ export class FetchedKeys implements KnownKeys {
   /** Nothing expires in the course of a transaction. */
   readonly endedUntilMs = 0;
   changeable: KeySource['changeable'] = 'all';
-  /** Set for a single command that flushes or swaps databases: see Coordinator.changeAllPartitions. */
+  /** Set for a single command that flushes or swaps databases. */
   databases?: Databases;
-  /** If these support the global lock, a keyspace-wide command is evaluated again under it instead of being refused. */
-  partitions: Pick<Participants, 'mayLockGlobally'> | null = null;
+  /** A command that covers all keys is evaluated again under the global lock, instead of being refused. */
+  mayLockGlobally = false;
+  /** The greatest timestamp that a leader is known to have applied. */
+  settled: Timestamp = 0;
   /** A collection was fetched without its elements. */
   hasHeads = false;
   /** The current command has an alternative to reading elements here, so a fully fetched collection counts as missing. */
@@ -135,7 +121,7 @@ export class FetchedKeys implements KnownKeys {
 
   /** If the time is needed before any key was fetched, `clockKey` is fetched for it. */
   constructor(
-    node: Pick<Participants, 'random' | 'encodingLimits' | 'eventDemand' | 'hasFeature'>,
+    node: Pick<TransactionHost, 'random' | 'encodingLimits' | 'eventDemand' | 'hasFeature'>,
     clockKey = ANY_KEY,
   ) {
     this.random = node.random;
@@ -171,6 +157,7 @@ export class FetchedKeys implements KnownKeys {
     }
     // Elements belong to one version of the key.
     if (changeOf(found) !== changeOf(state.found)) [state.parts, state.fullyLoaded] = [NO_PARTS, null];
+    this.settled = Math.max(this.settled, settled);
     state.found = found;
     state.baseMs = (answer === undefined ? nowMs : this.#stopped(nowMs)) - this.#passedMs;
     state.stoppedClockMs = answer === undefined ? undefined : this.#stoppedClock(found.object, nowMs);
@@ -193,13 +180,10 @@ export class FetchedKeys implements KnownKeys {
   }
 
   /** Stores all that the key holds at its leader. */
-  addElements({ namespace, key }: KeyName, object: ValueBlob | null): void {
-    const value = object === null ? undefined : this.#held(object).value;
+  addElements({ namespace, key }: KeyName, collection: LargeCollection): void {
     const state = this.#keys.get(namespace, key);
     // A transaction that has failed meanwhile has forgotten its keys.
-    if (state === undefined || value === undefined || typeof value === 'string' || !isCollection(value)) return;
-    // The collection may have become small while its elements are still stored as separate records.
-    const collection = value instanceof LargeCollection ? value : unpack(value, this.random.u32());
+    if (state === undefined) return;
     state.fullyLoaded = collection;
     this.elementBytes += collection.bytes;
   }
@@ -296,13 +280,13 @@ export class FetchedKeys implements KnownKeys {
   }
 
   beforeAllKeys(): void {
-    if (this.partitions?.mayLockGlobally === true) throw new AllKeysNeeded();
+    if (this.mayLockGlobally) throw new ScopeNeeded('all keys');
   }
 
   refuse(what: Refusable): never {
     if (what === 'elements') fail(remoteCollectionTooLarge(FETCHED_ELEMENT_BYTES_MAX));
-    // Point-in-time reads across partitions go through KAHUNA.ASOF.
-    return fail(what === 'past' ? PAST_ACROSS_PARTITIONS : notAcrossPartitions());
+    if (what === 'past') throw new PastNeeded();
+    return fail(notAcrossPartitions());
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -324,7 +308,11 @@ export class FetchedKeys implements KnownKeys {
 
   /** The given keys, which were fetched, with their versions. */
   checksOf(names: readonly KeyName[]): readonly KeyCheck[] {
-    return names.map((name) => checkOf(this.#fetchedKey(name)));
+    return names.map((name) => this.checkOf(name));
+  }
+
+  checkOf(name: KeyName): KeyCheck {
+    return checkOf(this.#fetchedKey(name));
   }
 
   /** True if one of the keys, which were fetched, may have changed since the timestamp. */
@@ -349,14 +337,6 @@ export class FetchedKeys implements KnownKeys {
       const seen = value.grantsAt(leaseTimeOf(this, name.namespace, name.key));
       return seen.length < value.grantsAt(leaseTimeOf(now, name.namespace, name.key)).length;
     });
-  }
-
-  /** Bytes fetched for these keys. */
-  bytesOf(names: readonly KeyName[]): number {
-    return names.reduce((sum, { namespace, key }) => {
-      const object = this.#keys.get(namespace, key)?.found.object ?? null;
-      return sum + (object === null ? 0 : blobSize(object));
-    }, 0);
   }
 
   // -------------------------------------------------------------------------------------------------------------

@@ -15,16 +15,15 @@
  * elements from one key and gives them to another, it is replaced by commands that each have one key (`#runAcross`).
  */
 import { assert, mustExist } from '../../base/assert.ts';
-import type { GroupId } from '../../base/ids.ts';
 import type { InSteps } from '../../base/in-steps.ts';
 import { encode } from '../../base/schema.ts';
 import { Args } from '../../commands/framework/args.ts';
-import type { DataCommand, PerKey } from '../../commands/framework/spec.ts';
-import { dataCommandsByName } from '../../commands/index.ts';
-import { keyIndices, keyNamespace } from '../../commands/framework/key-indices.ts';
+import { keyIndices, keyNames } from '../../commands/framework/key-indices.ts';
 import { isKeyEvent } from '../../commands/framework/publication.ts';
+import type { DataCommand, PerKey } from '../../commands/framework/spec.ts';
 import { takeSteps, Unfinished } from '../../commands/framework/steps.ts';
-import { NotResident, type Runnable } from '../../commands/framework/view.ts';
+import type { Runnable } from '../../commands/framework/view.ts';
+import { dataCommandsByName } from '../../commands/index.ts';
 import type { JobCall } from '../../partition/evaluate/job.ts';
 import { headOf, isHead } from '../../partition/evaluate/overlay/heads.ts';
 import type { Overlay } from '../../partition/evaluate/overlay/overlay.ts';
@@ -32,49 +31,49 @@ import type { WriteSet, Written } from '../../partition/evaluate/overlay/write-s
 import { SENT_COLLECTION_BYTES_MAX } from '../../partition/limits.ts';
 import { KEY_WRITES, type SentCall } from '../../partition/records/transaction-messages.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
+import { fail, PAST_ACROSS_PARTITIONS } from '../../resp/errors.ts';
 import { ErrorReply, type Protocol, type Reply, ReplyError } from '../../resp/reply.ts';
 import { LargeCollection, packAll } from '../../values/collections/large.ts';
 import type { Value } from '../../values/value.ts';
-import { keysByGroup } from '../keys.ts';
+import type { Partitions } from '../host.ts';
+import { keysByGroup, KeySet } from '../keys.ts';
 import {
   CALLS_AT_ONCE_MAX,
-  CALLS_BEFORE_COPY_MAX,
-  CALLS_BEFORE_ELEMENTS_MAX,
+  CALLS_BEFORE_LONG_COPY,
+  CALLS_BEFORE_SHORT_COPY,
   PARTIAL_ARGUMENTS_MAX,
   PREDICTED_ELEMENT_BYTES_MAX,
 } from '../limits.ts';
 import type { Called, CalledReply } from '../step-replies.ts';
-import { ElementsNotFetched, type FetchedKeys } from './fetched-keys.ts';
+import type { FetchedKeys } from './fetched-keys.ts';
+import { ElementsNotFetched, Missing } from './needs.ts';
 import { writeOf } from './write-encoding.ts';
 
 /** A request to the partition in which all of the keys lie. */
 export interface RemoteRequest {
-  /**
-   * Asks for the answers to `calls`, or for all elements of the keys. These come in one answer or, if there are many,
-   * from a copy of one key (copied-elements.ts).
-   */
-  readonly kind: 'calls' | 'elements' | 'copy';
   readonly names: readonly KeyName[];
-  /** For a copy: the order of its elements will be needed. */
-  readonly isIndexed?: boolean;
-  /** For calls: the transaction's changes of the keys so far. Elements come as they are stored. */
+  /** The calls read old versions, which the commit does not validate. */
+  readonly readsPast?: boolean;
+  /** The transaction's changes of the keys so far. */
   readonly written: readonly (Written | null)[];
   readonly protocol: Protocol;
   readonly calls: readonly SentCall[];
 }
 
 /** The evaluation needs the answers to these remote requests, in this order. */
-class NotAnswered extends NotResident {
-  override readonly kind = 'call';
+export class NotAnswered extends Missing {
+  override readonly kind = 'remote call';
   readonly remoteRequests: readonly RemoteRequest[];
   constructor(...remoteRequests: readonly RemoteRequest[]) {
-    super();
+    super(remoteRequests.flatMap(({ names }) => names));
     this.remoteRequests = remoteRequests;
   }
 }
 
 interface Answered {
   readonly remoteRequest: RemoteRequest;
+  /** The number of remote requests up to this one. */
+  readonly requestCount: number;
   /** The index of the call in the remote request. */
   readonly at: number;
   readonly reply: Reply;
@@ -82,53 +81,40 @@ interface Answered {
   readonly changes: readonly (KeyName & { readonly written: Written })[];
 }
 
-/** How many answers an evaluation has used, and to how many remote requests they belong. */
-interface Position {
-  readonly used: number;
-  readonly remoteRequestCount: number;
-}
-
 export interface AnsweredCall extends Pick<Answered, 'reply' | 'changes'> {
   readonly call: SentCall;
+}
+
+interface Caller {
+  readonly view: Overlay;
+  /** The index of the command in EXEC; -1 for any other command. */
+  readonly at: number;
 }
 
 export class RemoteCalls {
   readonly #source: FetchedKeys;
   readonly #writes: WriteSet;
-  readonly #groupOf: (key: string) => GroupId;
+  readonly #partitions: Partitions;
   readonly #answers: Answered[] = [];
   /** The changes that answers have brought. Nothing alters them. */
   readonly #answeredChanges = new WeakSet<Written>();
   /** Number of answers that this evaluation has used. */
-  #used = 0;
-  /** Number of remote requests to which they belong. */
-  #remoteRequestCount = 0;
+  position = 0;
   /** The commands of EXEC, and the number of those that this evaluation has begun. */
   #calls: readonly JobCall[] = [];
   #begun = 0;
 
-  constructor(source: FetchedKeys, writes: WriteSet, groupOf: (key: string) => GroupId) {
+  constructor(source: FetchedKeys, writes: WriteSet, partitions: Partitions) {
     this.#source = source;
     this.#writes = writes;
-    this.#groupOf = groupOf;
+    this.#partitions = partitions;
   }
 
   /** Begins an evaluation. `calls` are the commands of EXEC. */
   begin(calls: readonly JobCall[]): void {
     this.#calls = calls;
     this.#begun = 0;
-    this.#used = 0;
-    this.#remoteRequestCount = 0;
-  }
-
-  get position(): Position {
-    return { used: this.#used, remoteRequestCount: this.#remoteRequestCount };
-  }
-
-  /** The commands since this position will be repeated. */
-  rewind({ used, remoteRequestCount }: Position): void {
-    this.#used = used;
-    this.#remoteRequestCount = remoteRequestCount;
+    this.position = 0;
   }
 
   /** The calls that were answered so far, in their order. */
@@ -136,23 +122,20 @@ export class RemoteCalls {
     return this.#answers.map((answer) => ({ call: callOf(answer), reply: answer.reply, changes: answer.changes }));
   }
 
-  /** Requests for the stored elements of those collections that are short and not fetched yet. */
-  elementRequestsFor(collections: readonly KeyName[], protocol: Protocol): readonly RemoteRequest[] {
-    // Until then, commands are sent to the collections.
-    if (this.#remoteRequestCount < CALLS_BEFORE_ELEMENTS_MAX) return [];
+  /** Those of the collections that are short, and that the request would copy when it needs their elements. */
+  toCopy(collections: readonly KeyName[]): readonly KeyName[] {
     let bytes = 0;
-    const chosen = collections.filter((name) => {
-      if (!this.#holdsHead(name) || !this.#isShort(name)) return false;
+    return collections.filter((name) => {
+      if (!isHead(this.#source.objectAt(name)?.value) || !this.isShort([name]) || !this.#prefersCopy([name]))
+        return false;
       bytes += this.headAt(name).bytes;
       return bytes <= PREDICTED_ELEMENT_BYTES_MAX && this.#source.loadedAt(name) === null;
     });
-    return [...keysByGroup(chosen, this.#groupOf).values()].map((names) => ({
-      kind: 'elements',
-      names,
-      written: [],
-      protocol,
-      calls: [],
-    }));
+  }
+
+  #prefersCopy(names: readonly KeyName[]): boolean {
+    const requestCount = this.#answers[this.position - 1]?.requestCount ?? 0;
+    return requestCount >= (this.isShort(names) ? CALLS_BEFORE_SHORT_COPY : CALLS_BEFORE_LONG_COPY);
   }
 
   /** The answers so far are not needed again. */
@@ -160,35 +143,9 @@ export class RemoteCalls {
     this.#answers.length = 0;
   }
 
-  /**
-   * The remote requests that must be answered for an evaluation that threw this exception. Call it before the rollback.
-   */
-  remoteRequestsFor(thrown: unknown, protocol: Protocol): readonly RemoteRequest[] {
-    if (thrown instanceof NotAnswered) return thrown.remoteRequests;
-    if (!(thrown instanceof ElementsNotFetched)) return [];
-    const short = thrown.names.filter((name) => this.#isShort(name));
-    const long = thrown.names.filter((name) => !short.includes(name));
-    const elementsOf = (kind: 'elements' | 'copy', names: readonly KeyName[]): RemoteRequest => ({
-      kind,
-      names,
-      written: [],
-      protocol,
-      calls: [],
-    });
-    return [
-      ...[...keysByGroup(short, this.#groupOf).values()].map((names) => elementsOf('elements', names)),
-      ...long.map((name) => ({ ...elementsOf('copy', [name]), isIndexed: thrown.isIndexed })),
-    ];
-  }
-
   /** Stores the answer to a remote request. */
   answered(remoteRequest: RemoteRequest, { replies, writes }: Called): void {
-    const { kind, names, written } = remoteRequest;
-    if (kind === 'elements') {
-      for (const name of names)
-        this.#source.addElements(name, writes.find((write) => isSameName(write, name))?.object ?? null);
-      return;
-    }
+    const { names, written } = remoteRequest;
     const changes = writes.map(({ namespace, key, object, elements }) => {
       const before = written[names.findIndex((name) => isSameName(name, { namespace, key }))];
       return {
@@ -204,8 +161,9 @@ export class RemoteCalls {
     for (const change of changes) this.#answeredChanges.add(change.written);
     // An error reply undoes the changes made since the previous command.
     const last = replies.findLastIndex(({ reply }) => !(reply instanceof ErrorReply));
+    const requestCount = (this.#answers.at(-1)?.requestCount ?? 0) + 1;
     replies.forEach((called, at) => {
-      this.#answers.push({ remoteRequest, at, ...called, changes: at === last ? changes : [] });
+      this.#answers.push({ remoteRequest, requestCount, at, ...called, changes: at === last ? changes : [] });
     });
   }
 
@@ -218,47 +176,52 @@ export class RemoteCalls {
     const names = command === undefined ? [] : this.#elementKeys(command, sent);
     if (command === undefined || names.length === 0) return runnable.run(view, args);
     if (!this.#isOfOnePartition(names)) return this.#runAcross(command, { args, sent, names }, view);
-    const isShort = names.every((name) => this.#isShort(name));
     // The changes of all calls of a remote request come with the last answer, so none of the answers may be skipped.
-    const wasSentAlong = (this.#answers[this.#used]?.at ?? 0) > 0;
-    if (!wasSentAlong && this.#remoteRequestCount >= (isShort ? CALLS_BEFORE_ELEMENTS_MAX : CALLS_BEFORE_COPY_MAX))
-      return command.run(view, args);
-    return this.#send(sent, names, { view, at });
+    const wasSentAlong = (this.#answers[this.position]?.at ?? 0) > 0;
+    return !wasSentAlong && this.#prefersCopy(names) ? command.run(view, args) : this.#send(sent, names, { view, at });
+  }
+
+  /** Runs a command that reads old versions at the leader of its key. */
+  readPast(view: Overlay, sent: SentCall): Reply {
+    const { protocol } = view;
+    const names = keyNames(commandOf(sent), sent.argv, sent.database);
+    if (names.length === 0) fail(PAST_ACROSS_PARTITIONS);
+    const written = this.#readWritten(names);
+    const reply = this.#replay(sent, view);
+    return reply === undefined
+      ? this.#ask({ names, readsPast: true, written, protocol, calls: [copied(sent)] })
+      : reply;
   }
 
   /** The keys of the command if it needs elements from another partition; otherwise none. */
   #elementKeys(command: DataCommand, { argv, database }: SentCall): readonly KeyName[] {
     if (!command.runsAtElements(argv)) return [];
-    const namespace = keyNamespace(command, database);
-    const names: KeyName[] = [];
-    for (const i of keyIndices(command, argv)) {
-      const key = mustExist(argv[i], 'a key is an argument').toString('latin1');
-      if (!names.some((name) => name.key === key)) names.push({ namespace, key });
-    }
-    return names.some((name) => this.#holdsHead(name)) ? names : [];
+    const names = keyNames(command, argv, database);
+    return names.some((name) => this.#holdsHead(name)) ? new KeySet(names).names : [];
   }
 
   #isOfOnePartition(names: readonly KeyName[]): boolean {
-    const [first, ...others] = names.map(({ key }) => this.#groupOf(key));
-    return others.every((group) => group === first);
+    return keysByGroup(names, this.#partitions).size === 1;
   }
 
   /** Evaluates the command here if the elements that it needs are known, and otherwise in the partition of its keys. */
-  #send(
-    sent: SentCall,
-    names: readonly KeyName[],
-    { view, at }: { readonly view: Overlay; readonly at: number },
-  ): Reply {
+  #send(sent: SentCall, names: readonly KeyName[], { view, at }: Caller): Reply {
     this.#readWritten(names);
-    const answer = this.#answers[this.#used];
-    if (answer === undefined || !this.#isAnswerTo(answer, sent, view.protocol)) {
-      const reply = this.#runHere(sent, names, view);
-      if (reply !== undefined) return reply;
-      this.#answers.length = this.#used;
-      throw new NotAnswered(this.#remoteRequest(sent, names, { view, at }));
-    }
-    this.#used++;
-    if (answer.at === 0) this.#remoteRequestCount++;
+    const answered = this.#replay(sent, view);
+    const reply = answered === undefined ? this.#runHere(sent, names, view) : answered;
+    return reply === undefined ? this.#ask(this.#remoteRequest(sent, names, { view, at })) : reply;
+  }
+
+  #ask(remoteRequest: RemoteRequest): never {
+    this.#answers.length = this.position;
+    throw new NotAnswered(remoteRequest);
+  }
+
+  /** Applies the next answer to the view, and returns its reply; undefined if it is not an answer to this call. */
+  #replay(sent: SentCall, view: Overlay): Reply | undefined {
+    const answer = this.#answers[this.position];
+    if (answer === undefined || !this.#isAnswerTo(answer, sent, view.protocol)) return undefined;
+    this.position++;
     for (const change of answer.changes) this.#writes.extend(change, change.written);
     for (const event of answer.events) {
       view.outbox.add(isKeyEvent(event) ? { ...event, database: view.databaseOf(event.database) } : event);
@@ -270,7 +233,7 @@ export class RemoteCalls {
   /** Undefined if elements are missing; nothing has changed then. The command must be short: it cannot pause. */
   #runHere({ name, argv, database }: SentCall, names: readonly KeyName[], view: Overlay): Reply | undefined {
     if (argv.length > PARTIAL_ARGUMENTS_MAX || names.some((key) => this.#hasFieldTtls(key))) return undefined;
-    const command = mustExist(dataCommandsByName.get(name), 'the command exists');
+    const command = commandOf({ name });
     const { mayPause, mayWait } = view;
     view.mayPause = false;
     view.mayWait = false;
@@ -322,11 +285,7 @@ export class RemoteCalls {
   }
 
   /** The commands of EXEC that follow and concern the same partition are sent in the same request. */
-  #remoteRequest(
-    first: SentCall,
-    names: readonly KeyName[],
-    { view, at }: { readonly view: Overlay; readonly at: number },
-  ): RemoteRequest {
+  #remoteRequest(first: SentCall, names: readonly KeyName[], { view, at }: Caller): RemoteRequest {
     const all = [...names];
     const calls = [copied(first)];
     for (let next = at + 1; at !== -1 && next < this.#calls.length && calls.length < CALLS_AT_ONCE_MAX; next++) {
@@ -342,7 +301,7 @@ export class RemoteCalls {
     const written = this.#readWritten(all).map((change) =>
       change === null || this.#answeredChanges.has(change) ? change : snapshotOf(change),
     );
-    return { kind: 'calls', names: all, written, protocol: view.protocol, calls };
+    return { names: all, written, protocol: view.protocol, calls };
   }
 
   /** Keys in several partitions, and at least one holds a large collection. */
@@ -408,7 +367,7 @@ export class RemoteCalls {
 
   /** Evaluates a single-key command remotely or locally, depending on where its elements are. */
   #runAt(sent: SentCall, view: Overlay): Reply {
-    const command = mustExist(dataCommandsByName.get(sent.name), 'the command exists');
+    const command = commandOf(sent);
     const names = this.#elementKeys(command, sent);
     if (names.length > 0) return this.#send(sent, names, { view, at: -1 });
     return command.run(view, new Args().reset(sent.argv, sent.database));
@@ -425,9 +384,10 @@ export class RemoteCalls {
     return isHead(this.#valueAt(name));
   }
 
-  /** True if all that the key holds can be sent at once. */
-  #isShort(name: KeyName): boolean {
-    return !this.#holdsHead(name) || this.headAt(name).bytes <= SENT_COLLECTION_BYTES_MAX;
+  /** True if copying these keys takes about one round trip. */
+  isShort(names: readonly KeyName[]): boolean {
+    const values = names.map((name) => this.#source.objectAt(name)?.value);
+    return values.every((value) => !isHead(value) || value.bytes <= SENT_COLLECTION_BYTES_MAX);
   }
 
   #valueAt(name: KeyName): Value | undefined {
@@ -446,6 +406,10 @@ export class RemoteCalls {
     for (const { namespace, key } of names) this.#source.read(namespace, key);
     return names.map((name) => this.#writtenAt(name));
   }
+}
+
+function commandOf({ name }: Pick<SentCall, 'name'>): DataCommand {
+  return mustExist(dataCommandsByName.get(name), 'the command exists');
 }
 
 function callOf({ remoteRequest, at }: Answered): SentCall {

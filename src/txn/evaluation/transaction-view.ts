@@ -2,6 +2,8 @@
  * The overlay of a transaction over several partitions. Its changes are finished objects, so participants only store
  * them. Commands that need the elements of a large collection are evaluated in its partition (remote-calls.ts).
  */
+import { msOfTimestamp, timestampFromMs } from '../../base/hlc.ts';
+import type { Timestamp } from '../../base/ids.ts';
 import type { Args } from '../../commands/framework/args.ts';
 import type { Runnable } from '../../commands/framework/view.ts';
 import { Overlay } from '../../partition/evaluate/overlay/overlay.ts';
@@ -9,28 +11,30 @@ import type { WriteSet } from '../../partition/evaluate/overlay/write-set.ts';
 import type { KeyWrite } from '../../partition/records/transaction-parts.ts';
 import { tryAgain } from '../../resp/errors.ts';
 import type { Protocol, Reply } from '../../resp/reply.ts';
+import type { Request, TransactionHost } from '../host.ts';
 import { FetchedKeys } from './fetched-keys.ts';
 import { FilledKeys } from './filled-keys.ts';
-import type { Participants, Request } from '../host.ts';
+import { PastNeeded, ScopeNeeded } from './needs.ts';
 import { RemoteCalls } from './remote-calls.ts';
 import { writeOf } from './write-encoding.ts';
 
 /** No client sees it: the requests then run one by one. */
 const NOT_COMBINED = tryAgain('a pipelined request needs a transaction of its own; nothing was applied');
 
-/** Kahuna's own commands show revisions, and the change of an earlier request in the same commit has none yet. */
-export function showsRevisions(command: Runnable): boolean {
-  return 'group' in command && command.group === 'kahuna';
-}
-
 export class TransactionView extends Overlay<FetchedKeys> {
   readonly remote: RemoteCalls;
+  /** The request may have to share its commit with others. */
+  isShared = false;
+  /** The time that a request which asks for its revision allows for its preparation, in ms; 0 = it gets no revision. */
+  leadMs = 0;
+  /** The revision that the request has been told. */
+  chosenRevision: Timestamp | undefined = undefined;
   /** Null unless the request is combined. */
   #filled: FilledKeys | null = null;
 
-  constructor(node: Participants, source = new FetchedKeys(node), writes?: WriteSet) {
+  constructor(node: TransactionHost, source = new FetchedKeys(node), writes?: WriteSet) {
     super(source, writes);
-    this.remote = new RemoteCalls(source, this.writes, (key) => node.groupOf(key));
+    this.remote = new RemoteCalls(source, this.writes, node.partitions);
   }
 
   override begin(protocol: Protocol): void {
@@ -40,13 +44,35 @@ export class TransactionView extends Overlay<FetchedKeys> {
 
   /** The request is evaluated from its start. */
   beginRequest({ transaction, isCombined = false }: Pick<Request, 'transaction' | 'isCombined'>): void {
+    this.chosenRevision = undefined;
     this.remote.begin(transaction?.calls ?? []);
     this.#filled = isCombined ? new FilledKeys(this.writes, this.source) : null;
   }
 
   override run(command: Runnable, args: Args): Reply {
-    if (this.#filled !== null && showsRevisions(command)) this.abort(NOT_COMBINED);
-    return this.source.hasHeads ? this.remote.run(this, command, args) : command.run(this, args);
+    const { argv, database } = args;
+    try {
+      return this.source.hasHeads ? this.remote.run(this, command, args) : command.run(this, args);
+    } catch (thrown) {
+      if (!(thrown instanceof PastNeeded)) throw thrown;
+      this.#mustBeAlone();
+      return this.remote.readPast(this, { name: command.name, argv, database });
+    }
+  }
+
+  /** Chooses the commit timestamp in advance. It must still lie in the future when the participants prepare. */
+  override get revision(): Timestamp {
+    this.#mustBeAlone();
+    if (this.leadMs === 0) return 0;
+    const { source } = this;
+    this.chosenRevision ??= timestampFromMs(Math.max(source.nowMs, msOfTimestamp(source.settled)) + this.leadMs);
+    return this.chosenRevision;
+  }
+
+  /** Requests that share a commit also share its revision, and no history has the changes of the earlier ones. */
+  #mustBeAlone(): void {
+    if (this.#filled !== null) this.abort(NOT_COMBINED);
+    if (this.isShared) throw new ScopeNeeded('alone');
   }
 
   afterCall(): void {

@@ -3,72 +3,65 @@
  * point-in-time copy and sends the copy in pages (partition/evaluate/steps/collection-copies.ts), so no request there
  * is blocked. Long pages are decoded over several ticks of the event loop here.
  */
-import { mustExist } from '../../base/assert.ts';
 import type { InSteps } from '../../base/in-steps.ts';
 import { isPauseDue } from '../../base/pause.ts';
 import { whenSettled } from '../../base/when-settled.ts';
 import { copySpec } from '../../partition/evaluate/steps/collection-copies.ts';
-import type { CopyAnswer } from '../../partition/records/transaction-messages.ts';
-import type { TransactionId } from '../../partition/records/transaction-parts.ts';
-import { ErrorReply, ReplyError } from '../../resp/reply.ts';
+import { COPY_ANSWER, type CopyAnswer } from '../../partition/records/transaction-messages.ts';
+import type { KeyName, TransactionId } from '../../partition/records/transaction-parts.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
-import { scoreIndexOf } from '../../values/collections/score-index.ts';
 import type { PackedCollection } from '../../values/collections/packed.ts';
+import { scoreIndexOf } from '../../values/collections/score-index.ts';
 import type { Attempt } from '../commit/attempt.ts';
-import { yieldTick } from '../evaluation/yield-tick.ts';
-import type { Participants } from '../host.ts';
-import { copiedOf } from '../step-replies.ts';
-import type { RemoteRequest } from '../evaluation/remote-calls.ts';
+import { yieldTick } from '../evaluation/evaluate.ts';
+import type { TransactionHost } from '../host.ts';
+import { answerOf } from '../step-replies.ts';
 
 /** Number of elements that are processed between two chances to pause. */
 const ELEMENTS_PER_STEP = 500;
 
-/**
- * Fetches the elements of a copy, and calls `goesOn` on progress. Returns the collection; null if its leader has lost
- * the copy.
- */
-export type FetchCopy = (goesOn: () => void) => Promise<LargeCollection | null>;
+/** Gives the elements to the attempt, and calls `goesOn` on progress. False if the leader has lost the copy. */
+type FetchCopy = (isIndexed: boolean, goesOn: () => void) => Promise<boolean>;
 
 /**
  * Asks the leader to copy the collection, under `id`. Null if the key has changed, or if its leader has no headroom for
  * a copy.
  */
 export async function beginCopy(
-  participants: Participants,
+  host: TransactionHost,
   attempt: Attempt,
-  { names, isIndexed }: RemoteRequest,
+  name: KeyName,
   id: TransactionId,
 ): Promise<FetchCopy | null> {
   const { view, isConfirmed } = attempt;
-  const name = mustExist(names[0], 'a remote request is about a key');
-  const mark = participants.newMark();
+  const mark = host.leaders.newMark();
   const { type, state } = view.remote.headAt(name);
-  const collection = new LargeCollection(type, { id: '', seed: participants.random.u32(), count: 0, bytes: 0, state });
+  const collection = new LargeCollection(type, { id: '', seed: host.random.u32(), count: 0, bytes: 0, state });
   const ask = async (position: number): Promise<CopyAnswer | null> => {
-    const group = participants.groupOf(name.key);
-    const check = mustExist(view.source.checksOf([name])[0], 'the key was fetched');
+    const group = host.partitions.groupOf(name.key);
+    const check = view.source.checkOf(name);
     const request = { id, isConfirmed, term: attempt.participant(group).term, check, position };
-    const deadlineMs = participants.clock.monotonicMs() + participants.commandTimeoutMs;
-    const reply = await participants.step(group, copySpec, request, { deadlineMs, mark });
-    if (reply instanceof ErrorReply) throw new ReplyError(reply);
-    return copiedOf(reply);
+    const deadlineMs = host.clock.monotonicMs() + host.commandTimeoutMs;
+    const reply = await host.leaders.step(group, copySpec, request, { deadlineMs, mark });
+    return answerOf(COPY_ANSWER, reply);
   };
   let page = await ask(0);
   if (page === null) return null;
-  return async (goesOn) => {
+  return async (isIndexed, goesOn) => {
     while (page !== null) {
       // The next page comes while this one is read.
       const following: Promise<CopyAnswer | null> | null = page.next === 0 ? null : ask(page.next);
       // It is awaited below.
       void whenSettled(following);
-      if (page.elements !== null) await inSlices(participants, addElements(collection, page.elements));
+      if (page.elements !== null) await inSlices(host, addElements(collection, page.elements));
       if (following === null) break;
       goesOn();
       page = await following;
     }
-    if (page === null) return null;
-    if (isIndexed === true) await inSlices(participants, scoreIndexOf(collection).build());
-    return collection;
+    if (page === null) return false;
+    if (isIndexed) await inSlices(host, scoreIndexOf(collection).build());
+    view.source.addElements(name, collection);
+    return true;
   };
 }
 
@@ -80,12 +73,12 @@ function* addElements(collection: LargeCollection, elements: PackedCollection): 
   }
 }
 
-async function inSlices(participants: Participants, steps: InSteps<void>): Promise<void> {
-  const { clock } = participants;
+async function inSlices(host: TransactionHost, steps: InSteps<void>): Promise<void> {
+  const { clock } = host;
   let sinceMs = clock.monotonicMs();
   while (steps.next().done !== true) {
     if (!isPauseDue(clock, sinceMs)) continue;
-    await yieldTick(participants);
+    await yieldTick(host);
     sinceMs = clock.monotonicMs();
   }
 }

@@ -1,120 +1,165 @@
 /**
- * Fetches keys and parts of large collections for an attempt, without locks and in one round trip. So a wrong
- * prediction (reconnaissance.ts) blocks nobody. The commit compares the versions of the keys that were used.
+ * Gets an attempt what its evaluation needs from the leaders.
+ *
+ * The first round locks the keys that the requests are known to use. Only this round may wait for locks, so no cycle of
+ * waiters can form. Later rounds take no locks, because the commit compares versions anyway. If that fails, the next
+ * attempt knows all keys, and queues for them in its first round.
+ *
+ * One optimization keeps the number of rounds small: a round fetches all that reconnaissance.ts predicts.
  */
-import { mustExist } from '../../base/assert.ts';
 import type { GroupId } from '../../base/ids.ts';
 import { allWhenSettled } from '../../base/when-settled.ts';
-import { partsSpec, lockSpec, readSpec } from '../../partition/evaluate/steps/participant.ts';
+import { NotResident } from '../../commands/framework/view.ts';
+import { partsSpec } from '../../partition/evaluate/steps/participant.ts';
 import { PARTS_ANSWER } from '../../partition/records/collection-parts.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
-import { type Protocol, type Reply, ReplyError } from '../../resp/reply.ts';
-import type { Attempt } from '../commit/attempt.ts';
-import type { Participants } from '../host.ts';
-import type { Prediction } from './reconnaissance.ts';
-import { answerOf, fetchedOf } from '../step-replies.ts';
-import type { TwoPhaseClient } from '../commit/two-phase-client.ts';
+import { fail } from '../../resp/errors.ts';
+import { ErrorReply } from '../../resp/reply.ts';
+import { Attempt } from '../commit/attempt.ts';
+import type { Changes } from '../commit/committer.ts';
+import type { TransactionTools } from '../commit/two-phase-client.ts';
+import { isReadOnly } from '../evaluation/evaluate.ts';
+import { ElementsNotFetched, Missing, NotFetched, ScopeNeeded } from '../evaluation/needs.ts';
+import { keysByGroup, KeySet } from '../keys.ts';
+import { answerOf, CONFLICT, fetchedOf } from '../step-replies.ts';
+import { Reconnaissance, type Run } from './reconnaissance.ts';
 import type { PredictedPart } from './wanted-parts.ts';
 
 /** Time for which an attempt waits for what it may not need, in command timeouts. */
 const PREDICTED_TIMEOUTS = 0.25;
 
-/** What is fetched from one partition. */
-interface Share {
-  readonly keys: KeyName[];
-  readonly parts: PredictedPart[];
+/** How an attempt reads keys and protects them until its commit. The methods throw ReplyError, such as CONFLICT. */
+export interface KeyAccess {
+  /** Is called before the evaluation. If `isOrdered`, the attempt waits for locks that others hold. */
+  open(keys: readonly KeyName[], isOrdered: boolean, willRead: boolean): Promise<void>;
+  /** Extends the locks during long work. Returns the error if the work must stop instead. */
+  goOn(): ErrorReply | null;
+  /** Throws the need if it is not one of data. */
+  supply(need: NotResident, run: Run): Promise<void>;
+  /** What the evaluation has read and written. */
+  changes(): Changes | Promise<Changes>;
+  /** For an attempt without writes: makes sure that all that it has read was current at one instant. */
+  confirm(): Promise<void>;
 }
 
-export class Prefetch {
-  readonly #participants: Participants;
-  readonly #twoPhase: TwoPhaseClient;
-  readonly #attempt: Attempt;
+export function mustGoOn(access: KeyAccess): void {
+  const error = access.goOn();
+  if (error !== null) fail(error);
+}
 
-  constructor(participants: Participants, twoPhase: TwoPhaseClient, attempt: Attempt) {
-    this.#participants = participants;
-    this.#twoPhase = twoPhase;
+export class Fetcher implements KeyAccess {
+  readonly #tools: TransactionTools;
+  readonly #attempt: Attempt;
+  #reconnaissance: Reconnaissance | null = null;
+  /** The keys for the first round; null once it has begun. */
+  #firstKeys: readonly KeyName[] | null = null;
+  #isOrdered = false;
+
+  constructor(tools: TransactionTools, attempt: Attempt) {
+    this.#tools = tools;
     this.#attempt = attempt;
   }
 
-  /** False if some of it could not be fetched. The request may not need that, so this is no error. */
-  async predicted({ keys, parts, collections }: Prediction, protocol: Protocol): Promise<boolean> {
+  /** Requests that only set keys need no first round, so it is put off unless it is expected to come. */
+  async open(keys: readonly KeyName[], isOrdered: boolean, willRead: boolean): Promise<void> {
+    this.#firstKeys = keys;
+    this.#isOrdered = isOrdered;
+    if (keys.length > 0 && (isOrdered || willRead)) await this.#lockOrRead(keys);
+  }
+
+  goOn(): null {
+    this.#tools.twoPhase.prolong(this.#attempt);
+    return null;
+  }
+
+  async supply(need: NotResident, run: Run): Promise<void> {
+    const { host, twoPhase } = this.#tools;
     const attempt = this.#attempt;
-    const { clock, commandTimeoutMs } = this.#participants;
-    this.#twoPhase.prolong(attempt);
-    try {
-      const elements = attempt.view.remote.elementRequestsFor(collections, protocol);
-      const answers = await allWhenSettled([
-        this.fetch(keys, parts, clock.monotonicMs() + PREDICTED_TIMEOUTS * commandTimeoutMs),
-        this.#twoPhase.remoteRequester.ask(attempt, elements),
-      ]);
-      return !answers.includes(false);
-    } catch (thrown) {
-      if (thrown instanceof ReplyError) return false;
-      throw thrown;
-    } finally {
-      this.#twoPhase.prolong(attempt);
+    if (!(need instanceof Missing)) throw need;
+    if (this.#firstKeys !== null) return this.#lockOrRead(new KeySet([...this.#firstKeys, ...need.names]).names);
+    // Leaders of release 0.2.0 can only lock keys for a transaction that writes.
+    const mayFetch = host.hasFeature('collectionParts');
+    if (mayFetch && (await this.#predict(need, run))) return;
+    if (need instanceof NotFetched) {
+      await (mayFetch ? this.#fetch(need.names, [], attempt.deadlineMs) : this.#lockOrRead(need.names));
+    } else {
+      const isLong = need instanceof ElementsNotFetched && !attempt.view.remote.isShort(need.names);
+      if (isLong && attempt.view.isShared) throw new ScopeNeeded('alone');
+      const copied = isLong ? () => this.#unlockCopied(run) : undefined;
+      if (!(await twoPhase.remoteRequester.supply(attempt, need, copied))) fail(CONFLICT);
     }
+    attempt.trace?.lap(need.kind);
   }
 
-  /** False after a conflict. Throws ReplyError. */
-  async fetch(keys: readonly KeyName[], parts: readonly PredictedPart[], deadlineMs: number): Promise<boolean> {
-    const participants = this.#participants;
-    const shares = new Map<GroupId, Share>();
-    const shareOf = ({ key }: KeyName): Share => {
-      const group = participants.groupOf(key);
-      const share = shares.get(group) ?? { keys: [], parts: [] };
-      shares.set(group, share);
-      return share;
+  async changes(): Promise<Changes> {
+    const { view } = this.#attempt;
+    const writes = view.keyWrites();
+    // A flush names no keys, and must queue for the partition locks that it writes.
+    if (this.#isOrdered && this.#firstKeys !== null) await this.#lockOrRead(writes);
+    return { reads: view.source.reads(), writes, at: view.chosenRevision };
+  }
+
+  async confirm(reads = this.#attempt.view.source.reads()): Promise<void> {
+    const attempt = this.#attempt;
+    attempt.isOfOneSnapshot ||= await this.#tools.twoPhase.confirm(attempt, reads);
+    if (!attempt.isOfOneSnapshot) fail(CONFLICT);
+  }
+
+  async #lockOrRead(names: readonly KeyName[]): Promise<void> {
+    const { twoPhase } = this.#tools;
+    const waits = this.#isOrdered && this.#firstKeys !== null;
+    this.#firstKeys = null;
+    if (!this.#attempt.isConfirmed) return twoPhase.mustLock(this.#attempt, names, waits);
+    await twoPhase.read(this.#attempt, names);
+    this.#attempt.trace?.lap('read');
+  }
+
+  /** See Reconnaissance.supply. */
+  #predict(need: Missing, run: Run): Promise<boolean> {
+    const { host, twoPhase } = this.#tools;
+    const attempt = this.#attempt;
+    this.#reconnaissance ??= new Reconnaissance(attempt.view, host);
+    return this.#reconnaissance.supply(need, run, ({ keys, parts, collections }) => {
+      attempt.trace?.lap('predict');
+      const copies = new ElementsNotFetched(attempt.view.remote.toCopy(collections), false);
+      return allWhenSettled<unknown>([
+        this.#fetch(keys, parts, host.clock.monotonicMs() + PREDICTED_TIMEOUTS * host.commandTimeoutMs),
+        twoPhase.remoteRequester.supply(attempt, copies),
+      ]).finally(() => attempt.trace?.lap('fetch'));
+    });
+  }
+
+  /** Reads keys and parts of large collections in one round, without locks. */
+  async #fetch(keys: readonly KeyName[], parts: readonly PredictedPart[], deadlineMs: number): Promise<void> {
+    const { clock, leaders, partitions } = this.#tools.host;
+    const attempt = this.#attempt;
+    const { id, isConfirmed, view } = attempt;
+    const keysIn = keysByGroup(keys, partitions);
+    const partsIn = keysByGroup(parts, partitions);
+    const fetchFrom = async (group: GroupId): Promise<void> => {
+      const names = keysIn.get(group) ?? [];
+      const wanted = (partsIn.get(group) ?? []).map((part) => ({ ...part, check: view.source.checkOf(part) }));
+      const request = { id, isConfirmed, keys: names, parts: wanted };
+      const reply = await leaders.step(group, partsSpec, request, { deadlineMs, mark: leaders.newMark() });
+      const answer = answerOf(PARTS_ANSWER, reply);
+      const fetched = fetchedOf(answer.fetched, names.length, true);
+      if (!fetched.isGranted || !attempt.take(group, names, fetched)) fail(CONFLICT);
+      attempt.participant(group).heardMs = clock.monotonicMs();
+      for (const [i, name] of wanted.entries()) {
+        const part = answer.parts[i];
+        if (part !== undefined) view.source.addPart(name, part);
+      }
     };
-    const { mayFetchParts } = participants;
-    for (const name of keys) if (!this.#attempt.view.source.has(name)) shareOf(name).keys.push(name);
-    if (mayFetchParts) for (const part of parts) shareOf(part.name).parts.push(part);
-    const fetching = [...shares].map(([group, share]) =>
-      mayFetchParts ? this.#fetchShare(group, share, deadlineMs) : this.#joinAndRead(group, share.keys, deadlineMs),
-    );
-    return !(await allWhenSettled(fetching)).includes(false);
-  }
-
-  async #fetchShare(group: GroupId, { keys, parts }: Share, deadlineMs: number): Promise<boolean> {
-    const participants = this.#participants;
-    const { id, isConfirmed, view } = this.#attempt;
-    const checks = view.source.checksOf(parts.map(({ name }) => name));
-    const wanted = parts.map((part, i) => ({ ...part, check: mustExist(checks[i], 'the key was fetched') }));
-    const request = { id, isConfirmed, keys, parts: wanted };
-    const reply = await participants.step(group, partsSpec, request, { deadlineMs, mark: participants.newMark() });
-    const answer = answerOf(PARTS_ANSWER, reply);
-    if (!this.#take(group, keys, answer.fetched)) return false;
-    for (const [i, { name }] of parts.entries()) {
-      const part = answer.parts[i];
-      if (part !== undefined) view.source.addPart(name, part);
-    }
-    return true;
+    await allWhenSettled([...new Set([...keysIn.keys(), ...partsIn.keys()])].map(fetchFrom));
   }
 
   /**
-   * For leaders that do not know `partsSpec`. The attempt first becomes a participant by locking no keys. Otherwise its
-   * read could wait for a flush that holds this partition, while the flush waits for the attempt in another one.
+   * Fetching the copies of long collections takes time. No locks are held meanwhile, unless a concurrent change has made
+   * an earlier attempt fail. A read needs no locks once it has confirmed all its keys.
    */
-  async #joinAndRead(group: GroupId, keys: readonly KeyName[], deadlineMs: number): Promise<boolean> {
-    const participants = this.#participants;
-    const { id, isConfirmed, leaseUntilMs, mark } = this.#attempt;
-    const participant = this.#attempt.participant(group);
-    if (!isConfirmed && !participant.isLocked) {
-      participant.isLocked = true;
-      const leaseMs = Math.max(1, Math.ceil(leaseUntilMs - participants.clock.monotonicMs()));
-      const request = { id, waits: false, isConfirmed, leaseMs, keys: [] };
-      const joined = await participants.step(group, lockSpec, request, { deadlineMs, mark });
-      participant.isLocked = fetchedOf(joined, 0, true).isGranted;
-      if (!participant.isLocked) return false;
-    }
-    const reply = await participants.step(group, readSpec, keys, { deadlineMs, mark: participants.newMark() });
-    return this.#take(group, keys, reply);
-  }
-
-  #take(group: GroupId, keys: readonly KeyName[], reply: Reply): boolean {
-    const fetched = fetchedOf(reply, keys.length, true);
-    if (!fetched.isGranted || !this.#attempt.take(group, keys, fetched)) return false;
-    this.#attempt.participant(group).heardMs = this.#participants.clock.monotonicMs();
-    return true;
+  async #unlockCopied({ requests }: Run): Promise<void> {
+    if (requests.every(isReadOnly)) await this.confirm(this.#attempt.view.source.allFetched());
+    else if (this.#isOrdered) return;
+    this.#tools.twoPhase.release(this.#attempt);
   }
 }

@@ -9,7 +9,6 @@ import type { Random } from '../../base/platform.ts';
 import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
 import type { Features } from '../../commands/framework/features.ts';
 import { NotResident, type WantedElements } from '../../commands/framework/view.ts';
-import { isHead } from '../../partition/evaluate/overlay/heads.ts';
 import type { KeySource } from '../../partition/evaluate/overlay/key-source.ts';
 import { partOf } from '../../partition/evaluate/overlay/partial-collections.ts';
 import type { WriteSet } from '../../partition/evaluate/overlay/write-set.ts';
@@ -18,8 +17,9 @@ import { KeyMap } from '../../partition/records/key-map.ts';
 import type { FetchedObject, KeyName } from '../../partition/records/transaction-parts.ts';
 import type { LargeCollection } from '../../values/collections/large.ts';
 import type { Namespace } from '../../values/value.ts';
-import { KeySet } from '../commit/attempt.ts';
-import { ElementsNotFetched, type KnownKeys } from '../evaluation/fetched-keys.ts';
+import type { KnownKeys } from '../evaluation/fetched-keys.ts';
+import { ElementsNotFetched } from '../evaluation/needs.ts';
+import { KeySet } from '../keys.ts';
 import type { WantedParts } from './wanted-parts.ts';
 
 /** The run has reached its horizon, or something that cannot be guessed. */
@@ -153,12 +153,6 @@ export class GuessedKeys implements KeySource {
     const parts = this.#changedParts.get(name.namespace, name.key) ?? [partOf(changes), ...stored];
     this.#changedParts.set(name.namespace, name.key, parts);
     return parts;
-  }
-
-  /** True if the key is known to hold a large list, of which no part was fetched. */
-  holdsUnreadList(name: KeyName): boolean {
-    const value = (this.#earlier?.at(name.namespace, name.key) ?? { object: this.#known.objectAt(name) }).object?.value;
-    return isHead(value) && value.type === 'list' && this.#known.partsOf?.(name).length === 0;
   }
 
   /** True if all elements of the key's large collection were fetched. */

@@ -1,5 +1,5 @@
 /**
- * Predicts the keys and elements that a script, or a whole group of requests, will need, so that they are fetched in a
+ * Predicts the keys and elements that a script, or a whole batch of requests, will need, so that they are fetched in a
  * few rounds instead of one by one (the reconnaissance queries of Thomson et al., "Calvin", 2012, §3.2.1).
  *
  * The requests run ahead on a view of their own, which takes each key or element that was not fetched for absent and
@@ -13,11 +13,9 @@
  * each key depends on the one before it and no guess is ever right.
  */
 import type { Args } from '../../commands/framework/args.ts';
-import { keyNamesIfValid } from '../../commands/framework/key-indices.ts';
 import { type Fetching, NotResident, type Runnable } from '../../commands/framework/view.ts';
-import { findList } from '../../commands/lists/list.ts';
 import { RequestAborted } from '../../partition/evaluate/evaluation-interrupts.ts';
-import { callsOf, type JobCall } from '../../partition/evaluate/job.ts';
+import { callsOf } from '../../partition/evaluate/job.ts';
 import { isHead } from '../../partition/evaluate/overlay/heads.ts';
 import { Overlay } from '../../partition/evaluate/overlay/overlay.ts';
 import type { WriteSet } from '../../partition/evaluate/overlay/write-set.ts';
@@ -26,13 +24,14 @@ import type { KeyName } from '../../partition/records/transaction-parts.ts';
 import { type Protocol, type Reply, ReplyError } from '../../resp/reply.ts';
 import type { LargeCollection } from '../../values/collections/large.ts';
 import type { Namespace } from '../../values/value.ts';
-import { KeySet } from '../commit/attempt.ts';
 import { type Evaluated, runOverTicks, runRequest } from '../evaluation/evaluate.ts';
-import { ElementsNotFetched, fetchedBytes, type KnownKeys } from '../evaluation/fetched-keys.ts';
-import { GuessedKeys } from './guessed-keys.ts';
-import { READ_BYTES_MAX, ROUNDS_BEFORE_RECONNAISSANCE } from '../limits.ts';
-import type { Participants } from '../host.ts';
+import { fetchedBytes, type KnownKeys } from '../evaluation/fetched-keys.ts';
+import { ElementsNotFetched, Missing, NotFetched } from '../evaluation/needs.ts';
 import type { AnsweredCall, RemoteCalls } from '../evaluation/remote-calls.ts';
+import type { TransactionHost } from '../host.ts';
+import { KeySet } from '../keys.ts';
+import { READ_BYTES_MAX } from '../limits.ts';
+import { GuessedKeys } from './guessed-keys.ts';
 import { type PredictedPart, WantedParts } from './wanted-parts.ts';
 
 /** The horizon of a run, in units of work (`Fetching.countWork`): its minimum, and its ratio to the real work. */
@@ -46,7 +45,7 @@ const CREDIT_PER_KEY = 32;
 const HORIZON_PER_SCRIPT = 128;
 
 /** What the requests are expected to need. */
-export interface Prediction {
+interface Prediction {
   readonly keys: readonly KeyName[];
   readonly parts: readonly PredictedPart[];
   /** Fetched keys that hold large collections, whose elements were missing. */
@@ -65,73 +64,73 @@ export interface Run {
   /** They run one after the other. */
   readonly requests: readonly Predicted[];
   /** The changes on top of which they run, if there are any. */
-  readonly earlier?: WriteSet;
+  readonly earlier: WriteSet | null;
   /** The work that the real evaluation has done. */
   readonly realWork: number;
   /** Is called between the ticks of a long run. */
-  readonly goesOn: () => void;
+  readonly isWanted: () => boolean;
 }
 
 export class Reconnaissance {
   readonly #real: Real;
-  readonly #node: Pick<Participants, 'clock' | 'log' | 'after'>;
+  readonly #node: Pick<TransactionHost, 'clock' | 'log' | 'timers'>;
   readonly #parts = new WantedParts();
-  /** The rounds that are left before the first run. */
-  #roundsLeft: number;
   #credit = CREDIT_AT_START;
   #foundCount = 0;
   /** The keys of the last prediction, and the memory of those of all earlier ones. */
   #last: readonly KeyName[] = [];
   #fetchedBytes = 0;
 
-  /** The first `roundsBefore` rounds get no prediction. */
-  constructor(real: Real, node: Pick<Participants, 'clock' | 'log' | 'after'>, roundsBefore: number) {
+  constructor(real: Real, node: Pick<TransactionHost, 'clock' | 'log' | 'timers'>) {
     this.#real = real;
     this.#node = node;
-    this.#roundsLeft = roundsBefore;
-  }
-
-  /** Makes all further predictions empty. */
-  stop(): void {
-    this.#credit = Number.NEGATIVE_INFINITY;
   }
 
   /**
-   * Call it in each round in which the real evaluation lacks keys or elements. Null if a run has found nothing, or is
-   * not worth its cost.
+   * Calls `fetch` for what the requests are expected to need, and returns true if that has probably met `need`. They may
+   * not need the rest, so a ReplyError of `fetch` only ends the predictions.
    */
-  async predict({ requests, earlier, realWork, goesOn }: Run): Promise<Prediction | null> {
+  async supply(need: Missing, run: Run, fetch: (prediction: Prediction) => Promise<unknown>): Promise<boolean> {
+    const prediction = await this.#predict(run);
+    if (prediction === null) return false;
+    await fetch(prediction).catch((thrown: unknown) => {
+      if (!(thrown instanceof ReplyError)) throw thrown;
+      this.#credit = Number.NEGATIVE_INFINITY;
+    });
+    const { source } = this.#real;
+    if (need instanceof NotFetched) return need.names.some((name) => source.has(name));
+    const parts = new KeySet(prediction.parts);
+    const copied = new KeySet(prediction.collections.filter((name) => (source.loadedAt?.(name) ?? null) !== null));
+    return need.names.some((name) => parts.has(name) || copied.has(name));
+  }
+
+  /** Null if a run has found nothing, or is not worth its cost. */
+  async #predict({ requests, earlier, realWork, isWanted }: Run): Promise<Prediction | null> {
     const calls = requests.flatMap(callsOf);
-    const scriptCount = scriptCountOf(calls);
+    const scriptCount = calls.filter(({ command }) => command.script !== null).length;
     // A single command asks for its keys in batches.
-    if (this.#roundsLeft-- > 0 || (calls.length < 2 && scriptCount === 0)) return null;
+    if (calls.length < 2 && scriptCount === 0) return null;
     this.#fetchedBytes += fetchedBytes(this.#real.source, this.#last);
     this.#last = [];
     this.#credit += CREDIT_PER_ROUND;
     const horizon = HORIZON_MIN + HORIZON_GROWTH * (realWork + calls.length) + HORIZON_PER_SCRIPT * scriptCount;
-    if (this.#credit < 0 || this.#foundCount > 2 * horizon || this.#fetchedBytes > READ_BYTES_MAX) return null;
+    const bytes = this.#fetchedBytes + (this.#real.source.elementBytes ?? 0);
+    if (this.#credit < 0 || this.#foundCount > 2 * horizon || bytes > READ_BYTES_MAX) return null;
     this.#parts.callCount = calls.length;
-    const source = new GuessedKeys(
-      { source: this.#real.source, earlier: earlier ?? null, parts: this.#parts },
-      horizon,
-    );
+    const source = new GuessedKeys({ source: this.#real.source, earlier, parts: this.#parts }, horizon);
     const view = new SpeculativeView(source, this.#real.remote?.answeredCalls() ?? []);
-    for (const request of requests) if (source.work <= horizon) await this.#run(request, view, goesOn);
-    view.readListEnds(calls);
+    for (const request of requests) if (source.work <= horizon) await this.#run(request, view, isWanted);
     const [keys, parts, collections] = [source.keys.names, this.#parts.take(), source.collections.names];
     const found = keys.length + collections.length + Math.min(calls.length, elementCountOf(parts));
     this.#foundCount += found;
-    this.#credit += CREDIT_PER_KEY * found - source.work;
+    // A run that finds only what the real evaluation has asked for saves nothing.
+    this.#credit += (found > 1 ? CREDIT_PER_KEY * found : 0) - source.work;
     this.#last = keys;
     return found === 0 ? null : { keys, parts, collections };
   }
 
-  async #run(request: Predicted, view: SpeculativeView, goesOn: () => void): Promise<void> {
+  async #run(request: Predicted, view: SpeculativeView, isWanted: () => boolean): Promise<void> {
     view.next(request.protocol);
-    const isWanted = (): boolean => {
-      goesOn();
-      return true;
-    };
     try {
       await runOverTicks(() => runRequest(request, view), view, this.#node, isWanted);
     } catch (thrown) {
@@ -140,16 +139,6 @@ export class Reconnaissance {
       if (!isExpected) this.#node.log.error('predicting the keys of a request failed', { error: thrown });
     }
   }
-}
-
-/** The rounds of a request that is evaluated by itself after which its keys are predicted. */
-export function roundsBeforeReconnaissance(request: Evaluated): number {
-  // If one of several scripts lacks a key, the others probably do too.
-  return scriptCountOf(callsOf(request)) > 1 ? 1 : ROUNDS_BEFORE_RECONNAISSANCE;
-}
-
-function scriptCountOf(calls: readonly JobCall[]): number {
-  return calls.filter(({ command }) => command.script !== null).length;
 }
 
 function elementCountOf(parts: readonly PredictedPart[]): number {
@@ -181,28 +170,6 @@ class SpeculativeView extends Overlay<GuessedKeys> implements Fetching {
 
   suspendable(run: () => Reply): Reply {
     return run();
-  }
-
-  /**
-   * A script that has missed a key often ends early, before it pops the name of its next key. So the ends of the large
-   * lists that the scripts declare and have not changed are asked for now, which saves a run and a round.
-   */
-  readListEnds(calls: readonly JobCall[]): void {
-    const scripts = calls.filter(({ command }) => command.script !== null);
-    const { names } = new KeySet(
-      scripts.flatMap(({ command, argv, database }) => keyNamesIfValid(command, argv, database)),
-    );
-    for (const name of names) {
-      if (this.writes.at(name.namespace, name.key) !== null || !this.source.holdsUnreadList(name)) continue;
-      for (const isLast of [false, true]) {
-        try {
-          const list = findList(this, name);
-          list?.at(isLast ? list.count - 1 : 0);
-        } catch (thrown) {
-          if (!(thrown instanceof NotResident)) throw thrown;
-        }
-      }
-    }
   }
 
   override element(namespace: Namespace, key: string, name: string): string | undefined {

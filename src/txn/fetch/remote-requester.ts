@@ -5,20 +5,22 @@
  * It also limits the memory of the elements that all requests of this node have fetched.
  */
 import { mustExist } from '../../base/assert.ts';
+import { NotResident } from '../../commands/framework/view.ts';
 import { callSpec } from '../../partition/evaluate/steps/transaction-calls.ts';
-import type { KeyName, TransactionId } from '../../partition/records/transaction-parts.ts';
+import type { TransactionId } from '../../partition/records/transaction-parts.ts';
 import { remoteCollectionTooLarge, tryAgain } from '../../resp/errors.ts';
-import { ErrorReply, ReplyError } from '../../resp/reply.ts';
+import { ReplyError } from '../../resp/reply.ts';
 import type { Attempt } from '../commit/attempt.ts';
-import { beginCopy } from './copied-elements.ts';
-import { FETCHED_ELEMENT_BYTES_MAX } from '../limits.ts';
-import type { Participants } from '../host.ts';
-import { type Called, calledOf } from '../step-replies.ts';
-import type { RemoteRequest } from '../evaluation/remote-calls.ts';
+import { ElementsNotFetched } from '../evaluation/needs.ts';
+import { NotAnswered, type RemoteRequest } from '../evaluation/remote-calls.ts';
 import { writeOf } from '../evaluation/write-encoding.ts';
+import type { TransactionHost } from '../host.ts';
+import { FETCHED_ELEMENT_BYTES_MAX } from '../limits.ts';
+import { type Called, calledOf } from '../step-replies.ts';
+import { beginCopy } from './copied-elements.ts';
 
 export class RemoteRequester {
-  readonly #participants: Participants;
+  readonly #host: TransactionHost;
   readonly #newId: () => TransactionId;
   readonly #goesOn: (attempt: Attempt) => void;
   /** Estimated memory of all elements that running requests have fetched, in bytes. */
@@ -28,61 +30,49 @@ export class RemoteRequester {
 
   /** `goesOn` is called when long work for the attempt makes progress. */
   constructor(
-    participants: Participants,
+    host: TransactionHost,
     { newId, goesOn }: { readonly newId: () => TransactionId; readonly goesOn: (attempt: Attempt) => void },
   ) {
-    this.#participants = participants;
+    this.#host = host;
     this.#newId = newId;
     this.#goesOn = goesOn;
   }
 
   /**
-   * False if a key has changed since it was fetched, or if a leader was lost. If collections are sent in pages, which
-   * may take long, `copied` is called once all of them were copied unchanged. If it returns false, so does this method.
+   * False if a key has changed since it was fetched, or if a leader was lost. A copy may take long, so `copied` is called
+   * as soon as the leaders have copied the collections. Needs of other kinds are thrown.
    */
-  async ask(
-    attempt: Attempt,
-    remoteRequests: readonly RemoteRequest[],
-    copied: () => Promise<boolean> = () => Promise.resolve(true),
-  ): Promise<boolean> {
-    const short = remoteRequests.filter(({ kind }) => kind !== 'copy');
-    const long = remoteRequests.filter(({ kind }) => kind === 'copy');
-    for (const remoteRequest of long)
-      this.#hold(attempt, attempt.view.remote.headAt(keyOf(remoteRequest)).fullyLoadedBytes);
-    const [answers, copies] = await Promise.all([
-      Promise.all(short.map((remoteRequest) => this.#call(attempt, remoteRequest))),
-      Promise.all(long.map((remoteRequest) => beginCopy(this.#participants, attempt, remoteRequest, this.#newId()))),
-    ]);
-    if (answers.includes(null) || copies.includes(null)) return false;
-    short.forEach((remoteRequest, i) => {
-      attempt.view.remote.answered(remoteRequest, mustExist(answers[i], 'each remote request has an answer'));
-    });
-    if (copies.length === 0) return true;
-    if (!(await copied())) return false;
-    const goesOn = (): void => {
-      this.#goesOn(attempt);
-    };
-    const collections = await Promise.all(copies.map((fetch) => mustExist(fetch, 'each key was copied')(goesOn)));
-    long.forEach((remoteRequest, i) => {
-      const value = collections[i] ?? null;
-      if (value !== null) attempt.view.source.addElements(keyOf(remoteRequest), { value, expiresAtMs: 0 });
-    });
-    return !collections.includes(null);
+  async supply(attempt: Attempt, need: NotResident, copied?: () => Promise<void>): Promise<boolean> {
+    const { remote } = attempt.view;
+    if (need instanceof NotAnswered) {
+      const answers = await Promise.all(need.remoteRequests.map((one) => this.#call(attempt, one)));
+      if (answers.includes(null)) return false;
+      for (const [i, one] of need.remoteRequests.entries()) remote.answered(one, mustExist(answers[i], 'none is null'));
+      return true;
+    }
+    if (!(need instanceof ElementsNotFetched)) throw need;
+    const { names, isIndexed } = need;
+    for (const name of names) this.#hold(attempt, remote.headAt(name).fullyLoadedBytes);
+    const begun = await Promise.all(names.map((name) => beginCopy(this.#host, attempt, name, this.#newId())));
+    const copies = begun.filter((copy) => copy !== null);
+    if (copies.length < names.length) return false;
+    await copied?.();
+    return !(await Promise.all(copies.map((fetch) => fetch(isIndexed, () => this.#goesOn(attempt))))).includes(false);
   }
 
-  /** Sends one request that needs no copy, and returns its answer. Null if a key has changed. */
+  /** Null if a key has changed. */
   async #call(attempt: Attempt, remoteRequest: RemoteRequest): Promise<Called | null> {
-    const { names, written, protocol, calls } = remoteRequest;
-    const { id, view, isConfirmed, deadlineMs, mark } = attempt;
-    const group = this.#participants.groupOf(keyOf(remoteRequest).key);
+    const { names, written, protocol, calls, readsPast = false } = remoteRequest;
+    const { id, view, deadlineMs, mark } = attempt;
+    const isConfirmed = attempt.isConfirmed || readsPast;
+    const group = this.#host.partitions.groupOf(mustExist(names[0], 'a remote request is about keys').key);
     const { term } = attempt.participant(group);
     const writes = names.flatMap((name, i) => {
       const change = written[i] ?? null;
-      return change === null ? [] : [writeOf(name, change)];
+      return change === null || readsPast ? [] : [writeOf(name, change)];
     });
     const request = { id, isConfirmed, term, protocol, checks: view.source.checksOf(names), writes, calls };
-    const reply = await this.#participants.step(group, callSpec, request, { deadlineMs, mark });
-    if (reply instanceof ErrorReply) throw new ReplyError(reply);
+    const reply = await this.#host.leaders.step(group, callSpec, request, { deadlineMs, mark });
     return calledOf(reply, calls.length);
   }
 
@@ -101,9 +91,4 @@ export class RemoteRequester {
     this.#heldBytes -= attempt.elementBytes;
     attempt.elementBytes = 0;
   }
-}
-
-/** All of its keys lie in the same partition. */
-function keyOf({ names }: RemoteRequest): KeyName {
-  return mustExist(names[0], 'a remote request is about keys');
 }

@@ -17,16 +17,14 @@ const RANGES_PER_PART_MAX = 8;
 /** Elements that are read ahead, besides one for each command of the requests. */
 const READ_AHEAD_MIN = 4;
 
-export interface PredictedPart extends Omit<WantedPart, 'check'> {
-  readonly name: KeyName;
-}
+export type PredictedPart = KeyName & Omit<WantedPart, 'check'>;
 
 interface Missed {
   /** All that was ever asked for. A leader may leave it out, and asking again would not help. */
   readonly asked: Set<string>;
   /** The number of earlier predictions that had a part of the collection. */
   partCount: number;
-  next: { readonly name: KeyName; readonly names: string[]; readonly ranges: WantedPart['ranges'][number][] } | null;
+  next: (KeyName & { readonly names: string[]; readonly ranges: WantedPart['ranges'][number][] }) | null;
 }
 
 export class WantedParts {
@@ -83,7 +81,7 @@ export class WantedParts {
     if (missed.asked.has(what)) return null;
     missed.asked.add(what);
     if (missed.next === null) this.#missed.push(missed);
-    missed.next ??= { name, names: [], ranges: [] };
+    missed.next ??= { namespace: name.namespace, key: name.key, names: [], ranges: [] };
     return missed.next;
   }
 

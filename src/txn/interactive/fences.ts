@@ -7,15 +7,15 @@
  * transaction runs: that changes the record, but breaks no fence.
  */
 import type { Logger } from '../../base/log.ts';
-import { fencesByOwner } from '../../commands/locks/fencing.ts';
+import { fence, fencesByOwner } from '../../commands/locks/fencing.ts';
 import type { JobCall } from '../../partition/evaluate/job.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
 import { conflict } from '../../resp/errors.ts';
 import { ErrorReply } from '../../resp/reply.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
-import { KeySet } from '../commit/attempt.ts';
 import { declaredKeys, evaluateAtOnce } from '../evaluation/evaluate.ts';
 import type { TransactionView } from '../evaluation/transaction-view.ts';
+import { KeySet } from '../keys.ts';
 
 const UNCHECKED = conflict('the holders of a fenced lock have changed; nothing was applied');
 
@@ -35,7 +35,7 @@ export class Fences {
   note(call: JobCall): void {
     const { command, argv, database } = call;
     const names = declaredKeys({ call, transaction: null });
-    if (command.name !== 'KAHUNA.FENCE') {
+    if (command !== fence) {
       this.#hasScript ||= command.script !== null;
       this.#hasUnnamedReads ||= command.allKeys !== null || command.patternDenial !== null;
       for (const name of names) this.#shown.add(name);

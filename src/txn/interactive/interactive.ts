@@ -27,25 +27,30 @@ import { msOfTimestamp } from '../../base/hlc.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import type { TimerHandle } from '../../base/platform.ts';
 import type { Publication } from '../../commands/framework/publication.ts';
+import { NotResident } from '../../commands/framework/view.ts';
 import { AbsentKeys } from '../../commands/locks/library-locks.ts';
 import { RequestAborted } from '../../partition/evaluate/evaluation-interrupts.ts';
 import type { JobCall } from '../../partition/evaluate/job.ts';
+import type { ObjectAt } from '../../partition/records/as-of-codec.ts';
 import type { KeyCheck, KeyName, KeyWrite } from '../../partition/records/transaction-parts.ts';
 import { steady } from '../../partition/wall-time.ts';
-import { conflict, genericError, TRANSACTION_READ_ONLY } from '../../resp/errors.ts';
-import { isWrongPartition } from '../../resp/wrong-partition.ts';
+import { conflict, fail, genericError, TRANSACTION_READ_ONLY } from '../../resp/errors.ts';
 import { ErrorReply, type Protocol, type Reply, ReplyError } from '../../resp/reply.ts';
+import { isWrongPartition } from '../../resp/wrong-partition.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
-import { type Attempt, KeySet } from '../commit/attempt.ts';
-import { ANY_KEY } from '../evaluation/fetched-keys.ts';
-import { declaredKeys, type Lack } from '../evaluation/evaluate.ts';
+import type { Attempt } from '../commit/attempt.ts';
+import type { TransactionTools, TwoPhaseClient } from '../commit/two-phase-client.ts';
+import { declaredKeys } from '../evaluation/evaluate.ts';
 import { Evaluator } from '../evaluation/evaluator.ts';
-import { Fences } from './fences.ts';
+import { ANY_KEY, objectBytes } from '../evaluation/fetched-keys.ts';
+import { NotFetched } from '../evaluation/needs.ts';
+import { TransactionView } from '../evaluation/transaction-view.ts';
+import type { Mark, TransactionHost } from '../host.ts';
+import { keysByGroup, KeySet } from '../keys.ts';
 import { READ_BYTES_MAX, TRANSACTION_KEYS_MAX, WRITTEN_BYTES_MAX } from '../limits.ts';
 import type { AsOfReads } from '../past/as-of-reads.ts';
-import type { Mark, Participants } from '../host.ts';
-import { CONFLICT, type TwoPhaseClient } from '../commit/two-phase-client.ts';
-import { TransactionView } from '../evaluation/transaction-view.ts';
+import { CONFLICT } from '../step-replies.ts';
+import { Fences } from './fences.ts';
 
 export interface TransactionOptions {
   readonly mode: 'optimistic' | 'pessimistic';
@@ -69,7 +74,7 @@ export interface TransactionStatus extends TransactionOptions {
 const EXPIRED = conflict('the transaction has passed its deadline and was rolled back; begin a new one');
 
 export class InteractiveTransaction {
-  readonly #participants: Participants;
+  readonly #host: TransactionHost;
   readonly #twoPhase: TwoPhaseClient;
   readonly #asOfReads: AsOfReads;
   readonly #options: TransactionOptions;
@@ -86,32 +91,28 @@ export class InteractiveTransaction {
   #isOver = false;
 
   constructor(
-    {
-      participants,
-      twoPhase,
-      asOfReads,
-    }: { participants: Participants; twoPhase: TwoPhaseClient; asOfReads: AsOfReads },
+    { host, twoPhase, asOfReads }: TransactionTools & { readonly asOfReads: AsOfReads },
     { options, mark }: { options: TransactionOptions; mark: Mark },
   ) {
-    this.#participants = participants;
+    this.#host = host;
     this.#twoPhase = twoPhase;
     this.#asOfReads = asOfReads;
     this.#options = options;
-    this.#deadlineMs = participants.clock.monotonicMs() + options.timeoutMs;
-    this.#view = new TransactionView(participants);
+    this.#deadlineMs = host.clock.monotonicMs() + options.timeoutMs;
+    this.#view = new TransactionView(host);
     // Fetching a key locks it.
     if (options.mode === 'pessimistic') this.#view.source.changeable = 'present';
     if (options.timestamp !== 0) {
       const timestampMs = msOfTimestamp(options.timestamp);
-      this.#view.source.heard(timestampMs, timestampMs + steady(participants.clock.wallMs() - timestampMs, 0));
+      this.#view.source.heard(timestampMs, timestampMs + steady(host.clock.wallMs() - timestampMs, 0));
     }
     this.#attempt = twoPhase.begin(this.#view, {
       sessionMark: mark,
       deadlineMs: this.#deadlineMs,
       isConfirmed: true,
-      leaseUntilMs: this.#deadlineMs + participants.commandTimeoutMs,
+      leaseUntilMs: this.#deadlineMs + host.commandTimeoutMs,
     });
-    this.#timer = participants.after(options.timeoutMs, () => {
+    this.#timer = host.timers.after(options.timeoutMs, () => {
       if (this.#failure === null) this.#fail(EXPIRED);
     });
   }
@@ -155,86 +156,59 @@ export class InteractiveTransaction {
   async #run(call: JobCall, protocol: Protocol): Promise<Reply> {
     if (this.#options.isReadOnly && this.#options.timestamp !== 0) return this.#runAtTimestamp(call, protocol);
     const view = this.#view;
-    view.remote.forget();
-    const evaluator = new Evaluator(
-      { call, transaction: null, absentKeys: this.#absentKeys },
-      view,
-      this.#participants,
-      {
-        begin: () => {
-          view.next(protocol);
-          view.source.advance(this.#participants.clock.monotonicMs());
-        },
-        isWanted: () => this.#failure === null && !this.#isOver,
-      },
-    );
-    try {
-      return await this.#evaluate(call, evaluator);
-    } finally {
-      evaluator.close();
-    }
-  }
-
-  async #evaluate(call: JobCall, evaluator: Evaluator): Promise<Reply> {
-    const view = this.#view;
     // The reads of a suspended script are compared once at its end: the client sees nothing of them before that.
-    let isUncompared = false;
-    for (;;) {
+    const reads = { areCompared: true };
+    const request = { call, transaction: null, absentKeys: this.#absentKeys };
+    const evaluation = await new Evaluator(request, view, this.#host, {
+      begin: () => {
+        view.next(protocol);
+        view.source.advance(this.#host.clock.monotonicMs());
+      },
+      isWanted: () => this.#failure === null,
+      supply: (need) => {
+        if (view.fetching?.isSuspended === true) reads.areCompared = false;
+        return this.#supply(call, need, reads.areCompared);
+      },
+    }).run();
+    this.#mustBeOpen();
+    const isOptimistic = this.#options.mode === 'optimistic' && this.#options.timestamp === 0;
+    if (!reads.areCompared && isOptimistic && !this.#attempt.isOfOneSnapshot) {
       this.#startStep();
-      const evaluation = await evaluator.next();
-      if (this.#failure !== null) return this.#failure;
-      if ('missing' in evaluation || 'remoteRequests' in evaluation) {
-        isUncompared ||= evaluator.isSuspended;
-        const failure = await this.#supply(call, evaluation, !isUncompared);
-        if (failure !== null) return failure;
-        continue;
-      }
-      const isOptimistic = this.#options.mode === 'optimistic' && this.#options.timestamp === 0;
-      if (isUncompared && isOptimistic && !this.#attempt.isOfOneSnapshot) {
-        this.#startStep();
-        view.source.forgetUnread([]);
-        if (!(await this.#isStillSo(view.source.reads()))) return this.#fail(await this.#fencedOr(CHANGED));
-        const failure = this.#whyOver();
-        if (failure !== null) return failure;
-      }
-      // Commands do not wait inside a transaction.
-      if ('waitsFor' in evaluation) return null;
-      this.#participants.keyspaceStats.count(view);
-      if (evaluation.isAborted === true && evaluation.reply instanceof ErrorReply) return this.#fail(evaluation.reply);
-      if (!(evaluation.reply instanceof ErrorReply)) this.#fences.note(call);
-      return this.#exceededLimit() ?? evaluation.reply;
+      view.source.forgetUnread([]);
+      if (!(await this.#isStillSo(view.source.reads()))) fail(await this.#fencedOr(CHANGED));
     }
+    // Commands do not wait inside a transaction.
+    if ('waitsFor' in evaluation) return null;
+    this.#host.keyspaceStats.count(view);
+    if (evaluation.isAborted === true && evaluation.reply instanceof ErrorReply) return this.#fail(evaluation.reply);
+    if (!(evaluation.reply instanceof ErrorReply)) this.#fences.note(call);
+    this.#mustBeOpen();
+    return evaluation.reply;
   }
 
-  /** Fetches what the command lacks. Returns the error if the transaction has ended. */
-  async #supply(call: JobCall, lack: Lack, compares: boolean): Promise<ErrorReply | null> {
+  /** Fetches what the command lacks. Throws ReplyError if the transaction cannot continue. */
+  async #supply(call: JobCall, need: NotResident, compares: boolean): Promise<void> {
     const { source } = this.#view;
+    this.#mustBeOpen();
     this.#startStep();
-    if ('remoteRequests' in lack) {
-      const isCurrent = await this.#twoPhase.remoteRequester.ask(this.#attempt, lack.remoteRequests);
-      return isCurrent ? this.#failure : this.#fail(await this.#fencedOr(CHANGED));
-    }
-    const names = new KeySet(
-      compares ? declaredKeys({ call, transaction: null }).filter((name) => !source.has(name)) : [],
-    );
-    const [missing] = lack.missing;
-    if (missing?.namespace !== ANY_KEY.namespace || missing.key !== '' || names.names.length === 0) {
-      names.addAll(lack.missing);
-    }
-    if (!(await this.#fetch(names.names, compares))) {
-      return this.#fail(await this.#fencedOr(this.#options.timestamp === 0 ? CHANGED : TAKEN_LATE));
-    }
-    this.#readBytes += source.bytesOf(names.names);
-    // Meanwhile the transaction may have expired, or its client may have gone. Locks granted after that must be
-    // released.
-    const failure = this.#whyOver();
-    if (failure !== null) this.#twoPhase.release(this.#attempt);
-    return failure ?? this.#exceededLimit();
+    if (need instanceof NotFetched) {
+      const declared = compares ? declaredKeys({ call, transaction: null }).filter((name) => !source.has(name)) : [];
+      // Any key tells the time.
+      const needsTime = need.names[0]?.key === ANY_KEY.key && need.names[0].namespace === ANY_KEY.namespace;
+      const { names } = new KeySet(needsTime && declared.length > 0 ? declared : [...declared, ...need.names]);
+      if (!(await this.#fetch(names, compares)))
+        fail(await this.#fencedOr(this.#options.timestamp === 0 ? CHANGED : TAKEN_LATE));
+      this.#readBytes += objectBytes(source, names);
+    } else if (!(await this.#twoPhase.remoteRequester.supply(this.#attempt, need))) fail(await this.#fencedOr(CHANGED));
+    this.#mustBeOpen();
   }
 
-  /** This is a method because the compiler assumes that a field keeps its value over an await. */
-  #whyOver(): ErrorReply | null {
-    return this.#failure;
+  /** Throws ReplyError if the transaction exceeds a limit, has expired, or has lost its client. */
+  #mustBeOpen(): void {
+    if (this.#failure !== null) fail(this.#failure);
+    const { source, writes } = this.#view;
+    if (Math.max(source.count, writes.keyCount, this.#fences.count) > TRANSACTION_KEYS_MAX) fail(TOO_LARGE);
+    if (this.#readBytes + source.elementBytes > READ_BYTES_MAX || writes.bytes > WRITTEN_BYTES_MAX) fail(TOO_LARGE);
   }
 
   #runAtTimestamp(call: JobCall, protocol: Protocol): Promise<Reply> {
@@ -249,11 +223,10 @@ export class InteractiveTransaction {
     const { timestamp } = this.#options;
     if (timestamp !== 0) {
       if (this.#options.mode === 'pessimistic' && !(await this.#lockForSnapshot(names))) return false;
-      const objects = await this.#asOfReads.fetch(names, { at: timestamp, deadlineMs: this.#attempt.deadlineMs });
-      names.forEach((name, i) => {
-        const object = objects[i] ?? null;
+      const add = (name: KeyName, object: ObjectAt): void =>
         this.#view.source.add(name, { version: object?.version ?? 0, object });
-      });
+      const options = { deadlineMs: this.#attempt.deadlineMs, mark: this.#host.leaders.newMark() };
+      await this.#asOfReads.fetch({ timestamp, add }, names, options);
       return true;
     }
     if (this.#options.mode === 'pessimistic') return this.#lock(this.#attempt, names);
@@ -264,7 +237,7 @@ export class InteractiveTransaction {
     this.#view.source.forgetUnread(names);
     // Objects from one leader belong to one snapshot, so only the earlier reads must be checked against it.
     const earlier = this.#view.source.reads();
-    const isOfOneLeader = this.#twoPhase.groupCount(names) === 1;
+    const isOfOneLeader = keysByGroup(names, this.#host.partitions).size === 1;
     const reads = isOfOneLeader ? earlier : [...earlier, ...this.#view.source.checksOf(names)];
     return reads.length === 0 || this.#isStillSo(reads);
   }
@@ -277,7 +250,7 @@ export class InteractiveTransaction {
     await this.#twoPhase.read(this.#attempt, renewable);
     // The transaction may be over by now: then the view is empty, and the result does not matter.
     if (this.#failure !== null) return true;
-    if (this.#fences.broken(this.#view, this.#participants.log) !== null) return false;
+    if (this.#fences.broken(this.#view, this.#host.log) !== null) return false;
     return this.#twoPhase.confirm(this.#attempt, this.#view.source.checksOf(reads));
   }
 
@@ -295,22 +268,9 @@ export class InteractiveTransaction {
 
   /** Locks the keys against changes; false if one has changed since the read timestamp. */
   async #lockForSnapshot(names: readonly KeyName[]): Promise<boolean> {
-    const view = new TransactionView(this.#participants);
+    const view = new TransactionView(this.#host);
     const locked = await this.#lock(this.#attempt.over(view), names);
     return locked && !view.source.hasChangedSince(this.#options.timestamp, names);
-  }
-
-  /** Ends the transaction if it exceeds a limit, and returns the error then. */
-  #exceededLimit(): ErrorReply | null {
-    const { source, writes } = this.#view;
-    const isWithin = this.#readBytes + source.elementBytes <= READ_BYTES_MAX && writes.bytes <= WRITTEN_BYTES_MAX;
-    if (Math.max(source.count, writes.keyCount, this.#fences.count) <= TRANSACTION_KEYS_MAX && isWithin) return null;
-    return this.#fail(
-      genericError(
-        `a transaction may touch at most ${TRANSACTION_KEYS_MAX} keys, read ${READ_BYTES_MAX} bytes and write ${WRITTEN_BYTES_MAX}; ` +
-          'it was rolled back',
-      ),
-    );
   }
 
   /**
@@ -327,11 +287,11 @@ export class InteractiveTransaction {
       const reply = await this.#commit();
       if (reply === CHANGED) return await this.#fencedOr(CHANGED);
       if (reply === OVERTAKEN) return await this.#fencedOr(OVERTAKEN);
-      if (!(reply instanceof ErrorReply)) this.#participants.publish(this.#view.outbox.publications);
+      if (!(reply instanceof ErrorReply)) this.#host.clients.publish(this.#view.outbox.publications);
       return reply;
     } catch (thrown) {
       if (!(thrown instanceof ReplyError)) throw thrown;
-      return this.#participants.clock.monotonicMs() >= this.#deadlineMs ? EXPIRED : explained(thrown.reply);
+      return this.#host.clock.monotonicMs() >= this.#deadlineMs ? EXPIRED : explained(thrown.reply);
     } finally {
       this.#end();
     }
@@ -351,14 +311,14 @@ export class InteractiveTransaction {
     if (first !== CONFLICT) return first;
     if (this.#options.mode === 'pessimistic') return CHANGED;
     // Another transaction briefly held a key, or has changed it. Queue behind it and compare again.
-    const view = new TransactionView(this.#participants);
+    const view = new TransactionView(this.#host);
     const { sessionMark, deadlineMs } = this.#attempt;
     const attempt = this.#twoPhase.begin(view, { sessionMark, deadlineMs, isConfirmed: true });
     const isRenewable = this.#fences.renewable(writes);
     const isUnchanged = (read: KeyCheck): boolean =>
       isRenewable(read) || view.isUnchanged(read.namespace, read.key, read.version);
     const isLocked = await this.#lock(attempt, new KeySet([...reads, ...writes]).names);
-    if (!isLocked || !reads.every(isUnchanged) || this.#fences.broken(view, this.#participants.log) !== null) {
+    if (!isLocked || !reads.every(isUnchanged) || this.#fences.broken(view, this.#host.log) !== null) {
       this.#twoPhase.release(attempt);
       return CHANGED;
     }
@@ -369,7 +329,7 @@ export class InteractiveTransaction {
   async #commitSnapshot(writes: readonly KeyWrite[]): Promise<Reply> {
     const guards = await this.#guards(writes);
     if (guards instanceof ErrorReply) return guards;
-    const view = new TransactionView(this.#participants);
+    const view = new TransactionView(this.#host);
     const attempt = this.#attempt.over(view);
     const isLocked = await this.#lock(attempt, writes);
     const isLate = (): boolean =>
@@ -400,19 +360,19 @@ export class InteractiveTransaction {
     if (changed.length === 0) return checks;
     const fenced = new KeySet(this.#fences.names);
     if (!changed.every((name) => fenced.has(name))) return OVERTAKEN;
-    return this.#fences.broken(view, this.#participants.log) ?? checks;
+    return this.#fences.broken(view, this.#host.log) ?? checks;
   }
 
   /** The given conflict, or FENCED if a fence held earlier and does not hold now. */
   async #fencedOr(conflicting: ErrorReply): Promise<ErrorReply> {
     const { names } = this.#fences;
     if (names.length === 0) return conflicting;
-    return this.#fences.broken(await this.#readAgain(names), this.#participants.log) ?? conflicting;
+    return this.#fences.broken(await this.#readAgain(names), this.#host.log) ?? conflicting;
   }
 
   /** The present state of the keys, independent of the transaction's own view. */
   async #readAgain(names: readonly KeyName[]): Promise<TransactionView> {
-    const view = new TransactionView(this.#participants);
+    const view = new TransactionView(this.#host);
     await this.#twoPhase.read(this.#attempt.over(view), names);
     return view;
   }
@@ -427,14 +387,14 @@ export class InteractiveTransaction {
       ...this.#options,
       name: this.name,
       state: this.#failure === null ? 'open' : this.#failure === EXPIRED ? 'expired' : 'conflict',
-      leftMs: Math.max(0, Math.ceil(this.#deadlineMs - this.#participants.clock.monotonicMs())),
+      leftMs: Math.max(0, Math.ceil(this.#deadlineMs - this.#host.clock.monotonicMs())),
       reads: this.#view.source.reads().length,
       writes: this.#view.keyWrites().length,
     };
   }
 
   #startStep(): void {
-    const { clock, commandTimeoutMs } = this.#participants;
+    const { clock, commandTimeoutMs } = this.#host;
     this.#attempt.deadlineMs = Math.min(this.#deadlineMs, clock.monotonicMs() + commandTimeoutMs);
   }
 
@@ -458,6 +418,10 @@ export class InteractiveTransaction {
   }
 }
 
+const TOO_LARGE = genericError(
+  `a transaction may touch at most ${TRANSACTION_KEYS_MAX} keys, read ${READ_BYTES_MAX} bytes and write ${WRITTEN_BYTES_MAX}; ` +
+    'it was rolled back',
+);
 const OVERTAKEN = conflict(
   'something that the transaction writes was changed since it began; nothing was applied. Begin a new one',
 );

@@ -8,22 +8,22 @@
  * locks, no validation and no second round.
  */
 import { type GroupId, type Slot, SLOT_COUNT, type Timestamp } from '../../base/ids.ts';
-import type { ScanPage } from '../../commands/framework/view.ts';
+import { NotResident, type ScanPage } from '../../commands/framework/view.ts';
 import { keysAtSpec, pageAtSpec } from '../../partition/evaluate/as-of-specs.ts';
-import { callsOf } from '../../partition/evaluate/job.ts';
 import { Overlay } from '../../partition/evaluate/overlay/overlay.ts';
-import { FOUND_KEYS, type ObjectAt, OBJECTS_AT } from '../../partition/records/as-of-codec.ts';
+import { FOUND_KEYS, OBJECTS_AT } from '../../partition/records/as-of-codec.ts';
 import { cursorAtSlot, slotOfCursor } from '../../partition/records/scanner.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
-import { tryAgain } from '../../resp/errors.ts';
+import { fail, tryAgain } from '../../resp/errors.ts';
 import { type Reply, ReplyError } from '../../resp/reply.ts';
-import { declaredKeys } from '../evaluation/evaluate.ts';
+import { declaredKeys, hasScript } from '../evaluation/evaluate.ts';
 import { Evaluator } from '../evaluation/evaluator.ts';
+import { NotFetched, NotListed } from '../evaluation/needs.ts';
+import { Reconnaissance } from '../fetch/reconnaissance.ts';
+import type { Request, StepOptions, TransactionHost } from '../host.ts';
 import { keysByGroup } from '../keys.ts';
-import { PageNotFetched, type PageRequest, PastKeys } from './past-keys.ts';
-import type { Participants, Request, StepOptions } from '../host.ts';
-import { Reconnaissance, roundsBeforeReconnaissance } from '../fetch/reconnaissance.ts';
 import { answerOf } from '../step-replies.ts';
+import { type PageRequest, PastKeys } from './past-keys.ts';
 
 const LATE = tryAgain('the read at a point in time did not finish before the deadline');
 const UNREADABLE = tryAgain('what a partition answered cannot be read');
@@ -38,11 +38,11 @@ export interface SlotMap {
 }
 
 export class AsOfReads {
-  readonly #participants: Participants;
+  readonly #host: TransactionHost;
   readonly #slots: SlotMap;
 
-  constructor(participants: Participants, slots: SlotMap) {
-    this.#participants = participants;
+  constructor(host: TransactionHost, slots: SlotMap) {
+    this.#host = host;
     this.#slots = slots;
   }
 
@@ -57,67 +57,45 @@ export class AsOfReads {
   }
 
   async #run(request: Request, at: Timestamp): Promise<Reply> {
-    const participants = this.#participants;
-    const keys = new PastKeys(at, participants.random, participants);
+    const host = this.#host;
+    const keys = new PastKeys(at, host.random, host);
     const view = new Overlay(keys);
-    const mark = participants.newMark();
-    await this.#fetch(keys, declaredKeys(request), { deadlineMs: request.deadlineMs, mark });
-    const hooks = { begin: () => view.begin(request.protocol), isWanted: () => true };
-    const evaluator = new Evaluator(request, view, participants, hooks);
-    const reconnaissance = new Reconnaissance(view, participants, roundsBeforeReconnaissance(request));
+    const mark = host.leaders.newMark();
+    await this.fetch(keys, declaredKeys(request), { deadlineMs: request.deadlineMs, mark });
+    const reconnaissance = new Reconnaissance(view, host);
     // A script has a time limit of its own, so each of its rounds gets a new deadline.
-    const hasScript = callsOf(request).some(({ command }) => command.script !== null);
+    const isScript = hasScript(request);
     const options = (): StepOptions => ({
-      deadlineMs: hasScript ? participants.clock.monotonicMs() + participants.commandTimeoutMs : request.deadlineMs,
+      deadlineMs: isScript ? host.clock.monotonicMs() + host.commandTimeoutMs : request.deadlineMs,
       mark,
     });
-    try {
-      for (;;) {
-        const outcome = await evaluator.next().catch(pageNotFetched);
-        if (outcome instanceof PageNotFetched) {
-          keys.addPage(outcome.request, await this.#page(at, outcome.request, options()));
-        } else if ('missing' in outcome) {
-          await this.#fetch(keys, outcome.missing, options());
-          const run = { requests: [request], realWork: evaluator.work, goesOn: () => undefined };
-          const predicted = (await reconnaissance.predict(run))?.keys ?? [];
-          // The request may not need these keys, so a failure only ends the predictions.
-          await this.#fetch(keys, predicted, options()).catch((thrown: unknown) => {
-            if (!(thrown instanceof ReplyError)) throw thrown;
-            reconnaissance.stop();
-          });
-        } else {
-          participants.keyspaceStats.count(view);
-          return 'reply' in outcome ? outcome.reply : null;
-        }
-        if (!hasScript && participants.clock.monotonicMs() >= request.deadlineMs) return LATE;
-      }
-    } finally {
-      evaluator.close();
-    }
+    const isWanted = (): boolean => true;
+    const supply = async (need: NotResident, realWork: number): Promise<void> => {
+      const run = { requests: [request], earlier: null, realWork, isWanted };
+      if (need instanceof NotListed) need.take(await this.#page(at, need.request, options()));
+      else if (!(need instanceof NotFetched)) throw need;
+      else if (!(await reconnaissance.supply(need, run, (predicted) => this.fetch(keys, predicted.keys, options()))))
+        await this.fetch(keys, need.names, options());
+      if (!isScript && host.clock.monotonicMs() >= request.deadlineMs) fail(LATE);
+    };
+    const begin = (): void => view.begin(request.protocol);
+    const evaluation = await new Evaluator(request, view, host, { begin, isWanted, supply }).run();
+    host.keyspaceStats.count(view);
+    return 'reply' in evaluation ? evaluation.reply : null;
   }
 
-  /** Keys as they were at a timestamp; null = absent. Throws ReplyError. */
+  /** Adds the keys to the target, as they were at its timestamp. Throws ReplyError. */
   async fetch(
-    keys: readonly KeyName[],
-    { at, deadlineMs }: { readonly at: Timestamp; readonly deadlineMs: number },
-  ): Promise<readonly ObjectAt[]> {
-    const found = new Map<KeyName, ObjectAt>();
-    const target = { timestamp: at, add: (name: KeyName, object: ObjectAt) => found.set(name, object) };
-    await this.#fetch(target, keys, { deadlineMs, mark: this.#participants.newMark() });
-    return keys.map((name) => found.get(name) ?? null);
-  }
-
-  async #fetch(
     target: Pick<PastKeys, 'timestamp' | 'add'>,
     keys: readonly KeyName[],
     options: StepOptions,
   ): Promise<void> {
-    const present = this.#participants.groups;
-    const groups = keysByGroup(keys, (key) => this.#participants.groupOf(key));
+    const present = this.#host.partitions.groups;
+    const groups = keysByGroup(keys, this.#host.partitions);
     const fetched = Promise.all(
       [...groups].map(async ([group, names]) => {
         const request = { at: target.timestamp, keys: names };
-        const reply = await this.#participants.step(group, keysAtSpec, request, options);
+        const reply = await this.#host.leaders.step(group, keysAtSpec, request, options);
         const objects = answerOf(OBJECTS_AT, reply, UNREADABLE);
         if (objects.length !== names.length) throw new ReplyError(UNREADABLE);
         names.forEach((name, i) => {
@@ -127,8 +105,8 @@ export class AsOfReads {
     );
     await fetched.catch((thrown: unknown) => {
       // A partition was split, and its keys are in another partition now.
-      if (!(thrown instanceof ReplyError) || present === this.#participants.groups) throw thrown;
-      return this.#fetch(target, keys, options);
+      if (!(thrown instanceof ReplyError) || present === this.#host.partitions.groups) throw thrown;
+      return this.fetch(target, keys, options);
     });
   }
 
@@ -159,11 +137,6 @@ export class AsOfReads {
   ): Promise<ScanPage> {
     const request = { at, namespace, type: type ?? 0, count: Math.min(count, PAGE_KEYS_MAX), cursor };
     const group = this.#slots.groupOfSlot(slotOfCursor(cursor));
-    return answerOf(FOUND_KEYS, await this.#participants.step(group, pageAtSpec, request, options), UNREADABLE);
+    return answerOf(FOUND_KEYS, await this.#host.leaders.step(group, pageAtSpec, request, options), UNREADABLE);
   }
-}
-
-function pageNotFetched(thrown: unknown): PageNotFetched {
-  if (thrown instanceof PageNotFetched) return thrown;
-  throw thrown;
 }

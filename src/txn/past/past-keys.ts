@@ -1,6 +1,6 @@
 /**
  * Keys of any partitions as they were at a timestamp (KAHUNA.ASOF), fetched from their leaders. What is missing
- * interrupts the evaluation with NotFetched or PageNotFetched; it is fetched, and the evaluation continues. The time
+ * interrupts the evaluation with NotFetched or NotListed; it is fetched, and the evaluation continues. The time
  * is that of the timestamp, so keys that had expired by then are absent.
  */
 import { msOfTimestamp } from '../../base/hlc.ts';
@@ -8,7 +8,7 @@ import { SLOT_COUNT, type Timestamp } from '../../base/ids.ts';
 import type { Random } from '../../base/platform.ts';
 import { DEFAULT_ENCODING_LIMITS } from '../../commands/framework/encoding-limits.ts';
 import type { Features } from '../../commands/framework/features.ts';
-import { type Keyspace, NotResident, type ScanPage, type ScanRequest } from '../../commands/framework/view.ts';
+import type { Keyspace, ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import type { Refusable } from '../../partition/evaluate/overlay/key-source.ts';
 import { Snapshot } from '../../partition/evaluate/overlay/snapshot.ts';
 import type { ObjectAt } from '../../partition/records/as-of-codec.ts';
@@ -18,19 +18,11 @@ import { AS_OF_NAMED, AS_OF_READ_ONLY, fail } from '../../resp/errors.ts';
 import type { ValueBlob } from '../../values/blob.ts';
 import { fitted } from '../../values/collections/large.ts';
 import type { Namespace } from '../../values/value.ts';
-import { type KnownKeys, NotFetched } from '../evaluation/fetched-keys.ts';
+import type { KnownKeys } from '../evaluation/fetched-keys.ts';
+import { NotFetched, NotListed } from '../evaluation/needs.ts';
 
 /** A request for the keys that a namespace had at the timestamp, starting at a cursor. */
 export type PageRequest = Pick<ScanRequest, 'namespace' | 'cursor' | 'count' | 'type'>;
-
-export class PageNotFetched extends NotResident {
-  override readonly kind = 'page';
-  readonly request: PageRequest;
-  constructor(request: PageRequest) {
-    super();
-    this.request = request;
-  }
-}
 
 /** Keys from which RANDOMKEY chooses, starting at a random slot. */
 const RANDOM_PAGE_KEYS = 64;
@@ -66,10 +58,6 @@ export class PastKeys extends Snapshot implements KnownKeys, Keyspace {
     return this.objects.get(namespace, key)?.object ?? null;
   }
 
-  addPage(request: PageRequest, page: ScanPage): void {
-    this.#pages.set(nameOf(request), page);
-  }
-
   override miss(names: readonly KeyName[]): never {
     throw new NotFetched(names);
   }
@@ -102,8 +90,9 @@ export class PastKeys extends Snapshot implements KnownKeys, Keyspace {
 
   #page(request: PageRequest): ScanPage {
     const page = this.#pages.get(nameOf(request));
-    if (page === undefined) throw new PageNotFetched(request);
-    return page;
+    if (page !== undefined) return page;
+    const unfiltered = { ...request, matches: () => true, filter: '*' };
+    throw new NotListed(unfiltered, (listed) => this.#pages.set(nameOf(request), listed));
   }
 }
 

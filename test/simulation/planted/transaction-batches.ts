@@ -1,9 +1,9 @@
-/** Bugs in the group commit of transactions that contend for keys. */
-import { ForwardedTransactions } from '../../../src/cluster/requests/forwarded-transactions.ts';
+/** Bugs in the batches of transactions that contend for keys. */
+import { ForwardedTransactions } from '../../../src/cluster/requests/transactions/forwarded-transactions.ts';
 import { LocalParticipants } from '../../../src/partition/evaluate/local-participants.ts';
 import { Attempt } from '../../../src/txn/commit/attempt.ts';
 import { Committer } from '../../../src/txn/commit/committer.ts';
-import { GroupView } from '../../../src/txn/batch/batch-evaluation.ts';
+import { TransactionView } from '../../../src/txn/evaluation/transaction-view.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';
 
@@ -18,14 +18,14 @@ const crowded = aimed({ ...jobs, faults: ['transfer'] });
 /** Links break while commits wait for slow disks, so forwarded requests are repeated. */
 const resets = aimed({ ...jobs, faults: ['reset'], faultGapMs: 300, diskMs: { min: 20, max: 60 } });
 
-export const GROUP_COMMIT_BUGS: readonly PlantedBug[] = [
+export const TRANSACTION_BATCH_BUGS: readonly PlantedBug[] = [
   {
-    name: 'a member of a group does not see the changes of those before it',
+    name: 'a member of a batch does not see the changes of those before it',
     plant: () =>
-      method(GroupView.prototype, 'next', (next) => {
-        return function (this: GroupView, protocol) {
+      method(TransactionView.prototype, 'next', (next) => {
+        return function (this: TransactionView, protocol) {
           next.call(this, protocol);
-          this.writes.clear();
+          if (this.isShared) this.writes.clear();
         };
       }),
     options: crowded,
@@ -62,7 +62,7 @@ export const GROUP_COMMIT_BUGS: readonly PlantedBug[] = [
     caughtBy: 'jobs',
   },
   {
-    name: 'a group of independent requests commits after it was abandoned',
+    name: 'a batch of independent requests commits after it was abandoned',
     plant: () => method(Attempt.prototype, 'conclude', () => () => true),
     options: aimed({
       ...jobs,

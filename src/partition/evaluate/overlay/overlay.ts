@@ -51,6 +51,8 @@ class Mark {
   }
 }
 
+/** The version of a change whose commit timestamp is not chosen yet. */
+const UNCOMMITTED = 0;
 const ALWAYS = (): boolean => true;
 
 export class Overlay<Source extends KeySource = KeySource> implements View {
@@ -62,8 +64,6 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
   readonly encodingLimits: EncodingLimits;
   readonly readBytesMax: number | undefined;
   readonly ephemeral: View['ephemeral'];
-  /** The commit timestamp is chosen at the commit. */
-  readonly revision = 0;
   protocol: Protocol = 2;
   client = '';
   countsLookups = false;
@@ -117,6 +117,10 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
 
   hasFeature(feature: CommandFeature): boolean {
     return this.source.features.hasFeature(feature);
+  }
+
+  get revision(): Timestamp {
+    return UNCOMMITTED;
   }
 
   get hasChanged(): boolean {
@@ -232,7 +236,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     // In an interactive transaction, the key may have expired since it was written.
     const isOver =
       object !== null && object.expiresAtMs !== 0 && object.expiresAtMs <= leaseTimeOf(this.source, namespace, key);
-    if (!isOver) return this.#shown({ namespace, key }, object, this.revision);
+    if (!isOver) return this.#shown({ namespace, key }, object, UNCOMMITTED);
     this.#change(namespace, key, DELETED);
     this.notify('expired', namespace, key);
     return undefined;

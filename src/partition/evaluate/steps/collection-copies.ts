@@ -8,11 +8,11 @@
  * Readers of one version share a copy.
  */
 import { encode } from '../../../base/schema.ts';
-import { ReplyError } from '../../../resp/reply.ts';
 import { stepMalformed } from '../../../resp/errors.ts';
+import { ReplyError } from '../../../resp/reply.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
 import { pack } from '../../../values/collections/packed.ts';
-import { COPIED_ELEMENTS_MAX, COPY_LEASE_MS, PAGE_ELEMENTS_MAX } from '../../limits.ts';
+import { COPIED_ELEMENTS_MAX, COPY_LEASE_MS, PAGE_ELEMENTS_MAX, SENT_COLLECTION_BYTES_MAX } from '../../limits.ts';
 import { pageAt } from '../../records/element-pages.ts';
 import type { CollectionCopy, KeyLocks, Participant } from '../../records/key-locks.ts';
 import { COPY_ANSWER, COPY_REQUEST, type CopyRequest } from '../../records/transaction-messages.ts';
@@ -56,7 +56,8 @@ function begin(view: EvaluationView, { id, term, check }: CopyRequest): Particip
   others.delete(copy.collection);
   let elementCount = copy.collection.count;
   for (const { count } of others) elementCount += count;
-  if (others.size > 0 && elementCount > COPIED_ELEMENTS_MAX) return null;
+  const isLong = copy.collection.bytes > SENT_COLLECTION_BYTES_MAX;
+  if (isLong && others.size > 0 && elementCount > COPIED_ELEMENTS_MAX) return null;
   const participant = participants.locks.participant(id) ?? participants.locks.open(id, 0);
   participant.copy = copy;
   return participant;

@@ -231,12 +231,17 @@ function* commit(view: EvaluationView, request: CommitRequest, bytes: number): I
   if (parts.isAnchorGone(intent)) return REFUSED;
   const known = decisionOf(view, intent.id);
   if (known !== null) return encode(OUTCOME, { isDone: known.timestamp !== 0, timestamp: known.timestamp });
-  const participant = view.nowMs > intent.decideByMs ? refuse(view, intent.id) : yield* admit(view, intent, bytes);
+  if (view.nowMs > intent.decideByMs) {
+    refuse(view, intent.id);
+    return REFUSED;
+  }
+  const present = parts.locks.participant(intent.id);
+  const participant = present?.isPrepared === true ? present : yield* admit(view, intent, bytes);
   if (participant === null) return REFUSED;
   view.clock.advance(request.timestampMin);
   parts.own = participant;
-  const { timestamp } = view;
-  yield* apply(view, intent.writes);
+  const timestamp = participant.isPrepared ? request.timestampMin : view.timestamp;
+  yield* participant.intent === null ? apply(view, intent.writes) : applyDecision(view, participant.intent, timestamp);
   if (participants.length > 0) {
     putNew(view, decisionKey(parts, intent.id), encode(DECISION, { timestamp, participants }));
     parts.decided({ id: intent.id, participants, timestamp, sinceMs: view.nowMs });
@@ -262,16 +267,21 @@ function* resolve(view: EvaluationView, { id, timestamp, isDeferrable }: Resolve
   }
   if (participant.intent !== null) {
     participants.own = participant;
-    if (timestamp !== 0) {
-      view.clock.commitAt(timestamp);
-      view.changes.isDecided = true;
-      yield* apply(view, participant.intent.writes);
-    }
-    view.remove(TRANSACTION_NAMESPACE, preparedKey(participants, id));
+    yield* applyDecision(view, participant.intent, timestamp);
     if (isDeferrable === true) participants.deferEntry();
   }
   participants.close(participant);
   return 1;
+}
+
+/** Makes the changes of a prepared participant, unless `timestamp` is 0, and deletes its record. */
+function* applyDecision(view: EvaluationView, { id, writes }: Intent, timestamp: Timestamp): InSteps<void> {
+  if (timestamp !== 0) {
+    view.clock.commitAt(timestamp);
+    view.changes.isDecided = true;
+    yield* apply(view, writes);
+  }
+  view.remove(TRANSACTION_NAMESPACE, preparedKey(view.participants, id));
 }
 
 /** At the anchor: answers how the transaction was decided. If it was not, it is aborted now. */
@@ -421,7 +431,7 @@ function* loadAll(view: EvaluationView, names: readonly KeyName[]): InSteps<void
 
 function refuse({ participants }: EvaluationView, id: TransactionId): null {
   const participant = participants.locks.participant(id);
-  if (participant !== undefined) participants.close(participant);
+  if (participant?.isPrepared === false) participants.close(participant);
   return null;
 }
 

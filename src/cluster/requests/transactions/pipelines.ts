@@ -10,27 +10,27 @@
  * An error of the whole `EXEC` may be the fault of one request. Unless the outcome is unknown, nothing was applied, and
  * the requests then run one by one.
  */
-import type { Timers } from '../../base/platform.ts';
-import { keyNamesIfValid } from '../../commands/framework/key-indices.ts';
-import { guardSpec } from '../../commands/once/once.ts';
-import { callsOf } from '../../partition/evaluate/job.ts';
-import { ErrorReply, type Reply } from '../../resp/reply.ts';
-import { KeySet } from '../../txn/commit/attempt.ts';
-import { isReadOnly } from '../../txn/evaluation/evaluate.ts';
-import { commitDelay, type LastCommit } from '../../txn/batch/commit-delay.ts';
-import { MEMBER_BYTES_MAX, MEMBER_KEYS_MAX } from '../../txn/batch/limits.ts';
-import type { Request } from '../../txn/host.ts';
-import { isUncertain } from '../../txn/step-replies.ts';
-import { EPHEMERAL_DATABASE } from '../../values/value.ts';
-import type { QueuedWork, Work, WriteMark } from '../work.ts';
-import { decodedReply, UNREADABLE } from './decoded-reply.ts';
+import type { Timers } from '../../../base/platform.ts';
+import { keyNamesIfValid } from '../../../commands/framework/key-indices.ts';
+import { guardSpec } from '../../../commands/once/once.ts';
+import { callsOf } from '../../../partition/evaluate/job.ts';
+import { ErrorReply, type Reply } from '../../../resp/reply.ts';
+import { CommitDelay, type LastCommit } from '../../../txn/batch/commit-delay.ts';
+import { MEMBER_BYTES_MAX, MEMBER_KEYS_MAX } from '../../../txn/batch/limits.ts';
+import { mayShareCommit } from '../../../txn/batch/member.ts';
+import type { Request } from '../../../txn/host.ts';
+import { KeySet } from '../../../txn/keys.ts';
+import { isUncertain } from '../../../txn/step-replies.ts';
+import { EPHEMERAL_DATABASE } from '../../../values/value.ts';
+import type { QueuedWork, Work, WriteMark } from '../../work.ts';
+import { decodedReply, UNREADABLE } from '../decoded-reply.ts';
 
 /** Commands of the requests that are combined. */
 const CALLS_MAX = 128;
 /** The share of the remaining time that the combined request gets. The rest is for running the requests one by one. */
 const TIME_SHARE = 0.75;
 
-/** The requests at the front of a session's queue that can be combined, within the limits of a group's member. */
+/** The requests at the front of a session's queue that can be combined, within the limits of a batch's member. */
 export function combinable(waiting: readonly QueuedWork[], isAcross: (work: Work) => boolean): readonly Work[] {
   const works: Work[] = [];
   const keys = new KeySet([]);
@@ -50,14 +50,11 @@ export function combinable(waiting: readonly QueuedWork[], isAcross: (work: Work
   return works;
 }
 
-/** Reads are left out: by themselves they take no locks, and never get `UNCERTAIN`. */
 function isSameWithinExec(work: Work): boolean {
-  if (isReadOnly(work) || (work.transaction?.watched.length ?? 0) > 0) return false;
+  if (!mayShareCommit(work) || (work.transaction?.watched.length ?? 0) > 0) return false;
   // The guard of KAHUNA.ONCE covers the whole transaction that it is in.
-  if (work.transaction?.calls[0]?.command === guardSpec) return false;
   return callsOf(work).every(
-    ({ command, database }) =>
-      !command.mayBlock && command.group !== 'kahuna' && command.allKeys === null && database !== EPHEMERAL_DATABASE,
+    ({ command, database }) => !command.mayBlock && command !== guardSpec && database !== EPHEMERAL_DATABASE,
   );
 }
 
@@ -91,7 +88,7 @@ export function divided(works: readonly Work[], answer: Reply): readonly Reply[]
 }
 
 /**
- * A client that keeps its pipeline full sends a request for each reply. This waits for them as a group does
+ * A client that keeps its pipeline full sends a request for each reply. This waits for them as a batch does
  * (txn/batch/commit-delay.ts), but not once the session has a request that cannot be combined.
  */
 export function untilRefilled(
@@ -99,17 +96,16 @@ export function untilRefilled(
   last: LastCommit,
   { timers, isAcross }: { readonly timers: Pick<Timers, 'after'>; readonly isAcross: (work: Work) => boolean },
 ): Promise<void> | null {
-  const delay = commitDelay(last, mark.waiting.length);
-  if (delay === null || combinable(mark.waiting, isAcross).length < mark.waiting.length) return null;
+  if (combinable(mark.waiting, isAcross).length < mark.waiting.length) return null;
   return new Promise((resolve) => {
-    const end = (): void => {
-      timer.cancel();
+    const delay = new CommitDelay();
+    mark.onWaiting = () => {
+      const mayCombine = combinable(mark.waiting.slice(-1), isAcross).length > 0;
+      delay.noteWaiting(mayCombine ? mark.waiting.length : Number.POSITIVE_INFINITY);
+    };
+    delay.begin(timers, last, mark.waiting.length, () => {
       mark.onWaiting = null;
       resolve();
-    };
-    const timer = timers.after(delay.ms, end);
-    mark.onWaiting = () => {
-      if (mark.waiting.length >= delay.untilCount || combinable(mark.waiting.slice(-1), isAcross).length === 0) end();
-    };
+    });
   });
 }

@@ -8,19 +8,19 @@
  *
  * Hot path (bench: compat/bench, the queues without hash tags).
  */
-import { mustExist } from '../../base/assert.ts';
-import { KahunaError } from '../../base/errors.ts';
-import { decode } from '../../base/schema.ts';
-import { acceptsArguments, type DataCommand } from '../../commands/framework/spec.ts';
-import type { Job, JobCall } from '../../partition/evaluate/job.ts';
-import { transactionName } from '../../partition/records/key-locks.ts';
-import { FORWARD_REQUEST, type ForwardRequest } from '../../partition/records/transaction-messages.ts';
-import type { Replica } from '../../partition/replica/replica.ts';
-import type { Reply } from '../../resp/reply.ts';
-import { KeySet } from '../../txn/commit/attempt.ts';
-import type { Coordinator } from '../../txn/coordinator.ts';
-import { ANSWER_MARGIN_TIMEOUTS } from '../../txn/batch/limits.ts';
-import type { Participants, Request } from '../../txn/host.ts';
+import { mustExist } from '../../../base/assert.ts';
+import { KahunaError } from '../../../base/errors.ts';
+import { decode } from '../../../base/schema.ts';
+import { acceptsArguments, type DataCommand } from '../../../commands/framework/spec.ts';
+import type { Job, JobCall } from '../../../partition/evaluate/job.ts';
+import { transactionName } from '../../../partition/records/key-locks.ts';
+import { FORWARD_REQUEST, type ForwardRequest } from '../../../partition/records/transaction-messages.ts';
+import type { Replica } from '../../../partition/replica/replica.ts';
+import type { Reply } from '../../../resp/reply.ts';
+import { ANSWER_MARGIN_TIMEOUTS } from '../../../txn/batch/limits.ts';
+import { Member } from '../../../txn/batch/member.ts';
+import type { Coordinator } from '../../../txn/coordinator.ts';
+import type { Request, TransactionHost } from '../../../txn/host.ts';
 
 type Calls = Pick<Request, 'call' | 'transaction'>;
 type Leader = Pick<Replica, 'group' | 'term' | 'isServing'>;
@@ -29,8 +29,7 @@ export interface ForwardedTransactionsHost {
   readonly commands: Pick<ReadonlyMap<string, DataCommand>, 'get'>;
   /** Fetches a script that this node lacks; false if it has the script. */
   readonly metadata: { mustFetch(calls: Calls, then: () => void): boolean };
-  readonly coordinator: Pick<Coordinator, 'runForwarded'> &
-    Pick<Participants, 'clock' | 'log' | 'commandTimeoutMs' | 'newMark'>;
+  readonly transactions: { readonly host: TransactionHost; readonly coordinator: Pick<Coordinator, 'runForwarded'> };
 }
 
 export class ForwardedTransactions {
@@ -52,17 +51,24 @@ export class ForwardedTransactions {
     const sent = sentOf(job);
     const calls = sent === null ? null : this.#callsOf(sent);
     if (sent === null || calls === null) return false;
-    const { coordinator, metadata } = this.#host;
-    const { clock, commandTimeoutMs } = coordinator;
-    const { protocol, isNoTouch, isCombined, isIndependent } = sent;
+    const { transactions, metadata } = this.#host;
+    const { clock, log, leaders, commandTimeoutMs } = transactions.host;
+    const { protocol, isNoTouch, isCombined } = sent;
     const deadlineMs = job.deadlineMs - ANSWER_MARGIN_TIMEOUTS * commandTimeoutMs;
     const { call, transaction } = calls;
-    const request = { call, transaction, protocol, isNoTouch, isCombined, deadlineMs, mark: coordinator.newMark() };
+    const request = { call, transaction, protocol, isNoTouch, isCombined, deadlineMs, mark: leaders.newMark() };
     request.mark.client = job.client;
-    const { ms, remembered } = sent.first;
-    const first = { sinceMs: clock.monotonicMs() - job.waitedMs, ms, remembered };
+    const member = new Member(request, sent.keys, clock);
+    member.sinceMs -= job.waitedMs;
+    member.first = sent.first;
     const { group, term } = leader;
-    const origin = { id: job, group, term, isCurrent: () => leader.term === term && leader.isServing, isIndependent };
+    member.origin = {
+      id: job,
+      group,
+      term,
+      isCurrent: () => leader.term === term && leader.isServing,
+      hasMetOthers: false,
+    };
     const end = (answer: Reply): void => {
       const repeat = this.#running.get(name);
       this.#running.delete(name);
@@ -73,8 +79,8 @@ export class ForwardedTransactions {
       repeat?.();
     };
     const run = (): void => {
-      coordinator.runForwarded({ request, keys: new KeySet(sent.keys), first }, origin).then(end, (error: unknown) => {
-        coordinator.log.error('a transaction failed with an internal error', { error });
+      transactions.coordinator.runForwarded(member).then(end, (error: unknown) => {
+        log.error('a transaction failed with an internal error', { error });
         end(null);
       });
     };

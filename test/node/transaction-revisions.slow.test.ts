@@ -1,0 +1,59 @@
+/** Revisions, old versions and the slow log in cross-partition transactions. `a` and `b` are in different partitions. */
+import { strict as assert } from 'node:assert';
+import { Scene } from './scene.ts';
+
+describe('a cross-partition transaction', () => {
+  let scene: Scene;
+
+  beforeEach(async () => {
+    scene = await Scene.start({ values: { 'version-retention': 60_000 } });
+  });
+
+  afterEach(() => scene.close());
+
+  async function exec(...commands: readonly string[]) {
+    for (const command of ['MULTI', ...commands]) await scene.ask(command);
+    return scene.ask('EXEC');
+  }
+  const revisionOf = async (key: string) => (await scene.ask(`KAHUNA.GET ${key}`))[3];
+
+  for (const first of ['INCR b', 'DBSIZE', 'FLUSHDB'])
+    it(`returns the revision that it commits, after ${first}`, async () => {
+      const [, a, b, read] = await exec(first, 'KAHUNA.SET a 1', 'KAHUNA.SET b 1', 'KAHUNA.GET a');
+      assert.ok(a > 0);
+      assert.deepEqual([b, read[3], await revisionOf('a'), await revisionOf('b')], [a, a, a, a]);
+    });
+
+  it('lets a script store its revision', async () => {
+    await scene.ask(`EVAL return(redis.call('SET','b',string.format('%.0f',redis.call('KAHUNA.SET','a',1)))) 0`);
+    assert.equal(Number(await scene.ask('GET b')), await revisionOf('a'));
+  });
+
+  it('reads old versions in EXEC, under the global lock and in KAHUNA.TX', async () => {
+    const old = await scene.ask('KAHUNA.SET a old');
+    await scene.ask('SET a new');
+    for (const read of ['KAHUNA.HISTORY a', `KAHUNA.GET a ASOF ${old}`, `KAHUNA.GET a REVISION ${old}`]) {
+      const expected = await scene.ask(read);
+      assert.ok(expected.flat().map(String).includes('old'), `${read}: ${expected}`);
+      for (const other of ['GET b', 'INCR b', 'DBSIZE'])
+        assert.deepEqual((await exec(other, read))[1], expected, other);
+      for (const options of ['OPTIMISTIC', 'PESSIMISTIC', 'SNAPSHOT']) {
+        await scene.ask(`KAHUNA.TX BEGIN ${options}`);
+        await scene.ask('SET a uncommitted');
+        assert.deepEqual(await scene.ask(read), expected, options);
+        await scene.ask('KAHUNA.TX ROLLBACK');
+      }
+    }
+  });
+
+  it('shows its steps in the slow log', async () => {
+    await scene.ask('CONFIG SET slowlog-log-slower-than 0');
+    await exec('INCR a', 'INCR b');
+    await scene.ask('GET a');
+    const entries = await scene.ask('SLOWLOG GET 2');
+    assert.deepEqual(
+      entries.map((entry) => entry[3].join(' ').replace(/ [\d.]+ ms/g, '')),
+      ['GET a', 'EXEC ... (transaction, attempt 1, batch of 1: queue, evaluate, lock, prepare, commit)'],
+    );
+  });
+});
