@@ -56,11 +56,11 @@ export class CompiledScripts {
     const compiled = { reference: api.luaL_ref(L, REGISTRY), flags: shebang.flags, sourceBytes: body.length };
     this.#compiled.set(sha, compiled);
     this.#bytes += body.length;
-    this.#evict();
+    this.#trim();
     return compiled;
   }
 
-  #evict(): void {
+  #trim(): void {
     while (this.#compiled.size > COMPILED_SCRIPTS_MAX || this.#bytes > COMPILED_BYTES_MAX) {
       const oldest = this.#compiled.entries().next();
       if (oldest.done === true || this.#compiled.size === 1) return;

@@ -33,7 +33,7 @@ export class ClientMemory {
   readonly #options: Options;
   #heldBytes = 0;
   #expectedBytes = 0;
-  #isEvictionDue = false;
+  #isCloseDue = false;
   /** Unread replies of one client past which its requests wait, in bytes. */
   outputStallBytes = OUTPUT_STALL_BYTES;
   /** Each client's window of commands with long replies is shifted right by this: 4 = a sixteenth. */
@@ -70,22 +70,22 @@ export class ClientMemory {
 
   /** Closes clients at the end of the tick if all together hold too much. */
   checkLimit(): void {
-    if (this.#isEvictionDue || this.#heldBytes <= this.#options.limit.clientBytesMax) return;
-    this.#isEvictionDue = true;
+    if (this.#isCloseDue || this.#heldBytes <= this.#options.limit.clientBytesMax) return;
+    this.#isCloseDue = true;
     this.#options.timers.endOfTick(() => {
-      this.#isEvictionDue = false;
-      this.#evict();
+      this.#isCloseDue = false;
+      this.#closeLargest();
     });
   }
 
-  #evict(): void {
+  #closeLargest(): void {
     const { holders, limit, log, stats } = this.#options;
     if (this.#heldBytes <= limit.clientBytesMax) return;
     const candidates = [...holders()].filter(({ isNoEvict }) => !isNoEvict);
     candidates.sort((a, b) => b.heldBytes - a.heldBytes);
     for (const client of candidates) {
       if (this.#heldBytes <= limit.clientBytesMax) return;
-      stats.evictedClients++;
+      stats.clientsClosedForMemory++;
       log.warn('a client was closed: clients take too much memory', {
         client: client.id,
         clientBytes: client.heldBytes,

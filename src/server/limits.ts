@@ -112,11 +112,11 @@ export const PATTERNS_ALIKE_MAX = 10_000;
 
 /**
  * Keys that CLIENT TRACKING remembers where `tracking-table-max-keys` says "no limit" (a Map holds 16 million), their
- * memory in bytes, and how many of them are evicted in one tick.
+ * memory in bytes, and how many of them a full table invalidates in one tick.
  */
 export const TRACKED_KEYS_MAX = 10_000_000;
 export const TRACKED_BYTES_MAX = 256 * 1024 * 1024;
-export const TRACKING_EVICTIONS_PER_TICK = 10_000;
+export const TRACKING_INVALIDATIONS_PER_TICK = 10_000;
 /**
  * Up to this many tracked keys, missed changes invalidate keys one by one; above it, all keys are invalidated at once.
  */

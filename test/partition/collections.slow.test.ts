@@ -99,7 +99,7 @@ function run(view: View, argv: readonly string[]): void {
 const copyOf = (hashes: Hashes): Hashes => new Map([...hashes].map(([key, hash]) => [key, new Map(hash)]));
 
 describe('large collections', () => {
-  it('have the content of plain maps, through rollbacks, eviction and changes of the leader', async () => {
+  it('have the content of plain maps, through rollbacks, unloading and changes of the leader', async () => {
     for (let seed = 1; seed <= 5; seed++) {
       const random = new SeededRandom(seed);
       const leader = await TestLeader.create(seed);
@@ -122,7 +122,7 @@ describe('large collections', () => {
           hashes = copyOf(hashes);
           for (const { apply } of commands.slice(0, keptCount)) apply(hashes);
         }
-        if (random.u32() % 5 === 0) leader.evictAll();
+        if (random.u32() % 5 === 0) leader.unloadAll();
         if (random.u32() % 8 === 0) leader.begin();
         const key = KEYS[step % KEYS.length] ?? '';
         const context = `seed ${seed}, step ${step}, ${commands.map(({ argv }) => argv.slice(0, 3).join(' ')).join('; ')}`;
@@ -167,7 +167,7 @@ describe('large collections', () => {
         // Fields below 1000 stay.
         await leader.ask('HDEL', 'h', ...Array.from({ length: 20 }, () => `field:${1_000 + (random.u32() % 1_000)}`));
         await leader.ask('HSET', 'h', `new:${random.u32() % 100}`, 'x', `field:${random.u32() % 1_000}`, 'changed');
-        if (random.u32() % 4 === 0) leader.evictAll();
+        if (random.u32() % 4 === 0) leader.unloadAll();
         if (random.u32() % 4 === 0) leader.begin();
       } while (cursor !== '0');
       for (let i = 0; i < 1_000; i++) assert.equal(met.get(`field:${i}`), 1, `seed ${seed}, field ${i}`);

@@ -1,7 +1,7 @@
 /**
  * The evaluation's view against plain maps: random evaluations that are kept, partly rolled back, or undone as a whole.
  * After each, the view shows the same as the maps; so does the data store after the entries were replayed into it. All
- * keys are evicted in between.
+ * keys are unloaded in between.
  */
 import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/framework/encoding-limits.ts';
 import { strict as assert } from 'node:assert';
@@ -130,9 +130,9 @@ class Bench implements EvaluationContext {
     });
   }
 
-  evict(): void {
+  unload(): void {
     this.budget.limitBytes = 1;
-    for (let i = 0; i < 3; i++) this.view.residents.evict(this.#index, 1_000);
+    for (let i = 0; i < 3; i++) this.view.residents.unload(this.#index, 1_000);
     this.budget.limitBytes = 0;
   }
 
@@ -189,7 +189,7 @@ type Op = typeof op extends fc.Arbitrary<infer T> ? T : never;
 const evaluation = fc.record({
   ops: fc.array(op, { maxLength: 8 }),
   end: fc.constantFrom('keep', 'keep', 'undo'),
-  then: fc.constantFrom('', '', 'close', 'evict', 'pass'),
+  then: fc.constantFrom('', '', 'close', 'unload', 'pass'),
 });
 
 /** The entry that the batch would become; of a long one only the changes, because its memory becomes the entry. */
@@ -246,7 +246,7 @@ function restore(model: Model, from: Model): void {
 }
 
 describe('evaluation view', () => {
-  it('agrees with plain maps: kept, rolled back, undone, replayed and evicted', async () => {
+  it('agrees with plain maps: kept, rolled back, undone, replayed and unloaded', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(evaluation, { maxLength: 12 }), async (evaluations) => {
         const { data } = await TestLeader.create();
@@ -268,14 +268,14 @@ describe('evaluation view', () => {
             restore(model, before);
             assert.deepEqual(contentOf(bench.batch), bytes, 'an evaluation that was taken back leaves no bytes');
           }
-          if (then === 'close' || then === 'evict') await bench.close();
-          if (then === 'evict') bench.evict();
+          if (then === 'close' || then === 'unload') await bench.close();
+          if (then === 'unload') bench.unload();
           if (then === 'pass') bench.nowMs += 10;
         }
         expire(model, bench.nowMs);
         bench.check(model);
         await bench.close();
-        bench.evict();
+        bench.unload();
         bench.check(model);
       }),
       { numRuns: 150 },
@@ -285,7 +285,7 @@ describe('evaluation view', () => {
   it('asks for what does not fit between two evaluations, and keeps nothing of the attempt', async () => {
     const leader = await TestLeader.create();
     await leader.ask('SETRANGE', 'long', '399999', 'x');
-    leader.evictAll();
+    leader.unloadAll();
     const bench = new Bench(leader.data);
     bench.view.reset(leader.appliedState);
     const view = bench.begin();
@@ -305,7 +305,7 @@ describe('evaluation view', () => {
     bench.begin().put(0, 'k', 'v', 0);
     bench.view.commit();
     await bench.close();
-    bench.evict();
+    bench.unload();
     bench.begin().databases.flush(0);
     bench.view.commit();
     assert.notEqual(bench.begin().version(0, 'k'), before);

@@ -165,7 +165,7 @@ describe('fields that expire', () => {
     ['small', 12],
     ['large', 400],
   ] as const) {
-    it(`of ${size} hashes are those of plain maps, through rollbacks, eviction and changes of the leader`, async () => {
+    it(`of ${size} hashes are those of plain maps, through rollbacks, unloading and changes of the leader`, async () => {
       for (let seed = 1; seed <= 4; seed++) {
         const random = new SeededRandom(seed);
         const leader = await TestLeader.create(seed);
@@ -191,7 +191,7 @@ describe('fields that expire', () => {
             for (const { apply } of commands.slice(0, keptCount)) apply(twin, nowMs);
           }
           leader.pass(random.u32() % 30);
-          if (random.u32() % 5 === 0) leader.evictAll();
+          if (random.u32() % 5 === 0) leader.unloadAll();
           if (random.u32() % 8 === 0) leader.begin();
           // The next evaluation reads the clock.
           leader.endTurn();
@@ -221,7 +221,7 @@ describe('fields that expire', () => {
               assert.deepEqual(content.sort(), wanted.sort(), context);
             },
           ];
-          // The first read finds the hash as time and eviction have left it.
+          // The first read finds the hash as time and unloading have left it.
           const first = random.u32() % checks.length;
           for (let i = 0; i < checks.length; i++) await checks[(first + i) % checks.length]?.();
         }

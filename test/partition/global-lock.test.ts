@@ -78,9 +78,9 @@ describe('the global lock', () => {
   it('stops the time for its transaction, and the deletion of keys that expire', async () => {
     const world = await World.create();
     await world.ask('SET', 'k', 'v', 'PX', '100');
-    await world.ask('SET', 'evicted', 'v', 'PX', '100');
+    await world.ask('SET', 'unloaded', 'v', 'PX', '100');
     await lockGlobally(world);
-    world.leader.evictAll();
+    world.leader.unloadAll();
     await fetch(world, ['k']);
     for (let i = 0; i < 10; i++) {
       world.leader.pass(LEASE_MS / 20);
@@ -91,8 +91,8 @@ describe('the global lock', () => {
       '%TXLIST',
       encode(LIST_REQUEST, { id: A, namespace: 0, cursor: 0n, count: 9, filter: '*' }),
     );
-    assert.deepEqual(listed?.page.keys.toSorted(), ['evicted', 'k']);
-    const answer = (await fetch(world, ['k', 'evicted'])) ?? assert.fail();
+    assert.deepEqual(listed?.page.keys.toSorted(), ['unloaded', 'k']);
+    const answer = (await fetch(world, ['k', 'unloaded'])) ?? assert.fail();
     assert.deepEqual([valuesOf(answer.fetched), answer.namespaces[0]?.keyCount], [['v', 'v'], 2]);
     await world.release(A);
     world.leader.pass(100);

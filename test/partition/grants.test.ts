@@ -74,10 +74,10 @@ describe('the grant of a client that waits in several partitions', () => {
     const third = world.plain('BLPOP', 'k', '0');
     await world.ask('RPUSH', 'k', 'x');
     assert.deepEqual([await called(), await second(), await third()], [0, WAITING, WAITING]);
-    world.leader.evictAll();
+    world.leader.unloadAll();
     await world.release(A);
     assert.equal(await second(), 0);
-    world.leader.evictAll();
+    world.leader.unloadAll();
     await world.release(B);
     assert.equal(await third(), 'k,x');
   });
@@ -87,7 +87,7 @@ describe('the grant of a client that waits in several partitions', () => {
     await world.lock(A, ['k'])();
     const called = stand(B, ['k']);
     assert.equal(await called(), WAITING);
-    world.leader.evictAll();
+    world.leader.unloadAll();
     await world.release(A);
     assert.equal(await called(), 0);
     await world.release(B);

@@ -156,7 +156,7 @@ describe('reads of the past', () => {
           leader.pass(random.below(120));
           // The time of a tick is read once.
           leader.endTurn();
-        } else if (dice < 60) leader.evictAll();
+        } else if (dice < 60) leader.unloadAll();
         else if (dice < 63) {
           await leader.settle();
           leader.begin();

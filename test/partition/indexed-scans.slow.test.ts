@@ -97,7 +97,7 @@ describe('scans', () => {
     await db.ask('FLUSHDB');
     await db.ask(...mset(['a', 'b']));
     assert.deepEqual([await db.page('SCAN', '0'), db.seeks], [['0', ['a', 'b']], 0]);
-    db.leader.evictAll();
+    db.leader.unloadAll();
     assert.deepEqual([await db.keys('*'), db.seeks], [['a', 'b'], 0]);
     assert.deepEqual([/^[ab]$/.test(String(await db.ask('RANDOMKEY'))), db.seeks], [true, 0]);
     assert.deepEqual([await db.page('KAHUNA.LOCK', 'LIST', '0'), db.seeks], [['0', []], 0]);
@@ -199,7 +199,7 @@ describe('scans', () => {
     assert.deepEqual((leader.replies.get('keys') as string[]).toSorted(), ['b', 'c']);
   });
 
-  it('agree with a model through changes, flushes, expiry, eviction and new leaders', async () => {
+  it('agree with a model through changes, flushes, expiry, unloading and new leaders', async () => {
     const key = fc.constantFrom('', 'a', 'a\0', 'a1', 'a2', 'ab', 'b1', '{t}a', '{t}a1', '{t}b');
     const kind = fc.constantFrom(
       'set',
@@ -208,7 +208,7 @@ describe('scans', () => {
       'expire',
       'del',
       'flush',
-      'evict',
+      'unload',
       'lead',
       'keys',
       'scan',
@@ -239,9 +239,9 @@ describe('scans', () => {
         } else if (what === 'flush') {
           write('FLUSHDB');
           types.clear();
-        } else if (what === 'evict' || what === 'lead') {
+        } else if (what === 'unload' || what === 'lead') {
           await leader.settle();
-          if (what === 'evict') leader.evictAll();
+          if (what === 'unload') leader.unloadAll();
           else leader.begin();
         } else if (what === 'keys') assert.deepEqual(await db.keys(`${prefix}*`), expected(prefix));
         else if (what === 'scan') {

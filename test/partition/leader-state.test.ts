@@ -162,7 +162,7 @@ describe('leader state', () => {
   it('confirms by a round what it answers later than when the support came', async () => {
     const leader = await TestLeader.create();
     await leader.ask('SETRANGE', 'long', '399999', 'x');
-    leader.evictAll();
+    leader.unloadAll();
     const job = leader.submit('long', ['STRLEN', 'long'], { supporter: 2 });
     assert.equal(job.supporter, 0);
     await leader.settle();
@@ -191,11 +191,11 @@ describe('leader state', () => {
     const leader = await TestLeader.create();
     await leader.ask('SETRANGE', 'long', '399999', 'x');
     await leader.ask('SET', 'short', 's');
-    leader.evictAll();
+    leader.unloadAll();
     assert.equal(leader.leaderState.residentKeys, 0);
     assert.equal(await leader.ask('GET', 'short'), '$1 s');
     assert.equal(await leader.ask('STRLEN', 'long'), ':400000');
-    leader.evictAll();
+    leader.unloadAll();
     leader.submit('count', ['BITCOUNT', 'long'], { sessionOrder: 7 });
     leader.submit('behind', ['APPEND', 'long', 'y'], { sessionOrder: 7 });
     leader.submit('other', ['GET', 'short'], { sessionOrder: 8 });
@@ -206,7 +206,7 @@ describe('leader state', () => {
   it('reads several long keys that do not fit into memory together', async () => {
     const leader = await TestLeader.create();
     for (const key of ['a', 'b', 'c']) await leader.ask('SETRANGE', key, '399999', 'x');
-    leader.evictAll();
+    leader.unloadAll();
     leader.budget.limitBytes = 500_000;
     const nextTick = leader.reader.nextTick.bind(leader.reader);
     let loads = 0;
@@ -231,7 +231,7 @@ describe('leader state', () => {
   it('does not load for a request beyond its deadline', async () => {
     const leader = await TestLeader.create();
     await leader.ask('SETRANGE', 'long', '399999', 'x');
-    leader.evictAll();
+    leader.unloadAll();
     leader.submit('get', ['GET', 'long'], { deadlineMs: leader.nowMs, sessionOrder: 7 });
     leader.submit('behind', ['GET', 'k'], { sessionOrder: 7 });
     await leader.settle();
@@ -255,7 +255,7 @@ describe('leader state', () => {
   it('runs nothing for a client that went while its key was loaded', async () => {
     const leader = await TestLeader.create();
     await leader.ask('SETRANGE', 'long', '399999', 'x');
-    leader.evictAll();
+    leader.unloadAll();
     const job = leader.submit('replace', ['GETSET', 'long', 'y'], { sessionOrder: 7 });
     leader.submit('behind', ['STRLEN', 'long'], { sessionOrder: 7 });
     leader.leaderState.cancel(job);
@@ -599,7 +599,7 @@ describe('leader state', () => {
     it('count a look-up once, however often its keys had to be loaded, and also if the command failed', async () => {
       const leader = await TestLeader.create();
       await leader.ask('SETRANGE', 'long', '399999', 'x');
-      leader.evictAll();
+      leader.unloadAll();
       await leader.ask('MGET', 'absent', 'long');
       assert.deepEqual(lookups(leader), [1, 1]);
       await leader.ask('BITCOUNT', 'long', '0', 'x');
@@ -630,8 +630,8 @@ describe('leader state', () => {
       await leader.settle();
       assert.equal(leader.keyspaceStats.expiredKeys, 4);
       await leader.ask('SET', 'k', 'v');
-      leader.evictAll();
-      assert.ok(leader.keyspaceStats.residentEvictions > 0);
+      leader.unloadAll();
+      assert.ok(leader.keyspaceStats.unloadedKeys > 0);
     });
   });
 
@@ -683,7 +683,7 @@ describe('leader state', () => {
     const leader = await TestLeader.create();
     await leader.ask('SET', 'k', 'old');
     await leader.ask('SETRANGE', 'long', '399999', 'x');
-    leader.evictAll();
+    leader.unloadAll();
     const jobs = [leader.submit('in flight', ['SET', 'k', 'new']), leader.submit('holder', HOLD)];
     leader.leaderState.closeBatch();
     jobs.push(
@@ -845,7 +845,7 @@ describe('leader state', () => {
       const leader = await TestLeader.create();
       const long = 'x'.repeat(300_000);
       await leader.ask('SET', 'gone', long, 'PX', '100');
-      leader.evictAll();
+      leader.unloadAll();
       leader.nowMs += 100;
       leader.leaderState.closeBatch();
       leader.submit('rename', ['RENAME', 'gone', 'x'], { sessionOrder: 7 });
@@ -896,7 +896,7 @@ describe('leader state', () => {
       await leader.ask('SET', 'k', 'v', 'PX', '100');
       await leader.ask('FLUSHALL');
       await leader.ask('SET', 'k', 'x'.repeat(300_000));
-      leader.evictAll();
+      leader.unloadAll();
       leader.pass(200);
       assert.equal(await leader.ask('STRLEN', 'k'), ':300000');
     });
@@ -954,7 +954,7 @@ describe('leader state', () => {
       await leader.settle();
       // The same timestamp for a key that exists and for an absent one; memory drops both.
       const version = leader.applier.state.lastTimestamp;
-      leader.evictAll();
+      leader.unloadAll();
       await leader.ask('FLUSHDB');
       leader.submitTransaction('exec', [['SET', 'done', '1']], [{ key: 'k', version }]);
       await leader.settle();
@@ -1069,10 +1069,10 @@ describe('leader state', () => {
     await leader.ask('FLUSHDB');
     // Meanwhile one of them is set again, reaches the data store and leaves memory.
     await leader.ask('SET', 'comes back', 'new');
-    leader.evictAll();
+    leader.unloadAll();
     leader.leaderState.swept.sweep(page);
     await leader.settle();
-    leader.evictAll();
+    leader.unloadAll();
     assert.equal(await leader.ask('GET', 'comes back'), '$3 new');
     assert.deepEqual(
       page.map(({ recordKey }) => leader.reader.storedTimestamp(recordKey) !== undefined),

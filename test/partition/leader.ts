@@ -431,7 +431,7 @@ export class TestLeader implements LeaderHost {
   }
 
   /** Drops all clean keys from memory. */
-  evictAll(): void {
+  unloadAll(): void {
     this.budget.limitBytes = 1;
     this.leaderState.applied(this.appliedIndex);
     this.leaderState.applied(this.appliedIndex);

@@ -69,7 +69,7 @@ async function contentOf(leader: TestLeader, key: string): Promise<readonly stri
 }
 
 describe('lists at a leader', () => {
-  it('hold what arrays hold, through rollbacks, eviction and changes of the leader', async () => {
+  it('hold what arrays hold, through rollbacks, unloading and changes of the leader', async () => {
     for (let seed = 1; seed <= 3; seed++) {
       const random = new SeededRandom(seed);
       const leader = await TestLeader.create(seed);
@@ -91,7 +91,7 @@ describe('lists at a leader', () => {
           lists = new Map([...lists].map(([key, list]) => [key, [...list]]));
           for (const { apply } of commands.slice(0, keptCount)) apply(lists);
         }
-        if (random.u32() % 5 === 0) leader.evictAll();
+        if (random.u32() % 5 === 0) leader.unloadAll();
         if (random.u32() % 8 === 0) leader.begin();
         const key = KEYS[step % KEYS.length] ?? '';
         const context = `seed ${seed}, step ${step}, ${commands.map(({ argv }) => argv.slice(0, 5).join(' ')).join('; ')}`;

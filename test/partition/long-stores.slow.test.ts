@@ -222,7 +222,7 @@ describe('a long write of a collection', () => {
         while (!leader.replies.has('store')) {
           if (pick(4) === 0) leader.submit('move', ['SMOVE', 'a', 'c', members[pick(500)] ?? '']);
           if (pick(4) === 0) leader.submit('move', ['SMOVE', 'c', 'a', members[pick(500)] ?? '']);
-          if (pick(90) === 0) leader.evictAll();
+          if (pick(90) === 0) leader.unloadAll();
           if (pick(90) === 0) for (const job of leader.begin()) leader.leaderState.submit(job);
           await turn(leader);
         }

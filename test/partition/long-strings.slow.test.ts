@@ -79,9 +79,9 @@ describe('a long string that is staged', () => {
     const leader = await TestLeader.create();
     const tail = (key: string): Promise<string> => leader.ask('GETRANGE', key, String(LENGTH - 4), '-1');
     await leader.ask('SET', 'k', valueOf('a'));
-    for (const evicts of [false, true]) {
+    for (const unloads of [false, true]) {
       const next = async (...argv: readonly string[]): Promise<string> => {
-        if (evicts) leader.evictAll();
+        if (unloads) leader.unloadAll();
         return leader.ask(...argv);
       };
       await next('SET', 'k', valueOf('a'));
@@ -91,15 +91,15 @@ describe('a long string that is staged', () => {
       assert.equal(await next('RENAME', 'k', 'moved'), '+OK');
       assert.equal(await next('SETRANGE', 'copy', String(LENGTH - 2), 'N'), `:${LENGTH + 1}`);
       assert.equal(await next('EXISTS', 'k'), ':0');
-      if (evicts) leader.evictAll();
+      if (unloads) leader.unloadAll();
       assert.deepEqual([await tail('moved'), await tail('copy')], ['$5 aenD!', '$5 aeND!']);
       assert.equal(await next('SET', 'moved', valueOf('b')), '+OK');
       assert.equal(await next('SET', 'copy', 'short'), '+OK');
-      if (evicts) leader.evictAll();
+      if (unloads) leader.unloadAll();
       assert.deepEqual([await tail('moved'), await next('GET', 'copy')], ['$4 bend', '$5 short']);
       await sweep(leader);
       assert.equal(await recordsUnderIds(leader), PAGE_COUNT + 1, 'only one string is left, with its owner');
-      leader.evictAll();
+      leader.unloadAll();
       assert.equal(await tail('moved'), '$4 bend');
       assert.equal(await next('DEL', 'moved'), ':1');
       await sweep(leader);
@@ -125,7 +125,7 @@ describe('a long string that is staged', () => {
     const changes = [one('d'), ['COPY', '{t}d', '{t}e'], one('f'), ['RENAME', '{t}f', '{t}g'], ['DEL', '{t}a', '{t}b']];
     assert.equal(await exec(...changes, one('h'), ['MOVE', '{t}h', '1']), 'exec: *7 +OK :1 +OK +OK :2 +OK :1');
     await sweep(leader);
-    leader.evictAll();
+    leader.unloadAll();
     for (const [key = '', letter = ''] of ['cc', 'dd', 'ed', 'gf'])
       assert.equal(await leader.ask('GET', `{t}${key}`), `$${LENGTH} ${valueOf(letter)}`);
     assert.equal(await leader.ask('MOVE', '{t}h', '1'), ':0');
@@ -174,7 +174,7 @@ describe('a long string that is staged', () => {
     }
     assert.ok(seen > PAGE_COUNT / 2, 'it was found before it had a key');
     assert.deepEqual(leader.answers, ['long: +OK']);
-    leader.evictAll();
+    leader.unloadAll();
     assert.equal(await leader.ask('GET', 'k'), `$${LENGTH} ${valueOf('a')}`);
   });
 

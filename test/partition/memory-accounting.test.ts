@@ -27,7 +27,7 @@ describe('the memory of a collection', () => {
     ['stream', 'XTRIM', 'k', 'MAXLEN', '900'],
   ];
   for (const [type, ...argv] of removals) {
-    it(`is counted after a long ${argv[0]}, and the collection can be evicted`, async () => {
+    it(`is counted after a long ${argv[0]}, and the collection can be unloaded`, async () => {
       const leader = await filled(type);
       const before = leader.budget.usedBytes;
       leader.pauses = () => true;
@@ -35,7 +35,7 @@ describe('the memory of a collection', () => {
       assert.deepEqual(miscounts(leader.budget), []);
       const share = leader.budget.usedBytes / before;
       assert.ok(share > 0.55 && share < 0.75, `${share} of the memory is left for three fifths of the elements`);
-      leader.evictAll();
+      leader.unloadAll();
       assert.equal(leader.budget.usedBytes, 0);
     });
   }

@@ -164,7 +164,7 @@ describe('an evaluation that spans ticks', () => {
     const leader = await pausing();
     await leader.ask('SETRANGE', 'long', '399999', 'x');
     await turn(leader);
-    leader.evictAll();
+    leader.unloadAll();
     leader.answers.length = 0;
     leader.submitTransaction('exec', [
       ['INCR', 'n'],

@@ -101,7 +101,7 @@ describe('packed keys', () => {
     assert.deepEqual([table.holds(pinned), table.peek(0, 'pinned').value], [false, 'v']);
   });
 
-  it('are evicted like objects: clean ones only, and unused ones first', () => {
+  it('are unloaded like objects: clean ones only, and unused ones first', () => {
     const { budget, table, set, packAll } = setup();
     for (let i = 0; i < 9; i++)
       set(`k${i}`, { value: 'v', isReferenced: i % 3 === 1, changedIndex: i % 3 === 2 ? 9 : 0 });
@@ -110,10 +110,10 @@ describe('packed keys', () => {
     set('k0', { changedIndex: 9 });
     const names = () => [...table.keysOf(0)].map(({ key }) => key).sort();
     budget.limitBytes = (budget.usedBytes * 7) / 9;
-    table.evict(8, 100);
+    table.unload(8, 100);
     assert.deepEqual(names(), ['k0', 'k1', 'k2', 'k4', 'k5', 'k7', 'k8']);
     budget.limitBytes = 1;
-    for (let round = 0; round < 2; round++) table.evict(8, 100);
+    for (let round = 0; round < 2; round++) table.unload(8, 100);
     assert.deepEqual([names(), miscounts(budget)], [['k0', 'k2', 'k5', 'k8'], []]);
   });
 

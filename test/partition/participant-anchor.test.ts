@@ -118,7 +118,7 @@ describe('an anchor', () => {
     const world = await World.create();
     for (const isInMemory of [true, false]) {
       await world.status(A);
-      if (!isInMemory) world.leader.evictAll();
+      if (!isInMemory) world.leader.unloadAll();
       // The record's time has come, but no coordinator has asked for it yet.
       world.leader.nowMs += ABORT_KEPT_MS + 1_000;
       await world.status(B);

@@ -128,7 +128,7 @@ describe('a lock of a transaction', () => {
     await drainPromises();
     leader.submit('other', ['SET', 'k', '5']);
     assert.equal(await answer(), `6,${4 * 3 * 1024 * 1024}`);
-    leader.evictAll();
+    leader.unloadAll();
     assert.equal(leader.leaderState.residentKeys, 0);
   });
 
@@ -578,7 +578,7 @@ describe('a participant that is prepared', () => {
   it('holds long values as well, old and new', async () => {
     const world = await World.create();
     await world.ask('SETRANGE', 'long', '399999', 'x');
-    world.leader.evictAll();
+    world.leader.unloadAll();
     const value = stringFromBytes(Buffer.alloc(500_000, 0x61));
     assert.ok(
       (await world.prepare(A, { writes: [{ namespace: 0, key: 'long', object: { value, expiresAtMs: 0 } }] })).isDone,

@@ -99,12 +99,12 @@ describe('a list with gaps that is not in memory', () => {
     }
   }
 
-  it('answers as an array does, through undone evaluations, eviction and changes of the leader', async () => {
+  it('answers as an array does, through undone evaluations, unloading and changes of the leader', async () => {
     const random = new SeededRandom(1);
     const leader = await leaderWith(1_000);
     const twin = times(1_000, String).toSpliced(1, 1);
     for (let step = 0; step < 400; step++) {
-      if (random.chance(0.1)) leader.evictAll();
+      if (random.chance(0.1)) leader.unloadAll();
       if (random.chance(0.1)) leader.begin();
       if (random.chance(0.2)) {
         const scratch = [...twin];

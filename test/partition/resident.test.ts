@@ -45,7 +45,7 @@ describe('resident keys', () => {
     const table = new ResidentTable(budget, new KeyLocks(), 7);
     for (let i = 0; i < 10; i++) add(table, `k${i}`, { isReferenced: i % 2 === 0 });
     budget.limitBytes = budget.usedBytes / 2;
-    assert.equal(table.evict(0, 1_000), 5);
+    assert.equal(table.unload(0, 1_000), 5);
     assert.deepEqual(names(table), ['k0', 'k2', 'k4', 'k6', 'k8']);
     assert.ok(!budget.isExceeded);
   });
@@ -57,9 +57,9 @@ describe('resident keys', () => {
     add(table, 'pending', { changedIndex: 6 });
     add(table, 'deleted', { changedIndex: 6, value: undefined });
     budget.limitBytes = 1;
-    assert.equal(table.evict(5, 1_000), 1);
+    assert.equal(table.unload(5, 1_000), 1);
     assert.deepEqual(names(table), ['deleted', 'pending']);
-    assert.equal(table.evict(6, 1_000), 2);
+    assert.equal(table.unload(6, 1_000), 2);
   });
 
   it('are looked at no more than twice, however much too much there is', () => {
@@ -75,7 +75,7 @@ describe('resident keys', () => {
         },
       });
     }
-    table.evict(1, 20_000);
+    table.unload(1, 20_000);
     assert.equal(looks, 20);
   });
 

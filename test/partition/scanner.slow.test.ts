@@ -65,19 +65,19 @@ describe('scanner', () => {
         fc.integer({ min: 1, max: 6 }),
         fc.array(fc.tuple(fc.boolean(), fc.nat(9)), { maxLength: 20 }),
         fc.boolean(),
-        async (count, changes, areEvicted) => {
+        async (count, changes, areUnloaded) => {
           const leader = await createLeader();
           const stable = Array.from({ length: 8 }, (_, i) => `{x}s${i}`);
           for (const key of stable) await leader.ask('SET', key, 'v');
           for (let i = 0; i < 10; i += 2) await leader.ask('SET', `{x}v${i}`, 'v');
-          if (areEvicted) leader.evictAll();
+          if (areUnloaded) leader.unloadAll();
           const left = [...changes];
           const found = await scanAll(leader, count, async () => {
             const change = left.shift();
             if (change === undefined) return;
             const [isSet, i] = change;
             await (isSet ? leader.ask('SET', `{x}v${i}`, 'v') : leader.ask('DEL', `{x}v${i}`));
-            if (areEvicted) leader.evictAll();
+            if (areUnloaded) leader.unloadAll();
           });
           for (const key of stable) assert.ok(found.has(key), `${key} was missed`);
         },
@@ -114,7 +114,7 @@ describe('scanner', () => {
     await leader.ask('FLUSHDB');
     await leader.ask('SET', 'after', 'v');
     await leader.ask('SET', 'soon', 'v', 'PX', '50');
-    leader.evictAll();
+    leader.unloadAll();
     leader.nowMs += 50;
     leader.leaderState.closeBatch();
     assert.deepEqual(list(await leader.ask('KEYS', '*')), ['after']);

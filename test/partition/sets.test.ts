@@ -108,7 +108,7 @@ function draw(random: SeededRandom): Drawn {
 }
 
 describe('sets', () => {
-  it('hold what plain sets hold, through pauses, eviction and changes of the leader @slow', async () => {
+  it('hold what plain sets hold, through pauses, unloading and changes of the leader @slow', async () => {
     for (let seed = 1; seed <= 3; seed++) {
       const random = new SeededRandom(seed);
       const leader = await TestLeader.create(seed);
@@ -120,7 +120,7 @@ describe('sets', () => {
         await leader.ask(...argv);
         const reply = leader.replies.get('ask') ?? null;
         assert.deepEqual(sorted(reply), sorted(apply(sets, reply)), context);
-        if (random.u32() % 5 === 0) leader.evictAll();
+        if (random.u32() % 5 === 0) leader.unloadAll();
         if (random.u32() % 8 === 0) leader.begin();
         const key = KEYS[step % KEYS.length] ?? '';
         assert.equal(await leader.ask('SCARD', key), `:${sets.get(key)?.size ?? 0}`, context);

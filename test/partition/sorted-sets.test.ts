@@ -96,7 +96,7 @@ const flat = (reply: Reply | undefined): readonly unknown[] =>
   (reply as readonly Reply[]).map((item) => (item instanceof DoubleReply ? item.value : item));
 
 describe('sorted sets at a leader', () => {
-  it('hold what plain maps hold, in order, through rollbacks, eviction and changes of the leader', async () => {
+  it('hold what plain maps hold, in order, through rollbacks, unloading and changes of the leader', async () => {
     for (let seed = 1; seed <= 2; seed++) {
       const random = new SeededRandom(seed);
       const leader = await TestLeader.create(seed);
@@ -118,7 +118,7 @@ describe('sorted sets at a leader', () => {
           sets = new Map([...sets].map(([key, set]) => [key, new Map(set)]));
           for (const { apply } of commands.slice(0, keptCount)) apply(sets);
         }
-        if (random.u32() % 5 === 0) leader.evictAll();
+        if (random.u32() % 5 === 0) leader.unloadAll();
         if (random.u32() % 8 === 0) leader.begin();
         const key = KEYS[step % 2] ?? '';
         const context = `seed ${seed}, step ${step}, ${commands.map(({ argv }) => argv.slice(0, 4).join(' ')).join('; ')}`;

@@ -15,7 +15,7 @@ const STEP_MS = 20;
 
 const LEAVINGS: Readonly<Record<string, (leader: TestLeader) => void>> = {
   'a change of leader': (leader) => void leader.begin(),
-  eviction: (leader) => leader.evictAll(),
+  unloading: (leader) => leader.unloadAll(),
 };
 
 async function listening(): Promise<TestLeader> {
@@ -81,7 +81,7 @@ describe('keys and fields that are not in memory', () => {
       const first = ['expired 0 long', 'expired 0 string', 'hexpired 0 large', 'hexpired 0 small'];
       await mustAnnounce(leader, 5_000, first);
       assert.deepEqual([hashAt(leader, 'large').count, hashAt(leader, 'large').heldCount], [999, 0]);
-      leader.evictAll();
+      leader.unloadAll();
       await mustAnnounce(leader, 9_000 - leader.nowMs, ['expired 0 large', 'hexpired 0 small']);
       assert.equal(await leader.ask('DBSIZE'), ':1');
     });
@@ -111,19 +111,19 @@ describe('keys and fields that are not in memory', () => {
       leave(leader);
       await leader.ask('FLUSHDB');
       await leader.ask('SET', 'other', 'v');
-      leader.evictAll();
+      leader.unloadAll();
       await mustAnnounce(leader, 100, []);
       assert.equal(await leader.ask('DBSIZE'), ':1');
     });
   }
 
-  it('expire on time if they are evicted after the leader has read the index beyond their time', async () => {
+  it('expire on time if they are unloaded after the leader has read the index beyond their time', async () => {
     const leader = await listening();
     await leader.ask('SET', 'last', 'v', 'PX', '9000');
     leader.begin();
     await pass(leader, 100);
     await leader.ask('SET', 'first', 'v', 'PX', '1000');
-    leader.evictAll();
+    leader.unloadAll();
     await mustAnnounce(leader, 1_000, ['expired 0 first']);
     await mustAnnounce(leader, 9_000 - leader.nowMs, ['expired 0 last']);
   });
@@ -172,7 +172,7 @@ describe('keys and fields that are not in memory', () => {
     await leader.takeOver();
     await pass(leader, 200);
     assert.equal(leader.keyspaceStats.expiredKeys, 1);
-    leader.evictAll();
+    leader.unloadAll();
     await world.resolve(A, 0);
     await pass(leader, LATE_MS_MAX);
     assert.equal(leader.keyspaceStats.expiredKeys, 2);

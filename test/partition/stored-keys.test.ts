@@ -25,7 +25,7 @@ describe('a key that is not in memory', () => {
   });
 
   it('is read once a key has left memory', async () => {
-    leader.evictAll();
+    leader.unloadAll();
     assert.equal(await leader.ask('SETNX', 'k', 'w'), ':0');
   });
 
@@ -53,7 +53,7 @@ describe('a key that is not in memory', () => {
       return null;
     });
     assert.equal(await leader.ask('GET', 'k'), '$1 v');
-    leader.evictAll();
+    leader.unloadAll();
     assert.equal(await leader.ask('GET', 'k'), '$1 v');
   });
 

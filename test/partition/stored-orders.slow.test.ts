@@ -114,7 +114,7 @@ async function assertRanksAreCheap(leader: TestLeader, size: number): Promise<vo
 }
 
 describe('sorted sets with a stored order', () => {
-  it('answer the same when partly loaded as when fully loaded, through eviction and changes of the leader', async () => {
+  it('answer the same when partly loaded as when fully loaded, through unloading and changes of the leader', async () => {
     let partialCount = 0;
     for (let seed = 1; seed <= 4; seed++) {
       const random = new SeededRandom(seed);
@@ -125,7 +125,7 @@ describe('sorted sets with a stored order', () => {
         const argv = step % 40 === 0 ? ['ZADD', 'z', ...members.map(String)] : randomCommand(random, hasOneScore);
         const context = `seed ${seed}, step ${step}: ${argv.slice(0, 12).join(' ')}`;
         leader.pauses = () => random.u32() % 8 === 0;
-        if (random.u32() % 3 === 0) leader.evictAll();
+        if (random.u32() % 3 === 0) leader.unloadAll();
         if (random.u32() % 6 === 0) leader.begin();
         assert.equal(await leader.ask(...argv), await twin.ask(...argv), context);
         if (largeAt(leader, 'z')?.isFullyLoaded === false) partialCount++;
@@ -142,7 +142,7 @@ describe('sorted sets with a stored order', () => {
       const scores = new Map(Array.from({ length: 3_000 }, (_, i) => [`m${i}`, random.u32() % 5_000]));
       await leader.ask('ZADD', 'z', ...[...scores].flatMap(([name, score]) => [String(score), name]));
       await leader.ask('ZRANGE', 'z', '0', '9');
-      leader.evictAll();
+      leader.unloadAll();
       for (let turn = 0; turn < 30; turn++) {
         // The store does not hold the first changes when the counting begins.
         if (turn === 5) leader.submit('rank', ['ZRANK', 'z', 'm1']);

@@ -69,7 +69,7 @@ describe('XREADGROUP with CLAIM', () => {
       },
     ];
     for (let step = 0; step < 400; step++) {
-      if (random.chance(0.1)) leader.evictAll();
+      if (random.chance(0.1)) leader.unloadAll();
       if (random.chance(0.2)) {
         leader.pass(100);
         nowMs += 100;

@@ -88,7 +88,7 @@ function countRecords({ data }: TestLeader): { records: number } {
 }
 
 describe('large streams at a leader', () => {
-  it('answer the same when partly loaded as when fully loaded, through eviction and changes of the leader', async () => {
+  it('answer the same when partly loaded as when fully loaded, through unloading and changes of the leader', async () => {
     for (let seed = 1; seed <= 2; seed++) {
       const random = new SeededRandom(seed);
       const [leader, twin] = [await TestLeader.create(seed), await TestLeader.create(seed)];
@@ -99,7 +99,7 @@ describe('large streams at a leader', () => {
       }
       await Promise.all([leader.settle(), twin.settle()]);
       for (let step = 0; step < 50; step++) {
-        if (random.u32() % 4 === 0) leader.evictAll();
+        if (random.u32() % 4 === 0) leader.unloadAll();
         if (random.u32() % 10 === 0) leader.begin();
         const argv = randomCommand(random, ids);
         const [answer, expected] = [await leader.ask(...argv), await twin.ask(...argv)];

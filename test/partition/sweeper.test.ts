@@ -98,7 +98,7 @@ describe('sweeper', () => {
     leader.loseIndexes();
     await leader.ask('HSET', 'h', ...Array.from({ length: 2_000 }, (_, i) => [`f${1_000 + i}`, 'v']).flat());
     await leader.ask('HEXPIRE', 'h', '1000', 'FIELDS', '1', 'f2999');
-    leader.evictAll();
+    leader.unloadAll();
     assert.equal(await minutesOfWalking(leader, 5), 5);
   });
 

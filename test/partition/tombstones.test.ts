@@ -45,12 +45,12 @@ describe('tombstones', () => {
     assert.equal(world.table.keyCount, 5);
   });
 
-  it('stay until LevelDB has seen the keys go, and are not evicted', () => {
+  it('stay until LevelDB has seen the keys go, and are not unloaded', () => {
     const world = new Removing();
     world.removeNew(TOMBSTONES_MAX + 3);
     world.table.tombstones.applied(1);
     world.budget.limitBytes = 1;
-    world.table.evict(world.index, 100_000);
+    world.table.unload(world.index, 100_000);
     assert.deepEqual([world.table.keyCount, world.table.forgottenVersion], [TOMBSTONES_MAX + 2, 1]);
   });
 

@@ -185,7 +185,7 @@ describe('wake-ups', () => {
   for (const change of ['DEL k', 'FLUSHDB', 'FLUSHALL', 'SWAPDB 0 1']) {
     it(`tell the readers in a group that their stream is gone: ${change}`, async () => {
       const leader = await waiting(GROUPS, 3, (i) => (i === 1 ? { group: 'g0', takes: false } : inGroup(i)));
-      leader.evictAll();
+      leader.unloadAll();
       await run(leader, change);
       assert.deepEqual(new Set(served(leader)), new Set([0, 1, 2]));
       assert.match(told(leader.replies.get('2') ?? null), /^-NOGROUP/);
@@ -235,7 +235,7 @@ describe('wake-ups', () => {
     await world.lock(A, ['k'], { namespace: LOCK_NAMESPACE })();
     const counts = counted(leader);
     await run(leader, 1_100);
-    leader.evictAll();
+    leader.unloadAll();
     assert.equal(counts.woken, 0);
     await world.release(A);
     assert.deepEqual([served(leader), counts.woken], [[0], 1]);

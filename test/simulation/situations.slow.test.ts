@@ -85,7 +85,7 @@ describe('a simulated cluster breaks no rule', function () {
 
   for (const [where, residentBytes] of [
     ['', 0],
-    [', although they are evicted', 3_000],
+    [', although they are unloaded', 3_000],
   ] as const) {
     it(`and deletes expired keys and fields in time after failovers and restarts${where}`, () =>
       runUntilMarked(

@@ -16,8 +16,8 @@ export class KeyspaceStats {
   expiredFields = 0;
   /** Keys that were deleted because of `max-data-size`. */
   evictedKeys = 0;
-  /** Values that were evicted from memory; they stay in the database. */
-  residentEvictions = 0;
+  /** Values that were unloaded from memory; they stay in the database. */
+  unloadedKeys = 0;
   /** Commit timestamps of other partitions that were refused because they were too far ahead of the local time. */
   refusedTimestamps = 0;
   /** Failed attempts of Redlock clients (leader/redlock-detector.ts), and the time of the last one; 0 = never. */
@@ -37,7 +37,7 @@ export class KeyspaceStats {
     this.expiredKeys = 0;
     this.expiredFields = 0;
     this.evictedKeys = 0;
-    this.residentEvictions = 0;
+    this.unloadedKeys = 0;
     this.refusedTimestamps = 0;
     this.redlockFailures = 0;
     this.redlockFailedAtWallMs = 0;

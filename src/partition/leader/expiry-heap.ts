@@ -103,7 +103,7 @@ export class ExpiryHeap {
   compact(residentCount: number): void {
     if (this.size < 1_024 || this.size < residentCount * 2) return;
     const live: { readonly name: KeyName; readonly atMs: number }[] = [];
-    // A key that was evicted and loaded again has several nodes with the same time.
+    // A key that was unloaded and loaded again has several nodes with the same time.
     const seen = new KeyMap<true>();
     for (let i = 0; i < this.size; i++) {
       const resident = this.#keyAt(i);

@@ -19,7 +19,7 @@ import { HistoryReads } from '../evaluate/history-reads.ts';
 import { ReadResults } from '../evaluate/read-results.ts';
 import type { DirectCall, Job, JobCall, Unblocking } from '../evaluate/job.ts';
 import { LeavingKeys } from '../evaluate/leaving-keys.ts';
-import { EVICTION_STEPS_PER_TICK, PACKED_PER_TICK } from '../limits.ts';
+import { UNLOAD_STEPS_PER_TICK, PACKED_PER_TICK } from '../limits.ts';
 import { SPLIT, type Split } from '../records/entry-format.ts';
 import { ALL_PARTICIPANTS, KeyLocks, type Participant } from '../records/key-locks.ts';
 import type { OpenDecision, StoredTransactions } from '../records/open-transactions.ts';
@@ -145,7 +145,7 @@ export class LeaderState implements EvaluationContext {
     const eviction = dataLimit === undefined ? null : new Eviction(host, dataLimit, { evaluator, isBusy, failed });
     this.#eviction = eviction;
     this.#lockCollector = new LockCollector(host, { evaluator, target: this.swept, failed });
-    view.residents.onEvicted = (resident) => {
+    view.residents.onUnloaded = (resident) => {
       expiries.expectStored(resident.dueAtMs);
       eviction?.stored.dropped(resident);
     };
@@ -260,14 +260,14 @@ export class LeaderState implements EvaluationContext {
     this.#lockCollector.check();
   }
 
-  /** Packs keys, and evicts some if memory is over its limit. */
+  /** Packs keys, and unloads some if memory is over its limit. */
   #tidy(appliedIndex: LogIndex): void {
     const { budget, keyspaceStats } = this.host;
     if (!this.isOpen && !this.view.residents.pack(PACKED_PER_TICK)) this.time.wakeAt(0);
     if (budget.isExceeded) {
-      keyspaceStats.residentEvictions += this.view.residents.evict(
+      keyspaceStats.unloadedKeys += this.view.residents.unload(
         appliedIndex,
-        EVICTION_STEPS_PER_TICK,
+        UNLOAD_STEPS_PER_TICK,
         this.host.time.now(),
       );
     }

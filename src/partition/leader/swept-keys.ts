@@ -109,7 +109,7 @@ export class SweptKeys implements SweepTarget {
         const resident = view.residents.peek(namespace, key);
         if (resident !== undefined && (resident.value !== undefined || resident.changedIndex > this.#host.appliedIndex))
           continue;
-        // The page was read some time ago: since then the key may have been set, applied, and evicted.
+        // The page was read some time ago: since then the key may have been set, applied, and unloaded.
         if (this.#host.reader.storedTimestamp(record.recordKey) !== record.timestamp) continue;
         view.changes.dropDead(record.recordKey, record.timestamp);
         swept++;

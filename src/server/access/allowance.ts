@@ -29,7 +29,7 @@ export class Allowance {
   /** All connections, with the bytes that each has reported last. */
   readonly #clients = new Map<LimitedClient, number>();
   #heldBytes = 0;
-  #isEvictionDue = false;
+  #isCloseDue = false;
   /** At most one second's worth. */
   #tokens: number;
   #refilledMs: number;
@@ -57,11 +57,11 @@ export class Allowance {
   hold(client: LimitedClient, bytes: number): void {
     this.#heldBytes += bytes - (this.#clients.get(client) ?? 0);
     this.#clients.set(client, bytes);
-    if (this.limit.bytes === 0 || this.#heldBytes <= this.limit.bytes || this.#isEvictionDue) return;
-    this.#isEvictionDue = true;
+    if (this.limit.bytes === 0 || this.#heldBytes <= this.limit.bytes || this.#isCloseDue) return;
+    this.#isCloseDue = true;
     this.#host.platform.timers.endOfTick(() => {
-      this.#isEvictionDue = false;
-      this.#evict();
+      this.#isCloseDue = false;
+      this.#closeLargest();
     });
   }
 
@@ -113,12 +113,12 @@ export class Allowance {
   }
 
   /** CLIENT NO-EVICT does not count here: users must not exempt themselves. */
-  #evict(): void {
+  #closeLargest(): void {
     const { log, stats } = this.#host;
     const limit = this.limit.bytes;
     for (const [client, clientBytes] of [...this.#clients].sort(([, a], [, b]) => b - a)) {
       if (this.#heldBytes <= limit) return;
-      stats.evictedClients++;
+      stats.clientsClosedForMemory++;
       log.warn('a client was closed: its user takes too much memory', {
         client: client.id,
         user: this.#user,

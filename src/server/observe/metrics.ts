@@ -307,7 +307,7 @@ const METRICS: readonly Metric[] = [
   {
     name: 'kahuna_resident_evictions_total',
     help: 'Values dropped from memory by leaders on this node to make room for others. They remain on disk.',
-    read: ({ cluster }) => cluster.keyspaceStats.residentEvictions,
+    read: ({ cluster }) => cluster.keyspaceStats.unloadedKeys,
   },
   {
     name: 'kahuna_slots_unserved',

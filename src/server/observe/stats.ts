@@ -108,7 +108,7 @@ export class ServerStats {
   outputLimitDisconnects = 0;
   idleDisconnects = 0;
   /** Closed because all clients together took too much memory. */
-  evictedClients = 0;
+  clientsClosedForMemory = 0;
   sessionFailures = 0;
   authFailures = 0;
   /** Requests that KAHUNA.FENCE has aborted. */
@@ -167,7 +167,7 @@ export class ServerStats {
     this.protocolErrors = 0;
     this.outputLimitDisconnects = 0;
     this.idleDisconnects = 0;
-    this.evictedClients = 0;
+    this.clientsClosedForMemory = 0;
     this.sessionFailures = 0;
     this.authFailures = 0;
     this.fencedRequests = 0;

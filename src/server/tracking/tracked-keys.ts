@@ -3,7 +3,7 @@
  * reads, `take` for each key that any client changes.) Keys are stored without their database, as in Redis:
  * invalidations contain only key names.
  *
- * A client that is gone stays until its keys change or are evicted. Client ids are never used again.
+ * A client that is gone stays until its keys change or the full table drops them. Client ids are never used again.
  */
 
 /** Memory of a key besides its name, and of each client from the second on, in bytes. */

@@ -27,7 +27,7 @@ import {
   TRACKED_BYTES_MAX,
   TRACKED_KEYS_LISTED_MAX,
   TRACKED_KEYS_MAX,
-  TRACKING_EVICTIONS_PER_TICK,
+  TRACKING_INVALIDATIONS_PER_TICK,
 } from '../limits.ts';
 import type { QueuedCommand } from '../session/queued-transaction.ts';
 import type { TickMember } from '../session/tick-queue.ts';
@@ -358,7 +358,7 @@ export class Tracking implements ChangeListener, TickMember {
   // The end of a turn
 
   endOfTick(): boolean {
-    const isStillFull = this.#evict();
+    const isStillFull = this.#invalidateExcess();
     this.#prefixes.takeChanges((clients, keys) => {
       const message = new Invalidation(keys.map(([key]) => key));
       for (const client of clients) {
@@ -384,7 +384,7 @@ export class Tracking implements ChangeListener, TickMember {
   }
 
   /** Forgets keys beyond the limit. True if there are more. */
-  #evict(): boolean {
+  #invalidateExcess(): boolean {
     if (!this.#isFull()) return false;
     const keysMax = this.#keysMax();
     // A few more than needed, because finding the first key of a Map is slow after many deletions.
@@ -393,7 +393,7 @@ export class Tracking implements ChangeListener, TickMember {
     const wantedBytes = TRACKED_BYTES_MAX - TRACKED_BYTES_MAX / SLACK;
     for (const key of this.#keys.names()) {
       if (this.#keys.keyCount <= wanted && this.#keys.bytes <= wantedBytes) break;
-      if (count++ === TRACKING_EVICTIONS_PER_TICK) return true;
+      if (count++ === TRACKING_INVALIDATIONS_PER_TICK) return true;
       this.#outdateKey(key, 0);
     }
     return false;

@@ -2,7 +2,7 @@
 
 /**
  * Where the data is when the request arrives.
- * - 'in memory': the leader has written it, and has evicted nothing.
+ * - 'in memory': the leader has written it, and has unloaded nothing.
  * - 'on disk': the request is the first one of a new leader, as after a restart.
  * - 'larger than maxmemory': a quarter of the data fits, and the leader has served the same request before.
  */

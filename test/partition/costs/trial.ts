@@ -40,7 +40,7 @@ export class Trial {
       await this.#ask(one.request, one.reply);
       await this.#cleanUp(one);
       await this.#prepare(one);
-      // Eviction spares a key once after it was used.
+      // Unloading spares a key once after it was used.
       for (let round = 0; round < 2; round++) leader.leaderState.applied(leader.appliedIndex);
     }
     const cost = await costOf(leader, () => this.#ask(one.request, one.reply));

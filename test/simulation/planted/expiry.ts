@@ -15,7 +15,7 @@ export const EXPIRY_BUGS: readonly PlantedBug[] = [
     caughtBy: 'punctuality',
   },
   {
-    name: 'the expiry of an evicted key is forgotten',
+    name: 'the expiry of an unloaded key is forgotten',
     plant: () => method(Expiries.prototype, 'expectStored', () => () => undefined),
     options: aimed({ ...expiring, faults: [], residentBytes: 1 }),
     caughtBy: 'punctuality',

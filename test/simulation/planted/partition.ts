@@ -289,9 +289,9 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
   {
     name: 'memory lets go what the store does not hold yet',
     plant: () =>
-      method(ResidentTable.prototype, 'evict', (evict) => {
+      method(ResidentTable.prototype, 'unload', (unload) => {
         return function (this: ResidentTable, _appliedIndex, stepsMax) {
-          return evict.call(this, Number.MAX_SAFE_INTEGER, stepsMax);
+          return unload.call(this, Number.MAX_SAFE_INTEGER, stepsMax);
         };
       }),
     options: aimed({ ...counting, faults: ['transfer'], residentBytes: 1, storeMs: { min: 0, max: 40 } }),

@@ -53,7 +53,7 @@ export class HashWorkload implements Workload {
     }
   }
 
-  /** A scan meets each field that stays once, over evictions and leader changes. */
+  /** A scan meets each field that stays once, over unloading and leader changes. */
   async #scan(actor: Actor): Promise<void> {
     const met: string[] = [];
     let cursor = '0';

@@ -2,8 +2,8 @@
  * The objects of resident keys by name: a hash table that grows one bucket at a time (bucket-range.ts). The chains run
  * through the objects, and the buckets lie in segments that are never copied.
  *
- * V8's own Map blocks for 150 ms whenever it rebuilds a table of a million keys, and holds two tables meanwhile (under
- * eviction, after every million replacements). It also refuses more than 2^24 entries, and gives all strings of the
+ * V8's own Map blocks for 150 ms whenever it rebuilds a table of a million keys, and holds two tables meanwhile (in a
+ * full cache, after every million replacements). It also refuses more than 2^24 entries, and gives all strings of the
  * same length above 16,383 characters the same hash.
  */
 import { assert } from '../../../base/assert.ts';

@@ -1,6 +1,6 @@
 /**
  * Keeps values in memory that a request needs while its other values are being loaded. Otherwise two values that do not
- * fit into the budget together would evict each other for ever.
+ * fit into the budget together would displace each other for ever.
  *
  * The oldest of these requests may pin everything it needs, so that at least one makes progress. The others may pin
  * values only while all pinned values fit into the budget.

@@ -3,12 +3,12 @@
  *
  * Hot path (bench: compat/bench, SET and GET): one table per namespace maps the key (a string with one character per
  * byte) to an object. A key with a short string is unpacked when it is looked up, and packed again after the evaluation
- * (namespace-keys.ts). Eviction is CLOCK (second chance), so an access costs one assignment and no change of a list.
+ * (namespace-keys.ts). Unloading uses CLOCK (second chance), so an access costs one assignment and no change of a list.
  *
  * Invariants:
  * - A key whose last change is not yet in LevelDB is here, even if it was deleted (`value` undefined), because LevelDB
  *   still has the previous state.
- * - Only clean keys (changedIndex ≤ the index applied to LevelDB) are evicted, so eviction never loses data.
+ * - Only clean keys (changedIndex ≤ the index applied to LevelDB) are unloaded, so unloading never loses data.
  * - Between evaluations, each key is charged what its value holds in memory. The exception is a pinned key, whose
  *   elements are charged when their load ends.
  */
@@ -55,7 +55,7 @@ export class MemoryBudget {
 export class ResidentTable {
   readonly tombstones: Tombstones;
   /** Called for each key that leaves memory although it exists. */
-  onEvicted: (resident: ResidentKey) => void = () => undefined;
+  onUnloaded: (resident: ResidentKey) => void = () => undefined;
   readonly #namespaces: NamespaceKeys[] = [];
   readonly #budget: MemoryBudget;
   readonly #locks: KeyLocks;
@@ -172,7 +172,7 @@ export class ResidentTable {
     const namespace = this.#namespaceOf(resident.namespace);
     if (resident.value !== undefined) {
       namespace.isFullyLoaded = false;
-      this.onEvicted(resident);
+      this.onUnloaded(resident);
     }
     namespace.remove(resident);
     this.charge(resident);
@@ -224,10 +224,10 @@ export class ResidentTable {
 
   /**
    * Moves the clock hand until the budget is met, every key has had its second chance, or `stepsMax` keys were visited.
-   * A used key is spared once; a clean unused one is evicted. Returns the number of evicted keys. A key that has
+   * A used key is spared once; a clean unused one is unloaded. Returns the number of unloaded keys. A key that has
    * expired by `nowMs` stays, because it would have to be loaded again to be deleted.
    */
-  evict(appliedIndex: LogIndex, stepsMax: number, nowMs = 0): number {
+  unload(appliedIndex: LogIndex, stepsMax: number, nowMs = 0): number {
     let dropped = 0;
     // After two rounds, the remaining keys are dirty, or the excess lies in other partitions.
     const steps = Math.min(stepsMax, this.keyCount * 2);
