@@ -22,7 +22,7 @@ export interface AcquireOptions extends LeaseOptions {
   readonly waitMs?: number | undefined;
 }
 
-export interface Claim extends Grant {
+export interface Acquisition extends Grant {
   /** True if the owner holds it now. May wait at the server for up to `waitMs`. */
   take(waitMs: number, signal: AbortSignal | undefined): Promise<boolean>;
 }
@@ -32,19 +32,19 @@ export function ttlOf({ ttlMs = 30_000 }: LeaseOptions): number {
 }
 
 /** Returns the age of the new lease. Rejects with BUSY, the signal's reason, or the error of the last attempt. */
-export async function acquire(route: Route, claim: Claim, options: AcquireOptions): Promise<Stopwatch> {
+export async function acquire(route: Route, acquisition: Acquisition, options: AcquireOptions): Promise<Stopwatch> {
   const { waitMs = 10_000, signal } = options;
   if (waitMs !== Infinity) mustBeInteger('waitMs', waitMs, { min: 0 });
   signal?.throwIfAborted();
   const deadlineMs = performance.now() + waitMs;
   const leftMs = (): number => Math.max(0, Math.ceil(deadlineMs - performance.now()));
-  /** An attempt whose failure leaves open whether the server has granted the claim. */
+  /** An attempt whose failure leaves open whether the server has granted the acquisition. */
   let doubtful: Promise<unknown> | undefined;
   try {
     for (let attempt = 1; ; attempt++) {
       // The first attempt does not wait, so a free lock needs no further connection.
       const roundMs = attempt === 1 ? 0 : Math.min(leftMs(), WAIT_ROUND_MS_MAX);
-      const taking = takeFresh(claim, roundMs, signal);
+      const taking = takeFresh(acquisition, roundMs, signal);
       try {
         const ageMs = await answerOf(taking, { timeoutMs: roundMs + ANSWER_TIMEOUT_MS, signal });
         if (ageMs !== null) return ageMs;
@@ -56,10 +56,10 @@ export async function acquire(route: Route, claim: Claim, options: AcquireOption
       }
       await backOff(attempt, { timeoutMs: leftMs(), signal });
     }
-    throw new KahunaError('BUSY', `The ${claim.title} was not free within ${waitMs} ms`);
+    throw new KahunaError('BUSY', `The ${acquisition.title} was not free within ${waitMs} ms`);
   } catch (error) {
     // The release follows the attempt, or it could overtake the grant.
-    if (doubtful !== undefined) void Promise.allSettled([doubtful]).then(() => giveBack(claim));
+    if (doubtful !== undefined) void Promise.allSettled([doubtful]).then(() => giveBack(acquisition));
     throw error;
   }
 }
@@ -82,12 +82,16 @@ export function nullIfBusy(error: unknown): null {
 }
 
 /** A reply does not say when during a long wait the lease began. A renewal gives it a known start. */
-async function takeFresh(claim: Claim, waitMs: number, signal: AbortSignal | undefined): Promise<Stopwatch | null> {
+async function takeFresh(
+  acquisition: Acquisition,
+  waitMs: number,
+  signal: AbortSignal | undefined,
+): Promise<Stopwatch | null> {
   const sinceTakeMs = startStopwatch();
-  if (!(await claim.take(waitMs, signal))) return null;
-  if (sinceTakeMs() < claim.ttlMs * RENEWAL_SHARE) return sinceTakeMs;
+  if (!(await acquisition.take(waitMs, signal))) return null;
+  if (sinceTakeMs() < acquisition.ttlMs * RENEWAL_SHARE) return sinceTakeMs;
   const sinceRenewalMs = startStopwatch();
-  if (!(await claim.renew())) return null;
-  if (sinceRenewalMs() < claim.ttlMs / 2) return sinceRenewalMs;
-  throw new KahunaError('TIMEOUT', `The server answers too slowly for a lease of ${claim.ttlMs} ms`);
+  if (!(await acquisition.renew())) return null;
+  if (sinceRenewalMs() < acquisition.ttlMs / 2) return sinceRenewalMs;
+  throw new KahunaError('TIMEOUT', `The server answers too slowly for a lease of ${acquisition.ttlMs} ms`);
 }

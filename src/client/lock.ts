@@ -3,7 +3,7 @@
  * are not reentrant.
  */
 import { randomUUID } from 'node:crypto';
-import { acquire, type AcquireOptions, type Claim, limitsOf, ttlOf } from './acquire.ts';
+import { acquire, type AcquireOptions, type Acquisition, limitsOf, ttlOf } from './acquire.ts';
 import { closeConnection } from './connection.ts';
 import { Lease } from './lease.ts';
 import { ANSWER_TIMEOUT_MS } from './limits.ts';
@@ -68,7 +68,7 @@ export async function acquireFenced(
   const call = (...words: (string | number)[]): Promise<unknown> =>
     route.send((redis) => redis.call(command, ...words), limitsOf(ttlMs));
   let token = 0;
-  const claim: Claim = {
+  const acquisition: Acquisition = {
     title: `${noun} ${JSON.stringify(resource)}`,
     ttlMs,
     take: async (waitMs, signal) => {
@@ -83,8 +83,8 @@ export async function acquireFenced(
     renew: async () => Number(await call('EXTEND', ...terms)) === token,
     release: () => call('RELEASE', resource, owner, ...inClass),
   };
-  const ageMs = await acquire(route, claim, options);
-  return Object.assign(new Lease(claim, ageMs), { resource, token, isEphemeral });
+  const ageMs = await acquire(route, acquisition, options);
+  return Object.assign(new Lease(acquisition, ageMs), { resource, token, isEphemeral });
 }
 
 export function labelOf(owner: string): string {

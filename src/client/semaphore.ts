@@ -5,7 +5,15 @@
  * Clients of earlier releases count their permits in the same hash, so its name and its content must not change.
  */
 import { randomUUID } from 'node:crypto';
-import { acquire, type AcquireOptions, type Claim, type LeaseOptions, limitsOf, nullIfBusy, ttlOf } from './acquire.ts';
+import {
+  acquire,
+  type AcquireOptions,
+  type Acquisition,
+  type LeaseOptions,
+  limitsOf,
+  nullIfBusy,
+  ttlOf,
+} from './acquire.ts';
 import { holding, Lease } from './lease.ts';
 import { LIMIT_MAX, mustBeInteger, mustBeText } from './limits.ts';
 import type { Route } from './route.ts';
@@ -41,7 +49,7 @@ export class Semaphore {
     const owner = randomUUID();
     const ttlMs = ttlOf(options);
     const limits = limitsOf(ttlMs);
-    const claim: Claim = {
+    const acquisition: Acquisition = {
       title: `permit of ${JSON.stringify(this.#name)}`,
       ttlMs,
       take: async (_waitMs, signal) =>
@@ -49,7 +57,7 @@ export class Semaphore {
       renew: async () => Number(await route.send((redis) => redis.eval(RENEW, 1, key, owner, ttlMs), limits)) === 1,
       release: () => route.send((redis) => redis.hdel(key, owner), limits),
     };
-    return new Lease(claim, await acquire(route, claim, options));
+    return new Lease(acquisition, await acquire(route, acquisition, options));
   }
 
   /** Null if all permits are held. */

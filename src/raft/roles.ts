@@ -15,7 +15,7 @@ const NO_OP = new Uint8Array(0);
 
 /**
  * Follows `leader` (0 = none known) in `term`. A higher term is adopted in memory at once; it reaches the disk with the
- * next Ready, and no message that claims it is sent before that.
+ * next Ready, and no message that vouches for it is sent before that.
  */
 export function becomeFollower(s: RaftState, term: Term, leader: NodeId): void {
   if (term < s.term) violated(`term falls from ${s.term} to ${term}`);

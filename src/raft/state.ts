@@ -203,14 +203,14 @@ export class RaftState {
     return draftMessage(type, this.id, to, this.term);
   }
 
-  /** Sends a message that claims nothing about this node's disk. */
+  /** Sends a message that promises nothing about this node's disk. */
   send(message: Message): void {
     this.messages = withMessage(this.messages, message);
   }
 
   /**
-   * Sends a message that claims the present term and vote and the log up to `index`. It is held back until the disk
-   * holds them.
+   * Sends a message that vouches for the present term and vote and the log up to `index`. It is held back until the
+   * disk holds them.
    */
   sendDurable(message: Message, index: LogIndex): void {
     if (this.isTermDurable && index <= this.log.unstable.durableIndex) this.send(message);

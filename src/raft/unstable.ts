@@ -5,7 +5,7 @@
  * `persisted(number)` turns the records up to that number into durable state. The danger is the ABA case: an entry is
  * handed to the driver, overwritten by another leader, and written again, while the first flush is still in flight.
  * Completion of that flush must not count for the second version. So a truncation also shortens every record in flight:
- * a record claims only entries that are still in the log, and the newer version has a record of its own. This is exact
+ * a record covers only entries that are still in the log, and the newer version has a record of its own. This is exact
  * and needs no comparison of terms.
  *
  * Invariants: durable ≤ staged ≤ last index of the log; records are ordered by number; terms in them never decrease.

@@ -112,9 +112,9 @@ export class RangeReader {
     try {
       const { timestamp, payload } = openRecord(recordKey, sealed);
       if (timestamp <= (this.#flushedAt[name.namespace] ?? 0)) return;
-      const { expiresAtMs, isClaimed, value = await this.#longValue(name) } = decodeKeyRecord(payload);
+      const { expiresAtMs, hasLockHint, value = await this.#longValue(name) } = decodeKeyRecord(payload);
       if (value instanceof LargeCollection) await this.#mustBeIntact(name.slot, value);
-      yield* this.#value(name, write?.object ?? { value, expiresAtMs, isClaimed });
+      yield* this.#value(name, write?.object ?? { value, expiresAtMs, hasLockHint });
       if (value instanceof LargeCollection) yield* this.#elements(name, value, write?.elements ?? new Map());
     } catch (error) {
       if (!isDamage(error)) throw error;
@@ -132,12 +132,12 @@ export class RangeReader {
   }
 
   /** The head of a key, and the pieces of a long string. */
-  *#value(name: EntryName, { value, expiresAtMs, isClaimed = false }: ValueBlob): Generator<Entry> {
+  *#value(name: EntryName, { value, expiresAtMs, hasLockHint = false }: ValueBlob): Generator<Entry> {
     const database = name.namespace < DATABASE_COUNT ? this.#namespaces.indexOf(name.namespace) : name.namespace;
     const isLong = value instanceof PagedString;
     yield entryOf(
       name,
-      headOf({ value: isLong ? undefined : value, expiresAtMs, isClaimed }, database, this.#source.wallAheadMs),
+      headOf({ value: isLong ? undefined : value, expiresAtMs, hasLockHint }, database, this.#source.wallAheadMs),
     );
     if (isLong) for (const [i, page] of value.pages.entries()) yield entryOf(name, pieceOf(page), u32Text(i));
   }

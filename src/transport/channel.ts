@@ -91,8 +91,8 @@ const PIECE_HEADROOM_BYTES = FRAME_HEADER_BYTES + MESSAGE_HEADER_BYTES;
 export class Channel {
   /** The node at the other end; set once the handshake is complete. */
   peer: Identity | null = null;
-  /** The node that the other end claims to be, proved or not; 0 before. */
-  claimed = 0;
+  /** The node that the other end says it is, proved or not; 0 before. */
+  declaredNode = 0;
   purpose: Purpose | 0 = 0;
   readonly #options: ChannelOptions;
   readonly #reader = new FrameReader(HANDSHAKE_BYTES_MAX);
@@ -360,7 +360,7 @@ export class Channel {
         if (hello === null) {
           if (kind !== LINK_KINDS.hello) throw malformed(`kind ${kind} instead of a hello`);
           hello = decodeHello(payload);
-          this.claimed = hello.node;
+          this.declaredNode = hello.node;
           this.#checkIdentity(hello, 0, hello.purpose);
           const proof = proofOf(secret, 'acceptor', { hello, acceptor: identity, nonce });
           this.#sendNow(LINK_KINDS.challenge, encodeChallenge({ ...identity, nonce, proof }));

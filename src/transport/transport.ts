@@ -406,7 +406,7 @@ export class Transport {
           // A starting member reads the greeting and hangs up.
           const hasHungUp =
             channel.peer !== null && !(error instanceof HandshakeRefused && error.refusal !== REFUSALS.other);
-          if (!hasHungUp) this.#refusedHere(channel.claimed, connection.remoteAddress, error);
+          if (!hasHungUp) this.#refusedHere(channel.declaredNode, connection.remoteAddress, error);
         },
       )
       .finally(() => this.#handshaking.delete(channel));
@@ -421,8 +421,8 @@ export class Transport {
     if (connected !== null && connected.bootEpoch !== bootEpoch) throw refused('it is connected', REFUSALS.taken);
   }
 
-  #refusedHere(claimed: NodeId, remoteAddress: string, error: unknown): void {
-    const peer = this.#links.get(claimed)?.peer;
+  #refusedHere(declaredNode: NodeId, remoteAddress: string, error: unknown): void {
+    const peer = this.#links.get(declaredNode)?.peer;
     const refusal = error instanceof HandshakeRefused ? error.refusal : REFUSALS.other;
     // In another cluster, the same number belongs to another node.
     const isMember = peer !== undefined && refusal !== REFUSALS.other && refusal !== REFUSALS.cluster;

@@ -19,7 +19,7 @@ import {
   decodeKeyRecord,
   encodedSize,
   encodeKeyRecordInto,
-  markClaimed,
+  setLockHint,
 } from './codec.ts';
 import { valueBytes } from './memory.ts';
 import { descriptorOf, type Value } from './value.ts';
@@ -30,20 +30,20 @@ export interface ValueBlob {
   readonly value: Value;
   /** Partition time in ms; 0 = never. */
   readonly expiresAtMs: number;
-  /** See claims.ts. */
-  readonly isClaimed?: boolean;
+  /** See lock-hints.ts. */
+  readonly hasLockHint?: boolean;
 }
 
 export const BLOB: Schema<ValueBlob> = { write: writeBlob, read: readBlob };
 
-export function writeBlob(writer: ByteWriter, { value: held, expiresAtMs, isClaimed }: ValueBlob): void {
+export function writeBlob(writer: ByteWriter, { value: held, expiresAtMs, hasLockHint }: ValueBlob): void {
   const value = typeof held === 'string' ? held : (descriptorOf(held).detached?.(held) ?? held);
   const size = encodedSize(value, expiresAtMs);
   writer.varint(size);
   const start = writer.reserve(size);
   const end = encodeKeyRecordInto(writer.memory, start, value, expiresAtMs);
   assert(end === start + size, `a record of ${end - start} bytes was sized as ${size}`);
-  if (isClaimed === true) markClaimed(writer.memory, start);
+  if (hasLockHint === true) setLockHint(writer.memory, start);
   if (typeof value === 'string') {
     writer.varint(0);
     return;
@@ -70,6 +70,6 @@ export function readBlob(reader: ByteReader): ValueBlob {
   }
   const pages: Uint8Array[] = [];
   for (let left = count; left > 0; left--) pages.push(Uint8Array.from(reader.lengthPrefixed()));
-  const { expiresAtMs, isClaimed, value = assembleValue(decoded, pages) } = decoded;
-  return isClaimed ? { value, expiresAtMs, isClaimed } : { value, expiresAtMs };
+  const { expiresAtMs, hasLockHint, value = assembleValue(decoded, pages) } = decoded;
+  return hasLockHint ? { value, expiresAtMs, hasLockHint } : { value, expiresAtMs };
 }

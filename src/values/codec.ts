@@ -6,7 +6,7 @@
  *
  *   0  u8   the number of the type
  *   1  u8   flags: 1 = the key expires, 2 = it has pages, and the RECORD_FLAGS of descriptor.ts;
- *           for a string or a small hash, 64 = it is claimed (claims.ts)
+ *           for a string or a small hash, 64 = it has the lock hint (lock-hints.ts)
  *   2  u64  time of expiry in ms, at least 1                        (only with flag 1)
  *   …  the body, which the type's descriptor writes, to the end of the record
  *
@@ -31,7 +31,7 @@ export { readPayload } from './collections/descriptor.ts';
 
 const FLAG_EXPIRES = 1;
 const FLAG_PAGED = 2;
-const FLAG_CLAIMED = 64;
+const FLAG_LOCK_HINT = 64;
 const HEADER_BYTES = 2;
 const EXPIRY_BYTES = 8;
 const STRING_NUMBER = stringDescriptor.number;
@@ -41,7 +41,7 @@ export interface DecodedKey {
   readonly type: ValueType;
   /** 0 = never. */
   readonly expiresAtMs: number;
-  readonly isClaimed: boolean;
+  readonly hasLockHint: boolean;
   readonly value: Value | undefined;
   /** Page records of the value: numbers from `firstPage` up to, not including, `firstPage + pageCount`. */
   readonly firstPage: number;
@@ -98,22 +98,22 @@ export function encodeKeyRecordInto(target: Uint8Array, offset: number, value: V
   return descriptor.write(target, at, value);
 }
 
-/** Marks the record of a string or a small hash, which begins at `offset`, as claimed. */
-export function markClaimed(target: Uint8Array, offset: number): void {
-  assert(mayBeClaimed(target[offset], target[offset + 1] ?? 0), 'only a string or a small hash is claimed');
-  target[offset + 1] = (target[offset + 1] ?? 0) | FLAG_CLAIMED;
+/** Sets the lock hint in the record of a string or a small hash, which begins at `offset`. */
+export function setLockHint(target: Uint8Array, offset: number): void {
+  assert(mayHaveLockHint(target[offset], target[offset + 1] ?? 0), 'only a string or a small hash has the lock hint');
+  target[offset + 1] = (target[offset + 1] ?? 0) | FLAG_LOCK_HINT;
 }
 
-function mayBeClaimed(number: number | undefined, flags: number): boolean {
+function mayHaveLockHint(number: number | undefined, flags: number): boolean {
   return number === STRING_NUMBER || (number === COLLECTIONS.hash.number && (flags & RECORD_FLAGS.subrecords) === 0);
 }
 
 /** The key record in newly allocated memory. */
-export function encodeKeyRecord(value: Value, expiresAtMs: number, isClaimed = false): Uint8Array {
+export function encodeKeyRecord(value: Value, expiresAtMs: number, hasLockHint = false): Uint8Array {
   const bytes = new Uint8Array(encodedSize(value, expiresAtMs));
   const end = encodeKeyRecordInto(bytes, 0, value, expiresAtMs);
   assert(end === bytes.length, `a record of ${end} bytes was sized as ${bytes.length}`);
-  if (isClaimed) markClaimed(bytes, 0);
+  if (hasLockHint) setLockHint(bytes, 0);
   return bytes;
 }
 
@@ -127,8 +127,8 @@ export function decodeKeyRecord(payload: Uint8Array): DecodedKey {
   const number = payload[0];
   const allFlags = payload[1];
   if (number === undefined || allFlags === undefined) throw malformed('a key record is cut');
-  const isClaimed = (allFlags & FLAG_CLAIMED) !== 0 && mayBeClaimed(number, allFlags);
-  const flags = isClaimed ? allFlags & ~FLAG_CLAIMED : allFlags;
+  const hasLockHint = (allFlags & FLAG_LOCK_HINT) !== 0 && mayHaveLockHint(number, allFlags);
+  const flags = hasLockHint ? allFlags & ~FLAG_LOCK_HINT : allFlags;
   let at = HEADER_BYTES;
   let expiresAtMs = 0;
   if ((flags & FLAG_EXPIRES) !== 0) {
@@ -139,7 +139,7 @@ export function decodeKeyRecord(payload: Uint8Array): DecodedKey {
       throw malformed(`${expiresAtMs} is not a time of expiry`);
   }
   if (number === STRING_NUMBER && (flags & ~FLAG_EXPIRES) === 0 && payload.length - at <= STRING_INLINE_BYTES_MAX)
-    return unpaged('string', expiresAtMs, asBuffer(payload).toString('latin1', at), isClaimed);
+    return unpaged('string', expiresAtMs, asBuffer(payload).toString('latin1', at), hasLockHint);
 
   const descriptor = descriptorByNumber(number);
   if (descriptor === undefined) throw malformed(`unknown type ${number} in a key record`);
@@ -150,12 +150,12 @@ export function decodeKeyRecord(payload: Uint8Array): DecodedKey {
   const reader = new ByteReader(payload, at);
   if ((flags & FLAG_PAGED) === 0) {
     const value = readAll(reader, () => descriptor.read(reader, typeFlags));
-    return unpaged(type, expiresAtMs, value, isClaimed);
+    return unpaged(type, expiresAtMs, value, hasLockHint);
   }
   if (paging === undefined) throw malformed(`a ${type} has no pages`);
   const header = readAll(reader, () => paging.readHeader(reader, typeFlags));
   const { firstPage, pageCount } = header;
-  return { type, expiresAtMs, isClaimed, value: undefined, firstPage, pageCount, header };
+  return { type, expiresAtMs, hasLockHint, value: undefined, firstPage, pageCount, header };
 }
 
 /**
@@ -166,12 +166,12 @@ export function firstExpiryIn(bytes: Uint8Array, offset: number): number {
   const flags = bytes[offset + 1] ?? 0;
   const expires = (flags & FLAG_EXPIRES) !== 0 && bytes.length >= offset + HEADER_BYTES + EXPIRY_BYTES;
   const expiresAtMs = expires ? getU64(bytes, offset + HEADER_BYTES) : 0;
-  if (bytes[offset] !== COLLECTIONS.hash.number || (flags & ~(FLAG_EXPIRES | FLAG_CLAIMED)) !== 0) return expiresAtMs;
+  if (bytes[offset] !== COLLECTIONS.hash.number || (flags & ~(FLAG_EXPIRES | FLAG_LOCK_HINT)) !== 0) return expiresAtMs;
   return earlierOf(expiresAtMs, firstFieldExpiryIn(bytes, offset + HEADER_BYTES + (expires ? EXPIRY_BYTES : 0)));
 }
 
-function unpaged(type: ValueType, expiresAtMs: number, value: Value, isClaimed: boolean): DecodedKey {
-  return { type, expiresAtMs, isClaimed, value, firstPage: 0, pageCount: 0, header: undefined };
+function unpaged(type: ValueType, expiresAtMs: number, value: Value, hasLockHint: boolean): DecodedKey {
+  return { type, expiresAtMs, hasLockHint, value, firstPage: 0, pageCount: 0, header: undefined };
 }
 
 /** The value of a paged key, from its pages in order (one for each number given by `decoded`). Copies the pages. */

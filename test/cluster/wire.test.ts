@@ -332,7 +332,7 @@ async function sideExamples(): Promise<void> {
     answers: encode(CARRIED_ANSWERS, []),
   } as const;
   const channel = Object.assign(channelOver(link), { resume: () => undefined });
-  new SnapshotReception(2, channel, {} as never, { claim: () => null } as never).message(
+  new SnapshotReception(2, channel, {} as never, { admit: () => null } as never).message(
     kindNamed('snapshotHeader'),
     encodeAs('snapshotHeader', { ...header, message: written((writer) => encodeMessage(message, writer)) }),
   );

@@ -206,7 +206,7 @@ describe('a split that would separate a held version of a renamed value from its
     await scene.close();
   });
 
-  it('is neither given up nor logged by a leader if a later one has claimed it', async () => {
+  it('is neither given up nor logged by a leader if a later one has adopted it', async () => {
     const scene = await Scene.start({ values: { partitions: 1 } });
     const [id] = await renameAndHold(scene);
     const term = scene.replicaAt('n1', 1).core.term + 1;

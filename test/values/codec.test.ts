@@ -298,7 +298,7 @@ describe('stored values', () => {
           const decoded = decodeKeyRecord(mutated);
           if (decoded.value !== undefined)
             assert.deepEqual(
-              Buffer.from(encodeKeyRecord(decoded.value, decoded.expiresAtMs, decoded.isClaimed)),
+              Buffer.from(encodeKeyRecord(decoded.value, decoded.expiresAtMs, decoded.hasLockHint)),
               mutated,
             );
         } catch (error) {
@@ -317,7 +317,11 @@ describe('stored values', () => {
     assertMalformed(() => decodeKeyRecord(record('0200')), 'a list');
     assertMalformed(() => decodeKeyRecord(record('0104')), 'an id without pages');
     assertMalformed(() => decodeKeyRecord(record('0110')), 'an unknown flag');
-    assert.deepEqual(Buffer.from(encodeKeyRecord('a', 0, true)), Buffer.from(record('014061')), 'a claimed string');
+    assert.deepEqual(
+      Buffer.from(encodeKeyRecord('a', 0, true)),
+      Buffer.from(record('014061')),
+      'a string with the lock hint',
+    );
     assertMalformed(() => decodeKeyRecord(record('01010000000000000000')), 'an expiry of 0');
     assertMalformed(() => decodeKeyRecord(record('0101000000000000ff00')), 'an expiry beyond 2^53');
     assertMalformed(() => decodeKeyRecord(record('01020040000000400000')), 'a short string in pages');

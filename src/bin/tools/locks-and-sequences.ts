@@ -57,7 +57,7 @@ export function addLockCommands(program: Command, context: ToolContext): void {
         const verb = resources.length === 1 ? ['ACQUIRE'] : ['MACQUIRE', resources.length];
         const mode = flags.shared ? ['SHARED'] : [];
         if (flags.wait !== undefined) context.host.expect?.('waiting for the lock');
-        const reply = await context.call(LOCK, ...verb, ...resources, ...claimWords(flags), ...mode);
+        const reply = await context.call(LOCK, ...verb, ...resources, ...leaseWords(flags), ...mode);
         context.show(unlessDeclined(reply, 'another owner holds the lock'));
       }),
   );
@@ -73,7 +73,7 @@ export function addSemaphoreCommands(program: Command, context: ToolContext): vo
       .action(async (name: string, flags: Lease & { readonly limit: string; readonly permits?: string }) => {
         const counts = given({ LIMIT: flags.limit, PERMITS: flags.permits });
         if (flags.wait !== undefined) context.host.expect?.('waiting for the permits');
-        const reply = await context.call(SEMAPHORE, 'ACQUIRE', name, ...claimWords(flags), ...counts);
+        const reply = await context.call(SEMAPHORE, 'ACQUIRE', name, ...leaseWords(flags), ...counts);
         context.show(unlessDeclined(reply, 'too few permits are free, or others wait for them'));
       }),
   );
@@ -120,7 +120,7 @@ function addLeaseTools(
   for (const tool of group.commands) tool.option('--ephemeral', `use the ${group.name()} that are kept in memory only`);
 }
 
-function claimWords({ owner, ttl, wait, ephemeral }: Lease): readonly Word[] {
+function leaseWords({ owner, ttl, wait, ephemeral }: Lease): readonly Word[] {
   return [owner, ...given({ PX: ttl, WAIT: wait }), ...classWords(ephemeral)];
 }
 

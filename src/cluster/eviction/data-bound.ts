@@ -64,7 +64,7 @@ export interface DataBoundHost {
   readonly settings: CurrentSettings & Pick<Settings, 'onChange'>;
   readonly topology: Pick<Topology, 'partitions'>;
   readonly messenger: Messenger;
-  /** False until the cluster has the version that marks claimed keys. */
+  /** False until the cluster has the version that stores lock hints. */
   readonly isAllowed: () => boolean;
   /** True if all members know a later version, as in the first moment of a new cluster. */
   readonly isVersionRising: () => boolean;

@@ -5,10 +5,10 @@
  * knows which keys it has.
  *
  * Only one split is under way at a time, so one that meets a lasting obstacle is given up. That must not happen if its
- * entry can still be committed. Therefore a leader *claims* the split before it logs the entry, by writing its term
- * into the list, and gives it up only if no later term has claimed it. Both are changes by compare-and-swap. A serving
+ * entry can still be committed. Therefore a leader *adopts* the split before it logs the entry, by writing its term
+ * into the list, and gives it up only if no later term has adopted it. Both are changes by compare-and-swap. A serving
  * leader has applied all entries of earlier terms that will ever be committed, and a later leader finds nothing to
- * claim. Release 0.2.0 does not claim, but the obstacles exist only from cluster version 4 on.
+ * adopt. Release 0.2.0 adopts no splits, but the obstacles exist only from cluster version 4 on.
  */
 import { rethrowIfBug } from '../../base/assert.ts';
 import type { GroupId, Slot, Term } from '../../base/ids.ts';
@@ -135,9 +135,9 @@ export class Splits {
     const { split } = tried;
     const { from: group, at, to } = split;
     const { term } = partition.core;
-    const claim = (): Promise<boolean> =>
+    const adopt = (): Promise<boolean> =>
       this.#changeAsLeader(split, term, (list) => ({ ...list, splitting: { ...split, term } }));
-    const outcome = await splitPartition(partition, { at, group: to }, { timers, claim });
+    const outcome = await splitPartition(partition, { at, group: to }, { timers, adopt });
     if (typeof outcome === 'string') {
       log.info(outcome === 'split' ? 'splits a partition' : 'a partition cannot be split yet', { group, at, to });
       return;
@@ -153,7 +153,7 @@ export class Splits {
     }
   }
 
-  /** Changes the list if it names the split, and no later term has claimed that. False unless it was surely changed. */
+  /** Changes the list if it names the split, and no later term has adopted that. False unless it was surely changed. */
   async #changeAsLeader(split: ListedSplit, term: Term, next: (list: MemberList) => MemberList): Promise<boolean> {
     let isChanged = false;
     try {

@@ -90,7 +90,7 @@ export class SnapshotInstaller implements SnapshotDestination {
     return this.#receiving.has(group) || this.#installing.has(group);
   }
 
-  claim({ group, purpose, state, message }: CheckedHeader): ReturnType<SnapshotDestination['claim']> {
+  admit({ group, purpose, state, message }: CheckedHeader): ReturnType<SnapshotDestination['admit']> {
     const replica = this.#options.engine.addressee(group, message);
     if (replica === undefined || this.isReceiving(group)) return null;
     if (purpose === SNAPSHOT_PURPOSES.rebuild && !replica.isQuarantined) return null;

@@ -5,7 +5,7 @@
  * sender. So it must be installable, and no two streams may write to one stage.
  *
  * Idea: everything is checked before it is staged (the header with all its fields, each record with its seal and
- * range), and an error only ends the connection. A reception claims its group before its first disk operation, and
+ * range), and an error only ends the connection. A reception locks its group before its first disk operation, and
  * releases it after its last one, which may be after the end of its connection.
  */
 import { KahunaError } from '../../base/errors.ts';
@@ -49,7 +49,7 @@ interface Received {
 /** Decides about the snapshots that arrive (snapshot-installer.ts). */
 export interface SnapshotDestination {
   /** The group's stage, which the caller alone may use until `release`; null if no snapshot is wanted now. */
-  claim(header: CheckedHeader): { readonly stage: SnapshotStage; readonly slots: SlotRange } | null;
+  admit(header: CheckedHeader): { readonly stage: SnapshotStage; readonly slots: SlotRange } | null;
   mustHaveSpace(group: GroupId, size: SnapshotSize): Promise<void>;
   /** The snapshot is staged completely. Resolves with true when it is installed, or with false if it is not needed. */
   offer(group: GroupId, message: Message, purpose: SnapshotPurpose): Promise<boolean>;
@@ -122,12 +122,12 @@ export class SnapshotReception {
   async #handle({ kind, payload }: Received): Promise<void> {
     if (kind === SNAPSHOT_HEADER.kind && this.#content === null) {
       const header = checkedHeader(payload, this.#from);
-      const claimed = this.#installer.claim(header);
-      if (claimed === null) {
+      const admitted = this.#installer.admit(header);
+      if (admitted === null) {
         this.#answer(false);
         return;
       }
-      this.#content = new IncomingSnapshot(claimed.stage, header, claimed.slots);
+      this.#content = new IncomingSnapshot(admitted.stage, header, admitted.slots);
       await this.#content.begin();
     } else if (kind === SNAPSHOT_RECORDS.kind && this.#content !== null) {
       const content = this.#content;

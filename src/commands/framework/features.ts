@@ -16,7 +16,7 @@ export const COMMAND_FEATURES = [
   'streamState',
   /** KAHUNA.SEQ UPDATE, and what it adds to the records of a sequence. */
   'sequenceUpdates',
-  /** Records mark the strings that were created with NX (values/claims.ts). No command is refused for it. */
+  /** Records mark the strings that were created with NX (values/lock-hints.ts). No command is refused for it. */
   'eviction',
   /** Locks with several holders, semaphores, and the order of waiters in the record of a lock. */
   'sharedLocks',
@@ -24,7 +24,7 @@ export const COMMAND_FEATURES = [
   'lockPages',
   /** The records of free locks are deleted, and leave a floor for the tokens of their slot (locks/lock-tokens.ts). */
   'tokenFloors',
-  /** Fences and tokens by OWNER, and the mark of a claim on a hash (locks/library-locks.ts). */
+  /** Fences and tokens by OWNER, and the lock hint on a hash (locks/library-locks.ts). */
   'libraryLocks',
 ] as const;
 

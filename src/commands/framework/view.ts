@@ -28,8 +28,8 @@ export interface KeyObject extends Accesses {
   readonly value: Value;
   /** Partition time in ms at which the key expires; 0 = never. */
   readonly expiresAtMs: number;
-  /** See values/claims.ts. */
-  readonly isClaimed?: boolean;
+  /** See values/lock-hints.ts. */
+  readonly hasLockHint?: boolean;
   /** Commit timestamp of the last change; what WATCH remembers. */
   readonly version: Timestamp;
   /** Bytes that the resident key is charged for. */
@@ -39,11 +39,11 @@ export interface KeyObject extends Accesses {
 export interface PutOptions {
   /** What the key was before is not kept for readers of the past, unless history is held. */
   readonly forgetsPast?: boolean;
-  /** The key is claimed from now on (values/claims.ts). Otherwise it may keep a claim that it has. */
-  readonly isClaimed?: boolean;
+  /** The key gets the lock hint (values/lock-hints.ts). Otherwise it may keep a hint that it has. */
+  readonly hasLockHint?: boolean;
 }
 
-export const CLAIMED: PutOptions = { isClaimed: true };
+export const WITH_LOCK_HINT: PutOptions = { hasLockHint: true };
 
 /** The part of a large collection that a scan asks for; see LargeCollection.page. */
 export interface ElementPage {
@@ -202,7 +202,7 @@ export interface Capabilities {
  * once for all commands that wait for it, and evaluates them only while it is met.
  */
 export interface Condition {
-  /** Not empty. Conditions with the same name are equal, except for their `owner` and their claimant. */
+  /** Not empty. Conditions with the same name are equal, except for their `owner` and their requester. */
   readonly name: string;
   /** True if the command changes the key, so that it cannot continue while a transaction holds it. */
   readonly takes: boolean;
@@ -212,8 +212,8 @@ export interface Condition {
   readonly group?: string;
   /** The command can also continue if the key is a lock with this owner. */
   readonly owner?: string;
-  /** What the command asks of a lock. The claimant names its place in the queue, also at a later leader. */
-  readonly claim?: { readonly claimant: string; readonly terms: Terms };
+  /** What the command asks of a lock. The requester names its place in the queue, also at a later leader. */
+  readonly acquisition?: { readonly requester: string; readonly terms: Terms };
   /**
    * Partition time before which the condition is not met, unless the key changes: 0 if it is met, Infinity if never. It
    * is checked again at that time.
@@ -257,7 +257,7 @@ interface Waiting {
   /** Number of requests that wait for the key; of those that came before this one, if it has waited for it itself. */
   waiterCount(namespace: Namespace, key: string): number;
   /** True if a grant of this lock, whose record the caller has found, would overtake a request that waits for it. */
-  hasEarlierWaiter(key: string, lock: Lock | undefined, claimant: string): boolean;
+  hasEarlierWaiter(key: string, lock: Lock | undefined, requester: string): boolean;
   /** The first requests in the queue of the key. */
   firstWaiters(namespace: Namespace, key: string, countMax: number): readonly KeyWaiter[];
 }

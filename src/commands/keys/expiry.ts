@@ -52,7 +52,7 @@ function expire(view: View, args: Args, command: string, unit: ExpiryUnit): Repl
   if (expiresAtMs <= view.nowMs) {
     view.remove(args.database, name);
   } else {
-    if (object.isClaimed === true) leaseChanged(view, name, object.expiresAtMs, expiresAtMs);
+    if (object.hasLockHint === true) leaseChanged(view, name, object.expiresAtMs, expiresAtMs);
     view.put(args.database, name, object.value, expiresAtMs);
   }
   view.notify(expiresAtMs <= view.nowMs ? 'del' : 'expire', args.database, name);

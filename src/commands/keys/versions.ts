@@ -117,13 +117,13 @@ const set = defineCommand({
     const present = isConditional ? view.find(args.database, name) : undefined;
     if (isConditional && !isAsExpected(view, present, options)) return null;
     const { revision } = view;
-    // As with SET, a conditional write of a claimed key renews a lock.
-    const isClaimed = options.presence === 'NX' || present?.isClaimed === true;
+    // As with SET, a conditional write of a key with the lock hint renews a lock.
+    const hasLockHint = options.presence === 'NX' || present?.hasLockHint === true;
     const beforeMs = present?.expiresAtMs ?? 0;
-    view.put(args.database, name, value, expiresAtMs, { forgetsPast: options.forgetsPast, isClaimed });
+    view.put(args.database, name, value, expiresAtMs, { forgetsPast: options.forgetsPast, hasLockHint });
     view.notify('set', args.database, name);
     if (options.ttl !== null) notifyExpiry(view, { namespace: args.database, key: name }, expiresAtMs);
-    if (isClaimed) leaseChanged(view, name, beforeMs, expiresAtMs);
+    if (hasLockHint) leaseChanged(view, name, beforeMs, expiresAtMs);
     return revision;
   },
 });

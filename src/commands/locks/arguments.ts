@@ -18,17 +18,17 @@ import {
   LIMIT_MISSING,
   ownerTooLong,
 } from './errors.ts';
-import type { Claim } from './grants.ts';
+import type { Acquisition } from './grants.ts';
 
 export const EPHEMERAL = optional(token('EPHEMERAL'));
 /** The longest owner name of a shared lock or a semaphore, whose record holds many owners. */
 const OWNER_BYTES_MAX = 256;
 const BAD_LIMIT = badLimit(PERMITS_MAX);
 /** The name, the subcommand, a resource, the owner, PX and its value. */
-const CLAIM_WORDS_MIN = 6;
+const ACQUIRE_WORDS_MIN = 6;
 
 /** The arguments of a request for a grant, after its resources. */
-export function claimArguments(terms: readonly ArgSpec[]): readonly ArgSpec[] {
+export function acquireArguments(terms: readonly ArgSpec[]): readonly ArgSpec[] {
   const wait = optional(after('WAIT', integer('milliseconds')));
   return [text('owner'), after('PX', integer('ttl')), ...terms, wait, optional(token('KEEPALIVE')), EPHEMERAL];
 }
@@ -89,7 +89,7 @@ export function hasWord(argv: readonly Buffer[], index: number, word: string): b
 
 /** True if the word is among the options after PX. Earlier words are names, which may look like an option. */
 export function hasOption(argv: readonly Buffer[], word: string): boolean {
-  for (let i = argv.length - 1; i >= CLAIM_WORDS_MIN && !hasWord(argv, i, 'PX'); i--) {
+  for (let i = argv.length - 1; i >= ACQUIRE_WORDS_MIN && !hasWord(argv, i, 'PX'); i--) {
     if (hasWord(argv, i, word)) return true;
   }
   return false;
@@ -98,16 +98,16 @@ export function hasOption(argv: readonly Buffer[], word: string): boolean {
 export type LeaseCommand = Pick<DataCommand, 'name' | 'lease'>;
 
 /** Parses `owner PX ttl` and the options of the command to the end, in any order. */
-export function readClaim(args: Args, command: LeaseCommand, nowMs: number): Claim {
-  return parseClaim(args, command, nowMs, false);
+export function readAcquisition(args: Args, command: LeaseCommand, nowMs: number): Acquisition {
+  return parseAcquisition(args, command, nowMs, false);
 }
 
 /** The same at the client's node, which alone accepts KEEPALIVE (keepalive.ts). `expiresAtMs` is the value of PX. */
-export function readClaimAtEntry(args: Args, command: LeaseCommand): Claim {
-  return parseClaim(args, command, 0, true);
+export function readAcquisitionAtEntry(args: Args, command: LeaseCommand): Acquisition {
+  return parseAcquisition(args, command, 0, true);
 }
 
-function parseClaim(args: Args, command: LeaseCommand, nowMs: number, mayKeepAlive: boolean): Claim {
+function parseAcquisition(args: Args, command: LeaseCommand, nowMs: number, mayKeepAlive: boolean): Acquisition {
   const owner = readOwner(args);
   const expiresAtMs = readExpiry(args, command.name, nowMs);
   const isSemaphore = command.lease?.kind === 'semaphore' && command.lease.verb === 'ACQUIRE';
@@ -158,7 +158,7 @@ export function waitMsOf(argv: readonly Buffer[], command: LeaseCommand, readNam
   args.skip(1);
   try {
     readNames(args);
-    return readClaimAtEntry(args, command).waitMs;
+    return readAcquisitionAtEntry(args, command).waitMs;
   } catch (error) {
     if (error instanceof ReplyError) return 0;
     throw error;

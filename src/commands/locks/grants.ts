@@ -24,7 +24,7 @@ import { findLock, nextToken, putLock } from './lock-tokens.ts';
 const LAPSES_AHEAD_MAX = 4;
 
 /** A request for a grant. */
-export interface Claim {
+export interface Acquisition {
   readonly owner: string;
   readonly terms: Terms;
   readonly expiresAtMs: number;
@@ -59,26 +59,26 @@ function fitsAtMs(grants: Grants, terms: Terms): number {
   return atMs;
 }
 
-/** The condition for which a request waits. `claimant` tells it from other waiters, also at a later leader. */
-export function hasRoomFor(terms: Terms, claimant: string): Condition {
+/** The condition for which a request waits. `requester` tells it from other waiters, also at a later leader. */
+export function hasRoomFor(terms: Terms, requester: string): Condition {
   return {
     name: `${terms.mode} ${terms.permits} ${terms.limit}`,
     type: null,
     takes: true,
-    claim: { claimant, terms },
+    acquisition: { requester, terms },
     metAtMs: (view, { key }) => fitsAtMs(liveGrants(view, key, findLock(view, key)), terms),
   };
 }
 
 /**
- * Null if the claim can be granted now; else the time at which it may fit. Infinity if it fits but others wait before
- * it: the view checks the lock again when one of them leaves the queue.
+ * Null if the acquisition can be granted now; else the time at which it may fit. Infinity if it fits but others wait
+ * before it: the view checks the lock again when one of them leaves the queue.
  */
 export function obstacle(
   view: View,
   resource: string,
   lock: Lock | undefined,
-  { owner, terms }: Pick<Claim, 'owner' | 'terms'>,
+  { owner, terms }: Pick<Acquisition, 'owner' | 'terms'>,
 ): number | null {
   const grants = liveGrants(view, resource, lock);
   const own = grants.of(owner)?.terms;
@@ -96,15 +96,15 @@ export function obstacle(
 }
 
 /** Blocks the request by throwing. It returns only if the request may not wait, or if its time is up. */
-export function maybeWait(view: View, key: string, { owner, terms, waitMs }: Claim, fitsMs: number): void {
+export function maybeWait(view: View, key: string, { owner, terms, waitMs }: Acquisition, fitsMs: number): void {
   if (!view.mayWait || view.nowMs >= view.firstRunMs + waitMs) return;
   const awaited = { namespace: LOCK_NAMESPACE, key, condition: { ...hasRoomFor(terms, owner), owner } };
   view.waitFor([awaited], view.firstRunMs + waitMs, fitsMs);
 }
 
-/** Grants a claim that has no obstacle, or renews the owner's present grant. Returns the token. */
-export function grant(view: View, resource: string, lock: Lock | undefined, claim: Claim): number {
-  const { owner, terms, expiresAtMs } = claim;
+/** Grants an acquisition that has no obstacle, or renews the owner's present grant. Returns the token. */
+export function grant(view: View, resource: string, lock: Lock | undefined, acquisition: Acquisition): number {
+  const { owner, terms, expiresAtMs } = acquisition;
   const grants = liveGrants(view, resource, lock);
   const own = grants.of(owner);
   if (lock !== undefined && own !== undefined) {

@@ -8,7 +8,7 @@ import {
   hasOption,
   hasWord,
   type LeaseCommand,
-  readClaimAtEntry,
+  readAcquisitionAtEntry,
   readOwner,
   readResource,
   readResources,
@@ -48,9 +48,9 @@ export function readLeaseRequest(command: LeaseCommand, argv: readonly Buffer[])
   const namesOf = (owner: string, isEphemeral: boolean): LeaseName[] =>
     resources.map((resource) => ({ family, resource, owner, isEphemeral }));
   if (verb === 'RELEASE') return { names: namesOf(readOwner(args), hasWord(argv, 4, 'EPHEMERAL')), ttl: null };
-  // The owner and PX come first. The arguments of EXTEND are those of a claim without terms.
+  // The owner and PX come first. The arguments of EXTEND are those of an acquisition without terms.
   const at = argv.length - args.remaining + 2;
-  const { owner, expiresAtMs } = readClaimAtEntry(args, command);
+  const { owner, expiresAtMs } = readAcquisitionAtEntry(args, command);
   return { names: namesOf(owner, hasOption(argv, 'EPHEMERAL')), ttl: { ms: expiresAtMs, at } };
 }
 

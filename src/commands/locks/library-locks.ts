@@ -22,7 +22,7 @@ import type { Args } from '../framework/args.ts';
 import { keyNamesIfValid } from '../framework/key-indices.ts';
 import { look } from '../framework/lookup.ts';
 import type { DataCommand } from '../framework/spec.ts';
-import { CLAIMED, type View } from '../framework/view.ts';
+import { WITH_LOCK_HINT, type View } from '../framework/view.ts';
 import { type LockKeys, lockKeysOf } from './lock-keys.ts';
 import { grantByKey, isGranted, mayHaveBeenKeyLock } from './lock-tokens.ts';
 
@@ -97,7 +97,7 @@ export class AbsentKeys {
     }
     if (this.#names === null) return;
     for (const name of keyNamesIfValid(command, argv, database)) {
-      if (this.#names.has(idOf(name))) this.#claimIfLock(view, name);
+      if (this.#names.has(idOf(name))) this.#markIfLock(view, name);
     }
   }
 
@@ -108,9 +108,9 @@ export class AbsentKeys {
     }
   }
 
-  #claimIfLock(view: View, name: KeyRef): void {
+  #markIfLock(view: View, name: KeyRef): void {
     const created = look(view, name);
-    if (created === undefined || created.expiresAtMs === 0 || created.isClaimed === true) return;
+    if (created === undefined || created.expiresAtMs === 0 || created.hasLockHint === true) return;
     const { value, expiresAtMs } = created;
     const owner = typeof value === 'string' ? value : this.#onlyField(view, name, value);
     if (owner === null || !IDENTIFIER.test(owner) || !view.hasFeature('libraryLocks')) return;
@@ -122,7 +122,7 @@ export class AbsentKeys {
     if (looksLikeData && !mayHaveBeenKeyLock(view, name.key)) return;
     // A holder of KAHUNA.LOCK may keep its data under the name of its lock, and a new token would fence it.
     if (isGranted(view, name.key)) return;
-    view.put(name.namespace, name.key, value, expiresAtMs, CLAIMED);
+    view.put(name.namespace, name.key, value, expiresAtMs, WITH_LOCK_HINT);
     grantByKey(view, name.key);
   }
 

@@ -19,11 +19,11 @@ export function lockKeysOf(settings: Settings): LockKeys | null {
   return compiled.matches;
 }
 
-/** True if a key in this state is a lock: by the setting, or else by its claim and its TTL. */
+/** True if a key in this state is a lock: by the setting, or else by its lock hint and its TTL. */
 export function isLockKey(
   lockKeys: LockKeys | null,
   key: string,
-  { isClaimed, expiresAtMs }: { readonly isClaimed?: boolean; readonly expiresAtMs: number },
+  { hasLockHint, expiresAtMs }: { readonly hasLockHint?: boolean; readonly expiresAtMs: number },
 ): boolean {
-  return lockKeys?.(key) ?? (isClaimed === true && expiresAtMs !== 0);
+  return lockKeys?.(key) ?? (hasLockHint === true && expiresAtMs !== 0);
 }

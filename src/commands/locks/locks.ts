@@ -8,10 +8,10 @@ import { integer, key, many, optional, token as word } from '../framework/gramma
 import { takeSteps } from '../framework/steps.ts';
 import { defineContainerWithHelp } from '../framework/syntax.ts';
 import type { View } from '../framework/view.ts';
-import { claimArguments, hasOption, readClaim, readResources, waitMsOf } from './arguments.ts';
+import { acquireArguments, hasOption, readAcquisition, readResources, waitMsOf } from './arguments.ts';
 import { defineBreak } from './break.ts';
 import { defineToken, fence } from './fencing.ts';
-import { type Claim, grant, maybeWait, obstacle } from './grants.ts';
+import { type Acquisition, grant, maybeWait, obstacle } from './grants.ts';
 import { clientFields, type Fields, leaseFields } from './holders.ts';
 import { expectFloors, findLock } from './lock-tokens.ts';
 import {
@@ -37,10 +37,10 @@ const LOCKS: Family = {
 
 const RESOURCES_PER_STEP = 16;
 const TERMS = [optional(word('SHARED'))];
-const featureOfClaim: FeatureOf = (argv) => (hasOption(argv, 'SHARED') ? 'sharedLocks' : null);
+const featureOfAcquire: FeatureOf = (argv) => (hasOption(argv, 'SHARED') ? 'sharedLocks' : null);
 
 const acquire = defineAcquire(
-  { ...LOCKS, featureOf: featureOfClaim },
+  { ...LOCKS, featureOf: featureOfAcquire },
   'Acquires or renews an exclusive or shared lock. Returns its fencing token, or nil if others hold it or wait for it.',
   TERMS,
 );
@@ -55,34 +55,34 @@ const macquire = defineCommand({
   summary: 'Acquires or renews several locks, either all or none. Returns their fencing tokens.',
   complexity: 'O(N) where N is the number of resources.',
   flags: ['write', 'denyoom', 'blocking'],
-  args: [integer('numkeys'), many(key('resource')), ...claimArguments(TERMS)],
+  args: [integer('numkeys'), many(key('resource')), ...acquireArguments(TERMS)],
   namespace: LOCK_NAMESPACE,
-  featureOf: featureOfClaim,
+  featureOf: featureOfAcquire,
   asksEphemeral: (argv) => hasOption(argv, 'EPHEMERAL'),
   waitMsOf: (argv) => waitMsOf(argv, MACQUIRE, readResources),
   run: (view, args): Reply => {
     const resources = readResources(args);
-    const claim = readClaim(args, MACQUIRE, view.nowMs);
-    return takeSteps(view, acquireAll(view, resources, claim));
+    const acquisition = readAcquisition(args, MACQUIRE, view.nowMs);
+    return takeSteps(view, acquireAll(view, resources, acquisition));
   },
 });
 
-function* acquireAll(view: View, resources: readonly string[], claim: Claim): InSteps<Reply> {
+function* acquireAll(view: View, resources: readonly string[], acquisition: Acquisition): InSteps<Reply> {
   const unrecorded: string[] = [];
   for (const [i, resource] of resources.entries()) {
     if (i > 0 && i % RESOURCES_PER_STEP === 0) yield;
     const lock = findLock(view, resource);
     if (lock === undefined) unrecorded.push(resource);
-    const fitsMs = obstacle(view, resource, lock, claim);
+    const fitsMs = obstacle(view, resource, lock, acquisition);
     if (fitsMs === null) continue;
-    maybeWait(view, resource, claim, fitsMs);
+    maybeWait(view, resource, acquisition, fitsMs);
     return NULL_ARRAY;
   }
   expectFloors(view, unrecorded);
   const tokens: number[] = [];
   for (const [i, resource] of resources.entries()) {
     if (i > 0 && i % RESOURCES_PER_STEP === 0) yield;
-    tokens.push(grant(view, resource, findLock(view, resource), claim));
+    tokens.push(grant(view, resource, findLock(view, resource), acquisition));
   }
   return tokens;
 }

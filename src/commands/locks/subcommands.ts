@@ -11,13 +11,13 @@ import type { ArgSpec, CommandDefinition, DataCommand, LeaseUse } from '../frame
 import type { View } from '../framework/view.ts';
 import { readScanOptions } from '../keys/scans.ts';
 import {
-  claimArguments,
+  acquireArguments,
   EPHEMERAL,
   hasOption,
   hasWord,
   mayEndInEphemeral,
   mayHaveOption,
-  readClaim,
+  readAcquisition,
   readExpiry,
   readOwner,
   readResource,
@@ -77,16 +77,16 @@ export function defineAcquire(family: Family, summary: string, terms: readonly A
     lease: command.lease,
     ...NEVER_LONG,
     flags: ['write', 'denyoom', 'blocking'],
-    args: [key('resource'), ...claimArguments(terms)],
+    args: [key('resource'), ...acquireArguments(terms)],
     asksEphemeral: (argv) => hasOption(argv, 'EPHEMERAL'),
     waitMsOf: (argv) => waitMsOf(argv, command, readResource),
     run: (view, args): Reply => {
       const resource = readResource(args);
-      const claim = readClaim(args, command, view.nowMs);
+      const acquisition = readAcquisition(args, command, view.nowMs);
       const lock = findLock(view, resource);
-      const fitsMs = obstacle(view, resource, lock, claim);
-      if (fitsMs === null) return grant(view, resource, lock, claim);
-      maybeWait(view, resource, claim, fitsMs);
+      const fitsMs = obstacle(view, resource, lock, acquisition);
+      if (fitsMs === null) return grant(view, resource, lock, acquisition);
+      maybeWait(view, resource, acquisition, fitsMs);
       return null;
     },
   });
@@ -212,13 +212,13 @@ export function defineWaiters(family: Family, summary: string): DataCommand {
       const replicated = new Set(findLock(view, resource)?.queue);
       const nowMs = view.nowOf(LOCK_NAMESPACE, resource);
       return view.firstWaiters(LOCK_NAMESPACE, resource, WAITERS_SHOWN_MAX).map(({ condition, sinceMs }) => {
-        const claim = condition?.claim;
+        const acquisition = condition?.acquisition;
         return new MapReply([
           ['owner', condition?.owner ?? null],
           ['waited', Math.max(0, Math.floor(nowMs - sinceMs))],
-          ['mode', claim?.terms.mode ?? null],
-          ['permits', claim?.terms.permits ?? null],
-          ['replicated', claim !== undefined && replicated.has(waiterId(claim.claimant)) ? 1 : 0],
+          ['mode', acquisition?.terms.mode ?? null],
+          ['permits', acquisition?.terms.permits ?? null],
+          ['replicated', acquisition !== undefined && replicated.has(waiterId(acquisition.requester)) ? 1 : 0],
         ]);
       });
     },

@@ -59,7 +59,7 @@ function load(view: View, { key, head, subrecords }: LoadedKey): void {
   if (hasFieldExpired(expiresAtMs, view.nowMs)) return;
   if (head.kind === 'whole') {
     const shifted = shiftedValue(head.value, byMs);
-    const options = { isClaimed: head.isClaimed === true };
+    const options = { hasLockHint: head.hasLockHint === true };
     if (!(shifted instanceof PackedCollection)) view.put(namespace, key, shifted, expiresAtMs, options);
     else if (!hasFieldExpired(shifted.lastFieldExpiryMs, view.nowMs))
       view.put(namespace, key, shifted.withoutEnded(view.nowMs), expiresAtMs, options);
@@ -75,7 +75,7 @@ function load(view: View, { key, head, subrecords }: LoadedKey): void {
       return subrecord.bytes;
     });
     view.put(namespace, key, append(value, Buffer.concat(pieces)), expiresAtMs, {
-      isClaimed: head.kind === 'claimedString',
+      hasLockHint: head.kind === 'stringWithLockHint',
     });
     return;
   }

@@ -23,7 +23,7 @@ export interface DataLimit extends DataLimitView {
   readonly limitBytes: number;
   /** True if there is a bound, and the data of the cluster exceeds half of it. */
   readonly isHalfFull: boolean;
-  /** True if `lock-keys` is set, so that a claimed key may be evicted too. */
+  /** True if `lock-keys` is set, so that a key with the lock hint may be evicted too. */
   readonly hasLockKeys: boolean;
   /** The data has grown, or shrunk, by this many bytes. */
   changed(bytes: number): void;
@@ -85,10 +85,10 @@ export class DataSize {
   }
 
   /** The key has changed. */
-  add({ namespace, key, value, expiresAtMs, isClaimed }: ResidentKey): void {
+  add({ namespace, key, value, expiresAtMs, hasLockHint }: ResidentKey): void {
     if (value === undefined || !this.#isData(namespace)) return;
     this.#change(namespace, storedSize(key, value));
-    if (namespace === ONCE_NAMESPACE || (isClaimed && !this.#limit.hasLockKeys)) return;
+    if (namespace === ONCE_NAMESPACE || (hasLockHint && !this.#limit.hasLockKeys)) return;
     this.writeCount++;
     if (expiresAtMs !== 0) this.volatileWriteCount++;
   }

@@ -110,7 +110,7 @@ export interface EvaluationContext {
     withWaiters(key: string, lock: Lock): Lock;
     /** Number of requests that wait for the key. If the present request is one of them, only those before it count. */
     waiterCount(namespace: Namespace, key: string): number;
-    hasEarlierWaiter(key: string, lock: Lock | undefined, claimant: string): boolean;
+    hasEarlierWaiter(key: string, lock: Lock | undefined, requester: string): boolean;
     firstWaiters(namespace: Namespace, key: string, countMax: number): readonly KeyWaiter[];
     /** True if a request that arrived before the present one waits until no participant is prepared. */
     isAllAwaited(): boolean;

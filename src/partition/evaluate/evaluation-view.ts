@@ -37,7 +37,7 @@ import type {
 import { isLockKey, lockKeysOf } from '../../commands/locks/lock-keys.ts';
 import { CROSS_CLASS, fail } from '../../resp/errors.ts';
 import type { ErrorReply, Protocol, Reply } from '../../resp/reply.ts';
-import { keepsClaim, mayClaim } from '../../values/claims.ts';
+import { keepsLockHint, maySetLockHint } from '../../values/lock-hints.ts';
 import { isCollection } from '../../values/codec.ts';
 import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { fitted, LargeCollection } from '../../values/collections/large.ts';
@@ -411,18 +411,18 @@ export class EvaluationView implements View {
     const forgets = options?.forgetsPast === true && this.changes.holds.floor === 0;
     const isWhole = typeof value === 'string' || !isCollection(value);
     const stored = isWhole ? value : fitted(value, this.random);
-    const isClaimed =
-      options?.isClaimed === true
-        ? mayClaim(this, stored)
-        : resident.isClaimed && this.#keepsClaim(resident, stored, expiresAtMs);
+    const hasLockHint =
+      options?.hasLockHint === true
+        ? maySetLockHint(this, stored)
+        : resident.hasLockHint && this.#keepsLockHint(resident, stored, expiresAtMs);
     // The record of a collection is written later, and does not drop the key's history.
     if (forgets && !isWhole) this.changes.put(resident, '', 0, true);
-    this.changes.put(resident, stored, expiresAtMs, forgets && isWhole, isClaimed);
+    this.changes.put(resident, stored, expiresAtMs, forgets && isWhole, hasLockHint);
     this.#accessed(resident);
   }
 
-  #keepsClaim(resident: ResidentKey, value: Value, expiresAtMs: number): boolean {
-    return !this.live.hasExpired(resident, this.nowMs) && keepsClaim(resident, value, expiresAtMs);
+  #keepsLockHint(resident: ResidentKey, value: Value, expiresAtMs: number): boolean {
+    return !this.live.hasExpired(resident, this.nowMs) && keepsLockHint(resident, value, expiresAtMs);
   }
 
   #toReplace(namespace: Namespace, key: string): ResidentKey {
@@ -554,8 +554,8 @@ export class EvaluationView implements View {
     return this.#context.waits.waiterCount(namespace, key);
   }
 
-  hasEarlierWaiter(key: string, lock: Lock | undefined, claimant: string): boolean {
-    return this.#context.waits.hasEarlierWaiter(key, lock, claimant);
+  hasEarlierWaiter(key: string, lock: Lock | undefined, requester: string): boolean {
+    return this.#context.waits.hasEarlierWaiter(key, lock, requester);
   }
 
   /** See LockOrder. */

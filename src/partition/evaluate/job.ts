@@ -109,7 +109,7 @@ export class Job implements RequestId {
   /** Partition time of the first evaluation, at any leader; 0 before the first one here. */
   firstRunMs = 0;
   /** Orders the requests for locks that have the same `firstRunMs`; null until it has waited for one. */
-  claimNumber: number | null = null;
+  lockQueueNumber: number | null = null;
   /** Evaluations that ended because data had to be loaded. */
   loads = 0;
   #state: JobState = 'outside';

@@ -148,18 +148,18 @@ export class KeyChanges {
   // Changing
 
   /** `forgetsPast`: point-in-time reads find no earlier version. */
-  put(resident: ResidentKey, given: Value, expiresAtMs: number, forgetsPast: boolean, isClaimed = false): void {
+  put(resident: ResidentKey, given: Value, expiresAtMs: number, forgetsPast: boolean, hasLockHint = false): void {
     if (!this.isDecided) this.#batch.mustTakeChange(this.unsaved.bytesMax);
     this.#put(
       resident,
       given instanceof PagedString ? this.owners.placed(resident, given) : given,
       expiresAtMs,
       forgetsPast,
-      isClaimed,
+      hasLockHint,
     );
   }
 
-  #put(resident: ResidentKey, value: Value, expiresAtMs: number, forgetsPast: boolean, isClaimed: boolean): void {
+  #put(resident: ResidentKey, value: Value, expiresAtMs: number, forgetsPast: boolean, hasLockHint: boolean): void {
     const { value: old } = resident;
     const { timestamp } = this.#clock;
     const undo = this.undoLog.remember(resident);
@@ -168,7 +168,7 @@ export class KeyChanges {
     this.#uncount(resident);
     resident.value = value;
     resident.expiresAtMs = expiresAtMs;
-    resident.isClaimed = isClaimed;
+    resident.hasLockHint = hasLockHint;
     this.#count(resident);
     resident.version = timestamp;
     resident.changedIndex = this.#batch.index;
@@ -217,7 +217,7 @@ export class KeyChanges {
     this.#uncount(resident);
     resident.value = undefined;
     resident.expiresAtMs = 0;
-    resident.isClaimed = false;
+    resident.hasLockHint = false;
     resident.version = timestamp;
     resident.changedIndex = this.#batch.index;
     if (isStoredApart(old) && !isMoved) this.owners.leave(resident, old);
@@ -326,7 +326,7 @@ export class KeyChanges {
     this.isDecided = true;
     const left = value instanceof PackedCollection ? value.withoutEnded(nowMs) : value;
     if (left instanceof PackedCollection) {
-      this.put(resident, left, resident.expiresAtMs, false, resident.isClaimed);
+      this.put(resident, left, resident.expiresAtMs, false, resident.hasLockHint);
     } else {
       for (const name of left.ended(nowMs, EXPIRED_PER_LOOKUP)) this.setElement(resident, left, [name, undefined]);
     }
@@ -379,7 +379,7 @@ export class KeyChanges {
    */
   relocate(resident: ResidentKey, held: StoredApart, copyOf: (id: string) => string): void {
     if (held instanceof PagedString) {
-      this.#put(resident, withIds(held, copyOf), resident.expiresAtMs, false, resident.isClaimed);
+      this.#put(resident, withIds(held, copyOf), resident.expiresAtMs, false, resident.hasLockHint);
       return;
     }
     this.#change(resident);
@@ -453,7 +453,7 @@ export class KeyChanges {
     this.#uncount(resident);
     resident.value = undo.value;
     resident.expiresAtMs = undo.expiresAtMs;
-    resident.isClaimed = undo.isClaimed;
+    resident.hasLockHint = undo.hasLockHint;
     resident.version = undo.version;
     resident.changedIndex = undo.changedIndex;
     resident.unsaved = undo.unsaved;

@@ -24,7 +24,7 @@ import {
   encodedSize,
   encodeKeyRecordInto,
   hasPages,
-  markClaimed,
+  setLockHint,
   type PageChange,
 } from '../../values/codec.ts';
 import { fieldExpiryOf, storedPayload } from '../../values/collections/field-ttl.ts';
@@ -62,7 +62,7 @@ export interface KeyPut extends KeyTarget {
   readonly old: Value | undefined;
   readonly value: Value;
   readonly expiresAtMs: number;
-  readonly isClaimed?: boolean;
+  readonly hasLockHint?: boolean;
   /** True if the replaced record, if any, was committed at or before `replaces`: a flush has left it. */
   readonly isReplacedUnknown: boolean;
   /** Point-in-time reads find no earlier version. */
@@ -76,7 +76,7 @@ export function putKeyRecords(batch: Batch, put: KeyPut): void {
   const { buffer, offset } = batch.put(recordKeyBytes(put.key), SEAL_BYTES + size, timestamp, put.replaces, op);
   const sealAt = writeRecordKey(buffer, offset, put);
   const end = encodeKeyRecordInto(buffer, sealAt + SEAL_BYTES, value, expiresAtMs);
-  if (put.isClaimed === true) markClaimed(buffer, sealAt + SEAL_BYTES);
+  if (put.hasLockHint === true) setLockHint(buffer, sealAt + SEAL_BYTES);
   putU64(buffer, sealAt + 4, timestamp);
   if (put.forgetsPast) markHistoryStart(buffer, sealAt);
   putU32(buffer, sealAt, crc32Between(buffer, sealAt + 4, end, crc32Between(buffer, offset, sealAt)));

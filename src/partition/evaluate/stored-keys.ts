@@ -21,7 +21,7 @@ export interface NewestKey {
   /** Null: too long to be read within an evaluation. */
   readonly value: Value | null | undefined;
   readonly expiresAtMs: number;
-  readonly isClaimed?: boolean;
+  readonly hasLockHint?: boolean;
 }
 
 export class StoredKeys {
@@ -87,12 +87,12 @@ export class StoredKeys {
     namespace: Namespace,
     key: string,
     value: Value,
-    fields: Pick<LoadedKey, 'expiresAtMs' | 'isClaimed' | 'timestamp'>,
+    fields: Pick<LoadedKey, 'expiresAtMs' | 'hasLockHint' | 'timestamp'>,
   ): ResidentKey {
     const resident = this.#residents.add(namespace, key);
     resident.value = value;
     resident.expiresAtMs = fields.expiresAtMs;
-    resident.isClaimed = fields.isClaimed;
+    resident.hasLockHint = fields.hasLockHint;
     resident.version = fields.timestamp;
     resident.accessedAtSeconds = this.#clock.nowSeconds;
     this.#residents.charge(resident);
@@ -107,8 +107,8 @@ export class StoredKeys {
     // A flush has killed the record: the sweep will delete it, and no tombstone is needed.
     const absent = { version: Math.max(this.#residents.forgottenVersion, flushedAt), value: undefined, expiresAtMs: 0 };
     if (loaded === undefined) return absent;
-    const { timestamp, value, expiresAtMs, isClaimed } = loaded;
+    const { timestamp, value, expiresAtMs, hasLockHint } = loaded;
     if (timestamp <= flushedAt) return absent;
-    return { version: timestamp, value, expiresAtMs, isClaimed };
+    return { version: timestamp, value, expiresAtMs, hasLockHint };
   }
 }

@@ -24,7 +24,7 @@ export class UndoRecord {
   resident: ResidentKey | null = null;
   value: Value | undefined;
   expiresAtMs = 0;
-  isClaimed = false;
+  hasLockHint = false;
   version: Timestamp = 0;
   changedIndex: LogIndex = 0;
   unsaved: SavedKey | null = null;
@@ -94,7 +94,7 @@ export class UndoLog {
     undo.resident = resident;
     undo.value = resident.value;
     undo.expiresAtMs = resident.expiresAtMs;
-    undo.isClaimed = resident.isClaimed;
+    undo.hasLockHint = resident.hasLockHint;
     undo.version = resident.version;
     undo.changedIndex = resident.changedIndex;
     undo.unsaved = resident.unsaved;

@@ -16,7 +16,7 @@ import { isThrottleState } from '../../commands/throttle/throttle.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
 
 /** A key that was created with NX and has no TTL is protected for this long, in ms: an EXPIRE may follow. */
-const CLAIM_GRACE_MS = 60_000;
+const LOCK_HINT_GRACE_MS = 60_000;
 
 export interface EvictionPolicy {
   /** True if only keys with a TTL are evicted. */
@@ -40,7 +40,7 @@ export interface KeyFacts {
   readonly key: string;
   readonly value: unknown;
   readonly expiresAtMs: number;
-  readonly isClaimed: boolean;
+  readonly hasLockHint: boolean;
   readonly version: Timestamp;
 }
 
@@ -55,13 +55,13 @@ export interface Candidate extends KeyName {
 export function mayEvict(policy: EvictionPolicy, key: KeyFacts, nowMs: number): boolean {
   if (key.expiresAtMs !== 0) return !isProtected(policy, key);
   if (policy.isVolatile) return false;
-  const isGraceOver = policy.lockKeys === null && nowMs - msOfTimestamp(key.version) > CLAIM_GRACE_MS;
+  const isGraceOver = policy.lockKeys === null && nowMs - msOfTimestamp(key.version) > LOCK_HINT_GRACE_MS;
   return isGraceOver || !isProtected(policy, key);
 }
 
 /** True for a lock, and for the state of a rate limit, which also has the lock hint because it must stay exact. */
-export function isProtected({ lockKeys }: EvictionPolicy, { key, value, isClaimed }: KeyFacts): boolean {
-  return lockKeys === null ? isClaimed : lockKeys(key) || (isClaimed && isThrottleState(value));
+export function isProtected({ lockKeys }: EvictionPolicy, { key, value, hasLockHint }: KeyFacts): boolean {
+  return lockKeys === null ? hasLockHint : lockKeys(key) || (hasLockHint && isThrottleState(value));
 }
 
 /**

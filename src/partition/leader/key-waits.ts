@@ -87,8 +87,8 @@ export class KeyWaits implements JobHolder, KeyChecks {
     return this.parked.waitersBefore(this.#job, namespace, key);
   }
 
-  hasEarlierWaiter(key: string, lock: Lock | undefined, claimant: string): boolean {
-    return this.lockOrder.hasEarlier(this.#job, key, lock, claimant);
+  hasEarlierWaiter(key: string, lock: Lock | undefined, requester: string): boolean {
+    return this.lockOrder.hasEarlier(this.#job, key, lock, requester);
   }
 
   withWaiters(key: string, lock: Lock): Lock {
@@ -203,7 +203,8 @@ export class KeyWaits implements JobHolder, KeyChecks {
     const lock = this.#lockOf(queue);
     if (lock !== undefined && (condition.takes || !lock.admits(null, false))) return false;
     // Nobody passes the first waiter of a lock. Its departure begins the next pass.
-    if (condition.claim !== undefined && this.lockOrder.nextOf(queue)?.condition?.name !== condition.name) return false;
+    if (condition.acquisition !== undefined && this.lockOrder.nextOf(queue)?.condition?.name !== condition.name)
+      return false;
     const metAtMs = this.#parts.check(condition, queue);
     if (metAtMs !== 0) this.#scheduleAt(queue, metAtMs);
     return metAtMs === 0;

@@ -79,7 +79,7 @@ export class LockObserver {
       const mayBeLock =
         resident.namespace === LOCK_NAMESPACE ||
         (lockKeys === null
-          ? before.isClaimed || resident.isClaimed
+          ? before.hasLockHint || resident.hasLockHint
           : resident.namespace < DATABASE_COUNT && lockKeys(resident.key));
       if (!mayBeLock) continue;
       changes ??= new Map<ResidentKey, UndoRecord>();

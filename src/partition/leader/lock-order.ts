@@ -74,18 +74,18 @@ export class LockOrder {
   // Whose turn it is
 
   /** See View.hasEarlierWaiter. Hot path: without waiters, it compares two numbers. */
-  hasEarlier(job: Job | null, key: string, lock: Lock | undefined, claimant: string): boolean {
+  hasEarlier(job: Job | null, key: string, lock: Lock | undefined, requester: string): boolean {
     const queue = this.#queueOf(key);
     if (queue === undefined && (lock === undefined || lock.queue.length === 0)) return false;
     // The record lists waiters, but none waits here. The copy removes them from the record unless they return.
     if (queue === undefined) this.#copySoon(key);
     const places = this.#placesOf(key, lock);
-    const id = places.length === 0 ? null : waiterId(claimant);
+    const id = places.length === 0 ? null : waiterId(requester);
     const own =
       places.find((place) => place.waiterId === id) ??
       (queue && this.#parts.parked.waiterOf(job, queue)) ??
       arrivalOf(job);
-    return [places[0], queue && firstClaimant(queue)].some((first) => first !== undefined && isBefore(first, own));
+    return [places[0], queue && firstAcquirer(queue)].some((first) => first !== undefined && isBefore(first, own));
   }
 
   /**
@@ -114,7 +114,7 @@ export class LockOrder {
 
   /** The only waiter that may get a new grant; undefined if it is the turn of an absent one. */
   nextOf(queue: KeyQueue): Waiter | undefined {
-    const first = firstClaimant(queue);
+    const first = firstAcquirer(queue);
     const [place] = this.#placesOf(queue.key, this.#parts.residentLock(queue.key));
     if (first === undefined || place === undefined) return first;
     return place.waiterId === first.waiterId || isBefore(first, place) ? first : undefined;
@@ -131,7 +131,7 @@ export class LockOrder {
     const { parked, residentLock } = this.#parts;
     const waiter = parked.waiterOf(job, queue);
     if (waiter?.waiterId !== null) return false;
-    const id = waiterId(waiter.condition?.claim?.claimant ?? '');
+    const id = waiterId(waiter.condition?.acquisition?.requester ?? '');
     waiter.waiterId = id;
     this.#copySoon(queue.key);
     const places = this.#placesOf(queue.key, residentLock(queue.key));
@@ -269,7 +269,7 @@ export class LockOrder {
 }
 
 /** The first waiter that wants to acquire the lock. Others, such as a RELEASE, only wait for a transaction to end. */
-function firstClaimant(queue: KeyQueue): Waiter | undefined {
+function firstAcquirer(queue: KeyQueue): Waiter | undefined {
   return queue.waiters.find((waiter) => waiter.waiterId !== null);
 }
 

@@ -154,10 +154,10 @@ export class Parked {
   }
 
   #enqueue(job: Job, queue: KeyQueue, condition: Condition | undefined): Waiter {
-    const isClaim = condition?.claim !== undefined;
-    const lastMs = job.waitedMs > 0 || isClaim ? undefined : queue.waiters.at(-1)?.sinceMs;
+    const isAcquiring = condition?.acquisition !== undefined;
+    const lastMs = job.waitedMs > 0 || isAcquiring ? undefined : queue.waiters.at(-1)?.sinceMs;
     const sinceMs = Math.max(job.firstRunMs, lastMs ?? job.firstRunMs);
-    const number = isClaim ? (job.claimNumber ??= ++this.#lastNumber) : ++this.#lastNumber;
+    const number = isAcquiring ? (job.lockQueueNumber ??= ++this.#lastNumber) : ++this.#lastNumber;
     const waiter = { job, sinceMs, number, condition, waiterId: null };
     queue.add(waiter);
     this.entryCount++;
@@ -194,7 +194,7 @@ export class Parked {
  */
 export function arrivalOf(job: Job | null): Position {
   if (job === null) return { sinceMs: Number.POSITIVE_INFINITY, number: 0 };
-  return { sinceMs: job.firstRunMs, number: job.claimNumber ?? (job.waitedMs > 0 ? 0 : Number.POSITIVE_INFINITY) };
+  return { sinceMs: job.firstRunMs, number: job.lockQueueNumber ?? (job.waitedMs > 0 ? 0 : Number.POSITIVE_INFINITY) };
 }
 
 export function isBefore(a: Position, b: Position): boolean {

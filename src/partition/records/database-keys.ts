@@ -14,14 +14,14 @@ export const ONCE_RECORDS = selectKeys(ONCE_NAMESPACE);
 export interface DatabaseKey extends KeyName {
   readonly value: Value;
   readonly expiresAtMs: number;
-  readonly isClaimed: boolean;
+  readonly hasLockHint: boolean;
   readonly version: Timestamp;
 }
 
 /** Takes a record that one of these selectors has selected. A flush may have killed it. */
 export function databaseKeyOf({ key: recordKey, timestamp, payload }: Version): DatabaseKey {
   const { namespace, key } = decodeRecordKey(recordKey);
-  const { value: whole, header, expiresAtMs, isClaimed } = decodeKeyRecord(payload);
+  const { value: whole, header, expiresAtMs, hasLockHint } = decodeKeyRecord(payload);
   const value = mustExist(whole ?? header?.unread?.(), 'only strings have pages in a database');
-  return { namespace, key, value, expiresAtMs, isClaimed, version: timestamp };
+  return { namespace, key, value, expiresAtMs, hasLockHint, version: timestamp };
 }

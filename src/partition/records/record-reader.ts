@@ -19,7 +19,7 @@ import { elementPayload, missingPage, pageKeyUnder, pagesIdOf, pageUnder } from 
 export interface LoadedKey {
   readonly timestamp: Timestamp;
   readonly expiresAtMs: number;
-  readonly isClaimed: boolean;
+  readonly hasLockHint: boolean;
   /** Null: too long to be read within an evaluation. */
   readonly value: Value | null;
   /** A string that is too long, without its pages. */
@@ -54,13 +54,13 @@ export class RecordReader {
     const record = this.#get(recordKey);
     if (record === undefined) return undefined;
     const decoded = decodeKeyRecord(record.payload);
-    const { expiresAtMs, isClaimed } = decoded;
+    const { expiresAtMs, hasLockHint } = decoded;
     const { timestamp } = record;
-    if (decoded.value !== undefined) return { timestamp, expiresAtMs, isClaimed, value: decoded.value };
+    if (decoded.value !== undefined) return { timestamp, expiresAtMs, hasLockHint, value: decoded.value };
     if (decoded.pageCount > SYNCHRONOUS_PAGES_MAX)
-      return { timestamp, expiresAtMs, isClaimed, value: null, unread: decoded.header?.unread?.() };
+      return { timestamp, expiresAtMs, hasLockHint, value: null, unread: decoded.header?.unread?.() };
     const pages = this.#readPages(recordKey, decoded, decoded.firstPage, decoded.pageCount);
-    return { timestamp, expiresAtMs, isClaimed, value: assembleValue(decoded, pages) };
+    return { timestamp, expiresAtMs, hasLockHint, value: assembleValue(decoded, pages) };
   }
 
   /**
@@ -77,8 +77,8 @@ export class RecordReader {
     if (record === undefined) return undefined;
     const decoded = decodeKeyRecord(record.payload);
     const { timestamp } = record;
-    const { expiresAtMs, isClaimed } = decoded;
-    if (decoded.value !== undefined) return { timestamp, expiresAtMs, isClaimed, value: decoded.value };
+    const { expiresAtMs, hasLockHint } = decoded;
+    if (decoded.value !== undefined) return { timestamp, expiresAtMs, hasLockHint, value: decoded.value };
     const assembly = new ValueAssembly(decoded);
     while (assembly.pageCount < decoded.pageCount) {
       // Lets other work of the node run between the steps; the key may change meanwhile.
@@ -88,7 +88,7 @@ export class RecordReader {
       const first = decoded.firstPage + assembly.pageCount;
       for (const page of this.#readPages(recordKey, decoded, first, count)) assembly.add(page);
     }
-    return { timestamp, expiresAtMs, isClaimed, value: assembly.value() };
+    return { timestamp, expiresAtMs, hasLockHint, value: assembly.value() };
   }
 
   /** Lets other work of the node run between two steps of a long read. */

@@ -32,7 +32,7 @@ export type SplitOutcome = 'split' | 'later' | { readonly obstacle: string };
 export interface SplittingHost {
   readonly timers: Timers;
   /** Resolves with true if the split is still wanted, and can no longer be given up by an earlier leader. */
-  readonly claim: () => Promise<boolean>;
+  readonly adopt: () => Promise<boolean>;
 }
 
 const HISTORY_KEPT = {
@@ -47,7 +47,7 @@ const NO_SPACE = { obstacle: 'there is no disk space to copy a value that was re
 export async function splitPartition(
   replica: Replica,
   { at, group }: { readonly at: Slot; readonly group: GroupId },
-  { timers, claim }: SplittingHost,
+  { timers, adopt }: SplittingHost,
 ): Promise<SplitOutcome> {
   if (!areVotersReady(replica)) return 'later';
   const leader = replica.leadership.activeLeaderState();
@@ -65,7 +65,7 @@ export async function splitPartition(
   if (separated.live.length > 0) leader.relocations.start(separated.live);
   if (separated.live.length > 0) return hasLackedSpace ? NO_SPACE : 'later';
   if (isHistoryKept()) return HISTORY_KEPT;
-  if (!(await claim())) return 'later';
+  if (!(await adopt())) return 'later';
   const isSplit = await whileDraining([replica], timers, () => {
     // Only the leader state that began the count has kept it up to date.
     if (replica.leadership.activeLeaderState()?.view.namespaces.leaving !== leaving || !areVotersReady(replica))

@@ -1,7 +1,7 @@
 /**
  * Start-time fair queuing: the member that has been served least goes first.
  *
- * A member that was idle must not save up a claim without bound. So it enters with at least the service of the last
+ * A member that was idle must not save up credit without bound. So it enters with at least the service of the last
  * member that had its turn, less a head start that puts it before all members that were waiting all the time.
  */
 import { Deadlines } from '../../base/deadlines.ts';

@@ -47,7 +47,7 @@ async function deleteRecords(session: Session, user: string | null): Promise<Rep
   return count;
 }
 
-/** Earlier pages may have been deleted, so no error may claim that nothing was applied. */
+/** Earlier pages may have been deleted, so no error may say that nothing was applied. */
 async function call(session: Session, command: DataCommand, words: readonly string[]): Promise<Reply> {
   const argv = [command.name, ...words].map((word) => Buffer.from(word, 'latin1'));
   const reply = decodedReply(await session.submitInBackground({ command, argv, database: 0 }));

@@ -27,7 +27,7 @@ import {
   BATCH_HEADER_BYTES,
   batchesFrom,
   BLOCK_BYTES,
-  claimedLength,
+  declaredLength,
   FRAGMENTS,
   HEADER_BYTES,
   payloadLength,
@@ -54,7 +54,7 @@ interface Hole {
 export function isUnwritten(bytes: Uint8Array, at: number): boolean {
   const blockEnd = at - (at % BLOCK_BYTES) + BLOCK_BYTES;
   // If the record begins in the hole, its length reads as zero too.
-  const end = Math.min(at + HEADER_BYTES + claimedLength(bytes, at), blockEnd);
+  const end = Math.min(at + HEADER_BYTES + declaredLength(bytes, at), blockEnd);
   for (let sector = at - (at % SECTOR_BYTES); sector < end; sector += SECTOR_BYTES) {
     const sectorEnd = sector + SECTOR_BYTES;
     if (sectorEnd > bytes.length) return false;

@@ -13,7 +13,7 @@ export const FRAGMENTS = { whole: 1, first: 2, middle: 3, last: 4 } as const;
 export function payloadLength(bytes: Uint8Array, at: number): number | undefined {
   const blockEnd = Math.min(at - (at % BLOCK_BYTES) + BLOCK_BYTES, bytes.length);
   if (at + HEADER_BYTES > blockEnd) return undefined;
-  const length = claimedLength(bytes, at);
+  const length = declaredLength(bytes, at);
   const type = bytes[at + 6] ?? 0;
   const end = at + HEADER_BYTES + length;
   if (type < FRAGMENTS.whole || type > FRAGMENTS.last || end > blockEnd) return undefined;
@@ -21,7 +21,7 @@ export function payloadLength(bytes: Uint8Array, at: number): number | undefined
 }
 
 /** Payload length in the header of the fragment at `at`, valid or not. */
-export function claimedLength(bytes: Uint8Array, at: number): number {
+export function declaredLength(bytes: Uint8Array, at: number): number {
   return (bytes[at + 4] ?? 0) | ((bytes[at + 5] ?? 0) << 8);
 }
 

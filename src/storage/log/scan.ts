@@ -143,7 +143,7 @@ export class ChainScanner {
       throw this.#damaged(image, at, `flush ${header.number} does not follow from the flush before it`);
     }
     if (header.payloadBytes > FLUSH_PAYLOAD_BYTES_MAX) {
-      throw this.#damaged(image, at, `flush ${header.number} claims ${header.payloadBytes} bytes`);
+      throw this.#damaged(image, at, `flush ${header.number} declares ${header.payloadBytes} bytes`);
     }
   }
 

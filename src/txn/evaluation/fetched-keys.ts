@@ -188,8 +188,8 @@ export class FetchedKeys implements KnownKeys {
     this.elementBytes += collection.bytes;
   }
 
-  #held({ value, expiresAtMs, isClaimed = false }: ValueBlob): ValueBlob {
-    return isClaimed ? { value, expiresAtMs, isClaimed } : { value: fitted(value, this.random), expiresAtMs };
+  #held({ value, expiresAtMs, hasLockHint = false }: ValueBlob): ValueBlob {
+    return hasLockHint ? { value, expiresAtMs, hasLockHint } : { value: fitted(value, this.random), expiresAtMs };
   }
 
   /** Forgets keys that earlier steps fetched and no evaluation has read, so that later steps do not compare them. */

@@ -12,7 +12,7 @@ export const EVICTION_BUGS: readonly PlantedBug[] = [
         'admit',
         (admit) =>
           function (this: StoredKeys, namespace, key, value, fields) {
-            return admit.call(this, namespace, key, value, { ...fields, isClaimed: false });
+            return admit.call(this, namespace, key, value, { ...fields, hasLockHint: false });
           },
       ),
     options: aimed({

@@ -65,8 +65,8 @@ export class EphemeralWorkload implements Workload {
   async #lock(actor: Actor): Promise<void> {
     const owner = `e${this.#owners++}`;
     const ttlMs = 200 + actor.random.below(1_000);
-    const claim = [RESOURCE, owner, 'PX', ttlMs, 'WAIT', actor.random.pick([0, 300]), 'EPHEMERAL'];
-    const { startMs, endMs, outcome } = await actor.call('KAHUNA.LOCK', 'ACQUIRE', ...claim);
+    const acquisition = [RESOURCE, owner, 'PX', ttlMs, 'WAIT', actor.random.pick([0, 300]), 'EPHEMERAL'];
+    const { startMs, endMs, outcome } = await actor.call('KAHUNA.LOCK', 'ACQUIRE', ...acquisition);
     if (outcome.kind !== 'ok' || typeof outcome.reply !== 'number') return;
     this.okCount++;
     await actor.stage.sleep(actor.random.below(ttlMs / 2));

@@ -41,7 +41,7 @@ const NAME_AT = 37;
 const TIMES_BYTES = 16;
 const IS_REFERENCED = 1;
 const HAS_TIMES = 2;
-const IS_CLAIMED = 4;
+const HAS_LOCK_HINT = 4;
 
 const SIZE_STEP = 16;
 const SIZE_BITS = 5;
@@ -110,7 +110,7 @@ export class PackedKeys {
     resident.accessedAtSeconds = view.getUint32(at + ACCESSED_AT, true);
     resident.accessCount = view.getUint32(at + ACCESS_COUNT_AT, true);
     resident.isReferenced = (flags & IS_REFERENCED) !== 0;
-    resident.isClaimed = (flags & IS_CLAIMED) !== 0;
+    resident.hasLockHint = (flags & HAS_LOCK_HINT) !== 0;
     if ((flags & HAS_TIMES) !== 0) {
       resident.expiresAtMs = view.getFloat64(timesAt, true);
       resident.scheduledAtMs = view.getFloat64(timesAt + 8, true);
@@ -134,7 +134,7 @@ export class PackedKeys {
     view.setUint32(at + ACCESSED_AT, resident.accessedAtSeconds, true);
     view.setUint32(at + ACCESS_COUNT_AT, resident.accessCount, true);
     view.setUint16(at + VALUE_BYTES_AT, value.length, true);
-    const marks = (resident.isReferenced ? IS_REFERENCED : 0) | (resident.isClaimed ? IS_CLAIMED : 0);
+    const marks = (resident.isReferenced ? IS_REFERENCED : 0) | (resident.hasLockHint ? HAS_LOCK_HINT : 0);
     view.setUint8(at + FLAGS_AT, marks | (hasTimes ? HAS_TIMES : 0));
     if (value !== packedValue || (old & SIZE_MASK) !== size) writeLatin1(bytes, valueAt, value);
     if (!hasTimes) return;

@@ -23,8 +23,8 @@ export class ResidentKey {
   value: Value | undefined = undefined;
   /** Partition time in ms at which the key expires; 0 = never. */
   expiresAtMs = 0;
-  /** See values/claims.ts. */
-  isClaimed = false;
+  /** See values/lock-hints.ts. */
+  hasLockHint = false;
   /** Commit timestamp of the last change; 0 while absent and never changed under this leader. */
   version: Timestamp = 0;
   /** Log index of the entry that carries the last change; 0 if it was loaded and not changed since. */

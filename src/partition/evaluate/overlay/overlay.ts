@@ -27,7 +27,7 @@ import type {
 } from '../../../commands/framework/view.ts';
 import type { ErrorReply, Protocol, Reply } from '../../../resp/reply.ts';
 import type { ValueBlob } from '../../../values/blob.ts';
-import { keepsClaim, mayClaim } from '../../../values/claims.ts';
+import { keepsLockHint, maySetLockHint } from '../../../values/lock-hints.ts';
 import { fitted, LargeCollection } from '../../../values/collections/large.ts';
 import { residentBytes } from '../../../values/memory.ts';
 import type { Lock } from '../../../values/locks/lock.ts';
@@ -83,8 +83,10 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
   /** The locks whose leaders have said that this request has waited longer than all their waiters. */
   turns: readonly string[] = [];
   #partials: PartialCollections | null = null;
-  /** The claimed keys that were read. If one is replaced unread, its leader decides whether it stays claimed. */
-  #claimed: KeyMap<ValueBlob> | null = null;
+  /**
+   * The keys that were read with a lock hint. If one is replaced unread, its leader decides whether it keeps the hint.
+   */
+  #withLockHint: KeyMap<ValueBlob> | null = null;
 
   constructor(source: Source, writes = new WriteSet()) {
     this.source = source;
@@ -111,7 +113,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     this.next(protocol);
     this.writes.clear();
     this.#partials = null;
-    this.#claimed = null;
+    this.#withLockHint = null;
     this.outbox.clear();
   }
 
@@ -202,16 +204,16 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     if (isHead(value) && !isOver && elements === null) this.source.refuse('elements');
     if (this.source.events.hasNew && this.#live(namespace, key) === undefined) this.notify('new', namespace, key);
     const object = { value: fitted(value, this.random), expiresAtMs };
-    const isClaimed =
-      options?.isClaimed === true ? mayClaim(this, object.value) : this.#keepsClaim(namespace, key, object);
-    const kept = isClaimed ? { ...object, isClaimed } : object;
+    const hasLockHint =
+      options?.hasLockHint === true ? maySetLockHint(this, object.value) : this.#keepsLockHint(namespace, key, object);
+    const kept = hasLockHint ? { ...object, hasLockHint } : object;
     this.#change(namespace, key, { object: isOver ? null : kept, forgetsPast, elements });
   }
 
-  #keepsClaim(namespace: Namespace, key: string, { value, expiresAtMs }: ValueBlob): boolean {
+  #keepsLockHint(namespace: Namespace, key: string, { value, expiresAtMs }: ValueBlob): boolean {
     const written = this.writes.at(namespace, key);
-    const before = written === null ? this.#claimed?.get(namespace, key) : written.object;
-    return before?.isClaimed === true && keepsClaim(before, value, expiresAtMs);
+    const before = written === null ? this.#withLockHint?.get(namespace, key) : written.object;
+    return before?.hasLockHint === true && keepsLockHint(before, value, expiresAtMs);
   }
 
   remove(namespace: Namespace, key: string): boolean {
@@ -229,7 +231,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     const written = this.writes.at(namespace, key);
     if (written === null) {
       const { object, version } = this.source.read(namespace, key);
-      if (object?.isClaimed === true) (this.#claimed ??= new KeyMap()).set(namespace, key, object);
+      if (object?.hasLockHint === true) (this.#withLockHint ??= new KeyMap()).set(namespace, key, object);
       return this.#shown({ namespace, key }, object, version);
     }
     const { object } = written;
@@ -248,7 +250,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     return {
       value: isHead(value) ? this.#collectionAt(name) : value,
       expiresAtMs,
-      isClaimed: object.isClaimed === true,
+      hasLockHint: object.hasLockHint === true,
       version,
       memoryBytes: residentBytes(name.key, value),
       accessedAtSeconds: Math.floor(this.nowMs / 1_000),

@@ -102,7 +102,7 @@ function* fetch(view: EvaluationView, { keys, neededCount, bytes: bytesMax }: Fe
     const object = {
       value: withoutLapsed(view, key, found.value),
       expiresAtMs: found.expiresAtMs,
-      isClaimed: found.isClaimed === true,
+      hasLockHint: found.hasLockHint === true,
     };
     objects.push({ version: found.version, object, namedAt: view.namespaces.namedAt(namespace) });
     // A large collection is sent without its elements.

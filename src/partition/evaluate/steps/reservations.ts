@@ -69,17 +69,17 @@ function readyAt(
 
 /** The request does not carry the mode of a MACQUIRE, so it waits until the lock has no holder. */
 function isFreeFor(id: TransactionId): Condition {
-  return hasRoomFor(EXCLUSIVE, claimantOf(id));
+  return hasRoomFor(EXCLUSIVE, requesterOf(id));
 }
 
-function claimantOf({ node, epoch, counter }: TransactionId): string {
+function requesterOf({ node, epoch, counter }: TransactionId): string {
   return `%TXAWAIT ${node} ${epoch} ${counter}`;
 }
 
 function turnAt(view: EvaluationView, key: string, id: TransactionId): number {
   // A request that is repeated may have received the grant before.
   if (view.participants.locks.participant(id)?.grant?.key === key) return 0;
-  return obstacle(view, key, findLock(view, key), { owner: claimantOf(id), terms: EXCLUSIVE }) ?? 0;
+  return obstacle(view, key, findLock(view, key), { owner: requesterOf(id), terms: EXCLUSIVE }) ?? 0;
 }
 
 /**

@@ -126,24 +126,24 @@ function* replyOf(view: EvaluationView, { name, argv, database }: SentCall): InS
 function present(view: EvaluationView, { namespace, key }: KeyName): KeyWrite {
   const found = view.find(namespace, key);
   if (found === undefined) return { namespace, key, object: null };
-  const { value, expiresAtMs, isClaimed = false } = found;
+  const { value, expiresAtMs, hasLockHint = false } = found;
   return {
     namespace,
     key,
     object: {
       value: withAllElements(value instanceof LargeCollection ? view.allElements(namespace, key) : value, view.nowMs),
       expiresAtMs,
-      isClaimed,
+      hasLockHint,
     },
   };
 }
 
 /** The key as the transaction leaves it. */
 function written({ resident, before, elements }: ChangedKey): KeyWrite {
-  const { namespace, key, value, expiresAtMs, isClaimed } = resident;
+  const { namespace, key, value, expiresAtMs, hasLockHint } = resident;
   if (value === undefined) return { namespace, key, object: null };
   if (!(value instanceof LargeCollection) || value !== before)
-    return { namespace, key, object: { value: withAllElements(value), expiresAtMs, isClaimed } };
+    return { namespace, key, object: { value: withAllElements(value), expiresAtMs, hasLockHint } };
   const changed = new Map([...elements].map((name) => [name, value.find(name) ?? undefined]));
   return { namespace, key, object: { value, expiresAtMs }, elements: changed };
 }

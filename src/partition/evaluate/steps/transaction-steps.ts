@@ -138,7 +138,7 @@ export function* apply(view: EvaluationView, writes: readonly KeyWrite[]): InSte
     else if (object !== null)
       view.store(namespace, key, object.value, object.expiresAtMs, {
         forgetsPast,
-        isClaimed: object.isClaimed === true,
+        hasLockHint: object.hasLockHint === true,
       });
     else {
       // The key was set in a way that forgets its past, and then deleted.

@@ -49,7 +49,7 @@ const CONTENT = s.refusing(
     collection: [3, { database: s.u8, expiresAtMs: s.u64, type: COLLECTION_TYPE, state: s.latin1 }],
     piece: [4, { bytes: s.rest }],
     element: [5, { name: s.latin1, value: s.latin1, fieldExpiresAtMs: s.varint }],
-    claimedString: [6, { database: s.u8, expiresAtMs: s.u64 }],
+    stringWithLockHint: [6, { database: s.u8, expiresAtMs: s.u64 }],
   }),
 );
 export type Content = s.Infer<typeof CONTENT>;

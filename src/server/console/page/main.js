@@ -106,7 +106,7 @@ async function fetchView(name, query, timeoutMs) {
   }
 }
 
-/** A rate claims to describe the present, so it does not outlast the answers of the node. */
+/** A rate describes the present, so it does not outlast the answers of the node. */
 function dropRates() {
   if (wanted?.name !== 'overview') return;
   blankColumn('Requests/s');
