@@ -208,10 +208,10 @@ export const LOCK_LEASE_MAX_MS = 600_000;
 /** Time for which a participant that has many keys to lock keeps them until it is prepared, in ms. */
 export const PREPARING_LEASE_MS = 10_000;
 /**
- * Time after which a client loses its grant on a key, in ms. Its request for the element usually arrives
+ * Time after which a client loses its reservation of a key, in ms. Its request for the element usually arrives
  * within a round trip.
  */
-export const GRANT_LEASE_MS = 1_000;
+export const RESERVATION_LEASE_MS = 1_000;
 /**
  * Remaining lease of an unprepared participant once a flush or a swap of databases waits for the partition lock, in ms.
  */

@@ -209,7 +209,7 @@ describe('wake-ups', () => {
     assert.equal(await answers[5](), WAITING);
   });
 
-  it('let all pushes go on that have waited for a transaction, although the first one leads to a grant', async () => {
+  it('let all pushes go on that have waited for a transaction, although the first one leads to a reservation', async () => {
     const leader = await waiting([], 3, () => ({ type: 'list' }));
     const world = new World(leader);
     await world.lock(A, ['k'])();
@@ -241,7 +241,7 @@ describe('wake-ups', () => {
     assert.deepEqual([served(leader), counts.woken], [[0], 1]);
   });
 
-  it('give a grant that the partition lock has prevented', async () => {
+  it('make a reservation that the partition lock has prevented', async () => {
     const leader = await waiting([], 1, () => ({ type: 'list' }));
     const world = new World(leader);
     const name = partitionLockKey(

@@ -213,7 +213,7 @@ export class LocalParticipants {
     if (resident !== undefined) resident.lock = lock;
   }
 
-  /** Gives the participant the grant of a key, until the participant is closed. */
+  /** Gives the participant the reservation of a key, until the participant is closed. */
   call(participant: Participant, name: KeyName): void {
     const lock = this.locks.call(participant, name);
     const resident = this.#residents.get(name.namespace, name.key);

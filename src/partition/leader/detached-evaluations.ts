@@ -6,7 +6,7 @@
  * 2. It runs on an overlay over the copies, in slices. If it changes nothing, it is answered now.
  * 3. The elements of its new collections are staged (staged-writes.ts), and its other changes are encoded.
  * 4. One ordinary evaluation commits the changes, if no key of the command has changed since it was copied. Otherwise
- *    the command starts over. During its last try, other writers of its keys wait (reserved-keys.ts). If that fails
+ *    the command starts over. During its last try, other writers of its keys wait (write-barrier.ts). If that fails
  *    too, it pauses in place, like a script, and blocks other requests.
  *
  * Writes are evaluated one at a time. The others wait, and hold only their arguments in memory.
@@ -36,7 +36,7 @@ import type { DiskReads } from './disk-reads.ts';
 import type { Evaluator } from './evaluator.ts';
 import { TaskQueue, whileSuspended } from './job-tasks.ts';
 import type { LeaderHost } from './leader-host.ts';
-import { ReservedKeys } from './reserved-keys.ts';
+import { WriteBarrier } from './write-barrier.ts';
 import type { Scheduler, Task } from './scheduler.ts';
 import type { StagedWrites } from './staged-writes.ts';
 import type { JobHolder, WaitTable } from './wait-table.ts';
@@ -70,7 +70,7 @@ interface DetachedParts {
 }
 
 export class DetachedEvaluations implements JobHolder {
-  readonly reserved: ReservedKeys;
+  readonly barrier: WriteBarrier;
   readonly #host: LeaderHost;
   readonly #parts: DetachedParts;
   readonly #writes: TaskQueue;
@@ -81,7 +81,7 @@ export class DetachedEvaluations implements JobHolder {
   constructor(host: LeaderHost, parts: DetachedParts) {
     this.#host = host;
     this.#parts = parts;
-    this.reserved = new ReservedKeys(parts.waitTable);
+    this.barrier = new WriteBarrier(parts.waitTable);
     this.#writes = new TaskQueue(parts.scheduler);
   }
 
@@ -111,7 +111,7 @@ export class DetachedEvaluations implements JobHolder {
     waitTable.addHolder(job, this);
     const task = whileSuspended(waitTable, job, this.#evaluate(job, call));
     if (!job.mayWrite) scheduler.add(task);
-    else this.#writes.add(tries === TRIES_MAX ? this.reserved.during(job, task) : task);
+    else this.#writes.add(tries === TRIES_MAX ? this.barrier.during(job, task) : task);
   }
 
   /** The keys with large collections that the call reads and that are in memory, fully or partly. */

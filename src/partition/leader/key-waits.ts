@@ -7,7 +7,8 @@
  * number of different conditions, but not on the number of requests that go on waiting.
  *
  * Invariant: whatever may let a waiter continue begins a pass over its queue. That is a change or a flush of the key, a
- * swap of databases, the end of a transaction's lock or grant, the lapse of a lock, or a departure from a lock's queue.
+ * swap of databases, the end of a transaction's lock or reservation, the lapse of a lock, or a departure from a lock's
+ * queue.
  */
 import { Deadlines } from '../../base/deadlines.ts';
 import { Queue } from '../../base/queue.ts';

@@ -222,7 +222,7 @@ export class RequestRunner {
   #evaluate(job: Job): void {
     const { evaluator, detached, longWrites } = this.#parts;
     const isReady = detached.hasResult(job);
-    if (job.mayWrite && !isReady && !(detached.reserved.admits(job) && longWrites.admits(job))) return;
+    if (job.mayWrite && !isReady && !(detached.barrier.admits(job) && longWrites.admits(job))) return;
     const { participants } = evaluator.view;
     evaluator.beginJob(job);
     let answer: Reply;

@@ -12,7 +12,7 @@
  * (`LocalParticipants.prioritizeOthers`). If it reads all keys, it first takes the *global lock*, and other requests
  * wait from then on (evaluate/partition-wide/global-lock-specs.ts).
  *
- * A participant may also hold the *grant* of a key: a client that waits for keys of several partitions was woken
+ * A participant may also hold the *reservation* of a key: a client that waits for keys of several partitions was woken
  * because this key has something for it (evaluate/steps/grants.ts). Until the participant is closed, nobody else takes
  * anything from the key; it can be read, and more can be added.
  *
@@ -58,8 +58,8 @@ export class Participant {
   readonly held = new Map<KeyLock, LockMode>();
   /** The key whose lock it waits for, and the payload of that request; null if it does not wait. */
   awaited: (KeyName & { readonly payload: Uint8Array }) | null = null;
-  /** The key whose grant it holds; null if it has none. */
-  grant: KeyLock | null = null;
+  /** The key whose reservation it holds; null if it has none. */
+  reservation: KeyLock | null = null;
   /** The content of its record once it is prepared; null before. */
   intent: Intent | null = null;
   /** Partition time in ms at which this leader learned that it was prepared. */
@@ -97,7 +97,7 @@ export class KeyLock implements KeyName {
   writer: Participant | null = null;
   /** Null until the first one comes, because most locks are exclusive. */
   readers: Set<Participant> | null = null;
-  /** The participant that holds the grant; it may lock the key as well. */
+  /** The participant that holds the reservation; it may lock the key as well. */
   taker: Participant | null = null;
   /** The writer may be renewing a lease of the key, whose clock shows this time (evaluate/lease-clocks.ts). */
   clockStoppedAtMs: number | null = null;
@@ -124,7 +124,7 @@ export class KeyLock implements KeyName {
     return mode === 'read' || (this.mayTake(participant) && this.#isSharedWithNoneBut(participant));
   }
 
-  /** False if another participant holds the grant to take something from the key. */
+  /** False if another participant holds the reservation of the key. */
   mayTake(participant: Participant | null): boolean {
     return this.taker === null || this.taker === participant;
   }
@@ -193,7 +193,7 @@ export class KeyLocks {
     return this.#byKey.get(namespace, key);
   }
 
-  /** The participants that wait for an exclusive lock. The holders of shared locks and grants never wait. */
+  /** The participants that wait for an exclusive lock. The holders of shared locks and reservations never wait. */
   *waits(): Iterable<LockWait> {
     for (const { id, awaited, isInteractive } of this.#participants.values()) {
       const holder = awaited === null ? null : (this.find(awaited.namespace, awaited.key)?.writer ?? null);
@@ -266,15 +266,15 @@ export class KeyLocks {
     return lock;
   }
 
-  /** Gives the participant the grant of a key that is free for writing. */
+  /** Gives the participant the reservation of a key that is free for writing. */
   call(participant: Participant, name: KeyName): KeyLock {
     const lock = this.#lockOf(name);
     assert(
-      participant.grant === null && lock.isFree(participant, 'write'),
-      'a grant is given once, and while no other holds the key',
+      participant.reservation === null && lock.isFree(participant, 'write'),
+      'a reservation is given once, and while no other holds the key',
     );
     lock.taker = participant;
-    participant.grant = lock;
+    participant.reservation = lock;
     if (!participant.held.has(lock)) participant.held.set(lock, 'read');
     return lock;
   }

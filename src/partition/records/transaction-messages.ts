@@ -65,7 +65,7 @@ const AWAITED_TYPE = s.enumeration([null, ...COLLECTION_TYPES]);
 
 export const AWAIT_REQUEST = s.struct({
   id: TRANSACTION_ID,
-  /** The caller wants the grant of the key. */
+  /** The caller wants the reservation of the key. */
   takes: s.bool,
   type: AWAITED_TYPE,
   /** The total time that the client may wait; Infinity = no limit. */

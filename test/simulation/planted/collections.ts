@@ -106,7 +106,7 @@ function keepsTurns(): Undo {
   const kept = new WeakSet<Participant>();
   return method(LocalParticipants.prototype, 'close', (close) => {
     return function (this: LocalParticipants, participant) {
-      if (participant.grant === null || kept.has(participant)) close.call(this, participant);
+      if (participant.reservation === null || kept.has(participant)) close.call(this, participant);
       else kept.add(participant);
     };
   });

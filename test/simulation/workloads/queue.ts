@@ -137,7 +137,8 @@ export class QueueWorkload implements Workload {
   }
 
   /**
-   * No grant and no waiting client is left from before, which would take one of the elements or keep it from others.
+   * No reservation and no waiting client is left from before, which would take one of the elements or keep it from
+   * others.
    */
   async #waitOnceMore(actor: Actor): Promise<void> {
     const waiting = Array.from({ length: LAST_COUNT }, (_, i) =>

@@ -8,8 +8,8 @@
  * Invariants:
  * - Until then, the grant keeps all other clients from taking from the key (records/key-locks.ts). So a client
  *   behind it, in this partition or in several, cannot overtake it.
- * - A grant ends after GRANT_LEASE_MS, or when the client's node or this leader is lost. No data is lost with it: the
- *   element stays in its key until it is taken.
+ * - A grant ends after RESERVATION_LEASE_MS, or when the client's node or this leader is lost. No data is lost with it:
+ *   the element stays in its key until it is taken.
  */
 import { hasElements } from '../../../commands/framework/blocking.ts';
 import type { AwaitedKey, Condition } from '../../../commands/framework/view.ts';
@@ -19,7 +19,7 @@ import { groupConditionOf, hasLaterEntry } from '../../../commands/streams/condi
 import { isCollection } from '../../../values/codec.ts';
 import { EXCLUSIVE } from '../../../values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../../values/value.ts';
-import { GRANT_LEASE_MS } from '../../limits.ts';
+import { RESERVATION_LEASE_MS } from '../../limits.ts';
 import { AWAIT_REQUEST, type AwaitRequest, KEY_NAMES } from '../../records/transaction-messages.ts';
 import type { KeyCheck, KeyName, TransactionId } from '../../records/transaction-parts.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
@@ -78,7 +78,7 @@ function requesterOf({ node, epoch, counter }: TransactionId): string {
 
 function turnAt(view: EvaluationView, key: string, id: TransactionId): number {
   // A request that is repeated may have received the grant before.
-  if (view.participants.locks.participant(id)?.grant?.key === key) return 0;
+  if (view.participants.locks.participant(id)?.reservation?.key === key) return 0;
   return obstacle(view, key, findLock(view, key), { owner: requesterOf(id), terms: EXCLUSIVE }) ?? 0;
 }
 
@@ -97,10 +97,10 @@ function conditionOf(view: EvaluationView, key: KeyName, { id, type, group }: Aw
 function claim({ participants }: EvaluationView, id: TransactionId, key: KeyName): boolean {
   const present = participants.locks.participant(id) ?? null;
   // A request that is repeated may have received a grant before.
-  if (present !== null && present.grant !== null) return true;
+  if (present !== null && present.reservation !== null) return true;
   if (!participants.locks.isFree(present, key, 'write')) return false;
   const participant = present ?? participants.locks.open(id, 0);
-  participants.lease(participant, GRANT_LEASE_MS);
+  participants.lease(participant, RESERVATION_LEASE_MS);
   participants.call(participant, key);
   return true;
 }

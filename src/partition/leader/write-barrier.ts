@@ -12,9 +12,9 @@ import type { KeyName } from '../records/transaction-parts.ts';
 import type { Task } from './scheduler.ts';
 import type { JobHolder, WaitTable } from './wait-table.ts';
 
-export class ReservedKeys implements JobHolder {
+export class WriteBarrier implements JobHolder {
   readonly #waitTable: WaitTable;
-  #reservation: { readonly job: Job; readonly keys: KeyMap<true> } | null = null;
+  #guarded: { readonly job: Job; readonly keys: KeyMap<true> } | null = null;
   /** In order of arrival. */
   readonly #waiting = new Set<Job>();
 
@@ -22,13 +22,13 @@ export class ReservedKeys implements JobHolder {
     this.#waitTable = waitTable;
   }
 
-  /** Runs the task with the job's keys reserved. Such tasks must run one at a time. */
+  /** Runs the task while other writers of the job's keys wait. Such tasks must run one at a time. */
   *during(job: Job, task: Task): Task {
     const keys = new KeyMap<true>();
     for (const { namespace, key } of keysOf(job)) keys.set(namespace, key, true);
-    this.#reservation = { job, keys };
+    this.#guarded = { job, keys };
     yield* task;
-    this.#reservation = null;
+    this.#guarded = null;
     for (const waiter of this.#waiting) {
       this.#waitTable.extendDeadline(waiter);
       this.#waitTable.resume(waiter);
@@ -38,11 +38,11 @@ export class ReservedKeys implements JobHolder {
 
   /** True if the write may be evaluated now. If not, it waits here. */
   admits(job: Job): boolean {
-    const reservation = this.#reservation;
-    if (reservation === null || reservation.job === job || job.origin === 'node') return true;
+    const guarded = this.#guarded;
+    if (guarded === null || guarded.job === job || job.origin === 'node') return true;
     // The write is done. The blocked clients that it wakes must be served before the writers that wait here.
-    if (reservation.job.state === 'answered') return true;
-    if (!keysOf(job).some(({ namespace, key }) => reservation.keys.get(namespace, key) === true)) return true;
+    if (guarded.job.state === 'answered') return true;
+    if (!keysOf(job).some(({ namespace, key }) => guarded.keys.get(namespace, key) === true)) return true;
     this.#waitTable.suspend(job);
     this.#waitTable.addHolder(job, this);
     this.#waiting.add(job);

@@ -1,10 +1,10 @@
 /**
- * Grants for clients that wait in several partitions, at the leader of one: who gets the grant, and who must wait
- * meanwhile. The clients' node is the test.
+ * Reservations for clients that wait in several partitions, at the leader of one: who gets the reservation, and who
+ * must wait meanwhile. The clients' node is the test.
  */
 import { strict as assert } from 'node:assert';
 import { encode } from '../../src/base/schema.ts';
-import { GRANT_LEASE_MS } from '../../src/partition/limits.ts';
+import { RESERVATION_LEASE_MS } from '../../src/partition/limits.ts';
 import { AWAIT_REQUEST, type AwaitRequest, TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';
 import type { TransactionId } from '../../src/partition/records/transaction-parts.ts';
 import type { Reply } from '../../src/resp/reply.ts';
@@ -13,7 +13,7 @@ import { A, B, put, shown, valuesOf, WAITING, World } from './transaction-world.
 
 const REQUEST = { takes: true, type: 'list', group: '', waitMs: Number.POSITIVE_INFINITY } as const;
 
-describe('the grant of a client that waits in several partitions', () => {
+describe('the reservation of a client that waits in several partitions', () => {
   let world: World;
 
   beforeEach(async () => {
@@ -116,7 +116,7 @@ describe('the grant of a client that waits in several partitions', () => {
     await stand(A, ['k'])();
     const second = stand(B, ['k']);
     const third = world.plain('BLPOP', 'k', '0');
-    world.leader.pass(GRANT_LEASE_MS - 100);
+    world.leader.pass(RESERVATION_LEASE_MS - 100);
     assert.equal(await second(), WAITING);
     world.leader.pass(200);
     assert.deepEqual([await second(), await third()], [0, WAITING]);
