@@ -29,7 +29,7 @@ export class CommandDocs {
   /** Usage and summary of a command, of all its subcommands, or of a @group; null if none has this name. */
   help(words: readonly string[]): string | null {
     const name = words.join(' ').replaceAll('|', ' ').toUpperCase();
-    if (name.startsWith('@')) return this.#helpOfGroup(name.slice(1).toLowerCase());
+    if (name.startsWith('@')) return this.#helpOfCommandGroup(name.slice(1).toLowerCase());
     const fields = this.#commands.get(name);
     if (fields === undefined) return null;
     const inner = [...this.#commands].filter(([other]) => other.startsWith(`${name} `));
@@ -38,7 +38,7 @@ export class CommandDocs {
     return `\n  ${usage(name, fields)}\n${facts.map((fact) => `  ${fact}: ${textOf(fields, fact)}\n`).join('')}\n`;
   }
 
-  #helpOfGroup(group: string): string | null {
+  #helpOfCommandGroup(group: string): string | null {
     const members = [...this.#commands].filter(
       ([, docs]) => textOf(docs, 'group') === group && !docs.has('subcommands'),
     );

@@ -1,4 +1,4 @@
-/** All commands that are evaluated at a leader, group by group. */
+/** All commands that are evaluated at a leader, by command group. */
 import { commandsByName } from './framework/define.ts';
 import type { DataCommand } from './framework/spec.ts';
 import { valueDumpCommands } from './dumps/index.ts';

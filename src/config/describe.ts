@@ -1,10 +1,10 @@
 /** The text of `kahuna-server --help`. The reference page of the settings is generated from the same parts. */
 import { showDuration, showMemory } from './kinds.ts';
 import { specOf, SETTING_NAMES, textOf, defaultValues } from './live.ts';
-import type { SettingGroup } from './specs.ts';
+import type { SettingTopic } from './specs.ts';
 import type { SettingName } from './settings.ts';
 
-export const GROUPS: readonly (readonly [group: SettingGroup, title: string])[] = [
+export const TOPICS: readonly (readonly [topic: SettingTopic, title: string])[] = [
   ['network', 'Network and clients'],
   ['tls', 'TLS'],
   ['memory', 'Memory'],
@@ -17,8 +17,8 @@ export const GROUPS: readonly (readonly [group: SettingGroup, title: string])[] 
   ['inert', 'Redis settings without effect'],
 ];
 
-export const namesIn = (group: SettingGroup): SettingName[] =>
-  SETTING_NAMES.filter((name) => specOf(name).group === group);
+export const namesIn = (topic: SettingTopic): SettingName[] =>
+  SETTING_NAMES.filter((name) => specOf(name).topic === topic);
 
 /** The default in its usual notation. */
 export function shownDefault(name: SettingName): string {
@@ -65,10 +65,10 @@ export function helpText(): string {
     '  -h, --help   Print this text.',
     '  --version    Print the version.',
   ];
-  for (const [group, title] of GROUPS) {
-    if (group === 'fixed' || group === 'inert') continue;
+  for (const [topic, title] of TOPICS) {
+    if (topic === 'fixed' || topic === 'inert') continue;
     lines.push('', `${title}:`);
-    for (const name of namesIn(group)) {
+    for (const name of namesIn(topic)) {
       const { doc, kind } = specOf(name);
       const shown = shownDefault(name);
       const text = `${withoutMarkdown(doc)}${shown === '' ? '' : ` Default: ${shown}`}`;

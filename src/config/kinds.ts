@@ -299,7 +299,7 @@ const OUTPUT_CLASSES: ReadonlyMap<string, keyof OutputLimits> = new Map([
   ['pubsub', 'pubsub'],
 ]);
 
-/** Groups of class, hard limit, soft limit, seconds; other classes keep their limits. */
+/** Tuples of class, hard limit, soft limit, seconds; other classes keep their limits. */
 export const outputLimits: ValueKind<OutputLimits> = {
   isList: true,
   isPartial: true,

@@ -1,7 +1,7 @@
 /** The type of a setting's spec, and functions that build one. */
 import type { ValueKind } from './kinds.ts';
 
-export type SettingGroup =
+export type SettingTopic =
   | 'network'
   | 'tls'
   | 'memory'
@@ -19,7 +19,7 @@ export type SettingGroup =
 export interface SettingSpec<T> {
   readonly kind: ValueKind<T>;
   readonly default: T;
-  readonly group: SettingGroup;
+  readonly topic: SettingTopic;
   /** CONFIG SET may change it while the node runs. */
   readonly isLive: boolean;
   /** A cluster setting has one value on all nodes (cluster/metadata/shared-settings.ts). */
@@ -45,27 +45,27 @@ export interface SettingSpec<T> {
 
 export type Spec<T> = Pick<SettingSpec<T>, 'kind' | 'default' | 'doc'> & Partial<SettingSpec<T>>;
 
-const spec = <T>(group: SettingGroup, isRedis: boolean, isLive: boolean, given: Spec<T>): SettingSpec<T> => ({
+const spec = <T>(topic: SettingTopic, isRedis: boolean, isLive: boolean, given: Spec<T>): SettingSpec<T> => ({
   aliases: [],
   isSecret: false,
   instead: '',
   scope: 'node',
   ...given,
-  group,
+  topic,
   isRedis,
   isLive,
 });
 
-export const redis = <T>(group: SettingGroup, given: Spec<T>): SettingSpec<T> => spec(group, true, false, given);
-export const redisLive = <T>(group: SettingGroup, given: Spec<T>): SettingSpec<T> => spec(group, true, true, given);
-export const own = <T>(group: SettingGroup, given: Spec<T>): SettingSpec<T> => spec(group, false, false, given);
-export const ownLive = <T>(group: SettingGroup, given: Spec<T>): SettingSpec<T> => spec(group, false, true, given);
+export const redis = <T>(topic: SettingTopic, given: Spec<T>): SettingSpec<T> => spec(topic, true, false, given);
+export const redisLive = <T>(topic: SettingTopic, given: Spec<T>): SettingSpec<T> => spec(topic, true, true, given);
+export const own = <T>(topic: SettingTopic, given: Spec<T>): SettingSpec<T> => spec(topic, false, false, given);
+export const ownLive = <T>(topic: SettingTopic, given: Spec<T>): SettingSpec<T> => spec(topic, false, true, given);
 
 /** Cluster settings are always live. */
-export const redisShared = <T>(group: SettingGroup, given: Spec<T>): SettingSpec<T> =>
-  redisLive(group, { ...given, scope: 'cluster' });
-export const ownShared = <T>(group: SettingGroup, given: Spec<T>): SettingSpec<T> =>
-  ownLive(group, { ...given, scope: 'cluster' });
+export const redisShared = <T>(topic: SettingTopic, given: Spec<T>): SettingSpec<T> =>
+  redisLive(topic, { ...given, scope: 'cluster' });
+export const ownShared = <T>(topic: SettingTopic, given: Spec<T>): SettingSpec<T> =>
+  ownLive(topic, { ...given, scope: 'cluster' });
 
 /** The first of two values that does not turn its feature off, as 0 and the empty text do. */
 export const firstEnabled = <T extends number | string>(a: T, b: T): T => (a === 0 || a === '' ? b : a);

@@ -36,7 +36,7 @@ export interface GivenSettings {
 
 /** Reports the settings given at the start, and later changes by CONFIG SET. */
 export function noticeSettings(settings: Settings, { given, ignored }: GivenSettings, log: Logger): void {
-  const idle = [...given.keys()].filter((name) => specOf(name).group === 'inert' && specOf(name).instead === '');
+  const idle = [...given.keys()].filter((name) => specOf(name).topic === 'inert' && specOf(name).instead === '');
   const names = [...idle, ...ignored].sort();
   if (names.length > 0) log.info('settings without effect here', { settings: names.join(' ') });
   for (const name of SETTING_NAMES) {

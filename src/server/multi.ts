@@ -263,16 +263,16 @@ export async function watch(session: Session, argv: readonly Buffer[]): Promise<
   }
   const command = mustExist(session.context.watchVersions, 'no command spec reads the versions of keys');
   const answers = await Promise.all(
-    keysByPartition(session, keys).map(async (group) => {
-      const reply = await session.submitInBackground({ command, argv: [WATCH_NAME, ...group], database });
-      return { group, reply };
+    keysByPartition(session, keys).map(async (partitionKeys) => {
+      const reply = await session.submitInBackground({ command, argv: [WATCH_NAME, ...partitionKeys], database });
+      return { partitionKeys, reply };
     }),
   );
   const watched: WatchedKey[] = [];
-  for (const { group, reply } of answers) {
+  for (const { partitionKeys, reply } of answers) {
     if (reply instanceof ErrorReply) return reply;
-    assert(Array.isArray(reply) && reply.length === group.length, 'each watched key has a version');
-    group.forEach((key, i) => {
+    assert(Array.isArray(reply) && reply.length === partitionKeys.length, 'each watched key has a version');
+    partitionKeys.forEach((key, i) => {
       const version: unknown = reply[i];
       assert(typeof version === 'number', 'a version is a number');
       watched.push({ database, key: Buffer.from(key), version });
@@ -286,14 +286,14 @@ const WATCH_NAME = Buffer.from('WATCH');
 
 function keysByPartition(session: Session, keys: readonly Buffer[]): Buffer[][] {
   const { cluster } = session.context;
-  const groups = new Map<number, Buffer[]>();
+  const byPartition = new Map<number, Buffer[]>();
   for (const key of keys) {
     const partition = cluster.partitionOfSlot(slotOfKey(key.toString('latin1'))).id;
-    const group = groups.get(partition);
-    if (group === undefined) groups.set(partition, [key]);
-    else group.push(key);
+    const partitionKeys = byPartition.get(partition);
+    if (partitionKeys === undefined) byPartition.set(partition, [key]);
+    else partitionKeys.push(key);
   }
-  return [...groups.values()];
+  return [...byPartition.values()];
 }
 
 /** The keys that the session does not watch yet in its database. */

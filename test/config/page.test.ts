@@ -24,8 +24,8 @@ describe('kahuna-server --help', () => {
 
   it('describes each setting that has an effect', () => {
     for (const name of SETTING_NAMES) {
-      const { doc, group, kind } = specOf(name);
-      if (group === 'fixed' || group === 'inert') continue;
+      const { doc, topic, kind } = specOf(name);
+      if (topic === 'fixed' || topic === 'inert') continue;
       const beforeLink = doc.replaceAll('`', '').replace(/\[.*/, '');
       assert.ok(entryOf(name).startsWith(`--${name} <${kind.description}> ${beforeLink}`), name);
     }

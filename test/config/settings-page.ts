@@ -1,7 +1,7 @@
 /** Generates docs/reference/settings.md from the specs of the settings. */
-import { GROUPS, namesIn, shownDefault } from '../../src/config/describe.ts';
+import { TOPICS, namesIn, shownDefault } from '../../src/config/describe.ts';
 import { specOf } from '../../src/config/live.ts';
-import type { SettingGroup } from '../../src/config/specs.ts';
+import type { SettingTopic } from '../../src/config/specs.ts';
 
 export function configurationPage(): string {
   const lines = [
@@ -68,19 +68,19 @@ export function configurationPage(): string {
     '`command`. For a cluster setting, it also shows the `node` that had the value first, and the `time` of the change in',
     'Unix milliseconds.',
   ];
-  for (const [group, title] of GROUPS) {
+  for (const [topic, title] of TOPICS) {
     lines.push('', `## ${title}`, '');
-    if (group === 'fixed') lines.push(...factTable());
-    else if (group === 'inert') lines.push(...inertTable());
-    else lines.push(...settingTable(group));
+    if (topic === 'fixed') lines.push(...factTable());
+    else if (topic === 'inert') lines.push(...inertTable());
+    else lines.push(...settingTable(topic));
   }
   lines.push('');
   return lines.join('\n');
 }
 
-function settingTable(group: SettingGroup): string[] {
+function settingTable(topic: SettingTopic): string[] {
   const lines = ['| Setting | Value | Default | Scope | Marks | Description |', '|---|---|---|---|---|---|'];
-  for (const name of namesIn(group)) {
+  for (const name of namesIn(topic)) {
     const { aliases, kind, scope, isLive, isRedis, doc } = specOf(name);
     const names = [name, ...aliases].map((alias) => `\`${alias}\``).join(', ');
     const marks = [isLive ? 'live' : '', isRedis ? 'Redis' : ''].filter((mark) => mark !== '').join(', ');

@@ -388,7 +388,7 @@ describe('config: sources', () => {
     assert.equal(read('--port', '1', '-h'), 'help');
     assert.equal(read('--version'), 'version');
     for (const name of SETTING_NAMES) {
-      if (!['fixed', 'inert'].includes(specOf(name).group)) assert.ok(helpText().includes(`--${name} `), name);
+      if (!['fixed', 'inert'].includes(specOf(name).topic)) assert.ok(helpText().includes(`--${name} `), name);
     }
   });
 

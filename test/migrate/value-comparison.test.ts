@@ -8,7 +8,7 @@ import { differenceOf, type ExpiryRule, hasOnlyExpiredFields } from '../../src/m
 import { Sketch } from '../../src/values/hyperloglog/sketch.ts';
 import { FORMS } from '../../src/values/rdb/format.ts';
 import { ListpackWriter } from '../../src/values/rdb/listpack.ts';
-import { type DumpedGroup, StreamNodes, writeStream } from '../../src/values/rdb/stream-form.ts';
+import { type DumpedConsumerGroup, StreamNodes, writeStream } from '../../src/values/rdb/stream-form.ts';
 import { DumpWriter } from '../../src/values/rdb/writer.ts';
 import { ID_MIN, streamId } from '../../src/values/streams/stream-id.ts';
 
@@ -50,7 +50,7 @@ function stream({ value = 'v', last = 1, delivered = 1, consumer = 'c', count = 
   const nodes = new StreamNodes();
   nodes.add({ id, texts: ['f', value] });
   nodes.end();
-  const group: DumpedGroup = {
+  const group: DumpedConsumerGroup = {
     name: 'g',
     lastId: streamId(delivered, 0),
     entriesRead: 1,

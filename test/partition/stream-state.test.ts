@@ -1,7 +1,7 @@
 /** What streams store from cluster version 4 on: the order of deliveries, idempotent producers, and nodes. */
 import { strict as assert } from 'node:assert';
 import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/framework/encoding-limits.ts';
-import { Group } from '../../src/commands/streams/group.ts';
+import { ConsumerGroup } from '../../src/commands/streams/consumer-group.ts';
 import { Stream } from '../../src/commands/streams/stream.ts';
 import { Evaluator } from '../../src/partition/leader/evaluator.ts';
 import { isCollection } from '../../src/values/codec.ts';
@@ -111,11 +111,11 @@ describe('XREADGROUP with CLAIM', () => {
     await ask(leader, 'XAUTOCLAIM s g d 0 0 COUNT 1100 JUSTID');
     leader.submit('waiter', 'XREADGROUP GROUP g e BLOCK 0 CLAIM 500000 STREAMS s >'.split(' '));
     await ask(leader, 'XLEN s');
-    const { dropPlace } = Group.prototype;
+    const { dropPlace } = ConsumerGroup.prototype;
     const { changeInBackground } = Evaluator.prototype;
     let dropped = 0;
     let most = 0;
-    Group.prototype.dropPlace = function (...args) {
+    ConsumerGroup.prototype.dropPlace = function (...args) {
       most = Math.max(most, ++dropped);
       return dropPlace.apply(this, args);
     };
@@ -127,7 +127,7 @@ describe('XREADGROUP with CLAIM', () => {
       await ask(leader, 'XTRIM s MAXLEN 0');
       await ask(leader, 'XGROUP CREATECONSUMER s g other');
     } finally {
-      Group.prototype.dropPlace = dropPlace;
+      ConsumerGroup.prototype.dropPlace = dropPlace;
       Evaluator.prototype.changeInBackground = changeInBackground;
     }
     assert.ok(most > 0 && most <= 1_000, `${most} places were dropped at once`);

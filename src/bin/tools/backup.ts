@@ -16,7 +16,7 @@ const DURATION_MS_MAX = 14 * 86_400_000;
 
 const actions = () => import('../../backup/actions.ts');
 
-/** Returns the group `backup`. */
+/** Returns the parent command `backup`. */
 export function addBackupCommands(program: Command, session: () => Promise<Session>): Command {
   const backup = program
     .command('backup')

@@ -18,12 +18,12 @@ export class LeaseGuard {
   #kill: NodeJS.Timeout | undefined;
   #hasStopped = false;
 
-  constructor(lease: Pick<Lease, 'signal' | 'remainingMs'>, ttlMs: number, group: Pick<ProcessGroup, 'signal'>) {
+  constructor(lease: Pick<Lease, 'signal' | 'remainingMs'>, ttlMs: number, processGroup: Pick<ProcessGroup, 'signal'>) {
     const graceMs = ttlMs * GRACE_SHARE;
     const stop = (signal: NodeJS.Signals): void => {
       clearInterval(this.#poll);
       this.#hasStopped = true;
-      group.signal(signal);
+      processGroup.signal(signal);
     };
     const check = (): void => {
       // Reading the time that remains may fire the signal.

@@ -49,8 +49,8 @@ const SEMAPHORES: LeaseFamily = {
 };
 
 export function addLockCommands(program: Command, context: ToolContext): void {
-  const group = program.command('locks').description('list, take and release locks, or run a command under one');
-  addLeaseTools(group, context, LOCKS, (addLeased) =>
+  const parent = program.command('locks').description('list, take and release locks, or run a command under one');
+  addLeaseTools(parent, context, LOCKS, (addLeased) =>
     addLeased('acquire <resource...>', 'take all of the locks or none, and print their fencing tokens')
       .option('--shared', 'share the locks with others who also ask for that')
       .action(async (resources: string[], flags: Lease & { readonly shared?: true }) => {
@@ -61,12 +61,12 @@ export function addLockCommands(program: Command, context: ToolContext): void {
         context.show(unlessDeclined(reply, 'another owner holds the lock'));
       }),
   );
-  addRunCommand(group, context);
+  addRunCommand(parent, context);
 }
 
 export function addSemaphoreCommands(program: Command, context: ToolContext): void {
-  const group = program.command('semaphores').description('list semaphores, and take and release their permits');
-  addLeaseTools(group, context, SEMAPHORES, (addLeased) =>
+  const parent = program.command('semaphores').description('list semaphores, and take and release their permits');
+  addLeaseTools(parent, context, SEMAPHORES, (addLeased) =>
     addLeased('acquire <name>', 'take permits, and print their fencing token')
       .requiredOption('--limit <n>', 'how many permits the semaphore has', readInteger)
       .option('--permits <n>', 'how many to take (default: 1)', readInteger)
@@ -81,7 +81,7 @@ export function addSemaphoreCommands(program: Command, context: ToolContext): vo
 
 /** Adds what locks and semaphores have in common. `addAcquire` adds the subcommand in which they differ. */
 function addLeaseTools(
-  group: Command,
+  parent: Command,
   context: ToolContext,
   { family, noun, argument, columns }: LeaseFamily,
   addAcquire: (addLeased: (usage: string, description: string) => Command) => Command,
@@ -90,11 +90,11 @@ function addLeaseTools(
   const call = ({ ephemeral }: LockFlags, ...words: readonly Word[]): Promise<Reply> =>
     context.call(family, ...words, ...classWords(ephemeral));
   const addOwned = (usage: string, description: string): Command =>
-    addTool(group, usage, description).requiredOption('--owner <name>', `who holds the ${noun}`);
+    addTool(parent, usage, description).requiredOption('--owner <name>', `who holds the ${noun}`);
   const addLeased = (usage: string, description: string): Command =>
     addOwned(usage, description).requiredOption('--ttl <duration>', 'the lease, such as 30s', readDuration);
-  addList(group, context, { family, detail: 'INFO', columns });
-  addTool(group, `info ${argument}`, `show who holds a ${noun}`).action(async (name: string, flags: LockFlags) => {
+  addList(parent, context, { family, detail: 'INFO', columns });
+  addTool(parent, `info ${argument}`, `show who holds a ${noun}`).action(async (name: string, flags: LockFlags) => {
     const row = fieldsOf(unlessDeclined(await call(flags, 'INFO', name), `the ${noun} is free`));
     const holders = row.has('holders') ? `\n${rowTable(rowsOf(row.get('holders')), HOLDER_COLUMNS)}` : '';
     context.show(forJson(row), () => fieldTable(forTable(row)) + holders);
@@ -106,18 +106,19 @@ function addLeaseTools(
   addOwned(`release ${argument}`, `release a ${noun}`).action(async (name: string, flags: Omit<Lease, 'ttl'>) => {
     context.show(unlessDeclined(await call(flags, 'RELEASE', name, flags.owner), notHeld));
   });
-  addTool(group, `break ${argument}`, `take a ${noun} from its holders, and fence them`)
+  addTool(parent, `break ${argument}`, `take a ${noun} from its holders, and fence them`)
     .option('--owner <name>', 'only from this holder')
     .action(async (name: string, flags: LockFlags & { readonly owner?: string }) => {
       const count = await call(flags, 'BREAK', name, ...given({ OWNER: flags.owner }));
       context.show(unlessDeclined(count, flags.owner === undefined ? `the ${noun} is free` : notHeld));
     });
-  addTool(group, `token ${argument}`, 'print a number that no token has exceeded').action(
+  addTool(parent, `token ${argument}`, 'print a number that no token has exceeded').action(
     async (name: string, flags: LockFlags) => {
       context.show(await call(flags, 'TOKEN', name));
     },
   );
-  for (const tool of group.commands) tool.option('--ephemeral', `use the ${group.name()} that are kept in memory only`);
+  for (const tool of parent.commands)
+    tool.option('--ephemeral', `use the ${parent.name()} that are kept in memory only`);
 }
 
 function leaseWords({ owner, ttl, wait, ephemeral }: Lease): readonly Word[] {
@@ -139,26 +140,26 @@ function classWords(ephemeral: true | undefined): readonly string[] {
 }
 
 export function addSequenceCommands(program: Command, context: ToolContext): void {
-  const group = program.command('sequences').description('list, create and draw from sequences');
+  const parent = program.command('sequences').description('list, create and draw from sequences');
   const addDraw = (usage: string, description: string): Command =>
-    addTool(group, usage, description).option(
+    addTool(parent, usage, description).option(
       '--idempotency <id>',
       'idempotency id: a retry with the same id gets the same values',
     );
-  addList(group, context, { family: SEQ, detail: 'GET', columns: ['current', 'increment', 'max', 'updated-at'] });
-  addTool(group, 'get <name>', 'show a sequence').action(async (name: string) => {
+  addList(parent, context, { family: SEQ, detail: 'GET', columns: ['current', 'increment', 'max', 'updated-at'] });
+  addTool(parent, 'get <name>', 'show a sequence').action(async (name: string) => {
     context.showFields(
       unlessDeclined(await context.call(SEQ, 'GET', name).catch(nullIfGone), 'there is no such sequence'),
     );
   });
-  addTool(group, 'create <name>', 'make a sequence')
+  addTool(parent, 'create <name>', 'make a sequence')
     .option('--start <n>', 'the value before the first', readInteger)
     .option('--increment <n>', 'the step', readInteger)
     .option('--max <n>', 'the highest value', readInteger)
     .action(async (name: string, { start, increment, max }: { start?: string; increment?: string; max?: string }) => {
       context.show(await context.call(SEQ, 'CREATE', name, ...given({ START: start, INCREMENT: increment, MAX: max })));
     });
-  addTool(group, 'update <name>', 'change a sequence, or move it forward')
+  addTool(parent, 'update <name>', 'change a sequence, or move it forward')
     .option('--increment <n>', 'the step', readInteger)
     .option('--max <n>', 'the highest value, or none', (text) => (text === 'none' ? text : readInteger(text)))
     .option('--after <n>', 'later values come after this one', readInteger)
@@ -176,14 +177,14 @@ export function addSequenceCommands(program: Command, context: ToolContext): voi
     .action(async (name: string, count: string, flags: { idempotency?: string }) => {
       context.show(await context.call(SEQ, 'RESERVE', name, count, ...given({ IDEMPOTENCY: flags.idempotency })));
     });
-  addTool(group, 'delete <name>', 'delete a sequence').action(async (name: string) => {
+  addTool(parent, 'delete <name>', 'delete a sequence').action(async (name: string) => {
     context.show(unlessDeclined(await context.call(SEQ, 'DELETE', name), 'there is no such sequence'));
   });
 }
 
 /** `detail` is the subcommand of `family` that describes one name. */
 function addList(
-  group: Command,
+  parent: Command,
   context: ToolContext,
   { family, detail, columns }: { family: string; detail: string; columns: readonly string[] },
 ): void {
@@ -192,7 +193,7 @@ function addList(
     // It may have gone since it was listed.
     return reply === null ? [] : [new Map<string, Reply>([['name', name], ...fieldsOf(reply)])];
   };
-  addTool(group, 'list', `list the ${group.name()} (default)`)
+  addTool(parent, 'list', `list the ${parent.name()} (default)`)
     .option('--match <pattern>', 'only names that match, such as job:*')
     .addOption(limitOption())
     .action(async ({ match, limit, ephemeral }: LockFlags & { match?: string; limit: number }) => {

@@ -124,21 +124,21 @@ async function take(route: Route, resource: string, flags: RunFlags): Promise<Lo
  */
 async function runHolding(lock: Lock, ttlMs: number, command: readonly string[]): Promise<CommandEnd> {
   const env = { ...process.env, KAHUNA_LOCK_NAME: lock.resource, KAHUNA_LOCK_TOKEN: String(lock.token) };
-  let group: ProcessGroup | undefined;
-  const forward = (signal: NodeJS.Signals): void => void group?.signal(signal);
+  let processGroup: ProcessGroup | undefined;
+  const forward = (signal: NodeJS.Signals): void => void processGroup?.signal(signal);
   // Ctrl-Z would stop the renewals, but not the command.
   const keepRunning = (): void => undefined;
   for (const signal of FORWARDED) process.on(signal, forward);
   process.on('SIGTSTP', keepRunning);
   try {
-    group = await ProcessGroup.start(command, env).catch((error: unknown) => {
+    processGroup = await ProcessGroup.start(command, env).catch((error: unknown) => {
       throw startFailure(command[0] ?? '', error);
     });
-    const guard = new LeaseGuard(lock, ttlMs, group);
-    const end = await group.ended;
+    const guard = new LeaseGuard(lock, ttlMs, processGroup);
+    const end = await processGroup.ended;
     // Reading the signal checks the clock, in case this process was paused while the command ended.
     const isLost = lock.signal.aborted || guard.hasStopped;
-    await group.close(ttlMs * GRACE_SHARE).finally(() => guard.close());
+    await processGroup.close(ttlMs * GRACE_SHARE).finally(() => guard.close());
     if (isLost) throw new Failure('lockLost', 'the lock was lost or could not be renewed, so the command was stopped');
     return end;
   } finally {

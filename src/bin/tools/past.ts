@@ -25,15 +25,15 @@ export function atOption(): Option {
 }
 
 export function addVersionCommands(program: Command, context: ToolContext): void {
-  const group = program.command('versions').description('read and write keys by revision, and read their history');
-  addTool(group, 'get <key>', 'show a value with its revision')
+  const parent = program.command('versions').description('read and write keys by revision, and read their history');
+  addTool(parent, 'get <key>', 'show a value with its revision')
     .addOption(atOption().conflicts('revision'))
     .option('--revision <revision>', 'this version', readInteger)
     .action(async (key: string, { at, revision }: { at?: string; revision?: string }) => {
       const reply = await context.call('KAHUNA.GET', key, ...given({ ASOF: at, REVISION: revision }));
       context.showFields(unlessDeclined(reply, 'there is no such key or version'));
     });
-  addTool(group, 'set <key> <value>', 'set a value, and print its revision')
+  addTool(parent, 'set <key> <value>', 'set a value, and print its revision')
     .option('--nx', 'only if the key is absent')
     .option('--xx', 'only if the key exists')
     .option('--if-value <value>', 'only if the key has this value')
@@ -45,13 +45,13 @@ export function addVersionCommands(program: Command, context: ToolContext): void
       const reply = await context.call('KAHUNA.SET', key, value, ...words, ...(history ? [] : ['NOHISTORY']));
       context.show(unlessDeclined(reply, 'the key is not as expected; nothing was set'));
     });
-  addTool(group, 'history <key>', 'list the kept versions of a key, newest first')
+  addTool(parent, 'history <key>', 'list the kept versions of a key, newest first')
     .addOption(limitOption(10))
     .action(async (key: string, { limit }: { limit: number }) => {
       const versions = rowsOf(await context.call('KAHUNA.HISTORY', key, 'COUNT', limit));
       context.showRows(versions.map(withTime), ['revision', 'time', 'kind', 'expires-at', 'value']);
     });
-  addTool(group, 'scan <prefix>', 'list the keys that begin with a prefix')
+  addTool(parent, 'scan <prefix>', 'list the keys that begin with a prefix')
     .addOption(atOption())
     .addOption(limitOption())
     .action(async (prefix: string, { at, limit }: { at?: string; limit: number }) => {
@@ -65,10 +65,10 @@ export function addVersionCommands(program: Command, context: ToolContext): void
 }
 
 export function addHoldCommands(program: Command, context: ToolContext): void {
-  const group = program.command('holds').description('keep past timestamps readable');
+  const parent = program.command('holds').description('keep past timestamps readable');
   const addLeased = (usage: string, description: string): Command =>
-    addTool(group, usage, description).requiredOption('--ttl <duration>', 'the lease, such as 1h', readDuration);
-  addTool(group, 'list', 'list the holds (default)').action(async () => {
+    addTool(parent, usage, description).requiredOption('--ttl <duration>', 'the lease, such as 1h', readDuration);
+  addTool(parent, 'list', 'list the holds (default)').action(async () => {
     const holds = rowsOf(await context.call(HOLD, 'LIST'));
     context.showRows(holds.map(withTime), ['id', 'holder', 'timestamp', 'time', 'ttl']);
   });
@@ -80,10 +80,10 @@ export function addHoldCommands(program: Command, context: ToolContext): void {
   addLeased('renew <id>', 'renew a lease').action(async (id: string, { ttl }: { ttl: number }) => {
     context.show(unlessDeclined(await context.call(HOLD, 'RENEW', id, 'PX', ttl), 'there is no such hold'));
   });
-  addTool(group, 'release <id>', 'release a hold').action(async (id: string) => {
+  addTool(parent, 'release <id>', 'release a hold').action(async (id: string) => {
     context.show(unlessDeclined(await context.call(HOLD, 'RELEASE', id), 'there is no such hold'));
   });
-  addTool(group, 'floor', 'print the oldest timestamp at which all keys can be read').action(async () => {
+  addTool(parent, 'floor', 'print the oldest timestamp at which all keys can be read').action(async () => {
     context.show(await context.call(HOLD, 'FLOOR'));
   });
 }

@@ -10,9 +10,9 @@ import { once } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
 import { mustExist } from '../../base/assert.ts';
 
-/** Its input is one line with the id of the group. */
+/** Its input is one line with the id of the process group. */
 const WATCHDOG = 'read -r group || exit; read -r _; kill -s KILL -- "-$group"';
-/** Time between two checks whether a group that was asked to end has done so, in ms. */
+/** Time between two checks whether a process group that was asked to end has done so, in ms. */
 const POLL_MS = 10;
 
 /** How the command itself has ended. */

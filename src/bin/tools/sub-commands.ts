@@ -21,7 +21,7 @@ const SHARED_NAMES: ReadonlyMap<string, number> = new Map([
   ['restore', 3],
 ]);
 
-/** Groups whose name alone means `list`. Commander's default command would also swallow misspelt names. */
+/** Commands whose name alone means `list`. Commander's default command would also swallow misspelt names. */
 const LISTS: ReadonlySet<string> = new Set(['nodes', 'partitions', 'locks', 'semaphores', 'sequences', 'holds']);
 
 /** All words that it is given have one character per byte. */

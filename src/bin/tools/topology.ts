@@ -31,8 +31,8 @@ export function addTopologyCommands(program: Command, context: ToolContext): voi
     .action(async (words: string[]) => context.showFields(await context.call('KAHUNA.EXPLAIN', ...words)));
 }
 
-function addNodeCommands(group: Command, context: ToolContext): void {
-  addTool(group, 'list', 'list the members (default)').action(async () => {
+function addNodeCommands(parent: Command, context: ToolContext): void {
+  addTool(parent, 'list', 'list the members (default)').action(async () => {
     context.showRows(rowsOf(await context.call(CLUSTER, 'NODES')), [
       'name',
       'client',
@@ -42,13 +42,13 @@ function addNodeCommands(group: Command, context: ToolContext): void {
       'leads',
     ]);
   });
-  addChange(group, 'drain <node>', 'move all replicas off a node').action((node: string, { wait }: Waiting) =>
+  addChange(parent, 'drain <node>', 'move all replicas off a node').action((node: string, { wait }: Waiting) =>
     change(context, ['DRAIN', node], {
       wait,
       isDone: (topology) => nodeOf(topology, node)?.get('state') === 'drained',
     }),
   );
-  addChange(group, 'remove <node>', 'empty a node, and take it out of the cluster for good').action(
+  addChange(parent, 'remove <node>', 'empty a node, and take it out of the cluster for good').action(
     async (node: string, { wait }: Waiting) => {
       if (wait !== undefined && nodeOf(await readTopology(context), node)?.get('self') === 1) {
         throw new Failure('usage', `${node} cannot report its own removal; for --wait, connect to another node`);
@@ -56,21 +56,21 @@ function addNodeCommands(group: Command, context: ToolContext): void {
       await change(context, ['REMOVE', node], { wait, isDone: (topology) => nodeOf(topology, node) === undefined });
     },
   );
-  addKeepCommand(group, context);
-  addTool(group, 'replace <node>', 'let a new machine join under the name of a lost node').action(
+  addKeepCommand(parent, context);
+  addTool(parent, 'replace <node>', 'let a new machine join under the name of a lost node').action(
     async (node: string) => context.show(await context.call(CLUSTER, 'REPLACE', node)),
   );
-  addTool(group, 'activate <node>', 'cancel a drain or replace').action(async (node: string) =>
+  addTool(parent, 'activate <node>', 'cancel a drain or replace').action(async (node: string) =>
     context.show(await context.call(CLUSTER, 'ACTIVATE', node)),
   );
 }
 
-function addPartitionCommands(group: Command, context: ToolContext): void {
-  addTool(group, 'list', 'list the partitions (default)').action(async () => {
+function addPartitionCommands(parent: Command, context: ToolContext): void {
+  addTool(parent, 'list', 'list the partitions (default)').action(async () => {
     const columns = ['id', 'first-slot', 'last-slot', 'state', 'leader', 'replicas', 'pinned'];
     context.showRows(rowsOf(await context.call(CLUSTER, 'PARTITIONS')), [...columns, 'bytes', 'requests-per-second']);
   });
-  addChange(group, 'split', 'split a partition in two')
+  addChange(parent, 'split', 'split a partition in two')
     .argument('<partition>', 'its id', readInteger)
     .option('--at <slot>', 'first slot of the new partition (default: the middle)', readInteger)
     .action(async (id: string, { at, wait }: Waiting & { at?: string }) => {
@@ -84,14 +84,14 @@ function addPartitionCommands(group: Command, context: ToolContext): void {
       };
       await change(context, ['SPLIT', id, ...(at === undefined ? [] : [at])], { wait, isDone, check });
     });
-  addChange(group, 'merge', 'merge two adjacent partitions into a new one')
+  addChange(parent, 'merge', 'merge two adjacent partitions into a new one')
     .argument('<partition>', 'its id; the new one gets its nodes', readInteger)
     .argument('<other>', 'the id of its neighbour', readInteger)
     .action((id: string, other: string, { wait }: Waiting) => {
       const isDone = ({ partitions }: Topology): boolean => partitions.every((row) => cell(row.get('id')) !== id);
       return change(context, ['MERGE', id, other], { wait, isDone });
     });
-  addChange(group, 'move', 'move a replica, and pin the partition')
+  addChange(parent, 'move', 'move a replica, and pin the partition')
     .argument('<partition>', 'its id', readInteger)
     .requiredOption('--from <node>', 'the node that has the replica')
     .requiredOption('--to <node>', 'the node that gets it')
@@ -100,13 +100,13 @@ function addPartitionCommands(group: Command, context: ToolContext): void {
         chosen(topology, id).every((row) => itemsOf(row.get('replicas')).includes(to));
       return change(context, ['MOVE', id, 'FROM', from, 'TO', to], { wait, isDone });
     });
-  addTool(group, 'transfer', 'choose the leader, and pin the partition')
+  addTool(parent, 'transfer', 'choose the leader, and pin the partition')
     .argument('<partition>', 'its id', readInteger)
     .requiredOption('--to <node>', 'the new leader')
     .action(async (id: string, { to }: { to: string }) =>
       context.show(await context.call(CLUSTER, 'TRANSFER', id, to)),
     );
-  addChange(group, 'replication', 'set the number of replicas')
+  addChange(parent, 'replication', 'set the number of replicas')
     .argument('<factor>', 'replicas of each partition', readInteger)
     .option('--partition <id>', 'of this partition only', readInteger)
     .action((factor: string, { partition, wait }: Waiting & { partition?: string }) => {
@@ -116,8 +116,8 @@ function addPartitionCommands(group: Command, context: ToolContext): void {
     });
 }
 
-function addBalancerCommands(group: Command, context: ToolContext): void {
-  addTool(group, 'plan', 'show its state, and its next steps with their reasons').action(async () => {
+function addBalancerCommands(parent: Command, context: ToolContext): void {
+  addTool(parent, 'plan', 'show its state, and its next steps with their reasons').action(async () => {
     const plan = fieldsOf(await context.call(CLUSTER, 'BALANCE', 'PLAN'));
     const state = plan.get('state') ?? null;
     const steps = rowsOf(plan.get('steps'));
@@ -135,12 +135,12 @@ function addBalancerCommands(group: Command, context: ToolContext): void {
     unpin: 'unpin the partitions that move and transfer have pinned',
   };
   for (const [name, description] of Object.entries(actions)) {
-    addTool(group, name, description).action(async () => context.show(await context.call(CLUSTER, 'BALANCE', name)));
+    addTool(parent, name, description).action(async () => context.show(await context.call(CLUSTER, 'BALANCE', name)));
   }
 }
 
-function addChange(group: Command, usage: string, description: string): Command {
-  return addTool(group, usage, description).option(
+function addChange(parent: Command, usage: string, description: string): Command {
+  return addTool(parent, usage, description).option(
     '--wait <duration>',
     'wait at most this long for the change to complete',
     readDuration,

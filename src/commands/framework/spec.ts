@@ -86,7 +86,9 @@ export interface LeaseUse {
   readonly kind: Exclude<LockKind, 'key'>;
 }
 
-/** Code that treats some commands differently tests a field that states the reason, never the name or the group. */
+/**
+ * Code that treats some commands differently tests a field that states the reason, never the name or the command group.
+ */
 export interface CommandSpec {
   /** Upper case; a subcommand is 'CLIENT|LIST'. */
   readonly name: string;
@@ -150,7 +152,7 @@ export interface CommandSpec {
   readonly valueArguments: 'all' | 'last' | 'none' | 'by grammar';
   /** Null unless the command takes, extends or releases a lease. */
   readonly lease: LeaseUse | null;
-  /** ACL categories without '@', derived from flags and group, plus extras. */
+  /** ACL categories without '@', derived from flags and command group, plus extras. */
   readonly categories: readonly string[];
   readonly args: readonly ArgSpec[];
   readonly subcommands: readonly CommandSpec[];
@@ -317,9 +319,9 @@ export interface CommandDefinition {
   readonly lease?: LeaseUse;
   readonly readsPrefix?: true;
   readonly mayReplicate?: true;
-  /** Categories besides those of flags and group. */
+  /** Categories besides those of flags and command group. */
   readonly categories?: readonly string[];
-  /** Instead of the group's own category; Redis leaves some commands without one. */
+  /** Instead of the command group's own category; Redis leaves some commands without one. */
   readonly groupCategory?: string | null;
 }
 

@@ -6,7 +6,7 @@ import type { KeyRef } from '../collections/elements.ts';
 import { holds, nowOrNever } from '../framework/blocking.ts';
 import type { Condition, View } from '../framework/view.ts';
 import { findIdle, forgetDeleted } from './delivery-order.ts';
-import { findMembership } from './group.ts';
+import { findMembership } from './consumer-group.ts';
 import { findStream, type Stream } from './stream.ts';
 
 /** The places of deleted entries that one background change drops. Later checks drop the rest. */
@@ -27,7 +27,9 @@ export function hasLaterEntry(view: View, keyRef: KeyRef): Condition {
   return hasEntryAfter(streamAt(view, keyRef)?.topId ?? ID_MIN);
 }
 
-/** The group has something to deliver, or its readers must learn that the stream or the group is gone. */
+/**
+ * The consumer group has something to deliver, or its readers must learn that the stream or the consumer group is gone.
+ */
 export function hasNewsFor(group: string): Condition {
   return {
     name: `group ${group}`,

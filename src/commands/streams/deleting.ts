@@ -10,7 +10,7 @@ import { key, many, optional, text } from '../framework/grammar.ts';
 import { REMOVES_FROM } from '../framework/key-uses.ts';
 import { takeEach, takeSteps } from '../framework/steps.ts';
 import { DELETED_ID_COUNT, DELETED_IDS_MISSING, IDS_REQUIRED } from './errors.ts';
-import { findGroup, type Group, groupsOf } from './group.ts';
+import { findGroup, type ConsumerGroup, groupsOf } from './consumer-group.ts';
 import { exactId, idsGrammar, readCountedIds, readIds } from './ids.ts';
 import { dropReferences, isReferenced, maybePolicy, policyGrammar, type ReferencePolicy } from './references.ts';
 import { findStream, needsStreamState, type Stream } from './stream.ts';
@@ -108,8 +108,12 @@ function readDeletion(args: Args): Deletion {
   return { policy: policy ?? 'KEEPREF', ids: ids ?? fail(IDS_REQUIRED) };
 }
 
-/** With `acknowledging`, only entries that are pending in that group are deleted. */
-function* deletionSteps(stream: Stream, { policy, ids }: Deletion, acknowledging: Group | null): InSteps<Reply> {
+/** With `acknowledging`, only entries that are pending in that consumer group are deleted. */
+function* deletionSteps(
+  stream: Stream,
+  { policy, ids }: Deletion,
+  acknowledging: ConsumerGroup | null,
+): InSteps<Reply> {
   const groups = policy === 'KEEPREF' ? [] : groupsOf(stream);
   const outcomeOf = (id: StreamId): number => {
     if (acknowledging?.dropPending(id) === false) return OUTCOME.absent;

@@ -5,7 +5,7 @@ import { formatStreamId, ID_MAX, nextStreamId, type StreamId } from '../../value
 import type { AnswerSize } from '../framework/answer-size.ts';
 import { hasFrom } from './conditions.ts';
 import { findIdle, forgetDeleted, skipPlaced } from './delivery-order.ts';
-import { advance, type Membership, oneMore } from './group.ts';
+import { advance, type Membership, oneMore } from './consumer-group.ts';
 import { idOf, showEntry } from './stream.ts';
 
 export interface Reader {

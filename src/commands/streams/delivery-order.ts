@@ -1,6 +1,6 @@
 /**
- * The pending entries of a group in the order of their last deliveries, for `XREADGROUP … CLAIM`. Entries that XNACK
- * has released come first.
+ * The pending entries of a consumer group in the order of their last deliveries, for `XREADGROUP … CLAIM`. Entries that
+ * XNACK has released come first.
  *
  * First deliveries happen in the order of the ids, in which pending entries are stored anyway. So only an entry that is
  * claimed, repeated or released gets a *place*: a second element, named after its time and a serial number. The order
@@ -9,12 +9,12 @@
  * Invariants:
  * - The times of the entries without a place rise with their ids. Entries that were claimed before cluster version 4
  *   may violate this. CLAIM then finds those behind them late, by at most its minimum idle time.
- * - Each pending entry up to the group's `skippedId` has a place, or has been deleted from the stream.
+ * - Each pending entry up to the consumer group's `skippedId` has a place, or has been deleted from the stream.
  */
 import { mustExist } from '../../base/assert.ts';
 import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { ID_BYTES, ID_MAX, nextStreamId, type StreamId } from '../../values/streams/stream-id.ts';
-import type { Group, Membership, Pending } from './group.ts';
+import type { ConsumerGroup, Membership, Pending } from './consumer-group.ts';
 import { withPrefix } from './stream.ts';
 
 /** Entries beyond those that have just got a place, by which `skipPlaced` may catch up. */
@@ -95,7 +95,7 @@ function* placedOf({ stream, group }: Membership): Generator<Placed, undefined> 
 }
 
 /** Deleted entries stay pending, as in Redis, but leave the order. The caller must claim all that were found. */
-export function* forgetDeleted(group: Group, { skippedId, deleted }: Idle): InSteps<void> {
+export function* forgetDeleted(group: ConsumerGroup, { skippedId, deleted }: Idle): InSteps<void> {
   for (const [i, entry] of deleted.entries()) {
     group.dropPlace(entry);
     if (i % ELEMENTS_PER_STEP === ELEMENTS_PER_STEP - 1) yield;
@@ -105,8 +105,10 @@ export function* forgetDeleted(group: Group, { skippedId, deleted }: Idle): InSt
   group.save();
 }
 
-/** Saves the group after `count` entries have got places, so that searches need not pass over them one by one. */
-export function skipPlaced(group: Group, count: number): void {
+/**
+ * Saves the consumer group after `count` entries have got places, so that searches need not pass over them one by one.
+ */
+export function skipPlaced(group: ConsumerGroup, count: number): void {
   if (count === 0 || group.placeCount === 0) return;
   let left = count + CATCH_UP;
   for (const { id, place } of group.walkPending({

@@ -1,6 +1,6 @@
 import { deletingCommands } from './deleting.ts';
 import { entryCommands } from './entries.ts';
-import { groupCommands } from './groups.ts';
+import { groupCommands } from './xgroup.ts';
 import { idempotenceCommands } from './idempotence.ts';
 import { infoCommands } from './info.ts';
 import { pendingCommands } from './pending.ts';

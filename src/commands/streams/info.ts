@@ -1,6 +1,6 @@
 /**
- * XINFO (t_stream.c, Redis 7.2). The fields that Redis 8 has added appear only for streams and groups that use what
- * they describe, because clients from before Redis 8 may reject a reply with further fields.
+ * XINFO (t_stream.c, Redis 7.2). The fields that Redis 8 has added appear only for streams and consumer groups that use
+ * what they describe, because clients from before Redis 8 may reject a reply with further fields.
  */
 import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { fail, NO_SUCH_KEY, unknownSubcommandOrArity } from '../../resp/errors.ts';
@@ -19,7 +19,7 @@ import { takeSteps } from '../framework/steps.ts';
 import { defineContainerWithHelp } from '../framework/syntax.ts';
 import type { View } from '../framework/view.ts';
 import { noGroupOf } from './errors.ts';
-import { findGroup, type Group, groupCountOf, loadedGroupsOf, type Pending } from './group.ts';
+import { findGroup, type ConsumerGroup, groupCountOf, loadedGroupsOf, type Pending } from './consumer-group.ts';
 import { producersOf } from './idempotence.ts';
 import { entrySteps } from './listing.ts';
 import { findStream, showEntry, type Stream, USUAL_NODE_ENTRIES } from './stream.ts';
@@ -72,7 +72,7 @@ function readFull(args: Args): number {
 }
 
 function headOf(stream: Stream): Field[] {
-  // Redis groups entries into nodes; the size of its radix tree follows from that.
+  // Redis packs entries into nodes; the size of its radix tree follows from that.
   const nodes = nodeCountOf(stream);
   return [
     ['length', stream.length],
@@ -209,7 +209,7 @@ const consumersInfo = defineCommand({
   },
 });
 
-function* consumerSteps(group: Group, nowMs: number): InSteps<Reply> {
+function* consumerSteps(group: ConsumerGroup, nowMs: number): InSteps<Reply> {
   const index = yield* group.byConsumer();
   return group.consumers().map(({ name, seenAtMs, activeAtMs }) => {
     return new MapReply([

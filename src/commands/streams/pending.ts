@@ -15,7 +15,7 @@ import { takeSteps } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
 import { skipPlaced } from './delivery-order.ts';
 import { badClaimArgument, CLAIM_COUNT, noGroup, unknownClaimOption, CLAIM_COUNT_TOO_HIGH } from './errors.ts';
-import { type Group, findMembership, type Membership, oneMore } from './group.ts';
+import { type ConsumerGroup, findMembership, type Membership, oneMore } from './consumer-group.ts';
 import { endId, exactId, type IdRange, maybeId, startId } from './ids.ts';
 import { idOf, showEntry } from './stream.ts';
 
@@ -81,7 +81,7 @@ function readFilter(args: Args): PendingFilter {
   return { from, to: endId(end), count, minIdleMs, consumer: args.remaining > 0 ? args.text() : null };
 }
 
-function* summarySteps(group: Group): InSteps<Reply> {
+function* summarySteps(group: ConsumerGroup): InSteps<Reply> {
   const index = yield* group.byConsumer();
   if (index.count === 0) return [0, null, null, NULL_ARRAY];
   const counts = group.consumers().flatMap(({ name }) => {
@@ -92,7 +92,7 @@ function* summarySteps(group: Group): InSteps<Reply> {
 }
 
 function* pendingSteps(
-  group: Group,
+  group: ConsumerGroup,
   { from, to, count, minIdleMs, consumer }: PendingFilter,
   nowMs: number,
 ): InSteps<Reply> {

@@ -36,7 +36,7 @@ import {
   MIN_IDLE_NEGATIVE,
   MIN_IDLE_NOT_INTEGER,
 } from './errors.ts';
-import { findMembership, type Membership } from './group.ts';
+import { findMembership, type Membership } from './consumer-group.ts';
 import { exactId } from './ids.ts';
 import { entrySteps } from './listing.ts';
 import { findStream, type Stream } from './stream.ts';
@@ -365,7 +365,7 @@ function* claimingSteps(
   return nothingToDeliver(view, request, metAtMs);
 }
 
-/** Waits, if the request says so. A waiting client must also learn that the stream or the group is gone. */
+/** Waits, if the request says so. A waiting client must also learn that the stream or the consumer group is gone. */
 function nothingToDeliver(view: View, { sources, timeoutMs, reader }: Request, metAtMs = Infinity): Reply {
   if (timeoutMs === null) return NULL_ARRAY;
   const condition = conditionFor(reader ?? fail(GROUP_MISSING));

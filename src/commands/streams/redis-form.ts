@@ -2,7 +2,7 @@ import { ENTRIES_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { fail } from '../../resp/errors.ts';
 import { malformed } from '../../values/rdb/malformed.ts';
 import {
-  type DumpedGroup,
+  type DumpedConsumerGroup,
   type DumpedIdempotence,
   type DumpedPending,
   type DumpedReleased,
@@ -18,7 +18,7 @@ import type { AnswerSize } from '../framework/answer-size.ts';
 import type { Elements, KeyRef } from '../collections/elements.ts';
 import { tooEarly } from '../framework/features.ts';
 import { skipPlaced } from './delivery-order.ts';
-import { Group, loadedGroupsOf, pendingAt } from './group.ts';
+import { ConsumerGroup, loadedGroupsOf, pendingAt } from './consumer-group.ts';
 import { DURATION_SECONDS_MAX, Producers, RECORDS_MAX, timeOfId } from './producers.ts';
 import { hasDefaultLimits, idOf, openStream, Stream } from './stream.ts';
 import type { Dumped, RedisForm } from '../dumps/redis-form.ts';
@@ -53,7 +53,7 @@ function isUnused(idempotence: DumpedIdempotence): boolean {
   return hasDefaultLimits(idempotence) && producers.length === 0 && addedCount === 0 && duplicateCount === 0;
 }
 
-function dumpedGroup(group: Group, aheadMs: number): DumpedGroup {
+function dumpedGroup(group: ConsumerGroup, aheadMs: number): DumpedConsumerGroup {
   const { name, lastId, entriesRead } = group;
   const all = group.allPending();
   const pending: DumpedPending[] = [];
@@ -100,9 +100,9 @@ function hasNewState({ idempotence, groups }: DumpedStream): boolean {
   );
 }
 
-function* restoreGroup(stream: Stream, dumped: DumpedGroup, aheadMs: number): InSteps<void> {
+function* restoreGroup(stream: Stream, dumped: DumpedConsumerGroup, aheadMs: number): InSteps<void> {
   const { name, lastId, entriesRead, consumers, released = [] } = dumped;
-  const group = new Group(stream, name, { lastId, entriesRead });
+  const group = new ConsumerGroup(stream, name, { lastId, entriesRead });
   for (const { name: consumer, seenAtMs, activeAtMs } of consumers) {
     group.setConsumer(consumer, {
       seenAtMs: seenAtMs - aheadMs,

@@ -1,11 +1,11 @@
 /**
  * What happens to an entry that consumer groups still refer to, when it is deleted or trimmed (Redis 8.2). KEEPREF
- * deletes it and leaves it pending, DELREF also acknowledges it in all groups, and ACKED keeps it.
+ * deletes it and leaves it pending, DELREF also acknowledges it in all consumer groups, and ACKED keeps it.
  */
 import type { StreamId } from '../../values/streams/stream-id.ts';
 import type { Args } from '../framework/args.ts';
 import { oneOf, token } from '../framework/grammar.ts';
-import type { Group } from './group.ts';
+import type { ConsumerGroup } from './consumer-group.ts';
 
 export const REFERENCE_POLICIES = ['KEEPREF', 'DELREF', 'ACKED'] as const;
 export type ReferencePolicy = (typeof REFERENCE_POLICIES)[number];
@@ -18,11 +18,11 @@ export function maybePolicy(args: Args): ReferencePolicy | null {
   return null;
 }
 
-/** True if some group has not read the entry yet, or has not acknowledged it. */
-export function isReferenced(groups: readonly Group[], id: StreamId): boolean {
+/** True if some consumer group has not read the entry yet, or has not acknowledged it. */
+export function isReferenced(groups: readonly ConsumerGroup[], id: StreamId): boolean {
   return groups.some((group) => id > group.lastId) || groups.some((group) => group.pending(id) !== undefined);
 }
 
-export function dropReferences(groups: readonly Group[], id: StreamId): void {
+export function dropReferences(groups: readonly ConsumerGroup[], id: StreamId): void {
   for (const group of groups) group.dropPending(id);
 }

@@ -19,7 +19,7 @@ import {
   RELEASED_IDS_MISSING,
   unknownReleaseOption,
 } from './errors.ts';
-import { findMembership } from './group.ts';
+import { findMembership } from './consumer-group.ts';
 import { exactId, idsGrammar, readCountedIds } from './ids.ts';
 import { needsStreamState } from './stream.ts';
 

@@ -1,11 +1,11 @@
 /**
- * A stream: a collection whose elements are its entries, and what its consumer groups know (group.ts). Their names
- * begin with their kind, so that each kind lies together, in order:
+ * A stream: a collection whose elements are its entries, and what its consumer groups know (consumer-group.ts). Their
+ * names begin with their kind, so that each kind lies together, in order:
  *
  *   0                                         the stream itself, which may have no entries
  *   0 1 …                                     the place of a pending entry: delivery-order.ts
  *   0 2 … to 0 5 …                            what idempotent XADD remembers: producers.ts
- *   1 group                                   see `Group.save`
+ *   1 group                                   see `ConsumerGroup.save`
  *   2 varint length of the group, group, consumer    last seen and last active, ms in decimals
  *   3 varint length of the group, group, id   a pending entry: values/streams/pending-index.ts
  *   4 id                                      an entry: values/streams/entry.ts

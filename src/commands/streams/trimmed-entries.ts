@@ -7,7 +7,7 @@ import type { InSteps } from '../../base/in-steps.ts';
 import { nodeOf } from '../../values/streams/entry.ts';
 import { ID_MAX, ID_MIN, nextStreamId, previousStreamId, type StreamId } from '../../values/streams/stream-id.ts';
 import type { ElementList } from '../collections/elements.ts';
-import type { Group } from './group.ts';
+import type { ConsumerGroup } from './consumer-group.ts';
 import type { ReferencePolicy } from './references.ts';
 import { idOf, type Stream, USUAL_NODE_ENTRIES } from './stream.ts';
 
@@ -15,7 +15,7 @@ const USUAL_LIMIT = 10_000;
 const USUAL_LIMIT_MAX = 1_000_000;
 /** The oldest entries that MINID looks at first. If all of them are too old, it looks at twice as many. */
 const COUNTED_MIN = 16;
-/** To find out how many entries are acknowledged, ACKED counts up to this many that a group has not read. */
+/** To find out how many entries are acknowledged, ACKED counts up to this many that a consumer group has not read. */
 const UNREAD_MAX = 1_000;
 
 export interface Trim {
@@ -112,10 +112,14 @@ function* nodesOf(stream: Stream): Generator<readonly StreamId[], void> {
 }
 
 /**
- * With DELREF or ACKED, `~` only limits the work. `keeping`: the groups whose references keep an entry. Like Redis, it
- * stops after the first node that it could not remove as a whole without going below the threshold.
+ * With DELREF or ACKED, `~` only limits the work. `keeping`: the consumer groups whose references keep an entry. Like
+ * Redis, it stops after the first node that it could not remove as a whole without going below the threshold.
  */
-export function* idsToTrim(stream: Stream, trim: Trim, keeping: readonly Group[]): InSteps<readonly StreamId[]> {
+export function* idsToTrim(
+  stream: Stream,
+  trim: Trim,
+  keeping: readonly ConsumerGroup[],
+): InSteps<readonly StreamId[]> {
   const { threshold } = trim;
   const limit = limitOf(stream, trim);
   const readId = keeping.reduce((least, { lastId }) => (lastId < least ? lastId : least), ID_MAX);
@@ -130,7 +134,7 @@ export function* idsToTrim(stream: Stream, trim: Trim, keeping: readonly Group[]
     const old = ids.filter(isOld);
     const free = withoutPending(keeping, old);
     for (const id of free.slice(0, excess - trimmed.length)) trimmed.push(id);
-    // Without this bound, each call would pass over the whole backlog of a group.
+    // Without this bound, each call would pass over the whole backlog of a consumer group.
     if (free.length < old.length)
       acknowledgedMax ??= keeping.reduce((least, group) => Math.min(least, acknowledgedIn(stream, group)), Infinity);
     const isEnd = old.length < ids.length || countWithNode > excess;
@@ -140,7 +144,7 @@ export function* idsToTrim(stream: Stream, trim: Trim, keeping: readonly Group[]
   return trimmed;
 }
 
-function withoutPending(groups: readonly Group[], ids: readonly StreamId[]): readonly StreamId[] {
+function withoutPending(groups: readonly ConsumerGroup[], ids: readonly StreamId[]): readonly StreamId[] {
   const [from] = ids;
   if (from === undefined) return ids;
   const free = new Set(ids);
@@ -150,8 +154,8 @@ function withoutPending(groups: readonly Group[], ids: readonly StreamId[]): rea
   return [...free];
 }
 
-/** An upper bound of the entries in the stream that the group has read and acknowledged. */
-function acknowledgedIn(stream: Stream, group: Group): number {
+/** An upper bound of the entries in the stream that the consumer group has read and acknowledged. */
+function acknowledgedIn(stream: Stream, group: ConsumerGroup): number {
   const { pendingCount } = group;
   if (pendingCount === 0) return stream.length;
   const first = group.pendingEnd('first');

@@ -14,7 +14,7 @@ import {
   NO_TRIM_STRATEGY,
   TWO_TRIM_STRATEGIES,
 } from './errors.ts';
-import { groupsOf } from './group.ts';
+import { groupsOf } from './consumer-group.ts';
 import { exactId } from './ids.ts';
 import { dropReferences, maybePolicy, type ReferencePolicy } from './references.ts';
 import { idOf, type Stream } from './stream.ts';

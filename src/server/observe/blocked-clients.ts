@@ -10,12 +10,12 @@ interface BlockedCounts {
   readonly timed: number;
   readonly keys: number;
   /** The keys whose deletion ends a wait too. */
-  readonly keysOfGroups: number;
+  readonly keysOfConsumerGroups: number;
 }
 
 export function countBlocked(sessions: Iterable<Session>): BlockedCounts {
   const keys = new Set<string>();
-  const keysOfGroups = new Set<string>();
+  const keysOfConsumerGroups = new Set<string>();
   let timed = 0;
   for (const { blockedWork: work, database } of sessions) {
     if (work === null) continue;
@@ -24,10 +24,10 @@ export function countBlocked(sessions: Iterable<Session>): BlockedCounts {
     for (const key of awaitedKeys(work)) {
       const name = `${keyNamespace(spec, database)} ${key}`;
       keys.add(name);
-      if (data?.wakesOnDeletion === true) keysOfGroups.add(name);
+      if (data?.wakesOnDeletion === true) keysOfConsumerGroups.add(name);
     }
   }
-  return { timed, keys: keys.size, keysOfGroups: keysOfGroups.size };
+  return { timed, keys: keys.size, keysOfConsumerGroups: keysOfConsumerGroups.size };
 }
 
 /** The destination of a move is used in another way than the first key, and is not waited for. */

@@ -89,7 +89,7 @@ function clients({ clients: open, tracking }: ServerComponents): InfoFields {
     ['clients_in_timeout_table', blocked.timed],
     ['total_watched_keys', watched.size],
     ['total_blocking_keys', blocked.keys],
-    ['total_blocking_keys_on_nokey', blocked.keysOfGroups],
+    ['total_blocking_keys_on_nokey', blocked.keysOfConsumerGroups],
   ];
 }
 

@@ -32,7 +32,7 @@ const SAME_FIELDS = 2;
 /** Redis's defaults of stream-node-max-bytes and stream-node-max-entries. */
 const NODE_BYTES_MAX = 4096;
 const NODE_ENTRIES_MAX = 100;
-/** Stands for an unknown number of entries read by a group. */
+/** Stands for an unknown number of entries read by a consumer group. */
 const UNKNOWN_COUNT = 2n ** 64n - 1n;
 
 export interface StreamEntry {
@@ -62,7 +62,7 @@ export interface DumpedConsumer {
   readonly activeAtMs: number;
 }
 
-export interface DumpedGroup {
+export interface DumpedConsumerGroup {
   readonly name: string;
   readonly lastId: StreamId;
   /** -1: not known. */
@@ -94,7 +94,7 @@ export interface DumpedStream {
   readonly lastId: StreamId;
   readonly maxDeletedId: StreamId;
   readonly entriesAdded: Int64;
-  readonly groups: readonly DumpedGroup[];
+  readonly groups: readonly DumpedConsumerGroup[];
   readonly idempotence?: DumpedIdempotence;
 }
 
@@ -128,11 +128,11 @@ export function readStream(reader: DumpReader, form: number): DumpedStream {
   };
 }
 
-/** Before Redis 7.0, neither streams nor groups counted their entries. */
+/** Before Redis 7.0, neither streams nor consumer groups counted their entries. */
 function withEntriesRead(
-  groups: readonly DumpedGroup[],
+  groups: readonly DumpedConsumerGroup[],
   { nodes, length, lastId }: { readonly nodes: readonly Node[]; readonly length: number; readonly lastId: StreamId },
-): readonly DumpedGroup[] {
+): readonly DumpedConsumerGroup[] {
   const [first] = entriesOf(nodes, lastId);
   const counts = { length, entriesAdded: length, lastId, maxDeletedId: ID_MIN, firstId: first?.id };
   return groups.map((group) => ({ ...group, entriesRead: entriesUpTo(counts, group.lastId) }));
@@ -172,7 +172,7 @@ function readId(reader: DumpReader): StreamId {
   return streamId(ms, reader.u64());
 }
 
-function readGroup(reader: DumpReader, form: number): DumpedGroup {
+function readGroup(reader: DumpReader, form: number): DumpedConsumerGroup {
   const name = latin1(reader.text());
   const lastId = readId(reader);
   const read = form === FORMS.stream5 ? UNKNOWN_COUNT : reader.u64();
@@ -310,7 +310,10 @@ const VERSION_8_6 = 13;
 const VERSION_8_8 = 14;
 
 /** Begins a dump in the form of Redis 7.2, or in the oldest later one that loses nothing. */
-export function writerFor(stream: { readonly groups: readonly DumpedGroup[]; readonly isIdempotent: boolean }): {
+export function writerFor(stream: {
+  readonly groups: readonly DumpedConsumerGroup[];
+  readonly isIdempotent: boolean;
+}): {
   readonly writer: DumpWriter;
   readonly form: number;
 } {
@@ -368,7 +371,7 @@ function writeId(writer: DumpWriter, id: StreamId): void {
 
 function writeGroup(
   writer: DumpWriter,
-  { name, lastId, entriesRead, pending, consumers, released = [] }: DumpedGroup,
+  { name, lastId, entriesRead, pending, consumers, released = [] }: DumpedConsumerGroup,
   form: number,
 ): void {
   writer.text(name);

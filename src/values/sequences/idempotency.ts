@@ -10,7 +10,7 @@
  * sequence's own record. A page with ANSWERS_PER_PAGE answers is closed, written once, and dropped as a whole when its
  * newest answer is old enough. So a call writes a few kilobytes at most, for any length of the window. Ids of closed
  * pages are found through maps from id to page number: one for each of the newest pages, and one for every
- * PAGES_PER_GROUP before them. So a full window needs about eighty look-ups, and no call builds a large map.
+ * PAGES_PER_MERGE before them. So a full window needs about eighty look-ups, and no call builds a large map.
  *
  * Invariants: answers are in the order of their times; an id occurs only once among them; all closed pages are full and
  * have consecutive numbers. Rejected: dropping the oldest answers of a full window (breaks the promise), and one record
@@ -24,7 +24,7 @@ export const IDEMPOTENCY_ID_BYTES_MAX = 256;
 /** Part of the stored format: closed pages hold exactly this many answers. */
 export const ANSWERS_PER_PAGE = 64;
 
-const PAGES_PER_GROUP = 16;
+const PAGES_PER_MERGE = 16;
 
 /** The request with an id, and the last value of its answer; count and increment give the first. */
 export interface Answer {
@@ -106,7 +106,7 @@ export class IdempotencyWindow {
     const open = [...this.open, answer];
     if (open.length < ANSWERS_PER_PAGE) return new IdempotencyWindow({ firstPage, closed, open }, this.#indices);
     const page = new AnswerPage(open);
-    const indices = grouped([...this.#indices, indexPage(page, firstPage + closed.length)]);
+    const indices = merged([...this.#indices, indexPage(page, firstPage + closed.length)]);
     return new IdempotencyWindow({ firstPage, closed: [...closed, page], open: [] }, indices);
   }
 
@@ -133,7 +133,7 @@ function countOld<T>(items: readonly T[], isOld: (item: T) => boolean): number {
 
 function indexAll(firstPage: number, pages: readonly AnswerPage[]): readonly PageIndex[] {
   let indices: readonly PageIndex[] = [];
-  for (const [offset, page] of pages.entries()) indices = grouped([...indices, indexPage(page, firstPage + offset)]);
+  for (const [offset, page] of pages.entries()) indices = merged([...indices, indexPage(page, firstPage + offset)]);
   return indices;
 }
 
@@ -141,12 +141,12 @@ function indexPage(page: AnswerPage, number: number): PageIndex {
   return { endPage: number + 1, pageCount: 1, pageOf: new Map(page.answers.map((answer) => [answer.id, number])) };
 }
 
-/** Joins the last single-page maps into one group once there are enough of them. */
-function grouped(indices: readonly PageIndex[]): readonly PageIndex[] {
-  const singles = indices.slice(-PAGES_PER_GROUP);
-  const last = singles[PAGES_PER_GROUP - 1];
+/** Joins the last single-page maps into one once there are enough of them. */
+function merged(indices: readonly PageIndex[]): readonly PageIndex[] {
+  const singles = indices.slice(-PAGES_PER_MERGE);
+  const last = singles[PAGES_PER_MERGE - 1];
   if (last === undefined || singles.some((index) => index.pageCount !== 1)) return indices;
   // An id can occur twice if its first page was dropped since: then the later page counts.
   const pageOf = new Map(singles.flatMap((index) => [...index.pageOf]));
-  return [...indices.slice(0, -PAGES_PER_GROUP), { endPage: last.endPage, pageCount: PAGES_PER_GROUP, pageOf }];
+  return [...indices.slice(0, -PAGES_PER_MERGE), { endPage: last.endPage, pageCount: PAGES_PER_MERGE, pageOf }];
 }

@@ -2,11 +2,11 @@
  * The pending entries of consumer groups by their consumers. The stored elements are in the order of their ids, so
  * without this index, a question about one consumer would walk the pending entries of all others.
  *
- * The index of a group exists only in memory. It is built in steps when a command first needs it, in the order of the
- * ids, and follows each change of an entry that it has passed. A stream with many pending entries also stores their
- * order, which replaces the index while they are not in memory (pending-order.ts).
+ * The index of a consumer group exists only in memory. It is built in steps when a command first needs it, in the order
+ * of the ids, and follows each change of an entry that it has passed. A stream with many pending entries also stores
+ * their order, which replaces the index while they are not in memory (pending-order.ts).
  *
- * Invariant: all pending entries of a group that has an index are in memory.
+ * Invariant: all pending entries of a consumer group that has an index are in memory.
  */
 import type { ElementIndex, LargeCollection } from '../collections/large.ts';
 import { NAMES_END } from '../collections/name-ranges.ts';
@@ -58,7 +58,7 @@ export function hasPlace(payload: string): boolean {
   return payload.lastIndexOf('/', payload.indexOf(' ')) !== -1;
 }
 
-/** The index of one group. */
+/** The index of one consumer group. */
 export class PendingIndex {
   /** All entries with lower ids are in the index; null if it is complete. */
   next: StreamId | null = ID_MIN;
@@ -114,7 +114,7 @@ export function consumerPrefix(consumer: string | null): string {
   return consumer === null ? NO_CONSUMER : varint(consumer.length) + consumer;
 }
 
-/** The indexes of a stream's groups, by what precedes the id in the names of their pending entries. */
+/** The indexes of a stream's consumer groups, by what precedes the id in the names of their pending entries. */
 class PendingIndexes implements ElementIndex {
   readonly byPrefix = new Map<string, PendingIndex>();
 
@@ -129,12 +129,12 @@ class PendingIndexes implements ElementIndex {
     const index = this.byPrefix.get(prefix);
     if (index === undefined) return;
     index.change(name.slice(-ID_BYTES), before, after);
-    // The group may be gone.
+    // The consumer group may be gone.
     if (index.count === 0) this.byPrefix.delete(prefix);
   }
 
   admitted(): void {
-    // By the invariant, the element belongs to no group that has an index.
+    // By the invariant, the element belongs to no consumer group that has an index.
   }
 
   copyFor(): PendingIndexes {

@@ -4,8 +4,8 @@
  *
  *   3, varint length of the group, group | varint length of the consumer, consumer | id
  *
- * Its counts are the numbers of pending entries of each group and of each consumer, as decimal numbers. They are named
- * after the first part, or the first two parts, of these order keys. A count of 0 has no record.
+ * Its counts are the numbers of pending entries of each consumer group and of each consumer, as decimal numbers. They
+ * are named after the first part, or the first two parts, of these order keys. A count of 0 has no record.
  */
 import type { CountRecord, StoredCounts } from '../collections/large.ts';
 import { NAMES_END, type NameRange } from '../collections/name-ranges.ts';
@@ -47,7 +47,7 @@ export class PendingCounts implements StoredCounts {
     this.read = read;
   }
 
-  /** The number of order keys with the prefix of a group, or with that of a group and a consumer. */
+  /** The number of order keys with the prefix of a consumer group, or with that of a consumer group and a consumer. */
   countOf(prefix: string): number {
     return this.#counts.get(prefix) ?? Number(this.read(prefix) ?? 0);
   }

@@ -1,12 +1,12 @@
 /**
  * `entries-read` and `lag` of a consumer group (t_stream.c, Redis 8.8). A group counts the entries that it reads. The
- * count is useless once entries that the group has not read are deleted or trimmed, and is then derived from the
- * stream's own counts, where that is possible.
+ * count is useless once entries that the consumer group has not read are deleted or trimmed, and is then derived from
+ * the stream's own counts, where that is possible.
  */
 import type { Int64 } from '../integer.ts';
 import { ID_MIN, type StreamId } from './stream-id.ts';
 
-/** The number of entries that a group has read is not known. */
+/** The number of entries that a consumer group has read is not known. */
 export const UNKNOWN = -1;
 
 export interface StreamCounts {
@@ -37,7 +37,7 @@ export function entriesUpTo(stream: StreamCounts, id: StreamId): Int64 {
   return Number(entriesAdded) - length + (id === firstId ? 1 : 0);
 }
 
-/** Entries that the group has not read yet; null if that cannot be determined. */
+/** Entries that the consumer group has not read yet; null if that cannot be determined. */
 export function lagOf(
   group: { readonly lastId: StreamId; readonly entriesRead: Int64 },
   stream: StreamCounts,

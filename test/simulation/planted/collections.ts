@@ -1,7 +1,7 @@
 /** Bugs in collections whose elements are records of their own. */
 import { List } from '../../../src/commands/lists/list.ts';
 import { Elements } from '../../../src/commands/collections/elements.ts';
-import { Group } from '../../../src/commands/streams/group.ts';
+import { ConsumerGroup } from '../../../src/commands/streams/consumer-group.ts';
 import { CopyChanges } from '../../../src/partition/evaluate/overlay/copy-changes.ts';
 import { EvaluationView } from '../../../src/partition/evaluate/evaluation-view.ts';
 import { KeyChanges } from '../../../src/partition/evaluate/key-changes.ts';
@@ -145,8 +145,8 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
   {
     name: 'a consumer group forgets now and then what it has delivered',
     plant: () =>
-      method(Group.prototype, 'save', (save) => {
-        return function (this: Group) {
+      method(ConsumerGroup.prototype, 'save', (save) => {
+        return function (this: ConsumerGroup) {
           if (Number(this.entriesRead) % 20 !== 19) save.call(this);
         };
       }),

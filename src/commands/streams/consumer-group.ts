@@ -45,7 +45,7 @@ export interface ConsumerTimes {
 /** The record of a consumer that receives nothing is written at most this often. */
 const SEEN_EVERY_MS = 1_000;
 
-export class Group {
+export class ConsumerGroup {
   readonly name: string;
   lastId: StreamId;
   /** Entries between the first that the stream ever had and `lastId`; or UNKNOWN. */
@@ -73,8 +73,9 @@ export class Group {
   }
 
   /**
-   * Keeps its fields, and creates the group if it was absent. The payload is `lastId` and `entriesRead`. From cluster
-   * version 4 on, a space, `placeCount`, a space, `hasReleased` as a digit, `skippedId` and `rewoundFromId` may follow.
+   * Keeps its fields, and creates the consumer group if it was absent. The payload is `lastId` and `entriesRead`. From
+   * cluster version 4 on, a space, `placeCount`, a space, `hasReleased` as a digit, `skippedId` and `rewoundFromId` may
+   * follow.
    */
   save(): void {
     const order = this.#hasOrder()
@@ -116,7 +117,7 @@ export class Group {
 
   /**
    * Makes an entry pending that follows all earlier deliveries in its id and its time. After this and the next two
-   * methods, the group must be saved.
+   * methods, the consumer group must be saved.
    */
   deliverInOrder(id: StreamId, entry: Delivered): void {
     if (id <= this.rewoundFromId) this.deliver(id, entry);
@@ -290,7 +291,7 @@ export class Group {
     return this.#stream.range(withPrefix(CONSUMER + this.#prefix));
   }
 
-  /** Names of all elements that are the group's. */
+  /** Names of all elements that are the consumer group's. */
   elementNames(): readonly string[] {
     const names = [GROUP + this.name];
     for (const list of [this.#allConsumers(), this.allPending(), this.#stream.range(withPrefix(this.placePrefix))]) {
@@ -300,7 +301,7 @@ export class Group {
   }
 }
 
-export function findGroup(stream: Stream, name: string): Group | undefined {
+export function findGroup(stream: Stream, name: string): ConsumerGroup | undefined {
   const payload = stream.element(GROUP + name);
   return payload === undefined ? undefined : groupOf(stream, name, payload);
 }
@@ -310,22 +311,22 @@ export function groupCountOf(stream: Stream): number {
 }
 
 /** Like `groupsOf`. Their consumers, and pending entries that must be counted, are loaded with them. */
-export function loadedGroupsOf(stream: Stream): readonly Group[] {
+export function loadedGroupsOf(stream: Stream): readonly ConsumerGroup[] {
   stream.countIn({ from: GROUP, to: (stream.hasPendingOrder ? CONSUMER : PENDING) + NAMES_END, count: ALL });
   return groupsOf(stream);
 }
 
 /** In the order of their names. */
-export function groupsOf(stream: Stream): readonly Group[] {
+export function groupsOf(stream: Stream): readonly ConsumerGroup[] {
   const all = stream.range(withPrefix(GROUP));
   return Array.from({ length: all.count }, (_, i) =>
     groupOf(stream, all.nameAt(i).slice(GROUP.length), all.payloadAt(i)),
   );
 }
 
-function groupOf(stream: Stream, name: string, payload: string): Group {
+function groupOf(stream: Stream, name: string, payload: string): ConsumerGroup {
   const space = payload.indexOf(' ', ID_BYTES);
-  const group = new Group(stream, name, {
+  const group = new ConsumerGroup(stream, name, {
     lastId: payload.slice(0, ID_BYTES),
     entriesRead: parseInt64Text(payload.slice(ID_BYTES, space === -1 ? payload.length : space)) ?? UNKNOWN,
   });
@@ -353,13 +354,14 @@ function readTimes(payload: string): ConsumerTimes {
 }
 
 // ---------------------------------------------------------------------------------------------------------------
-// How far a group is
+// How far a consumer group is
 
 /**
- * Records that the group was delivered this entry, which comes after all that it had before. `isFirst`: it is the first
- * new entry of this read. Otherwise the group's last entry was just delivered, and so is still in the stream.
+ * Records that the consumer group was delivered this entry, which comes after all that it had before. `isFirst`: it is
+ * the first new entry of this read. Otherwise the consumer group's last entry was just delivered, and so is still in
+ * the stream.
  */
-export function advance(group: Group, stream: Stream, id: StreamId, isFirst: boolean): void {
+export function advance(group: ConsumerGroup, stream: Stream, id: StreamId, isFirst: boolean): void {
   const { entriesRead, lastId } = group;
   if (entriesRead !== UNKNOWN && !hasGapFrom(stream, lastId) && !(isFirst && isBeforeFirst(stream, lastId)))
     group.entriesRead = Number(entriesRead) + 1;
@@ -374,10 +376,10 @@ function isBeforeFirst(stream: Stream, id: StreamId): boolean {
 
 export interface Membership {
   readonly stream: Stream;
-  readonly group: Group;
+  readonly group: ConsumerGroup;
 }
 
-/** Undefined if the stream or the group is absent. */
+/** Undefined if the stream or the consumer group is absent. */
 export function findMembership(view: View, keyRef: KeyRef, name: string): Membership | undefined {
   const stream = findStream(view, keyRef);
   const group = stream === undefined ? undefined : findGroup(stream, name);

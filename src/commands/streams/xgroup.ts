@@ -14,7 +14,7 @@ import { eachInSteps, takeEach, takeSteps } from '../framework/steps.ts';
 import { defineContainerWithHelp } from '../framework/syntax.ts';
 import type { View } from '../framework/view.ts';
 import { BAD_ENTRIES_READ, GROUP_EXISTS, GROUP_NEEDS_KEY, noGroupOf } from './errors.ts';
-import { findGroup, Group, findMembership, type Membership } from './group.ts';
+import { findGroup, ConsumerGroup, findMembership, type Membership } from './consumer-group.ts';
 import { exactId, looseId, readIds } from './ids.ts';
 import { findStream, openStream, type Stream } from './stream.ts';
 
@@ -48,7 +48,7 @@ const create = defineCommand({
     const stream = found ?? openStream(view, keyRef);
     if (found === undefined) stream.save();
     if (findGroup(stream, name) !== undefined) fail(GROUP_EXISTS);
-    new Group(stream, name, { lastId, entriesRead: atMostAdded(stream, entriesRead) }).save();
+    new ConsumerGroup(stream, name, { lastId, entriesRead: atMostAdded(stream, entriesRead) }).save();
     stream.notify('xgroup-create');
     return OK;
   },
