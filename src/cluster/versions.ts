@@ -20,8 +20,6 @@ export type Feature =
   | 'merges'
   /** Idle groups stop their heartbeats. */
   | 'quiescence'
-  /** `EXEC` and scripts lock all partitions for a command about all keys. */
-  | 'globalLocks'
   /**
    * Cross-partition requests that contend for keys go to one coordinator, whose decision logs their answers. A
    * participant may be told to log a decision with its next entry.
@@ -76,7 +74,7 @@ export const VERSIONS: KnownVersions = [
     number: 3,
     dataFormat: 6,
     layouts: '467762318230d92c',
-    features: ['indirectRecords', 'moves', 'splits', 'merges', 'quiescence', 'globalLocks', 'ephemeral'],
+    features: ['indirectRecords', 'moves', 'splits', 'merges', 'quiescence', 'ephemeral'],
   },
   {
     // Release 0.3.0.

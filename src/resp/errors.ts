@@ -252,6 +252,11 @@ export const AS_OF_READ_ONLY = error(
   'ERR this connection reads at a past timestamp and cannot write; KAHUNA.ASOF OFF returns to the present',
 );
 export const AS_OF_NAMED = error(
+  'ERR KAHUNA.GET with REVISION or ASOF, KAHUNA.HISTORY and KAHUNA.SCAN with ASOF choose their own timestamps; KAHUNA.ASOF OFF first',
+);
+export const AS_OF_BUSY = error('ERR KAHUNA.ASOF inside MULTI or KAHUNA.TX, or with watched keys; end that first');
+export const AS_OF_CHOSEN = error('ERR this connection reads at a past timestamp; KAHUNA.ASOF OFF first');
+export const PAST_ACROSS_PARTITIONS = error(
   'ERR KAHUNA.SCAN with ASOF cannot be part of a KAHUNA.TX, nor of a transaction or script over several partitions',
 );
 

@@ -12,7 +12,7 @@ const FOUR: Version = {
   number: 4,
   dataFormat: 7,
   layouts: '',
-  features: ['indirectRecords', 'merges', 'globalLocks', 'ephemeral', ...VERSIONS[1].features, ...COMMAND_FEATURES],
+  features: ['indirectRecords', 'merges', 'ephemeral', ...VERSIONS[1].features, ...COMMAND_FEATURES],
 };
 const FIVE: Version = {
   number: 5,
