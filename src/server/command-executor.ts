@@ -178,7 +178,7 @@ export class CommandExecutor {
   /** Reserves the reply's slot and preserves the session order while a session command is in progress. */
   #await(session: Session, entry: CommandEntry, argv: readonly Buffer[], outcome: Promise<Reply>): void {
     const startedMs = this.#context.platform.clock.monotonicMs();
-    const slot = new ReplySlot(session);
+    const slot = new ReplySlot(session.protocol, session.isSilent);
     session.append(slot);
     if (entry.data !== null) this.#recorder.feedMonitors(session, entry, argv);
     session.stall(STALL.barrier);

@@ -36,9 +36,8 @@ export interface ExecCounter {
   recordAllInExec(entries: readonly CommandEntry[], replies: readonly Reply[]): void;
 }
 
-/** One reply to come. Only its session changes it. */
+/** One reply to come. Only the reply stream of its session changes it. */
 export class ReplySlot {
-  readonly session: SlotSession;
   /** The session's protocol when the command was dispatched: HELLO in a pipeline changes only later replies. */
   readonly protocol: Protocol;
   /** CLIENT REPLY OFF or SKIP was in force: the reply is dropped. */
@@ -48,9 +47,8 @@ export class ReplySlot {
   /** Meaningful once isDone. */
   reply: Reply = null;
 
-  constructor(session: SlotSession, isSilent = session.isSilent) {
-    this.session = session;
-    this.protocol = session.protocol;
+  constructor(protocol: Protocol, isSilent: boolean) {
+    this.protocol = protocol;
     this.isSilent = isSilent;
   }
 }
@@ -60,14 +58,15 @@ export class Mark extends ReplySlot {
   /** The replies before it have been written. Must not write or settle anything itself. */
   readonly reached: () => void;
 
-  constructor(session: SlotSession, reached: () => void) {
-    super(session, true);
+  constructor(protocol: Protocol, reached: () => void) {
+    super(protocol, true);
     this.reached = reached;
   }
 }
 
 /** A command whose reply comes from the cluster. */
 export abstract class ClusterSlot extends ReplySlot implements Work, Admitted {
+  readonly session: SlotSession;
   readonly entry: CommandEntry;
   /** The whole request; argv[0] is the name as the client wrote it. */
   readonly argv: readonly Buffer[];
@@ -84,7 +83,8 @@ export abstract class ClusterSlot extends ReplySlot implements Work, Admitted {
   trace: Work['trace'] = undefined;
 
   constructor(session: SlotSession, entry: CommandEntry, argv: readonly Buffer[], waitMs: number, heldBytes = 0) {
-    super(session);
+    super(session.protocol, session.isSilent);
+    this.session = session;
     this.entry = entry;
     this.argv = argv;
     this.startedMs = session.nowMs;

@@ -1,10 +1,7 @@
 /**
- * One client: bytes in, requests to the dispatcher, replies out in request order. (Hot path: everything here down to
- * `completed` runs once per command and allocates nothing. Bench: test/server/dispatch-cost.)
- *
- * Replies. A reply that is ready while nothing is pending goes straight into the output (client-output.ts). Otherwise
- * it waits in its slot until every earlier one is done (reply-queue.ts). Output leaves once per tick of the event loop
- * (tick-queue.ts).
+ * One client's connection, from its first byte to its end: it passes requests to the dispatcher, and their replies to
+ * reply-stream.ts. (Hot path: everything here down to `completed` runs once per command and allocates nothing. Bench:
+ * test/server/dispatch-cost.)
  *
  * Waiting. A session stops dispatching for one or more reasons at once (stall.ts), and its input is kept meanwhile
  * (client-input.ts). When the last reason is gone the session resumes at the end of the tick, never from within a
@@ -14,36 +11,26 @@
  * only free their room in the admission control.
  * `#isEnding` comes before it: no more requests, but the replies owed still leave.
  */
-import { assert } from '../../base/assert.ts';
 import type { Connection, ConnectionHandler, TimerHandle } from '../../base/platform.ts';
 import type { Call, Work } from '../../cluster/work.ts';
-import { compactReply, encodeReply } from '../../resp/encode.ts';
-import { EncodedReply, type Protocol, type Reply, bulkBytes } from '../../resp/reply.ts';
+import type { Protocol, Reply } from '../../resp/reply.ts';
 import { EPHEMERAL_DATABASE } from '../../values/value.ts';
 import { ProtocolError, RequestReader } from '../../resp/requests.ts';
 import type { Allowance } from '../access/allowance.ts';
 import type { Applicant } from '../admission/admission.ts';
 import { type CommandEntry, ENTRY } from '../command-entry.ts';
 import type { ServerContext } from '../context.ts';
-import {
-  ANSWER_BYTES_MIN,
-  CLIENT_BYTES,
-  EARLY_FLUSH_BYTES,
-  LINGER_MS,
-  OUTPUT_UNAUTHENTICATED_BYTES,
-} from '../limits.ts';
+import { CLIENT_BYTES, LINGER_MS } from '../limits.ts';
 import { coversKey } from '../own-slots.ts';
 import { ClientInput } from './client-input.ts';
 import { ClientOutput } from './client-output.ts';
-import { ClusterSlot, Mark, SideWork, ReplySlot } from './pending.ts';
+import { reportFailure, reportProtocolError, reportUnreadOutput } from './disconnect-reports.ts';
+import { ClusterSlot, SideWork, type ReplySlot } from './pending.ts';
 import type { TransactionCalls } from './pending.ts';
 import { PendingCommands } from './pending-commands.ts';
-import { ReplyQueue } from './reply-queue.ts';
+import { ReplyStream } from './reply-stream.ts';
 import { GATE, SessionState } from './session-state.ts';
-import { STALL } from './stall.ts';
-
-/** The size of a reply that has not been encoded. */
-const UNKNOWN_BYTES = Number.POSITIVE_INFINITY;
+import { STALL, Stalls } from './stall.ts';
 
 /** The server as a session calls it. */
 export interface SessionServer extends ServerContext {
@@ -79,16 +66,14 @@ export class Session extends SessionState implements ConnectionHandler, Applican
   readonly #server: SessionServer;
   readonly #input: ClientInput;
   readonly #output: ClientOutput;
-  readonly #replies = new ReplyQueue();
+  readonly #replies: ReplyStream;
   readonly #pending = new PendingCommands();
   /** The figures last reported to ClientMemory. */
   #toldBytes = 0;
   #toldExpectedBytes = 0;
-  #stall = 0;
-  /** Replies since the end of the last tick; those of this node itself count for more (`#countAnswer`). */
-  #tickBytes = 0;
-  /** To be called once more after the reply to the blocking read. */
-  readonly #behindBlocked: (() => void)[] = [];
+  readonly #stalls = new Stalls(() => {
+    if (!this.#isFeeding && !this.#isClosed) this.context.tickQueue.mark(this);
+  });
   /** The storage class of its last data command. */
   #wasEphemeral = false;
   #isFeeding = false;
@@ -108,12 +93,19 @@ export class Session extends SessionState implements ConnectionHandler, Applican
     this.connectedAtMs = this.nowMs;
     this.lastActiveMs = this.nowMs;
     this.#output = new ClientOutput(server, connection);
+    this.#replies = new ReplyStream(server, {
+      output: this.#output,
+      window: this.#pending.window,
+      stalls: this.#stalls,
+      needsTick: () => server.tickQueue.mark(this),
+      onBacklog: () => this.checkOutput(server.platform.clock.monotonicMs()),
+    });
     const isOpen = server.users.default.isForAll;
     if (!isOpen) this.gate |= GATE.unauthenticated;
     this.#input = new ClientInput(connection, new RequestReader(server.live, isOpen, server.requestNames), (argv) => {
-      if ((this.#stall & STALL.thawing) === 0) server.dispatcher.dispatch(this, argv);
+      if (!this.#stalls.has(STALL.thawing)) server.dispatcher.dispatch(this, argv);
       else this.#input.park(argv);
-      return this.#stall === 0 && !this.#isEnding;
+      return this.#stalls.isEmpty && !this.#isEnding;
     });
   }
 
@@ -154,25 +146,19 @@ export class Session extends SessionState implements ConnectionHandler, Applican
 
   /** The sizes that CLIENT LIST shows, under its names. */
   get bufferSizes(): Readonly<Record<string, number | string>> {
-    const { rbs, rbp, obl, sent } = this.#output.sizes;
     return {
       ...this.#input.sizes,
       'argv-mem': this.#pending.bytes,
       'multi-mem': this.transactionBytes,
-      rbs,
-      rbp,
-      obl,
-      // The bytes that were sent and not read count as one piece.
-      oll: this.#replies.waitingCount + (sent > 0 ? 1 : 0),
-      omem: sent + this.#replies.waitingBytes,
+      ...this.#replies.sizes,
       'tot-mem': this.heldBytes,
-      events: `${this.#input.isReadPaused ? '' : 'r'}${sent > 0 ? 'w' : ''}`,
+      events: `${this.#input.isReadPaused ? '' : 'r'}${this.connection.bufferedBytes > 0 ? 'w' : ''}`,
     };
   }
 
   /** Output that the client has not read. */
   get outputBytes(): number {
-    return this.#output.bytes + this.#replies.waitingBytes;
+    return this.#replies.bytes;
   }
 
   get pendingCount(): number {
@@ -180,8 +166,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
   }
 
   get pendingSinceMs(): number {
-    const { first } = this.#replies;
-    return first instanceof ClusterSlot ? first.startedMs : Number.POSITIVE_INFINITY;
+    return this.#replies.pendingSinceMs;
   }
 
   get hasOnlyOneRequest(): boolean {
@@ -210,8 +195,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
 
   /** The blocking command that the session waits for, if any. */
   get blockedWork(): ClusterSlot | null {
-    const { last } = this.#replies;
-    return last instanceof ClusterSlot && last.isBarrier && !last.isDone ? last : null;
+    return this.#replies.blockedWork;
   }
 
   /** It waits in a blocking command. */
@@ -221,12 +205,12 @@ export class Session extends SessionState implements ConnectionHandler, Applican
 
   /** Its next command waits for the end of CLIENT PAUSE. */
   get isHeldByPause(): boolean {
-    return (this.#stall & STALL.paused) !== 0;
+    return this.#stalls.has(STALL.paused);
   }
 
   /** True if no command is pending, waiting or blocked: an idle client may be closed. */
   get isQuiet(): boolean {
-    return this.#replies.isEmpty && this.#stall === 0;
+    return this.#replies.isEmpty && this.#stalls.isEmpty;
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -241,7 +225,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
     if (context.freezeWatch.isThawing(this.nowMs)) {
       // The end of a long freeze closes connections.
       if (this.isClosed) return;
-      this.#stall |= STALL.thawing;
+      this.#stalls.add(STALL.thawing);
     }
     this.#feed(chunk);
   }
@@ -274,51 +258,15 @@ export class Session extends SessionState implements ConnectionHandler, Applican
 
   /** Answers the command that is being dispatched, now. Returns an upper bound of the reply's size. */
   answer(reply: Reply): number {
-    if (this.#isClosed) return UNKNOWN_BYTES;
-    if (!this.#replies.isEmpty) {
-      const slot = new ReplySlot(this);
-      this.append(slot);
-      const kept = slot.isSilent ? null : compactReply(reply, slot.protocol);
-      this.settle(slot, kept);
-      const keptBytes = bulkBytes(kept);
-      this.#countAnswer(keptBytes);
-      return slot.isSilent ? UNKNOWN_BYTES : keptBytes;
-    }
-    if (this.isSilent) {
-      this.#countAnswer(0);
-      return UNKNOWN_BYTES;
-    }
-    const bytes = this.#write(reply);
-    this.#countAnswer(bytes);
-    this.context.tickQueue.mark(this);
-    return bytes;
+    return this.#replies.answer(reply, this.protocol, this.isSilent);
   }
 
-  /** As `answer`, for a data command: its reply counts like one that comes later. */
+  /** As `answer`, for a data command of a client that has not turned its replies off. */
   answerRead(reply: Reply): number {
-    if (!this.#replies.isEmpty) return this.answer(reply);
-    const bytes = this.#write(reply);
-    this.#tickBytes += ANSWER_BYTES_MIN;
-    this.#answered(1, bytes);
-    return bytes;
+    return this.#replies.answerRead(reply, this.protocol);
   }
 
-  /** Returns the size of the encoded reply. */
-  #write(reply: Reply): number {
-    const { buffer } = this.#output;
-    const before = buffer.byteLength;
-    buffer.write(reply, this.protocol);
-    return buffer.byteLength - before;
-  }
-
-  #countAnswer(bytes: number): void {
-    this.#tickBytes += bytes + ANSWER_BYTES_MIN;
-    if (!this.context.tickQueue.isShareUsed(this.#tickBytes)) return;
-    this.#stall |= STALL.tick;
-    this.context.tickQueue.mark(this);
-  }
-
-  /** Reserves the slot of a reply that comes later, by `settle` or from the cluster. */
+  /** Reserves the slot of a reply that comes later, by `settleBarrier` or from the cluster. */
   append(slot: ReplySlot): void {
     this.#replies.append(slot);
   }
@@ -326,36 +274,16 @@ export class Session extends SessionState implements ConnectionHandler, Applican
   /** Reserves the slot of a data command's reply and counts the command against the bounds. */
   appendWork(slot: ClusterSlot): void {
     this.append(slot);
-    if (!this.#pending.add(slot, this.context.clientMemory.windowShift)) this.#stall |= STALL.pending;
+    if (!this.#pending.add(slot, this.context.clientMemory.windowShift)) this.#stalls.add(STALL.pending);
     // The time for which a command blocks says nothing about the load.
-    if (slot.isBarrier) this.#stall |= STALL.barrier;
+    if (slot.isBarrier) this.#stalls.add(STALL.barrier);
     else this.context.admission.started(slot);
   }
 
-  /**
-   * Fills a slot of this session and sends what is in order. Called exactly once per slot. Returns an upper bound of the
-   * reply's size.
-   */
-  settle(slot: ReplySlot, reply: Reply): number {
-    assert(!slot.isDone, 'a reply slot was filled twice');
-    slot.isDone = true;
-    slot.reply = reply;
-    if (this.#isClosed) return UNKNOWN_BYTES;
-    if (this.#replies.filled(slot)) {
-      const bytes = this.#drain();
-      return slot.isSilent ? UNKNOWN_BYTES : bytes;
-    }
-    if (this.#replies.waitingBytes > EARLY_FLUSH_BYTES) {
-      if (this.#replies.waitingBytes > this.context.clientMemory.outputStallBytes) this.#stall |= STALL.output;
-      this.context.tickQueue.mark(this);
-    }
-    return UNKNOWN_BYTES;
-  }
-
-  /** As `settle`, for a session command that held back the session's later commands. */
+  /** Fills the slot of a session command that held back the session's later commands. */
   settleBarrier(slot: ReplySlot, reply: Reply): void {
     this.unstall(STALL.barrier);
-    this.settle(slot, reply);
+    this.#replies.settle(slot, reply);
   }
 
   /** Called by the cluster through the work, exactly once; never throws. */
@@ -366,9 +294,9 @@ export class Session extends SessionState implements ConnectionHandler, Applican
       if (this.#isClosed) this.context.admission.ended(slot);
       else this.context.admission.answered(slot, tookMs);
       if (slot.isBarrier) this.unstall(STALL.barrier);
-      this.#server.recorder.recordSizes(slot, reply, this.settle(slot, reply));
-      if (slot.isBarrier) for (const reached of this.#behindBlocked.splice(0)) this.afterReplies(reached);
-      if ((this.#stall & STALL.pending) !== 0 && this.#pending.isHalfAnswered(this.context.clientMemory.windowShift))
+      this.#server.recorder.recordSizes(slot, reply, this.#replies.settle(slot, reply));
+      if (slot.isBarrier) for (const reached of this.#replies.takeBehindBlocked()) this.afterReplies(reached);
+      if (this.#stalls.has(STALL.pending) && this.#pending.isHalfAnswered(this.context.clientMemory.windowShift))
         this.unstall(STALL.pending);
     } catch (error) {
       this.fail(error);
@@ -390,20 +318,17 @@ export class Session extends SessionState implements ConnectionHandler, Applican
   }
 
   stall(reason: number): void {
-    this.#stall |= reason;
+    this.#stalls.add(reason);
   }
 
   unstall(reason: number): void {
-    if ((this.#stall & reason) === 0) return;
-    this.#stall &= ~reason;
-    // Other sessions will have been served by the end of this tick, so this session must be called again then.
-    if ((this.#stall & ~STALL.tick) === 0 && !this.#isFeeding && !this.#isClosed) this.context.tickQueue.mark(this);
+    this.#stalls.lift(reason);
   }
 
   /** Keeps the request until the session resumes; then it is dispatched first. */
   park(argv: readonly Buffer[], reason: number): void {
     this.#input.park(argv);
-    this.#stall |= reason;
+    this.#stalls.add(reason);
   }
 
   /**
@@ -412,26 +337,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
    */
   push(message: Reply): void {
     if (this.#isClosed || this.#isEnding) return;
-    if (!this.#replies.isEmpty) {
-      this.#insert(
-        new ReplySlot(this, false),
-        message instanceof EncodedReply ? message : new EncodedReply(encodeReply(message, this.protocol)),
-      );
-      return;
-    }
-    const { buffer } = this.#output;
-    buffer.write(message, this.protocol);
-    if (buffer.byteLength > EARLY_FLUSH_BYTES) this.#flush();
-    this.context.tickQueue.mark(this);
-  }
-
-  /**
-   * Puts something that is ready behind the replies to earlier requests, but before the reply to a blocking command.
-   */
-  #insert(slot: ReplySlot, reply: Reply): void {
-    if (this.blockedWork === null) this.append(slot);
-    else this.#replies.insertBeforeLast(slot);
-    this.settle(slot, reply);
+    this.#replies.push(message, this.protocol);
   }
 
   /**
@@ -440,19 +346,11 @@ export class Session extends SessionState implements ConnectionHandler, Applican
    */
   afterReplies(reached: () => void): void {
     if (this.#isClosed || this.#isEnding) return;
-    if (this.#replies.isEmpty) {
-      reached();
-      return;
-    }
-    const bits = this.blockedWork?.entry.bits ?? 0;
-    if ((bits & ENTRY.tracked) !== 0) this.#behindBlocked.push(reached);
-    this.#insert(new Mark(this, reached), null);
+    this.#replies.afterReplies(reached, this.protocol);
   }
 
-  *unansweredReads(): Generator<ClusterSlot, void, undefined> {
-    for (const slot of this.#replies.slots()) {
-      if (slot instanceof ClusterSlot && (slot.entry.bits & ENTRY.tracked) !== 0) yield slot;
-    }
+  unansweredReads(): Iterable<ClusterSlot> {
+    return this.#replies.unansweredReads();
   }
 
   override setAuthenticated(isAuthenticated: boolean): void {
@@ -474,7 +372,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
   }
 
   takeTurn(): void {
-    this.#stall &= ~STALL.admission;
+    this.#stalls.remove(STALL.admission);
     if (this.endOfTick()) this.context.tickQueue.mark(this);
   }
 
@@ -498,7 +396,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
   /** Sends the replies that are ready and closes; pending work is cancelled. The server is shutting down. */
   shut(): void {
     if (this.#isClosed) return;
-    this.#flush();
+    this.#replies.flush();
     this.#end();
   }
 
@@ -512,12 +410,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
   /** An error that no client can cause ends the connection, and only the connection. */
   fail(error: unknown): void {
     if (this.#isClosed) return;
-    this.context.stats.sessionFailures++;
-    this.context.log.error('a session failed and was closed', {
-      client: this.id,
-      command: this.lastEntry?.fullName ?? '',
-      error: error instanceof Error ? (error.stack ?? error.message) : String(error),
-    });
+    reportFailure(this, this.lastEntry?.fullName ?? '', error);
     this.kill();
   }
 
@@ -527,13 +420,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
     const bytes = this.outputBytes;
     const limit = this.#output.brokenLimit(bytes, this, nowMs);
     if (limit === null) return;
-    this.context.stats.outputLimitDisconnects++;
-    this.context.log.warn('a client was closed: it does not read its replies', {
-      client: this.id,
-      address: this.connection.remoteAddress,
-      outputBytes: bytes,
-      limit,
-    });
+    reportUnreadOutput(this, bytes, limit);
     this.kill();
   }
 
@@ -555,22 +442,21 @@ export class Session extends SessionState implements ConnectionHandler, Applican
 
   #endOfTick(): boolean {
     if (this.#isClosed) return false;
-    this.#tickBytes = 0;
-    this.#stall &= ~STALL.tick;
-    if (this.#stall === 0 && !this.#isEnding && this.#input.hasRequests) {
+    this.#replies.renewShare();
+    if (this.#stalls.isEmpty && !this.#isEnding && this.#input.hasRequests) {
       this.nowMs = this.context.platform.clock.monotonicMs();
       this.#feed(null);
     }
-    this.#flush();
+    this.#replies.flush();
     // A client that does not read may still be writing its pipeline.
-    if (this.#input.isReadPaused) this.#input.adjustReading(this.#stall);
+    if (this.#input.isReadPaused) this.#input.adjustReading(this.#stalls.bits);
     // The client may have read the refusal before it sends anything more.
     if ((this.gate & GATE.unbegun) !== 0 && this.#input.isEmpty) {
       this.setUnbegun(null);
     }
     this.tellMemory();
     if (this.#isPeerDone && !this.#isEnding) this.#endWithPeer();
-    if (!this.#isEnding) return (this.#stall & ~STALL.tick) === 0 && this.#input.hasRequests;
+    if (!this.#isEnding) return this.#stalls.endsWithTick && this.#input.hasRequests;
     if (this.#replies.isEmpty) this.#end();
     return false;
   }
@@ -584,7 +470,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
       if (chunk === null) this.#input.resume();
       else this.#input.push(chunk);
       // A stall may have been lifted by a completion within the same call.
-      while (this.#stall === 0 && !this.#isEnding && !this.#isClosed && this.#input.reader.isPaused)
+      while (this.#stalls.isEmpty && !this.#isEnding && !this.#isClosed && this.#input.reader.isPaused)
         this.#input.resume();
     } catch (error) {
       this.#refuseInput(error);
@@ -592,7 +478,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
       this.#isFeeding = false;
     }
     if (this.#isClosed) return;
-    this.#input.adjustReading(this.#stall);
+    this.#input.adjustReading(this.#stalls.bits);
     this.tellMemory();
   }
 
@@ -614,60 +500,21 @@ export class Session extends SessionState implements ConnectionHandler, Applican
       this.fail(error);
       return;
     }
-    const { context } = this;
-    context.stats.protocolErrors++;
-    context.log.info('a client was closed: protocol error', {
-      client: this.id,
-      address: this.connection.remoteAddress,
-      code: error.code,
-      error: error.message,
-    });
+    reportProtocolError(this, error);
     if (error.reply === null) {
       this.kill();
       return;
     }
-    context.stats.recordError(error.reply);
     this.isSilent = false;
     this.answer(error.reply);
     this.endAfterReplies();
   }
 
-  /** Moves the replies that are in order into the output, and returns their encoded size. */
-  #drain(): number {
-    const output = this.#output.buffer;
-    const before = output.byteLength;
-    const count = this.#replies.drain(output);
-    if (this.#replies.isEmpty) this.unstall(STALL.earlier);
-    const bytes = output.byteLength - before;
-    this.#answered(count, bytes);
-    return bytes;
-  }
-
-  /** The replies to `count` data commands are in the output, and take `bytes` there. */
-  #answered(count: number, bytes: number): void {
-    const output = this.#output.buffer;
-    this.#pending.window.answered(count, bytes);
-    this.#tickBytes += bytes;
-    if (this.context.tickQueue.isShareUsed(this.#tickBytes)) this.#stall |= STALL.tick;
-    if (output.byteLength > EARLY_FLUSH_BYTES) this.#flush();
-    else if (output.byteLength > this.context.clientMemory.outputStallBytes) this.#stall |= STALL.output;
-    this.context.tickQueue.mark(this);
-  }
-
-  #flush(): void {
-    if (this.#output.isEmpty) return;
-    const left = this.#output.flush();
-    const { outputStallBytes } = this.context.clientMemory;
-    if (left > outputStallBytes) this.#stall |= STALL.output;
-    else if (this.#replies.waitingBytes <= outputStallBytes) this.unstall(STALL.output);
-    if (left > OUTPUT_UNAUTHENTICATED_BYTES) this.checkOutput(this.context.platform.clock.monotonicMs());
-  }
-
   /** After the last request; a command that would block ends now, and one that CLIENT PAUSE holds back does not run. */
   #endWithPeer(): void {
     if (this.isBlocked || this.isMonitor) this.kill();
-    else if ((this.#stall & STALL.paused) !== 0) this.endAfterReplies();
-    else if (this.#stall === 0 && !this.#input.hasRequests) this.endAfterReplies();
+    else if (this.#stalls.has(STALL.paused)) this.endAfterReplies();
+    else if (this.#stalls.isEmpty && !this.#input.hasRequests) this.endAfterReplies();
   }
 
   #end(): void {
@@ -685,7 +532,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
     this.#isEnding = true;
     const { context } = this;
     context.admission.forget(this);
-    for (const slot of this.#replies.clear()) {
+    for (const slot of this.#replies.close()) {
       if (!(slot instanceof ClusterSlot)) continue;
       context.admission.abandoned(slot);
       context.cluster.cancel(slot);
@@ -696,7 +543,6 @@ export class Session extends SessionState implements ConnectionHandler, Applican
     this.setKeptLeases(null);
     this.#sideWorks.clear();
     this.#input.dropParked();
-    this.#output.drop();
     this.transaction = null;
     this.watched = [];
     this.tellMemory();

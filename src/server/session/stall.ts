@@ -24,3 +24,43 @@ export const STALL = {
 
 /** The reasons that only slow a client down. They end soon, whatever the client does. */
 export const PACING = STALL.pending | STALL.earlier | STALL.tick | STALL.admission;
+
+/** The reasons that hold for one session. */
+export class Stalls {
+  /** Bits of STALL. */
+  bits = 0;
+  readonly #onLifted: () => void;
+
+  /** `onLifted` is called when nothing keeps the session from continuing at the end of the tick. */
+  constructor(onLifted: () => void) {
+    this.#onLifted = onLifted;
+  }
+
+  get isEmpty(): boolean {
+    return this.bits === 0;
+  }
+
+  /** True if no reason outlasts this tick. */
+  get endsWithTick(): boolean {
+    return (this.bits & ~STALL.tick) === 0;
+  }
+
+  has(reason: number): boolean {
+    return (this.bits & reason) !== 0;
+  }
+
+  add(reason: number): void {
+    this.bits |= reason;
+  }
+
+  lift(reason: number): void {
+    if (!this.has(reason)) return;
+    this.remove(reason);
+    if (this.endsWithTick) this.#onLifted();
+  }
+
+  /** As `lift`, for a caller that continues the session itself. */
+  remove(reason: number): void {
+    this.bits &= ~reason;
+  }
+}
