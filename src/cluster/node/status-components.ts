@@ -1,5 +1,5 @@
 /** Creates the components with which nodes tell each other their state, and those that move leaders because of it. */
-import { TransactionStats } from '../../txn/transaction-stats.ts';
+import type { TransactionStats } from '../../txn/transaction-stats.ts';
 import { DataBound } from '../eviction/data-bound.ts';
 import { ClientQueries } from '../members/client-queries.ts';
 import { Colocation } from '../members/colocation.ts';

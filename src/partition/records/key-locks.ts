@@ -13,8 +13,8 @@
  * wait from then on (evaluate/partition-wide/global-lock-specs.ts).
  *
  * A participant may also hold the *reservation* of a key: a client that waits for keys of several partitions was woken
- * because this key has something for it (evaluate/steps/grants.ts). Until the participant is closed, nobody else takes
- * anything from the key; it can be read, and more can be added.
+ * because this key has something for it (evaluate/steps/reservations.ts). Until the participant is closed, nobody else
+ * takes anything from the key; it can be read, and more can be added.
  *
  * Correctness does not depend on unprepared locks, because preparing a participant compares versions, or checks the
  * global lock. So they are simply dropped when this leader or the coordinator's node is lost, and when their lease
