@@ -434,7 +434,7 @@ const cases: readonly Case[] = [
 describeCodecs('transaction message', cases);
 
 describe('transaction messages', () => {
-  it('have these bytes in the fields and variants of group commit', () => {
+  it('have these bytes in the fields and variants of forwarding', () => {
     const answers = [{ ...ID, reply: Buffer.from('ok') }];
     const encoded = [
       encode(COMMIT_REQUEST, { timestampMin: 0x21, participants: [], settled: [], intent: SAMPLE, answers }),

@@ -69,7 +69,7 @@ export class GroupReads {
     this.#calls = new PeerCalls(host.messenger, READ_ANSWERS);
   }
 
-  /** See Participants.readEach. */
+  /** See Leaders.readEach. */
   read(
     command: DataCommand,
     parts: readonly PartitionStep[],

@@ -51,6 +51,17 @@ export const TRANSACTION_BATCH_BUGS: readonly PlantedBug[] = [
     caughtBy: 'jobs',
   },
   {
+    name: 'a transaction commits at another timestamp than the revision that it has returned',
+    plant: () =>
+      method(Committer.prototype, 'commit', (commit) => {
+        return function (this: Committer, attempt, changes) {
+          return commit.call(this, attempt, { ...changes, at: undefined });
+        };
+      }),
+    options: aimed({ ...jobs, workloads: ['past'], faults: ['transfer'], retentionMs: 3_000 }),
+    caughtBy: 'past',
+  },
+  {
     name: 'the repetition of a forwarded request does not wait for the first copy',
     plant: () =>
       method(ForwardedTransactions.prototype, 'take', (take) => {

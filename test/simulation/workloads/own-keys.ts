@@ -7,11 +7,11 @@ import type { Reply } from '../../../src/resp/reply.ts';
 import { Actor, mustRead, type Operation, type Workload } from '../workload.ts';
 import type { Stage } from './stage.ts';
 
-/** Each node needs more requests at once than it runs without a group. */
+/** Each node needs more requests at once than it runs without a batch. */
 const CLIENTS = 24;
 /** The time between two bursts, in average pauses of other clients. */
 const BURST_PAUSES = 15;
-/** A client locks the counters of another one, which makes that one's group fail. */
+/** A client locks the counters of another one, which makes that one's batch fail. */
 const INTRUSION_CHANCE = 0.005;
 const TOLD_MAX = 5;
 

@@ -100,9 +100,12 @@ export class PastWorkload implements Workload {
     }
   }
 
-  /** The reply does not contain the commit time; it has to be read. */
+  /** Only KAHUNA.SET tells the commit time, and only from cluster version 5 on. Otherwise it has to be read. */
   async #exec(actor: Actor, puts: ReadonlyMap<string, string | null>): Promise<void> {
-    this.#wrote(await actor.exec([...puts].map(requestOf)), puts, null);
+    const [[, ...first], ...others] = [...puts].map(requestOf);
+    const operation = await actor.exec([[actor.random.pick(['SET', 'KAHUNA.SET']), ...first], ...others]);
+    const [revision] = operation.outcome.kind === 'ok' ? asArray(operation.outcome.reply) : [];
+    this.#wrote(operation, puts, typeof revision === 'number' && revision > 0 ? revision : null);
     const [key = ''] = puts.keys();
     this.#sawOne(await actor.call('KAHUNA.GET', key), key, null);
   }

@@ -1,5 +1,5 @@
 /**
- * The steps of a transaction that reads or changes all keys (txn/all-keys/attempt.ts has the protocol). It takes the
+ * The steps of a transaction that reads or changes all keys (txn/all-keys/global-lock.ts has the protocol). It takes the
  * partition lock first, and then this partition's share of the *global lock*.
  *
  * Invariants:
