@@ -80,6 +80,16 @@ describe('the table of related keys', () => {
     assert.equal(text.revision, 1);
   });
 
+  it('is seldom written for keys with random names, and still learns of a new application', async () => {
+    let count = 0;
+    const randomSpan = () => ({ ...SPAN, prefix: String(count++).replace(/\d/g, (digit) => 'abcdefghij'[digit]) });
+    for (let i = 0; i < 300; i++) await use(MINUTE, Array.from({ length: 100 }, randomSpan));
+    assert.ok(text.revision < 60, `${text.revision} writes`);
+    await use(10 * HOUR);
+    start();
+    assert.equal(isKeptAfter(7 * DAY), true);
+  });
+
   it('is bounded, and loses neither a span nor the name of an established application', async () => {
     await use(HOUR);
     const stems = Array.from({ length: 2_000 }, (_, i) => String(i).replace(/\d/g, (digit) => 'abcdefghij'[digit]));

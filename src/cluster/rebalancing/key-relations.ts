@@ -1,7 +1,7 @@
 /**
- * Collects which keys requests use together from the leaders of this node, and stores that in the metadata group
+ * Collects the related keys that this node's leaders and its coordinator have seen, and stores them in the metadata group
  * (relation-table.ts has the rules). The table names slots instead of partitions, so it survives splits and merges as
- * well as failovers and restarts. Before cluster version 5, a node knows only what its own leaders have seen.
+ * well as failovers and restarts. Before cluster version 5, a node knows only what it has seen itself.
  */
 import type { Clock } from '../../base/platform.ts';
 import type { CurrentSettings } from '../../config/live.ts';
@@ -41,7 +41,7 @@ export class KeyRelations {
     this.#unstored = combined([...this.#unstored, ...uses], clock);
   }
 
-  /** Stores what was added, in the background. If that fails, the next call tries again. */
+  /** Stores what was added, in the background. If that fails or would change too little, it is kept for the next call. */
   store(): void {
     const { text, isShared } = this.#host;
     const uses = this.#unstored;
@@ -50,8 +50,9 @@ export class KeyRelations {
       const table = withUses(this.#stored(), uses, this.#clock());
       return table === null ? null : JSON.stringify(table);
     };
+    if (next() === null) return;
     this.#task.run(async () => {
-      if (next() !== null) await changeText(text, CONTENDED, next);
+      await changeText(text, CONTENDED, next);
       if (this.#unstored === uses) this.#unstored = [];
     });
   }

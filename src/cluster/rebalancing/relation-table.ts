@@ -91,7 +91,11 @@ export function withUses(
     old.last === one.last &&
     old.prefix === one.prefix &&
     Math.abs(endOf(one, clock) - endOf(old, clock)) <= EXTENSION_SHARE_MIN * (endOf(old, clock) - old.lastUseMs);
-  return next.every((one) => table.some((old) => covers(old, one))) ? null : next;
+  // Keys with random names bring new prefixes in every round, which would only replace others in a full table.
+  const unnamed = table.length < NAMED_MAX ? [] : table.filter(({ prefix }) => prefix === '');
+  const isImplied = (one: Relation): boolean =>
+    unnamed.some((old) => old.first <= one.first && one.last <= old.last && endOf(one, clock) <= endOf(old, clock));
+  return next.every((one) => isImplied(one) || table.some((old) => covers(old, one))) ? null : next;
 }
 
 /** The slots that a split must keep together with the one before `at`; null if a split before `at` divides no span. */
