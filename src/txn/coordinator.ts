@@ -35,7 +35,9 @@
  * (batch/scheduler.ts). A blocking request waits between its attempts (waiting.ts).
  */
 import { assert } from '../base/assert.ts';
+import { keyNames } from '../commands/framework/key-indices.ts';
 import { TAKES } from '../commands/framework/key-uses.ts';
+import { callsOf } from '../partition/evaluate/job.ts';
 import { INTERNAL_ERROR } from '../resp/errors.ts';
 import { type Reply, ReplyError } from '../resp/reply.ts';
 import { answerFor } from './batch/forwarding.ts';
@@ -61,7 +63,9 @@ export class Coordinator {
   async run(request: Request, trace?: Trace): Promise<Reply> {
     try {
       const member = new Member(request, declaredKeys(request), this.#tools.host.clock, trace);
-      return await (takesFromFirst(request) ? this.#takeFromFirst(member) : this.#run(member));
+      const reply = await (takesFromFirst(request) ? this.#takeFromFirst(member) : this.#run(member));
+      this.#noteKeys(member);
+      return reply;
     } catch (thrown) {
       if (thrown instanceof ReplyError) return thrown.reply;
       throw thrown;
@@ -71,6 +75,15 @@ export class Coordinator {
   /** Runs a forwarded request, and returns the answer for its entry node; null if the outcome is unknown. */
   async runForwarded(member: Member): Promise<Reply> {
     return answerFor(member, await this.#scheduler.run(member));
+  }
+
+  /** The commands of a combined pipeline are separate requests. */
+  #noteKeys({ request, keys }: Member): void {
+    const { stats, partitions } = this.#tools.host;
+    if (request.isCombined !== true) stats.relatedKeys.note(keys.names, partitions);
+    else
+      for (const { command, argv, database } of callsOf(request))
+        stats.relatedKeys.note(keyNames(command, argv, database), partitions);
   }
 
   async #run(member: Member): Promise<Reply> {

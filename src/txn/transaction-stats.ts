@@ -3,6 +3,7 @@
  * RESETSTAT zeroes them.
  */
 import type { GroupId } from '../base/ids.ts';
+import { CoordinatedKeys } from '../partition/evaluate/coordinated-keys.ts';
 
 export class TransactionStats {
   committed = 0;
@@ -14,6 +15,7 @@ export class TransactionStats {
   uncertain = 0;
   /** Transactions that a leader on this node settled because the coordinator was silent. */
   settled = 0;
+  readonly relatedKeys = new CoordinatedKeys();
   #contended = new Map<GroupId, number>();
 
   /** A batch of `count` requests that contend for keys has used these partitions. */

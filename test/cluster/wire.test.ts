@@ -298,6 +298,7 @@ async function sideExamples(): Promise<void> {
     replicas,
     data,
     splits,
+    coordinatedKeys: { take: () => [] },
     relations,
     postponed,
   } as never).report();

@@ -43,6 +43,10 @@ describe('an automatic split', () => {
     'a script that computes one': [`EVAL return(redis.call('GET',ARGV[1])) 1 ${A} ${B}`],
     'a pop that its first key serves': [`RPUSH ${A} 1`, `BLPOP ${A} ${B} 0`],
     MULTI: ['MULTI', `INCR ${A}`, `INCR ${B}`, 'EXEC'],
+    'a read of the history': ['MULTI', `KAHUNA.HISTORY ${A}`, `INCR ${B}`, 'EXEC'],
+    'two new locks': ['MULTI', ...[A, B].map((key) => `KAHUNA.LOCK ACQUIRE ${key} me PX 100`), 'EXEC'],
+    'KAHUNA.ONCE and its id': [`KAHUNA.ONCE ${B} INCR ${A}`],
+    'a KAHUNA.TX that only reads': ['KAHUNA.TX BEGIN', `GET ${A}`, `GET ${B}`, 'KAHUNA.TX COMMIT'],
     WATCH: [`WATCH ${A}`, 'MULTI', `INCR ${B}`, 'EXEC'],
     'KAHUNA.TX': ['KAHUNA.TX BEGIN', `GET ${A}`, `INCR ${B}`, 'KAHUNA.TX COMMIT'],
     'a pessimistic KAHUNA.TX': ['KAHUNA.TX BEGIN PESSIMISTIC', `GET ${A}`, `INCR ${B}`, 'KAHUNA.TX COMMIT'],
@@ -67,6 +71,25 @@ describe('an automatic split', () => {
     await makeDue();
     assert.equal(partitions().length, 2);
   });
+
+  it('does not wait for the records that KAHUNA.FORGET deletes', async () => {
+    await start();
+    await run(`KAHUNA.ONCE ${A} INCR ${A}`, `KAHUNA.ONCE ${B} INCR ${B}`, 'KAHUNA.FORGET ALL');
+    await makeDue();
+    assert.equal(partitions().length, 2);
+  });
+
+  for (const [what, clientCount] of Object.entries({ batch: 20, pipeline: 1 })) {
+    it(`does not wait for cross-partition requests that merely share a ${what}`, async () => {
+      await start(['n1'], { partitions: 2 });
+      const clients = [];
+      while (clients.length < clientCount) clients.push(await scene.cluster.client('n1'));
+      for (let i = 0; i < 20; i++) clients[i % clientCount].send('MSET', keyIn(i % 2 ? i : 8_000 + i), '1', B, '2');
+      await scene.cluster.time.until(() => clients.flatMap(({ replies }) => replies).length === 20);
+      await makeDue(35_000);
+      assert.deepEqual([partitions().length, prefixesAt('n1')], [4, []]);
+    });
+  }
 
   it('takes another slot if that separates nothing', async () => {
     await start();

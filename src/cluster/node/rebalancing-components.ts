@@ -99,6 +99,7 @@ export class RebalancingComponents {
       data,
       messenger,
       splits: this.splits,
+      coordinatedKeys: components.transactions.host.stats.relatedKeys,
       relations,
       postponed,
     });

@@ -61,6 +61,7 @@ export interface LoadsHost {
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly settings: CurrentSettings<'split-size' | 'split-load'>;
   readonly splits: Pick<Splits, 'hasGivenUp'>;
+  readonly coordinatedKeys: { take(): readonly RelatedSpan[] };
   readonly relations: Pick<KeyRelations, 'add' | 'store' | 'active'>;
   readonly postponed: Pick<PostponedSplits, 'bytesMaxOf' | 'report'>;
 }
@@ -134,7 +135,8 @@ export class LoadMetrics {
   }
 
   #collectRelatedKeys(): void {
-    this.#host.relations.add(this.#led().flatMap(({ requests }) => requests.relatedKeys?.take() ?? []));
+    const ofLeaders = this.#led().flatMap(({ requests }) => requests.relatedKeys?.take() ?? []);
+    this.#host.relations.add([...ofLeaders, ...this.#host.coordinatedKeys.take()]);
   }
 
   #led(): readonly Replica[] {

@@ -44,6 +44,10 @@ function afterQueue(view: View, { endMs }: Lock): number {
   return Math.min(Number.MAX_SAFE_INTEGER, Math.max(endMs, view.nowMs) + QUEUE_KEPT_MS);
 }
 
+export function isFloorName(name: string): boolean {
+  return name.startsWith(FLOOR_PREFIX);
+}
+
 function floorNameOf(name: string): string {
   return `${FLOOR_PREFIX}{${tagOfSlot(slotOfKey(name))}}`;
 }
@@ -106,7 +110,7 @@ export function mayHaveBeenKeyLock(view: View, name: string): boolean {
 export function collectLock(view: View, name: string): boolean {
   const lock = peekLock(view, name);
   if (lock === undefined) return true;
-  if (name.startsWith(FLOOR_PREFIX) || isGranted(view, name) || view.hasEarlierWaiter(name, lock, '')) return false;
+  if (isFloorName(name) || isGranted(view, name) || view.hasEarlierWaiter(name, lock, '')) return false;
   // `grantByKey` ignores the floor, and relies on timestamps being above all collected tokens. After a restore, a token
   // may be ahead of the clock, so its record stays until the clock has passed it.
   if (lock.highestToken >= view.timestamp) return false;

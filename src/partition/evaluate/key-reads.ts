@@ -148,6 +148,7 @@ export class KeyReads {
 
   /** The newest state of a key, expired or not, without making it resident. */
   newest(namespace: Namespace, key: string): NewestKey {
+    this.related.note(namespace, key);
     const resident = this.#residents.get(namespace, key);
     if (resident === undefined) {
       this.#participants.passToRead(namespace, key);

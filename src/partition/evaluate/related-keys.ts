@@ -1,17 +1,19 @@
 /**
  * Records which slots single requests use together, so that the balancer does not turn such requests into
- * cross-partition transactions (cluster/rebalancing/key-relations.ts). It sees every request, and all keys that are
- * looked up, including those that a script computes.
+ * cross-partition transactions (cluster/rebalancing/key-relations.ts). A leader notes all keys that a request
+ * looks up, including those that a script computes. Coordinators note their own requests (coordinated-keys.ts).
  *
  * Hot path: `note` runs for each look-up. It computes no slot for a request that has a single key.
  *
- * Invariant: the slots of each request lie within one recorded span. The bounds on memory cost only names.
+ * Invariant: the slots of each request lie within one recorded span. The bounds on memory only make the spans wider
+ * and the prefixes shorter.
  */
 import { SLOT_COUNT } from '../../base/ids.ts';
 import { slotOfKey } from '../../base/slots.ts';
 import { keyIndicesIfValid } from '../../commands/framework/key-indices.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
-import { type Namespace, TRANSACTION_NAMESPACE } from '../../values/value.ts';
+import { isFloorName } from '../../commands/locks/lock-tokens.ts';
+import { LOCK_NAMESPACE, type Namespace, ONCE_NAMESPACE, TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import { hasSlot, type SlotSpan } from '../records/slot-spans.ts';
 import type { Job, JobCall } from './job.ts';
 import { commonPrefix, stemOf } from './key-prefixes.ts';
@@ -34,6 +36,7 @@ export class RelatedKeys {
   readonly #spans = new Map<string, RelatedSpan>();
   #isRecording = false;
   #previousKey: string | null = null;
+  #previousNamespace: Namespace = 0;
   /** The slots of the present request; `#last` is -1 before its second key. */
   #first = SLOT_COUNT;
   #last = -1;
@@ -82,11 +85,15 @@ export class RelatedKeys {
   note(namespace: Namespace, key: string): void {
     // Each partition has its own records of transactions, wherever it is split.
     if (namespace === TRANSACTION_NAMESPACE) return;
+    // The token floor of a lock lies in the slot of that lock.
+    if (namespace === LOCK_NAMESPACE && isFloorName(key)) return;
     const previous = this.#previousKey;
+    const previousNamespace = this.#previousNamespace;
+    this.#previousNamespace = namespace;
     this.#previousKey = key;
     if (previous === null || !this.#isRecording || previous === key) return;
-    if (this.#last === -1) this.#add(previous);
-    this.#add(key);
+    if (this.#last === -1) this.#add(previousNamespace, previous);
+    this.#add(namespace, key);
   }
 
   /** The present transaction or script has a command that covers all keys. */
@@ -102,7 +109,7 @@ export class RelatedKeys {
     return spans;
   }
 
-  #add(key: string): void {
+  #add(namespace: Namespace, key: string): void {
     const slot = slotOfKey(key);
     const isWider = slot < this.#first || slot > this.#last;
     if (isWider) {
@@ -110,6 +117,8 @@ export class RelatedKeys {
       this.#first = Math.min(this.#first, slot);
       this.#last = Math.max(this.#last, slot);
     }
+    // A record of KAHUNA.ONCE has an internal name, so it only widens the span of the client's keys.
+    if (namespace === ONCE_NAMESPACE) return;
     if (this.#keys.length < (isWider ? NAMED_KEYS.max : NAMED_KEYS.first)) this.#keys.push(key);
   }
 
@@ -136,6 +145,6 @@ export class RelatedKeys {
 }
 
 /** Listings such as SCAN, and a node's own requests, visit keys that have nothing to do with each other. */
-function relatesKeys({ origin, isStep, keys, keysOf }: DataCommand): boolean {
-  return origin === 'node' ? isStep : keys.first !== 0 || keysOf !== null;
+function relatesKeys({ origin, keys, keysOf }: DataCommand): boolean {
+  return origin !== 'node' && (keys.first !== 0 || keysOf !== null);
 }

@@ -411,6 +411,8 @@ export class InteractiveTransaction {
   #end(): void {
     if (this.#isOver) return;
     this.#isOver = true;
+    const { source, writes } = this.#view;
+    this.#host.stats.relatedKeys.note([...writes.keys(), ...source.reads()], this.#host.partitions);
     this.#failure ??= EXPIRED;
     this.#timer.cancel();
     this.#twoPhase.release(this.#attempt);
