@@ -1,45 +1,24 @@
 /**
- * Coordinates requests whose keys lie in several partitions, at the node that the client called.
+ * Coordinates requests whose keys lie in several partitions. docs/internals/transactions.md describes the protocol:
+ * two-phase commit over Raft groups (Gray & Lamport, "Consensus on Transaction Commit", 2006, §2; Corbett et al.,
+ * "Spanner", 2012, §4.2.1). The scheduler makes the attempts of a request (batch/scheduler.ts), and a blocking request
+ * waits between them (waiting.ts).
  *
- * A request that only reads takes no locks. The leader of each partition reads its keys. Promises that leaders made
- * earlier (closed-timestamps.ts) can show that no key has changed since an instant before the reads; then all values
- * were current at that instant. Otherwise a second round asks whether the keys have changed. If none has, all values
- * were current at one instant between the two rounds. Timestamps of different partitions are not compared: two writes
- * in different partitions may have timestamps in the opposite of their real-time order.
- *
- * Writes are two-phase commit over Raft groups (Gray & Lamport, "Consensus on Transaction Commit", 2006, §2; Corbett et
- * al., "Spanner", 2012, §4.2.1), with strict two-phase locking:
- *   1. Lock the keys at their leaders, which answer with the objects. The first attempt asks all leaders at once and
- *      does not wait. If a key is already locked, the coordinator releases all locks and locks again in order of
- *      partition and key, waiting in the keys' queues. So no cycle of waiters can form, and no request starves: its
- *      retries queue ahead of requests that began after it. (A request that only sets keys needs no objects, and no
- *      locks before step 3.)
- *   2. Evaluate over the objects (evaluation/evaluator.ts), and fetch whatever else that needs (fetch/fetcher.ts).
- *   3. Prepare in parallel at every partition except the anchor: each replicates a record of the versions read and the
- *      objects to write.
- *   4. Commit at the anchor, the partition of the first key that is written: its own changes and the decision are one
- *      entry. At this point the transaction takes effect, and the client gets its answer.
- *   5. After the answer, every participant carries out the decision; then the anchor forgets it.
- *
- * Why this is strictly serializable: between preparation and decision, no partition changes a key that the transaction
- * read, or shows a key that it writes. The anchor checks and changes its own keys in the entry that decides. So the
- * whole transaction takes effect at the decision, which lies between call and answer. Locks before the preparation only
- * avoid conflicts: the preparation compares versions.
- *
- * A failure before step 4 leaves nothing behind: the attempt is aborted and retried under another id, until the
- * request's deadline. The client has seen nothing of it, so retrying is safe. If the outcome of step 4 is unknown, the
- * client is told so. If this node fails, the prepared participants resolve the transaction through the anchor
- * (recovery.ts).
- *
- * Every attempt belongs to a batch of requests that share these steps, and a lone request is a batch of one
- * (batch/scheduler.ts). A blocking request waits between its attempts (waiting.ts).
+ * Invariants:
+ * - Between preparation and decision, no partition changes a key that the transaction has read, or shows one that it
+ *   writes. So it takes effect at the decision, which lies between call and answer. Earlier locks only avoid conflicts.
+ * - A read never compares timestamps of different partitions, which may contradict the real-time order.
+ * - An attempt waits for locks only in the order of partition and key, so no cycle of waiters can form. No request
+ *   starves, because its retries queue ahead of requests that began after it.
+ * - An attempt that fails before its decision leaves nothing behind, and is retried under another id until the deadline.
+ *   If the outcome of the decision is unknown, the client is told so.
  */
 import { assert } from '../base/assert.ts';
 import { keyNames } from '../commands/framework/key-indices.ts';
 import { TAKES } from '../commands/framework/key-uses.ts';
 import { callsOf } from '../partition/evaluate/job.ts';
 import { INTERNAL_ERROR } from '../resp/errors.ts';
-import { type Reply, ReplyError } from '../resp/reply.ts';
+import type { Reply } from '../resp/reply.ts';
 import { answerFor } from './batch/forwarding.ts';
 import { Member } from './batch/member.ts';
 import { BatchScheduler } from './batch/scheduler.ts';
@@ -47,6 +26,7 @@ import { type TransactionTools, TwoPhaseClient } from './commit/two-phase-client
 import { declaredKeys, evaluateAtOnce } from './evaluation/evaluate.ts';
 import { TransactionView } from './evaluation/transaction-view.ts';
 import type { Request, TransactionHost } from './host.ts';
+import { replyOfError } from './step-replies.ts';
 import { Trace } from './trace.ts';
 import { type Awaited, takeFromFirst, waitForReservation, type Waiting } from './waiting.ts';
 
@@ -67,8 +47,7 @@ export class Coordinator {
       this.#noteKeys(member);
       return reply;
     } catch (thrown) {
-      if (thrown instanceof ReplyError) return thrown.reply;
-      throw thrown;
+      return replyOfError(thrown);
     }
   }
 

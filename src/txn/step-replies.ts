@@ -5,21 +5,18 @@
 import type { ByteReader } from '../base/bytes.ts';
 import { KahunaError } from '../base/errors.ts';
 import type { Announcement } from '../commands/framework/publication.ts';
-import { GLOBAL_LOCK_ANSWER } from '../partition/records/global-lock-codec.ts';
 import { hasPublications, splitPublications } from '../partition/records/publications.ts';
 import {
   CALL_ANSWER,
   FETCHED,
   type Fetched,
-  LOCK_WAITS,
-  type LockWait,
   OUTCOME,
   type Outcome,
 } from '../partition/records/transaction-messages.ts';
 import type { KeyWrite } from '../partition/records/transaction-parts.ts';
 import { decodeReplies } from '../resp/decode.ts';
 import { fail, tryAgain, uncertain } from '../resp/errors.ts';
-import { EncodedReply, ErrorReply, type Reply } from '../resp/reply.ts';
+import { EncodedReply, ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
 import * as s from '../base/schema.ts';
 
 /** Another transaction has interfered, and nothing of the attempt remains. A client sees this only at its deadline. */
@@ -28,7 +25,7 @@ const UNREADABLE = 'what a partition answered cannot be read';
 const NOT_APPLIED = tryAgain(`${UNREADABLE}; nothing was applied`);
 
 /** The content of an answer; undefined if it cannot be read. */
-function contentOf<T>(schema: Pick<s.Schema<T>, 'read'>, reply: Reply): T | undefined {
+export function contentOf<T>(schema: Pick<s.Schema<T>, 'read'>, reply: Reply): T | undefined {
   // The recorded answer to a repeated step comes as text.
   const bytes = typeof reply === 'string' ? Buffer.from(reply, 'latin1') : reply;
   if (!(bytes instanceof Uint8Array)) return undefined;
@@ -45,11 +42,6 @@ export function answerOf<T>(schema: Pick<s.Schema<T>, 'read'>, reply: Reply, unr
   if (reply instanceof ErrorReply) fail(reply);
   const content = contentOf(schema, reply);
   return content === undefined ? fail(unreadable) : content;
-}
-
-/** Returns none for an error. */
-export function lockWaitsOf(reply: Reply): readonly LockWait[] {
-  return contentOf(LOCK_WAITS, reply) ?? [];
 }
 
 /** The objects that a partition hands out for `keyCount` keys, or the refusal of a lock. Throws ReplyError. */
@@ -69,10 +61,10 @@ export interface Called {
   readonly writes: readonly KeyWrite[];
 }
 
-/** The answers to a number of commands; null if a key has changed. Throws ReplyError. */
-export function calledOf(reply: Reply, callCount: number): Called | null {
-  const called = answerOf({ read: readCalled }, reply);
-  return called === null || called.replies.length === callCount ? called : fail(NOT_APPLIED);
+/** The answers to a number of commands. Throws ReplyError, with CONFLICT if a key has changed. */
+export function calledOf(reply: Reply, callCount: number): Called {
+  const called = answerOf({ read: readCalled }, reply) ?? fail(CONFLICT);
+  return called.replies.length === callCount ? called : fail(NOT_APPLIED);
 }
 
 function readCalled(reader: ByteReader): Called | null {
@@ -88,13 +80,10 @@ function decodeCarrier(bytes: Uint8Array): readonly CalledReply[] {
   return decodeReplies(inner.bytes).map((reply) => ({ reply, events }));
 }
 
-/**
- * The answer of a globally locked partition that was asked for `keyCount` keys; null if the global lock is not held
- * there. Throws ReplyError.
- */
-export function globalLockOf(reply: Reply, keyCount: number): s.Infer<typeof GLOBAL_LOCK_ANSWER> {
-  const answer = answerOf(GLOBAL_LOCK_ANSWER, reply);
-  return answer === null || answer.fetched.objects.length <= keyCount ? answer : fail(NOT_APPLIED);
+/** For `catch`: the reply of a ReplyError. Other exceptions are thrown again. */
+export function replyOfError(thrown: unknown): ErrorReply {
+  if (thrown instanceof ReplyError) return thrown.reply;
+  throw thrown;
 }
 
 /** The outcome of a step that changes something; UNCERTAIN if the answer cannot be read. */

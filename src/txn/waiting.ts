@@ -52,9 +52,9 @@ export type EndOfWaiting =
   | { readonly reply: Reply }
   | { readonly reservation: Attempt | null; readonly turns?: readonly string[] };
 
-type EndOfQueuing = Call | EndOfWait | ErrorReply;
+type EndOfQueuing = Reserved | EndOfWait | ErrorReply;
 
-interface Call {
+interface Reserved {
   readonly group: GroupId;
   readonly key: KeyCheck;
 }
@@ -70,7 +70,7 @@ export async function waitForReservation(
   const { attempt } = waiting;
   let { keys } = waiting;
   for (;;) {
-    const end = await nextCall(host, request, { ...waiting, keys, takes });
+    const end = await nextReservation(host, request, { ...waiting, keys, takes });
     if (end === 'gone') return { reply: null };
     if (end === 'error') return { reply: UNBLOCKED };
     if (end === 'timeout') return { reply: NULL_ARRAY };
@@ -152,7 +152,7 @@ async function findFirst(
 }
 
 /** Waits in the queues of all partitions until one gives a reservation, or the wait ends. */
-function nextCall(
+function nextReservation(
   host: TransactionHost,
   request: Request,
   { keys, type, group: consumers, sinceMs, attempt, takes }: Waiting & { readonly takes: boolean },
@@ -185,7 +185,7 @@ function nextCall(
       const withdraw = host.leaders.await(group, awaitSpec, wait, { deadlineMs, mark, sinceMs }, (reply) => {
         if (reply === null) end('timeout', group);
         else if (reply instanceof ErrorReply) end(reply, group);
-        else end({ group, key: calledKey(reply, own) }, group);
+        else end({ group, key: reservedKey(reply, own) }, group);
       });
       if (isOver()) return;
       withdrawals.set(group, withdraw);
@@ -194,9 +194,9 @@ function nextCall(
   });
 }
 
-function calledKey(reply: Reply, keys: readonly KeyCheck[]): KeyCheck {
+function reservedKey(reply: Reply, keys: readonly KeyCheck[]): KeyCheck {
   const [at, version] = (Array.isArray(reply) ? reply : []) as readonly Reply[];
-  const { namespace, key } = mustExist(keys[Number(at)], 'a leader calls for a key that was named');
+  const { namespace, key } = mustExist(keys[Number(at)], 'a leader reserves a key that was named');
   return { namespace, key, version: Number(version) };
 }
 

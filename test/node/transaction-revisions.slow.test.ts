@@ -1,12 +1,12 @@
 /** Revisions, old versions and the slow log in cross-partition transactions. `a` and `b` are in different partitions. */
 import { strict as assert } from 'node:assert';
-import { Scene } from './scene.ts';
+import { Scene, THREE } from './scene.ts';
 
 describe('a cross-partition transaction', () => {
   let scene: Scene;
 
   beforeEach(async () => {
-    scene = await Scene.start({ values: { 'version-retention': 60_000 } });
+    scene = await Scene.start({ members: THREE, values: { 'version-retention': 60_000 } });
   });
 
   afterEach(() => scene.close());
@@ -44,6 +44,26 @@ describe('a cross-partition transaction', () => {
         await scene.ask('KAHUNA.TX ROLLBACK');
       }
     }
+  });
+
+  it('reads an old version of a key that others change, without a conflict', async () => {
+    const old = await scene.ask('KAHUNA.SET a old');
+    const other = await scene.cluster.client('n2');
+    for (const isolation of ['SNAPSHOT', 'SERIALIZABLE']) {
+      await scene.ask(`KAHUNA.TX BEGIN ${isolation}`);
+      await scene.ask('SET a new', other);
+      assert.equal((await scene.ask(`KAHUNA.GET a ASOF ${old}`))[1], 'old');
+      await scene.ask('SET a newer', other);
+      await scene.ask('INCR b');
+      assert.ok((await scene.ask('KAHUNA.TX COMMIT')) > old);
+    }
+  });
+
+  it('cannot read as of its own revision, as in one partition', async () => {
+    const script = `return(redis.pcall('KAHUNA.GET','a','ASOF',string.format('%.0f',redis.call('KAHUNA.SET','a',1))))`;
+    const expected = await scene.ask(`EVAL ${script} 1 a`);
+    assert.match(expected, /^ERR/);
+    assert.equal(await scene.ask(`EVAL ${script} 2 a b`), expected);
   });
 
   it('shows its steps in the slow log', async () => {

@@ -5,7 +5,7 @@ import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';
 import { Overlay } from '../../src/partition/evaluate/overlay/overlay.ts';
 import { AS_OF_NAMED, AS_OF_READ_ONLY, notAcrossPartitions } from '../../src/resp/errors.ts';
 import { type ErrorReply, ReplyError } from '../../src/resp/reply.ts';
-import { NotFetched, PastNeeded } from '../../src/txn/evaluation/needs.ts';
+import { NotFetched } from '../../src/txn/evaluation/needs.ts';
 import { FetchedKeys } from '../../src/txn/evaluation/fetched-keys.ts';
 import { PastKeys } from '../../src/txn/past/past-keys.ts';
 import { LargeCollection } from '../../src/values/collections/large.ts';
@@ -119,7 +119,6 @@ describe('an overlay', () => {
     const transaction = overlayOn({});
     refuses(notAcrossPartitions(), () => transaction.keyspace);
     refuses(notAcrossPartitions(), () => transaction.databases);
-    assert.throws(() => transaction.past, PastNeeded);
     const past = new Overlay(new PastKeys(4_096_000, new SeededRandom(1), { hasFeature: () => false }));
     assert.equal(past.hasFeature('eviction'), false);
     refuses(AS_OF_NAMED, () => past.past);

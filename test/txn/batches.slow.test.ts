@@ -95,6 +95,13 @@ describe('a batch of transactions', () => {
     assert.deepEqual(world.leftovers, []);
   });
 
+  it('lets the event loop continue between its members', async () => {
+    const started = times(4, () => world.start(['RENAMENX', '1a', '2b']));
+    Object.assign(world.clock, { isPauseDue: () => true });
+    await repliesOf(started);
+    assert.ok(world.nowMs > 0);
+  });
+
   it('limits the size of a batch', async () => {
     await together(...times(MEMBERS_MAX + 2, () => COUNTS));
     assert.equal(count(/COMMIT/), 3);
@@ -162,6 +169,7 @@ describe('a batch of transactions', () => {
     const stuck = world.start(['INCR', '1c'], ['INCR', '2b']);
     await world.settle();
     assert.equal(await world.run(...COUNTS), '*2 :1 :1');
+    assert.equal(await world.run(['INCR', '1a'], ['INCRBY', '2b', '0']), '*2 :2 :1');
     assert.ok(world.nowMs <= QUEUE_WAIT_MS);
     await otherReleases(1);
     assert.equal(await world.settled(stuck), '*2 :1 :2');

@@ -72,6 +72,13 @@ describe('independent requests', () => {
     assert.equal(count(/PREPARE write \S+ \S+/), 1);
   });
 
+  it('do not depend on the key from which their batch has learned the time', async () => {
+    world.interfere = ({ group }) => (group === 3 ? new Promise<Reply>(() => undefined) : undefined);
+    makeBusy();
+    void world.start(['MSET', '3x', '1', '2x', '1']);
+    assert.equal(await world.run(['SET', '1y', '1', 'EX', '9'], ['SET', '2y', '1']), '*2 +OK +OK');
+  });
+
   it('do not wait long for requests that are stuck', async () => {
     world.interfere = ({ group }) => (group === 3 ? new Promise<Reply>(() => undefined) : undefined);
     void times(BUSY_COUNT, () => increment(3));

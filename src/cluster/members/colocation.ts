@@ -2,7 +2,7 @@
  * Colocates the leaders of partitions with the coordinator of their contended transactions.
  *
  * Transactions that contend for keys all go to one coordinator, the leader of their first partition
- * (txn/batch/forwarding.ts). Their throughput depends on how long each group holds its locks, and so on the
+ * (txn/batch/forwarding.ts). Their throughput depends on how long each batch holds its locks, and so on the
  * round trips to the other leaders. Each coordinator therefore tells the leaders how many such transactions it runs in
  * their partitions, and a leader hands over to a node that accounts for much of its load. Transactions without
  * contention are coordinated by all nodes and would gain nothing, so they count as ordinary load.

@@ -420,8 +420,6 @@ export interface PastView {
   history(namespace: Namespace, key: string, count: number): readonly PastKey[];
   /** As `Keyspace.scan`, for the keys that existed at a timestamp. */
   scanAt(request: ScanRequest, at: Timestamp): ScanPage;
-  /** The oldest timestamp at which every key can be read. */
-  readonly floor: Timestamp;
 }
 
 export type Savepoint = { readonly opaque: 'savepoint' };

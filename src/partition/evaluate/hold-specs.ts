@@ -2,6 +2,7 @@
  * Commands that write the holds of past timestamps into a partition's log. cluster/holds.ts sends them, and explains
  * why a held version is never collected.
  */
+import { pastOf } from './as-of-specs.ts';
 import { assert } from '../../base/assert.ts';
 import { timestampFromMs } from '../../base/hlc.ts';
 import type { Timestamp } from '../../base/ids.ts';
@@ -58,7 +59,7 @@ export const floorSpec: DataCommand = defineCommand({
   flags: ['readonly', 'fast'],
   args: [],
   arity: 1,
-  run: (view): Reply => view.past.floor,
+  run: (view): Reply => pastOf(evaluationOf(view)).floor,
 });
 
 /**

@@ -212,7 +212,7 @@ export const RESOLVE_REQUEST = s.struct({
   id: TRANSACTION_ID,
   /** That of the commit; 0 = aborted. */
   timestamp: s.timestamp,
-  /** The next group is expected soon, so the changes may wait for its entry. Needs `forwardedTransactions`. */
+  /** The next batch is expected soon, so the changes may wait for its entry. Needs `forwardedTransactions`. */
   isDeferrable: s.trailing(s.enumeration([true], 1)),
 });
 export type ResolveRequest = s.Infer<typeof RESOLVE_REQUEST>;

@@ -25,6 +25,7 @@ import {
   stillSpec,
 } from '../../partition/evaluate/partition-wide/global-lock-specs.ts';
 import type { Step } from '../../partition/evaluate/steps/transaction-steps.ts';
+import { GLOBAL_LOCK_ANSWER } from '../../partition/records/global-lock-codec.ts';
 import { globalLockKey, type PartitionWideChange } from '../../partition/records/open-transactions.ts';
 import { cursorAtSlot, slotOfCursor } from '../../partition/records/scanner.ts';
 import type { KeyName, KeyWrite, TransactionId } from '../../partition/records/transaction-parts.ts';
@@ -37,10 +38,10 @@ import type { TransactionTools } from '../commit/two-phase-client.ts';
 import { fetchedBytes } from '../evaluation/fetched-keys.ts';
 import { NotFetched, NotListed } from '../evaluation/needs.ts';
 import { writesOf } from '../evaluation/write-encoding.ts';
-import { type KeyAccess, mustGoOn } from '../fetch/fetcher.ts';
+import { type KeyAccess, mustRenewLocks } from '../fetch/fetcher.ts';
 import { keysByGroup } from '../keys.ts';
 import { FETCHED_KEY_BYTES, GLOBAL_LOCK_TIMEOUTS_MAX, READ_BYTES_MAX } from '../limits.ts';
-import { CONFLICT, globalLockOf } from '../step-replies.ts';
+import { answerOf, CONFLICT } from '../step-replies.ts';
 import type { LockedKeyspace } from './locked-keyspace.ts';
 
 /** Keys that a partition looks at for one answer. */
@@ -93,7 +94,7 @@ export class GlobalLock implements KeyAccess {
     this.#attempt.trace?.lap('global lock');
   }
 
-  goOn(): ErrorReply | null {
+  renewLocks(): ErrorReply | null {
     const { host, twoPhase } = this.#tools;
     const limitMs = GLOBAL_LOCK_TIMEOUTS_MAX * host.commandTimeoutMs;
     if (host.clock.monotonicMs() > this.#sinceMs + limitMs) return allKeysTooLong(limitMs);
@@ -106,7 +107,7 @@ export class GlobalLock implements KeyAccess {
     else if (need instanceof NotFetched) {
       await this.#fetch([...need.names, ...this.#declared]);
       this.#declared = [];
-    } else if (!(await this.#tools.twoPhase.remoteRequester.supply(this.#attempt, need))) fail(CONFLICT);
+    } else await this.#tools.twoPhase.remoteRequester.supply(this.#attempt, need);
     this.#attempt.trace?.lap(need.kind);
   }
 
@@ -219,13 +220,13 @@ export class GlobalLock implements KeyAccess {
   /** `keys`: the keys whose objects were requested. */
   async #ask<T>(index: number, step: Step<T>, request: T, keys: readonly KeyName[] = []): Promise<ScanPage> {
     const [attempt, source] = [this.#attempt, this.#source];
-    mustGoOn(this);
+    mustRenewLocks(this);
     const group = mustExist(this.#groups[index], 'the partition is one of the attempt');
     const { deadlineMs, mark } = attempt;
     const reply = await this.#tools.host.leaders.step(group, step, request, { deadlineMs, mark });
-    const answer = globalLockOf(reply, keys.length);
-    const names = keys.slice(0, answer?.fetched.objects.length);
-    if (answer === null || !attempt.take(group, names, answer.fetched)) fail(CONFLICT);
+    const answer = answerOf(GLOBAL_LOCK_ANSWER, reply) ?? fail(CONFLICT);
+    const names = keys.slice(0, answer.fetched.objects.length);
+    if (names.length < answer.fetched.objects.length || !attempt.take(group, names, answer.fetched)) fail(CONFLICT);
     this.#lastSlots[index] = answer.lastSlot;
     source.listings.censuses[index] = answer.namespaces;
     this.#count(fetchedBytes(source, names));

@@ -2,6 +2,7 @@
  * Evaluates the members of a batch one after the other on one overlay, each on top of the changes of those before it. A
  * member that cannot share the commit is rolled back, and affects no other.
  */
+import { isPauseDue } from '../../base/pause.ts';
 import { NotResident } from '../../commands/framework/view.ts';
 import { DELETED, type WrittenKey } from '../../partition/evaluate/overlay/write-set.ts';
 import type { PartitionWideChange } from '../../partition/records/open-transactions.ts';
@@ -11,8 +12,8 @@ import { Evaluator } from '../evaluation/evaluator.ts';
 import { NotFetched, ScopeNeeded } from '../evaluation/needs.ts';
 import { TransactionView } from '../evaluation/transaction-view.ts';
 import { writesOf } from '../evaluation/write-encoding.ts';
-import { type KeyAccess, mustGoOn } from '../fetch/fetcher.ts';
-import { clientOf, type TransactionHost } from '../host.ts';
+import { type KeyAccess, mustRenewLocks } from '../fetch/fetcher.ts';
+import { clientOf, sleep, type TransactionHost } from '../host.ts';
 import { DISCOVERY_TIMEOUTS_MAX } from '../limits.ts';
 import { withAnswer } from './forwarding.ts';
 import {
@@ -32,7 +33,7 @@ interface Context {
 }
 
 /**
- * Evaluates the keys of `outcomes`, and returns those whose changes are in the overlay. It sets the outcome of those that
+ * Evaluates the members in `outcomes`, and returns those whose changes are in the overlay. It sets the outcome of those that
  * need another scope. Throws ReplyError.
  */
 export async function evaluateBatch(context: Context, outcomes: Map<Member, Outcome>): Promise<EvaluatedMember[]> {
@@ -42,8 +43,13 @@ export async function evaluateBatch(context: Context, outcomes: Map<Member, Outc
   const members = [...outcomes.keys()];
   const evaluated: EvaluatedMember[] = [];
   const untilMs = host.clock.monotonicMs() + BATCH_TIMEOUTS_MAX * host.commandTimeoutMs;
+  let sliceMs = host.clock.monotonicMs();
   for (const [at, member] of members.entries()) {
     if (at > 0 && (host.clock.monotonicMs() > untilMs || writes.bytes > BATCH_BYTES_MAX)) break;
+    if (at > 0 && isPauseDue(host.clock, sliceMs)) {
+      await sleep(host, 0);
+      sliceMs = host.clock.monotonicMs();
+    }
     const [start, bytesBefore] = [writes.savepoint(), writes.bytes];
     const versions = host.keepsHistory ? writes.keys().filter(needsOwnRevision) : [];
     const result = await evaluateMember(context, member, () => members.slice(at));
@@ -72,13 +78,15 @@ async function evaluateMember(context: Context, member: Member, rest: () => read
   const { request } = member;
   let [sliceCount, roundCount] = [0, 0];
   let suppliedMs = 0;
-  const mayGoOn = (): boolean => access.goOn() === null;
+  const mayGoOn = (): boolean => access.renewLocks() === null;
   const supply = async (need: NotResident, realWork: number): Promise<void> => {
     attempt.trace?.lap('evaluate');
     if (isShared && roundCount === MEMBER_ROUNDS_MAX) throw new ScopeNeeded('alone');
-    if (need instanceof NotFetched && member.scope !== 'all keys') member.keys.addAll(need.names);
+    // The first need of a batch may be the time, for which it fetches the key of any member.
+    const isOwn = member.scope !== 'all keys' && (!isShared || attempt.participants.size > 0);
+    if (need instanceof NotFetched && isOwn) member.keys.addAll(need.names);
     if (isShared && need instanceof NotFetched && need.names.length > MEMBER_KEYS_MAX) throw new ScopeNeeded('alone');
-    if (attempt.participants.size > 0) mustGoOn(access);
+    if (attempt.participants.size > 0) mustRenewLocks(access);
     const requests = rest().map((one) => one.request);
     await access.supply(need, { requests, earlier: isShared ? view.writes : null, realWork, isWanted: mayGoOn });
     const nowMs = host.clock.monotonicMs();
@@ -90,7 +98,7 @@ async function evaluateMember(context: Context, member: Member, rest: () => read
   try {
     const evaluation = await new Evaluator(request, view, host, hooks).run();
     if (sliceCount > MEMBER_SLICES_MAX) return 'alone';
-    if (member.scope === 'all keys') mustGoOn(access);
+    if (member.scope === 'all keys') mustRenewLocks(access);
     if ('reply' in evaluation) return evaluation;
     const { keys, type, group } = evaluation.waitsFor;
     member.first = { ms: view.firstRunMs, remembered: view.remembered };
@@ -102,7 +110,7 @@ async function evaluateMember(context: Context, member: Member, rest: () => read
 }
 
 /** Prepares the view for a run of the member from its start. */
-function begin(host: TransactionHost, view: TransactionView, { request, first, turns, leadMs }: Member): void {
+function begin(host: TransactionHost, view: TransactionView, { request, first, turns, prepareBudgetMs }: Member): void {
   if (view.isShared) view.next(request.protocol);
   else view.begin(request.protocol);
   view.outbox.clear();
@@ -111,7 +119,7 @@ function begin(host: TransactionHost, view: TransactionView, { request, first, t
   view.firstAttemptMs = first.ms;
   view.remembered = first.remembered;
   view.turns = turns;
-  view.leadMs = host.hasFeature('chosenTimestamps') ? leadMs : 0;
+  view.prepareBudgetMs = host.hasFeature('chosenTimestamps') ? prepareBudgetMs : 0;
   if (request.call?.command.allKeys?.kind !== 'changed') return;
   // A flush or a swap by itself reads nothing, so it needs no global lock.
   const write = (change: PartitionWideChange): void => {

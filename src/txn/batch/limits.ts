@@ -17,7 +17,7 @@ export const BATCH_TIMEOUTS_MAX = 0.2;
 export const MEMBER_SLICES_MAX = 10;
 /** Round trips that the evaluation of one member may need while the others wait. */
 export const MEMBER_ROUNDS_MAX = 32;
-/** Conflicts in batches after which a request continues alone. */
+/** Conflicts that a request may have. After more, it continues alone. */
 export const MEMBER_CONFLICTS_MAX = 4;
 /**
  * Time for which requests wait for the running attempt, in ms. After that they start a batch beside it, unless it

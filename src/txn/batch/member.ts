@@ -11,7 +11,7 @@ import { Attempt } from '../commit/attempt.ts';
 import { type Evaluated, isReadOnly } from '../evaluation/evaluate.ts';
 import type { Request } from '../host.ts';
 import { KeySet } from '../keys.ts';
-import { REVISION_LEAD_MS } from '../limits.ts';
+import { PREPARE_BUDGET_MS } from '../limits.ts';
 import { Trace } from '../trace.ts';
 import type { Awaited } from '../waiting.ts';
 import { MEMBER_BYTES_MAX, MEMBER_CONFLICTS_MAX, MEMBER_KEYS_MAX } from './limits.ts';
@@ -60,8 +60,9 @@ export class Member {
   scope: 'shared' | 'alone' | 'all keys';
   /** The number of its attempts that had a conflict. */
   conflicts = 0;
+  isRetry = false;
   /** See TransactionView. */
-  leadMs = REVISION_LEAD_MS;
+  prepareBudgetMs = PREPARE_BUDGET_MS;
   /** For a blocking request: the partition time of its first evaluation, and View.remembered. */
   first = { ms: 0, remembered: '' };
   /** What its last wait has brought (waiting.ts). */
@@ -89,10 +90,12 @@ export class Member {
     this.reservation = reservation;
     this.turns = turns;
     this.conflicts = 0;
+    if (mayShareCommit(this.request)) this.scope = 'shared';
   }
 
   /** Takes note of why an attempt has failed. */
   retry(reason: Exclude<Outcome, Result>): void {
+    this.isRetry = true;
     if (reason === 'conflict') this.conflicts++;
     else if (reason !== 'later') this.scope = reason;
   }

@@ -29,7 +29,7 @@ export class BatchQueue {
   /** True if its requests need not have a key in common. It then keeps its first keys, which are only its name. */
   readonly isIndependent: boolean;
   readonly #owner: QueueOwner;
-  /** The batch for whose end the queue waits, and all that run. */
+  /** The latest batch, for whose end the queue waits, and all that run. */
   #awaited: TransactionBatch | null = null;
   readonly #running = new Set<TransactionBatch>();
   #timer: TimerHandle | null = null;
@@ -59,10 +59,10 @@ export class BatchQueue {
     this.waiting = this.waiting.filter((member) => !this.#owner.dismiss(member));
     this.waiting.sort((a, b) => a.sinceMs - b.sinceMs || b.conflicts - a.conflicts);
     for (let members = this.#take(); members.length > 0; members = this.#take()) {
-      const batch = this.#owner.start(members, this);
-      if (this.#awaited === null && !this.isIndependent) this.#owner.register(this, batch.keys.names);
-      this.#awaited ??= batch;
-      this.#running.add(batch);
+      this.#awaited = this.#owner.start(members, this);
+      this.#running.add(this.#awaited);
+      const keys = this.isIndependent ? this.keys : [...this.#running].flatMap((batch) => batch.keys.names);
+      this.#owner.register(this, keys);
     }
     if (this.#awaited === null) this.#owner.register(this, []);
     else this.advance();

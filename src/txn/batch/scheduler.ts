@@ -77,7 +77,10 @@ export class BatchScheduler {
         .catch((error: unknown) => member.caller?.reject(error));
       return null;
     }
-    const queue = found ?? (anchor === null ? this.#independentQueue(member) : null) ?? this.#open(keys.names, false);
+    const queue =
+      found ??
+      (anchor === null && !member.isRetry ? this.#independentQueue(member) : null) ??
+      this.#open(keys.names, false);
     queue.waiting.push(member);
     return queue;
   }
@@ -96,7 +99,7 @@ export class BatchScheduler {
 
   start(members: readonly Member[], queue: BatchQueue | null): TransactionBatch {
     const startMs = this.#nowMs();
-    const isIndependent = queue?.isIndependent === true;
+    const isIndependent = queue?.isIndependent === true && members.length > 1;
     const batch = new TransactionBatch(this.#tools, members, isIndependent);
     const last = { count: 0, hasCombined: members.some(({ request }) => request.isCombined === true) };
     batch

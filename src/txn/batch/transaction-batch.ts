@@ -10,7 +10,7 @@ import type { TimerHandle } from '../../base/platform.ts';
 import { callsOf } from '../../partition/evaluate/job.ts';
 import { WriteSet } from '../../partition/evaluate/overlay/write-set.ts';
 import { fail } from '../../resp/errors.ts';
-import { ErrorReply, ReplyError } from '../../resp/reply.ts';
+import { ErrorReply } from '../../resp/reply.ts';
 import { isWrongPartition } from '../../resp/wrong-partition.ts';
 import { TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import { GlobalLock } from '../all-keys/global-lock.ts';
@@ -21,9 +21,16 @@ import { hasScript, isReadOnly } from '../evaluation/evaluate.ts';
 import { FetchedKeys } from '../evaluation/fetched-keys.ts';
 import { TransactionView } from '../evaluation/transaction-view.ts';
 import { Fetcher, type KeyAccess } from '../fetch/fetcher.ts';
+import { sleep } from '../host.ts';
 import { KeySet } from '../keys.ts';
-import { LOCK_FREE_READS_MS, READ_ROUNDS_MAX } from '../limits.ts';
-import { CONFLICT, isUncertain } from '../step-replies.ts';
+import {
+  CONFLICT_PAUSE_MAX_MS,
+  CONFLICT_PAUSE_STEP_MS,
+  LOCK_FREE_READS_MS,
+  PREPARE_BUDGET_MS,
+  READ_ROUNDS_MAX,
+} from '../limits.ts';
+import { CONFLICT, isUncertain, replyOfError } from '../step-replies.ts';
 import { Trace } from '../trace.ts';
 import { evaluateBatch } from './batch-evaluation.ts';
 import { forwardedOf } from './forwarding.ts';
@@ -53,7 +60,7 @@ export class TransactionBatch {
     const nowMs = host.clock.monotonicMs();
     this.#tools = tools;
     this.#members = members;
-    this.#isIndependent = isIndependent && members.length > 1;
+    this.#isIndependent = isIndependent;
     this.#conflicts = Math.max(...members.map(({ conflicts }) => conflicts));
     for (const { keys } of members) this.keys.addAll(keys.names);
 
@@ -83,7 +90,10 @@ export class TransactionBatch {
       this.#run().then(resolve, reject);
     });
     if (this.hasFailed) trace.lap('abort');
-    for (const member of this.#members) member.trace.addAttempt(trace, this.#members.length);
+    for (const [member, outcome] of outcomes) {
+      member.trace.addAttempt(trace, this.#members.length);
+      if (typeof outcome === 'string' && !this.#attempt.view.isShared) this.#prepareRetry(member);
+    }
     return outcomes;
   }
 
@@ -111,14 +121,16 @@ export class TransactionBatch {
   }
 
   async #run(): Promise<Outcomes> {
-    const { twoPhase } = this.#tools;
+    const { host, twoPhase } = this.#tools;
     const attempt = this.#attempt;
     try {
-      if (this.#conflicts > 1) await twoPhase.pause(this.#conflicts);
+      // Attempts that interfere with each other drift apart.
+      const pauseMsMax = Math.min(CONFLICT_PAUSE_MAX_MS, this.#conflicts * CONFLICT_PAUSE_STEP_MS);
+      if (this.#conflicts > 1) await sleep(host, host.random.u32() % (pauseMsMax + 1));
       const willRead = attempt.isConfirmed || this.#members.some(({ request }) => hasScript(request));
       await this.#access.open(this.keys.names, this.#conflicts > 0, willRead);
       const outcomes = new Map<Member, Outcome>(this.#members.map((member) => [member, 'later']));
-      const evaluated = await evaluateBatch({ host: this.#tools.host, attempt, access: this.#access }, outcomes);
+      const evaluated = await evaluateBatch({ host, attempt, access: this.#access }, outcomes);
       const uncertain = await this.#commit(evaluated);
       for (const one of evaluated) {
         if (uncertain === null) outcomes.set(one.member, this.#announce(one));
@@ -128,8 +140,7 @@ export class TransactionBatch {
       return outcomes;
     } catch (thrown) {
       twoPhase.release(attempt);
-      if (!(thrown instanceof ReplyError)) throw thrown;
-      return this.#failed(thrown.reply);
+      return this.#failed(replyOfError(thrown));
     } finally {
       this.#timer?.cancel();
       twoPhase.remoteRequester.free(attempt);
@@ -180,7 +191,6 @@ export class TransactionBatch {
   #failed(reply: ErrorReply): Outcomes {
     const { isShared } = this.#attempt.view;
     if (reply === CONFLICT || isWrongPartition(reply)) {
-      if (!isShared) this.#prepareRetry(mustExist(this.#members[0], 'a batch has a member'));
       // Few independent members have a part in the conflict, so the keys of the others must not count as contended.
       return this.#failAll(() => (this.#isIndependent ? 'later' : 'conflict'));
     }
@@ -192,16 +202,18 @@ export class TransactionBatch {
 
   /** The next attempt of a lone request queues for all keys that this one has used, and allows for its duration. */
   #prepareRetry(member: Member): void {
-    const { view, lateMs, deadlineMs } = this.#attempt;
+    const { view, lateMs, deadlineMs, isConfirmed } = this.#attempt;
     const { clock, commandTimeoutMs } = this.#tools.host;
     const used = member.scope === 'all keys' ? [] : [...view.source.reads(), ...view.writes.keys()];
     // The names of partition locks change with a split.
     member.keys.addAll(used.filter(({ namespace }) => namespace !== TRANSACTION_NAMESPACE));
-    if (this.#conflicts === 0) member.request.deadlineMs = Math.max(member.request.deadlineMs, deadlineMs);
+    const isFirstOfKind =
+      this.#conflicts === 0 || isConfirmed || (lateMs > 0 && member.prepareBudgetMs === PREPARE_BUDGET_MS);
+    if (isFirstOfKind) member.request.deadlineMs = Math.max(member.request.deadlineMs, deadlineMs);
     if (lateMs === 0) return;
-    // A greater delay comes from a clock that is ahead, which the next attempt will have seen.
-    const neededMs = member.leadMs + Math.min(lateMs, clock.monotonicMs() - member.sinceMs);
-    member.leadMs = neededMs + Math.min(neededMs, commandTimeoutMs / 4);
+    // It cannot be late by more than its age, unless a clock is ahead. The next attempt starts from that clock anyway.
+    const neededMs = member.prepareBudgetMs + Math.min(lateMs, clock.monotonicMs() - member.sinceMs);
+    member.prepareBudgetMs = neededMs + Math.min(neededMs, commandTimeoutMs / 4);
   }
 
   #failAll(outcomeOf: (member: Member) => Outcome): Outcomes {

@@ -1,12 +1,13 @@
 /** The coordinator's state for one attempt of a transaction. */
 import { assert, mustExist } from '../../base/assert.ts';
-import type { GroupId, Term, Timestamp } from '../../base/ids.ts';
+import type { GroupId, Term } from '../../base/ids.ts';
 import { transactionName } from '../../partition/records/key-locks.ts';
 import type { Fetched } from '../../partition/records/transaction-messages.ts';
 import { changeOf, type KeyName, type TransactionId } from '../../partition/records/transaction-parts.ts';
 import type { TransactionView } from '../evaluation/transaction-view.ts';
 import type { Mark } from '../host.ts';
 import { Trace } from '../trace.ts';
+import type { Promised } from './closed-timestamps.ts';
 
 /** The coordinator's state for one participant. */
 export interface ParticipantProgress {
@@ -21,11 +22,8 @@ export interface ParticipantProgress {
   requested: readonly KeyName[];
   /** That request may be queued behind other transactions. */
   isWaiting: boolean;
-  /**
-   * The timestamp that the partition's leader, in this term, had closed before the attempt read anything; 0 if unknown.
-   */
-  closedTerm: Term;
-  closed: Timestamp;
+  /** What its leader had promised before the attempt read anything. */
+  closed?: Promised | undefined;
 }
 
 type Given = 'id' | 'sessionMark' | 'mark' | 'groups' | 'sinceMs' | 'deadlineMs' | 'isConfirmed' | 'leaseUntilMs';
@@ -34,7 +32,7 @@ export class Attempt {
   readonly id: TransactionId;
   readonly view: TransactionView;
   /** The session's mark; it receives the position of the last write. */
-  sessionMark: Mark;
+  readonly sessionMark: Mark;
   /** Keeps the steps that lock, prepare and release in order. */
   readonly mark: Mark;
   readonly participants: Map<GroupId, ParticipantProgress>;
@@ -110,16 +108,7 @@ export class Attempt {
   participant(group: GroupId): ParticipantProgress {
     const present = this.participants.get(group);
     if (present !== undefined) return present;
-    const participant = {
-      term: 0,
-      nowMs: 0,
-      heardMs: 0,
-      isLocked: false,
-      requested: [],
-      isWaiting: false,
-      closedTerm: 0,
-      closed: 0,
-    };
+    const participant = { term: 0, nowMs: 0, heardMs: 0, isLocked: false, requested: [], isWaiting: false };
     this.participants.set(group, participant);
     return participant;
   }
@@ -132,12 +121,12 @@ export class Attempt {
       participant.term = fetched.term;
     }
     participant.nowMs = fetched.nowMs;
-    if (fetched.term !== participant.closedTerm) this.isOfOneSnapshot = false;
+    if (fetched.term !== participant.closed?.term) this.isOfOneSnapshot = false;
     this.view.source.heard(fetched.nowMs, fetched.wallMs);
     assert(fetched.objects.length === names.length, 'a leader answers for each key');
     for (let i = 0; i < names.length; i++) {
       const object = mustExist(fetched.objects[i], 'a leader answers for each key');
-      if (changeOf(object) > participant.closed) this.isOfOneSnapshot = false;
+      if (changeOf(object) > (participant.closed?.timestamp ?? 0)) this.isOfOneSnapshot = false;
       this.view.source.add(mustExist(names[i], 'a key was asked for'), object, fetched);
     }
     return true;

@@ -24,12 +24,10 @@
 import type { GroupId, Term, Timestamp } from '../../base/ids.ts';
 import type { Fetched } from '../../partition/records/transaction-messages.ts';
 
-interface Promised {
-  term: Term;
-  timestamp: Timestamp;
+export interface Promised {
+  readonly term: Term;
+  readonly timestamp: Timestamp;
 }
-
-const NONE: Readonly<Promised> = { term: 0, timestamp: 0 };
 
 /** The latest promise of each partition. */
 export class ClosedTimestamps {
@@ -37,12 +35,8 @@ export class ClosedTimestamps {
 
   heard(group: GroupId, { term, closed }: Fetched): void {
     const known = this.#byGroup.get(group);
-    if (known === undefined) {
-      this.#byGroup.set(group, { term, timestamp: closed });
-    } else if (term > known.term || (term === known.term && closed > known.timestamp)) {
-      known.term = term;
-      known.timestamp = closed;
-    }
+    const isNewer = known === undefined || term > known.term || (term === known.term && closed > known.timestamp);
+    if (isNewer) this.#byGroup.set(group, { term, timestamp: closed });
   }
 
   /** The partitions with a known promise. */
@@ -50,8 +44,7 @@ export class ClosedTimestamps {
     return this.#byGroup.keys();
   }
 
-  /** The latest promise; the object changes as later ones arrive. */
-  of(group: GroupId): Readonly<Promised> {
-    return this.#byGroup.get(group) ?? NONE;
+  of(group: GroupId): Promised | undefined {
+    return this.#byGroup.get(group);
   }
 }

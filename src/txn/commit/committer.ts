@@ -1,4 +1,4 @@
-/** The steps of two-phase commit that follow the evaluation: prepare, decide, and settle (see coordinator.ts). */
+/** The steps of two-phase commit that follow the evaluation: prepare, decide, and settle. */
 import { mustExist } from '../../base/assert.ts';
 import { msOfTimestamp } from '../../base/hlc.ts';
 import type { GroupId, Term, Timestamp } from '../../base/ids.ts';
@@ -12,7 +12,7 @@ import { transactionTooLarge, tryAgain } from '../../resp/errors.ts';
 import { ErrorReply } from '../../resp/reply.ts';
 import { isWrongPartition } from '../../resp/wrong-partition.ts';
 import { blobSize } from '../../values/blob.ts';
-import { type Mark, stepAlone, type TransactionHost } from '../host.ts';
+import { type Mark, sleep, stepAlone, type TransactionHost } from '../host.ts';
 import { keysByGroup } from '../keys.ts';
 import { WRITTEN_BYTES_MAX } from '../limits.ts';
 import { CONFLICT, isUncertain, outcomeOf } from '../step-replies.ts';
@@ -107,18 +107,13 @@ export class Committer {
       if (attempt.lateMs > 0) return this.#abort(attempt, ABANDONED);
       // A timestamp in the future would advance the clocks of the partitions beyond those that others have chosen.
       const waitMs = Math.min(sentMs + aheadMs - this.#nowMs(), (attempt.deadlineMs - this.#nowMs()) / 2);
-      if (waitMs > 0) await new Promise<void>((resolve) => this.#host.timers.after(Math.ceil(waitMs), resolve));
+      if (waitMs > 0) await sleep(this.#host, Math.ceil(waitMs));
     }
     const commitMark = this.#host.leaders.newMark();
     const settled = this.#decisions.takeSettled(anchor);
     const answers = forwarded === undefined ? null : { answers: forwarded.answers };
-    const request = {
-      timestampMin: at ?? preparedAt,
-      participants: others,
-      settled,
-      intent: intentOf(anchor),
-      ...answers,
-    };
+    const timestampMin = at ?? preparedAt;
+    const request = { timestampMin, participants: others, settled, intent: intentOf(anchor), ...answers };
     const decided = await this.#stepOnce(anchor, commitSpec, request, attempt, commitMark);
     attempt.trace?.lap('commit');
     if (decided instanceof ErrorReply || !decided.isDone) {
@@ -203,7 +198,7 @@ function hasOtherTerm({ participants }: Attempt, forwarded: Forwarded | undefine
 }
 
 /**
- * The anchor stores its writes once; the other participants store them in their prepare record as well. So the
+ * The anchor usually stores its writes once; the other participants store them in their prepare record as well. So the
  * partition with the longest write should be the anchor.
  */
 function decisive(writes: readonly KeyWrite[]): KeyWrite {
@@ -226,10 +221,5 @@ function sizeOf({ key, object, elements }: KeyWrite): number {
 
 /** True if the same step may succeed when it is retried. */
 function isTransient(error: ErrorReply): boolean {
-  return (
-    isUncertain(error) ||
-    isWrongPartition(error) ||
-    error.text.startsWith('TRYAGAIN') ||
-    error.text.startsWith('CLUSTERDOWN')
-  );
+  return isUncertain(error) || isWrongPartition(error) || /^(TRYAGAIN|CLUSTERDOWN)/.test(error.text);
 }

@@ -13,10 +13,10 @@ import type { TimerHandle } from '../../base/platform.ts';
 import { slotOfKey } from '../../base/slots.ts';
 import { waitsSpec } from '../../partition/evaluate/steps/participant.ts';
 import { transactionName } from '../../partition/records/key-locks.ts';
-import type { LockWait } from '../../partition/records/transaction-messages.ts';
+import { LOCK_WAITS, type LockWait } from '../../partition/records/transaction-messages.ts';
+import { stepAlone, type TransactionHost } from '../host.ts';
 import { DEADLOCK_CHECK_TIMEOUTS } from '../limits.ts';
-import { type TransactionHost, stepAlone } from '../host.ts';
-import { lockWaitsOf } from '../step-replies.ts';
+import { contentOf } from '../step-replies.ts';
 
 export class DeadlockDetector {
   readonly #host: TransactionHost;
@@ -57,7 +57,7 @@ export class DeadlockDetector {
     const waits = new Map<string, LockWait>();
     for (const group of this.#host.partitions.groups) {
       void stepAlone(this.#host, group, waitsSpec, null).then((reply) => {
-        const added = lockWaitsOf(reply).map((wait) => [transactionName(wait.waiter), wait] as const);
+        const added = (contentOf(LOCK_WAITS, reply) ?? []).map((wait) => [transactionName(wait.waiter), wait] as const);
         for (const [name, wait] of added) waits.set(name, wait);
         const visited = new Set<string>();
         for (const [start] of added) {

@@ -26,24 +26,16 @@ export class Decisions {
   /** Sends a commit to the participants besides the anchor, then notes that the anchor may forget it. */
   commit(decision: ResolveRequest, anchor: GroupId, others: readonly GroupId[]): void {
     if (others.length === 0) return;
-    Promise.all(others.map((group) => this.#resolve(group, decision))).then(
-      (known) => {
-        if (known.every((isKnown) => isKnown)) this.addSettled(anchor, [decision.id]);
-      },
-      (error: unknown) => {
-        this.#host.log.error('settling a transaction failed', { error });
-      },
-    );
+    void Promise.all(others.map((group) => this.#resolve(group, decision))).then((known) => {
+      if (!known.includes(false)) this.addSettled(anchor, [decision.id]);
+    });
   }
 
   abort(id: TransactionId, others: readonly GroupId[]): void {
-    for (const group of others) {
-      this.#resolve(group, { id, timestamp: 0 }).catch((error: unknown) => {
-        this.#host.log.error('aborting a transaction failed', { error });
-      });
-    }
+    for (const group of others) void this.#resolve(group, { id, timestamp: 0 });
   }
 
+  /** True if the participant has the decision. Like a step, this never rejects. */
   async #resolve(group: GroupId, decision: ResolveRequest): Promise<boolean> {
     for (let tries = 0; tries < RESOLVE_TRIES_MAX; tries++) {
       const reply = await stepAlone(this.#host, group, resolveSpec, decision);

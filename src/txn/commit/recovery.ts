@@ -64,11 +64,7 @@ export class Recovery {
   }
 
   /** Carries out all committed decisions of a partition now, because it is to be merged. */
-  carryOutAll({
-    group,
-    commitIndex,
-    openDecisions,
-  }: Pick<LedPartition, 'group' | 'commitIndex' | 'openDecisions'>): void {
+  carryOutAll({ group, commitIndex, openDecisions }: LedPartition): void {
     for (const decision of openDecisions) if (decision.index <= commitIndex) this.#startCarryingOut(group, decision);
   }
 
@@ -80,15 +76,11 @@ export class Recovery {
     const key = `${group}:${name}`;
     if (this.#underWay.has(key) || this.#underWay.size >= SETTLEMENTS_MAX) return;
     this.#underWay.add(key);
-    work().then(
-      () => {
-        this.#underWay.delete(key);
-      },
-      (error: unknown) => {
-        this.#underWay.delete(key);
-        this.#host.log.error('settling a transaction failed', { group, transaction: name, error });
-      },
-    );
+    work()
+      .catch((error: unknown) =>
+        this.#host.log.error('settling a transaction failed', { group, transaction: name, error }),
+      )
+      .finally(() => this.#underWay.delete(key));
   }
 
   /** If this fails, the next call of `settleDue` finds the transaction again. */

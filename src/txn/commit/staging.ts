@@ -3,6 +3,7 @@
  * (partition/evaluate/steps/staged-values.ts). If there are several such collections, only the longest is staged. Its
  * partition becomes the anchor.
  */
+import { headOf } from '../../partition/evaluate/overlay/heads.ts';
 import { STAGE_STATES, stageSpec } from '../../partition/evaluate/steps/staged-values.ts';
 import { STAGED_ELEMENTS_MAX, STAGED_VALUES_BYTES_MAX } from '../../partition/limits.ts';
 import { pageAt } from '../../partition/records/element-pages.ts';
@@ -10,9 +11,8 @@ import type { KeyWrite } from '../../partition/records/transaction-parts.ts';
 import { ErrorReply } from '../../resp/reply.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { pack, type PackedCollection } from '../../values/collections/packed.ts';
+import { sleep, type TransactionHost } from '../host.ts';
 import type { Attempt } from './attempt.ts';
-import type { TransactionHost } from '../host.ts';
-import { headOf } from '../../partition/evaluate/overlay/heads.ts';
 
 /** A collection with more elements, or more bytes, is sent before the commit. */
 const COMMITTED_ELEMENTS_MAX = 4_000;
@@ -62,7 +62,7 @@ export async function withStagedValue(
     const state = await ask(position, null);
     if (state === STAGE_STATES.written) return writes.map((one) => (one === write ? staged(write) : one));
     if (state !== STAGE_STATES.open) return null;
-    await new Promise<void>((resolve) => host.timers.after(ASK_MS, resolve));
+    await sleep(host, ASK_MS);
   }
   return null;
 }

@@ -1,6 +1,5 @@
 /**
  * The coordinator's side of two-phase commit, with one function for each step: read, lock, confirm, commit, release.
- * coordinator.ts describes how they work together.
  */
 import { assert, mustExist } from '../../base/assert.ts';
 import type { GroupId, Timestamp } from '../../base/ids.ts';
@@ -11,13 +10,13 @@ import { checkSpec, lockSpec, readSpec, releaseSpec, renewSpec } from '../../par
 import { CHECK_REQUEST, KEY_NAMES } from '../../partition/records/transaction-messages.ts';
 import type { KeyCheck, KeyName, TransactionId } from '../../partition/records/transaction-parts.ts';
 import { fail } from '../../resp/errors.ts';
-import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
+import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import type { TransactionView } from '../evaluation/transaction-view.ts';
 import { RemoteRequester } from '../fetch/remote-requester.ts';
-import { clientOf, type Mark, type PartitionStep, type TransactionHost } from '../host.ts';
+import { clientOf, type PartitionStep, type TransactionHost } from '../host.ts';
 import { byKey, keysByGroup } from '../keys.ts';
-import { COMMIT_TIMEOUTS_MIN, CONFLICT_PAUSE_MAX_MS, CONFLICT_PAUSE_STEP_MS } from '../limits.ts';
-import { CONFLICT, fetchedOf } from '../step-replies.ts';
+import { COMMIT_TIMEOUTS_MIN } from '../limits.ts';
+import { CONFLICT, fetchedOf, replyOfError } from '../step-replies.ts';
 import { Attempt } from './attempt.ts';
 import { ClosedTimestamps } from './closed-timestamps.ts';
 import { type Changes, Committer } from './committer.ts';
@@ -28,6 +27,9 @@ export interface TransactionTools {
   readonly host: TransactionHost;
   readonly twoPhase: TwoPhaseClient;
 }
+
+type AttemptOptions = Pick<Attempt, 'sessionMark' | 'deadlineMs' | 'isConfirmed'> &
+  Partial<Pick<Attempt, 'sinceMs' | 'leaseUntilMs'>>;
 
 export class TwoPhaseClient {
   readonly #host: TransactionHost;
@@ -44,24 +46,11 @@ export class TwoPhaseClient {
     this.deadlocks = new DeadlockDetector(host);
     this.decisions = new Decisions(host);
     this.#committer = new Committer(host, this.decisions, this);
-    this.remoteRequester = new RemoteRequester(host, {
-      newId: () => this.#newId(),
-      goesOn: (attempt) => this.prolong(attempt),
-    });
+    this.remoteRequester = new RemoteRequester(host, this);
   }
 
-  begin(
-    view: TransactionView,
-    fields: {
-      readonly sessionMark: Mark;
-      /** Defaults to the present time. */
-      readonly sinceMs?: number;
-      readonly deadlineMs: number;
-      readonly isConfirmed: boolean;
-      readonly leaseUntilMs?: number;
-    },
-  ): Attempt {
-    const id = this.#newId();
+  begin(view: TransactionView, fields: AttemptOptions): Attempt {
+    const id = this.newId();
     const { sessionMark, sinceMs = this.#nowMs(), deadlineMs, isConfirmed } = fields;
     const leaseUntilMs = fields.leaseUntilMs ?? deadlineMs + this.#host.commandTimeoutMs;
     const mark = this.#host.leaders.newMark();
@@ -70,13 +59,7 @@ export class TwoPhaseClient {
     return new Attempt(view, { id, sessionMark, mark, groups, sinceMs, deadlineMs, isConfirmed, leaseUntilMs });
   }
 
-  /** A random pause after this many conflicts, so that attempts which interfere with each other drift apart. */
-  pause(conflicts: number): Promise<void> {
-    const most = Math.min(CONFLICT_PAUSE_MAX_MS, conflicts * CONFLICT_PAUSE_STEP_MS);
-    return new Promise((resolve) => this.#host.timers.after(this.#host.random.u32() % (most + 1), resolve));
-  }
-
-  #newId(): TransactionId {
+  newId(): TransactionId {
     this.#counter++;
     const { node, bootEpoch } = this.#host;
     return { node, epoch: bootEpoch, counter: this.#counter };
@@ -106,10 +89,7 @@ export class TwoPhaseClient {
   }
 
   #noteClosed(attempt: Attempt, group: GroupId): void {
-    const { term, timestamp } = this.#closed.of(group);
-    const participant = attempt.participant(group);
-    participant.closedTerm = term;
-    participant.closed = timestamp;
+    attempt.participant(group).closed = this.#closed.of(group);
   }
 
   /** True if all values read are still current and committed: then all were current at one instant. */
@@ -268,16 +248,15 @@ export class TwoPhaseClient {
     { deadlineMs }: Attempt,
     take: (position: number, reply: Reply) => void,
   ): Promise<void> {
-    const failures: ReplyError[] = [];
+    const failures: ErrorReply[] = [];
     await this.#host.leaders.readEach(spec, parts, deadlineMs, (position, reply) => {
       try {
-        if (reply instanceof ErrorReply) failures.push(new ReplyError(reply));
+        if (reply instanceof ErrorReply) failures.push(reply);
         else take(position, reply);
       } catch (thrown) {
-        if (!(thrown instanceof ReplyError)) throw thrown;
-        failures.push(thrown);
+        failures.push(replyOfError(thrown));
       }
     });
-    if (failures[0] !== undefined) throw failures[0];
+    if (failures[0] !== undefined) fail(failures[0]);
   }
 }

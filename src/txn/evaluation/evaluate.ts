@@ -1,4 +1,4 @@
-/** Runs requests on an overlay, at the node that the client called. */
+/** Runs requests on an overlay, at their coordinator. */
 import { AssertionFailure, mustExist } from '../../base/assert.ts';
 import type { Logger } from '../../base/log.ts';
 import { isPauseDue } from '../../base/pause.ts';
@@ -14,7 +14,7 @@ import type { Overlay } from '../../partition/evaluate/overlay/overlay.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
 import { INTERNAL_ERROR } from '../../resp/errors.ts';
 import { type Reply, ReplyError } from '../../resp/reply.ts';
-import type { TransactionHost } from '../host.ts';
+import { sleep, type TransactionHost } from '../host.ts';
 import type { TransactionView } from './transaction-view.ts';
 
 export interface Evaluated {
@@ -54,13 +54,8 @@ export async function runOverTicks(
     } finally {
       view.mayPause = false;
     }
-    await yieldTick(host);
+    await sleep(host, 0);
   }
-}
-
-/** Resolves in a later tick of the event loop. */
-export function yieldTick({ timers }: Pick<TransactionHost, 'timers'>): Promise<void> {
-  return new Promise((resolve) => timers.after(0, resolve));
 }
 
 /** Evaluates a command that takes little time, in one tick. A failed evaluation changes nothing. */

@@ -37,7 +37,7 @@ import { Lock } from '../../values/locks/lock.ts';
 import type { Namespace } from '../../values/value.ts';
 import type { TransactionHost } from '../host.ts';
 import { FETCHED_ELEMENT_BYTES_MAX, FETCHED_KEY_BYTES } from '../limits.ts';
-import { ElementsNotFetched, NotFetched, PastNeeded, ScopeNeeded } from './needs.ts';
+import { ElementsNotFetched, NotFetched, ScopeNeeded } from './needs.ts';
 
 /** The partition of this key gives the time to transactions that name no key. */
 export const ANY_KEY: KeyName = { namespace: 0, key: '' };
@@ -285,7 +285,6 @@ export class FetchedKeys implements KnownKeys {
 
   refuse(what: Refusable): never {
     if (what === 'elements') fail(remoteCollectionTooLarge(FETCHED_ELEMENT_BYTES_MAX));
-    if (what === 'past') throw new PastNeeded();
     return fail(notAcrossPartitions());
   }
 

@@ -39,7 +39,11 @@ export class NotListed extends NotResident {
 
 /** A command reads old versions, which only the leader of its key has. */
 export class PastNeeded extends NotResident {
-  override readonly kind = 'past';
+  override readonly kind: 'one version' | 'history';
+  constructor(kind: PastNeeded['kind']) {
+    super();
+    this.kind = kind;
+  }
 }
 
 /** The request must start again with a commit of its own, or under the global lock. */

@@ -2,7 +2,8 @@
  * Remote calls: commands of a transaction that need elements of a large collection which the coordinator does not have
  * (partition/evaluate/overlay/partial-collections.ts). They are sent to the partition of their keys and evaluated
  * there, together with what the transaction has written to these keys (partition/evaluate/steps/transaction-calls.ts).
- * The answer has the reply and the changes, so the collection itself is never transferred.
+ * The answer has the reply and the changes, so the collection itself is never transferred. Commands that read old
+ * versions are sent in the same way.
  *
  * A command that was not sent yet interrupts the evaluation with NotAnswered. When its answer has arrived, the
  * command or the whole evaluation runs again (evaluator.ts), and finds the answers in the same order. If a call differs
@@ -31,7 +32,6 @@ import type { WriteSet, Written } from '../../partition/evaluate/overlay/write-s
 import { SENT_COLLECTION_BYTES_MAX } from '../../partition/limits.ts';
 import { KEY_WRITES, type SentCall } from '../../partition/records/transaction-messages.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
-import { fail, PAST_ACROSS_PARTITIONS } from '../../resp/errors.ts';
 import { ErrorReply, type Protocol, type Reply, ReplyError } from '../../resp/reply.ts';
 import { LargeCollection, packAll } from '../../values/collections/large.ts';
 import type { Value } from '../../values/value.ts';
@@ -46,14 +46,14 @@ import {
 } from '../limits.ts';
 import type { Called, CalledReply } from '../step-replies.ts';
 import type { FetchedKeys } from './fetched-keys.ts';
-import { ElementsNotFetched, Missing } from './needs.ts';
+import { ElementsNotFetched, Missing, PastNeeded } from './needs.ts';
 import { writeOf } from './write-encoding.ts';
 
 /** A request to the partition in which all of the keys lie. */
 export interface RemoteRequest {
   readonly names: readonly KeyName[];
-  /** The calls read old versions, which the commit does not validate. */
-  readonly readsPast?: boolean;
+  /** Set if the call reads old versions. One version never changes, so its key does not count as read. */
+  readonly past?: PastNeeded['kind'];
   /** The transaction's changes of the keys so far. */
   readonly written: readonly (Written | null)[];
   readonly protocol: Protocol;
@@ -148,15 +148,8 @@ export class RemoteCalls {
     const { names, written } = remoteRequest;
     const changes = writes.map(({ namespace, key, object, elements }) => {
       const before = written[names.findIndex((name) => isSameName(name, { namespace, key }))];
-      return {
-        namespace,
-        key,
-        written: {
-          object,
-          elements: elements === undefined ? null : new Map(elements),
-          forgetsPast: before?.forgetsPast === true,
-        },
-      };
+      const changed = elements === undefined ? null : new Map(elements);
+      return { namespace, key, written: { object, elements: changed, forgetsPast: before?.forgetsPast === true } };
     });
     for (const change of changes) this.#answeredChanges.add(change.written);
     // An error reply undoes the changes made since the previous command.
@@ -175,22 +168,19 @@ export class RemoteCalls {
     const sent = { name: runnable.name, argv: args.argv, database: args.database };
     const names = command === undefined ? [] : this.#elementKeys(command, sent);
     if (command === undefined || names.length === 0) return runnable.run(view, args);
-    if (!this.#isOfOnePartition(names)) return this.#runAcross(command, { args, sent, names }, view);
+    if (!this.#isOfOnePartition(names)) return this.#runAcross(command, args, names, view);
     // The changes of all calls of a remote request come with the last answer, so none of the answers may be skipped.
     const wasSentAlong = (this.#answers[this.position]?.at ?? 0) > 0;
     return !wasSentAlong && this.#prefersCopy(names) ? command.run(view, args) : this.#send(sent, names, { view, at });
   }
 
   /** Runs a command that reads old versions at the leader of its key. */
-  readPast(view: Overlay, sent: SentCall): Reply {
+  readPast(view: Overlay, sent: SentCall, past: PastNeeded['kind']): Reply {
     const { protocol } = view;
     const names = keyNames(commandOf(sent), sent.argv, sent.database);
-    if (names.length === 0) fail(PAST_ACROSS_PARTITIONS);
-    const written = this.#readWritten(names);
+    if (past === 'history') this.#readWritten(names);
     const reply = this.#replay(sent, view);
-    return reply === undefined
-      ? this.#ask({ names, readsPast: true, written, protocol, calls: [copied(sent)] })
-      : reply;
+    return reply === undefined ? this.#ask({ names, past, written: [], protocol, calls: [copied(sent)] }) : reply;
   }
 
   /** The keys of the command if it needs elements from another partition; otherwise none. */
@@ -278,7 +268,7 @@ export class RemoteCalls {
       asked.database === database &&
       asked.argv.length === argv.length &&
       asked.argv.every((word, i) => word.equals(argv[i] as Buffer));
-    if (!isSameCall || at > 0) return isSameCall;
+    if (!isSameCall || at > 0 || remoteRequest.past !== undefined) return isSameCall;
     // The commands after the first one were evaluated on top of it.
     const written = this.#readWritten(remoteRequest.names);
     return remoteRequest.names.every((key, i) => isSameChange(key, written[i], remoteRequest.written[i]));
@@ -286,7 +276,7 @@ export class RemoteCalls {
 
   /** The commands of EXEC that follow and concern the same partition are sent in the same request. */
   #remoteRequest(first: SentCall, names: readonly KeyName[], { view, at }: Caller): RemoteRequest {
-    const all = [...names];
+    const all = new KeySet(names);
     const calls = [copied(first)];
     for (let next = at + 1; at !== -1 && next < this.#calls.length && calls.length < CALLS_AT_ONCE_MAX; next++) {
       const { command, argv, database } = mustExist(this.#calls[next], 'a command is left');
@@ -295,24 +285,21 @@ export class RemoteCalls {
       const isAlong =
         own.length > 0 && this.#isOfOnePartition([...names, ...own]) && own.every((name) => this.#source.has(name));
       if (!isAlong) break;
-      for (const name of own) if (!all.some((known) => isSameName(known, name))) all.push(name);
+      all.addAll(own);
       calls.push(sent);
     }
-    const written = this.#readWritten(all).map((change) =>
+    const written = this.#readWritten(all.names).map((change) =>
       change === null || this.#answeredChanges.has(change) ? change : snapshotOf(change),
     );
-    return { names: all, written, protocol: view.protocol, calls };
+    return { names: all.names, written, protocol: view.protocol, calls };
   }
 
   /** Keys in several partitions, and at least one holds a large collection. */
-  #runAcross(
-    command: DataCommand,
-    { args, sent, names }: { readonly args: Args; readonly sent: SentCall; readonly names: readonly KeyName[] },
-    view: Overlay,
-  ): Reply {
+  #runAcross(command: DataCommand, args: Args, names: readonly KeyName[], view: Overlay): Reply {
+    const sent = { name: command.name, argv: args.argv, database: args.database };
     const { perKey, byKey } = command;
-    if (perKey !== null) return takeSteps(view, this.#keySteps(perKey, { args, sent }, view));
-    if (byKey === null) return this.#runOverElements(command, { args, names }, view);
+    if (perKey !== null) return takeSteps(view, this.#keySteps(perKey, command.name, args, view));
+    if (byKey === null) return this.#runOverElements(command, args, names, view);
     // This validates the request, and blocks if there is nothing to pop.
     const { reply = null, lacking } = this.#unlessElementsLack(view, () => command.run(view, args));
     if (lacking === undefined) return reply;
@@ -325,11 +312,8 @@ export class RemoteCalls {
    * Splits the command by key, and evaluates each piece in its key's partition. Pieces without an answer are requested
    * together.
    */
-  *#keySteps(
-    { requests, join }: PerKey,
-    { args, sent: { name, argv: all, database } }: { readonly args: Args; readonly sent: SentCall },
-    view: Overlay,
-  ): InSteps<Reply> {
+  *#keySteps({ requests, join }: PerKey, name: string, args: Args, view: Overlay): InSteps<Reply> {
+    const { argv: all, database } = args;
     const replies: Reply[] = [];
     const remoteRequests: RemoteRequest[] = [];
     for (const argv of requests(view, args)) {
@@ -350,11 +334,7 @@ export class RemoteCalls {
    * Fetches together what the command needs of several collections: it asks for the first, and then for the following
    * ones.
    */
-  #runOverElements(
-    command: DataCommand,
-    { args, names }: { readonly args: Args; readonly names: readonly KeyName[] },
-    view: Overlay,
-  ): Reply {
+  #runOverElements(command: DataCommand, args: Args, names: readonly KeyName[], view: Overlay): Reply {
     try {
       return command.run(view, args);
     } catch (thrown) {
@@ -391,12 +371,8 @@ export class RemoteCalls {
   }
 
   #valueAt(name: KeyName): Value | undefined {
-    const written = this.#writtenAt(name);
+    const written = this.#writes.at(name.namespace, name.key);
     return (written === null ? this.#source.objectAt(name) : written.object)?.value;
-  }
-
-  #writtenAt({ namespace, key }: KeyName): Written | null {
-    return this.#writes.at(namespace, key);
   }
 
   /** The transaction's changes of these keys, which count as read. */
@@ -404,7 +380,7 @@ export class RemoteCalls {
     const missing = names.filter((name) => !this.#source.has(name));
     if (missing.length > 0) this.#source.miss(missing);
     for (const { namespace, key } of names) this.#source.read(namespace, key);
-    return names.map((name) => this.#writtenAt(name));
+    return names.map((name) => this.#writes.at(name.namespace, name.key));
   }
 }
 

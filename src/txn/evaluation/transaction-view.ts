@@ -5,11 +5,11 @@
 import { msOfTimestamp, timestampFromMs } from '../../base/hlc.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import type { Args } from '../../commands/framework/args.ts';
-import type { Runnable } from '../../commands/framework/view.ts';
+import type { PastView, Runnable } from '../../commands/framework/view.ts';
 import { Overlay } from '../../partition/evaluate/overlay/overlay.ts';
 import type { WriteSet } from '../../partition/evaluate/overlay/write-set.ts';
 import type { KeyWrite } from '../../partition/records/transaction-parts.ts';
-import { tryAgain } from '../../resp/errors.ts';
+import { fail, PAST_ACROSS_PARTITIONS, TIMESTAMP_NOT_OVER, tryAgain } from '../../resp/errors.ts';
 import type { Protocol, Reply } from '../../resp/reply.ts';
 import type { Request, TransactionHost } from '../host.ts';
 import { FetchedKeys } from './fetched-keys.ts';
@@ -26,7 +26,7 @@ export class TransactionView extends Overlay<FetchedKeys> {
   /** The request may have to share its commit with others. */
   isShared = false;
   /** The time that a request which asks for its revision allows for its preparation, in ms; 0 = it gets no revision. */
-  leadMs = 0;
+  prepareBudgetMs = 0;
   /** The revision that the request has been told. */
   chosenRevision: Timestamp | undefined = undefined;
   /** Null unless the request is combined. */
@@ -56,16 +56,29 @@ export class TransactionView extends Overlay<FetchedKeys> {
     } catch (thrown) {
       if (!(thrown instanceof PastNeeded)) throw thrown;
       this.#mustBeAlone();
-      return this.remote.readPast(this, { name: command.name, argv, database });
+      return this.remote.readPast(this, { name: command.name, argv, database }, thrown.kind);
     }
+  }
+
+  /** A command that uses this is sent to the leader of its key. */
+  override get past(): PastView {
+    const send = (kind: PastNeeded['kind'], at = 0): never => {
+      // The leader would promise not to commit at that timestamp.
+      if (at >= (this.chosenRevision ?? Number.POSITIVE_INFINITY)) fail(TIMESTAMP_NOT_OVER);
+      throw new PastNeeded(kind);
+    };
+    const keyAt: PastView['keyAt'] = (_namespace, _key, at) => send('one version', at);
+    return { keyAt, revision: keyAt, history: () => send('history'), scanAt: () => fail(PAST_ACROSS_PARTITIONS) };
   }
 
   /** Chooses the commit timestamp in advance. It must still lie in the future when the participants prepare. */
   override get revision(): Timestamp {
     this.#mustBeAlone();
-    if (this.leadMs === 0) return 0;
+    if (this.prepareBudgetMs === 0) return 0;
     const { source } = this;
-    this.chosenRevision ??= timestampFromMs(Math.max(source.nowMs, msOfTimestamp(source.settled)) + this.leadMs);
+    this.chosenRevision ??= timestampFromMs(
+      Math.max(source.nowMs, msOfTimestamp(source.settled)) + this.prepareBudgetMs,
+    );
     return this.chosenRevision;
   }
 

@@ -9,48 +9,47 @@ import { whenSettled } from '../../base/when-settled.ts';
 import { copySpec } from '../../partition/evaluate/steps/collection-copies.ts';
 import { COPY_ANSWER, type CopyAnswer } from '../../partition/records/transaction-messages.ts';
 import type { KeyName, TransactionId } from '../../partition/records/transaction-parts.ts';
+import { fail } from '../../resp/errors.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import type { PackedCollection } from '../../values/collections/packed.ts';
 import { scoreIndexOf } from '../../values/collections/score-index.ts';
 import type { Attempt } from '../commit/attempt.ts';
-import { yieldTick } from '../evaluation/evaluate.ts';
-import type { TransactionHost } from '../host.ts';
-import { answerOf } from '../step-replies.ts';
+import { sleep, type TransactionHost } from '../host.ts';
+import { answerOf, CONFLICT } from '../step-replies.ts';
 
 /** Number of elements that are processed between two chances to pause. */
 const ELEMENTS_PER_STEP = 500;
 
-/** Gives the elements to the attempt, and calls `goesOn` on progress. False if the leader has lost the copy. */
-type FetchCopy = (isIndexed: boolean, goesOn: () => void) => Promise<boolean>;
+/** Gives the elements to the attempt, and calls `goesOn` on progress. */
+type FetchCopy = (isIndexed: boolean, goesOn: () => void) => Promise<void>;
 
 /**
- * Asks the leader to copy the collection, under `id`. Null if the key has changed, or if its leader has no headroom for
- * a copy.
+ * Asks the leader to copy the collection, under `id`. Throws ReplyError, with CONFLICT if the key has changed, or if
+ * its leader has no room for the copy or loses it.
  */
 export async function beginCopy(
   host: TransactionHost,
   attempt: Attempt,
   name: KeyName,
   id: TransactionId,
-): Promise<FetchCopy | null> {
+): Promise<FetchCopy> {
   const { view, isConfirmed } = attempt;
   const mark = host.leaders.newMark();
   const { type, state } = view.remote.headAt(name);
   const collection = new LargeCollection(type, { id: '', seed: host.random.u32(), count: 0, bytes: 0, state });
-  const ask = async (position: number): Promise<CopyAnswer | null> => {
+  const ask = async (position: number): Promise<CopyAnswer> => {
     const group = host.partitions.groupOf(name.key);
     const check = view.source.checkOf(name);
     const request = { id, isConfirmed, term: attempt.participant(group).term, check, position };
     const deadlineMs = host.clock.monotonicMs() + host.commandTimeoutMs;
     const reply = await host.leaders.step(group, copySpec, request, { deadlineMs, mark });
-    return answerOf(COPY_ANSWER, reply);
+    return answerOf(COPY_ANSWER, reply) ?? fail(CONFLICT);
   };
   let page = await ask(0);
-  if (page === null) return null;
   return async (isIndexed, goesOn) => {
-    while (page !== null) {
+    for (;;) {
       // The next page comes while this one is read.
-      const following: Promise<CopyAnswer | null> | null = page.next === 0 ? null : ask(page.next);
+      const following = page.next === 0 ? null : ask(page.next);
       // It is awaited below.
       void whenSettled(following);
       if (page.elements !== null) await inSlices(host, addElements(collection, page.elements));
@@ -58,10 +57,8 @@ export async function beginCopy(
       goesOn();
       page = await following;
     }
-    if (page === null) return false;
     if (isIndexed) await inSlices(host, scoreIndexOf(collection).build());
     view.source.addElements(name, collection);
-    return true;
   };
 }
 
@@ -78,7 +75,7 @@ async function inSlices(host: TransactionHost, steps: InSteps<void>): Promise<vo
   let sinceMs = clock.monotonicMs();
   while (steps.next().done !== true) {
     if (!isPauseDue(clock, sinceMs)) continue;
-    await yieldTick(host);
+    await sleep(host, 0);
     sinceMs = clock.monotonicMs();
   }
 }

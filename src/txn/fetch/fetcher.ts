@@ -33,8 +33,8 @@ export interface KeyAccess {
   /** Is called before the evaluation. If `isOrdered`, the attempt waits for locks that others hold. */
   open(keys: readonly KeyName[], isOrdered: boolean, willRead: boolean): Promise<void>;
   /** Extends the locks during long work. Returns the error if the work must stop instead. */
-  goOn(): ErrorReply | null;
-  /** Throws the need if it is not one of data. */
+  renewLocks(): ErrorReply | null;
+  /** Gets what the evaluation lacks. It throws `need` again if no leader can meet it. */
   supply(need: NotResident, run: Run): Promise<void>;
   /** What the evaluation has read and written. */
   changes(): Changes | Promise<Changes>;
@@ -42,8 +42,8 @@ export interface KeyAccess {
   confirm(): Promise<void>;
 }
 
-export function mustGoOn(access: KeyAccess): void {
-  const error = access.goOn();
+export function mustRenewLocks(access: KeyAccess): void {
+  const error = access.renewLocks();
   if (error !== null) fail(error);
 }
 
@@ -67,7 +67,7 @@ export class Fetcher implements KeyAccess {
     if (keys.length > 0 && (isOrdered || willRead)) await this.#lockOrRead(keys);
   }
 
-  goOn(): null {
+  renewLocks(): null {
     this.#tools.twoPhase.prolong(this.#attempt);
     return null;
   }
@@ -85,8 +85,7 @@ export class Fetcher implements KeyAccess {
     } else {
       const isLong = need instanceof ElementsNotFetched && !attempt.view.remote.isShort(need.names);
       if (isLong && attempt.view.isShared) throw new ScopeNeeded('alone');
-      const copied = isLong ? () => this.#unlockCopied(run) : undefined;
-      if (!(await twoPhase.remoteRequester.supply(attempt, need, copied))) fail(CONFLICT);
+      await twoPhase.remoteRequester.supply(attempt, need, isLong ? () => this.#unlockCopied(run) : undefined);
     }
     attempt.trace?.lap(need.kind);
   }
@@ -122,7 +121,7 @@ export class Fetcher implements KeyAccess {
     return this.#reconnaissance.supply(need, run, ({ keys, parts, collections }) => {
       attempt.trace?.lap('predict');
       const copies = new ElementsNotFetched(attempt.view.remote.toCopy(collections), false);
-      return allWhenSettled<unknown>([
+      return allWhenSettled([
         this.#fetch(keys, parts, host.clock.monotonicMs() + PREDICTED_TIMEOUTS * host.commandTimeoutMs),
         twoPhase.remoteRequester.supply(attempt, copies),
       ]).finally(() => attempt.trace?.lap('fetch'));

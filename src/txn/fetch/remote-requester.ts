@@ -5,11 +5,11 @@
  * It also limits the memory of the elements that all requests of this node have fetched.
  */
 import { mustExist } from '../../base/assert.ts';
+import { allWhenSettled } from '../../base/when-settled.ts';
 import { NotResident } from '../../commands/framework/view.ts';
 import { callSpec } from '../../partition/evaluate/steps/transaction-calls.ts';
 import type { TransactionId } from '../../partition/records/transaction-parts.ts';
-import { remoteCollectionTooLarge, tryAgain } from '../../resp/errors.ts';
-import { ReplyError } from '../../resp/reply.ts';
+import { fail, remoteCollectionTooLarge, tryAgain } from '../../resp/errors.ts';
 import type { Attempt } from '../commit/attempt.ts';
 import { ElementsNotFetched } from '../evaluation/needs.ts';
 import { NotAnswered, type RemoteRequest } from '../evaluation/remote-calls.ts';
@@ -19,69 +19,65 @@ import { FETCHED_ELEMENT_BYTES_MAX } from '../limits.ts';
 import { type Called, calledOf } from '../step-replies.ts';
 import { beginCopy } from './copied-elements.ts';
 
+/** See TwoPhaseClient. */
+interface Attempts {
+  newId(): TransactionId;
+  prolong(attempt: Attempt): void;
+}
+
 export class RemoteRequester {
   readonly #host: TransactionHost;
-  readonly #newId: () => TransactionId;
-  readonly #goesOn: (attempt: Attempt) => void;
+  readonly #attempts: Attempts;
   /** Estimated memory of all elements that running requests have fetched, in bytes. */
   #heldBytes = 0;
   /** Its limit; tests set a lower one. */
   heldBytesMax = FETCHED_ELEMENT_BYTES_MAX;
 
-  /** `goesOn` is called when long work for the attempt makes progress. */
-  constructor(
-    host: TransactionHost,
-    { newId, goesOn }: { readonly newId: () => TransactionId; readonly goesOn: (attempt: Attempt) => void },
-  ) {
+  constructor(host: TransactionHost, attempts: Attempts) {
     this.#host = host;
-    this.#newId = newId;
-    this.#goesOn = goesOn;
+    this.#attempts = attempts;
   }
 
   /**
-   * False if a key has changed since it was fetched, or if a leader was lost. A copy may take long, so `copied` is called
+   * Throws ReplyError, with CONFLICT if a key has changed since it was fetched. A copy may take long, so `copied` is called
    * as soon as the leaders have copied the collections. Needs of other kinds are thrown.
    */
-  async supply(attempt: Attempt, need: NotResident, copied?: () => Promise<void>): Promise<boolean> {
+  async supply(attempt: Attempt, need: NotResident, copied?: () => Promise<void>): Promise<void> {
     const { remote } = attempt.view;
     if (need instanceof NotAnswered) {
-      const answers = await Promise.all(need.remoteRequests.map((one) => this.#call(attempt, one)));
-      if (answers.includes(null)) return false;
-      for (const [i, one] of need.remoteRequests.entries()) remote.answered(one, mustExist(answers[i], 'none is null'));
-      return true;
+      const answers = await allWhenSettled(need.remoteRequests.map((one) => this.#call(attempt, one)));
+      for (const [i, one] of need.remoteRequests.entries()) remote.answered(one, mustExist(answers[i], 'each has one'));
+      return;
     }
     if (!(need instanceof ElementsNotFetched)) throw need;
     const { names, isIndexed } = need;
     for (const name of names) this.#hold(attempt, remote.headAt(name).fullyLoadedBytes);
-    const begun = await Promise.all(names.map((name) => beginCopy(this.#host, attempt, name, this.#newId())));
-    const copies = begun.filter((copy) => copy !== null);
-    if (copies.length < names.length) return false;
+    const copies = await allWhenSettled(
+      names.map((key) => beginCopy(this.#host, attempt, key, this.#attempts.newId())),
+    );
     await copied?.();
-    return !(await Promise.all(copies.map((fetch) => fetch(isIndexed, () => this.#goesOn(attempt))))).includes(false);
+    await allWhenSettled(copies.map((fetch) => fetch(isIndexed, () => this.#attempts.prolong(attempt))));
   }
 
-  /** Null if a key has changed. */
-  async #call(attempt: Attempt, remoteRequest: RemoteRequest): Promise<Called | null> {
-    const { names, written, protocol, calls, readsPast = false } = remoteRequest;
+  async #call(attempt: Attempt, { names, written, protocol, calls, past }: RemoteRequest): Promise<Called> {
     const { id, view, deadlineMs, mark } = attempt;
-    const isConfirmed = attempt.isConfirmed || readsPast;
+    // The commit does not validate old versions, so they must have committed.
+    const isConfirmed = attempt.isConfirmed || past !== undefined;
     const group = this.#host.partitions.groupOf(mustExist(names[0], 'a remote request is about keys').key);
-    const { term } = attempt.participant(group);
+    const checks = past === 'one version' ? [] : view.source.checksOf(names);
     const writes = names.flatMap((name, i) => {
       const change = written[i] ?? null;
-      return change === null || readsPast ? [] : [writeOf(name, change)];
+      return change === null ? [] : [writeOf(name, change)];
     });
-    const request = { id, isConfirmed, term, protocol, checks: view.source.checksOf(names), writes, calls };
-    const reply = await this.#host.leaders.step(group, callSpec, request, { deadlineMs, mark });
-    return calledOf(reply, calls.length);
+    const request = { id, isConfirmed, term: attempt.participant(group).term, protocol, checks, writes, calls };
+    return calledOf(await this.#host.leaders.step(group, callSpec, request, { deadlineMs, mark }), calls.length);
   }
 
   /** Throws ReplyError if there is no memory for so many bytes. */
   #hold(attempt: Attempt, bytes: number): void {
-    if (attempt.elementBytes + bytes > this.heldBytesMax)
-      throw new ReplyError(remoteCollectionTooLarge(this.heldBytesMax));
+    if (attempt.elementBytes + bytes > this.heldBytesMax) fail(remoteCollectionTooLarge(this.heldBytesMax));
     if (this.#heldBytes + bytes > this.heldBytesMax)
-      throw new ReplyError(tryAgain('other requests of this node use large collections of several partitions'));
+      fail(tryAgain('other requests of this node use large collections of several partitions'));
     this.#heldBytes += bytes;
     attempt.elementBytes += bytes;
   }

@@ -49,7 +49,7 @@ import type { Mark, TransactionHost } from '../host.ts';
 import { keysByGroup, KeySet } from '../keys.ts';
 import { READ_BYTES_MAX, TRANSACTION_KEYS_MAX, WRITTEN_BYTES_MAX } from '../limits.ts';
 import type { AsOfReads } from '../past/as-of-reads.ts';
-import { CONFLICT } from '../step-replies.ts';
+import { CONFLICT, replyOfError } from '../step-replies.ts';
 import { Fences } from './fences.ts';
 
 export interface TransactionOptions {
@@ -88,7 +88,6 @@ export class InteractiveTransaction {
   #readBytes = 0;
   /** The reason why it can only be rolled back; null while it is open. */
   #failure: ErrorReply | null = null;
-  #isOver = false;
 
   constructor(
     { host, twoPhase, asOfReads }: TransactionTools & { readonly asOfReads: AsOfReads },
@@ -112,9 +111,7 @@ export class InteractiveTransaction {
       isConfirmed: true,
       leaseUntilMs: this.#deadlineMs + host.commandTimeoutMs,
     });
-    this.#timer = host.timers.after(options.timeoutMs, () => {
-      if (this.#failure === null) this.#fail(EXPIRED);
-    });
+    this.#timer = host.timers.after(options.timeoutMs, () => this.#fail(EXPIRED));
   }
 
   get name(): string {
@@ -133,12 +130,7 @@ export class InteractiveTransaction {
       return new ErrorReply(`${this.#failure.text} (KAHUNA.TX ROLLBACK frees the connection)`);
     }
     if (this.#options.isReadOnly && !call.command.flags.includes('readonly')) return TRANSACTION_READ_ONLY;
-    try {
-      return await this.#run(call, protocol);
-    } catch (thrown) {
-      if (thrown instanceof ReplyError) return this.#fail(explained(thrown.reply));
-      throw thrown;
-    }
+    return this.#run(call, protocol).catch((thrown: unknown) => this.#fail(explained(replyOfError(thrown))));
   }
 
   /** The message is sent after the commit. Returns the error that ended the transaction, if it is over. */
@@ -199,7 +191,10 @@ export class InteractiveTransaction {
       if (!(await this.#fetch(names, compares)))
         fail(await this.#fencedOr(this.#options.timestamp === 0 ? CHANGED : TAKEN_LATE));
       this.#readBytes += objectBytes(source, names);
-    } else if (!(await this.#twoPhase.remoteRequester.supply(this.#attempt, need))) fail(await this.#fencedOr(CHANGED));
+    } else {
+      const error = await this.#twoPhase.remoteRequester.supply(this.#attempt, need).catch(replyOfError);
+      if (error instanceof ErrorReply) fail(error === CONFLICT ? await this.#fencedOr(CHANGED) : error);
+    }
     this.#mustBeOpen();
   }
 
@@ -277,10 +272,7 @@ export class InteractiveTransaction {
    * The commit timestamp, or an error with the reason why nothing was applied. The transaction is over in both cases.
    */
   async commit(): Promise<Reply> {
-    if (this.#failure !== null) {
-      this.#end();
-      return this.#failure;
-    }
+    if (this.#failure !== null) return this.#end();
     this.#timer.cancel();
     this.#startStep();
     try {
@@ -335,10 +327,7 @@ export class InteractiveTransaction {
     const isLate = (): boolean =>
       view.source.hasChangedSince(this.#options.timestamp, writes) ||
       this.#view.source.hasSeenEndOf(writes, view.source);
-    if (!isLocked || isLate()) {
-      this.#twoPhase.release(attempt);
-      return OVERTAKEN;
-    }
+    if (!isLocked || isLate()) return OVERTAKEN;
     const reads = view.source.checksOf(writes);
     const done = await this.#twoPhase.commit(attempt, { reads: [...reads, ...guards], writes });
     return done === CONFLICT ? OVERTAKEN : done;
@@ -399,24 +388,20 @@ export class InteractiveTransaction {
   }
 
   #fail(failure: ErrorReply): ErrorReply {
-    this.#failure ??= failure;
     this.#view.begin(2);
     this.#view.source.forgetAll();
+    return this.#end(failure);
+  }
+
+  /** Frees all that the transaction holds at the leaders. Returns the first reason for which it has ended. */
+  #end(failure = EXPIRED): ErrorReply {
+    const { source, writes } = this.#view;
+    this.#host.stats.relatedKeys.note([...writes.keys(), ...source.reads()], this.#host.partitions);
+    this.#failure ??= failure;
     this.#timer.cancel();
     this.#twoPhase.release(this.#attempt);
     this.#twoPhase.remoteRequester.free(this.#attempt);
     return this.#failure;
-  }
-
-  #end(): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
-    const { source, writes } = this.#view;
-    this.#host.stats.relatedKeys.note([...writes.keys(), ...source.reads()], this.#host.partitions);
-    this.#failure ??= EXPIRED;
-    this.#timer.cancel();
-    this.#twoPhase.release(this.#attempt);
-    this.#twoPhase.remoteRequester.free(this.#attempt);
   }
 }
 

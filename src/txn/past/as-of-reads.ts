@@ -22,7 +22,7 @@ import { NotFetched, NotListed } from '../evaluation/needs.ts';
 import { Reconnaissance } from '../fetch/reconnaissance.ts';
 import type { Request, StepOptions, TransactionHost } from '../host.ts';
 import { keysByGroup } from '../keys.ts';
-import { answerOf } from '../step-replies.ts';
+import { answerOf, replyOfError } from '../step-replies.ts';
 import { type PageRequest, PastKeys } from './past-keys.ts';
 
 const LATE = tryAgain('the read at a point in time did not finish before the deadline');
@@ -47,13 +47,8 @@ export class AsOfReads {
   }
 
   /** Answers as if the request had been evaluated at the timestamp. */
-  async run(request: Request, at: Timestamp): Promise<Reply> {
-    try {
-      return await this.#run(request, at);
-    } catch (thrown) {
-      if (thrown instanceof ReplyError) return thrown.reply;
-      throw thrown;
-    }
+  run(request: Request, at: Timestamp): Promise<Reply> {
+    return this.#run(request, at).catch(replyOfError);
   }
 
   async #run(request: Request, at: Timestamp): Promise<Reply> {

@@ -1,6 +1,6 @@
 /**
- * The participant's side of distributed transactions: commands that only coordinators send (txn/coordinator.ts
- * describes the whole protocol). Like other commands they are routed, repeated exactly once at the next leader,
+ * The participant's side of distributed transactions: commands that only coordinators send
+ * (docs/internals/transactions.md). Like other commands they are routed, repeated exactly once at the next leader,
  * replicated and recovered.
  *
  * Prepared participants and decisions are records of TRANSACTION_NAMESPACE, put and removed like any key. They lie at

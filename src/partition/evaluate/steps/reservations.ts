@@ -2,13 +2,13 @@
  * Clients that wait for keys of several partitions are queued in each of them (txn/waiting.ts sends them there).
  *
  * A request that waits in one partition takes its element as soon as it is first in the queue. One that waits in
- * several must not, because two partitions could serve it at once. It only receives a *grant*, and then either takes
- * the element with a separate request or releases the grant.
+ * several must not, because two partitions could serve it at once. It only receives a *reservation*, and then either takes
+ * the element with a separate request or releases the reservation.
  *
  * Invariants:
- * - Until then, the grant keeps all other clients from taking from the key (records/key-locks.ts). So a client
+ * - Until then, the reservation keeps all other clients from taking from the key (records/key-locks.ts). So a client
  *   behind it, in this partition or in several, cannot overtake it.
- * - A grant ends after RESERVATION_LEASE_MS, or when the client's node or this leader is lost. No data is lost with it:
+ * - A reservation ends after RESERVATION_LEASE_MS, or when the client's node or this leader is lost. No data is lost with it:
  *   the element stays in its key until it is taken.
  */
 import { hasElements } from '../../../commands/framework/blocking.ts';
@@ -27,7 +27,7 @@ import { located, spec } from './transaction-steps.ts';
 
 /**
  * Waits until one of the keys is ready, and answers with its index and version. A caller that wants to take an element
- * also gets the grant. Answers null on timeout.
+ * also gets the reservation. Answers null on timeout.
  */
 export const awaitSpec = spec('%TXAWAIT', ['readonly', 'blocking'], AWAIT_REQUEST, (view, request) => {
   const { id, takes } = request;
@@ -40,7 +40,7 @@ export const awaitSpec = spec('%TXAWAIT', ['readonly', 'blocking'], AWAIT_REQUES
   for (const [at, key] of keys.entries()) {
     const readyMs = readyAt(view, key, request);
     if (readyMs > view.nowMs) nextMs = Math.min(nextMs, readyMs);
-    else if (!takes || claim(view, id, key)) return [at, view.version(key.namespace, key.key)];
+    else if (!takes || reserve(view, id, key)) return [at, view.version(key.namespace, key.key)];
   }
   if (view.nowMs >= untilMs) return null;
   const awaited = keys.map((key): AwaitedKey => ({ ...key, condition: conditionOf(view, key, request) }));
@@ -77,7 +77,7 @@ function requesterOf({ node, epoch, counter }: TransactionId): string {
 }
 
 function turnAt(view: EvaluationView, key: string, id: TransactionId): number {
-  // A request that is repeated may have received the grant before.
+  // A request that is repeated may have received the reservation before.
   if (view.participants.locks.participant(id)?.reservation?.key === key) return 0;
   return obstacle(view, key, findLock(view, key), { owner: requesterOf(id), terms: EXCLUSIVE }) ?? 0;
 }
@@ -94,9 +94,9 @@ function conditionOf(view: EvaluationView, key: KeyName, { id, type, group }: Aw
 }
 
 /** False if another participant holds the key. The key's waiters are woken when that participant ends. */
-function claim({ participants }: EvaluationView, id: TransactionId, key: KeyName): boolean {
+function reserve({ participants }: EvaluationView, id: TransactionId, key: KeyName): boolean {
   const present = participants.locks.participant(id) ?? null;
-  // A request that is repeated may have received a grant before.
+  // A request that is repeated may have received a reservation before.
   if (present !== null && present.reservation !== null) return true;
   if (!participants.locks.isFree(present, key, 'write')) return false;
   const participant = present ?? participants.locks.open(id, 0);
