@@ -14,7 +14,6 @@
  *   If the outcome of the decision is unknown, the client is told so.
  */
 import { assert } from '../base/assert.ts';
-import { keyNames } from '../commands/framework/key-indices.ts';
 import { TAKES } from '../commands/framework/key-uses.ts';
 import { callsOf } from '../partition/evaluate/job.ts';
 import { INTERNAL_ERROR } from '../resp/errors.ts';
@@ -23,7 +22,7 @@ import { answerFor } from './batch/forwarding.ts';
 import { Member } from './batch/member.ts';
 import { BatchScheduler } from './batch/scheduler.ts';
 import { type TransactionTools, TwoPhaseClient } from './commit/two-phase-client.ts';
-import { declaredKeys, evaluateAtOnce } from './evaluation/evaluate.ts';
+import { declaredKeys, evaluateAtOnce, keysOfCall } from './evaluation/evaluate.ts';
 import { TransactionView } from './evaluation/transaction-view.ts';
 import type { Request, TransactionHost } from './host.ts';
 import { replyOfError } from './step-replies.ts';
@@ -59,10 +58,8 @@ export class Coordinator {
   /** The commands of a combined pipeline are separate requests. */
   #noteKeys({ request, keys }: Member): void {
     const { stats, partitions } = this.#tools.host;
-    if (request.isCombined !== true) stats.relatedKeys.note(keys.names, partitions);
-    else
-      for (const { command, argv, database } of callsOf(request))
-        stats.relatedKeys.note(keyNames(command, argv, database), partitions);
+    const parts = request.isCombined === true ? callsOf(request).map(keysOfCall) : [keys.names];
+    for (const names of parts) stats.relatedKeys.note(names, partitions);
   }
 
   async #run(member: Member): Promise<Reply> {

@@ -22,7 +22,7 @@ import * as s from '../base/schema.ts';
 /** Another transaction has interfered, and nothing of the attempt remains. A client sees this only at its deadline. */
 export const CONFLICT = tryAgain('other transactions kept its keys; nothing was applied');
 const UNREADABLE = 'what a partition answered cannot be read';
-const NOT_APPLIED = tryAgain(`${UNREADABLE}; nothing was applied`);
+export const NOT_APPLIED = tryAgain(`${UNREADABLE}; nothing was applied`);
 
 /** The content of an answer; undefined if it cannot be read. */
 export function contentOf<T>(schema: Pick<s.Schema<T>, 'read'>, reply: Reply): T | undefined {

@@ -90,7 +90,6 @@ export class GlobalLock implements KeyAccess {
     await twoPhase.mustLock(this.#attempt, this.#locks, isOrdered);
     this.#sinceMs = host.clock.monotonicMs();
     await this.#askAll(globalLockSpec);
-    for (const group of this.#groups) this.#attempt.participant(group).heardMs = host.clock.monotonicMs();
     this.#attempt.trace?.lap('global lock');
   }
 
@@ -226,7 +225,7 @@ export class GlobalLock implements KeyAccess {
     const reply = await this.#tools.host.leaders.step(group, step, request, { deadlineMs, mark });
     const answer = answerOf(GLOBAL_LOCK_ANSWER, reply) ?? fail(CONFLICT);
     const names = keys.slice(0, answer.fetched.objects.length);
-    if (names.length < answer.fetched.objects.length || !attempt.take(group, names, answer.fetched)) fail(CONFLICT);
+    if (!attempt.take(group, names, answer.fetched, this.#sinceMs)) fail(CONFLICT);
     this.#lastSlots[index] = answer.lastSlot;
     source.listings.censuses[index] = answer.namespaces;
     this.#count(fetchedBytes(source, names));

@@ -45,9 +45,7 @@ export class Listings {
     const name = nameOf(request, false);
     const keys = this.#complete.get(name);
     if (keys !== undefined) return keys;
-    throw new NotListed(request, (page) => {
-      this.#complete.set(name, page.keys);
-    });
+    throw new NotListed(request, (page) => this.#complete.set(name, page.keys));
   }
 
   /** A page of SCAN. `isFlushed`: the transaction has deleted all stored keys. Throws NotListed. */
@@ -55,9 +53,7 @@ export class Listings {
     const position = this.#positionOf(request, isFlushed);
     const { walk } = position;
     if (!walk.has(position)) {
-      throw new NotListed({ ...request, ...walk.nextStretch(request.count) }, (page) => {
-        walk.add(page);
-      });
+      throw new NotListed({ ...request, ...walk.nextStretch(request.count) }, (page) => walk.add(page));
     }
     const { keys, next, position: behind } = walk.page(position, request.count, own);
     if (next !== 0n) this.#positions.set(nameOf({ ...request, cursor: next }, isFlushed), behind);

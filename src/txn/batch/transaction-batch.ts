@@ -161,13 +161,8 @@ export class TransactionBatch {
       return null;
     }
     const isFollowed = evaluated.length >= COMMIT_DELAY_MEMBERS_MIN;
-    const timestamp = await twoPhase.commit(attempt, {
-      reads,
-      writes,
-      at,
-      isFollowed,
-      forwarded: forwardedOf(evaluated),
-    });
+    const forwarded = forwardedOf(evaluated);
+    const timestamp = await twoPhase.committer.commit(attempt, { reads, writes, at, isFollowed, forwarded });
     const error = timestamp instanceof ErrorReply ? timestamp : null;
     if (error !== null && !isUncertain(error)) fail(error);
     // The commit has counted one transaction.

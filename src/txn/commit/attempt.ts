@@ -1,5 +1,5 @@
 /** The coordinator's state for one attempt of a transaction. */
-import { assert, mustExist } from '../../base/assert.ts';
+import { mustExist } from '../../base/assert.ts';
 import type { GroupId, Term } from '../../base/ids.ts';
 import { transactionName } from '../../partition/records/key-locks.ts';
 import type { Fetched } from '../../partition/records/transaction-messages.ts';
@@ -114,16 +114,16 @@ export class Attempt {
   }
 
   /** Stores the objects that a leader returned. False if earlier ones came from another leader of the partition. */
-  take(group: GroupId, names: readonly KeyName[], fetched: Fetched): boolean {
+  take(group: GroupId, names: readonly KeyName[], fetched: Fetched, heardMs: number): boolean {
     const participant = this.participant(group);
     if (!this.isConfirmed) {
       if (participant.term !== 0 && participant.term !== fetched.term) return false;
       participant.term = fetched.term;
     }
     participant.nowMs = fetched.nowMs;
+    participant.heardMs = heardMs;
     if (fetched.term !== participant.closed?.term) this.isOfOneSnapshot = false;
     this.view.source.heard(fetched.nowMs, fetched.wallMs);
-    assert(fetched.objects.length === names.length, 'a leader answers for each key');
     for (let i = 0; i < names.length; i++) {
       const object = mustExist(fetched.objects[i], 'a leader answers for each key');
       if (changeOf(object) > (participant.closed?.timestamp ?? 0)) this.isOfOneSnapshot = false;

@@ -60,7 +60,10 @@ export class Committer {
     this.#locks = locks;
   }
 
-  /** See TwoPhaseClient.commit. */
+  /**
+   * Prepares and decides; the participants carry out the decision after the answer. Returns the commit timestamp. After
+   * an error such as CONFLICT, nothing of the transaction remains, except that after UNCERTAIN the outcome is unknown.
+   */
   async commit(
     attempt: Attempt,
     { reads, writes: changes, forwarded, isFollowed = false, at }: Changes,

@@ -1,8 +1,8 @@
 /**
- * The coordinator's side of two-phase commit, with one function for each step: read, lock, confirm, commit, release.
+ * The coordinator's side of two-phase commit, with one function for each step: read, lock, confirm and release.
  */
 import { assert, mustExist } from '../../base/assert.ts';
-import type { GroupId, Timestamp } from '../../base/ids.ts';
+import type { GroupId } from '../../base/ids.ts';
 import { encode } from '../../base/schema.ts';
 import { allWhenSettled } from '../../base/when-settled.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
@@ -19,7 +19,7 @@ import { COMMIT_TIMEOUTS_MIN } from '../limits.ts';
 import { CONFLICT, fetchedOf, replyOfError } from '../step-replies.ts';
 import { Attempt } from './attempt.ts';
 import { ClosedTimestamps } from './closed-timestamps.ts';
-import { type Changes, Committer } from './committer.ts';
+import { Committer } from './committer.ts';
 import { DeadlockDetector } from './deadlocks.ts';
 import { Decisions } from './decisions.ts';
 
@@ -34,9 +34,9 @@ type AttemptOptions = Pick<Attempt, 'sessionMark' | 'deadlineMs' | 'isConfirmed'
 export class TwoPhaseClient {
   readonly #host: TransactionHost;
   #counter = 0;
-  readonly #committer: Committer;
   readonly #closed = new ClosedTimestamps();
 
+  readonly committer: Committer;
   readonly deadlocks: DeadlockDetector;
   readonly decisions: Decisions;
   readonly remoteRequester: RemoteRequester;
@@ -45,7 +45,7 @@ export class TwoPhaseClient {
     this.#host = host;
     this.deadlocks = new DeadlockDetector(host);
     this.decisions = new Decisions(host);
-    this.#committer = new Committer(host, this.decisions, this);
+    this.committer = new Committer(host, this.decisions, this);
     this.remoteRequester = new RemoteRequester(host, this);
   }
 
@@ -72,24 +72,19 @@ export class TwoPhaseClient {
   async read(attempt: Attempt, names: readonly KeyName[]): Promise<void> {
     assert(attempt.isConfirmed, 'what is read without locks has committed');
     const shares = this.#sharesOf(names);
-    if (attempt.participants.size === 0) for (const [group] of shares) this.#noteClosed(attempt, group);
+    if (attempt.participants.size === 0) this.noteClosed(attempt, new Map(shares).keys());
     const parts = shares.map(([group, own]) => ({ group, payload: encode(KEY_NAMES, own) }));
     await this.#readEach(readSpec, parts, attempt, (position, reply) => {
       const [group, own] = mustExist(shares[position], 'an answer belongs to a partition');
       const fetched = fetchedOf(reply, own.length, false);
       this.#closed.heard(group, fetched);
-      attempt.participant(group).heardMs = this.#nowMs();
-      attempt.take(group, own, fetched);
+      attempt.take(group, own, fetched, this.#nowMs());
     });
   }
 
-  /** Compares all later reads of the attempt, in any partition, with the promises known now. */
-  noteAllClosed(attempt: Attempt): void {
-    for (const group of this.#closed.groups) this.#noteClosed(attempt, group);
-  }
-
-  #noteClosed(attempt: Attempt, group: GroupId): void {
-    attempt.participant(group).closed = this.#closed.of(group);
+  /** Compares all later reads of the attempt in these partitions with the promises known now. */
+  noteClosed(attempt: Attempt, groups: Iterable<GroupId> = this.#closed.groups): void {
+    for (const group of groups) attempt.participant(group).closed = this.#closed.of(group);
   }
 
   /** True if all values read are still current and committed: then all were current at one instant. */
@@ -160,9 +155,8 @@ export class TwoPhaseClient {
     participant.isWaiting = false;
     const fetched = fetchedOf(reply, names.length, true);
     this.#closed.heard(group, fetched);
-    participant.heardMs = this.#nowMs();
     participant.isLocked = fetched.isGranted;
-    return fetched.isGranted && !attempt.isAbandoned && attempt.take(group, names, fetched);
+    return fetched.isGranted && !attempt.isAbandoned && attempt.take(group, names, fetched, this.#nowMs());
   }
 
   /** Gives an attempt that has waited as much time as a new one. */
@@ -202,14 +196,6 @@ export class TwoPhaseClient {
         void this.#host.leaders.step(group, releaseSpec, [id], { deadlineMs: this.#laterMs(), mark: one });
       }
     }
-  }
-
-  /**
-   * Prepares and decides; the participants carry out the decision after the answer. Returns the commit timestamp. After
-   * an error such as CONFLICT, nothing of the transaction remains, except that after UNCERTAIN the outcome is unknown.
-   */
-  commit(attempt: Attempt, changes: Changes): Promise<Timestamp | ErrorReply> {
-    return this.#committer.commit(attempt, changes);
   }
 
   /**

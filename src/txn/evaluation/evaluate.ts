@@ -97,11 +97,12 @@ export function isReadOnly(request: Evaluated): boolean {
 }
 
 /** Throws ReplyError if movable keys cannot be found in a malformed request. */
+export function keysOfCall({ command, argv, database }: JobCall): readonly KeyName[] {
+  return keyNames(command, argv, database);
+}
+
 export function declaredKeys(request: Evaluated): readonly KeyName[] {
-  const names: KeyName[] = [];
-  for (const { command, argv, database } of callsOf(request)) {
-    for (const name of keyNames(command, argv, database)) names.push(name);
-  }
+  const names = callsOf(request).flatMap(keysOfCall);
   for (const { database, key } of request.transaction?.watched ?? []) {
     names.push({ namespace: database, key: key.toString('latin1') });
   }

@@ -3,14 +3,14 @@
  * others for absent, and records their names. It changes nothing of the real source: no key counts as read there, and
  * no random number is drawn.
  */
-import { nextTimestamp } from '../../base/hlc.ts';
-import type { Timestamp } from '../../base/ids.ts';
+import { timestampFromMs } from '../../base/hlc.ts';
 import type { Random } from '../../base/platform.ts';
 import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
 import type { Features } from '../../commands/framework/features.ts';
 import { NotResident, type WantedElements } from '../../commands/framework/view.ts';
 import type { KeySource } from '../../partition/evaluate/overlay/key-source.ts';
 import { partOf } from '../../partition/evaluate/overlay/partial-collections.ts';
+import { Snapshot } from '../../partition/evaluate/overlay/snapshot.ts';
 import type { WriteSet } from '../../partition/evaluate/overlay/write-set.ts';
 import type { CollectionPart } from '../../partition/records/collection-parts.ts';
 import { KeyMap } from '../../partition/records/key-map.ts';
@@ -62,7 +62,7 @@ export interface Known {
   readonly parts: WantedParts;
 }
 
-export class GuessedKeys implements KeySource {
+export class GuessedKeys extends Snapshot implements KeySource {
   readonly random: Random = new FixedNumbers();
   readonly encodingLimits: EncodingLimits;
   readonly features: Features;
@@ -86,6 +86,7 @@ export class GuessedKeys implements KeySource {
   readonly #own = new Set<LargeCollection>();
 
   constructor({ source, earlier, parts }: Known, horizon: number) {
+    super({ nowMs: source.nowMs, wallMs: source.wallMs, timestamp: timestampFromMs(source.nowMs) });
     this.#known = source;
     this.#earlier = earlier;
     this.parts = parts;
@@ -115,7 +116,7 @@ export class GuessedKeys implements KeySource {
     return this.stop();
   }
 
-  miss(): never {
+  override miss(): never {
     return this.stop();
   }
 
@@ -123,11 +124,11 @@ export class GuessedKeys implements KeySource {
     this.stop();
   }
 
-  has(): boolean {
+  override has(): boolean {
     return true;
   }
 
-  read(namespace: Namespace, key: string): FetchedObject {
+  override read(namespace: Namespace, key: string): FetchedObject {
     const name = { namespace, key };
     if (!this.#showsKeys) return ABSENT;
     const written = this.#earlier?.at(namespace, key) ?? null;
@@ -138,11 +139,7 @@ export class GuessedKeys implements KeySource {
     return ABSENT;
   }
 
-  version(): Timestamp {
-    return 0;
-  }
-
-  isUnchanged(): boolean {
+  override isUnchanged(): boolean {
     return true;
   }
 
@@ -169,36 +166,16 @@ export class GuessedKeys implements KeySource {
   }
 
   /** The real evaluation may be suspended, so no collection that it could refer to is changed in place. */
-  holds(_name: KeyName, collection: LargeCollection): boolean {
+  override holds(_name: KeyName, collection: LargeCollection): boolean {
     return !this.#own.has(collection);
   }
 
-  toChange(collection: LargeCollection): LargeCollection {
+  override toChange(collection: LargeCollection): LargeCollection {
     const units = Math.ceil(collection.count / ELEMENTS_PER_UNIT);
     if (units > this.#horizon / 2) throw new ElementsNotFetched([], false);
     this.spend(units);
     const copy = collection.copy();
     this.#own.add(copy);
     return copy;
-  }
-
-  get nowMs(): number {
-    return this.#known.nowMs;
-  }
-
-  nowOf(namespace: Namespace, key: string): number {
-    return this.#known.nowOf(namespace, key);
-  }
-
-  get wallMs(): number {
-    return this.#known.wallMs;
-  }
-
-  wallAheadOf(): number {
-    return this.wallMs - this.nowMs;
-  }
-
-  get timestamp(): Timestamp {
-    return nextTimestamp(0, this.nowMs);
   }
 }

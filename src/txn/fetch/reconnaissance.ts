@@ -150,7 +150,6 @@ class SpeculativeView extends Overlay<GuessedKeys> implements Fetching {
   readonly isSuspended = false;
   /** The answers that were not used yet, by the text of their call, the next one last. */
   readonly #answers = new Map<string, AnsweredCall[]>();
-  readonly #answeredNames = new Set<string>();
 
   constructor(source: GuessedKeys, answers: readonly AnsweredCall[]) {
     super(source);
@@ -160,7 +159,6 @@ class SpeculativeView extends Overlay<GuessedKeys> implements Fetching {
       const same = this.#answers.get(text) ?? [];
       this.#answers.set(text, same);
       same.push(answer);
-      this.#answeredNames.add(answer.call.name);
     }
   }
 
@@ -203,9 +201,7 @@ class SpeculativeView extends Overlay<GuessedKeys> implements Fetching {
     if (!this.countWork()) this.source.stop();
     const { argv, database } = args;
     const { name } = command;
-    const answer = this.#answeredNames.has(name)
-      ? this.#answers.get(textOf({ name, argv, database }))?.pop()
-      : undefined;
+    const answer = this.#answers.size > 0 ? this.#answers.get(textOf({ name, argv, database }))?.pop() : undefined;
     if (answer !== undefined) {
       for (const change of answer.changes) this.writes.extend(change, change.written);
       return answer.reply;

@@ -13,7 +13,7 @@ import type { KeyName } from '../../partition/records/transaction-parts.ts';
 import { conflict } from '../../resp/errors.ts';
 import { ErrorReply } from '../../resp/reply.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
-import { declaredKeys, evaluateAtOnce } from '../evaluation/evaluate.ts';
+import { evaluateAtOnce, keysOfCall } from '../evaluation/evaluate.ts';
 import type { TransactionView } from '../evaluation/transaction-view.ts';
 import { KeySet } from '../keys.ts';
 
@@ -34,7 +34,7 @@ export class Fences {
   /** Notes a command that was answered without an error. */
   note(call: JobCall): void {
     const { command, argv, database } = call;
-    const names = declaredKeys({ call, transaction: null });
+    const names = keysOfCall(call);
     if (command !== fence) {
       this.#hasScript ||= command.script !== null;
       this.#hasUnnamedReads ||= command.allKeys !== null || command.patternDenial !== null;

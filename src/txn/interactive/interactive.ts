@@ -40,7 +40,7 @@ import { isWrongPartition } from '../../resp/wrong-partition.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
 import type { Attempt } from '../commit/attempt.ts';
 import type { TransactionTools, TwoPhaseClient } from '../commit/two-phase-client.ts';
-import { declaredKeys } from '../evaluation/evaluate.ts';
+import { keysOfCall } from '../evaluation/evaluate.ts';
 import { Evaluator } from '../evaluation/evaluator.ts';
 import { ANY_KEY, objectBytes } from '../evaluation/fetched-keys.ts';
 import { NotFetched } from '../evaluation/needs.ts';
@@ -184,7 +184,7 @@ export class InteractiveTransaction {
     this.#mustBeOpen();
     this.#startStep();
     if (need instanceof NotFetched) {
-      const declared = compares ? declaredKeys({ call, transaction: null }).filter((name) => !source.has(name)) : [];
+      const declared = compares ? keysOfCall(call).filter((name) => !source.has(name)) : [];
       // Any key tells the time.
       const needsTime = need.names[0]?.key === ANY_KEY.key && need.names[0].namespace === ANY_KEY.namespace;
       const { names } = new KeySet(needsTime && declared.length > 0 ? declared : [...declared, ...need.names]);
@@ -225,7 +225,7 @@ export class InteractiveTransaction {
       return true;
     }
     if (this.#options.mode === 'pessimistic') return this.#lock(this.#attempt, names);
-    if (this.#attempt.participants.size === 0) this.#twoPhase.noteAllClosed(this.#attempt);
+    if (this.#attempt.participants.size === 0) this.#twoPhase.noteClosed(this.#attempt);
     await this.#twoPhase.read(this.#attempt, names);
     // Either all reads are current as of the first one, or the transaction is over.
     if (this.#attempt.isOfOneSnapshot || this.#failure !== null || !compares) return true;
@@ -299,7 +299,7 @@ export class InteractiveTransaction {
       if (reads.length > 0 && !(await this.#isStillSo(reads))) return CHANGED;
       return reads.reduce<Timestamp>((latest, { version }) => Math.max(latest, version), 0);
     }
-    const first = await this.#twoPhase.commit(this.#attempt, { reads, writes });
+    const first = await this.#twoPhase.committer.commit(this.#attempt, { reads, writes });
     if (first !== CONFLICT) return first;
     if (this.#options.mode === 'pessimistic') return CHANGED;
     // Another transaction briefly held a key, or has changed it. Queue behind it and compare again.
@@ -314,7 +314,7 @@ export class InteractiveTransaction {
       this.#twoPhase.release(attempt);
       return CHANGED;
     }
-    const second = await this.#twoPhase.commit(attempt, { reads: view.source.checksOf(reads), writes });
+    const second = await this.#twoPhase.committer.commit(attempt, { reads: view.source.checksOf(reads), writes });
     return second === CONFLICT ? CHANGED : second;
   }
 
@@ -329,7 +329,7 @@ export class InteractiveTransaction {
       this.#view.source.hasSeenEndOf(writes, view.source);
     if (!isLocked || isLate()) return OVERTAKEN;
     const reads = view.source.checksOf(writes);
-    const done = await this.#twoPhase.commit(attempt, { reads: [...reads, ...guards], writes });
+    const done = await this.#twoPhase.committer.commit(attempt, { reads: [...reads, ...guards], writes });
     return done === CONFLICT ? OVERTAKEN : done;
   }
 

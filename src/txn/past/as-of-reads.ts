@@ -22,11 +22,10 @@ import { NotFetched, NotListed } from '../evaluation/needs.ts';
 import { Reconnaissance } from '../fetch/reconnaissance.ts';
 import type { Request, StepOptions, TransactionHost } from '../host.ts';
 import { keysByGroup } from '../keys.ts';
-import { answerOf, replyOfError } from '../step-replies.ts';
+import { answerOf, NOT_APPLIED, replyOfError } from '../step-replies.ts';
 import { type PageRequest, PastKeys } from './past-keys.ts';
 
 const LATE = tryAgain('the read at a point in time did not finish before the deadline');
-const UNREADABLE = tryAgain('what a partition answered cannot be read');
 /** Keys in one fetched page; KEYS and DBSIZE fetch many pages. */
 const PAGE_KEYS_MAX = 10_000;
 
@@ -91,11 +90,9 @@ export class AsOfReads {
       [...groups].map(async ([group, names]) => {
         const request = { at: target.timestamp, keys: names };
         const reply = await this.#host.leaders.step(group, keysAtSpec, request, options);
-        const objects = answerOf(OBJECTS_AT, reply, UNREADABLE);
-        if (objects.length !== names.length) throw new ReplyError(UNREADABLE);
-        names.forEach((name, i) => {
-          target.add(name, objects[i] ?? null);
-        });
+        const objects = answerOf(OBJECTS_AT, reply);
+        if (objects.length !== names.length) fail(NOT_APPLIED);
+        for (const [i, name] of names.entries()) target.add(name, objects[i] ?? null);
       }),
     );
     await fetched.catch((thrown: unknown) => {
@@ -132,6 +129,6 @@ export class AsOfReads {
   ): Promise<ScanPage> {
     const request = { at, namespace, type: type ?? 0, count: Math.min(count, PAGE_KEYS_MAX), cursor };
     const group = this.#slots.groupOfSlot(slotOfCursor(cursor));
-    return answerOf(FOUND_KEYS, await this.#host.leaders.step(group, pageAtSpec, request, options), UNREADABLE);
+    return answerOf(FOUND_KEYS, await this.#host.leaders.step(group, pageAtSpec, request, options));
   }
 }

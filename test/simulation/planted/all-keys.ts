@@ -1,6 +1,6 @@
 /** Bugs in transactions that read or change all keys. */
 import { isPartitionLock, KeyLocks } from '../../../src/partition/records/key-locks.ts';
-import { TwoPhaseClient } from '../../../src/txn/commit/two-phase-client.ts';
+import { Committer } from '../../../src/txn/commit/committer.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { getter, method } from './patch.ts';
 
@@ -21,8 +21,8 @@ export const ALL_KEYS_BUGS: readonly PlantedBug[] = [
   {
     name: 'a transaction about all keys commits without a check of its global lock',
     plant: () =>
-      method(TwoPhaseClient.prototype, 'commit', (commit) => {
-        return function (this: TwoPhaseClient, attempt, { reads, writes }) {
+      method(Committer.prototype, 'commit', (commit) => {
+        return function (this: Committer, attempt, { reads, writes }) {
           return commit.call(this, attempt, { reads: reads.filter((read) => !isPartitionLock(read)), writes });
         };
       }),
