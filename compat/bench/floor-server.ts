@@ -45,7 +45,7 @@ class Log {
   }
 }
 
-/** All connections read into one buffer, as in src/node/platform-network.ts. */
+/** All connections read into one buffer, as in src/node/platform/platform-network.ts. */
 function serve(port: number, handlerOf: (socket: Socket) => OnBytes): void {
   const buffer = Buffer.allocUnsafeSlow(64 * 1024) as Bytes;
   const accept = (accepted: Socket): void => {

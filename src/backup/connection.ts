@@ -1,7 +1,7 @@
 /** The connection over which a backup is read. */
 import { Redis, type RedisOptions } from 'ioredis';
 import { silentLogger } from '../base/log.ts';
-import { createNodePlatform } from '../node/platform-node.ts';
+import { createNodePlatform } from '../node/platform/platform-node.ts';
 import { ConnectionLost, type Source } from './source.ts';
 
 const RECONNECT_MS = 500;

@@ -1,7 +1,7 @@
 /** Backups in a directory. Only their owner can read them. */
 import { readFile, rmdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { nodeDisk } from '../node/platform-disk.ts';
+import { nodeDisk } from '../node/platform/platform-disk.ts';
 import { FileTooLong, type BackupTarget } from './target.ts';
 
 export class DirectoryTarget implements BackupTarget {

@@ -15,10 +15,10 @@ import { SPLITS_BY_DEFAULT_FILE } from '../cluster/rebalancing/split-defaults.ts
 import { defaultValues, Settings } from '../config/live.ts';
 import { SettingsRecord } from '../config/settings-record.ts';
 import { type RunningNode, startNode } from '../node/compose.ts';
-import { createLogger } from '../node/pino-log.ts';
-import { nodeDisk } from '../node/platform-disk.ts';
-import { createNodePlatform } from '../node/platform-node.ts';
-import { storeOpener } from '../node/platform-store.ts';
+import { createLogger } from '../node/logging/pino-log.ts';
+import { nodeDisk } from '../node/platform/platform-disk.ts';
+import { createNodePlatform } from '../node/platform/platform-node.ts';
+import { storeOpener } from '../node/platform/platform-store.ts';
 import { readProcessFacts } from '../node/process-facts.ts';
 import { readVersion } from '../node/version.ts';
 import { ReplyError } from '../resp/reply.ts';

@@ -3,7 +3,7 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { mustExist } from '../base/assert.ts';
 import { messageOf } from '../base/errors.ts';
 import { silentLogger } from '../base/log.ts';
-import { createNodePlatform } from '../node/platform-node.ts';
+import { createNodePlatform } from '../node/platform/platform-node.ts';
 import type { BackupTask } from '../server/backups/runner.ts';
 import { openTarget } from './open-target.ts';
 import { runTask, withBuffers } from './tasks.ts';

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { KahunaError } from '../base/errors.ts';
 import { CommandClient } from '../node/command-client.ts';
 import { occupy, release } from '../node/local-cluster.ts';
-import type { NodeAddress } from '../node/start-report.ts';
+import type { NodeAddress } from '../node/logging/start-report.ts';
 import { ErrorReply } from '../resp/reply.ts';
 import { CLUSTER_PORT_OFFSET, type ClusterArguments, PORT_MAX } from './cluster-options.ts';
 

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import pc from 'picocolors';
 import { KahunaError } from '../base/errors.ts';
 import { LocalCluster } from '../node/local-cluster.ts';
-import type { NodeAddress } from '../node/start-report.ts';
+import type { NodeAddress } from '../node/logging/start-report.ts';
 import { readVersion } from '../node/version.ts';
 import { chooseAdminPorts, provideLogin } from './cluster-console.ts';
 import { CLUSTER_PORT_OFFSET, type ClusterArguments, readClusterArguments } from './cluster-options.ts';

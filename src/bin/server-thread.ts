@@ -4,13 +4,13 @@
  * Short values live on V8's heap. The main thread's heap is limited to at most 4 GB when Node.js starts, and no flag
  * that is set later changes that. A child process with other flags would not be the process that the user started and
  * signals. `process.execve` is missing in Node.js 20. The thread is used whatever `maxmemory` says, because CONFIG SET
- * may raise it. The limit reserves no memory; node/memory-ceiling.ts keeps values within what the machine has.
+ * may raise it. The limit reserves no memory; node/memory/memory-ceiling.ts keeps values within what the machine has.
  *
  * The main thread only passes on signals, which threads do not receive, and exits with the thread's exit code.
  */
 import { parentPort, Worker } from 'node:worker_threads';
 import { FATAL_EXIT_CODES } from '../base/platform.ts';
-import { machineMemoryBytes } from '../node/machine-memory.ts';
+import { machineMemoryBytes } from '../node/memory/machine-memory.ts';
 
 const SIGNALS = ['SIGHUP', 'SIGINT', 'SIGTERM'] as const;
 type Signal = (typeof SIGNALS)[number];
@@ -36,7 +36,7 @@ export function runServerThread(entry: URL): void {
       }, BLOCKED_MS).unref();
     });
   }
-  // This also opens process.stdout, which makes a pipe non-blocking, as node/log-output.ts needs it.
+  // This also opens process.stdout, which makes a pipe non-blocking, as node/logging/log-output.ts needs it.
   const thread = new Worker(entry, {
     argv: process.argv.slice(2),
     trackUnmanagedFds: false,

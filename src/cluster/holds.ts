@@ -18,7 +18,7 @@
  *   arrive late.
  * - Before e. A replica that has not applied e has collected at most up to the time in its log minus the retention.
  *   Time in a log never decreases, so that is at most e's time minus the retention, and the leader accepts f only if it
- *   is not earlier (partition/evaluate/hold-specs.ts). Without a retention, only earlier holds kept history. Then a
+ *   is not earlier (partition/evaluate/past/hold-specs.ts). Without a retention, only earlier holds kept history. Then a
  *   replica has collected at most up to the timestamp that entries before e have released, which is part of the
  *   partition's state (`passed`).
  * - If there was no history before, it begins on each replica with the first such entry that it applies, before any
@@ -48,7 +48,7 @@ import { defineCommand } from '../commands/framework/define.ts';
 import type { DataCommand } from '../commands/framework/spec.ts';
 import type { View } from '../commands/framework/view.ts';
 import { ReplicaDamaged } from '../partition/damage.ts';
-import { evaluationOf, hold, holdSpec } from '../partition/evaluate/hold-specs.ts';
+import { evaluationOf, hold, holdSpec } from '../partition/evaluate/past/hold-specs.ts';
 import type { RecordReader } from '../partition/records/record-reader.ts';
 import type { Replica } from '../partition/replica/replica.ts';
 import { fail, HOLD_LAPSED, historyGone, stepMalformed, TOO_MANY_HOLDS } from '../resp/errors.ts';

@@ -2,7 +2,7 @@
 import { mustExist } from '../base/assert.ts';
 import { LocalCluster, type LocalNode, type LocalNodeOptions } from '../node/local-cluster.ts';
 import type { NodeProcess } from '../node/node-process.ts';
-import type { NodeAddress } from '../node/start-report.ts';
+import type { NodeAddress } from '../node/logging/start-report.ts';
 import {
   createTemporaryDirectory,
   directoryOf,

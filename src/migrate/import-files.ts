@@ -5,7 +5,7 @@
 import { messageOf } from '../base/errors.ts';
 import { isMalformed } from '../values/rdb/malformed.ts';
 import type { LoggedCommand } from './change-reader.ts';
-import { Comparison } from './comparison.ts';
+import { Comparison } from './verify/comparison.ts';
 import { type Connection, sumOf } from './connection.ts';
 import { resumeExpiries, Suspension } from './expiries.ts';
 import { checkTarget, incomplete, type ImportJob, Loader } from './loader.ts';

@@ -9,7 +9,7 @@ import { setMaxListeners } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
 import { messageOf } from '../base/errors.ts';
 import { findPrimaries, type SourceNode } from './cluster-map.ts';
-import { Comparison } from './comparison.ts';
+import { Comparison } from './verify/comparison.ts';
 import { Connection, sumOf } from './connection.ts';
 import { resumeExpiries, Suspension } from './expiries.ts';
 import { checkTarget, incomplete, type ImportJob } from './loader.ts';

@@ -8,7 +8,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { ClusterLoader, mustBeServed } from './cluster-loader.ts';
 import type { SourceNode } from './cluster-map.ts';
-import type { Comparison } from './comparison.ts';
+import type { Comparison } from './verify/comparison.ts';
 import { Connection } from './connection.ts';
 import { Follower } from './follower.ts';
 import { LaterChanges } from './later-changes.ts';

@@ -18,7 +18,7 @@ import { newerVersionOf, openDump } from '../values/rdb/reader.ts';
 import { DumpWriter } from '../values/rdb/writer.ts';
 import { asBuffer } from '../values/string.ts';
 import type { Input, Parsing } from './input.ts';
-import { type Layout, LAYOUTS, readLength, SKIPPED, skipParts, skipText } from './value-extent.ts';
+import { type Layout, LAYOUTS, readLength, SKIPPED, skipParts, skipText } from './verify/value-extent.ts';
 
 export interface KeyRecord {
   readonly kind: 'key';

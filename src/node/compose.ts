@@ -34,7 +34,7 @@ import { isOutOfSpace } from '../storage/space/disk-space.ts';
 import { ADDRESS_SETTINGS, clientAddressOf } from './client-address.ts';
 import { listenAddressOf, listening, listeningOn, ownNameOf } from './cluster-port.ts';
 import { checkMembership, presentTopology } from './membership.ts';
-import type { MemoryCeiling } from './memory-ceiling.ts';
+import type { MemoryCeiling } from './memory/memory-ceiling.ts';
 import { openDirectory, openStores, type StoreOptions } from './open-stores.ts';
 import type { OwnName } from './own-name.ts';
 import { type ScriptingOptions, startScripting } from './scripting.ts';

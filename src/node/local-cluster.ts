@@ -7,7 +7,7 @@ import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { KahunaError } from '../base/errors.ts';
 import { NodeProcess, type NodeProcessOptions } from './node-process.ts';
-import type { NodeAddress } from './start-report.ts';
+import type { NodeAddress } from './logging/start-report.ts';
 
 const HOST = '127.0.0.1';
 

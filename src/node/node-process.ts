@@ -9,8 +9,14 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, existsSync, fstatSync, openSync, readFileSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { KahunaError } from '../base/errors.ts';
-import { lineForPeople } from './log-lines.ts';
-import { LINK_DESCRIPTOR, LINK_VARIABLE, type NodeAddress, type StartReport, type StartStage } from './start-report.ts';
+import { lineForPeople } from './logging/log-lines.ts';
+import {
+  LINK_DESCRIPTOR,
+  LINK_VARIABLE,
+  type NodeAddress,
+  type StartReport,
+  type StartStage,
+} from './logging/start-report.ts';
 
 const START_TIMEOUT_MS = 30_000;
 /** Longer than the time that a node needs to stop (shutdown-timeout, 10 s by default). */

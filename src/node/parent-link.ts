@@ -8,8 +8,14 @@ import { isIPv6, Socket } from 'node:net';
 import { listenAddresses } from '../config/network-settings.ts';
 import type { SettingValues } from '../config/settings.ts';
 import { hasPlainPort } from '../config/tls-settings.ts';
-import { consoleUrlOf } from './ready-line.ts';
-import { LINK_DESCRIPTOR, LINK_VARIABLE, type NodeAddress, type StartReport, type StartStage } from './start-report.ts';
+import { consoleUrlOf } from './logging/ready-line.ts';
+import {
+  LINK_DESCRIPTOR,
+  LINK_VARIABLE,
+  type NodeAddress,
+  type StartReport,
+  type StartStage,
+} from './logging/start-report.ts';
 
 /** Other nodes may still be writing to the directory. */
 const REMOVAL_RETRIES = 5;

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { machine, release, type } from 'node:os';
 import type { ProcessFacts } from '../server/observe/process-info.ts';
 import { clientsWithin, readDescriptorsMax } from './descriptors.ts';
-import { machineMemoryBytes } from './machine-memory.ts';
+import { machineMemoryBytes } from './memory/machine-memory.ts';
 
 export function readProcessFacts(): ProcessFacts {
   return {

@@ -13,10 +13,10 @@ import { scriptTimeMsMax, scriptUnpausedMsMax } from '../config/effective-limits
 import { createScriptHost, type ScriptHost, type ScriptHostOptions } from '../scripting/host.ts';
 import { ScriptCallers } from '../server/access/script-callers.ts';
 import { REDIS_VERSION } from '../server/context.ts';
-import { ScriptCalls } from '../server/script-calls.ts';
+import { ScriptCalls } from '../server/scripts/script-calls.ts';
 import type { Server, ServerOptions } from '../server/server.ts';
 import { CommandsInScripts } from '../server/session-commands/in-scripts.ts';
-import { ScriptLog } from './script-log.ts';
+import { ScriptLog } from './logging/script-log.ts';
 
 export interface ScriptingOptions {
   readonly platform: Platform;

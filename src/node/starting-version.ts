@@ -1,10 +1,10 @@
 /**
  * Finds the cluster version (cluster/versions.ts) at which a node starts, before its log and its database are opened.
  */
-import { type BuildCheck, checkBuilds } from '../cluster/members/build-check.ts';
-import type { StartingVersion } from '../cluster/members/cluster-version.ts';
+import { type BuildCheck, checkBuilds } from '../cluster/members/versions/build-check.ts';
+import type { StartingVersion } from '../cluster/members/versions/cluster-version.ts';
 import { tooOldFor } from '../cluster/members/greeting.ts';
-import { loadVersion } from '../cluster/members/version-file.ts';
+import { loadVersion } from '../cluster/members/versions/version-file.ts';
 import type { MemberList } from '../cluster/topology.ts';
 import { newestOf } from '../cluster/versions.ts';
 

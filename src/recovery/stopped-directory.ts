@@ -17,8 +17,8 @@ import { join } from 'node:path';
 import { KahunaError } from '../base/errors.ts';
 import { silentLogger } from '../base/log.ts';
 import { takeKernelLock } from '../node/kernel-lock.ts';
-import { nodeDisk } from '../node/platform-disk.ts';
-import { openPlatformStore } from '../node/platform-store.ts';
+import { nodeDisk } from '../node/platform/platform-disk.ts';
+import { openPlatformStore } from '../node/platform/platform-store.ts';
 import { type Source, THROWING_PROCESS } from './survivor.ts';
 
 const LOCK = 'LOCK';

@@ -12,7 +12,7 @@ import { newestOf, VERSIONS } from '../cluster/versions.ts';
 import type { KeyValueStore } from '../storage/data/key-value-store.ts';
 import { openDataStore } from '../storage/data/state.ts';
 import type { DataStore } from '../storage/data/types.ts';
-import type { Checkpoints } from '../storage/data/wal-holes.ts';
+import type { Checkpoints } from '../storage/data/wal/wal-holes.ts';
 import { IDENTITY_FILE } from '../storage/log/damage.ts';
 import { readSegmentHeader } from '../storage/log/format.ts';
 import { listLog, recoverLog } from '../storage/log/recover.ts';

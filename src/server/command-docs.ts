@@ -6,7 +6,7 @@ import type { ArgSpec, CommandSpec, HiddenKeys } from '../commands/framework/spe
 import type { KeyUse } from '../commands/framework/key-uses.ts';
 import { MapReply, SetReply, Status } from '../resp/reply.ts';
 import type { Reply } from '../resp/reply.ts';
-import { ACL_CATEGORIES } from './acl-categories.ts';
+import { ACL_CATEGORIES } from './access/acl-categories.ts';
 import type { CommandEntry } from './command-entry.ts';
 import { tipsOf } from '../commands/framework/tips.ts';
 

@@ -14,7 +14,7 @@ import type { CommandTable } from './command-table.ts';
 import type { ServerContext } from './context.ts';
 import type { CommandRecorder } from './observe/command-recorder.ts';
 import { SESSION_ARGUMENTS_MAX } from './limits.ts';
-import { ensureScript, isScriptKnown, scriptRefusal } from './script-bodies.ts';
+import { ensureScript, isScriptKnown, scriptRefusal } from './scripts/script-bodies.ts';
 import { KeepAliveWork } from './session/keepalive-work.ts';
 import { CallWork, type ClusterSlot, CommandWork, ReplySlot } from './session/pending.ts';
 import { ANSWERED_LATER, NO_REPLY } from './session/session-reply.ts';

@@ -8,7 +8,7 @@ import { clientBytesMax } from '../config/effective-limits.ts';
 import type { SettingValues } from '../config/settings.ts';
 import type { RequestLimits } from '../resp/requests.ts';
 import { CLIENTS_BYTES_DEFAULT } from './limits.ts';
-import type { OutputLimit } from './output-guard.ts';
+import type { OutputLimit } from './clients/output-guard.ts';
 
 export class LiveSettings implements RequestLimits {
   bulkBytesMax = 0;

@@ -23,7 +23,7 @@ import { ANY_SCRIPT, ENTRY } from './command-entry.ts';
 import type { CommandEntry } from './command-entry.ts';
 import { ANSWER_BYTES_MIN, EXEC_ANSWER_BYTES_MAX, TICK_ANSWER_BYTES, WATCHED_KEYS_MAX } from './limits.ts';
 import { recordCall, transactionRefusal } from './once.ts';
-import { ensureScript, isScriptKnown, loadScript, scriptRefusal } from './script-bodies.ts';
+import { ensureScript, isScriptKnown, loadScript, scriptRefusal } from './scripts/script-bodies.ts';
 import type { ServerComponents } from './server-components.ts';
 import { asExecRefusal, TransactionWork } from './session/pending.ts';
 import type { TransactionCalls } from './session/pending.ts';

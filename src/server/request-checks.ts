@@ -13,7 +13,7 @@ import type { CommandTable } from './command-table.ts';
 import type { ServerContext } from './context.ts';
 import { ephemeralRefusal, MODE_GATES, modeRefusal } from './mode-refusals.ts';
 import { onceRefusal, type OnceRequest } from './once.ts';
-import { mayWrite } from './script-bodies.ts';
+import { mayWrite } from './scripts/script-bodies.ts';
 import { SERVER_GATE, type ServerGate } from './server-gate.ts';
 import { admitLeaseRequest } from './session/keepalive-admission.ts';
 import { GATE } from './session/session-state.ts';

@@ -1,12 +1,12 @@
 /** The whole server, as session commands and reports use it: built once by server.ts. */
-import type { Clients } from './clients.ts';
+import type { Clients } from './clients/clients.ts';
 import type { CommandExecutor } from './command-executor.ts';
 import type { CommandTable } from './command-table.ts';
 import type { ServerContext } from './context.ts';
 import type { Dispatcher } from './dispatch.ts';
 import type { CommandRecorder } from './observe/command-recorder.ts';
 import type { Monitors } from './observe/monitor.ts';
-import type { RemoteClients } from './remote-clients.ts';
+import type { RemoteClients } from './clients/remote-clients.ts';
 import type { Sentinel } from './sentinel/sentinel.ts';
 import type { ServerGate } from './server-gate.ts';
 

@@ -1,5 +1,5 @@
 /** The reasons for which all sessions leave the dispatcher's fast path. */
-import type { Pause } from './pause.ts';
+import type { Pause } from './clients/pause.ts';
 
 /** The bits are disjoint from GATE. */
 export const SERVER_GATE = { loading: 256, paused: 512, monitored: 1024 } as const;

@@ -3,7 +3,7 @@
  * RESETSTAT zeroes them.
  */
 import type { GroupId } from '../base/ids.ts';
-import { CoordinatedKeys } from '../partition/evaluate/coordinated-keys.ts';
+import { CoordinatedKeys } from '../partition/evaluate/relations/coordinated-keys.ts';
 
 export class TransactionStats {
   committed = 0;

@@ -1,6 +1,6 @@
 /**
  * A key that is probably a lock has the *lock hint*: a string that was created by a write with NX, or a key that
- * commands/locks/library-locks.ts has recognized. With a TTL it is never evicted (partition/leader/eviction-policies.ts).
+ * commands/locks/library-locks.ts has recognized. With a TTL it is never evicted (partition/leader/eviction/eviction-policies.ts).
  * The mark is a flag of the key's record, and goes wherever the record does.
  */
 import { PackedCollection } from './collections/packed.ts';

@@ -6,7 +6,7 @@
  * longer one is a `PagedString`: immutable pages of PAGE_BYTES bytes, the last one shorter. Changing some bytes copies
  * only the affected pages and the list of pages. So a change of a long string costs one page, and comparing references
  * shows which pages must be written. A leader may hold only some pages of a stored string in memory, and reads the
- * others when a command needs them (partition/evaluate/stored-pages.ts).
+ * others when a command needs them (partition/evaluate/stored/stored-pages.ts).
  *
  * Invariants: a value is a `PagedString` if and only if it is longer than STRING_INLINE_BYTES_MAX; every page but the
  * last has PAGE_BYTES bytes; a page in a value never changes. Pages of zeros may share one object.

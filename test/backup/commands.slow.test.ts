@@ -18,8 +18,8 @@ import { SPLITS_BY_DEFAULT_FILE } from '../../src/cluster/rebalancing/split-defa
 import { defaultValues, Settings } from '../../src/config/live.ts';
 import { startNode } from '../../src/node/compose.ts';
 import { presentTopology } from '../../src/node/membership.ts';
-import { createNodePlatform } from '../../src/node/platform-node.ts';
-import { storeOpener } from '../../src/node/platform-store.ts';
+import { createNodePlatform } from '../../src/node/platform/platform-node.ts';
+import { storeOpener } from '../../src/node/platform/platform-store.ts';
 import { unknownProcess } from '../../src/server/observe/process-info.ts';
 import { CREDENTIALS, startS3 } from './s3-stand-in.ts';
 

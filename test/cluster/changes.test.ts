@@ -7,7 +7,7 @@ import { ByteWriter } from '../../src/base/bytes.ts';
 import type { ChangeListener } from '../../src/cluster/api.ts';
 import { type SourceReplica, UNTAKEN_BYTES_MAX } from '../../src/cluster/changes/change-source.ts';
 import { ClusterChanges } from '../../src/cluster/changes/changes.ts';
-import { CommittedChanges, type KeyChange } from '../../src/partition/records/committed-changes.ts';
+import { CommittedChanges, type KeyChange } from '../../src/partition/records/changes/committed-changes.ts';
 import { emptyPartitionState } from '../../src/partition/records/partition-state.ts';
 import { BLANK_CONF } from '../../src/raft/membership.ts';
 import type { Entry } from '../../src/raft/types.ts';

@@ -1,7 +1,7 @@
 /** The log says once that the clock of the machine and the time of a partition differ, and once that they agree again. */
 import { strict as assert } from 'node:assert';
 import { silentLogger } from '../../src/base/log.ts';
-import { ClockCheck } from '../../src/cluster/members/clock-check.ts';
+import { ClockCheck } from '../../src/cluster/members/health/clock-check.ts';
 import type { Replica } from '../../src/partition/replica/replica.ts';
 
 describe('the check of clocks', () => {

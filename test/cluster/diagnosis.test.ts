@@ -1,5 +1,5 @@
 import { strict as assert } from 'node:assert';
-import { Diagnosis, type PeerDelays } from '../../src/cluster/members/diagnosis.ts';
+import { Diagnosis, type PeerDelays } from '../../src/cluster/members/health/diagnosis.ts';
 
 const ROUND_MS = 250;
 const FAST: PeerDelays = { syncMs: 2, worstSyncMs: 2, timerDelayMs: 1 };

@@ -8,7 +8,7 @@ import type { Work } from '../../src/cluster/work.ts';
 import { timestampSpec } from '../../src/cluster/metadata/internal-specs.ts';
 import { GroupCalls } from '../../src/cluster/requests/group-calls.ts';
 import { Route } from '../../src/cluster/route.ts';
-import { KEYS_AT } from '../../src/partition/records/as-of-codec.ts';
+import { KEYS_AT } from '../../src/partition/records/past/as-of-codec.ts';
 import { encodeReply } from '../../src/resp/encode.ts';
 import { EncodedReply, ErrorReply, type Reply } from '../../src/resp/reply.ts';
 

@@ -4,7 +4,7 @@ import { atOnce } from '../../src/base/in-steps.ts';
 import { slotOfKey } from '../../src/base/slots.ts';
 import { KeyFilter } from '../../src/migrate/key-filter.ts';
 import { SlotCoverage } from '../../src/migrate/slot-coverage.ts';
-import { differenceOf, type ExpiryRule, hasOnlyExpiredFields } from '../../src/migrate/value-comparison.ts';
+import { differenceOf, type ExpiryRule, hasOnlyExpiredFields } from '../../src/migrate/verify/value-comparison.ts';
 import { Sketch } from '../../src/values/hyperloglog/sketch.ts';
 import { FORMS } from '../../src/values/rdb/format.ts';
 import { ListpackWriter } from '../../src/values/rdb/listpack.ts';

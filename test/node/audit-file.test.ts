@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { silentLogger } from '../../src/base/log.ts';
-import { openAuditFile } from '../../src/node/audit-file.ts';
+import { openAuditFile } from '../../src/node/logging/audit-file.ts';
 
 describe('the file of the audit log', () => {
   let folder: string;

@@ -1,6 +1,6 @@
 import { strict as assert } from 'node:assert';
 
-import { growthPercent } from '../../src/node/heap-growth.ts';
+import { growthPercent } from '../../src/node/memory/heap-growth.ts';
 
 const MB = 1024 * 1024;
 

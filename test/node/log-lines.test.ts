@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { lineForPeople } from '../../src/node/log-lines.ts';
+import { lineForPeople } from '../../src/node/logging/log-lines.ts';
 
 const line = (fields: object): string =>
   `${JSON.stringify({ level: 'info', time: '2026-01-02T03:04:05.678Z', ...fields })}\n`;

@@ -2,7 +2,7 @@
  * Proves that an output that cannot be written costs log lines, and nothing else.
  */
 import assert from 'node:assert/strict';
-import { LogOutput } from '../../src/node/log-output.ts';
+import { LogOutput } from '../../src/node/logging/log-output.ts';
 
 describe('the output of the log', () => {
   function outputOf(room: { bytes: number }): {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { defaultValues, Settings } from '../../src/config/live.ts';
-import { MemoryCeiling } from '../../src/node/memory-ceiling.ts';
+import { MemoryCeiling } from '../../src/node/memory/memory-ceiling.ts';
 import { tellingLogger } from '../doubles/telling-logger.ts';
 
 const MB = 2 ** 20;

@@ -5,7 +5,7 @@ import { mkdtemp, readFile, rm, stat } from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createNodeDisk, nodeDisk } from '../../src/node/platform-disk.ts';
+import { createNodeDisk, nodeDisk } from '../../src/node/platform/platform-disk.ts';
 import { diskContract } from '../contracts/disk.ts';
 
 async function temporaryDirectory(): Promise<string> {

@@ -4,7 +4,7 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import assert from 'node:assert/strict';
-import { nodeNetwork } from '../../src/node/platform-network.ts';
+import { nodeNetwork } from '../../src/node/platform/platform-network.ts';
 import { networkContract } from '../contracts/network.ts';
 
 const BOUND_MS = 60_000;

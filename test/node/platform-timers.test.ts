@@ -1,7 +1,7 @@
 /** The end of a tick on the real event loop. */
 import assert from 'node:assert/strict';
 import type { Logger } from '../../src/base/log.ts';
-import { createNodePlatform } from '../../src/node/platform-node.ts';
+import { createNodePlatform } from '../../src/node/platform/platform-node.ts';
 import { TickQueue } from '../../src/server/session/tick-queue.ts';
 
 describe('the real timers', () => {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { resolve } from 'node:path';
 import { defaultValues } from '../../src/config/live.ts';
 import type { SettingValues } from '../../src/config/settings.ts';
-import { consoleLine, readyLine } from '../../src/node/ready-line.ts';
+import { consoleLine, readyLine } from '../../src/node/logging/ready-line.ts';
 
 describe('the line at a terminal', () => {
   const line = (changed: Partial<SettingValues>): string => readyLine({ ...defaultValues(), ...changed }, 6380);

@@ -3,7 +3,7 @@
  */
 import { strict as assert } from 'node:assert';
 import { type Logger, silentLogger } from '../../src/base/log.ts';
-import { ScriptLog } from '../../src/node/script-log.ts';
+import { ScriptLog } from '../../src/node/logging/script-log.ts';
 
 describe('log of scripts', () => {
   let nowMs = 0;

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { type Logger, silentLogger } from '../../src/base/log.ts';
 import { Settings } from '../../src/config/live.ts';
 import { readStartRequest } from '../../src/config/parse.ts';
-import { noticeDataOfRedis, noticeSettings } from '../../src/node/setting-notices.ts';
+import { noticeDataOfRedis, noticeSettings } from '../../src/node/logging/setting-notices.ts';
 
 /** Lines as `level setting=value`, or the names of settings that are reported to have no effect. */
 function start(file: string): { settings: Settings; lines: string[] } {

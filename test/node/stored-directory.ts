@@ -7,8 +7,8 @@ import { Redis } from 'ioredis';
 import { silentLogger } from '../../src/base/log.ts';
 import { defaultValues, Settings } from '../../src/config/live.ts';
 import { startNode } from '../../src/node/compose.ts';
-import { createNodePlatform } from '../../src/node/platform-node.ts';
-import { openPlatformStore } from '../../src/node/platform-store.ts';
+import { createNodePlatform } from '../../src/node/platform/platform-node.ts';
+import { openPlatformStore } from '../../src/node/platform/platform-store.ts';
 import { createScriptHost } from '../../src/scripting/host.ts';
 import { unknownProcess } from '../../src/server/observe/process-info.ts';
 

@@ -13,7 +13,7 @@ import { type Logger, silentLogger } from '../../src/base/log.ts';
 import { defaultValues, Settings } from '../../src/config/live.ts';
 import type { SettingValues } from '../../src/config/settings.ts';
 import { clientAddressOf } from '../../src/node/client-address.ts';
-import { createNodePlatform } from '../../src/node/platform-node.ts';
+import { createNodePlatform } from '../../src/node/platform/platform-node.ts';
 import { PlatformTls } from '../../src/node/tls/platform-tls.ts';
 import { createServer, type Server } from '../../src/server/server.ts';
 import { MemoryCluster } from '../doubles/memory-cluster.ts';

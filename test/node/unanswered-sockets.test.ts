@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { unansweredInodeIn } from '../../src/node/unanswered-sockets.ts';
+import { unansweredInodeIn } from '../../src/node/platform/unanswered-sockets.ts';
 
 describe("a row of the kernel's table of sockets", () => {
   const row = (timer: string, retransmissions: string, probes: number): string =>

@@ -5,7 +5,7 @@ import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
 import { KahunaError } from '../../src/base/errors.ts';
 import { decode, encode } from '../../src/base/schema.ts';
-import { FOUND_KEYS, KEYS_AT, OBJECTS_AT, PAGE_AT } from '../../src/partition/records/as-of-codec.ts';
+import { FOUND_KEYS, KEYS_AT, OBJECTS_AT, PAGE_AT } from '../../src/partition/records/past/as-of-codec.ts';
 import { stringFromBytes } from '../../src/values/string.ts';
 import { NAMESPACE_COUNT } from '../../src/values/value.ts';
 import { type Case, codec, describeCodecs } from './codec-suite.ts';

@@ -5,8 +5,8 @@
 import assert from 'node:assert/strict';
 import { crc32 } from '../../src/base/checksum.ts';
 import { decode, encode } from '../../src/base/schema.ts';
-import { changesSpec } from '../../src/partition/evaluate/as-of-specs.ts';
-import { backupChangesSpec } from '../../src/partition/evaluate/backup-specs.ts';
+import { changesSpec } from '../../src/partition/evaluate/past/as-of-specs.ts';
+import { backupChangesSpec } from '../../src/partition/evaluate/past/backup-specs.ts';
 import {
   CHANGE_CURSOR,
   CHANGE_REQUEST,
@@ -17,8 +17,8 @@ import { readChangePage } from '../../src/partition/records/backup/change-walk.t
 import { decodeChange } from '../../src/partition/records/backup/changes.ts';
 import { BACKUP_PAGE } from '../../src/partition/records/backup/cursor.ts';
 import { entriesIn } from '../../src/partition/records/backup/entries.ts';
-import { ChangeLists } from '../../src/partition/records/changed-records.ts';
-import { CHANGES_PAGE, CHANGES_SINCE } from '../../src/partition/records/past-changes-codec.ts';
+import { ChangeLists } from '../../src/partition/records/changes/changed-records.ts';
+import { CHANGES_PAGE, CHANGES_SINCE } from '../../src/partition/records/past/past-changes-codec.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { withSeeds } from '../storage/data/support.ts';
 import { BusyLeader } from './busy-leader.ts';

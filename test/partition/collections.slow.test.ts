@@ -8,7 +8,7 @@ import { slotOfKey } from '../../src/base/slots.ts';
 import { Args } from '../../src/commands/framework/args.ts';
 import type { View } from '../../src/commands/framework/view.ts';
 import { decodeHeader } from '../../src/partition/records/entry-format.ts';
-import { KEYS_AT, OBJECTS_AT } from '../../src/partition/records/as-of-codec.ts';
+import { KEYS_AT, OBJECTS_AT } from '../../src/partition/records/past/as-of-codec.ts';
 import { ReplyError } from '../../src/resp/reply.ts';
 import { allRecords, isElement } from '../../src/storage/data/keys.ts';
 import { readPage, type Version } from '../../src/storage/data/mvcc-iterator.ts';

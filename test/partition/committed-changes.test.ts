@@ -1,6 +1,6 @@
 /** The changes that log entries tell, read from the entries of a real leader. */
 import assert from 'node:assert/strict';
-import { CommittedChanges, type KeyChange } from '../../src/partition/records/committed-changes.ts';
+import { CommittedChanges, type KeyChange } from '../../src/partition/records/changes/committed-changes.ts';
 import { emptyPartitionState } from '../../src/partition/records/partition-state.ts';
 import { BLANK_CONF } from '../../src/raft/membership.ts';
 import { TestLeader } from './leader.ts';

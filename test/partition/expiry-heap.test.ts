@@ -4,7 +4,7 @@
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
 import { ResidentKey } from '../../src/partition/evaluate/cache/resident-key.ts';
-import { ExpiryHeap } from '../../src/partition/leader/expiry-heap.ts';
+import { ExpiryHeap } from '../../src/partition/leader/expiry/expiry-heap.ts';
 
 const KEYS = 6;
 

@@ -1,8 +1,8 @@
 /** How long reads of the past wait on a busy node, counted in rounds of reads and in ticks of the event loop. */
 import assert from 'node:assert/strict';
 import { decode, encode } from '../../src/base/schema.ts';
-import { keysAtSpec } from '../../src/partition/evaluate/as-of-specs.ts';
-import { KEYS_AT, OBJECTS_AT } from '../../src/partition/records/as-of-codec.ts';
+import { keysAtSpec } from '../../src/partition/evaluate/past/as-of-specs.ts';
+import { KEYS_AT, OBJECTS_AT } from '../../src/partition/records/past/as-of-codec.ts';
 import { decodeHeader } from '../../src/partition/records/entry-format.ts';
 import { BusyLeader } from './busy-leader.ts';
 import { TestLeader } from './leader.ts';

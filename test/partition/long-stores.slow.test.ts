@@ -6,7 +6,7 @@ import { strict as assert } from 'node:assert';
 import { decode, encode } from '../../src/base/schema.ts';
 import { eventBitsOf, KEY_EVENTS } from '../../src/commands/framework/key-events.ts';
 import { decodeEntry, decodeHeader } from '../../src/partition/records/entry-format.ts';
-import { KEYS_AT, OBJECTS_AT } from '../../src/partition/records/as-of-codec.ts';
+import { KEYS_AT, OBJECTS_AT } from '../../src/partition/records/past/as-of-codec.ts';
 import { hasPublications, splitPublications } from '../../src/partition/records/publications.ts';
 import { allRecords, isElement } from '../../src/storage/data/keys.ts';
 import { readPage } from '../../src/storage/data/mvcc-iterator.ts';

@@ -1,7 +1,7 @@
 /** What a leader reads of its last entries for a node that has missed some. */
 import assert from 'node:assert/strict';
 import { MissedChanges, type MissedChangesHost } from '../../src/partition/replica/missed-changes.ts';
-import { CommittedChanges } from '../../src/partition/records/committed-changes.ts';
+import { CommittedChanges } from '../../src/partition/records/changes/committed-changes.ts';
 import { emptyPartitionState } from '../../src/partition/records/partition-state.ts';
 import { BLANK_CONF } from '../../src/raft/membership.ts';
 import type { Entry } from '../../src/raft/types.ts';

@@ -3,7 +3,7 @@ import { strict as assert } from 'node:assert';
 import { decode, encode } from '../../src/base/schema.ts';
 import { slotOfKey } from '../../src/base/slots.ts';
 import { namesSlot } from '../../src/base/subrecord-ids.ts';
-import { KEYS_AT, OBJECTS_AT } from '../../src/partition/records/as-of-codec.ts';
+import { KEYS_AT, OBJECTS_AT } from '../../src/partition/records/past/as-of-codec.ts';
 import { decodeHeader } from '../../src/partition/records/entry-format.ts';
 import type { Reply } from '../../src/resp/reply.ts';
 import { allRecords, slotOfRecord } from '../../src/storage/data/keys.ts';

@@ -2,9 +2,9 @@
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
 import { Batch } from '../../src/partition/evaluate/batch.ts';
-import { CHANGE_OPS } from '../../src/partition/records/entry-changes.ts';
+import { CHANGE_OPS } from '../../src/partition/records/changes/entry-changes.ts';
 import { decodeEntry } from '../../src/partition/records/entry-format.ts';
-import { NetChanges } from '../../src/partition/records/net-changes.ts';
+import { NetChanges } from '../../src/partition/records/changes/net-changes.ts';
 import { encodeRecordKey, slotOfRecord } from '../../src/storage/data/keys.ts';
 import type { RecordChange } from '../../src/storage/data/types.ts';
 

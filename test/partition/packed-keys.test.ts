@@ -2,7 +2,7 @@
 import { strict as assert } from 'node:assert';
 import { MemoryBudget, ResidentTable } from '../../src/partition/evaluate/cache/resident.ts';
 import type { ResidentKey } from '../../src/partition/evaluate/cache/resident-key.ts';
-import { ExpiryHeap } from '../../src/partition/leader/expiry-heap.ts';
+import { ExpiryHeap } from '../../src/partition/leader/expiry/expiry-heap.ts';
 import { KeyLocks } from '../../src/partition/records/key-locks.ts';
 import { PACKED_BYTES_MAX } from '../../src/values/memory.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';

@@ -2,7 +2,7 @@
 import { strict as assert } from 'node:assert';
 import { hasElements } from '../../src/commands/framework/blocking.ts';
 import type { Job } from '../../src/partition/evaluate/job.ts';
-import { Parked, type Waiter } from '../../src/partition/leader/parked.ts';
+import { Parked, type Waiter } from '../../src/partition/leader/waiting/parked.ts';
 
 const names = new Map<Job, string>();
 

@@ -5,7 +5,7 @@ import {
   CHANGES_SINCE,
   REVISION_VALUES,
   REVISIONS,
-} from '../../src/partition/records/past-changes-codec.ts';
+} from '../../src/partition/records/past/past-changes-codec.ts';
 import { codec, describeCodecs } from './codec-suite.ts';
 
 const plain = { noNullPrototype: true };

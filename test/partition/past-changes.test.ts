@@ -5,10 +5,10 @@
 import assert from 'node:assert/strict';
 import { timestampFromMs } from '../../src/base/hlc.ts';
 import { decode, encode, timestamp } from '../../src/base/schema.ts';
-import { ChangeLists } from '../../src/partition/records/changed-records.ts';
-import { CommittedChanges, type KeyChange } from '../../src/partition/records/committed-changes.ts';
+import { ChangeLists } from '../../src/partition/records/changes/changed-records.ts';
+import { CommittedChanges, type KeyChange } from '../../src/partition/records/changes/committed-changes.ts';
 import { emptyPartitionState } from '../../src/partition/records/partition-state.ts';
-import { type KeyFilter, readPastChanges } from '../../src/partition/records/past-changes.ts';
+import { type KeyFilter, readPastChanges } from '../../src/partition/records/past/past-changes.ts';
 import {
   CHANGES_PAGE,
   CHANGES_SINCE,
@@ -16,7 +16,7 @@ import {
   REVISION_VALUES,
   REVISIONS,
   type RevisionValues,
-} from '../../src/partition/records/past-changes-codec.ts';
+} from '../../src/partition/records/past/past-changes-codec.ts';
 import { INTENT } from '../../src/partition/records/transaction-messages.ts';
 import { BLANK_CONF } from '../../src/raft/membership.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';

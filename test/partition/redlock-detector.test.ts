@@ -2,7 +2,7 @@
 import { strict as assert } from 'node:assert';
 import { type LogFields, silentLogger } from '../../src/base/log.ts';
 import { KeyspaceStats } from '../../src/partition/evaluate/keyspace-stats.ts';
-import { RedlockDetector, SUSPECTS_MAX, WARNING_GAP_MS } from '../../src/partition/leader/redlock-detector.ts';
+import { RedlockDetector, SUSPECTS_MAX, WARNING_GAP_MS } from '../../src/partition/leader/locks/redlock-detector.ts';
 import { SmallCluster, type TestClient } from '../node/small-cluster.ts';
 import { specOf, told } from './leader.ts';
 

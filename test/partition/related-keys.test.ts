@@ -2,7 +2,7 @@ import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
 import { slotOfKey, tagOfSlot } from '../../src/base/slots.ts';
 import { spanAcross } from '../../src/cluster/rebalancing/relation-table.ts';
-import { RelatedKeys } from '../../src/partition/evaluate/related-keys.ts';
+import { RelatedKeys } from '../../src/partition/evaluate/relations/related-keys.ts';
 import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 
 const SLOT_MAX = 30;

@@ -7,7 +7,7 @@ import { PREPARED_BYTES_MIN } from '../../src/partition/limits.ts';
 import { SPLIT, type Split } from '../../src/partition/records/entry-format.ts';
 import { countKeys } from '../../src/partition/records/key-count.ts';
 import { emptyPartitionState } from '../../src/partition/records/partition-state.ts';
-import { REVISIONS } from '../../src/partition/records/past-changes-codec.ts';
+import { REVISIONS } from '../../src/partition/records/past/past-changes-codec.ts';
 import { afterSplit, splitOff } from '../../src/partition/records/splits.ts';
 import { WRONG_PARTITION } from '../../src/resp/errors.ts';
 import { DATABASE_COUNT, NAMESPACE_COUNT } from '../../src/values/value.ts';

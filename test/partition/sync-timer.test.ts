@@ -1,7 +1,7 @@
 /** The test plays the event loop: each iteration takes some time, and then runs the timer. */
 import { strict as assert } from 'node:assert';
 import type { Platform } from '../../src/base/platform.ts';
-import { SLOW_MS } from '../../src/cluster/members/diagnosis.ts';
+import { SLOW_MS } from '../../src/cluster/members/health/diagnosis.ts';
 import { type SyncTime, SyncTimer } from '../../src/partition/replica/sync-timer.ts';
 
 function measure(iterations: number, iterationMs: number, stepsPerIteration = 0): SyncTime {

@@ -3,7 +3,7 @@ import { strict as assert } from 'node:assert';
 import { AssertionFailure } from '../../src/base/assert.ts';
 import { Job } from '../../src/partition/evaluate/job.ts';
 import { Scheduler } from '../../src/partition/leader/scheduler.ts';
-import { WaitTable } from '../../src/partition/leader/wait-table.ts';
+import { WaitTable } from '../../src/partition/leader/waiting/wait-table.ts';
 import { PartitionTime } from '../../src/partition/partition-time.ts';
 import { tryAgain } from '../../src/resp/errors.ts';
 import type { Reply } from '../../src/resp/reply.ts';

@@ -1,6 +1,6 @@
 /** A client that keeps what it has read until the server says that it is outdated. */
 import { ErrorReply, type Reply } from '../../src/resp/reply.ts';
-import { numberAtNode } from '../../src/server/client-ids.ts';
+import { numberAtNode } from '../../src/server/clients/client-ids.ts';
 import type { SimClient } from './client.ts';
 import type { CachingConnection, Outcome, Request } from './workloads/stage.ts';
 import type { World } from './world.ts';

@@ -28,7 +28,7 @@ import { Replica } from '../../src/partition/replica/replica.ts';
 import { RaftCore } from '../../src/raft/core.ts';
 import { BatchWriter } from '../../src/storage/data/batch-writer.ts';
 import { Replacements } from '../../src/storage/data/install.ts';
-import { Sweep } from '../../src/storage/data/sweep.ts';
+import { Sweep } from '../../src/storage/data/collector/sweep.ts';
 import { SegmentedLog } from '../../src/storage/log/segmented-log.ts';
 import { SegmentFiles } from '../../src/storage/log/segments.ts';
 import { InteractiveTransaction } from '../../src/txn/interactive/interactive.ts';

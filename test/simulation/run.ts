@@ -1,6 +1,6 @@
 /** Runs one seed, from the start to the result. */
 import { setImmediate as yieldTick } from 'node:timers/promises';
-import { RECOVERY_MS_MAX } from '../../src/cluster/members/diagnosis.ts';
+import { RECOVERY_MS_MAX } from '../../src/cluster/members/health/diagnosis.ts';
 import { partitionRange } from '../../src/partition/records/ranges.ts';
 import { createScriptHost, type ScriptHost } from '../../src/scripting/host.ts';
 import { ProcessEnded } from '../doubles/memory-process.ts';

@@ -4,6 +4,7 @@ import { LAYERS } from '../../tools/layers.js';
 import { filesUnder, foldersIn, readProjectFile, type SourceFile } from './tree.ts';
 
 const LINES_MAX = 800;
+const FOLDER_FILES_MAX = 30;
 
 const source = filesUnder('src', ['.ts']);
 const tests = filesUnder('test', ['.ts']);
@@ -62,6 +63,12 @@ describe('house rules', () => {
     const exempt = ['src/bin/', 'src/migrate/', 'src/commands/framework/define.ts'];
     const checked = source.filter(({ path }) => !exempt.some((start) => path.startsWith(start)));
     assert.deepEqual(linesThat(checked, pattern), []);
+  });
+
+  it(`no folder of src has more than ${FOLDER_FILES_MAX} files`, () => {
+    const folders = source.map(({ path }) => path.slice(0, path.lastIndexOf('/')));
+    const isCrowded = (folder: string): boolean => folders.filter((one) => one === folder).length > FOLDER_FILES_MAX;
+    assert.deepEqual([...new Set(folders)].filter(isCrowded), []);
   });
 
   it('no import is made for its side effect alone', () => {

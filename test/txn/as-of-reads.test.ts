@@ -1,6 +1,6 @@
 import { strict as assert } from 'node:assert';
 import { encode } from '../../src/base/schema.ts';
-import { FOUND_KEYS } from '../../src/partition/records/as-of-codec.ts';
+import { FOUND_KEYS } from '../../src/partition/records/past/as-of-codec.ts';
 import { cursorAtSlot } from '../../src/partition/records/scanner.ts';
 import { AsOfReads } from '../../src/txn/past/as-of-reads.ts';
 import { ALL_SLOTS_AT_FIRST, callOf, Partitions } from './partitions.ts';

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import process from 'node:process';
 import { silentLogger } from '../../../src/base/log.ts';
 import type { Disk, WritableFile } from '../../../src/base/platform.ts';
-import { nodeDisk } from '../../../src/node/platform-disk.ts';
+import { nodeDisk } from '../../../src/node/platform/platform-disk.ts';
 import { openRaftLog } from '../../../src/storage/log/open.ts';
 import type { LogEntry, RaftLog } from '../../../src/storage/log/types.ts';
 import { MemoryProcess } from '../../../test/doubles/memory-process.ts';

@@ -8,7 +8,7 @@ import process from 'node:process';
 import { crc32 } from '../../../src/base/checksum.ts';
 import { silentLogger } from '../../../src/base/log.ts';
 import { FATAL_EXIT_CODES, type ProcessControl } from '../../../src/base/platform.ts';
-import { nodeDisk } from '../../../src/node/platform-disk.ts';
+import { nodeDisk } from '../../../src/node/platform/platform-disk.ts';
 import { openRaftLog } from '../../../src/storage/log/open.ts';
 import { SeededRandom } from '../../../test/doubles/seeded-random.ts';
 import { LogModel, textOf } from '../../../test/storage/log/model.ts';

@@ -11,7 +11,7 @@
 import type { GroupId, Timestamp } from '../../base/ids.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import { whenSettled } from '../../base/when-settled.ts';
-import { bytesOfChange } from '../../partition/records/committed-changes.ts';
+import { bytesOfChange } from '../../partition/records/changes/committed-changes.ts';
 import type { ChangeListener, KeyChange } from '../api.ts';
 import type { LiveTopology } from '../topology.ts';
 

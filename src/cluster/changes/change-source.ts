@@ -9,7 +9,7 @@ import type { GroupId, LogIndex, NodeId, Timestamp } from '../../base/ids.ts';
 import type { Timers } from '../../base/platform.ts';
 import { encode } from '../../base/schema.ts';
 import type { Authors } from '../../partition/leader/change-authors.ts';
-import type { CommittedChanges } from '../../partition/records/committed-changes.ts';
+import type { CommittedChanges } from '../../partition/records/changes/committed-changes.ts';
 import type { MissedChanges } from '../../partition/replica/missed-changes.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { ENTRY_TYPES, type Entry } from '../../raft/types.ts';

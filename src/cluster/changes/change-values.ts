@@ -1,6 +1,6 @@
 /** Reads the values that changes wrote, for KAHUNA.WATCH. */
 import type { GroupId } from '../../base/ids.ts';
-import type { KeyRevision, Revisions, RevisionValues } from '../../partition/records/past-changes-codec.ts';
+import type { KeyRevision, Revisions, RevisionValues } from '../../partition/records/past/past-changes-codec.ts';
 import { VALUE_TYPES } from '../../values/value.ts';
 import type { KeyChange } from '../api.ts';
 import type { LiveTopology } from '../topology.ts';

@@ -1,6 +1,6 @@
 /** The messages about committed changes (changes.ts). `number` is that of the subscription. */
 import * as s from '../../base/schema.ts';
-import { type KeyChange, withAuthor } from '../../partition/records/committed-changes.ts';
+import { type KeyChange, withAuthor } from '../../partition/records/changes/committed-changes.ts';
 import { changesStream } from '../message-streams.ts';
 import { defineMessage } from '../message-table.ts';
 

@@ -9,7 +9,7 @@
 import { rethrowIfBug } from '../../base/assert.ts';
 import type { GroupId, Timestamp } from '../../base/ids.ts';
 import { slotOfKey, slotOfPrefix } from '../../base/slots.ts';
-import type { ChangesPage, KeyFilter } from '../../partition/records/past-changes.ts';
+import type { ChangesPage, KeyFilter } from '../../partition/records/past/past-changes.ts';
 import { tooManyChangesAt } from '../../resp/errors.ts';
 import { ReplyError } from '../../resp/reply.ts';
 import type { KeyChange } from '../api.ts';

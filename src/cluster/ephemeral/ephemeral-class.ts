@@ -14,7 +14,7 @@ import type { Replica } from '../../partition/replica/replica.ts';
 import { EPHEMERAL_OFF, EPHEMERAL_TOO_EARLY, fail, tryAgain } from '../../resp/errors.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
 import type { EphemeralStatus } from '../status.ts';
-import type { ClusterVersion } from '../members/cluster-version.ts';
+import type { ClusterVersion } from '../members/versions/cluster-version.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import { SingleBackgroundTask } from '../single-background-task.ts';
 import { groupNowOf, takeStep } from '../rebalancing/replica-reconciler.ts';

@@ -30,8 +30,8 @@ import type { Clock, Timers } from '../../base/platform.ts';
 import type { CurrentSettings, Settings } from '../../config/live.ts';
 import type { EvictionWaits } from '../../partition/evaluate/data-size.ts';
 import { Suspend } from '../../partition/evaluate/evaluation-interrupts.ts';
-import type { Eviction, NodeDataLimit } from '../../partition/leader/eviction.ts';
-import { policyOf } from '../../partition/leader/eviction-policies.ts';
+import type { Eviction, NodeDataLimit } from '../../partition/leader/eviction/eviction.ts';
+import { policyOf } from '../../partition/leader/eviction/eviction-policies.ts';
 import { DATA_FULL, DATA_FULL_OF_LOCKS } from '../../resp/data-size-errors.ts';
 import { fail } from '../../resp/errors.ts';
 import type { DataSizeStatus } from '../api.ts';
@@ -39,7 +39,7 @@ import type { Messenger } from '../messenger.ts';
 import type { Topology } from '../topology.ts';
 import { DataUsage } from './data-usage.ts';
 import { Evictor } from './evictor.ts';
-import { PartitionSizes } from './partition-sizes.ts';
+import { CountedSizes } from './counted-sizes.ts';
 import { REPORT_PERIOD_MS, SizeReporter } from './size-reporter.ts';
 import { SizeReports } from './size-reports.ts';
 
@@ -86,7 +86,7 @@ export class DataBound implements NodeDataLimit {
   readonly #reports: SizeReports;
   readonly #alarm: Alarm;
   readonly #usage: DataUsage;
-  readonly #sizes: PartitionSizes;
+  readonly #sizes: CountedSizes;
   readonly #evictor: Evictor;
   readonly #reporter: SizeReporter;
   /** Writes that add data pass while the total does not exceed this. It is negative while they wait for a count. */
@@ -103,7 +103,7 @@ export class DataBound implements NodeDataLimit {
     this.#host = host;
     this.#reports = new SizeReports(host.messenger, () => this.wake());
     this.#usage = new DataUsage(() => host.messenger.connected.length + 1);
-    this.#sizes = new PartitionSizes(host.topology, this.#leaders, this.#reports);
+    this.#sizes = new CountedSizes(host.topology, this.#leaders, this.#reports);
     this.#evictor = new Evictor(host.platform.clock, this.#leaders, this.#usage, this.#reports);
     this.#reporter = new SizeReporter(this.#usage, this.#sizes, this.#reports);
     this.#alarm = new Alarm(host.platform, { gapMs: 0, ring: () => this.#run() });

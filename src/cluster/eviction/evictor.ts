@@ -4,8 +4,8 @@
  */
 import { isPauseDue } from '../../base/pause.ts';
 import type { Clock } from '../../base/platform.ts';
-import type { Eviction } from '../../partition/leader/eviction.ts';
-import type { EvictionPolicy } from '../../partition/leader/eviction-policies.ts';
+import type { Eviction } from '../../partition/leader/eviction/eviction.ts';
+import type { EvictionPolicy } from '../../partition/leader/eviction/eviction-policies.ts';
 import { RANKS, rankOf, RANK_TOLERANCE, type SizeReports } from './size-reports.ts';
 import { Victims } from './victims.ts';
 import type { DataUsage } from './data-usage.ts';

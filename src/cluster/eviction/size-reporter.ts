@@ -1,7 +1,7 @@
 /** Decides when this node sends a report (size-reports.ts): periodically, and at once after a change that matters. */
 import { RANKS, RANK_TOLERANCE, type SizeReports } from './size-reports.ts';
 import type { DataUsage } from './data-usage.ts';
-import type { PartitionSizes } from './partition-sizes.ts';
+import type { CountedSizes } from './counted-sizes.ts';
 
 /** The longest time between two reports, in ms. */
 export const REPORT_PERIOD_MS = 250;
@@ -12,12 +12,12 @@ type Usage = Readonly<Pick<DataUsage, 'limitBytes' | 'totalBytes'>>;
 
 export class SizeReporter {
   readonly #usage: Usage;
-  readonly #sizes: Pick<PartitionSizes, 'ledHere'>;
+  readonly #sizes: Pick<CountedSizes, 'ledHere'>;
   readonly #reports: Pick<SizeReports, 'send'>;
   #unreportedBytes = 0;
   #reported = { limitBytes: 0, rank: 0, atMs: 0 };
 
-  constructor(usage: Usage, sizes: Pick<PartitionSizes, 'ledHere'>, reports: Pick<SizeReports, 'send'>) {
+  constructor(usage: Usage, sizes: Pick<CountedSizes, 'ledHere'>, reports: Pick<SizeReports, 'send'>) {
     this.#usage = usage;
     this.#sizes = sizes;
     this.#reports = reports;

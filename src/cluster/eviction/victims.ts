@@ -6,8 +6,8 @@
  * before the next one is taken. Each leader also offers keys that are not in memory (stored-candidates.ts).
  */
 import type { Clock } from '../../base/platform.ts';
-import type { Eviction } from '../../partition/leader/eviction.ts';
-import { type Candidate, coldestOf, type EvictionPolicy } from '../../partition/leader/eviction-policies.ts';
+import type { Eviction } from '../../partition/leader/eviction/eviction.ts';
+import { type Candidate, coldestOf, type EvictionPolicy } from '../../partition/leader/eviction/eviction-policies.ts';
 
 /** The length of a whole sweep. Positions are integers, so that its steps add up exactly. */
 const SWEEP = 2 ** 32;

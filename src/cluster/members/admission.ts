@@ -4,7 +4,7 @@ import type { Messenger } from '../messenger.ts';
 import { encodeMembers, NODES_MAX, withNode, withReplacement } from '../metadata/member-list.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import type { LiveTopology, Member, MemberList } from '../topology.ts';
-import type { ClusterVersion } from './cluster-version.ts';
+import type { ClusterVersion } from './versions/cluster-version.ts';
 import type { JoinAnswer, JoinRequest } from './joining.ts';
 
 /** Attempts to change the list while other nodes change it, too. */

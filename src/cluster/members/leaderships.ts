@@ -16,8 +16,8 @@ import { defineMessage } from '../message-table.ts';
 import type { Messenger } from '../messenger.ts';
 import type { LiveTopology, TopologyPartition } from '../topology.ts';
 import type { Colocation } from './colocation.ts';
-import type { DiskReports } from './disk-reports.ts';
-import type { NodeHealth } from './node-health.ts';
+import type { DiskReports } from './health/disk-reports.ts';
+import type { NodeHealth } from './health/node-health.ts';
 
 /** The sender shuts down, and takes no leadership any more. */
 const SHUTTING_DOWN = defineMessage({ name: 'shuttingDown', kind: 60, since: 3, schema: s.constant(null) });

@@ -17,7 +17,7 @@ import { decodeMembers, encodeMembers } from '../metadata/member-list.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import { type LiveTopology, type MemberList, repartitionedBetween } from '../topology.ts';
 import { ATTEMPTS_MAX, admit } from './admission.ts';
-import type { ClusterVersion } from './cluster-version.ts';
+import type { ClusterVersion } from './versions/cluster-version.ts';
 import { serveJoin } from './joining.ts';
 
 /** The list that the sender knows. Its revision is the epoch. */

@@ -31,7 +31,7 @@ import type { Engine } from '../../partition/replica/engine.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { defineMessage } from '../message-table.ts';
 import type { Messenger } from '../messenger.ts';
-import type { ClusterVersion } from './cluster-version.ts';
+import type { ClusterVersion } from './versions/cluster-version.ts';
 
 /** The partition time of a group. All times in these messages are the sender's, in whole ms. */
 const GROUP_TIME = s.struct({ group: s.groupId, timeMs: s.u64 });

@@ -19,7 +19,7 @@ import { PURPOSES } from '../../transport/handshake.ts';
 import { HandshakeRefused, REFUSALS } from '../../transport/refusals.ts';
 import type { Messenger } from '../messenger.ts';
 import type { TopologyNode } from '../topology.ts';
-import { askOthers, type BuildCheck, dialMember } from './build-check.ts';
+import { askOthers, type BuildCheck, dialMember } from './versions/build-check.ts';
 
 const TOKEN_FILE = 'rejoin-token';
 /** LevelDB's files, and the marker of node/leveldb/repair.ts. */

@@ -2,7 +2,7 @@
  * This folder builds the cluster layer of a node. node/compose.ts runs its components through `NodeLifecycle`, and
  * gives the server `ClusterNode`, which presents them as cluster/api.ts describes.
  */
-import { LoadProbes } from '../members/load-probes.ts';
+import { LoadProbes } from '../members/health/load-probes.ts';
 import type { Slot, Timestamp } from '../../base/ids.ts';
 import type { Unblocking } from '../../partition/evaluate/job.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
@@ -18,7 +18,7 @@ import type {
 } from '../status.ts';
 import type { Feature } from '../versions.ts';
 import type { QuickRead, Work, WriteMark } from '../work.ts';
-import { statusOf } from '../members/replica-status.ts';
+import { statusOf } from '../members/health/replica-status.ts';
 import { isMoving } from '../metadata/placement.ts';
 import { BackupRequests } from '../requests/backup-requests.ts';
 import { type LiveTopology, partitionOfSlot, type TopologyNode, type TopologyPartition } from '../topology.ts';

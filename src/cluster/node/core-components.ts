@@ -3,7 +3,7 @@ import { METADATA_GROUP } from '../../base/ids.ts';
 import { Engine } from '../../partition/replica/engine.ts';
 import { StorageClass } from '../../partition/replica/storage-class.ts';
 import { type Peer, Transport, type TransportEvents } from '../../transport/transport.ts';
-import { ClusterVersion } from '../members/cluster-version.ts';
+import { ClusterVersion } from '../members/versions/cluster-version.ts';
 import type { Members } from '../members/members.ts';
 import { WorkProgress } from '../members/work-progress.ts';
 import { Messenger } from '../messenger.ts';

@@ -4,7 +4,7 @@
  */
 import { Alarm } from '../../base/alarm.ts';
 import type { GroupId } from '../../base/ids.ts';
-import { RedlockDetector } from '../../partition/leader/redlock-detector.ts';
+import { RedlockDetector } from '../../partition/leader/locks/redlock-detector.ts';
 import { EphemeralClass, type EphemeralHost } from '../ephemeral/ephemeral-class.ts';
 import { Holds } from '../holds.ts';
 import { EarlyPreVote } from '../members/early-pre-vote.ts';

@@ -17,7 +17,7 @@ import type { RaftLog } from '../../storage/log/types.ts';
 import type { DiskSpace } from '../../storage/space/disk-space.ts';
 import type { Identity } from '../../transport/handshake.ts';
 import type { ScriptCatalog } from '../api.ts';
-import type { StartingVersion } from '../members/cluster-version.ts';
+import type { StartingVersion } from '../members/versions/cluster-version.ts';
 import type { Members } from '../members/members.ts';
 import type { Quarantine } from '../members/quarantine.ts';
 import type { SharedText } from '../metadata/shared-text.ts';

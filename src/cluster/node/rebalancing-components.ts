@@ -2,7 +2,7 @@
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import { ErrorReply, ReplyError } from '../../resp/reply.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
-import type { ClusterVersion } from '../members/cluster-version.ts';
+import type { ClusterVersion } from '../members/versions/cluster-version.ts';
 import type { Members } from '../members/members.ts';
 import type { Messenger } from '../messenger.ts';
 import { confirmSpec, mergeFactsOf, mergeFactsSpec } from '../metadata/internal-specs.ts';

@@ -1,6 +1,6 @@
 /** Creates the components that bootstrap, quiesce, check and repair the replicas of a node. */
-import { ClockCheck } from '../members/clock-check.ts';
-import type { DiskReports } from '../members/disk-reports.ts';
+import { ClockCheck } from '../members/health/clock-check.ts';
+import type { DiskReports } from '../members/health/disk-reports.ts';
 import { Bootstrap } from '../members/bootstrap.ts';
 import { Quarantine } from '../members/quarantine.ts';
 import { Quiescer } from '../members/quiescer.ts';

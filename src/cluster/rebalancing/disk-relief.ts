@@ -10,7 +10,7 @@ import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { draftMessage } from '../../raft/messages.ts';
 import { MESSAGE_TYPES } from '../../raft/types.ts';
-import type { DiskReports } from '../members/disk-reports.ts';
+import type { DiskReports } from '../members/health/disk-reports.ts';
 import type { SnapshotSender } from '../snapshots/snapshot-sender.ts';
 import { SingleBackgroundTask } from '../single-background-task.ts';
 

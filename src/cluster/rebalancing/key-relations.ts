@@ -5,7 +5,7 @@
  */
 import type { Clock } from '../../base/platform.ts';
 import type { CurrentSettings } from '../../config/live.ts';
-import type { RelatedSpan } from '../../partition/evaluate/related-keys.ts';
+import type { RelatedSpan } from '../../partition/evaluate/relations/related-keys.ts';
 import { tryAgain } from '../../resp/errors.ts';
 import { changeText, type SharedText } from '../metadata/shared-text.ts';
 import { SingleBackgroundTask } from '../single-background-task.ts';

@@ -7,7 +7,7 @@ import { type GroupId, METADATA_GROUP, type Slot } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
 import * as s from '../../base/schema.ts';
 import type { CurrentSettings } from '../../config/live.ts';
-import type { RelatedSpan } from '../../partition/evaluate/related-keys.ts';
+import type { RelatedSpan } from '../../partition/evaluate/relations/related-keys.ts';
 import { partitionRange } from '../../partition/records/ranges.ts';
 import type { SlotSpan } from '../../partition/records/slot-spans.ts';
 import type { Replica } from '../../partition/replica/replica.ts';

@@ -11,8 +11,8 @@
  * Invariant: combining relations never shrinks the span of an active one, nor shortens its time.
  */
 import type { Slot } from '../../base/ids.ts';
-import { commonPrefix, stemOf } from '../../partition/evaluate/key-prefixes.ts';
-import type { RelatedSpan } from '../../partition/evaluate/related-keys.ts';
+import { commonPrefix, stemOf } from '../../partition/evaluate/relations/key-prefixes.ts';
+import type { RelatedSpan } from '../../partition/evaluate/relations/related-keys.ts';
 import type { SlotSpan } from '../../partition/records/slot-spans.ts';
 
 /** An hour of use protects the keys for a day. */

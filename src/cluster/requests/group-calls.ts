@@ -8,18 +8,18 @@ import { type KeyspaceCounts, NO_KEYS } from '../../commands/framework/keyspace-
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import type { ScriptKind } from '../../commands/framework/view.ts';
 import { killSpec } from '../../commands/scripts/kill-spec.ts';
-import { floorSpec } from '../../partition/evaluate/hold-specs.ts';
-import { changesSpec, closeSpec, keysAtSpec, revisionsSpec } from '../../partition/evaluate/as-of-specs.ts';
+import { floorSpec } from '../../partition/evaluate/past/hold-specs.ts';
+import { changesSpec, closeSpec, keysAtSpec, revisionsSpec } from '../../partition/evaluate/past/as-of-specs.ts';
 import type { Step } from '../../partition/evaluate/steps/transaction-steps.ts';
-import { KEYS_AT } from '../../partition/records/as-of-codec.ts';
-import type { ChangesPage } from '../../partition/records/past-changes.ts';
+import { KEYS_AT } from '../../partition/records/past/as-of-codec.ts';
+import type { ChangesPage } from '../../partition/records/past/past-changes.ts';
 import {
   CHANGES_PAGE,
   type ChangesSince,
   REVISION_VALUES,
   type Revisions,
   type RevisionValues,
-} from '../../partition/records/past-changes-codec.ts';
+} from '../../partition/records/past/past-changes-codec.ts';
 import { NOT_BUSY } from '../../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import { answerOf } from '../../txn/step-replies.ts';

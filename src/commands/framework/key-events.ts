@@ -84,7 +84,7 @@ export const KEY_EVENTS = {
   'xgroup-createconsumer': STREAM,
   'xgroup-delconsumer': STREAM,
   expired: bitOf('x'),
-  /** Kahuna's own, for a lock or permits that were not released (partition/leader/lock-observer.ts). */
+  /** Kahuna's own, for a lock or permits that were not released (partition/leader/locks/lock-observer.ts). */
   lease_expired: bitOf('x'),
   evicted: bitOf('e'),
   keymiss: bitOf('m'),

@@ -6,7 +6,7 @@
  *   databases. The record of the lock holds the highest.
  * - KAHUNA.LOCK adds one. The lock of a library is an ordinary key (library-locks.ts), whose token is the commit
  *   timestamp of its write, or one more than the last if that is greater.
- * - Names are often used once, so the record of a free lock may be deleted (partition/leader/lock-collector.ts). The
+ * - Names are often used once, so the record of a free lock may be deleted (partition/leader/locks/lock-collector.ts). The
  *   same evaluation raises the *floor* of its slot to its token, and a name without a record counts on from that floor.
  *   The floor is the record of a lock itself, so splits, backups and restores need not know about it.
  *

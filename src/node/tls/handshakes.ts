@@ -2,7 +2,7 @@
 import { createServer, type Socket } from 'node:net';
 import type { SecureContext, Server, TlsOptions, TLSSocket } from 'node:tls';
 import type { AcceptOptions, Connection, Listener, ListenOptions } from '../../base/platform.ts';
-import { bindServer, lookupOf, TcpConnection, whenConnected, withPort } from '../platform-network.ts';
+import { bindServer, lookupOf, TcpConnection, whenConnected, withPort } from '../platform/platform-network.ts';
 import { tlsModule } from './credentials.ts';
 
 const HANDSHAKE_MS_MAX = 10_000;

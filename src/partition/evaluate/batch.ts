@@ -14,7 +14,7 @@ import { answerTooLarge, changesTooLarge } from '../../resp/errors.ts';
 import { DATABASE_COUNT, NAMESPACE_COUNT, type Namespace } from '../../values/value.ts';
 import { CHANGES_BYTES_MAX, ENTRY_BYTES_MAX } from '../limits.ts';
 import type { SwapChange } from '../records/databases.ts';
-import { CHANGE_OPS } from '../records/entry-changes.ts';
+import { CHANGE_OPS } from '../records/changes/entry-changes.ts';
 import {
   ENTRY_FORMAT,
   EXPIRING_COUNTER,

@@ -63,9 +63,9 @@ import type { PreparedChanges } from './prepared-changes.ts';
 import { type MemoryBudget, ResidentTable } from './cache/resident.ts';
 import { isPresent, type ResidentKey } from './cache/resident-key.ts';
 import { Namespaces } from './namespaces.ts';
-import { StoredElements } from './stored-elements.ts';
-import { StoredKeys } from './stored-keys.ts';
-import { StoredPages } from './stored-pages.ts';
+import { StoredElements } from './stored/stored-elements.ts';
+import { StoredKeys } from './stored/stored-keys.ts';
+import { StoredPages } from './stored/stored-pages.ts';
 import type { UndoMark } from './undo-log.ts';
 import { LocalParticipants } from './local-participants.ts';
 

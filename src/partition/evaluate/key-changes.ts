@@ -33,9 +33,9 @@ import type { PreparedChanges } from './prepared-changes.ts';
 import { deleteElementRecord, deleteRecord, moveMember, putElementRecord } from './record-writer.ts';
 import type { ResidentTable } from './cache/resident.ts';
 import type { ResidentKey } from './cache/resident-key.ts';
-import { countMove, openCounts } from './stored-counts.ts';
+import { countMove, openCounts } from './stored/stored-counts.ts';
 import type { Namespaces } from './namespaces.ts';
-import { SubrecordOwners } from './subrecord-owners.ts';
+import { SubrecordOwners } from './stored/subrecord-owners.ts';
 import { UndoLog, UndoMark, type UndoRecord } from './undo-log.ts';
 import { UnsavedKeys } from './unsaved-keys.ts';
 

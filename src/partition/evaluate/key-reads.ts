@@ -17,10 +17,10 @@ import type { EvaluationContext } from './evaluation-context.ts';
 import type { ChangedState } from './key-changes.ts';
 import type { LocalParticipants } from './local-participants.ts';
 import type { Namespaces } from './namespaces.ts';
-import { RelatedKeys } from './related-keys.ts';
+import { RelatedKeys } from './relations/related-keys.ts';
 import type { ResidentTable } from './cache/resident.ts';
 import type { ResidentKey } from './cache/resident-key.ts';
-import type { NewestKey, StoredKeys } from './stored-keys.ts';
+import type { NewestKey, StoredKeys } from './stored/stored-keys.ts';
 
 export class KeyReads {
   observedIndex: LogIndex = 0;

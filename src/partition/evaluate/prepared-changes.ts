@@ -9,7 +9,7 @@ import { getU32, putU32, putU64 } from '../../base/bytes.ts';
 import { crc32 } from '../../base/checksum.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import { SEAL_BYTES } from '../../storage/data/records.ts';
-import { CHANGE_OPS } from '../records/entry-changes.ts';
+import { CHANGE_OPS } from '../records/changes/entry-changes.ts';
 import { Batch } from './batch.ts';
 import type { MovedMember } from './record-writer.ts';
 

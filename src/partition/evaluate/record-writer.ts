@@ -32,7 +32,7 @@ import { orderKeyIn } from '../../values/collections/stored-order.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import { PAGE_BYTES, PagedString, pagesIdOf } from '../../values/string.ts';
 import type { Namespace, Value } from '../../values/value.ts';
-import { CHANGE_OPS } from '../records/entry-changes.ts';
+import { CHANGE_OPS } from '../records/changes/entry-changes.ts';
 import type { Batch } from './batch.ts';
 
 /** With this many pages or more, their size is reserved in the batch in advance. */

@@ -18,7 +18,7 @@ import type { EvaluationContext, EvaluationHost } from './evaluation-context.ts'
 import { deleteKeyRecords, putKeyRecords } from './record-writer.ts';
 import type { ResidentTable } from './cache/resident.ts';
 import type { ResidentKey, SavedKey } from './cache/resident-key.ts';
-import { writeCounts } from './stored-counts.ts';
+import { writeCounts } from './stored/stored-counts.ts';
 import type { Namespaces } from './namespaces.ts';
 
 /** Bytes that an unsaved record takes in the batch, with a key of common length. */

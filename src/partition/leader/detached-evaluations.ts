@@ -39,7 +39,7 @@ import type { LeaderHost } from './leader-host.ts';
 import { WriteBarrier } from './write-barrier.ts';
 import type { Scheduler, Task } from './scheduler.ts';
 import type { StagedWrites } from './staged-writes.ts';
-import type { JobHolder, WaitTable } from './wait-table.ts';
+import type { JobHolder, WaitTable } from './waiting/wait-table.ts';
 
 /** After this many detached attempts, a request runs on the leader's own keys and blocks the partition. */
 const TRIES_MAX = 3;

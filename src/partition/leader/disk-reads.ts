@@ -33,7 +33,7 @@ import type { BlockSplits } from './block-splits.ts';
 import type { Evaluator } from './evaluator.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { Scheduler, Task } from './scheduler.ts';
-import type { JobHolder, WaitTable } from './wait-table.ts';
+import type { JobHolder, WaitTable } from './waiting/wait-table.ts';
 
 /** Elements that a job reads ahead when it continues a range for the second time. */
 const READ_AHEAD_MIN = 64;

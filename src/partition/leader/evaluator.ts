@@ -37,10 +37,10 @@ import { withPublications } from '../records/publications.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
 import { authorOf, ChangeAuthors } from './change-authors.ts';
 import type { JobScans } from './job-scans.ts';
-import type { KeyWaits } from './key-waits.ts';
+import type { KeyWaits } from './waiting/key-waits.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { LeaderTime } from './leader-time.ts';
-import { LockObserver } from './lock-observer.ts';
+import { LockObserver } from './locks/lock-observer.ts';
 import type { PendingAnswers } from './pending-answers.ts';
 import type { Scheduler } from './scheduler.ts';
 

@@ -16,7 +16,7 @@ import { type Namespace, VALUE_TYPES } from '../../values/value.ts';
 import type { Batch } from '../evaluate/batch.ts';
 import type { EvaluationView } from '../evaluate/evaluation-view.ts';
 import type { ReadResults } from '../evaluate/read-results.ts';
-import { keysChangedBy, keysChangedIn } from '../records/changed-keys.ts';
+import { keysChangedBy, keysChangedIn } from '../records/changes/changed-keys.ts';
 import { liveKeys, nameOfScan, type ScannedRange } from '../records/scanner.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
 import type { LeaderHost } from './leader-host.ts';

@@ -2,7 +2,7 @@
 import { Queue } from '../../base/queue.ts';
 import type { Job } from '../evaluate/job.ts';
 import type { Scheduler, Task } from './scheduler.ts';
-import type { WaitTable } from './wait-table.ts';
+import type { WaitTable } from './waiting/wait-table.ts';
 
 /**
  * Takes the steps of `task` while the job is suspended, so no step needs to check that. The task ends by resuming,

@@ -7,7 +7,7 @@ import type { PartitionTime } from '../partition-time.ts';
 import type { RequestLedger } from '../records/request-ledger.ts';
 import type { Scanner } from '../records/scanner.ts';
 import type { WallTime } from '../wall-time.ts';
-import type { RedlockDetector } from './redlock-detector.ts';
+import type { RedlockDetector } from './locks/redlock-detector.ts';
 
 /** The replica, as the leader state uses it. */
 export interface LeaderHost extends EvaluationHost {

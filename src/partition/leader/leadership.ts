@@ -21,7 +21,7 @@ import { isDamage } from '../damage.ts';
 import type { Split } from '../records/entry-format.ts';
 import { NO_TRANSACTIONS, readOpenTransactions, type StoredTransactions } from '../records/open-transactions.ts';
 import { Lease } from './lease.ts';
-import type { EvictingHost } from './eviction.ts';
+import type { EvictingHost } from './eviction/eviction.ts';
 import { LeaderState } from './leader-state.ts';
 
 /** The replica, as its leadership uses it. */

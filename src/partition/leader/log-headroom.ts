@@ -12,9 +12,9 @@ import type { Job } from '../evaluate/job.ts';
 import { FULLNESS_MAX, LONG_WRITE_BYTES } from '../limits.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { PendingAnswers } from './pending-answers.ts';
-import type { Renewals } from './renewals.ts';
+import type { Renewals } from './locks/renewals.ts';
 import type { Scheduler, Task } from './scheduler.ts';
-import type { JobHolder, WaitTable } from './wait-table.ts';
+import type { JobHolder, WaitTable } from './waiting/wait-table.ts';
 
 export const LOG_FULL = tryAgain('the log is full of writes that wait; nothing was applied');
 /** Resumed requests are evaluated without yielding to the event loop, so their number in each tick is limited. */

@@ -30,7 +30,7 @@ import { LOG_FULL, type LogHeadroom } from './log-headroom.ts';
 import type { PendingAnswers } from './pending-answers.ts';
 import type { Scheduler, Task } from './scheduler.ts';
 import type { StagedWrites } from './staged-writes.ts';
-import type { JobHolder, WaitTable } from './wait-table.ts';
+import type { JobHolder, WaitTable } from './waiting/wait-table.ts';
 
 /** Shorter strings go into the entry. */
 const STAGED_BYTES_MIN = 256 * 1024;

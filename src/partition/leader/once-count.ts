@@ -8,7 +8,7 @@ import { ONCE_NAMESPACE } from '../../values/value.ts';
 import { OnceUsage } from '../evaluate/once-usage.ts';
 import { databaseKeyOf, ONCE_RECORDS } from '../records/database-keys.ts';
 import type { Evaluator } from './evaluator.ts';
-import { COUNT_PAUSE_MS } from './eviction.ts';
+import { COUNT_PAUSE_MS } from './eviction/eviction.ts';
 import type { LeaderHost } from './leader-host.ts';
 
 export class OnceCount {

@@ -31,15 +31,15 @@ import { commitSpec, lockSpec, prepareSpec, readSpec } from '../evaluate/steps/p
 import type { DetachedEvaluations } from './detached-evaluations.ts';
 import type { DiskReads } from './disk-reads.ts';
 import type { Evaluator, OpenEvaluation } from './evaluator.ts';
-import type { Expiries } from './expiries.ts';
-import type { KeyWaits } from './key-waits.ts';
+import type { Expiries } from './expiry/expiries.ts';
+import type { KeyWaits } from './waiting/key-waits.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { LeaderTime } from './leader-time.ts';
 import type { LongWrites } from './long-writes.ts';
 import type { PendingAnswers } from './pending-answers.ts';
-import type { Renewals } from './renewals.ts';
+import type { Renewals } from './locks/renewals.ts';
 import type { Scheduler } from './scheduler.ts';
-import { TOO_MANY_WAITING, type WaitTable } from './wait-table.ts';
+import { TOO_MANY_WAITING, type WaitTable } from './waiting/wait-table.ts';
 
 interface RunnerParts {
   readonly evaluator: Evaluator;

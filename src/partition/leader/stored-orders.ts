@@ -14,7 +14,7 @@ import { ALL_PENDING, groupElementCount } from '../../values/streams/pending-ord
 import type { Batch } from '../evaluate/batch.ts';
 import { moveMember } from '../evaluate/record-writer.ts';
 import type { ResidentKey } from '../evaluate/cache/resident-key.ts';
-import { countMove, openCounts } from '../evaluate/stored-counts.ts';
+import { countMove, openCounts } from '../evaluate/stored/stored-counts.ts';
 import type { DiskReads } from './disk-reads.ts';
 import type { Evaluator } from './evaluator.ts';
 import type { LeaderHost } from './leader-host.ts';

@@ -10,7 +10,7 @@ import { LargeCollection } from '../../values/collections/large.ts';
 import { idsOf, isStoredApart } from '../../values/stored-ids.ts';
 import type { ScannedRecord } from '../records/scanned-record.ts';
 import type { Evaluator } from './evaluator.ts';
-import type { ExpiredRecords } from './expired-records.ts';
+import type { ExpiredRecords } from './expiry/expired-records.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { LeaderTime } from './leader-time.ts';
 import type { Swept, SweepTarget } from './sweeper.ts';

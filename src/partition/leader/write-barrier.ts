@@ -10,7 +10,7 @@ import { callsOf, type Job } from '../evaluate/job.ts';
 import { KeyMap } from '../records/key-map.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
 import type { Task } from './scheduler.ts';
-import type { JobHolder, WaitTable } from './wait-table.ts';
+import type { JobHolder, WaitTable } from './waiting/wait-table.ts';
 
 export class WriteBarrier implements JobHolder {
   readonly #waitTable: WaitTable;

@@ -28,7 +28,7 @@ import * as s from '../../base/schema.ts';
 import type { RecordChange } from '../../storage/data/types.ts';
 import { DATABASE_COUNT, NAMESPACE_COUNT, ONCE_NAMESPACE } from '../../values/value.ts';
 import type { SwapChange } from './databases.ts';
-import { CHANGE_OPS, DELETE_HEADER_BYTES, EntryChanges, PUT_HEADER_BYTES } from './entry-changes.ts';
+import { CHANGE_OPS, DELETE_HEADER_BYTES, EntryChanges, PUT_HEADER_BYTES } from './changes/entry-changes.ts';
 
 export const ENTRY_FORMAT = 1;
 /** Offset of the number of count changes. */

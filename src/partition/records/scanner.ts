@@ -46,7 +46,7 @@ import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { SEQUENCE_NAMESPACE } from '../../values/value.ts';
 import { SCAN_CURSORS_MAX } from '../limits.ts';
 import { firstNameFrom, type IndexedNames, LISTED_NAMES_MAX } from './indexed-names.ts';
-import { flushedAsOf, type PastSource } from './past-source.ts';
+import { flushedAsOf, type PastSource } from './past/past-source.ts';
 import type { RecordReader } from './record-reader.ts';
 import { type ScannedKey, scannedRecord } from './scanned-record.ts';
 import type { SlotSpan } from './slot-spans.ts';

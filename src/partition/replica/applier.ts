@@ -19,7 +19,7 @@ import type { AppliedState, DataStore, LongChanges, RecordChange } from '../../s
 import { isDamage } from '../damage.ts';
 import { APPLY_BATCH_BYTES_MAX, LONG_ENTRY_BYTES } from '../limits.ts';
 import { decodeLongEntry, type HoldState, type Split } from '../records/entry-format.ts';
-import { NetChanges } from '../records/net-changes.ts';
+import { NetChanges } from '../records/changes/net-changes.ts';
 import { afterEntry, type PartitionState, PartitionStateEncoder } from '../records/partition-state.ts';
 import { afterSplit, type SplitEntry, splitOff } from '../records/splits.ts';
 import type { ApplyPace } from './apply-pace.ts';

@@ -10,7 +10,7 @@ import type { RaftCore } from '../../raft/core.ts';
 import { type Entry, ENTRY_TYPES } from '../../raft/types.ts';
 import type { Authors } from '../leader/change-authors.ts';
 import type { LeaderState } from '../leader/leader-state.ts';
-import { CommittedChanges } from '../records/committed-changes.ts';
+import { CommittedChanges } from '../records/changes/committed-changes.ts';
 import { isLastOfTerm } from '../records/entry-format.ts';
 import type { Applier } from './applier.ts';
 import type { AnnouncementsOfEntries } from './entry-announcements.ts';

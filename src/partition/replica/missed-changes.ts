@@ -9,7 +9,7 @@
 import type { LogIndex, Timestamp } from '../../base/ids.ts';
 import type { RaftCore } from '../../raft/core.ts';
 import { ENTRY_TYPES } from '../../raft/types.ts';
-import { CommittedChanges, type KeyChange } from '../records/committed-changes.ts';
+import { CommittedChanges, type KeyChange } from '../records/changes/committed-changes.ts';
 import { decodeHeader } from '../records/entry-format.ts';
 import type { Applier } from './applier.ts';
 

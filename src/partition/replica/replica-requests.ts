@@ -2,7 +2,7 @@
 import type { NodeId } from '../../base/ids.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { DirectCall, Job, JobCall, Unblocking } from '../evaluate/job.ts';
-import type { RelatedKeys } from '../evaluate/related-keys.ts';
+import type { RelatedKeys } from '../evaluate/relations/related-keys.ts';
 import type { Leadership } from '../leader/leadership.ts';
 import type { Quiescence } from './quiescence.ts';
 import { RequestSample } from './request-sample.ts';

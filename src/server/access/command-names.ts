@@ -1,5 +1,5 @@
 /** The commands and categories that the rules of users may name. */
-import { ACL_CATEGORIES } from '../acl-categories.ts';
+import { ACL_CATEGORIES } from './acl-categories.ts';
 import type { CommandTable } from '../command-table.ts';
 import type { CommandNames } from './rules.ts';
 

@@ -1,6 +1,6 @@
 /** Logs a connection in as a user, and records refused logins. */
 import { ErrorReply } from '../../resp/reply.ts';
-import { describeClient } from '../client-line.ts';
+import { describeClient } from '../clients/client-line.ts';
 import { CLIENT_TEXT_BYTES_MAX } from '../limits.ts';
 import type { Session } from '../session/session.ts';
 import type { User } from './users.ts';

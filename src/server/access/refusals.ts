@@ -1,6 +1,6 @@
 /** Redis's error texts for denied requests, and their entries in ACL LOG. */
 import type { ErrorReply } from '../../resp/reply.ts';
-import type { AclLog, Refusal } from '../acl-log.ts';
+import type { AclLog, Refusal } from './acl-log.ts';
 import type { CommandEntry } from '../command-entry.ts';
 import type { ServerStats } from '../observe/stats.ts';
 import type { Denial } from './rights.ts';

@@ -9,7 +9,7 @@ import { SCRIPT_NOT_ALLOWED } from '../../commands/scripts/errors.ts';
 import { fail, LOADING } from '../../resp/errors.ts';
 import { ErrorReply } from '../../resp/reply.ts';
 import { latin1 } from '../../values/string.ts';
-import type { AclLog } from '../acl-log.ts';
+import type { AclLog } from './acl-log.ts';
 import type { CommandTable } from '../command-table.ts';
 import type { ServerStats } from '../observe/stats.ts';
 import { missingRight, noteDenial, patternRefusal } from './refusals.ts';

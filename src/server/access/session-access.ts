@@ -8,7 +8,7 @@ import { withReader } from '../../commands/scripts/read-keys.ts';
 import { noPermission, UNBLOCKED } from '../../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import { decodedReply } from '../../cluster/requests/decoded-reply.ts';
-import { describeClient } from '../client-line.ts';
+import { describeClient } from '../clients/client-line.ts';
 import { type CommandEntry, ENTRY } from '../command-entry.ts';
 import type { ClusterSlot } from '../session/pending.ts';
 import type { QueuedCommand } from '../session/queued-transaction.ts';

@@ -11,7 +11,7 @@
  */
 import type { Platform } from '../../base/platform.ts';
 import { SENTINEL_LEAVE_MS, SENTINEL_READ_REPLIES_MS } from '../limits.ts';
-import type { Pause } from '../pause.ts';
+import type { Pause } from '../clients/pause.ts';
 import { isOperator, isWithinSomething } from '../session/client-drain.ts';
 import type { Session } from '../session/session.ts';
 

@@ -7,7 +7,7 @@ import type { ErrorReply, Reply } from '../../resp/reply.ts';
 import { missingRight } from '../access/refusals.ts';
 import { channelsOf, commandsOf, describeRules, flagsOf, hasBlanks, keysOf, type Selector } from '../access/rules.ts';
 import { DEFAULT_USER } from '../access/users.ts';
-import { ACL_CATEGORIES } from '../acl-categories.ts';
+import { ACL_CATEGORIES } from '../access/acl-categories.ts';
 import { mustIntegerAt, textAt, upperAt } from '../arguments.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';

@@ -4,8 +4,8 @@ import { fail, uncertain, unknownSubcommandOrArity } from '../../resp/errors.ts'
 import { ErrorReply, OK, VerbatimReply } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { isKeyword, mustIntegerAt, mustTimeoutAt, upperAt } from '../arguments.ts';
-import { killClients, listClients, unblockClient } from '../client-actions.ts';
-import { FILTER_GRAMMAR, nodesToAsk } from '../client-filters.ts';
+import { killClients, listClients, unblockClient } from '../clients/client-actions.ts';
+import { FILTER_GRAMMAR, nodesToAsk } from '../clients/client-filters.ts';
 import { sessionCommand } from '../session/session-command.ts';
 
 const NO_SUCH_CLIENT = new ErrorReply('ERR No such client');

@@ -3,7 +3,7 @@ import { after, many, oneOf, text, token } from '../../commands/framework/gramma
 import { cString, fail, SYNTAX_ERROR } from '../../resp/errors.ts';
 import { ErrorReply, OK, VerbatimReply } from '../../resp/reply.ts';
 import { isKeyword, mustOnOff, textAt, upperAt } from '../arguments.ts';
-import { describeClient } from '../client-line.ts';
+import { describeClient } from '../clients/client-line.ts';
 import { CLIENT_TEXT_BYTES_MAX } from '../limits.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';

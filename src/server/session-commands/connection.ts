@@ -10,7 +10,7 @@ import { REDIS_VERSION } from '../context.ts';
 import { CLIENT_TEXT_BYTES_MAX } from '../limits.ts';
 import { isClusterMode } from '../mode.ts';
 import { type Role, roleFor } from '../sentinel/role.ts';
-import { busyRefusal } from '../busy-scripts.ts';
+import { busyRefusal } from '../scripts/busy-scripts.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import type { Session } from '../session/session.ts';
 

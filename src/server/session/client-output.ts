@@ -11,7 +11,7 @@ import {
   OUTPUT_UNAUTHENTICATED_BYTES,
   REPLY_PEAK_MS,
 } from '../limits.ts';
-import { OutputGuard, type OutputLimit } from '../output-guard.ts';
+import { OutputGuard, type OutputLimit } from '../clients/output-guard.ts';
 import type { SessionState } from './session-state.ts';
 
 const UNAUTHENTICATED: OutputLimit = { hardBytes: OUTPUT_UNAUTHENTICATED_BYTES, softBytes: 0, softSeconds: 0 };

@@ -16,7 +16,7 @@ import type { GroupId, Timestamp } from '../../base/ids.ts';
 import type { BatchWriter } from './batch-writer.ts';
 import type { ChangeIndex } from './change-index.ts';
 import type { ListedChange } from './change-pieces.ts';
-import type { Garbage } from './garbage.ts';
+import type { Garbage } from './collector/garbage.ts';
 import type { History } from './history.ts';
 import type { NodeIndexes } from './indexes/node-indexes.ts';
 import { encodeVersionKey, isHistoryStart, isWithin, recordKeyLength } from './keys.ts';

@@ -7,7 +7,7 @@
  */
 import { compareBytes, equalBytes } from '../../base/bytes.ts';
 import * as s from '../../base/schema.ts';
-import { batchesFrom } from './wal-records.ts';
+import { batchesFrom } from './wal/wal-records.ts';
 
 const INTERNAL_SUFFIX_BYTES = 8;
 

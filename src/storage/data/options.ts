@@ -2,7 +2,7 @@ import type { GroupId, LogIndex, NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Clock, ProcessControl, Timers } from '../../base/platform.ts';
 import type { WriteAheadDisk } from './checkpoint.ts';
-import type { GarbageLimits } from './garbage.ts';
+import type { GarbageLimits } from './collector/garbage.ts';
 import type { IndexOptions } from './indexes/node-indexes.ts';
 import type { KeyValueStore } from './key-value-store.ts';
 import type { HistoryPolicy } from './types.ts';

@@ -12,7 +12,7 @@ import { whenSettled } from '../../base/when-settled.ts';
 import { BatchWriter } from './batch-writer.ts';
 import { ChangeIndex } from './change-index.ts';
 import { syncWriteAhead } from './checkpoint.ts';
-import { Garbage } from './garbage.ts';
+import { Garbage } from './collector/garbage.ts';
 import { History } from './history.ts';
 import { readCoverage, saveCoverage } from './indexes/coverage.ts';
 import { INDEXES_FORMAT } from './indexes/format.ts';

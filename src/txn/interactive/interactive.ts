@@ -31,7 +31,7 @@ import { NotResident } from '../../commands/framework/view.ts';
 import { AbsentKeys } from '../../commands/locks/library-locks.ts';
 import { RequestAborted } from '../../partition/evaluate/evaluation-interrupts.ts';
 import type { JobCall } from '../../partition/evaluate/job.ts';
-import type { ObjectAt } from '../../partition/records/as-of-codec.ts';
+import type { ObjectAt } from '../../partition/records/past/as-of-codec.ts';
 import type { KeyCheck, KeyName, KeyWrite } from '../../partition/records/transaction-parts.ts';
 import { steady } from '../../partition/wall-time.ts';
 import { conflict, fail, genericError, TRANSACTION_READ_ONLY } from '../../resp/errors.ts';

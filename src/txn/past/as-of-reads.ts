@@ -3,15 +3,15 @@
  * kind, over keys of any partitions, are evaluated here. The leaders return the objects as they were at that timestamp.
  *
  * Each leader makes sure that nothing is committed at or below the timestamp after it has answered
- * (partition/evaluate/history-reads.ts). So all answers belong to one state, whenever and in whatever order they are
+ * (partition/evaluate/past/history-reads.ts). So all answers belong to one state, whenever and in whatever order they are
  * fetched, and the same request gets the same answer as long as the history of that timestamp is retained. There are no
  * locks, no validation and no second round.
  */
 import { type GroupId, type Slot, SLOT_COUNT, type Timestamp } from '../../base/ids.ts';
 import { NotResident, type ScanPage } from '../../commands/framework/view.ts';
-import { keysAtSpec, pageAtSpec } from '../../partition/evaluate/as-of-specs.ts';
+import { keysAtSpec, pageAtSpec } from '../../partition/evaluate/past/as-of-specs.ts';
 import { Overlay } from '../../partition/evaluate/overlay/overlay.ts';
-import { FOUND_KEYS, OBJECTS_AT } from '../../partition/records/as-of-codec.ts';
+import { FOUND_KEYS, OBJECTS_AT } from '../../partition/records/past/as-of-codec.ts';
 import { cursorAtSlot, slotOfCursor } from '../../partition/records/scanner.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
 import { fail, tryAgain } from '../../resp/errors.ts';

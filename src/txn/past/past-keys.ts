@@ -11,7 +11,7 @@ import type { Features } from '../../commands/framework/features.ts';
 import type { Keyspace, ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import type { Refusable } from '../../partition/evaluate/overlay/key-source.ts';
 import { Snapshot } from '../../partition/evaluate/overlay/snapshot.ts';
-import type { ObjectAt } from '../../partition/records/as-of-codec.ts';
+import type { ObjectAt } from '../../partition/records/past/as-of-codec.ts';
 import { cursorAtSlot } from '../../partition/records/scanner.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
 import { AS_OF_NAMED, AS_OF_READ_ONLY, fail } from '../../resp/errors.ts';

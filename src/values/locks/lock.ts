@@ -25,7 +25,7 @@ export class Lock {
   readonly highestToken: number;
   /** A lapsed grant stays until a holder or the leader's expiry cycle changes the record. */
   readonly grants: Grants;
-  /** The first waiters in their order, by `waiterId`: a copy for the next leader (partition/leader/lock-order.ts). */
+  /** The first waiters in their order, by `waiterId`: a copy for the next leader (partition/leader/locks/lock-order.ts). */
   readonly queue: readonly number[];
   /** The client whose key got the highest token (client.ts). Empty if there are grants or waiters. */
   readonly keyClient: string;

@@ -5,8 +5,8 @@
 import assert from 'node:assert/strict';
 import { decode, encode } from '../../../src/base/schema.ts';
 import { HOLDS } from '../../../src/cluster/holds.ts';
-import { asOfSpecs } from '../../../src/partition/evaluate/as-of-specs.ts';
-import { FOUND_KEYS, KEYS_AT, OBJECTS_AT, PAGE_AT } from '../../../src/partition/records/as-of-codec.ts';
+import { asOfSpecs } from '../../../src/partition/evaluate/past/as-of-specs.ts';
+import { FOUND_KEYS, KEYS_AT, OBJECTS_AT, PAGE_AT } from '../../../src/partition/records/past/as-of-codec.ts';
 import { PAGE_BYTES, stringFromBytes } from '../../../src/values/string.ts';
 import { TestLeader } from '../../partition/leader.ts';
 import type { FuzzTarget } from '../target.ts';

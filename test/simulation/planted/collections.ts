@@ -8,7 +8,7 @@ import { KeyChanges } from '../../../src/partition/evaluate/key-changes.ts';
 import { MovedCollections } from '../../../src/partition/evaluate/moved-collections.ts';
 import { ResidentTable } from '../../../src/partition/evaluate/cache/resident.ts';
 import { LocalParticipants } from '../../../src/partition/evaluate/local-participants.ts';
-import { KeyWaits } from '../../../src/partition/leader/key-waits.ts';
+import { KeyWaits } from '../../../src/partition/leader/waiting/key-waits.ts';
 import { RequestRunner } from '../../../src/partition/leader/request-runner.ts';
 import type { Participant } from '../../../src/partition/records/key-locks.ts';
 import { ElementTable, ORDER_END } from '../../../src/values/collections/element-table.ts';

@@ -1,5 +1,5 @@
 /** Bugs of eviction. */
-import { StoredKeys } from '../../../src/partition/evaluate/stored-keys.ts';
+import { StoredKeys } from '../../../src/partition/evaluate/stored/stored-keys.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';
 

@@ -1,6 +1,6 @@
 /** Bugs in the expiry of keys and fields that are not in memory. */
-import { ExpiredRecords } from '../../../src/partition/leader/expired-records.ts';
-import { Expiries } from '../../../src/partition/leader/expiries.ts';
+import { ExpiredRecords } from '../../../src/partition/leader/expiry/expired-records.ts';
+import { Expiries } from '../../../src/partition/leader/expiry/expiries.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';
 

@@ -1,5 +1,5 @@
 /** Bugs that leave old values in the caches of clients. */
-import { RemoteClients } from '../../../src/server/remote-clients.ts';
+import { RemoteClients } from '../../../src/server/clients/remote-clients.ts';
 import { Tracking } from '../../../src/server/tracking/tracking.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { all, method } from './patch.ts';

@@ -2,7 +2,7 @@
  * The collector's memory and its pace. The model of history.slow.test.ts checks the versions that it deletes.
  */
 import { strict as assert } from 'node:assert';
-import { Garbage, type GarbageLimits } from '../../../src/storage/data/garbage.ts';
+import { Garbage, type GarbageLimits } from '../../../src/storage/data/collector/garbage.ts';
 import type { KeyValueStore } from '../../../src/storage/data/key-value-store.ts';
 import { allRecords, encodeElementKey } from '../../../src/storage/data/keys.ts';
 import { sealRecord } from '../../../src/storage/data/records.ts';

@@ -7,8 +7,8 @@ import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promise
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { silentLogger } from '../../../src/base/log.ts';
-import { nodeDisk } from '../../../src/node/platform-disk.ts';
-import { openPlatformStore } from '../../../src/node/platform-store.ts';
+import { nodeDisk } from '../../../src/node/platform/platform-disk.ts';
+import { openPlatformStore } from '../../../src/node/platform/platform-store.ts';
 import { type KeyValueStore, type StoreBatch, writeBatch } from '../../../src/storage/data/key-value-store.ts';
 import {
   BOOT_KEY,
@@ -18,7 +18,7 @@ import {
   sealMetadata,
   STORED_BOOT,
 } from '../../../src/storage/data/metadata.ts';
-import { checkWriteAhead } from '../../../src/storage/data/wal-scanner.ts';
+import { checkWriteAhead } from '../../../src/storage/data/wal/wal-scanner.ts';
 import { MemoryProcess, ProcessEnded } from '../../doubles/memory-process.ts';
 import { SeededRandom } from '../../doubles/seeded-random.ts';
 

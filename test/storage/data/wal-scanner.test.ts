@@ -7,11 +7,11 @@ import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { silentLogger } from '../../../src/base/log.ts';
-import { nodeDisk } from '../../../src/node/platform-disk.ts';
-import { openPlatformStore } from '../../../src/node/platform-store.ts';
+import { nodeDisk } from '../../../src/node/platform/platform-disk.ts';
+import { openPlatformStore } from '../../../src/node/platform/platform-store.ts';
 import { crc32c, unmaskCrc } from '../../../src/storage/data/crc32c.ts';
 import { writeBatch } from '../../../src/storage/data/key-value-store.ts';
-import { checkWriteAhead, scanWriteAheadFile } from '../../../src/storage/data/wal-scanner.ts';
+import { checkWriteAhead, scanWriteAheadFile } from '../../../src/storage/data/wal/wal-scanner.ts';
 import { MemoryProcess, ProcessEnded } from '../../doubles/memory-process.ts';
 import { SeededRandom } from '../../doubles/seeded-random.ts';
 

@@ -2,7 +2,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { nodeDisk } from '../../../src/node/platform-disk.ts';
+import { nodeDisk } from '../../../src/node/platform/platform-disk.ts';
 import { raftLogContract } from '../../contracts/raft-log.ts';
 import { MemoryDisk } from '../../doubles/memory-disk.ts';
 import { SeededRandom } from '../../doubles/seeded-random.ts';

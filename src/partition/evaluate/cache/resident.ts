@@ -28,7 +28,7 @@ export class MemoryBudget {
   usedBytes = 0;
   /** 0 = unlimited. */
   limitBytes: number;
-  /** Beyond this the process is about to run out of memory (node/memory-ceiling.ts). */
+  /** Beyond this the process is about to run out of memory (node/memory/memory-ceiling.ts). */
   overfullBytes = Number.POSITIVE_INFINITY;
   /** The most that a leader spends on one reply, and on the long writes that wait. */
   heldBytesMax = Number.POSITIVE_INFINITY;

@@ -19,7 +19,7 @@ import { selectKeys } from '../../../storage/data/selectors.ts';
 import { HistoryGone } from '../../../storage/data/versions.ts';
 import { type Namespace, ONCE_NAMESPACE, TRANSACTION_NAMESPACE } from '../../../values/value.ts';
 import { type Databases, namespaceAt } from '../databases.ts';
-import type { PastSource } from '../past-source.ts';
+import type { PastSource } from '../past/past-source.ts';
 import { isInBackup } from './contents.ts';
 import type { BackupCursor } from './cursor.ts';
 import { type EntryName, writeEntry } from './entries.ts';

@@ -1,0 +1,85 @@
+/**
+ * Tells the other nodes that clients wait for admission here, so that their background work yields. The same messages
+ * measure the base latency: the time that a round trip and a sync take without any queue. It is the minimum of recent
+ * samples, because some probe finds the queues empty even under load.
+ */
+import type { BackgroundPace } from '../../../base/background-pace.ts';
+import type { NodeId } from '../../../base/ids.ts';
+import * as s from '../../../base/schema.ts';
+import type { SyncTime, SyncTimer } from '../../../partition/replica/sync-timer.ts';
+import type { Load } from '../../api.ts';
+import { defineMessage } from '../../message-table.ts';
+import type { Messenger } from '../../messenger.ts';
+import { PeerCalls, type WithId } from '../../peer-calls.ts';
+
+const LOAD_PROBE = defineMessage({
+  name: 'loadProbe',
+  kind: 141,
+  since: 'advisory',
+  schema: s.struct({ id: s.u32, isBusy: s.bool }),
+});
+const LOAD_ECHO = defineMessage({ name: 'loadEcho', kind: 142, since: 'advisory', schema: s.struct({ id: s.u32 }) });
+
+/** The time between the probes of a node that has clients but is not busy, and the timeout of a probe. */
+const PROBE_MS = 2_000;
+/** A busy node takes this many samples in about half a minute. */
+const SAMPLES_MAX = 150;
+/** Fewer samples may all have met a queue. */
+const SAMPLES_MIN = 3;
+
+export class LoadProbes implements Load {
+  readonly #messenger: Messenger;
+  readonly #syncs: Pick<SyncTimer, 'last'>;
+  readonly #pace: BackgroundPace;
+  readonly #calls: PeerCalls<WithId>;
+  readonly #syncTimes: SyncTime[] = [];
+  readonly #roundTripsMs = new Map<NodeId, number[]>();
+  #probedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(messenger: Messenger, syncs: Pick<SyncTimer, 'last'>, pace: BackgroundPace) {
+    this.#messenger = messenger;
+    this.#syncs = syncs;
+    this.#pace = pace;
+    this.#calls = new PeerCalls(messenger, LOAD_ECHO);
+    messenger.on(LOAD_PROBE, (from, { id, isBusy }) => {
+      if (isBusy) pace.noteBusy();
+      messenger.send(from, LOAD_ECHO, { id });
+    });
+    messenger.onLinkDown((node) => this.#roundTripsMs.delete(node));
+  }
+
+  /** Any node may lead, so the farthest one counts. */
+  get baseLatencyMs(): number {
+    // Lower bounds include no queue, so a few of them prove that the disk has become slower.
+    const syncMs = Math.max(
+      minimumOf(this.#syncTimes.map(({ atMostMs }) => atMostMs)),
+      minimumOf(this.#syncTimes.slice(-SAMPLES_MIN).map(({ atLeastMs }) => atLeastMs)),
+    );
+    return syncMs + Math.max(0, ...[...this.#roundTripsMs.values()].map(minimumOf));
+  }
+
+  report(isBusy: boolean): void {
+    const { clock } = this.#messenger.platform;
+    const sentMs = clock.monotonicMs();
+    if (isBusy) this.#pace.noteBusy();
+    else if (sentMs - this.#probedMs < PROBE_MS) return;
+    this.#probedMs = sentMs;
+    addSample(this.#syncTimes, this.#syncs.last);
+    const probe = { id: this.#calls.nextId(), isBusy };
+    for (const node of this.#messenger.connected) {
+      const samples = this.#roundTripsMs.get(node) ?? [];
+      this.#roundTripsMs.set(node, samples);
+      void this.#calls.call(node, LOAD_PROBE, probe, PROBE_MS).then((echo) => {
+        if (echo !== null) addSample(samples, clock.monotonicMs() - sentMs);
+      });
+    }
+  }
+}
+
+function addSample<T>(samples: T[], sample: T): void {
+  if (samples.push(sample) > SAMPLES_MAX) samples.shift();
+}
+
+function minimumOf(samples: readonly number[]): number {
+  return samples.length < SAMPLES_MIN ? 0 : Math.min(...samples);
+}

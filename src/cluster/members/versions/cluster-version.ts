@@ -1,0 +1,223 @@
+/**
+ * The version of the cluster (versions.ts), as in etcd.
+ *
+ * Problem: during an upgrade, nodes of two builds run in one cluster, and each may be rolled back to the earlier build.
+ * That build must never encounter data or messages that it would misread.
+ *
+ * Idea: every node says at the start of a link which versions its build knows (greeting.ts). When the leader of the
+ * metadata group is connected to all members and all know a later version, it writes that version into the list of
+ * members. The list changes by compare-and-swap, so no node can join unchecked in between.
+ *
+ * - The version never decreases. A node adopts the highest one that its list, its directory or another node has.
+ * - A node uses a version only after it has stored it, and has marked its directory with the version's data format.
+ * - On every connection the version is sent before the first message that is written at that version, and the receiver
+ *   handles nothing further until it has stored the version, too (transport/channel.ts). So a directory is marked
+ *   before new data reaches it, even if its node is behind in the metadata group or has lost its disk.
+ * - There is no link to a node whose build does not know the version.
+ *
+ * A node that is downgraded just as the decision is made is refused like any other outdated node.
+ */
+import type { NodeId } from '../../../base/ids.ts';
+import type { Logger } from '../../../base/log.ts';
+import type { Platform, TimerHandle } from '../../../base/platform.ts';
+import { ReplyError } from '../../../resp/reply.ts';
+import type { DataStore } from '../../../storage/data/types.ts';
+import type { Channel } from '../../../transport/channel.ts';
+import { REFUSALS, refused } from '../../../transport/refusals.ts';
+import type { LinkVersion, Transport } from '../../../transport/transport.ts';
+import { versionsByKind } from '../../message-table.ts';
+import type { LiveTopology, MemberList } from '../../topology.ts';
+import { type Feature, type KnownVersions, newestOf, versionNumbered } from '../../versions.ts';
+import { incompatibilityOf, readGreeting, sendGreeting, tooOldFor } from '../greeting.ts';
+import { storeVersion } from './version-file.ts';
+
+/** Pause before the file is written again, in ms. */
+const STORE_AGAIN_MS = 1_000;
+
+/** What a node knows about versions when it starts. */
+export interface StartingVersion {
+  readonly known: KnownVersions;
+  /** The data store was opened with the format of this version. */
+  readonly current: number;
+  /** The content of the version file; null if there is none. */
+  readonly stored: number | null;
+}
+
+export interface ClusterVersionHost {
+  readonly platform: Pick<Platform, 'disk' | 'timers' | 'process'>;
+  readonly log: Logger;
+  readonly dataDirectory: string;
+  readonly data: Pick<DataStore, 'markFormat'>;
+  readonly topology: Pick<LiveTopology, 'list' | 'self' | 'others'>;
+  readonly transport: () => Pick<Transport, 'isUp' | 'upCount' | 'disconnect'>;
+  /** This node leads the metadata group, and the list of members may be written. */
+  readonly mayDecide: () => boolean;
+  /** See `Members.change`. */
+  readonly changeMembers: (next: (list: MemberList) => MemberList | null) => Promise<void>;
+}
+
+export class ClusterVersion implements LinkVersion {
+  readonly known: KnownVersions;
+  readonly byKind: Uint16Array;
+  /** Called when this node begins to use a later version. */
+  onRise: () => void = () => undefined;
+  readonly #host: ClusterVersionHost;
+  readonly #byFeature: ReadonlyMap<Feature, number>;
+  /** By node, the newest version that its build knows, as of its last link. */
+  readonly #newest = new Map<NodeId, number>();
+  #current: number;
+  #stored: number | null;
+  /** The highest version that this node has heard of. */
+  #decided: number;
+  /** Set while a version is being stored, or waits for another attempt. */
+  #storing: Promise<void> | null = null;
+  #pause: { readonly timer: TimerHandle; readonly end: () => void } | null = null;
+  #isProposing = false;
+  #isClosed = false;
+
+  constructor({ known, current, stored }: StartingVersion, host: ClusterVersionHost) {
+    this.known = known;
+    this.byKind = versionsByKind(known);
+    this.#byFeature = new Map(known.flatMap(({ number, features }) => features.map((name) => [name, number])));
+    this.#current = current;
+    this.#decided = current;
+    this.#stored = stored;
+    this.#host = host;
+  }
+
+  get current(): number {
+    return this.#current;
+  }
+
+  has(feature: Feature): boolean {
+    return (this.#byFeature.get(feature) ?? Number.POSITIVE_INFINITY) <= this.#current;
+  }
+
+  /** The newest version that the build of a node knows; 0 if the node is not connected. */
+  newestAt(node: NodeId): number {
+    if (node === this.#host.topology.self.id) return newestOf(this.known).number;
+    return this.#host.transport().isUp(node) ? (this.#newest.get(node) ?? 0) : 0;
+  }
+
+  /** True if all members know a later version, as in the first moment of a new cluster. */
+  get isRising(): boolean {
+    return this.#host.topology.list.nodes.every(({ id }) => this.newestAt(id) > this.#current);
+  }
+
+  start(): void {
+    void this.#store();
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#pause?.timer.cancel();
+    this.#pause?.end();
+    await this.#storing;
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Links
+
+  async greet(channel: Channel, node: NodeId): Promise<void> {
+    sendGreeting(channel, this.known);
+    const greeting = await readGreeting(channel);
+    const found = incompatibilityOf(this.known, this.#decided, greeting);
+    if (found === null) {
+      this.#newest.set(node, greeting.newestVersion);
+      return;
+    }
+    const refusal = refused(found.reason, REFUSALS.version);
+    channel.refuse(refusal);
+    // A node that already works with other nodes does not exit because of a single incompatible one.
+    if (found.outdated === 'this' && this.#host.transport().upCount === 0)
+      this.#host.platform.process.fatal('incompatible', found.reason);
+    throw refusal;
+  }
+
+  /**
+   * Closes the link to a node whose build does not know the version; it may have been downgraded just before the
+   * decision.
+   */
+  disconnectIfOutdated(node: NodeId): void {
+    if (this.newestAt(node) >= this.#decided) return;
+    this.#host.transport().disconnect(node, new Error(`its build does not know version ${this.#decided}`));
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Following the cluster
+
+  adopt(version: number): Promise<void> | null {
+    if (version <= this.#current) return null;
+    if (version > newestOf(this.known).number) throw refused(tooOldFor(this.known, version), REFUSALS.version);
+    this.#decided = Math.max(this.#decided, version);
+    return this.#store();
+  }
+
+  /** Call it before the node acts on a new list of members. */
+  follow({ version = 0 }: MemberList): void {
+    if (version > newestOf(this.known).number)
+      this.#host.platform.process.fatal('incompatible', tooOldFor(this.known, version));
+    void this.adopt(version);
+  }
+
+  /**
+   * Resolves when the decided version is the current one. After `close` it never does, so no link continues while the
+   * directory is unmarked.
+   */
+  async #store(): Promise<void> {
+    while (this.#stored !== this.#decided) {
+      if (this.#isClosed) return new Promise(() => undefined);
+      this.#storing ??= this.#storeOnce(this.#decided).finally(() => {
+        this.#storing = null;
+      });
+      await this.#storing;
+    }
+  }
+
+  async #storeOnce(version: number): Promise<void> {
+    const { platform, dataDirectory, data, log, topology } = this.#host;
+    try {
+      await storeVersion(platform.disk, dataDirectory, version);
+    } catch (error) {
+      log.warn('the version of the cluster was not stored', { version, error: String(error) });
+      if (this.#isClosed) return;
+      await new Promise<void>((end) => {
+        this.#pause = { timer: platform.timers.after(STORE_AGAIN_MS, end), end };
+      });
+      return;
+    }
+    const { dataFormat } = versionNumbered(this.known, version);
+    await data.markFormat(dataFormat);
+    this.#stored = version;
+    if (version === this.#current) return;
+    log.info('the cluster has a new version', { from: this.#current, to: version, dataFormat });
+    this.#current = version;
+    for (const node of topology.others) this.disconnectIfOutdated(node);
+    this.onRise();
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Deciding
+
+  /** Raises the version if every member knows a later one. */
+  tick(): void {
+    const { topology, mayDecide, changeMembers, log } = this.#host;
+    if (this.#isProposing || this.#raised(topology.list) === null || !mayDecide()) return;
+    this.#isProposing = true;
+    void changeMembers((list) => this.#raised(list))
+      .catch((error: unknown) => {
+        if (!(error instanceof ReplyError)) throw error;
+        log.debug('the version of the cluster was not raised yet', { error: error.reply.text });
+      })
+      .finally(() => {
+        this.#isProposing = false;
+      });
+  }
+
+  #raised(list: MemberList): MemberList | null {
+    // A node that is alone has started with its newest version, and needs no list for that.
+    if (list.nodes.length === 1) return null;
+    const version = Math.min(...list.nodes.map(({ id }) => this.newestAt(id)));
+    return version > (list.version ?? this.known[0].number) ? { ...list, version } : null;
+  }
+}

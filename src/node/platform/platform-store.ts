@@ -1,0 +1,242 @@
+/**
+ * The real store under the data store: LevelDB through `level`. Code that depends on LevelDB's file formats is in
+ * storage/data (checkpoint.ts, wal-scanner.ts, manifest.ts).
+ *
+ * Problem. classic-level bundles LevelDB 1.20, which lacks the fix for google/leveldb#320. A compaction that starts
+ * while an older snapshot is registered keeps several entries of one key, and may write them to two tables. A later
+ * compaction can move only the table with the newer entry down. Then point reads return the older value, and a deleted
+ * key comes back. classic-level registers a snapshot for each iterator, asynchronous read and `clear`, too.
+ *
+ * Invariant. No write is in flight while a snapshot is registered.
+ *
+ * - A snapshot is registered only within `openPinnedIterator` (leveldb/database.ts), which is synchronous and releases
+ *   it before it returns. The iterator keeps its view, because it pins the memtables and tables that it reads.
+ * - That function is called only while no write is in flight (leveldb/write-gate.ts). Only this thread starts writes.
+ * - Apart from it, the adapter uses only calls that register nothing: `getSync`, batches, `compactRange` and
+ *   `approximateSize`.
+ *
+ * Safety. A compaction keeps an overwritten entry only if the oldest registered snapshot is older than the entry that
+ * overwrote it. By the invariant, a registered snapshot always has the newest sequence number. So each compaction
+ * writes at most one entry of a key, however the threads are scheduled, and no key is split over two tables.
+ *
+ * Databases that earlier releases wrote may have such keys already; leveldb/repair.ts removes them at the first start.
+ * test/node/leveldb.test.ts provokes the fault in the library, and pins the behaviour that this argument relies on.
+ */
+import { KahunaError } from '../../base/errors.ts';
+import type { Logger } from '../../base/log.ts';
+import type { Disk, Platform, ProcessControl } from '../../base/platform.ts';
+import type { SettingValues } from '../../config/settings.ts';
+import { isDataDamage, unreadableKey, unreadableStore } from '../../storage/data/damage.ts';
+import {
+  type KeyValueStore,
+  type StoreBatch,
+  type StoreIterator,
+  type StoreIteratorOptions,
+  type StoreRange,
+  type StoreSnapshot,
+  writeBatch,
+} from '../../storage/data/key-value-store.ts';
+import type { Checkpoints } from '../../storage/data/wal/wal-holes.ts';
+import { checkWriteAhead } from '../../storage/data/wal/wal-scanner.ts';
+import { type ChainedBatch, chainedBatch, codeOf, createDatabase, type Database } from '../leveldb/database.ts';
+import { readQueue } from '../leveldb/read-queue.ts';
+import { inspect, repairOnce } from '../leveldb/repair.ts';
+import { LevelIterator, LevelSnapshot } from '../leveldb/views.ts';
+import { WriteGate } from '../leveldb/write-gate.ts';
+
+export interface PlatformStoreOptions {
+  readonly directory: string;
+  readonly disk: Disk;
+  readonly process: ProcessControl;
+  readonly log: Logger;
+  /**
+   * By group, the index up to which the data is durable according to the log; later entries can be replayed. Default:
+   * nothing.
+   */
+  readonly checkpoints?: Checkpoints;
+  /** Size of the cache for uncompressed blocks of tables. */
+  readonly cacheBytes?: number;
+  /** Size at which a write-ahead file and its memtable are replaced; memory use is up to twice that. */
+  readonly writeBufferBytes?: number;
+}
+
+const CACHE_BYTES = 64 * 1024 * 1024;
+const WRITE_BUFFER_BYTES = 16 * 1024 * 1024;
+const KEYS_PER_DELETION = 2_000;
+const KEYS_PER_COUNT = 500;
+
+/** The `openStore` of a node on the real disk, with the sizes of its settings. */
+export function storeOpener(
+  { disk, process }: Pick<Platform, 'disk' | 'process'>,
+  values: Pick<SettingValues, 'data-cache-size'>,
+  log: Logger,
+): (directory: string, checkpoints: Checkpoints, writeBufferBytes: number) => ReturnType<typeof openPlatformStore> {
+  const cacheBytes = values['data-cache-size'];
+  return (directory, checkpoints, writeBufferBytes) =>
+    openPlatformStore({ directory, checkpoints, disk, process, log, cacheBytes, writeBufferBytes });
+}
+
+/**
+ * Checks the write-ahead files, opens the database, creating it if absent, and repairs it if an earlier release has
+ * written it. Ends the process with `dataDamaged` if a step finds damage; rejects with KahunaError 'DATA_OPEN_FAILED'
+ * otherwise (in use by another process, no space, no permission). Both results go to `openDataStore`.
+ */
+export async function openPlatformStore(
+  options: PlatformStoreOptions,
+): Promise<{ readonly store: KeyValueStore; readonly isTailTorn: boolean }> {
+  const { directory, disk, process, log } = options;
+  await disk.makeDirectory(directory);
+  const { isTailTorn } = await checkWriteAhead(options);
+  const inspection = await inspect(directory);
+  const database = createDatabase(directory, {
+    cacheSize: options.cacheBytes ?? CACHE_BYTES,
+    writeBufferSize: options.writeBufferBytes ?? WRITE_BUFFER_BYTES,
+  });
+  const store = new LevelStore(database);
+  try {
+    await database.open();
+    await repairOnce(inspection, { database, store, log });
+  } catch (error) {
+    await database.close();
+    const cause = (error instanceof Error ? error.cause : undefined) ?? error;
+    const said = `the data store in ${directory} cannot be opened: ${describe(cause)}`;
+    if (codeOf(cause) === 'LEVEL_CORRUPTION' || isDataDamage(error)) {
+      process.fatal('dataDamaged', `${said}; rebuild this replica from its peers`, error);
+    }
+    throw new KahunaError('DATA_OPEN_FAILED', said, error);
+  }
+  return { store, isTailTorn };
+}
+
+class LevelStore implements KeyValueStore {
+  readonly #database: Database;
+  readonly #gate = new WriteGate();
+  #isClosing = false;
+
+  constructor(database: Database) {
+    this.#database = database;
+  }
+
+  getSync(key: Uint8Array): Uint8Array | undefined {
+    try {
+      return this.#database.getSync(key);
+    } catch (error) {
+      throw unreadableKey(key, error);
+    }
+  }
+
+  batch(): StoreBatch {
+    return new LevelBatch(this.#database, this.#gate);
+  }
+
+  snapshot(range: StoreRange, concurrency = 1): StoreSnapshot {
+    return new LevelSnapshot(this.#database, this.#gate, range, concurrency);
+  }
+
+  iterator(options: StoreIteratorOptions): StoreIterator {
+    return new LevelIterator(this.#database, this.#gate, options);
+  }
+
+  /** The library's own `clear` would write while its snapshot is registered. */
+  async clear(range: StoreRange): Promise<void> {
+    const iterator = this.iterator({ ...range, keysOnly: true });
+    try {
+      for (;;) {
+        const entries = await iterator.nextv(KEYS_PER_DELETION);
+        if (entries.length === 0) return;
+        const batch = this.batch();
+        for (const [key] of entries) batch.delete(key);
+        await writeBatch(batch);
+      }
+    } finally {
+      await iterator.close();
+    }
+  }
+
+  async compactRange(range: StoreRange): Promise<void> {
+    await this.#database.compactRange(range.start, range.end);
+  }
+
+  approximateSize(range: StoreRange): Promise<number> {
+    return this.#database.approximateSize(range.start, range.end);
+  }
+
+  /** LevelDB's own estimate omits the memtables, which hold all the data of a young database. */
+  async countBytes(range: StoreRange, bytesMax: number): Promise<number> {
+    const iterator = this.iterator(range);
+    let bytes = 0;
+    try {
+      while (bytes < bytesMax && !this.#isClosing) {
+        const entries = await iterator.nextv(KEYS_PER_COUNT);
+        if (entries.length === 0) break;
+        for (const [key, value] of entries) bytes += key.length + value.length;
+      }
+    } catch (error) {
+      // A size is only an estimate. Damage is reported by the scrub, or by the request that needs the record.
+      if (!isDataDamage(error) && !this.#isClosing) throw error;
+    } finally {
+      if (!this.#isClosing) await iterator.close();
+    }
+    return Math.min(bytes, bytesMax);
+  }
+
+  async close(): Promise<void> {
+    this.#isClosing = true;
+    await readQueue.started();
+    await this.#gate.drained();
+    await this.#database.close();
+  }
+}
+
+/**
+ * Hot path (bench: compat/bench, pipelined SET). The library's `put` and `del` process options, encodings and hooks,
+ * which takes longer than the native call. So only the first operation uses them, and marks the batch as not empty.
+ */
+class LevelBatch implements StoreBatch {
+  readonly #database: Database;
+  readonly #gate: WriteGate;
+  #opened: ChainedBatch | null = null;
+
+  constructor(database: Database, gate: WriteGate) {
+    this.#database = database;
+    this.#gate = gate;
+  }
+
+  /** The library keeps each batch until it is written, and callers may drop one that has stayed empty. */
+  #batch(): ChainedBatch {
+    return (this.#opened ??= chainedBatch(this.#database));
+  }
+
+  put(key: Uint8Array, value: Uint8Array): void {
+    if (this.#opened === null) this.#batch().put(key, value);
+    else this.#opened._put(key, value);
+  }
+
+  delete(key: Uint8Array): void {
+    if (this.#opened === null) this.#batch().del(key);
+    else this.#opened._del(key);
+  }
+
+  write(done: (error: Error | null) => void): void {
+    const end = (error: Error | null): void => {
+      this.#gate.written();
+      done(error);
+    };
+    const batch = this.#batch();
+    this.#gate.write(() => {
+      batch.write().then(
+        () => end(null),
+        (error: unknown) => end(writeError(error)),
+      );
+    });
+  }
+}
+
+function writeError(error: unknown): Error {
+  if (codeOf(error) === 'LEVEL_CORRUPTION') return unreadableStore(error);
+  return error instanceof Error ? error : new Error(String(error));
+}
+
+function describe(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

@@ -1,0 +1,292 @@
+/**
+ * The requests that wait at a partition's leader, for whatever reason (evaluate/job-state.ts). A request enters the
+ * table with its first wait, and stays until it is answered, refused or cancelled, or until leadership ends. A request
+ * that never waits never enters.
+ *
+ * The requests of a session are linked in order of arrival, and only the first of them is evaluated.
+ *
+ * Invariant: nothing is evaluated here. A request that may continue is handed to the scheduler, so any code may end a
+ * wait, also within an evaluation or a background task.
+ */
+import { Deadlines } from '../../../base/deadlines.ts';
+import { WRONG_PARTITION } from '../../../resp/errors.ts';
+import type { ErrorReply, Reply } from '../../../resp/reply.ts';
+import type { Job } from '../../evaluate/job.ts';
+import type { LeaderHost } from '../leader-host.ts';
+import type { LeaderTime } from '../leader-time.ts';
+import type { PendingAnswers } from '../pending-answers.ts';
+import type { Scheduler } from '../scheduler.ts';
+import { StoppedPipelines } from '../stopped-pipelines.ts';
+
+export const TOO_MANY_WAITING = 'too many requests are waiting';
+const TIMED_OUT = 'the request timed out in the queue';
+const NO_ROOM = 'the request timed out while it waited for room below max-data-size';
+
+/** Holds something for jobs, such as pinned keys or positions in queues. */
+export interface JobHolder {
+  /** The job has left the table. Not called when leadership ends. */
+  finish(job: Job): void;
+}
+
+/** Learns of all jobs that wait (renewals.ts). */
+export interface WaitObserver {
+  entered(job: Job): void;
+  /** The job is about to be refused, whether or not it has waited. */
+  refused(job: Job, error: ErrorReply): void;
+  left(job: Job): void;
+}
+
+interface Wait {
+  readonly job: Job;
+  /** Increases in order of arrival. */
+  readonly number: number;
+  /** Its neighbours in the session. */
+  earlier: Wait | null;
+  later: Wait | null;
+  /** While it is deferred or suspended: its answer if its deadline passes. Null if it may wait longer. */
+  lateReply: ErrorReply | null;
+  readonly holders: JobHolder[];
+}
+
+type WaitHost = Pick<LeaderHost, 'clock' | 'time' | 'graceUntilMs' | 'commandTimeoutMs'>;
+
+interface WaitTableParts {
+  readonly time: Pick<LeaderTime, 'wakeAt'>;
+  readonly scheduler: Pick<Scheduler, 'addReady' | 'defer'>;
+  readonly answers: Pick<PendingAnswers, 'addRead'>;
+  readonly observer?: WaitObserver;
+}
+
+export class WaitTable {
+  readonly stoppedPipelines = new StoppedPipelines();
+  readonly #host: WaitHost;
+  readonly #parts: WaitTableParts;
+  /** In order of arrival. */
+  readonly #waits = new Map<Job, Wait>();
+  readonly #lastOfSession = new Map<number, Wait>();
+  /** Blocked jobs, by the partition time at which they are evaluated again. Some may have been woken since. */
+  readonly #timeouts = new Deadlines<Wait>();
+  /** The waits that have a `lateReply`. Each ends within the timeout of a command. */
+  readonly #limited = new Set<Wait>();
+  /** The suspended jobs that wait for eviction, in the order in which they began to. */
+  readonly #evictionWaits = new Set<Job>();
+  #behindCount = 0;
+  #lastNumber = 0;
+
+  constructor(host: WaitHost, parts: WaitTableParts) {
+    this.#host = host;
+    this.#parts = parts;
+  }
+
+  get isEmpty(): boolean {
+    return this.#waits.size === 0;
+  }
+
+  /** Number of requests that wait behind others of their session. */
+  get behindCount(): number {
+    return this.#behindCount;
+  }
+
+  get hasEvictionWaits(): boolean {
+    return this.#evictionWaits.size !== 0;
+  }
+
+  /** In order of arrival. Jobs may leave during the iteration. */
+  jobs(): Iterable<Job> {
+    return this.#waits.keys();
+  }
+
+  /** True if an earlier request of the job's session is in the table. */
+  hasEarlier(job: Job): boolean {
+    if (this.isEmpty) return false;
+    const wait = this.#waits.get(job);
+    return wait === undefined ? this.#lastOfSession.has(job.sessionOrder) : wait.earlier !== null;
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Beginning a wait
+
+  /** The job starts in a later slice, or is refused if too many do. */
+  defer(job: Job, isUrgent = false): void {
+    job.enter('deferred');
+    if (!this.#parts.scheduler.defer(job, isUrgent)) this.refuse(job, job.refusal(TOO_MANY_WAITING));
+    else this.#refuseIfLate(job, job.refusal(TIMED_OUT));
+  }
+
+  /** The job starts when the earlier requests of its session have left the table. */
+  putBehind(job: Job): void {
+    job.enter('behind');
+    this.#waitOf(job);
+    this.#behindCount++;
+  }
+
+  pause(job: Job): void {
+    job.enter('paused');
+    this.#waitOf(job);
+  }
+
+  /** The job is evaluated again when it is woken (key-waits.ts), or at this partition time. */
+  block(job: Job, untilMs: number): void {
+    job.enter('blocked');
+    const wait = this.#waitOf(job);
+    this.#limited.delete(wait);
+    this.#timeouts.set(wait, untilMs);
+    this.#wakeAtTime(untilMs);
+  }
+
+  /**
+   * The job waits until the caller resumes, answers or refuses it. With a `lateReply`, it is refused when its deadline
+   * passes. It may also be cancelled, so the caller must check `isSuspended` after each pause of its own.
+   */
+  suspend(job: Job, lateReply: ErrorReply | null = null): void {
+    job.enter('suspended');
+    this.#refuseIfLate(job, lateReply);
+  }
+
+  /** The job is suspended until `endEvictionWaits`, and is refused if its deadline passes first. */
+  awaitEviction(job: Job): void {
+    this.suspend(job, job.refusal(NO_ROOM));
+    this.#evictionWaits.add(job);
+  }
+
+  /** False once the job's client is gone, its deadline has passed, or leadership has ended. */
+  isSuspended(job: Job): boolean {
+    return job.state === 'suspended' && this.#waits.has(job);
+  }
+
+  /** The holder is told once when the job, which waits, leaves the table. */
+  addHolder(job: Job, holder: JobHolder): void {
+    const { holders } = this.#waitOf(job);
+    if (!holders.includes(holder)) holders.push(holder);
+  }
+
+  #refuseIfLate(job: Job, lateReply: ErrorReply | null): void {
+    const wait = this.#waitOf(job);
+    wait.lateReply = lateReply;
+    if (lateReply === null) return;
+    this.#limited.add(wait);
+    this.#parts.time.wakeAt(job.deadlineMs);
+  }
+
+  #waitOf(job: Job): Wait {
+    const present = this.#waits.get(job);
+    if (present !== undefined) return present;
+    const earlier = this.#lastOfSession.get(job.sessionOrder) ?? null;
+    const wait: Wait = { job, number: ++this.#lastNumber, earlier, later: null, lateReply: null, holders: [] };
+    if (earlier !== null) earlier.later = wait;
+    this.#lastOfSession.set(job.sessionOrder, wait);
+    this.#waits.set(job, wait);
+    this.#parts.observer?.entered(job);
+    return wait;
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Ending a wait
+
+  /** The job is evaluated again, from the start, in this tick if no evaluation is paused. */
+  resume(job: Job): void {
+    job.enter('ready');
+    this.#parts.scheduler.addReady(job);
+  }
+
+  /** Eviction has made room, or cannot make any. The next evaluation of each job finds out which. */
+  endEvictionWaits(): void {
+    for (const job of this.#evictionWaits) this.resume(job);
+    this.#evictionWaits.clear();
+  }
+
+  /** Answers a request that has changed nothing. */
+  answer(job: Job, reply: Reply): void {
+    this.remove(job);
+    this.#parts.answers.addRead(job, reply);
+  }
+
+  /** Answers the request at once, with an error that says nothing about its keys. */
+  refuse(job: Job, error: ErrorReply): void {
+    if (error === WRONG_PARTITION) this.stoppedPipelines.add(job);
+    this.#parts.observer?.refused(job, error);
+    this.remove(job);
+    job.complete(error, 0);
+  }
+
+  /** Refuses a request that has not been evaluated, if its deadline has passed. Its client has given up on it. */
+  dropIfLate(job: Job): boolean {
+    const isLate = Math.max(job.deadlineMs, this.#host.graceUntilMs) <= this.#host.clock.monotonicMs();
+    if (isLate) this.refuse(job, job.refusal(TIMED_OUT));
+    return isLate;
+  }
+
+  /** The job's client is gone, so it gets no answer. An evaluation that has begun must end first. */
+  cancel(job: Job): void {
+    if (!this.#waits.has(job) || job.state === 'running' || job.state === 'paused') return;
+    this.remove(job);
+    job.enter('outside');
+  }
+
+  /** Releases what is held for the job, and lets the next request of its session start. The caller ends the job. */
+  remove(job: Job): void {
+    const wait = this.isEmpty ? undefined : this.#waits.get(job);
+    if (wait === undefined) return;
+    this.#waits.delete(job);
+    this.#parts.observer?.left(job);
+    this.#timeouts.delete(wait);
+    this.#limited.delete(wait);
+    this.#evictionWaits.delete(job);
+    if (job.state === 'behind') this.#behindCount--;
+    for (const holder of wait.holders) holder.finish(job);
+    const { earlier, later } = wait;
+    if (earlier !== null) earlier.later = later;
+    if (later !== null) later.earlier = earlier;
+    else if (earlier !== null) this.#lastOfSession.set(job.sessionOrder, earlier);
+    else this.#lastOfSession.delete(job.sessionOrder);
+    if (earlier !== null || later?.job.state !== 'behind') return;
+    this.#behindCount--;
+    later.job.enter('released');
+    this.#parts.scheduler.addReady(later.job);
+  }
+
+  /** Removes all jobs and returns them, in order of arrival. */
+  clear(): readonly Job[] {
+    const jobs = [...this.jobs()];
+    this.#waits.clear();
+    this.#timeouts.clear();
+    this.#limited.clear();
+    this.#evictionWaits.clear();
+    this.#lastOfSession.clear();
+    this.#behindCount = 0;
+    return jobs;
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Deadlines
+
+  /** The job has made progress: it gets as much time for the rest as a new request. */
+  extendDeadline(job: Job): void {
+    const { clock, commandTimeoutMs } = this.#host;
+    job.deadlineMs = Math.max(job.deadlineMs, clock.monotonicMs() + commandTimeoutMs);
+  }
+
+  /**
+   * Ends the waits whose time has come, and asks to be woken for the others. A busy leader calls it many times a
+   * second, so it does not visit the jobs that stay blocked.
+   */
+  runDue(): void {
+    if (this.isEmpty) return;
+    const { clock, time } = this.#host;
+    const timedOut = this.#timeouts.takeDue(time.now()).sort((a, b) => a.number - b.number);
+    for (const { job } of timedOut) if (job.state === 'blocked') this.resume(job);
+    this.#wakeAtTime(this.#timeouts.nextMs);
+    const nowMs = clock.monotonicMs();
+    for (const { job, lateReply } of this.#limited) {
+      if (lateReply === null || (job.state !== 'deferred' && job.state !== 'suspended')) continue;
+      const dueMs = Math.max(job.deadlineMs, this.#host.graceUntilMs);
+      if (dueMs > nowMs) this.#parts.time.wakeAt(dueMs);
+      else this.refuse(job, lateReply);
+    }
+  }
+
+  #wakeAtTime(timeMs: number): void {
+    const { clock, time } = this.#host;
+    this.#parts.time.wakeAt(clock.monotonicMs() + Math.max(0, timeMs - time.now()));
+  }
+}

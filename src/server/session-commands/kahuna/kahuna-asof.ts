@@ -1,0 +1,38 @@
+/** KAHUNA.ASOF: later commands of the connection read a snapshot at a past timestamp (txn/past/as-of-reads.ts). */
+import { timestampFromMs } from '../../../base/hlc.ts';
+import { integer, oneOf, token } from '../../../commands/framework/grammar.ts';
+import { BAD_TIMESTAMP, fail, futureTimestamp, AS_OF_BUSY } from '../../../resp/errors.ts';
+import { OK, type Reply } from '../../../resp/reply.ts';
+import { parseInt64 } from '../../../values/integer.ts';
+import { upperAt } from '../../arguments.ts';
+import { sessionCommand } from '../../session/session-command.ts';
+import type { Session } from '../../session/session.ts';
+
+const asof = sessionCommand({
+  name: 'KAHUNA.ASOF',
+  group: 'kahuna',
+  since: '0.1.0',
+  summary: 'Makes this connection read a snapshot of all keys at a timestamp. OFF returns to current data.',
+  complexity: 'O(1), and one round trip inside the cluster',
+  flags: ['noscript', 'no_multi'],
+  args: [oneOf('moment', integer('timestamp'), token('OFF'))],
+  isAfterEarlier: true,
+  run: (session, argv): Reply | Promise<Reply> => {
+    if (upperAt(argv, 1) !== 'OFF') return choose(session, argv[1] ?? Buffer.alloc(0));
+    session.setAsOf(0);
+    return OK;
+  },
+});
+
+/** Refuses a timestamp that no partition has passed yet: writes may still be committed at it. */
+async function choose(session: Session, word: Buffer): Promise<Reply> {
+  const at = parseInt64(word);
+  if (typeof at !== 'number' || at < 1) return fail(BAD_TIMESTAMP);
+  if (session.openTransaction !== null || session.watched.length > 0) return fail(AS_OF_BUSY);
+  const now = await session.context.cluster.calls.latestTimestamp(session.nowMs + session.commandTimeoutMs);
+  if (at > now) return fail(futureTimestamp(Math.ceil((at - now) / timestampFromMs(1))));
+  session.setAsOf(at);
+  return OK;
+}
+
+export const kahunaAsofCommands = [asof] as const;

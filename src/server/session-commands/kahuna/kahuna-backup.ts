@@ -1,0 +1,73 @@
+/**
+ * KAHUNA.BACKUP: serves a snapshot of the whole cluster, and what has changed since. kahuna-backup-targets.ts has the
+ * sub-commands that store it.
+ */
+import { msOfTimestamp } from '../../../base/hlc.ts';
+import type { Timestamp } from '../../../base/ids.ts';
+import { integer, text } from '../../../commands/framework/grammar.ts';
+import { BAD_TIMESTAMP, fail, SYNTAX_ERROR } from '../../../resp/errors.ts';
+import type { Reply } from '../../../resp/reply.ts';
+import { parseInt64Text } from '../../../values/integer.ts';
+import { textAt } from '../../arguments.ts';
+import { sessionCommand } from '../../session/session-command.ts';
+import { sessionContainer } from '../../session/session-container.ts';
+import { helpCommand } from '../help.ts';
+import { BACKUP, backupTargetCommands, mustReadAllKeys } from './kahuna-backup-targets.ts';
+
+const GROUP = { group: 'kahuna', since: '0.1.0', takesLong: 'working' } as const;
+
+const timestamp = sessionCommand({
+  ...BACKUP,
+  name: 'KAHUNA.BACKUP|MOMENT',
+  summary: 'Returns the current timestamp of all keys, users, functions and scripts. Acquire a hold first.',
+  complexity: 'O(N) where N is the number of partitions',
+  args: [],
+  run: (session): Promise<Reply> => session.context.cluster.backups.timestamp(session.nowMs + session.commandTimeoutMs),
+});
+
+const page = sessionCommand({
+  ...BACKUP,
+  name: 'KAHUNA.BACKUP|PAGE',
+  summary: 'Returns the next cursor and a page of all data that existed at a held timestamp.',
+  complexity: 'O(N) where N is the size of the page, about 512 KiB',
+  args: [integer('timestamp'), text('cursor')],
+  // The cursor contains a stored key, whatever its length is.
+  valueArguments: 'last',
+  run: async (session, argv, server): Promise<Reply> => {
+    mustReadAllKeys(session, argv, server);
+    const deadlineMs = session.nowMs + session.commandTimeoutMs;
+    const at = timestampAt(argv, 2);
+    const { next, entries } = await session.context.cluster.backups.page(at, textAt(argv, 3), deadlineMs);
+    if (next === '0') server.backupJobs.readWallMs = msOfTimestamp(at);
+    return [next, entries];
+  },
+});
+
+const changes = sessionCommand({
+  ...BACKUP,
+  name: 'KAHUNA.BACKUP|CHANGES',
+  summary: 'Returns the next cursor and a page of the changes after a held timestamp, up to a later one.',
+  complexity: 'O(N) for all pages, where N is the number of keys and of the elements of changed keys',
+  args: [integer('after'), integer('timestamp'), text('cursor')],
+  valueArguments: 'last',
+  run: async (session, argv, server): Promise<Reply> => {
+    mustReadAllKeys(session, argv, server);
+    const interval = { after: timestampAt(argv, 2), upTo: timestampAt(argv, 3) };
+    if (interval.after > interval.upTo) fail(SYNTAX_ERROR);
+    const deadlineMs = session.nowMs + session.commandTimeoutMs;
+    const { next, entries } = await session.context.cluster.backups.changes(interval, textAt(argv, 4), deadlineMs);
+    return [next, entries];
+  },
+});
+
+function timestampAt(argv: readonly Buffer[], index: number): Timestamp {
+  const at = parseInt64Text(textAt(argv, index));
+  return typeof at === 'number' && at >= 1 ? at : fail(BAD_TIMESTAMP);
+}
+
+export const kahunaBackupCommands = [
+  sessionContainer(
+    { ...GROUP, name: 'KAHUNA.BACKUP', summary: 'A container for commands that create and manage backups.' },
+    [...backupTargetCommands, changes, helpCommand('KAHUNA.BACKUP', GROUP), timestamp, page],
+  ),
+] as const;

@@ -1,0 +1,67 @@
+/** KAHUNA.FORGET lists the records of KAHUNA.ONCE page by page, and deletes each page with an ordinary write. */
+import { assert } from '../../../base/assert.ts';
+import { decodedReply } from '../../../cluster/requests/decoded-reply.ts';
+import { after, oneOf, text, token } from '../../../commands/framework/grammar.ts';
+import type { DataCommand } from '../../../commands/framework/spec.ts';
+import { deleteSpec, listSpec } from '../../../commands/once/once.ts';
+import { userOfRecord } from '../../../commands/once/record.ts';
+import { fail, NOT_ALLOWED_IN_MULTI, SYNTAX_ERROR, uncertain } from '../../../resp/errors.ts';
+import { ErrorReply, type Reply } from '../../../resp/reply.ts';
+import { textAt } from '../../arguments.ts';
+import { sessionCommand } from '../../session/session-command.ts';
+import type { Session } from '../../session/session.ts';
+
+/** A cross-partition deletion fetches the records, each of which may have 128 KiB. */
+const PAGE_RECORDS = 200;
+
+export const forget = sessionCommand({
+  name: 'KAHUNA.FORGET',
+  group: 'kahuna',
+  since: '0.4.0',
+  summary:
+    'Deletes the records of KAHUNA.ONCE, of one user or of all, so that their ids run again. Returns their number.',
+  complexity: 'O(N) where N is the number of records of all users',
+  flags: ['write', 'admin', 'noscript', 'no_multi'],
+  args: [oneOf('records', after('USER', text('username')), token('ALL'))],
+  featureOf: () => 'libraryLocks',
+  takesLong: 'working',
+  run: (session, argv) => {
+    if (session.openTransaction !== null) return NOT_ALLOWED_IN_MULTI;
+    const word = textAt(argv, 1).toUpperCase();
+    if (word === 'USER' && argv.length === 3) return deleteRecords(session, textAt(argv, 2));
+    return word === 'ALL' && argv.length === 2 ? deleteRecords(session, null) : fail(SYNTAX_ERROR);
+  },
+});
+
+async function deleteRecords(session: Session, user: string | null): Promise<Reply> {
+  let count = 0;
+  let cursor = '0';
+  do {
+    const [next, page] = itemsOf(await call(session, listSpec, [cursor, 'COUNT', String(PAGE_RECORDS)]));
+    const keys = itemsOf(page)
+      .map(textOf)
+      .filter((key) => user === null || userOfRecord(key) === user);
+    if (keys.length > 0) count += Number(await call(session, deleteSpec, keys));
+    cursor = textOf(next);
+  } while (cursor !== '0' && !session.isClosed);
+  return count;
+}
+
+/** Earlier pages may have been deleted, so no error may say that nothing was applied. */
+async function call(session: Session, command: DataCommand, words: readonly string[]): Promise<Reply> {
+  const argv = [command.name, ...words].map((word) => Buffer.from(word, 'latin1'));
+  const reply = decodedReply(await session.submitInBackground({ command, argv, database: 0 }));
+  return reply instanceof ErrorReply
+    ? fail(uncertain(`some records are left (${reply.text.split(' ')[0] ?? ''})`))
+    : reply;
+}
+
+function itemsOf(reply: Reply | undefined): readonly Reply[] {
+  assert(Array.isArray(reply), 'a page is a cursor and a list');
+  return reply as readonly Reply[];
+}
+
+function textOf(reply: Reply | undefined): string {
+  assert(typeof reply === 'string' || reply instanceof Buffer, 'a page holds strings');
+  return reply.toString('latin1');
+}

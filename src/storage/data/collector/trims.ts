@@ -1,0 +1,236 @@
+/**
+ * Trims the history of single keys to less than the store's floor allows: because a key has more versions than the
+ * limit (`versionsMax`), or because a write discarded its earlier versions. A mark then holds the timestamp from which
+ * the key's history is complete (versions.ts), and versions superseded before that are deleted: those of the key and of
+ * its elements.
+ *
+ * Finding the keys. Each change that supersedes a version is counted for its key. When there are half as many changes
+ * as the limit of versions, and at least CHANGES_MIN, the versions of the key are counted on disk. So a key exceeds the
+ * limit by at most half, or by a few versions, and counting costs about three steps per change. The table of counts is
+ * bounded. When it is full it is emptied, and the sweep does the counting instead. That sweep starts once changes stop,
+ * or once the number of changes reaches the number of steps that a sweep takes. The sweep also handles keys whose
+ * counts were lost in a restart.
+ *
+ * Held versions are not deleted: the mark of a key with too many versions never passes the held floor.
+ *
+ * A mark is written before the deletions that it causes, or in the same batch. When the store's floor has passed a
+ * mark, the mark is deleted. At most one mark per key is remembered for that; the sweep finds forgotten ones.
+ */
+import type { Timestamp } from '../../../base/ids.ts';
+import { assert } from '../../../base/assert.ts';
+import { copyBytes } from '../../../base/bytes.ts';
+import type { History } from '../history.ts';
+import { encodeHistoryStartKey, isKeyRecord, rangeOfKeyRecord } from '../keys.ts';
+import type { KeyValueStore, StoreBatch } from '../key-value-store.ts';
+import { type KeyStart, type StepBudget, Sweep, type SweepFindings } from './sweep.ts';
+import { historyStart } from '../versions.ts';
+
+export interface TrimLimits {
+  /** Limit of keys whose changes are counted: about 10 MiB. */
+  readonly countedKeysMax: number;
+  /** Limit of keys that wait to be trimmed, and of marks that wait to be deleted. */
+  readonly queuedKeysMax: number;
+}
+
+export const TRIM_LIMITS: TrimLimits = { countedKeysMax: 65_536, queuedKeysMax: 16_384 };
+
+/** Longer keys are left to the sweep, because the limits above count keys, not bytes. */
+const REMEMBERED_KEY_BYTES_MAX = 512;
+/** Minimum number of changes before the versions of a key are counted: a count costs more than a change. */
+const CHANGES_MIN = 4;
+/** Keys that are trimmed in one batch. */
+const KEYS_PER_BATCH = 32;
+/** Marks that are checked in one batch. */
+const MARKS_PER_BATCH = 64;
+
+interface Trim {
+  /** The record key of the main record. */
+  readonly key: Uint8Array;
+  /** The earliest beginning of the history; 0: the limit of versions decides. */
+  start: Timestamp;
+}
+
+/** Writes a batch that deletes versions. */
+export type WriteDeletions = (batch: StoreBatch) => Promise<void>;
+
+export class Trims {
+  readonly #store: KeyValueStore;
+  readonly #limits: TrimLimits;
+  #versionsMax = Number.POSITIVE_INFINITY;
+  /** Changes since the versions of a key were counted, by its record key, one character per byte. */
+  readonly #changes = new Map<string, number>();
+  /** Keys that wait to be trimmed, in order of arrival, each once. */
+  readonly #queue = new Map<string, Trim>();
+  /** The trim in progress. */
+  #sweep: Sweep | null = null;
+  /** Marks to be deleted once the floor has passed them. */
+  #marks: KeyStart[] = [];
+  /** There may be a key with too many versions that is neither counted nor queued. */
+  #isForgetful = false;
+  /** Changes, and steps of the sweep, since the last complete sweep began. */
+  #changeCount = 0;
+  #sweepSteps = 0;
+  #changesAtLastCall = 0;
+
+  constructor(store: KeyValueStore, limits: TrimLimits) {
+    this.#store = store;
+    this.#limits = limits;
+  }
+
+  setVersionsMax(versionsMax: number): void {
+    if (versionsMax === this.#versionsMax) return;
+    // With a lower limit, keys that never change again may have too many versions.
+    if (versionsMax < this.#versionsMax) this.#isForgetful = true;
+    this.#versionsMax = versionsMax;
+    this.#changes.clear();
+  }
+
+  clear(): void {
+    this.#changes.clear();
+    this.#queue.clear();
+    this.#sweep = null;
+    this.#marks = [];
+    this.#isForgetful = this.#versionsMax !== Number.POSITIVE_INFINITY;
+  }
+
+  /** A version of the record was superseded. Does not keep `recordKey`. */
+  superseded(recordKey: Uint8Array, byDeletion: boolean): void {
+    if (this.#versionsMax === Number.POSITIVE_INFINITY || !isKeyRecord(recordKey)) return;
+    this.#changeCount++;
+    if (!mayBeRemembered(recordKey)) {
+      this.#isForgetful = true;
+      return;
+    }
+    const name = nameOf(recordKey);
+    // Setting a deleted key supersedes the tombstone, but that is not reported separately.
+    const count = (this.#changes.get(name) ?? 0) + (byDeletion ? 2 : 1);
+    if (count >= Math.max(CHANGES_MIN, this.#versionsMax / 2)) {
+      this.#changes.delete(name);
+      this.#add(copyBytes(recordKey), 0);
+    } else if (this.#changes.size < this.#limits.countedKeysMax || this.#changes.has(name)) {
+      this.#changes.set(name, count);
+    } else {
+      this.#changes.clear();
+      this.#isForgetful = true;
+    }
+  }
+
+  /** The history of a key begins at `start`; `isMarked`: it already had a mark. Keeps `key`. */
+  begins(key: Uint8Array, { start, isMarked }: { readonly start: Timestamp; readonly isMarked: boolean }): void {
+    this.#add(key, start);
+    if (!isMarked) this.#rememberMark({ key, start });
+  }
+
+  /** These keys have a new mark. Keeps them. */
+  areMarked(marked: readonly KeyStart[]): void {
+    for (const mark of marked) this.#rememberMark(mark);
+  }
+
+  /** True if a complete sweep should look for keys with too many versions; called once per `collect`. */
+  isSweepDue(): boolean {
+    const isIdle = this.#changeCount === this.#changesAtLastCall;
+    this.#changesAtLastCall = this.#changeCount;
+    return this.#isForgetful && (isIdle || this.#changeCount >= this.#sweepSteps);
+  }
+
+  sweepBegins(): void {
+    this.#isForgetful = false;
+    this.#changeCount = 0;
+    this.#sweepSteps = 0;
+  }
+
+  sweepTook(steps: number): void {
+    this.#sweepSteps += steps;
+  }
+
+  async collect(history: History, budget: StepBudget, write: WriteDeletions): Promise<void> {
+    await this.#dropMarks(history, budget, write);
+    while (budget.left > 0) {
+      const batch = this.#store.batch();
+      // Takes only keys that are already queued, so no key is in a batch twice, and a mark is never followed by an
+      // older one.
+      let left = this.#sweep === null ? Math.min(KEYS_PER_BATCH, this.#queue.size) : 1;
+      if (left === 0) return;
+      let deletedCount = 0;
+      for (; left > 0 && budget.left > 0; left--) {
+        this.#sweep ??= this.#next(history, budget);
+        if (this.#sweep === null) continue;
+        const found = await this.#continue(this.#sweep, history, { batch, budget });
+        this.areMarked(found.marked);
+        deletedCount += found.deletedCount;
+        if (!found.isEnd) break;
+        this.#sweep = null;
+      }
+      if (deletedCount > 0) await write(batch);
+    }
+  }
+
+  /** Continues a trim; one that finds damage is dropped. */
+  async #continue(
+    sweep: Sweep,
+    history: History,
+    into: { readonly batch: StoreBatch; readonly budget: StepBudget },
+  ): Promise<SweepFindings> {
+    try {
+      return await sweep.next(history, into.batch, into.budget);
+    } catch (error) {
+      this.#sweep = null;
+      throw error;
+    }
+  }
+
+  #add(key: Uint8Array, start: Timestamp): void {
+    if (!mayBeRemembered(key)) {
+      this.#isForgetful = true;
+      return;
+    }
+    const name = nameOf(key);
+    const present = this.#queue.get(name);
+    if (present !== undefined) present.start = Math.max(present.start, start);
+    else if (this.#queue.size < this.#limits.queuedKeysMax) this.#queue.set(name, { key, start });
+    else this.#isForgetful = true;
+  }
+
+  /** Starts the trim of the next key; null if it is not needed any more. */
+  #next(history: History, budget: StepBudget): Sweep | null {
+    const [first] = this.#queue;
+    assert(first !== undefined, 'a key waits to be trimmed');
+    const [name, { key, start }] = first;
+    this.#queue.delete(name);
+    budget.left--;
+    if (start !== 0 && start <= history.floor) return null;
+    return new Sweep(this.#store, { range: rangeOfKeyRecord(key), beganClean: false, start });
+  }
+
+  #rememberMark(mark: KeyStart): void {
+    if (this.#marks.length < this.#limits.queuedKeysMax && mayBeRemembered(mark.key)) this.#marks.push(mark);
+  }
+
+  /** Deletes marks that are not later than the store's own floor. */
+  async #dropMarks(history: History, budget: StepBudget, write: WriteDeletions): Promise<void> {
+    while (budget.left > 0) {
+      const first = this.#marks[0];
+      if (first === undefined || first.start > history.floor) return;
+      const batch = this.#store.batch();
+      let count = 0;
+      for (const mark of this.#marks.splice(0, MARKS_PER_BATCH)) {
+        budget.left--;
+        const present = historyStart(this.#store, mark.key);
+        if (present > history.floor) this.#rememberMark({ key: mark.key, start: present });
+        else if (present > 0) {
+          batch.delete(encodeHistoryStartKey(mark.key));
+          count++;
+        }
+      }
+      if (count > 0) await write(batch);
+    }
+  }
+}
+
+function mayBeRemembered(recordKey: Uint8Array): boolean {
+  return recordKey.length <= REMEMBERED_KEY_BYTES_MAX;
+}
+
+function nameOf(recordKey: Uint8Array): string {
+  return Buffer.from(recordKey.buffer, recordKey.byteOffset, recordKey.byteLength).toString('latin1');
+}
