@@ -305,6 +305,18 @@ describe('a request to a remote leader', () => {
     assert.deepEqual([...bench.answers].sort(), ['holder: :1', 'release: :1', 'waiter: :2']);
   });
 
+  it('does not overtake a waiting request of its session when the link is lost', async () => {
+    const bench = await Bench.create();
+    const mark = new WriteMark();
+    bench.submit('holder', HOLD);
+    bench.submit('waiter', WAIT, { mark });
+    bench.submit('incr', ['INCR', 'n'], { mark });
+    await bench.settle();
+    bench.nodes.network.reset('h1', 'h2');
+    await bench.settle();
+    assert.match(await bench.leader.ask('EXISTS', 'n'), /0/);
+  });
+
   it('gets the answer of its first attempt if that was applied before the link was lost', async () => {
     const bench = await Bench.create();
     bench.submit('incr', ['INCR', 'n']);

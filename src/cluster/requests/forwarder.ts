@@ -189,12 +189,14 @@ export class Forwarder implements JobOwner {
 
   /** The link to the node is gone, and with it the receiver of these answers. */
   #nodeLost(node: NodeId): void {
-    const jobs = this.#jobs.get(node);
+    const jobs = this.#jobs.get(node)?.values() ?? [];
     this.#jobs.delete(node);
-    for (const job of jobs?.values() ?? []) {
+    // All are marked first, because the leader starts the next request of a session as soon as one is cancelled.
+    for (const job of jobs) {
       job.isLinkLost = true;
-      this.#cancel(job);
+      job.isCancelled = true;
     }
+    for (const job of jobs) this.#cancel(job);
   }
 
   #cancel(job: RemoteJob): void {
