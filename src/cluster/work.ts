@@ -227,13 +227,22 @@ export class WriteMark {
     if (work.deadlineMs < this.#graceUntilMs) work.deadlineMs = this.#graceUntilMs;
   }
 
-  /** Returns all waiting requests, in order, for the caller to submit them again. */
-  release(): readonly QueuedWork[] {
+  /** Yields the waiting requests in order, for the caller to submit them again, until one makes the rest wait. */
+  *release(): Iterable<QueuedWork> {
     const waiting = this.#waiting ?? [];
     this.#waiting = null;
-    for (const { work } of waiting) this.#putOff(work);
-    // Those that must wait again do so in this order, whether or not they had a counter.
-    return waiting.map(({ work, run }) => ({ work, run, count: Number.POSITIVE_INFINITY }));
+    waiting.forEach((queued, at) => {
+      this.#putOff(queued.work);
+      // Those that must wait again do so in this order, whether or not they had a counter.
+      if (Number.isFinite(queued.count)) waiting[at] = { ...queued, count: Number.POSITIVE_INFINITY };
+    });
+    for (const [at, queued] of waiting.entries()) {
+      if (this.isHeld) {
+        this.#waiting = this.waiting.concat(waiting.slice(at));
+        return;
+      }
+      yield queued;
+    }
   }
 
   /** Removes waiting work; false if it does not wait. */
