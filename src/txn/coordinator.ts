@@ -21,12 +21,13 @@ import type { Reply } from '../resp/reply.ts';
 import { answerFor } from './batch/forwarding.ts';
 import { Member } from './batch/member.ts';
 import { BatchScheduler } from './batch/scheduler.ts';
-import { type TransactionTools, TwoPhaseClient } from './commit/two-phase-client.ts';
+import type { TwoPhaseClient } from './commit/two-phase-client.ts';
+import type { TransactionTools } from './commit/two-phase-client.ts';
 import { declaredKeys, evaluateAtOnce, keysOfCall } from './evaluation/evaluate.ts';
 import { TransactionView } from './evaluation/transaction-view.ts';
 import type { Request, TransactionHost } from './host.ts';
 import { replyOfError } from './step-replies.ts';
-import { Trace } from './trace.ts';
+import type { Trace } from './trace.ts';
 import { type Awaited, takeFromFirst, waitForReservation, type Waiting } from './waiting.ts';
 
 export class Coordinator {

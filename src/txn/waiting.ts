@@ -86,7 +86,8 @@ export async function waitForReservation(
       return { reservation: attempt, turns: await turnsOf(host, request, waiting, key) };
     }
     const release = { command: releaseSpec, argv: [STEP_NAME, encode(TRANSACTION_IDS, [attempt.id])], database: 0 };
-    const reply = firstOf(await host.leaders.runIn(group, [alone, release], request));
+    const replies = await host.leaders.runIn(group, [alone, release], request);
+    const reply = Array.isArray(replies) ? ((replies as readonly Reply[])[0] ?? null) : replies;
     if (!isNothing(reply) && !isWrongPartition(reply)) return { reply };
     keys = keys.map((one) => (one.key === key.key && one.namespace === key.namespace ? key : one));
   }
@@ -208,11 +209,6 @@ function aboutOne({ command, argv, database }: JobCall, { key }: KeyName): JobCa
 }
 
 const STEP_NAME = Buffer.from('%');
-
-/** An error of the whole request is not wrapped in an array. */
-function firstOf(reply: Reply): Reply {
-  return Array.isArray(reply) ? ((reply as readonly Reply[])[0] ?? null) : reply;
-}
 
 function isNothing(reply: Reply): boolean {
   return reply === null || reply instanceof NullArray;

@@ -14,11 +14,6 @@ import type { LiveTopology } from '../topology.ts';
 import { decodedReply } from './decoded-reply.ts';
 import { cursorOf, readScanPage, slotToAsk } from './scan-pages.ts';
 
-/** True for a change of whole databases. */
-export function changesDatabases({ call }: Pick<Work, 'call'>): boolean {
-  return call?.command.allKeys?.kind === 'changed';
-}
-
 export interface FanOutHost {
   readonly topology: Pick<LiveTopology, 'groups' | 'groupOfSlot'>;
   readonly random: Random;

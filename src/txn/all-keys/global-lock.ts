@@ -17,7 +17,8 @@
 import { mustExist } from '../../base/assert.ts';
 import { type GroupId, type Slot, SLOT_COUNT } from '../../base/ids.ts';
 import { allWhenSettled } from '../../base/when-settled.ts';
-import { NotResident, type ScanPage, type ScanRequest } from '../../commands/framework/view.ts';
+import type { NotResident } from '../../commands/framework/view.ts';
+import type { ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import {
   fetchSpec,
   globalLockSpec,
@@ -30,7 +31,8 @@ import { globalLockKey, type PartitionWideChange } from '../../partition/records
 import { cursorAtSlot, slotOfCursor } from '../../partition/records/scanner.ts';
 import type { KeyName, KeyWrite, TransactionId } from '../../partition/records/transaction-parts.ts';
 import { allKeysTooLarge, allKeysTooLong, fail } from '../../resp/errors.ts';
-import { ErrorReply, ReplyError } from '../../resp/reply.ts';
+import type { ErrorReply } from '../../resp/reply.ts';
+import { ReplyError } from '../../resp/reply.ts';
 import { TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import type { Attempt } from '../commit/attempt.ts';
 import type { Changes } from '../commit/committer.ts';

@@ -3,14 +3,14 @@
  * member that cannot share the commit is rolled back, and affects no other.
  */
 import { isPauseDue } from '../../base/pause.ts';
-import { NotResident } from '../../commands/framework/view.ts';
+import type { NotResident } from '../../commands/framework/view.ts';
 import { DELETED, type WrittenKey } from '../../partition/evaluate/overlay/write-set.ts';
 import type { PartitionWideChange } from '../../partition/records/open-transactions.ts';
 import { isCollection } from '../../values/codec.ts';
-import { Attempt } from '../commit/attempt.ts';
+import type { Attempt } from '../commit/attempt.ts';
 import { Evaluator } from '../evaluation/evaluator.ts';
 import { NotFetched, ScopeNeeded } from '../evaluation/needs.ts';
-import { TransactionView } from '../evaluation/transaction-view.ts';
+import type { TransactionView } from '../evaluation/transaction-view.ts';
 import { writesOf } from '../evaluation/write-encoding.ts';
 import { type KeyAccess, mustRenewLocks } from '../fetch/fetcher.ts';
 import { clientOf, sleep, type TransactionHost } from '../host.ts';
@@ -24,7 +24,8 @@ import {
   MEMBER_ROUNDS_MAX,
   MEMBER_SLICES_MAX,
 } from './limits.ts';
-import { type EvaluatedMember, Member, type Outcome } from './member.ts';
+import type { Member } from './member.ts';
+import type { EvaluatedMember, Outcome } from './member.ts';
 
 interface Context {
   readonly host: TransactionHost;

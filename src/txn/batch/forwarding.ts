@@ -31,7 +31,8 @@ import type { Forwarded } from '../commit/committer.ts';
 import type { TransactionHost } from '../host.ts';
 import { answerOf, isUncertain } from '../step-replies.ts';
 import { ANSWER_MARGIN_TIMEOUTS, BATCH_BYTES_MAX, TIME_LEFT_TIMEOUTS_MIN } from './limits.ts';
-import { type EvaluatedMember, Member, type Outcome } from './member.ts';
+import type { Member } from './member.ts';
+import type { EvaluatedMember, Outcome } from './member.ts';
 
 const UNREADABLE = uncertain('what the coordinator answered cannot be read');
 

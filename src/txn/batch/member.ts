@@ -7,7 +7,7 @@ import type { RequestId } from '../../partition/records/entry-format.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { LOCK_NAMESPACE, SEQUENCE_NAMESPACE } from '../../values/value.ts';
-import { Attempt } from '../commit/attempt.ts';
+import type { Attempt } from '../commit/attempt.ts';
 import { type Evaluated, isReadOnly } from '../evaluation/evaluate.ts';
 import type { Request } from '../host.ts';
 import { KeySet } from '../keys.ts';

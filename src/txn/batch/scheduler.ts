@@ -21,7 +21,8 @@ import { CONFLICT } from '../step-replies.ts';
 import { ContendedKeys } from './contended-keys.ts';
 import { forward, mayForward } from './forwarding.ts';
 import { INDEPENDENT_PAUSE_MS, INDEPENDENT_RUNNING_MAX, TIME_LEFT_TIMEOUTS_MIN } from './limits.ts';
-import { Member, type Outcome } from './member.ts';
+import type { Member } from './member.ts';
+import type { Outcome } from './member.ts';
 import { BatchQueue } from './queue.ts';
 import { TransactionBatch } from './transaction-batch.ts';
 

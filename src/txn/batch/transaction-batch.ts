@@ -15,7 +15,7 @@ import { isWrongPartition } from '../../resp/wrong-partition.ts';
 import { TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import { GlobalLock } from '../all-keys/global-lock.ts';
 import { LockedKeyspace } from '../all-keys/locked-keyspace.ts';
-import { Attempt } from '../commit/attempt.ts';
+import type { Attempt } from '../commit/attempt.ts';
 import type { TransactionTools } from '../commit/two-phase-client.ts';
 import { hasScript, isReadOnly } from '../evaluation/evaluate.ts';
 import { FetchedKeys } from '../evaluation/fetched-keys.ts';
@@ -35,7 +35,8 @@ import { Trace } from '../trace.ts';
 import { evaluateBatch } from './batch-evaluation.ts';
 import { forwardedOf } from './forwarding.ts';
 import { COMMIT_DELAY_MEMBERS_MIN, FOREIGN_LOCK_TIMEOUTS, INDEPENDENT_PREPARE_MS } from './limits.ts';
-import { type EvaluatedMember, Member, type Outcome, type Result } from './member.ts';
+import type { Member } from './member.ts';
+import type { EvaluatedMember, Outcome, Result } from './member.ts';
 
 type Outcomes = ReadonlyMap<Member, Outcome>;
 

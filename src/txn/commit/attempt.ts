@@ -6,7 +6,7 @@ import type { Fetched } from '../../partition/records/transaction-messages.ts';
 import { changeOf, type KeyName, type TransactionId } from '../../partition/records/transaction-parts.ts';
 import type { TransactionView } from '../evaluation/transaction-view.ts';
 import type { Mark } from '../host.ts';
-import { Trace } from '../trace.ts';
+import type { Trace } from '../trace.ts';
 import type { Promised } from './closed-timestamps.ts';
 
 /** The coordinator's state for one participant. */

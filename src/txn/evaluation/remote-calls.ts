@@ -46,7 +46,8 @@ import {
 } from '../limits.ts';
 import type { Called, CalledReply } from '../step-replies.ts';
 import type { FetchedKeys } from './fetched-keys.ts';
-import { ElementsNotFetched, Missing, PastNeeded } from './needs.ts';
+import type { PastNeeded } from './needs.ts';
+import { ElementsNotFetched, Missing } from './needs.ts';
 import { writeOf } from './write-encoding.ts';
 
 /** A request to the partition in which all of the keys lie. */

@@ -9,13 +9,13 @@
  */
 import type { GroupId } from '../../base/ids.ts';
 import { allWhenSettled } from '../../base/when-settled.ts';
-import { NotResident } from '../../commands/framework/view.ts';
+import type { NotResident } from '../../commands/framework/view.ts';
 import { partsSpec } from '../../partition/evaluate/steps/participant.ts';
 import { PARTS_ANSWER } from '../../partition/records/collection-parts.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
 import { fail } from '../../resp/errors.ts';
-import { ErrorReply } from '../../resp/reply.ts';
-import { Attempt } from '../commit/attempt.ts';
+import type { ErrorReply } from '../../resp/reply.ts';
+import type { Attempt } from '../commit/attempt.ts';
 import type { Changes } from '../commit/committer.ts';
 import type { TransactionTools } from '../commit/two-phase-client.ts';
 import { isReadOnly } from '../evaluation/evaluate.ts';

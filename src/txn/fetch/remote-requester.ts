@@ -6,7 +6,7 @@
  */
 import { mustExist } from '../../base/assert.ts';
 import { allWhenSettled } from '../../base/when-settled.ts';
-import { NotResident } from '../../commands/framework/view.ts';
+import type { NotResident } from '../../commands/framework/view.ts';
 import { callSpec } from '../../partition/evaluate/steps/transaction-calls.ts';
 import type { TransactionId } from '../../partition/records/transaction-parts.ts';
 import { fail, remoteCollectionTooLarge, tryAgain } from '../../resp/errors.ts';

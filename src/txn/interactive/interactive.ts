@@ -27,7 +27,7 @@ import { msOfTimestamp } from '../../base/hlc.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import type { TimerHandle } from '../../base/platform.ts';
 import type { Publication } from '../../commands/framework/publication.ts';
-import { NotResident } from '../../commands/framework/view.ts';
+import type { NotResident } from '../../commands/framework/view.ts';
 import { AbsentKeys } from '../../commands/locks/library-locks.ts';
 import { RequestAborted } from '../../partition/evaluate/evaluation-interrupts.ts';
 import type { JobCall } from '../../partition/evaluate/job.ts';

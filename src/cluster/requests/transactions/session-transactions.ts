@@ -7,12 +7,13 @@
  */
 import { uncertain } from '../../../resp/errors.ts';
 import type { Reply } from '../../../resp/reply.ts';
-import { Coordinator } from '../../../txn/coordinator.ts';
+import type { Coordinator } from '../../../txn/coordinator.ts';
 import type { TransactionHost } from '../../../txn/host.ts';
-import { AsOfReads } from '../../../txn/past/as-of-reads.ts';
+import type { AsOfReads } from '../../../txn/past/as-of-reads.ts';
 import { Trace } from '../../../txn/trace.ts';
-import { type QueuedWork, type Work, WriteMark } from '../../work.ts';
-import { BlockedClients } from './blocked-clients.ts';
+import type { WriteMark } from '../../work.ts';
+import type { QueuedWork, Work } from '../../work.ts';
+import type { BlockedClients } from './blocked-clients.ts';
 import { combinable, combined, divided, untilRefilled } from './pipelines.ts';
 
 export interface Routing {

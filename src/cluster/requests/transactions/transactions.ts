@@ -11,7 +11,7 @@ import { AsOfReads } from '../../../txn/past/as-of-reads.ts';
 import { TransactionStats } from '../../../txn/transaction-stats.ts';
 import type { LiveTopology } from '../../topology.ts';
 import type { Feature } from '../../versions.ts';
-import { WriteMark } from '../../work.ts';
+import type { WriteMark } from '../../work.ts';
 import { AbandonedTransactions, type AbandonedTransactionsHost } from './abandoned-transactions.ts';
 import { BlockedClients } from './blocked-clients.ts';
 import { LeaderSteps, type LeaderStepsHost } from './leader-steps.ts';
