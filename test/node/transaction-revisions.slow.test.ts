@@ -7,7 +7,7 @@ describe('a cross-partition transaction', () => {
 
   beforeEach(async () => {
     scene = await Scene.start({ members: THREE, values: { 'version-retention': 60_000 } });
-    while (scene.nodes.get('n1').cluster.isVersionRising) await scene.ask('GET a');
+    await scene.untilLogged('the cluster has a new version');
   });
 
   afterEach(() => scene.close());

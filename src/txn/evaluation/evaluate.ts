@@ -102,7 +102,8 @@ export function keysOfCall({ command, argv, database }: JobCall): readonly KeyNa
 }
 
 export function declaredKeys(request: Evaluated): readonly KeyName[] {
-  const names = callsOf(request).flatMap(keysOfCall);
+  const names: KeyName[] = [];
+  for (const call of callsOf(request)) for (const name of keysOfCall(call)) names.push(name);
   for (const { database, key } of request.transaction?.watched ?? []) {
     names.push({ namespace: database, key: key.toString('latin1') });
   }
