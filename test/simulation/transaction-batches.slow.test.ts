@@ -29,11 +29,14 @@ async function mustHold(change: Parameters<typeof aimed>[0], mark: string): Prom
   const seen = new Set<string>();
   const undo = all(
     watched(LocalParticipants.prototype, 'record', { before: () => void seen.add('forwarded') }),
+    watched(BatchScheduler.prototype, 'run', {
+      before: ({ origin }) => void (origin?.isIndependent && seen.add('common')),
+    }),
     watched(BatchScheduler.prototype, 'start', {
       before: (members, queue) => void (queue?.isIndependent && members.length > 1 && seen.add('independent')),
     }),
   );
-  await runUntilMarked({ [mark]: 1 }, aimed({ ...BUSY, ...change }).adjust, () => seen.size === 2).finally(undo);
+  await runUntilMarked({ [mark]: 1 }, aimed({ ...BUSY, ...change }).adjust, () => seen.size === 3).finally(undo);
 }
 
 describe('simulated batches of transactions', function () {

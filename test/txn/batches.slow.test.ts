@@ -8,7 +8,12 @@ import { lockSpec, releaseSpec } from '../../src/partition/evaluate/steps/partic
 import { LOCK_REQUEST, TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';
 import { uncertain } from '../../src/resp/errors.ts';
 import { ErrorReply, type Reply } from '../../src/resp/reply.ts';
-import { MEMBERS_MAX, QUEUE_WAIT_MS } from '../../src/txn/batch/limits.ts';
+import {
+  COMMIT_DELAY_BLOCKING_FACTOR,
+  COMMIT_DELAY_MS_MAX,
+  MEMBERS_MAX,
+  QUEUE_WAIT_MS,
+} from '../../src/txn/batch/limits.ts';
 import type { Request } from '../../src/txn/host.ts';
 import { createTestHost } from '../scripting/script-client.ts';
 import { addSpecs, Partitions, type SentStep, shown } from './partitions.ts';
@@ -365,6 +370,22 @@ describe('a batch of transactions', () => {
       await world.ask('RPUSH', '1from', 'x');
       assert.deepEqual(replies.slice(5), ['$1 x', '(waits)', '(waits)']);
       assert.equal(count(/withdrawn/), 0);
+    });
+
+    it('leaves workers the time to acknowledge their jobs before the next batch starts', async () => {
+      const move = (): Promise<Reply> => world.start(['BLMOVE', '1from', '2to', 'LEFT', 'RIGHT', '0']);
+      await world.ask('RPUSH', '1from', ...elements(20));
+      world.interfere = ({ line, run }) =>
+        line.includes('COMMIT') ? world.pass(COMMIT_DELAY_MS_MAX).then(run) : undefined;
+      await repliesOf(times(7, move));
+      world.lines.length = 0;
+      void times(5, move);
+      await world.pass(COMMIT_DELAY_BLOCKING_FACTOR * COMMIT_DELAY_MS_MAX - 1);
+      await world.settle();
+      assert.equal(count(/COMMIT/), 0);
+      await world.pass(1);
+      await world.settle();
+      assert.equal(count(/COMMIT/), 1);
     });
 
     it('does not serve one whose client has gone', async () => {

@@ -14,7 +14,14 @@ import { uncertain } from '../../src/resp/errors.ts';
 import type { Reply } from '../../src/resp/reply.ts';
 import { Coordinator } from '../../src/txn/coordinator.ts';
 import { ContendedKeys } from '../../src/txn/batch/contended-keys.ts';
-import { CONTENDED_MS, MEMBER_SLICES_MAX } from '../../src/txn/batch/limits.ts';
+import {
+  CONTENDED_MS,
+  INDEPENDENT_FORWARDED_MAX,
+  INDEPENDENT_PAUSE_MS,
+  INDEPENDENT_PREPARE_MS,
+  INDEPENDENT_RUNNING_MAX,
+  MEMBER_SLICES_MAX,
+} from '../../src/txn/batch/limits.ts';
 import type { Leaders } from '../../src/txn/host.ts';
 import { TwoPhaseClient } from '../../src/txn/commit/two-phase-client.ts';
 import { createTestHost } from '../scripting/script-client.ts';
@@ -203,5 +210,105 @@ describe('forwarding of contending requests', () => {
     assert.deepEqual([contended.anchorOf(names('3b', '3c')), contended.anchorOf(names('2c', '3c'))], [2, null]);
     contended.note(names('1d', '3b'));
     assert.equal(contended.anchorOf(names('2a', '3b')), 1);
+  });
+});
+
+describe('forwarding of independent requests', () => {
+  let world: Partitions;
+  let entry: EntryNode;
+  let next: number;
+
+  beforeEach(async () => {
+    world = await Partitions.create();
+    entry = new EntryNode(world);
+    next = 0;
+  });
+
+  afterEach(() => {
+    assert.deepEqual(world.failures, []);
+  });
+
+  const count = (pattern: RegExp): number => world.lines.filter((line) => pattern.test(line)).length;
+  const times = <T>(length: number, make: () => T): T[] => Array.from({ length }, make);
+  const increments = (): Calls => [
+    ['INCR', `2a${++next}`],
+    ['INCR', `3b${next}`],
+  ];
+  /** Each node runs its first requests by themselves, and this many follow. */
+  const ofEntry = (more: number) => times(INDEPENDENT_RUNNING_MAX + more, () => entry.start(increments()));
+  const ofLeader = (more: number) => times(INDEPENDENT_RUNNING_MAX + more, () => world.start(...increments()));
+
+  async function mustApplyOnce(started: readonly Promise<Reply>[]): Promise<void> {
+    for (const reply of started) assert.equal(await world.settled(reply), '*2 :1 :1');
+    for (let i = 1; i <= next; i++) assert.equal(await world.run(['MGET', `2a${i}`, `3b${i}`]), '*2 $1 1 $1 1');
+  }
+
+  it('commits those of two busy nodes together, with the first partition as the anchor', async () => {
+    await mustApplyOnce([...ofLeader(3), ...ofEntry(3)]);
+    assert.deepEqual([world.stats.forwarded, count(/^1 COMMIT/)], [3, 1]);
+    assert.equal(count(/COMMIT/), 2 * INDEPENDENT_RUNNING_MAX + 2);
+  });
+
+  it('goes on while the nodes are busy, and ends afterwards', async () => {
+    await mustApplyOnce([...ofLeader(1), ...ofEntry(1)]);
+    await mustApplyOnce([entry.start(increments())]);
+    assert.equal(world.stats.forwarded, 2);
+    await world.pass(INDEPENDENT_PAUSE_MS);
+    await mustApplyOnce(ofEntry(0));
+    assert.equal(world.stats.forwarded, 2);
+  });
+
+  it('pauses if no other node is busy', async () => {
+    await mustApplyOnce(ofEntry(2));
+    await mustApplyOnce(ofEntry(2));
+    assert.equal(world.stats.forwarded, 2);
+  });
+
+  it('pauses if the node has enough work for its own batches', async () => {
+    await mustApplyOnce([...ofLeader(1), ...ofEntry(INDEPENDENT_FORWARDED_MAX)]);
+    await mustApplyOnce(ofEntry(2));
+    assert.equal(world.stats.forwarded, INDEPENDENT_FORWARDED_MAX - INDEPENDENT_RUNNING_MAX);
+  });
+
+  it('chooses a partition with the same replicas as those of the request', async () => {
+    world.replicasOf = (group) => (group === 1 ? [4, 5, 7] : [1, 2, 7]);
+    await mustApplyOnce([...ofLeader(1), ...ofEntry(1)]);
+    assert.deepEqual([world.stats.forwarded, count(/^1 /)], [1, 0]);
+  });
+
+  it('sends only a limited number of requests to a coordinator that does not answer', async () => {
+    world.interfere = ({ group }) => (group === 1 ? new Promise<Reply>(() => undefined) : undefined);
+    void [...ofLeader(1), ...ofEntry(1)];
+    await world.settle();
+    await world.pass(INDEPENDENT_PREPARE_MS + 1);
+    assert.equal(await world.settled(entry.start(increments())), '*2 :1 :1');
+    void ofEntry(2 * INDEPENDENT_FORWARDED_MAX);
+    assert.ok(world.stats.forwarded <= INDEPENDENT_FORWARDED_MAX);
+  });
+
+  it('returns the requests of an abandoned batch, which then applies nothing', async () => {
+    let answer = (): void => undefined;
+    const held = new Promise<void>((resolve) => (answer = resolve));
+    world.interfere = ({ line, run }) => (/^3 PREPARE .*write \S+ \S+/.test(line) ? held.then(run) : undefined);
+    const started = [...ofLeader(1), ...ofEntry(2)];
+    await world.settle();
+    await world.pass(INDEPENDENT_PREPARE_MS);
+    answer();
+    await mustApplyOnce(started);
+    assert.deepEqual([world.stats.forwarded, count(/^1 COMMIT/)], [2, 0]);
+  });
+
+  it('answers a repetition with the reply of the first copy', async () => {
+    const started = [...ofLeader(1), ...ofEntry(2)];
+    entry.repeats[0]?.();
+    await mustApplyOnce(started);
+    assert.equal(entry.repeats.length, 2);
+  });
+
+  it('lets a request wait for a forwarded one that has one of its keys', async () => {
+    const started = [...ofLeader(1), ...ofEntry(1)];
+    const same = world.start(['INCR', `2a${next}`], ['INCR', '3c']);
+    for (const reply of started) assert.equal(await world.settled(reply), '*2 :1 :1');
+    assert.deepEqual([await world.settled(same), count(/LOCK-WAIT/)], ['*2 :2 :1', 0]);
   });
 });

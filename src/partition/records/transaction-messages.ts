@@ -241,7 +241,7 @@ export const FORWARD_REQUEST = s.merge(
     isExec: 1,
     isNoTouch: 2,
     isCombined: 4,
-    /** Release 0.3.0 sets this flag, and this build ignores it. */
+    /** It was sent because its node is busy, and not because its keys are contended. */
     isIndependent: 8,
   }),
   s.struct({
@@ -257,7 +257,10 @@ export type ForwardRequest = s.Infer<typeof FORWARD_REQUEST>;
 
 /** Nothing was applied unless the outcome is `reply`. */
 export const FORWARD_ANSWER = s.union('outcome', {
-  /** The reply is in RESP. `hasMetOthers`: another request was using one of its keys when it arrived. */
+  /**
+   * The reply is in RESP. `hasMetOthers`: another request was using one of its keys when it arrived, or, for an
+   * independent request, another busy node uses the coordinator.
+   */
   reply: [0, { hasMetOthers: s.bool, reply: s.buffer }],
   /** The request must wait for keys, as in AWAIT_REQUEST. */
   waits: [1, { keys: KEY_CHECKS, type: AWAITED_TYPE, group: s.latin1, first: FIRST_EVALUATION }],

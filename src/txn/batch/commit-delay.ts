@@ -6,13 +6,11 @@
  * next one waits until as many requests have arrived as were answered, but at most twice as long as that batch took.
  */
 import type { TimerHandle, Timers } from '../../base/platform.ts';
-import { COMMIT_DELAY_MEMBERS_MIN, COMMIT_DELAY_MS_MAX, MEMBERS_MAX } from './limits.ts';
+import type { Evaluated } from '../evaluation/evaluate.ts';
+import { COMMIT_DELAY_BLOCKING_FACTOR, COMMIT_DELAY_MEMBERS_MIN, COMMIT_DELAY_MS_MAX, MEMBERS_MAX } from './limits.ts';
 
 export interface LastCommit {
-  /** The requests that it has answered. */
-  readonly count: number;
-  /** One of them stood for a pipeline, which makes the batch large. */
-  readonly hasCombined?: boolean;
+  readonly answered: readonly Evaluated[];
   readonly ms: number;
 }
 
@@ -25,9 +23,11 @@ export class CommitDelay {
 
   /** Calls `start` when the next batch should start, which may be at once. */
   begin(timers: Pick<Timers, 'after'>, last: LastCommit, waitingCount: number, start: () => void): void {
-    const untilCount = Math.min(MEMBERS_MAX, waitingCount + last.count);
-    const ms = Math.floor(Math.min(2 * last.ms, COMMIT_DELAY_MS_MAX));
-    const isLarge = last.count >= COMMIT_DELAY_MEMBERS_MIN || last.hasCombined === true;
+    const { answered } = last;
+    const untilCount = Math.min(MEMBERS_MAX, waitingCount + answered.length);
+    const factor = answered.some(({ call }) => call?.command.mayBlock === true) ? COMMIT_DELAY_BLOCKING_FACTOR : 1;
+    const ms = Math.floor(factor * Math.min(2 * last.ms, COMMIT_DELAY_MS_MAX));
+    const isLarge = answered.length >= COMMIT_DELAY_MEMBERS_MIN || answered.some((one) => one.isCombined === true);
     if (!isLarge || untilCount <= waitingCount || ms === 0) start();
     else this.#active = { untilCount, start, timer: timers.after(ms, () => this.noteWaiting(untilCount)) };
   }

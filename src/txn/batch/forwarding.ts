@@ -48,39 +48,38 @@ export function mayForward(host: TransactionHost, { request }: Member, group: Gr
   return leftMs > (TIME_LEFT_TIMEOUTS_MIN + ANSWER_MARGIN_TIMEOUTS) * commandTimeoutMs;
 }
 
-/** Calls `metOthers` if the request has met others at the coordinator. Throws ReplyError. */
+/** Throws ReplyError. */
 export async function forward(
   host: TransactionHost,
   member: Member,
   group: GroupId,
-  metOthers: () => void,
-): Promise<Outcome> {
+  isIndependent: boolean,
+): Promise<{ readonly outcome: Outcome; readonly hasMetOthers?: boolean }> {
   const { request, sinceMs, trace } = member;
   const deadlineMs = Math.min(request.deadlineMs, host.clock.monotonicMs() + host.commandTimeoutMs);
   const mark = host.leaders.newMark();
   mark.client = request.mark.client;
   const options = { deadlineMs, mark, sinceMs };
   host.stats.forwarded++;
-  const reply = await host.leaders.step(group, forwardSpec, sentOf(member), options);
+  const reply = await host.leaders.step(group, forwardSpec, sentOf(member, isIndependent), options);
   trace.lap(`forward to partition ${group}`);
-  if (reply instanceof ErrorReply) return isUncertain(reply) ? { reply } : 'alone';
+  if (reply instanceof ErrorReply) return { outcome: isUncertain(reply) ? { reply } : 'alone' };
   const answer = answerOf(FORWARD_ANSWER, reply, UNREADABLE);
   switch (answer.outcome) {
     case 'reply':
       if (mark.index > 0) request.mark.wrote(mark.group, mark.index);
-      if (answer.hasMetOthers) metOthers();
-      return { reply: new EncodedReply(answer.reply) };
+      return { outcome: { reply: new EncodedReply(answer.reply) }, hasMetOthers: answer.hasMetOthers };
     case 'waits':
       member.first = answer.first;
-      return { waitsFor: { keys: answer.keys, type: answer.type, group: answer.group } };
+      return { outcome: { waitsFor: { keys: answer.keys, type: answer.type, group: answer.group } } };
     case 'alone':
-      return 'alone';
+      return { outcome: 'alone' };
     case 'lost':
-      return 'conflict';
+      return { outcome: 'conflict' };
   }
 }
 
-function sentOf({ request, keys, first }: Member): ForwardRequest {
+function sentOf({ request, keys, first }: Member, isIndependent: boolean): ForwardRequest {
   const { transaction, protocol, isNoTouch, isCombined = false } = request;
   const calls = callsOf(request).map(({ command, argv, database }) => ({ name: command.name, argv, database }));
   const watched = (transaction?.watched ?? []).map(({ database, key, version }) => ({
@@ -89,7 +88,7 @@ function sentOf({ request, keys, first }: Member): ForwardRequest {
     version,
   }));
   const isExec = transaction !== null;
-  return { isExec, isNoTouch, isCombined, isIndependent: false, protocol, calls, watched, keys: keys.names, first };
+  return { isExec, isNoTouch, isCombined, isIndependent, protocol, calls, watched, keys: keys.names, first };
 }
 
 // ---------------------------------------------------------------------------------------------------------------

@@ -41,10 +41,16 @@ export const CONTENDED_KEYS_MAX = 4_096;
 export const CONTENDED_KEY_BYTES_MAX = 1_024;
 /** Requests that may be under way at a node before further ones share a commit even without common keys. */
 export const INDEPENDENT_RUNNING_MAX = 4;
+/** A node then stays busy for this long, in ms. The members of a batch end together, which leaves it idle for a moment. */
+export const BUSY_MS = 250;
+/** A node with more requests than this forms batches that are large enough, and forwards none. */
+export const INDEPENDENT_FORWARDED_MAX = 32;
 /** Time within which their batch must be prepared, in ms. */
 export const INDEPENDENT_PREPARE_MS = 250;
-/** Time for which they form no batches after one has failed or was slow, in ms. */
+/** Time for which they form no batches after one has failed, or are not forwarded after that was useless, in ms. */
 export const INDEPENDENT_PAUSE_MS = 1_000;
 /** Members of a batch after which the next one is delayed (commit-delay.ts), and the longest delay, in ms. */
 export const COMMIT_DELAY_MEMBERS_MIN = 4;
 export const COMMIT_DELAY_MS_MAX = 12;
+/** The delay is this many times as long after blocking commands, whose clients first acknowledge their jobs. */
+export const COMMIT_DELAY_BLOCKING_FACTOR = 3;

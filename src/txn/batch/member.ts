@@ -33,7 +33,8 @@ export interface Origin {
   readonly term: Term;
   /** False once that term is over. */
   readonly isCurrent: () => boolean;
-  /** See FORWARD_ANSWER. */
+  /** See FORWARD_REQUEST and FORWARD_ANSWER. */
+  readonly isIndependent: boolean;
   hasMetOthers: boolean;
 }
 

@@ -26,7 +26,7 @@ export class BatchQueue {
   /** The keys under which it is registered. */
   keys: readonly KeyName[] = [];
   waiting: Member[] = [];
-  readonly delay = new CommitDelay();
+  readonly #delay = new CommitDelay();
   /** True if its requests need not have a key in common. It then keeps its first keys, which are only its name. */
   readonly isIndependent: boolean;
   readonly #owner: QueueOwner;
@@ -42,7 +42,7 @@ export class BatchQueue {
 
   /** Is called after requests were added. */
   advance(): void {
-    if (this.delay.isActive) this.delay.noteWaiting(this.waiting.length);
+    if (this.#delay.isActive) this.#delay.noteWaiting(this.waiting.length);
     else if (this.#awaited === null) this.#startBatches();
     else if (this.waiting.length > 0) this.#timer ??= this.#owner.timers.after(QUEUE_WAIT_MS, this.#startBatches);
   }
@@ -52,7 +52,7 @@ export class BatchQueue {
     if (batch !== this.#awaited) return;
     this.#awaited = null;
     this.#timer?.cancel();
-    this.delay.begin(this.#owner.timers, last, this.waiting.length, this.#startBatches);
+    this.#delay.begin(this.#owner.timers, last, this.waiting.length, this.#startBatches);
   }
 
   readonly #startBatches = (): void => {

@@ -6,23 +6,20 @@
  *   1. A request that cannot share a commit starts as a batch of one.
  *   2. A request for contended keys is forwarded to their coordinator (forwarding.ts).
  *   3. A request that names a key of a running batch waits in the queue of that batch.
- *   4. At a busy node, a request joins the queue of all *independent* requests whose partitions are on the same nodes. So
- *      it is not left in doubt by an anchor that has lost its majority while its own partitions have theirs.
+ *   4. At a busy node, requests are forwarded or queued even without a common key (independent-requests.ts).
  *   5. Any other request starts as a batch of one, with a new queue.
  */
+import type { GroupId } from '../../base/ids.ts';
 import type { Timers } from '../../base/platform.ts';
-import { callsOf } from '../../partition/evaluate/job.ts';
 import { KeyMap } from '../../partition/records/key-map.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
-import { TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import type { TransactionTools } from '../commit/two-phase-client.ts';
-import { keysByGroup } from '../keys.ts';
+import type { Request } from '../host.ts';
 import { CONFLICT } from '../step-replies.ts';
 import { ContendedKeys } from './contended-keys.ts';
 import { forward, mayForward } from './forwarding.ts';
-import { INDEPENDENT_PAUSE_MS, INDEPENDENT_RUNNING_MAX, TIME_LEFT_TIMEOUTS_MIN } from './limits.ts';
-import type { Member } from './member.ts';
-import type { Outcome } from './member.ts';
+import { IndependentRequests } from './independent-requests.ts';
+import type { Member, Outcome } from './member.ts';
 import { BatchQueue } from './queue.ts';
 import { TransactionBatch } from './transaction-batch.ts';
 
@@ -31,28 +28,26 @@ export class BatchScheduler {
   readonly #tools: TransactionTools;
   readonly #queues = new KeyMap<BatchQueue>();
   readonly #contended: ContendedKeys;
-  /** The requests under way that may share a commit. */
-  #sharingCount = 0;
-  /** Monotonic ms before which rule 4 does not apply, because such a batch has failed. */
-  #pausedUntilMs = Number.NEGATIVE_INFINITY;
+  readonly #independent: IndependentRequests;
 
   constructor(tools: TransactionTools) {
     this.timers = tools.host.timers;
     this.#tools = tools;
     this.#contended = new ContendedKeys(tools.host);
+    this.#independent = new IndependentRequests(tools.host);
   }
 
   /** Makes attempts until the request has a result. A forwarded request may instead have to return to its node. */
   async run(member: Member): Promise<Outcome> {
-    const count = Number(member.mayJoin);
-    this.#sharingCount += count;
+    const count = Number(member.mayJoin && member.origin === null);
+    this.#independent.count += count;
     try {
       return await new Promise((resolve, reject) => {
         member.caller = { resolve, reject };
         this.#place(member)?.advance();
       });
     } finally {
-      this.#sharingCount -= count;
+      this.#independent.count -= count;
     }
   }
 
@@ -67,27 +62,34 @@ export class BatchScheduler {
       return null;
     }
     const found = this.#queueOf(keys.names);
+    const sentTo = origin?.isIndependent === false ? origin.group : undefined;
     if (found !== undefined || member.conflicts > 0) {
-      this.#contended.note(keys.names, origin?.group);
+      this.#contended.note(keys.names, sentTo);
       if (origin !== null) origin.hasMetOthers = true;
     }
-    const anchor = origin?.group ?? this.#contended.anchorOf(keys.names);
-    if (origin === null && anchor !== null && mayForward(host, member, anchor)) {
-      forward(host, member, anchor, () => this.#contended.note(keys.names, anchor))
-        .then((outcome) => this.#settle(new Map([[member, outcome]])))
-        .catch((error: unknown) => member.caller?.reject(error));
+    const contendedIn = sentTo ?? this.#contended.anchorOf(keys.names);
+    const independent = found === undefined && contendedIn === null ? this.#independent.routeOf(member) : null;
+    const anchor = contendedIn ?? independent?.anchor;
+    if (origin === null && anchor !== undefined && mayForward(host, member, anchor)) {
+      this.#forward(member, anchor, independent !== null).catch((error: unknown) => member.caller?.reject(error));
       return null;
     }
-    const queue =
-      found ??
-      (anchor === null && !member.isRetry ? this.#independentQueue(member) : null) ??
-      this.#open(keys.names, false);
+    const names = independent === null ? keys.names : [independent.name];
+    const queue = found ?? this.#queueOf(names) ?? this.#open(names, independent !== null);
     queue.waiting.push(member);
     return queue;
   }
 
+  /** Forwarding goes on for as long as the requests meet others at the coordinator. */
+  async #forward(member: Member, anchor: GroupId, isIndependent: boolean): Promise<void> {
+    const { outcome, hasMetOthers = false } = await forward(this.#tools.host, member, anchor, isIndependent);
+    if (isIndependent && !hasMetOthers) this.#independent.pause('forwarding');
+    if (!isIndependent && hasMetOthers) this.#contended.note(member.keys.names, anchor);
+    this.#settle([[member, outcome]]);
+  }
+
   /** Gives members their results, and places the others again. */
-  #settle(outcomes: ReadonlyMap<Member, Outcome>): void {
+  #settle(outcomes: Iterable<readonly [Member, Outcome]>): void {
     const queues = new Set<BatchQueue | null>();
     for (const [member, outcome] of outcomes) {
       if (typeof outcome === 'string') {
@@ -102,18 +104,19 @@ export class BatchScheduler {
     const startMs = this.#nowMs();
     const isIndependent = queue?.isIndependent === true && members.length > 1;
     const batch = new TransactionBatch(this.#tools, members, isIndependent);
-    const last = { count: 0, hasCombined: members.some(({ request }) => request.isCombined === true) };
+    let answered: readonly Request[] = [];
     batch
       .run()
       .then((outcomes) => {
-        if ([...outcomes.values()].every((outcome) => typeof outcome !== 'string')) last.count = members.length;
-        if (isIndependent && batch.hasFailed) this.#pausedUntilMs = this.#nowMs() + INDEPENDENT_PAUSE_MS;
+        const isComplete = [...outcomes.values()].every((outcome) => typeof outcome !== 'string');
+        if (isComplete) answered = members.map(({ request }) => request);
+        if (isIndependent && batch.hasFailed) this.#independent.pause('batches');
         this.#settle(outcomes);
       })
       .catch((error: unknown) => {
         for (const { caller } of members) caller?.reject(error);
       })
-      .finally(() => queue?.ended(batch, { ...last, ms: this.#nowMs() - startMs }));
+      .finally(() => queue?.ended(batch, { answered, ms: this.#nowMs() - startMs }));
     return batch;
   }
 
@@ -140,23 +143,6 @@ export class BatchScheduler {
   #queueOf(keys: readonly KeyName[]): BatchQueue | undefined {
     const name = keys.find(({ namespace, key }) => this.#queues.get(namespace, key) !== undefined);
     return name && this.#queues.get(name.namespace, name.key);
-  }
-
-  /** The queue of rule 4. A script may need any key and any time, so it does not qualify. */
-  #independentQueue({ request, keys }: Member): BatchQueue | null {
-    const { partitions, commandTimeoutMs } = this.#tools.host;
-    const nowMs = this.#nowMs();
-    if (nowMs < this.#pausedUntilMs || request.deadlineMs - nowMs < TIME_LEFT_TIMEOUTS_MIN * commandTimeoutMs)
-      return null;
-    if (callsOf(request).some(({ command }) => command.script !== null || command.mayBlock)) return null;
-    const groups = [...keysByGroup(keys.names, partitions).keys()];
-    if (groups.some((group) => partitions.leaderOf(group) === 0)) return null;
-    const nodeSets = new Set(groups.map((group) => partitions.replicasOf(group).toSorted().join()));
-    // No key of a client is in this namespace.
-    const name = [{ namespace: TRANSACTION_NAMESPACE, key: [...nodeSets].sort().join(' ') }];
-    const queue = this.#queueOf(name);
-    if (this.#sharingCount <= INDEPENDENT_RUNNING_MAX && queue?.delay.isActive !== true) return null;
-    return queue ?? this.#open(name, true);
   }
 
   #nowMs(): number {

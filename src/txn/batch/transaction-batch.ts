@@ -48,6 +48,7 @@ export class TransactionBatch {
   readonly #tools: TransactionTools;
   readonly #members: readonly Member[];
   readonly #isIndependent: boolean;
+  readonly #isContended: boolean;
   readonly #conflicts: number;
   readonly #attempt: Attempt;
   readonly #access: KeyAccess;
@@ -62,6 +63,7 @@ export class TransactionBatch {
     this.#tools = tools;
     this.#members = members;
     this.#isIndependent = isIndependent;
+    this.#isContended = members.length > 1 ? !isIndependent : first.origin?.isIndependent === false;
     this.#conflicts = Math.max(...members.map(({ conflicts }) => conflicts));
     for (const { keys } of members) this.keys.addAll(keys.names);
 
@@ -128,7 +130,8 @@ export class TransactionBatch {
       // Attempts that interfere with each other drift apart.
       const pauseMsMax = Math.min(CONFLICT_PAUSE_MAX_MS, this.#conflicts * CONFLICT_PAUSE_STEP_MS);
       if (this.#conflicts > 1) await sleep(host, host.random.u32() % (pauseMsMax + 1));
-      const willRead = attempt.isConfirmed || this.#members.some(({ request }) => hasScript(request));
+      const willRead =
+        attempt.isConfirmed || this.#isContended || this.#members.some(({ request }) => hasScript(request));
       await this.#access.open(this.keys.names, this.#conflicts > 0, willRead);
       const outcomes = new Map<Member, Outcome>(this.#members.map((member) => [member, 'later']));
       const evaluated = await evaluateBatch({ host, attempt, access: this.#access }, outcomes);
@@ -168,8 +171,7 @@ export class TransactionBatch {
     if (error !== null && !isUncertain(error)) fail(error);
     // The commit has counted one transaction.
     host.stats[error === null ? 'committed' : 'uncertain'] += evaluated.filter((one) => one.mayHaveWritten).length - 1;
-    if (attempt.view.isShared && !this.#isIndependent)
-      host.stats.noteContended(attempt.participants.keys(), requestCountOf(this.#members));
+    if (this.#isContended) host.stats.noteContended(attempt.participants.keys(), requestCountOf(this.#members));
     return error;
   }
 

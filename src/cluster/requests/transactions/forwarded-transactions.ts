@@ -67,6 +67,7 @@ export class ForwardedTransactions {
       group,
       term,
       isCurrent: () => leader.term === term && leader.isServing,
+      isIndependent: sent.isIndependent,
       hasMetOthers: false,
     };
     const end = (answer: Reply): void => {

@@ -99,7 +99,7 @@ export class SessionTransactions {
       mark.endAcross(0);
     } else {
       const graceUntilMs = this.#graceAfter(works[0]);
-      const last = { count: works.length, ms: this.#host.clock.monotonicMs() - startMs };
+      const last = { answered: works, ms: this.#host.clock.monotonicMs() - startMs };
       const refilled = untilRefilled(mark, last, { timers: this.#host.timers, isAcross: this.#routing.isAcross });
       for (const [i, work] of works.entries()) work.complete(replies[i] ?? null);
       await refilled;

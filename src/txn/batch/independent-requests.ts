@@ -1,0 +1,63 @@
+/**
+ * Decides whether requests without a common key share a commit, and at which node.
+ *
+ * They do so only at a busy node, and only if their partitions are on the same nodes. So none of them is left in doubt by
+ * an anchor that has lost its majority while its own partitions have theirs. A batch costs a log entry in each of its
+ * partitions, so several nodes that would each form small batches forward their requests to one of them.
+ */
+import type { GroupId, NodeId } from '../../base/ids.ts';
+import { callsOf } from '../../partition/evaluate/job.ts';
+import type { KeyName } from '../../partition/records/transaction-parts.ts';
+import { TRANSACTION_NAMESPACE } from '../../values/value.ts';
+import type { TransactionHost } from '../host.ts';
+import { keysByGroup } from '../keys.ts';
+import {
+  BUSY_MS,
+  INDEPENDENT_FORWARDED_MAX,
+  INDEPENDENT_PAUSE_MS,
+  INDEPENDENT_RUNNING_MAX,
+  TIME_LEFT_TIMEOUTS_MIN,
+} from './limits.ts';
+import type { Member } from './member.ts';
+
+export class IndependentRequests {
+  /** The requests of this node's clients that are under way and may share a commit. */
+  count = 0;
+  readonly #host: TransactionHost;
+  /** By node, including this one: the monotonic ms at which it was last seen busy. */
+  readonly #busyMs = new Map<NodeId, number>();
+  readonly #pausedUntilMs = { batches: Number.NEGATIVE_INFINITY, forwarding: Number.NEGATIVE_INFINITY };
+
+  constructor(host: TransactionHost) {
+    this.#host = host;
+  }
+
+  pause(what: 'batches' | 'forwarding'): void {
+    this.#pausedUntilMs[what] = this.#host.clock.monotonicMs() + INDEPENDENT_PAUSE_MS;
+  }
+
+  /** The name of the request's queue, and the partition to which it should be forwarded. Null if it does not qualify. */
+  routeOf({ request, keys, origin, isRetry }: Member): { name: KeyName; anchor: GroupId | undefined } | null {
+    const { node, partitions, clock, commandTimeoutMs } = this.#host;
+    const nowMs = clock.monotonicMs();
+    const entry = origin?.id.node ?? node;
+    if (origin !== null || this.count > INDEPENDENT_RUNNING_MAX) this.#busyMs.set(entry, nowMs);
+    if (nowMs - (this.#busyMs.get(entry) ?? Number.NEGATIVE_INFINITY) > BUSY_MS) return null;
+    if (isRetry || nowMs < this.#pausedUntilMs.batches) return null;
+    if (request.deadlineMs - nowMs < TIME_LEFT_TIMEOUTS_MIN * commandTimeoutMs) return null;
+    // A script may need any key and any time.
+    if (callsOf(request).some(({ command }) => command.script !== null || command.mayBlock)) return null;
+    const groups = [...keysByGroup(keys.names, partitions).keys()];
+    if (groups.some((group) => partitions.leaderOf(group) === 0)) return null;
+    const nodesOf = (group: GroupId): string => partitions.replicasOf(group).toSorted().join();
+    const nodes = [...new Set(groups.map(nodesOf))].sort().join(' ');
+    // A busy node is remembered for longer than it pauses, so that two of them find each other.
+    const isOther = ([id, ms]: [NodeId, number]): boolean => id !== entry && nowMs - ms < 2 * INDEPENDENT_PAUSE_MS;
+    if (origin !== null) origin.hasMetOthers = [...this.#busyMs].some(isOther);
+    if (this.count > INDEPENDENT_FORWARDED_MAX) this.pause('forwarding');
+    const isPaused = nowMs < this.#pausedUntilMs.forwarding;
+    const anchor = isPaused ? undefined : partitions.groups.find((group) => nodesOf(group) === nodes);
+    // No key of a client is in this namespace.
+    return { name: { namespace: TRANSACTION_NAMESPACE, key: nodes }, anchor };
+  }
+}
