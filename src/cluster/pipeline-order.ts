@@ -1,5 +1,5 @@
 /**
- * Decides whether a request may start while earlier ones of its session are under way.
+ * Decides whether a request may start while earlier ones of its session are under way, if there are several partitions.
  *
  * Requests that name all their keys can overlap freely: those with a common key go to one leader, which keeps their
  * order. But a script or `SORT` may use *undeclared* keys. If one is in another partition, the leader refuses the
@@ -14,7 +14,6 @@
  */
 import type { GroupId } from '../base/ids.ts';
 import type { JobCall } from '../partition/evaluate/job.ts';
-import { OvertakenRequests } from './overtaken-requests.ts';
 
 const SEVERAL = -1;
 
@@ -22,11 +21,6 @@ const SEVERAL = -1;
 export class PipelineOrder {
   /** See Job.pipeline. */
   number = 0;
-  readonly overtaken = new OvertakenRequests();
-  /** True once a leader was asked only for a recorded answer. No request may be sent for evaluation behind that one. */
-  isLookingUp = false;
-  /** True if the router has ever taken back a request of the session. */
-  hasTakenBack = false;
   /** The partition of all requests, or SEVERAL. */
   #commonGroup: GroupId = SEVERAL;
   /** The partition of the requests that may use undeclared keys; null if there are none. */
@@ -40,7 +34,6 @@ export class PipelineOrder {
   /** The session has no request under way, and starts one in this partition. */
   restart(number: number, group: GroupId): void {
     this.number = number;
-    this.isLookingUp = false;
     this.#commonGroup = group;
     this.#undeclaredIn = null;
   }
@@ -59,4 +52,9 @@ export class PipelineOrder {
   answered(needsOthers: boolean): void {
     this.#window = needsOthers ? 1 : this.#window + 1;
   }
+}
+
+export function mayUseUndeclaredKeys({ command, argv }: JobCall): boolean {
+  if (command.scriptRequests !== null) return !command.scriptRequests.usesOnlyDeclaredKeys(argv);
+  return command.allKeys !== null || (command.patternDenial?.(argv) ?? null) !== null;
 }

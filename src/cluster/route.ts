@@ -10,7 +10,6 @@
 import { EPHEMERAL_GROUP, type GroupId, type NodeId, type Term } from '../base/ids.ts';
 import { NumberMap } from '../base/number-map.ts';
 import { Job, type JobOwner } from '../partition/evaluate/job.ts';
-import type { PipelinedJob } from './overtaken-requests.ts';
 import type { Work } from './work.ts';
 
 /**
@@ -20,7 +19,7 @@ import type { Work } from './work.ts';
 export const SENDS_MAX = 10;
 
 /** A request of a client of this node to one partition. */
-export class EntryJob extends Job implements PipelinedJob {
+export class EntryJob extends Job {
   readonly work: Work;
   /** Changes if the partition is split or merged before the request is answered. */
   route: Route;
@@ -37,11 +36,6 @@ export class EntryJob extends Job implements PipelinedJob {
   sendCount = 0;
   /** True if its partition was split or merged after it was routed. */
   isRouteOutdated = false;
-  // See PipelinedJob.
-  position = -1;
-  firstGroup: GroupId = 0;
-  isLookedUp = false;
-  isOvertaken = false;
 
   constructor(
     work: Work,

@@ -49,7 +49,7 @@ export type Feature =
   | 'deadlockDetection'
   /** A coordinator may choose the commit timestamp, and then prepares the anchor too. */
   | 'chosenTimestamps'
-  /** A leader returns the requests of a stopped pipeline unevaluated (partition/leader/stopped-pipelines.ts). */
+  /** After a request that needs another partition, a leader returns the later ones of its pipeline. */
   | 'pipelineOrder'
   /** The metadata group stores which keys requests use together. */
   | 'keyRelations'

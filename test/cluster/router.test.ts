@@ -11,7 +11,6 @@ import type { Router } from '../../src/cluster/requests/router.ts';
 import { type EntryJob, SENDS_MAX } from '../../src/cluster/route.ts';
 import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import { dataCommands } from '../../src/commands/index.ts';
-import { LOOKUP_PIPELINE } from '../../src/partition/leader/stopped-pipelines.ts';
 import { encodeReply } from '../../src/resp/encode.ts';
 import { WRONG_PARTITION } from '../../src/resp/errors.ts';
 import { EncodedReply, ErrorReply, type Reply } from '../../src/resp/reply.ts';
@@ -85,7 +84,6 @@ class World {
       timers: { endOfTick: (callback) => this.#due.push(callback) },
       node: SELF,
       bootEpoch: 5,
-      sessionIsIdle: () => undefined,
       commandTimeoutMs: () => TIMEOUT_MS,
       progress: { lastProgressTo: () => this.graceUntilMs - TIMEOUT_MS },
       replicas: replicasOf(topology, () => replica),
@@ -555,18 +553,6 @@ describe('router', () => {
     const reply = encodeReply(WRONG_PARTITION, 2);
     router.answered(2, { counter: sort.counter, group: GROUP, term: 1, index: 0, outcome: 'reply', reply });
     router.leaderServes(GROUP, 3, 2);
-    assert.deepEqual(
-      sent.splice(0).map(({ pipeline }) => pipeline),
-      [LOOKUP_PIPELINE],
-    );
-    router.answered(3, {
-      counter: incr.counter,
-      group: GROUP,
-      term: 2,
-      index: 0,
-      outcome: 'stopped',
-      reply: Buffer.alloc(0),
-    });
     assert.equal(sent.length, 0);
     assert.equal(mark.beginAcross()?.work, sort.work);
     mark.endAcross(0);

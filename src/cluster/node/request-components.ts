@@ -118,7 +118,7 @@ export function createRequestComponents(options: ClusterNodeOptions, inputs: Req
     leaderOf: (group) => routes.route(group).leader,
     pubsub,
     submit,
-    isAcross: (work) => routes.routeOf(work) === 'several' && !router.dependsOnEarlierAttempt(work),
+    isAcross: (work) => routes.routeOf(work) === 'several' && !router.mayHaveApplied(work),
     readEach: (...asked) => groupReads.read(...asked),
   });
   const appliedBarrier = new AppliedBarrier({ timers, messenger, replicas });

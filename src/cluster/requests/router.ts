@@ -21,7 +21,6 @@ import type { GroupId, LogIndex, NodeId, Term } from '../../base/ids.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import { SuspendWatch } from '../../base/suspend-watch.ts';
 import { callsOf, type Job, type JobOwner, type Unblocking } from '../../partition/evaluate/job.ts';
-import { LOOKUP_PIPELINE } from '../../partition/leader/stopped-pipelines.ts';
 import { hasPublications } from '../../partition/records/publications.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { clusterDown, PIPELINE_STOPPED, WRONG_PARTITION, tryAgain, uncertain } from '../../resp/errors.ts';
@@ -29,7 +28,7 @@ import { isWrongPartition } from '../../resp/wrong-partition.ts';
 import { EncodedReply, type Reply } from '../../resp/reply.ts';
 import type { QuickRead, Work, WriteMark } from '../work.ts';
 import { EntryJob, Route } from '../route.ts';
-import { mayUseUndeclaredKeys } from '../overtaken-requests.ts';
+import { mayUseUndeclaredKeys } from '../pipeline-order.ts';
 import type { DecodedAnswer } from './request-codec.ts';
 import type { RouteTable } from './route-table.ts';
 
@@ -80,7 +79,6 @@ export interface RouterHost {
  * known.
  */
 const HELD_AGAIN_MS = 20;
-const OVERTAKEN = tryAgain('the reply was lost, and a later write of the pipeline has run; nothing was applied');
 
 export class Router implements JobOwner {
   readonly #host: RouterHost;
@@ -91,7 +89,7 @@ export class Router implements JobOwner {
   #wasAlwaysAlone: boolean;
   /** The jobs of work that waits in its session's mark again (pipeline-order.ts). */
   readonly #takenBack = new WeakMap<Work, EntryJob>();
-  #lastPipeline = LOOKUP_PIPELINE;
+  #lastPipeline = 0;
   #counter = 0;
   #sessionOrder = 0;
   /** Work that waits for a key, so that it can be cancelled or unblocked. */
@@ -133,7 +131,7 @@ export class Router implements JobOwner {
     for (const route of routes) {
       route.splitAfter = this.#counter;
       for (const job of [...route.inflight.values(), ...route.held]) {
-        if (job.position < 0) continue;
+        if (job.work.isPart === true) continue;
         job.isRouteOutdated = true;
         job.work.mark.hold();
       }
@@ -158,50 +156,45 @@ export class Router implements JobOwner {
   // -------------------------------------------------------------------------------------------------------------
   // Work
 
-  submit(work: Work, route = this.#routes.routeOf(work)): void {
-    const job = this.#unsettledJob(work);
-    if (job?.isOvertaken === true) work.complete(OVERTAKEN);
-    else if (job !== undefined) this.#submitInOrder(this.#routes.currentRouteOf(job), work, !(route instanceof Route));
-    else if (route instanceof Route) this.#submitInOrder(route, work, false);
+  submit(work: Work): void {
+    const route = this.#routes.routeOf(work);
+    const applied = this.#possiblyApplied(work);
+    if (route instanceof Route) {
+      if (this.#wasAlwaysAlone) this.#submitTo(route, work);
+      else this.#submitInOrder(applied === undefined ? route : this.#routes.currentRouteOf(applied), work, false);
+    } else if (applied !== undefined) this.#submitInOrder(this.#routes.currentRouteOf(applied), work, true);
     else if (route === 'several') this.#host.submitAcross(work, Number.POSITIVE_INFINITY);
     else work.complete(route);
   }
 
-  /** True if an earlier attempt may determine the reply, so the work must go to `submit` whatever its keys are. */
-  dependsOnEarlierAttempt(work: Work): boolean {
-    return this.#unsettledJob(work) !== undefined;
+  /** True if the work must go to the partition that knows whether it was applied, whatever its keys are. */
+  mayHaveApplied(work: Work): boolean {
+    return this.#possiblyApplied(work) !== undefined;
   }
 
-  #unsettledJob(work: Work): EntryJob | undefined {
-    const job = this.#takenBackJob(work);
-    return job?.isRetry === true && (job.mayWrite || job.isOvertaken) ? job : undefined;
-  }
-
-  #takenBackJob(work: Work): EntryJob | undefined {
-    return work.mark.pipeline.hasTakenBack ? this.#takenBack.get(work) : undefined;
+  #possiblyApplied(work: Work): EntryJob | undefined {
+    const job = this.#wasAlwaysAlone ? undefined : this.#takenBack.get(work);
+    return job?.isRetry === true && job.mayWrite ? job : undefined;
   }
 
   #submitInOrder(route: Route, work: Work, isAcross: boolean): void {
     const { mark } = work;
     const { pipeline } = mark;
-    if (mark.underWay === 0)
-      pipeline.restart(!this.#wasAlwaysAlone && this.#host.namesPipeline() ? ++this.#lastPipeline : 0, route.group);
+    if (mark.underWay === 0) pipeline.restart(this.#host.namesPipeline() ? ++this.#lastPipeline : 0, route.group);
     else if (!pipeline.admits(work.call, route.group, mark.underWay)) {
       mark.waitBehind(work);
       return;
     }
-    const hasOthers = this.#routes.only === null && route.isDurable;
-    pipeline.started(route.group, hasOthers && (isAcross || callsOf(work).some(mayUseUndeclaredKeys)));
+    pipeline.started(route.group, this.#routes.only === null && (isAcross || callsOf(work).some(mayUseUndeclaredKeys)));
     const job = this.#resumedJob(route, work) ?? this.#newJob(route, work);
     job.pipeline = pipeline.number;
-    if (work.isPart !== true) pipeline.overtaken.started(job, route.group);
     this.#start(job);
   }
 
   #resumedJob(route: Route, work: Work): EntryJob | undefined {
-    const job = this.#takenBackJob(work);
+    const job = this.#takenBack.get(work);
     if (job === undefined) return undefined;
-    if (!this.dependsOnEarlierAttempt(work)) job.deadlineMs = work.deadlineMs;
+    if (!this.mayHaveApplied(work)) job.deadlineMs = work.deadlineMs;
     this.#takenBack.delete(work);
     job.route = route;
     job.isRouteOutdated = false;
@@ -215,17 +208,9 @@ export class Router implements JobOwner {
     this.#blocking.delete(work);
     if (job.isCancelled) return;
     this.#takenBack.set(work, job);
-    mark.pipeline.hasTakenBack = true;
-    mark.pipeline.overtaken.takenBack(job);
     mark.end();
     mark.enqueue({ work, run: null, count: job.counter });
     if (mark.isNextDue) this.#host.sessionIsIdle(mark);
-  }
-
-  /** The leader has no recorded answer to the job, and has not evaluated it. */
-  #returned(job: EntryJob): void {
-    job.isLookedUp = job.isRetry;
-    this.#takeBack(job);
   }
 
   /** See Cluster.answerAtOnce. A read behind an unanswered request of its session must keep the order, so it waits. */
@@ -237,7 +222,11 @@ export class Router implements JobOwner {
   }
 
   submitToGroup(group: GroupId, work: Work): void {
-    this.#start(this.#newJob(this.#routes.route(group), work));
+    this.#submitTo(this.#routes.route(group), work);
+  }
+
+  #submitTo(route: Route, work: Work): void {
+    this.#start(this.#newJob(route, work));
   }
 
   #newJob(route: Route, work: Work): EntryJob {
@@ -324,9 +313,7 @@ export class Router implements JobOwner {
       // `runDue`.
       if (job.repeatUntilMs <= now) return false;
       if (job.takenMs >= 0) job.waitedMs = now - job.takenMs;
-      job.isLookedUp = false;
     }
-    if (job.position >= 0) job.work.mark.pipeline.overtaken.sending(job);
     if (route.leader === this.#host.node) {
       const replica = this.#host.replicas.get(route.group);
       if (replica?.isServing !== true) return false;
@@ -366,20 +353,6 @@ export class Router implements JobOwner {
     });
   }
 
-  #needsLookup(job: EntryJob): boolean {
-    return job.isRetry && job.work.mark.pipeline.overtaken.needsLookup(job) && this.#host.namesPipeline();
-  }
-
-  /** Like `#send`, but asks only for a recorded answer (overtaken-requests.ts). */
-  #lookUp(job: EntryJob): boolean {
-    if (job.route.leader === 0) return false;
-    const { mark } = job.work;
-    mark.hold();
-    mark.pipeline.isLookingUp = true;
-    job.pipeline = LOOKUP_PIPELINE;
-    return this.#send(job);
-  }
-
   #drain(route: Route): void {
     const waiting = route.held;
     route.held = [];
@@ -387,9 +360,8 @@ export class Router implements JobOwner {
       const job = waiting[i] as EntryJob;
       if (job.isCancelled) continue;
       const mayLeave = this.#mayLeaveHold(job);
-      const isLookup = this.#needsLookup(job);
-      if (mayLeave && !isLookup && mustStartAgain(job)) this.#takeBack(job);
-      else if (!mayLeave || route.held.length > 0 || !(isLookup ? this.#lookUp(job) : this.#send(job)))
+      if (mayLeave && mustStartAgain(job)) this.#takeBack(job);
+      else if (!mayLeave || route.held.length > 0 || !this.#send(job))
         this.#hold(job, job.heldSinceMs === 0 ? this.#host.clock.monotonicMs() : job.heldSinceMs);
     }
   }
@@ -399,7 +371,7 @@ export class Router implements JobOwner {
 
   complete(job: Job, reply: Reply, index: LogIndex): void {
     assert(job instanceof EntryJob, 'the router owns the jobs that it made');
-    if (reply === PIPELINE_STOPPED) this.#returned(job);
+    if (reply === PIPELINE_STOPPED) this.#takeBack(job);
     else this.#finish(job, reply, index);
   }
 
@@ -425,12 +397,12 @@ export class Router implements JobOwner {
     const { isDurable } = job.route;
     if (index > 0 && isDurable) mark.wrote(job.route.group, index);
     mark.end();
-    const needsOthers = !this.#wasAlwaysAlone && index === 0 && isWrongPartition(reply) && work.isPart !== true;
-    if (job.position >= 0) {
-      mark.pipeline.answered(needsOthers);
-      // A recorded answer has no index once its entry has left the log.
-      mark.pipeline.overtaken.answered(job, index > 0 || (job.isRetry && !needsOthers));
+    if (this.#wasAlwaysAlone) {
+      work.complete(reply);
+      return;
     }
+    const needsOthers = index === 0 && isWrongPartition(reply) && work.isPart !== true;
+    if (work.isPart !== true) mark.pipeline.answered(needsOthers);
     if (mark.isNextDue) this.#extendGrace(job);
     if (needsOthers) this.#host.submitAcross(work, job.counter);
     else work.complete(reply);
@@ -457,7 +429,7 @@ export class Router implements JobOwner {
     }
     if (answer.outcome === 'stopped') {
       job.sendCount--;
-      this.#returned(job);
+      this.#takeBack(job);
       return;
     }
     job.isRetry = true;
@@ -571,8 +543,8 @@ function resign(replica: Replica): void {
 }
 
 /** True if the job could overtake an earlier request of its session if it were simply sent. */
-function mustStartAgain({ work: { mark }, counter, position, isRouteOutdated }: EntryJob): boolean {
-  return position >= 0 && (isRouteOutdated || mark.pipeline.isLookingUp || mark.hasWaitingBefore(counter));
+function mustStartAgain({ work, counter, isRouteOutdated }: EntryJob): boolean {
+  return isRouteOutdated || (work.isPart !== true && work.mark.hasWaitingBefore(counter));
 }
 
 function isWaitingPart(job: EntryJob): boolean {

@@ -3,7 +3,7 @@
  *
  * Hot path (bench: compat/bench, GET and SET).
  */
-import type { Timestamp } from '../../base/ids.ts';
+import { EPHEMERAL_GROUP, type Timestamp } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Unblocking } from '../../partition/evaluate/job.ts';
 import { CROSS_CLASS, notEphemeral, tryAgain } from '../../resp/errors.ts';
@@ -38,9 +38,8 @@ export class SessionRequests {
     if (answer !== undefined) work.complete(answer);
     else if (asOf !== 0) this.#submitAsOf(work, asOf);
     else if (mark.isHeld) mark.waitBehind(work);
-    else if (storage === 'ephemeral') router.submit(work, routes.ephemeral);
-    else if (routes.only !== null || router.dependsOnEarlierAttempt(work) || !fanOut(work, this.#host))
-      router.submit(work);
+    else if (storage === 'ephemeral') router.submitToGroup(EPHEMERAL_GROUP, work);
+    else if (routes.only !== null || router.mayHaveApplied(work) || !fanOut(work, this.#host)) router.submit(work);
   }
 
   /** See Cluster.cancel. */

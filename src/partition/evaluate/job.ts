@@ -69,7 +69,7 @@ export class Job implements RequestId {
   readonly counter: number;
   /**
    * Shared by the requests of a session that overlap (cluster/pipeline-order.ts), and rising at each entry node. It is 0
-   * for a node's own requests, and while there has been only one partition. See also LOOKUP_PIPELINE.
+   * for a node's own requests, and while there has been only one partition.
    */
   pipeline = 0;
   /** True if an earlier attempt may have been applied. */

@@ -129,11 +129,11 @@ export class RequestRunner {
       this.#parts.renewals.waitsBehind(job);
       return;
     }
-    if (job.isRetry && this.answerRecorded(job)) return;
     if (waitTable.stoppedPipelines.has(job)) {
       waitTable.refuse(job, PIPELINE_STOPPED);
       return;
     }
+    if (job.isRetry && this.answerRecorded(job)) return;
     if (job.call !== null && job.call.argv.length < job.call.command.mayRunLongFrom) {
       this.#evaluate(job);
       return;

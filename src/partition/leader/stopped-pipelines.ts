@@ -8,8 +8,6 @@
  */
 import type { Job } from '../evaluate/job.ts';
 
-/** This pipeline is always stopped, so its requests get only recorded answers (cluster/overtaken-requests.ts). */
-export const LOOKUP_PIPELINE = 1;
 const BUCKETS_PER_NODE = 1_024;
 
 type Request = Pick<Job, 'node' | 'epoch' | 'sessionOrder' | 'pipeline'>;
@@ -24,7 +22,6 @@ export class StoppedPipelines {
 
   has(request: Request): boolean {
     if (request.pipeline === 0) return false;
-    if (request.pipeline === LOOKUP_PIPELINE) return true;
     const bucket = this.#buckets.get(bucketOf(request));
     return bucket?.epoch === request.epoch && request.pipeline <= bucket.upTo;
   }

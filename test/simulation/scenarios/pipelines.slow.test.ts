@@ -1,7 +1,6 @@
 /** The order of pipelined requests with several partitions, and what it costs. */
 import { strict as assert } from 'node:assert';
 import { Forwarder } from '../../../src/cluster/requests/forwarder.ts';
-import { SessionRequests } from '../../../src/cluster/requests/session-requests.ts';
 import { sha1Hex } from '../../../src/scripting/sha1.ts';
 import type { SimMachine } from '../../doubles/sim-platform.ts';
 import { SimClient } from '../client.ts';
@@ -111,26 +110,6 @@ describe('a pipeline with several partitions', () => {
     }
   });
 
-  it('submits each script only a few times if each must wait for the one before', async () => {
-    const cluster = await Pipelines.withTwoPartitions();
-    let count = 0;
-    const restore = method(SessionRequests.prototype, 'submit', (submit) => {
-      return function (this: SessionRequests, work) {
-        count++;
-        submit.call(this, work);
-      };
-    });
-    const keys = times(30, (i) => (i % 2 === 0 ? LOW : HIGH));
-    const { replies } = await cluster
-      .run(keys.map((key) => ['EVALSHA', shaOf(UNDECLARED), 1, key, key]))
-      .finally(restore);
-    assert.deepEqual(
-      replies,
-      times(30, (i) => Math.floor(i / 2) + 1),
-    );
-    assert.ok(count <= 3 * 30, `${count} submissions`);
-  });
-
   it('sends each script only a few times if all of them need a transaction', async () => {
     const cluster = await Pipelines.withTwoPartitions();
     let sentCount = 0;
@@ -146,55 +125,5 @@ describe('a pipeline with several partitions', () => {
       times(30, (i) => i + 1),
     );
     assert.ok(sentCount <= 3 * 30, `${sentCount} requests`);
-  });
-});
-
-describe('a pipeline whose replies are lost with the leader', () => {
-  for (const partitions of [1, 2]) {
-    it(`gets an error only where a request would see a later write, with ${partitions} partitions`, async () => {
-      const cluster = await Pipelines.start({ partitions, latencyMs: { min: LATENCY_MS, max: LATENCY_MS } });
-      const [counter, lock, other] = times(3, (i) => `{${LOW}}${i}`);
-      await cluster.mustCall(cluster.follower, 'MSET', lock, 'old', other, 'same');
-      const {
-        machine: leader,
-        others: [entry],
-      } = cluster.rolesOf(1);
-      const steps: [Request, unknown][] = [
-        [['GET', counter], 'TRYAGAIN'],
-        [['GET', other], 'same'],
-        [['INCR', counter], 1],
-        [['SET', lock, 'new', 'NX'], 'TRYAGAIN'],
-        [['SET', other, 'new', 'NX'], null],
-        [['SORT_RO', `{${LOW}}list`, 'GET', '*'], 'TRYAGAIN'],
-        [['DEL', lock], 1],
-        [['INCR', counter], 2],
-        [['GET', counter], '2'],
-        [['GET', lock], null],
-      ];
-      const restore = method(Forwarder.prototype, 'complete', () => () => undefined);
-      const client = new SimClient(cluster.world, 'pipeline', entry.name);
-      let replies: unknown[] = [];
-      void client.pipeline(steps.map(([request]) => request)).then((outcomes) => {
-        replies = outcomes.map((one) => (one.kind === 'ok' ? plain(one.reply) : one.error.split(' ')[0]));
-      });
-      await cluster.pass(15 * LATENCY_MS).finally(restore);
-      cluster.isolate(leader);
-      await cluster.until('the pipeline is answered', () => replies.length > 0);
-      assert.deepEqual(
-        replies,
-        steps.map(([, reply]) => reply),
-      );
-    });
-  }
-
-  it('gets no error if the leader has applied none of it', async () => {
-    const cluster = await Pipelines.withTwoPartitions();
-    const { machine, others } = cluster.rolesOf(1);
-    cluster.isolate(machine);
-    const { replies } = await cluster.run(
-      times(4, (i) => [i % 2 === 0 ? 'GET' : 'INCR', LOW]),
-      others[0],
-    );
-    assert.deepEqual(replies, [null, 1, '1', 2]);
   });
 });

@@ -75,9 +75,7 @@ if count(1) == 0 then
   for _ = 1, 2 * KEPT do kinds.add() end
   for _ = 1, KEPT do kinds.take() end
 end
-local result = kinds[ARGV[1]]()
-if result == 0 and ARGV[2] == '1' then redis.call('SET', KEYS[1], count(1)) end
-return result`;
+return kinds[ARGV[1]]()`;
 /** The jobs that the first script adds and takes by itself. */
 const FIRST_COUNTS = [20, 10, 0];
 
@@ -106,7 +104,7 @@ export class DispatchWorkload implements Workload {
       actor.maybeReconnect();
       const kinds = Array.from({ length: 1 + actor.random.below(PIPELINE_MAX) }, () => actor.random.pick(KINDS));
       const span = { client: actor.clientName, startMs: actor.nowMs };
-      const outcomes = await actor.client.pipeline(kinds.map((kind, i) => requestOf(kind, i < kinds.length - 1)));
+      const outcomes = await actor.client.pipeline(kinds.map(requestOf));
       const lastIds = new Map<Kind, number>();
       for (const [i, outcome] of outcomes.entries()) {
         const step = { ...span, endMs: actor.nowMs, outcome, kind: kinds[i] ?? 'add' };
@@ -158,9 +156,8 @@ export class DispatchWorkload implements Workload {
   }
 }
 
-/** `mustWrite`: a script that changes nothing may get TRYAGAIN in a failover, if a write follows it in its pipeline. */
-function requestOf(kind: Kind | 'count', mustWrite = false): Request {
-  return ['EVAL', SCRIPT, KEYS.length, ...KEYS, kind, Number(mustWrite)];
+function requestOf(kind: Kind | 'count'): Request {
+  return ['EVAL', SCRIPT, KEYS.length, ...KEYS, kind];
 }
 
 /** 0 if the step has found no job, or was not acknowledged. */
