@@ -45,7 +45,7 @@ async function examine(node: Caller): Promise<NodeFacts> {
     clockAheadMs,
     needsNoPassword: defaultUser.includes('on') && defaultUser.includes('nopass'),
     balancer: cell(plan.get('state')),
-    postponedSplits: rowsOf(plan.get('postponed-splits')).map(splitFromReply),
+    postponedSplits: rowsOf(plan.get('postponed-splits') ?? []).map(splitFromReply),
     disk: diskOf(fields),
   };
 }

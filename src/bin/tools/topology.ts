@@ -121,7 +121,7 @@ function addBalancerCommands(parent: Command, context: ToolContext): void {
     const plan = fieldsOf(await context.call(CLUSTER, 'BALANCE', 'PLAN'));
     const state = plan.get('state') ?? null;
     const steps = rowsOf(plan.get('steps'));
-    const splits = rowsOf(plan.get('postponed-splits'));
+    const splits = rowsOf(plan.get('postponed-splits') ?? []);
     const postponed =
       splits.length === 0 ? '' : `postponed splits:\n${rowTable(splits, ['partition', 'setting', 'prefixes'])}`;
     const forPeople = (): string =>
