@@ -22,7 +22,7 @@ import * as s from '../base/schema.ts';
 /** Another transaction has interfered, and nothing of the attempt remains. A client sees this only at its deadline. */
 export const CONFLICT = tryAgain('other transactions kept its keys; nothing was applied');
 const UNREADABLE = 'what a partition answered cannot be read';
-export const NOT_APPLIED = tryAgain(`${UNREADABLE}; nothing was applied`);
+export const UNREADABLE_ANSWER = tryAgain(`${UNREADABLE}; nothing was applied`);
 
 /** The content of an answer; undefined if it cannot be read. */
 export function contentOf<T>(schema: Pick<s.Schema<T>, 'read'>, reply: Reply): T | undefined {
@@ -38,7 +38,7 @@ export function contentOf<T>(schema: Pick<s.Schema<T>, 'read'>, reply: Reply): T
 }
 
 /** As `contentOf`, but throws ReplyError: the answer if it is an error, and `unreadable` if it cannot be read. */
-export function answerOf<T>(schema: Pick<s.Schema<T>, 'read'>, reply: Reply, unreadable = NOT_APPLIED): T {
+export function answerOf<T>(schema: Pick<s.Schema<T>, 'read'>, reply: Reply, unreadable = UNREADABLE_ANSWER): T {
   if (reply instanceof ErrorReply) fail(reply);
   const content = contentOf(schema, reply);
   return content === undefined ? fail(unreadable) : content;
@@ -47,7 +47,7 @@ export function answerOf<T>(schema: Pick<s.Schema<T>, 'read'>, reply: Reply, unr
 /** The objects that a partition hands out for `keyCount` keys, or the refusal of a lock. Throws ReplyError. */
 export function fetchedOf(reply: Reply, keyCount: number, mayRefuse: boolean): Fetched {
   const fetched = answerOf(FETCHED, reply);
-  return (fetched.isGranted ? fetched.objects.length === keyCount : mayRefuse) ? fetched : fail(NOT_APPLIED);
+  return (fetched.isGranted ? fetched.objects.length === keyCount : mayRefuse) ? fetched : fail(UNREADABLE_ANSWER);
 }
 
 export interface CalledReply {
@@ -64,7 +64,7 @@ export interface Called {
 /** The answers to a number of commands. Throws ReplyError, with CONFLICT if a key has changed. */
 export function calledOf(reply: Reply, callCount: number): Called {
   const called = answerOf({ read: readCalled }, reply) ?? fail(CONFLICT);
-  return called.replies.length === callCount ? called : fail(NOT_APPLIED);
+  return called.replies.length === callCount ? called : fail(UNREADABLE_ANSWER);
 }
 
 function readCalled(reader: ByteReader): Called | null {

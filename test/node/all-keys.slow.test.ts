@@ -8,7 +8,6 @@ import type { RunningNode } from '../../src/node/compose.ts';
 import { allKeysTooLarge, allKeysTooLong } from '../../src/resp/errors.ts';
 import { ErrorReply, NULL_ARRAY, OK, type Reply } from '../../src/resp/reply.ts';
 import { READ_BYTES_MAX } from '../../src/txn/limits.ts';
-import { BUILD_3, BUILD_4 } from '../doubles/builds.ts';
 import { SmallCluster, type TestClient } from './small-cluster.ts';
 import { TEST_SEED } from '../support/seed.ts';
 

@@ -91,7 +91,7 @@ describe('the global lock', () => {
       '%TXLIST',
       encode(LIST_REQUEST, { id: A, namespace: 0, cursor: 0n, count: 9, filter: '*' }),
     );
-    assert.deepEqual(listed?.page.keys.toSorted(), ['unloaded', 'k']);
+    assert.deepEqual(listed?.page.keys.toSorted(), ['k', 'unloaded']);
     const answer = (await fetch(world, ['k', 'unloaded'])) ?? assert.fail();
     assert.deepEqual([valuesOf(answer.fetched), answer.namespaces[0]?.keyCount], [['v', 'v'], 2]);
     await world.release(A);

@@ -139,7 +139,7 @@ class Theatre extends ScriptedCluster {
     this.undo = method(LeaderSteps.prototype, 'step', (step) => {
       return async function (this: LeaderSteps, group, command, payload, options) {
         // Only steps of the coordinator, which is on the first node.
-        if (this.node !== 1) return step.call(this, group, command, payload, options);
+        if (world.turn.machine !== world.machines[0]) return step.call(this, group, command, payload, options);
         await watch(command.name, 'before');
         const answer = step.call(this, group, command, payload, options);
         void watch(command.name, 'sent');

@@ -31,8 +31,7 @@ import { globalLockKey, type PartitionWideChange } from '../../partition/records
 import { cursorAtSlot, slotOfCursor } from '../../partition/records/scanner.ts';
 import type { KeyName, KeyWrite, TransactionId } from '../../partition/records/transaction-parts.ts';
 import { allKeysTooLarge, allKeysTooLong, fail } from '../../resp/errors.ts';
-import type { ErrorReply } from '../../resp/reply.ts';
-import { ReplyError } from '../../resp/reply.ts';
+import { type ErrorReply, ReplyError } from '../../resp/reply.ts';
 import { TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import type { Attempt } from '../commit/attempt.ts';
 import type { Changes } from '../commit/committer.ts';
@@ -227,7 +226,7 @@ export class GlobalLock implements KeyAccess {
     const reply = await this.#tools.host.leaders.step(group, step, request, { deadlineMs, mark });
     const answer = answerOf(GLOBAL_LOCK_ANSWER, reply) ?? fail(CONFLICT);
     const names = keys.slice(0, answer.fetched.objects.length);
-    if (!attempt.take(group, names, answer.fetched, this.#sinceMs)) fail(CONFLICT);
+    if (!attempt.take(group, names, answer.fetched, this.#tools.host.clock.monotonicMs())) fail(CONFLICT);
     this.#lastSlots[index] = answer.lastSlot;
     source.listings.censuses[index] = answer.namespaces;
     this.#count(fetchedBytes(source, names));

@@ -1,5 +1,5 @@
 /**
- * Sends the requests that contend for keys to one coordinator, so that those of all nodes share its batches.
+ * Sends requests to one coordinator, so that those of all nodes share its batches.
  *
  * The request travels as a step to the leader of a partition (contended-keys.ts). That node coordinates it, with the
  * partition as the anchor. The router repeats the step at the next leader if it gets no answer, as it does any write.

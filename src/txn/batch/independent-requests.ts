@@ -36,8 +36,8 @@ export class IndependentRequests {
     this.#pausedUntilMs[what] = this.#host.clock.monotonicMs() + INDEPENDENT_PAUSE_MS;
   }
 
-  /** The name of the request's queue, and the partition to which it should be forwarded. Null if it does not qualify. */
-  routeOf({ request, keys, origin, isRetry }: Member): { name: KeyName; anchor: GroupId | undefined } | null {
+  /** Notes a request, and returns the name of its queue and where to forward it. Null if it does not qualify. */
+  admit({ request, keys, origin, isRetry }: Member): { name: KeyName; anchor: GroupId | undefined } | null {
     const { node, partitions, clock, commandTimeoutMs } = this.#host;
     const nowMs = clock.monotonicMs();
     const entry = origin?.id.node ?? node;

@@ -1,6 +1,6 @@
 /** Limits of batches, with unit and reason. None of them fails a request: it waits for a later attempt. */
 
-/** Requests in one batch. They are evaluated without a pause between them. */
+/** Requests in one batch. */
 export const MEMBERS_MAX = 128;
 /** Keys of a request that may join a batch. A larger request gains little, and would delay the others. */
 export const MEMBER_KEYS_MAX = 64;

@@ -71,6 +71,7 @@ export class BatchQueue {
 
   /** Removes the members of one batch. A commit has one anchor, so forwarded requests must agree on it. */
   #take(): readonly Member[] {
+    // Once the latest batch has ended, the oldest requests start in any case, so that none starves.
     const obstacles = this.#awaited === null ? [] : [...this.#running];
     const taken: Member[] = [];
     let anchor: Origin | null = null;

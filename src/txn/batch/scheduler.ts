@@ -68,7 +68,7 @@ export class BatchScheduler {
       if (origin !== null) origin.hasMetOthers = true;
     }
     const contendedIn = sentTo ?? this.#contended.anchorOf(keys.names);
-    const independent = found === undefined && contendedIn === null ? this.#independent.routeOf(member) : null;
+    const independent = found === undefined && contendedIn === null ? this.#independent.admit(member) : null;
     const anchor = contendedIn ?? independent?.anchor;
     if (origin === null && anchor !== undefined && mayForward(host, member, anchor)) {
       this.#forward(member, anchor, independent !== null).catch((error: unknown) => member.caller?.reject(error));

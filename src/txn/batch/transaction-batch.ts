@@ -205,9 +205,10 @@ export class TransactionBatch {
     const used = member.scope === 'all keys' ? [] : [...view.source.reads(), ...view.writes.keys()];
     // The names of partition locks change with a split.
     member.keys.addAll(used.filter(({ namespace }) => namespace !== TRANSACTION_NAMESPACE));
-    const isFirstOfKind =
+    // An attempt that had to fail, or has not queued for its keys, must leave time for a better one.
+    const wasTentative =
       this.#conflicts === 0 || isConfirmed || (lateMs > 0 && member.prepareBudgetMs === PREPARE_BUDGET_MS);
-    if (isFirstOfKind) member.request.deadlineMs = Math.max(member.request.deadlineMs, deadlineMs);
+    if (wasTentative) member.request.deadlineMs = Math.max(member.request.deadlineMs, deadlineMs);
     if (lateMs === 0) return;
     // It cannot be late by more than its age, unless a clock is ahead. The next attempt starts from that clock anyway.
     const neededMs = member.prepareBudgetMs + Math.min(lateMs, clock.monotonicMs() - member.sinceMs);

@@ -12,8 +12,7 @@
  */
 import type { GroupId, LogIndex } from '../../base/ids.ts';
 import { forgetSpec, resolveSpec, statusSpec } from '../../partition/evaluate/steps/participant.ts';
-import type { Participant } from '../../partition/records/key-locks.ts';
-import { transactionName } from '../../partition/records/key-locks.ts';
+import { type Participant, transactionName } from '../../partition/records/key-locks.ts';
 import type { OpenDecision } from '../../partition/records/open-transactions.ts';
 import type { TransactionId } from '../../partition/records/transaction-parts.ts';
 import { ErrorReply } from '../../resp/reply.ts';

@@ -32,8 +32,7 @@ import {
 } from '../../partition/records/transaction-parts.ts';
 import { fail, notAcrossPartitions, remoteCollectionTooLarge } from '../../resp/errors.ts';
 import { blobSize, type ValueBlob } from '../../values/blob.ts';
-import type { LargeCollection } from '../../values/collections/large.ts';
-import { fitted } from '../../values/collections/large.ts';
+import { type LargeCollection, fitted } from '../../values/collections/large.ts';
 import { Lock } from '../../values/locks/lock.ts';
 import type { Namespace } from '../../values/value.ts';
 import type { TransactionHost } from '../host.ts';

@@ -46,8 +46,7 @@ import {
 } from '../limits.ts';
 import type { Called, CalledReply } from '../step-replies.ts';
 import type { FetchedKeys } from './fetched-keys.ts';
-import type { PastNeeded } from './needs.ts';
-import { ElementsNotFetched, Missing } from './needs.ts';
+import { type PastNeeded, ElementsNotFetched, Missing } from './needs.ts';
 import { writeOf } from './write-encoding.ts';
 
 /** A request to the partition in which all of the keys lie. */

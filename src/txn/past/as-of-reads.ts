@@ -23,7 +23,7 @@ import { NotFetched, NotListed } from '../evaluation/needs.ts';
 import { Reconnaissance } from '../fetch/reconnaissance.ts';
 import type { Request, StepOptions, TransactionHost } from '../host.ts';
 import { keysByGroup } from '../keys.ts';
-import { answerOf, NOT_APPLIED, replyOfError } from '../step-replies.ts';
+import { answerOf, UNREADABLE_ANSWER, replyOfError } from '../step-replies.ts';
 import { type PageRequest, PastKeys } from './past-keys.ts';
 
 const LATE = tryAgain('the read at a point in time did not finish before the deadline');
@@ -92,7 +92,7 @@ export class AsOfReads {
         const request = { at: target.timestamp, keys: names };
         const reply = await this.#host.leaders.step(group, keysAtSpec, request, options);
         const objects = answerOf(OBJECTS_AT, reply);
-        if (objects.length !== names.length) fail(NOT_APPLIED);
+        if (objects.length !== names.length) fail(UNREADABLE_ANSWER);
         for (const [i, name] of names.entries()) target.add(name, objects[i] ?? null);
       }),
     );
