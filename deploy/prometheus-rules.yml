@@ -1,4 +1,4 @@
-# Alerts for Kahuna; see docs/operations/monitoring.md. Each cluster is one scrape job, whose name begins with "kahuna".
+# Alerts for Kahuna; see docs/reference/alerts.md. Each cluster is one scrape job, whose name begins with "kahuna".
 groups:
   - name: kahuna
     rules:

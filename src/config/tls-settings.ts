@@ -11,7 +11,7 @@ export const TLS_SETTINGS = {
   'tls-port': redisLive('tls', {
     kind: port,
     default: 0,
-    doc: 'Port for TLS clients. 0 disables it. See [security](../operations/security.md).',
+    doc: 'Port for TLS clients. 0 disables it. See [TLS](../operations/tls.md).',
   }),
   'tls-cert-file': redisLive('tls', {
     ...path,

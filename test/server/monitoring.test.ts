@@ -14,18 +14,14 @@ describe('monitoring', () => {
 
   it('dashboard, rules and their page name only metrics that a node exports', () => {
     const names = new Set(exported.healthy.match(/^kahuna_\w+/gm));
-    for (const file of [
-      'deploy/grafana-dashboard.json',
-      'deploy/prometheus-rules.yml',
-      'docs/operations/monitoring.md',
-    ]) {
+    for (const file of ['deploy/grafana-dashboard.json', 'deploy/prometheus-rules.yml', 'docs/reference/alerts.md']) {
       for (const name of readProjectFile(file).match(/kahuna_\w+/g)!) assert.ok(names.has(name), `${name} in ${file}`);
     }
   });
 
   it('the page lists each alert', () => {
     const alertsIn = (file: string): Set<string> => new Set(readProjectFile(file).match(/Kahuna[A-Z]\w+/g));
-    assert.deepEqual(alertsIn('docs/operations/monitoring.md'), alertsIn('deploy/prometheus-rules.yml'));
+    assert.deepEqual(alertsIn('docs/reference/alerts.md'), alertsIn('deploy/prometheus-rules.yml'));
   });
 
   it('a replica is missing while its node is away', () => {

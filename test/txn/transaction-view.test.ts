@@ -85,7 +85,7 @@ function isWhole(argv: readonly string[]): boolean {
   return arity >= 0 ? argv.length === arity : argv.length >= -arity;
 }
 
-/** Only a leader counts the accesses to a key, so these return 0 across partitions (docs/operations/topology.md). */
+/** Only a leader counts the accesses to a key, so these return 0 across partitions (docs/operations/partitions.md). */
 function readsAccesses([name, subcommand]: readonly string[]): boolean {
   return name === 'OBJECT' && (subcommand === 'FREQ' || subcommand === 'IDLETIME');
 }

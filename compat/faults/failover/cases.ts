@@ -1,4 +1,4 @@
-/** The configurations of docs/operations/high-availability.md, and the client that runs each of them. */
+/** The configurations that guide.ts reads from the manual, and the client that runs each of them. */
 import { CLIENTS, type Client } from '../../comparisons/clients/clients.ts';
 
 /**

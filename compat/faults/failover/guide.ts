@@ -5,10 +5,12 @@ import { join } from 'node:path';
 import { type CodeBlock, parseMarkdown } from '../../../test/docs/markdown.ts';
 import { PROJECT_FOLDER } from '../../harness/kahuna.ts';
 
-const GUIDE = 'docs/operations/high-availability.md';
+const PAGES = ['docs/operations/high-availability.md', 'docs/reference/client-configurations.md'];
 const DIRECTIVE = 'failover ';
 
-const { blocks } = parseMarkdown(readFileSync(join(PROJECT_FOLDER, GUIDE), 'utf8'));
+const blocks = PAGES.flatMap((page) =>
+  parseMarkdown(readFileSync(join(PROJECT_FOLDER, page), 'utf8')).blocks.map((block) => ({ ...block, page })),
+);
 
 function nameOf({ directives }: CodeBlock): string | undefined {
   return directives.find((directive) => directive.startsWith(DIRECTIVE))?.slice(DIRECTIVE.length);
@@ -16,7 +18,8 @@ function nameOf({ directives }: CodeBlock): string | undefined {
 
 export function guideBlock(name: string): { readonly language: string; readonly text: string } {
   const block = blocks.find((candidate) => nameOf(candidate) === name);
-  if (block === undefined) throw new Error(`${GUIDE} has no block with the directive '${DIRECTIVE}${name}'`);
+  if (block === undefined)
+    throw new Error(`${PAGES.join(' and ')} have no block with the directive '${DIRECTIVE}${name}'`);
   return { language: block.language, text: `${block.lines.join('\n')}\n` };
 }
 
@@ -24,5 +27,5 @@ export function guideBlock(name: string): { readonly language: string; readonly 
 export function untestedBlocks(used: readonly string[]): readonly string[] {
   return blocks
     .filter((block) => !['sh', 'text'].includes(block.language) && !used.includes(nameOf(block) ?? ''))
-    .map(({ line }) => `${GUIDE}:${line}`);
+    .map(({ page, line }) => `${page}:${line}`);
 }

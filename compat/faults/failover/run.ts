@@ -1,5 +1,5 @@
 /**
- * Do the configurations of docs/operations/high-availability.md survive the loss of their node? This program installs
+ * Do the client configurations of the manual (see guide.ts) survive the loss of their node? This program installs
  * what is needed, and then runs scenario.ts in namespaces of its own, which have no route to anything else.
  */
 import { spawn, spawnSync } from 'node:child_process';

@@ -1,4 +1,4 @@
-# docs/operations/kubernetes.md explains these values.
+# docs/operations/kubernetes.md and docs/reference/helm-chart.md explain these values.
 
 # The number of nodes, at least 3. Change it with `helm upgrade`, which drains and removes nodes before their pods go.
 replicas: 3

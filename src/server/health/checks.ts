@@ -307,7 +307,7 @@ function* splits({ answers }: Cluster): Remarks {
       isSplitImminent(split) ? 'fault' : 'warning',
       `partition ${partition} (${shownSize(bytes)}) exceeds ${setting}, but its split is postponed${limit}, ` +
         `because requests use these keys together: ${keys}`,
-      'Give the keys of each request the same hash tag: see "Postponed splits" in docs/operations/topology.md.',
+      'Give the keys of each request the same hash tag: see "Postponed splits" in docs/operations/partitions.md.',
     ];
   }
   if (all.length > SPLITS_SHOWN_MAX)

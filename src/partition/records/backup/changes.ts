@@ -1,7 +1,7 @@
 /**
- * The changes of which the archive consists; docs/operations/backup.md shows their bytes. A change has the form of an
- * entry (entries.ts). Its name is that of the entry that it changes, and its body says when and how. Only the newest
- * change of a name up to a timestamp counts, so changes may come in any order, and more than once.
+ * The changes of which the archive consists; docs/internals/backup-format.md shows their bytes. A change has the form
+ * of an entry (entries.ts). Its name is that of the entry that it changes, and its body says when and how. Only the
+ * newest change of a name up to a timestamp counts, so changes may come in any order, and more than once.
  *
  * In archives and on the wire: append-only.
  */

@@ -1,6 +1,6 @@
 /**
- * The entries of which a backup consists; docs/operations/backup.md shows their bytes. A key is one entry, or a head
- * followed by its subrecords, so that no entry grows with the size of a collection or a string. Entries name no
+ * The entries of which a backup consists; docs/internals/backup-format.md shows their bytes. A key is one entry, or a
+ * head followed by its subrecords, so that no entry grows with the size of a collection or a string. Entries name no
  * partition, and all clusters list them in the same order. Expiry times are wall-clock times.
  *
  * In backups and on the wire: append-only.
