@@ -17,6 +17,7 @@
  * shorter.
  */
 import type { Clock } from '../base/platform.ts';
+import { thread } from '../base/stalls.ts';
 import { ErrorReply, ReplyError } from '../resp/reply.ts';
 import { BALLAST_BYTES } from './limits.ts';
 import type { Lua } from './lua.ts';
@@ -263,6 +264,7 @@ export class Budget {
       this.#checkedAtMs = now;
       return;
     }
+    thread.observer?.worked('script', now - this.#checkedAtMs);
     if (now - this.#startedAtMs > this.#timeLimitMs()) this.#end(L, { error: this.#timeError(), spoilsEngine: true });
     this.#adapt(L, now - this.#checkedAtMs);
     this.#checkedAtMs = now;

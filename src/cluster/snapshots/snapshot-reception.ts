@@ -11,6 +11,7 @@
 import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, NodeId, Slot } from '../../base/ids.ts';
 import { decode } from '../../base/schema.ts';
+import { runAs } from '../../base/stalls.ts';
 import { CARRIED_ANSWERS } from '../../partition/records/carried-answers.ts';
 import { decodePartitionState } from '../../partition/records/partition-state.ts';
 import { partitionRange } from '../../partition/records/ranges.ts';
@@ -135,7 +136,7 @@ export class SnapshotReception {
         chunkBytes: payload.length,
         stagedBytes: content.bytes,
       });
-      await content.add(payload);
+      await runAs('snapshot', () => content.add(payload));
     } else if (kind === SNAPSHOT_END.kind && this.#content !== null) {
       const { group, message, purpose } = this.#content.header;
       await this.#content.complete(payload);

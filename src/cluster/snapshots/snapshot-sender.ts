@@ -11,6 +11,7 @@ import type { NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Platform } from '../../base/platform.ts';
 import { decode, encode } from '../../base/schema.ts';
+import { runAs } from '../../base/stalls.ts';
 import { isDamage } from '../../partition/damage.ts';
 import { CARRIED_ANSWERS } from '../../partition/records/carried-answers.ts';
 import { encodePartitionState } from '../../partition/records/partition-state.ts';
@@ -219,11 +220,13 @@ async function sendRecords(
   for (;;) {
     const records = await pace.run(() => iterator.next(RECORDS_PER_MESSAGE, BYTES_PER_MESSAGE));
     if (records.length === 0 || stream.isAnswered) return { recordCount, chunkCount };
-    for (const record of records) checkRawRecord(record, recordKeyLength(record.key));
+    runAs('snapshot', () => {
+      for (const record of records) checkRawRecord(record, recordKeyLength(record.key));
+    });
     recordCount += records.length;
     chunkCount++;
     await mayLeave(records.reduce((sum, { key, sealed }) => sum + key.length + sealed.length, 0));
-    await stream.send(SNAPSHOT_RECORDS, records);
+    await runAs('snapshot', () => stream.send(SNAPSHOT_RECORDS, records));
   }
 }
 

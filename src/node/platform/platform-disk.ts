@@ -20,6 +20,7 @@ import { open, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { assert } from '../../base/assert.ts';
 import type { Disk, WritableFile } from '../../base/platform.ts';
+import { thread } from '../../base/stalls.ts';
 import { lockDirectory } from '../directory-lock.ts';
 import { ThreadLoad } from '../thread-load.ts';
 
@@ -209,7 +210,10 @@ class NodeWritableFile implements WritableFile {
     const nowMs = performance.now();
     const heldMs = nowMs - startMs;
     threadLoad.held(heldMs);
-    if (heldMs > HELD_MS_MAX) mayHoldFromMs = nowMs + CAUTION * heldMs;
+    if (heldMs > HELD_MS_MAX) {
+      mayHoldFromMs = nowMs + CAUTION * heldMs;
+      thread.observer?.worked('disk', heldMs);
+    }
     if (failure === null && written < chunk.length) {
       this.#write({ chunk, written, position }, done);
       return;

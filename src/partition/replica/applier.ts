@@ -14,6 +14,7 @@ import { assert } from '../../base/assert.ts';
 import { joinedCrc32 } from '../../base/checksum.ts';
 import type { GroupId, LogIndex, Term } from '../../base/ids.ts';
 import { sumOf } from '../../base/known-sums.ts';
+import { runAs } from '../../base/stalls.ts';
 import { type ConfState, ENTRY_TYPES, type Entry } from '../../raft/types.ts';
 import type { AppliedState, DataStore, LongChanges, RecordChange } from '../../storage/data/types.ts';
 import { isDamage } from '../damage.ts';
@@ -191,6 +192,10 @@ export class Applier {
 
   #pump(): void {
     if (this.#isApplying || this.#isSuspended || this.#queue.length === 0) return;
+    runAs('apply', () => this.#beginBatch());
+  }
+
+  #beginBatch(): void {
     this.#pace.leave(this.#pumpNow);
     const changes = new NetChanges();
     let state = this.#state;

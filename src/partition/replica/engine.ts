@@ -15,6 +15,7 @@ import { Alarm } from '../../base/alarm.ts';
 import { assert } from '../../base/assert.ts';
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Platform, TimerHandle } from '../../base/platform.ts';
+import { thread } from '../../base/stalls.ts';
 import type { Message, Ready } from '../../raft/types.ts';
 import {
   DEFERRED_FLUSH_MS,
@@ -364,6 +365,7 @@ export class Engine {
 
   #tickLater(): void {
     this.inputDelay.tick();
+    thread.observer?.expectTick(this.#options.tickMs);
     this.#ticker = this.#options.platform.timers.after(this.#options.tickMs, () => {
       if (this.#isClosed) return;
       this.#tickLater();

@@ -8,6 +8,7 @@
  * Hot path (bench: compat/bench, SET): `began` and `ended` run for each flush.
  */
 import type { Platform, TimerHandle } from '../../base/platform.ts';
+import { thread } from '../../base/stalls.ts';
 import type { RaftLog } from '../../storage/log/types.ts';
 
 const CHECK_MS = 10;
@@ -70,6 +71,8 @@ export class SyncTimer {
     const longest = this.#longest;
     last.atLeastMs = this.#pendingMs;
     last.atMostMs = this.#platform.clock.monotonicMs() - this.#beganMs;
+    // The lower bound omits the last interval between two checks, and the time after it.
+    if (last.atLeastMs > 0) thread.observer?.syncedSlowly(Math.min(last.atMostMs, last.atLeastMs + 2 * CHECK_MS));
     longest.atLeastMs = Math.max(longest.atLeastMs, last.atLeastMs);
     longest.atMostMs = Math.max(longest.atMostMs, last.atMostMs);
     this.#timer?.cancel();

@@ -13,6 +13,7 @@
 import { assert } from '../../base/assert.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, Timestamp } from '../../base/ids.ts';
+import { runAs } from '../../base/stalls.ts';
 import type { BatchWriter } from './batch-writer.ts';
 import type { ChangeIndex } from './change-index.ts';
 import type { ListedChange } from './change-pieces.ts';
@@ -84,7 +85,7 @@ export class Replacements {
       });
     };
     return {
-      write: (records) => step('open', () => this.write(install, records)),
+      write: (records) => step('open', () => runAs('snapshot', () => this.write(install, records))),
       finish: (applied) => step('ended', () => this.finish(install, applied)),
       abort: () => step('ended', () => this.abort(install)),
     };

@@ -25,6 +25,7 @@ import { assert } from '../../base/assert.ts';
 import { ByteWriter } from '../../base/bytes.ts';
 import type { GroupId, LogIndex, Timestamp } from '../../base/ids.ts';
 import { isPauseDue, SLICE_MS } from '../../base/pause.ts';
+import { runAs } from '../../base/stalls.ts';
 import type { BatchWriter } from './batch-writer.ts';
 import type { ChangeIndex } from './change-index.ts';
 import type { History } from './history.ts';
@@ -177,7 +178,8 @@ export class StoredGroups {
         written();
       });
     };
-    const goOn = (): void => {
+    const goOn = (): void => runAs('apply', fillSlice);
+    const fillSlice = (): void => {
       if (this.#isClosed) return;
       const sinceMs = eventLoop.clock.monotonicMs();
       for (let piece = pieces.next(); piece.done !== true; piece = pieces.next()) {

@@ -6,6 +6,7 @@
  * then obsolete or a duplicate. The progress is stored only after a sync, so it never outlasts the entries.
  */
 import { compareBytes } from '../../../base/bytes.ts';
+import { runAs } from '../../../base/stalls.ts';
 import { isEndOfRange, readEntries } from '../key-value-store.ts';
 import { allRecords, recordKeyLength } from '../keys.ts';
 import { openRecord } from '../records.ts';
@@ -42,7 +43,9 @@ export async function buildStage(
     if (background.isClosed()) return;
     const found = await readEntries(store, { start, end }, RECORDS_PER_STEP);
     const newest = found.filter(([key]) => recordKeyLength(key) === key.length);
-    add(newest.map(([key, sealed]) => ({ key, sealed, timestamp: openRecord(key, sealed).timestamp, replaces: 0 })));
+    runAs('indexing', () => {
+      add(newest.map(([key, sealed]) => ({ key, sealed, timestamp: openRecord(key, sealed).timestamp, replaces: 0 })));
+    });
     const last = found.at(-1)?.[0];
     start = last === undefined || isEndOfRange(found, RECORDS_PER_STEP) ? end : Buffer.concat([last, Buffer.of(0)]);
   }

@@ -17,6 +17,7 @@
  * - The order of pieces and runs has no meaning, and an entry may be in several of them.
  */
 import * as s from '../../../base/schema.ts';
+import { runAs } from '../../../base/stalls.ts';
 import type { BatchWriter } from '../batch-writer.ts';
 import { entriesIn, type KeyValueStore, readEntries, type StoreBatch } from '../key-value-store.ts';
 import { openMetadata, sealMetadata } from '../metadata.ts';
@@ -174,7 +175,7 @@ export class StoredIndex {
     const { store, writer, flushed } = this.#storage;
     const batch = store.batch();
     const target = this.beginRun();
-    target.addAll(batch, sortedJournal(this.#journal.entriesFrom(0)));
+    runAs('indexing', () => target.addAll(batch, sortedJournal(this.#journal.entriesFrom(0))));
     const run = target.finish(batch, store);
     run?.describeIn(batch);
     for (const id of this.#pieceIds.splice(0)) batch.delete(partKey('piece', this.definition.id, id));

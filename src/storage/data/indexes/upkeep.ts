@@ -12,6 +12,7 @@
  * the descriptions, and syncs again before it deletes the old blocks. Blocks without a description are deleted after
  * the next start.
  */
+import { runAs } from '../../../base/stalls.ts';
 import type { StoreBatch } from '../key-value-store.ts';
 import type { Background } from './background.ts';
 import { EntryCheck } from './entry-check.ts';
@@ -177,7 +178,7 @@ export class Upkeep {
     };
     for (;;) {
       const batch = store.batch();
-      step(batch);
+      runAs('indexing', () => step(batch));
       const merged = cursor.unvisited === undefined ? target.finish(batch, store) : undefined;
       await writer.writeAsync(batch);
       if (merged !== undefined) return this.#replace(runs, merged);
