@@ -19,7 +19,10 @@ const HEADINGS: Readonly<Record<string, string>> = {
   hyperloglog: 'HyperLogLog',
   generic: 'Keys',
   server: 'Databases and memory',
-  locks: 'Locks and sequences',
+  locks: 'Locks and semaphores',
+  sequences: 'Sequences',
+  throttles: 'Rate limits',
+  once: 'Exactly-once writes',
   past: 'Historical reads',
   backups: 'Backups',
   interactive: 'Transactions',
@@ -27,9 +30,12 @@ const HEADINGS: Readonly<Record<string, string>> = {
   sentinel: 'Sentinel',
 };
 
-/** Kahuna's own commands, by the beginning of their names. */
+/** Kahuna's own commands, by the beginning of their names. One that is missing here fails the test. */
 const KAHUNA_SECTIONS: Readonly<Record<string, readonly string[]>> = {
-  locks: ['KAHUNA.LOCK', 'KAHUNA.FENCE', 'KAHUNA.SEQ'],
+  locks: ['KAHUNA.LOCK', 'KAHUNA.SEMAPHORE', 'KAHUNA.FENCE'],
+  sequences: ['KAHUNA.SEQ'],
+  throttles: ['KAHUNA.THROTTLE', 'CL.THROTTLE'],
+  once: ['KAHUNA.ONCE', 'KAHUNA.FORGET'],
   past: [
     'KAHUNA.GET',
     'KAHUNA.SET',
@@ -43,12 +49,13 @@ const KAHUNA_SECTIONS: Readonly<Record<string, readonly string[]>> = {
   ],
   backups: ['KAHUNA.BACKUP'],
   interactive: ['KAHUNA.TX'],
+  cluster: ['KAHUNA.CLUSTER', 'KAHUNA.EXPLAIN'],
 };
 
 function sectionOf({ name, group }: CommandSpec): string {
   if (group !== 'kahuna') return group;
   const container = name.split('|')[0] ?? name;
-  return Object.keys(KAHUNA_SECTIONS).find((section) => KAHUNA_SECTIONS[section]?.includes(container)) ?? 'cluster';
+  return Object.keys(KAHUNA_SECTIONS).find((section) => KAHUNA_SECTIONS[section]?.includes(container)) ?? group;
 }
 
 /** Notes about a whole group. */
@@ -90,19 +97,23 @@ const NOTES: Readonly<Record<string, readonly string[]>> = {
   ],
   cluster: ['The page on [topology changes](../operations/topology.md) shows how to use these commands.'],
   locks: [
-    'The guides to [locks](../guides/locks.md) and [sequences](../guides/sequences.md) show how to use these ' +
-      'commands.',
-    'Locks and sequences have their own namespaces. Their names never collide with keys and do not depend on ' +
+    'The guide to [locks](../guides/locks.md) shows how to use these commands.',
+    'Locks have their own namespace. Their names never collide with keys and do not depend on ' +
       'the selected database, and `FLUSHALL` does not delete them. The names hash to slots as keys do, ' +
       'including hash tags.',
     'A lock is held until it is released or its TTL expires. `ACQUIRE` by the current owner renews the lock ' +
       'and returns the same token. Every new grant has a higher token than all earlier grants of that resource. ' +
-      'To ensure this, Kahuna keeps a permanent record of each resource; `LIST` shows only the locks that are ' +
-      'held.',
+      'Tokens need not be consecutive. `LIST` shows only the locks that are held.',
     'With `WAIT`, requests queue in order of arrival. A new request never overtakes the queue: without ' +
       '`WAIT`, it returns nil while others are waiting. Requests inside `MULTI` or a script never wait.',
-    '`KAHUNA.FENCE` inside `MULTI` or `KAHUNA.TX` aborts the whole transaction with a `FENCED` error if a ' +
-      'token newer than the given one has been granted. None of the transaction is applied.',
+    '`KAHUNA.FENCE` inside `MULTI` or `KAHUNA.TX` aborts the whole transaction with a `FENCED` error if the ' +
+      'token is out of date or was never granted, or if the owner does not hold the lock. None of the transaction is applied.',
+  ],
+  throttles: ['The guide to [rate limits](../guides/rate-limits.md) shows how to use these commands.'],
+  once: ['The guide to [exactly-once writes](../guides/exactly-once.md) shows how to use these commands.'],
+  sequences: [
+    'The guide to [sequences](../guides/sequences.md) shows how to use these commands. Like ' +
+      '[locks](#locks-and-semaphores), sequences have their own namespace.',
     'The first value of a sequence is `START` + `INCREMENT`. `INCREMENT` may be negative, but not 0. `MAX` ' +
       'requires a positive increment.',
     `An idempotency id has 1 to ${IDEMPOTENCY_ID_BYTES_MAX} bytes. A call that repeats an id gets the same reply for at ` +
@@ -142,7 +153,7 @@ export function renderCommandsPage(commands: readonly CommandSpec[], redisTable:
     '',
     wrap(
       'Each entry ends with the version that introduced the command, its time complexity, its flags and its ACL ' +
-        'categories.',
+        "categories. The version is a release of Kahuna for Kahuna's own commands and `CL.THROTTLE`, and otherwise one of Redis or Valkey.",
     ),
     '',
     ...Object.values(HEADINGS).map((heading) => `- [${heading}](#${heading.toLowerCase().replaceAll(' ', '-')})`),

@@ -139,7 +139,6 @@ const lockCommand = defineContainerWithHelp(
     defineList(LOCKS, 'Iterates over the resources whose locks are held, including the locks of libraries.'),
     defineBreak(LOCKS, 'Takes a lock from all its holders or from one, and fences them. Returns their number.'),
   ],
-  '1.0.0',
 );
 
 export const lockCommands = [lockCommand, fence];

@@ -258,7 +258,6 @@ const sequenceCommand = defineContainerWithHelp(
     groupCategory: 'kahuna',
   },
   [create, updateCommand, next, reserve, get, deleteCommand, list],
-  '1.0.0',
 );
 
 export const sequenceCommands = [sequenceCommand];

@@ -26,7 +26,7 @@ const BAD_BACKUP_RATE = new ErrorReply('ERR RATE must be a size of at most 1024g
 
 export const BACKUP = {
   group: 'kahuna',
-  since: '0.1.0',
+  since: '0.2.0',
   flags: ['admin', 'noscript', 'no_multi'],
   isAfterEarlier: true,
   takesLong: 'working',

@@ -14,7 +14,7 @@ import { sessionContainer } from '../../session/session-container.ts';
 import { helpCommand } from '../help.ts';
 import { BACKUP, backupTargetCommands, mustReadAllKeys } from './kahuna-backup-targets.ts';
 
-const GROUP = { group: 'kahuna', since: '0.1.0', takesLong: 'working' } as const;
+const GROUP = { group: 'kahuna', since: '0.2.0', takesLong: 'working' } as const;
 
 const timestamp = sessionCommand({
   ...BACKUP,

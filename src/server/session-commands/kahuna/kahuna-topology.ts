@@ -8,7 +8,7 @@ import { sessionCommand } from '../../session/session-command.ts';
 
 const CHANGE = {
   group: 'kahuna',
-  since: '0.1.0',
+  since: '0.2.0',
   complexity: 'O(N) where N is the number of partitions',
   flags: ['admin', 'noscript', 'no_multi'],
 } as const;

@@ -34,7 +34,7 @@ const ROUND_MS = 1_000;
 const watch = sessionCommand({
   name: 'KAHUNA.WATCH',
   group: 'kahuna',
-  since: '0.1.0',
+  since: '0.2.0',
   summary: 'Returns the changes to a key or prefix after a revision ($ means now), and the revision to resume at.',
   complexity: 'O(N) where N is the number of changes; O(N) in all keys if the changes are not in memory any more',
   flags: ['readonly', 'blocking', 'noscript', 'no_multi'],
