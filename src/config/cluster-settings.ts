@@ -194,7 +194,7 @@ export const CLUSTER_SETTINGS = {
     doc:
       'The balancer splits a partition whose size on disk exceeds this value. While requests use keys of both ' +
       'halves together, it waits until the partition takes 40% of a disk. 0 disables splitting by size, and is ' +
-      'the default for a single node and for a cluster that was restored, or created by 0.2.0 or earlier.',
+      'the default for a single node and for a cluster that was restored, or created by a release with that default.',
   }),
   'split-load': ownShared('cluster', {
     kind: integer({ min: 0, max: 100_000_000 }),
