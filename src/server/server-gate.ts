@@ -1,18 +1,21 @@
 /** The reasons for which all sessions leave the dispatcher's fast path. */
+import { type Features, NEWEST_COMMAND_FEATURE } from '../commands/framework/features.ts';
 import type { Pause } from './clients/pause.ts';
 
-/** The bits are disjoint from GATE. */
-export const SERVER_GATE = { loading: 256, paused: 512, monitored: 1024 } as const;
+/** The bits are disjoint from GATE. `firstData`: the node's first data commands may wait for the cluster version. */
+export const SERVER_GATE = { loading: 256, paused: 512, monitored: 1024, firstData: 2048 } as const;
+
+const STARTING = SERVER_GATE.loading | SERVER_GATE.firstData;
 
 interface GateSources {
-  readonly cluster: { readonly isReady: boolean };
+  readonly cluster: Features & { readonly isReady: boolean };
   readonly monitors: { readonly count: number };
   readonly pause: Pick<Pause, 'mode'>;
 }
 
 export class ServerGate {
   /** Bits of SERVER_GATE. */
-  bits: number = SERVER_GATE.loading;
+  bits: number = STARTING;
   readonly #sources: GateSources;
 
   constructor(sources: GateSources) {
@@ -22,7 +25,7 @@ export class ServerGate {
   /** Call it when the first client starts MONITOR or the last one stops, and when a pause begins or ends. */
   update(): void {
     const { monitors, pause } = this.#sources;
-    this.bits &= SERVER_GATE.loading;
+    this.bits &= STARTING;
     if (monitors.count > 0) this.bits |= SERVER_GATE.monitored;
     if (pause.mode !== 'none') this.bits |= SERVER_GATE.paused;
   }
@@ -39,5 +42,11 @@ export class ServerGate {
   /** The housekeeping calls this too: a node's first request may come long after its start, during an election. */
   maybeEndLoading(): void {
     if ((this.bits & SERVER_GATE.loading) !== 0 && this.#sources.cluster.isReady) this.bits &= ~SERVER_GATE.loading;
+    if ((this.bits & SERVER_GATE.firstData) !== 0 && this.#sources.cluster.hasFeature(NEWEST_COMMAND_FEATURE))
+      this.endFirstData();
+  }
+
+  endFirstData(): void {
+    this.bits &= ~SERVER_GATE.firstData;
   }
 }
