@@ -36,6 +36,8 @@ export class EntryJob extends Job {
   sendCount = 0;
   /** True if its partition was split or merged after it was routed. */
   isRouteOutdated = false;
+  /** See RepeatableJob. */
+  unexaminedAt = -1;
 
   constructor(
     work: Work,
@@ -61,7 +63,12 @@ export class EntryJob extends Job {
   /** Monotonic ms from which it is not sent again. */
   get repeatUntilMs(): number {
     if (this.sendCount >= SENDS_MAX && !this.mayBlock) return Number.NEGATIVE_INFINITY;
-    return this.isRetry && this.mayWrite ? this.deadlineMs - this.addedMs : this.deadlineMs;
+    return this.mayBeLogged ? this.deadlineMs - this.addedMs : this.deadlineMs;
+  }
+
+  /** True if the log may have the reply to an earlier attempt, in which case it must not be evaluated again. */
+  get mayBeLogged(): boolean {
+    return this.isRetry && (this.keepsReply || this.mayWrite);
   }
 
   get mayBlock(): boolean {

@@ -49,7 +49,7 @@ export type Feature =
   | 'deadlockDetection'
   /** A coordinator may choose the commit timestamp, and then prepares the anchor too. */
   | 'chosenTimestamps'
-  /** After a request that needs another partition, a leader returns the later ones of its pipeline. */
+  /** Leaders keep the order of a pipeline: they return its later requests, and log its earlier replies. */
   | 'pipelineOrder'
   /** The metadata group stores which keys requests use together. */
   | 'keyRelations'

@@ -51,6 +51,7 @@ const header = fc.record({
   isSupported: fc.boolean(),
   waitedMs: fc.integer({ min: 0, max: 2 ** 32 - 1 }),
   client: fc.string({ maxLength: 129 }),
+  keepsReply: fc.boolean(),
   pipeline: fc.oneof(fc.constant(0), fc.maxSafeNat()),
   remainingMs: fc.oneof(fc.integer({ min: 0, max: 2 ** 31 }), fc.constant(Number.POSITIVE_INFINITY)),
 });
@@ -70,6 +71,7 @@ const PLAIN: Header = {
   waitedMs: 0,
   client: '',
   pipeline: 0,
+  keepsReply: false,
   remainingMs: 5,
 };
 
@@ -93,6 +95,7 @@ function encode(fields: { readonly header: Header; readonly what: Pick<Job, 'cal
   job.waitedMs = waitedMs;
   job.client = fields.header.client;
   job.pipeline = fields.header.pipeline;
+  job.keepsReply = fields.header.keepsReply;
   const writer = new ByteWriter(64);
   writeRequest(writer, job, { group, term, isSupported, nowMs: 1_000 });
   return writer.finishCopy();
@@ -125,6 +128,14 @@ describe('request between nodes', () => {
       what: { call: null, transaction: { calls: [], watched: [] } },
     });
     assert.equal(Buffer.from(bytes).toString('hex', 24), '8202' + '05000000' + '0700000000000000' + '0000000000000000');
+  });
+
+  it('has these bytes if the leader keeps its reply', () => {
+    const bytes = encode({
+      header: { ...PLAIN, pipeline: 7, keepsReply: true },
+      what: { call: null, transaction: { calls: [], watched: [] } },
+    });
+    assert.equal(Buffer.from(bytes).toString('hex', 24, 26), '8282');
   });
 
   it('keeps nothing of the memory that it is read from', () => {

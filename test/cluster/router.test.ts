@@ -30,8 +30,9 @@ function spec(name: string): DataCommand {
 }
 
 const CALLS: Readonly<Record<string, readonly string[]>> = {
+  DEL: ['DEL', 'other'],
   INCR: ['INCR', 'k'],
-  GET: ['GET', 'k'],
+  GET: ['GET', 'other'],
   'KAHUNA.LOCK|ACQUIRE': ['KAHUNA.LOCK', 'ACQUIRE', 'r', 'o', 'PX', '1000', 'WAIT', '500'],
 };
 
@@ -83,6 +84,7 @@ class World {
       clock: { monotonicMs: () => this.nowMs, wallMs: () => this.nowMs + this.suspendedMs },
       timers: { endOfTick: (callback) => this.#due.push(callback) },
       node: SELF,
+      sessionIsIdle: () => undefined,
       bootEpoch: 5,
       commandTimeoutMs: () => TIMEOUT_MS,
       progress: { lastProgressTo: () => this.graceUntilMs - TIMEOUT_MS },
@@ -260,6 +262,18 @@ describe('router', () => {
     world.giveBack();
     world.endTurn();
     assert.deepEqual(world.taken(), ['1→2 again', '2→2 again', '3→2']);
+  });
+
+  it('holds a write behind a read of its key, and does not let it time out with that read', () => {
+    const world = new World();
+    world.router.leaderServes(GROUP, 2, 1);
+    for (const name of ['GET', 'INCR', 'DEL']) world.submit(name);
+    assert.deepEqual(world.taken(), ['1→2', '2→2']);
+    world.pass(TIMEOUT_MS);
+    assert.deepEqual(
+      [...world.mark.release()].map(({ work }) => work.deadlineMs),
+      [2 * TIMEOUT_MS],
+    );
   });
 
   it('holds requests until a leader is known, then sends them in order of submission', () => {

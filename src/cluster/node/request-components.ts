@@ -26,7 +26,7 @@ import { GroupCalls } from '../requests/group-calls.ts';
 import { GroupReads } from '../requests/group-reads.ts';
 import { RemoteLeaders } from '../requests/remote-leaders.ts';
 import { Router } from '../requests/router.ts';
-import type { SessionRequests } from '../requests/session-requests.ts';
+import { classOf, type SessionRequests } from '../requests/session-requests.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 import type { CoreComponents } from './core-components.ts';
 
@@ -118,7 +118,8 @@ export function createRequestComponents(options: ClusterNodeOptions, inputs: Req
     leaderOf: (group) => routes.route(group).leader,
     pubsub,
     submit,
-    isAcross: (work) => routes.routeOf(work) === 'several' && !router.mayHaveApplied(work),
+    isAcross: (work) =>
+      classOf(work) === 'durable' && routes.routeOf(work) === 'several' && !router.mayHaveApplied(work),
     readEach: (...asked) => groupReads.read(...asked),
   });
   const appliedBarrier = new AppliedBarrier({ timers, messenger, replicas });

@@ -106,6 +106,7 @@ export class Forwarder implements JobOwner {
     job.waitedMs = request.waitedMs;
     job.client = request.client;
     job.pipeline = request.pipeline;
+    job.keepsReply = request.keepsReply;
     if (request.isSupported) job.supporter = from;
     this.#jobsOf(from).set(counter, job);
     this.#take(job);

@@ -4,7 +4,7 @@
  *   request: u32 group | u64 term | u64 counter | u32 session order | u8 flags (1 = may have been applied before,
  *            2 = transaction, 4 = waits no more, 8 = touches no key, 16 = has waited,
  *            32 = the sender supports the leader; from cluster version 5: 64 = names its client,
- *            128 = names its pipeline) | u8 protocol |
+ *            128 = names its pipeline) | u8 protocol (from version 5: plus 128 if the leader keeps its reply) |
  *            u32 remaining ms (2^32 - 1 = no limit) | with 16: u32 ms that it has waited at earlier leaders |
  *            with 64: u8 length, client | with 128: u64 pipeline | calls | watched keys
  *     calls: u32 number, each: u8 database | u8 length, command name | u32 number of arguments, each: u32 length, bytes
@@ -61,6 +61,8 @@ const FLAG_WAITED = 16;
 const FLAG_SUPPORTED = 32;
 const FLAG_CLIENT = 64;
 const FLAG_PIPELINE = 128;
+/** In the byte of the protocol. */
+const FLAG_KEEPS_REPLY = 128;
 const WAITED_MS_MAX = 0xffff_ffff;
 const NO_LIMIT = 0xffff_ffff;
 
@@ -79,6 +81,7 @@ export interface DecodedRequest {
   /** See Job. */
   readonly client: string;
   readonly pipeline: number;
+  readonly keepsReply: boolean;
   readonly protocol: Protocol;
   /** Infinity = no limit. */
   readonly remainingMs: number;
@@ -111,7 +114,7 @@ export function writeRequest(
       (client === '' ? 0 : FLAG_CLIENT) |
       (pipeline > 0 ? FLAG_PIPELINE : 0),
   );
-  writer.u8(job.protocol);
+  writer.u8(job.protocol | (job.keepsReply ? FLAG_KEEPS_REPLY : 0));
   const remaining = Math.ceil(job.deadlineMs - to.nowMs);
   writer.u32(remaining >= NO_LIMIT ? NO_LIMIT : Math.max(0, remaining));
   if (waitedMs > 0) writer.u32(waitedMs);
@@ -168,7 +171,8 @@ export function readRequest(
   const counter = reader.u64();
   const sessionOrder = reader.u32();
   const flags = reader.u8();
-  const protocol = reader.u8();
+  const replyForm = reader.u8();
+  const protocol = replyForm & ~FLAG_KEEPS_REPLY;
   if (protocol !== 2 && protocol !== 3) throw malformed(`there is no protocol ${protocol}`);
   const remaining = reader.u32();
   const waitedMs = (flags & FLAG_WAITED) === 0 ? 0 : reader.u32();
@@ -208,6 +212,7 @@ export function readRequest(
     waitedMs,
     client,
     pipeline,
+    keepsReply: replyForm !== protocol,
     protocol,
     remainingMs: remaining === NO_LIMIT ? Number.POSITIVE_INFINITY : remaining,
     unknownCommand,

@@ -18,42 +18,29 @@ import type { Alarm } from '../../base/alarm.ts';
 import { assert } from '../../base/assert.ts';
 import { pooledCopy } from '../../base/buffer-piece.ts';
 import type { GroupId, LogIndex, NodeId, Term } from '../../base/ids.ts';
-import type { Clock, Timers } from '../../base/platform.ts';
+import type { Timers } from '../../base/platform.ts';
 import { SuspendWatch } from '../../base/suspend-watch.ts';
-import { callsOf, type Job, type JobOwner, type Unblocking } from '../../partition/evaluate/job.ts';
+import { type Job, type JobOwner, type Unblocking } from '../../partition/evaluate/job.ts';
 import { hasPublications } from '../../partition/records/publications.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { clusterDown, PIPELINE_STOPPED, WRONG_PARTITION, tryAgain, uncertain } from '../../resp/errors.ts';
-import { isWrongPartition } from '../../resp/wrong-partition.ts';
 import { EncodedReply, type Reply } from '../../resp/reply.ts';
-import type { QuickRead, Work, WriteMark } from '../work.ts';
-import { EntryJob, Route } from '../route.ts';
-import { mayUseUndeclaredKeys } from '../pipeline-order.ts';
+import type { QuickRead, Work } from '../work.ts';
+import { EntryJob, type Route } from '../route.ts';
+import { BlockingJobs, type BlockingHost, type WaitSender } from './blocking-jobs.ts';
+import { mustStartAgain, SessionJobs, type SessionJobsHost } from './session-jobs.ts';
 import type { DecodedAnswer } from './request-codec.ts';
 import type { RouteTable } from './route-table.ts';
 
 /** Writes the messages to leaders on other nodes. */
-export interface RequestSender {
+export interface RequestSender extends WaitSender {
   /** False if there is no connection to the node. */
   sendRequest(to: NodeId, route: Route, job: EntryJob): boolean;
-  /** Must arrive after the request itself, so it uses the request's session order. */
-  sendCancel(to: NodeId, counter: number, sessionOrder: number): void;
-  /** Asks the node that has the job to end its wait. Without an answer, `wasWaiting` is false. */
-  sendUnblock(job: EntryJob, how: Unblocking, timeoutMs: number, answered: (wasWaiting: boolean) => void): void;
 }
 
-export interface RouterHost {
-  readonly clock: Clock;
+export interface RouterHost extends SessionJobsHost, BlockingHost {
   readonly timers: Pick<Timers, 'endOfTick'>;
-  readonly node: NodeId;
-  readonly bootEpoch: number;
-  readonly commandTimeoutMs: () => number;
-  readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly peers: RequestSender;
-  /** True if the leader must know the client of this request (Job.client). */
-  readonly namesClient?: (job: Job) => boolean;
-  /** True if all leaders know Job.pipeline. */
-  readonly namesPipeline: () => boolean;
   /** `released` publishes the messages that an answer carries, and returns the answer itself. */
   readonly pubsub: { released(reply: Reply): Reply };
   /**
@@ -63,13 +50,6 @@ export interface RouterHost {
   readonly progress: { lastProgressTo(route: Route): number };
   /** Runs `runDue`. */
   readonly alarm: Pick<Alarm, 'at'>;
-  /**
-   * Runs work whose keys are in several partitions. `count`: its request counter, if it was first routed to a single
-   * partition; otherwise Infinity.
-   */
-  submitAcross(work: Work, count: number): void;
-  /** No request of this session is running in one partition, and others may wait for that. */
-  sessionIsIdle(mark: WriteMark): void;
   /** There is a new leader, and unanswered requests are sent to it. */
   leaderChanged(group: GroupId): void;
 }
@@ -82,20 +62,9 @@ const HELD_AGAIN_MS = 20;
 
 export class Router implements JobOwner {
   readonly #host: RouterHost;
-  /** The command timeout at the start of this node. */
-  readonly #startingTimeoutMs: number;
   readonly #routes: RouteTable;
-  /** There has been only one partition since the start, so no request concerns several. */
-  #wasAlwaysAlone: boolean;
-  /** The jobs of work that waits in its session's mark again (pipeline-order.ts). */
-  readonly #takenBack = new WeakMap<Work, EntryJob>();
-  #lastPipeline = 0;
-  #counter = 0;
-  #sessionOrder = 0;
-  /** Work that waits for a key, so that it can be cancelled or unblocked. */
-  readonly #blocking = new Map<Work, EntryJob>();
-  /** Jobs that another node was asked to unblock. */
-  readonly #unblocking = new Set<EntryJob>();
+  readonly #sessions: SessionJobs;
+  readonly #blocking: BlockingJobs;
   /** Monotonic ms of the earliest call of `runDue` that was asked for. */
   #wakeAtMs = Number.POSITIVE_INFINITY;
   /** Monotonic ms before which no request is repeated, and no held one is sent. */
@@ -109,9 +78,9 @@ export class Router implements JobOwner {
   constructor(routes: RouteTable, host: RouterHost) {
     this.#suspend = new SuspendWatch(host.clock);
     this.#host = host;
-    this.#startingTimeoutMs = host.commandTimeoutMs();
     this.#routes = routes;
-    this.#wasAlwaysAlone = routes.only !== null;
+    this.#sessions = new SessionJobs(routes, host, this);
+    this.#blocking = new BlockingJobs(host);
   }
 
   /**
@@ -127,9 +96,8 @@ export class Router implements JobOwner {
     const nowMs = this.#host.clock.monotonicMs();
     const routes = groups.flatMap((group) => this.#routes.byGroup.get(group) ?? []);
     const merged = this.#routes.follow(groups);
-    if (this.#routes.only === null) this.#wasAlwaysAlone = false;
     for (const route of routes) {
-      route.splitAfter = this.#counter;
+      route.splitAfter = this.#sessions.lastCounter;
       for (const job of [...route.inflight.values(), ...route.held]) {
         if (job.work.isPart === true) continue;
         job.isRouteOutdated = true;
@@ -149,68 +117,26 @@ export class Router implements JobOwner {
 
   /** A new number for a request of this node; none is used twice. */
   nextCounter(): number {
-    this.#counter++;
-    return this.#counter;
+    return this.#sessions.nextCounter();
   }
 
   // -------------------------------------------------------------------------------------------------------------
   // Work
 
-  submit(work: Work): void {
-    const route = this.#routes.routeOf(work);
-    const applied = this.#possiblyApplied(work);
-    if (route instanceof Route) {
-      if (this.#wasAlwaysAlone) this.#submitTo(route, work);
-      else this.#submitInOrder(applied === undefined ? route : this.#routes.currentRouteOf(applied), work, false);
-    } else if (applied !== undefined) this.#submitInOrder(this.#routes.currentRouteOf(applied), work, true);
-    else if (route === 'several') this.#host.submitAcross(work, Number.POSITIVE_INFINITY);
-    else work.complete(route);
+  /** Submits a client's work, by default to the partition of its keys. */
+  submit(work: Work, route = this.#routes.routeOf(work)): void {
+    const job = this.#sessions.admit(work, route);
+    if (job !== null) this.#start(job);
   }
 
   /** True if the work must go to the partition that knows whether it was applied, whatever its keys are. */
   mayHaveApplied(work: Work): boolean {
-    return this.#possiblyApplied(work) !== undefined;
+    return this.#sessions.takenBackJob(work)?.mayBeLogged === true;
   }
 
-  #possiblyApplied(work: Work): EntryJob | undefined {
-    const job = this.#wasAlwaysAlone ? undefined : this.#takenBack.get(work);
-    return job?.isRetry === true && job.mayWrite ? job : undefined;
-  }
-
-  #submitInOrder(route: Route, work: Work, isAcross: boolean): void {
-    const { mark } = work;
-    const { pipeline } = mark;
-    if (mark.underWay === 0) pipeline.restart(this.#host.namesPipeline() ? ++this.#lastPipeline : 0, route.group);
-    else if (!pipeline.admits(work.call, route.group, mark.underWay)) {
-      mark.waitBehind(work);
-      return;
-    }
-    pipeline.started(route.group, this.#routes.only === null && (isAcross || callsOf(work).some(mayUseUndeclaredKeys)));
-    const job = this.#resumedJob(route, work) ?? this.#newJob(route, work);
-    job.pipeline = pipeline.number;
-    this.#start(job);
-  }
-
-  #resumedJob(route: Route, work: Work): EntryJob | undefined {
-    const job = this.#takenBack.get(work);
-    if (job === undefined) return undefined;
-    if (!this.mayHaveApplied(work)) job.deadlineMs = work.deadlineMs;
-    this.#takenBack.delete(work);
-    job.route = route;
-    job.isRouteOutdated = false;
-    return job;
-  }
-
-  /** No leader has the job. It is submitted again when its session has no request under way. */
   #takeBack(job: EntryJob): void {
-    const { work } = job;
-    const { mark } = work;
-    this.#blocking.delete(work);
-    if (job.isCancelled) return;
-    this.#takenBack.set(work, job);
-    mark.end();
-    mark.enqueue({ work, run: null, count: job.counter });
-    if (mark.isNextDue) this.#host.sessionIsIdle(mark);
+    this.#blocking.delete(job);
+    if (!job.isCancelled) this.#sessions.takeBack(job);
   }
 
   /** See Cluster.answerAtOnce. A read behind an unanswered request of its session must keep the order, so it waits. */
@@ -221,73 +147,26 @@ export class Router implements JobOwner {
     return this.#host.replicas.get(route.group)?.requests.readAtOnce(read);
   }
 
+  /** Submits a node's own request (Work.isPart). */
   submitToGroup(group: GroupId, work: Work): void {
-    this.#submitTo(this.#routes.route(group), work);
-  }
-
-  #submitTo(route: Route, work: Work): void {
-    this.#start(this.#newJob(route, work));
-  }
-
-  #newJob(route: Route, work: Work): EntryJob {
-    const { mark } = work;
-    if (mark.sessionOrder === 0) {
-      this.#sessionOrder = (this.#sessionOrder + 1) >>> 0 || 1;
-      mark.joinSessionOrder(this.#sessionOrder);
-    }
-    const { node, bootEpoch } = this.#host;
-    const job = new EntryJob(work, route, { owner: this, node, epoch: bootEpoch, counter: this.nextCounter() });
-    if (this.#host.namesClient?.(job) === true) job.client = mark.client;
-    job.addedMs = Math.max(0, this.#host.commandTimeoutMs() - this.#startingTimeoutMs);
-    if (job.mayBlock || work.sinceMs !== undefined) {
-      const nowMs = this.#host.clock.monotonicMs();
-      job.takenMs = work.sinceMs ?? nowMs;
-      job.waitedMs = nowMs - job.takenMs;
-    }
-    if (job.mayBlock) job.isUnblocked = work.isUnblocked ?? false;
-    return job;
+    this.#start(this.#sessions.beginPart(work, this.#routes.route(group)));
   }
 
   cancel(work: Work): void {
-    const job = this.#blocking.get(work);
-    if (job === undefined) {
-      if (this.#host.clock.monotonicMs() < this.#retriesFromMs) this.#abandoned.add(work);
-      return;
-    }
-    this.#blocking.delete(work);
-    job.isCancelled = true;
-    const { route } = job;
-    if (route.inflight.delete(job.counter)) this.#host.peers.sendCancel(job.sentTo, job.counter, job.sessionOrder);
-    else this.#host.replicas.get(route.group)?.requests.cancel(job);
+    if (!this.#blocking.cancel(work) && this.#host.clock.monotonicMs() < this.#retriesFromMs) this.#abandoned.add(work);
   }
 
   delayRetries(delayMs: number): void {
     this.#retriesFromMs = this.#host.clock.monotonicMs() + delayMs;
   }
 
-  /** See Cluster.unblock. A request that waits for a leader, not for a key, continues to wait: it ends by itself. */
   unblock(work: Work, how: Unblocking): Promise<boolean> {
-    const job = this.#blocking.get(work);
-    if (job === undefined || this.#unblocking.has(job)) return Promise.resolve(false);
-    const { route, counter, sentTo, sentTerm } = job;
-    if (!route.inflight.has(counter))
-      return Promise.resolve(this.#host.replicas.get(route.group)?.requests.unblock(job, how) ?? false);
-    this.#unblocking.add(job);
-    return new Promise((resolve) => {
-      this.#host.peers.sendUnblock(job, how, this.#host.commandTimeoutMs(), (wasWaiting) => {
-        this.#unblocking.delete(job);
-        // Another leader may have the job by now, and was not asked.
-        const hasEnded = wasWaiting && job.sentTo === sentTo && job.sentTerm === sentTerm;
-        if (hasEnded) job.isUnblocked = true;
-        resolve(hasEnded);
-      });
-    });
+    return this.#blocking.unblock(work, how);
   }
 
   #start(job: EntryJob): void {
-    const { route, work } = job;
-    work.mark.begin();
-    if (job.mayBlock) this.#blocking.set(work, job);
+    const { route } = job;
+    if (job.mayBlock) this.#blocking.add(job);
     if (route.held.length > 0 || !this.#send(job)) this.#hold(job, this.#host.clock.monotonicMs());
   }
 
@@ -307,7 +186,7 @@ export class Router implements JobOwner {
     const { route } = job;
     if (route.leader === 0) return false;
     if (job.isRetry) {
-      if (job.mayWrite && this.#isFromBeforeSuspend(job)) job.deadlineMs = 0;
+      if (job.mayBeLogged && this.#isFromBeforeSuspend(job)) job.deadlineMs = 0;
       const now = this.#host.clock.monotonicMs();
       // The log keeps answers only until the deadline. A request that may have been applied is refused by the next
       // `runDue`.
@@ -337,7 +216,7 @@ export class Router implements JobOwner {
   }
 
   #isFromBeforeSuspend(job: EntryJob): boolean {
-    if (this.#suspend.wasSuspended()) this.#countBeforeSuspend = this.#counter;
+    if (this.#suspend.wasSuspended()) this.#countBeforeSuspend = this.#sessions.lastCounter;
     return job.counter <= this.#countBeforeSuspend;
   }
 
@@ -381,32 +260,10 @@ export class Router implements JobOwner {
     if (!job.isCancelled) this.#holdAgain(job);
   }
 
-  /** A pipeline may take longer than one request, as long as its requests are answered well before their deadlines. */
-  #extendGrace({ work, deadlineMs }: EntryJob): void {
-    const nowMs = this.#host.clock.monotonicMs();
-    const timeoutMs = this.#host.commandTimeoutMs();
-    if (nowMs + timeoutMs / 2 < deadlineMs) work.mark.extendGrace(nowMs + timeoutMs);
-  }
-
   #finish(job: EntryJob, answer: Reply, index: LogIndex): void {
-    const { work } = job;
     const reply = hasPublications(answer) ? this.#host.pubsub.released(answer) : answer;
-    if (this.#blocking.size !== 0) this.#blocking.delete(work);
-    if (job.isCancelled) return;
-    const { mark } = work;
-    const { isDurable } = job.route;
-    if (index > 0 && isDurable) mark.wrote(job.route.group, index);
-    mark.end();
-    if (this.#wasAlwaysAlone) {
-      work.complete(reply);
-      return;
-    }
-    const needsOthers = index === 0 && isWrongPartition(reply) && work.isPart !== true;
-    if (work.isPart !== true) mark.pipeline.answered(needsOthers);
-    if (mark.isNextDue) this.#extendGrace(job);
-    if (needsOthers) this.#host.submitAcross(work, job.counter);
-    else work.complete(reply);
-    if (mark.isNextDue) this.#host.sessionIsIdle(mark);
+    this.#blocking.delete(job);
+    if (!job.isCancelled) this.#sessions.finish(job, reply, index);
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -480,7 +337,7 @@ export class Router implements JobOwner {
 
   /** Sends waiting requests, and refuses those past their deadline. Returns when it must run next (monotonic ms). */
   runDue(): number {
-    if (this.#suspend.wasSuspended()) this.#countBeforeSuspend = this.#counter;
+    if (this.#suspend.wasSuspended()) this.#countBeforeSuspend = this.#sessions.lastCounter;
     const now = this.#host.clock.monotonicMs();
     this.#wakeAtMs = Number.POSITIVE_INFINITY;
     for (const route of this.#routes.byGroup.values()) {
@@ -540,11 +397,6 @@ export class Router implements JobOwner {
 function resign(replica: Replica): void {
   replica.core.resign();
   replica.runDue();
-}
-
-/** True if the job could overtake an earlier request of its session if it were simply sent. */
-function mustStartAgain({ work, counter, isRouteOutdated }: EntryJob): boolean {
-  return isRouteOutdated || (work.isPart !== true && work.mark.hasWaitingBefore(counter));
 }
 
 function isWaitingPart(job: EntryJob): boolean {

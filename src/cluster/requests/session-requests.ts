@@ -3,7 +3,7 @@
  *
  * Hot path (bench: compat/bench, GET and SET).
  */
-import { EPHEMERAL_GROUP, type Timestamp } from '../../base/ids.ts';
+import { type Timestamp } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Unblocking } from '../../partition/evaluate/job.ts';
 import { CROSS_CLASS, notEphemeral, tryAgain } from '../../resp/errors.ts';
@@ -38,7 +38,7 @@ export class SessionRequests {
     if (answer !== undefined) work.complete(answer);
     else if (asOf !== 0) this.#submitAsOf(work, asOf);
     else if (mark.isHeld) mark.waitBehind(work);
-    else if (storage === 'ephemeral') router.submitToGroup(EPHEMERAL_GROUP, work);
+    else if (storage === 'ephemeral') router.submit(work, routes.ephemeral);
     else if (routes.only !== null || router.mayHaveApplied(work) || !fanOut(work, this.#host)) router.submit(work);
   }
 
@@ -79,7 +79,7 @@ export class SessionRequests {
 }
 
 /** The calls of the ephemeral class name its database (commands/framework/ephemeral.ts). */
-function classOf({ call, transaction }: Work): 'durable' | 'ephemeral' | 'both' {
+export function classOf({ call, transaction }: Work): 'durable' | 'ephemeral' | 'both' {
   if (call !== null) return isEphemeral(call) ? 'ephemeral' : 'durable';
   if (transaction === null) return 'durable';
   const { calls, watched } = transaction;

@@ -69,9 +69,11 @@ export class Job implements RequestId {
   readonly counter: number;
   /**
    * Shared by the requests of a session that overlap (cluster/pipeline-order.ts), and rising at each entry node. It is 0
-   * for a node's own requests, and while there has been only one partition.
+   * for a node's own requests, and before cluster version 5.
    */
   pipeline = 0;
+  /** If it changes nothing, its reply is logged with the next write of its pipeline (leader/unlogged-replies.ts). */
+  keepsReply = false;
   /** True if an earlier attempt may have been applied. */
   isRetry = false;
   /** True once the client is gone. */
@@ -189,11 +191,15 @@ export class Job implements RequestId {
     return (call === null || hasLockKeys || call.argv.length >= call.command.tellsTimeFrom) && this.mayWrite;
   }
 
-  /** False only if none of its commands can change anything; a script may write. */
   get mayWrite(): boolean {
-    if (this.call !== null) return !this.call.command.isReadonly;
-    return this.transaction?.calls.some(({ command }) => !command.isReadonly) ?? false;
+    return mayWrite(this);
   }
+}
+
+/** False only if none of its commands can change anything; a script may write. */
+export function mayWrite({ call, transaction }: Pick<Job, 'call' | 'transaction'>): boolean {
+  if (call !== null) return !call.command.isReadonly;
+  return transaction?.calls.some(({ command }) => !command.isReadonly) ?? false;
 }
 
 function bytesOf(argv: readonly Uint8Array[]): number {

@@ -129,6 +129,7 @@ export class RequestRunner {
       this.#parts.renewals.waitsBehind(job);
       return;
     }
+    waitTable.unloggedReplies.sweepIfDue();
     if (waitTable.stoppedPipelines.has(job)) {
       waitTable.refuse(job, PIPELINE_STOPPED);
       return;
@@ -244,6 +245,7 @@ export class RequestRunner {
     if (view.live.expired.length !== 0) expiries.deleteAgain();
     job.observedIndex = view.reads.observedIndex;
     if (view.hasChanged) {
+      waitTable.unloggedReplies.logBefore(job, this.#parts.answers);
       evaluator.keepChanges(job, answer);
       waitTable.remove(job);
     } else if (view.isUnconfirmed) {
@@ -380,8 +382,10 @@ export class RequestRunner {
     const { script } = this.#parts.evaluator.view;
     if (script === null) return false;
     if (job.call?.command === killSpec) job.owner.complete(job, script.kill(killedKind(job.call)), 0);
-    else if (script.isSlow && this.#getsBusy(job)) job.owner.complete(job, script.busyReply, 0);
-    else return false;
+    else if (script.isSlow && this.#getsBusy(job)) {
+      this.#parts.waitTable.keepReply(job, script.busyReply);
+      job.owner.complete(job, script.busyReply, 0);
+    } else return false;
     return true;
   }
 

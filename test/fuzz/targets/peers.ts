@@ -121,8 +121,8 @@ function requestAgain(input: Buffer): Uint8Array {
     epoch: 1,
     counter,
   });
-  const { isRetry, isUnblocked, isNoTouch, isSupported, waitedMs, client, pipeline } = decoded;
-  Object.assign(job, { isRetry, isUnblocked, isNoTouch, waitedMs, client, pipeline });
+  const { isRetry, isUnblocked, isNoTouch, isSupported, waitedMs, client, pipeline, keepsReply } = decoded;
+  Object.assign(job, { isRetry, isUnblocked, isNoTouch, waitedMs, client, pipeline, keepsReply });
   const writer = new ByteWriter(64);
   writeRequest(writer, job, { group, term, isSupported, nowMs: 0 });
   return writer.finishCopy();

@@ -1,6 +1,7 @@
 /** Bugs in the order of pipelined requests. */
 import { PipelineOrder } from '../../../src/cluster/pipeline-order.ts';
 import { StoppedPipelines } from '../../../src/partition/leader/stopped-pipelines.ts';
+import { UnloggedReplies } from '../../../src/partition/leader/unlogged-replies.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';
 
@@ -17,6 +18,12 @@ export const PIPELINE_BUGS: readonly PlantedBug[] = [
     name: 'a leader goes on with a pipeline after a request that needs another partition',
     plant: () => method(StoppedPipelines.prototype, 'add', () => () => undefined),
     options: aimed({ ...pipelining, partitions: 4, faults: ['transfer'] }),
+    caughtBy: 'pipeline',
+  },
+  {
+    name: 'a write is logged without the earlier replies of its pipeline',
+    plant: () => method(UnloggedReplies.prototype, 'logBefore', () => () => undefined),
+    options: aimed({ ...pipelining, partitions: 1, faultTimeMs: 8_000, faults: ['reset', 'isolateLeader'] }),
     caughtBy: 'pipeline',
   },
 ];

@@ -1,5 +1,6 @@
-/** The order of pipelined requests with several partitions, and what it costs. */
+/** The order of pipelined requests and what it costs. */
 import { strict as assert } from 'node:assert';
+import { ClusterVersion } from '../../../src/cluster/members/versions/cluster-version.ts';
 import { Forwarder } from '../../../src/cluster/requests/forwarder.ts';
 import { sha1Hex } from '../../../src/scripting/sha1.ts';
 import type { SimMachine } from '../../doubles/sim-platform.ts';
@@ -127,3 +128,75 @@ describe('a pipeline with several partitions', () => {
     assert.ok(sentCount <= 3 * 30, `${sentCount} requests`);
   });
 });
+
+for (const isUpgraded of [true, false]) {
+  describe(`a pipeline ${isUpgraded ? 'from' : 'before'} cluster version 5`, () => {
+    let restoreVersion = (): void => undefined;
+    before(() => {
+      if (!isUpgraded) restoreVersion = method(ClusterVersion.prototype, 'newestAt', () => () => 4);
+    });
+    after(() => restoreVersion());
+
+    it('does not overtake a script that needs another partition', async () => {
+      const cluster = await Pipelines.withTwoPartitions();
+      const script = `redis.call('INCR', ARGV[1]) ${DECLARED}`;
+      await cluster.mustCall(cluster.follower, 'SCRIPT', 'LOAD', script);
+      const { replies } = await cluster.run([
+        ['EVAL', script, 1, LOW, HIGH],
+        ['INCR', LOW],
+      ]);
+      assert.deepEqual(replies, [1, 2]);
+    });
+
+    const long = 'x'.repeat(300_000);
+    const cases: Record<string, readonly [Request, unknown][]> = {
+      'a read': [[['GET', 'k'], 'old']],
+      'a read without keys': [[['DBSIZE'], 1]],
+      'a write that has failed': [[['SET', 'k', 'new', 'NX'], null]],
+      'an error': [[['INCR', 'k'], 'ERR value is not an integer or out of range']],
+      'a script': [[['EVAL_RO', "return redis.call('GET', 'k')", 1, 'other'], 'old']],
+      'a long reply': [[['EVAL', "return redis.call('GET', 'k') .. string.rep('x', 300000)", 0], `old${long}`]],
+      'a transaction': [
+        [['MULTI'], 'OK'],
+        [['GET', 'k'], 'QUEUED'],
+        [['EXEC'], ['old']],
+      ],
+      'a read after a conflict': [
+        [['EXISTS', 'first'], 0],
+        [['DEL', 'first'], 0],
+        [['EXISTS', 'k'], 1],
+      ],
+    };
+    for (const [name, steps] of Object.entries(cases)) {
+      it(`shows no later write to ${name} that is repeated after a failover`, async () => {
+        const cluster = await Pipelines.start({ partitions: 1 });
+        await cluster.pass(1_000);
+        await cluster.mustCall(cluster.follower, 'SET', 'k', 'old');
+        // The requests behind a new script would wait until it is stored.
+        const [[[command, script]]] = steps;
+        if (String(command).startsWith('EVAL')) await cluster.mustCall(cluster.follower, 'SCRIPT', 'LOAD', script);
+        const restore = method(Forwarder.prototype, 'complete', (complete) => {
+          return function (this: Forwarder, job, reply, index) {
+            if (String(job.call?.argv[1]) === 'first') complete.call(this, job, reply, index);
+          };
+        });
+        const client = new SimClient(cluster.world, 'pipeline', cluster.follower.name);
+        let replies: unknown[] = [];
+        void client.pipeline([...steps.map(([request]) => request), ['DEL', 'k'], ['EXISTS', 'k']]).then((outcomes) => {
+          replies = outcomes.map((outcome) => (outcome.kind === 'ok' ? plain(outcome.reply) : outcome.error));
+        });
+        await cluster.pass(200).finally(restore);
+        cluster.isolate(cluster.rolesOf(1).machine);
+        await cluster.until('the pipeline is answered', () => replies.length > 0);
+        assert.deepEqual(replies, [...steps.map(([, reply]) => reply), 1, 0]);
+      });
+    }
+
+    it(`overlaps reads and writes of ${isUpgraded ? 'the same' : 'different'} keys`, async () => {
+      const cluster = await Pipelines.withTwoPartitions();
+      await cluster.pass(1_000);
+      const { ms } = await cluster.run(times(90, (i) => [['GET', 'INCR', 'PERSIST'][i % 3], isUpgraded ? LOW : i]));
+      assert.ok(ms < 15 * 2 * LATENCY_MS, `${ms} ms`);
+    });
+  });
+}

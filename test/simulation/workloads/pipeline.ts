@@ -1,6 +1,7 @@
 /**
  * Clients that pipeline commands and scripts on counters in several partitions. No other client uses these counters, so
- * the order of the requests determines each reply.
+ * the order of the requests determines each reply. Some requests change nothing, and must not see later ones if they
+ * are repeated.
  */
 import { type Actor, actors, type Workload } from '../workload.ts';
 import { plain, type Request, type Stage } from './stage.ts';
@@ -12,11 +13,14 @@ const TOLD_MAX = 5;
 const ONE = "return redis.call('INCR', KEYS[1])";
 const DECLARED = "return {redis.call('INCR', KEYS[1]), redis.call('INCR', KEYS[2])}";
 const UNDECLARED = "return {redis.call('INCR', KEYS[1]), redis.call('INCR', ARGV[1])}";
+const PEEK = "return redis.call('GET', ARGV[1])";
 
 interface Step {
   readonly request: Request;
   /** The counters that it increments, and whose new values it returns. */
   readonly keys: readonly string[];
+  /** It returns their values without incrementing them. */
+  readonly isRead?: true;
 }
 
 export class PipelineWorkload implements Workload {
@@ -41,13 +45,15 @@ export class PipelineWorkload implements Workload {
       const span = { client: actor.clientName, startMs: actor.nowMs };
       const outcomes = await actor.client.pipeline(steps.map(({ request }) => request));
       for (const [i, outcome] of outcomes.entries()) {
-        const { request, keys } = steps[i];
+        const { request, keys, isRead } = steps[i];
         actor.noted(request, { ...span, endMs: actor.nowMs, outcome });
         // After an unknown outcome, the actor has a new connection, and with it new counters.
         if (outcome.kind !== 'ok' || actor.clientName !== span.client) continue;
         this.okCount++;
-        const wanted = keys.map((key) => counts.set(key, (counts.get(key) ?? 0) + 1).get(key)).join();
-        const found = String(plain(outcome.reply));
+        const wanted = keys
+          .map((key) => (isRead ? counts : counts.set(key, (counts.get(key) ?? 0) + 1)).get(key))
+          .join();
+        const found = String(plain(outcome.reply) ?? '');
         if (found !== wanted) this.#broken.push(`${request.join(' ')} returned ${found} instead of ${wanted}`);
       }
     }
@@ -64,7 +70,11 @@ export class PipelineWorkload implements Workload {
 
 function drawStep({ random, clientName }: Actor): Step {
   const [first, second] = [random.pick(TAGS), random.pick(TAGS)].map((tag) => `${clientName}:{${tag}}`);
-  return random.pick([
+  return random.pick<Step>([
+    { request: ['GET', first], keys: [first], isRead: true },
+    { request: ['MGET', first, second], keys: [first, second], isRead: true },
+    { request: ['GETEX', first], keys: [first], isRead: true },
+    { request: [random.pick(['EVAL', 'EVAL_RO']), PEEK, 1, first, second], keys: [second], isRead: true },
     { request: ['INCR', first], keys: [first] },
     { request: ['EVAL', ONE, 1, first], keys: [first] },
     { request: ['EVAL', UNDECLARED, 1, first, first], keys: [first, first] },

@@ -9,7 +9,7 @@
  * wait, also within an evaluation or a background task.
  */
 import { Deadlines } from '../../../base/deadlines.ts';
-import { WRONG_PARTITION } from '../../../resp/errors.ts';
+import { PIPELINE_STOPPED, WRONG_PARTITION } from '../../../resp/errors.ts';
 import type { ErrorReply, Reply } from '../../../resp/reply.ts';
 import type { Job } from '../../evaluate/job.ts';
 import type { LeaderHost } from '../leader-host.ts';
@@ -17,6 +17,7 @@ import type { LeaderTime } from '../leader-time.ts';
 import type { PendingAnswers } from '../pending-answers.ts';
 import type { Scheduler } from '../scheduler.ts';
 import { StoppedPipelines } from '../stopped-pipelines.ts';
+import { UnloggedReplies } from '../unlogged-replies.ts';
 
 export const TOO_MANY_WAITING = 'too many requests are waiting';
 const TIMED_OUT = 'the request timed out in the queue';
@@ -48,7 +49,7 @@ interface Wait {
   readonly holders: JobHolder[];
 }
 
-type WaitHost = Pick<LeaderHost, 'clock' | 'time' | 'graceUntilMs' | 'commandTimeoutMs'>;
+type WaitHost = Pick<LeaderHost, 'clock' | 'time' | 'graceUntilMs' | 'commandTimeoutMs' | 'node' | 'isSoleMember'>;
 
 interface WaitTableParts {
   readonly time: Pick<LeaderTime, 'wakeAt'>;
@@ -59,6 +60,10 @@ interface WaitTableParts {
 
 export class WaitTable {
   readonly stoppedPipelines = new StoppedPipelines();
+  readonly unloggedReplies = new UnloggedReplies(
+    this.stoppedPipelines,
+    ({ sessionOrder, pipeline }) => this.#lastOfSession.get(sessionOrder)?.job.pipeline === pipeline,
+  );
   readonly #host: WaitHost;
   readonly #parts: WaitTableParts;
   /** In order of arrival. */
@@ -197,6 +202,7 @@ export class WaitTable {
 
   /** Answers a request that has changed nothing. */
   answer(job: Job, reply: Reply): void {
+    this.keepReply(job, reply);
     this.remove(job);
     this.#parts.answers.addRead(job, reply);
   }
@@ -204,9 +210,16 @@ export class WaitTable {
   /** Answers the request at once, with an error that says nothing about its keys. */
   refuse(job: Job, error: ErrorReply): void {
     if (error === WRONG_PARTITION) this.stoppedPipelines.add(job);
+    else if (error !== PIPELINE_STOPPED) this.keepReply(job, error);
     this.#parts.observer?.refused(job, error);
     this.remove(job);
     job.complete(error, 0);
+  }
+
+  /** The request has changed nothing. The only member of a group cannot lose a reply to its own client. */
+  keepReply(job: Job, reply: Reply): void {
+    if (!job.keepsReply || job.isCancelled || job.appliedAt !== 0) return;
+    if (!this.#host.isSoleMember || job.node !== this.#host.node) this.unloggedReplies.add(job, reply);
   }
 
   /** Refuses a request that has not been evaluated, if its deadline has passed. Its client has given up on it. */

@@ -1,0 +1,170 @@
+/**
+ * Turns the work of sessions into jobs when their order allows it (pipeline-order.ts), and hands the outcomes back. The
+ * router takes care of a job in between.
+ *
+ * Hot path (bench: compat/bench, GET and SET).
+ */
+import type { LogIndex, NodeId } from '../../base/ids.ts';
+import type { Clock } from '../../base/platform.ts';
+import { callsOf, type Job, type JobOwner } from '../../partition/evaluate/job.ts';
+import type { ErrorReply, Reply } from '../../resp/reply.ts';
+import { isWrongPartition } from '../../resp/wrong-partition.ts';
+import { mayUseUndeclaredKeys } from '../repeatable-requests.ts';
+import { EntryJob, Route } from '../route.ts';
+import type { Work, WriteMark } from '../work.ts';
+import type { RouteTable } from './route-table.ts';
+
+export interface SessionJobsHost {
+  readonly clock: Clock;
+  readonly node: NodeId;
+  readonly bootEpoch: number;
+  readonly commandTimeoutMs: () => number;
+  /** True if the leader must know the client of this request (Job.client). */
+  readonly namesClient?: (job: Job) => boolean;
+  /** True if all leaders know Job.pipeline. */
+  readonly namesPipeline: () => boolean;
+  /**
+   * Runs work whose keys are in several partitions. `count`: its request counter, if it was first routed to a single
+   * partition; otherwise Infinity.
+   */
+  submitAcross(work: Work, count: number): void;
+  /** No request of this session is running in one partition, and others may wait for that. */
+  sessionIsIdle(mark: WriteMark): void;
+}
+
+export class SessionJobs {
+  readonly #routes: RouteTable;
+  readonly #host: SessionJobsHost;
+  readonly #owner: JobOwner;
+  /** The command timeout at the start of this node. */
+  readonly #startingTimeoutMs: number;
+  /** The jobs of work that waits in its session's mark again. */
+  readonly #takenBack = new WeakMap<Work, EntryJob>();
+  #lastPipeline = 0;
+  #counter = 0;
+  #sessionOrder = 0;
+
+  constructor(routes: RouteTable, host: SessionJobsHost, owner: JobOwner) {
+    this.#routes = routes;
+    this.#host = host;
+    this.#owner = owner;
+    this.#startingTimeoutMs = host.commandTimeoutMs();
+  }
+
+  get lastCounter(): number {
+    return this.#counter;
+  }
+
+  nextCounter(): number {
+    return ++this.#counter;
+  }
+
+  takenBackJob(work: Work): EntryJob | undefined {
+    return work.mark.pipeline.hasTakenBack ? this.#takenBack.get(work) : undefined;
+  }
+
+  /** The job to send now. Null if the work waits in its mark, runs as a transaction or was refused. */
+  admit(work: Work, route: Route | ErrorReply | 'several'): EntryJob | null {
+    const earlier = this.takenBackJob(work);
+    if (earlier?.mayBeLogged === true)
+      return this.#admitTo(this.#routes.currentRouteOf(earlier), work, !(route instanceof Route));
+    if (route instanceof Route) return this.#admitTo(route, work, false);
+    if (route === 'several') this.#host.submitAcross(work, Number.POSITIVE_INFINITY);
+    else work.complete(route);
+    return null;
+  }
+
+  #admitTo(route: Route, work: Work, isAcross: boolean): EntryJob | null {
+    const { mark } = work;
+    const { pipeline } = mark;
+    if (mark.underWay === 0) pipeline.restart(this.#nextPipeline(), route.group);
+    else if (!pipeline.admits(work, route.group, mark.underWay)) {
+      mark.waitBehind(work);
+      return null;
+    }
+    const job = this.#resumedJob(route, work) ?? this.#newJob(route, work);
+    const hasOthers = this.#routes.only === null && route.isDurable;
+    pipeline.started(job, route.group, hasOthers && (isAcross || callsOf(work).some(mayUseUndeclaredKeys)));
+    mark.begin();
+    return job;
+  }
+
+  /** The version of a cluster never decreases. */
+  #nextPipeline(): number {
+    return this.#lastPipeline !== 0 || this.#host.namesPipeline() ? ++this.#lastPipeline : 0;
+  }
+
+  /** A node's own request belongs to no pipeline, and starts at once. */
+  beginPart(work: Work, route: Route): EntryJob {
+    work.mark.begin();
+    return this.#newJob(route, work);
+  }
+
+  #newJob(route: Route, work: Work): EntryJob {
+    const { mark } = work;
+    if (mark.sessionOrder === 0) {
+      this.#sessionOrder = (this.#sessionOrder + 1) >>> 0 || 1;
+      mark.joinSessionOrder(this.#sessionOrder);
+    }
+    const { node, bootEpoch } = this.#host;
+    const job = new EntryJob(work, route, { owner: this.#owner, node, epoch: bootEpoch, counter: this.nextCounter() });
+    if (this.#host.namesClient?.(job) === true) job.client = mark.client;
+    job.addedMs = Math.max(0, this.#host.commandTimeoutMs() - this.#startingTimeoutMs);
+    if (job.mayBlock || work.sinceMs !== undefined) {
+      const nowMs = this.#host.clock.monotonicMs();
+      job.takenMs = work.sinceMs ?? nowMs;
+      job.waitedMs = nowMs - job.takenMs;
+    }
+    if (job.mayBlock) job.isUnblocked = work.isUnblocked ?? false;
+    return job;
+  }
+
+  #resumedJob(route: Route, work: Work): EntryJob | undefined {
+    const job = this.takenBackJob(work);
+    if (job === undefined) return undefined;
+    if (!job.mayBeLogged) job.deadlineMs = work.deadlineMs;
+    this.#takenBack.delete(work);
+    job.route = route;
+    job.isRouteOutdated = false;
+    return job;
+  }
+
+  /** No leader has the job. It is submitted again when its session has no request under way. */
+  takeBack(job: EntryJob): void {
+    const { work } = job;
+    const { mark } = work;
+    this.#takenBack.set(work, job);
+    mark.pipeline.takenBack(job);
+    mark.end();
+    mark.enqueue({ work, run: null, count: job.counter });
+    if (mark.isNextDue) this.#host.sessionIsIdle(mark);
+  }
+
+  finish(job: EntryJob, reply: Reply, index: LogIndex): void {
+    const { work, route } = job;
+    const { mark } = work;
+    if (index > 0 && route.isDurable) mark.wrote(route.group, index);
+    mark.end();
+    const needsOthers = index === 0 && isWrongPartition(reply) && work.isPart !== true;
+    if (work.isPart !== true) mark.pipeline.answered(job, needsOthers);
+    if (mark.isNextDue) this.#extendGrace(job);
+    if (needsOthers) this.#host.submitAcross(work, job.counter);
+    else work.complete(reply);
+    if (mark.isNextDue) this.#host.sessionIsIdle(mark);
+  }
+
+  /**
+   * A pipeline may take longer than one request, as long as its requests are answered well before their deadlines. A
+   * read that times out must not fail the requests that have waited for it, whose partitions may be healthy.
+   */
+  #extendGrace({ work: { mark }, deadlineMs }: EntryJob): void {
+    const nowMs = this.#host.clock.monotonicMs();
+    const timeoutMs = this.#host.commandTimeoutMs();
+    if (nowMs + timeoutMs / 2 < deadlineMs || mark.pipeline.isAwaitingRead) mark.extendGrace(nowMs + timeoutMs);
+  }
+}
+
+/** True if the job could overtake an earlier request of its session if it were simply sent. */
+export function mustStartAgain({ work, counter, isRouteOutdated }: EntryJob): boolean {
+  return isRouteOutdated || (work.isPart !== true && work.mark.hasWaitingBefore(counter));
+}
