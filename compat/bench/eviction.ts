@@ -27,7 +27,7 @@ const options = readOptions(
 );
 
 const VALUE = 'v'.repeat(1_000);
-/** The size of an entry as docs/guides/caching.md defines it. */
+/** The size of an entry as docs/reference/eviction.md defines it. */
 const ENTRY_BYTES = 48 + 'page:0000000'.length + VALUE.length;
 const BOUND_BYTES = 8 * 1024 * 1024;
 /** Ten times as many as fit. */

@@ -54,7 +54,7 @@ export const STORAGE_SETTINGS = {
     reconcile: Math.max,
     doc:
       'The number of lock names above which a partition deletes the records of free locks. It never deletes that of ' +
-      'a held lock, and [tokens still increase](../guides/locks.md#limits).',
+      'a held lock, and tokens still increase. See [locks](../reference/locks.md#records-of-free-locks).',
   }),
   'once-max-records': ownShared('storage', {
     kind: integer({ min: 1, max: 1_000_000_000 }),

@@ -25,7 +25,7 @@ const OPTIONS = {
   verbose: { default: false, doc: 'show what import and export print' },
 } as const;
 const PASSWORD = 'pass-of-the-test';
-/** As docs/guides/migrating-from-redis.md lists them. */
+/** As docs/reference/import.md lists them. */
 const RIGHTS = '+psync +replconf +ping +info';
 
 const options = readOptions('tsx compat/comparisons/migrate/run.ts', OPTIONS, process.argv.slice(2));

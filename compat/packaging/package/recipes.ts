@@ -36,7 +36,7 @@ const isIn = (language: string) => (block: CodeBlock) => block.language === lang
 
 /** The examples of a page with a prelude (test/docs/examples.test.ts), one after the other on a server of their own. */
 function joined(path: string, prelude: CodeBlock, examples: readonly CodeBlock[]): Recipe {
-  return recipeOf(path.replace(/^.*\/|\.md$/g, ''), [
+  return recipeOf(path.replace(/^docs\/|\.md$/g, '').replaceAll('/', '-'), [
     "import { startServer } from 'kahuna';",
     'const server = await startServer();',
     ...prelude.lines.map(withPortOfServer),
