@@ -20,7 +20,7 @@ import { pooledCopy } from '../../base/buffer-piece.ts';
 import type { GroupId, LogIndex, NodeId, Term } from '../../base/ids.ts';
 import type { Timers } from '../../base/platform.ts';
 import { SuspendWatch } from '../../base/suspend-watch.ts';
-import { type Job, type JobOwner, type Unblocking } from '../../partition/evaluate/job.ts';
+import type { Job, JobOwner, Unblocking } from '../../partition/evaluate/job.ts';
 import { hasPublications } from '../../partition/records/publications.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { clusterDown, PIPELINE_STOPPED, WRONG_PARTITION, tryAgain, uncertain } from '../../resp/errors.ts';

@@ -3,7 +3,7 @@
  *
  * Hot path (bench: compat/bench, GET and SET).
  */
-import { type Timestamp } from '../../base/ids.ts';
+import type { Timestamp } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Unblocking } from '../../partition/evaluate/job.ts';
 import { CROSS_CLASS, notEphemeral, tryAgain } from '../../resp/errors.ts';
