@@ -15,6 +15,7 @@ import { optimizeEarly } from '../node/early-optimization.ts';
 import { boundBufferGarbage } from '../node/memory/buffer-garbage.ts';
 import { boundHeapGrowth } from '../node/memory/heap-growth.ts';
 import { watchMemory } from '../node/memory/memory-ceiling.ts';
+import { storeDirectoryOf } from '../node/open-stores.ts';
 import { findOwnAddresses } from '../node/own-name.ts';
 import { openParentLink } from '../node/parent-link.ts';
 import { createLogger } from '../node/logging/pino-log.ts';
@@ -25,6 +26,7 @@ import { storeOpener } from '../node/platform/platform-store.ts';
 import { readProcessFacts } from '../node/process-facts.ts';
 import { consoleLine, READY_AS_IN_REDIS, readyLine } from '../node/logging/ready-line.ts';
 import { noticeDataOfRedis, noticeSettings, noticeUnknownVariables } from '../node/logging/setting-notices.ts';
+import { openThreadProbes, watchStalls } from '../node/stalls/watch-stalls.ts';
 import { PlatformTls } from '../node/tls/platform-tls.ts';
 import { readVersion } from '../node/version.ts';
 import { interruptibly, onSignal } from './server-thread.ts';
@@ -144,6 +146,7 @@ async function serve(
   });
   try {
     node = await running;
+    watchStalls(node.server.context.stalls, openThreadProbes(storeDirectoryOf(values.dir)));
     const { port } = node.server;
     internals.info('waiting for a leader of each partition', { port });
     parent?.report('listening', settings.values, port);

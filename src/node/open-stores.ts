@@ -38,6 +38,8 @@ export interface StoreOptions {
   readonly indexJournalBytes?: number;
 }
 
+export const storeDirectoryOf = (directory: string): string => `${directory}/data`;
+
 export async function openDirectory(
   { platform, settings, log }: StoreOptions,
   directory: string,
@@ -83,7 +85,7 @@ export async function openStores(
     segmentBytes: space.sizes.segmentBytes,
     nextSegmentBytes: () => space.nextSegmentBytes(),
   });
-  const dataDirectory = `${directory}/data`;
+  const dataDirectory = storeDirectoryOf(directory);
   const checkpoints = new Map([...raftLog.recovered].map(([group, { checkpoint }]) => [group, checkpoint]));
   const { store, isTailTorn } = await options.openStore(dataDirectory, checkpoints, space.sizes.writeBufferBytes);
   if ((storedFormat(store) ?? Number.POSITIVE_INFINITY) < known[0].dataFormat)

@@ -20,6 +20,7 @@ import type { ClientMemory } from './clients/client-memory.ts';
 import type { LiveSettings } from './live-settings.ts';
 import type { ProcessFacts } from './observe/process-info.ts';
 import type { LatencyMonitor } from './observe/latency.ts';
+import type { StallRecorder } from './observe/stall-recorder.ts';
 import type { MemoryPeak } from './observe/memory-peak.ts';
 import type { CommandLog } from './observe/command-log.ts';
 import type { ServerStats } from './observe/stats.ts';
@@ -77,6 +78,7 @@ export interface ServerContext {
   readonly largeRequestLog: CommandLog;
   readonly largeReplyLog: CommandLog;
   readonly latency: LatencyMonitor;
+  readonly stalls: StallRecorder;
   readonly stats: ServerStats;
   readonly users: Users;
   readonly usersFile: UsersFile;

@@ -43,6 +43,7 @@ import { LatencyMonitor } from './observe/latency.ts';
 import { MemoryPeak } from './observe/memory-peak.ts';
 import { Monitors } from './observe/monitor.ts';
 import { CommandLog } from './observe/command-log.ts';
+import { StallRecorder } from './observe/stall-recorder.ts';
 import { ServerStats } from './observe/stats.ts';
 import { Pause } from './clients/pause.ts';
 import { SubscriberRegistry } from './pubsub/subscribers.ts';
@@ -221,6 +222,7 @@ function buildComponents(
     users.passwordChanged();
   });
   const live = new LiveSettings(settings, options.facts?.totalMemoryBytes ?? 0);
+  const latency = new LatencyMonitor();
   const tickQueue = new TickQueue(platform.timers);
   const subscribers = new SubscriberRegistry();
   options.cluster.pubsub.attach(subscribers);
@@ -264,7 +266,8 @@ function buildComponents(
     slowLog: new CommandLog(),
     largeRequestLog: new CommandLog(),
     largeReplyLog: new CommandLog(),
-    latency: new LatencyMonitor(),
+    latency,
+    stalls: new StallRecorder(platform.clock, live, latency),
     stats,
     users,
     usersFile,

@@ -25,6 +25,7 @@ const LABELS: readonly (readonly [names: RegExp, labels: readonly string[]])[] =
   [/^kahuna_info$/, ['version', 'node', 'cluster']],
   [/^kahuna_(disconnections_total|node_sick)$/, ['reason']],
   [/^kahuna_commands?_/, ['command']],
+  [/^kahuna_stalls?_/, ['event']],
   [/^kahuna_errors_total$/, ['prefix']],
   [/^kahuna_memory_bytes$/, ['kind']],
   [/^kahuna_lock_(?!fenced|keys)/, ['kind']],

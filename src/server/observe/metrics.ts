@@ -12,6 +12,7 @@ import type { CommandEntry } from '../command-entry.ts';
 import type { ServerComponents } from '../server-components.ts';
 import { memoryReport } from './memory-report.ts';
 import { connectedReplicas, missingReplicas } from './partition-health.ts';
+import { STALL_MS } from './stall-recorder.ts';
 import { HISTOGRAM_BUCKETS } from './stats.ts';
 
 interface Sample {
@@ -108,6 +109,16 @@ const METRICS: readonly Metric[] = [
     name: 'kahuna_log_sync_seconds',
     help: 'Duration of the longest of the latest syncs of the log, including one that has not ended.',
     read: ({ cluster }) => cluster.health.syncMs / 1000,
+  },
+  {
+    name: 'kahuna_stalls_total',
+    help: `Pauses of the event loop and syncs of the log that took at least ${STALL_MS} ms, by event of LATENCY.`,
+    read: ({ stalls }) => stalls.totals.map(({ event, count }) => ({ labels: { event }, value: count })),
+  },
+  {
+    name: 'kahuna_stall_seconds_total',
+    help: 'Duration of the stalls in kahuna_stalls_total, by event.',
+    read: ({ stalls }) => stalls.totals.map(({ event, sumMs }) => ({ labels: { event }, value: sumMs / 1000 })),
   },
   {
     name: 'kahuna_info',

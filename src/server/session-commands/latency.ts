@@ -8,6 +8,7 @@ import type { Reply } from '../../resp/reply.ts';
 import { textAt } from '../arguments.ts';
 import type { CommandEntry } from '../command-entry.ts';
 import type { LatencyEvent } from '../observe/latency.ts';
+import { STALL_ADVICE, STALL_MS, type StallTotal } from '../observe/stall-recorder.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
 import { helpCommand } from './help.ts';
@@ -84,30 +85,46 @@ const latencyDoctor = sessionCommand({
   summary: 'Explains in words what took long.',
   complexity: 'O(1)',
   args: [],
-  run: (session) => {
-    const { latency, live } = session.context;
-    if (live.latencyThresholdMs === 0) {
-      return new VerbatimReply(
-        'txt',
-        'Latency monitoring is disabled in this instance. You may use "CONFIG SET latency-monitor-threshold ' +
-          '<milliseconds>." in order to enable it.\n',
-      );
-    }
-    const events = latency.events();
-    if (events.length === 0) {
-      return new VerbatimReply('txt', 'No latency spike was observed during the lifetime of this instance.\n');
-    }
-    const lines = events.map((event, i) => {
-      const average = event.samples.reduce((sum, sample) => sum + sample.latencyMs, 0) / event.samples.length;
-      return (
-        `${i + 1}. ${event.name}: ${event.samples.length} latency spikes (average ${average.toFixed(0)}ms, ` +
-        `worst all time event ${event.maxMs}ms). A write waits for the disks of a majority: look at their latency and ` +
-        'at the network between the nodes first, then at SLOWLOG.'
-      );
-    });
-    return new VerbatimReply('txt', `${lines.join('\n')}\n`);
+  run: ({ context: { latency, live, stalls, platform } }) => {
+    const spikes = live.latencyThresholdMs === 0 ? [MONITOR_DISABLED] : latency.events().map(describeSpikes);
+    const parts = [describeStalls(stalls.totals, platform.clock.monotonicMs()), spikes];
+    const report = parts.flatMap((lines) => (lines.length === 0 ? [] : [lines.join('\n')])).join('\n\n');
+    return new VerbatimReply('txt', `${report === '' ? NO_SPIKES : report}\n`);
   },
 });
+
+const MONITOR_DISABLED =
+  'Latency monitoring is disabled in this instance. You may use "CONFIG SET latency-monitor-threshold ' +
+  '<milliseconds>." in order to enable it.';
+const NO_SPIKES = 'No latency spike was observed during the lifetime of this instance.';
+const COMMAND_ADVICE =
+  'A write waits for the disks of a majority: look at their latency and at the network between the nodes first, ' +
+  'then at SLOWLOG.';
+
+function describeSpikes({ name, samples, maxMs }: LatencyEvent, i: number): string {
+  const average = samples.reduce((sum, sample) => sum + sample.latencyMs, 0) / samples.length;
+  return (
+    `${i + 1}. ${name}: ${samples.length} latency spikes (average ${average.toFixed(0)}ms, ` +
+    `worst all time event ${maxMs}ms). ${adviceFor(name)}`
+  );
+}
+
+/** The events that have cost the most time come first. */
+function describeStalls(totals: readonly StallTotal[], nowMs: number): string[] {
+  const lines = totals
+    .filter(({ count }) => count > 0)
+    .sort((a, b) => b.sumMs - a.sumMs)
+    .map(
+      ({ event, count, sumMs, maxMs, endedMs }) =>
+        `- ${event}: ${count} (total ${sumMs.toFixed(0)}ms, worst ${maxMs.toFixed(0)}ms, ` +
+        `latest ${((nowMs - endedMs) / 1000).toFixed(0)}s ago). ${adviceFor(event)}`,
+    );
+  return lines.length === 0 ? [] : [`Stalls of at least ${STALL_MS}ms since this node started:`, ...lines];
+}
+
+function adviceFor(event: string): string {
+  return STALL_ADVICE[event] ?? COMMAND_ADVICE;
+}
 
 const latencyHistogram = sessionCommand({
   ...LATENCY,
