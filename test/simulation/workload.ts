@@ -23,6 +23,9 @@ export interface Operation {
   readonly outcome: Outcome;
 }
 
+/** Calls with the same `connection` have reached the same process. */
+export type Call = Operation & { readonly connection: string };
+
 /** `commit` is the reply to COMMIT, if that was ok. */
 export type Interaction = Operation & { readonly commit: Reply };
 
@@ -37,6 +40,8 @@ export class Actor {
   client: StageClient;
   /** Number of connections, from which each gets its own name. */
   #connections = 1;
+  /** Number of calls that had to open a connection. */
+  #openedCount = 0;
 
   constructor(stage: Stage, name: string) {
     this.stage = stage;
@@ -49,7 +54,7 @@ export class Actor {
     return this.stage.nowMs;
   }
 
-  /** The name for the present connection: checkers treat each connection as a client of its own. */
+  /** The name by which checkers know the client. It changes with `reconnect`, but not if a node closes an idle connection. */
   get clientName(): string {
     return `${this.name}.${this.#connections}`;
   }
@@ -65,12 +70,14 @@ export class Actor {
   }
 
   /** Sends one request; after an unknown outcome the next one goes over a new connection. */
-  async call(...request: Request): Promise<Operation> {
+  async call(...request: Request): Promise<Call> {
     this.maybeReconnect();
+    if (!this.client.isConnected) this.#openedCount++;
+    const connection = `${this.clientName}/${this.#openedCount}`;
     const startMs = this.nowMs;
     const client = this.clientName;
     const [outcome] = await this.client.pipeline([request]);
-    const operation = { client, startMs, endMs: this.nowMs, outcome: outcome as Outcome };
+    const operation = { client, connection, startMs, endMs: this.nowMs, outcome: outcome as Outcome };
     this.noted(request, operation);
     return operation;
   }

@@ -8,6 +8,8 @@
 import { latestMs, type OutcomeKind, type Span, when } from './history.ts';
 
 export interface VersionLoad extends Span {
+  /** Absent while the load is under way. */
+  readonly connection?: string;
   readonly version: number;
   readonly outcome: OutcomeKind;
   /** During the change, a node had no connection to another one. */
@@ -15,6 +17,7 @@ export interface VersionLoad extends Span {
 }
 
 export interface VersionCall extends Span {
+  readonly connection: string;
   /** Null: there was no such function. */
   readonly version: number | null;
 }
@@ -37,7 +40,7 @@ export function checkVersions(
 ): readonly string[] {
   const broken: string[] = [];
   const mayHaveMissed = (load: VersionLoad, call: VersionCall): boolean =>
-    mayMiss && load.client !== call.client && (load.wasApart || load.endMs - load.startMs >= GRACE_MS);
+    mayMiss && load.connection !== call.connection && (load.wasApart || load.endMs - load.startMs >= GRACE_MS);
   for (const call of calls) {
     const ran = call.version === null ? undefined : loads[call.version];
     if (call.version !== null && (ran === undefined || ran.outcome === 'failed' || ran.startMs > call.endMs)) {

@@ -4,7 +4,7 @@
  */
 import { type CounterOperation, checkCounter } from '../checkers/counter.ts';
 import { checkVersions, type VersionCall, type VersionLoad } from '../checkers/versions.ts';
-import { Actor, actors, mustRead, type Operation, type Workload } from '../workload.ts';
+import { Actor, actors, mustRead, type Call, type Workload } from '../workload.ts';
 import type { Stage } from './stage.ts';
 
 /** Of one partition, whose leader runs the function, and of several, for which the node of the client does. */
@@ -79,7 +79,7 @@ export class FunctionsWorkload implements Workload {
     else this.#calls.push({ ...span, version: first });
   }
 
-  #called({ outcome, ...span }: Operation, increments: CounterOperation[]): void {
+  #called({ outcome, ...span }: Call, increments: CounterOperation[]): void {
     const { startMs, endMs } = span;
     if (outcome.kind === 'unknown') increments.push({ kind: 'increment', startMs, endMs, value: null });
     if (outcome.kind === 'failed' && outcome.error === 'ERR Function not found') {

@@ -2,7 +2,6 @@
  * Clients that change a cluster setting while others read it, at any node. A value that was replaced for certain does not
  * come back, whichever nodes restart with their flags.
  */
-import type { Span } from '../checkers/history.ts';
 import { checkVersions, type VersionCall, type VersionLoad } from '../checkers/versions.ts';
 import { Actor, actors, mustRead, type Workload } from '../workload.ts';
 import type { Stage } from './stage.ts';
@@ -39,12 +38,10 @@ export class SettingsWorkload implements Workload {
   }
 
   /** Returns true if the node shares its settings. */
-  #note(span: Span, reply: string): boolean {
+  #note(span: Omit<VersionCall, 'version'>, reply: string): boolean {
     this.okCount++;
     const [, value, scope, source] = /,value,(\d+),scope,(\w+),source,(\w+),/.exec(reply);
-    // A client that has connected again may have reached a node that lags.
-    const client = `${span.client} reading`;
-    this.#reads.push({ ...span, client, version: source === 'default' ? null : Number(value) - FIRST_VALUE });
+    this.#reads.push({ ...span, version: source === 'default' ? null : Number(value) - FIRST_VALUE });
     return scope === 'cluster';
   }
 
@@ -61,7 +58,7 @@ export class SettingsWorkload implements Workload {
     const actor = new Actor(this.#stage, 'settings-final');
     const startMs = actor.nowMs;
     const { reply } = await mustRead(actor, ...READ);
-    this.#note({ client: actor.clientName, startMs, endMs: actor.nowMs }, String(reply));
+    this.#note({ client: actor.clientName, connection: actor.name, startMs, endMs: actor.nowMs }, String(reply));
   }
 
   check(): readonly string[] {
