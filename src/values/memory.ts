@@ -23,7 +23,7 @@ export function isPackable(key: string, value: Value | undefined): value is stri
 }
 
 /** Estimated bytes of a resident key. Its value is undefined if it is known to be absent. */
-export function residentBytes(key: string, value: Value | undefined, expiresAtMs = 0): number {
+export function residentBytes(key: string, value: Value | undefined, expiresAtMs: number): number {
   if (!isPackable(key, value)) return OBJECT_KEY_BYTES + stringBytes(key) + valueBytes(value ?? '');
   const expiryBytes = expiresAtMs === 0 ? 0 : PACKED_EXPIRY_BYTES + stringBytes(key);
   return PACKED_KEY_BYTES + key.length + value.length + expiryBytes;

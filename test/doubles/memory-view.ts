@@ -244,7 +244,7 @@ export class MemoryView implements View {
     if (forgetsPast)
       this.past.entries = this.past.entries.filter((entry) => entry.namespace !== namespace || entry.key !== key);
     this.past.entries.push({ namespace, key, version: this.#lastTimestamp, value, expiresAtMs });
-    const memoryBytes = residentBytes(key, value);
+    const memoryBytes = residentBytes(key, value, expiresAtMs);
     keys.set(
       key,
       new StoredKey({

@@ -165,4 +165,14 @@ describe('the view of a transaction', () => {
   it(`answers every command as the leader of all keys does (SEED=${TEST_SEED}) @slow`, async () => {
     await fc.assert(fc.asyncProperty(fc.array(step, { maxLength: 25 }), agree), { numRuns: 60 });
   });
+
+  it('counts the TTL of a key in MEMORY USAGE', async () => {
+    const usage = ['MEMORY', 'USAGE', 'a'];
+    await agree([
+      { kind: 'run', calls: [['SET', 'a', '0', 'PXAT', '33177117420000'], usage] },
+      { kind: 'run', calls: [usage] },
+      { kind: 'run', calls: [['PERSIST', 'a'], usage] },
+      { kind: 'run', calls: [['PEXPIREAT', 'a', '33177117420000'], usage] },
+    ]);
+  });
 });

@@ -422,10 +422,10 @@ describe('pages of values', () => {
 
 describe('memory estimates', () => {
   it('grow with key, value and pages', () => {
-    assert.ok(residentBytes('key', 'x'.repeat(1000)) > 1000);
-    assert.equal(residentBytes('k'.repeat(1_600), '') - residentBytes('k'.repeat(800), ''), 800);
-    assert.equal(residentBytes('k'.repeat(400), '') - residentBytes('', ''), 400);
-    assert.ok(residentBytes('key', 'x', 1) > residentBytes('key', 'x'));
+    assert.ok(residentBytes('key', 'x'.repeat(1000), 0) > 1000);
+    assert.equal(residentBytes('k'.repeat(1_600), '', 0) - residentBytes('k'.repeat(800), '', 0), 800);
+    assert.equal(residentBytes('k'.repeat(400), '', 0) - residentBytes('', '', 0), 400);
+    assert.ok(residentBytes('key', 'x', 1) > residentBytes('key', 'x', 0));
     const long = stringFromBytes(Buffer.alloc(10 * PAGE_BYTES));
     assert.ok(valueBytes(long) > 10 * PAGE_BYTES && valueBytes(long) < 11 * PAGE_BYTES);
     assert.ok(valueBytes(lock) > valueBytes(freeLock));

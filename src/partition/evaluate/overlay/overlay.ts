@@ -252,7 +252,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
       expiresAtMs,
       hasLockHint: object.hasLockHint === true,
       version,
-      memoryBytes: residentBytes(name.key, value),
+      memoryBytes: residentBytes(name.key, value, expiresAtMs),
       accessedAtSeconds: Math.floor(this.nowMs / 1_000),
       accessCount: 0,
     };
