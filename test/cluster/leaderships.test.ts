@@ -25,6 +25,7 @@ describe('leaderships', () => {
     const leaderships = new Leaderships({
       messenger,
       node: 2,
+      members: { tell: () => undefined },
       log: { info: () => undefined },
       colocation: { leaderFor: () => null },
       disks: { hasSpace: () => true },

@@ -4,7 +4,20 @@
 import assert from 'node:assert/strict';
 import type { RunningNode } from '../../src/node/compose.ts';
 import { ErrorReply, OK } from '../../src/resp/reply.ts';
+import { Scene, THREE } from './scene.ts';
 import { SmallCluster } from './small-cluster.ts';
+
+/** `leader` leads the partition, and `third` the metadata group. */
+async function beforeTransfer() {
+  const scene = await Scene.start({ members: THREE, latencyMs: 1 });
+  const transfer = async (at: string, to: string) =>
+    (await scene.cluster.client(at)).call('KAHUNA.CLUSTER', 'TRANSFER', '1', to);
+  await scene.cluster.time.pass(5_000);
+  const third = THREE.find((name) => scene.replicaAt(name, 0).role === 'leader');
+  const [leader, target] = THREE.filter((name) => name !== third);
+  assert.deepEqual(await transfer(third, leader), OK);
+  return { scene, leader, target, third, transfer };
+}
 
 describe('leaderships', () => {
   it('are not handed round among nodes that end together', async () => {
@@ -53,5 +66,23 @@ describe('leaderships', () => {
     assert.equal(leader(), 3);
     assert.deepEqual(world.failures, []);
     await Promise.all(nodes.slice(1).map((node) => world.finished(node.close(0))));
+  });
+
+  it('are not handed back by a node that lags in the metadata group', async () => {
+    const { scene, leader, target, third, transfer } = await beforeTransfer();
+    scene.cluster.network.cut(third, target);
+    assert.deepEqual(await transfer(leader, target), OK);
+    await scene.cluster.time.pass(1_200);
+    assert.equal(scene.replicaAt(target, 1).role, 'leader');
+  });
+
+  it('reach the node that an operator has chosen although the first attempt fails', async () => {
+    const { scene, leader, target, transfer } = await beforeTransfer();
+    const { leadership } = scene.replicaAt(leader, 1);
+    leadership.transfer = () => {
+      Reflect.deleteProperty(leadership, 'transfer');
+      return false;
+    };
+    assert.deepEqual(await transfer(leader, target), OK);
   });
 });

@@ -4,11 +4,14 @@
  * client loses its own node, whichever it has chosen. The times until clients work again are reported. They fail the
  * check only beyond a limit that no busy machine explains. run.ts starts this program.
  */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+
 import { writeColumn } from '../../comparisons/clients/table.ts';
 import type { KahunaNode } from '../../harness/kahuna.ts';
 import { keepEvidence, temporaryFolder } from '../../harness/process.ts';
 import { seconds, table } from '../../harness/report.ts';
-import { pause } from '../../harness/wait.ts';
+import { pause, waitFor } from '../../harness/wait.ts';
 import { Application, type Fault } from './application.ts';
 import { survivesFreeze } from './cases.ts';
 import { chosenCases, options } from './options.ts';
@@ -21,9 +24,11 @@ const STARTED_AT_ONCE = 5;
 const TRANSFERS = 10;
 const START_LIMIT_MS = 90_000;
 const OUTAGE_LIMIT_MS = 40_000;
+const RECOVERY_LIMIT_MS = 180_000;
 const FINISH_LIMIT_MS = 60_000;
 
 const folder = temporaryFolder('failover');
+process.on('uncaughtExceptionMonitor', keepEvidence);
 createNetwork(folder);
 const nodes = createNodes(folder, options.partitions);
 for (const node of nodes) node.start();
@@ -96,12 +101,26 @@ async function restart(node: KahunaNode): Promise<void> {
   await untilWorking(applications, `work after ${node.name} has restarted`, OUTAGE_LIMIT_MS, Date.now());
 }
 
+/** The applications may starve a node, which then gets no leadership until it has recovered. Nothing else is excused. */
+async function transfer(master: KahunaNode, { name }: KahunaNode): Promise<void> {
+  const request = (): Promise<unknown> => ask(master, 'KAHUNA.CLUSTER', 'TRANSFER', '1', name);
+  const log = (): string => readFileSync(join(folder, `${name}.log`), 'utf8');
+  const recoveredAt = Math.max(0, log().lastIndexOf('this node has recovered'));
+  try {
+    await request();
+  } catch (error) {
+    if (!String(error).includes('TRYAGAIN') || !log().includes('this node is sick', recoveredAt)) throw error;
+    console.log(`${name} is sick, so the transfer waits`);
+    await waitFor({ what: `the transfer to ${name}`, timeoutMs: RECOVERY_LIMIT_MS, everyMs: 1_000 }, request);
+  }
+}
+
 /** Returns the increments of each application in that time. */
 async function makePlannedChanges(): Promise<ReadonlyMap<Application, number>> {
   const before = applications.map(({ counter }) => counter);
   const master = await untilWhole(nodes);
   for (let i = 1; i <= TRANSFERS; i++) {
-    await ask(master, 'KAHUNA.CLUSTER', 'TRANSFER', '1', nodes[(nodes.indexOf(master) + i) % nodes.length].name);
+    await transfer(master, nodes[(nodes.indexOf(master) + i) % nodes.length]);
     await untilWorking(applications, `work after transfer ${i}`, OUTAGE_LIMIT_MS, Date.now());
     if ((await untilWhole(nodes)) !== master) throw new Error(`transfer ${i} has changed the master`);
   }

@@ -18,6 +18,7 @@ import type { LiveTopology, TopologyPartition } from '../topology.ts';
 import type { Colocation } from './colocation.ts';
 import type { DiskReports } from './health/disk-reports.ts';
 import type { NodeHealth } from './health/node-health.ts';
+import type { Members } from './members.ts';
 
 /** The sender shuts down, and takes no leadership any more. */
 const SHUTTING_DOWN = defineMessage({ name: 'shuttingDown', kind: 60, since: 3, schema: s.constant(null) });
@@ -33,6 +34,8 @@ const PREFERRED_AFTER_MS = 3_000;
 const PREFERRED_AGAIN_MS = 30_000;
 /** The same for a node that is unfit. */
 const UNFIT_AGAIN_MS = 5_000;
+/** The same after the first attempt for a pinned partition, whose operator may be waiting for the reply. */
+const PINNED_AGAIN_MS = 2_000;
 /** Entries by which the next leader may lag. */
 const LAG_MAX = 100;
 /** Time between two attempts of a node that shuts down, in ms. */
@@ -43,6 +46,7 @@ export interface LeadershipsHost {
   readonly platform: { readonly clock: Clock; readonly timers: Timers };
   readonly topology: Pick<LiveTopology, 'partitions' | 'list'>;
   readonly messenger: Messenger;
+  readonly members: Pick<Members, 'tell'>;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly disks: Pick<DiskReports, 'hasSpace' | 'own'>;
   readonly health: Pick<NodeHealth, 'state' | 'isSick' | 'sharesSickness'>;
@@ -55,7 +59,7 @@ export class Leaderships {
   readonly #host: LeadershipsHost;
   readonly #upSinceMs = new Map<NodeId, number>();
   #lastMoveMs = 0;
-  /** When leadership was last handed to the preferred node, by group. */
+  /** When leadership may be handed to the preferred node again, by group. */
   readonly #preferredMs = new Map<GroupId, number>();
   /** When this node last tried to give a group away because it is unfit. */
   readonly #movedAwayMs = new Map<GroupId, number>();
@@ -140,14 +144,21 @@ export class Leaderships {
       if ((replica.leadership.leaderState?.host.graceUntilMs ?? 0) > now) continue;
       const upSince = this.#upSinceMs.get(preferred);
       if (upSince === undefined || now - upSince < PREFERRED_AFTER_MS) continue;
-      if (now - (this.#preferredMs.get(partition.id) ?? Number.NEGATIVE_INFINITY) < PREFERRED_AGAIN_MS) continue;
+      if (now < (this.#preferredMs.get(partition.id) ?? now)) continue;
       const follower = this.#successorsOf(replica).find(({ id }) => id === preferred);
       if (follower !== undefined && replica.commitIndex - follower.match <= LAG_MAX) {
-        this.#preferredMs.set(partition.id, now);
+        const isAwaited = this.#isPinned(partition) && !this.#preferredMs.has(partition.id);
+        this.#preferredMs.set(partition.id, now + (isAwaited ? PINNED_AGAIN_MS : PREFERRED_AGAIN_MS));
+        // With an older list, the next leader would hand the partition back.
+        this.#host.members.tell(preferred);
         this.#host.log.info(`hands leadership to ${whom}`, { group: partition.id, to: preferred });
         replica.leadership.transfer(preferred);
       }
     }
+  }
+
+  #isPinned({ id }: TopologyPartition): boolean {
+    return this.#host.topology.list.pinned?.includes(id) === true;
   }
 
   #preferredFor(partition: TopologyPartition): readonly [node: NodeId, whom: string] {
@@ -155,7 +166,7 @@ export class Leaderships {
     const coordinator = colocation.leaderFor(partition);
     if (coordinator !== null) return [coordinator, 'the coordinator of its transactions'];
     // With several partitions, the master forwards most requests in any case, and an even load matters more.
-    const isFree = topology.partitions.length === 1 && topology.list.pinned?.includes(partition.id) !== true;
+    const isFree = topology.partitions.length === 1 && !this.#isPinned(partition);
     const master = discovery.appointment.node;
     if (isFree && partition.replicas.includes(master)) return [master, 'the Sentinel master'];
     return [partition.replicas[0] ?? 0, 'the preferred leader'];

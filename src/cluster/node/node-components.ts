@@ -69,6 +69,7 @@ export function createNodeComponents(options: ClusterNodeOptions, runDue: () => 
   const status: StatusComponents = createStatusComponents(options, {
     ...core,
     sharedSettings,
+    members: { tell: (node) => members.tell(node) },
     takeContended: () => transactions.host.stats.takeContended(),
   });
   const { peers, disks, discovery } = status;

@@ -5,7 +5,7 @@ import { ClientQueries } from '../members/client-queries.ts';
 import { Colocation } from '../members/colocation.ts';
 import { NodeDiscovery } from '../members/discovery.ts';
 import { DiskReports } from '../members/health/disk-reports.ts';
-import { Leaderships } from '../members/leaderships.ts';
+import { Leaderships, type LeadershipsHost } from '../members/leaderships.ts';
 import { LongStepWarnings } from '../members/long-steps.ts';
 import { NodeHealth } from '../members/health/node-health.ts';
 import { Peers } from '../members/peers.ts';
@@ -31,6 +31,7 @@ export interface StatusComponents {
 
 interface StatusInputs extends CoreComponents {
   readonly sharedSettings: SharedSettings;
+  readonly members: LeadershipsHost['members'];
   readonly takeContended: TransactionStats['takeContended'];
 }
 
@@ -82,7 +83,7 @@ export function createStatusComponents(options: ClusterNodeOptions, inputs: Stat
     leaderOf: (group) => routes.route(group).leader,
   });
   const discovery = new NodeDiscovery(messenger, node, (other) => transport.silenceMs(other));
-  const preferences = { topology, colocation, discovery };
+  const preferences = { topology, colocation, discovery, members: inputs.members };
   const leaderships = new Leaderships({ node, platform, log, messenger, replicas, disks, health, ...preferences });
   const peers = new Peers({ messenger, node, bootEpoch });
   const longSteps = new LongStepWarnings({
