@@ -231,16 +231,18 @@ export class WriteMark {
   *release(): Iterable<QueuedWork> {
     const waiting = this.#waiting ?? [];
     this.#waiting = null;
-    waiting.forEach((queued, at) => {
-      this.#putOff(queued.work);
-      // Those that must wait again do so in this order, whether or not they had a counter.
-      if (Number.isFinite(queued.count)) waiting[at] = { ...queued, count: Number.POSITIVE_INFINITY };
-    });
+    // Those that must wait again do so in this order, whether or not they had a counter. Counters sort first.
+    for (const [at, queued] of waiting.entries()) {
+      if (!Number.isFinite(queued.count)) break;
+      waiting[at] = { ...queued, count: Number.POSITIVE_INFINITY };
+    }
     for (const [at, queued] of waiting.entries()) {
       if (this.isHeld) {
-        this.#waiting = this.waiting.concat(waiting.slice(at));
+        waiting.splice(0, at, ...this.waiting);
+        this.#waiting = waiting;
         return;
       }
+      this.#putOff(queued.work);
       yield queued;
     }
   }
