@@ -21,8 +21,7 @@ import type { Reply } from '../resp/reply.ts';
 import { answerFor } from './batch/forwarding.ts';
 import { Member } from './batch/member.ts';
 import { BatchScheduler } from './batch/scheduler.ts';
-import type { TwoPhaseClient } from './commit/two-phase-client.ts';
-import type { TransactionTools } from './commit/two-phase-client.ts';
+import type { TransactionTools, TwoPhaseClient } from './commit/two-phase-client.ts';
 import { declaredKeys, evaluateAtOnce, keysOfCall } from './evaluation/evaluate.ts';
 import { TransactionView } from './evaluation/transaction-view.ts';
 import type { Request, TransactionHost } from './host.ts';
@@ -69,7 +68,7 @@ export class Coordinator {
       assert(typeof result !== 'string', 'only a forwarded request is sent back');
       if ('reply' in result) return result.reply;
       const end = await waitForReservation(this.#tools.host, member.request, this.#waiting(member, result.waitsFor));
-      member.trace.lap('blocked');
+      member.trace?.lap('blocked');
       if ('reply' in end) return end.reply;
       member.wake(end.reservation, end.turns ?? []);
     }
@@ -90,7 +89,7 @@ export class Coordinator {
     if (!('waitsFor' in asked)) return INTERNAL_ERROR;
     const { type, group } = asked.waitsFor;
     const waiting = this.#waiting(member, { keys: view.source.checksOf(keys.names), type, group });
-    return takeFromFirst(host, request, waiting).finally(() => member.trace.lap('blocked'));
+    return takeFromFirst(host, request, waiting).finally(() => member.trace?.lap('blocked'));
   }
 
   #waiting({ request: { mark, deadlineMs }, sinceMs }: Member, awaited: Awaited): Waiting {

@@ -18,6 +18,7 @@ import { keyIndices } from '../commands/framework/key-indices.ts';
 import type { JobCall } from '../partition/evaluate/job.ts';
 import { releaseSpec } from '../partition/evaluate/steps/participant.ts';
 import { awaitSpec, findSpec } from '../partition/evaluate/steps/reservations.ts';
+import { stepCall } from '../partition/evaluate/steps/transaction-steps.ts';
 import { KEY_NAMES, TRANSACTION_IDS } from '../partition/records/transaction-messages.ts';
 import type { KeyCheck, KeyName } from '../partition/records/transaction-parts.ts';
 import { tryAgain, UNBLOCKED } from '../resp/errors.ts';
@@ -85,7 +86,7 @@ export async function waitForReservation(
       if (key.namespace !== LOCK_NAMESPACE) return { reservation: attempt };
       return { reservation: attempt, turns: await turnsOf(host, request, waiting, key) };
     }
-    const release = { command: releaseSpec, argv: [STEP_NAME, encode(TRANSACTION_IDS, [attempt.id])], database: 0 };
+    const release = stepCall(releaseSpec, encode(TRANSACTION_IDS, [attempt.id]));
     const replies = await host.leaders.runIn(group, [alone, release], request);
     const reply = Array.isArray(replies) ? ((replies as readonly Reply[])[0] ?? null) : replies;
     if (!isNothing(reply) && !isWrongPartition(reply)) return { reply };
@@ -207,8 +208,6 @@ function aboutOne({ command, argv, database }: JobCall, { key }: KeyName): JobCa
   const at = keyIndices(command, argv).find((i) => argv[i]?.toString('latin1') === key);
   return { command, argv: command.aboutOne(argv, mustExist(at, 'the request names the key')), database };
 }
-
-const STEP_NAME = Buffer.from('%');
 
 function isNothing(reply: Reply): boolean {
   return reply === null || reply instanceof NullArray;

@@ -5,10 +5,10 @@
 import type { NodeId } from '../../base/ids.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import { Job, type JobOwner } from '../../partition/evaluate/job.ts';
+import { stepCall } from '../../partition/evaluate/steps/transaction-steps.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { type ReadOutcome, REPEAT } from './group-reads-codec.ts';
 
-const STEP_NAME = Buffer.from('%');
 /** Session orders of requests are positive; these are different from all of them (job.ts). */
 const SESSION_ORDERS_PER_NODE = 2 ** 32;
 
@@ -39,7 +39,7 @@ export function evaluateSubRead(
     finish(REPEAT);
     return null;
   }
-  const call = { command, argv: [STEP_NAME, payload], database: 0 };
+  const call = stepCall(command, payload);
   const reply = replica.requests.answerAtOnce(call, supporter);
   if (reply !== undefined) {
     finish(reply);

@@ -112,6 +112,7 @@ export class GlobalLock implements KeyAccess {
   }
 
   changes(): Changes {
+    mustRenewLocks(this);
     const { view } = this.#attempt;
     const { changed } = this.#source;
     const everywhere = (change: PartitionWideChange): readonly KeyWrite[] =>
@@ -128,6 +129,10 @@ export class GlobalLock implements KeyAccess {
 
   confirm(): Promise<void> {
     return this.#askAll(stillSpec);
+  }
+
+  retryKeys(): readonly KeyName[] {
+    return [];
   }
 
   async #askAll(step: Step<TransactionId>): Promise<void> {

@@ -4,14 +4,12 @@
  */
 import { isPauseDue } from '../../base/pause.ts';
 import type { NotResident } from '../../commands/framework/view.ts';
-import { DELETED, type WrittenKey } from '../../partition/evaluate/overlay/write-set.ts';
-import type { PartitionWideChange } from '../../partition/records/open-transactions.ts';
+import type { WrittenKey } from '../../partition/evaluate/overlay/write-set.ts';
 import { isCollection } from '../../values/codec.ts';
 import type { Attempt } from '../commit/attempt.ts';
 import { Evaluator } from '../evaluation/evaluator.ts';
 import { NotFetched, ScopeNeeded } from '../evaluation/needs.ts';
 import type { TransactionView } from '../evaluation/transaction-view.ts';
-import { writesOf } from '../evaluation/write-encoding.ts';
 import { type KeyAccess, mustRenewLocks } from '../fetch/fetcher.ts';
 import { clientOf, sleep, type TransactionHost } from '../host.ts';
 import { DISCOVERY_TIMEOUTS_MAX } from '../limits.ts';
@@ -24,8 +22,7 @@ import {
   MEMBER_ROUNDS_MAX,
   MEMBER_SLICES_MAX,
 } from './limits.ts';
-import type { Member } from './member.ts';
-import type { EvaluatedMember, Outcome } from './member.ts';
+import type { EvaluatedMember, Member, Outcome } from './member.ts';
 
 interface Context {
   readonly host: TransactionHost;
@@ -84,8 +81,8 @@ async function evaluateMember(context: Context, member: Member, rest: () => read
     attempt.trace?.lap('evaluate');
     if (isShared && roundCount === MEMBER_ROUNDS_MAX) throw new ScopeNeeded('alone');
     // The first need of a batch may be the time, for which it fetches the key of any member.
-    const isOwn = member.scope !== 'all keys' && (!isShared || attempt.participants.size > 0);
-    if (need instanceof NotFetched && isOwn) member.keys.addAll(need.names);
+    const isOwn = !isShared || attempt.participants.size > 0;
+    if (need instanceof NotFetched && isOwn) member.keys.addAll(access.retryKeys(need.names));
     if (isShared && need instanceof NotFetched && need.names.length > MEMBER_KEYS_MAX) throw new ScopeNeeded('alone');
     if (attempt.participants.size > 0) mustRenewLocks(access);
     const requests = rest().map((one) => one.request);
@@ -99,7 +96,6 @@ async function evaluateMember(context: Context, member: Member, rest: () => read
   try {
     const evaluation = await new Evaluator(request, view, host, hooks).run();
     if (sliceCount > MEMBER_SLICES_MAX) return 'alone';
-    if (member.scope === 'all keys') mustRenewLocks(access);
     if ('reply' in evaluation) return evaluation;
     const { keys, type, group } = evaluation.waitsFor;
     member.first = { ms: view.firstRunMs, remembered: view.remembered };
@@ -121,15 +117,6 @@ function begin(host: TransactionHost, view: TransactionView, { request, first, t
   view.remembered = first.remembered;
   view.turns = turns;
   view.prepareBudgetMs = host.hasFeature('chosenTimestamps') ? prepareBudgetMs : 0;
-  if (request.call?.command.allKeys?.kind !== 'changed') return;
-  // A flush or a swap by itself reads nothing, so it needs no global lock.
-  const write = (change: PartitionWideChange): void => {
-    for (const { namespace, key } of writesOf(change, host.partitions)) view.writes.set(namespace, key, DELETED);
-  };
-  view.source.databases = {
-    flush: (what) => write({ kind: 'flush', what }),
-    swap: (one, other) => write({ kind: 'swap', first: one, second: other }),
-  };
 }
 
 /** A long discovery of keys must leave time for the attempt that locks them. */

@@ -31,8 +31,7 @@ import type { Forwarded } from '../commit/committer.ts';
 import type { TransactionHost } from '../host.ts';
 import { answerOf, isUncertain } from '../step-replies.ts';
 import { ANSWER_MARGIN_TIMEOUTS, BATCH_BYTES_MAX, TIME_LEFT_TIMEOUTS_MIN } from './limits.ts';
-import type { Member } from './member.ts';
-import type { EvaluatedMember, Outcome } from './member.ts';
+import type { EvaluatedMember, Member, Outcome } from './member.ts';
 
 const UNREADABLE = uncertain('what the coordinator answered cannot be read');
 
@@ -62,7 +61,7 @@ export async function forward(
   const options = { deadlineMs, mark, sinceMs };
   host.stats.forwarded++;
   const reply = await host.leaders.step(group, forwardSpec, sentOf(member, isIndependent), options);
-  trace.lap(`forward to partition ${group}`);
+  trace?.lap(`forward to partition ${group}`);
   if (reply instanceof ErrorReply) return { outcome: isUncertain(reply) ? { reply } : 'alone' };
   const answer = answerOf(FORWARD_ANSWER, reply, UNREADABLE);
   switch (answer.outcome) {

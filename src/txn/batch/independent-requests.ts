@@ -26,6 +26,8 @@ export class IndependentRequests {
   readonly #host: TransactionHost;
   /** By node, including this one: the monotonic ms at which it was last seen busy. */
   readonly #busyMs = new Map<NodeId, number>();
+  /** By list of replicas, which the topology replaces but never changes. */
+  readonly #nodeNames = new WeakMap<readonly NodeId[], string>();
   readonly #pausedUntilMs = { batches: Number.NEGATIVE_INFINITY, forwarding: Number.NEGATIVE_INFINITY };
 
   constructor(host: TransactionHost) {
@@ -49,15 +51,21 @@ export class IndependentRequests {
     if (callsOf(request).some(({ command }) => command.script !== null || command.mayBlock)) return null;
     const groups = [...keysByGroup(keys.names, partitions).keys()];
     if (groups.some((group) => partitions.leaderOf(group) === 0)) return null;
-    const nodesOf = (group: GroupId): string => partitions.replicasOf(group).toSorted().join();
-    const nodes = [...new Set(groups.map(nodesOf))].sort().join(' ');
+    const nodes = [...new Set(groups.map(this.#nodesOf))].sort().join(' ');
     // A busy node is remembered for longer than it pauses, so that two of them find each other.
     const isOther = ([id, ms]: [NodeId, number]): boolean => id !== entry && nowMs - ms < 2 * INDEPENDENT_PAUSE_MS;
     if (origin !== null) origin.hasMetOthers = [...this.#busyMs].some(isOther);
     if (this.count > INDEPENDENT_FORWARDED_MAX) this.pause('forwarding');
     const isPaused = nowMs < this.#pausedUntilMs.forwarding;
-    const anchor = isPaused ? undefined : partitions.groups.find((group) => nodesOf(group) === nodes);
+    const anchor = isPaused ? undefined : partitions.groups.find((group) => this.#nodesOf(group) === nodes);
     // No key of a client is in this namespace.
     return { name: { namespace: TRANSACTION_NAMESPACE, key: nodes }, anchor };
   }
+
+  readonly #nodesOf = (group: GroupId): string => {
+    const replicas = this.#host.partitions.replicasOf(group);
+    const name = this.#nodeNames.get(replicas) ?? replicas.toSorted().join();
+    this.#nodeNames.set(replicas, name);
+    return name;
+  };
 }

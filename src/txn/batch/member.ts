@@ -12,7 +12,7 @@ import { type Evaluated, isReadOnly } from '../evaluation/evaluate.ts';
 import type { Request } from '../host.ts';
 import { KeySet } from '../keys.ts';
 import { PREPARE_BUDGET_MS } from '../limits.ts';
-import { Trace } from '../trace.ts';
+import type { Trace } from '../trace.ts';
 import type { Awaited } from '../waiting.ts';
 import { MEMBER_BYTES_MAX, MEMBER_CONFLICTS_MAX, MEMBER_KEYS_MAX } from './limits.ts';
 
@@ -53,7 +53,8 @@ export class Member {
   readonly request: Request;
   /** The keys that it names, and those that its evaluations have used. */
   readonly keys: KeySet;
-  readonly trace: Trace;
+  /** Only the entry node traces a request. */
+  readonly trace: Trace | undefined;
   /** Monotonic ms at which it began. Each attempt queues for locks as if it had come then. */
   sinceMs: number;
   /** Null for a request of this node's own clients. */
@@ -72,7 +73,7 @@ export class Member {
   /** Is set while the scheduler has the request. */
   caller: { resolve(outcome: Outcome): void; reject(error: unknown): void } | null = null;
 
-  constructor(request: Request, keys: readonly KeyName[], clock: Clock, trace = new Trace(clock)) {
+  constructor(request: Request, keys: readonly KeyName[], clock: Clock, trace?: Trace) {
     this.request = request;
     this.keys = new KeySet(keys);
     this.trace = trace;

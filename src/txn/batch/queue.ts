@@ -8,8 +8,7 @@ import type { TimerHandle, Timers } from '../../base/platform.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
 import { CommitDelay, type LastCommit } from './commit-delay.ts';
 import { MEMBERS_MAX, QUEUE_WAIT_MS } from './limits.ts';
-import type { Member } from './member.ts';
-import type { Origin } from './member.ts';
+import type { Member, Origin } from './member.ts';
 import type { TransactionBatch } from './transaction-batch.ts';
 
 interface QueueOwner {

@@ -75,7 +75,7 @@ export class BatchScheduler {
       return null;
     }
     const names = independent === null ? keys.names : [independent.name];
-    const queue = found ?? this.#queueOf(names) ?? this.#open(names, independent !== null);
+    const queue = (independent === null ? found : this.#queueOf(names)) ?? this.#open(names, independent !== null);
     queue.waiting.push(member);
     return queue;
   }

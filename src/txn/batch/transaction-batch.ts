@@ -12,7 +12,6 @@ import { WriteSet } from '../../partition/evaluate/overlay/write-set.ts';
 import { fail } from '../../resp/errors.ts';
 import { ErrorReply } from '../../resp/reply.ts';
 import { isWrongPartition } from '../../resp/wrong-partition.ts';
-import { TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import { GlobalLock } from '../all-keys/global-lock.ts';
 import { LockedKeyspace } from '../all-keys/locked-keyspace.ts';
 import type { Attempt } from '../commit/attempt.ts';
@@ -35,8 +34,7 @@ import { Trace } from '../trace.ts';
 import { evaluateBatch } from './batch-evaluation.ts';
 import { forwardedOf } from './forwarding.ts';
 import { COMMIT_DELAY_MEMBERS_MIN, FOREIGN_LOCK_TIMEOUTS, INDEPENDENT_PREPARE_MS } from './limits.ts';
-import type { Member } from './member.ts';
-import type { EvaluatedMember, Outcome, Result } from './member.ts';
+import type { EvaluatedMember, Member, Outcome, Result } from './member.ts';
 
 type Outcomes = ReadonlyMap<Member, Outcome>;
 
@@ -70,7 +68,6 @@ export class TransactionBatch {
     const writes = new WriteSet();
     const locked = scope === 'all keys' ? new LockedKeyspace(host, writes) : null;
     const view = new TransactionView(host, locked ?? new FetchedKeys(host, this.keys.names[0]), writes);
-    view.source.mayLockGlobally = locked === null;
     view.isShared = members.length > 1 || first.origin !== null;
     // A read takes no locks, unless its keys keep changing.
     const isEarly =
@@ -81,11 +78,12 @@ export class TransactionBatch {
     first.reservation = null;
     if (reservation !== null) twoPhase.renew(reservation);
     this.#attempt = reservation?.over(view) ?? twoPhase.begin(view, { sessionMark, sinceMs, deadlineMs, isConfirmed });
-    this.#access = locked === null ? new Fetcher(tools, this.#attempt) : new GlobalLock(tools, this.#attempt, locked);
+    this.#access =
+      locked === null ? new Fetcher(tools, this.#attempt, request) : new GlobalLock(tools, this.#attempt, locked);
   }
 
   async run(): Promise<Outcomes> {
-    for (const { trace } of this.#members) trace.lap('queue');
+    for (const { trace } of this.#members) trace?.lap('queue');
     const trace = new Trace(this.#tools.host.clock);
     this.#attempt.trace = trace;
     const outcomes = await new Promise<Outcomes>((resolve, reject) => {
@@ -94,7 +92,7 @@ export class TransactionBatch {
     });
     if (this.hasFailed) trace.lap('abort');
     for (const [member, outcome] of outcomes) {
-      member.trace.addAttempt(trace, this.#members.length);
+      member.trace?.addAttempt(trace, this.#members.length);
       if (typeof outcome === 'string' && !this.#attempt.view.isShared) this.#prepareRetry(member);
     }
     return outcomes;
@@ -158,7 +156,7 @@ export class TransactionBatch {
     const { reads, writes, at } = await this.#access.changes();
     if (attempt.isConfirmed || writes.length === 0) {
       // A request that goes on to wait reveals nothing of what it has read.
-      if (evaluated.some(({ result }) => 'reply' in result)) await this.#access.confirm();
+      if (evaluated.some(({ result }) => 'reply' in result)) await this.#access.confirm(reads);
       attempt.trace?.lap('confirm');
       if (!attempt.conclude()) fail(CONFLICT);
       twoPhase.release(attempt);
@@ -202,9 +200,7 @@ export class TransactionBatch {
   #prepareRetry(member: Member): void {
     const { view, lateMs, deadlineMs, isConfirmed } = this.#attempt;
     const { clock, commandTimeoutMs } = this.#tools.host;
-    const used = member.scope === 'all keys' ? [] : [...view.source.reads(), ...view.writes.keys()];
-    // The names of partition locks change with a split.
-    member.keys.addAll(used.filter(({ namespace }) => namespace !== TRANSACTION_NAMESPACE));
+    member.keys.addAll(this.#access.retryKeys([...view.source.reads(), ...view.writes.keys()]));
     // An attempt that had to fail, or has not queued for its keys, must leave time for a better one.
     const wasTentative =
       this.#conflicts === 0 || isConfirmed || (lateMs > 0 && member.prepareBudgetMs === PREPARE_BUDGET_MS);

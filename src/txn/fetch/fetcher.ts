@@ -10,16 +10,21 @@
 import type { GroupId } from '../../base/ids.ts';
 import { allWhenSettled } from '../../base/when-settled.ts';
 import type { NotResident } from '../../commands/framework/view.ts';
+import { DELETED } from '../../partition/evaluate/overlay/write-set.ts';
 import { partsSpec } from '../../partition/evaluate/steps/participant.ts';
 import { PARTS_ANSWER } from '../../partition/records/collection-parts.ts';
-import type { KeyName } from '../../partition/records/transaction-parts.ts';
+import type { PartitionWideChange } from '../../partition/records/open-transactions.ts';
+import type { KeyCheck, KeyName } from '../../partition/records/transaction-parts.ts';
 import { fail } from '../../resp/errors.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
+import { TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import type { Attempt } from '../commit/attempt.ts';
 import type { Changes } from '../commit/committer.ts';
 import type { TransactionTools } from '../commit/two-phase-client.ts';
 import { isReadOnly } from '../evaluation/evaluate.ts';
 import { ElementsNotFetched, Missing, NotFetched, ScopeNeeded } from '../evaluation/needs.ts';
+import { writesOf } from '../evaluation/write-encoding.ts';
+import type { Request } from '../host.ts';
 import { keysByGroup, KeySet } from '../keys.ts';
 import { answerOf, CONFLICT, fetchedOf } from '../step-replies.ts';
 import { Reconnaissance, type Run } from './reconnaissance.ts';
@@ -39,7 +44,9 @@ export interface KeyAccess {
   /** What the evaluation has read and written. */
   changes(): Changes | Promise<Changes>;
   /** For an attempt without writes: makes sure that all that it has read was current at one instant. */
-  confirm(): Promise<void>;
+  confirm(reads: readonly KeyCheck[]): Promise<void>;
+  /** Of the keys that this attempt has used, those for which the next one should queue. */
+  retryKeys(used: readonly KeyName[]): readonly KeyName[];
 }
 
 export function mustRenewLocks(access: KeyAccess): void {
@@ -55,9 +62,20 @@ export class Fetcher implements KeyAccess {
   #firstKeys: readonly KeyName[] | null = null;
   #isOrdered = false;
 
-  constructor(tools: TransactionTools, attempt: Attempt) {
+  constructor(tools: TransactionTools, attempt: Attempt, first: Request) {
     this.#tools = tools;
     this.#attempt = attempt;
+    const { source, writes } = attempt.view;
+    source.mayLockGlobally = true;
+    if (first.call?.command.allKeys?.kind !== 'changed') return;
+    // A flush or a swap by itself reads nothing, so it needs no global lock. It never shares a batch.
+    const write = (change: PartitionWideChange): void => {
+      for (const { namespace, key } of writesOf(change, tools.host.partitions)) writes.set(namespace, key, DELETED);
+    };
+    source.databases = {
+      flush: (what) => write({ kind: 'flush', what }),
+      swap: (one, other) => write({ kind: 'swap', first: one, second: other }),
+    };
   }
 
   /** Requests that only set keys need no first round, so it is put off unless it is expected to come. */
@@ -98,10 +116,15 @@ export class Fetcher implements KeyAccess {
     return { reads: view.source.reads(), writes, at: view.chosenRevision };
   }
 
-  async confirm(reads = this.#attempt.view.source.reads()): Promise<void> {
+  async confirm(reads: readonly KeyCheck[]): Promise<void> {
     const attempt = this.#attempt;
     attempt.isOfOneSnapshot ||= await this.#tools.twoPhase.confirm(attempt, reads);
     if (!attempt.isOfOneSnapshot) fail(CONFLICT);
+  }
+
+  /** The names of partition locks change with a split. */
+  retryKeys(used: readonly KeyName[]): readonly KeyName[] {
+    return used.filter(({ namespace }) => namespace !== TRANSACTION_NAMESPACE);
   }
 
   async #lockOrRead(names: readonly KeyName[]): Promise<void> {

@@ -5,7 +5,7 @@ import type { Clock } from '../../../base/platform.ts';
 import { encode } from '../../../base/schema.ts';
 import type { DataCommand } from '../../../commands/framework/spec.ts';
 import type { JobCall } from '../../../partition/evaluate/job.ts';
-import type { Step } from '../../../partition/evaluate/steps/transaction-steps.ts';
+import { type Step, stepCall } from '../../../partition/evaluate/steps/transaction-steps.ts';
 import { EncodedReply, type Reply } from '../../../resp/reply.ts';
 import type { Leaders, PartitionStep, Request, StepOptions } from '../../../txn/host.ts';
 import { type Work, WriteMark } from '../../work.ts';
@@ -96,7 +96,7 @@ export class LeaderSteps implements Leaders {
   ): Work {
     assert(mark instanceof WriteMark, 'marks come from sessions and from here');
     const work: Work = {
-      call: { command, argv: [STEP_NAME, payload], database: 0 },
+      call: stepCall(command, payload),
       transaction: null,
       isPart: true,
       protocol: 3,
@@ -112,8 +112,6 @@ export class LeaderSteps implements Leaders {
     return work;
   }
 }
-
-const STEP_NAME = Buffer.from('%');
 
 /** Decodes the answer to a step. It is nearly always bytes, which are returned without a copy. */
 function decodedStep(reply: EncodedReply): Reply {

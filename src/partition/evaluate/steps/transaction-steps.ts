@@ -22,11 +22,18 @@ import { type PartitionWideChange, partitionWideChangeOf } from '../../records/o
 import type { Fetched } from '../../records/transaction-messages.ts';
 import type { ElementChanges, FetchedObject, KeyName, KeyWrite } from '../../records/transaction-parts.ts';
 import { EvaluationView } from '../evaluation-view.ts';
+import type { JobCall } from '../job.ts';
 import { applyFlushes } from '../partition-wide/flushes.ts';
 
 /** An internal command whose only argument is a request of type T. */
 export interface Step<T> extends DataCommand {
   readonly request: Schema<T>;
+}
+
+const STEP_NAME = Buffer.from('%');
+
+export function stepCall(command: DataCommand, payload: Buffer): JobCall {
+  return { command, argv: [STEP_NAME, payload], database: 0 };
 }
 
 /**
