@@ -135,4 +135,36 @@ describe('a recovery with prepared transactions', () => {
     assert.deepEqual(await pairOf(call), [null, null]);
     assert.deepEqual([report.transactions.aborted, report.transactions.undecided.count], [1, 0]);
   });
+
+  it('reports the staged value of a committed transaction that the anchor has only prepared', async () => {
+    const old = await Disaster.start();
+    const { time, network } = old.scene.cluster;
+    await old.call('SADD', `${B}set`, ...Array.from({ length: 5_000 }, (_, i) => `member-${i}`));
+    await old.call('SADD', `${A}copy`, 'replaced');
+    // The anchor prepares because KAHUNA.SET returns the revision.
+    begin(old.send, [
+      ['SUNIONSTORE', `${A}copy`, `${B}set`],
+      ['KAHUNA.SET', `${A}key`, 1],
+      ['SET', `${B}key`, 1],
+    ]);
+    const anchor = old.scene.replicaAt('n1', 1);
+    // The survivor gets the preparation of each attempt, but not the commit.
+    while (decidedAt(anchor).length === 0) {
+      network.heal('n1', 'n3');
+      await time.until(() => preparedIn(anchor).length > 0);
+      const { lastIndex } = anchor.core;
+      await time.until(() => old.scene.replicaAt('n3', 1).core.lastIndex >= lastIndex);
+      network.cut('n1', 'n3');
+      await time.until(() => preparedIn(anchor).length === 0);
+    }
+    assert.equal(await old.call('SCARD', `${A}copy`), 5_000);
+    await old.pass(50);
+    const { report, call } = await old.recover(['n3']);
+    assert.deepEqual(await pairOf(call), ['1', '1']);
+    assert.deepEqual(
+      report.damaged.first.map(({ key }) => key),
+      [`${A}copy`],
+    );
+    assert.equal(await call('EXISTS', `${A}copy`), 0);
+  });
 });
