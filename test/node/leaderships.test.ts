@@ -71,9 +71,11 @@ describe('leaderships', () => {
   it('are not handed back by a node that lags in the metadata group', async () => {
     const { scene, leader, target, third, transfer } = await beforeTransfer();
     scene.cluster.network.cut(third, target);
+    const { term } = scene.replicaAt(leader, 1);
     assert.deepEqual(await transfer(leader, target), OK);
     await scene.cluster.time.pass(1_200);
     assert.equal(scene.replicaAt(target, 1).role, 'leader');
+    assert.equal(scene.replicaAt(target, 1).term, term + 1);
   });
 
   it('reach the node that an operator has chosen although the first attempt fails', async () => {
