@@ -42,7 +42,8 @@ export const EVICTION_SETTINGS = {
     default: '',
     doc:
       'Glob patterns of the keys that are locks. They get fencing tokens and are never evicted, and no other key is ' +
-      'treated as a lock. If it is empty, Kahuna [recognizes locks](../guides/lock-libraries.md) by how they are taken.',
+      'treated as a lock. If it is empty, Kahuna recognizes locks by how they are taken. See ' +
+      '[lock libraries](../guides/lock-libraries.md).',
   }),
   'maxmemory-samples': redisShared('memory', {
     kind: integer({ min: 1, max: 2 ** 31 - 1 }),
