@@ -60,7 +60,7 @@ export class Leaderships {
   readonly #upSinceMs = new Map<NodeId, number>();
   #lastMoveMs = 0;
   /** When leadership may be handed to the preferred node again, by group. */
-  readonly #preferredMs = new Map<GroupId, number>();
+  readonly #nextAttemptMs = new Map<GroupId, number>();
   /** When this node last tried to give a group away because it is unfit. */
   readonly #movedAwayMs = new Map<GroupId, number>();
 
@@ -128,7 +128,7 @@ export class Leaderships {
   /** The preferred leaders may have changed: checks at once, even for groups where an attempt has failed. */
   preferenceChanged(): void {
     this.#lastMoveMs = Number.NEGATIVE_INFINITY;
-    this.#preferredMs.clear();
+    this.#nextAttemptMs.clear();
   }
 
   /** Hands leadership to the preferred nodes that can take it; checks at most once in MOVE_GAP_MS. */
@@ -144,11 +144,11 @@ export class Leaderships {
       if ((replica.leadership.leaderState?.host.graceUntilMs ?? 0) > now) continue;
       const upSince = this.#upSinceMs.get(preferred);
       if (upSince === undefined || now - upSince < PREFERRED_AFTER_MS) continue;
-      if (now < (this.#preferredMs.get(partition.id) ?? now)) continue;
+      if (now < (this.#nextAttemptMs.get(partition.id) ?? now)) continue;
       const follower = this.#successorsOf(replica).find(({ id }) => id === preferred);
       if (follower !== undefined && replica.commitIndex - follower.match <= LAG_MAX) {
-        const isAwaited = this.#isPinned(partition) && !this.#preferredMs.has(partition.id);
-        this.#preferredMs.set(partition.id, now + (isAwaited ? PINNED_AGAIN_MS : PREFERRED_AGAIN_MS));
+        const isAwaited = this.#isPinned(partition) && !this.#nextAttemptMs.has(partition.id);
+        this.#nextAttemptMs.set(partition.id, now + (isAwaited ? PINNED_AGAIN_MS : PREFERRED_AGAIN_MS));
         // With an older list, the next leader would hand the partition back.
         this.#host.members.tell(preferred);
         this.#host.log.info(`hands leadership to ${whom}`, { group: partition.id, to: preferred });
