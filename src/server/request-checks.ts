@@ -62,7 +62,7 @@ export class RequestChecks {
       (isWrapped ? rightsRefusal(session, command, gate) : null) ??
       subscriberRefusal(session, request, gate) ??
       this.#loadingRefusal(session, request) ??
-      this.#holdIfClusterIsNew(session, request, command) ??
+      this.#holdFirstDataForVersion(session, request, command) ??
       this.#versionObjection(session, request, request, gate) ??
       (isWrapped ? this.#versionObjection(session, request, command, gate) : null) ??
       this.#holdIfEarly(session, request, gate) ??
@@ -83,7 +83,7 @@ export class RequestChecks {
    * Any data command may depend on the cluster version, for example through a script or a transaction. They wait for it
    * only until the node has served one, so that the end of an upgrade pauses no running traffic.
    */
-  #holdIfClusterIsNew(session: Session, request: Request, command: Request): 'held' | null {
+  #holdFirstDataForVersion(session: Session, request: Request, command: Request): 'held' | null {
     if ((this.#serverGate.bits & SERVER_GATE.firstData) === 0 || command.entry.data === null) return null;
     if (holdsForVersion(session, request.argv)) return 'held';
     this.#serverGate.endFirstData();

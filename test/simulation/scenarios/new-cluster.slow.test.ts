@@ -11,4 +11,31 @@ describe('a new cluster', () => {
     await cluster.pass(100).finally(restore);
     assert.match(String(await cluster.answerTo(sent)), /^[1-9]\d*,OK$/);
   });
+
+  for (const isLinkLate of [true, false]) {
+    it(
+      isLinkLate ? 'marks a lock that is taken before a node has all its links' : 'does not wait long for a link',
+      async () => {
+        const restore = method(ClusterVersion.prototype, 'newestAt', (newestAt) => {
+          return function (this: ClusterVersion, node) {
+            return node === 3 ? 0 : newestAt.call(this, node);
+          };
+        });
+        const restoreLinks = method(ClusterVersion.prototype, 'disconnectIfOutdated', () => () => undefined);
+        try {
+          const cluster = await ScriptedCluster.start({ commandTimeoutMs: 10_000 });
+          const [machine] = cluster.world.machines;
+          const sent = cluster.send(machine, ['SET', 'lock', 'me', 'NX', 'PX', 30_000]);
+          await cluster.pass(100);
+          if (isLinkLate) restore();
+          assert.equal(await cluster.answerTo(sent, 4_000), 'OK');
+          if (isLinkLate)
+            assert.match(String(await cluster.call(machine, 'KAHUNA.LOCK', 'TOKEN', 'lock', 'OWNER', 'me')), /^\d+$/);
+        } finally {
+          restore();
+          restoreLinks();
+        }
+      },
+    );
+  }
 });

@@ -33,6 +33,8 @@ import { storeVersion } from './version-file.ts';
 
 /** Pause before the file is written again, in ms. */
 const STORE_AGAIN_MS = 1_000;
+/** After a new node has met a member, it expects the remaining ones within this time, in ms. */
+const MEMBERS_EXPECTED_MS = 3_000;
 
 /** What a node knows about versions when it starts. */
 export interface StartingVersion {
@@ -44,7 +46,7 @@ export interface StartingVersion {
 }
 
 export interface ClusterVersionHost {
-  readonly platform: Pick<Platform, 'disk' | 'timers' | 'process'>;
+  readonly platform: Pick<Platform, 'clock' | 'disk' | 'timers' | 'process'>;
   readonly log: Logger;
   readonly dataDirectory: string;
   readonly data: Pick<DataStore, 'markFormat'>;
@@ -65,6 +67,9 @@ export class ClusterVersion implements LinkVersion {
   readonly #byFeature: ReadonlyMap<Feature, number>;
   /** By node, the newest version that its build knows, as of its last link. */
   readonly #newest = new Map<NodeId, number>();
+  readonly #isFirstStart: boolean;
+  /** Monotonic ms until which a member without a link does not end `isRising`. */
+  #expectsMembersUntilMs = Number.NEGATIVE_INFINITY;
   #current: number;
   #stored: number | null;
   /** The highest version that this node has heard of. */
@@ -82,6 +87,7 @@ export class ClusterVersion implements LinkVersion {
     this.#current = current;
     this.#decided = current;
     this.#stored = stored;
+    this.#isFirstStart = stored === null;
     this.#host = host;
   }
 
@@ -99,9 +105,17 @@ export class ClusterVersion implements LinkVersion {
     return this.#host.transport().isUp(node) ? (this.#newest.get(node) ?? 0) : 0;
   }
 
-  /** True if all members know a later version, as in the first moment of a new cluster. */
+  /**
+   * True if all members know a later version, as in the first moment of a new cluster. A new node may be ready before it
+   * has all its links, so it briefly assumes that the members that it has not met have its own build.
+   */
   get isRising(): boolean {
-    return this.#host.topology.list.nodes.every(({ id }) => this.newestAt(id) > this.#current);
+    const { platform, topology } = this.#host;
+    const isExpecting = platform.clock.monotonicMs() < this.#expectsMembersUntilMs;
+    const own = this.newestAt(topology.self.id);
+    return topology.list.nodes.every(
+      ({ id }) => (isExpecting ? (this.#newest.get(id) ?? own) : this.newestAt(id)) > this.#current,
+    );
   }
 
   start(): void {
@@ -123,6 +137,8 @@ export class ClusterVersion implements LinkVersion {
     const greeting = await readGreeting(channel);
     const found = incompatibilityOf(this.known, this.#decided, greeting);
     if (found === null) {
+      if (this.#isFirstStart && !this.#newest.has(node))
+        this.#expectsMembersUntilMs = this.#host.platform.clock.monotonicMs() + MEMBERS_EXPECTED_MS;
       this.#newest.set(node, greeting.newestVersion);
       return;
     }
