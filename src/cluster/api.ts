@@ -313,7 +313,7 @@ export interface Cluster {
   answerAtOnce(read: QuickRead): Reply | undefined;
   /** Begins a transaction whose commands the session with this mark sends one by one. */
   beginTransaction(options: TransactionOptions, mark: WriteMark): OpenTransaction;
-  /** The client is gone: waiting work is dropped, and the reply to running work is discarded. */
+  /** The client is gone: work that blocks or waits for a transaction is dropped. Other work still runs. */
   cancel(work: Work): void;
   /** For this time, no request that waits for a leader is sent. One that is cancelled meanwhile never is. */
   delayRetries(delayMs: number): void;

@@ -7,91 +7,102 @@
  *
  * - Later requests for other partitions wait at the entry node.
  * - Later requests for the same partition are sent, and that leader returns them (leader/stopped-pipelines.ts).
- * - If they must be repeated at another leader instead, the router takes them back.
+ * - If they must be repeated at another leader instead, the router returns them.
  *
- * A request that has changed nothing is evaluated again if its reply is lost, and must not see a later write:
+ * A request that has changed nothing is evaluated again if its reply is lost, and must not see a later write. The leader
+ * therefore logs such replies with that write (leader/unlogged-replies.ts), and each job tells it which are needed. No
+ * request waits here for this reason, because a renewal keeps its lock only once it has reached the leader.
  *
- * - The leader keeps the reply to a write, and logs it with the next change (leader/unlogged-replies.ts).
- * - Doing so for all reads would fill the log. So a write waits if an earlier read may use one of its keys. The leader
- *   then keeps the replies to the session's next reads, so that `GET k; EXPIRE k` does not wait for every key.
+ * Before cluster version 5, leaders log no such replies. They return no requests either, so all requests wait behind
+ * one that may need another partition.
  *
- * Before cluster version 5, leaders neither return requests nor keep replies, so requests wait in all these cases.
- *
- * A split may separate the keys of any request, so the router then takes back all that are unanswered. Returned
- * requests wait in the session's mark until none is under way, and start again under their old ids.
+ * A split may separate the keys of any request, so the router then returns all that are unanswered. Returned requests
+ * wait in the session's mark until none is under way, and start again under their old ids.
  */
 import type { GroupId } from '../base/ids.ts';
-import { type KeyedRequest, type RepeatableJob, RepeatableRequests } from './repeatable-requests.ts';
+import type { JobCall } from '../partition/evaluate/job.ts';
+import { type ReadJob, UnansweredReads } from './unanswered-reads.ts';
 
 const SEVERAL = -1;
-const READS_KEPT_AFTER_CONFLICT = 256;
+
+/** The requests under way form a list, in order of their counters. */
+export interface PipelinedJob extends ReadJob {
+  earlier: PipelinedJob | null;
+  later: PipelinedJob | null;
+}
 
 /** The requests that a session has started since it last had none under way. */
 export class PipelineOrder {
-  /** True if a request of the session has ever been taken back. */
-  hasTakenBack = false;
+  /** True if a request of the session has ever been returned. */
+  hasReturned = false;
+  /** The replies to reads with a lower counter may be in the log. */
+  readsLoggedBefore = 0;
   /** See Job.pipeline. */
-  #number = 0;
+  number = 0;
   /** The partition of all requests, or SEVERAL. */
   #commonGroup: GroupId = SEVERAL;
   /** The partition of the requests that may use undeclared keys; null if there are none. */
   #undeclaredIn: GroupId | null = null;
   /**
-   * Limits the requests under way after some were returned. Without it, a pipeline of n scripts that all need a
-   * transaction would be sent n times.
+   * Limits the requests that were returned, or follow one with undeclared keys. Without it, a pipeline of n scripts that
+   * all need a transaction would be sent n times.
    */
   #window = Number.POSITIVE_INFINITY;
   #answeredCount = 0;
-  readonly #repeatable = new RepeatableRequests();
-  #readsToKeep = 0;
-  #hasConflict = false;
+  readonly #reads = new UnansweredReads();
+  #first: PipelinedJob | null = null;
+  #last: PipelinedJob | null = null;
 
   /** The session has no request under way, and starts one in this partition. */
   restart(number: number, group: GroupId): void {
-    this.#number = number;
+    this.number = number;
     this.#commonGroup = group;
     this.#undeclaredIn = null;
     this.#answeredCount = 0;
-    this.#hasConflict = false;
   }
 
-  /** True if the waiting requests wait only for a read, and can all start together afterwards. */
-  get isAwaitingRead(): boolean {
-    return this.#hasConflict && this.#number !== 0;
-  }
-
-  admits(request: KeyedRequest, group: GroupId, underWay: number): boolean {
-    if (underWay >= this.#window) return false;
-    if (this.#undeclaredIn !== null && (group !== this.#undeclaredIn || this.#number === 0)) return false;
-    if (this.#repeatable.conflictsWith(request)) {
-      this.#hasConflict = true;
-      this.#readsToKeep = READS_KEPT_AFTER_CONFLICT;
-      return false;
-    }
-    // If an earlier request were taken back from another partition, it would wait for as long as this one blocks.
-    const { call } = request;
+  admits(call: JobCall | null, group: GroupId, underWay: number, wasReturned: boolean): boolean {
+    if (underWay >= this.#window && (wasReturned || this.#undeclaredIn !== null)) return false;
+    if (this.#undeclaredIn !== null && (group !== this.#undeclaredIn || this.number === 0)) return false;
+    // If an earlier request were returned from another partition, it would wait for as long as this one blocks.
     return group === this.#commonGroup || (call?.command.waitMsOf?.(call.argv) ?? 0) === 0;
   }
 
-  /** `answered` or `takenBack` must follow. */
-  started(job: RepeatableJob, group: GroupId, mayNeedOthers: boolean): void {
+  /** `answered` or `returned` must follow. */
+  started(job: PipelinedJob, group: GroupId, mayNeedOthers: boolean): void {
     if (group !== this.#commonGroup) this.#commonGroup = SEVERAL;
     if (mayNeedOthers) this.#undeclaredIn = group;
-    job.pipeline = this.#number;
-    job.keepsReply ||= this.#number !== 0 && (job.mayWrite || this.#readsToKeep > 0);
-    if (!job.keepsReply) this.#repeatable.add(job);
-    else if (this.#readsToKeep > 0 && !job.mayWrite) this.#readsToKeep--;
+    job.earlier = this.#last;
+    if (this.#last !== null) this.#last.later = job;
+    this.#last = job;
+    this.#first ??= job;
+    job.pipeline = this.number;
+    job.unansweredFrom = this.#first.counter;
+    if (job.mayWrite) job.followsRead = this.number !== 0 && this.#reads.conflictsWith(job);
+    else this.#reads.add(job);
+    if (job.followsRead) this.readsLoggedBefore = Math.max(this.readsLoggedBefore, job.counter);
   }
 
-  answered(job: RepeatableJob, needsOthers: boolean): void {
-    if (!job.keepsReply) this.#repeatable.delete(job);
+  answered(job: PipelinedJob, needsOthers: boolean): void {
+    this.#remove(job);
     this.#answeredCount++;
     this.#window = needsOthers ? 1 : this.#window + 1;
   }
 
-  takenBack(job: RepeatableJob): void {
-    if (!job.keepsReply) this.#repeatable.delete(job);
-    this.hasTakenBack = true;
+  returned(job: PipelinedJob): void {
+    this.#remove(job);
+    this.hasReturned = true;
     this.#window = Math.min(this.#window, this.#answeredCount + 1);
+  }
+
+  #remove(job: PipelinedJob): void {
+    if (!job.mayWrite) this.#reads.delete(job);
+    const { earlier, later } = job;
+    if (earlier === null) this.#first = later;
+    else earlier.later = later;
+    if (later === null) this.#last = earlier;
+    else later.earlier = earlier;
+    job.earlier = null;
+    job.later = null;
   }
 }

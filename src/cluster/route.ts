@@ -10,6 +10,7 @@
 import { EPHEMERAL_GROUP, type GroupId, type NodeId, type Term } from '../base/ids.ts';
 import { NumberMap } from '../base/number-map.ts';
 import { Job, type JobOwner } from '../partition/evaluate/job.ts';
+import type { PipelinedJob } from './pipeline-order.ts';
 import type { Work } from './work.ts';
 
 /**
@@ -36,8 +37,10 @@ export class EntryJob extends Job {
   sendCount = 0;
   /** True if its partition was split or merged after it was routed. */
   isRouteOutdated = false;
-  /** See RepeatableJob. */
+  /** See PipelinedJob. */
   unexaminedAt = -1;
+  earlier: PipelinedJob | null = null;
+  later: PipelinedJob | null = null;
 
   constructor(
     work: Work,
@@ -68,7 +71,7 @@ export class EntryJob extends Job {
 
   /** True if the log may have the reply to an earlier attempt, in which case it must not be evaluated again. */
   get mayBeLogged(): boolean {
-    return this.isRetry && (this.keepsReply || this.mayWrite);
+    return this.isRetry && (this.mayWrite || this.counter < this.work.mark.pipeline.readsLoggedBefore);
   }
 
   get mayBlock(): boolean {

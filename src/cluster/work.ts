@@ -247,11 +247,13 @@ export class WriteMark {
     }
   }
 
-  /** Removes waiting work; false if it does not wait. */
-  remove(work: Work): boolean {
-    const at = this.#waiting?.findIndex((queued) => queued.work === work) ?? -1;
-    if (at === -1) return false;
-    this.#waiting?.splice(at, 1);
-    return true;
+  /**
+   * The client is gone. Waiting work still runs, as if it had been sent at once, unless it `mustNotStart` or the wait is
+   * for a request across partitions. It is then dropped with all later work.
+   */
+  abandon(work: Work, mustNotStart: boolean): void {
+    const at = this.waiting.findIndex((queued) => queued.work === work);
+    if (at !== -1 && (mustNotStart || this.#isAcrossUnderWay || this.waiting[at]?.run !== null))
+      this.#waiting?.splice(at);
   }
 }

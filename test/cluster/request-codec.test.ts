@@ -51,7 +51,8 @@ const header = fc.record({
   isSupported: fc.boolean(),
   waitedMs: fc.integer({ min: 0, max: 2 ** 32 - 1 }),
   client: fc.string({ maxLength: 129 }),
-  keepsReply: fc.boolean(),
+  unansweredFrom: fc.maxSafeNat(),
+  followsRead: fc.boolean(),
   pipeline: fc.oneof(fc.constant(0), fc.maxSafeNat()),
   remainingMs: fc.oneof(fc.integer({ min: 0, max: 2 ** 31 }), fc.constant(Number.POSITIVE_INFINITY)),
 });
@@ -71,7 +72,8 @@ const PLAIN: Header = {
   waitedMs: 0,
   client: '',
   pipeline: 0,
-  keepsReply: false,
+  unansweredFrom: 0,
+  followsRead: false,
   remainingMs: 5,
 };
 
@@ -95,7 +97,8 @@ function encode(fields: { readonly header: Header; readonly what: Pick<Job, 'cal
   job.waitedMs = waitedMs;
   job.client = fields.header.client;
   job.pipeline = fields.header.pipeline;
-  job.keepsReply = fields.header.keepsReply;
+  job.unansweredFrom = fields.header.unansweredFrom;
+  job.followsRead = fields.header.followsRead;
   const writer = new ByteWriter(64);
   writeRequest(writer, job, { group, term, isSupported, nowMs: 1_000 });
   return writer.finishCopy();
@@ -107,7 +110,11 @@ describe('request between nodes', () => {
       fc.property(header, what, (fields, work) => {
         const decoded = readRequest(encode({ header: fields, what: work }), commandOf);
         const { call: one, transaction, ...rest } = decoded;
-        assert.deepEqual(rest, { ...fields, unknownCommand: null });
+        assert.deepEqual(rest, {
+          ...fields,
+          unansweredFrom: fields.pipeline === 0 ? 0 : fields.unansweredFrom,
+          unknownCommand: null,
+        });
         assert.deepEqual(one, work.call);
         assert.deepEqual(transaction, work.transaction);
       }),
@@ -124,15 +131,18 @@ describe('request between nodes', () => {
 
   it('has these bytes if it names its pipeline', () => {
     const bytes = encode({
-      header: { ...PLAIN, pipeline: 7 },
+      header: { ...PLAIN, pipeline: 7, unansweredFrom: 3 },
       what: { call: null, transaction: { calls: [], watched: [] } },
     });
-    assert.equal(Buffer.from(bytes).toString('hex', 24), '8202' + '05000000' + '0700000000000000' + '0000000000000000');
+    assert.equal(
+      Buffer.from(bytes).toString('hex', 24),
+      '8202' + '05000000' + '0700000000000000' + '0300000000000000' + '0000000000000000',
+    );
   });
 
-  it('has these bytes if the leader keeps its reply', () => {
+  it('has these bytes if it follows a read', () => {
     const bytes = encode({
-      header: { ...PLAIN, pipeline: 7, keepsReply: true },
+      header: { ...PLAIN, pipeline: 7, followsRead: true },
       what: { call: null, transaction: { calls: [], watched: [] } },
     });
     assert.equal(Buffer.from(bytes).toString('hex', 24, 26), '8282');

@@ -264,15 +264,17 @@ describe('router', () => {
     assert.deepEqual(world.taken(), ['1→2 again', '2→2 again', '3→2']);
   });
 
-  it('holds a write behind a read of its key, and does not let it time out with that read', () => {
+  it('sends a write behind a read of its key at once, and says which replies must be logged', () => {
     const world = new World();
     world.router.leaderServes(GROUP, 2, 1);
     for (const name of ['GET', 'INCR', 'DEL']) world.submit(name);
-    assert.deepEqual(world.taken(), ['1→2', '2→2']);
-    world.pass(TIMEOUT_MS);
+    for (const at of [1, 0]) {
+      world.answer(world.sent[at], { term: 1 });
+      world.submit('DEL');
+    }
     assert.deepEqual(
-      [...world.mark.release()].map(({ work }) => work.deadlineMs),
-      [2 * TIMEOUT_MS],
+      world.sent.map(({ job }) => `${job.unansweredFrom} ${job.followsRead}`),
+      ['1 false', '1 false', '1 true', '1 true', '3 false'],
     );
   });
 

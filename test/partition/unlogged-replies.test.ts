@@ -1,8 +1,19 @@
 import { strict as assert } from 'node:assert';
 import { StoppedPipelines } from '../../src/partition/leader/stopped-pipelines.ts';
 import { UnloggedReplies } from '../../src/partition/leader/unlogged-replies.ts';
+import { MapReply } from '../../src/resp/reply.ts';
 
-const FIRST = { node: 1, epoch: 9, sessionOrder: 1, pipeline: 1, counter: 1, protocol: 2 as const };
+const FIRST = {
+  node: 1,
+  epoch: 9,
+  sessionOrder: 1,
+  pipeline: 1,
+  counter: 1,
+  protocol: 2 as const,
+  unansweredFrom: 1,
+  followsRead: false,
+  mayWrite: true,
+};
 const WAITING_SESSION = 2;
 
 describe('unlogged replies', () => {
@@ -24,7 +35,7 @@ describe('unlogged replies', () => {
 
   function fillAndSweep(): void {
     for (let i = 10; i < 20; i++) replies.add({ ...FIRST, node: 2, sessionOrder: i }, Buffer.alloc(200_000));
-    replies.sweepIfDue();
+    replies.beforeStart(FIRST);
   }
 
   it('are logged once, and only by a write of their own pipeline', () => {
@@ -32,6 +43,25 @@ describe('unlogged replies', () => {
     for (const other of [{ pipeline: 2 }, { sessionOrder: 2 }, { epoch: 1 }])
       assert.deepEqual(loggedBy({ ...other, counter: 2 }), []);
     assert.deepEqual([loggedBy({ counter: 2 }), loggedBy({ counter: 3 })], [['1:0'], []]);
+  });
+
+  it('are neither logged nor kept once they are delivered', () => {
+    for (let counter = 1; counter <= 10_000; counter++)
+      replies.add({ ...FIRST, counter, unansweredFrom: counter - 5 }, 0);
+    assert.deepEqual([stopped.has(FIRST), loggedBy({ counter: 10_001, unansweredFrom: 10_000 })], [false, ['10000:0']]);
+  });
+
+  it('of reads are logged only by a write that follows a read of its keys', () => {
+    replies.add({ ...FIRST, mayWrite: false }, Buffer.from('abc').subarray(2));
+    assert.deepEqual([loggedBy({ counter: 2 }), loggedBy({ counter: 3, followsRead: true })], [[], ['1$1\r\nc']]);
+  });
+
+  it('of reads that are too long stop the pipeline only at such a write', () => {
+    replies.add({ ...FIRST, mayWrite: false }, new MapReply([['field', Buffer.alloc(300_000)]]));
+    for (const followsRead of [false, true]) {
+      replies.beforeStart({ ...FIRST, counter: 2, followsRead });
+      assert.equal(stopped.has(FIRST), followsRead);
+    }
   });
 
   it('are those of the last attempt', () => {

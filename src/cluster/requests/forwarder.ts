@@ -106,7 +106,8 @@ export class Forwarder implements JobOwner {
     job.waitedMs = request.waitedMs;
     job.client = request.client;
     job.pipeline = request.pipeline;
-    job.keepsReply = request.keepsReply;
+    job.unansweredFrom = request.unansweredFrom;
+    job.followsRead = request.followsRead;
     if (request.isSupported) job.supporter = from;
     this.#jobsOf(from).set(counter, job);
     this.#take(job);

@@ -4,9 +4,9 @@
  *   request: u32 group | u64 term | u64 counter | u32 session order | u8 flags (1 = may have been applied before,
  *            2 = transaction, 4 = waits no more, 8 = touches no key, 16 = has waited,
  *            32 = the sender supports the leader; from cluster version 5: 64 = names its client,
- *            128 = names its pipeline) | u8 protocol (from version 5: plus 128 if the leader keeps its reply) |
+ *            128 = names its pipeline) | u8 protocol (from version 5: plus 128 if it follows a read) |
  *            u32 remaining ms (2^32 - 1 = no limit) | with 16: u32 ms that it has waited at earlier leaders |
- *            with 64: u8 length, client | with 128: u64 pipeline | calls | watched keys
+ *            with 64: u8 length, client | with 128: u64 pipeline, u64 lowest unanswered counter | calls | watched keys
  *     calls: u32 number, each: u8 database | u8 length, command name | u32 number of arguments, each: u32 length, bytes
  *     watched keys (transactions only): u32 number, each: u8 database | u64 version | u32 length, key
  *   answer:  u64 counter | u8 outcome (0 = reply, 1 = repeat at the next leader, 2 = its pipeline is stopped) |
@@ -62,7 +62,7 @@ const FLAG_SUPPORTED = 32;
 const FLAG_CLIENT = 64;
 const FLAG_PIPELINE = 128;
 /** In the byte of the protocol. */
-const FLAG_KEEPS_REPLY = 128;
+const FLAG_FOLLOWS_READ = 128;
 const WAITED_MS_MAX = 0xffff_ffff;
 const NO_LIMIT = 0xffff_ffff;
 
@@ -81,7 +81,8 @@ export interface DecodedRequest {
   /** See Job. */
   readonly client: string;
   readonly pipeline: number;
-  readonly keepsReply: boolean;
+  readonly unansweredFrom: number;
+  readonly followsRead: boolean;
   readonly protocol: Protocol;
   /** Infinity = no limit. */
   readonly remainingMs: number;
@@ -114,12 +115,15 @@ export function writeRequest(
       (client === '' ? 0 : FLAG_CLIENT) |
       (pipeline > 0 ? FLAG_PIPELINE : 0),
   );
-  writer.u8(job.protocol | (job.keepsReply ? FLAG_KEEPS_REPLY : 0));
+  writer.u8(job.protocol | (job.followsRead ? FLAG_FOLLOWS_READ : 0));
   const remaining = Math.ceil(job.deadlineMs - to.nowMs);
   writer.u32(remaining >= NO_LIMIT ? NO_LIMIT : Math.max(0, remaining));
   if (waitedMs > 0) writer.u32(waitedMs);
   if (client !== '') writeShortText(writer, client);
-  if (pipeline > 0) writer.u64(pipeline);
+  if (pipeline > 0) {
+    writer.u64(pipeline);
+    writer.u64(job.unansweredFrom);
+  }
   if (call !== null) {
     writer.u32(1);
     writeCall(writer, call);
@@ -171,8 +175,8 @@ export function readRequest(
   const counter = reader.u64();
   const sessionOrder = reader.u32();
   const flags = reader.u8();
-  const replyForm = reader.u8();
-  const protocol = replyForm & ~FLAG_KEEPS_REPLY;
+  const protocolByte = reader.u8();
+  const protocol = protocolByte & ~FLAG_FOLLOWS_READ;
   if (protocol !== 2 && protocol !== 3) throw malformed(`there is no protocol ${protocol}`);
   const remaining = reader.u32();
   const waitedMs = (flags & FLAG_WAITED) === 0 ? 0 : reader.u32();
@@ -181,6 +185,7 @@ export function readRequest(
   if ((flags & FLAG_CLIENT) !== 0 && client === '') throw malformed('it names an empty client');
   const pipeline = (flags & FLAG_PIPELINE) === 0 ? 0 : reader.u64();
   if ((flags & FLAG_PIPELINE) !== 0 && pipeline === 0) throw malformed('it names pipeline 0');
+  const unansweredFrom = pipeline === 0 ? 0 : reader.u64();
   const count = reader.u32();
   const calls: JobCall[] = [];
   let unknownCommand: string | null = null;
@@ -212,7 +217,8 @@ export function readRequest(
     waitedMs,
     client,
     pipeline,
-    keepsReply: replyForm !== protocol,
+    unansweredFrom,
+    followsRead: protocolByte !== protocol,
     protocol,
     remainingMs: remaining === NO_LIMIT ? Number.POSITIVE_INFINITY : remaining,
     unknownCommand,

@@ -131,12 +131,12 @@ export class Router implements JobOwner {
 
   /** True if the work must go to the partition that knows whether it was applied, whatever its keys are. */
   mayHaveApplied(work: Work): boolean {
-    return this.#sessions.takenBackJob(work)?.mayBeLogged === true;
+    return this.#sessions.returnedJob(work)?.mayBeLogged === true;
   }
 
-  #takeBack(job: EntryJob): void {
+  #returnToSession(job: EntryJob): void {
     this.#blocking.delete(job);
-    if (!job.isCancelled) this.#sessions.takeBack(job);
+    if (!job.isCancelled) this.#sessions.returnToSession(job);
   }
 
   /** See Cluster.answerAtOnce. A read behind an unanswered request of its session must keep the order, so it waits. */
@@ -153,7 +153,11 @@ export class Router implements JobOwner {
   }
 
   cancel(work: Work): void {
-    if (!this.#blocking.cancel(work) && this.#host.clock.monotonicMs() < this.#retriesFromMs) this.#abandoned.add(work);
+    if (!this.#blocking.cancel(work) && this.isDelayingRetries) this.#abandoned.add(work);
+  }
+
+  get isDelayingRetries(): boolean {
+    return this.#host.clock.monotonicMs() < this.#retriesFromMs;
   }
 
   delayRetries(delayMs: number): void {
@@ -212,7 +216,7 @@ export class Router implements JobOwner {
 
   /** See Cluster.delayRetries. The next `runDue` refuses a job whose client has left. */
   #mayLeaveHold(job: EntryJob): boolean {
-    return !this.#abandoned.has(job.work) && this.#host.clock.monotonicMs() >= this.#retriesFromMs;
+    return !this.#abandoned.has(job.work) && !this.isDelayingRetries;
   }
 
   #isFromBeforeSuspend(job: EntryJob): boolean {
@@ -239,7 +243,7 @@ export class Router implements JobOwner {
       const job = waiting[i] as EntryJob;
       if (job.isCancelled) continue;
       const mayLeave = this.#mayLeaveHold(job);
-      if (mayLeave && mustStartAgain(job)) this.#takeBack(job);
+      if (mayLeave && mustStartAgain(job)) this.#returnToSession(job);
       else if (!mayLeave || route.held.length > 0 || !this.#send(job))
         this.#hold(job, job.heldSinceMs === 0 ? this.#host.clock.monotonicMs() : job.heldSinceMs);
     }
@@ -250,7 +254,7 @@ export class Router implements JobOwner {
 
   complete(job: Job, reply: Reply, index: LogIndex): void {
     assert(job instanceof EntryJob, 'the router owns the jobs that it made');
-    if (reply === PIPELINE_STOPPED) this.#takeBack(job);
+    if (reply === PIPELINE_STOPPED) this.#returnToSession(job);
     else this.#finish(job, reply, index);
   }
 
@@ -286,7 +290,7 @@ export class Router implements JobOwner {
     }
     if (answer.outcome === 'stopped') {
       job.sendCount--;
-      this.#takeBack(job);
+      this.#returnToSession(job);
       return;
     }
     job.isRetry = true;

@@ -9,7 +9,7 @@ import type { Clock } from '../../base/platform.ts';
 import { callsOf, type Job, type JobOwner } from '../../partition/evaluate/job.ts';
 import type { ErrorReply, Reply } from '../../resp/reply.ts';
 import { isWrongPartition } from '../../resp/wrong-partition.ts';
-import { mayUseUndeclaredKeys } from '../repeatable-requests.ts';
+import { mayUseUndeclaredKeys } from '../unanswered-reads.ts';
 import { EntryJob, Route } from '../route.ts';
 import type { Work, WriteMark } from '../work.ts';
 import type { RouteTable } from './route-table.ts';
@@ -39,7 +39,7 @@ export class SessionJobs {
   /** The command timeout at the start of this node. */
   readonly #startingTimeoutMs: number;
   /** The jobs of work that waits in its session's mark again. */
-  readonly #takenBack = new WeakMap<Work, EntryJob>();
+  readonly #returned = new WeakMap<Work, EntryJob>();
   #lastPipeline = 0;
   #counter = 0;
   #sessionOrder = 0;
@@ -59,13 +59,13 @@ export class SessionJobs {
     return ++this.#counter;
   }
 
-  takenBackJob(work: Work): EntryJob | undefined {
-    return work.mark.pipeline.hasTakenBack ? this.#takenBack.get(work) : undefined;
+  returnedJob(work: Work): EntryJob | undefined {
+    return work.mark.pipeline.hasReturned ? this.#returned.get(work) : undefined;
   }
 
   /** The job to send now. Null if the work waits in its mark, runs as a transaction or was refused. */
   admit(work: Work, route: Route | ErrorReply | 'several'): EntryJob | null {
-    const earlier = this.takenBackJob(work);
+    const earlier = this.returnedJob(work);
     if (earlier?.mayBeLogged === true)
       return this.#admitTo(this.#routes.currentRouteOf(earlier), work, !(route instanceof Route));
     if (route instanceof Route) return this.#admitTo(route, work, false);
@@ -78,7 +78,7 @@ export class SessionJobs {
     const { mark } = work;
     const { pipeline } = mark;
     if (mark.underWay === 0) pipeline.restart(this.#nextPipeline(), route.group);
-    else if (!pipeline.admits(work, route.group, mark.underWay)) {
+    else if (!this.#mayJoinPipeline(route, work)) {
       mark.waitBehind(work);
       return null;
     }
@@ -87,6 +87,13 @@ export class SessionJobs {
     pipeline.started(job, route.group, hasOthers && (isAcross || callsOf(work).some(mayUseUndeclaredKeys)));
     mark.begin();
     return job;
+  }
+
+  #mayJoinPipeline({ group }: Route, work: Work): boolean {
+    const { pipeline, underWay } = work.mark;
+    // A connection that is never idle would otherwise keep its pipeline from before the upgrade.
+    if (pipeline.number === 0 && this.#host.namesPipeline()) return false;
+    return pipeline.admits(work.call, group, underWay, this.returnedJob(work) !== undefined);
   }
 
   /** The version of a cluster never decreases. */
@@ -120,21 +127,21 @@ export class SessionJobs {
   }
 
   #resumedJob(route: Route, work: Work): EntryJob | undefined {
-    const job = this.takenBackJob(work);
+    const job = this.returnedJob(work);
     if (job === undefined) return undefined;
     if (!job.mayBeLogged) job.deadlineMs = work.deadlineMs;
-    this.#takenBack.delete(work);
+    this.#returned.delete(work);
     job.route = route;
     job.isRouteOutdated = false;
     return job;
   }
 
   /** No leader has the job. It is submitted again when its session has no request under way. */
-  takeBack(job: EntryJob): void {
+  returnToSession(job: EntryJob): void {
     const { work } = job;
     const { mark } = work;
-    this.#takenBack.set(work, job);
-    mark.pipeline.takenBack(job);
+    this.#returned.set(work, job);
+    mark.pipeline.returned(job);
     mark.end();
     mark.enqueue({ work, run: null, count: job.counter });
     if (mark.isNextDue) this.#host.sessionIsIdle(mark);
@@ -153,14 +160,11 @@ export class SessionJobs {
     if (mark.isNextDue) this.#host.sessionIsIdle(mark);
   }
 
-  /**
-   * A pipeline may take longer than one request, as long as its requests are answered well before their deadlines. A
-   * read that times out must not fail the requests that have waited for it, whose partitions may be healthy.
-   */
+  /** A pipeline may take longer than one request, as long as its requests are answered well before their deadlines. */
   #extendGrace({ work: { mark }, deadlineMs }: EntryJob): void {
     const nowMs = this.#host.clock.monotonicMs();
     const timeoutMs = this.#host.commandTimeoutMs();
-    if (nowMs + timeoutMs / 2 < deadlineMs || mark.pipeline.isAwaitingRead) mark.extendGrace(nowMs + timeoutMs);
+    if (nowMs + timeoutMs / 2 < deadlineMs) mark.extendGrace(nowMs + timeoutMs);
   }
 }
 

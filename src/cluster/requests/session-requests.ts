@@ -44,7 +44,10 @@ export class SessionRequests {
 
   /** See Cluster.cancel. */
   cancel(work: Work): void {
-    if (!this.#host.transactions.cancel(work)) this.#host.router.cancel(work);
+    const { transactions, router } = this.#host;
+    transactions.blocked.cancel(work);
+    work.mark.abandon(work, router.isDelayingRetries || work.call?.command.mayBlock === true);
+    router.cancel(work);
   }
 
   /** See Cluster.unblock. */

@@ -72,8 +72,10 @@ export class Job implements RequestId {
    * for a node's own requests, and before cluster version 5.
    */
   pipeline = 0;
-  /** If it changes nothing, its reply is logged with the next write of its pipeline (leader/unlogged-replies.ts). */
-  keepsReply = false;
+  /** The entry node has the replies to all requests of the pipeline with a lower counter. */
+  unansweredFrom = 0;
+  /** True if it may change a key of an unanswered read of its pipeline (leader/unlogged-replies.ts). */
+  followsRead = false;
   /** True if an earlier attempt may have been applied. */
   isRetry = false;
   /** True once the client is gone. */
@@ -191,15 +193,11 @@ export class Job implements RequestId {
     return (call === null || hasLockKeys || call.argv.length >= call.command.tellsTimeFrom) && this.mayWrite;
   }
 
+  /** False only if none of its commands can change anything; a script may write. */
   get mayWrite(): boolean {
-    return mayWrite(this);
+    if (this.call !== null) return !this.call.command.isReadonly;
+    return this.transaction?.calls.some(({ command }) => !command.isReadonly) ?? false;
   }
-}
-
-/** False only if none of its commands can change anything; a script may write. */
-export function mayWrite({ call, transaction }: Pick<Job, 'call' | 'transaction'>): boolean {
-  if (call !== null) return !call.command.isReadonly;
-  return transaction?.calls.some(({ command }) => !command.isReadonly) ?? false;
 }
 
 function bytesOf(argv: readonly Uint8Array[]): number {

@@ -89,7 +89,7 @@ export class PendingAnswers {
     job.enter('answered');
     job.reply = reply;
     this.#batch.jobs.push(job);
-    if (!this.#host.isSoleMember || job.node !== this.#host.node) {
+    if (mayLoseReply(this.#host, job)) {
       this.record(job, reply === OK ? ENCODED_OK : encodeReply(reply, job.protocol));
     }
     if (job.waits !== 0) job.deadlineMs = this.#host.clock.monotonicMs() + this.#host.commandTimeoutMs;
@@ -246,6 +246,11 @@ export class PendingAnswers {
     this.#firstDeadlineMs = Number.POSITIVE_INFINITY;
     return jobs.filter((job) => job.state === 'answered');
   }
+}
+
+/** The only member of a group cannot lose a reply to its own client. */
+export function mayLoseReply(host: Pick<LeaderHost, 'isSoleMember' | 'node'>, job: Job): boolean {
+  return !host.isSoleMember || job.node !== host.node;
 }
 
 function completeWrites({ jobs, index }: InflightBatch, from: number, to: number): void {

@@ -129,7 +129,7 @@ export class RequestRunner {
       this.#parts.renewals.waitsBehind(job);
       return;
     }
-    waitTable.unloggedReplies.sweepIfDue();
+    waitTable.unloggedReplies.beforeStart(job);
     if (waitTable.stoppedPipelines.has(job)) {
       waitTable.refuse(job, PIPELINE_STOPPED);
       return;

@@ -121,8 +121,9 @@ function requestAgain(input: Buffer): Uint8Array {
     epoch: 1,
     counter,
   });
-  const { isRetry, isUnblocked, isNoTouch, isSupported, waitedMs, client, pipeline, keepsReply } = decoded;
-  Object.assign(job, { isRetry, isUnblocked, isNoTouch, waitedMs, client, pipeline, keepsReply });
+  const { isRetry, isUnblocked, isNoTouch, isSupported, waitedMs, client, pipeline, unansweredFrom, followsRead } =
+    decoded;
+  Object.assign(job, { isRetry, isUnblocked, isNoTouch, waitedMs, client, pipeline, unansweredFrom, followsRead });
   const writer = new ByteWriter(64);
   writeRequest(writer, job, { group, term, isSupported, nowMs: 0 });
   return writer.finishCopy();

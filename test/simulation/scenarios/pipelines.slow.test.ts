@@ -2,10 +2,12 @@
 import { strict as assert } from 'node:assert';
 import { ClusterVersion } from '../../../src/cluster/members/versions/cluster-version.ts';
 import { Forwarder } from '../../../src/cluster/requests/forwarder.ts';
+import { Scheduler } from '../../../src/partition/leader/scheduler.ts';
 import { sha1Hex } from '../../../src/scripting/sha1.ts';
+import { Session } from '../../../src/server/session/session.ts';
 import type { SimMachine } from '../../doubles/sim-platform.ts';
 import { SimClient } from '../client.ts';
-import { method } from '../planted/patch.ts';
+import { all, getter, method } from '../planted/patch.ts';
 import { ScriptedCluster } from '../scripted-cluster.ts';
 import { plain, type Request } from '../workloads/stage.ts';
 
@@ -148,55 +150,104 @@ for (const isUpgraded of [true, false]) {
       assert.deepEqual(replies, [1, 2]);
     });
 
-    const long = 'x'.repeat(300_000);
-    const cases: Record<string, readonly [Request, unknown][]> = {
-      'a read': [[['GET', 'k'], 'old']],
-      'a read without keys': [[['DBSIZE'], 1]],
-      'a write that has failed': [[['SET', 'k', 'new', 'NX'], null]],
-      'an error': [[['INCR', 'k'], 'ERR value is not an integer or out of range']],
-      'a script': [[['EVAL_RO', "return redis.call('GET', 'k')", 1, 'other'], 'old']],
-      'a long reply': [[['EVAL', "return redis.call('GET', 'k') .. string.rep('x', 300000)", 0], `old${long}`]],
-      'a transaction': [
-        [['MULTI'], 'OK'],
-        [['GET', 'k'], 'QUEUED'],
-        [['EXEC'], ['old']],
-      ],
-      'a read after a conflict': [
-        [['EXISTS', 'first'], 0],
-        [['DEL', 'first'], 0],
-        [['EXISTS', 'k'], 1],
-      ],
-    };
-    for (const [name, steps] of Object.entries(cases)) {
-      it(`shows no later write to ${name} that is repeated after a failover`, async () => {
-        const cluster = await Pipelines.start({ partitions: 1 });
-        await cluster.pass(1_000);
-        await cluster.mustCall(cluster.follower, 'SET', 'k', 'old');
-        // The requests behind a new script would wait until it is stored.
-        const [[[command, script]]] = steps;
-        if (String(command).startsWith('EVAL')) await cluster.mustCall(cluster.follower, 'SCRIPT', 'LOAD', script);
-        const restore = method(Forwarder.prototype, 'complete', (complete) => {
-          return function (this: Forwarder, job, reply, index) {
-            if (String(job.call?.argv[1]) === 'first') complete.call(this, job, reply, index);
-          };
-        });
-        const client = new SimClient(cluster.world, 'pipeline', cluster.follower.name);
-        let replies: unknown[] = [];
-        void client.pipeline([...steps.map(([request]) => request), ['DEL', 'k'], ['EXISTS', 'k']]).then((outcomes) => {
-          replies = outcomes.map((outcome) => (outcome.kind === 'ok' ? plain(outcome.reply) : outcome.error));
-        });
-        await cluster.pass(200).finally(restore);
-        cluster.isolate(cluster.rolesOf(1).machine);
-        await cluster.until('the pipeline is answered', () => replies.length > 0);
-        assert.deepEqual(replies, [...steps.map(([, reply]) => reply), 1, 0]);
-      });
-    }
-
-    it(`overlaps reads and writes of ${isUpgraded ? 'the same' : 'different'} keys`, async () => {
+    it('overlaps reads and writes of one key', async () => {
       const cluster = await Pipelines.withTwoPartitions();
       await cluster.pass(1_000);
-      const { ms } = await cluster.run(times(90, (i) => [['GET', 'INCR', 'PERSIST'][i % 3], isUpgraded ? LOW : i]));
+      const { ms } = await cluster.run(times(90, (i) => [['GET', 'INCR', 'PERSIST'][i % 3], LOW]));
       assert.ok(ms < 15 * 2 * LATENCY_MS, `${ms} ms`);
     });
   });
 }
+
+describe('a pipeline of reads and writes', () => {
+  const long = 'x'.repeat(300_000);
+  const cases: Record<string, readonly [Request, unknown][]> = {
+    'a read': [[['GET', 'k'], 'old']],
+    'a read without keys': [[['DBSIZE'], 1]],
+    'a write that has failed': [[['SET', 'k', 'new', 'NX'], null]],
+    'an error': [[['INCR', 'k'], 'ERR value is not an integer or out of range']],
+    'a script': [[['EVAL_RO', "return redis.call('GET', 'k')", 1, 'other'], 'old']],
+    'a long reply': [[['EVAL', "return redis.call('GET', 'k') .. string.rep('x', 300000)", 0], `old${long}`]],
+    'a long read': [[['EVAL_RO', "return redis.call('GET', 'k') .. string.rep('x', 300000)", 0], `old${long}`]],
+    'a transaction': [
+      [['MULTI'], 'OK'],
+      [['GET', 'k'], 'QUEUED'],
+      [['EXEC'], ['old']],
+    ],
+    'a read after a conflict': [
+      [['EXISTS', 'first'], 0],
+      [['DEL', 'first'], 0],
+      [['EXISTS', 'k'], 1],
+    ],
+  };
+  for (const [name, steps] of Object.entries(cases)) {
+    it(`shows no later write to ${name} that is repeated after a failover`, async () => {
+      const cluster = await Pipelines.start({ partitions: 1 });
+      await cluster.pass(1_000);
+      await cluster.mustCall(cluster.follower, 'SET', 'k', 'old');
+      // The requests behind a new script would wait until it is stored.
+      const [[[command, script]]] = steps;
+      if (String(command).startsWith('EVAL')) await cluster.mustCall(cluster.follower, 'SCRIPT', 'LOAD', script);
+      const restore = method(Forwarder.prototype, 'complete', (complete) => {
+        return function (this: Forwarder, job, reply, index) {
+          if (String(job.call?.argv[1]) === 'first') complete.call(this, job, reply, index);
+        };
+      });
+      const client = new SimClient(cluster.world, 'pipeline', cluster.follower.name);
+      let replies: unknown[] = [];
+      void client.pipeline([...steps.map(([request]) => request), ['DEL', 'k'], ['EXISTS', 'k']]).then((outcomes) => {
+        replies = outcomes.map((outcome) => (outcome.kind === 'ok' ? plain(outcome.reply) : outcome.error));
+      });
+      await cluster.pass(200).finally(restore);
+      cluster.isolate(cluster.rolesOf(1).machine);
+      await cluster.until('the pipeline is answered', () => replies.length > 0);
+      assert.deepEqual(replies, [...steps.map(([, reply]) => reply), 1, 0]);
+    });
+  }
+
+  const beforeRenewal: Record<string, readonly Request[]> = {
+    'a read of the lock': [['PTTL', 'lock']],
+    'a read and a write of another key': [
+      ['GET', 'a'],
+      ['SET', 'a', 1],
+    ],
+    'a reply that is too long to keep': [
+      ['GET', 'long'],
+      ['DEL', 'long'],
+    ],
+  };
+  for (const [name, requests] of Object.entries(beforeRenewal)) {
+    it(`renews a lock at a busy leader behind ${name}`, async () => {
+      const cluster = await Pipelines.start({ partitions: 1, commandTimeoutMs: 5_000 });
+      await cluster.mustCall(cluster.follower, 'SET', 'long', long);
+      await cluster.mustCall(cluster.follower, 'SET', 'lock', 'me', 'NX', 'PX', 500);
+      const restore = all(
+        getter(Scheduler.prototype, 'isUsedUp', () => () => true),
+        method(Scheduler.prototype, 'nextSlice', () => () => undefined),
+      );
+      const sent = cluster.send(cluster.follower, ...requests, ['PEXPIRE', 'lock', 500]);
+      await cluster.pass(1_500).finally(restore);
+      cluster.send(cluster.follower, ['SET', 'wakes the leader', 1]);
+      assert.equal(await cluster.answerTo(sent), 1);
+    });
+  }
+
+  for (const first of [
+    ['GET', HIGH],
+    ['EVALSHA', shaOf(UNDECLARED), 1, LOW, LOW],
+  ]) {
+    it(`runs a write behind ${first[0]} although its connection is reset`, async () => {
+      const cluster = await Pipelines.withTwoPartitions();
+      await cluster.mustCall(cluster.follower, 'SET', HIGH, 1);
+      const restore = method(Session.prototype, 'onData', (onData) => {
+        return function (this: Session, chunk) {
+          onData.call(this, chunk);
+          if (this.lastEntry?.fullName.toUpperCase() === 'DEL') this.kill();
+        };
+      });
+      cluster.send(cluster.follower, first, ['DEL', HIGH]);
+      await cluster.pass(1_000).finally(restore);
+      assert.equal(await cluster.call(cluster.follower, 'EXISTS', HIGH), 0);
+    });
+  }
+});

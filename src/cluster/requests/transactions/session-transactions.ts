@@ -123,10 +123,4 @@ export class SessionTransactions {
     const nowMs = this.#host.clock.monotonicMs();
     return nowMs < deadlineMs ? nowMs + this.#host.commandTimeoutMs : 0;
   }
-
-  /** The client is gone. Removes work that waits behind a transaction of its session, and returns false for other work. */
-  cancel(work: Work): boolean {
-    this.blocked.cancel(work);
-    return work.mark.remove(work);
-  }
 }

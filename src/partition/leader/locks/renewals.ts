@@ -2,13 +2,15 @@
  * Decides which waiting requests stop the clocks of locks (evaluate/lease-clocks.ts): all writes that can set a time.
  *
  * A request that is refused waits no longer, so its lease would end after all. Renewals that can be recognized without
- * an evaluation are therefore not refused with BUSY, and the clock of one that gets TRYAGAIN waits for its repetition.
+ * an evaluation are therefore not refused with BUSY, and the clock of one that gets TRYAGAIN, or is returned to its
+ * entry node, waits for its repetition.
  */
 import { latin1Of } from '../../../base/latin1.ts';
 import { decode } from '../../../base/schema.ts';
 import { keyNamespace } from '../../../commands/framework/key-indices.ts';
 import { isByHolder } from '../../../commands/locks/keepalive.ts';
 import { isLockKey, lockKeysOf } from '../../../commands/locks/lock-keys.ts';
+import { PIPELINE_STOPPED } from '../../../resp/errors.ts';
 import type { ErrorReply } from '../../../resp/reply.ts';
 import { PackedCollection } from '../../../values/collections/packed.ts';
 import { Lock } from '../../../values/locks/lock.ts';
@@ -62,8 +64,8 @@ export class Renewals implements WaitObserver {
     if (!job.isStep) this.#view.leases.narrow(job, () => []);
   }
 
-  refused(job: Job, { text }: ErrorReply): void {
-    if (!ASKS_TO_REPEAT.test(text)) return;
+  refused(job: Job, error: ErrorReply): void {
+    if (error !== PIPELINE_STOPPED && !ASKS_TO_REPEAT.test(error.text)) return;
     for (const name of this.renewedBy(job)) this.#view.leases.awaitRepetition(name, this.#time.now());
   }
 

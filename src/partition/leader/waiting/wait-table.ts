@@ -14,7 +14,7 @@ import type { ErrorReply, Reply } from '../../../resp/reply.ts';
 import type { Job } from '../../evaluate/job.ts';
 import type { LeaderHost } from '../leader-host.ts';
 import type { LeaderTime } from '../leader-time.ts';
-import type { PendingAnswers } from '../pending-answers.ts';
+import { mayLoseReply, type PendingAnswers } from '../pending-answers.ts';
 import type { Scheduler } from '../scheduler.ts';
 import { StoppedPipelines } from '../stopped-pipelines.ts';
 import { UnloggedReplies } from '../unlogged-replies.ts';
@@ -216,10 +216,10 @@ export class WaitTable {
     job.complete(error, 0);
   }
 
-  /** The request has changed nothing. The only member of a group cannot lose a reply to its own client. */
+  /** The request has changed nothing. */
   keepReply(job: Job, reply: Reply): void {
-    if (!job.keepsReply || job.isCancelled || job.appliedAt !== 0) return;
-    if (!this.#host.isSoleMember || job.node !== this.#host.node) this.unloggedReplies.add(job, reply);
+    if (job.pipeline === 0 || job.isCancelled || job.appliedAt !== 0) return;
+    if (mayLoseReply(this.#host, job)) this.unloggedReplies.add(job, reply);
   }
 
   /** Refuses a request that has not been evaluated, if its deadline has passed. Its client has given up on it. */

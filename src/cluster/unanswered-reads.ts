@@ -1,17 +1,14 @@
 /**
- * The unanswered requests of a session whose replies no leader keeps (Job.keepsReply), and their keys. If such a reply
- * is lost, the request is evaluated again, so no conflicting request may have been sent behind it.
+ * The unanswered reads of a session, and their keys. They decide Job.followsRead.
  *
  * Hot path (bench: compat/bench, pipelined GET): keys are examined only once reads and writes overlap.
  */
 import { mustExist } from '../base/assert.ts';
 import { latin1Of } from '../base/latin1.ts';
 import { keyIndicesIfValid } from '../commands/framework/key-indices.ts';
-import { callsOf, type Job, type JobCall, mayWrite } from '../partition/evaluate/job.ts';
+import { callsOf, type Job, type JobCall } from '../partition/evaluate/job.ts';
 
-export type KeyedRequest = Pick<Job, 'call' | 'transaction'>;
-
-export interface RepeatableJob extends Job {
+export interface ReadJob extends Job {
   /** Its position among the requests whose keys were not examined yet; -1 if it is not among them. */
   unexaminedAt: number;
 }
@@ -20,23 +17,20 @@ export interface RepeatableJob extends Job {
 const ANY = null;
 type Key = string | typeof ANY;
 
-export class RepeatableRequests {
-  readonly #unexamined: RepeatableJob[] = [];
+export class UnansweredReads {
+  readonly #unexamined: ReadJob[] = [];
   /** By key, the number of examined requests that use it. */
   #uses: Map<Key, number> | null = null;
-  #keysByJob: Map<RepeatableJob, readonly Key[]> | null = null;
+  #keysByJob: Map<ReadJob, readonly Key[]> | null = null;
   #count = 0;
-  #writeCount = 0;
 
-  add(job: RepeatableJob): void {
+  add(job: ReadJob): void {
     job.unexaminedAt = this.#unexamined.push(job) - 1;
     this.#count++;
-    if (job.mayWrite) this.#writeCount++;
   }
 
-  delete(job: RepeatableJob): void {
+  delete(job: ReadJob): void {
     this.#count--;
-    if (job.mayWrite) this.#writeCount--;
     if (job.unexaminedAt === -1) {
       this.#countUses(mustExist(this.#keysByJob?.get(job), 'the job was added'), -1);
       this.#keysByJob?.delete(job);
@@ -48,9 +42,9 @@ export class RepeatableRequests {
     job.unexaminedAt = -1;
   }
 
-  /** True if the request may share a key with one of them, unless it and all of them only read. */
-  conflictsWith(request: KeyedRequest): boolean {
-    if (this.#count === 0 || (this.#writeCount === 0 && !mayWrite(request))) return false;
+  /** True if the request may share a key with one of them. */
+  conflictsWith(request: Job): boolean {
+    if (this.#count === 0) return false;
     this.#keysByJob ??= new Map();
     for (let job = this.#unexamined.pop(); job !== undefined; job = this.#unexamined.pop()) {
       const keys = keysOf(job);
@@ -72,12 +66,12 @@ export class RepeatableRequests {
   }
 }
 
-/** Beyond these limits, waiting is cheaper than comparing keys. */
+/** Beyond these limits, assuming a conflict is cheaper than comparing keys. */
 const KEYS_MAX = 1_024;
 const KEY_BYTES_MAX = 4_096;
 
 /** Databases are not distinguished, because `MOVE` and `COPY` use two. */
-function keysOf(request: KeyedRequest): readonly Key[] {
+function keysOf(request: Job): readonly Key[] {
   const keys = request.transaction?.watched.map(({ key }) => key) ?? [];
   for (const call of callsOf(request)) {
     if (mayUseUndeclaredKeys(call)) return [ANY];
