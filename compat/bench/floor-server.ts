@@ -1,7 +1,7 @@
 /**
  * The *floor server*: the least work that Node.js must do for a replicated and synced SET. It shows which part of
  * Kahuna's cost belongs to the kernel and to Node.js. It has no elections, no recovery, no LevelDB and no checks of its
- * input, and its GET does not confirm leadership.
+ * input, and its GET does not confirm leadership. EVALSHA stands for the release of a lock, and deletes its key.
  *
  *     floor-server.ts follower FILE PORT
  *     floor-server.ts leader FILE PORT [FOLLOWER-PORT …]
@@ -19,7 +19,7 @@ const UNCOMMITTED_BATCHES_MAX = 2;
 const OK_BYTES = 5;
 const CR = 0x0d;
 const LOWER_CASE = 0x20;
-const INITIALS = { set: 0x73, get: 0x67 };
+const INITIALS = { set: 0x73, get: 0x67, evalsha: 0x65 };
 const OKS = Buffer.from('+OK\r\n'.repeat(16_384));
 
 /** `toString` calls this method after it has processed its arguments. */
@@ -120,7 +120,7 @@ class Leader {
 
   /** Returns the end of the last complete request. */
   #handle(socket: Socket, bytes: Bytes, end: number): number {
-    const bounds = [0, 0, 0, 0, 0, 0];
+    const bounds = [0, 0, 0, 0, 0, 0, 0, 0];
     let replies = '';
     let setCount = 0;
     let start = 0;
@@ -131,11 +131,15 @@ class Leader {
         this.#values.set(key, bytes.latin1Slice(bounds[4] ?? 0, bounds[5] ?? 0));
         this.#batchBytes += bytes.copy(this.#batch, this.#batchBytes, start, next);
         setCount++;
+      } else if (initial === INITIALS.evalsha) {
+        this.#values.delete(bytes.latin1Slice(bounds[6] ?? 0, bounds[7] ?? 0));
+        this.#batchBytes += bytes.copy(this.#batch, this.#batchBytes, start, next);
+        setCount++;
       } else if (initial === INITIALS.get) {
         const value = this.#values.get(key);
         replies += value === undefined ? '$-1\r\n' : `$${value.length}\r\n${value}\r\n`;
       } else {
-        replies += '-ERR the floor server knows only SET and GET\r\n';
+        replies += '-ERR the floor server knows only SET, GET and EVALSHA\r\n';
       }
       start = next;
     }

@@ -95,7 +95,7 @@ export class LoadClient {
 }
 
 /** Offset of the end of the RESP2 reply that begins here; -1 if it is incomplete. */
-function endOfReply(buffer: Buffer, start: number): number {
+export function endOfReply(buffer: Buffer, start: number): number {
   let at = start;
   for (let left = 1; left > 0; left--) {
     const type = buffer[at];
