@@ -5,6 +5,7 @@
  *
  * Any failure here ends the process, because the outcome of a failed write is unknown.
  */
+import { DutyCycle } from '../../base/duty-cycle.ts';
 import { assert } from '../../base/assert.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, Timestamp } from '../../base/ids.ts';
@@ -119,6 +120,7 @@ class KeyValueDataStore implements DataStore {
       store,
       log,
       writer: this.#writer,
+      duty: new DutyCycle(options.eventLoop),
       sync: () => this.#syncUnlessClosed(),
       isExact: () => !this.#groups.isReplaying,
     });
@@ -305,6 +307,7 @@ class KeyValueDataStore implements DataStore {
     await this.#writer.settled();
     // A queued sync also writes, and ends after the one in progress.
     await (this.#nextSync ?? this.#lastSync);
+    await this.indexes.settled();
     await this.#store.close();
   }
 
@@ -316,8 +319,7 @@ class KeyValueDataStore implements DataStore {
     const deletionCount = this.#garbage.deletionCount;
     // An index receives the entries of a batch when that is written.
     const { coverage } = this.#groups;
-    this.indexes.save();
-    await this.#writer.settled();
+    await this.indexes.save();
     if (this.indexes.isOpen) saveCoverage(this.#store, this.#writer, coverage);
     await this.#writer.settled();
     try {

@@ -1,4 +1,5 @@
 /** The stored parts of a secondary index: a block, the description of its run, and a piece of the journal. */
+import { atOnce } from '../../../src/base/in-steps.ts';
 import assert from 'node:assert/strict';
 import { KahunaError } from '../../../src/base/errors.ts';
 import * as s from '../../../src/base/schema.ts';
@@ -17,7 +18,7 @@ function entriesOf(key: Uint8Array, ...names: readonly string[]): readonly [Uint
   const entries = new EntryWriter();
   for (const name of names)
     entries.add(NAME_INDEX, { key: encodeRecordKey(5, 0, name), sealed: Buffer.of(), timestamp: 9, replaces: 0 }, 0);
-  return [key, sealMetadata(key, s.rest, pack(entries.take()))];
+  return [key, sealMetadata(key, s.rest, atOnce(pack(entries.take())))];
 }
 
 const RUN_KEY = partKey('run', NAME_INDEX.id, 0);

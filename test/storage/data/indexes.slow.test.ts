@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { nodeDisk } from '../../../src/node/platform/platform-disk.ts';
+import { atOnce } from '../../../src/base/in-steps.ts';
 import { silentLogger } from '../../../src/base/log.ts';
 import { openPlatformStore } from '../../../src/node/platform/platform-store.ts';
 import { Batch } from '../../../src/partition/evaluate/batch.ts';
@@ -249,6 +250,30 @@ describe('secondary indexes', () => {
     assert(written.index > 0 && written.index < written.records / 2, JSON.stringify(written));
   });
 
+  for (const [what, count] of [
+    ['piece', 1_200],
+    ['run', 5_000],
+  ] as const) {
+    it(`write a ${what} in slices, and lose no entry that arrives between them`, async () => {
+      const timers = new VirtualTime();
+      const eventLoop = { clock: { monotonicMs: () => 0, wallMs: () => 0, isPauseDue: () => true }, timers };
+      const indexes = { definitions: [NAMES], timers, journalBytesMax: 256 * 1024 };
+      const bench = await new Bench().open({ eventLoop, indexes });
+      await bench.write(range(count));
+      for (const prefix of ['first', 'second']) {
+        const { length } = bench.log;
+        void bench.data.sync().then(() => (bench.checkpoint = length));
+        while (bench.checkpoint < length) {
+          await bench.write([`${prefix}${bench.log.length}`]);
+          await timers.pass(1);
+        }
+      }
+      assert(bench.names('first').length > 2, 'the sync has rested');
+      await bench.crash('machine');
+      assert.deepEqual(bench.names(''), [...bench.model.keys()].sort());
+    });
+  }
+
   it('find a prefix with a few reads, after a restart too', async () => {
     const bench = await new Bench().open();
     await bench.write(range(20_000));
@@ -445,7 +470,7 @@ describe('secondary indexes', () => {
         const writer = new EntryWriter();
         for (const one of names) writer.add(NAMES, put(`shared:${one}`, '', 1), 0);
         const bytes = viewOf(writer.take());
-        const sorted = [...sortedOffsets(bytes)];
+        const sorted = [...atOnce(sortedOffsets(bytes))];
         const expected = sorted.toSorted((a, b) => Buffer.compare(sortKeyAt(bytes, a), sortKeyAt(bytes, b)) || a - b);
         assert.deepEqual([sorted, new Set(sorted).size], [expected, names.length]);
       }),
@@ -462,7 +487,7 @@ describe('secondary indexes', () => {
         for (const [name, at, isDeleted, index, position] of changes)
           writer.add(index, isDeleted ? del(name, at, 0) : put(name, '', at), position);
         const entries = writer.take();
-        assert.deepEqual(Buffer.from(unpack(pack(entries))), entries);
+        assert.deepEqual(Buffer.from(unpack(atOnce(pack(entries)))), entries);
       }),
     );
   });

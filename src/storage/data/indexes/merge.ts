@@ -10,10 +10,11 @@
  * sequences, the deletion counts as the older one.
  */
 import { compareEntries, entryEnd, isDeletionAt, timestampAt } from './format.ts';
-import { sortedOffsets } from './sort.ts';
 
 /** An entry counts as one visit for this many bytes, so that a limit of visits also limits the bytes. */
 const VISIT_BYTES = 512;
+/** The visits in one step of background work. */
+export const VISITS_PER_STEP = 256;
 const NO_ENTRIES = new DataView(new ArrayBuffer(0));
 
 /** A position in a sorted sequence of entries. The entries that it has shown stay valid. */
@@ -31,9 +32,10 @@ export class SortingCursor implements EntryCursor {
   readonly #offsets: Int32Array;
   #next = 0;
 
-  constructor(view: DataView) {
+  /** `offsets`: see sort.ts. */
+  constructor(view: DataView, offsets: Int32Array) {
     this.view = view;
-    this.#offsets = sortedOffsets(view);
+    this.#offsets = offsets;
   }
 
   advance(): boolean {

@@ -46,7 +46,7 @@ export interface IndexOptions {
   readonly hasSpace?: () => boolean;
 }
 
-type Parts = Pick<Background, 'store' | 'writer' | 'sync' | 'isExact'> & { readonly log: Logger };
+type Parts = Pick<Background, 'store' | 'writer' | 'duty' | 'sync' | 'isExact'> & { readonly log: Logger };
 
 interface Kept {
   readonly index: StoredIndex;
@@ -106,8 +106,8 @@ export class NodeIndexes implements Indexes {
   }
 
   async #load(definition: IndexDefinition, journalBytesMax: number, isStale: boolean): Promise<StoredIndex> {
-    const { store, writer, sync } = this.#background;
-    const storage = { store, writer, journalBytesMax, flushed: () => this.#workSoon() };
+    const { store, writer, duty, sync } = this.#background;
+    const storage = { store, writer, duty, journalBytesMax, flushed: () => this.#workSoon() };
     const index = new StoredIndex(definition, storage);
     try {
       await index.load();
@@ -160,9 +160,9 @@ export class NodeIndexes implements Indexes {
     return this.#kept.length > 0;
   }
 
-  /** Begins to write the entries that are only in memory. */
-  save(): void {
-    for (const { index } of this.#kept) index.save();
+  /** Writes the entries that are only in memory. */
+  async save(): Promise<void> {
+    for (const { index } of this.#kept) await index.save();
   }
 
   /** Null if there are none. The result is valid until the next call. */
@@ -208,6 +208,11 @@ export class NodeIndexes implements Indexes {
     this.#timer?.end();
     await this.#opening;
     await this.#working;
+  }
+
+  /** Resolves when the journals that are being written are in the store. */
+  async settled(): Promise<void> {
+    for (const { index } of this.#kept) await index.settled();
   }
 
   #completeOne(definition: IndexDefinition, { last }: IndexedSlots): Kept | undefined {

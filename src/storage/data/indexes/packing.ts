@@ -14,6 +14,7 @@
  *     timestamp  its lowest bytes, little-endian; the others are those of the entry before, or 0
  *     rest       the other bytes of the sort key
  */
+import { ELEMENTS_PER_STEP, type InSteps } from '../../../base/in-steps.ts';
 import { SLOT_BYTES } from './bounds.ts';
 import { entryEnd, HEAD_BYTES, isDeletionAt, TIMESTAMP_AT, TIMESTAMP_BYTES, viewOf, WORD_BYTES } from './format.ts';
 
@@ -109,10 +110,13 @@ export class Packer {
   }
 }
 
-export function pack(entries: Uint8Array): Uint8Array {
+export function* pack(entries: Uint8Array): InSteps<Uint8Array> {
   const packer = new Packer();
   const view = viewOf(entries);
-  for (let at = 0; at < entries.length; at = entryEnd(view, at)) packer.add(view, at);
+  for (let at = 0, count = 1; at < entries.length; at = entryEnd(view, at), count++) {
+    packer.add(view, at);
+    if (count % ELEMENTS_PER_STEP === 0) yield;
+  }
   return packer.take();
 }
 

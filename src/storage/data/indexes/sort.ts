@@ -9,17 +9,19 @@
  *
  * No sort key is a prefix of another (keys.ts). So entries are equal if they agree up to the end of one of them.
  */
+import type { InSteps } from '../../../base/in-steps.ts';
 import { compareEntries, entryEnd, HEAD_BYTES, WORD_BYTES } from './format.ts';
 
 /** Fewer entries than this are sorted by insertion. */
 const RADIX_COUNT_MIN = 16;
+const SORTED_PER_STEP = 1_024;
 const BYTE_VALUES = 256;
 
 /** The offsets of the entries in `view`, in order. Entries with equal keys keep their order. */
-export function sortedOffsets(view: DataView): Int32Array {
+export function* sortedOffsets(view: DataView): InSteps<Int32Array> {
   const room = new Int32Array(Math.floor(view.byteLength / HEAD_BYTES));
   const offsets = room.subarray(0, findEntries(view, view.byteLength, room));
-  if (offsets.length > 1) new RadixSort(view, offsets).run();
+  if (offsets.length > 1) for (const sort = new RadixSort(view, offsets); sort.step(); ) yield;
   return offsets;
 }
 
@@ -50,16 +52,20 @@ class RadixSort {
     this.#parts = [0, offsets.length, 0];
   }
 
-  run(): void {
+  /** True if more steps must follow. */
+  step(): boolean {
     const parts = this.#parts;
-    while (parts.length > 0) {
+    for (let count = 0; parts.length > 0; ) {
+      if (count >= SORTED_PER_STEP) return true;
       const depth = parts.pop() ?? 0;
       const end = parts.pop() ?? 0;
       const start = parts.pop() ?? 0;
+      count += end - start;
       if (depth % WORD_BYTES === 0 && !this.#fetch(start, end, depth)) continue;
       if (end - start < RADIX_COUNT_MIN) this.#insert(start, end);
       else this.#distribute(start, end, depth - (depth % WORD_BYTES));
     }
+    return false;
   }
 
   /** Fetches the words at `depth`, with zeros after the end of a key. False if the keys have ended. */

@@ -16,8 +16,10 @@
  * - An entry becomes visible only when its record is in the store, so an entry that looks obsolete is obsolete.
  * - The order of pieces and runs has no meaning, and an entry may be in several of them.
  */
-import * as s from '../../../base/schema.ts';
 import { runAs } from '../../../base/stalls.ts';
+import type { DutyCycle } from '../../../base/duty-cycle.ts';
+import { atOnce, type InSteps } from '../../../base/in-steps.ts';
+import * as s from '../../../base/schema.ts';
 import type { BatchWriter } from '../batch-writer.ts';
 import { entriesIn, type KeyValueStore, readEntries, type StoreBatch } from '../key-value-store.ts';
 import { openMetadata, sealMetadata } from '../metadata.ts';
@@ -38,9 +40,10 @@ import {
   timestampAt,
   viewOf,
 } from './format.ts';
-import { MergingCursor, SortingCursor } from './merge.ts';
+import { MergingCursor, SortingCursor, VISITS_PER_STEP } from './merge.ts';
 import { pack, unpack } from './packing.ts';
 import { Run, RunWriter } from './run.ts';
+import { sortedOffsets } from './sort.ts';
 import type { IndexDefinition, IndexEntry, IndexPage, IndexQuery } from './types.ts';
 
 /** One batch deletes all pieces of a journal. */
@@ -49,6 +52,8 @@ const PIECES_MAX = 4_096;
 const PIECE_SHARE_MAX = 1 / 4;
 /** The journal keeps its memory for the next entries, unless that exceeds its greatest size by this factor. */
 const KEPT_JOURNALS_MAX = 3;
+/** A journal that has grown to this many times its greatest size is written without further rests. */
+const HURRIED_JOURNALS = 2;
 const BLOCKS_PER_JOURNAL = 128;
 const BLOCK_BYTES_MIN = 64;
 /** Reads go through the whole journal. After they have read this many times its greatest size, it becomes a run. */
@@ -66,6 +71,7 @@ interface Selection {
 export interface IndexStorage {
   readonly store: KeyValueStore;
   readonly writer: BatchWriter;
+  readonly duty: DutyCycle;
   readonly journalBytesMax: number;
   /** A run was added. */
   readonly flushed: () => void;
@@ -80,12 +86,13 @@ export class StoredIndex {
   cancelledCount = 0;
   readonly #storage: IndexStorage;
   readonly #journal: EntryWriter;
-  /** The bytes that have left the journal, and those that are stored or being stored. Both only grow. */
+  /** The bytes that have left the journal, and those that are stored. Both only grow. */
   #flushedBytes = 0;
   #savedBytes = 0;
   readonly #pieceIds: number[] = [];
   #journalReadBytes = 0;
-  #isFlushing = false;
+  /** The run or piece that is being written. The journal only grows meanwhile. */
+  #writing: Promise<void> | null = null;
   #nextId = 0;
 
   constructor(definition: IndexDefinition, storage: IndexStorage) {
@@ -153,42 +160,69 @@ export class StoredIndex {
     if (this.#journal.length >= this.#storage.journalBytesMax) this.flush();
   }
 
-  /** Begins to write the entries that are only in memory. */
-  save(): void {
-    const { store, writer, journalBytesMax } = this.#storage;
-    const isLong = this.#revision() - this.#savedBytes >= PIECE_SHARE_MAX * journalBytesMax;
-    if (isLong || this.#pieceIds.length >= PIECES_MAX) this.flush();
-    if (this.#savedBytes === this.#revision()) return;
-    const id = this.#nextId++;
-    const key = partKey('piece', this.definition.id, id);
-    const batch = store.batch();
-    batch.put(key, sealMetadata(key, s.rest, pack(this.#journal.entriesFrom(this.#savedBytes - this.#flushedBytes))));
-    this.#savedBytes = this.#revision();
-    // Batches may overtake each other, so a piece is deleted only by a flush that begins after it is written.
-    writer.write(batch, () => this.#pieceIds.push(id));
+  /** Writes the entries that are only in memory now. */
+  async save(): Promise<void> {
+    for (const wanted = this.#revision(); this.#savedBytes < wanted; await this.#writing) {
+      const isLong = this.#revision() - this.#savedBytes >= PIECE_SHARE_MAX * this.#storage.journalBytesMax;
+      if (isLong || this.#pieceIds.length >= PIECES_MAX) this.flush();
+      else this.#writing ??= this.#write((batch) => this.#addPiece(batch));
+    }
   }
 
-  /** Turns the journal into a run. */
+  /** Begins to turn the journal into a run, unless it is being written. */
   flush(): void {
-    const { length } = this.#journal;
-    if (this.#isFlushing || length === 0) return;
-    const { store, writer, flushed } = this.#storage;
+    if (this.#journal.length > 0) this.#writing ??= this.#write((batch) => this.#addRun(batch));
+  }
+
+  async settled(): Promise<void> {
+    await this.#writing;
+  }
+
+  /** `fill` adds the present journal to the batch. Its result is called when that is written. */
+  async #write(fill: (batch: StoreBatch) => InSteps<() => void>): Promise<void> {
+    const { store, writer, duty, journalBytesMax } = this.#storage;
+    const revision = this.#revision();
     const batch = store.batch();
+    const steps = fill(batch);
+    const takeStep = (): IteratorResult<undefined, () => void> => runAs('indexing', () => steps.next());
+    let step = takeStep();
+    while (step.done !== true)
+      step = this.#journal.length < HURRIED_JOURNALS * journalBytesMax ? await duty.run(takeStep) : takeStep();
+    await writer.writeAsync(batch);
+    this.#savedBytes = revision;
+    this.#writing = null;
+    step.value();
+  }
+
+  *#addPiece(batch: StoreBatch): InSteps<() => void> {
+    const id = this.#nextId++;
+    const key = partKey('piece', this.definition.id, id);
+    const packed = yield* pack(this.#journal.entriesFrom(this.#savedBytes - this.#flushedBytes));
+    batch.put(key, sealMetadata(key, s.rest, packed));
+    return () => this.#pieceIds.push(id);
+  }
+
+  *#addRun(batch: StoreBatch): InSteps<() => void> {
+    const { length } = this.#journal;
+    const { store, flushed } = this.#storage;
     const target = this.beginRun();
-    runAs('indexing', () => target.addAll(batch, sortedJournal(this.#journal.entriesFrom(0))));
+    const cursor = yield* sortedJournal(this.#journal.entriesFrom(0));
+    for (;;) {
+      cursor.visitsMax = cursor.visitCount + VISITS_PER_STEP;
+      target.addAll(batch, cursor);
+      if (cursor.unvisited === undefined) break;
+      yield;
+    }
     const run = target.finish(batch, store);
     run?.describeIn(batch);
     for (const id of this.#pieceIds.splice(0)) batch.delete(partKey('piece', this.definition.id, id));
-    this.#isFlushing = true;
-    this.#savedBytes = this.#revision();
-    writer.write(batch, () => {
-      this.#isFlushing = false;
+    return () => {
       this.#journal.dropUpTo(length);
       this.#flushedBytes += length;
       this.#journalReadBytes = 0;
       if (run !== null) this.runs = [...this.runs, run];
       flushed();
-    });
+    };
   }
 
   /** Null if entries after `since` have left the journal. Throws KahunaError 'DATA_DAMAGED'. */
@@ -197,7 +231,7 @@ export class StoredIndex {
     const unsorted = this.#journal.entriesFrom(since === undefined ? 0 : since - this.#flushedBytes);
     const [start, end] = [entryOfBound(bounds.start), entryOfBound(bounds.end)];
     const runs = since === undefined ? this.runs.filter(({ stored }) => stored.timestampMax > deadUpTo) : [];
-    const journal = sortedJournal(this.#select(unsorted, { start, end, deadUpTo }));
+    const journal = atOnce(sortedJournal(this.#select(unsorted, { start, end, deadUpTo })));
     const cursor = new MergingCursor([journal, ...runs.map((run) => run.cursor(start))]);
     cursor.end = end;
     cursor.visitsMax = visitsMax;
@@ -233,6 +267,7 @@ export class StoredIndex {
   }
 }
 
-function sortedJournal(entries: Buffer): MergingCursor {
-  return new MergingCursor([new SortingCursor(viewOf(entries))], { isJournal: true });
+function* sortedJournal(entries: Buffer): InSteps<MergingCursor> {
+  const view = viewOf(entries);
+  return new MergingCursor([new SortingCursor(view, yield* sortedOffsets(view))], { isJournal: true });
 }

@@ -17,7 +17,7 @@ import type { StoreBatch } from '../key-value-store.ts';
 import type { Background } from './background.ts';
 import { EntryCheck } from './entry-check.ts';
 import { blockKey, entryEnd, isDeletionAt, partKey, progressKey } from './format.ts';
-import { MergingCursor } from './merge.ts';
+import { MergingCursor, VISITS_PER_STEP } from './merge.ts';
 import type { Run, RunName } from './run.ts';
 import type { StoredIndex } from './stored-index.ts';
 
@@ -27,12 +27,10 @@ const DELETED_SHARE = 1 / 4;
 /** A sample is taken when the number of changed records has reached this share of the entries. */
 const SAMPLED_SHARE = 1 / 4;
 const SAMPLE_ENTRIES = 32;
-/** The work between two turns of the event loop. */
-const MERGED_PER_STEP = 8_192;
-const READS_PER_STEP = 512;
+const READS_PER_STEP = 16;
+/** A merge writes its blocks after this many steps. */
+const STEPS_PER_BATCH = 32;
 const DELETED_PER_STEP = 512;
-/** The pause after a step of checks, in ms. */
-const CHECK_PAUSE_MS = 4;
 /** A merge needs space for its result. On a full disk it is abandoned after this many blocks. */
 const BLOCKS_WITHOUT_SPACE_MAX = 16;
 /** The journal of an index that has come to rest becomes a run if it has this many blocks. */
@@ -125,6 +123,10 @@ export class Upkeep {
     return false;
   }
 
+  #inSlice<T>(step: () => T): Promise<T> {
+    return this.#background.duty.run(() => runAs('indexing', step));
+  }
+
   /** Call it after the runs to check have been chosen. */
   #newCheck(): EntryCheck {
     return new EntryCheck(this.#index.definition, this.#background);
@@ -141,9 +143,10 @@ export class Upkeep {
     while (!this.#background.isClosed()) {
       const { firstBlock } = run.stored;
       const view = run.block(firstBlock);
-      while (run.firstOffset < view.byteLength && check.isObsolete(view, run.firstOffset))
-        run.firstOffset = entryEnd(view, run.firstOffset);
-      if (run.firstOffset < view.byteLength) return;
+      for (let at = run.firstOffset; at < view.byteLength; at = entryEnd(view, at)) {
+        run.firstOffset = at;
+        if (!(await this.#inSlice(() => check.isObsolete(view, at)))) return;
+      }
       const batch = store.batch();
       batch.delete(blockKey(run.name.index, run.name.id, firstBlock));
       run.stored = { ...run.stored, firstBlock: firstBlock + 1 };
@@ -168,7 +171,7 @@ export class Upkeep {
     const target = this.#index.beginRun();
     const check = this.#newCheck();
     const step = (batch: StoreBatch): void => {
-      cursor.visitsMax = cursor.visitCount + MERGED_PER_STEP;
+      cursor.visitsMax = cursor.visitCount + VISITS_PER_STEP;
       const readsEnd = check.readCount + READS_PER_STEP;
       while (cursor.advance()) {
         const { view, at } = cursor;
@@ -178,11 +181,11 @@ export class Upkeep {
     };
     for (;;) {
       const batch = store.batch();
-      runAs('indexing', () => step(batch));
+      for (let count = 0; count < STEPS_PER_BATCH && cursor.unvisited !== undefined; count++)
+        await this.#inSlice(() => step(batch));
       const merged = cursor.unvisited === undefined ? target.finish(batch, store) : undefined;
       await writer.writeAsync(batch);
       if (merged !== undefined) return this.#replace(runs, merged);
-      await background.pause(isChecked ? CHECK_PAUSE_MS : 0);
       if (background.isClosed()) return false;
       if (target.blockCount > BLOCKS_WITHOUT_SPACE_MAX && !background.hasSpace()) {
         await this.#deleteBlocks(target.name, 0, target.blockCount);
