@@ -158,9 +158,9 @@ export interface Disk {
   remove(path: string): Promise<void>;
   /**
    * Opens for writing at positions; if the file does not exist, creates it with `sizeBytes` of zeros, preallocated and
-   * synced. That takes many writes, and `onStep` is called after each.
+   * synced. That takes many writes, and `isUrgent` is asked before each. While it says no, they yield to other writes.
    */
-  openForWriting(path: string, sizeBytes: number, onStep?: () => void): Promise<WritableFile>;
+  openForWriting(path: string, sizeBytes: number, isUrgent?: (filledShare: number) => boolean): Promise<WritableFile>;
   /** Opens and fsyncs an existing file; resolves without an error if the file does not exist any more. */
   syncFile(path: string): Promise<void>;
   syncDirectory(path: string): Promise<void>;

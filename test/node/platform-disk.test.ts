@@ -36,6 +36,15 @@ describe('platform-disk', () => {
     assert.equal(nodeDisk.space(join(directory, 'absent')), null);
   });
 
+  it('fills a new file in short steps until that is urgent', async () => {
+    const path = join(directory, 'segment');
+    const shares = [];
+    const file = await nodeDisk.openForWriting(path, 2 ** 21, (share) => shares.push(share) > 2);
+    await file.close();
+    assert.deepEqual(shares, [0, 1 / 32, 2 / 32, 18 / 32]);
+    assert.ok((await readFile(path)).equals(Buffer.alloc(2 ** 21)));
+  });
+
   it('directories are private', async () => {
     await nodeDisk.makeDirectory(join(directory, 'a', 'b'));
     for (const made of ['a', 'a/b']) assert.equal((await stat(join(directory, made))).mode & 0o777, 0o700);

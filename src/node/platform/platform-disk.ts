@@ -12,19 +12,22 @@
  * and all other syncs in this file are right as they are.
  *
  * Files are preallocated with zeros, so that a later write changes neither size nor block map. This is done in small
- * synced steps, so that flushes of the segment in use do not wait for 64 MiB of other dirty pages.
+ * synced steps with pauses between them, so that flushes of the segment in use do not queue behind them.
  */
 import { constants } from 'node:fs';
 import * as fs from 'node:fs';
 import { open, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import { assert } from '../../base/assert.ts';
 import type { Disk, WritableFile } from '../../base/platform.ts';
 import { thread } from '../../base/stalls.ts';
 import { lockDirectory } from '../directory-lock.ts';
 import { ThreadLoad } from '../thread-load.ts';
 
-const PREALLOCATION_STEP_BYTES = 1024 * 1024;
+/** The kernel caches a file in units of the size in which it was written, and each later sync walks a whole unit. */
+const PACED_STEP = { bytes: 64 * 1024, pauseMs: 8 };
+const URGENT_STEP_BYTES = 1024 * 1024;
 const FILE_MODE = 0o600;
 const DIRECTORY_MODE = 0o700;
 
@@ -35,8 +38,8 @@ export function createNodeDisk(system: NodeJS.Platform): Disk {
     readFile: (path) => readFile(path),
     writeFileAtomically,
     remove: (path) => rm(path, { force: true }),
-    openForWriting: async (path, sizeBytes, onStep) => {
-      if (!fs.existsSync(path)) await preallocate(path, sizeBytes, onStep);
+    openForWriting: async (path, sizeBytes, isUrgent) => {
+      if (!fs.existsSync(path)) await preallocate(path, sizeBytes, isUrgent);
       return openForWriting(path, system === 'linux');
     },
     syncFile: (path) => syncPath(path, true),
@@ -123,15 +126,21 @@ async function openForWriting(path: string, isWriteDurable: boolean): Promise<Wr
   return new NodeWritableFile(handle, isWriteDurable);
 }
 
-async function preallocate(path: string, sizeBytes: number, onStep?: () => void): Promise<void> {
-  const zeros = new Uint8Array(Math.min(PREALLOCATION_STEP_BYTES, sizeBytes));
+async function preallocate(
+  path: string,
+  sizeBytes: number,
+  isUrgent?: (filledShare: number) => boolean,
+): Promise<void> {
+  const zeros = new Uint8Array(Math.min(URGENT_STEP_BYTES, sizeBytes));
   const file = await open(path, 'wx', FILE_MODE);
   try {
-    for (let at = 0; at < sizeBytes; at += zeros.length) {
-      const step = Math.min(zeros.length, sizeBytes - at);
+    for (let at = 0; at < sizeBytes; ) {
+      const isPaced = isUrgent?.(at / sizeBytes) === false;
+      if (isPaced) await setTimeout(PACED_STEP.pauseMs);
+      const step = Math.min(isPaced ? PACED_STEP.bytes : zeros.length, sizeBytes - at);
       await writeWhole(file, zeros.subarray(0, step), at);
       await file.datasync();
-      onStep?.();
+      at += step;
     }
     await file.sync();
   } finally {

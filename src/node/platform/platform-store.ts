@@ -22,6 +22,8 @@
  * Databases that earlier releases wrote may have such keys already; leveldb/repair.ts removes them at the first start.
  * test/node/leveldb.test.ts provokes the fault in the library, and pins the behaviour that this argument relies on.
  */
+import { syncWriteAhead } from '../../storage/data/checkpoint.ts';
+import { WriteBehind } from '../leveldb/write-behind.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Disk, Platform, ProcessControl } from '../../base/platform.ts';
@@ -62,18 +64,22 @@ export interface PlatformStoreOptions {
 
 const CACHE_BYTES = 64 * 1024 * 1024;
 const WRITE_BUFFER_BYTES = 16 * 1024 * 1024;
+/** Replicas get the same writes. With equal buffers they would all compact at once, and no majority would be fast. */
+const WRITE_BUFFER_SPREAD = 1 / 8;
 const KEYS_PER_DELETION = 2_000;
 const KEYS_PER_COUNT = 500;
 
 /** The `openStore` of a node on the real disk, with the sizes of its settings. */
 export function storeOpener(
-  { disk, process }: Pick<Platform, 'disk' | 'process'>,
+  { disk, process, random }: Pick<Platform, 'disk' | 'process' | 'random'>,
   values: Pick<SettingValues, 'data-cache-size'>,
   log: Logger,
 ): (directory: string, checkpoints: Checkpoints, writeBufferBytes: number) => ReturnType<typeof openPlatformStore> {
   const cacheBytes = values['data-cache-size'];
-  return (directory, checkpoints, writeBufferBytes) =>
-    openPlatformStore({ directory, checkpoints, disk, process, log, cacheBytes, writeBufferBytes });
+  return (directory, checkpoints, writeBufferBytesMax) => {
+    const writeBufferBytes = Math.floor(writeBufferBytesMax * (1 - WRITE_BUFFER_SPREAD * random.float()));
+    return openPlatformStore({ directory, checkpoints, disk, process, log, cacheBytes, writeBufferBytes });
+  };
 }
 
 /**
@@ -92,7 +98,7 @@ export async function openPlatformStore(
     cacheSize: options.cacheBytes ?? CACHE_BYTES,
     writeBufferSize: options.writeBufferBytes ?? WRITE_BUFFER_BYTES,
   });
-  const store = new LevelStore(database);
+  const store = new LevelStore(database, new WriteBehind(() => syncOrStop(options)));
   try {
     await database.open();
     await repairOnce(inspection, { database, store, log });
@@ -108,12 +114,21 @@ export async function openPlatformStore(
   return { store, isTailTorn };
 }
 
+/** The kernel reports a failed write only once, so the next checkpoint would not learn of it. */
+function syncOrStop({ disk, directory, process }: PlatformStoreOptions): Promise<void> {
+  return syncWriteAhead(disk, directory).catch((error: unknown) =>
+    process.fatal('dataWrite', `a sync of the data store failed: ${describe(error)}`, error),
+  );
+}
+
 class LevelStore implements KeyValueStore {
   readonly #database: Database;
   readonly #gate = new WriteGate();
+  readonly #writeBehind: WriteBehind;
   #isClosing = false;
 
-  constructor(database: Database) {
+  constructor(database: Database, writeBehind: WriteBehind) {
+    this.#writeBehind = writeBehind;
     this.#database = database;
   }
 
@@ -126,7 +141,7 @@ class LevelStore implements KeyValueStore {
   }
 
   batch(): StoreBatch {
-    return new LevelBatch(this.#database, this.#gate);
+    return new LevelBatch(this.#database, this.#gate, this.#writeBehind);
   }
 
   snapshot(range: StoreRange, concurrency = 1): StoreSnapshot {
@@ -184,6 +199,7 @@ class LevelStore implements KeyValueStore {
     this.#isClosing = true;
     await readQueue.started();
     await this.#gate.drained();
+    await this.#writeBehind.settled();
     await this.#database.close();
   }
 }
@@ -195,9 +211,12 @@ class LevelStore implements KeyValueStore {
 class LevelBatch implements StoreBatch {
   readonly #database: Database;
   readonly #gate: WriteGate;
+  readonly #writeBehind: WriteBehind;
   #opened: ChainedBatch | null = null;
+  #bytes = 0;
 
-  constructor(database: Database, gate: WriteGate) {
+  constructor(database: Database, gate: WriteGate, writeBehind: WriteBehind) {
+    this.#writeBehind = writeBehind;
     this.#database = database;
     this.#gate = gate;
   }
@@ -208,17 +227,20 @@ class LevelBatch implements StoreBatch {
   }
 
   put(key: Uint8Array, value: Uint8Array): void {
+    this.#bytes += key.length + value.length;
     if (this.#opened === null) this.#batch().put(key, value);
     else this.#opened._put(key, value);
   }
 
   delete(key: Uint8Array): void {
+    this.#bytes += key.length;
     if (this.#opened === null) this.#batch().del(key);
     else this.#opened._del(key);
   }
 
   write(done: (error: Error | null) => void): void {
     const end = (error: Error | null): void => {
+      this.#writeBehind.written(this.#bytes);
       this.#gate.written();
       done(error);
     };

@@ -94,7 +94,8 @@ export class SegmentedLog implements RaftLog {
     this.#identity = options.identity;
     this.#process = options.process;
     const fail = (what: string, cause: unknown): never => this.#fail(what, cause);
-    this.#segments = new SegmentFiles({ ...options, fail }, at.files);
+    const isBehind = (filledShare: number): boolean => this.#isPreparationBehind(filledShare);
+    this.#segments = new SegmentFiles({ ...options, fail, isBehind }, at.files);
     this.#segmentBytes = options.segmentBytes;
     this.#staging = new StagingBuffer(options.chunkBytes);
     this.#spare = new StagingBuffer(options.chunkBytes);
@@ -368,6 +369,12 @@ export class SegmentedLog implements RaftLog {
   #maybePrepare(): void {
     const isDue = this.#position >= this.#currentBytes >>> 2 || this.#currentBytes < this.#segmentBytes;
     if (isDue && this.#closed === null) this.#segments.prepare(null);
+  }
+
+  /** A preparation should advance while the middle third of the current segment fills. A short one leaves no time. */
+  #isPreparationBehind(filledShare: number): boolean {
+    if (this.#closed !== null || this.#currentBytes < this.#segmentBytes) return true;
+    return this.#position / this.#currentBytes > (1 + filledShare) / 3;
   }
 
   /** The oldest segment that is needed after everything staged. Older ones may be freed after this flush. */

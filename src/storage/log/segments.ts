@@ -32,6 +32,8 @@ export interface SegmentFilesOptions {
   /** The size for a segment that is allocated now, if it depends on the free space. */
   readonly nextSegmentBytes?: () => number;
   readonly log: Logger;
+  /** True if a preparation that has come this far must go on at full speed. */
+  readonly isBehind: (filledShare: number) => boolean;
   /** Ends the process, because a failed preparation is as bad as a failed write. Does not return. */
   readonly fail: (what: string, cause: unknown) => never;
 }
@@ -142,8 +144,10 @@ export class SegmentFiles {
   async #create(number: number): Promise<void> {
     const { disk, directory, segmentBytes, nextSegmentBytes } = this.#options;
     const bytes = nextSegmentBytes?.() ?? segmentBytes;
-    const file = await disk.openForWriting(`${directory}/${segmentName(number)}`, bytes, () => {
-      if (this.#whenPrepared !== null) this.awaitedSteps++;
+    const file = await disk.openForWriting(`${directory}/${segmentName(number)}`, bytes, (filledShare) => {
+      if (this.#whenPrepared === null) return this.#options.isBehind(filledShare);
+      this.awaitedSteps++;
+      return true;
     });
     await disk.syncDirectory(directory);
     this.#preparing = false;

@@ -63,13 +63,13 @@ export class Ballast {
     return present.length > 0;
   }
 
-  /** Writes the files that are absent or incomplete. One call at a time. */
-  async restore(): Promise<void> {
+  /** Writes the files that are absent or incomplete. One call at a time. `isUrgent`: see `Disk`. */
+  async restore(isUrgent: () => boolean): Promise<void> {
     try {
       for (const { path, bytes, wantedBytes } of this.#files.toReversed()) {
         if (bytes >= wantedBytes) continue;
         await this.#disk.remove(path);
-        const file = await this.#disk.openForWriting(path, wantedBytes);
+        const file = await this.#disk.openForWriting(path, wantedBytes, isUrgent);
         await file.close();
       }
     } finally {

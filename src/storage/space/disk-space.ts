@@ -92,7 +92,7 @@ const INSTALLED_PER_STAGED = 1.25;
 const SEGMENT_SHARE_OF_FREE = 1 / 8;
 /**
  * A disk with this many times the reserve free does not fill up at once, so its ballast can wait until well after
- * startup.
+ * startup, and is written slowly.
  */
 const AMPLE = 8;
 const BALLAST_DELAY_MS = 60_000;
@@ -135,7 +135,7 @@ export class DiskSpace implements DiskReport {
     this.#ballast = new Ballast(platform.disk, log, { directory, bytes: this.#ballastBytes });
     if (space !== null && space.freeBytes < this.#ballastBytes / 2) this.#ballast.release('all');
     this.#measure('first');
-    if (this.freeBytes > AMPLE * this.reserveBytes) this.#ballastDueMs = this.#measuredMs + BALLAST_DELAY_MS;
+    if (this.#isAmple()) this.#ballastDueMs = this.#measuredMs + BALLAST_DELAY_MS;
   }
 
   /** Begins to watch the disk, and to keep the ballast. The directory must be locked. */
@@ -150,6 +150,7 @@ export class DiskSpace implements DiskReport {
 
   async close(): Promise<void> {
     this.#timer?.cancel();
+    this.#timer = null;
     this.onChange = () => undefined;
     await this.#restoring;
   }
@@ -326,6 +327,10 @@ export class DiskSpace implements DiskReport {
     });
   }
 
+  #isAmple(): boolean {
+    return this.freeBytes > AMPLE * this.reserveBytes;
+  }
+
   #keepBallast(): void {
     if (this.#restoring !== null || this.level !== 'ok' || this.#measuredMs < this.#ballastDueMs) return;
     this.#ballast.look();
@@ -333,7 +338,7 @@ export class DiskSpace implements DiskReport {
     const neededBytes = missingBytes + Math.max(this.#resumeBytes(), this.#ballastBytes, this.#headroomBytes());
     if (missingBytes === 0 || this.#availableBytes < neededBytes) return;
     this.#restoring = this.#ballast
-      .restore()
+      .restore(() => this.#timer === null || !this.#isAmple())
       .catch((error: unknown) => {
         this.#ballastDueMs = this.#measuredMs + BALLAST_DELAY_MS;
         this.#options.log.warn('the ballast files cannot be written', { error: messageOf(error) });

@@ -204,6 +204,26 @@ describe('log: identity', () => {
 });
 
 describe('log: segments', () => {
+  it('prepares the next one slowly, unless the log catches up with that or is closed', async () => {
+    const disk = memoryDisk();
+    const { log } = await openLog(disk, { segmentBytes: 32 * 1024 });
+    const open = disk.openForWriting.bind(disk);
+    const asked = [];
+    disk.openForWriting = (path, bytes, isUrgent) => asked.push(isUrgent) && open(path, bytes);
+    let index = 0;
+    const write = () => {
+      log.stageEntries(1, entries(++index, index));
+      return flush(log);
+    };
+    while (asked.length === 0) await write();
+    const [isUrgent] = asked;
+    assert.equal(isUrgent(0), false);
+    while (log.sizeBytes < 16 * 1024) await write();
+    assert.deepEqual([isUrgent(0.25), isUrgent(0.75)], [true, false]);
+    await log.close();
+    assert.equal(isUrgent(0.75), true);
+  });
+
   it('a flush waits for its segment, and what is staged meanwhile still asks for a flush of its own', async () => {
     const disk = memoryDisk();
     const release = disk.holdNext({ kind: 'openForWriting', after: 1 });
