@@ -71,12 +71,10 @@ export const INFLIGHT_BATCHES_MAX = 2;
 export const INFLIGHT_LARGE_BATCHES_MAX = 4;
 export const LARGE_BATCH_BYTES = 16 * 1024;
 /**
- * Time for which a follower collects entries that its leader commits without it, in ms. If the other follower stalls,
- * a commit is late by this time and by the leader's own delay (HELD_MS in transport/limits.ts).
+ * Time after a flush for which a follower collects entries that its leader commits without it, in ms. It is below the
+ * time for which the leader collects them (HELD_MS in transport/limits.ts), so that the two delays rarely add up.
  */
 export const DEFERRED_FLUSH_MS = 5;
-/** If the last flush is this old, in ms, there is too little load to collect entries, and a follower syncs at once. */
-export const IDLE_LOG_MS = 20;
 /** Time for which a batch stays open if it only carries out decisions that nothing waits for, in ms. */
 export const DEFERRED_BATCH_MS = 20;
 /** Record bytes handed to one LevelDB batch; more wait for the next. */
@@ -86,10 +84,10 @@ export const LONG_ENTRY_BYTES = 256 * 1024;
 /** Pause between LevelDB batches of a node, in ms (replica/apply-pace.ts). */
 export const APPLY_PAUSE_MS = 50;
 /**
- * The pause is repeated up to `countMax` times while `bytesMin` of entries arrive in each. It is not repeated for
+ * The pause is repeated up to `countMax` times while `changesMin` changes arrive in each. It is not repeated for
  * `hurriedMs` after something has needed it short.
  */
-export const APPLY_EXTENSION = { bytesMin: 32 * 1024, countMax: 9, hurriedMs: 5_000 };
+export const APPLY_EXTENSION = { changesMin: 256, countMax: 9, hurriedMs: 5_000 };
 /** Bytes of a group's waiting entries that end a pause early, unless it may be extended. */
 export const APPLY_EARLY_BYTES = 256 * 1024;
 /** Requests waiting for a key, a load or a range scan in one partition. */

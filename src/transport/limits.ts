@@ -39,7 +39,7 @@ export const PIECE_DELAY_LONG_MS = 150;
  */
 export const TAKEN_BYTES_STEP = 128 * 1024;
 /** Least time between two frames of a link without an urgent message, in ms. Each frame wakes the receiver. */
-export const HELD_MS = 3;
+export const HELD_MS = 7;
 /** Largest frame before the peer is authenticated. */
 export const HANDSHAKE_BYTES_MAX = 4 * 1024;
 /** Time for a connection to be made and authenticated, in ms. */

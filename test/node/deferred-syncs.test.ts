@@ -1,6 +1,6 @@
 /** A follower that the leader does not need for a majority collects entries for one sync. */
 import assert from 'node:assert/strict';
-import { DEFERRED_FLUSH_MS, IDLE_LOG_MS } from '../../src/partition/limits.ts';
+import { DEFERRED_FLUSH_MS } from '../../src/partition/limits.ts';
 import { OK } from '../../src/resp/reply.ts';
 import { HELD_MS } from '../../src/transport/limits.ts';
 import { Scene, THREE } from './scene.ts';
@@ -55,7 +55,7 @@ describe('deferred syncs', () => {
     await repeat(3, 'INCR k');
     const [deferring] = behind();
     scene.isolate(FOLLOWERS.find((name) => name !== deferring));
-    assert.equal(await repeat(10, 'INCR k'), DEFERRED_FLUSH_MS);
+    assert.equal(await repeat(10, 'INCR k'), HELD_MS);
     await scene.heal();
   });
 
@@ -65,9 +65,23 @@ describe('deferred syncs', () => {
     assert.deepEqual(behind(), []);
   });
 
+  it('never block the thread of a leader or a follower', async () => {
+    const mayBlock = new Set();
+    for (const { cluster } of scene.nodes.values()) {
+      const { raftLog } = cluster.engine.durable;
+      const flush = raftLog.flush.bind(raftLog);
+      raftLog.flush = (done, may) => {
+        mayBlock.add(may);
+        flush(done, may);
+      };
+    }
+    await repeat(3, 'INCR k');
+    assert.deepEqual([...mayBlock], [false]);
+  });
+
   it('do not occur after a pause', async () => {
     await repeat(3, 'INCR k');
-    await scene.cluster.time.pass(DELAY_MS + IDLE_LOG_MS);
+    await scene.cluster.time.pass(2 * DELAY_MS);
     assert.deepEqual(await scene.ask('SET k 0'), OK);
     await scene.cluster.time.settle();
     assert.deepEqual(behind(), []);

@@ -9,6 +9,9 @@ import {
 import { ApplyPace } from '../../src/partition/replica/apply-pace.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
 
+const CHANGE_BYTES = 128;
+const bytesMin = APPLY_EXTENSION.changesMin * CHANGE_BYTES;
+
 describe('the pace of appliers', () => {
   const setup = (mayCollect = () => true) => {
     const time = new VirtualTime();
@@ -59,7 +62,7 @@ describe('the pace of appliers', () => {
   /** The length of a pause, counted in short ones, if these bytes arrive in each of them. */
   async function pausesWith(bytesOf: (pause: number, pace: ApplyPace) => number, mayCollect?: () => boolean) {
     const { time, pace, told, a } = setup(mayCollect);
-    pace.pause();
+    pace.pause(1 / CHANGE_BYTES);
     let count = 0;
     for (; told.length === 0; count++) {
       pace.added(bytesOf(count, pace));
@@ -70,15 +73,22 @@ describe('the pace of appliers', () => {
   }
 
   it('extends the pause while many entries arrive, up to a limit of time and one of size', async () => {
-    const { bytesMin, countMax } = APPLY_EXTENSION;
+    const { countMax } = APPLY_EXTENSION;
     assert.equal(await pausesWith(() => bytesMin - 1), 1);
     assert.equal(await pausesWith((pause) => (pause < 3 ? bytesMin : 0)), 4);
     assert.equal(await pausesWith(() => bytesMin), 1 + countMax);
     assert.equal(await pausesWith(() => APPLY_BATCH_BYTES_MAX / 2), 2);
   });
 
+  it('does not extend it for as many bytes in fewer changes', async () => {
+    const ofLongValues = (_, pace: ApplyPace): number => {
+      pace.pause(1 / (2 * CHANGE_BYTES));
+      return bytesMin;
+    };
+    assert.equal(await pausesWith(ofLongValues), 1);
+  });
+
   it('does not extend it while the node may not collect, or after something has needed it short', async () => {
-    const { bytesMin } = APPLY_EXTENSION;
     const hurried = (pause: number, pace: ApplyPace): number => {
       if (pause === 2) pace.hurry();
       return bytesMin;

@@ -254,7 +254,7 @@ export class Applier {
       if (this.#stop?.index === index) this.#reachStop();
       if (split !== null) this.#events.hasSplit(split);
       if (hasFrozen) this.#events.hasFrozen();
-      this.#pace.pause();
+      this.#pace.pause(changes.count / Math.max(1, bytes));
       this.#events.applied(index);
       if (this.#queue.length > 0) this.#pumpSoon();
     };

@@ -6,6 +6,7 @@
  * with many partitions each has few entries. So after a write all appliers pause together, and entries collect.
  *
  * Under heavy load the pause is extended, because each record of a large batch costs less (records/net-changes.ts).
+ * Otherwise it is not, because a large batch delays requests.
  * Work that grows with the unapplied entries, such as a scan, suspends that by calling `hurry`.
  */
 import type { Clock, TimerHandle, Timers } from '../../base/platform.ts';
@@ -27,6 +28,8 @@ export class ApplyPace {
   #bytes = 0;
   #bytesAtExtension = 0;
   #extensions = 0;
+  /** In the last batch. Entries are not decoded before they are applied, so their changes are estimated with it. */
+  #changesPerByte = 0;
 
   /** `mayCollect`: false while pauses must not be extended. */
   constructor(clock: Clock, timers: Timers, mayCollect = (): boolean => true) {
@@ -41,7 +44,8 @@ export class ApplyPace {
   }
 
   /** A batch was written: the next pause begins. Appliers that wait already need not wait for it. */
-  pause(): void {
+  pause(changesPerByte = 0): void {
+    this.#changesPerByte = changesPerByte;
     this.#endMs = this.#clock.monotonicMs() + APPLY_PAUSE_MS;
   }
 
@@ -75,7 +79,7 @@ export class ApplyPace {
   }
 
   readonly #ring = (): void => {
-    const isBusy = this.#bytes - this.#bytesAtExtension >= APPLY_EXTENSION.bytesMin;
+    const isBusy = (this.#bytes - this.#bytesAtExtension) * this.#changesPerByte >= APPLY_EXTENSION.changesMin;
     const isFull = this.#bytes >= APPLY_BATCH_BYTES_MAX || this.#extensions === APPLY_EXTENSION.countMax;
     if (isBusy && !isFull && this.#mayExtend()) {
       this.#extensions++;

@@ -4,7 +4,7 @@
  * In each event-loop tick, every replica with new events hands out its Raft work. Messages are sent, and all durable
  * replicas share one flush of the log. Further work collects during a flush, so under load one flush carries everything
  * that arrived during the one before (group commit without a timer). Entries that their leader commits without this
- * node (raft/replication.ts) join the next flush. Under load, they cause one only after DEFERRED_FLUSH_MS.
+ * node (raft/replication.ts) join the next flush. They cause one only DEFERRED_FLUSH_MS after the last.
  *
  * Leaders keep their batches open during a flush, unless the disk is late: their followers can commit without it.
  *
@@ -17,13 +17,7 @@ import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Platform, TimerHandle } from '../../base/platform.ts';
 import { thread } from '../../base/stalls.ts';
 import type { Message, Ready } from '../../raft/types.ts';
-import {
-  DEFERRED_FLUSH_MS,
-  IDLE_LOG_MS,
-  STAGED_BYTES_MAX,
-  STAGED_WITH_SHORT_BYTES_MAX,
-  UNCOUNTED_ENTRY_BYTES,
-} from '../limits.ts';
+import { DEFERRED_FLUSH_MS, STAGED_BYTES_MAX, STAGED_WITH_SHORT_BYTES_MAX, UNCOUNTED_ENTRY_BYTES } from '../limits.ts';
 import { InputDelay } from './input-delay.ts';
 import type { Replica } from './replica.ts';
 import type { StorageClass } from './storage-class.ts';
@@ -189,12 +183,13 @@ export class Engine {
   /** See ReplicaHost.wakeSoon. */
   wakeSoon(replica: Replica): void {
     const { clock, timers } = this.#options.platform;
-    if (clock.monotonicMs() - this.#flushedMs >= IDLE_LOG_MS || !this.storageOf(replica).isDurable) {
+    const leftMs = this.#flushedMs + DEFERRED_FLUSH_MS - clock.monotonicMs();
+    if (leftMs <= 0 || !this.storageOf(replica).isDurable) {
       this.wake(replica);
       return;
     }
     this.#deferred.add(replica);
-    this.#deferredTimer ??= timers.after(DEFERRED_FLUSH_MS, () => {
+    this.#deferredTimer ??= timers.after(leftMs, () => {
       this.#deferredTimer = null;
       for (const one of this.#deferred) this.wake(one);
       this.#deferred.clear();
@@ -312,7 +307,7 @@ export class Engine {
   #maybeFlush(): void {
     const { raftLog } = this.durable;
     if (raftLog.isFlushing) return;
-    if (raftLog.hasStaged) this.#beginFlush(!this.syncs.isLate && !this.#leadsOthers());
+    if (raftLog.hasStaged) this.#beginFlush(!this.syncs.isLate && this.#isAlone());
     else if (this.#waiting.length + this.#staged.length > 0) this.#reportWithoutFlush();
   }
 
@@ -352,12 +347,10 @@ export class Engine {
     this.#handleReady();
   };
 
-  /** Followers wait for heartbeats from this node, even while its disk hangs. */
-  #leadsOthers(): boolean {
-    for (const replica of this.replicas.values()) {
-      if (replica.core.role === 'leader' && !replica.isSoleMember) return true;
-    }
-    return false;
+  /** Other nodes wait for heartbeats and answers from this one, even while its disk hangs. */
+  #isAlone(): boolean {
+    for (const replica of this.replicas.values()) if (!replica.isSoleMember) return false;
+    return true;
   }
 
   // -------------------------------------------------------------------------------------------------------------
