@@ -8,5 +8,4 @@ import { mustBeSupported } from './supported.ts';
 mustBeSupported('kahuna');
 // The title replaces the flags in the list of processes, where other users could read a password.
 process.title = 'kahuna-embedded';
-// A test waits for the start, and may never run a script.
-void runServer({ isLuaLazy: true });
+void runServer({ isEmbedded: true });

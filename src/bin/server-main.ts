@@ -1,4 +1,5 @@
 /** The server program: handles arguments, exit codes and signals. */
+import { warmUp } from '../node/warm-up/warm-up.ts';
 import { readFileSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import { createThreadRunner } from '../backup/thread-runner.ts';
@@ -9,7 +10,7 @@ import { helpText } from '../config/describe.ts';
 import { Settings } from '../config/live.ts';
 import { readStartRequest, type StartRequest } from '../config/parse.ts';
 import { openAuditFile, reopenAuditFile } from '../node/logging/audit-file.ts';
-import { type NodeOptions, type RunningNode, startNode } from '../node/compose.ts';
+import { type RunningNode, startNode } from '../node/compose.ts';
 import { readConsoleFiles } from '../node/console-files.ts';
 import { optimizeEarly } from '../node/early-optimization.ts';
 import { boundBufferGarbage } from '../node/memory/buffer-garbage.ts';
@@ -31,7 +32,8 @@ import { PlatformTls } from '../node/tls/platform-tls.ts';
 import { readVersion } from '../node/version.ts';
 import { interruptibly, onSignal } from './server-thread.ts';
 
-export async function runServer(options: Pick<NodeOptions, 'isLuaLazy'> = {}): Promise<void> {
+/** `isEmbedded`: a test waits for the node, and may never run a script or take a lock, so it prepares for neither. */
+export async function runServer({ isEmbedded = false } = {}): Promise<void> {
   makeGlobalsPlain();
   boundHeapGrowth();
   boundBufferGarbage();
@@ -44,7 +46,7 @@ export async function runServer(options: Pick<NodeOptions, 'isLuaLazy'> = {}): P
     process.stdout.write(`kahuna-server ${readVersion()}\n`);
     return;
   }
-  await serve(request, options);
+  await serve(request, isEmbedded);
 }
 
 function readRequest(): StartRequest {
@@ -70,10 +72,7 @@ function orRefuse<T>(prepare: () => T): T {
   }
 }
 
-async function serve(
-  request: StartRequest & { readonly kind: 'start' },
-  options: Pick<NodeOptions, 'isLuaLazy'>,
-): Promise<void> {
+async function serve(request: StartRequest & { readonly kind: 'start' }, isEmbedded: boolean): Promise<void> {
   const parent = openParentLink();
   const settings = new Settings(request.values, request.given);
   const { values } = settings;
@@ -111,8 +110,9 @@ async function serve(
     );
   };
   const tls = new PlatformTls(logger);
+  const [version, facts] = [readVersion(), readProcessFacts()];
   const running = startNode({
-    ...options,
+    isLuaLazy: isEmbedded,
     platform,
     tls,
     settings,
@@ -123,8 +123,8 @@ async function serve(
     consoleFiles: readConsoleFiles(),
     log: internals,
     scriptLog: logger,
-    version: readVersion(),
-    facts: readProcessFacts(),
+    version,
+    facts,
     configPath: request.configFile ?? '',
     rereadSettings,
     openStore: storeOpener(platform, values, internals),
@@ -160,7 +160,7 @@ async function serve(
         const hasLogin = ready.server.context.users.all().some(({ rules }) => rules.isOn && rules.passwords.length > 0);
         logger.info(consoleLine(settings.values, isNpmStart ? 'npm start --' : 'kahuna-server', hasLogin));
       }
-      ready.warmUp();
+      if (!isEmbedded) void warmUp({ platform, version, facts }, ready.cluster.nodes().length === 1);
       optimizeEarly();
     });
   } catch (error) {

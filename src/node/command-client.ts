@@ -121,7 +121,7 @@ function isConfirmation({ items }: PushReply, waiting: Waiting | undefined): boo
   return waiting !== undefined && waiting.name.endsWith('subscribe') && items[0] === waiting.name;
 }
 
-function encodeRequest(words: readonly string[]): Buffer {
+export function encodeRequest(words: readonly string[]): Buffer {
   const parts = words.map((word) => `$${word.length}\r\n${word}\r\n`);
   return Buffer.from(`*${words.length}\r\n${parts.join('')}`, 'latin1');
 }

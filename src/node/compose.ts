@@ -3,7 +3,6 @@
  * for the simulator alike.
  */
 import { BackgroundPace } from '../base/background-pace.ts';
-import { mustExist } from '../base/assert.ts';
 import { KahunaError, messageOf } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import { recordToken } from '../cluster/members/rejoining.ts';
@@ -12,7 +11,6 @@ import { NodeLifecycle } from '../cluster/node/node-lifecycle.ts';
 import type { ClusterNodeOptions } from '../cluster/node/node-options.ts';
 import type { Topology } from '../cluster/topology.ts';
 import { type KnownVersions, VERSIONS } from '../cluster/versions.ts';
-import { WARM_UP } from '../commands/framework/warm-up-spec.ts';
 import { watchVersions } from '../commands/keys/versions.ts';
 import { memorySharesOf } from '../config/memory-shares.ts';
 import { clientBytesMax, residentBytesGoal } from '../config/effective-limits.ts';
@@ -39,7 +37,6 @@ import { openDirectory, openStores, type StoreOptions } from './open-stores.ts';
 import type { OwnName } from './own-name.ts';
 import { type ScriptingOptions, startScripting } from './scripting.ts';
 import { findStartingVersion } from './starting-version.ts';
-import { warmUp } from './warm-up.ts';
 
 export interface NodeOptions extends StoreOptions, ScriptingOptions {
   /** Absent = settings that need TLS are refused. */
@@ -69,8 +66,6 @@ export interface RunningNode {
   readonly cluster: ClusterNode;
   readonly components: NodeLifecycle['components'];
   readonly server: Server;
-  /** Once the cluster is ready: prepares for the first requests (warm-up.ts). */
-  warmUp(): void;
   /** Transfers leaderships, lets clients read their replies, then closes everything. */
   close(handOverMs: number): Promise<void>;
 }
@@ -193,10 +188,6 @@ async function buildNode(options: NodeOptions): Promise<RunningNode> {
     cluster,
     components,
     server,
-    warmUp: () => {
-      const spec = components.dataCommands.find(({ name }) => name === WARM_UP);
-      warmUp(cluster, mustExist(spec, 'every node has the warm-up command'), platform);
-    },
     close: async (handOverMs) => {
       await Promise.all([components.leaderships.handOver(handOverMs), server.finish(handOverMs)]);
       await server.close();

@@ -5,7 +5,6 @@ import type { LongSteps, SlowScripts } from '../cluster/api.ts';
 import type { ClusterNodeOptions } from '../cluster/node/node-options.ts';
 import type { DataCommand } from '../commands/framework/spec.ts';
 import type { RunningScript } from '../commands/framework/view.ts';
-import { createWarmUp } from '../commands/framework/warm-up-spec.ts';
 import { dataCommands } from '../commands/index.ts';
 import { createScriptCommands } from '../commands/scripts/scripts.ts';
 import type { Settings } from '../config/live.ts';
@@ -81,7 +80,7 @@ export async function startScripting(options: ScriptingOptions, isAlone: boolean
         callerOf: (rights) => callers.of(rights),
         log,
       });
-      const all = [...dataCommands, ...scriptCommands, createWarmUp(commandOf, (run) => calls.quietly(run))];
+      const all = [...dataCommands, ...scriptCommands];
       for (const spec of all) for (const one of [spec, ...spec.subcommands]) byName.set(one.name, one);
       return all;
     },

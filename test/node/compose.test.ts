@@ -1,7 +1,5 @@
 /** A node as production builds it: it starts, serves, ends without leaving anything, and finds its data again. */
 import assert from 'node:assert/strict';
-import { mustExist } from '../../src/base/assert.ts';
-import { tagOfSlot } from '../../src/base/slots.ts';
 import type { SettingValues } from '../../src/config/settings.ts';
 import { ErrorReply, Status } from '../../src/resp/reply.ts';
 import { CLIENT_PORT, SmallCluster } from './small-cluster.ts';
@@ -26,27 +24,6 @@ describe('a node that is put together', () => {
     await world.ready(second);
     assert.equal(await (await world.client('n1')).call('GET', 'k'), 'v');
     await world.finished(second.close(0));
-    assert.deepEqual(world.failures, []);
-  });
-
-  it('warms up locking through log and scripts, and leaves no trace', async () => {
-    const world = new SmallCluster();
-    const node = await world.start('n1');
-    await world.ready(node);
-    const client = await world.client('n1');
-    const key = `{${tagOfSlot(0)}}`;
-    // The value with which the warm-up releases the lock: its DEL is rolled back.
-    await client.call('SET', key, '0123456789abcdef');
-    const logged = (): number => mustExist(node.cluster.engine.replicas.get(1), 'the partition').core.lastIndex;
-    const before = logged();
-    node.warmUp();
-    await world.time.pass(100);
-    assert.equal(logged(), before + 3);
-    assert.equal(await client.call('GET', key), '0123456789abcdef');
-    assert.equal(await client.call('DBSIZE'), 1);
-    assert.notEqual(await client.call('KAHUNA.LOCK', 'ACQUIRE', key, 'other', 'PX', '1000'), null);
-    assert.doesNotMatch(String(await client.call('INFO', 'commandstats')), /cmdstat_del/);
-    await world.finished(node.close(0));
     assert.deepEqual(world.failures, []);
   });
 

@@ -3,14 +3,17 @@
  * kills it. The node that is elected has served no lock so far, and gets the whole load at once. The exit code is 1 if
  * the median of the rounds misses the goal.
  */
-import { type KahunaCluster, startKahuna } from '../../harness/kahuna.ts';
+import { readFileSync } from 'node:fs';
+import { type KahunaCluster, type KahunaNode, startKahuna } from '../../harness/kahuna.ts';
 import { readOptions } from '../../harness/options.ts';
 import { median, percentile, table } from '../../harness/report.ts';
-import { waitFor } from '../../harness/wait.ts';
+import { pause, waitFor } from '../../harness/wait.ts';
 import { withServers } from '../trial.ts';
 import { type LockKind, OpenLoop } from './open-loop.ts';
 
 const SLOWEST_MS_MAX = 100;
+/** A new cluster first moves the leadership to its preferred node. */
+const SETTLE_MS = 4_000;
 
 const options = readOptions(
   'npx tsx compat/bench/latency/new-leader.ts',
@@ -22,18 +25,26 @@ const options = readOptions(
   process.argv.slice(2),
 );
 
+/** CLUSTER SLOTS names a node even during an election, so only the log tells when that ends. */
+function electionsWon({ logFile }: KahunaNode): number {
+  const lines = readFileSync(logFile, 'utf8').split('\n');
+  return lines.filter((line) => line.includes('became leader') && line.includes('"group":1')).length;
+}
+
 async function firstSecond(cluster: KahunaCluster, lock: LockKind): Promise<number[]> {
   const { nodes, endpoints } = cluster;
   const load = { lock, rate: options.rate, writes: 0 };
   const loops = await Promise.all(endpoints.map((endpoint) => OpenLoop.connect(endpoint)));
+  await pause(SETTLE_MS);
   const old = await cluster.untilLeader('lock');
   await loops[nodes.indexOf(old)].run({ ...load, seconds: options.seconds });
   loops[nodes.indexOf(old)].close();
+  const before = nodes.map(electionsWon);
   await old.kill();
-  const next = await waitFor({ what: 'a new leader', timeoutMs: 10_000, everyMs: 5 }, async () => {
-    const leader = await cluster.leader('lock');
-    return leader === old ? null : leader;
-  });
+  const next = await waitFor(
+    { what: 'a new leader', timeoutMs: 10_000, everyMs: 2 },
+    () => nodes.find((node, i) => electionsWon(node) > before[i]) ?? null,
+  );
   const { tookMs } = await loops[nodes.indexOf(next)].run({ ...load, seconds: 1 });
   for (const loop of loops) loop.close();
   return [0.5, 1].map((share) => percentile(tookMs, share));

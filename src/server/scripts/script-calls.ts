@@ -71,18 +71,6 @@ export class ScriptCalls implements ScriptCallCounter {
     this.#target = target;
   }
 
-  /** Counts nothing that scripts call within `run`. */
-  quietly(run: () => void): void {
-    const target = this.#target;
-    this.#target = null;
-    try {
-      run();
-    } finally {
-      this.endRun(false);
-      this.#target = target;
-    }
-  }
-
   nowMs(): number {
     return this.#clock.monotonicMs();
   }

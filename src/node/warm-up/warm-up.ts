@@ -1,0 +1,49 @@
+/**
+ * Prepares a process for leading. V8 compiles a function at its first call, and runs it slowly for hundreds more. A
+ * follower evaluates no commands, so it would pay for that right after a failover, when most clients are waiting.
+ *
+ * So each process takes and releases locks on a temporary node, which runs the same code as the real one. The data, the
+ * log and the statistics of the real node show no trace of that.
+ */
+import { createHash } from 'node:crypto';
+import { setFlagsFromString } from 'node:v8';
+import { encodeRequest } from '../command-client.ts';
+import { type Call, startTemporaryNode, type TemporaryNodeOptions } from './temporary-node.ts';
+
+const RELEASE = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end";
+const RELEASE_SHA = createHash('sha1').update(RELEASE).digest('hex');
+const OWNER = '0123456789abcdef';
+/** Several clients make requests share their log entries, as under load. */
+const CLIENTS = 2;
+/** A node that is alone never takes over the load of another one, so it only needs the code to be compiled. */
+const CYCLES = { alone: 1, inCluster: 60 };
+const READY_CHECK_MS = 5;
+
+/** Resolves with the last replies of one client. */
+export async function warmUp(options: TemporaryNodeOptions, isAlone: boolean): Promise<readonly string[]> {
+  // V8 would discard the code again while the node only follows.
+  setFlagsFromString('--no-flush-bytecode');
+  const { node, connect } = await startTemporaryNode(options);
+  while (!node.cluster.isReady)
+    await new Promise<void>((resolve) => options.platform.timers.after(READY_CHECK_MS, resolve));
+  const calls = Array.from({ length: CLIENTS }, connect);
+  for (const call of calls) await call(encodeRequest(['SCRIPT', 'LOAD', RELEASE]));
+  let replies: readonly (readonly string[])[] = [];
+  for (let cycle = 0; cycle < (isAlone ? CYCLES.alone : CYCLES.inCluster); cycle++)
+    replies = await Promise.all(calls.map((call, client) => useLocks(call, `lock:${client}:${cycle}`)));
+  await node.close(0);
+  return replies[0] ?? [];
+}
+
+async function useLocks(call: Call, name: string): Promise<readonly string[]> {
+  const requests = [
+    ['SET', name, OWNER, 'NX', 'PX', '30000'],
+    ['GET', name],
+    ['EVALSHA', RELEASE_SHA, '1', name, OWNER],
+    ['KAHUNA.LOCK', 'ACQUIRE', name, OWNER, 'PX', '30000'],
+    ['KAHUNA.LOCK', 'RELEASE', name, OWNER],
+  ];
+  const replies: string[] = [];
+  for (const words of requests) replies.push(Buffer.from(await call(encodeRequest(words))).toString('latin1'));
+  return replies;
+}
