@@ -33,8 +33,8 @@ describe('unlogged replies', () => {
     return logged;
   }
 
-  function fillAndSweep(): void {
-    for (let i = 10; i < 20; i++) replies.add({ ...FIRST, node: 2, sessionOrder: i }, Buffer.alloc(200_000));
+  function fillAndSweep(request = FIRST): void {
+    for (let i = 10; i < 20; i++) replies.add({ ...request, node: 2, sessionOrder: i }, Buffer.alloc(200_000));
     replies.beforeStart(FIRST);
   }
 
@@ -63,6 +63,20 @@ describe('unlogged replies', () => {
       assert.equal(stopped.has(FIRST), followsRead);
     }
   });
+
+  for (const cause of ['too long', 'swept']) {
+    it(`of reads that were ${cause} stop no write after their delivery`, () => {
+      const read = { ...FIRST, mayWrite: false };
+      for (const counter of [2, 3, 1]) replies.add({ ...read, counter }, cause === 'swept' ? 0 : Buffer.alloc(300_000));
+      if (cause === 'swept') fillAndSweep(read);
+      replies.add({ ...read, counter: 4 }, 7);
+      const write = { ...FIRST, counter: 5, unansweredFrom: 4, followsRead: true };
+      replies.beforeStart(write);
+      assert.deepEqual([stopped.has(FIRST), loggedBy(write)], [false, ['4:7']]);
+      replies.beforeStart({ ...write, unansweredFrom: 3 });
+      assert.ok(stopped.has(FIRST));
+    });
+  }
 
   it('are those of the last attempt', () => {
     for (const counter of [1, 2]) replies.add({ ...FIRST, counter }, 0);

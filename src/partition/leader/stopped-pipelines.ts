@@ -14,7 +14,10 @@ const BUCKETS_PER_NODE = 1_024;
 export type PipelineId = Pick<Job, 'node' | 'epoch' | 'sessionOrder' | 'pipeline'>;
 
 export class StoppedPipelines {
-  readonly #buckets = new Map<number, { readonly epoch: number; readonly upTo: number }>();
+  readonly #buckets = new Map<
+    number,
+    { readonly epoch: number; readonly upTo: number; readonly lastForgotten: number }
+  >();
   /** By node, the boot epoch of its present run. */
   readonly #epochs = new Map<number, number>();
 
@@ -23,20 +26,28 @@ export class StoppedPipelines {
   }
 
   /** For a pipeline whose epoch was noted earlier. If its node has restarted since, it must not displace a newer one. */
-  addUnlessRestarted(id: PipelineId): void {
-    if (this.#epochs.get(id.node) === id.epoch) this.add(id);
+  addUnlessRestarted(id: PipelineId, forgotten: number): void {
+    if (this.#epochs.get(id.node) === id.epoch) this.add(id, forgotten);
   }
 
-  add(request: PipelineId): void {
-    if (request.pipeline === 0 || this.has(request)) return;
+  /** `forgotten`: the highest counter of a request whose reply was not kept, if that is the cause. */
+  add(request: PipelineId, forgotten = 0): void {
+    if (request.pipeline === 0 || this.has(request, forgotten)) return;
     this.noteEpoch(request);
-    this.#buckets.set(bucketOf(request), { epoch: request.epoch, upTo: request.pipeline });
+    const bucket = this.#buckets.get(bucketOf(request));
+    const earlier = bucket?.epoch === request.epoch ? bucket : undefined;
+    this.#buckets.set(bucketOf(request), {
+      epoch: request.epoch,
+      upTo: Math.max(request.pipeline, earlier?.upTo ?? 0),
+      lastForgotten: Math.max(forgotten, earlier?.lastForgotten ?? 0),
+    });
   }
 
-  has(request: PipelineId): boolean {
+  /** With `forgottenFrom`, true only if a reply with that counter or a higher one may have been forgotten. */
+  has(request: PipelineId, forgottenFrom = 0): boolean {
     if (request.pipeline === 0) return false;
     const bucket = this.#buckets.get(bucketOf(request));
-    return bucket?.epoch === request.epoch && request.pipeline <= bucket.upTo;
+    return bucket?.epoch === request.epoch && request.pipeline <= bucket.upTo && forgottenFrom <= bucket.lastForgotten;
   }
 }
 

@@ -32,7 +32,7 @@ type Answers = Pick<PendingAnswers, 'record'>;
 
 export class UnloggedReplies {
   readonly #stopped: StoppedPipelines;
-  /** The pipelines that lack the reply to a read. Each continues until a write needs that reply. */
+  /** The pipelines that lack the reply to a read. Each continues unless a write needs that reply before its delivery. */
   readonly #incomplete = new StoppedPipelines();
   readonly #ofReads: ReplyStore;
   readonly #ofWrites: ReplyStore;
@@ -46,14 +46,14 @@ export class UnloggedReplies {
 
   add(request: Request, reply: Reply): void {
     if (request.mayWrite) this.#ofWrites.add(request, reply);
-    else if (!this.#incomplete.has(request)) this.#ofReads.add(request, reply);
+    else this.#ofReads.add(request, reply);
   }
 
   /** Stops the pipeline if the request needs a reply that was not kept. Must not be called during an evaluation. */
   beforeStart(request: Request): void {
     this.#ofReads.sweepIfDue();
     this.#ofWrites.sweepIfDue();
-    if (request.followsRead && this.#incomplete.has(request)) this.#stopped.add(request);
+    if (request.followsRead && this.#incomplete.has(request, request.unansweredFrom)) this.#stopped.add(request);
   }
 
   /** Puts the replies that precede this write into the open batch. */
@@ -108,7 +108,7 @@ class ReplyStore {
       this.#insert(kept, { counter, protocol, reply: size.hasSlice ? null : reply, encoded, bytes: size.bytes });
       return;
     }
-    this.#overflowed.add(request);
+    this.#overflowed.add(request, counter);
     if (replies.length === 0) this.#forget(kept);
   }
 
@@ -129,7 +129,7 @@ class ReplyStore {
     if (this.#bytes < SWEEP_FROM_BYTES || this.#addsUntilSweep > 0) return;
     for (const kept of this.#bySession.values()) {
       if (this.#hasWaiting(kept)) continue;
-      this.#overflowed.addUnlessRestarted(kept);
+      this.#overflowed.addUnlessRestarted(kept, kept.replies.at(-1)?.counter ?? 0);
       this.#forget(kept);
     }
     this.#addsUntilSweep = this.#bySession.size;
