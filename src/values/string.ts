@@ -195,7 +195,10 @@ export function toBytes(value: StringValue): Buffer {
 /** The bytes from `start` up to, not including, `end` (0 ≤ start ≤ end ≤ length), as a bulk string reply. */
 export function sliceString(value: StringValue, start: number, end: number): string | Uint8Array {
   assert(start >= 0 && start <= end && end <= byteLength(value), `slice ${start}…${end} lies outside the string`);
-  return typeof value === 'string' ? value.slice(start, end) : joinPages(value, start, end);
+  if (typeof value !== 'string') return joinPages(value, start, end);
+  const slice = value.slice(start, end);
+  // A V8 slice keeps the whole string alive, but a reply that is kept is counted by its own length.
+  return 2 * slice.length < value.length ? Buffer.from(slice, 'latin1').toString('latin1') : slice;
 }
 
 /** True if the value is exactly `bytes`. Copies neither. */

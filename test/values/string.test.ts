@@ -21,6 +21,7 @@ import {
   toReply,
 } from '../../src/values/string.ts';
 import type { StringValue } from '../../src/values/value.ts';
+import { usedMemory } from '../doubles/used-memory.ts';
 
 /** Lengths and offsets near the limits at which the form changes. */
 const position = fc.oneof(
@@ -141,6 +142,12 @@ describe('strings', () => {
         assert.ok(expected.equals(typeof slice === 'string' ? Buffer.from(slice, 'latin1') : slice));
       }),
     );
+  });
+
+  it('are not kept alive by short slices', () => {
+    const before = usedMemory();
+    const slices = Array.from({ length: 1_000 }, () => sliceString(stringFromBytes(Buffer.alloc(PAGE_BYTES)), 0, 20));
+    assert.ok(usedMemory() - before < (slices.length * PAGE_BYTES) / 4);
   });
 
   it('give single bytes, and zero past the end', () => {
