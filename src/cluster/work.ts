@@ -100,6 +100,10 @@ export class WriteMark {
   #underWay = 0;
   /** In order; null unless new requests must wait. */
   #waiting: QueuedWork[] | null = null;
+  /** The indexes in `#waiting`, which `abandon` computes once for all requests. Null after they have changed. */
+  #positions: Map<Work, number> | null = null;
+  /** The lowest counter of a request that was dropped. No later one may start again. */
+  #droppedFrom: number | null = null;
   #isAcrossUnderWay = false;
   #pipeline: PipelineOrder | null = null;
   /** Monotonic ms; waiting requests do not time out before this. */
@@ -164,9 +168,13 @@ export class WriteMark {
     this.#waiting ??= [];
   }
 
-  /** True if a request from before the one with this counter has come back, and waits. */
+  /** True if a request from before the one with this counter has come back, and waits or was dropped. */
   hasWaitingBefore(counter: number): boolean {
-    return (this.#waiting?.[0]?.count ?? counter) < counter;
+    return (this.#waiting?.[0]?.count ?? counter) < counter || this.#followsDropped(counter);
+  }
+
+  #followsDropped(count: number): boolean {
+    return this.#droppedFrom !== null && this.#droppedFrom < count && Number.isFinite(count);
   }
 
   /** The requests that wait do not time out before this monotonic ms. */
@@ -190,8 +198,10 @@ export class WriteMark {
     this.onWaiting?.();
   }
 
-  /** Adds a request at its sorted position. */
+  /** Adds a request at its sorted position, unless it has come back behind one that was dropped. */
   enqueue(queued: QueuedWork): void {
+    if (this.#followsDropped(queued.count)) return;
+    this.#positions = null;
     this.#waiting ??= [];
     this.#waiting.splice(this.#waiting.findLastIndex(({ count }) => count <= queued.count) + 1, 0, queued);
   }
@@ -201,6 +211,7 @@ export class WriteMark {
     const first = this.#waiting?.[0];
     if (first === undefined || first.run === null) return null;
     this.#waiting?.shift();
+    this.#positions = null;
     this.#isAcrossUnderWay = true;
     this.#putOff(first.work);
     return { ...first, run: first.run };
@@ -213,6 +224,7 @@ export class WriteMark {
 
   /** Begins the next `count` requests as one across partitions; `endAcross` must follow. */
   beginCombined(count: number): void {
+    this.#positions = null;
     this.#isAcrossUnderWay = true;
     for (const { work } of this.#waiting?.splice(0, count) ?? []) this.#putOff(work);
   }
@@ -231,6 +243,7 @@ export class WriteMark {
   *release(): Iterable<QueuedWork> {
     const waiting = this.#waiting ?? [];
     this.#waiting = null;
+    this.#positions = null;
     // Those that must wait again do so in this order, whether or not they had a counter. Counters sort first.
     for (const [at, queued] of waiting.entries()) {
       if (!Number.isFinite(queued.count)) break;
@@ -240,6 +253,7 @@ export class WriteMark {
       if (this.isHeld) {
         waiting.splice(0, at, ...this.waiting);
         this.#waiting = waiting;
+        this.#positions = null;
         return;
       }
       this.#putOff(queued.work);
@@ -252,8 +266,12 @@ export class WriteMark {
    * for a request across partitions. It is then dropped with all later work.
    */
   abandon(work: Work, mustNotStart: boolean): void {
-    const at = this.waiting.findIndex((queued) => queued.work === work);
-    if (at !== -1 && (mustNotStart || this.#isAcrossUnderWay || this.waiting[at]?.run !== null))
-      this.#waiting?.splice(at);
+    if (this.#waiting === null) return;
+    this.#positions ??= new Map(this.#waiting.map((queued, at) => [queued.work, at]));
+    const at = this.#positions.get(work) ?? this.#waiting.length;
+    const queued = this.#waiting[at];
+    if (queued === undefined || !(mustNotStart || this.#isAcrossUnderWay || queued.run !== null)) return;
+    this.#droppedFrom = Math.min(this.#droppedFrom ?? queued.count, queued.count);
+    this.#waiting.splice(at);
   }
 }

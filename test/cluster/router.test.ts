@@ -53,6 +53,7 @@ class World {
   readonly replies: string[] = [];
   readonly reachable = new Set<NodeId>([2, 3]);
   isServingHere = false;
+  onIdle = (): void => undefined;
   #due: (() => void)[] = [];
   #wakeAtMs = Number.POSITIVE_INFINITY;
   readonly mark = new WriteMark();
@@ -84,7 +85,7 @@ class World {
       clock: { monotonicMs: () => this.nowMs, wallMs: () => this.nowMs + this.suspendedMs },
       timers: { endOfTick: (callback) => this.#due.push(callback) },
       node: SELF,
-      sessionIsIdle: () => undefined,
+      sessionIsIdle: () => this.onIdle(),
       bootEpoch: 5,
       commandTimeoutMs: () => TIMEOUT_MS,
       progress: { lastProgressTo: () => this.graceUntilMs - TIMEOUT_MS },
@@ -458,6 +459,70 @@ describe('router', () => {
     world.router.leaderServes(GROUP, SELF, 1);
     world.submit('INCR');
     assert.deepEqual([world.here.map(({ counter }) => counter), world.taken()], [[1], []]);
+  });
+
+  describe('after a disconnect', () => {
+    let world: World;
+    beforeEach(() => {
+      world = new World();
+      world.onIdle = () => {
+        for (const { work } of world.mark.release()) world.router.submit(work);
+      };
+      world.router.leaderServes(GROUP, 2, 1);
+    });
+
+    function stop(counter: number): void {
+      world.router.answered(2, { counter, group: GROUP, term: 1, index: 0, outcome: 'stopped', reply: Buffer.of() });
+    }
+
+    const sentCounters = (): number[] => world.sent.map(({ job }) => job.counter);
+
+    for (const how of ['stopped', 'recalled']) {
+      it(`starts the requests before a dropped one again, but no later one that is ${how}`, () => {
+        const [, dropped] = [world.submit('INCR'), world.submit('INCR'), world.submit('INCR')];
+        stop(2);
+        world.mark.abandon(dropped, true);
+        if (how === 'stopped') for (const counter of [1, 3]) stop(counter);
+        else world.router.leaderServes(GROUP, 3, 2);
+        assert.deepEqual([sentCounters(), world.mark.waiting.length], [[1, 2, 3, 1], 0]);
+      });
+    }
+
+    it('drops a stopped request that was cancelled while retries were delayed', () => {
+      const work = world.submit('INCR');
+      world.router.delayRetries(100);
+      world.router.cancel(work);
+      stop(1);
+      assert.deepEqual(sentCounters(), [1]);
+    });
+
+    it('starts the work behind a cancelled blocking request at the end of the tick', () => {
+      const blocking = world.submit('KAHUNA.LOCK|ACQUIRE');
+      world.submit('INCR');
+      stop(2);
+      world.router.cancel(blocking);
+      assert.deepEqual(sentCounters(), [1, 2]);
+      world.endTurn();
+      assert.deepEqual([sentCounters(), world.sent[2].job.unansweredFrom], [[1, 2, 2], 2]);
+    });
+
+    it('abandons waiting requests in linear time', () => {
+      const first = world.submit('INCR');
+      const works = Array.from({ length: 100 }, () => ({ ...first }));
+      let visits = 0;
+      for (const work of works) {
+        world.mark.enqueue({
+          get work() {
+            visits++;
+            return work;
+          },
+          run: null,
+          count: Number.POSITIVE_INFINITY,
+        });
+      }
+      for (const work of works) world.mark.abandon(work, false);
+      assert.ok(visits <= 2 * works.length, `${visits} visits`);
+    });
   });
 
   it('lets a waiting request of a client that is gone leave its queue, wherever that is', () => {

@@ -37,16 +37,16 @@ export class BlockingJobs {
     if (this.#jobs.size !== 0) this.#jobs.delete(job.work);
   }
 
-  /** False if the work is not one of these requests. */
-  cancel(work: Work): boolean {
+  /** Returns the cancelled job, or null if the work is not one of these requests. */
+  cancel(work: Work): EntryJob | null {
     const job = this.#jobs.get(work);
-    if (job === undefined) return false;
+    if (job === undefined) return null;
     this.#jobs.delete(work);
     job.isCancelled = true;
     const { route } = job;
     if (route.inflight.delete(job.counter)) this.#host.peers.sendCancel(job.sentTo, job.counter, job.sessionOrder);
     else this.#host.replicas.get(route.group)?.requests.cancel(job);
-    return true;
+    return job;
   }
 
   /** See Cluster.unblock. A request that waits for a leader, not for a key, continues to wait: it ends by itself. */

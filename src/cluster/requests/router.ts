@@ -136,7 +136,7 @@ export class Router implements JobOwner {
 
   #returnToSession(job: EntryJob): void {
     this.#blocking.delete(job);
-    if (!job.isCancelled) this.#sessions.returnToSession(job);
+    if (!job.isCancelled) this.#sessions.returnToSession(job, this.#abandoned.has(job.work));
   }
 
   /** See Cluster.answerAtOnce. A read behind an unanswered request of its session must keep the order, so it waits. */
@@ -153,7 +153,10 @@ export class Router implements JobOwner {
   }
 
   cancel(work: Work): void {
-    if (!this.#blocking.cancel(work) && this.isDelayingRetries) this.#abandoned.add(work);
+    const job = this.#blocking.cancel(work);
+    if (job === null && this.isDelayingRetries) this.#abandoned.add(work);
+    // Waiting work must not start before the session has cancelled all of its requests.
+    if (job !== null && work.isPart !== true) this.#host.timers.endOfTick(() => this.#sessions.endCancelled(job));
   }
 
   get isDelayingRetries(): boolean {

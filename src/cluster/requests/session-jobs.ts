@@ -136,14 +136,23 @@ export class SessionJobs {
     return job;
   }
 
-  /** No leader has the job. It is submitted again when its session has no request under way. */
-  returnToSession(job: EntryJob): void {
+  /** No leader has the job. It is submitted again when its session has no request under way, unless abandoned. */
+  returnToSession(job: EntryJob, isAbandoned: boolean): void {
     const { work } = job;
     const { mark } = work;
     this.#returned.set(work, job);
     mark.pipeline.returned(job);
     mark.end();
     mark.enqueue({ work, run: null, count: job.counter });
+    if (isAbandoned) mark.abandon(work, true);
+    if (mark.isNextDue) this.#host.sessionIsIdle(mark);
+  }
+
+  /** The job gets no answer, so the other work of its session no longer waits for it. */
+  endCancelled(job: EntryJob): void {
+    const { mark } = job.work;
+    mark.pipeline.answered(job, false);
+    mark.end();
     if (mark.isNextDue) this.#host.sessionIsIdle(mark);
   }
 
