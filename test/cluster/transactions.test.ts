@@ -471,8 +471,8 @@ describe('work of a session across partitions', () => {
       world.send('get', ['GET', B]),
       world.send('incr', ['INCR', A], ['INCR', B]),
     ];
-    for (const work of works) assert.ok(world.transactions.sessions.cancel(work));
-    assert.equal(world.transactions.sessions.cancel(works[0] as Work), false, 'it is out already');
+    for (const work of works) work.mark.abandon(work, false);
+    assert.deepEqual(works[0].mark.waiting, []);
     await world.letGo(1);
     assert.deepEqual(world.replies, ['set: +OK']);
     world.send('mget', ['MGET', A, B]);
@@ -484,7 +484,7 @@ describe('work of a session across partitions', () => {
     const world = await World.create();
     world.hold(1);
     const work = world.send('mset', ['MSET', A, '2', B, '2']);
-    assert.equal(world.transactions.sessions.cancel(work), false);
+    work.mark.abandon(work, false);
     await world.letGo(1);
     assert.deepEqual(world.replies, ['mset: +OK']);
   });
