@@ -1,12 +1,12 @@
 # An image for one node. Build it from the root of a checkout: docker build -f deploy/Dockerfile -t kahuna .
-FROM node:24-slim AS build
+FROM node:26-slim AS build
 WORKDIR /kahuna
 COPY package.json package-lock.json tsconfig.json ./
 COPY tools tools
 COPY src src
 RUN npm ci && npm prune --omit=dev
 
-FROM node:24-slim
+FROM node:26-slim
 ENV NODE_ENV=production
 COPY --from=build /kahuna/package.json /kahuna/
 COPY --from=build /kahuna/node_modules /kahuna/node_modules

@@ -10,10 +10,12 @@
  * to its followers, and replies when it and one follower have them on disk. A follower acknowledges the bytes that it
  * has.
  */
-import { constants, openSync, write, writeFileSync, writeSync } from 'node:fs';
+import { closeSync, constants, fsyncSync, openSync, write, writeSync } from 'node:fs';
 import { connect, createServer, Socket } from 'node:net';
 
 const LOG_BYTES = 64 * 1024 * 1024;
+/** Longer writes would make later syncs more expensive (src/node/platform/platform-disk.ts). */
+const ZEROS = Buffer.alloc(64 * 1024);
 const BATCH_BYTES_MAX = 8 * 1024 * 1024;
 const UNCOMMITTED_BATCHES_MAX = 2;
 const OK_BYTES = 5;
@@ -33,7 +35,10 @@ class Log {
   #end = 0;
 
   constructor(path: string) {
-    writeFileSync(path, Buffer.alloc(LOG_BYTES), { flush: true });
+    const file = openSync(path, 'w');
+    for (let at = 0; at < LOG_BYTES; at += ZEROS.length) writeSync(file, ZEROS);
+    fsyncSync(file);
+    closeSync(file);
     this.descriptor = openSync(path, constants.O_WRONLY | constants.O_DSYNC);
   }
 

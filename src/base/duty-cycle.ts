@@ -1,6 +1,7 @@
 /**
  * Spreads background work over time. Work that merely yields to the event loop still takes a whole core, and delays a
  * request in each of the ticks that it needs. So a short slice is followed by a rest of several times its length.
+ * This is for computation on the thread. Work that mostly waits for the disk uses background-pace.ts.
  */
 import { isPauseDue, SLICE_MS } from './pause.ts';
 import type { Platform } from './platform.ts';

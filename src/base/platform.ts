@@ -159,6 +159,7 @@ export interface Disk {
   /**
    * Opens for writing at positions; if the file does not exist, creates it with `sizeBytes` of zeros, preallocated and
    * synced. That takes many writes, and `isUrgent` is asked before each. While it says no, they yield to other writes.
+   * If it throws, the call rejects and leaves a shorter file.
    */
   openForWriting(path: string, sizeBytes: number, isUrgent?: (filledShare: number) => boolean): Promise<WritableFile>;
   /** Opens and fsyncs an existing file; resolves without an error if the file does not exist any more. */

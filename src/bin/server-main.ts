@@ -1,5 +1,4 @@
 /** The server program: handles arguments, exit codes and signals. */
-import { warmUp } from '../node/warm-up/warm-up.ts';
 import { readFileSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import { createThreadRunner } from '../backup/thread-runner.ts';
@@ -30,6 +29,7 @@ import { noticeDataOfRedis, noticeSettings, noticeUnknownVariables } from '../no
 import { openThreadProbes, watchStalls } from '../node/stalls/watch-stalls.ts';
 import { PlatformTls } from '../node/tls/platform-tls.ts';
 import { readVersion } from '../node/version.ts';
+import { warmUp } from '../node/warm-up/warm-up.ts';
 import { interruptibly, onSignal } from './server-thread.ts';
 
 /** `isEmbedded`: a test waits for the node, and may never run a script or take a lock, so it prepares for neither. */
@@ -160,8 +160,11 @@ async function serve(request: StartRequest & { readonly kind: 'start' }, isEmbed
         const hasLogin = ready.server.context.users.all().some(({ rules }) => rules.isOn && rules.passwords.length > 0);
         logger.info(consoleLine(settings.values, isNpmStart ? 'npm start --' : 'kahuna-server', hasLogin));
       }
-      if (!isEmbedded) void warmUp({ platform, version, facts }, ready.cluster.nodes().length === 1);
       optimizeEarly();
+      if (isEmbedded || isClosing) return;
+      warmUp({ platform, version, facts }, ready.cluster.nodes().length === 1).catch((error: unknown) =>
+        logger.warn('the warm-up has failed, so the first requests will be slow', { error }),
+      );
     });
   } catch (error) {
     refuse(error, START_EXIT_CODES.get(codeOf(error)) ?? FATAL_EXIT_CODES.configuration);

@@ -44,6 +44,15 @@ describe('the records of locks', () => {
     assert.ok((await recordCount()) < RECORDS_MAX);
   });
 
+  it('are deleted gradually once they are within their bound', async () => {
+    scene = await Scene.start({ values: { 'lock-max-records': 1_000 } });
+    await useOnce(names(1_001));
+    await scene.cluster.time.pass(150);
+    const count = scene.replicaAt('n1', 1).leadership.leaderState.view.namespaces.keyCount(LOCK_NAMESPACE);
+    assert.ok(count > 500 && count < 1_000, `${count} records`);
+    assert.ok((await recordCount()) < 100);
+  });
+
   it('all stay while they are few', async () => {
     scene = await Scene.start({ values });
     await useOnce(names(RECORDS_MAX));

@@ -1,6 +1,7 @@
 /**
  * Lock cycles that arrive at a fixed rate, whether or not earlier ones were answered. A closed loop stops sending during
- * a stall, and so hides it. Here a stall counts against every request that it delays.
+ * a stall, and so hides it. Here a stall counts against every request that it delays. Times count from the sending of a
+ * request, so they omit the delays of this process's own timer.
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -30,7 +31,8 @@ export type LockKind = keyof typeof LOCKS;
 const LOCK_CONNECTIONS = 64;
 const WRITE_CONNECTIONS = 8;
 const WRITTEN_KEYS = 200_000;
-const VALUE = 'v'.repeat(1_000);
+const VALUE_BYTES = 1_000;
+const TEXTS = { uniform: 'v'.repeat(2 ** 20), random: randomBytes(2 ** 20).toString('latin1') };
 /** An error, a refused acquisition, or the release of a lock that was not held. */
 const FAILURE = /^(?:-|[$*]-1|:0)/;
 
@@ -40,6 +42,8 @@ export interface Load {
   readonly rate: number;
   /** Writes of 1 KB per second, on other connections. */
   readonly writes: number;
+  /** Random values cannot be compressed, so LevelDB writes much more. */
+  readonly isRandom?: boolean;
   readonly seconds: number;
 }
 
@@ -93,9 +97,10 @@ export class OpenLoop {
   }
 
   /** Rejects if a request fails or gets no reply. */
-  async run({ lock, rate, writes, seconds }: Load): Promise<Samples> {
+  async run({ lock, rate, writes, seconds, isRandom = false }: Load): Promise<Samples> {
     const samples: Samples = { sentMs: [], tookMs: [] };
     const prefix = `lock:${randomBytes(4).toString('hex')}`;
+    const text = isRandom ? TEXTS.random : TEXTS.uniform;
     const startMs = performance.now();
     let [cycles, written] = [0, 0];
     const timer = setInterval(() => {
@@ -104,7 +109,8 @@ export class OpenLoop {
         this.#cycle(cycles % LOCK_CONNECTIONS, LOCKS[lock](`${prefix}:${cycles}`), samples);
       for (; written < elapsed * writes; written++) {
         const key = `data:${this.#writtenCount++ % WRITTEN_KEYS}`;
-        this.#send(LOCK_CONNECTIONS + (written % WRITE_CONNECTIONS), ['SET', key, VALUE]);
+        const at = (written * VALUE_BYTES) % (text.length - VALUE_BYTES);
+        this.#send(LOCK_CONNECTIONS + (written % WRITE_CONNECTIONS), ['SET', key, text.slice(at, at + VALUE_BYTES)]);
       }
     }, 1);
     await pause(seconds * 1_000);

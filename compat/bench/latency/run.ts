@@ -1,11 +1,13 @@
 /**
  * The latency of locks in an open loop (open-loop.ts). Kahuna, the floor server and Redis take turns, alone and beside
- * background writes. Each figure is the median of the rounds. The exit code is 1 if a goal is missed.
+ * background writes. Each figure but the maximum is the median of the rounds. The floor follows Redis, so that Kahuna's
+ * background work has ended by then. The exit code is 1 if a goal is missed.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { readOptions } from '../../harness/options.ts';
 import { median, percentile, table } from '../../harness/report.ts';
+import { pause } from '../../harness/wait.ts';
 import { Contestants } from '../contestants.ts';
 import type { Contestant } from '../goals.ts';
 import { type LockKind, OpenLoop } from './open-loop.ts';
@@ -18,6 +20,7 @@ const options = readOptions(
     warmup: { default: 10, doc: 'seconds of each load that are not counted' },
     rate: { default: 1_000, doc: 'lock cycles per second' },
     writes: { default: '0,1000', doc: 'rates of background writes of 1 KB' },
+    random: { default: false, doc: 'write values that cannot be compressed' },
     match: { default: '', doc: 'besides the floor, only the rows whose name contains this' },
     out: { default: 'compat/bench/out/latency.json', doc: 'file for the results' },
   },
@@ -36,6 +39,7 @@ const OTHERS: readonly Row[] = [
   { name: 'Kahuna, SET NX PX', server: 'kahuna-3 leader', lock: 'SET NX PX' },
   { name: 'Redis, one node', server: 'redis', lock: 'SET NX PX' },
 ];
+const SETTLE_MS = 3_000;
 const SHARES = [0.5, 0.99, 0.999, 1];
 /** The highest p50 and p99 that Kahuna may have, as multiples of the floor's. */
 const RATIOS_MAX = { alone: [1.6, 2.5], besideWrites: [Number.POSITIVE_INFINITY, 3] };
@@ -47,7 +51,7 @@ interface Round {
   readonly cpuMicros: number;
 }
 
-export interface Result extends Row, Round {
+interface Result extends Row, Round {
   readonly writes: number;
   /** Of p50 and p99 to those of the floor in the same round. */
   readonly ratios: readonly number[];
@@ -59,8 +63,9 @@ const servers = await Contestants.start(rows.map(({ server }) => server));
 async function measure({ server, lock }: Row, writes: number, seconds: number): Promise<Round> {
   const cpuMicros = (): number => servers.processesOf(server).reduce((sum, one) => sum + one.cpuMicros(), 0);
   const loop = await OpenLoop.connect(await servers.endpointOf(server));
+  const load = { lock, rate: options.rate, writes, seconds, isRandom: options.random };
   const before = cpuMicros();
-  const { tookMs } = await loop.run({ lock, rate: options.rate, writes, seconds }).finally(() => loop.close());
+  const { tookMs } = await loop.run(load).finally(() => loop.close());
   const requests = 2 * tookMs.length + writes * seconds;
   return { cpuMicros: (cpuMicros() - before) / requests, ms: SHARES.map((share) => percentile(tookMs, share)) };
 }
@@ -68,13 +73,17 @@ async function measure({ server, lock }: Row, writes: number, seconds: number): 
 async function compare(writes: number): Promise<Result[]> {
   const rounds = rows.map((): Round[] => []);
   for (const row of rows) await measure(row, writes, options.warmup);
+  await pause(SETTLE_MS);
   for (let round = 0; round < options.rounds; round++) {
     for (const [i, row] of rows.entries()) rounds[i].push(await measure(row, writes, options.seconds));
   }
   return rows.map((row, i) => ({
     ...row,
     writes,
-    ms: SHARES.map((_, at) => median(rounds[i].map(({ ms }) => ms[at]))),
+    ms: SHARES.map((share, at) => {
+      const all = rounds[i].map(({ ms }) => ms[at]);
+      return share === 1 ? Math.max(...all) : median(all);
+    }),
     cpuMicros: median(rounds[i].map(({ cpuMicros }) => cpuMicros)),
     ratios: [0, 1].map((at) => median(rounds[i].map(({ ms }, round) => ms[at] / rounds[0][round].ms[at]))),
   }));
@@ -91,7 +100,18 @@ try {
 } finally {
   await servers.stop();
 }
-const headers = [`Node.js ${process.version}`, 'writes', 'p50', 'p99', 'p99.9', 'max', 'CPU', 'p50', 'p99', ''];
+const headers = [
+  `Node.js ${process.version}`,
+  'writes',
+  'p50',
+  'p99',
+  'p99.9',
+  'max',
+  'CPU',
+  'p50 ratio',
+  'p99 ratio',
+  '',
+];
 const cells = results.map((result) => [
   result.name,
   String(result.writes),

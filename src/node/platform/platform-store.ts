@@ -22,12 +22,11 @@
  * Databases that earlier releases wrote may have such keys already; leveldb/repair.ts removes them at the first start.
  * test/node/leveldb.test.ts provokes the fault in the library, and pins the behaviour that this argument relies on.
  */
-import { syncWriteAhead } from '../../storage/data/checkpoint.ts';
-import { WriteBehind } from '../leveldb/write-behind.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Disk, Platform, ProcessControl } from '../../base/platform.ts';
 import type { SettingValues } from '../../config/settings.ts';
+import { syncWriteAhead } from '../../storage/data/checkpoint.ts';
 import { isDataDamage, unreadableKey, unreadableStore } from '../../storage/data/damage.ts';
 import {
   type KeyValueStore,
@@ -44,6 +43,7 @@ import { type ChainedBatch, chainedBatch, codeOf, createDatabase, type Database 
 import { readQueue } from '../leveldb/read-queue.ts';
 import { inspect, repairOnce } from '../leveldb/repair.ts';
 import { LevelIterator, LevelSnapshot } from '../leveldb/views.ts';
+import { WriteBehind } from '../leveldb/write-behind.ts';
 import { WriteGate } from '../leveldb/write-gate.ts';
 
 export interface PlatformStoreOptions {

@@ -14,6 +14,8 @@ export type TemporaryNodeOptions = Pick<NodeOptions, 'version' | 'facts'> & {
 /** Sends an encoded request, and resolves with its reply, which must be short. One call at a time. */
 export type Call = (request: Buffer) => Promise<Uint8Array>;
 
+/** The result of a call on a closed connection. */
+const NO_REPLY = new Uint8Array(0);
 const ignore = (): void => undefined;
 const resolved = (): Promise<void> => Promise.resolve();
 
@@ -60,6 +62,7 @@ function connect(accept: (connection: Connection) => void, timers: Timers): Call
   const close = (): void => {
     const closed = handler;
     handler = null;
+    answered(NO_REPLY);
     timers.endOfTick(() => closed?.onClose());
   };
   accept({
@@ -79,6 +82,7 @@ function connect(accept: (connection: Connection) => void, timers: Timers): Call
   return (request) =>
     new Promise((resolve) => {
       answered = resolve;
-      handler?.onData(request);
+      if (handler === null) resolve(NO_REPLY);
+      else handler.onData(request);
     });
 }

@@ -2,8 +2,8 @@
  * Prepares a process for leading. V8 compiles a function at its first call, and runs it slowly for hundreds more. A
  * follower evaluates no commands, so it would pay for that right after a failover, when most clients are waiting.
  *
- * So each process takes and releases locks on a temporary node, which runs the same code as the real one. The data, the
- * log and the statistics of the real node show no trace of that.
+ * So each process takes and releases locks on a temporary node, which runs the same code as the real one. They share
+ * no data, log or statistics of commands.
  */
 import { createHash } from 'node:crypto';
 import { setFlagsFromString } from 'node:v8';
@@ -18,21 +18,25 @@ const CLIENTS = 2;
 /** A node that is alone never takes over the load of another one, so it only needs the code to be compiled. */
 const CYCLES = { alone: 1, inCluster: 60 };
 const READY_CHECK_MS = 5;
+const READY_MS_MAX = 1_000;
 
 /** Resolves with the last replies of one client. */
 export async function warmUp(options: TemporaryNodeOptions, isAlone: boolean): Promise<readonly string[]> {
   // V8 would discard the code again while the node only follows.
   setFlagsFromString('--no-flush-bytecode');
   const { node, connect } = await startTemporaryNode(options);
-  while (!node.cluster.isReady)
-    await new Promise<void>((resolve) => options.platform.timers.after(READY_CHECK_MS, resolve));
-  const calls = Array.from({ length: CLIENTS }, connect);
-  for (const call of calls) await call(encodeRequest(['SCRIPT', 'LOAD', RELEASE]));
-  let replies: readonly (readonly string[])[] = [];
-  for (let cycle = 0; cycle < (isAlone ? CYCLES.alone : CYCLES.inCluster); cycle++)
-    replies = await Promise.all(calls.map((call, client) => useLocks(call, `lock:${client}:${cycle}`)));
-  await node.close(0);
-  return replies[0] ?? [];
+  try {
+    for (let waitedMs = 0; !node.cluster.isReady && waitedMs < READY_MS_MAX; waitedMs += READY_CHECK_MS)
+      await new Promise<void>((resolve) => options.platform.timers.after(READY_CHECK_MS, resolve));
+    const calls = Array.from({ length: CLIENTS }, connect);
+    for (const call of calls) await call(encodeRequest(['SCRIPT', 'LOAD', RELEASE]));
+    let replies: readonly (readonly string[])[] = [];
+    for (let cycle = 0; cycle < (isAlone ? CYCLES.alone : CYCLES.inCluster); cycle++)
+      replies = await Promise.all(calls.map((call, client) => useLocks(call, `lock:${client}:${cycle}`)));
+    return replies[0] ?? [];
+  } finally {
+    await node.close(0);
+  }
 }
 
 async function useLocks(call: Call, name: string): Promise<readonly string[]> {

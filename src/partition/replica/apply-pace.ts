@@ -45,7 +45,7 @@ export class ApplyPace {
 
   /** A batch was written: the next pause begins. Appliers that wait already need not wait for it. */
   pause(changesPerByte = 0): void {
-    this.#changesPerByte = changesPerByte;
+    if (changesPerByte > 0) this.#changesPerByte = changesPerByte;
     this.#endMs = this.#clock.monotonicMs() + APPLY_PAUSE_MS;
   }
 

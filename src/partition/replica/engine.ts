@@ -401,6 +401,7 @@ export class Engine {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#ticker?.cancel();
+    thread.observer?.expectTick(Number.POSITIVE_INFINITY);
     this.#deferredTimer?.cancel();
     this.#alarm.close();
     this.syncs.close();

@@ -5,8 +5,8 @@
  *
  * Any failure here ends the process, because the outcome of a failed write is unknown.
  */
-import { DutyCycle } from '../../base/duty-cycle.ts';
 import { assert } from '../../base/assert.ts';
+import { DutyCycle } from '../../base/duty-cycle.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, Timestamp } from '../../base/ids.ts';
 import { whenSettled } from '../../base/when-settled.ts';

@@ -71,6 +71,7 @@ export class Ballast {
         await this.#disk.remove(path);
         const file = await this.#disk.openForWriting(path, wantedBytes, isUrgent);
         await file.close();
+        this.look();
       }
     } finally {
       this.look();

@@ -338,7 +338,10 @@ export class DiskSpace implements DiskReport {
     const neededBytes = missingBytes + Math.max(this.#resumeBytes(), this.#ballastBytes, this.#headroomBytes());
     if (missingBytes === 0 || this.#availableBytes < neededBytes) return;
     this.#restoring = this.#ballast
-      .restore(() => this.#timer === null || !this.#isAmple())
+      .restore(() => {
+        if (this.level !== 'ok') throw new Error('the disk has filled up meanwhile');
+        return this.#timer === null || !this.#isAmple();
+      })
       .catch((error: unknown) => {
         this.#ballastDueMs = this.#measuredMs + BALLAST_DELAY_MS;
         this.#options.log.warn('the ballast files cannot be written', { error: messageOf(error) });

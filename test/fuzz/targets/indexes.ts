@@ -1,7 +1,7 @@
 /** The stored parts of a secondary index: a block, the description of its run, and a piece of the journal. */
-import { atOnce } from '../../../src/base/in-steps.ts';
 import assert from 'node:assert/strict';
 import { KahunaError } from '../../../src/base/errors.ts';
+import { atOnce } from '../../../src/base/in-steps.ts';
 import * as s from '../../../src/base/schema.ts';
 import { NAME_INDEX } from '../../../src/partition/records/index-table.ts';
 import { boundsOfPrefix } from '../../../src/storage/data/indexes/bounds.ts';

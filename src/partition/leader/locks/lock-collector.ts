@@ -18,8 +18,10 @@ import type { LeaderHost } from '../leader-host.ts';
 import type { SweepTarget } from '../sweeper.ts';
 
 const LOCK_RECORDS = selectKeys(LOCK_NAMESPACE);
-const PAGE_RECORDS = 256;
-const PAGE_BUDGET = { entries: 10_000, bytes: 2 * 1024 * 1024 };
+const PAGE_RECORDS = 48;
+const PAGE_BUDGET = { entries: 1_000, bytes: 2 * 1024 * 1024 };
+/** Pause after a page while the records are within their bound, in ms. A walk at full speed delays requests. */
+const PAGE_PAUSE_MS = 20;
 /** Pause after a walk, and before a page that could not be handled is read again, in ms. */
 const PAUSE_MS = 250;
 const RECOUNT_MS = 10 * 60_000;
@@ -115,7 +117,7 @@ export class LockCollector {
     }
     if (cursor !== null) {
       walk.position = cursor.next;
-      return 0;
+      return this.#hasTooMany() ? 0 : PAGE_PAUSE_MS;
     }
     this.#keptCount = walk.keptCount;
     this.#recountAtMs = clock.monotonicMs() + RECOUNT_MS;

@@ -16,10 +16,10 @@
  * - An entry becomes visible only when its record is in the store, so an entry that looks obsolete is obsolete.
  * - The order of pieces and runs has no meaning, and an entry may be in several of them.
  */
-import { runAs } from '../../../base/stalls.ts';
 import type { DutyCycle } from '../../../base/duty-cycle.ts';
 import { atOnce, type InSteps } from '../../../base/in-steps.ts';
 import * as s from '../../../base/schema.ts';
+import { runAs } from '../../../base/stalls.ts';
 import type { BatchWriter } from '../batch-writer.ts';
 import { entriesIn, type KeyValueStore, readEntries, type StoreBatch } from '../key-value-store.ts';
 import { openMetadata, sealMetadata } from '../metadata.ts';

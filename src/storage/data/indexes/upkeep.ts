@@ -22,6 +22,8 @@ import type { Run, RunName } from './run.ts';
 import type { StoredIndex } from './stored-index.ts';
 
 const FAN_IN = 16;
+/** With this many runs, merging has fallen behind, and takes no more rests. */
+const HURRIED_RUNS = 4 * FAN_IN;
 /** The share of deletions from which all runs are merged. */
 const DELETED_SHARE = 1 / 4;
 /** A sample is taken when the number of changed records has reached this share of the entries. */
@@ -124,7 +126,8 @@ export class Upkeep {
   }
 
   #inSlice<T>(step: () => T): Promise<T> {
-    return this.#background.duty.run(() => runAs('indexing', step));
+    const named = (): T => runAs('indexing', step);
+    return this.#index.runs.length < HURRIED_RUNS ? this.#background.duty.run(named) : Promise.resolve(named());
   }
 
   /** Call it after the runs to check have been chosen. */
