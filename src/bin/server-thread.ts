@@ -10,6 +10,7 @@
  */
 import { parentPort, Worker } from 'node:worker_threads';
 import { FATAL_EXIT_CODES } from '../base/platform.ts';
+import { limitHelperThreads } from '../node/helper-threads.ts';
 import { machineMemoryBytes } from '../node/memory/machine-memory.ts';
 
 const SIGNALS = ['SIGHUP', 'SIGINT', 'SIGTERM'] as const;
@@ -17,6 +18,9 @@ type Signal = (typeof SIGNALS)[number];
 
 /** Above 1, so that the machine's memory is reached before V8 spends its time on collections near the limit. */
 const HEAP_PER_MEMORY = 1.25;
+/** The default of Node.js 20. Later versions take up to four times as much, and pause that much longer to collect it. */
+const YOUNG_MB_MAX = 48;
+const YOUNG_PER_MEMORY = 1 / 64;
 /** Leaves JavaScript the stack that it has on a main thread, for which the limits of Lua scripts are made. */
 const STACK_MB = 1.15;
 /** A call that takes longer is blocked, for example because the configuration file is a pipe or a terminal. */
@@ -36,12 +40,14 @@ export function runServerThread(entry: URL): void {
       }, BLOCKED_MS).unref();
     });
   }
+  limitHelperThreads();
   // This also opens process.stdout, which makes a pipe non-blocking, as node/logging/log-output.ts needs it.
   const thread = new Worker(entry, {
     argv: process.argv.slice(2),
     trackUnmanagedFds: false,
     resourceLimits: {
       maxOldGenerationSizeMb: Math.ceil((HEAP_PER_MEMORY * machineMemoryBytes()) / 2 ** 20),
+      maxYoungGenerationSizeMb: Math.min(YOUNG_MB_MAX, Math.ceil((YOUNG_PER_MEMORY * machineMemoryBytes()) / 2 ** 20)),
       stackSizeMb: STACK_MB,
     },
   });

@@ -8,16 +8,18 @@
  *
  * Invariant: the registry refers to each cached string. Otherwise Lua could collect it and reuse its address.
  */
+import { pieceOf } from '../base/buffer-piece.ts';
 import { withText, writeLatin1 } from '../base/latin1.ts';
 import { type Lua, REGISTRY } from './lua.ts';
 import { formatArgument } from './numbers.ts';
 import type { LuaState } from './wasm.ts';
 
-/** A power of two. Each entry may keep 8 KiB of Node.js's buffer pool alive. */
+/** A power of two. */
 const ENTRIES = 512;
 /** A power of two. */
 const NUMBER_ENTRIES = 64;
 const CACHED_BYTES_MAX = 128;
+const SLAB_BYTES = 4096;
 const NO_BYTES = Buffer.alloc(0);
 
 export class ArgumentCache {
@@ -28,6 +30,8 @@ export class ArgumentCache {
   readonly #lastUsed = Uint16Array.from({ length: ENTRIES / 2 }, (_, pair) => 2 * pair);
   readonly #numbers = new Float64Array(NUMBER_ENTRIES).fill(Number.NaN);
   readonly #numberArguments = new Array<Buffer>(NUMBER_ENTRIES).fill(NO_BYTES);
+  #slab = new ArrayBuffer(SLAB_BYTES);
+  #slabUsed = 0;
 
   constructor(lua: Lua) {
     this.#lua = lua;
@@ -52,8 +56,19 @@ export class ArgumentCache {
     // `luaL_ref` uses no negative keys.
     lua.api.lua_rawseti(L, REGISTRY, -1 - entry);
     this.#addresses[entry] = string;
-    this.#arguments[entry] = withText(argument);
-    return argument;
+    const kept = this.#allocate(argument.length);
+    kept.set(argument);
+    return (this.#arguments[entry] = withText(kept));
+  }
+
+  /** In the buffer pool of Node.js, an entry would keep all requests beside it alive until a full collection. */
+  #allocate(bytes: number): Buffer {
+    if (this.#slabUsed + bytes > SLAB_BYTES) {
+      this.#slab = new ArrayBuffer(SLAB_BYTES);
+      this.#slabUsed = 0;
+    }
+    this.#slabUsed += bytes;
+    return pieceOf(this.#slab, this.#slabUsed - bytes, bytes);
   }
 
   /** The number as text. The bytes must not be changed. */
@@ -61,7 +76,7 @@ export class ArgumentCache {
     const entry = value & (NUMBER_ENTRIES - 1);
     if (this.#numbers[entry] === value) return this.#numberArguments[entry] as Buffer;
     const text = formatArgument(value);
-    const argument = Buffer.allocUnsafe(text.length);
+    const argument = this.#allocate(text.length);
     writeLatin1(argument, 0, text);
     this.#numbers[entry] = value;
     this.#numberArguments[entry] = withText(argument, text);

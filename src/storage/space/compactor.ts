@@ -43,6 +43,11 @@ const PACES = {
   tight: { roundMs: 1_000, share: 1 / 8, bytesMin: 256 * KB, rest: 1 },
   low: { roundMs: 500, share: 1 / 32, bytesMin: 16 * KB, rest: 0 },
 } as const;
+/**
+ * On an ample disk, rounds wait while deletions go on, until this much is deleted. Locks and queues delete constantly,
+ * and LevelDB's own compactions remove most of that.
+ */
+const POSTPONED_BYTES_MAX = 256 * MB;
 /** Size of the range of one compaction, which a shutdown has to wait for. */
 const STEP_BYTES_MAX = 64 * MB;
 /** Number of leading key bytes that are used to find the middle of a range. */
@@ -73,6 +78,8 @@ export class Compactor {
   /** By region. */
   readonly #deletedBytes = new Float64Array(REGIONS.length);
   #isSampled = false;
+  /** True if a record was deleted since the last look. */
+  #isDeleting = false;
   #followUps = 0;
   #lastRoundMs: number;
   #timer: TimerHandle | null = null;
@@ -87,6 +94,7 @@ export class Compactor {
   }
 
   deleted(key: Uint8Array, bytes: number): void {
+    this.#isDeleting = true;
     const region = Math.floor((((key[0] ?? 0) << 8) | (key[1] ?? 0)) / REGION_SLOTS);
     if (region < SLOT_REGIONS.length) this.#note(region, bytes);
     else if (isWithin(key, CHANGE_PIECE_RANGE)) this.#note(SLOT_REGIONS.length, bytes * INDEX_WEIGHT);
@@ -153,9 +161,12 @@ export class Compactor {
 
   async #maybeRunRound(): Promise<void> {
     const { clock } = this.#options.platform;
+    const isDeleting = this.#isDeleting;
+    this.#isDeleting = false;
     if (this.#isClosed || clock.monotonicMs() - this.#lastRoundMs < this.#pace().roundMs) return;
     this.#lastRoundMs = clock.monotonicMs();
     await this.#correctStoreSize();
+    if (isDeleting && this.#pace() === PACES.ample && this.#deletedTotal() < POSTPONED_BYTES_MAX) return;
     if (!this.#isSampled) await this.#sample();
     if (this.#followUps > 0 && (await this.#mayCompact())) {
       this.#followUps--;

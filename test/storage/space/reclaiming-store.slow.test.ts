@@ -114,6 +114,17 @@ describe('a reclaiming store', () => {
     for (let i = COUNT - 100; i < COUNT; i++) assert.equal(store.getSync(spread(i))?.length, VALUE_BYTES);
   });
 
+  it('waits while deletions go on', async () => {
+    await write(COUNT, spread, 'put');
+    await write(COUNT, spread, 'delete');
+    for (let i = 0; i < 50; i++) {
+      await write(1, spread, 'delete');
+      await passRounds(1 / 20);
+    }
+    assert.deepEqual(compacted, []);
+    await until(() => fileBytes() < 2 * MB);
+  });
+
   it('frees the space of a cleared range', async () => {
     await write(COUNT, spread, 'put');
     await store.clear(allRecords());

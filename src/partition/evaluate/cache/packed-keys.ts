@@ -44,9 +44,9 @@ const HAS_TIMES = 2;
 const HAS_LOCK_HINT = 4;
 
 const SIZE_STEP = 16;
-const SIZE_BITS = 5;
+const SIZE_BITS = 7;
 const SIZE_MASK = (1 << SIZE_BITS) - 1;
-/** The smallest record. The largest has 31 steps more, and fits PACKED_BYTES_MAX. */
+/** The smallest record. The largest has 127 steps more, and fits PACKED_BYTES_MAX. */
 const RECORD_BYTES_MIN = Math.ceil((NAME_AT + PACKED_BYTES_MAX + TIMES_BYTES) / SIZE_STEP - SIZE_MASK) * SIZE_STEP;
 /** Addresses have 31 bits. */
 const RECORDS_MAX = 2 ** (31 - SIZE_BITS);
@@ -60,7 +60,7 @@ export class PackedKeys {
   readonly #buckets = new BucketRange();
   /** The first address of each bucket, in segments. Only the first one starts small. Empty until the first key. */
   readonly #segments: Int32Array[] = [];
-  readonly #bySize: (RecordPages | undefined)[] = new Array<undefined>(SIZE_MASK + 1).fill(undefined);
+  readonly #bySize: (RecordPages | undefined)[] = [];
   /** Where `next` continues. */
   #handSize = 0;
   #handPosition = 0;

@@ -6,8 +6,7 @@
  */
 
 /** Pages are large, so that their objects are few and stay in the CPU's cache. Unused parts take no physical memory. */
-const PAGE_BITS = 14;
-const PAGE_RECORDS = 1 << PAGE_BITS;
+const PAGE_BYTES_MAX = 2 * 1024 * 1024;
 /** The first page starts small and doubles, because a node may lead hundreds of partitions with few keys each. */
 const FIRST_PAGE_RECORDS = 4;
 const RECORDS_KEPT = 64;
@@ -21,28 +20,32 @@ export class RecordPages {
   readonly recordBytes: number;
   count = 0;
   readonly #pages: Page[] = [];
+  readonly #pageBits: number;
+  readonly #pageRecords: number;
   #capacity = 0;
 
   constructor(recordBytes: number) {
     this.recordBytes = recordBytes;
+    this.#pageBits = 31 - Math.clz32(PAGE_BYTES_MAX / recordBytes);
+    this.#pageRecords = 1 << this.#pageBits;
   }
 
   /** Valid until a record is added or removed. */
   pageOf(position: number): Page {
-    return this.#pages[position >>> PAGE_BITS] as Page;
+    return this.#pages[position >>> this.#pageBits] as Page;
   }
 
   offsetOf(position: number): number {
-    return (position & (PAGE_RECORDS - 1)) * this.recordBytes;
+    return (position & (this.#pageRecords - 1)) * this.recordBytes;
   }
 
   /** Returns the position of the new record, whose bytes are undefined. */
   push(): number {
     if (this.count < this.#capacity) return this.count++;
-    if (this.#capacity < PAGE_RECORDS) this.#resizeFirst(Math.max(FIRST_PAGE_RECORDS, 2 * this.#capacity));
+    if (this.#capacity < this.#pageRecords) this.#resizeFirst(Math.max(FIRST_PAGE_RECORDS, 2 * this.#capacity));
     else {
-      this.#pages.push(this.#newPage(PAGE_RECORDS));
-      this.#capacity += PAGE_RECORDS;
+      this.#pages.push(this.#newPage(this.#pageRecords));
+      this.#capacity += this.#pageRecords;
     }
     return this.count++;
   }
@@ -55,10 +58,10 @@ export class RecordPages {
       this.pageOf(last).bytes.copy(this.pageOf(position).bytes, this.offsetOf(position), from, from + this.recordBytes);
     }
     // Some space stays free, so that a count that goes up and down does not allocate each time.
-    if (this.#capacity > PAGE_RECORDS) {
-      if (this.#capacity - this.count < PAGE_RECORDS * 1.5) return;
+    if (this.#capacity > this.#pageRecords) {
+      if (this.#capacity - this.count < this.#pageRecords * 1.5) return;
       this.#pages.pop();
-      this.#capacity -= PAGE_RECORDS;
+      this.#capacity -= this.#pageRecords;
     } else if (this.#capacity > RECORDS_KEPT && this.count * 4 < this.#capacity) {
       this.#resizeFirst(this.#capacity / 2);
     }
