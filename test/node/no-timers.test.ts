@@ -41,6 +41,8 @@ describe('a request waits for no timer', () => {
     it(`in a cluster of ${members.length}`, async () => {
       const scene = await Scene.start({ members, values: { 'version-retention': 60_000 } });
       const { time } = scene.cluster;
+      // The first command of a new cluster waits for its version.
+      await time.until(() => [...scene.nodes.values()].every(({ cluster }) => !cluster.isVersionRising));
       const waited: string[] = [];
       for (const name of members) {
         const client = await scene.cluster.client(name);

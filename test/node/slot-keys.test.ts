@@ -94,10 +94,12 @@ describe('the keys of slots', () => {
 
   it('are not counted for longer than the command timeout', async () => {
     const slow = await Scene.start({ members: THREE, latencyMs: 20 });
-    await slow.ask(`MSET ${CROWDED.map((key) => `${key} v`).join(' ')}`);
-    await slow.lead('n2', 1, 2);
+    await slow.ask(`MSET ${Array.from({ length: 3_000 }, (_, i) => `${LEFT}${i} v`).join(' ')}`);
+    // Each page needs a round trip only while another node leads, so the leadership is pinned there.
+    for (const id of [1, 2]) await slow.ask(`KAHUNA.CLUSTER TRANSFER ${id} n2`);
     await slow.cluster.time.pass(1_000);
     await slow.ask('CONFIG SET command-timeout 130');
+    assert.deepEqual(slow.leadersOf(1), ['n2']);
     assert.match(
       String(plain(await slow.ask('CLUSTER COUNTKEYSINSLOT 1'))),
       /too many keys to read within command-timeout/,
