@@ -46,9 +46,12 @@ describe('the records of locks', () => {
 
   it('are deleted gradually once they are within their bound', async () => {
     scene = await Scene.start({ values: { 'lock-max-records': 1_000 } });
-    await useOnce(names(1_001));
+    await useOnce(names(1_000));
+    const { namespaces } = scene.replicaAt('n1', 1).leadership.leaderState.view;
+    await scene.cluster.time.pass(100);
+    await useOnce([`${LEFT}last`]);
     await scene.cluster.time.pass(150);
-    const count = scene.replicaAt('n1', 1).leadership.leaderState.view.namespaces.keyCount(LOCK_NAMESPACE);
+    const count = namespaces.keyCount(LOCK_NAMESPACE);
     assert.ok(count > 500 && count < 1_000, `${count} records`);
     assert.ok((await recordCount()) < 100);
   });
