@@ -76,6 +76,7 @@ describe('deferred syncs', () => {
       };
     }
     await repeat(3, 'INCR k');
+    await scene.cluster.time.pass(DELAY_MS);
     assert.deepEqual([...mayBlock], [false]);
   });
 
