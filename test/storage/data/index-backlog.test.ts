@@ -1,0 +1,80 @@
+import assert from 'node:assert/strict';
+import { DutyCycle } from '../../../src/base/duty-cycle.ts';
+import { EntryWriter } from '../../../src/storage/data/indexes/format.ts';
+import { VISITS_PER_STEP } from '../../../src/storage/data/indexes/merge.ts';
+import { StoredIndex } from '../../../src/storage/data/indexes/stored-index.ts';
+import { Upkeep } from '../../../src/storage/data/indexes/upkeep.ts';
+import { writeBatch } from '../../../src/storage/data/key-value-store.ts';
+import { MemoryDevice } from '../../doubles/memory-store.ts';
+import { SeededRandom } from '../../doubles/seeded-random.ts';
+import { key } from './support.ts';
+
+const NAMES = { id: 0, isByKey: true, positionOf: () => 0 };
+const JOURNAL_BYTES = 64 * 1024;
+const RUN_ENTRIES = VISITS_PER_STEP / 4;
+
+/** A duty cycle that rests after each step, until `rest` has ended. */
+function restingFor(rest: () => unknown): DutyCycle {
+  return new DutyCycle({
+    clock: { monotonicMs: () => 0, isPauseDue: () => true },
+    timers: { after: (_ms, end) => Promise.resolve().then(rest).then(end) },
+  });
+}
+
+function createIndex(duty: DutyCycle) {
+  const store = new MemoryDevice({ random: new SeededRandom(1), schedule: queueMicrotask }).open();
+  const storage = { store, writer: { writeAsync: writeBatch } };
+  const index = new StoredIndex(NAMES, { ...storage, duty, journalBytesMax: JOURNAL_BYTES, flushed: () => undefined });
+  let timestamp = 0;
+  const add = (count: number): void => {
+    const entries = new EntryWriter();
+    for (let i = 0; i < count; i++)
+      entries.add(NAMES, { key: key(`k${++timestamp}`), sealed: Buffer.of(), timestamp, replaces: 0 }, 0);
+    index.add(entries.take());
+  };
+  return { storage, index, add };
+}
+
+describe('an index that receives more entries in a rest than a step handles', () => {
+  it('rests until its journal has twice the size of a full one', async () => {
+    let peakBytes = 0;
+    const { index, add } = createIndex(
+      restingFor(() => {
+        add(4 * VISITS_PER_STEP);
+        peakBytes = Math.max(peakBytes, index.journalBytes);
+      }),
+    );
+    while (index.journalBytes < JOURNAL_BYTES) add(100);
+    await index.settled();
+    assert.equal(Math.floor(peakBytes / JOURNAL_BYTES), 2);
+    assert.equal(index.runs.length, 1);
+  });
+
+  it('rests until it has 64 runs', async () => {
+    const { storage, index, add } = createIndex(new DutyCycle());
+    let [leftCount, peakCount] = [100, 0];
+    const addRuns = async (count: number): Promise<void> => {
+      for (let i = 0; i < count && leftCount > 0; i++, leftCount--) {
+        add(RUN_ENTRIES);
+        index.flush();
+        await index.settled();
+      }
+      peakCount = Math.max(peakCount, index.runs.length);
+    };
+    const upkeep = new Upkeep(index, {
+      ...storage,
+      duty: restingFor(() => addRuns(16)),
+      sync: () => Promise.resolve(),
+      isClosed: () => false,
+      isExact: () => false,
+      hasSpace: () => true,
+    });
+    await addRuns(16);
+    await upkeep.round();
+    assert.ok(peakCount >= 64 && peakCount < 64 + 16, `${peakCount} runs`);
+    assert.equal(
+      index.runs.reduce((sum, run) => sum + run.entryCount, 0),
+      100 * RUN_ENTRIES,
+    );
+  });
+});
