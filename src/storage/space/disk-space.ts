@@ -339,6 +339,7 @@ export class DiskSpace implements DiskReport {
     if (missingBytes === 0 || this.#availableBytes < neededBytes) return;
     this.#restoring = this.#ballast
       .restore(() => {
+        this.refresh();
         if (this.level !== 'ok') throw new Error('the disk has filled up meanwhile');
         return this.#timer === null || !this.#isAmple();
       })

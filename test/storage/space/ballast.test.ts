@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { silentLogger } from '../../../src/base/log.ts';
 import { writeBatch } from '../../../src/storage/data/key-value-store.ts';
 import { allRecords, encodeRecordKey } from '../../../src/storage/data/keys.ts';
 import { DiskSpace } from '../../../src/storage/space/disk-space.ts';
@@ -48,7 +49,54 @@ async function ballastAtClear(freeBytes: number): Promise<number> {
   return ballastBytes;
 }
 
+/** An ample disk on which the ballast is partly written. A step writes 1 MB, and takes 20 ms. */
+async function restoringDisk() {
+  const time = new VirtualTime();
+  const files = new Map<string, number>();
+  const state = { capacityBytes: 1_000 * MB, urgentCount: 0 };
+  const usedBytes = (): number => sum([...files.values()]);
+  const disk = {
+    space: () => ({ totalBytes: 1_000 * MB, freeBytes: state.capacityBytes - usedBytes() }),
+    fileBytes: (path) => files.get(path) ?? 0,
+    remove: (path) => files.delete(path),
+    removeNow: (path) => files.delete(path),
+    openForWriting: async (path, bytes, isUrgent) => {
+      for (let at = 0; at < bytes; at += MB) {
+        if (isUrgent(at / bytes)) state.urgentCount++;
+        files.set(path, Math.min(bytes, at + MB));
+        await new Promise((resolve) => time.after(20, resolve));
+      }
+      return { close: () => undefined };
+    },
+  };
+  const platform = { clock: time, timers: time, disk };
+  const sizes = { segmentBytes: MB, writeBufferBytes: MB };
+  const space = new DiskSpace({ platform, directory: 'd', log: silentLogger, sizes, reserveBytes: () => 0 });
+  space.start();
+  await time.until(() => files.has('d/ballast-1'), 120_000);
+  const leaveFree = (bytes: number): void => {
+    state.capacityBytes = usedBytes() + bytes;
+  };
+  return { time, space, state, usedBytes, leaveFree };
+}
+
 describe('the ballast', () => {
+  it('stops growing when the disk fills up, can be released then, and is written again later', async () => {
+    const { time, space, state, usedBytes, leaveFree } = await restoringDisk();
+    const writtenBytes = usedBytes();
+    leaveFree(space.reserveBytes - MB);
+    await time.pass(1_000);
+    assert.deepEqual([usedBytes(), space.ballastBytes], [writtenBytes, writtenBytes]);
+
+    leaveFree(0);
+    space.beforeWrite();
+    assert.deepEqual([usedBytes(), space.freeBytes], [0, writtenBytes]);
+
+    leaveFree(1_000 * MB);
+    await time.until(() => space.ballastBytes > writtenBytes, 120_000);
+    assert.equal(state.urgentCount, 0);
+  });
+
   it('is released before a range is cleared whose compaction may not fit', async () => {
     assert.equal(await ballastAtClear(6 * MB), 0);
   });
