@@ -162,9 +162,7 @@ async function serve(request: StartRequest & { readonly kind: 'start' }, isEmbed
       }
       optimizeEarly();
       if (isEmbedded || isClosing) return;
-      warmUp({ platform, version, facts }, ready.cluster.nodes().length === 1).catch((error: unknown) =>
-        logger.warn('the warm-up has failed, so the first requests will be slow', { error }),
-      );
+      void warmUp({ platform, version, facts }, ready.cluster.nodes().length === 1, logger);
     });
   } catch (error) {
     refuse(error, START_EXIT_CODES.get(codeOf(error)) ?? FATAL_EXIT_CODES.configuration);

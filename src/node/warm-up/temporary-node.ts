@@ -1,14 +1,22 @@
 /** A single node that uses neither the disk nor the network. Only this thread can reach it. */
 import { mustExist } from '../../base/assert.ts';
 import { silentLogger } from '../../base/log.ts';
-import type { Connection, ConnectionHandler, Disk, Network, Platform, Timers } from '../../base/platform.ts';
+import type {
+  Connection,
+  ConnectionHandler,
+  Disk,
+  Network,
+  Platform,
+  ProcessControl,
+  Timers,
+} from '../../base/platform.ts';
 import { defaultValues, Settings } from '../../config/live.ts';
 import { BTreeStore } from '../../storage/memory/btree-store.ts';
 import { MemoryFiles } from '../../storage/memory/memory-files.ts';
 import { type NodeOptions, type RunningNode, startNode } from '../compose.ts';
 
 export type TemporaryNodeOptions = Pick<NodeOptions, 'version' | 'facts'> & {
-  readonly platform: Omit<Platform, 'disk' | 'network'>;
+  readonly platform: Omit<Platform, 'disk' | 'network' | 'process'>;
 };
 
 /** Sends an encoded request, and resolves with its reply, which must be short. One call at a time. */
@@ -16,6 +24,13 @@ export type Call = (request: Buffer) => Promise<Uint8Array>;
 
 /** The result of a call on a closed connection. */
 const NO_REPLY = new Uint8Array(0);
+/** The process belongs to the real node, so a start that fails must reject instead of ending it. */
+const THROWING_PROCESS: ProcessControl = {
+  machineBootId: '',
+  fatal: (_reason, message, cause) => {
+    throw new Error(`the temporary node has failed: ${message}`, { cause });
+  },
+};
 const ignore = (): void => undefined;
 const resolved = (): Promise<void> => Promise.resolve();
 
@@ -33,7 +48,7 @@ export async function startTemporaryNode(
   };
   const node = await startNode({
     ...options,
-    platform: { ...options.platform, network, disk: forgetfulDisk(timers) },
+    platform: { ...options.platform, network, disk: forgetfulDisk(timers), process: THROWING_PROCESS },
     settings: new Settings(defaultValues()),
     log: silentLogger,
     configPath: '',

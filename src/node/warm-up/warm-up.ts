@@ -7,6 +7,7 @@
  */
 import { createHash } from 'node:crypto';
 import { setFlagsFromString } from 'node:v8';
+import type { Logger } from '../../base/log.ts';
 import { encodeRequest } from '../command-client.ts';
 import { type Call, startTemporaryNode, type TemporaryNodeOptions } from './temporary-node.ts';
 
@@ -20,26 +21,33 @@ const CYCLES = { alone: 1, inCluster: 60 };
 const READY_CHECK_MS = 5;
 const READY_MS_MAX = 1_000;
 
-/** Resolves with the last replies of one client. */
-export async function warmUp(options: TemporaryNodeOptions, isAlone: boolean): Promise<readonly string[]> {
+/** Resolves with the replies of each client in each cycle. A failure is only logged. */
+export function warmUp(options: TemporaryNodeOptions, isAlone: boolean, log: Logger): Promise<readonly string[]> {
   // V8 would discard the code again while the node only follows.
   setFlagsFromString('--no-flush-bytecode');
+  return runCycles(options, isAlone ? CYCLES.alone : CYCLES.inCluster).catch((error: unknown) => {
+    log.warn('the warm-up has failed, so the first requests will be slow', { error });
+    return [];
+  });
+}
+
+async function runCycles(options: TemporaryNodeOptions, count: number): Promise<readonly string[]> {
   const { node, connect } = await startTemporaryNode(options);
   try {
     for (let waitedMs = 0; !node.cluster.isReady && waitedMs < READY_MS_MAX; waitedMs += READY_CHECK_MS)
       await new Promise<void>((resolve) => options.platform.timers.after(READY_CHECK_MS, resolve));
     const calls = Array.from({ length: CLIENTS }, connect);
     for (const call of calls) await call(encodeRequest(['SCRIPT', 'LOAD', RELEASE]));
-    let replies: readonly (readonly string[])[] = [];
-    for (let cycle = 0; cycle < (isAlone ? CYCLES.alone : CYCLES.inCluster); cycle++)
-      replies = await Promise.all(calls.map((call, client) => useLocks(call, `lock:${client}:${cycle}`)));
-    return replies[0] ?? [];
+    const replies: string[] = [];
+    for (let cycle = 0; cycle < count; cycle++)
+      replies.push(...(await Promise.all(calls.map((call, client) => useLocks(call, `lock:${client}:${cycle}`)))));
+    return replies;
   } finally {
     await node.close(0);
   }
 }
 
-async function useLocks(call: Call, name: string): Promise<readonly string[]> {
+async function useLocks(call: Call, name: string): Promise<string> {
   const requests = [
     ['SET', name, OWNER, 'NX', 'PX', '30000'],
     ['GET', name],
@@ -49,5 +57,5 @@ async function useLocks(call: Call, name: string): Promise<readonly string[]> {
   ];
   const replies: string[] = [];
   for (const words of requests) replies.push(Buffer.from(await call(encodeRequest(words))).toString('latin1'));
-  return replies;
+  return replies.join('');
 }
