@@ -157,6 +157,7 @@ describe('sub-commands of kahuna-cli on a cluster', () => {
     assert.match(report, /read-consistency differs: lease on n1; quorum on n2, n3/);
     assert.match(report, /→ kahuna-cli balancer resume/);
     if (process.platform === 'linux') assert.doesNotMatch(report, /skipped/);
+    assert.match(await run('doctor --local'), /^skipped +clocks +n2, n3 were not examined$/m);
   });
 
   it('topology changes are complete when --wait returns', async () => {
@@ -189,6 +190,9 @@ describe('sub-commands of kahuna-cli on a cluster', () => {
     await soon('n2 is missed', async () =>
       (await json('doctor', 1)).some(({ text }: Finding) => text === 'n2 is not connected'),
     );
+    const report = await run('doctor', 1);
+    assert.match(report, /^skipped +replicas +n2 was not examined$/m);
+    assert.doesNotMatch(report, /^ok +(replicas|versions|clocks|settings|security|capacity|disks|locks)/m);
     await run('slowlog', 1);
     assert.match(err, /^n2 is missing/);
     await run('nodes remove n1 --wait 1m', 64);

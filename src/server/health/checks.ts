@@ -55,17 +55,39 @@ export interface Finding {
 type Remark = readonly [level: Finding['level'], text: string, advice: string];
 type Remarks = Iterable<Remark>;
 
-/** At least one finding for each check that has facts to look at. */
+type Check = (cluster: Cluster) => Remarks;
+
+/** What each check looks at: the topology, the answer of each node, or facts that any node has about the cluster. */
+const CHECKS: Readonly<Record<string, readonly [run: Check, source: 'topology' | 'each node' | 'any node']>> = {
+  nodes: [nodes, 'topology'],
+  majority: [majority, 'topology'],
+  partitions: [partitions, 'topology'],
+  replicas: [replicas, 'each node'],
+  versions: [versions, 'each node'],
+  clocks: [clocks, 'each node'],
+  settings: [settings, 'each node'],
+  security: [security, 'each node'],
+  capacity: [capacity, 'each node'],
+  disks: [disks, 'each node'],
+  splits: [splits, 'any node'],
+  locks: [locks, 'each node'],
+};
+
+/** At least one finding for each check that has facts to look at. A check passes only if it had all its facts. */
 export function diagnose(cluster: Cluster): Finding[] {
-  const ofAnswers =
-    cluster.answers.size > 0 ? { replicas, versions, clocks, settings, security, capacity, disks, splits, locks } : {};
-  return Object.entries<(cluster: Cluster) => Remarks>({ nodes, majority, partitions, ...ofAnswers }).flatMap(
-    ([check, run]) => {
-      const remarks = [...run(cluster)];
-      if (remarks.length === 0) remarks.push(['ok', '', '']);
-      return remarks.map(([level, text, advice]) => ({ check, level, text, advice }));
-    },
-  );
+  return Object.entries(CHECKS).flatMap(([check, [run, source]]) => {
+    if (source !== 'topology' && cluster.answers.size === 0) return [];
+    const remarks = [...run(cluster), ...(source === 'each node' ? unexamined(cluster) : [])];
+    if (remarks.length === 0) remarks.push(['ok', '', '']);
+    return remarks.map(([level, text, advice]) => ({ check, level, text, advice }));
+  });
+}
+
+function* unexamined(cluster: Cluster): Remarks {
+  const names = namesOf(cluster).filter((name) => !cluster.answers.has(name));
+  if (names.length === 0) return;
+  const text = `${names.join(', ')} ${names.length === 1 ? 'was' : 'were'} not examined`;
+  yield ['skipped', text, 'The findings cover only the rest of the cluster.'];
 }
 
 function* nodes(cluster: Cluster): Remarks {
@@ -99,7 +121,7 @@ function* majority(cluster: Cluster): Remarks {
   }
 }
 
-function namesOf({ nodes }: Cluster): readonly string[] {
+function namesOf({ nodes }: Topology): readonly string[] {
   return nodes.map((node) => shown(node.get('name')));
 }
 
@@ -132,6 +154,12 @@ export function withServingLeaders(cluster: Topology): readonly Row[] {
   );
 }
 
+/** True if the nodes have a majority, and each partition has a leader that can serve. */
+export function isAvailable(cluster: Topology): boolean {
+  const isLed = withServingLeaders(cluster).every((partition) => partition.get('leader') !== null);
+  return isLed && hasMajority(cluster, namesOf(cluster));
+}
+
 function* partitions(cluster: Cluster): Remarks {
   const up = namesUp(cluster);
   const leaderless: string[] = [];
@@ -152,7 +180,8 @@ function* partitions(cluster: Cluster): Remarks {
   }
   if (fragile.length > 0) {
     const advice = 'Keep three replicas running: start or --join nodes; see kahuna-cli partitions replication --help.';
-    yield ['warning', `the loss of one node would stop partition ${fragile.join(', ')}`, advice];
+    const loss = up.size < cluster.nodes.length ? 'another node' : 'one node';
+    yield ['warning', `the loss of ${loss} would stop partition ${fragile.join(', ')}`, advice];
   }
 }
 
