@@ -69,6 +69,8 @@ export interface ReplicaStatus {
   readonly appliedIndex: LogIndex;
   readonly lastIndex: LogIndex;
   readonly logBytes: number;
+  /** The keys of all databases, as of `appliedIndex`. */
+  readonly keyCount: number;
   readonly residentKeys: number;
   /** By database; the count of a missing one is 0. */
   readonly residentKeyCounts: readonly number[];

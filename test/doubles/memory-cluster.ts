@@ -223,6 +223,7 @@ export class MemoryCluster implements Cluster {
       lastIndex: 11,
       logBytes: 100,
       residentKeys: this.#values.size,
+      keyCount: 0,
       residentKeyCounts: [],
       residentBytes: 1000,
       isQuarantined: false,

@@ -54,14 +54,38 @@ describe('the views of the console', () => {
       ['n2', 'n3'],
     );
     await cluster.stop('n3');
-    assert.deepEqual(await findings('fault'), ['nodes: n3 is not connected']);
+    const lost = async () => (await view('overview')).map.nodes[2].health;
+    const { level, headline } = (await view('health')).health;
+    assert.deepEqual([level, headline], ['warning', 'Node n3 is down, but every partition has a leader']);
+    assert.deepEqual(await findings('fault'), []);
+    assert.equal((await findings('warning'))[0], 'nodes: n3 is not connected');
+    assert.deepEqual(await findings('ok'), ['majority: ', 'splits: ']);
+    assert.ok((await findings('skipped')).includes('clocks: n3 was not examined'));
+    assert.deepEqual(await lost(), { text: 'not connected', tone: 'warning' });
     await cluster.stop('n2');
+    assert.deepEqual(await lost(), { text: 'not connected', tone: 'bad' });
     const { health } = await view('health');
     assert.match(`${health.level} ${health.headline}`, /^fault The majority is lost/);
     assert.match(health.findings.find(({ check }) => check === 'majority').advice, /kahuna-cli recover/);
     assert.deepEqual(await rates(), ['–', '–']);
     assert.doesNotMatch(JSON.stringify(await run('KAHUNA.CLUSTER PARTITIONS')), /requests-per-second\W+\d/);
     assert.equal((await view('overview?after=0')).history.samples.at(-1).leaderless, 2);
+  });
+
+  it('counts each key of each database once, and shows no total of which a part is unknown', async () => {
+    await start(THREE);
+    const totals = async () => (await view('overview')).totals.slice(0, 3).map(({ text }) => text);
+    await cluster.must('MSET', ...Array.from({ length: 1_000 }, (_, i) => [`k${i}`, 'v']).flat());
+    await run('SELECT 15');
+    await run('HSET hash a 1 b 2');
+    await run('KAHUNA.LOCK ACQUIRE printer w PX 600000');
+    await cluster.world.time.pass(2_000);
+    assert.deepEqual(await totals(), ['3 of 3', '2 of 2', '1,001']);
+    await run('FLUSHDB');
+    await cluster.stop('n3');
+    assert.deepEqual(await totals(), ['2 of 3', '2 of 2', '1,000']);
+    await cluster.stop('n2');
+    assert.deepEqual(await totals(), ['1 of 3', '0 of 2', '–']);
   });
 
   it('examines the other nodes, and reveals settings only to those who may read them', async () => {
@@ -73,6 +97,8 @@ describe('the views of the console', () => {
     await run('ACL SETUSER ada -info');
     assert.ok((await findings('skipped')).includes('nodes: this user may not examine nodes'));
     assert.equal((await view('overview?after=0')).history, undefined);
+    assert.match((await view('health')).health.headline, /not every node was examined/);
+    assert.equal((await view('overview')).totals.find(({ label }) => label === 'Keys').text, '–');
     assert.deepEqual(await run('ACL LOG'), []);
   });
 

@@ -2,8 +2,10 @@
 import assert from 'node:assert/strict';
 import { readConsoleFiles } from '../../src/node/console-files.ts';
 import { shown } from '../../src/server/console/cells.ts';
+import { SAVED_LOGIN_MS, SAVED_LOGINS_MAX, SavedLogins } from '../../src/server/console/saved-logins.ts';
 import type { ConsoleView } from '../../src/server/console/view.ts';
 import { HTTP_CONNECTIONS_MAX, HTTP_CONSOLE_REQUESTS_MAX } from '../../src/server/limits.ts';
+import { VirtualTime } from '../doubles/virtual-time.ts';
 import { type WatchedCluster, watchedCluster } from './watched-cluster.ts';
 
 const VIEWS = ['health', 'overview', 'slow', 'keys', 'key', 'locks', 'semaphores', 'sequences', 'backups'];
@@ -54,6 +56,48 @@ describe('the console', () => {
     assert.equal((await cluster.get('/api/keys', login('default', 'wrong'))).status, 401);
   });
 
+  const statusWith = async (headers: Record<string, string>) => (await cluster.get('/api/keys', headers)).status;
+  const savedLogin = async () => ({
+    Authorization: `Bearer ${JSON.parse((await cluster.post('/api/login', login())).body).token}`,
+  });
+
+  it('gives a token only for a password, and ends only that token at its logout', async () => {
+    await start();
+    const [first, second] = [await savedLogin(), await savedLogin()];
+    for (const headers of [{}, login('ada', 'wrong'), login('default'), first])
+      assert.equal((await cluster.post('/api/login', headers)).status, 401);
+    assert.equal((await cluster.post('/api/login', { ...login(), Host: 'other.example' })).status, 403);
+    assert.equal((await cluster.get('/api/logout', first)).status, 405);
+    assert.equal(await statusWith({ Authorization: first.Authorization.slice(0, -1) }), 401);
+    assert.equal(await statusWith(first), 200);
+    await cluster.post('/api/logout', first);
+    assert.deepEqual([await statusWith(first), await statusWith(second)], [401, 200]);
+  });
+
+  it('applies changes of a user to its tokens, and never accepts a refused token again', async () => {
+    await start();
+    for (const change of ['SETUSER ada resetpass >other', 'SETUSER ada off', 'SETUSER ada nopass', 'DELUSER ada']) {
+      const token = await savedLogin();
+      await run('ACL SETUSER ada -scan');
+      assert.match((await cluster.get('/api/keys', token)).body, /NOPERM/);
+      await run(`ACL ${change}`);
+      assert.equal(await statusWith(token), 401, change);
+      await run('ACL SETUSER ada on >secret ~* +@all');
+      assert.equal(await statusWith(token), 401, change);
+    }
+  });
+
+  it('keeps a limited number of tokens for a limited time', async () => {
+    await start();
+    const clock = new VirtualTime();
+    const logins = new SavedLogins({ clock, random: cluster.server.platform.random });
+    const [oldest, next] = Array.from({ length: SAVED_LOGINS_MAX + 1 }, (_, i) => logins.save(`user ${i}`));
+    await clock.pass(SAVED_LOGIN_MS - 1);
+    assert.deepEqual([logins.credentialsOf(oldest), logins.credentialsOf(next)], [null, 'user 1']);
+    await clock.pass(1);
+    assert.equal(logins.credentialsOf(next), null);
+  });
+
   it('tries no password under a foreign host name, and serves metrics under any', async () => {
     await start(['n1'], { 'cluster-announce-hostname': 'db.example' });
     for (const Host of ['other.example', '127.0.0.1.example', 'localhost.example:80', '', 'x\r\nHost: localhost']) {
@@ -72,7 +116,7 @@ describe('the console', () => {
     await start();
     const types = { html: 'text/html', svg: 'image/svg+xml', css: 'text/css', js: 'text/javascript' };
     const files = readConsoleFiles();
-    assert.equal(files.size, 12);
+    assert.equal(files.size, 13);
     for (const [name, text] of files) {
       const { status, head, body } = await cluster.get(name === 'index.html' ? '/' : `/${name}`);
       assert.deepEqual([status, body], [200, text], name);
@@ -92,7 +136,8 @@ describe('the console', () => {
     for (const name of ['keys', 'locks', 'sequences']) assert.deepEqual(await names(name), ['own:1']);
     await run('ACL SETUSER ada -@all');
     for (const name of VIEWS) {
-      const { tables, counters } = await view(name);
+      const { tables, counters, totals } = await view(name);
+      assert.equal(totals, undefined);
       assert.equal(counters, undefined);
       for (const table of tables) assert.deepEqual([table.rows, table.note.split(' ')[0]], [[], 'NOPERM']);
     }
@@ -141,6 +186,24 @@ describe('the console', () => {
     }
     assert.deepEqual(seen.sort(), all.sort());
     assert.deepEqual(await names('keys?pattern=*299'), ['k299']);
+  });
+
+  it('takes a plain text as a prefix, and offers to match it anywhere or exactly', async () => {
+    await start();
+    await run('SELECT 2');
+    for (const name of ['session', 'session:1', 'web:session:2', 'other']) {
+      await run(`SET ${name} v`);
+      await run(`KAHUNA.SEQ CREATE ${name}`);
+      await run(`KAHUNA.LOCK ACQUIRE ${name} w PX 60000`);
+    }
+    for (const listing of ['keys', 'locks', 'sequences']) {
+      const link = `${listing}?database=2&pattern=session`;
+      assert.deepEqual(await names(link), ['session', 'session:1']);
+      const [anywhere, exactly] = (await view(link)).tables[0].pages;
+      assert.deepEqual(await names(anywhere.link), ['session', 'session:1', 'web:session:2']);
+      assert.deepEqual(await names(exactly.link), ['session']);
+    }
+    assert.deepEqual(await names('keys?database=2&pattern=*ion'), ['session']);
   });
 
   it('takes parameters as arguments, never as commands', async () => {

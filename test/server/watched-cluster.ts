@@ -26,7 +26,7 @@ export async function watchedCluster(members: readonly string[] = ['n1'], values
     return reply;
   }
 
-  async function send(path: string, headers: Readonly<Record<string, string>>) {
+  async function send(path: string, headers: Readonly<Record<string, string>>, method = 'GET') {
     const address = { host: 'n1', port: ADMIN_PORT, timeoutMs: 1_000 };
     const connection = await world.finished(world.network.host('browser').connect(address));
     const chunks: Buffer[] = [];
@@ -38,14 +38,16 @@ export async function watchedCluster(members: readonly string[] = ['n1'], values
       });
     });
     const lines = Object.entries({ Host: 'localhost', ...headers }).map(([name, value]) => `${name}: ${value}\r\n`);
-    connection.write(Buffer.from(`GET ${path} HTTP/1.1\r\n${lines.join('')}\r\n`));
+    connection.write(Buffer.from(`${method} ${path} HTTP/1.1\r\n${lines.join('')}\r\n`));
     return { connection, answer };
   }
 
-  async function get(path: string, headers: Readonly<Record<string, string>> = {}) {
-    const [head, body] = (await world.finished((await send(path, headers)).answer)).split('\r\n\r\n');
+  async function ask(method: string, path: string, headers: Readonly<Record<string, string>> = {}) {
+    const [head, body] = (await world.finished((await send(path, headers, method)).answer)).split('\r\n\r\n');
     return { status: Number(head.split(' ')[1]), head, body };
   }
+
+  const [get, post] = [ask.bind(null, 'GET'), ask.bind(null, 'POST')];
 
   /** Stops a node, and gives the others time to notice. */
   async function stop(name: string): Promise<void> {
@@ -54,7 +56,7 @@ export async function watchedCluster(members: readonly string[] = ['n1'], values
   }
 
   const metrics = async (): Promise<string> => (await get('/metrics')).body;
-  return { world, server: nodes[0].server.context, client, must, send, get, stop, metrics };
+  return { world, server: nodes[0].server.context, client, must, send, get, post, stop, metrics };
 }
 
 /** The text of /metrics while three nodes are healthy, after one has stopped, and after two have. */

@@ -63,6 +63,7 @@ async function checkHealthy(visit: Visit): Promise<void> {
     // Each partition has about a quarter of the values.
     return sizes.length === 4 && sizes.every((size) => /^[23]\d\d(\.\d)? KiB$/.test(size)) && hasRate && hasLatency;
   });
+  await page.locator('[data-total="Keys"]', { hasText: KEYS.toLocaleString('en') }).waitFor();
   await page.locator('.cards .leader').nth(3).waitFor();
   await checkLayout(visit, 'healthy');
 }
@@ -81,11 +82,16 @@ async function checkFailures(visit: Visit, { nodes }: KahunaCluster): Promise<vo
   await health(page, 'n4 is not connected');
   await health(page, 'kahuna-cli nodes replace n4');
   await page.getByRole('article', { name: 'n4' }).getByText('not connected').waitFor();
-  await health(page, 'Every partition has a leader');
+  await health(page, 'Node n4 is down, but every partition has a leader');
+  await health(page, /Not checked .*replicas.*clocks.*n4 was not examined/);
+  assert.doesNotMatch(await page.getByText('Checks passed').innerText(), /replicas|clocks/);
+  const color = () => page.evaluate('getComputedStyle(document.querySelector(".mark")).backgroundColor');
   await checkLayout(visit, 'node-down');
+  const colorOfLoss = await color();
 
   await nodes[2].kill();
   await health(page, 'The majority is lost');
+  assert.notEqual(await color(), colorOfLoss);
   await health(page, 'disaster-recovery.md');
   await page.getByText('A partition had no leader').waitFor();
   await waitFor({ what: 'no rates of partitions without a leader', timeoutMs: WAIT_MS }, async () => {
@@ -100,5 +106,6 @@ async function checkFailures(visit: Visit, { nodes }: KahunaCluster): Promise<vo
   await health(page, 'n1 does not answer');
   assert.deepEqual(await partitionColumn(page, 'Requests/s'), ['–', '–', '–', '–']);
   assert.deepEqual(new Set(await page.locator('figcaption b').allTextContents()), new Set(['–']));
+  assert.equal(await page.locator('[data-total="Requests/s"]').innerText(), '–');
   await checkLayout(visit, 'unanswered');
 }

@@ -37,12 +37,13 @@ export async function checkPage(browser: Browser, screenshots: string): Promise<
     await checkWaiters(visit, node);
     await checkBackups(visit);
     await checkPaging(visit);
+    await checkReload(visit);
     await checkLeaving(visit);
     client.close();
     await checkRestart(visit, node);
     assert.deepEqual(problems, []);
     await assert.rejects(page.evaluate('document.body.innerHTML = "<b>"'), /TrustedHTML/);
-    return 'login, tables, a key, waiters, backups, sorting, paging, layout, a restart';
+    return 'login, tables, a key, waiters, backups, sorting, paging, a reload, layout, a restart';
   } finally {
     await cluster.stop();
   }
@@ -148,7 +149,7 @@ async function checkPaging({ page, run }: Visit): Promise<void> {
   await run(`MSET other v ${names.join(' v ')} v`);
   await page.getByRole('link', { name: 'Keys' }).click();
   await page.getByRole('table', { name: 'Keys' }).waitFor();
-  await page.getByLabel('Pattern').fill('cart:*');
+  await page.getByLabel('Pattern').fill('cart');
   await page.getByLabel('Database').fill('1');
   const seen: string[] = [];
   let button = page.getByRole('button', { name: 'Search' });
@@ -161,6 +162,23 @@ async function checkPaging({ page, run }: Visit): Promise<void> {
   assert.deepEqual(seen.sort(), names.sort());
 }
 
+/** The login and the search survive, and the browser stores nothing but a token. */
+async function checkReload({ page }: Visit): Promise<void> {
+  await page.getByLabel('Pattern').fill(MARKUP.slice(0, -1));
+  await page.getByLabel('Database').fill('0');
+  await page.getByRole('button', { name: 'Search' }).click();
+  await page.getByRole('link', { name: MARKUP }).waitFor();
+  await page.reload();
+  await page.getByRole('link', { name: MARKUP }).waitFor();
+  assert.equal(await page.locator('main img').count(), 0);
+  assert.match(await storedLogin(page), /^Bearer [0-9a-f]{64}$/);
+  assert.equal(await page.evaluate('localStorage.length + document.cookie.length'), 0);
+}
+
+function storedLogin(page: Page): Promise<string> {
+  return page.evaluate('Object.values(sessionStorage).join()');
+}
+
 /** A changed password ends the visit, and so does the button. */
 async function checkLeaving({ page, run }: Visit): Promise<void> {
   await page.getByRole('link', { name: 'Overview' }).click();
@@ -169,7 +187,11 @@ async function checkLeaving({ page, run }: Visit): Promise<void> {
     () => Promise.all([page.waitForEvent('load'), page.getByText('Log out').click()]),
   ];
   for (const leave of ways) {
+    const headers = { authorization: await storedLogin(page) };
+    const status = async () => (await fetch(new URL('api/slow', page.url()), { method: 'HEAD', headers })).status;
+    assert.equal(await status(), 200);
     await leave();
+    await waitFor({ what: 'the end of the token', timeoutMs: WAIT_MS }, async () => (await status()) === 401);
     await page.getByLabel('Password').waitFor();
     assert.equal(await page.locator('td').count(), 0);
     assert.equal(await page.evaluate('localStorage.length + sessionStorage.length + document.cookie.length'), 0);
@@ -196,4 +218,6 @@ async function checkRestart(visit: Visit, node: KahunaNode): Promise<void> {
   await unanswered.waitFor({ state: 'hidden' });
   await page.getByRole('img', { name: /Memory.* with [1-9]\d* gaps/ }).waitFor();
   await checkLayout(visit, 'restarted');
+  await page.reload();
+  await page.getByText('The login has ended').waitFor();
 }

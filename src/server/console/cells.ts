@@ -48,6 +48,10 @@ export function shown(reply: Part): string {
   return bytes.length > SHOWN_BYTES_MAX ? `${text}… (${bytes.length} bytes)` : text;
 }
 
+export function shownCount(count: number | null): string {
+  return count === null ? NOTHING : Math.round(count).toLocaleString('en');
+}
+
 export function shownSize(bytes: Part): string {
   return inUnits(bytes, { B: 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30, TiB: 2 ** 40 });
 }

@@ -10,6 +10,7 @@ type Fields = ReadonlyMap<string, Reply>;
 const HOLDERS_SHOWN_MAX = 20;
 
 export const locks = viewOf({
+  view: 'locks',
   title: 'Locks',
   columns: ['Resource', 'Owner', 'Token', 'Waiters', 'Lease ends in', 'Kind', 'Client'],
   scan: ['KAHUNA.LOCK', 'LIST'],
@@ -39,6 +40,7 @@ export const locks = viewOf({
 });
 
 export const semaphores = viewOf({
+  view: 'semaphores',
   title: 'Semaphores',
   columns: ['Name', 'Limit', 'In use', 'Holders', 'Waiters'],
   scan: ['KAHUNA.SEMAPHORE', 'LIST'],

@@ -1,5 +1,5 @@
 /** The summary at the top of each view: the checks of `kahuna-cli doctor`. None of its sources needs a majority. */
-import { diagnose, type Finding, type Row } from '../health/checks.ts';
+import { diagnose, type Finding, isAvailable, type Row } from '../health/checks.ts';
 import { REPORT_TIMEOUT_MS, type Reports } from '../health/node-reports.ts';
 import { errorIn, fieldsOf, itemsOf, shown, textOf } from './cells.ts';
 import type { ConsoleView, Health, ViewSources } from './view.ts';
@@ -45,10 +45,14 @@ export async function health(sources: ViewSources): Promise<ConsoleView> {
   for (const name of reports.earlier)
     findings.push(skipped('nodes', `${name} runs an earlier release`, 'Examine it with kahuna-cli doctor.'));
   const distinct = [...new Map(findings.map((finding) => [`${finding.check} ${finding.text}`, finding])).values()];
+  const down = nodes
+    .filter((one) => one.get('connected') !== 1 || failures.has(textOf(one.get('name'))))
+    .map((one) => shown(one.get('name')));
+  const graded = isAvailable({ nodes, partitions }) ? distinct.map(withLossTolerated) : distinct;
   const node = shown(nodes.find((one) => one.get('self') === 1)?.get('name'));
   return {
     tables: [],
-    health: { node, ...verdictOf(distinct), findings: distinct, others: consolesOf(nodes, reports) },
+    health: { node, ...verdictOf(graded, down), findings: graded, others: consolesOf(nodes, reports) },
   };
 }
 
@@ -56,15 +60,29 @@ function skipped(check: string, text: string, advice: string): Finding {
   return { check, level: 'skipped', text, advice };
 }
 
-function verdictOf(findings: readonly Finding[]): Pick<Health, 'level' | 'headline'> {
+/** `doctor` fails for any lost node. The console sets a loss that the cluster tolerates apart from an outage. */
+function withLossTolerated(finding: Finding): Finding {
+  return finding.check === 'nodes' && finding.level === 'fault' ? { ...finding, level: 'warning' } : finding;
+}
+
+/** `down` names the nodes that this one cannot reach. */
+function verdictOf(findings: readonly Finding[], down: readonly string[]): Pick<Health, 'level' | 'headline'> {
   const faults = findings.filter(({ level }) => level === 'fault').map(({ check }) => check);
   const fault = (headline: string) => ({ level: 'fault', headline }) as const;
   // The other nodes may still have a majority among themselves, so the text speaks only for this one.
   if (faults.includes('majority')) return fault('The majority is lost: this node cannot serve some or all keys');
   if (faults.includes('partitions')) return fault('Some keys are unavailable, because a partition has no leader');
+  if (down.length > 0) {
+    const loss = down.length === 1 ? `Node ${down.join()} is down` : `${down.length} nodes are down`;
+    return faults.length > 0
+      ? fault(`${loss}, and the cluster has another fault`)
+      : { level: 'warning', headline: `${loss}, but every partition has a leader` };
+  }
   if (faults.length > 0) return fault('Every partition has a leader, but the cluster needs attention');
-  return findings.some(({ level }) => level === 'warning')
-    ? { level: 'warning', headline: 'The cluster works, with warnings' }
+  if (findings.some(({ level }) => level === 'warning'))
+    return { level: 'warning', headline: 'The cluster works, with warnings' };
+  return findings.some(({ check, level }) => check === 'nodes' && level === 'skipped')
+    ? { level: 'skipped', headline: 'Every partition has a leader, but not every node was examined' }
     : { level: 'ok', headline: 'The cluster is healthy' };
 }
 

@@ -3,7 +3,7 @@ import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { errorIn, fieldsOf, itemsOf, shown, shownDuration, shownSize, textOf } from './cells.ts';
 import type { Words } from './console-client.ts';
 import { linkToKey } from './key.ts';
-import type { ConsoleView, Link, ReadView, Table, ViewSources } from './view.ts';
+import { type ConsoleView, type Link, linkTo, type ReadView, type Table, type ViewSources } from './view.ts';
 
 /** A page ends with the step that reaches this many names, or at one of the bounds of the search. */
 const PAGE_NAMES = 50;
@@ -11,8 +11,12 @@ const SEARCH_STEPS_MAX = 400;
 const SEARCH_MS_MAX = 2_000;
 /** COUNT of a step after one that has found nothing. Wider steps would fill the slow log. */
 const WIDE_STEP_NAMES = 250;
+/** A search without these characters is for a prefix, which the index of names can answer. */
+const GLOB_SYNTAX = /[*?[\\]/;
 
 interface Listing {
+  /** Its name in links. */
+  readonly view: string;
   readonly title: string;
   readonly columns: readonly string[];
   /** Takes the arguments of SCAN. */
@@ -33,6 +37,7 @@ export interface Listed {
 }
 
 export const keys = viewOf({
+  view: 'keys',
   title: 'Keys',
   columns: ['Key', 'Type', 'Size', 'Expires in'],
   scan: ['SCAN'],
@@ -47,6 +52,7 @@ export const keys = viewOf({
 });
 
 export const sequences = viewOf({
+  view: 'sequences',
   title: 'Sequences',
   columns: ['Name', 'Current', 'Increment', 'Maximum'],
   scan: ['KAHUNA.SEQ', 'LIST'],
@@ -72,9 +78,24 @@ export function viewOf(listing: Listing): ReadView {
     const nothing =
       cursor === '0' ? 'Nothing found that this user may see.' : 'Nothing found so far. The next page searches on.';
     const note = errorIn(replies.flat()) ?? (rows.length === 0 ? nothing : '');
-    const tables = [{ title, columns, rows, note, links }, ...((await listing.details?.(listed, sources)) ?? [])];
+    const pages = otherSearches(listing, sources.query);
+    const tables = [
+      { title, columns, rows, note, links, pages },
+      ...((await listing.details?.(listed, sources)) ?? []),
+    ];
     return cursor === '0' ? { tables } : { tables, cursor };
   };
+}
+
+/** What else the user may have meant by a plain text. */
+function otherSearches({ view }: Listing, query: URLSearchParams): NonNullable<Table['pages']> {
+  const text = query.get('pattern') ?? '';
+  if (text === '' || GLOB_SYNTAX.test(text)) return [];
+  const database = query.get('database') || '0';
+  return [
+    { label: 'Match anywhere in the name', link: linkTo(view, { pattern: `*${text}*`, database }) },
+    { label: 'Match the exact name', link: linkTo(view, { pattern: text.replace(/.$/su, '\\$&'), database }) },
+  ];
 }
 
 interface Found {
@@ -90,19 +111,14 @@ async function search(listing: Listing, { client, query, clock }: ViewSources): 
   // SCAN also names keys outside the user's patterns, as it does in Redis.
   const isVisible = (name: string): boolean =>
     listing.questions(name).some((words) => client.refusalOf(words) === null);
+  const text = parameter('pattern');
+  const pattern = GLOB_SYNTAX.test(text) ? text : `${text}*`;
   const endMs = clock.monotonicMs() + SEARCH_MS_MAX;
   const names: string[] = [];
   let cursor = parameter('cursor') || '0';
   let count = PAGE_NAMES;
   for (let step = 0; step < SEARCH_STEPS_MAX; step++) {
-    const reply = await client.call([
-      ...listing.scan,
-      cursor,
-      'MATCH',
-      parameter('pattern') || '*',
-      'COUNT',
-      String(count),
-    ]);
+    const reply = await client.call([...listing.scan, cursor, 'MATCH', pattern, 'COUNT', String(count)]);
     if (reply instanceof ErrorReply) return reply;
     const [next, matches] = itemsOf(reply);
     const visible = itemsOf(matches).map(textOf).filter(isVisible);

@@ -1,14 +1,15 @@
 /**
- * The first view: the map of partitions, the history of this node, and the tables of nodes and partitions. None of its
- * sources needs a majority. The history is included if the request has the parameter `after`.
+ * The first view: the totals, the map of partitions, the history of this node, and the tables of nodes and partitions.
+ * None of its sources needs a majority. The history is included if the request has the parameter `after`.
  */
 import { ErrorReply } from '../../resp/reply.ts';
-import { type Row, withServingLeaders } from '../health/checks.ts';
-import { type Reports, rateAt } from '../health/node-reports.ts';
+import { isAvailable, type Row, withServingLeaders } from '../health/checks.ts';
+import type { Reports } from '../health/node-reports.ts';
 import { missingReplicas } from '../observe/partition-health.ts';
 import { errorIn, fieldsOf, itemsOf, shown, shownDuration, shownSize, textOf } from './cells.ts';
 import { reportsFor } from './health.ts';
 import { nodeHealth, partitionMap } from './partition-map.ts';
+import { keyCount, requestRate, totalsOf } from './totals.ts';
 import type { Cell, ConsoleView, Table, ViewSources } from './view.ts';
 
 export async function overview(sources: ViewSources): Promise<ConsoleView> {
@@ -30,7 +31,9 @@ export async function overview(sources: ViewSources): Promise<ConsoleView> {
       { ...nodeTable(nodes, partitions), note: errorIn([nodeList]) ?? '' },
       { ...partitionTable(partitions, nodes, reports), note: errorIn([partitionList]) ?? '' },
     ],
-    ...(nodes.length > 0 && partitions.length > 0 ? { map: partitionMap(nodes, partitions, reports) } : {}),
+    ...(nodes.length > 0 && partitions.length > 0
+      ? { totals: totalsOf(nodes, partitions, reports), map: partitionMap(nodes, partitions, reports) }
+      : {}),
     ...(info instanceof ErrorReply ? {} : loadOf(sources, latencyRefusal === null)),
   };
 }
@@ -62,9 +65,10 @@ function nodeTable(nodes: readonly Row[], partitions: readonly Row[]): Omit<Tabl
     partitions.length === 0
       ? itemsOf(node.get('leads')).length
       : partitions.filter((one) => textOf(one.get('leader')) === textOf(node.get('name'))).length;
+  const isClusterAvailable = isAvailable({ nodes, partitions });
   const rows = nodes.map((node) => [
     shown(node.get('name')),
-    nodeHealth(node),
+    nodeHealth(node, isClusterAvailable),
     shown(node.get('client')),
     shown(node.get('zone')),
     String(ledBy(node)),
@@ -83,10 +87,11 @@ function partitionTable(partitions: readonly Row[], nodes: readonly Row[], repor
     `${shown(partition.get('first-slot'))}–${shown(partition.get('last-slot'))}`,
     shown(partition.get('leader')),
     itemsOf(partition.get('replicas')).map(shown).join(', '),
+    shown(keyCount(partition, reports)),
     shownSize(partition.get('bytes')),
-    requestRate(partition, reports),
+    shown(requestRate(partition, reports)),
   ]);
-  const columns = ['Partition', 'Health', 'Slots', 'Leader', 'Replicas', 'Size', 'Requests/s'];
+  const columns = ['Partition', 'Health', 'Slots', 'Leader', 'Replicas', 'Keys', 'Size', 'Requests/s'];
   return { title: 'Partitions', columns, rows };
 }
 
@@ -104,12 +109,4 @@ function partitionHealth(partition: Row, nodes: readonly Row[]): Cell {
   });
   if (missing > 0) return { text: `lacks ${missing} ${missing === 1 ? 'replica' : 'replicas'}`, tone: 'warning' };
   return { text: state, tone: state === 'steady' ? 'good' : 'warning' };
-}
-
-/** Only a leader that has just answered knows the rate. An earlier release reports only the balancer's average. */
-function requestRate(partition: Row, { answers, earlier }: Reports): string {
-  const leader = textOf(partition.get('leader'));
-  if (earlier.includes(leader)) return shown(partition.get('requests-per-second'));
-  const report = answers.get(leader);
-  return shown(report && rateAt(report, Number(partition.get('id'))));
 }

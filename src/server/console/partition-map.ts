@@ -2,13 +2,14 @@
  * The map of partitions on nodes. The topology says where replicas should be, and the reports of the nodes say where
  * they are. During a move, the difference shows its source and its target.
  */
-import type { Row } from '../health/checks.ts';
+import { isAvailable, type Row } from '../health/checks.ts';
 import { partOf } from '../health/node-facts.ts';
 import type { Reports } from '../health/node-reports.ts';
 import { itemsOf, shown, shownSize, textOf } from './cells.ts';
 import type { Cell, MapReplica, PartitionMap } from './view.ts';
 
 export function partitionMap(nodes: readonly Row[], partitions: readonly Row[], reports: Reports): PartitionMap {
+  const isClusterAvailable = isAvailable({ nodes, partitions });
   const placed = nodes.map((node) => {
     const report = reports.answers.get(textOf(node.get('name')));
     const replicas = partitions.flatMap((partition): MapReplica[] => {
@@ -18,14 +19,19 @@ export function partitionMap(nodes: readonly Row[], partitions: readonly Row[], 
     });
     const zone = node.get('zone') === null ? [] : [`zone ${shown(node.get('zone'))}`];
     const disk = report?.disk ? [`${shownSize(report.disk.freeBytes)} free`] : [];
-    return { name: shown(node.get('name')), health: nodeHealth(node), detail: [...zone, ...disk].join(', '), replicas };
+    return {
+      name: shown(node.get('name')),
+      health: nodeHealth(node, isClusterAvailable),
+      detail: [...zone, ...disk].join(', '),
+      replicas,
+    };
   });
   const changes = partitions.flatMap((partition) => changeOf(partition, placed) ?? []);
   return { nodes: placed, changes };
 }
 
-export function nodeHealth(node: Row): Cell {
-  if (node.get('connected') !== 1) return { text: 'not connected', tone: 'bad' };
+export function nodeHealth(node: Row, isClusterAvailable: boolean): Cell {
+  if (node.get('connected') !== 1) return { text: 'not connected', tone: isClusterAvailable ? 'warning' : 'bad' };
   const text = shown(node.get('state'));
   return { text, tone: text === 'active' ? 'good' : 'warning' };
 }

@@ -1,11 +1,11 @@
 /**
- * The console's paths: the files of its page, and one path under /api/ for each view. A request chooses a view and never
- * a command, so the console only reads, whatever its user may do.
+ * The console's paths: the files of its page, and under /api/ the login, the logout and each view. A request chooses a
+ * view and never a command, so the console only reads, whatever its user may do.
  */
 import { ReportCollector } from '../health/node-reports.ts';
 import { type Answer, type HttpRequest, plain } from '../observe/http-messages.ts';
 import type { ServerComponents } from '../server-components.ts';
-import { isForThisNode, logIn } from './admission.ts';
+import { Admission, isForThisNode } from './admission.ts';
 import { backups } from './backups.ts';
 import { ConsoleClient, type Visitor } from './console-client.ts';
 import { locks, semaphores } from './grants.ts';
@@ -37,6 +37,9 @@ const VIEWS: ReadonlyMap<string, ReadView> = new Map([
   ['/api/backups', backups],
 ]);
 
+const LOGIN_PATH = '/api/login';
+const LOGOUT_PATH = '/api/logout';
+
 const HEADERS = {
   'Content-Security-Policy': [
     "default-src 'none'",
@@ -57,13 +60,22 @@ const HEADERS = {
 
 const FOREIGN_HOST = 'Open the console by IP address, as localhost, or by the name in cluster-announce-hostname.';
 
+/** The HTTP methods that a path of the admin port accepts. */
+export function methodsAt(path: string): readonly string[] {
+  return path === LOGIN_PATH || path === LOGOUT_PATH ? ['POST'] : ['GET', 'HEAD'];
+}
+
+type Route = (request: HttpRequest, visitor: Visitor) => Answer | Promise<Answer>;
+
 export class WebConsole {
   readonly #server: ServerComponents;
+  readonly #admission: Admission;
   readonly #history: History;
   readonly #reports: ReportCollector;
 
   constructor(server: ServerComponents) {
     this.#server = server;
+    this.#admission = new Admission(server);
     this.#history = new History(server);
     this.#reports = new ReportCollector(server);
   }
@@ -79,14 +91,35 @@ export class WebConsole {
 
   /** Null if the path is not the console's. */
   async answer(request: HttpRequest, visitor: Visitor): Promise<Answer | null> {
-    const server = this.#server;
-    const route = VIEWS.get(request.path) ?? fileAt(request.path, server.consoleFiles);
+    const route = this.#routeAt(request.path);
     if (route === undefined) return null;
-    if (!isForThisNode(server, request)) return guarded(plain(403, FOREIGN_HOST));
-    if (typeof route !== 'function') return guarded(route);
-    const client = await logIn(server, request, visitor);
-    if (!(client instanceof ConsoleClient)) return guarded(client);
-    const view = await route({
+    return guarded(isForThisNode(this.#server, request) ? await route(request, visitor) : plain(403, FOREIGN_HOST));
+  }
+
+  #routeAt(path: string): Route | undefined {
+    if (path === LOGIN_PATH) return (request, visitor) => this.#logIn(request, visitor);
+    if (path === LOGOUT_PATH) return (request) => this.#logOut(request);
+    const read = VIEWS.get(path);
+    if (read !== undefined) return (request, visitor) => this.#show(read, request, visitor);
+    const file = fileAt(path, this.#server.consoleFiles);
+    return file && (() => file);
+  }
+
+  async #logIn(request: HttpRequest, visitor: Visitor): Promise<Answer> {
+    const token = await this.#admission.saveLogin(request, visitor);
+    return typeof token === 'string' ? ok('application/json', JSON.stringify({ token })) : token;
+  }
+
+  #logOut(request: HttpRequest): Answer {
+    this.#admission.endLogin(request);
+    return plain(200, 'The login has ended.');
+  }
+
+  async #show(read: ReadView, request: HttpRequest, visitor: Visitor): Promise<Answer> {
+    const server = this.#server;
+    const client = await this.#admission.admit(request, visitor);
+    if (!(client instanceof ConsoleClient)) return client;
+    const view = await read({
       client,
       query: request.query,
       clock: server.platform.clock,
@@ -94,7 +127,7 @@ export class WebConsole {
       history: this.#history,
       backupTargets: [...server.settings.values['backup-place'].keys()],
     });
-    return guarded(ok('application/json', JSON.stringify(view)));
+    return ok('application/json', JSON.stringify(view));
   }
 }
 

@@ -51,9 +51,15 @@ export interface PartitionMap {
   readonly changes: readonly string[];
 }
 
+export interface Total {
+  readonly label: string;
+  readonly text: string;
+}
+
 export interface ConsoleView {
   readonly tables: readonly Table[];
   readonly health?: Health;
+  readonly totals?: readonly Total[];
   readonly map?: PartitionMap;
   readonly counters?: Counters;
   readonly history?: HistoryPage;

@@ -1,6 +1,6 @@
 /**
  * The report that a node gives about itself, and the collection of all reports. A report has fields of INFO, and the
- * further fields that this file names. It contains no secret and nothing about keys.
+ * further fields that this file names. It contains no secret and no name or value of a key.
  */
 import type { GroupId } from '../../base/ids.ts';
 import type { NodeReport } from '../../cluster/api.ts';
@@ -38,6 +38,7 @@ export function ownReport(server: ServerComponents): NodeReport {
     ...checkedFields(server),
     ...CHECKED_SETTINGS.map((name) => [SETTING + name, textOf(values, name)] as const),
     ...[...server.cluster.rebalancing.requestRates].map(([group, rate]) => [`rate${group}`, rate] as const),
+    ...server.cluster.replicaStatus().map(({ group, keyCount }) => [`keys${group}`, keyCount] as const),
     [`${SETTING}cluster-secret`, values['cluster-secret'] === '' ? '' : 'set'],
     ['needs_no_password', Number(server.users.default.isForAll)],
     ['admin_port', values['admin-port']],
@@ -50,6 +51,11 @@ export function ownReport(server: ServerComponents): NodeReport {
 /** Requests per second of a partition; undefined unless the node has led it for some seconds. */
 export function rateAt({ fields }: NodeFacts, partition: GroupId): string | undefined {
   return fields.get(`rate${partition}`);
+}
+
+/** The keys in the node's replica of a partition; undefined if it has no replica, or its release does not say. */
+export function keyCountAt({ fields }: NodeFacts, partition: GroupId): string | undefined {
+  return fields.get(`keys${partition}`);
 }
 
 export class ReportCollector {

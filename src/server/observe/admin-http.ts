@@ -12,7 +12,7 @@
 import { KahunaError } from '../../base/errors.ts';
 import type { Connection, ConnectionHandler, Listener, TimerHandle } from '../../base/platform.ts';
 import { listenAddresses } from '../../config/network-settings.ts';
-import { WebConsole } from '../console/routes.ts';
+import { methodsAt, WebConsole } from '../console/routes.ts';
 import { HTTP_CONNECTIONS_MAX, HTTP_CONSOLE_REQUESTS_MAX, HTTP_HEAD_BYTES_MAX, HTTP_HEAD_MS_MAX } from '../limits.ts';
 import type { ServerComponents } from '../server-components.ts';
 import { type Answer, encodeAnswer, type HttpRequest, parseRequest, plain } from './http-messages.ts';
@@ -123,8 +123,8 @@ class AdminConnection implements ConnectionHandler {
     this.#isReceived = true;
     const request = parseRequest(this.#head.slice(0, end));
     if (request === null) this.#answer(plain(400, 'this is no HTTP/1.1 request'), true);
-    else if (!['GET', 'HEAD'].includes(request.method)) this.#answer(plain(405, 'only GET is served'), true);
-    else void this.#serve(request);
+    else if (methodsAt(request.path).includes(request.method)) void this.#serve(request);
+    else this.#answer(plain(405, `only ${methodsAt(request.path).join(' or ')} is served`), request.method !== 'HEAD');
   }
 
   onDrain(): void {
@@ -145,7 +145,7 @@ class AdminConnection implements ConnectionHandler {
 
   /** Never rejects. */
   async #serve(request: HttpRequest): Promise<void> {
-    const hasBody = request.method === 'GET';
+    const hasBody = request.method !== 'HEAD';
     try {
       this.#answer(probe(this.#server, request.path) ?? (await this.#askConsole(request)), hasBody);
     } catch (error) {
@@ -162,7 +162,7 @@ class AdminConnection implements ConnectionHandler {
     if (awaitingConsole.size >= HTTP_CONSOLE_REQUESTS_MAX) return plain(503, 'The console has too many requests.');
     this.#moveTo(awaitingConsole);
     this.#limit(ANSWER_MS_MAX, () => {
-      this.#answer(plain(503, 'The node did not answer in time.'), request.method === 'GET');
+      this.#answer(plain(503, 'The node did not answer in time.'), request.method !== 'HEAD');
     });
     const answer = await this.#console.answer(request, { peer: this.#connection, signal: this.#done.signal });
     return answer ?? plain(404, 'there are /metrics, /healthz, /readyz, and the console at /');

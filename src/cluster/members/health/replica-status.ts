@@ -1,4 +1,5 @@
 import type { Replica } from '../../../partition/replica/replica.ts';
+import { DATABASE_COUNT } from '../../../values/value.ts';
 import type { ReplicaStatus } from '../../status.ts';
 
 /** The state of a replica on this node, for INFO and metrics. */
@@ -13,6 +14,7 @@ export function statusOf(replica: Replica): ReplicaStatus {
     appliedIndex: replica.appliedIndex,
     lastIndex: replica.lastIndex,
     logBytes: replica.window.memoryBytes,
+    keyCount: replica.appliedState.keyCounts.slice(0, DATABASE_COUNT).reduce((sum, count) => sum + count, 0),
     residentKeys: leaderState?.residentKeys ?? 0,
     residentKeyCounts: leaderState?.residentKeyCounts ?? [],
     residentBytes: leaderState?.residentBytes ?? 0,

@@ -3,9 +3,10 @@
  * and its parameters, so the browser's back button and bookmarks work.
  */
 import { drawCharts, historyParameters } from './charts.js';
-import { byId } from './dom.js';
+import { byId, element, updateChildren } from './dom.js';
 import { showHealth, showUnanswered } from './health.js';
 import { showMap } from './map.js';
+import { endSavedLogin, savedLogin, saveLogin } from './saved-login.js';
 import { blankColumn, showTables } from './tables.js';
 
 const REFRESH_MS = 2000;
@@ -15,7 +16,10 @@ const REQUEST_MS_MAX = 20_000;
 const UNAUTHORIZED = 401;
 const tabs = [...byId('views').children];
 
-/** Kept only here, so that the password ends with the page. Answers for an earlier login are dropped. */
+/**
+ * The password is kept only here, and carries the page over a restart of the node. After a reload, the saved token
+ * takes its place. Answers for an earlier login are dropped.
+ */
 let login = null;
 /** The view on the screen. Answers for an earlier one are dropped. */
 let wanted = null;
@@ -32,11 +36,20 @@ byId('search').addEventListener('submit', (event) => {
   go(wanted.name, { pattern: byId('pattern').value, database: byId('database').value });
 });
 byId('next').addEventListener('click', () => go(wanted.name, { ...wanted.query, cursor: nextCursor }));
-byId('logout').addEventListener('click', () => location.reload());
+byId('logout').addEventListener('click', () => {
+  logOut('');
+  location.reload();
+});
 document.addEventListener('click', ({ target }) => {
   if (target.getAttribute('href') === location.hash) openView();
 });
 addEventListener('hashchange', openView);
+
+if (savedLogin() !== null) {
+  login = { authorization: savedLogin(), isKnown: false };
+  showControls(true);
+  watchHealth(login);
+}
 
 function go(name, query) {
   const hash = `#${name}?${new URLSearchParams(query)}`;
@@ -56,6 +69,7 @@ async function watchHealth(own) {
     dropRates();
   }
   if (status === 200 && !own.isKnown) {
+    if (savedLogin() !== own.authorization) await saveLogin(own.authorization);
     own.isKnown = true;
     openView();
   }
@@ -110,11 +124,13 @@ async function fetchView(name, query, timeoutMs) {
 function dropRates() {
   if (wanted?.name !== 'overview') return;
   blankColumn('Requests/s');
+  byId('totals').querySelector('[data-total="Requests/s"]')?.replaceChildren('–');
   if (!byId('charts').hidden) drawCharts(null);
 }
 
 function logOut(reason) {
   login = wanted = null;
+  endSavedLogin();
   document.body.classList.remove('stale');
   showControls(false);
   showView({ tables: [] });
@@ -128,13 +144,18 @@ function showControls(isLoggedIn) {
   byId('views').hidden = byId('logout').hidden = !isLoggedIn;
 }
 
-function showView({ tables, map, history, cursor }) {
+function showView({ tables, totals = [], map, history, cursor }) {
+  updateChildren(byId('totals'), totals.map(tileOf));
   showMap(map);
   showTables(tables);
   byId('charts').hidden = history === undefined;
   if (history !== undefined) drawCharts(history);
   byId('next').hidden = cursor === undefined;
   nextCursor = cursor;
+}
+
+function tileOf({ label, text }) {
+  return element('div', [element('dt', [label]), element('dd', [text], { 'data-total': label })]);
 }
 
 function base64(text) {

@@ -1,0 +1,43 @@
+/** The figures of each partition, and the totals of the cluster. A sum is unknown if one of its parts is. */
+import type { Row } from '../health/checks.ts';
+import { keyCountAt, type Reports, rateAt } from '../health/node-reports.ts';
+import { shownCount, shownSize, textOf } from './cells.ts';
+import type { Total } from './view.ts';
+
+/** `partitions` name only leaders that can serve. */
+export function totalsOf(nodes: readonly Row[], partitions: readonly Row[], reports: Reports): readonly Total[] {
+  const connected = nodes.filter((node) => node.get('connected') === 1);
+  const led = partitions.filter((partition) => partition.get('leader') !== null);
+  const ofNodes = (field: string): number | null =>
+    sum(connected.map((node) => numberOf(reports.answers.get(textOf(node.get('name')))?.fields.get(field))));
+  return [
+    { label: 'Nodes up', text: `${connected.length} of ${nodes.length}` },
+    { label: 'Partitions up', text: `${led.length} of ${partitions.length}` },
+    { label: 'Keys', text: shownCount(sum(partitions.map((one) => keyCount(one, reports)))) },
+    { label: 'Size', text: shownSize(sum(partitions.map((one) => numberOf(textOf(one.get('bytes')))))) },
+    { label: 'Requests/s', text: shownCount(sum(partitions.map((one) => requestRate(one, reports)))) },
+    { label: 'Clients', text: shownCount(ofNodes('connected_clients')) },
+    { label: 'Memory', text: shownSize(ofNodes('used_memory_rss')) },
+  ];
+}
+
+export function keyCount(partition: Row, { answers }: Reports): number | null {
+  const report = answers.get(textOf(partition.get('leader')));
+  return numberOf(report && keyCountAt(report, Number(partition.get('id'))));
+}
+
+/** Only a leader that has just answered knows the rate. An earlier release reports only the balancer's average. */
+export function requestRate(partition: Row, { answers, earlier }: Reports): number | null {
+  const leader = textOf(partition.get('leader'));
+  if (earlier.includes(leader)) return numberOf(textOf(partition.get('requests-per-second')));
+  const report = answers.get(leader);
+  return numberOf(report && rateAt(report, Number(partition.get('id'))));
+}
+
+function numberOf(text = ''): number | null {
+  return text === '' ? null : Number(text);
+}
+
+function sum(parts: readonly (number | null)[]): number | null {
+  return parts.reduce((total, part) => (total === null || part === null ? null : total + part), 0);
+}
