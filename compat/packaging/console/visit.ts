@@ -46,7 +46,7 @@ export async function openPage(browser: Browser, address: string): Promise<{ pag
   return { page, problems };
 }
 
-export async function createViewer({ run }: Visit): Promise<void> {
+export async function createViewer({ run }: Pick<Visit, 'run'>): Promise<void> {
   const text = readFileSync(join(PROJECT_FOLDER, 'docs/operations/monitoring.md'), 'utf8');
   const [command] = /ACL SETUSER viewer.+?(?=\n```)/s.exec(text);
   await run(command.replace(/['\\]/g, '').replace(/\s+/g, ' ').trim().replace('PASSWORD', PASSWORD));
