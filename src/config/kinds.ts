@@ -24,8 +24,12 @@ export interface ValueKind<T> {
 
 /** The reason why a text is not a valid value; the caller knows the setting. */
 export class InvalidValue extends KahunaError<'invalid-value'> {
-  constructor(reason: string) {
+  /** What to write instead, as a clause to append. It is separate from the reason, which may be Redis's reply. */
+  readonly hint: string;
+
+  constructor(reason: string, hint = '') {
     super('invalid-value', reason);
+    this.hint = hint;
   }
 }
 
@@ -72,10 +76,23 @@ const MEMORY_UNITS: Readonly<Record<string, number>> = {
   gb: 1024 ** 3,
 };
 
+/** The value of a text such as `1.5gb`. NaN for any other text, and below 1, because 0 often means no limit. */
+function valueOfFraction(text: string, units: Readonly<Record<string, number>>): number {
+  const [, amount, unit = ''] = /^([0-9]{0,6}\.[0-9]{1,9})([a-z]{1,2})$/.exec(text.toLowerCase()) ?? [];
+  const value = Number(amount) * (units[unit] ?? Number.NaN);
+  return value >= 1 ? Math.round(value) : Number.NaN;
+}
+
+function memoryHint(text: string): string {
+  const bytes = valueOfFraction(text, MEMORY_UNITS);
+  if (Number.isNaN(bytes)) return '; write a whole number of bytes, kb, mb or gb, such as 512mb';
+  return `; fractions are not accepted, so write ${showMemory(bytes)}`;
+}
+
 function readMemory(text: string): number {
   const match = /^([0-9]{1,20})([a-z]{0,2})$/i.exec(text);
   const unit = MEMORY_UNITS[(match?.[2] ?? '').toLowerCase()];
-  if (match === null || unit === undefined) throw new InvalidValue('argument must be a memory value');
+  if (match === null || unit === undefined) throw new InvalidValue('argument must be a memory value', memoryHint(text));
   return Number(match[1]) * unit;
 }
 
@@ -112,11 +129,21 @@ export function duration(range: Range): ValueKind<number> {
     description: `duration, ${showDuration(range.min)} to ${showDuration(range.max)}`,
     read: (text) => {
       const match = /^([0-9]{1,15})(ms|s|m|h|d)?$/i.exec(text);
-      if (match === null) throw new InvalidValue('argument must be a duration, such as 500, 500ms, 5s, 10m, 1h or 7d');
+      if (match === null)
+        throw new InvalidValue(
+          'argument must be a duration, such as 500, 500ms, 5s, 10m, 1h or 7d',
+          durationHint(text),
+        );
       return checkRange(Number(match[1]) * (DURATION_UNITS[(match[2] ?? '').toLowerCase()] ?? 1), range);
     },
     write: String,
   };
+}
+
+/** A clause to append to the refusal of a duration; empty unless it has a fraction. */
+export function durationHint(text: string): string {
+  const ms = valueOfFraction(text, DURATION_UNITS);
+  return Number.isNaN(ms) ? '' : `; fractions are not accepted, so write ${showDuration(ms)}`;
 }
 
 export function showDuration(ms: number): string {
@@ -327,13 +354,13 @@ function readOutputLimit(hard: string, soft: string, seconds: string): OutputLim
   try {
     return { hardBytes: readMemory(hard), softBytes: readMemory(soft), softSeconds: Number(seconds) };
   } catch (cause) {
-    if (cause instanceof InvalidValue) throw badOutputLimit();
+    if (cause instanceof InvalidValue) throw badOutputLimit(cause.hint);
     throw cause;
   }
 }
 
-const badOutputLimit = (): InvalidValue =>
-  new InvalidValue('Error in hard, soft or soft_seconds setting in buffer limit configuration.');
+const badOutputLimit = (hint = ''): InvalidValue =>
+  new InvalidValue('Error in hard, soft or soft_seconds setting in buffer limit configuration.', hint);
 
 function writeOutputLimit({ hardBytes, softBytes, softSeconds }: OutputLimit): string {
   return `${hardBytes} ${softBytes} ${softSeconds}`;

@@ -22,11 +22,14 @@ export class SettingError extends KahunaError<SettingErrorCode> {
   readonly setting: string | null;
   /** The reason without the name; never contains the value of a secret. */
   readonly reason: string;
+  /** See InvalidValue. */
+  readonly hint: string;
 
-  constructor(code: SettingErrorCode, setting: string | null, reason: string) {
+  constructor(code: SettingErrorCode, setting: string | null, reason: string, hint = '') {
     super(code, setting === null ? reason : `${setting}: ${reason}`);
     this.setting = setting;
     this.reason = reason;
+    this.hint = hint;
   }
 }
 
@@ -79,7 +82,7 @@ export function withText(values: SettingValues, name: SettingName, text: string)
   try {
     return { ...values, [name]: specOf(name).kind.read(text, values[name]) };
   } catch (error) {
-    if (error instanceof InvalidValue) throw new SettingError('invalid', name, error.message);
+    if (error instanceof InvalidValue) throw new SettingError('invalid', name, error.message, error.hint);
     throw error;
   }
 }
@@ -227,7 +230,9 @@ export class Settings {
       try {
         values = withText(values, name, text);
       } catch (error) {
-        throw error instanceof SettingError ? new SettingError(error.code, given, error.reason) : error;
+        if (!(error instanceof SettingError)) throw error;
+        // A setting of Redis gets exactly the reply of Redis.
+        throw new SettingError(error.code, given, error.reason + (specOf(name).isRedis ? '' : error.hint));
       }
     }
     checkTogether(values);

@@ -99,7 +99,8 @@ function withGiven(values: SettingValues, { name, text, location }: Given): Sett
   try {
     return withText(values, name, text);
   } catch (error) {
-    if (error instanceof SettingError) throw new SettingError(error.code, name, `${error.reason} (${location})`);
+    if (error instanceof SettingError)
+      throw new SettingError(error.code, name, `${error.reason} (${location})${error.hint}`);
     throw error;
   }
 }

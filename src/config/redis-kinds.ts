@@ -71,7 +71,8 @@ export const memoryOrPercent: ValueKind<number> = {
     try {
       return SIZE.read(text, 0);
     } catch (cause) {
-      if (cause instanceof InvalidValue) throw new InvalidValue('argument must be a memory or percent value');
+      if (cause instanceof InvalidValue)
+        throw new InvalidValue('argument must be a memory or percent value', cause.hint);
       throw cause;
     }
   },

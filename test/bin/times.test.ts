@@ -16,6 +16,7 @@ describe('a time on the command line', () => {
   it('is relative, local, or has a zone', () => {
     for (const [text, time] of Object.entries({
       '1 minute ago': '2030-01-31T11:59:00.000Z',
+      '1.5 hours ago': '2030-01-31T10:30:00.000Z',
       '90s ago': '2030-01-31T11:58:30.000Z',
       '1 Day 2 hours ago': '2030-01-30T10:00:00.000Z',
       '2030-01-31 12:00:00': '2030-01-31T11:00:00.000Z',

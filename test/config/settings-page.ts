@@ -36,6 +36,7 @@ export function configurationPage(): string {
     '- A **size** is a number of bytes, or has a suffix: `kb`, `mb` and `gb` are powers of 1024, and `k`, `m` and `g` are',
     '  powers of 1000.',
     '- A **duration** is a number of milliseconds, or has a suffix, as in `500ms`, `5s`, `10m`, `1h` and `7d`.',
+    '- Both are whole numbers, as in Redis. Write `1536mb` for `1.5gb`, and `90s` for `1.5m`.',
     '- Settings that also exist in Redis keep the unit that they have there.',
     '',
     '## Changing settings at run time',

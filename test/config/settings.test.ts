@@ -119,6 +119,30 @@ describe('config: the table', () => {
     );
   });
 
+  it('a size or a duration with a fraction is refused with the value to write instead', () => {
+    for (const [name, text, meant] of [
+      ['max-data-size', '1.5gb', '1536mb'],
+      ['maxmemory', '.5GB', '512mb'],
+      ['maxmemory-clients', '1.1m', '1100000'],
+      ['client-output-buffer-limit', 'normal 1mb 0.5mb 1', '512kb'],
+      ['user-limits', 'ann 0 2.5mb 0', '2560kb'],
+      ['command-timeout', '1.1s', '1100ms'],
+      ['version-retention', '1.5h', '90m'],
+    ] as const) {
+      assert.match(
+        refusal({ args: [`--${name}`, text] }),
+        new RegExp(`fractions are not accepted, so write ${meant}$`),
+      );
+    }
+    for (const text of ['0.1b', '1.5', '1,5gb', '2GiB', '1tb'])
+      assert.match(refusal({ args: ['--max-data-size', text] }), /write a whole number of bytes, kb, mb or gb/);
+  });
+
+  it('CONFIG SET adds a hint only for settings that Redis lacks', () => {
+    assert.throws(() => new Settings().set([['max-data-size', '1.5gb']]), { reason: /write 1536mb$/ });
+    assert.throws(() => new Settings().set([['maxmemory', '1.5gb']]), { reason: 'argument must be a memory value' });
+  });
+
   it('wrong values are refused in the words of Redis', () => {
     const cases: readonly (readonly [string, string, string])[] = [
       ['timeout', 'x', "argument couldn't be parsed into an integer"],

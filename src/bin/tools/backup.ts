@@ -147,7 +147,7 @@ export function reader<T>(kind: ValueKind<T>): (text: string, current: T) => T {
     try {
       return kind.read(text, current);
     } catch (error) {
-      throw error instanceof InvalidValue ? new InvalidArgumentError(error.message) : error;
+      throw error instanceof InvalidValue ? new InvalidArgumentError(error.message + error.hint) : error;
     }
   };
 }

@@ -36,12 +36,12 @@ function isDay(date: string): boolean {
   return !Number.isNaN(ms) && new Date(ms).toISOString().startsWith(date);
 }
 
-/** `90s`, `1 minute` or `2 hours 30 minutes`. */
+/** `90s`, `1.5 hours` or `2 hours 30 minutes`. */
 function readSpanMs(text: string): number {
-  if (!/^(\d{1,8} ?[a-z]+ ?)+$/.test(text)) return Number.NaN;
+  if (!/^(\d{1,8}(\.\d{1,8})? ?[a-z]+ ?)+$/.test(text)) return Number.NaN;
   let ms = 0;
-  for (const [, amount, unit = ''] of text.matchAll(/(\d+) ?([a-z]+)/g)) {
+  for (const [, amount, unit = ''] of text.matchAll(/([\d.]+) ?([a-z]+)/g)) {
     ms += Number(amount) * (UNITS.find(([name]) => name.test(unit))?.[1] ?? Number.NaN);
   }
-  return ms;
+  return Math.round(ms);
 }
