@@ -27,6 +27,46 @@ describe('a file of users', () => {
     await assert.rejects(open('u\0s\0'), /users\.acl contains zero bytes, as UTF-16 does: save it as UTF-8/);
   });
 
+  it('may have comment lines, as in Redis 8.8', async () => {
+    assert.deepEqual(list(await open('# Users\n\t#user b on\nuser a on\n')), ['a on', 'default on']);
+  });
+
+  it('may have its rules aligned in columns', async () => {
+    const client = await (await open('user a   on\t \t>secret  (~k   +get)\n')).connect();
+    assert.equal(plain(await client.call('AUTH', 'a', 'secret')), 'OK');
+    assert.equal(await client.call('GET', 'k'), null);
+  });
+
+  it('is refused with the cause if the layout of a line is wrong', async () => {
+    const world = await open('user a on >with\ttab\n');
+    const client = await world.connect();
+    for (const [line, cause] of Object.entries({
+      'user\ta on': /acl:2 contains a tab/,
+      'user a\ton': /acl:2 contains a tab/,
+      'user a on\t>secret': /acl:2 contains a tab/,
+      'user  a on': /acl:2 has several spaces/,
+      'user a on # the app': /acl:2 seems to end with a comment/,
+    })) {
+      await assert.rejects(open(`\n${line}`), cause);
+      world.files.set(FILE, `\n${line}`);
+      await client.error('ACL', 'LOAD');
+      assert.match(JSON.stringify(world.log.splice(0)), cause);
+    }
+  });
+
+  it('causes a warning if it leaves the server without a password, and does not say so', async () => {
+    const isWarned = ({ log }: World): boolean =>
+      log.some(({ level, event }) => level === 'warn' && event.startsWith('clients need no password'));
+    for (const content of ['', '# user default off\n', 'user a on >secret\n']) assert.ok(isWarned(await open(content)));
+    const values = { aclfile: FILE, requirepass: 'secret' };
+    assert.ok(!isWarned(await createWorld({ files: new Map([[FILE, '']]), values })));
+    const world = await open('user default on nopass +@all\n');
+    assert.ok(!isWarned(world));
+    world.files.set(FILE, '');
+    await (await world.connect()).call('ACL', 'LOAD');
+    assert.ok(isWarned(world));
+  });
+
   it('may come from Redis 8 or Valkey 9, and name commands that Kahuna lacks', async () => {
     const world = await open('user a on nopass ~k* alldbs +@all -@array -vadd -json.set -set (~x alldbs +set)\n');
     const client = await world.connect();
@@ -57,7 +97,7 @@ describe('a file of users', () => {
     const client = await world.connect();
     const wrong: Record<string, string> = {
       'user a on\nuser a on\n': `WARNING: Duplicate user 'a' found on line 2.`,
-      '\n # comment\n': `${FILE}:2 should start with user keyword followed by the username.`,
+      '# comment\n users a\n': `${FILE}:2 should start with user keyword followed by the username.`,
       'user b +nosuch +@bad >pw what <x\nuser c\ton\n':
         `${FILE}:1: Error in applying operation '+nosuch': Unknown command or category name in ACL. ` +
         `${FILE}:1: Error in applying operation '+@bad': Unknown command or category name in ACL. ` +

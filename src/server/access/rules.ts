@@ -125,7 +125,6 @@ export function rulesOfWords(
   try {
     for (const word of joinParentheses(words)) {
       try {
-        if (word === '') throw new RuleError(SYNTAX);
         rules = applyRule(rules, word, context);
       } catch (error) {
         if (!(error instanceof RuleError)) throw error;

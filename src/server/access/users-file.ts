@@ -35,6 +35,16 @@ interface FileUsers {
   readonly digests: Section;
 }
 
+/** The reply has the words of Redis, which do not name mistakes in the layout of a line. The log gets those. */
+class InvalidUsers extends ReplyError {
+  readonly causes: readonly string[];
+
+  constructor(problems: readonly string[], causes: readonly string[]) {
+    super(genericError([...problems, NOTHING_CHANGED].join(' ')));
+    this.causes = causes;
+  }
+}
+
 export class UsersFile {
   readonly #options: UsersFileOptions;
   #retry: TimerHandle | null = null;
@@ -55,9 +65,26 @@ export class UsersFile {
 
   /** ACL LOAD: the users in the file replace all others. Rejects with ReplyError, with nothing changed. */
   async load(): Promise<void> {
-    const { rules, digests } = await this.#read();
-    await this.#options.users.replaceAll(rules);
-    await this.#options.record.set('users', digests);
+    const { log, record, users } = this.#options;
+    const file = await this.#read().catch((error: unknown) => {
+      const causes = causesOf(error);
+      if (causes.length > 0) log.warn('aclfile cannot be used', { reason: causes.join('. ') });
+      throw error;
+    });
+    await users.replaceAll(file.rules);
+    this.#warnIfOpen(file);
+    await record.set('users', file.digests);
+  }
+
+  /** Such a file is not refused, because an empty one is the usual start for ACL SETUSER and ACL SAVE. */
+  #warnIfOpen({ rules }: FileUsers): void {
+    const { log, users } = this.#options;
+    if (rules.has(DEFAULT_USER) || !users.default.isForAll) return;
+    log.warn('clients need no password, because aclfile has no line for the user default', {
+      file: this.#path(),
+      users: rules.size,
+      advice: 'add "user default off" or a line with a password, or set requirepass',
+    });
   }
 
   /** ACL SAVE. Rejects with the error of the disk. */
@@ -112,6 +139,7 @@ export class UsersFile {
     const { record, users } = this.#options;
     const file = await this.#readAtStart();
     users.begin(file?.rules ?? new Map(), this.#editsOf(file));
+    if (file !== null) this.#warnIfOpen(file);
     const password = passwordSection(this.#options.settings.values.requirepass);
     this.#publish(() => {
       this.#state = 'idle';
@@ -136,7 +164,7 @@ export class UsersFile {
       return file;
     } catch (error) {
       if (!(error instanceof ReplyError)) throw error;
-      const reason = error.reply.text.replace(/^ERR /, '');
+      const reason = [...causesOf(error), error.reply.text.replace(/^ERR /, '')].join('. ');
       if (!isIgnored) throw new KahunaError('USERS', reason);
       log.warn('aclfile cannot be used', { reason });
       return null;
@@ -220,6 +248,17 @@ function unlessReplyError(error: unknown): null {
   throw error;
 }
 
+function causesOf(error: unknown): readonly string[] {
+  return error instanceof InvalidUsers ? error.causes : [];
+}
+
+/** They only explain a line that is refused anyway: a password may contain a tab, and a hash begins with `#`. */
+const LAYOUT_MISTAKES: readonly (readonly [pattern: RegExp, cause: string])[] = [
+  [/\t/, 'contains a tab; separate its words with spaces'],
+  [/^user {2}/, 'has several spaces before the name of the user; leave one'],
+  [/\s#(?![0-9a-f]{8})/i, 'seems to end with a comment; put that on a line of its own'],
+];
+
 const NOTHING_CHANGED = 'WARNING: ACL errors detected, no change to the previously active ACL rules was performed';
 
 function linesOf(content: Buffer, path: string): string[] {
@@ -231,15 +270,25 @@ function linesOf(content: Buffer, path: string): string[] {
   }
 }
 
+/** As in Redis, rules may be aligned with further spaces and tabs. A tab at the end of a password is part of it. */
+function withoutPadding(words: readonly string[]): string[] {
+  return words
+    .map((word) => word.replace(/^\t+/, ''))
+    .map((word) => (/^[<>]/.test(word) ? word : word.replace(/\t+$/, '')))
+    .filter((word) => word !== '');
+}
+
 /** The users in the lines of a file. Throws ReplyError with all problems, each with its line. */
 function readUsers(lines: readonly string[], path: string, context: RuleContext): FileUsers {
   const users = new Map<string, UserRules>();
   const digests = new Map<string, string>();
   const problems: string[] = [];
+  const causes: string[] = [];
   lines.forEach((line, i) => {
     const location = `${path}:${i + 1}`;
     const trimmed = line.replace(/^[ \t\r]+|[ \t\r]+$/g, '');
-    if (trimmed === '') return;
+    if (trimmed === '' || trimmed.startsWith('#')) return;
+    const countBefore = problems.length;
     const [word, name, ...words] = trimmed.split(' ');
     if (word !== 'user' || name === undefined) {
       problems.push(`${location} should start with user keyword followed by the username.`);
@@ -248,12 +297,16 @@ function readUsers(lines: readonly string[], path: string, context: RuleContext)
     } else if (users.has(name)) {
       problems.push(`WARNING: Duplicate user '${name}' found on line ${i + 1}.`);
     } else {
-      const { rules, problems: wrong } = rulesOfWords(words, context);
+      const { rules, problems: wrong } = rulesOfWords(withoutPadding(words), context);
       users.set(name, rules);
       digests.set(name, digestOf(trimmed));
       problems.push(...wrong.map((reason) => `${location}: ${reason}.`));
     }
+    if (problems.length === countBefore) return;
+    causes.push(
+      ...LAYOUT_MISTAKES.flatMap(([pattern, cause]) => (pattern.test(trimmed) ? `${location} ${cause}` : [])),
+    );
   });
-  if (problems.length > 0) throw new ReplyError(genericError([...problems, NOTHING_CHANGED].join(' ')));
+  if (problems.length > 0) throw new InvalidUsers(problems, causes);
   return { rules: users, digests };
 }
