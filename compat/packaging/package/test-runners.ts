@@ -1,6 +1,7 @@
-/** Runs an embedded server and cluster under Jest and Vitest, with fake timers. */
+/** Runs an embedded server and cluster under Jest and Vitest, with fake timers, and the first example of the guide. */
 import assert from 'node:assert/strict';
 import { npmInstall, run, writeFiles } from './project.ts';
+import { readRecipes } from './recipes.ts';
 
 const RUNNERS = ['jest@30.5.2', 'vitest@3.2.4'];
 
@@ -38,10 +39,15 @@ export async function checkTestRunners(folder: string, tarball: string): Promise
     'package.json': { private: true },
     'jest.test.js': [...required, testsFor('jest')].join('\n'),
     'vitest.test.mjs': [...imported, testsFor('vi')].join('\n'),
+    'guide.test.ts': readRecipes()[0]
+      .lines.join('\n')
+      .replace('node:test', 'vitest')
+      .replace('t.after', 't.onTestFinished'),
   });
   await npmInstall(folder, tarball, ...RUNNERS);
   const jest = await run(folder, 'node_modules/.bin/jest', '--json', '--detectOpenHandles', 'jest.test.js');
   const { numPassedTests, openHandles } = JSON.parse(jest);
   assert.deepEqual({ numPassedTests, openHandles }, { numPassedTests: 2, openHandles: [] });
-  assert.match(await run(folder, 'node_modules/.bin/vitest', 'run', '--no-color', 'vitest.test.mjs'), /2 passed/);
+  const vitest = ['run', '--no-color', '--testTimeout=120000', 'vitest.test.mjs', 'guide.test.ts'];
+  assert.match(await run(folder, 'node_modules/.bin/vitest', ...vitest), /3 passed/);
 }
