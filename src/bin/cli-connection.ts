@@ -5,7 +5,7 @@ import { ErrorReply, type Reply } from '../resp/reply.ts';
 import type { CliOptions } from './cli-options.ts';
 import { readTlsOptions } from './cli-tls.ts';
 
-const CONNECT_TIMEOUT_MS = 5_000;
+export const CONNECT_TIMEOUT_MS = 5_000;
 
 export const PASSWORD_ADVICE = 'the server needs a password: set KAHUNA_CLI_PASSWORD, or use -a';
 

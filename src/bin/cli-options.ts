@@ -3,6 +3,7 @@ import { closestName, didYouMean } from '../base/similar-names.ts';
 import type { TlsFlags } from './cli-tls.ts';
 
 const DATABASE_MAX = 15;
+const EPHEMERAL_DATABASE = 255;
 /** Also used for -1, which means indefinitely. */
 const REPEAT_MAX = 1e9;
 
@@ -52,7 +53,7 @@ const FLAGS: readonly Flag[] = [
   ['-a password', 'password (or set KAHUNA_CLI_PASSWORD in the environment)', (password) => ({ password })],
   ['--pass password', '', (password) => ({ password })],
   ['--user name', 'user name (default: default)', (user) => ({ user })],
-  ['-n db', 'database (default: 0)', (text) => ({ database: readNumber('-n', text, DATABASE_MAX) })],
+  ['-n db', 'database: 0 (the default) to 15, or 255 for ephemeral keys', readDatabase],
   ['-u url', 'redis://user:password@host:port/db, or rediss://… for TLS', readUrl],
   ['-2', 'use RESP2', () => ({ protocol: 2 })],
   ['-3', 'use RESP3 (the default)', () => ({ protocol: 3 })],
@@ -74,14 +75,23 @@ const FLAGS: readonly Flag[] = [
   ['--no-auth-warning', '', () => ({})],
 ];
 
-export const CLI_HELP = `kahuna-cli [options] [command [argument…]]
-
-${FLAGS.flatMap(([usage, help]) => (help === '' ? [] : `  ${usage.padEnd(15)} ${help}`)).join('\n')}
-  --help          show this text
-  -v, --version   show the version
+export const CLI_USAGE = `kahuna-cli [options] [command [argument…]]
 
 Without a command, kahuna-cli reads commands from standard input, one per line, quoted as in redis-cli.
 Besides the server's commands, it accepts help [command | @group], exit, and the sub-commands below.
+`;
+
+export const PROMPT_USAGE = `Type a command of the server, such as SET greeting hello, or a sub-command. Tab completes names.
+  help set     describe a command
+  help @list   describe a group of commands; @kahuna has those that Redis lacks
+  help locks   describe a sub-command
+  exit         leave; kahuna-cli --help lists the options of the program
+`;
+
+export const OPTIONS_HELP = `Options, before the command:
+${FLAGS.flatMap(([usage, help]) => (help === '' ? [] : `  ${usage.padEnd(15)} ${help}`)).join('\n')}
+  --help          show this text
+  -v, --version   show the version
 
 Exit codes:
   0    success
@@ -145,6 +155,15 @@ function readNumber(flag: string, text: string, max: number, pattern = /^\d+$/):
   return Number(text);
 }
 
+function isDatabase(number: number): boolean {
+  return number <= DATABASE_MAX || number === EPHEMERAL_DATABASE;
+}
+
+function readDatabase(text: string): Partial<Given> {
+  if (/^\d+$/.test(text) && isDatabase(Number(text))) return { database: Number(text) };
+  throw new Error(`-n needs a number of at most ${DATABASE_MAX}, or ${EPHEMERAL_DATABASE} for ephemeral keys`);
+}
+
 function readRepeat(text: string): Partial<Given> {
   return { repeat: text === '-1' ? REPEAT_MAX : readNumber('-r', text, REPEAT_MAX) };
 }
@@ -168,7 +187,7 @@ function readUrl(text: string): Partial<Given> {
   const [, login = '', host = '', port = '', database = ''] =
     /^rediss?:\/\/(?:([^@/]*)@)?(\[[^\]]*\]|[^:/@[\]]*)(?::(\d{1,5}))?(?:\/(\d{0,4}))?$/.exec(text) ??
     refuseUrl('must look like redis://user:password@host:port/db');
-  if (Number(port) > 65_535 || Number(database) > DATABASE_MAX) return refuseUrl('has a port or database out of range');
+  if (Number(port) > 65_535 || !isDatabase(Number(database))) return refuseUrl('has a port or database out of range');
   const colon = login.indexOf(':');
   return {
     ...(text.startsWith('rediss:') ? { isTls: true } : {}),

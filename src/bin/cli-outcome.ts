@@ -19,8 +19,6 @@ export interface Output {
   print(bytes: string): void;
   /** A line about the program itself. */
   warn(text: string): void;
-  /** The connection has ended while no command was running. */
-  lost?(text: string): void;
   /** Calls `quit` for the key q, until the returned function is called. */
   onQuitKey?(quit: () => void): () => void;
 }

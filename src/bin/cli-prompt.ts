@@ -13,7 +13,7 @@ import { showHints } from './cli-hints.ts';
 import { keepInHistory, readHistory } from './cli-history.ts';
 import { isQuitKey } from './cli-keys.ts';
 import type { CliOptions } from './cli-options.ts';
-import { OUTCOME } from './cli-outcome.ts';
+import { OUTCOME, type Output } from './cli-outcome.ts';
 import { CommandRunner } from './cli-runner.ts';
 
 const OWN_COMMANDS = ['STATUS', 'HELP', 'EXIT'];
@@ -57,14 +57,14 @@ class Conversation {
     const warn = (text: string): void => {
       this.#say(() => terminal.err.write(`kahuna-cli: ${text}\n`));
     };
-    this.#runner = new CommandRunner(options, {
+    const output: Output = {
       print: (bytes) => {
         this.#say(() => terminal.out.write(Buffer.from(bytes, 'latin1')));
       },
       warn,
-      lost: warn,
       onQuitKey: (quit) => this.#onQuitKey(quit),
-    });
+    };
+    this.#runner = new CommandRunner(options, output, { isInteractive: true });
     this.#lines = createInterface({
       input: terminal.input,
       output: terminal.screen,

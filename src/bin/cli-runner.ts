@@ -1,13 +1,17 @@
-/** Runs commands one after the other, on a connection that is opened when needed, and returns the outcome of each. */
+/**
+ * Runs commands one after the other, on a connection that is opened when needed, and returns the outcome of each. No
+ * command is ever sent twice.
+ */
 import { rethrowIfBug } from '../base/assert.ts';
 import { messageOf } from '../base/errors.ts';
 import { closestName, didYouMean } from '../base/similar-names.ts';
 import type { CommandClient } from '../node/command-client.ts';
-import { ErrorReply, type Reply } from '../resp/reply.ts';
+import { ErrorReply, OK, type Reply } from '../resp/reply.ts';
 import { connectCli, isPasswordMissing, LoginRefused, latin1, PASSWORD_ADVICE, utf8 } from './cli-connection.ts';
 import { CommandDocs } from './cli-docs.ts';
 import { formatForPeople, formatJson, formatRaw } from './cli-format.ts';
-import { CLI_HELP, type CliOptions } from './cli-options.ts';
+import { KnownNodes } from './cli-nodes.ts';
+import { CLI_USAGE, type CliOptions, OPTIONS_HELP, PROMPT_USAGE } from './cli-options.ts';
 import { OUTCOME, type Output } from './cli-outcome.ts';
 import { ConnectionState } from './cli-state.ts';
 import { WaitNotice } from './cli-waiting.ts';
@@ -15,12 +19,17 @@ import { SubCommands } from './tools/sub-commands.ts';
 
 /** Commands that send replies until the connection ends. */
 const ENDLESS: ReadonlySet<string> = new Set(['MONITOR', 'SUBSCRIBE', 'PSUBSCRIBE', 'SSUBSCRIBE']);
+/** Commands that can change the node which receives them, and so must not reach another one than the user expects. */
+const ABOUT_NODE = /^(ACL|CLIENT|CLUSTER|COMMANDLOG|CONFIG|DEBUG|FAILOVER|LATENCY|SHUTDOWN|SLOWLOG)$/;
+const OUTCOME_UNKNOWN = 'the command may have been carried out, and is not sent again';
 
 export class CommandRunner {
   readonly subCommands: SubCommands;
   #options: CliOptions;
   readonly #output: WaitNotice;
-  readonly #lost: (text: string) => void;
+  readonly #isInteractive: boolean;
+  /** Stays empty outside the prompt: a script gets the node that it names, or an error. */
+  readonly #nodes = new KnownNodes();
   readonly #show: (reply: Reply, argv?: readonly string[]) => string;
   readonly #state: ConnectionState;
   #connection: CommandClient | null = null;
@@ -32,10 +41,10 @@ export class CommandRunner {
   /** Called when the connection ends; null while a command waits for its reply, which then fails. */
   #onEnd: (() => void) | null = null;
 
-  constructor(options: CliOptions, output: Output) {
+  constructor(options: CliOptions, output: Output, { isInteractive = false } = {}) {
     this.#options = options;
     this.#output = new WaitNotice(output);
-    this.#lost = (text) => output.lost?.(text);
+    this.#isInteractive = isInteractive;
     this.#state = new ConnectionState(options.database);
     this.subCommands = new SubCommands({
       output: this.#output,
@@ -43,7 +52,7 @@ export class CommandRunner {
       quitOnKey: () => output.onQuitKey?.(() => this.#interruption.abort()),
       options: () => ({ ...this.#options, database: this.#state.database }),
       signal: () => this.#interruption.signal,
-      connection: () => this.#connect(),
+      connection: () => (this.#state.isInTransaction ? this.#connectAside() : this.#connect()),
     });
     const isRaw = options.output === 'raw' || (options.output === 'auto' && !process.stdout.isTTY);
     if (options.output === 'json') this.#show = formatJson;
@@ -51,8 +60,11 @@ export class CommandRunner {
   }
 
   get prompt(): string {
-    const { host, port } = this.#options;
-    return this.isConnected ? this.#state.prompt(`${host}:${port}`) : 'not connected> ';
+    return this.#state.prompt(this.isConnected ? this.#address() : null);
+  }
+
+  #address(): string {
+    return `${this.#options.host}:${this.#options.port}`;
   }
 
   get isConnected(): boolean {
@@ -66,7 +78,7 @@ export class CommandRunner {
 
   /** The commands that commit and that discard the open transaction; null if none is open. */
   get transactionEnds(): readonly [commit: string, discard: string] | null {
-    return this.isConnected && this.#state.isInTransaction ? this.#state.transactionEnds : null;
+    return this.#state.transactionEnds;
   }
 
   /** Opens the connection if there is none. */
@@ -80,7 +92,7 @@ export class CommandRunner {
   }
 
   async #withNotice(work: () => Promise<number>): Promise<number> {
-    this.#output.expect(`waiting for a reply from ${this.#options.host}:${this.#options.port}`);
+    this.#output.expect(`waiting for a reply from ${this.#address()}`);
     try {
       return await work();
     } finally {
@@ -101,23 +113,41 @@ export class CommandRunner {
   async #run(argv: readonly string[]): Promise<number> {
     const name = (argv[0] ?? '').toUpperCase();
     if (name === 'HELP') return this.#help(argv.slice(1));
-    if (this.subCommands.takes(argv, this.#state)) return this.#runSubCommand(argv);
+    const isOwn = this.subCommands.takes(argv);
+    if (isOwn && this.subCommands.onlyInspects(argv)) return this.#runSubCommand(argv);
+    if (this.#state.lostTransactionEnd !== null && name !== 'RESET') return this.#skipInLostTransaction(argv);
+    if (isOwn) return this.#state.isInTransaction ? this.#refuseInTransaction(argv) : this.#runSubCommand(argv);
+    return this.#runOnServer(name, argv);
+  }
+
+  async #runOnServer(name: string, argv: readonly string[]): Promise<number> {
+    const addressBefore = this.#address();
+    if (name === 'RESET') this.#state.unanswered(argv);
     const connected = await this.#tryToConnect();
     const connection = this.#connection;
     if (connected !== OUTCOME.done || connection === null) {
+      if (this.#isInteractive) this.#state.unanswered(argv);
       const meant = this.subCommands.resembling(argv[0] ?? '');
       if (meant !== undefined) this.#output.warn(`did you mean ${meant}?`);
       return connected;
     }
+    if (this.#address() !== addressBefore && ABOUT_NODE.test(name)) {
+      this.#output.warn(`${name} was not sent; repeat it if it is meant for this node`);
+      return OUTCOME.error;
+    }
+    return this.#send(connection, name, argv);
+  }
+
+  async #send(connection: CommandClient, name: string, argv: readonly string[]): Promise<number> {
     this.#onEnd = null;
-    this.#isCommitting = argv.slice(0, 2).join(' ').toUpperCase() === this.transactionEnds?.[0];
+    this.#isCommitting = this.#state.commits(argv);
     const isProvisional = this.#state.isInTransaction && !this.#isCommitting;
     try {
       const reply = await connection.call(argv);
       this.#state.answered(argv, reply);
-      if (name === 'AUTH' && !(reply instanceof ErrorReply)) this.#rememberLogin(argv.slice(1));
       this.#output.print(this.#show(reply, argv));
       if (reply instanceof ErrorReply) return await this.#explain(reply, argv);
+      await this.#rememberLogin(connection, loginIn(name, argv));
       return ENDLESS.has(name) ? await this.#untilEnd(connection) : OUTCOME.done;
     } catch (error) {
       if (!connection.isClosed) {
@@ -129,14 +159,43 @@ export class CommandRunner {
         this.close();
         return OUTCOME.done;
       }
-      const isEndedHere = this.#connection !== connection;
-      const interrupted = isProvisional ? 'interrupted' : 'interrupted; the command may have been carried out';
-      this.#output.warn(isEndedHere ? interrupted : messageOf(error));
+      if (this.#isInteractive) this.#state.unanswered(argv);
+      this.#output.warn(this.#describeLoss(error, isProvisional));
       return OUTCOME.disconnected;
     } finally {
       this.#isCommitting = false;
       this.#onEnd = this.#ended;
     }
+  }
+
+  /** A provisional command would have taken effect only with the commit of its transaction. */
+  #describeLoss(error: unknown, isProvisional: boolean): string {
+    if (this.#connection === null)
+      return isProvisional ? 'interrupted' : 'interrupted; the command may have been carried out';
+    if (!this.#isInteractive) return messageOf(error);
+    return `${messageOf(error)}; ${isProvisional ? 'the transaction is lost' : OUTCOME_UNKNOWN}`;
+  }
+
+  #skipInLostTransaction(argv: readonly string[]): number {
+    const isCommit = this.#state.commits(argv);
+    this.#state.unanswered(argv);
+    const end = this.#state.lostTransactionEnd;
+    if (end === null && !isCommit) {
+      this.#output.print(this.#show(OK));
+      return OUTCOME.done;
+    }
+    const next = end === null ? 'nothing was committed' : `end it with ${end}`;
+    this.#output.warn(`not sent, because the transaction was lost with its connection; ${next}`);
+    return OUTCOME.error;
+  }
+
+  async #refuseInTransaction([name = '']: readonly string[]): Promise<number> {
+    const isMulti = this.#state.commits(['EXEC']);
+    // The server rejects the bare name, and therefore EXEC, which must not commit the other lines without this one.
+    if (isMulti) await this.#connection?.call([name]).catch(rethrowIfBug);
+    const reason = `ERR this sub-command of kahuna-cli cannot be part of a transaction${isMulti ? ', so EXEC will fail' : ''}`;
+    this.#output.print(this.#show(new ErrorReply(`${reason}; use a command of the server (help @kahuna)`)));
+    return OUTCOME.error;
   }
 
   /** Adds advice to an error reply, and returns its outcome. */
@@ -181,17 +240,45 @@ export class CommandRunner {
 
   async #runSubCommand(argv: readonly string[]): Promise<number> {
     this.#interruption = new AbortController();
-    this.#onEnd = null;
+    // Some sub-commands connect by themselves, and need the address of a live node. Others need no server at all.
+    if (!this.#nodes.isEmpty) await this.#connect().catch(rethrowIfBug);
+    const mayWrite = this.isConnected && !this.subCommands.onlyInspects(argv);
+    const isAside = this.#state.isInTransaction;
+    if (!isAside) this.#onEnd = null;
     const code = await this.subCommands.run(argv);
+    if (isAside) this.#interruption.abort();
+    if (this.#isInteractive && mayWrite && code === OUTCOME.disconnected && this.isLost)
+      this.#output.warn(OUTCOME_UNKNOWN);
     this.#onEnd = this.#ended;
     return code;
   }
 
+  /** A connection outside the open transaction, which ends with the running sub-command. */
+  #connectAside(): Promise<CommandClient> {
+    return connectCli(this.#options, { database: this.#state.database, signal: this.#interruption.signal });
+  }
+
   async #connect(): Promise<CommandClient> {
     if (this.#connection?.isClosed === false) return this.#connection;
-    this.#state.disconnected();
-    this.#connection = await connectCli(this.#options, {
+    this.#onEnd = null;
+    const addressBefore = this.#address();
+    const { address, connection } = await this.#nodes.reach(this.#options, (other, signal) =>
+      this.#open({ ...this.#options, ...other }, signal),
+    );
+    this.#options = { ...this.#options, ...address };
+    this.#connection = connection;
+    if (this.#address() !== addressBefore)
+      this.#output.warn(`${addressBefore} is unreachable; connected to ${this.#address()}`);
+    if (this.#isInteractive) await this.#nodes.learn({ address, connection });
+    await this.#restoreAsOf(connection);
+    this.#onEnd = this.#ended;
+    return connection;
+  }
+
+  #open(options: CliOptions, signal: AbortSignal | undefined): Promise<CommandClient> {
+    return connectCli(options, {
       database: this.#state.database,
+      signal,
       onUnsolicited: (reply) => {
         // The code that handles the previous reply continues in a microtask; print after it.
         queueMicrotask(() => {
@@ -199,24 +286,38 @@ export class CommandRunner {
         });
       },
       onClose: () => {
+        this.#state.disconnected();
         this.#onEnd?.();
       },
     });
-    this.#onEnd = this.#ended;
-    return this.#connection;
+  }
+
+  async #restoreAsOf(connection: CommandClient): Promise<void> {
+    if (this.#state.asOf === null) return;
+    const reply = await connection.call(['KAHUNA.ASOF', this.#state.asOf]);
+    if (!(reply instanceof ErrorReply)) return;
+    this.#state.asOf = null;
+    this.#output.warn(`KAHUNA.ASOF has ended, and commands see the current data: ${reply.text}`);
   }
 
   readonly #ended = (): void => {
     // If it is null, this program has closed the connection.
-    if (this.#connection !== null) {
-      this.#lost(`the server closed the connection${this.#state.isInTransaction ? ', and so its transaction' : ''}`);
-    }
+    if (this.#connection === null || !this.#isInteractive) return;
+    const end = this.#state.lostTransactionEnd;
+    const next = end === null ? '; the next command reconnects' : `, and so its transaction; end it with ${end}`;
+    this.#output.warn(`the server closed the connection${next}`);
   };
 
-  /** Keeps the login for the next connection. */
-  #rememberLogin(words: readonly string[]): void {
+  /** Keeps the login for the next connection, and makes up for what the server has refused before it. */
+  async #rememberLogin(connection: CommandClient, words: readonly string[]): Promise<void> {
+    if (words.length === 0) return;
     const [password = '', user = 'default'] = words.map(utf8).reverse();
     this.#options = { ...this.#options, user, password };
+    if (this.#state.isInTransaction) return;
+    if (this.#isInteractive) await this.#nodes.learn({ address: this.#options, connection });
+    if (this.#state.database === 0) return;
+    const reply = await connection.call(['SELECT', String(this.#state.database)]);
+    if (reply instanceof ErrorReply) this.#output.warn(`SELECT ${this.#state.database} failed: ${reply.text}`);
   }
 
   #untilEnd(connection: CommandClient): Promise<number> {
@@ -231,7 +332,9 @@ export class CommandRunner {
   }
 
   async #help(words: readonly string[]): Promise<number> {
-    const own = words.length === 0 ? `${CLI_HELP}\n${this.subCommands.overview()}` : this.subCommands.help(words);
+    const overview = this.subCommands.overview();
+    const general = this.#isInteractive ? [PROMPT_USAGE, overview] : [CLI_USAGE, overview, OPTIONS_HELP];
+    const own = words.length === 0 ? general.join('\n') : this.subCommands.help(words);
     if (own !== null) {
       this.#output.print(latin1(own));
       return OUTCOME.done;
@@ -262,4 +365,11 @@ export class CommandRunner {
       connection.close();
     }
   }
+}
+
+/** The user, if any, and the password with which a command logs in. */
+function loginIn(name: string, argv: readonly string[]): readonly string[] {
+  if (name === 'AUTH') return argv.slice(1);
+  const at = name === 'HELLO' ? [2, 4].find((i) => argv[i]?.toUpperCase() === 'AUTH') : undefined;
+  return at === undefined ? [] : argv.slice(at + 1, at + 3);
 }

@@ -68,7 +68,7 @@ describe('the prompt of kahuna-cli', () => {
   beforeEach(async () => {
     process.env['TERM'] = 'xterm';
     process.env['KAHUNACLI_HISTFILE'] = '';
-    answers = { HELLO: '+OK\r\n', MULTI: '+OK\r\n', PING: '+PONG\r\n', COMMAND: DOCS };
+    answers = { HELLO: '+OK\r\n', MULTI: '+OK\r\n', PING: '+PONG\r\n', COMMAND: DOCS, 'KAHUNA.CLUSTER': '*0\r\n' };
     server = createServer((socket) => {
       sockets.add(socket);
       socket.on('data', (data) => {
@@ -133,7 +133,7 @@ describe('the prompt of kahuna-cli', () => {
     await typist.sees('(TX)> ');
     for (const socket of sockets) socket.destroy();
     await typist.sees('kahuna-cli: the server closed the connection, and so its transaction');
-    await typist.sees('not connected> ');
+    await typist.sees('not connected(TX lost)> ');
     typist.type('exit\r');
     assert.equal(await typist.code, 0);
   });
@@ -141,13 +141,13 @@ describe('the prompt of kahuna-cli', () => {
   it('completes a sub-command, hints at its arguments, and erases the hint at the next key', async () => {
     const typist = new Typist(port);
     await typist.sees('> ');
-    typist.type('locks rel\t');
-    await typist.sees('release ');
+    typist.type('locks ext\t');
+    await typist.sees('extend ');
     typist.type('r');
-    await typist.sees('\x1b[2m --owner <name> [--json]');
+    await typist.sees('\x1b[2m --ttl <duration> [--json]');
     typist.type('\r');
     await typist.sees('\x1b[0K');
-    await typist.sees("required option '--owner <name>'");
+    await typist.sees("required option '--ttl <duration>'");
     await typist.sees('> ');
     typist.type(CTRL_D);
     assert.equal(await typist.code, 0);

@@ -118,6 +118,14 @@ describe('kahuna-cli', () => {
     assert.deepEqual([request.options.password, request.options.output], ['--help', 'people']);
   });
 
+  it('accepts the database of ephemeral keys', () => {
+    for (const line of ['-n 255', '-u redis://h/255']) {
+      const request = readCliOptions(line.split(' '), {});
+      assert.equal(request.kind === 'run' && request.options.database, 255);
+    }
+    assert.throws(() => readCliOptions(['-n', '254'], {}), /at most 15, or 255/);
+  });
+
   it('repeats a command without end for -r -1', () => {
     const request = readCliOptions(['-r', '-1', '-i', '1', 'PING'], {});
     assert.equal(request.kind, 'run');
@@ -211,6 +219,7 @@ describe('kahuna-cli', () => {
       ['select 3', OK, 'a[3]> '],
       ['SELECT 99', refused, 'a[3]> '],
       ['MULTI', OK, 'a[3](TX)> '],
+      ['KAHUNA.TX COMMIT', refused, 'a[3](TX)> '],
       ['SELECT 4', QUEUED, 'a[4](TX)> '],
       ['EXEC', new ErrorReply('EXECABORT x'), 'a[3]> '],
       ['KAHUNA.TX BEGIN', 'id', 'a[3](TX)> '],
@@ -225,6 +234,8 @@ describe('kahuna-cli', () => {
     }
     state.answered(['MULTI'], OK);
     state.disconnected();
+    assert.equal(state.prompt('a'), 'a(TX lost)> ');
+    state.unanswered(['discard']);
     assert.equal(state.prompt('a'), 'a> ');
   });
 });

@@ -51,6 +51,21 @@ describe('sub-commands of kahuna-cli on a cluster', () => {
     );
   });
 
+  it('a lock needs only its name, and can be inspected but not taken inside MULTI', async () => {
+    assert.equal(await run('locks acquire by-hand'), '1');
+    await run('MULTI');
+    assert.deepEqual(await column('locks', 'name'), ['by-hand']);
+    await run('status');
+    await run('PING');
+    assert.equal(await run('EXEC'), 'PONG');
+    for (const line of ['locks acquire other', 'watch --key k', 'restore a b --at 1']) {
+      await run('MULTI');
+      await run(line, 1);
+      assert.match(await run('EXEC', 1), /EXECABORT/);
+    }
+    await run('locks release by-hand');
+  });
+
   it('ephemeral locks', async () => {
     assert.equal(await run('locks acquire e --owner ann --ttl 1h --ephemeral'), '1');
     assert.equal(await run('locks extend e --owner ann --ttl 1h --ephemeral'), '1');
@@ -186,7 +201,14 @@ describe('sub-commands of kahuna-cli on a cluster', () => {
   });
 
   it('a lost node is named, and can be removed', async () => {
+    const output = { print: () => undefined, warn: () => undefined };
+    const prompt = new CommandRunner({ ...DEFAULT_OPTIONS, port: cluster.endpoints[1]!.port }, output, {
+      isInteractive: true,
+    });
+    await prompt.connect();
     await cluster.nodes[1]!.kill();
+    await soon('the prompt has lost its node', async () => prompt.isLost);
+    assert.equal(await prompt.run(['PING']).finally(() => prompt.close()), 0);
     await soon('n2 is missed', async () =>
       (await json('doctor', 1)).some(({ text }: Finding) => text === 'n2 is not connected'),
     );

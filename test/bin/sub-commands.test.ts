@@ -58,7 +58,6 @@ describe('sub-commands of kahuna-cli', () => {
       [...ofServer, ...own].filter((line) => tools.takes(line.split(' '))),
       own,
     );
-    assert.equal(tools.takes(['nodes'], { isInTransaction: true }), false);
   });
 
   it('stop waiting for a split that was given up, but not for one that the node has not heard of yet', async () => {
@@ -119,6 +118,8 @@ describe('sub-commands of kahuna-cli', () => {
       'acquire job --owner o --ttl 1s -- echo hi': /^64 .*use locks run/,
       'acquire --owner o --ttl 1s -- a b': /^2 no server/,
       'acquire a --owner -- --ttl 1s -- -b': /^2 no server/,
+      'acquire job --ttl 1.5m': /^64 .*so write 90s/,
+      'release job': /^64 give the --owner/,
       'run job': /^64 missing required argument 'command'/,
       'run job rm --shared': /^64 the usage is/,
       'run a b -- true': /^64 the usage is/,

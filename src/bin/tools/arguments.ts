@@ -1,12 +1,14 @@
 /** The kinds of arguments that sub-commands share. Readers throw commander's error, so nothing is sent. */
-import { type Command, InvalidArgumentError } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { timestampFromMs } from '../../base/hlc.ts';
+import { durationHint, showDuration } from '../../config/kinds.ts';
 import type { Word } from './context.ts';
 import { readTimeMs } from './times.ts';
 
 const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 const COUNT_MAX = 100_000;
 const ADDRESSES_MAX = 9;
+const LEASE_MS_DEFAULT = 30_000;
 
 /** Adds a command that has --json. */
 export function addTool(parent: Command, usage: string, description: string): Command {
@@ -52,7 +54,15 @@ export function readAddresses(text: string): HostAndPort[] {
 /** In ms. The unit is required: `--ttl 30` could be meant as seconds or as milliseconds. */
 export function readDuration(text: string): number {
   const [, amount, unit = ''] = /^(\d{1,8})(ms|s|m|h|d)$/.exec(text) ?? [];
-  return Number(amount) * (UNIT_MS[unit] ?? refuse('a duration such as 500ms, 30s, 10m, 1h or 7d'));
+  return (
+    Number(amount) * (UNIT_MS[unit] ?? refuse(`a duration such as 500ms, 30s, 10m, 1h or 7d${durationHint(text)}`))
+  );
+}
+
+export function leaseOption(): Option {
+  return new Option('--ttl <duration>', 'the lease')
+    .argParser(readDuration)
+    .default(LEASE_MS_DEFAULT, showDuration(LEASE_MS_DEFAULT));
 }
 
 /** A timestamp of the cluster, given as such or as a time. */

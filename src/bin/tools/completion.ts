@@ -6,7 +6,7 @@ import { text } from 'node:stream/consumers';
 import { Argument, type Command } from 'commander';
 import { rethrowIfBug } from '../../base/assert.ts';
 import { splitQuotedWords } from '../../base/quoted-words.ts';
-import { CLI_HELP, readCliOptions } from '../cli-options.ts';
+import { OPTIONS_HELP, readCliOptions } from '../cli-options.ts';
 import { completeWords } from './command-tree.ts';
 import type { ToolContext } from './context.ts';
 
@@ -50,7 +50,7 @@ export function completeLine(program: Command, line: string): string[] {
   const last = line.endsWith(' ') ? '' : (words.pop() ?? '');
   const command = commandOf(words);
   if (last.startsWith('-') && (command === null || command.length === 0)) {
-    return (CLI_HELP.match(/(?<= )--?[a-z23][a-z-]*/g) ?? []).filter((flag) => flag.startsWith(last));
+    return (OPTIONS_HELP.match(/(?<= )--?[a-z23][a-z-]*/g) ?? []).filter((flag) => flag.startsWith(last));
   }
   return command === null ? [] : completeWords(program, [...command, last]);
 }

@@ -1,4 +1,6 @@
 /** The context of a sub-command: the server, and output for people or as JSON. */
+import { randomBytes } from 'node:crypto';
+import { hostname } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { RedisOptions } from 'ioredis';
 import { messageOf } from '../../base/errors.ts';
@@ -27,14 +29,30 @@ export interface ToolHost {
 
 export type Word = string | number;
 
+/** The owner of a shared lock has at most 256 bytes. */
+const HOST_NAME_LENGTH_MAX = 64;
+
+/** Tells an operator which process holds a lock. */
+export function processLabel(): string {
+  return `${hostname().slice(0, HOST_NAME_LENGTH_MAX)}:${process.pid}`;
+}
+
+/** It is random, because two programs with the same owner would both get the lock. */
+export function createOwner(): string {
+  return `${processLabel()}:${randomBytes(6).toString('hex')}`;
+}
+
 export class ToolContext {
   readonly host: ToolHost;
+  /** Holds the locks and permits that are taken without --owner. All lines of a prompt or a pipe have the same one. */
+  readonly owner: string;
   /** Set before the action runs. */
   isJson = false;
   /** Never renewed within a sub-command: the rest of a transaction must not run without its beginning. */
   #connection: Promise<CommandClient> | null = null;
 
-  constructor(host: ToolHost) {
+  constructor(host: ToolHost, owner = createOwner()) {
+    this.owner = owner;
     this.host = host;
   }
 

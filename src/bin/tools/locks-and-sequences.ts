@@ -1,9 +1,10 @@
 /** `locks`, `semaphores` and `sequences`: KAHUNA.LOCK, KAHUNA.SEMAPHORE and KAHUNA.SEQ. */
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { messageOf } from '../../base/errors.ts';
+import { showDuration } from '../../config/kinds.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { fieldsOf } from '../cli-docs.ts';
-import { addTool, given, readDuration, readInteger } from './arguments.ts';
+import { addTool, given, leaseOption, readDuration, readInteger } from './arguments.ts';
 import { type ToolContext, unlessDeclined, type Word } from './context.ts';
 import { limitOption, listNames, PAGE_COUNT } from './listing.ts';
 import { addRunCommand } from './locks-run.ts';
@@ -50,8 +51,8 @@ const SEMAPHORES: LeaseFamily = {
 
 export function addLockCommands(program: Command, context: ToolContext): void {
   const parent = program.command('locks').description('list, take and release locks, or run a command under one');
-  addLeaseTools(parent, context, LOCKS, (addLeased) =>
-    addLeased('acquire <resource...>', 'take all of the locks or none, and print their fencing tokens')
+  addLeaseTools(parent, context, LOCKS, (addOwned) =>
+    addOwned('acquire <resource...>', 'take all of the locks or none, and print their fencing tokens')
       .option('--shared', 'share the locks with others who also ask for that')
       .action(async (resources: string[], flags: Lease & { readonly shared?: true }) => {
         const verb = resources.length === 1 ? ['ACQUIRE'] : ['MACQUIRE', resources.length];
@@ -66,8 +67,8 @@ export function addLockCommands(program: Command, context: ToolContext): void {
 
 export function addSemaphoreCommands(program: Command, context: ToolContext): void {
   const parent = program.command('semaphores').description('list semaphores, and take and release their permits');
-  addLeaseTools(parent, context, SEMAPHORES, (addLeased) =>
-    addLeased('acquire <name>', 'take permits, and print their fencing token')
+  addLeaseTools(parent, context, SEMAPHORES, (addOwned) =>
+    addOwned('acquire <name>', 'take permits, and print their fencing token')
       .requiredOption('--limit <n>', 'how many permits the semaphore has', readInteger)
       .option('--permits <n>', 'how many to take (default: 1)', readInteger)
       .action(async (name: string, flags: Lease & { readonly limit: string; readonly permits?: string }) => {
@@ -84,26 +85,42 @@ function addLeaseTools(
   parent: Command,
   context: ToolContext,
   { family, noun, argument, columns }: LeaseFamily,
-  addAcquire: (addLeased: (usage: string, description: string) => Command) => Command,
+  addAcquire: (addOwned: (usage: string, description: string) => Command) => Command,
 ): void {
   const notHeld = `this owner does not hold the ${noun}`;
   const call = ({ ephemeral }: LockFlags, ...words: readonly Word[]): Promise<Reply> =>
     context.call(family, ...words, ...classWords(ephemeral));
   const addOwned = (usage: string, description: string): Command =>
-    addTool(parent, usage, description).requiredOption('--owner <name>', `who holds the ${noun}`);
-  const addLeased = (usage: string, description: string): Command =>
-    addOwned(usage, description).requiredOption('--ttl <duration>', 'the lease, such as 30s', readDuration);
+    addTool(parent, usage, description).addOption(
+      new Option('--owner <name>', `who holds the ${noun}`).default(context.owner, 'unique to this run of kahuna-cli'),
+    );
+  const addHeld = (usage: string, description: string): Command =>
+    addOwned(usage, description).hook('preAction', (tool) => {
+      // A run for a single command cannot have acquired anything.
+      if (isDefault(tool, 'owner') && context.host.options().command.length > 0)
+        tool.error(`error: give the --owner that acquire has printed; ${parent.name()} info shows it too`);
+    });
   addList(parent, context, { family, detail: 'INFO', columns });
   addTool(parent, `info ${argument}`, `show who holds a ${noun}`).action(async (name: string, flags: LockFlags) => {
     const row = fieldsOf(unlessDeclined(await call(flags, 'INFO', name), `the ${noun} is free`));
     const holders = row.has('holders') ? `\n${rowTable(rowsOf(row.get('holders')), HOLDER_COLUMNS)}` : '';
     context.show(forJson(row), () => fieldTable(forTable(row)) + holders);
   });
-  addAcquire(addLeased).option('--wait <duration>', 'wait in the queue for at most this long', readDuration);
-  addLeased(`extend ${argument}`, 'renew a lease').action(async (name: string, flags: Lease) => {
-    context.show(unlessDeclined(await call(flags, 'EXTEND', name, flags.owner, 'PX', flags.ttl), notHeld));
-  });
-  addOwned(`release ${argument}`, `release a ${noun}`).action(async (name: string, flags: Omit<Lease, 'ttl'>) => {
+  addAcquire(addOwned)
+    .addOption(leaseOption())
+    .option('--wait <duration>', 'wait in the queue for at most this long', readDuration)
+    .hook('postAction', (tool) => {
+      const { owner, ttl } = tool.opts<Lease>();
+      if (isDefault(tool, 'owner') || isDefault(tool, 'ttl'))
+        context.host.output.warn(`acquired with --owner ${owner} --ttl ${showDuration(ttl)}`);
+    });
+  // A default could shorten the lease.
+  addHeld(`extend ${argument}`, 'renew a lease')
+    .requiredOption('--ttl <duration>', 'the lease, such as 30s', readDuration)
+    .action(async (name: string, flags: Lease) => {
+      context.show(unlessDeclined(await call(flags, 'EXTEND', name, flags.owner, 'PX', flags.ttl), notHeld));
+    });
+  addHeld(`release ${argument}`, `release a ${noun}`).action(async (name: string, flags: Omit<Lease, 'ttl'>) => {
     context.show(unlessDeclined(await call(flags, 'RELEASE', name, flags.owner), notHeld));
   });
   addTool(parent, `break ${argument}`, `take a ${noun} from its holders, and fence them`)
@@ -119,6 +136,10 @@ function addLeaseTools(
   );
   for (const tool of parent.commands)
     tool.option('--ephemeral', `use the ${parent.name()} that are kept in memory only`);
+}
+
+function isDefault(tool: Command, option: string): boolean {
+  return tool.getOptionValueSource(option) === 'default';
 }
 
 function leaseWords({ owner, ttl, wait, ephemeral }: Lease): readonly Word[] {

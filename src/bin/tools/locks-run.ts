@@ -1,5 +1,5 @@
 /** `locks run`: runs a command while it holds a lock or permits. `kahuna/client` waits, renews and changes nodes. */
-import { constants, hostname } from 'node:os';
+import { constants } from 'node:os';
 import { type Command, Option } from 'commander';
 import { messageOf } from '../../base/errors.ts';
 import { KahunaError } from '../../client/errors.ts';
@@ -8,18 +8,15 @@ import { PERMITS_MAX, TTL_MS_MAX } from '../../client/limits.ts';
 import { acquireLock, type Lock } from '../../client/lock.ts';
 import type { Route } from '../../client/route.ts';
 import { Failure } from '../cli-outcome.ts';
-import { type HostAndPort, readAddresses, readCountUpTo, readDuration } from './arguments.ts';
+import { type HostAndPort, leaseOption, readAddresses, readCountUpTo, readDuration } from './arguments.ts';
 import { splitAtSeparator } from './command-tree.ts';
-import type { ToolContext } from './context.ts';
+import { processLabel, type ToolContext } from './context.ts';
 import { GRACE_SHARE, LeaseGuard } from './lease-guard.ts';
 import { openRoute } from './node-route.ts';
 import { type CommandEnd, ProcessGroup } from './process-group.ts';
 
-const TTL_MS_DEFAULT = 30_000;
 /** A shorter lease leaves a command no time to end. */
 const TTL_MS_MIN = 1_000;
-/** The owner of a shared lock has at most 256 bytes. */
-const HOST_NAME_LENGTH_MAX = 64;
 const FORWARDED: readonly NodeJS.Signals[] = [
   'SIGHUP',
   'SIGINT',
@@ -49,7 +46,7 @@ export function addRunCommand(locks: Command, context: ToolContext): void {
     .command('run <resource> <command...>')
     .usage('<resource> [options] -- <command...>')
     .description('run a command while holding a lock, with the fencing token in KAHUNA_LOCK_TOKEN')
-    .addOption(new Option('--ttl <duration>', 'the lease').argParser(readDuration).default(TTL_MS_DEFAULT, '30s'))
+    .addOption(leaseOption())
     .option('--wait <duration>', 'wait in the queue for at most this long (default: no limit)', readDuration)
     .option('--nodes <list>', 'host:port of several nodes, separated by commas, instead of -h and -p', readAddresses)
     .addOption(new Option('--shared', 'share the lock with others who also ask for that').conflicts('limit'))
@@ -106,7 +103,7 @@ async function run(
 
 async function take(route: Route, resource: string, flags: RunFlags): Promise<Lock> {
   const { ttl: ttlMs, wait: waitMs = Infinity, shared: isShared, ephemeral: isEphemeral, limit, permits } = flags;
-  const options = { ttlMs, waitMs, isEphemeral, label: `${hostname().slice(0, HOST_NAME_LENGTH_MAX)}:${process.pid}` };
+  const options = { ttlMs, waitMs, isEphemeral, label: processLabel() };
   try {
     if (limit === undefined) return await acquireLock(route, resource, { ...options, isShared });
     return await acquirePermits(route, resource, { ...options, limit, permits });

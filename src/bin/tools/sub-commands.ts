@@ -8,7 +8,7 @@ import { closestName } from '../../base/similar-names.ts';
 import { LoginRefused, latin1, utf8 } from '../cli-connection.ts';
 import { Failure, OUTCOME } from '../cli-outcome.ts';
 import { childOf, completeWords, flagsOf, hintFor, locate } from './command-tree.ts';
-import { ToolContext, type ToolHost } from './context.ts';
+import { createOwner, ToolContext, type ToolHost } from './context.ts';
 import { createProgram } from './program.ts';
 
 /**
@@ -24,10 +24,14 @@ const SHARED_NAMES: ReadonlyMap<string, number> = new Map([
 /** Commands whose name alone means `list`. Commander's default command would also swallow misspelt names. */
 const LISTS: ReadonlySet<string> = new Set(['nodes', 'partitions', 'locks', 'semaphores', 'sequences', 'holds']);
 
+/** The last words of sub-commands that change nothing and read no keys, so that no transaction concerns them. */
+const INSPECTING = /^(status|doctor|top|slowlog|explain|plan|list|info|token|floor|timestamp|completion)$/;
+
 /** All words that it is given have one character per byte. */
 export class SubCommands {
   readonly #host: ToolHost;
   readonly #create: typeof createProgram;
+  readonly #owner = createOwner();
   /** For looking up only: each run has a program of its own, so that no option outlives its line. */
   readonly #tree: Command;
 
@@ -46,16 +50,21 @@ export class SubCommands {
     return SHARED_NAMES.has(name.toLowerCase()) ? undefined : closestName(name, this.names, 1);
   }
 
-  takes([name = '', ...args]: readonly string[], { isInTransaction = false } = {}): boolean {
+  takes([name = '', ...args]: readonly string[]): boolean {
     if (isStatus(name)) return true;
     const command = childOf(this.#tree, name);
-    // A sub-command cannot work with QUEUED for an answer. The server refuses it, and so the whole MULTI.
-    if (command === undefined || isInTransaction) return false;
+    if (command === undefined) return false;
     const needed = SHARED_NAMES.get(name);
     if (needed === undefined || args.length < needed) return true;
     // The first argument may be a key with any name. No ttl or payload looks like an option.
     const [first = '', ...others] = args.slice(0, needed);
     return flagsOf(command).includes(first.split('=', 1)[0] ?? '') || others.some((word) => word.startsWith('--'));
+  }
+
+  /** For a line that `takes` accepts. */
+  onlyInspects([name = '', ...args]: readonly string[]): boolean {
+    const { command, rest } = locate(this.#tree, withList(name, args));
+    return rest[0] === '--help' || INSPECTING.test(command.name());
   }
 
   /** Resolves with the exit code; never rejects. */
@@ -103,7 +112,7 @@ export class SubCommands {
   }
 
   #program(): Command {
-    const context = new ToolContext(this.#host);
+    const context = new ToolContext(this.#host, this.#owner);
     const program = this.#create(context).hook('preAction', (_program, command) => {
       if (this.#host.options().output === 'json') command.setOptionValue('json', true);
       context.isJson = command.getOptionValue('json') === true;
@@ -149,6 +158,10 @@ function spelledOut(argv: readonly string[]): string[] {
     throw new Failure('usage', "sub-commands take UTF-8; for other bytes use the server's command");
   }
   const [name = '', ...args] = argv.map(utf8);
+  return withList(name, args);
+}
+
+function withList(name: string, args: readonly string[]): string[] {
   const [first] = args;
   const isList = LISTS.has(name) && (first === undefined || (first.startsWith('-') && first !== '--help'));
   return [name.toLowerCase(), ...(isList ? ['list'] : []), ...args];

@@ -6,7 +6,7 @@ import type { Reply } from '../../resp/reply.ts';
 import { connectCli } from '../cli-connection.ts';
 import { formatRaw } from '../cli-format.ts';
 import type { CliOptions } from '../cli-options.ts';
-import { addTool } from './arguments.ts';
+import { addTool, type HostAndPort } from './arguments.ts';
 import { mustSucceed, type ToolContext } from './context.ts';
 import { cell, type Row, rowsOf } from './tables.ts';
 
@@ -62,8 +62,9 @@ export async function survey<Answer>(
   const topology = await visit(options, signal, readTopology);
   const askMember = async (member: Row): Promise<Answer> => {
     if (member.get('connected') !== 1) throw new Error('it is not connected to the cluster');
-    const address = member.get('self') === 1 ? options : { ...options, ...addressOf(member) };
-    return visit(address, signal, async (node) => {
+    const address = member.get('self') === 1 ? options : addressOf(member);
+    if (address === null) throw new Error(`its address is not known: ${cell(member.get('client'))}`);
+    return visit({ ...options, ...address }, signal, async (node) => {
       // Behind a tunnel or a load balancer, an address may lead to another server.
       const isMeant = (await readInfo(node, 'kahuna')).get('node_hex_id') === member.get('hex-id');
       if (!isMeant) throw new Error(`another server answers at ${address.host}:${address.port}`);
@@ -82,11 +83,10 @@ export async function survey<Answer>(
   return { ...topology, answers, failures };
 }
 
-function addressOf(member: Row): { host: string; port: number } {
-  const address = cell(member.get('client'));
-  const [, host, port] = /^(.+):([1-9]\d*)$/.exec(address) ?? [];
-  if (host === undefined) throw new Error(`its address is not known: ${address}`);
-  return { host, port: Number(port) };
+/** The address for clients in a row of KAHUNA.CLUSTER NODES; null if it is not known. */
+export function addressOf(member: Row): HostAndPort | null {
+  const [, host, port] = /^(.+):([1-9]\d*)$/.exec(cell(member.get('client'))) ?? [];
+  return host === undefined ? null : { host, port: Number(port) };
 }
 
 /** Runs `ask` on a new connection, with a time limit. */

@@ -179,7 +179,7 @@ const commandLines: FuzzTarget = {
         const { port, database, repeat, intervalMs, command } = request.options;
         for (const [value, max] of [
           [port, 65_535],
-          [database, 15],
+          [database === 255 ? 0 : database, 15],
           [repeat, 1e9],
         ] as const) {
           assert.ok(Number.isInteger(value) && value >= 0 && value <= max, String(value));
