@@ -172,7 +172,7 @@ describe('sub-commands of kahuna-cli on a cluster', () => {
     assert.match(report, /read-consistency differs: lease on n1; quorum on n2, n3/);
     assert.match(report, /→ kahuna-cli balancer resume/);
     if (process.platform === 'linux') assert.doesNotMatch(report, /skipped/);
-    assert.match(await run('doctor --local'), /^skipped +clocks +n2, n3 were not examined$/m);
+    assert.match(await run('doctor --local'), /^ok +replicas\nok +versions\nok +clocks$/m);
   });
 
   it('topology changes are complete when --wait returns', async () => {

@@ -72,6 +72,13 @@ describe('the views of the console', () => {
     assert.equal((await view('overview?after=0')).history.samples.at(-1).leaderless, 2);
   });
 
+  it('reports an outage while a majority is connected but silent', async () => {
+    await start(THREE);
+    cluster.server.cluster.reports.ask = async () => null;
+    const { level, headline } = (await view('health')).health;
+    assert.match(`${level} ${headline}`, /^fault The majority is lost/);
+  });
+
   it('counts each key of each database once, and shows no total of which a part is unknown', async () => {
     await start(THREE);
     const totals = async () => (await view('overview')).totals.slice(0, 3).map(({ text }) => text);

@@ -188,7 +188,7 @@ describe('the console', () => {
     assert.deepEqual(await names('keys?pattern=*299'), ['k299']);
   });
 
-  it('takes a plain text as a prefix, and offers to match it anywhere or exactly', async () => {
+  it('offers to match a prefix anywhere or exactly', async () => {
     await start();
     await run('SELECT 2');
     for (const name of ['session', 'session:1', 'web:session:2', 'other']) {
@@ -197,12 +197,13 @@ describe('the console', () => {
       await run(`KAHUNA.LOCK ACQUIRE ${name} w PX 60000`);
     }
     for (const listing of ['keys', 'locks', 'sequences']) {
-      const link = `${listing}?database=2&pattern=session`;
+      const link = `${listing}?database=2&pattern=session*`;
       assert.deepEqual(await names(link), ['session', 'session:1']);
       const [anywhere, exactly] = (await view(link)).tables[0].pages;
       assert.deepEqual(await names(anywhere.link), ['session', 'session:1', 'web:session:2']);
       assert.deepEqual(await names(exactly.link), ['session']);
     }
+    assert.deepEqual(await names('keys?database=2&pattern=session'), ['session']);
     assert.deepEqual(await names('keys?database=2&pattern=*ion'), ['session']);
   });
 

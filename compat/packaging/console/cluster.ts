@@ -83,7 +83,7 @@ async function checkFailures(visit: Visit, { nodes }: KahunaCluster): Promise<vo
   await health(page, 'kahuna-cli nodes replace n4');
   await page.getByRole('article', { name: 'n4' }).getByText('not connected').waitFor();
   await health(page, 'Node n4 is down, but every partition has a leader');
-  await health(page, /Not checked .*replicas.*clocks.*n4 was not examined/);
+  await health(page, /Not fully checked .*replicas.*clocks.*n4 was not examined/);
   assert.doesNotMatch(await page.getByText('Checks passed').innerText(), /replicas|clocks/);
   const color = () => page.evaluate('getComputedStyle(document.querySelector(".mark")).backgroundColor');
   await checkLayout(visit, 'node-down');

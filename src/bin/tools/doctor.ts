@@ -13,7 +13,7 @@ export function addDoctorCommand(program: Command, context: ToolContext): void {
   addSurveyTool(program, 'doctor', 'check nodes, replicas, versions, clocks, settings and disks, and say what to do')
     .option('--strict', 'fail for warnings too')
     .action(async (flags: SurveyFlags & { strict?: true }) => {
-      const findings = diagnose(await survey(context, flags, examine));
+      const findings = diagnose({ ...(await survey(context, flags, examine)), isLocal: flags.local === true });
       const rows = findings.map((finding) => mapOf(rowOf({ ...finding, text: latin1(finding.text) })));
       context.show(rows, () => findings.map(asLines).join(''));
       const { length } = findings.filter(({ level }) => level === 'fault' || (flags.strict && level === 'warning'));

@@ -36,7 +36,8 @@ export async function health(sources: ViewSources): Promise<ConsoleView> {
       { ...facts, postponedSplits: client.visibleSplits(facts.postponedSplits) },
     ]),
   );
-  const findings = diagnose({ nodes, partitions, answers, failures }).map((finding) =>
+  const topology = { nodes, partitions, silent: reports.silent };
+  const findings = diagnose({ ...topology, answers, failures }).map((finding) =>
     mayReadSettings || !SETTING_CHECKS.includes(finding.check)
       ? finding
       : skipped(finding.check, 'this user may not read settings', 'Grant +config|get, or run kahuna-cli doctor.'),
@@ -48,7 +49,7 @@ export async function health(sources: ViewSources): Promise<ConsoleView> {
   const down = nodes
     .filter((one) => one.get('connected') !== 1 || failures.has(textOf(one.get('name'))))
     .map((one) => shown(one.get('name')));
-  const graded = isAvailable({ nodes, partitions }) ? distinct.map(withLossTolerated) : distinct;
+  const graded = isAvailable(topology) ? distinct.map(withLossTolerated) : distinct;
   const node = shown(nodes.find((one) => one.get('self') === 1)?.get('name'));
   return {
     tables: [],

@@ -11,8 +11,8 @@ const SEARCH_STEPS_MAX = 400;
 const SEARCH_MS_MAX = 2_000;
 /** COUNT of a step after one that has found nothing. Wider steps would fill the slow log. */
 const WIDE_STEP_NAMES = 250;
-/** A search without these characters is for a prefix, which the index of names can answer. */
-const GLOB_SYNTAX = /[*?[\\]/;
+/** What the page sends for a plain text. */
+const PREFIX_PATTERN = /^([^*?[\\]+)\*$/;
 
 interface Listing {
   /** Its name in links. */
@@ -89,12 +89,12 @@ export function viewOf(listing: Listing): ReadView {
 
 /** What else the user may have meant by a plain text. */
 function otherSearches({ view }: Listing, query: URLSearchParams): NonNullable<Table['pages']> {
-  const text = query.get('pattern') ?? '';
-  if (text === '' || GLOB_SYNTAX.test(text)) return [];
+  const text = PREFIX_PATTERN.exec(query.get('pattern') ?? '')?.[1];
+  if (text === undefined) return [];
   const database = query.get('database') || '0';
   return [
     { label: 'Match anywhere in the name', link: linkTo(view, { pattern: `*${text}*`, database }) },
-    { label: 'Match the exact name', link: linkTo(view, { pattern: text.replace(/.$/su, '\\$&'), database }) },
+    { label: 'Match the exact name', link: linkTo(view, { pattern: text, database }) },
   ];
 }
 
@@ -111,8 +111,7 @@ async function search(listing: Listing, { client, query, clock }: ViewSources): 
   // SCAN also names keys outside the user's patterns, as it does in Redis.
   const isVisible = (name: string): boolean =>
     listing.questions(name).some((words) => client.refusalOf(words) === null);
-  const text = parameter('pattern');
-  const pattern = GLOB_SYNTAX.test(text) ? text : `${text}*`;
+  const pattern = parameter('pattern') || '*';
   const endMs = clock.monotonicMs() + SEARCH_MS_MAX;
   const names: string[] = [];
   let cursor = parameter('cursor') || '0';

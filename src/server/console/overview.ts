@@ -23,7 +23,8 @@ export async function overview(sources: ViewSources): Promise<ConsoleView> {
   const lines = [...textOf(info).matchAll(/^([^:\r\n]+):(.*)$/gm)];
   const facts: Row = new Map(lines.map(([, name = '', value = '']) => [name, value]));
   const [nodes, listed] = [itemsOf(nodeList).map(fieldsOf), itemsOf(partitionList).map(fieldsOf)];
-  const partitions = nodes.length === 0 ? listed : withServingLeaders({ nodes, partitions: listed });
+  const partitions =
+    nodes.length === 0 ? listed : withServingLeaders({ nodes, partitions: listed, silent: reports.silent });
   const latencyRefusal = client.refusalOf(['LATENCY', 'HISTOGRAM']);
   return {
     tables: [

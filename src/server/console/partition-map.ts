@@ -9,7 +9,7 @@ import { itemsOf, shown, shownSize, textOf } from './cells.ts';
 import type { Cell, MapReplica, PartitionMap } from './view.ts';
 
 export function partitionMap(nodes: readonly Row[], partitions: readonly Row[], reports: Reports): PartitionMap {
-  const isClusterAvailable = isAvailable({ nodes, partitions });
+  const isClusterAvailable = isAvailable({ nodes, partitions, silent: reports.silent });
   const placed = nodes.map((node) => {
     const report = reports.answers.get(textOf(node.get('name')));
     const replicas = partitions.flatMap((partition): MapReplica[] => {

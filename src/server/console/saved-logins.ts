@@ -24,8 +24,10 @@ export class SavedLogins {
 
   /** Returns the token. */
   save(credentials: string): string {
-    const [oldest = ''] = this.#byDigest.keys();
-    if (this.#byDigest.size >= SAVED_LOGINS_MAX) this.#byDigest.delete(oldest);
+    for (const [digest, { endMs }] of this.#byDigest) {
+      if (endMs > this.#clock.monotonicMs() && this.#byDigest.size < SAVED_LOGINS_MAX) break;
+      this.#byDigest.delete(digest);
+    }
     const token = Buffer.from(this.#random.bytes(TOKEN_BYTES)).toString('hex');
     const encrypted = applyCipher(token, Buffer.from(credentials));
     this.#byDigest.set(digestOf(token), { encrypted, endMs: this.#clock.monotonicMs() + SAVED_LOGIN_MS });

@@ -36,6 +36,8 @@ export type Row = ReadonlyMap<string, Reply>;
 interface Topology {
   readonly nodes: readonly Row[];
   readonly partitions: readonly Row[];
+  /** Nodes that count as unavailable although they are connected, because they do not answer their peers. */
+  readonly silent?: readonly string[];
 }
 
 interface Cluster extends Topology {
@@ -43,6 +45,8 @@ interface Cluster extends Topology {
   readonly answers: ReadonlyMap<string, NodeFacts>;
   /** Why the other nodes gave none. */
   readonly failures: ReadonlyMap<string, string>;
+  /** The user has asked about one node, so the answers of the others are not missing. */
+  readonly isLocal?: boolean;
 }
 
 export interface Finding {
@@ -85,7 +89,7 @@ export function diagnose(cluster: Cluster): Finding[] {
 
 function* unexamined(cluster: Cluster): Remarks {
   const names = namesOf(cluster).filter((name) => !cluster.answers.has(name));
-  if (names.length === 0) return;
+  if (names.length === 0 || cluster.isLocal) return;
   const text = `${names.join(', ')} ${names.length === 1 ? 'was' : 'were'} not examined`;
   yield ['skipped', text, 'The findings cover only the rest of the cluster.'];
 }
@@ -129,8 +133,9 @@ function replicasOf(partition: Row): readonly string[] {
   return itemsOf(partition.get('replicas')).map((name) => shown(name));
 }
 
-function namesUp({ nodes }: Topology): ReadonlySet<string> {
-  return new Set(nodes.filter((node) => node.get('connected') === 1).map((node) => shown(node.get('name'))));
+function namesUp({ nodes, silent = [] }: Topology): ReadonlySet<string> {
+  const connected = nodes.filter((node) => node.get('connected') === 1).map((node) => shown(node.get('name')));
+  return new Set(connected.filter((name) => !silent.includes(name)));
 }
 
 function hasMajority(cluster: Topology, names: readonly string[]): boolean {

@@ -22,7 +22,7 @@ export function showHealth(health) {
           : [element('p', [`Checks passed: ${passed.map(({ check }) => check).join(', ')}.`])]),
         ...grouped(ofLevel('skipped'), ({ text }) => text).map((same) =>
           element('p', [
-            `Not checked (${same.map(({ check }) => check).join(', ')}): ${same[0].text}. ${same[0].advice}`,
+            `Not fully checked (${same.map(({ check }) => check).join(', ')}): ${same[0].text}. ${same[0].advice}`,
           ]),
         ),
       ],

@@ -33,7 +33,9 @@ byId('login').addEventListener('submit', (event) => {
 });
 byId('search').addEventListener('submit', (event) => {
   event.preventDefault();
-  go(wanted.name, { pattern: byId('pattern').value, database: byId('database').value });
+  // A plain text is a prefix, which the index of names can answer.
+  const pattern = byId('pattern').value.replace(/^[^*?[\\]+$/, '$&*');
+  go(wanted.name, { pattern, database: byId('database').value });
 });
 byId('next').addEventListener('click', () => go(wanted.name, { ...wanted.query, cursor: nextCursor }));
 byId('logout').addEventListener('click', () => {
@@ -69,7 +71,7 @@ async function watchHealth(own) {
     dropRates();
   }
   if (status === 200 && !own.isKnown) {
-    if (savedLogin() !== own.authorization) await saveLogin(own.authorization);
+    if (savedLogin() !== own.authorization) await saveLogin(own.authorization, () => own === login);
     own.isKnown = true;
     openView();
   }

@@ -16,12 +16,15 @@ export function savedLogin() {
   }
 }
 
-export async function saveLogin(authorization) {
+/** `isCurrent` is false if the user has logged out while the node was answering. */
+export async function saveLogin(authorization, isCurrent) {
   try {
     const signal = AbortSignal.timeout(SAVE_MS_MAX);
     const response = await fetch('api/login', { method: 'POST', headers: { authorization }, signal });
     if (!response.ok) throw new Error(await response.text());
-    sessionStorage.setItem(ITEM, `Bearer ${(await response.json()).token}`);
+    const bearer = `Bearer ${(await response.json()).token}`;
+    if (isCurrent()) sessionStorage.setItem(ITEM, bearer);
+    else revoke(bearer);
   } catch (error) {
     console.warn('The login will not survive a reload.', error);
   }
@@ -32,6 +35,10 @@ export function endSavedLogin() {
   const authorization = savedLogin();
   if (authorization === null) return;
   sessionStorage.removeItem(ITEM);
+  revoke(authorization);
+}
+
+function revoke(authorization) {
   fetch('api/logout', { method: 'POST', headers: { authorization }, keepalive: true }).catch((error) =>
     console.warn('The node has not confirmed the end of the login.', error),
   );
