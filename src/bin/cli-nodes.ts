@@ -7,11 +7,14 @@
  */
 import { rethrowIfBug } from '../base/assert.ts';
 import type { CommandClient } from '../node/command-client.ts';
+import { ErrorReply, type Reply } from '../resp/reply.ts';
 import { CONNECT_TIMEOUT_MS, LoginRefused } from './cli-connection.ts';
 import { fieldsOf, itemsOf } from './cli-docs.ts';
 import type { HostAndPort } from './tools/arguments.ts';
 import { addressOf } from './tools/survey.ts';
 import { cell } from './tools/tables.ts';
+
+const LIST_MEMBERS = ['KAHUNA.CLUSTER', 'NODES'];
 
 interface Member {
   readonly address: HostAndPort;
@@ -28,13 +31,30 @@ type Open = (address: HostAndPort, signal?: AbortSignal) => Promise<CommandClien
 
 export class KnownNodes {
   #others: readonly Member[] = [];
+  readonly #isEnabled: boolean;
+  /** Each further lookup would add a denial to the ACL log. */
+  #isDenied = false;
+
+  constructor({ isEnabled }: { readonly isEnabled: boolean }) {
+    this.#isEnabled = isEnabled;
+  }
+
+  loggedIn(): void {
+    this.#isDenied = false;
+  }
 
   get isEmpty(): boolean {
     return this.#others.length === 0;
   }
 
   async learn({ address: { host, port }, connection }: Reached): Promise<void> {
-    const members = await readMembers(connection);
+    if (!this.#isEnabled || this.#isDenied) return;
+    const reply = await connection.call(LIST_MEMBERS);
+    if (reply instanceof ErrorReply) {
+      this.#isDenied = reply.text.startsWith('NOPERM');
+      return;
+    }
+    const members = membersIn(reply);
     const self = members.find(({ isSelf }) => isSelf)?.address;
     const others = self?.port === port ? members.filter(({ isSelf }) => !isSelf) : [];
     // Nodes on the same machine keep the user's name for it, which their certificates may need.
@@ -45,7 +65,8 @@ export class KnownNodes {
 
   /** Tries `address`, and then each other node once. Rejects with the error of `address`. */
   async reach(address: HostAndPort, open: Open): Promise<Reached> {
-    if (this.isEmpty) return { address, connection: await open(address) };
+    // Without the lookup, the id of another node cannot be verified.
+    if (this.isEmpty || this.#isDenied) return { address, connection: await open(address) };
     try {
       return await reachInTime(address, open);
     } catch (error) {
@@ -65,7 +86,8 @@ async function reachInTime(address: HostAndPort, open: Open, id?: string): Promi
   const timer = setTimeout(() => end.abort(new Error(`no answer within ${CONNECT_TIMEOUT_MS} ms`)), CONNECT_TIMEOUT_MS);
   try {
     const connection = await open(address, end.signal);
-    const isMeant = id === undefined || (await readMembers(connection)).some((one) => one.isSelf && one.id === id);
+    const isMeant =
+      id === undefined || membersIn(await connection.call(LIST_MEMBERS)).some((one) => one.isSelf && one.id === id);
     if (isMeant) return { address, connection };
     connection.close();
     throw new Error(`another server answers at ${address.host}:${address.port}`);
@@ -75,8 +97,8 @@ async function reachInTime(address: HostAndPort, open: Open, id?: string): Promi
 }
 
 /** Empty if the server is not Kahuna, or if the user may not list the members. */
-async function readMembers(connection: CommandClient): Promise<Member[]> {
-  const rows = itemsOf(await connection.call(['KAHUNA.CLUSTER', 'NODES'])).map(fieldsOf);
+function membersIn(reply: Reply): Member[] {
+  const rows = itemsOf(reply).map(fieldsOf);
   return rows.flatMap((row) => {
     const address = addressOf(row);
     return address === null ? [] : { address, id: cell(row.get('hex-id')), isSelf: row.get('self') === 1 };

@@ -1,9 +1,9 @@
 /** The command line of kahuna-cli, with the common options of redis-cli. */
 import { closestName, didYouMean } from '../base/similar-names.ts';
+import { EPHEMERAL_DATABASE } from '../values/value.ts';
 import type { TlsFlags } from './cli-tls.ts';
 
 const DATABASE_MAX = 15;
-const EPHEMERAL_DATABASE = 255;
 /** Also used for -1, which means indefinitely. */
 const REPEAT_MAX = 1e9;
 
@@ -14,6 +14,8 @@ export interface CliOptions {
   readonly password: string;
   /** Absent: the connection is not encrypted. */
   readonly tls?: TlsFlags;
+  /** The prompt reconnects only to `host` and `port`. */
+  readonly staysOnNode?: true;
   readonly database: number;
   readonly protocol: 2 | 3;
   /** 'auto' means 'people' on a terminal and 'raw' in a pipe; 'json' prints one line per reply. */
@@ -55,6 +57,7 @@ const FLAGS: readonly Flag[] = [
   ['--user name', 'user name (default: default)', (user) => ({ user })],
   ['-n db', 'database: 0 (the default) to 15, or 255 for ephemeral keys', readDatabase],
   ['-u url', 'redis://user:password@host:port/db, or rediss://… for TLS', readUrl],
+  ['--no-failover', 'never reconnect the prompt to another node', () => ({ staysOnNode: true })],
   ['-2', 'use RESP2', () => ({ protocol: 2 })],
   ['-3', 'use RESP3 (the default)', () => ({ protocol: 3 })],
   ['-r count', 'run the command this many times (-1: until Ctrl-C)', readRepeat],

@@ -14,6 +14,8 @@ export const OUTCOME = {
   commandNotFound: 127,
 } as const;
 
+export const OUTCOME_UNKNOWN = 'the command may have been carried out';
+
 export interface Output {
   /** One character per byte, with line ends. */
   print(bytes: string): void;

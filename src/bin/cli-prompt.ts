@@ -5,6 +5,7 @@
  */
 import { clearLine, createInterface, cursorTo, type Interface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
+import { setImmediate as nextIteration } from 'node:timers/promises';
 import { rethrowIfBug } from '../base/assert.ts';
 import { splitQuotedWords } from '../base/quoted-words.ts';
 import { latin1 } from './cli-connection.ts';
@@ -45,8 +46,10 @@ class Conversation {
   readonly #signalListenerCount = process.listenerCount('SIGINT');
   #isBusy = true;
   #isClosed = false;
-  /** Ctrl-C ended the last command, and its connection. */
+  /** Ctrl-C ended the last command, and perhaps its connection. */
   #isInterrupted = false;
+  /** Lines that are entered, and wait for their turn. */
+  #waitingCount = 0;
   /** Since the last line, Ctrl-C was answered with a warning about the open transaction. */
   #isWarned = false;
   /** Requested once per line, so that a server that refuses is not asked at every keystroke. */
@@ -84,6 +87,7 @@ class Conversation {
   async run(): Promise<number> {
     // Created first, so that it keeps input from the time of connecting.
     const typed = this.#lines[Symbol.asyncIterator]();
+    this.#lines.on('line', () => this.#waitingCount++);
     this.#lines.on('SIGINT', () => {
       this.#interrupted();
     });
@@ -98,20 +102,42 @@ class Conversation {
     }
     this.#ready();
     for await (const line of typed) {
+      this.#waitingCount--;
       keepInHistory(line);
       this.#isBusy = true;
       const words = splitQuotedWords(latin1(line));
       if (/^(exit|quit)$/i.test(words?.[0] ?? '')) break;
       if (words === null) this.#terminal.err.write('kahuna-cli: unbalanced quotes\n');
-      else if (words.length > 0) await this.#runner.run(words);
+      else if (words.length > 0) await this.#runLine(words, typed);
       if (this.#isClosed) break;
-      if (this.#isInterrupted) await this.#runner.connect();
-      this.#isInterrupted = false;
       this.#ready();
     }
     this.#lines.close();
     this.#runner.close();
     return OUTCOME.done;
+  }
+
+  async #runLine(words: readonly string[], typed: AsyncIterator<string>): Promise<void> {
+    const { address } = this.#runner;
+    const outcome = await this.#runner.run(words);
+    if (this.#isClosed) return;
+    if (this.#isInterrupted) await this.#runner.connect();
+    const isLost = outcome === OUTCOME.disconnected || !this.#runner.isConnected;
+    if (isLost || this.#isInterrupted || this.#runner.address !== address) await this.#dropWaiting(typed);
+    this.#isInterrupted = false;
+  }
+
+  /** These lines were meant for the previous node, or may depend on a command that was lost, such as SELECT. */
+  async #dropWaiting(typed: AsyncIterator<string>): Promise<void> {
+    let count = 0;
+    for (; this.#waitingCount > 0; this.#waitingCount--, count++) {
+      this.#runner.drop(splitQuotedWords(latin1(String((await typed.next()).value))) ?? []);
+      // The terminal may hold more of a long paste.
+      await nextIteration();
+    }
+    if (count === 0) return;
+    const lines = count === 1 ? '1 line that was' : `${count} lines that were`;
+    this.#terminal.err.write(`kahuna-cli: dropped ${lines} typed ahead\n`);
   }
 
   /** Without a server, only the sub-commands are known. */
@@ -187,7 +213,7 @@ class Conversation {
     } else if (this.#isBusy) {
       if (!this.#runner.isConnected) process.exit(INTERRUPTED_EXIT_CODE);
       this.#isInterrupted = true;
-      this.#runner.close();
+      this.#runner.interrupt();
     } else if (this.#lines.line === '') {
       this.#leaveUnlessInTransaction();
     } else {

@@ -12,7 +12,7 @@ import { CommandDocs } from './cli-docs.ts';
 import { formatForPeople, formatJson, formatRaw } from './cli-format.ts';
 import { KnownNodes } from './cli-nodes.ts';
 import { CLI_USAGE, type CliOptions, OPTIONS_HELP, PROMPT_USAGE } from './cli-options.ts';
-import { OUTCOME, type Output } from './cli-outcome.ts';
+import { OUTCOME, OUTCOME_UNKNOWN, type Output } from './cli-outcome.ts';
 import { ConnectionState } from './cli-state.ts';
 import { WaitNotice } from './cli-waiting.ts';
 import { SubCommands } from './tools/sub-commands.ts';
@@ -20,22 +20,23 @@ import { SubCommands } from './tools/sub-commands.ts';
 /** Commands that send replies until the connection ends. */
 const ENDLESS: ReadonlySet<string> = new Set(['MONITOR', 'SUBSCRIBE', 'PSUBSCRIBE', 'SSUBSCRIBE']);
 /** Commands that can change the node which receives them, and so must not reach another one than the user expects. */
-const ABOUT_NODE = /^(ACL|CLIENT|CLUSTER|COMMANDLOG|CONFIG|DEBUG|FAILOVER|LATENCY|SHUTDOWN|SLOWLOG)$/;
-const OUTCOME_UNKNOWN = 'the command may have been carried out, and is not sent again';
+const ABOUT_NODE = /^(ACL|(KAHUNA\.)?BACKUP|CLIENT|CLUSTER|COMMANDLOG|CONFIG|DEBUG|FAILOVER|LATENCY|SHUTDOWN|SLOWLOG)$/;
+const NOT_REPEATED = `${OUTCOME_UNKNOWN}, and is not sent again`;
 
 export class CommandRunner {
   readonly subCommands: SubCommands;
   #options: CliOptions;
   readonly #output: WaitNotice;
   readonly #isInteractive: boolean;
-  /** Stays empty outside the prompt: a script gets the node that it names, or an error. */
-  readonly #nodes = new KnownNodes();
+  readonly #nodes: KnownNodes;
   readonly #show: (reply: Reply, argv?: readonly string[]) => string;
   readonly #state: ConnectionState;
   #connection: CommandClient | null = null;
   #docs: Promise<CommandDocs> | null = null;
   /** The command that waits for its reply would commit the open transaction. */
   #isCommitting = false;
+  /** The running sub-command leaves the connection of the open transaction alone. */
+  #usesSeparateConnection = false;
   /** Ends the sub-command that is running. */
   #interruption = new AbortController();
   /** Called when the connection ends; null while a command waits for its reply, which then fails. */
@@ -45,6 +46,8 @@ export class CommandRunner {
     this.#options = options;
     this.#output = new WaitNotice(output);
     this.#isInteractive = isInteractive;
+    // A script gets the node that it names, or an error.
+    this.#nodes = new KnownNodes({ isEnabled: isInteractive && !options.staysOnNode });
     this.#state = new ConnectionState(options.database);
     this.subCommands = new SubCommands({
       output: this.#output,
@@ -52,7 +55,7 @@ export class CommandRunner {
       quitOnKey: () => output.onQuitKey?.(() => this.#interruption.abort()),
       options: () => ({ ...this.#options, database: this.#state.database }),
       signal: () => this.#interruption.signal,
-      connection: () => (this.#state.isInTransaction ? this.#connectAside() : this.#connect()),
+      connection: () => (this.#usesSeparateConnection ? this.#connectSeparately() : this.#connect()),
     });
     const isRaw = options.output === 'raw' || (options.output === 'auto' && !process.stdout.isTTY);
     if (options.output === 'json') this.#show = formatJson;
@@ -60,10 +63,10 @@ export class CommandRunner {
   }
 
   get prompt(): string {
-    return this.#state.prompt(this.isConnected ? this.#address() : null);
+    return this.#state.prompt(this.isConnected ? this.address : null);
   }
 
-  #address(): string {
+  get address(): string {
     return `${this.#options.host}:${this.#options.port}`;
   }
 
@@ -92,7 +95,7 @@ export class CommandRunner {
   }
 
   async #withNotice(work: () => Promise<number>): Promise<number> {
-    this.#output.expect(`waiting for a reply from ${this.#address()}`);
+    this.#output.expect(`waiting for a reply from ${this.address}`);
     try {
       return await work();
     } finally {
@@ -121,8 +124,9 @@ export class CommandRunner {
   }
 
   async #runOnServer(name: string, argv: readonly string[]): Promise<number> {
-    const addressBefore = this.#address();
+    const addressBefore = this.address;
     if (name === 'RESET') this.#state.unanswered(argv);
+    if (!this.isConnected) this.#state.reconnectsFor(argv);
     const connected = await this.#tryToConnect();
     const connection = this.#connection;
     if (connected !== OUTCOME.done || connection === null) {
@@ -131,11 +135,13 @@ export class CommandRunner {
       if (meant !== undefined) this.#output.warn(`did you mean ${meant}?`);
       return connected;
     }
-    if (this.#address() !== addressBefore && ABOUT_NODE.test(name)) {
-      this.#output.warn(`${name} was not sent; repeat it if it is meant for this node`);
-      return OUTCOME.error;
-    }
-    return this.#send(connection, name, argv);
+    return this.#refusesOnOtherNode(name, addressBefore) ? OUTCOME.error : this.#send(connection, name, argv);
+  }
+
+  #refusesOnOtherNode(name: string, addressMeant: string): boolean {
+    if (this.address === addressMeant || !ABOUT_NODE.test(name.toUpperCase())) return false;
+    this.#output.warn(`${name} was not sent; repeat it if it is meant for this node`);
+    return true;
   }
 
   async #send(connection: CommandClient, name: string, argv: readonly string[]): Promise<number> {
@@ -170,10 +176,9 @@ export class CommandRunner {
 
   /** A provisional command would have taken effect only with the commit of its transaction. */
   #describeLoss(error: unknown, isProvisional: boolean): string {
-    if (this.#connection === null)
-      return isProvisional ? 'interrupted' : 'interrupted; the command may have been carried out';
+    if (this.#connection === null) return isProvisional ? 'interrupted' : `interrupted; ${OUTCOME_UNKNOWN}`;
     if (!this.#isInteractive) return messageOf(error);
-    return `${messageOf(error)}; ${isProvisional ? 'the transaction is lost' : OUTCOME_UNKNOWN}`;
+    return `${messageOf(error)}; ${isProvisional ? 'the transaction is lost' : NOT_REPEATED}`;
   }
 
   #skipInLostTransaction(argv: readonly string[]): number {
@@ -226,6 +231,27 @@ export class CommandRunner {
     return this.#docs;
   }
 
+  /** Takes note of a line that is not run, because it may begin or end a transaction. */
+  drop(argv: readonly string[]): void {
+    this.#state.unanswered(argv);
+  }
+
+  /** Ends the running command, and keeps the connection if the command does not use it. */
+  interrupt(): void {
+    if (this.#usesSeparateConnection) {
+      this.#interruption.abort();
+      return;
+    }
+    this.close();
+    if (this.#state.lostTransactionEnd !== null && !this.#isCommitting) this.#output.warn(this.#nextStep());
+  }
+
+  #nextStep(): string {
+    const end = this.#state.lostTransactionEnd;
+    if (end === null) return 'the next command reconnects';
+    return `the transaction is lost, and commands are refused until you enter ${end}`;
+  }
+
   /** Closes the connection, which also ends a command that waits for its reply. */
   close(): void {
     if (this.transactionEnds !== null && !this.#isCommitting) {
@@ -240,36 +266,39 @@ export class CommandRunner {
 
   async #runSubCommand(argv: readonly string[]): Promise<number> {
     this.#interruption = new AbortController();
+    const addressBefore = this.address;
     // Some sub-commands connect by themselves, and need the address of a live node. Others need no server at all.
-    if (!this.#nodes.isEmpty) await this.#connect().catch(rethrowIfBug);
+    if (!this.#nodes.isEmpty && !argv.includes('--help')) await this.#connect().catch(rethrowIfBug);
     const mayWrite = this.isConnected && !this.subCommands.onlyInspects(argv);
-    const isAside = this.#state.isInTransaction;
-    if (!isAside) this.#onEnd = null;
+    if (mayWrite && this.#refusesOnOtherNode(argv[0] ?? '', addressBefore)) return OUTCOME.error;
+    this.#usesSeparateConnection = !mayWrite && this.#state.isWatchingOrInTransaction;
+    if (!this.#usesSeparateConnection) this.#onEnd = null;
     const code = await this.subCommands.run(argv);
-    if (isAside) this.#interruption.abort();
+    if (this.#usesSeparateConnection) this.#interruption.abort();
+    this.#usesSeparateConnection = false;
     if (this.#isInteractive && mayWrite && code === OUTCOME.disconnected && this.isLost)
-      this.#output.warn(OUTCOME_UNKNOWN);
+      this.#output.warn(NOT_REPEATED);
     this.#onEnd = this.#ended;
     return code;
   }
 
   /** A connection outside the open transaction, which ends with the running sub-command. */
-  #connectAside(): Promise<CommandClient> {
+  #connectSeparately(): Promise<CommandClient> {
     return connectCli(this.#options, { database: this.#state.database, signal: this.#interruption.signal });
   }
 
   async #connect(): Promise<CommandClient> {
     if (this.#connection?.isClosed === false) return this.#connection;
     this.#onEnd = null;
-    const addressBefore = this.#address();
+    const addressBefore = this.address;
     const { address, connection } = await this.#nodes.reach(this.#options, (other, signal) =>
       this.#open({ ...this.#options, ...other }, signal),
     );
     this.#options = { ...this.#options, ...address };
     this.#connection = connection;
-    if (this.#address() !== addressBefore)
-      this.#output.warn(`${addressBefore} is unreachable; connected to ${this.#address()}`);
-    if (this.#isInteractive) await this.#nodes.learn({ address, connection });
+    if (this.address !== addressBefore)
+      this.#output.warn(`${addressBefore} is unreachable; connected to ${this.address}`);
+    await this.#nodes.learn({ address, connection });
     await this.#restoreAsOf(connection);
     this.#onEnd = this.#ended;
     return connection;
@@ -296,25 +325,24 @@ export class CommandRunner {
     if (this.#state.asOf === null) return;
     const reply = await connection.call(['KAHUNA.ASOF', this.#state.asOf]);
     if (!(reply instanceof ErrorReply)) return;
-    this.#state.asOf = null;
-    this.#output.warn(`KAHUNA.ASOF has ended, and commands see the current data: ${reply.text}`);
+    connection.close();
+    throw new Error(`cannot restore KAHUNA.ASOF: ${reply.text}; KAHUNA.ASOF OFF returns to the current data`);
   }
 
   readonly #ended = (): void => {
     // If it is null, this program has closed the connection.
     if (this.#connection === null || !this.#isInteractive) return;
-    const end = this.#state.lostTransactionEnd;
-    const next = end === null ? '; the next command reconnects' : `, and so its transaction; end it with ${end}`;
-    this.#output.warn(`the server closed the connection${next}`);
+    this.#output.warn(`the server closed the connection; ${this.#nextStep()}`);
   };
 
-  /** Keeps the login for the next connection, and makes up for what the server has refused before it. */
+  /** Keeps the login for the next connection, and repeats the member lookup and SELECT, which need a login. */
   async #rememberLogin(connection: CommandClient, words: readonly string[]): Promise<void> {
     if (words.length === 0) return;
     const [password = '', user = 'default'] = words.map(utf8).reverse();
     this.#options = { ...this.#options, user, password };
+    this.#nodes.loggedIn();
     if (this.#state.isInTransaction) return;
-    if (this.#isInteractive) await this.#nodes.learn({ address: this.#options, connection });
+    await this.#nodes.learn({ address: this.#options, connection });
     if (this.#state.database === 0) return;
     const reply = await connection.call(['SELECT', String(this.#state.database)]);
     if (reply instanceof ErrorReply) this.#output.warn(`SELECT ${this.#state.database} failed: ${reply.text}`);

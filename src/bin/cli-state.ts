@@ -34,6 +34,10 @@ export class ConnectionState {
     return this.#transaction === 'MULTI' || this.#transaction === 'KAHUNA.TX';
   }
 
+  get isWatchingOrInTransaction(): boolean {
+    return this.#transaction !== 'none';
+  }
+
   /** The commands that commit and that discard the open transaction; null if none is open. */
   get transactionEnds(): readonly [commit: string, discard: string] | null {
     return this.isInTransaction ? ENDS[this.#transaction] : null;
@@ -64,6 +68,11 @@ export class ConnectionState {
   /** A command was not sent, or its connection has ended. It still begins or ends what the user means as a transaction. */
   unanswered(argv: readonly string[]): void {
     this.#lostTransaction = transactionAfter(this.#lostTransaction, argv, OK);
+  }
+
+  /** Forgets what the command is about to clear, so that a failure to restore it cannot block the command. */
+  reconnectsFor(argv: readonly string[]): void {
+    if (/^(RESET|KAHUNA\.ASOF OFF)$/i.test(argv.join(' '))) this.asOf = null;
   }
 
   /** Updates the state after a command. */

@@ -132,7 +132,7 @@ describe('the prompt of kahuna-cli', () => {
     typist.type('MULTI\r');
     await typist.sees('(TX)> ');
     for (const socket of sockets) socket.destroy();
-    await typist.sees('kahuna-cli: the server closed the connection, and so its transaction');
+    await typist.sees('kahuna-cli: the server closed the connection; the transaction is lost');
     await typist.sees('not connected(TX lost)> ');
     typist.type('exit\r');
     assert.equal(await typist.code, 0);

@@ -2,8 +2,10 @@
 import assert from 'node:assert/strict';
 import { EventEmitter, once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
+import { PassThrough } from 'node:stream';
 import { mock } from 'node:test';
 import { DEFAULT_OPTIONS } from '../../src/bin/cli-options.ts';
+import { converse } from '../../src/bin/cli-prompt.ts';
 import { CommandRunner } from '../../src/bin/cli-runner.ts';
 
 class FakeNode {
@@ -14,6 +16,8 @@ class FakeNode {
   port = 0;
   id = '';
   announced = '';
+  lookupError: string | undefined;
+  lookupCount = 0;
   /** Undefined leaves the request unanswered. */
   answer = (_line: string): string | undefined => '+OK\r\n';
 
@@ -27,8 +31,10 @@ class FakeNode {
           .replace(/[*$]\d+\r\n/g, '')
           .trim()
           .replaceAll('\r\n', ' ');
-        if (line === 'KAHUNA.CLUSTER NODES')
-          return void socket.write(`*${members.length}\r\n${members.map(row).join('')}`);
+        if (line === 'KAHUNA.CLUSTER NODES') {
+          this.lookupCount++;
+          return void socket.write(this.lookupError ?? `*${members.length}\r\n${members.map(row).join('')}`);
+        }
         this.lines.push(line);
         socket.write(this.answer(line) ?? '');
       });
@@ -161,6 +167,67 @@ describe('a session of kahuna-cli', () => {
     assert.deepEqual(b.lines, ['HELLO 3']);
   });
 
+  it('drops pasted lines after a lost reply, and after a change of nodes', async () => {
+    const environment = process.env;
+    process.env = { ...environment, KAHUNACLI_HISTFILE: '' };
+    const [input, screen, err] = [new PassThrough(), new PassThrough().resume(), new PassThrough()];
+    const ended = converse({ ...DEFAULT_OPTIONS, port: a.port }, { input, screen, out: screen, err });
+    a.diesAt('SELECT');
+    for (const paste of ['SELECT 3\rFLUSHDB\r', 'INFO\rSHUTDOWN\r']) {
+      input.write(paste);
+      await new Promise((resolve) => err.on('data', (text) => /dropped 1 line/.test(text) && resolve(text)));
+    }
+    input.write('PING\rexit\r');
+    await ended;
+    process.env = environment;
+    assert.deepEqual(
+      b.lines.filter((line) => !/^(HELLO|COMMAND)/.test(line)),
+      ['INFO', 'PING'],
+    );
+  });
+
+  for (const line of ['KAHUNA.BACKUP CANCEL', 'backup on-node cancel']) {
+    it(`does not send ${line} to another node, nor connect for --help`, async () => {
+      await lose(a);
+      assert.match(await type('locks --help', line), /was not sent/);
+    });
+  }
+
+  for (const end of ['KAHUNA.ASOF OFF', 'RESET']) {
+    it(`fails until ${end} if the timestamp cannot be restored`, async () => {
+      await type('KAHUNA.ASOF 7');
+      await lose(a);
+      b.answer = (line) => (line === 'KAHUNA.ASOF 7' ? '-ERR too old\r\n' : '+OK\r\n');
+      await type('GET a', 'GET b', end, 'GET c');
+      assert.deepEqual(
+        b.lines.filter((line) => line.startsWith('GET')),
+        ['GET c'],
+      );
+    });
+  }
+
+  for (const begin of ['WATCH k', 'KAHUNA.TX BEGIN']) {
+    it(`keeps ${begin} if an inspection is interrupted, and otherwise reports its loss`, async () => {
+      await type(begin);
+      a.answer = () => void runner.interrupt();
+      assert.doesNotMatch(await type('top', 'sequences get s'), /transaction/);
+      assert.match(await type('GET k'), /refused until you enter/);
+    });
+  }
+
+  it('keeps the members after an error, and repeats a denied lookup only after a login', async () => {
+    await runner.connect();
+    a.lookupError = '-NOPERM\r\n';
+    await type('AUTH ann secret');
+    runner.close();
+    await runner.connect();
+    assert.equal(a.lookupCount, 2);
+    a.lookupError = '-LOADING\r\n';
+    await type('AUTH bob secret');
+    await lose(a);
+    assert.match(await type('PING'), /connected to/);
+  });
+
   it('skips an address at which another server answers', async () => {
     await lose(a);
     b.id = 'other';
@@ -168,9 +235,10 @@ describe('a session of kahuna-cli', () => {
     assert.deepEqual([b.lines, c.lines], [['HELLO 3'], ['HELLO 3', 'INCR k']]);
   });
 
-  for (const where of ['behind a tunnel', 'in a script']) {
+  for (const where of ['behind a tunnel', 'in a script', 'with --no-failover']) {
     it(`does not change nodes ${where}`, async () => {
       if (where === 'in a script') open({}, false);
+      else if (where === 'with --no-failover') open({ staysOnNode: true });
       else a.announced = c.announced;
       a.diesAt('PING');
       assert.match(await type('PING', 'INCR k'), /cannot connect/);

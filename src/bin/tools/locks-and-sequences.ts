@@ -88,6 +88,8 @@ function addLeaseTools(
   addAcquire: (addOwned: (usage: string, description: string) => Command) => Command,
 ): void {
   const notHeld = `this owner does not hold the ${noun}`;
+  const notHeldBy = (owner: string): string =>
+    owner === context.owner ? `${notHeld}; if another run of kahuna-cli acquired it, give its --owner` : notHeld;
   const call = ({ ephemeral }: LockFlags, ...words: readonly Word[]): Promise<Reply> =>
     context.call(family, ...words, ...classWords(ephemeral));
   const addOwned = (usage: string, description: string): Command =>
@@ -118,10 +120,12 @@ function addLeaseTools(
   addHeld(`extend ${argument}`, 'renew a lease')
     .requiredOption('--ttl <duration>', 'the lease, such as 30s', readDuration)
     .action(async (name: string, flags: Lease) => {
-      context.show(unlessDeclined(await call(flags, 'EXTEND', name, flags.owner, 'PX', flags.ttl), notHeld));
+      context.show(
+        unlessDeclined(await call(flags, 'EXTEND', name, flags.owner, 'PX', flags.ttl), notHeldBy(flags.owner)),
+      );
     });
   addHeld(`release ${argument}`, `release a ${noun}`).action(async (name: string, flags: Omit<Lease, 'ttl'>) => {
-    context.show(unlessDeclined(await call(flags, 'RELEASE', name, flags.owner), notHeld));
+    context.show(unlessDeclined(await call(flags, 'RELEASE', name, flags.owner), notHeldBy(flags.owner)));
   });
   addTool(parent, `break ${argument}`, `take a ${noun} from its holders, and fence them`)
     .option('--owner <name>', 'only from this holder')

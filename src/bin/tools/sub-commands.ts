@@ -6,7 +6,7 @@ import { type Command, CommanderError } from 'commander';
 import { KahunaError, messageOf } from '../../base/errors.ts';
 import { closestName } from '../../base/similar-names.ts';
 import { LoginRefused, latin1, utf8 } from '../cli-connection.ts';
-import { Failure, OUTCOME } from '../cli-outcome.ts';
+import { Failure, OUTCOME, OUTCOME_UNKNOWN } from '../cli-outcome.ts';
 import { childOf, completeWords, flagsOf, hintFor, locate } from './command-tree.ts';
 import { createOwner, ToolContext, type ToolHost } from './context.ts';
 import { createProgram } from './program.ts';
@@ -25,7 +25,8 @@ const SHARED_NAMES: ReadonlyMap<string, number> = new Map([
 const LISTS: ReadonlySet<string> = new Set(['nodes', 'partitions', 'locks', 'semaphores', 'sequences', 'holds']);
 
 /** The last words of sub-commands that change nothing and read no keys, so that no transaction concerns them. */
-const INSPECTING = /^(status|doctor|top|slowlog|explain|plan|list|info|token|floor|timestamp|completion)$/;
+const INSPECTING =
+  /(^| )(sequences get|status|doctor|top|slowlog|explain|plan|list|info|token|floor|timestamp|completion)$/;
 
 /** All words that it is given have one character per byte. */
 export class SubCommands {
@@ -64,7 +65,7 @@ export class SubCommands {
   /** For a line that `takes` accepts. */
   onlyInspects([name = '', ...args]: readonly string[]): boolean {
     const { command, rest } = locate(this.#tree, withList(name, args));
-    return rest[0] === '--help' || INSPECTING.test(command.name());
+    return rest[0] === '--help' || INSPECTING.test(pathOf(command));
   }
 
   /** Resolves with the exit code; never rejects. */
@@ -78,7 +79,7 @@ export class SubCommands {
     } catch (error) {
       if (error instanceof CommanderError) return error.exitCode === 0 ? OUTCOME.done : OUTCOME.usage;
       const isInterrupted = this.#host.signal().aborted;
-      this.#host.output.warn(isInterrupted ? 'interrupted; the command may have been carried out' : messageOf(error));
+      this.#host.output.warn(isInterrupted ? `interrupted; ${OUTCOME_UNKNOWN}` : messageOf(error));
       return outcomeOf(error);
     } finally {
       process.exitCode = codeBefore;
