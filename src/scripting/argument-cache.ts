@@ -14,7 +14,7 @@ import { type Lua, REGISTRY } from './lua.ts';
 import { formatArgument } from './numbers.ts';
 import type { LuaState } from './wasm.ts';
 
-/** A power of two. */
+/** A power of two. Each entry may keep one slab alive. */
 const ENTRIES = 512;
 /** A power of two. */
 const NUMBER_ENTRIES = 64;

@@ -44,8 +44,8 @@ const PACES = {
   low: { roundMs: 500, share: 1 / 32, bytesMin: 16 * KB, rest: 0 },
 } as const;
 /**
- * On an ample disk, rounds wait while deletions go on, until this much is deleted. Locks and queues delete constantly,
- * and LevelDB's own compactions remove most of that.
+ * On an ample disk, compactions wait while deletions go on, until they would free this much. Locks and queues delete
+ * constantly, and LevelDB's own compactions remove most of that.
  */
 const POSTPONED_BYTES_MAX = 256 * MB;
 /** Size of the range of one compaction, which a shutdown has to wait for. */
@@ -78,7 +78,7 @@ export class Compactor {
   /** By region. */
   readonly #deletedBytes = new Float64Array(REGIONS.length);
   #isSampled = false;
-  /** True if a record was deleted since the last look. */
+  /** True if a record was deleted since the last check. */
   #isDeleting = false;
   #followUps = 0;
   #lastRoundMs: number;
@@ -166,13 +166,12 @@ export class Compactor {
     if (this.#isClosed || clock.monotonicMs() - this.#lastRoundMs < this.#pace().roundMs) return;
     this.#lastRoundMs = clock.monotonicMs();
     await this.#correctStoreSize();
-    if (isDeleting && this.#pace() === PACES.ample && this.#deletedTotal() < POSTPONED_BYTES_MAX) return;
     if (!this.#isSampled) await this.#sample();
     if (this.#followUps > 0 && (await this.#mayCompact())) {
       this.#followUps--;
       await this.#options.store.compactRange(NO_KEYS);
     }
-    for (const { first, last } of await this.#dueRuns()) {
+    for (const { first, last } of await this.#dueRuns(isDeleting)) {
       const noted = this.#deletedBytes.slice(first, last + 1);
       const { start } = REGIONS[first] ?? NO_KEYS;
       const { end } = REGIONS[last] ?? NO_KEYS;
@@ -191,8 +190,9 @@ export class Compactor {
   }
 
   /** The regions to compact. Neighbours are joined, because they share files. */
-  async #dueRuns(): Promise<readonly { readonly first: number; readonly last: number }[]> {
-    const { share, bytesMin } = this.#pace();
+  async #dueRuns(isDeleting: boolean): Promise<readonly { readonly first: number; readonly last: number }[]> {
+    const pace = this.#pace();
+    const bytesMin = isDeleting && pace === PACES.ample ? POSTPONED_BYTES_MAX : pace.bytesMin;
     if (this.#deletedTotal() < bytesMin) return [];
     const runs: { readonly first: number; last: number }[] = [];
     let dueBytes = 0;
@@ -201,7 +201,7 @@ export class Compactor {
     for (const [region, range] of REGIONS.entries()) {
       const sizeBytes = await this.#sizeOf(range);
       const deletedBytes = this.#deletedBytes[region] ?? 0;
-      if (deletedBytes === 0 || deletedBytes < share * sizeBytes) {
+      if (deletedBytes === 0 || deletedBytes < pace.share * sizeBytes) {
         gapBytes += sizeBytes;
         continue;
       }

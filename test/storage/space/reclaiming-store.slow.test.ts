@@ -27,7 +27,8 @@ describe('a reclaiming store', () => {
   /** Sizes of the ranges that were compacted. */
   let compacted: number[];
 
-  async function open(): Promise<void> {
+  /** `scale` magnifies the sizes that LevelDB reports, so that a test need not write that much. */
+  async function open(scale = 1): Promise<void> {
     const log = tellingLogger((level, event) => {
       assert.notEqual(level, 'warn', event);
     });
@@ -39,6 +40,8 @@ describe('a reclaiming store', () => {
       log,
       writeBufferBytes: 4 * MB,
     });
+    const approximateSize = inner.approximateSize.bind(inner);
+    inner.approximateSize = async (range: StoreRange) => scale * (await approximateSize(range));
     const compactRange = inner.compactRange.bind(inner);
     inner.compactRange = async (range: StoreRange) => {
       // The range behind all records is compacted only to delete obsolete files.
@@ -137,6 +140,18 @@ describe('a reclaiming store', () => {
     await store.close();
     await open();
     await until(() => fileBytes() < 5 * MB);
+  });
+
+  it('frees a large amount while deletions go on, also after a restart', async () => {
+    await write(COUNT, spread, 'put');
+    await write(COUNT, spread, 'delete');
+    await store.close();
+    await open(100);
+    for (let i = 0; i < 50; i++) {
+      await write(1, spread, 'delete');
+      await passRounds(1 / 20);
+    }
+    assert.notDeepEqual(compacted, []);
   });
 
   it('compacts nothing for a few deletions', async () => {

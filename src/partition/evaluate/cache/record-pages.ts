@@ -9,7 +9,8 @@
 const PAGE_BYTES_MAX = 2 * 1024 * 1024;
 /** The first page starts small and doubles, because a node may lead hundreds of partitions with few keys each. */
 const FIRST_PAGE_RECORDS = 4;
-const RECORDS_KEPT = 64;
+/** A page of this size does not shrink. Each partition may keep one for every size of record. */
+const KEPT_BYTES = 4096;
 
 export interface Page {
   readonly bytes: Buffer;
@@ -22,12 +23,14 @@ export class RecordPages {
   readonly #pages: Page[] = [];
   readonly #pageBits: number;
   readonly #pageRecords: number;
+  readonly #keptRecords: number;
   #capacity = 0;
 
   constructor(recordBytes: number) {
     this.recordBytes = recordBytes;
     this.#pageBits = 31 - Math.clz32(PAGE_BYTES_MAX / recordBytes);
     this.#pageRecords = 1 << this.#pageBits;
+    this.#keptRecords = Math.max(FIRST_PAGE_RECORDS, KEPT_BYTES / recordBytes);
   }
 
   /** Valid until a record is added or removed. */
@@ -62,7 +65,7 @@ export class RecordPages {
       if (this.#capacity - this.count < this.#pageRecords * 1.5) return;
       this.#pages.pop();
       this.#capacity -= this.#pageRecords;
-    } else if (this.#capacity > RECORDS_KEPT && this.count * 4 < this.#capacity) {
+    } else if (this.#capacity > this.#keptRecords && this.count * 4 < this.#capacity) {
       this.#resizeFirst(this.#capacity / 2);
     }
   }

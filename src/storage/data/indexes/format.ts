@@ -175,7 +175,7 @@ export class EntryWriter {
     return this.#length;
   }
 
-  /** valid until entries are taken or dropped. */
+  /** Valid until entries are taken or dropped. */
   entriesFrom(start: number): Buffer {
     return this.#buffer.subarray(start, this.#length);
   }
