@@ -4,6 +4,8 @@
  */
 import { LargeCollection } from './collections/large.ts';
 import { stringBytes } from './descriptor.ts';
+import { Lock } from './locks/lock.ts';
+import { LOCK_HEADER_BYTES } from './locks/lock-text.ts';
 import { PagedString } from './string.ts';
 import { missingBytes } from './string-descriptor.ts';
 import { descriptorOf, type Value } from './value.ts';
@@ -18,15 +20,26 @@ const PACKED_EXPIRY_BYTES = 56;
 export const PACKED_BYTES_MAX = 2_024;
 
 /** `key` and short strings have one character per byte. */
-export function isPackable(key: string, value: Value | undefined): value is string {
-  return typeof value === 'string' && key.length + value.length <= PACKED_BYTES_MAX;
+export function isPackable(key: string, value: Value | undefined): value is string | Lock {
+  return key.length + packedBytes(value) <= PACKED_BYTES_MAX;
+}
+
+/** True if the value has a packed form, which may be too long. */
+export function hasPackedForm(value: Value | undefined): boolean {
+  return packedBytes(value) !== Number.POSITIVE_INFINITY;
+}
+
+/** Infinity for a value that has no packed form. */
+function packedBytes(value: Value | undefined): number {
+  if (typeof value === 'string') return value.length;
+  return value instanceof Lock && value.isFree ? LOCK_HEADER_BYTES + value.keyClient.length : Number.POSITIVE_INFINITY;
 }
 
 /** Estimated bytes of a resident key. Its value is undefined if it is known to be absent. */
 export function residentBytes(key: string, value: Value | undefined, expiresAtMs: number): number {
   if (!isPackable(key, value)) return OBJECT_KEY_BYTES + stringBytes(key) + valueBytes(value ?? '');
   const expiryBytes = expiresAtMs === 0 ? 0 : PACKED_EXPIRY_BYTES + stringBytes(key);
-  return PACKED_KEY_BYTES + key.length + value.length + expiryBytes;
+  return PACKED_KEY_BYTES + key.length + packedBytes(value) + expiryBytes;
 }
 
 /** Estimated bytes of the value alone. */

@@ -4,6 +4,7 @@ import { MemoryBudget, ResidentTable } from '../../src/partition/evaluate/cache/
 import type { ResidentKey } from '../../src/partition/evaluate/cache/resident-key.ts';
 import { ExpiryHeap } from '../../src/partition/leader/expiry/expiry-heap.ts';
 import { KeyLocks } from '../../src/partition/records/key-locks.ts';
+import { Lock } from '../../src/values/locks/lock.ts';
 import { PACKED_BYTES_MAX } from '../../src/values/memory.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { miscounts } from './recount.ts';
@@ -89,6 +90,21 @@ describe('packed keys', () => {
       table.drop(resident);
     }
     assert.deepEqual([table.keyCount, table.usedBytes, table.get(0, 'k0')], [0, 0, undefined]);
+  });
+
+  it('include locks while they are free, with all that they remember', () => {
+    const { budget, table, set, packAll } = setup();
+    for (const [value, isPacked] of [
+      [new Lock(0), true],
+      [new Lock(Number.MAX_SAFE_INTEGER).withKeyClient('10.0.0.1:5000 worker'), true],
+      [new Lock(7, undefined, [42]), false],
+      [new Lock(2 ** 40 + 258).withTokenSkipped(), true],
+    ] as const) {
+      const resident = set('lock', { value });
+      packAll();
+      assert.equal(table.holds(resident), !isPacked);
+      assert.deepEqual([table.peek(0, 'lock').value, miscounts(budget)], [value, []]);
+    }
   });
 
   it('leave no object behind, except a pinned one', () => {

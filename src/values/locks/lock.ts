@@ -50,6 +50,11 @@ export class Lock {
     return 'lock';
   }
 
+  /** True if it has neither grants nor waiters, so that it only remembers its last token. */
+  get isFree(): boolean {
+    return this.grants === NO_GRANTS && this.queue === NO_QUEUE;
+  }
+
   /** Partition time (ms) at which its last grant lapses; 0 if it has none. */
   get endMs(): number {
     return this.grants.lastEndMs;

@@ -1,12 +1,13 @@
 /**
  * The resident keys of one namespace, in their two forms. Evaluations work on objects (key-table.ts). Between
- * evaluations, keys with short strings are only records (packed-keys.ts).
+ * evaluations, short strings and free locks are only records (packed-keys.ts).
  *
  * Invariant: a key that is an object may also have a record, which is out of date and is never read. `packedValue` of
  * the object says so.
  *
  * Hot path (bench: compat/bench, GET and SET).
  */
+import { textOfLock } from '../../../values/locks/lock-text.ts';
 import { isPackable, residentBytes } from '../../../values/memory.ts';
 import type { Namespace } from '../../../values/value.ts';
 import type { Part } from './bucket-range.ts';
@@ -63,7 +64,7 @@ export class NamespaceKeys {
     if (!isPackable(key, value) || resident.pinCount > 0 || this.#packed.isFull) {
       if (resident.packedValue !== undefined && this.objects.holds(resident)) this.#removeRecord(resident);
     } else if (this.objects.remove(resident)) {
-      this.#packed.write(resident, value);
+      this.#packed.write(resident, typeof value === 'string' ? value : textOfLock(value));
       resident.isDropped = true;
       resident.memoryBytes = 0;
     }

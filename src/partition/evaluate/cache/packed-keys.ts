@@ -1,5 +1,5 @@
 /**
- * Keys with short strings, as records in a hash table outside the JavaScript heap.
+ * Keys with short strings, and free locks, as records in a hash table outside the JavaScript heap.
  *
  * Problem. As objects, such a key is spread over five places of the heap, and each costs a cache miss. Every
  * overwritten value is garbage in the old generation, and every collection of that generation visits all keys.
@@ -20,6 +20,7 @@
  * Hot path (bench: compat/bench, GET and SET).
  */
 import { sliceLatin1, writeLatin1 } from '../../../base/latin1.ts';
+import { lockOfText } from '../../../values/locks/lock-text.ts';
 import { PACKED_BYTES_MAX } from '../../../values/memory.ts';
 import type { Namespace } from '../../../values/value.ts';
 import { BUCKETS_MIN, BucketRange, type Part } from './bucket-range.ts';
@@ -42,6 +43,7 @@ const TIMES_BYTES = 16;
 const IS_REFERENCED = 1;
 const HAS_TIMES = 2;
 const HAS_LOCK_HINT = 4;
+const IS_LOCK = 8;
 
 const SIZE_STEP = 16;
 const SIZE_BITS = 7;
@@ -102,7 +104,7 @@ export class PackedKeys {
     const flags = view.getUint8(at + FLAGS_AT);
     const value = sliceLatin1(bytes, valueAt, timesAt);
     const resident = new ResidentKey(this.#namespace, known ?? sliceLatin1(bytes, at + NAME_AT, valueAt));
-    resident.value = value;
+    resident.value = (flags & IS_LOCK) === 0 ? value : lockOfText(value);
     resident.packedValue = value;
     resident.hash = view.getInt32(at + HASH_AT, true);
     resident.version = view.getFloat64(at + VERSION_AT, true);
@@ -135,7 +137,10 @@ export class PackedKeys {
     view.setUint32(at + ACCESS_COUNT_AT, resident.accessCount, true);
     view.setUint16(at + VALUE_BYTES_AT, value.length, true);
     const marks = (resident.isReferenced ? IS_REFERENCED : 0) | (resident.hasLockHint ? HAS_LOCK_HINT : 0);
-    view.setUint8(at + FLAGS_AT, marks | (hasTimes ? HAS_TIMES : 0));
+    view.setUint8(
+      at + FLAGS_AT,
+      marks | (hasTimes ? HAS_TIMES : 0) | (typeof resident.value === 'string' ? 0 : IS_LOCK),
+    );
     if (value !== packedValue || (old & SIZE_MASK) !== size) writeLatin1(bytes, valueAt, value);
     if (!hasTimes) return;
     view.setFloat64(valueAt + value.length, resident.expiresAtMs, true);

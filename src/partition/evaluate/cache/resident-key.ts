@@ -1,6 +1,6 @@
 /**
  * A key in the memory of a partition's leader (resident.ts). All such objects have the same hidden class. The object of
- * a key with a short string lasts only until the next evaluation begins, unless it is pinned.
+ * a short string or a free lock lasts only until the next evaluation begins, unless it is pinned.
  */
 import type { LogIndex, Timestamp } from '../../../base/ids.ts';
 import type { KeyObject } from '../../../commands/framework/view.ts';

@@ -2,7 +2,7 @@
  * The keys of one partition that are in memory, at its leader.
  *
  * Hot path (bench: compat/bench, SET and GET): one table per namespace maps the key (a string with one character per
- * byte) to an object. A key with a short string is unpacked when it is looked up, and packed again after the evaluation
+ * byte) to an object. A short string or a free lock is unpacked when it is looked up, and packed after the evaluation
  * (namespace-keys.ts). Unloading uses CLOCK (second chance), so an access costs one assignment and no change of a list.
  *
  * Invariants:
@@ -14,7 +14,7 @@
  */
 import type { LogIndex, Timestamp } from '../../../base/ids.ts';
 import { hasFieldExpired } from '../../../values/collections/field-ttl.ts';
-import { residentBytes } from '../../../values/memory.ts';
+import { hasPackedForm, residentBytes } from '../../../values/memory.ts';
 import { NAMESPACE_COUNT, type Namespace, TRANSACTION_NAMESPACE } from '../../../values/value.ts';
 import type { KeyLocks } from '../../records/key-locks.ts';
 import { APPLY_EARLY_BYTES } from '../../limits.ts';
@@ -116,7 +116,7 @@ export class ResidentTable {
   }
 
   #queue(resident: ResidentKey): void {
-    if (resident.isQueued || typeof resident.value !== 'string') return;
+    if (resident.isQueued || !hasPackedForm(resident.value)) return;
     resident.isQueued = true;
     this.#queued.push(resident);
   }
