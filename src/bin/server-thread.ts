@@ -11,6 +11,7 @@
 import { parentPort, Worker } from 'node:worker_threads';
 import { FATAL_EXIT_CODES } from '../base/platform.ts';
 import { limitHelperThreads } from '../node/helper-threads.ts';
+import { countBuffersWithHeap } from '../node/memory/buffer-garbage.ts';
 import { machineMemoryBytes } from '../node/memory/machine-memory.ts';
 
 const SIGNALS = ['SIGHUP', 'SIGINT', 'SIGTERM'] as const;
@@ -41,6 +42,7 @@ export function runServerThread(entry: URL): void {
     });
   }
   limitHelperThreads();
+  countBuffersWithHeap();
   // This also opens process.stdout, which makes a pipe non-blocking, as node/logging/log-output.ts needs it.
   const thread = new Worker(entry, {
     argv: process.argv.slice(2),

@@ -1,7 +1,8 @@
 /**
- * Collects dead buffers early while the process is close to the memory of its machine or container.
+ * Decides when dead buffers are collected: early while the process is close to the memory of its machine or container,
+ * and late on a large machine, because each full collection delays requests.
  *
- * V8 begins to mark only after 64 MB of new buffers, and long requests can bring in much more before it has finished.
+ * V8 begins to mark only after 32 to 64 MB of new buffers, and long requests can bring in more before it has finished.
  * The allocator then keeps most of that peak. A full collection at once is cheap while the heap itself is small.
  */
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
@@ -9,6 +10,11 @@ import { runInNewContext } from 'node:vm';
 import { machineMemoryBytes } from './machine-memory.ts';
 
 const MB = 1024 * 1024;
+/**
+ * The default of Node.js 20. One surviving buffer keeps its whole pool until a full collection. Nearly all of the 64 KiB
+ * pools of Node.js 26 have such a buffer, which makes those collections 50% more frequent.
+ */
+const POOL_BYTES = 8 * 1024;
 /** While heap and buffers take this share of the memory, each GROWTH_BYTES of new buffers cause a collection. */
 const TIGHT_SHARE = 0.35;
 const GROWTH_BYTES = 24 * MB;
@@ -21,8 +27,21 @@ const LOOK_MS = { tight: 20, ample: 100 };
 /** A collection is followed by a pause of this many times its length. */
 const REST = 2;
 
+/**
+ * Node.js 26 starts a full collection after about 32 MB of new buffers, such as log entries. This lets them use the
+ * allowance of the heap instead (heap-growth.ts). Call it before the server's thread is created.
+ */
+export function countBuffersWithHeap(): void {
+  // Other versions have other flags.
+  if (!process.versions.node.startsWith('26.') || machineMemoryBytes() <= MACHINE_BYTES_MAX) return;
+  setFlagsFromString('--external-memory-accounted-in-global-limit');
+  // The cache consists of buffers too, and the default would allow garbage of 30% of its size.
+  setFlagsFromString('--external-memory-max-growing-factor=1.1');
+}
+
 /** Runs until the process ends, without keeping it alive. */
 export function boundBufferGarbage(): void {
+  Buffer.poolSize = POOL_BYTES;
   const tightBytes = TIGHT_SHARE * machineMemoryBytes();
   if (machineMemoryBytes() > MACHINE_BYTES_MAX) return;
   // Buffers are freed some time after a collection, so growth counts from the lowest point since.
