@@ -23,8 +23,9 @@ import type { DataStore, RecordChange } from '../../src/storage/data/types.ts';
 
 const MIB = 1024 * 1024;
 /** As in src/cluster/scrub/scrub.ts. */
-const LOOK_BYTES = MIB;
+const LOOK_BYTES = 64 * 1024;
 const RECORD_COST_BYTES = 512;
+const COMPARISON_COST_BYTES = 16 * 1024;
 const REPLICAS = 3;
 const BATCH = 1_000;
 
@@ -86,9 +87,10 @@ async function measure(valueBytes: number, mib: number): Promise<string> {
         const found = await data.scrubRange(snapshot, look, { bytesMax: LOOK_BYTES, isStopped: () => false });
         longestMs = Math.max(longestMs, performance.now() - startedMs);
         snapshot.release();
+        await data.checkPointReads({ start, end: found.end }, { bytesMax: found.readBytes, isStopped: () => false });
         start = found.end;
         bytes += found.readBytes;
-        charged += found.readBytes + found.readCount * RECORD_COST_BYTES;
+        charged += COMPARISON_COST_BYTES + found.readBytes + found.readCount * RECORD_COST_BYTES;
       }
       const { user, system } = process.cpuUsage(before);
       best = Math.min(best, (user + system) / 1e6);

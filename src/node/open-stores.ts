@@ -9,6 +9,7 @@ import { newestOf, versionNumbered } from '../cluster/versions.ts';
 import type { Settings } from '../config/live.ts';
 import { INDEXES } from '../partition/records/index-table.ts';
 import { restoreIndexes } from '../partition/replica/restore-indexes.ts';
+import { METADATA_SLOT, namespaceOfRecord, slotOfRecord } from '../storage/data/keys.ts';
 import type { KeyValueStore } from '../storage/data/key-value-store.ts';
 import { storedFormat } from '../storage/data/recovery.ts';
 import { openDataStore } from '../storage/data/state.ts';
@@ -19,6 +20,7 @@ import type { RaftLog } from '../storage/log/types.ts';
 import { WHOLE_STORE } from '../storage/space/compactor.ts';
 import { DiskSpace } from '../storage/space/disk-space.ts';
 import { ReclaimingStore } from '../storage/space/reclaiming-store.ts';
+import { LOCK_NAMESPACE } from '../values/value.ts';
 import { listenAddressOf, listening } from './cluster-port.ts';
 
 /** The journal of an index is written as one batch, so it must be much smaller than the store's write buffer. */
@@ -93,7 +95,7 @@ export async function openStores(
   space.storeBytes = await store.approximateSize(WHOLE_STORE);
   const data = await openDataStore({
     formats: { current: versionNumbered(known, current).dataFormat, newest: newestOf(known).dataFormat },
-    store: space.isKnown ? new ReclaimingStore({ store, space, platform, log }) : store,
+    store: space.isKnown ? new ReclaimingStore({ store, space, platform, log, isShort: isLockRecord }) : store,
     isTailTorn,
     identity,
     machineBootId: platform.process.machineBootId,
@@ -115,4 +117,8 @@ export async function openStores(
   });
   await restoreIndexes(data, raftLog.recovered);
   return { raftLog, data };
+}
+
+function isLockRecord(key: Uint8Array): boolean {
+  return namespaceOfRecord(key) === LOCK_NAMESPACE && slotOfRecord(key) < METADATA_SLOT;
 }

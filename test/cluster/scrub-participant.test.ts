@@ -4,8 +4,9 @@
  */
 import { strict as assert } from 'node:assert';
 import { silentLogger } from '../../src/base/log.ts';
+import { DEFERRED_MS, WAITING_BYTES_MAX } from '../../src/cluster/scrub/deferred-reads.ts';
 import type { ScrubFinding, ScrubRequest, ScrubVerdict } from '../../src/cluster/scrub/scrub-codec.ts';
-import { HASHING_MAX_MS, ScrubParticipant } from '../../src/cluster/scrub/scrub-participant.ts';
+import { FAST_COMPARISON_BYTES, HASHING_MAX_MS, ScrubParticipant } from '../../src/cluster/scrub/scrub-participant.ts';
 import { Batch } from '../../src/partition/evaluate/batch.ts';
 import { emptyPartitionState } from '../../src/partition/records/partition-state.ts';
 import { partitionRange } from '../../src/partition/records/ranges.ts';
@@ -13,9 +14,11 @@ import { Applier } from '../../src/partition/replica/applier.ts';
 import { ApplyPace } from '../../src/partition/replica/apply-pace.ts';
 import type { Replica } from '../../src/partition/replica/replica.ts';
 import { ENTRY_TYPES } from '../../src/raft/types.ts';
+import { StoredDamage } from '../../src/storage/data/damage.ts';
 import { encodeRecordKey, slotRange } from '../../src/storage/data/keys.ts';
 import { sealRecord } from '../../src/storage/data/records.ts';
 import type { DataStore } from '../../src/storage/data/types.ts';
+import { SeededRandom } from '../doubles/seeded-random.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
 import { Node } from '../storage/data/support.ts';
 
@@ -43,6 +46,7 @@ class Bench {
     isQuarantined: false,
   };
   isGone = false;
+  isEnabled = true;
 
   private constructor(node: Node, data: DataStore) {
     this.node = node;
@@ -77,6 +81,9 @@ class Bench {
     }) as unknown as Replica;
     this.participant = new ScrubParticipant({
       timers: this.time,
+      random: new SeededRandom(1),
+      pace: { beginStep: () => () => 0 },
+      isEnabled: () => this.isEnabled,
       log: silentLogger,
       replicaOf: (group) => (group === GROUP && !this.isGone ? replica : undefined),
     });
@@ -226,5 +233,49 @@ describe('a replica that is compared', () => {
       bench.applier.resume(8, 1, STATE);
       assert.equal(bench.judged(), 0);
     });
+  });
+});
+
+describe('a replica whose point reads are wrong', () => {
+  async function misreading(): Promise<Bench> {
+    const bench = await Bench.open(3);
+    bench.replica.data.checkPointReads = ({ start }) => Promise.reject(new StoredDamage(start, 'misread'));
+    return bench;
+  }
+
+  it('finds that within minutes, and reads nothing by key before', async () => {
+    const bench = await misreading();
+    await bench.answer();
+    await bench.time.pass(DEFERRED_MS - HASHING_MAX_MS);
+    assert.equal(bench.failures.length, 0);
+    await bench.time.pass(DEFERRED_MS + HASHING_MAX_MS);
+    assert.equal(bench.failures.length, 1);
+  });
+
+  it('finds that at once in a fast round', async () => {
+    const bench = await misreading();
+    assert.equal(await bench.answer({ bytesMax: FAST_COMPARISON_BYTES }), 'damaged');
+  });
+
+  it('finds that at once if too many checks are waiting', async () => {
+    const bench = await misreading();
+    assert.notEqual(await bench.answer({ start: Buffer.alloc(WAITING_BYTES_MAX) }), 'damaged');
+    assert.equal(await bench.answer(), 'damaged');
+  });
+
+  it('is left alone once the scrub is disabled', async () => {
+    const bench = await misreading();
+    await bench.answer();
+    bench.isEnabled = false;
+    await bench.time.pass(2 * DEFERRED_MS);
+    assert.equal(bench.failures.length, 0);
+  });
+
+  it('is left alone once it has lost the range', async () => {
+    const bench = await misreading();
+    await bench.answer();
+    bench.replica.range = partitionRange({ first: 0, last: 1 });
+    await bench.time.pass(2 * DEFERRED_MS);
+    assert.equal(bench.failures.length, 0);
   });
 });

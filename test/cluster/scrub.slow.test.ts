@@ -286,6 +286,29 @@ describe('the scrub', () => {
     await bench.end();
   });
 
+  it('checks the point reads of all replicas at different times, also beside writes and a restart', async () => {
+    const bench = await Bench.start(THREE, { 'scrub-rate': 16_384, 'scrub-interval': 60_000 });
+    const firstMs = new Map<string, number>();
+    await bench.world.time.pass(70_000);
+    await bench.stop('n1');
+    await bench.run('n1');
+    for (const name of THREE) {
+      const { data } = bench.replica(name);
+      const check = data.checkPointReads.bind(data);
+      data.checkPointReads = (...args) => {
+        if (!firstMs.has(name)) firstMs.set(name, bench.world.time.monotonicMs());
+        return check(...args);
+      };
+    }
+    for (let i = 0; i < 100 && firstMs.size < THREE.length; i++) {
+      await bench.world.time.pass(5_000);
+      await bench.call('SET', `k${i % KEYS}`, 'changed');
+    }
+    assert.equal(new Set([...firstMs.values()].map((ms) => Math.floor(ms / 1_000))).size, THREE.length);
+    assert.deepEqual([bench.said(REBUILT), bench.world.failures], [[], []]);
+    await bench.end();
+  });
+
   it('INFO and the metrics say what was found', async () => {
     const bench = await Bench.start(THREE);
     const { leader } = bench;

@@ -174,8 +174,10 @@ describe('LevelDB with google/leveldb#320', () => {
     const manifest = (await readFile(join(directory, 'CURRENT'), 'latin1')).trim();
     await rename(join(directory, marker), join(directory, `REPAIRED-${manifest}`));
     const data = await open();
-    const found = await data.scrubRange(data.snapshot(), ALL, { bytesMax: 1e9, isStopped: () => false });
-    assert.match(found.damage?.message, /point read of the record 0002.* does not return its newest version/);
+    await assert.rejects(
+      data.checkPointReads(ALL, { bytesMax: 1e9, isStopped: () => false }),
+      /point read of the record 0002.* does not return its newest version/,
+    );
   });
 
   it('registers no snapshot while a write is under way, whatever the adapter is asked to do', async () => {

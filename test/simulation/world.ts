@@ -56,7 +56,7 @@ const CLOCK_SETTLED_MS = 2_000;
 /** Comparing replicas takes no time here; bytes per second. */
 const SCRUB_RATE = 2 ** 30;
 /** Log events of a node that always indicate an error. */
-const FAILURES = new Set(['evaluation failed', 'a session failed and was closed', 'a look at the data failed']);
+const FAILURES = new Set(['evaluation failed', 'a session failed and was closed', 'the scrub could not read a range']);
 /** A leader's log event if replicas of its partition differ, which may only be caused by a fault. */
 const DIFFERENCE = 'replicas hold different data; they are compared once more';
 

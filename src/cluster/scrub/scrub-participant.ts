@@ -1,10 +1,10 @@
 /**
  * A replica's role in the scrub (scrub.ts): it hashes a range of its own data as of the index that the leader names,
- * and sends the result. The leader's own replica does the same.
+ * and sends the result. The leader's own replica does the same. Each replica also checks the point reads of the range,
+ * usually later (deferred-reads.ts).
  *
  * A replica hashes one range at a time: a later request cancels an earlier one, which then gets no answer. Hashing that
- * cannot begin or end within HASHING_MAX_MS is given up. Other work of the node runs between two reads of about 100
- * KiB.
+ * cannot begin or end within HASHING_MAX_MS is given up. Other work of the node runs between two short reads.
  *
  * Records whose seal does not match are not compared: the replica knows that it is damaged, and is rebuilt as if a
  * client had read the record. A sole replica only reports the damage, because stopping its node would help nobody.
@@ -12,19 +12,25 @@
  * A verdict is accepted only from the leader of the current term, for the comparison that this replica answered last,
  * and if its data was not replaced since.
  */
+import type { BackgroundPace } from '../../base/background-pace.ts';
 import { compareBytes } from '../../base/bytes.ts';
 import { crc32 } from '../../base/checksum.ts';
 import type { GroupId, LogIndex, NodeId, Term } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
-import type { TimerHandle, Timers } from '../../base/platform.ts';
+import type { Random, TimerHandle, Timers } from '../../base/platform.ts';
 import { isDamage } from '../../partition/damage.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { type DataAtIndex, whenAppliedExactly } from '../../partition/replica/scrub-point.ts';
 import type { RecordRange, ScrubbedRange } from '../../storage/data/types.ts';
+import { DeferredReads } from './deferred-reads.ts';
 import type { ScrubFinding, ScrubRequest, ScrubVerdict } from './scrub-codec.ts';
 
 /** Longest time that a replica waits for the index and hashes, in ms. */
 export const HASHING_MAX_MS = 10_000;
+/** The size of a comparison at a `scrub-rate` of 4 MB or more. An operator waits for it, so nothing is deferred. */
+export const FAST_COMPARISON_BYTES = 1024 * 1024;
+/** A range may grow before its point reads are checked. What exceeds this factor is left to the next round. */
+const GROWTH_MAX = 4;
 
 /** The cost of hashing at this node's own replica. */
 export interface HashingCost {
@@ -38,6 +44,10 @@ type Told = (found: ScrubFinding['found'], cost: HashingCost) => void;
 
 export interface ScrubParticipantHost {
   readonly timers: Timers;
+  readonly random: Random;
+  readonly pace: Pick<BackgroundPace, 'beginStep'>;
+  /** False while `scrub-rate` is 0. */
+  readonly isEnabled: () => boolean;
   readonly log: Logger;
   readonly replicaOf: (group: GroupId) => Replica | undefined;
 }
@@ -62,10 +72,12 @@ export class ScrubParticipant {
   readonly #answered = new Map<GroupId, Answered>();
   /** Reads of the store that have not ended, including cancelled ones. */
   readonly #reading = new Set<Promise<void>>();
+  readonly #deferred: DeferredReads;
   #isClosed = false;
 
   constructor(host: ScrubParticipantHost) {
     this.#host = host;
+    this.#deferred = new DeferredReads(host);
   }
 
   /**
@@ -119,18 +131,51 @@ export class ScrubParticipant {
       scrubbed = await replica.data.scrubRange(data.snapshot, wanted, { bytesMax: wanted.bytesMax, isStopped });
     } catch (error) {
       if (isStopped()) return;
-      if (isDamage(error)) this.#damaged(replica, wanted, error);
-      else this.#host.log.error('a look at the data failed', { group: replica.group, error });
+      this.#failed(replica, wanted.index, error);
       finish(isDamage(error) ? 'damaged' : 'missed', NO_COST);
       return;
     }
     if (isStopped()) return;
-    if (scrubbed.damage !== null) this.#damaged(replica, wanted, scrubbed.damage);
+    if (scrubbed.damage === null) await this.#checkPointReads(wanted, scrubbed, isStopped);
+    else this.#failed(replica, wanted.index, scrubbed.damage);
     const isKnown = replica.isQuarantined;
     finish(isKnown ? 'damaged' : hashOf(scrubbed, data.state), scrubbed);
   }
 
-  #damaged(replica: Replica, { index }: ScrubRequest, error: unknown): void {
+  async #checkPointReads(
+    wanted: ScrubRequest,
+    { end, readBytes }: ScrubbedRange,
+    isOver: () => boolean,
+  ): Promise<void> {
+    const { group, start, index } = wanted;
+    if (readBytes === 0) return;
+    // Copy the keys, so that a waiting check does not keep their buffers alive.
+    const range = { start: Uint8Array.from(start), end: Uint8Array.from(end) };
+    const check = async (isCancelled: () => boolean): Promise<void> => {
+      const replica = this.#host.replicaOf(group);
+      if (replica === undefined) return;
+      const isStopped = (): boolean =>
+        isCancelled() ||
+        this.#host.replicaOf(group) !== replica ||
+        replica.isQuarantined ||
+        !isWithin(range, replica.range);
+      try {
+        if (!isStopped()) await replica.data.checkPointReads(range, { bytesMax: GROWTH_MAX * readBytes, isStopped });
+      } catch (error) {
+        if (!isStopped()) this.#failed(replica, index, error);
+      }
+    };
+    const run = (): Promise<void> => check(() => this.#isClosed || !this.#host.isEnabled());
+    const isDeferred =
+      wanted.bytesMax < FAST_COMPARISON_BYTES && this.#deferred.add({ keyBytes: start.length + end.length, run });
+    if (!isDeferred) await check(isOver);
+  }
+
+  #failed(replica: Replica, index: LogIndex, error: unknown): void {
+    if (!isDamage(error)) {
+      this.#host.log.error('the scrub could not read a range', { group: replica.group, error });
+      return;
+    }
     if (!replica.isSoleMember) {
       replica.reader.fail(error);
       return;
@@ -170,7 +215,7 @@ export class ScrubParticipant {
   async close(): Promise<void> {
     this.#isClosed = true;
     for (const group of this.#hashings.keys()) this.#end(group);
-    await Promise.allSettled(this.#reading);
+    await Promise.allSettled([...this.#reading, this.#deferred.close()]);
   }
 }
 

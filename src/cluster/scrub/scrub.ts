@@ -11,8 +11,7 @@
  * receives it before it can have applied any later entry. Each replica takes a snapshot exactly there
  * (partition/replica/scrub-point.ts), hashes the range (scrub-participant.ts), and sends the hash to the leader.
  *
- * - A *comparison* is one range at one index: about COMPARED_BYTES of records. Replicas with the same records end it at
- *   the same key.
+ * - A *comparison* is one short range at one index. Replicas with the same records end it at the same key.
  * - A *round* is every range of a partition once (scrub-rounds.ts). After a pause the next one begins.
  * - The results decide whether the round advances, repeats the range, or has a replica rebuilt (scrub-judge.ts).
  *
@@ -35,13 +34,16 @@ import type { Messenger } from '../messenger.ts';
 import { type CallOutcome, PeerCalls } from '../peer-calls.ts';
 import { SCRUB_FINDING, SCRUB_REQUEST, SCRUB_VERDICT, type ScrubFinding, type ScrubRequest } from './scrub-codec.ts';
 import { type Findings, ScrubJudge } from './scrub-judge.ts';
-import { HASHING_MAX_MS, type HashingCost, ScrubParticipant } from './scrub-participant.ts';
+import { FAST_COMPARISON_BYTES, HASHING_MAX_MS, type HashingCost, ScrubParticipant } from './scrub-participant.ts';
 import { isCurrent, rangeLeft, type ScrubRound, ScrubRounds, type ScrubRoundsHost } from './scrub-rounds.ts';
 
-/** Newest records of one comparison, in bytes. */
-const COMPARED_BYTES = 1024 * 1024;
+/**
+ * Newest records of one comparison: what the rate allows in `seconds`, within two bounds. All replicas read them
+ * at the same moment, so a long comparison delays requests.
+ */
+const COMPARED = { seconds: 1 / 4, bytesMin: 64 * 1024, bytesMax: FAST_COMPARISON_BYTES };
 /** When replicas differ, the second comparison goes as far as the longest hash of the first, up to this size. */
-const COMPARED_AGAIN_BYTES = 4 * COMPARED_BYTES;
+const COMPARED_AGAIN_BYTES = 4 * COMPARED.bytesMax;
 /** Cost of a record besides its bytes, in bytes (measured: compat/bench/scrub.ts). */
 const RECORD_COST_BYTES = 512;
 /** Cost of a comparison besides its records, which limits the time for many small partitions. */
@@ -86,6 +88,9 @@ export class Scrub {
     this.#rounds = new ScrubRounds(host);
     this.#participant = new ScrubParticipant({
       timers: host.platform.timers,
+      random: host.platform.random.fork('point reads'),
+      pace: host.pace,
+      isEnabled: () => host.settings.values['scrub-rate'] > 0,
       log: host.log,
       replicaOf: (group) => host.replicas().get(group),
     });
@@ -155,7 +160,7 @@ export class Scrub {
       index: replica.lastIndex,
       start,
       end: suspicion?.end ?? end,
-      bytesMax: suspicion === null ? COMPARED_BYTES : COMPARED_AGAIN_BYTES,
+      bytesMax: suspicion === null ? comparedBytes(this.#host.settings.values['scrub-rate']) : COMPARED_AGAIN_BYTES,
     };
     const comparison: Comparison = {
       round,
@@ -203,4 +208,8 @@ export class Scrub {
   #nowMs(): number {
     return this.#host.platform.clock.monotonicMs();
   }
+}
+
+function comparedBytes(rate: number): number {
+  return Math.min(COMPARED.bytesMax, Math.max(COMPARED.bytesMin, Math.floor(rate * COMPARED.seconds)));
 }

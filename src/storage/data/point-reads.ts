@@ -11,13 +11,30 @@ import { isDataDamage, StoredDamage } from './damage.ts';
 import type { KeyValueStore } from './key-value-store.ts';
 import { recordKeyLength } from './keys.ts';
 import { SEAL_BYTES, sealedTimestamp } from './records.ts';
-import type { RawRecord } from './types.ts';
+import { CHUNK_BYTES_MAX, CHUNK_COUNT_MAX } from './scrub.ts';
+import { chunksOf } from './snapshot.ts';
+import type { RawRecord, RecordIterator, ScrubLimits } from './types.ts';
 
 /**
  * Records of one chunk that are read again. After a mass deletion each such read passes over many deleted keys, on one of
  * the four threads that the writes need too. Damage that is skipped is found in a later round.
  */
 const SUSPECTS_MAX = 2;
+
+/** See DataStore.checkPointReads. */
+export async function checkPointReads(
+  store: KeyValueStore,
+  scan: RecordIterator,
+  { bytesMax, isStopped }: ScrubLimits,
+): Promise<void> {
+  let bytes = 0;
+  for await (const records of chunksOf(scan, CHUNK_COUNT_MAX, CHUNK_BYTES_MAX)) {
+    if (isStopped() || bytes >= bytesMax) return;
+    for (const { key, sealed } of records) bytes += key.length + sealed.length;
+    const damage = await findMisread(store, records);
+    if (damage !== null) throw damage;
+  }
+}
 
 /** The error for the first record (newest version) that a point read gets wrong; null if there is none. */
 export async function findMisread(

@@ -9,9 +9,8 @@
  *
  * Two lanes of MurmurHash3 (x86, 32 bits, Appleby) with different seeds and multipliers, mixed at the end.
  *
- * The scan also checks every seal, those of older versions included, and the scrub checks that point reads agree with
- * the scan (point-reads.ts). The length of a scan may be limited in bytes. The limit counts only newest records, so
- * replicas with equal records stop at the same key.
+ * The scan also checks every seal, those of older versions included. Its length may be limited in bytes. The limit
+ * counts only newest records, so replicas with equal records stop at the same key.
  */
 import type { KahunaError } from '../../base/errors.ts';
 import { isDataDamage } from './damage.ts';
@@ -20,23 +19,17 @@ import { chunksOf } from './snapshot.ts';
 import type { DataSnapshot, RawRecord, RecordRange, ScrubbedRange, ScrubLimits } from './types.ts';
 import { checkRawRecord } from './versions.ts';
 
-const CHUNK_COUNT_MAX = 256;
-const CHUNK_BYTES_MAX = 64 * 1024;
+export const CHUNK_COUNT_MAX = 256;
+export const CHUNK_BYTES_MAX = 24 * 1024;
 const SEED_A = 0x9747b28c;
 const SEED_B = 0x3c6ef372;
 
 /** See DataStore.scrubRange. */
-export async function scrubRange(
-  view: DataSnapshot,
-  range: RecordRange,
-  limits: ScrubLimits,
-  findMisread: (records: readonly RawRecord[]) => Promise<KahunaError<'DATA_DAMAGED'> | null>,
-): Promise<ScrubbedRange> {
+export async function scrubRange(view: DataSnapshot, range: RecordRange, limits: ScrubLimits): Promise<ScrubbedRange> {
   const hash = new RangeHash(limits.bytesMax);
   if (limits.isStopped()) return hash.found(range.start);
   for await (const records of chunksOf(view.iterate(range), CHUNK_COUNT_MAX, CHUNK_BYTES_MAX)) {
     const beyond = records.find((record) => !hash.take(record));
-    hash.damage ??= await findMisread(records);
     if (beyond !== undefined) return hash.found(beyond.key);
     if (limits.isStopped()) return hash.found(range.start);
   }

@@ -23,7 +23,7 @@ import { JointBatch } from './joint-batch.ts';
 import type { KeyValueStore } from './key-value-store.ts';
 import { EMPTY_GROUP, IDENTITY_KEY, sealMetadata, STORED_IDENTITY } from './metadata.ts';
 import type { DataStoreOptions } from './options.ts';
-import { findMisread } from './point-reads.ts';
+import { checkPointReads } from './point-reads.ts';
 import { openRecord } from './records.ts';
 import { type RecoveredStore, recoverStore, storedFormat } from './recovery.ts';
 import { scrubRange } from './scrub.ts';
@@ -199,7 +199,11 @@ class KeyValueDataStore implements DataStore {
   }
 
   scrubRange(snapshot: DataSnapshot, range: RecordRange, limits: ScrubLimits): Promise<ScrubbedRange> {
-    return scrubRange(snapshot, range, limits, (records) => findMisread(this.#store, records));
+    return scrubRange(snapshot, range, limits);
+  }
+
+  checkPointReads(range: RecordRange, limits: ScrubLimits): Promise<void> {
+    return checkPointReads(this.#store, this.iterate(range), limits);
   }
 
   isExact(group: GroupId): boolean {

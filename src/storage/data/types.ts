@@ -179,10 +179,11 @@ export interface DataStore extends RecordSource {
 
   /**
    * Order-independent hash and count of the newest records in as much of a range as the limits allow, for comparing
-   * replicas. Also reports damaged records, and records for which a point read disagrees with the scan. Rejects with
-   * KahunaError 'DATA_DAMAGED' if the range cannot be read.
+   * replicas. Also reports damaged records. Rejects with KahunaError 'DATA_DAMAGED' if the range cannot be read.
    */
   scrubRange(snapshot: DataSnapshot, range: RecordRange, limits: ScrubLimits): Promise<ScrubbedRange>;
+  /** Rejects with KahunaError 'DATA_DAMAGED' if a point read of a record in the range disagrees with a scan. */
+  checkPointReads(range: RecordRange, limits: ScrubLimits): Promise<void>;
   /**
    * False while a group is replayed after a crash of the machine: the store may already have effects of later entries,
    * so its records at an applied index can differ from those of other replicas.

@@ -20,12 +20,20 @@ import { Compactor, type CompactorOptions } from './compactor.ts';
 const SAMPLED_FIRST = 4;
 const SAMPLE_GAP = 127;
 
+interface ReclaimingOptions extends CompactorOptions {
+  /**
+   * True for a record that is usually as short as its tombstone. Such tombstones cause enough of LevelDB's own
+   * compactions, so they count only on a tight disk. That also saves reads, which would cause many more compactions.
+   */
+  readonly isShort?: (key: Uint8Array) => boolean;
+}
+
 export class ReclaimingStore implements KeyValueStore {
-  readonly #options: CompactorOptions;
+  readonly #options: ReclaimingOptions;
   readonly #store: KeyValueStore;
   readonly #compactor: Compactor;
 
-  constructor(options: CompactorOptions) {
+  constructor(options: ReclaimingOptions) {
     this.#options = options;
     this.#store = options.store;
     this.#compactor = new Compactor(options);
@@ -70,7 +78,7 @@ export class ReclaimingStore implements KeyValueStore {
 }
 
 class CountingBatch implements StoreBatch {
-  readonly #options: CompactorOptions;
+  readonly #options: ReclaimingOptions;
   readonly #compactor: Compactor;
   readonly #batch: StoreBatch;
   #putBytes = 0;
@@ -78,7 +86,7 @@ class CountingBatch implements StoreBatch {
   #sampledCount = 0;
   #sampledBytes = 0;
 
-  constructor(options: CompactorOptions, compactor: Compactor) {
+  constructor(options: ReclaimingOptions, compactor: Compactor) {
     this.#options = options;
     this.#compactor = compactor;
     this.#batch = options.store.batch();
@@ -90,17 +98,21 @@ class CountingBatch implements StoreBatch {
   }
 
   delete(key: Uint8Array): void {
-    const isSampled = this.#deletedCount < SAMPLED_FIRST || this.#deletedCount % SAMPLE_GAP === 0;
-    this.#deletedCount++;
-    const valueBytes = isSampled ? this.#measure(key) : this.#sampledBytes / this.#sampledCount;
+    const isCounted = this.#options.isShort?.(key) !== true || this.#options.space.isTight;
     // The tombstone holds the key once more.
-    this.#compactor.deleted(key, 2 * key.length + valueBytes);
+    this.#compactor.deleted(key, isCounted ? 2 * key.length + this.#estimate(key) : 0);
     this.#batch.delete(key);
   }
 
   write(done: (error: Error | null) => void): void {
     this.#options.space.beforeWrite(this.#putBytes);
     this.#batch.write(done);
+  }
+
+  #estimate(key: Uint8Array): number {
+    const isSampled = this.#deletedCount < SAMPLED_FIRST || this.#deletedCount % SAMPLE_GAP === 0;
+    this.#deletedCount++;
+    return isSampled ? this.#measure(key) : this.#sampledBytes / this.#sampledCount;
   }
 
   #measure(key: Uint8Array): number {

@@ -135,6 +135,13 @@ describe('data store: scrub', () => {
     assert.ok(found.readCount > 0 && found.readCount < NAMES.length);
   });
 
+  it('a check of point reads ends at its limit, because its range may have grown', async () => {
+    const { data } = await filled(Array.from({ length: 2_000 }, (_, i) => `key ${i}`));
+    let chunkCount = 0;
+    await data.checkPointReads(RANGE, { bytesMax: 1, isStopped: () => ++chunkCount < 0 });
+    assert.equal(chunkCount, 2);
+  });
+
   it('hashes are not exact until the replay after a machine crash has caught up', async () => {
     const { node, data } = await filled(NAMES.slice(0, 3));
     assert.ok(data.isExact(1));

@@ -100,7 +100,7 @@ export async function contents(
 /** Hash and count of the newest records in a whole range. Rejects with 'DATA_DAMAGED'. */
 export async function hashRange(snapshot: DataSnapshot, range: RecordRange): Promise<{ hash: string; count: number }> {
   const limits = { bytesMax: Number.POSITIVE_INFINITY, isStopped: () => false };
-  const { hash, count, damage } = await scrubRange(snapshot, range, limits, () => Promise.resolve(null));
+  const { hash, count, damage } = await scrubRange(snapshot, range, limits);
   if (damage !== null) throw damage;
   return { hash, count };
 }

@@ -8,7 +8,7 @@ import { SLOT_COUNT } from '../../../src/base/ids.ts';
 import { nodeDisk } from '../../../src/node/platform/platform-disk.ts';
 import { openPlatformStore } from '../../../src/node/platform/platform-store.ts';
 import { type KeyValueStore, type StoreRange, writeBatch } from '../../../src/storage/data/key-value-store.ts';
-import { allRecords, encodeRecordKey } from '../../../src/storage/data/keys.ts';
+import { allRecords, encodeRecordKey, namespaceOfRecord } from '../../../src/storage/data/keys.ts';
 import { ReclaimingStore } from '../../../src/storage/space/reclaiming-store.ts';
 import { tellingLogger } from '../../doubles/telling-logger.ts';
 import { VirtualTime } from '../../doubles/virtual-time.ts';
@@ -19,6 +19,8 @@ const COUNT = 6_000;
 const TIMEOUT_MS = 60_000;
 
 const spread = (i: number): Uint8Array => encodeRecordKey((i * 7919) % SLOT_COUNT, 0, `key:${i}`);
+const short = (i: number): Uint8Array => encodeRecordKey(i, 1, 'key');
+const isShort = (key: Uint8Array): boolean => namespaceOfRecord(key) === 1;
 
 describe('a reclaiming store', () => {
   let directory: string;
@@ -27,8 +29,8 @@ describe('a reclaiming store', () => {
   /** Sizes of the ranges that were compacted. */
   let compacted: number[];
 
-  /** `scale` magnifies the sizes that LevelDB reports, so that a test need not write that much. */
-  async function open(scale = 1): Promise<void> {
+  /** Each range appears to hold `deadBytes` of deleted records, so that a test need not write that much. */
+  async function open(deadBytes = 0): Promise<void> {
     const log = tellingLogger((level, event) => {
       assert.notEqual(level, 'warn', event);
     });
@@ -41,7 +43,7 @@ describe('a reclaiming store', () => {
       writeBufferBytes: 4 * MB,
     });
     const approximateSize = inner.approximateSize.bind(inner);
-    inner.approximateSize = async (range: StoreRange) => scale * (await approximateSize(range));
+    inner.approximateSize = async (range: StoreRange) => deadBytes + (await approximateSize(range));
     const compactRange = inner.compactRange.bind(inner);
     inner.compactRange = async (range: StoreRange) => {
       // The range behind all records is compacted only to delete obsolete files.
@@ -56,7 +58,7 @@ describe('a reclaiming store', () => {
       beforeCompaction: () => undefined,
       mayCompact: () => true,
     } as const;
-    store = new ReclaimingStore({ store: inner, space, platform: { clock: time, timers: time }, log });
+    store = new ReclaimingStore({ store: inner, space, platform: { clock: time, timers: time }, log, isShort });
   }
 
   async function write(count: number, keyOf: (i: number) => Uint8Array, how: 'put' | 'delete'): Promise<void> {
@@ -143,15 +145,20 @@ describe('a reclaiming store', () => {
   });
 
   it('frees a large amount while deletions go on, also after a restart', async () => {
-    await write(COUNT, spread, 'put');
-    await write(COUNT, spread, 'delete');
     await store.close();
-    await open(100);
+    await open(2 * MB);
     for (let i = 0; i < 50; i++) {
       await write(1, spread, 'delete');
       await passRounds(1 / 20);
     }
     assert.notDeepEqual(compacted, []);
+  });
+
+  it('leaves the records that are declared short to LevelDB', async () => {
+    await write(COUNT, short, 'put');
+    await write(COUNT, short, 'delete');
+    await passRounds(3);
+    assert.deepEqual(compacted, []);
   });
 
   it('compacts nothing for a few deletions', async () => {
