@@ -10,11 +10,6 @@ import { runInNewContext } from 'node:vm';
 import { machineMemoryBytes } from './machine-memory.ts';
 
 const MB = 1024 * 1024;
-/**
- * The default of Node.js 20. One surviving buffer keeps its whole pool until a full collection. Nearly all of the 64 KiB
- * pools of Node.js 26 have such a buffer, which makes those collections 50% more frequent.
- */
-const POOL_BYTES = 8 * 1024;
 /** While heap and buffers take this share of the memory, each GROWTH_BYTES of new buffers cause a collection. */
 const TIGHT_SHARE = 0.35;
 const GROWTH_BYTES = 24 * MB;
@@ -41,7 +36,6 @@ export function countBuffersWithHeap(): void {
 
 /** Runs until the process ends, without keeping it alive. */
 export function boundBufferGarbage(): void {
-  Buffer.poolSize = POOL_BYTES;
   const tightBytes = TIGHT_SHARE * machineMemoryBytes();
   if (machineMemoryBytes() > MACHINE_BYTES_MAX) return;
   // Buffers are freed some time after a collection, so growth counts from the lowest point since.
