@@ -12,6 +12,7 @@
  *
  * Hot path (bench: compat/bench, GET and SET through a follower).
  */
+import { NumberMap } from '../../base/number-map.ts';
 import { encodeReply } from '../../resp/encode.ts';
 import type { Protocol, Reply } from '../../resp/reply.ts';
 import type { Job } from '../evaluate/job.ts';
@@ -83,7 +84,7 @@ interface Kept extends PipelineId {
 class ReplyStore {
   readonly #overflowed: StoppedPipelines;
   readonly #hasWaiting: (id: PipelineId) => boolean;
-  readonly #bySession = new Map<number, Kept>();
+  readonly #bySession = new NumberMap<Kept>();
   #bytes = 0;
   /** Spreads the cost of a sweep that frees little. */
   #addsUntilSweep = 0;
