@@ -1,9 +1,9 @@
 /** The command line of kahuna-cli, with the common options of redis-cli. */
 import { closestName, didYouMean } from '../base/similar-names.ts';
-import { EPHEMERAL_DATABASE } from '../values/value.ts';
 import type { TlsFlags } from './cli-tls.ts';
 
 const DATABASE_MAX = 15;
+const EPHEMERAL_DATABASE = 255;
 /** Also used for -1, which means indefinitely. */
 const REPEAT_MAX = 1e9;
 
