@@ -7,7 +7,7 @@
  */
 import { equalBytes } from '../../base/bytes.ts';
 import type { KahunaError } from '../../base/errors.ts';
-import { isDataDamage, StoredDamage } from './damage.ts';
+import { StoredDamage } from './damage.ts';
 import type { KeyValueStore } from './key-value-store.ts';
 import { recordKeyLength } from './keys.ts';
 import { SEAL_BYTES, sealedTimestamp } from './records.ts';
@@ -41,22 +41,17 @@ export async function findMisread(
   store: KeyValueStore,
   records: readonly RawRecord[],
 ): Promise<KahunaError<'DATA_DAMAGED'> | null> {
-  try {
-    const differing = records
-      .filter(({ key }) => recordKeyLength(key) === key.length)
-      .map((record) => ({ ...record, lookedUp: store.getSync(record.key) }))
-      .filter(({ lookedUp, sealed }) => !isSame(lookedUp, sealed));
-    // Most of these were only written or deleted after the scan began. An older record is the likeliest damage.
-    const suspects = [...differing.filter(isNotNewer), ...differing.filter((one) => !isNotNewer(one))].slice(
-      0,
-      SUSPECTS_MAX,
-    );
-    const results = await Promise.all(suspects.map(({ key }) => compareReads(store, key)));
-    return results.find((damage) => damage !== null) ?? null;
-  } catch (error) {
-    if (isDataDamage(error)) return error;
-    throw error;
-  }
+  const differing = records
+    .filter(({ key }) => recordKeyLength(key) === key.length)
+    .map((record) => ({ ...record, lookedUp: store.getSync(record.key) }))
+    .filter(({ lookedUp, sealed }) => !isSame(lookedUp, sealed));
+  // Most of these were only written or deleted after the scan began. An older record is the likeliest damage.
+  const suspects = [...differing.filter(isNotNewer), ...differing.filter((one) => !isNotNewer(one))].slice(
+    0,
+    SUSPECTS_MAX,
+  );
+  const results = await Promise.all(suspects.map(({ key }) => compareReads(store, key)));
+  return results.find((damage) => damage !== null) ?? null;
 }
 
 /** Reads a key in both ways, in the same state of the store. */
