@@ -81,6 +81,10 @@ const NOT_COMPLETE = -1;
 const HELD_SLACK_BYTES_MAX = 64 * 1024;
 /** Once this much of a frame of known length has arrived, memory for the whole frame is allocated. */
 const WHOLE_FRAME_BYTES = 1024 * 1024;
+/** The most that one read of a socket returns. */
+const CHUNK_BYTES_MAX = 64 * 1024;
+/** A value that is followed by at most this many arguments is taken for the last long one of its frame. */
+const OPTIONS_MAX = 4;
 const EMPTY = Buffer.alloc(0);
 
 const STAR = 0x2a;
@@ -354,18 +358,24 @@ export class RequestReader {
    * change.
    */
   private append(chunk: Buffer): void {
-    const length = this.heldEnd - this.heldStart;
-    if (this.heldEnd + chunk.length > this.held.length) {
-      const needed = length + chunk.length;
-      // The buffer doubles, but not beyond the end of a frame of known length, so a long value gets a buffer of its
-      // exact size. Once much of it has arrived, the whole size is allocated at once: unwritten memory costs nothing,
-      // and moving the received bytes again would block the thread.
-      const isEndKnown = this.argumentsLeft === 0 && this.scanned > needed;
-      const wanted = isEndKnown && length >= WHOLE_FRAME_BYTES ? this.scanned : 2 * length;
-      this.moveHeld(Math.max(needed, isEndKnown ? Math.min(wanted, this.scanned) : wanted));
-    }
+    if (this.heldEnd + chunk.length > this.held.length) this.moveHeld(this.capacityFor(chunk.length));
     chunk.copy(this.held, this.heldEnd);
     this.heldEnd += chunk.length;
+  }
+
+  /**
+   * The buffer doubles, but not far beyond the end of a frame, so that a long value can stay in it. Once much of a value
+   * has arrived, its whole size is allocated at once: unwritten memory costs nothing, and moving the received bytes
+   * again would block the thread.
+   */
+  private capacityFor(moreBytes: number): number {
+    const { bufferedBytes, scanned } = this;
+    const needed = bufferedBytes + moreBytes;
+    const doubled = Math.max(needed, 2 * bufferedBytes);
+    if (scanned <= bufferedBytes || this.argumentsLeft > OPTIONS_MAX) return doubled;
+    // A long value's last chunk may also hold options, and the beginning of the next request.
+    const whole = Math.max(needed, scanned < WHOLE_FRAME_BYTES ? scanned : scanned + CHUNK_BYTES_MAX);
+    return bufferedBytes < WHOLE_FRAME_BYTES ? Math.min(doubled, whole) : whole;
   }
 
   private moveHeld(capacity: number): void {

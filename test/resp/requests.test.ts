@@ -11,6 +11,7 @@ import {
   RequestReader,
   UNAUTHENTICATED_BUFFER_BYTES_MAX,
 } from '../../src/resp/requests.ts';
+import { mayShare } from '../../src/values/string.ts';
 
 const LIMITS = { bulkBytesMax: 512 * 1024 * 1024, bufferBytesMax: 1024 * 1024 * 1024 };
 
@@ -382,4 +383,19 @@ describe('resp/requests: random input', () => {
     }
     for (const { name, argv } of seen) if (name.length <= 32) assert.equal(argv[0]?.toString('latin1'), name);
   });
+});
+
+describe('a long value in a pipeline', () => {
+  for (const [bytes, ...options] of [[1_200_000], [1_200_000, 'EX', '10'], [2_200_000], [5_000_000, 'NX']]) {
+    it(`stays in a buffer of about its ${bytes} bytes, with ${options.length} further arguments`, () => {
+      const words = ['SET', 'k', 'v'.repeat(bytes), ...options];
+      const request = `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`;
+      const input = Buffer.from(request.repeat(2));
+      const reader = new RequestReader(LIMITS, true);
+      const shared: boolean[] = [];
+      for (let at = 0; at < input.length; at += 65_536)
+        reader.push(input.subarray(at, at + 65_536), (argv) => shared.push(mayShare(argv[2])) > 0);
+      assert.deepEqual(shared, [true, true]);
+    });
+  }
 });
