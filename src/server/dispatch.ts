@@ -88,8 +88,9 @@ export class Dispatcher {
       session.park(argv, STALL.earlier);
       return null;
     }
-    if (!admission.hasRoom(session.nowMs) && needsAdmission(entry, session.gate)) {
-      const verdict = admission.ask(session, isUrgent(command, commandArgv, settings.values));
+    const bytes = session.requestBytes + (session.transaction?.memoryBytes ?? 0);
+    if (!admission.hasRoom(session.nowMs, bytes) && needsAdmission(entry, session.gate)) {
+      const verdict = admission.ask(session, isUrgent(command, commandArgv, settings.values), bytes);
       if (verdict === 'refused') {
         if (entry.session?.begins === 'KAHUNA.TX') session.setUnbegun('KAHUNA.TX');
         return OVERLOADED;

@@ -71,6 +71,33 @@ describe('admission control', () => {
     assert.equal(client.take(), '+OK\r\n');
   });
 
+  it('makes large requests wait for the memory of earlier ones, while short ones pass', async () => {
+    world.settings.set([['maxmemory-clients', '8mb']]);
+    const clients = [await world.connect(), await world.connect(), await world.connect(), await world.connect()];
+    for (const client of clients) await client.raw(encode(['SET', 'k', 'v'.repeat(1_100_000)]));
+    assert.equal(world.cluster.submitted, 1);
+    await flood(1, 1);
+    assert.equal(world.cluster.submitted, 2);
+    world.cluster.held[0].work.session.kill();
+    await world.time.pass(1);
+    assert.equal(world.cluster.submitted, 3);
+    await serve(10);
+    for (const client of clients.slice(1)) assert.equal(client.take(), '+OK\r\n');
+  });
+
+  it('refuses a large transaction that has waited for memory for the command timeout', async () => {
+    world.settings.set([['maxmemory-clients', '8mb']]);
+    const set = encode(['SET', 'k', 'v'.repeat(1_100_000)]);
+    await (await world.connect()).raw(set);
+    const client = await world.connect();
+    assert.equal(await client.raw(`MULTI\r\n${set}EXEC\r\n`), '+OK\r\n+QUEUED\r\n');
+    await world.time.pass(4_999);
+    assert.equal(client.take(), '');
+    await world.time.pass(2);
+    assert.match(client.take(), /TRYAGAIN the cluster is overloaded/);
+    assert.equal(world.cluster.submitted, 1);
+  });
+
   it('starts the deadline of a request when it is admitted', async () => {
     await flood(1, 2_000);
     await serve(100);

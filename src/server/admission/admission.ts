@@ -18,6 +18,7 @@ import type { Clock, Timers } from '../../base/platform.ts';
 import type { Cluster } from '../../cluster/api.ts';
 import type { TickMember, TickQueue } from '../session/tick-queue.ts';
 import { FlightLimit, LIMIT_MIN } from './flight-limit.ts';
+import { LARGE_BYTES, LargeRequests } from './large-requests.ts';
 import { WaitingClients } from './waiting-clients.ts';
 
 /** A request weighs 1, and 1 more for each of these bytes. Leaders queue longer writes apart from the others. */
@@ -61,7 +62,7 @@ export interface AdmissionHost {
   readonly platform: { readonly clock: Clock; readonly timers: Timers };
   readonly tickQueue: Pick<TickQueue, 'mark'>;
   readonly cluster: Pick<Cluster, 'isReady' | 'load'>;
-  readonly live: { readonly commandTimeoutMs: number };
+  readonly live: { readonly commandTimeoutMs: number; readonly clientBytesMax: number };
 }
 
 export class Admission implements TickMember {
@@ -73,6 +74,7 @@ export class Admission implements TickMember {
   readonly #host: AdmissionHost;
   readonly #alarm: Alarm;
   readonly #waiting = new WaitingClients<Applicant>(TURN_MAX);
+  readonly #large: LargeRequests;
   #period = new Period(0);
   #lastPeriod = new Period(0);
   /** Where the request that was admitted last is to be counted. */
@@ -84,30 +86,33 @@ export class Admission implements TickMember {
 
   constructor(host: AdmissionHost) {
     this.#host = host;
+    this.#large = new LargeRequests(host);
     this.#alarm = new Alarm(host.platform, { gapMs: 0, ring: () => host.tickQueue.mark(this) });
   }
 
   get waitingCount(): number {
-    return this.#waiting.count;
+    return this.#waiting.count + this.#large.waitingCount;
   }
 
-  /** True if any request may start. Otherwise the caller must `ask`. */
-  hasRoom(nowMs: number): boolean {
+  /** True if any request of this size may start. Otherwise the caller must `ask`. */
+  hasRoom(nowMs: number, bytes: number): boolean {
     if (nowMs >= this.#periodEndMs()) this.#beginPeriod(nowMs);
     this.#nextTally = this.#period;
+    if (bytes >= LARGE_BYTES && this.#large.isContended) return false;
     return (
       this.#totalWeight < this.limit.weight && this.#room() > 0 && this.#waiting.count === 0 && this.#turn === null
     );
   }
 
   /** `isUrgent`: the request renews or releases a lock. */
-  ask(client: Applicant, isUrgent: boolean): Verdict {
+  ask(client: Applicant, isUrgent: boolean, bytes: number): Verdict {
     const turn = this.#turn?.client === client ? this.#turn : null;
     if (turn?.isRefusal === true) {
       this.#turn = null;
       this.refusedCount++;
       return 'refused';
     }
+    if (bytes >= LARGE_BYTES && this.#large.isContended) return this.#askForMemory(client);
     const passedWeight = this.#period.passed.weight + this.#lastPeriod.passed.weight;
     if (passedWeight < this.#reserveFor(client, isUrgent)) {
       this.#nextTally = this.#period.passed;
@@ -127,6 +132,14 @@ export class Admission implements TickMember {
     return 'later';
   }
 
+  /** A request that has waited for memory does not wait for a turn as well. */
+  #askForMemory(client: Applicant): Verdict {
+    const verdict = this.#large.ask(client);
+    if (verdict === 'later') this.delayedCount++;
+    if (verdict === 'refused') this.refusedCount++;
+    return verdict;
+  }
+
   /** This request may pass the waiting clients while those that have done so weigh less than the result. */
   #reserveFor(client: Applicant, isUrgent: boolean): number {
     // A pipeline of renewals must not take the reserve from the other holders.
@@ -142,6 +155,7 @@ export class Admission implements TickMember {
     request.tally = this.#nextTally;
     request.tally.weight += weight;
     this.#totalWeight += weight;
+    this.#large.started(request.bytes);
     this.#period.peakWeight = Math.max(this.#period.peakWeight, this.#recentWeight());
     if (this.#turn !== null) this.#turn.weight += weight - 1;
   }
@@ -151,7 +165,7 @@ export class Admission implements TickMember {
     const weight = weightOf(request);
     this.#period.answeredWeight += weight;
     this.limit.answered(weight, latencyMs, this.limit.weight < 3 * this.#recentWeight());
-    this.#totalWeight -= weight;
+    this.#uncount(request);
     this.ended(request);
   }
 
@@ -160,7 +174,13 @@ export class Admission implements TickMember {
    * work on it. Otherwise clients that time out and reconnect would get around the limit.
    */
   abandoned(request: Admitted): void {
-    if (request.tally !== null) this.#totalWeight -= weightOf(request);
+    if (request.tally !== null) this.#uncount(request);
+  }
+
+  /** These counts cannot wait for `ended`, because cancelled work may never end. */
+  #uncount(request: Admitted): void {
+    this.#totalWeight -= weightOf(request);
+    this.#large.ended(request.bytes);
   }
 
   ended(request: Admitted): void {
@@ -173,6 +193,7 @@ export class Admission implements TickMember {
   /** The client's connection has ended. */
   forget(client: Applicant): void {
     this.#waiting.delete(client);
+    this.#large.forget(client);
     if (this.#waiting.count === 0) this.#alarm.cancel();
   }
 
