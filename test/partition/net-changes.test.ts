@@ -76,6 +76,15 @@ describe('the net changes of entries', () => {
     );
   });
 
+  it('say that a record was absent only if its first change creates it', () => {
+    const wasAbsent = (first: Drawn['kind']) => {
+      const kinds = [first, ...Array.from({ length: 20 }, () => ['create', 'delete']).flat()];
+      const [[last]] = changesOf(encode([kinds.map((kind) => ({ slot: 1, name: 'k', kind }))])).net();
+      return last.wasAbsent;
+    };
+    assert.deepEqual(['create', 'overwrite', 'afterFlush', 'delete'].map(wasAbsent), [true, false, false, false]);
+  });
+
   it('rise by slot, and have one change of a record that is overwritten again and again', () => {
     const drawn = Array.from({ length: 600 }, (_, i) => ({
       slot: ((i % 200) * 4_099) % 16_384,

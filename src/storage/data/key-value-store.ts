@@ -42,7 +42,8 @@ export interface KeyValueStore {
 /** Operations are copied when they are added, so the caller may reuse its buffers at once. */
 export interface StoreBatch {
   put(key: Uint8Array, value: Uint8Array): void;
-  delete(key: Uint8Array): void;
+  /** `isAbsent`: a hint that the store does not have the key, so that the deletion frees no space. */
+  delete(key: Uint8Array, isAbsent?: boolean): void;
   /**
    * Writes all operations atomically, then calls back, never within this call. After an error the outcome is unknown.
    * KahunaError 'DATA_DAMAGED': the store accepts no more writes, because it found damage while rewriting its files.

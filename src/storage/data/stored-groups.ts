@@ -284,9 +284,9 @@ function addChanges(batch: StoreBatch, changes: readonly RecordChange[], state: 
   return bytes;
 }
 
-function addChange(batch: StoreBatch, { key, sealed }: RecordChange): void {
+function addChange(batch: StoreBatch, { key, sealed, wasAbsent }: RecordChange): void {
   assert((key[0] ?? 0xff) < NODE_PREFIX, "a change of one of the store's own keys");
-  if (sealed === null) batch.delete(key);
+  if (sealed === null) batch.delete(key, wasAbsent);
   else batch.put(key, sealed);
 }
 

@@ -28,6 +28,11 @@ export interface RecordChange {
    * or there is no such record.
    */
   readonly isReplacedUnknown?: boolean;
+  /**
+   * True: the put that creates the record was omitted from this batch, so the store probably does not have the record.
+   * It is only a hint, for the same reason as a `replaces` of 0.
+   */
+  readonly wasAbsent?: boolean;
 }
 
 /** The changes of one batch, which are decoded only as far as the store needs them. */

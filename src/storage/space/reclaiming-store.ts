@@ -97,8 +97,8 @@ class CountingBatch implements StoreBatch {
     this.#batch.put(key, value);
   }
 
-  delete(key: Uint8Array): void {
-    const isCounted = this.#options.isShort?.(key) !== true || this.#options.space.isTight;
+  delete(key: Uint8Array, isAbsent = false): void {
+    const isCounted = this.#options.space.isTight || (!isAbsent && this.#options.isShort?.(key) !== true);
     // The tombstone holds the key once more.
     this.#compactor.deleted(key, isCounted ? 2 * key.length + this.#estimate(key) : 0);
     this.#batch.delete(key);

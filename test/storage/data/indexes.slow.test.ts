@@ -321,6 +321,25 @@ describe('secondary indexes', () => {
     });
   }
 
+  it('by key drop deleted records without reading the others', async () => {
+    const bench = await new Bench().open();
+    await bench.write(range(3_000));
+    // The deletions are just too few to cause a merge by themselves.
+    await bench.write(range(980), null);
+    await bench.time.pass(5_000);
+    assert.ok(bench.recordReadCount < 200, `${bench.recordReadCount} reads`);
+    bench.assertComplete();
+  });
+
+  it('get no entry for a record that one batch creates and deletes', async () => {
+    const bench = await new Bench().open();
+    const revision = () => bench.data.indexes.read(NAMES, { ...boundsOfPrefix(0, ''), visitsMax: 1 })?.revision;
+    const before = revision();
+    bench.log.push(range(20).flatMap((name) => [...bench.changes([[name, '']]), ...bench.changes([[name, null]])]));
+    await bench.applyEntry(1);
+    assert.equal(revision(), before);
+  });
+
   it('stay small while positions change behind an entry that stays', async () => {
     const bench = await new Bench().open();
     for (let round = 1; round <= 30; round++) {

@@ -161,6 +161,15 @@ describe('a reclaiming store', () => {
     assert.deepEqual(compacted, []);
   });
 
+  it('does not count the deletions of records that are said to be absent', async () => {
+    await write(COUNT, spread, 'put');
+    const batch = store.batch();
+    for (let i = 0; i < COUNT; i++) batch.delete(spread(i), true);
+    await writeBatch(batch);
+    await passRounds(3);
+    assert.deepEqual(compacted, []);
+  });
+
   it('compacts nothing for a few deletions', async () => {
     await write(COUNT, spread, 'put');
     await write(COUNT / 20, spread, 'delete');

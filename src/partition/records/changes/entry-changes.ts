@@ -35,8 +35,11 @@ export class EntryChanges {
     this.#start = data.byteOffset;
   }
 
-  /** The views share memory with the entry. `isNew`: the change is reported as one that replaces no record. */
-  change(at: number, isNew = false): RecordChange {
+  /**
+   * The views share memory with the entry. `isNew`: the change is reported as one that replaces no record.
+   * `wasAbsent`: see RecordChange.
+   */
+  change(at: number, isNew = false, wasAbsent = false): RecordChange {
     const data = this.#data;
     const keyAt = this.#start + this.#keyAt(at);
     const keyBytes = getU32(data, at + 1);
@@ -48,14 +51,19 @@ export class EntryChanges {
       timestamp: getU64(data, timestampAt),
       replaces: isNew ? 0 : getU64(data, timestampAt + 8),
       isReplacedUnknown: data[at] === CHANGE_OPS.putUnknown,
+      wasAbsent,
     };
   }
 
   /** True for a put before which the record may have been absent, or dead. */
   mayCreate(at: number): boolean {
+    return this.#data[at] === CHANGE_OPS.putUnknown || this.creates(at);
+  }
+
+  /** True for a put that replaces no record. */
+  creates(at: number): boolean {
     const data = this.#data;
-    if (data[at] !== CHANGE_OPS.put) return data[at] === CHANGE_OPS.putUnknown;
-    return getU32(data, at + 21) === 0 && getU32(data, at + 17) === 0;
+    return data[at] === CHANGE_OPS.put && getU32(data, at + 21) === 0 && getU32(data, at + 17) === 0;
   }
 
   slot(at: number): Slot {

@@ -32,6 +32,10 @@ const FIELDS = 4;
 const IS_OVERWRITTEN = 1 << 16;
 /** This change, or one that it overwrites, may create the record. */
 const MAY_CREATE = 1 << 17;
+/** The first of the changes that this one overwrites creates the record. */
+const WAS_ABSENT = 1 << 18;
+/** This change overwrites an earlier one. */
+const OVERWRITES = 1 << 19;
 
 export class NetChanges implements ChangeSet {
   timestampMax = 0;
@@ -88,8 +92,9 @@ export class NetChanges implements ChangeSet {
     for (let at = from; at < Math.min(from + CHANGES_PER_PIECE, order.length); at++) {
       const number = order[at] ?? 0;
       const flags = this.#field(number, SLOT);
-      if ((flags & IS_OVERWRITTEN) === 0)
-        piece.push(this.#entryOf(number).change(this.#field(number, OFFSET), (flags & MAY_CREATE) !== 0));
+      if ((flags & IS_OVERWRITTEN) !== 0) continue;
+      const offset = this.#field(number, OFFSET);
+      piece.push(this.#entryOf(number).change(offset, (flags & MAY_CREATE) !== 0, (flags & WAS_ABSENT) !== 0));
     }
     return piece;
   }
@@ -126,7 +131,9 @@ export class NetChanges implements ChangeSet {
       if (earlier === -1 || this.#field(earlier, HASH) !== hash || !this.#isSameRecord(earlier, number)) continue;
       const flags = this.#field(earlier, SLOT);
       fields[earlier * FIELDS + SLOT] = flags | IS_OVERWRITTEN;
-      fields[number * FIELDS + SLOT] = this.#field(number, SLOT) | (flags & MAY_CREATE);
+      const isCreation = (flags & OVERWRITES) === 0 && this.#entryOf(earlier).creates(this.#field(earlier, OFFSET));
+      const inherited = (flags & (MAY_CREATE | WAS_ABSENT)) | (isCreation ? WAS_ABSENT : 0);
+      fields[number * FIELDS + SLOT] = this.#field(number, SLOT) | OVERWRITES | inherited;
     }
   }
 

@@ -171,7 +171,8 @@ export class NodeIndexes implements Indexes {
     for (const change of changes) {
       const { key, sealed } = change;
       const isNew = change.replaces === 0 || change.isReplacedUnknown === true;
-      if (definition.isByKey ? sealed !== null && !isNew : sealed === null) continue;
+      const isNeeded = sealed === null ? definition.isByKey && change.wasAbsent !== true : isNew || !definition.isByKey;
+      if (!isNeeded) continue;
       const position = definition.positionOf(key, sealed ?? NO_BYTES);
       if (position !== NO_ENTRY) entries.add(definition, change, position);
     }

@@ -4,8 +4,8 @@
  * - Runs of similar size are merged when there are FAN_IN of them.
  * - All runs are merged when many entries are deletions, or when reads have passed over as many cancelled entries as
  *   the index has.
- * - All runs are merged, and each entry is checked against its record, when a sample shows that half are obsolete. That
- *   happens when positions change, and when a replica is removed.
+ * - All runs are merged when a sample shows that half of the entries are obsolete. If deletions do not explain that,
+ *   each entry is checked against its record. That happens when positions change, and when a replica is removed.
  * - The obsolete front of each run is cut off, because readers of an index with positions use it as a queue.
  *
  * A power cut may keep a later batch and lose an earlier one. So a merge syncs its blocks before one batch exchanges
@@ -71,9 +71,9 @@ export class Upkeep {
     if (this.#orphansBelow > 0) await this.#deleteOrphans();
     if (!index.definition.isByKey) await this.#cutFronts();
     while (!background.isClosed()) {
-      const isChecked = this.#isMostlyObsolete();
-      const runs = isChecked || this.#isMostlyCancelled() ? index.runs : similarRuns(index.runs);
-      if (runs.length === 0 || !(await this.#merge(runs, isChecked))) break;
+      const garbage = this.#isMostlyCancelled() ? 'cancelled' : this.#sampleGarbage();
+      const runs = garbage === 'little' ? similarRuns(index.runs) : index.runs;
+      if (runs.length === 0 || !(await this.#merge(runs, garbage === 'unexplained'))) break;
     }
     return hasJournal && !isResting;
   }
@@ -90,22 +90,27 @@ export class Upkeep {
 
   #isMostlyCancelled(): boolean {
     const { runs, cancelledCount } = this.#index;
-    const deletionCount = runs.reduce((sum, { stored }) => sum + stored.deletionCount, 0);
+    const deletionCount = deletionCountOf(runs);
     const entryCount = entryCountOf(runs);
     return deletionCount > 0 && (deletionCount >= DELETED_SHARE * entryCount || cancelledCount >= entryCount);
   }
 
-  #isMostlyObsolete(): boolean {
+  #sampleGarbage(): 'little' | 'cancelled' | 'unexplained' {
     const { runs } = this.#index;
     const isDue = runs.length > 0 && this.#unsampledCount >= SAMPLED_SHARE * entryCountOf(runs);
-    // Deletions cancel entries without any checks.
-    if (!isDue || !this.#background.isExact() || this.#isMostlyCancelled()) return false;
+    if (!isDue || !this.#background.isExact()) return 'little';
     this.#unsampledCount = 0;
     const size = runs.reduce((sum, run) => sum + run.size, 0);
     const count = Math.min(SAMPLE_ENTRIES, Math.ceil(entryCountOf(runs)));
     let obsoleteCount = 0;
     for (let i = 0; i < count; i++) if (this.#isSampleObsolete(runs, (i * size) / count)) obsoleteCount++;
-    return 2 * obsoleteCount >= count;
+    if (2 * obsoleteCount < count) return 'little';
+    // A deletion and its entry cancel each other without a point read, which would make LevelDB compact its tables.
+    const cancelledShare = (2 * deletionCountOf(runs)) / entryCountOf(runs);
+    if (obsoleteCount / count - cancelledShare >= 1 / 2) return 'unexplained';
+    // The next sample shows what the merge has left.
+    this.#unsampledCount = Number.POSITIVE_INFINITY;
+    return 'cancelled';
   }
 
   /** `place` counts the blocks of all runs. */
@@ -240,6 +245,10 @@ export class Upkeep {
     }
     if (!background.isClosed()) await background.store.clear({ start, end: last });
   }
+}
+
+function deletionCountOf(runs: readonly Run[]): number {
+  return runs.reduce((sum, { stored }) => sum + stored.deletionCount, 0);
 }
 
 function entryCountOf(runs: readonly Run[]): number {
