@@ -84,6 +84,8 @@ export interface Connection {
   readonly bufferedBytes: number;
   /** Takes ownership of `chunk`: the caller must not change it afterwards. */
   write(chunk: Uint8Array): void;
+  /** As `write`, but the caller keeps `chunk`. Only the bytes that have to wait are copied. */
+  writeBorrowed?(chunk: Uint8Array): void;
   /** Combines the writes until `uncork` into as few system calls as possible. */
   cork(): void;
   uncork(): void;
@@ -155,7 +157,8 @@ export interface Disk {
    * none if there was none.
    */
   writeFileAtomically(path: string, content: Uint8Array): Promise<void>;
-  remove(path: string): Promise<void>;
+  /** `isPaced`: its space may be freed a little later, in steps that do not delay the syncs of other files. */
+  remove(path: string, isPaced?: boolean): Promise<void>;
   /**
    * Opens for writing at positions; if the file does not exist, creates it with `sizeBytes` of zeros, preallocated and
    * synced. That takes many writes, and `isUrgent` is asked before each. While it says no, they yield to other writes.

@@ -6,10 +6,9 @@
  * both get the same *stream*. A connection for a snapshot keeps all messages in order.
  *
  * Hot path (bench: compat/bench, SET on three nodes): a message is written once into the channel's buffer; the flush
- * copies the tick's messages into one chunk for the connection.
+ * passes the tick's messages to the connection as one chunk.
  */
 import { AssertionFailure } from '../base/assert.ts';
-import { pooledCopy } from '../base/buffer-piece.ts';
 import { ByteReader, type ByteWriter, putU32 } from '../base/bytes.ts';
 import { crc32, crc32Between, joinedCrc32 } from '../base/checksum.ts';
 import { KahunaError } from '../base/errors.ts';
@@ -217,7 +216,9 @@ export class Channel {
     const writer = this.#writer;
     writer.patchU32(0, writer.length - FRAME_HEADER_BYTES);
     writer.patchU32(4, crc32Between(writer.memory, FRAME_HEADER_BYTES, writer.length));
-    this.#options.connection.write(pooledCopy(writer.finish()));
+    const { connection } = this.#options;
+    if (connection.writeBorrowed === undefined) connection.write(Buffer.from(writer.finish()));
+    else connection.writeBorrowed(writer.finish());
     writer.reset(SCRATCH_BYTES_KEPT);
     writer.reserve(FRAME_HEADER_BYTES);
   }

@@ -35,6 +35,24 @@ networkContract('the real one', () => ({
 }));
 
 describe('platform-network', () => {
+  it('copies borrowed bytes that have to wait', async () => {
+    let received = '';
+    const listener = await nodeNetwork.listen({ host: '127.0.0.1', port: 0 }, (accepted) =>
+      accepted.attach({ onData: (chunk) => (received += chunk), onDrain: () => undefined, onClose: () => undefined }),
+    );
+    const connection = await nodeNetwork.connect({ host: '127.0.0.1', port: listener.port, timeoutMs: BOUND_MS });
+    const chunk = Buffer.from('aa');
+    connection.writeBorrowed(chunk);
+    connection.cork();
+    connection.writeBorrowed(chunk.fill('b'));
+    chunk.fill('c');
+    connection.uncork();
+    await until(() => received.length === 4);
+    connection.destroy();
+    await listener.close();
+    assert.equal(received, 'aabb');
+  });
+
   it('gives up a connection that is not accepted in time', async () => {
     // This thread listens and never accepts: once its backlog is full, the kernel leaves further connections unanswered.
     const deaf = new Worker(

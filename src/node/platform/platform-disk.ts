@@ -24,10 +24,13 @@ import type { Disk, WritableFile } from '../../base/platform.ts';
 import { thread } from '../../base/stalls.ts';
 import { lockDirectory } from '../directory-lock.ts';
 import { ThreadLoad } from '../thread-load.ts';
+import { FREED_STEP_BYTES, removePaced } from './paced-removal.ts';
 
 /** The kernel caches a file in units of the size in which it was written, and each later sync walks a whole unit. */
 const PACED_STEP = { bytes: 64 * 1024, pauseMs: 8 };
 const URGENT_STEP_BYTES = 1024 * 1024;
+/** The space of a removed file is freed at once unless the disk has this many times as much left. */
+const AMPLE_FREE_FACTOR = 32;
 const FILE_MODE = 0o600;
 const DIRECTORY_MODE = 0o700;
 
@@ -37,7 +40,7 @@ export function createNodeDisk(system: NodeJS.Platform): Disk {
     list,
     readFile: (path) => readFile(path),
     writeFileAtomically,
-    remove: (path) => rm(path, { force: true }),
+    remove,
     openForWriting: async (path, sizeBytes, isUrgent) => {
       if (!fs.existsSync(path)) await preallocate(path, sizeBytes, isUrgent);
       return openForWriting(path, system === 'linux');
@@ -45,7 +48,7 @@ export function createNodeDisk(system: NodeJS.Platform): Disk {
     syncFile: (path) => syncPath(path, true),
     syncDirectory: (path) => syncPath(path, false),
     space,
-    fileBytes: (path) => fs.statSync(path, { throwIfNoEntry: false })?.size ?? 0,
+    fileBytes,
     removeNow: (path) => {
       fs.rmSync(path, { force: true });
     },
@@ -76,6 +79,16 @@ async function list(path: string): Promise<string[]> {
     if (codeOf(error) === 'ENOENT') return [];
     throw error;
   }
+}
+
+function fileBytes(path: string): number {
+  return fs.statSync(path, { throwIfNoEntry: false })?.size ?? 0;
+}
+
+async function remove(path: string, isPaced = false): Promise<void> {
+  const [bytes, directory] = [isPaced ? fileBytes(path) : 0, dirname(path)];
+  const shouldPace = bytes > FREED_STEP_BYTES && (space(directory)?.freeBytes ?? 0) > AMPLE_FREE_FACTOR * bytes;
+  await (shouldPace ? removePaced(path, () => syncPath(directory, false)) : rm(path, { force: true }));
 }
 
 function space(directory: string): ReturnType<Disk['space']> {

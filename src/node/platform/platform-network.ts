@@ -9,7 +9,7 @@ import {
   Socket,
   type SocketConstructorOpts,
 } from 'node:net';
-import { pieceOf } from '../../base/buffer-piece.ts';
+import { pieceOf, pooledCopy } from '../../base/buffer-piece.ts';
 import type {
   AcceptOptions,
   Connection,
@@ -98,11 +98,16 @@ export class TcpConnection implements Connection {
    * Hot path (bench: compat/bench, SET without a pipeline). A stream creates a request object and schedules a callback
    * for each write, even if the kernel takes the bytes at once. So it gets only the bytes that must wait.
    */
-  write(chunk: Uint8Array): void {
+  write(chunk: Uint8Array, isBorrowed = false): void {
     const written = this.#mayWriteDirectly(chunk) ? writeDirectly(this.#descriptor, chunk) : 0;
     if (written === chunk.length && written > 0) return;
     this.#mayHaveQueue = true;
-    this.#socket.write(written === 0 ? chunk : chunk.subarray(written));
+    const rest = written === 0 ? chunk : chunk.subarray(written);
+    this.#socket.write(isBorrowed ? pooledCopy(rest) : rest);
+  }
+
+  writeBorrowed(chunk: Uint8Array): void {
+    this.write(chunk, true);
   }
 
   #mayWriteDirectly(chunk: Uint8Array): boolean {

@@ -161,7 +161,7 @@ export class SegmentFiles {
     const { disk, directory } = this.#options;
     try {
       while (this.oldest < this.#freeBelow) {
-        await disk.remove(`${directory}/${segmentName(this.oldest)}`);
+        await disk.remove(`${directory}/${segmentName(this.oldest)}`, true);
         await disk.syncDirectory(directory);
         this.#used.shift();
       }
