@@ -82,12 +82,12 @@ export const APPLY_BATCH_BYTES_MAX = 4 * 1024 * 1024;
 /** An entry of this size or more is handed to LevelDB over several ticks of the event loop. */
 export const LONG_ENTRY_BYTES = 256 * 1024;
 /** Pause between LevelDB batches of a node, in ms (replica/apply-pace.ts). */
-export const APPLY_PAUSE_MS = 50;
+export const APPLY_PAUSE_MS = 25;
 /**
  * The pause is repeated up to `countMax` times while `changesMin` changes arrive in each. It is not repeated for
  * `hurriedMs` after something has needed it short.
  */
-export const APPLY_EXTENSION = { changesMin: 256, countMax: 9, hurriedMs: 5_000 };
+export const APPLY_EXTENSION = { changesMin: 200, countMax: 19, hurriedMs: 5_000 };
 /** Bytes of a group's waiting entries that end a pause early, unless it may be extended. */
 export const APPLY_EARLY_BYTES = 256 * 1024;
 /** Requests waiting for a key, a load or a range scan in one partition. */

@@ -5,8 +5,8 @@
  * A write costs the same for one entry as for a hundred (two thread switches, a record in the write-ahead file), and
  * with many partitions each has few entries. So after a write all appliers pause together, and entries collect.
  *
- * Under heavy load the pause is extended, because each record of a large batch costs less (records/net-changes.ts).
- * Otherwise it is not, because a large batch delays requests.
+ * Under heavy load the pause is extended, because each record of a large batch costs less
+ * (records/changes/net-changes.ts). Otherwise it is not, because a large batch delays requests.
  * Work that grows with the unapplied entries, such as a scan, suspends that by calling `hurry`.
  */
 import type { Clock, TimerHandle, Timers } from '../../base/platform.ts';

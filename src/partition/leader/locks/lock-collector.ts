@@ -9,7 +9,7 @@
  */
 import { isPauseDue } from '../../../base/pause.ts';
 import { collectLock } from '../../../commands/locks/lock-tokens.ts';
-import { decodeRecordKey } from '../../../storage/data/keys.ts';
+import { decodeRecordKey, isWithin } from '../../../storage/data/keys.ts';
 import { readPage } from '../../../storage/data/mvcc-iterator.ts';
 import { selectKeys } from '../../../storage/data/selectors.ts';
 import { LOCK_NAMESPACE } from '../../../values/value.ts';
@@ -18,11 +18,15 @@ import type { LeaderHost } from '../leader-host.ts';
 import type { SweepTarget } from '../sweeper.ts';
 
 const LOCK_RECORDS = selectKeys(LOCK_NAMESPACE);
-const PAGE_RECORDS = 48;
 const PAGE_BUDGET = { entries: 1_000, bytes: 2 * 1024 * 1024 };
-/** Pause after a page while the records are within their bound, in ms. A walk at full speed delays requests. */
-const PAGE_PAUSE_MS = 20;
-/** Pause after a walk, and before a page that could not be handled is read again, in ms. */
+/**
+ * The pace while the records are within their bound. Short steps hardly delay requests. Pages are long, because each
+ * takes an iterator, whose finalizer lengthens the next full garbage collection.
+ */
+const PACED = { pageRecords: 192, stepRecords: 20, pauseMs: 10 };
+/** Requests are served while the next page is read. */
+const HURRIED = { pageRecords: 48, stepRecords: 48, pauseMs: 0 };
+/** Pause after a walk, and while no record can be deleted, in ms. */
 const PAUSE_MS = 250;
 const RECOUNT_MS = 10 * 60_000;
 
@@ -39,7 +43,10 @@ interface CollectorParts {
 }
 
 interface Walk {
-  position: Uint8Array;
+  /** Where the next page begins; null after the last one. */
+  position: Uint8Array | null;
+  /** The rest of the present page. */
+  keys: Uint8Array[];
   keptCount: number;
 }
 
@@ -68,7 +75,7 @@ export class LockCollector {
       return;
     }
     this.#nextMs = Number.POSITIVE_INFINITY;
-    this.#step((this.#walk ??= { position: this.#host.range.start, keptCount: 0 })).then(
+    this.#step((this.#walk ??= { position: this.#host.range.start, keys: [], keptCount: 0 })).then(
       (pauseMs) => {
         if (target.isOver) return;
         this.#nextMs = this.#host.clock.monotonicMs() + pauseMs;
@@ -94,34 +101,42 @@ export class LockCollector {
 
   /** Returns the pause before the next step, in ms. */
   async #step(walk: Walk): Promise<number> {
-    const { data, range, clock } = this.#host;
+    const { clock } = this.#host;
     const { evaluator, target } = this.#parts;
-    const { versions, cursor } = await readPage(data, {
-      range: { start: walk.position, end: range.end },
-      select: LOCK_RECORDS,
-      keysOnly: true,
-      countMax: PAGE_RECORDS,
-      budget: { ...PAGE_BUDGET },
-    });
+    const { pageRecords, stepRecords, pauseMs } = this.#hasTooMany() ? HURRIED : PACED;
+    // The `await` also keeps the evaluations out of the call of `check`.
+    await this.#refill(walk, pageRecords);
     if (target.isOver || target.isBusy || this.#host.isExpiryPaused === true) return PAUSE_MS;
     const sinceMs = clock.monotonicMs();
     // Each name has its own evaluation, so that a transaction that holds one does not stop the walk.
-    for (const [i, { key }] of versions.entries()) {
-      if (i > 0 && isPauseDue(clock, sinceMs)) {
-        walk.position = key;
-        return 0;
-      }
+    for (const key of walk.keys.slice(0, stepRecords)) {
+      walk.keys.shift();
+      // A split may have given the key away since its page was read.
+      if (!isWithin(key, this.#host.range)) continue;
       evaluator.changeInBackground((view) => {
         if (!collectLock(view, decodeRecordKey(key).key)) walk.keptCount++;
       });
+      if (isPauseDue(clock, sinceMs)) break;
     }
-    if (cursor !== null) {
-      walk.position = cursor.next;
-      return this.#hasTooMany() ? 0 : PAGE_PAUSE_MS;
-    }
+    // Without a page to read, only a pause lets requests run.
+    if (walk.keys.length > 0) return Math.max(1, pauseMs);
+    if (walk.position !== null) return pauseMs;
     this.#keptCount = walk.keptCount;
     this.#recountAtMs = clock.monotonicMs() + RECOUNT_MS;
     this.#walk = null;
     return PAUSE_MS;
+  }
+
+  async #refill(walk: Walk, countMax: number): Promise<void> {
+    if (walk.keys.length > 0 || walk.position === null) return;
+    const { versions, cursor } = await readPage(this.#host.data, {
+      range: { start: walk.position, end: this.#host.range.end },
+      select: LOCK_RECORDS,
+      keysOnly: true,
+      countMax,
+      budget: { ...PAGE_BUDGET },
+    });
+    walk.keys = versions.map(({ key }) => key);
+    walk.position = cursor?.next ?? null;
   }
 }
