@@ -77,6 +77,11 @@ describe('the views of the console', () => {
     cluster.server.cluster.reports.ask = async () => null;
     const { level, headline } = (await view('health')).health;
     assert.match(`${level} ${headline}`, /^fault The majority is lost/);
+    const { totals, tables, map } = await view('overview');
+    assert.equal(totals[0].text, '1 of 3');
+    const healths = map.nodes.map(({ health }) => health);
+    assert.deepEqual(healths.at(-1), { text: 'not answering', tone: 'bad' });
+    assert.deepEqual(tables[1].rows.at(-1)[1], healths.at(-1));
   });
 
   it('counts each key of each database once, and shows no total of which a part is unknown', async () => {

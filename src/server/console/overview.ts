@@ -29,7 +29,7 @@ export async function overview(sources: ViewSources): Promise<ConsoleView> {
   return {
     tables: [
       ownTable(facts, errorIn([info, latencyRefusal]) ?? ''),
-      { ...nodeTable(nodes, partitions), note: errorIn([nodeList]) ?? '' },
+      { ...nodeTable(nodes, partitions, reports), note: errorIn([nodeList]) ?? '' },
       { ...partitionTable(partitions, nodes, reports), note: errorIn([partitionList]) ?? '' },
     ],
     ...(nodes.length > 0 && partitions.length > 0
@@ -61,15 +61,15 @@ function ownTable(facts: Row, note: string): Table {
   return { title: 'This node', columns, rows: facts.size === 0 ? [] : [row], note };
 }
 
-function nodeTable(nodes: readonly Row[], partitions: readonly Row[]): Omit<Table, 'note'> {
+function nodeTable(nodes: readonly Row[], partitions: readonly Row[], reports: Reports): Omit<Table, 'note'> {
   const ledBy = (node: Row): number =>
     partitions.length === 0
       ? itemsOf(node.get('leads')).length
       : partitions.filter((one) => textOf(one.get('leader')) === textOf(node.get('name'))).length;
-  const isClusterAvailable = isAvailable({ nodes, partitions });
+  const isClusterAvailable = isAvailable({ nodes, partitions, silent: reports.silent });
   const rows = nodes.map((node) => [
     shown(node.get('name')),
-    nodeHealth(node, isClusterAvailable),
+    nodeHealth(node, reports, isClusterAvailable),
     shown(node.get('client')),
     shown(node.get('zone')),
     String(ledBy(node)),

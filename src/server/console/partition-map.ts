@@ -21,7 +21,7 @@ export function partitionMap(nodes: readonly Row[], partitions: readonly Row[], 
     const disk = report?.disk ? [`${shownSize(report.disk.freeBytes)} free`] : [];
     return {
       name: shown(node.get('name')),
-      health: nodeHealth(node, isClusterAvailable),
+      health: nodeHealth(node, reports, isClusterAvailable),
       detail: [...zone, ...disk].join(', '),
       replicas,
     };
@@ -30,8 +30,10 @@ export function partitionMap(nodes: readonly Row[], partitions: readonly Row[], 
   return { nodes: placed, changes };
 }
 
-export function nodeHealth(node: Row, isClusterAvailable: boolean): Cell {
-  if (node.get('connected') !== 1) return { text: 'not connected', tone: isClusterAvailable ? 'warning' : 'bad' };
+export function nodeHealth(node: Row, { silent }: Reports, isClusterAvailable: boolean): Cell {
+  const tone = isClusterAvailable ? 'warning' : 'bad';
+  if (node.get('connected') !== 1) return { text: 'not connected', tone };
+  if (silent.includes(textOf(node.get('name')))) return { text: 'not answering', tone };
   const text = shown(node.get('state'));
   return { text, tone: text === 'active' ? 'good' : 'warning' };
 }

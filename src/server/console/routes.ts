@@ -5,7 +5,7 @@
 import { ReportCollector } from '../health/node-reports.ts';
 import { type Answer, type HttpRequest, plain } from '../observe/http-messages.ts';
 import type { ServerComponents } from '../server-components.ts';
-import { Admission, isForThisNode } from './admission.ts';
+import { Authentication, isForThisNode } from './authentication.ts';
 import { backups } from './backups.ts';
 import { ConsoleClient, type Visitor } from './console-client.ts';
 import { locks, semaphores } from './grants.ts';
@@ -69,13 +69,13 @@ type Route = (request: HttpRequest, visitor: Visitor) => Answer | Promise<Answer
 
 export class WebConsole {
   readonly #server: ServerComponents;
-  readonly #admission: Admission;
+  readonly #authentication: Authentication;
   readonly #history: History;
   readonly #reports: ReportCollector;
 
   constructor(server: ServerComponents) {
     this.#server = server;
-    this.#admission = new Admission(server);
+    this.#authentication = new Authentication(server);
     this.#history = new History(server);
     this.#reports = new ReportCollector(server);
   }
@@ -106,18 +106,18 @@ export class WebConsole {
   }
 
   async #logIn(request: HttpRequest, visitor: Visitor): Promise<Answer> {
-    const token = await this.#admission.saveLogin(request, visitor);
+    const token = await this.#authentication.saveLogin(request, visitor);
     return typeof token === 'string' ? ok('application/json', JSON.stringify({ token })) : token;
   }
 
   #logOut(request: HttpRequest): Answer {
-    this.#admission.endLogin(request);
+    this.#authentication.endLogin(request);
     return plain(200, 'The login has ended.');
   }
 
   async #show(read: ReadView, request: HttpRequest, visitor: Visitor): Promise<Answer> {
     const server = this.#server;
-    const client = await this.#admission.admit(request, visitor);
+    const client = await this.#authentication.admit(request, visitor);
     if (!(client instanceof ConsoleClient)) return client;
     const view = await read({
       client,

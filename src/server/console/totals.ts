@@ -1,5 +1,5 @@
 /** The figures of each partition, and the totals of the cluster. A sum is unknown if one of its parts is. */
-import type { Row } from '../health/checks.ts';
+import { namesUp, type Row } from '../health/checks.ts';
 import { keyCountAt, type Reports, rateAt } from '../health/node-reports.ts';
 import { shownCount, shownSize, textOf } from './cells.ts';
 import type { Total } from './view.ts';
@@ -11,7 +11,7 @@ export function totalsOf(nodes: readonly Row[], partitions: readonly Row[], repo
   const ofNodes = (field: string): number | null =>
     sum(connected.map((node) => numberOf(reports.answers.get(textOf(node.get('name')))?.fields.get(field))));
   return [
-    { label: 'Nodes up', text: `${connected.length} of ${nodes.length}` },
+    { label: 'Nodes up', text: `${namesUp({ nodes, partitions, silent: reports.silent }).size} of ${nodes.length}` },
     { label: 'Partitions up', text: `${led.length} of ${partitions.length}` },
     { label: 'Keys', text: shownCount(sum(partitions.map((one) => keyCount(one, reports)))) },
     { label: 'Size', text: shownSize(sum(partitions.map((one) => numberOf(textOf(one.get('bytes')))))) },

@@ -133,7 +133,7 @@ function replicasOf(partition: Row): readonly string[] {
   return itemsOf(partition.get('replicas')).map((name) => shown(name));
 }
 
-function namesUp({ nodes, silent = [] }: Topology): ReadonlySet<string> {
+export function namesUp({ nodes, silent = [] }: Topology): ReadonlySet<string> {
   const connected = nodes.filter((node) => node.get('connected') === 1).map((node) => shown(node.get('name')));
   return new Set(connected.filter((name) => !silent.includes(name)));
 }

@@ -29,7 +29,7 @@ export function isForThisNode({ cluster, settings }: ServerComponents, { headers
   return IP_ADDRESS.test(host) || names.some((name) => name.toLowerCase() === host);
 }
 
-export class Admission {
+export class Authentication {
   readonly #server: ServerComponents;
   readonly #saved: SavedLogins;
 
