@@ -1,5 +1,6 @@
 /** Admission control, over a cluster that answers a fixed number of requests in each millisecond of virtual time. */
 import { strict as assert } from 'node:assert';
+import { EncodedReply } from '../../src/resp/reply.ts';
 import { LIMIT_MIN } from '../../src/server/admission/flight-limit.ts';
 import { type Client, createWorld, encode, type World } from './harness.ts';
 
@@ -79,10 +80,26 @@ describe('admission control', () => {
     await flood(1, 1);
     assert.equal(world.cluster.submitted, 2);
     world.cluster.held[0].work.session.kill();
-    await world.time.pass(1);
+    await world.time.pass(999);
+    assert.equal(world.cluster.submitted, 2);
+    await world.time.pass(2);
     assert.equal(world.cluster.submitted, 3);
     await serve(10);
     for (const client of clients.slice(1)) assert.equal(client.take(), '+OK\r\n');
+  });
+
+  it('pauses large requests after a remote leader has refused one', async () => {
+    world.settings.set([['maxmemory-clients', '8mb']]);
+    const set = encode(['SET', 'k', 'v'.repeat(1_100_000)]);
+    const client = await world.connect();
+    await client.raw(set);
+    const [{ work }] = world.cluster.held;
+    work.session.completed(work, new EncodedReply(Buffer.from('-TRYAGAIN the log is full\r\n')));
+    await client.raw(set);
+    await world.time.pass(999);
+    assert.equal(world.cluster.submitted, 1);
+    await world.time.pass(2);
+    assert.equal(world.cluster.submitted, 2);
   });
 
   it('refuses a large transaction that has waited for memory for the command timeout', async () => {

@@ -16,6 +16,7 @@
 import { Alarm } from '../../base/alarm.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import type { Cluster } from '../../cluster/api.ts';
+import { errorOf, type Reply } from '../../resp/reply.ts';
 import type { TickMember, TickQueue } from '../session/tick-queue.ts';
 import { FlightLimit, LIMIT_MIN } from './flight-limit.ts';
 import { LARGE_BYTES, LargeRequests } from './large-requests.ts';
@@ -160,12 +161,12 @@ export class Admission implements TickMember {
     if (this.#turn !== null) this.#turn.weight += weight - 1;
   }
 
-  answered(request: Admitted, latencyMs: number): void {
+  answered(request: Admitted, latencyMs: number, reply: Reply): void {
     if (request.tally === null) return;
     const weight = weightOf(request);
     this.#period.answeredWeight += weight;
     this.limit.answered(weight, latencyMs, this.limit.weight < 3 * this.#recentWeight());
-    this.#uncount(request);
+    this.#uncount(request, request.bytes >= LARGE_BYTES && errorOf(reply)?.text.startsWith('TRYAGAIN') === true);
     this.ended(request);
   }
 
@@ -174,13 +175,13 @@ export class Admission implements TickMember {
    * work on it. Otherwise clients that time out and reconnect would get around the limit.
    */
   abandoned(request: Admitted): void {
-    if (request.tally !== null) this.#uncount(request);
+    if (request.tally !== null) this.#uncount(request, true);
   }
 
   /** These counts cannot wait for `ended`, because cancelled work may never end. */
-  #uncount(request: Admitted): void {
+  #uncount(request: Admitted, mustBackOff: boolean): void {
     this.#totalWeight -= weightOf(request);
-    this.#large.ended(request.bytes);
+    this.#large.ended(request.bytes, mustBackOff);
   }
 
   ended(request: Admitted): void {

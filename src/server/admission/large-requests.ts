@@ -12,6 +12,8 @@ import type { Clock, Timers } from '../../base/platform.ts';
 export const LARGE_BYTES = 1024 * 1024;
 /** Of the memory for clients. A leader then has room for the requests of several nodes. */
 const FLIGHT_SHARE = 1 / 8;
+/** A request that was refused or abandoned keeps its room for this time, because the next one would be refused too. */
+const BACKOFF_MS = 1_000;
 
 interface Client {
   takeTurn(): void;
@@ -27,6 +29,8 @@ export class LargeRequests {
   readonly #alarm: Alarm;
   /** With the monotonic ms at which each one is refused. */
   readonly #waiting = new Map<Client, number>();
+  /** Refused and abandoned requests that are still part of `#flightBytes`, oldest first. */
+  readonly #backingOff: { readonly bytes: number; readonly untilMs: number }[] = [];
   #flightBytes = 0;
   #turn: Client | null = null;
 
@@ -52,7 +56,7 @@ export class LargeRequests {
     }
     const untilMs = this.#host.platform.clock.monotonicMs() + this.#host.live.commandTimeoutMs;
     this.#waiting.set(client, untilMs);
-    this.#alarm.at(untilMs);
+    this.#wakeBy(untilMs);
     return 'later';
   }
 
@@ -60,10 +64,12 @@ export class LargeRequests {
     if (bytes >= LARGE_BYTES) this.#flightBytes += bytes;
   }
 
-  ended(bytes: number): void {
+  ended(bytes: number, mustBackOff: boolean): void {
     if (bytes < LARGE_BYTES) return;
-    this.#flightBytes -= bytes;
-    if (this.#waiting.size > 0) this.#alarm.at(this.#host.platform.clock.monotonicMs());
+    const nowMs = this.#host.platform.clock.monotonicMs();
+    if (mustBackOff) this.#backingOff.push({ bytes, untilMs: nowMs + BACKOFF_MS });
+    else this.#flightBytes -= bytes;
+    if (this.#waiting.size > 0) this.#wakeBy(nowMs);
   }
 
   forget(client: Client): void {
@@ -74,7 +80,7 @@ export class LargeRequests {
     const nowMs = this.#host.platform.clock.monotonicMs();
     for (const [client, untilMs] of this.#waiting) {
       if (!this.#hasRoom() && nowMs < untilMs) {
-        this.#alarm.at(untilMs);
+        this.#wakeBy(untilMs);
         return;
       }
       this.forget(client);
@@ -84,8 +90,15 @@ export class LargeRequests {
     }
   }
 
+  #wakeBy(timeMs: number): void {
+    this.#alarm.at(Math.min(timeMs, this.#backingOff[0]?.untilMs ?? timeMs));
+  }
+
   /** The size of the next request does not matter, so that it always fits at some time. */
   #hasRoom(): boolean {
+    const nowMs = this.#host.platform.clock.monotonicMs();
+    while ((this.#backingOff[0]?.untilMs ?? Number.POSITIVE_INFINITY) <= nowMs)
+      this.#flightBytes -= this.#backingOff.shift()?.bytes ?? 0;
     return this.#flightBytes <= FLIGHT_SHARE * this.#host.live.clientBytesMax;
   }
 }

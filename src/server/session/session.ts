@@ -292,7 +292,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
       const tookMs = this.#server.recorder.record(slot, reply);
       this.#pending.remove(slot, tookMs);
       if (this.#isClosed) this.context.admission.ended(slot);
-      else this.context.admission.answered(slot, tookMs);
+      else this.context.admission.answered(slot, tookMs, reply);
       if (slot.isBarrier) this.unstall(STALL.barrier);
       this.#server.recorder.recordSizes(slot, reply, this.#replies.settle(slot, reply));
       if (slot.isBarrier) for (const reached of this.#replies.takeBehindBlocked()) this.afterReplies(reached);
