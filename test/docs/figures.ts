@@ -4,6 +4,12 @@ const [BLUE, ORANGE, GREEN, RED, GRAY] = ['#0969da', '#d97c0b', '#1a7f37', '#cf2
 
 type Row = Readonly<Record<string, string>>;
 
+export const FIGURES = {
+  'docs/images/latency.svg': latencyChart,
+  'docs/images/throughput.svg': throughputChart,
+  'docs/images/fenced-write.svg': fencedWriteTimeline,
+};
+
 function text(x: number, y: number, words: string, attributes = ''): string {
   return `<text x="${x}" y="${y}" ${attributes}>${words.replaceAll('&', '&amp;').replaceAll('<', '&lt;')}</text>`;
 }
@@ -58,7 +64,7 @@ function barChart(
   return figure(title, top + rows.length * rowHeight + 6, shapes);
 }
 
-export function latencyChart(page: string): string {
+function latencyChart(page: string): string {
   return barChart(
     'Time to acquire a lock, at 1,000 locks per second',
     tableOf(page, 'Latency of locks'),
@@ -67,7 +73,7 @@ export function latencyChart(page: string): string {
   );
 }
 
-export function throughputChart(page: string): string {
+function throughputChart(page: string): string {
   return barChart(
     'Throughput of Kahuna',
     tableOf(page, 'Throughput'),
@@ -77,7 +83,7 @@ export function throughputChart(page: string): string {
 }
 
 /** The owners and tokens are those of the guide to locks. */
-export function fencedWriteTimeline(): string {
+function fencedWriteTimeline(): string {
   const [first, server, second] = [70, 160, 250];
   const lane = (y: number, name: string): string =>
     `${text(20, y + 4, name, 'font-weight="600"')}<path d="M100 ${y}H700m-7 -4l7 4l-7 4" fill="none" stroke="${GRAY}"/>`;

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { RespClient } from '../../harness/client.ts';
 import { type KahunaNode, PROJECT_FOLDER, startKahuna } from '../../harness/kahuna.ts';
+import { readOptions } from '../../harness/options.ts';
 import { requireTool } from '../../harness/tools.ts';
 import { pause, waitFor } from '../../harness/wait.ts';
 import { createViewer, launchBrowser, logIn, openPage, PASSWORD, WAIT_MS } from './visit.ts';
@@ -61,6 +62,7 @@ async function takePicture(page: Page, name: string, last: string): Promise<void
   console.log(path);
 }
 
+readOptions('npm run screenshots', {}, process.argv.slice(2));
 const browser = await launchBrowser(requireTool('chromium'));
 const cluster = await startKahuna({
   nodes: 3,
