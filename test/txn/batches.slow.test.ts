@@ -286,6 +286,17 @@ describe('a batch of transactions', () => {
     assert.equal(count(/COMMIT/), 6);
   });
 
+  it('lets other members pass those that wait for a revision of their own', async () => {
+    world.keepsHistory = true;
+    const push: Calls = [
+      ['RPUSH', '1l', 'e'],
+      ['RPUSH', '2l', 'e'],
+    ];
+    const counted: Calls = [['INCR', '1a'], ...push];
+    const replies = await together(push, counted, counted, push);
+    assert.deepEqual(replies, ['*2 :1 :1', '*3 :1 :2 :2', '*3 :2 :4 :4', '*2 :3 :3']);
+  });
+
   describe('with large collections', () => {
     it('pushes to one of them without a remote call', async () => {
       await world.ask('RPUSH', '2l', ...elements(200));

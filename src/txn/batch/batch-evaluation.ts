@@ -50,6 +50,8 @@ export async function evaluateBatch(context: Context, outcomes: Map<Member, Outc
     }
     const [start, bytesBefore] = [writes.savepoint(), writes.bytes];
     const versions = host.keepsHistory ? writes.keys().filter(needsOwnRevision) : [];
+    // It would have to wait for the next commit, but the members behind it need not.
+    if (versions.some((name) => member.keys.has(name))) continue;
     const result = await evaluateMember(context, member, () => members.slice(at));
     const isTooLarge = start > 0 && writes.bytes - bytesBefore > MEMBER_BYTES_MAX;
     if (typeof result === 'string') {
