@@ -77,7 +77,7 @@ describe('a flood', () => {
     const other = cluster.rolesOf(GROUP).others[1];
     const durationOf = async (...request: string[]): Promise<number> => {
       const fromMs = scheduler.nowMs;
-      for (let i = 0; i < 3; i++) await cluster.mustCall(other, ...request);
+      await cluster.mustCall(other, ...request);
       return scheduler.nowMs - fromMs;
     };
     const [, , , at] = (await cluster.mustCall(
@@ -89,8 +89,15 @@ describe('a flood', () => {
       'PX',
       '600000',
     )) as unknown[];
-    const slowdown = async (): Promise<number> =>
-      (await durationOf('KAHUNA.BACKUP', 'PAGE', String(at), '0')) / (await durationOf('INCR', 'own'));
+    // Both are reads that wait in the same queues, and they alternate because those queues vary.
+    const slowdown = async (): Promise<number> => {
+      let [backgroundMs, foregroundMs] = [0, 0];
+      for (let i = 0; i < 5; i++) {
+        backgroundMs += await durationOf('KAHUNA.BACKUP', 'PAGE', String(at), '0');
+        foregroundMs += await durationOf('GET', 'count');
+      }
+      return backgroundMs / foregroundMs;
+    };
     assert.ok(Array.isArray(await cluster.mustCall(other, 'KAHUNA.BACKUP', 'PAGE', String(at), '0')));
     const ended = flood(20, 300);
     await cluster.pass(500);
