@@ -91,6 +91,11 @@ const START_LOOK_MS = 100;
 const STEADY_MS = 1_000;
 /** Of each workload in a scenario: the clients of all of them would ask for more than two cores can do. */
 const LEFT_OUT_CHANCE = 0.5;
+/**
+ * Five nodes with several partitions get a third of a core each. One value of several megabytes then takes seconds, and
+ * a global lock that waits for it stops all transactions for longer than their timeout. Three nodes run these workloads.
+ */
+const CROWDED = { leftOutChance: 0.7, leftOut: ['swap', 'flush', 'census', 'members', 'large'] };
 /** Approximate length of a fault: none begins when less time is left. */
 const FAULT_MS = 3_000;
 /** Longest time for the clients' pending requests and their last reads. */
@@ -203,7 +208,10 @@ function createWorkloads({ scenario, random, partitions, disk }: Prepared, stage
   left.push('keepAlive', 'sentinel');
   // With several partitions, there are always transactions on hot keys.
   const kept = [partitions > 1 ? 'jobs' : '', scenario.workload];
-  for (const name of WORKLOADS) if (draw.float() < LEFT_OUT_CHANCE && !kept.includes(name)) left.push(name);
+  const isCrowded = scenario.nodes > 3 && partitions > 1;
+  if (isCrowded) left.push(...CROWDED.leftOut);
+  const chance = isCrowded ? CROWDED.leftOutChance : LEFT_OUT_CHANCE;
+  for (const name of WORKLOADS) if (draw.float() < chance && !kept.includes(name)) left.push(name);
   const shared = WORKLOADS.filter((name) => !left.includes(name)).map((name) => createWorkload(name, stage));
   return [...shared, new WatcherWorkload(stage), new SpreadBankWorkload(stage)];
 }
@@ -315,12 +323,14 @@ async function strikeFor(
   await pause(STEADY_MS);
   let left: string[] = [];
   let requiredCount = scenario.hasAllFaults === true ? scenario.faults.length : 1;
+  // The first fault may take all the time, and hit only followers.
+  const lacksEvidence = (): boolean => left.length > 0 && dataLeaders(timeline).length <= scenario.leaderChangesMin;
   do {
     if (left.length === 0) left = shuffled(scenario.faults, random);
     const name = left.pop();
     if (name !== undefined) await nemesis.strike(name);
     await pause(STEADY_MS);
-  } while (--requiredCount > 0 || timeline.nowMs() + FAULT_MS < endMs);
+  } while (--requiredCount > 0 || timeline.nowMs() + FAULT_MS < endMs || lacksEvidence());
 }
 
 interface Judged {
