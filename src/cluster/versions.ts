@@ -49,6 +49,8 @@ export type Feature =
   | 'deadlockDetection'
   /** A coordinator may choose the commit timestamp, and then prepares the anchor too. */
   | 'chosenTimestamps'
+  /** The answer to a forwarded request has the steps that its coordinator took. */
+  | 'forwardedTraces'
   /** Leaders keep the order of a pipeline: they return its later requests, and log its earlier replies. */
   | 'pipelineOrder'
   /** The metadata group stores which keys requests use together. */
@@ -112,6 +114,7 @@ export const VERSIONS: KnownVersions = [
       'libraryLocks',
       'deadlockDetection',
       'chosenTimestamps',
+      'forwardedTraces',
       'pipelineOrder',
     ],
   },

@@ -256,9 +256,6 @@ export const AS_OF_NAMED = error(
 );
 export const AS_OF_BUSY = error('ERR KAHUNA.ASOF inside MULTI or KAHUNA.TX, or with watched keys; end that first');
 export const AS_OF_CHOSEN = error('ERR this connection reads at a past timestamp; KAHUNA.ASOF OFF first');
-export const PAST_ACROSS_PARTITIONS = error(
-  'ERR KAHUNA.SCAN with ASOF cannot be part of a KAHUNA.TX, nor of a transaction or script over several partitions',
-);
 
 // ---------------------------------------------------------------------------------------------------------------
 

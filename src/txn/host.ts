@@ -1,5 +1,5 @@
 /** What transactions need of their node. cluster/requests/transactions/ implements these interfaces. */
-import type { GroupId, LogIndex, NodeId } from '../base/ids.ts';
+import type { GroupId, LogIndex, NodeId, Slot } from '../base/ids.ts';
 import type { Logger } from '../base/log.ts';
 import type { Clock, Random, Timers } from '../base/platform.ts';
 import type { EncodingLimits } from '../commands/framework/encoding-limits.ts';
@@ -48,7 +48,12 @@ export function clientOf(features: Features, { client }: Mark): string {
 }
 
 /** The features of cluster versions that concern only coordinators. */
-type CoordinatorFeature = 'forwardedTransactions' | 'collectionParts' | 'deadlockDetection' | 'chosenTimestamps';
+type CoordinatorFeature =
+  | 'forwardedTransactions'
+  | 'forwardedTraces'
+  | 'collectionParts'
+  | 'deadlockDetection'
+  | 'chosenTimestamps';
 
 export interface TransactionHost {
   readonly node: NodeId;
@@ -76,6 +81,7 @@ export interface Partitions {
   /** The same, for flushes and swaps of databases. */
   readonly lockablePartitions: readonly LockablePartition[];
   groupOf(key: string): GroupId;
+  groupOfSlot(slot: Slot): GroupId;
   /** 0 if no leader is known. */
   leaderOf(group: GroupId): NodeId;
   replicasOf(group: GroupId): readonly NodeId[];

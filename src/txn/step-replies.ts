@@ -5,7 +5,7 @@
 import type { ByteReader } from '../base/bytes.ts';
 import { KahunaError } from '../base/errors.ts';
 import type { Announcement } from '../commands/framework/publication.ts';
-import { hasPublications, splitPublications } from '../partition/records/publications.ts';
+import { splitPublications } from '../partition/records/publications.ts';
 import {
   CALL_ANSWER,
   FETCHED,
@@ -73,10 +73,7 @@ function readCalled(reader: ByteReader): Called | null {
 }
 
 function decodeCarrier(bytes: Uint8Array): readonly CalledReply[] {
-  const answer = new EncodedReply(bytes);
-  const { publications: events, reply: inner } = hasPublications(answer)
-    ? splitPublications(answer)
-    : { publications: [], reply: answer };
+  const { publications: events, reply: inner } = splitPublications(new EncodedReply(bytes));
   return decodeReplies(inner.bytes).map((reply) => ({ reply, events }));
 }
 

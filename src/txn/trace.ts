@@ -2,6 +2,8 @@
 import type { Clock } from '../base/platform.ts';
 
 export class Trace {
+  /** What the coordinator has reported of a request that was forwarded. */
+  remoteSteps: string | null = null;
   readonly #clock: Clock;
   readonly #subject: string;
   readonly #stepMs = new Map<string, number>();
@@ -36,6 +38,7 @@ export class Trace {
   describe(): string | null {
     if (this.#stepMs.size === 0) return null;
     const way = this.#attemptCount === 0 ? '' : `, attempt ${this.#attemptCount}, batch of ${this.#batchSize}`;
-    return `${this.#subject}${way}: ${Array.from(this.#stepMs, ([step, ms]) => `${step} ${ms.toFixed(1)} ms`).join(', ')}`;
+    const steps = Array.from(this.#stepMs, ([step, ms]) => `${step} ${ms.toFixed(1)} ms`).join(', ');
+    return `${this.#subject}${way}: ${steps}${this.remoteSteps === null ? '' : `; ${this.remoteSteps}`}`;
   }
 }

@@ -60,6 +60,31 @@ describe('a cross-partition transaction', () => {
     }
   });
 
+  it('scans all partitions as of a timestamp', async () => {
+    await scene.ask('SET a 1');
+    const old = await scene.ask('KAHUNA.SET b 1');
+    await scene.ask('DEL a b');
+    await scene.ask('SET c 1');
+    const found = [];
+    for (let cursor = '0', isFirst = true; isFirst || cursor !== '0'; isFirst = false) {
+      const reply = await exec('INCR d', `KAHUNA.SCAN ${cursor} PREFIX  ASOF ${old}`);
+      const page = reply[1];
+      assert.ok(Array.isArray(page), JSON.stringify(reply));
+      cursor = String(page[0]);
+      found.push(...page[1].map(String));
+    }
+    assert.deepEqual(found.sort(), ['a', 'b']);
+  });
+
+  it('sees the waiters of a lock', async () => {
+    await scene.ask('KAHUNA.LOCK ACQUIRE a holder PX 600000');
+    void scene.ask('KAHUNA.LOCK ACQUIRE a next PX 1000 WAIT 600000', await scene.cluster.client('n2'));
+    while ((await scene.ask('KAHUNA.LOCK WAITERS a')).length === 0);
+    const [, info, waiters] = await exec('INCR b', 'KAHUNA.LOCK INFO a', 'KAHUNA.LOCK WAITERS a');
+    assert.equal(info[info.indexOf('waiters') + 1], 1);
+    assert.deepEqual(waiters[0].slice(0, 2), ['owner', 'next']);
+  });
+
   it('cannot read as of its own revision, as in one partition', async () => {
     const script = `return(redis.pcall('KAHUNA.GET','a','ASOF',string.format('%.0f',redis.call('KAHUNA.SET','a',1))))`;
     const expected = await scene.ask(`EVAL ${script} 1 a`);
@@ -76,5 +101,14 @@ describe('a cross-partition transaction', () => {
       entries.map((entry) => entry[3].join(' ').replace(/ [\d.]+ ms/g, '')),
       ['GET a', 'EXEC ... (transaction, attempt 1, batch of 1: queue, evaluate, lock, prepare, commit)'],
     );
+  });
+
+  it('shows the steps at the coordinator to which it was forwarded', async () => {
+    await scene.lead('n2', 1, 2);
+    await scene.ask('CONFIG SET slowlog-log-slower-than 0');
+    const clients = [await scene.cluster.client('n1'), await scene.cluster.client('n1')];
+    await Promise.all(clients.map((client) => scene.ask('MSETNX a 1 b 1', client)));
+    const steps = (await scene.ask('SLOWLOG GET 2')).map((entry) => entry[3].at(-1).replace(/ [\d.]+ ms/g, ''));
+    assert.match(steps.join('\n'), /forward to partition 1; coordinator, attempt \d+, batch of 1: queue, lock, /);
   });
 });

@@ -8,11 +8,12 @@
 import type { GroupId, Slot } from '../../base/ids.ts';
 import type { Random } from '../../base/platform.ts';
 import type { AllKeys } from '../../commands/framework/spec.ts';
+import { slotToAsk } from '../../partition/records/scanner.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import type { Call, Work } from '../work.ts';
 import type { LiveTopology } from '../topology.ts';
 import { decodedReply } from './decoded-reply.ts';
-import { cursorOf, readScanPage, slotToAsk } from './scan-pages.ts';
+import { cursorOf, readScanPage } from './scan-pages.ts';
 
 export interface FanOutHost {
   readonly topology: Pick<LiveTopology, 'groups' | 'groupOfSlot'>;

@@ -4,9 +4,9 @@
  * The partition that the cursor points into answers first. If it has no further keys and the page is not full, the next
  * one is asked, as if the client had sent the cursor. So a small database comes back in one call, as in Redis.
  */
-import { type GroupId, SLOT_COUNT, type Slot } from '../../base/ids.ts';
+import type { GroupId } from '../../base/ids.ts';
 import { SCAN_COUNT_DEFAULT } from '../../commands/keys/scans.ts';
-import { cursorAtSlot, slotOfCursor } from '../../partition/records/scanner.ts';
+import { cursorAtSlot, slotOfCursor, slotToAsk } from '../../partition/records/scanner.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { PartitionDescription } from '../status.ts';
 import type { LiveTopology } from '../topology.ts';
@@ -58,11 +58,6 @@ export async function readScanPage(request: PageRequest, host: PagesHost): Promi
 export function cursorOf({ argv }: Pick<Call, 'argv'>, at: number): bigint | null {
   const text = argv[at]?.toString('latin1') ?? '';
   return /^\d{1,20}$/.test(text) && BigInt(text) < 1n << 64n ? BigInt(text) : null;
-}
-
-/** A slot of the partition that answers for a cursor. */
-export function slotToAsk(cursor: bigint): Slot {
-  return Math.min(SLOT_COUNT - 1, slotOfCursor(cursor));
 }
 
 /** A cursor in another partition continues in the next of these; null if there is none. */

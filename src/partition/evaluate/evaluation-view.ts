@@ -526,8 +526,9 @@ export class EvaluationView implements View {
   // -------------------------------------------------------------------------------------------------------------
   // Databases
 
+  /** A coordinator asks for one page of this partition. */
   beforeAllKeys(): void {
-    this.keyspace.mustHaveAllSlots();
+    if (!this.isForCoordinator) this.keyspace.mustHaveAllSlots();
   }
 
   namespaceOf(database: number): Namespace {

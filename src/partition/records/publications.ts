@@ -80,12 +80,13 @@ export function hasPublications(reply: Reply): reply is EncodedReply {
   return reply instanceof EncodedReply && reply.bytes[0] === CARRIER;
 }
 
-/** Splits an answer for which `hasPublications` is true. Throws as `readAnnouncement`. */
-export function splitPublications({ bytes }: EncodedReply): {
+/** Throws as `readAnnouncement`. */
+export function splitPublications(answer: EncodedReply): {
   readonly publications: readonly Announcement[];
   readonly reply: EncodedReply;
 } {
-  const reader = new ByteReader(bytes);
+  if (answer.bytes[0] !== CARRIER) return { publications: [], reply: answer };
+  const reader = new ByteReader(answer.bytes);
   reader.u8();
   const publications: Announcement[] = [];
   for (let left = reader.varint(); left > 0; left--) {

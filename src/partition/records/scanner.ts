@@ -282,6 +282,11 @@ export function slotOfCursor(cursor: bigint): Slot {
   return Number(BigInt.asUintN(64, cursor) >> HASH_BITS);
 }
 
+/** A slot of the partition that answers for a cursor. */
+export function slotToAsk(cursor: bigint): Slot {
+  return Math.min(SLOT_COUNT - 1, slotOfCursor(cursor));
+}
+
 export function positionOfCursor(cursor: bigint): { readonly slot: Slot; readonly hash: bigint } {
   return { slot: slotOfCursor(cursor), hash: BigInt.asUintN(64, cursor) & HASH_MASK };
 }

@@ -18,7 +18,7 @@ import type { Announcement } from '../../commands/framework/publication.ts';
 import { callsOf } from '../../partition/evaluate/job.ts';
 import { forwardSpec } from '../../partition/evaluate/steps/participant.ts';
 import type { RecordedAnswer } from '../../partition/records/entry-format.ts';
-import { withPublications } from '../../partition/records/publications.ts';
+import { splitPublications, withPublications } from '../../partition/records/publications.ts';
 import {
   FORWARD_ANSWER,
   type ForwardAnswer,
@@ -26,10 +26,11 @@ import {
 } from '../../partition/records/transaction-messages.ts';
 import { encodeReply } from '../../resp/encode.ts';
 import { fail, transactionTooLarge, uncertain } from '../../resp/errors.ts';
-import { EncodedReply, ErrorReply, type Reply } from '../../resp/reply.ts';
+import { EncodedReply, ErrorReply, type Reply, Status } from '../../resp/reply.ts';
 import type { Forwarded } from '../commit/committer.ts';
 import type { TransactionHost } from '../host.ts';
 import { answerOf, isUncertain } from '../step-replies.ts';
+import type { Trace } from '../trace.ts';
 import { ANSWER_MARGIN_TIMEOUTS, BATCH_BYTES_MAX, TIME_LEFT_TIMEOUTS_MIN } from './limits.ts';
 import type { EvaluatedMember, Member, Outcome } from './member.ts';
 
@@ -60,8 +61,10 @@ export async function forward(
   mark.client = request.mark.client;
   const options = { deadlineMs, mark, sinceMs };
   host.stats.forwarded++;
-  const reply = await host.leaders.step(group, forwardSpec, sentOf(member, isIndependent), options);
+  const answered = await host.leaders.step(group, forwardSpec, sentOf(member, isIndependent), options);
+  const [reply = null, steps]: readonly Reply[] = Array.isArray(answered) ? answered : [answered];
   trace?.lap(`forward to partition ${group}`);
+  if (trace !== undefined && steps instanceof Status) trace.remoteSteps = steps.text;
   if (reply instanceof ErrorReply) return { outcome: isUncertain(reply) ? { reply } : 'alone' };
   const answer = answerOf(FORWARD_ANSWER, reply, UNREADABLE);
   switch (answer.outcome) {
@@ -122,13 +125,25 @@ export function forwardedOf(evaluated: readonly EvaluatedMember[]): Forwarded | 
 }
 
 /** The answer for the entry node once the member has its result; null if the outcome is unknown. */
-export function answerFor({ first }: Member, result: Outcome): Reply {
-  if (typeof result === 'string') return encoded({ outcome: result === 'conflict' ? 'lost' : 'alone' });
-  if ('waitsFor' in result) return encoded({ outcome: 'waits', ...result.waitsFor, first });
-  return result.reply instanceof EncodedReply ? result.reply : null;
+export function answerFor({ first, trace }: Member, result: Outcome): Reply {
+  if (typeof result === 'string') return traced(encoded({ outcome: result === 'conflict' ? 'lost' : 'alone' }), trace);
+  if ('waitsFor' in result) return traced(encoded({ outcome: 'waits', ...result.waitsFor, first }), trace);
+  return result.reply instanceof EncodedReply ? traced(result.reply, trace) : null;
+}
+
+/** Pairs the answer with the steps of the request. They cannot be part of it, because it is logged before they end. */
+function traced(answer: EncodedReply, trace: Trace | undefined): EncodedReply {
+  const steps = trace?.describe() ?? null;
+  if (steps === null) return answer;
+  const { reply, publications } = splitPublications(answer);
+  return carrying([reply, new Status(steps)], publications);
 }
 
 function encoded(answer: ForwardAnswer, publications: readonly Announcement[] = []): EncodedReply {
-  const bytes = encodeReply(encode(FORWARD_ANSWER, answer), 3);
+  return carrying(encode(FORWARD_ANSWER, answer), publications);
+}
+
+function carrying(reply: Reply, publications: readonly Announcement[]): EncodedReply {
+  const bytes = encodeReply(reply, 3);
   return publications.length === 0 ? new EncodedReply(bytes) : withPublications(publications, bytes);
 }

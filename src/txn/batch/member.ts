@@ -53,7 +53,6 @@ export class Member {
   readonly request: Request;
   /** The keys that it names, and those that its evaluations have used. */
   readonly keys: KeySet;
-  /** Only the entry node traces a request. */
   readonly trace: Trace | undefined;
   /** Monotonic ms at which it began. Each attempt queues for locks as if it had come then. */
   sinceMs: number;

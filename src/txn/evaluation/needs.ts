@@ -1,4 +1,5 @@
 /** The exceptions that interrupt an evaluation at a coordinator. They pass through command code (evaluator.ts). */
+import type { Slot } from '../../base/ids.ts';
 import { NotResident, type ScanPage, type ScanRequest } from '../../commands/framework/view.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
 
@@ -37,12 +38,17 @@ export class NotListed extends NotResident {
   }
 }
 
-/** A command reads old versions, which only the leader of its key has. */
-export class PastNeeded extends NotResident {
-  override readonly kind: 'one version' | 'history';
-  constructor(kind: PastNeeded['kind']) {
+/** A command reads what only a leader has: old versions, or the waiters of a lock. */
+export class LeaderNeeded extends NotResident {
+  override readonly kind = 'leader';
+  /** True if the commit must check that the key is unchanged. A single old version never changes. */
+  readonly countsAsRead: boolean;
+  /** Names the partition of a command that has no key. */
+  readonly slot: Slot | undefined;
+  constructor(countsAsRead: boolean, slot?: Slot) {
     super();
-    this.kind = kind;
+    this.countsAsRead = countsAsRead;
+    this.slot = slot;
   }
 }
 

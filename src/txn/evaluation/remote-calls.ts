@@ -3,7 +3,7 @@
  * (partition/evaluate/overlay/partial-collections.ts). They are sent to the partition of their keys and evaluated
  * there, together with what the transaction has written to these keys (partition/evaluate/steps/transaction-calls.ts).
  * The answer has the reply and the changes, so the collection itself is never transferred. Commands that read old
- * versions are sent in the same way.
+ * versions or waiters are sent in the same way.
  *
  * A command that was not sent yet interrupts the evaluation with NotAnswered. When its answer has arrived, the
  * command or the whole evaluation runs again (evaluator.ts), and finds the answers in the same order. If a call differs
@@ -46,14 +46,14 @@ import {
 } from '../limits.ts';
 import type { Called, CalledReply } from '../step-replies.ts';
 import type { FetchedKeys } from './fetched-keys.ts';
-import { type PastNeeded, ElementsNotFetched, Missing } from './needs.ts';
+import { ElementsNotFetched, type LeaderNeeded, Missing } from './needs.ts';
 import { writeOf } from './write-encoding.ts';
 
 /** A request to the partition in which all of the keys lie. */
 export interface RemoteRequest {
   readonly names: readonly KeyName[];
-  /** Set if the call reads old versions. One version never changes, so its key does not count as read. */
-  readonly past?: PastNeeded['kind'];
+  /** Set if the call needs no elements, and does not depend on the changes of the transaction. */
+  readonly need?: LeaderNeeded;
   /** The transaction's changes of the keys so far. */
   readonly written: readonly (Written | null)[];
   readonly protocol: Protocol;
@@ -174,13 +174,12 @@ export class RemoteCalls {
     return !wasSentAlong && this.#prefersCopy(names) ? command.run(view, args) : this.#send(sent, names, { view, at });
   }
 
-  /** Runs a command that reads old versions at the leader of its key. */
-  readPast(view: Overlay, sent: SentCall, past: PastNeeded['kind']): Reply {
+  readAtLeader(view: Overlay, sent: SentCall, need: LeaderNeeded): Reply {
     const { protocol } = view;
     const names = keyNames(commandOf(sent), sent.argv, sent.database);
-    if (past === 'history') this.#readWritten(names);
+    if (need.countsAsRead) this.#readWritten(names);
     const reply = this.#replay(sent, view);
-    return reply === undefined ? this.#ask({ names, past, written: [], protocol, calls: [copied(sent)] }) : reply;
+    return reply === undefined ? this.#ask({ names, need, written: [], protocol, calls: [copied(sent)] }) : reply;
   }
 
   /** The keys of the command if it needs elements from another partition; otherwise none. */
@@ -268,7 +267,7 @@ export class RemoteCalls {
       asked.database === database &&
       asked.argv.length === argv.length &&
       asked.argv.every((word, i) => word.equals(argv[i] as Buffer));
-    if (!isSameCall || at > 0 || remoteRequest.past !== undefined) return isSameCall;
+    if (!isSameCall || at > 0 || remoteRequest.need !== undefined) return isSameCall;
     // The commands after the first one were evaluated on top of it.
     const written = this.#readWritten(remoteRequest.names);
     return remoteRequest.names.every((key, i) => isSameChange(key, written[i], remoteRequest.written[i]));

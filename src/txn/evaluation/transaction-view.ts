@@ -5,16 +5,20 @@
 import { msOfTimestamp, timestampFromMs } from '../../base/hlc.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import type { Args } from '../../commands/framework/args.ts';
+import { tooEarly } from '../../commands/framework/features.ts';
 import type { PastView, Runnable } from '../../commands/framework/view.ts';
 import { Overlay } from '../../partition/evaluate/overlay/overlay.ts';
 import type { WriteSet } from '../../partition/evaluate/overlay/write-set.ts';
+import { slotToAsk } from '../../partition/records/scanner.ts';
 import type { KeyWrite } from '../../partition/records/transaction-parts.ts';
-import { fail, PAST_ACROSS_PARTITIONS, TIMESTAMP_NOT_OVER, tryAgain } from '../../resp/errors.ts';
+import { fail, TIMESTAMP_NOT_OVER, tryAgain } from '../../resp/errors.ts';
 import type { Protocol, Reply } from '../../resp/reply.ts';
+import { Lock } from '../../values/locks/lock.ts';
+import type { Namespace } from '../../values/value.ts';
 import type { Request, TransactionHost } from '../host.ts';
 import { FetchedKeys } from './fetched-keys.ts';
 import { FilledKeys } from './filled-keys.ts';
-import { PastNeeded, ScopeNeeded } from './needs.ts';
+import { LeaderNeeded, ScopeNeeded } from './needs.ts';
 import { RemoteCalls } from './remote-calls.ts';
 import { writeOf } from './write-encoding.ts';
 
@@ -54,21 +58,36 @@ export class TransactionView extends Overlay<FetchedKeys> {
     try {
       return this.source.hasHeads ? this.remote.run(this, command, args) : command.run(this, args);
     } catch (thrown) {
-      if (!(thrown instanceof PastNeeded)) throw thrown;
+      if (!(thrown instanceof LeaderNeeded)) throw thrown;
       this.#mustBeAlone();
-      return this.remote.readPast(this, { name: command.name, argv, database }, thrown.kind);
+      return this.remote.readAtLeader(this, { name: command.name, argv, database }, thrown);
     }
   }
 
   /** A command that uses this is sent to the leader of its key. */
   override get past(): PastView {
-    const send = (kind: PastNeeded['kind'], at = 0): never => {
+    const send = (at: Timestamp, need: LeaderNeeded): never => {
       // The leader would promise not to commit at that timestamp.
       if (at >= (this.chosenRevision ?? Number.POSITIVE_INFINITY)) fail(TIMESTAMP_NOT_OVER);
-      throw new PastNeeded(kind);
+      throw need;
     };
-    const keyAt: PastView['keyAt'] = (_namespace, _key, at) => send('one version', at);
-    return { keyAt, revision: keyAt, history: () => send('history'), scanAt: () => fail(PAST_ACROSS_PARTITIONS) };
+    const keyAt: PastView['keyAt'] = (_namespace, _key, at) => send(at, new LeaderNeeded(false));
+    const scanAt: PastView['scanAt'] = ({ cursor }, at) => {
+      // A leader of an earlier release would refuse it, because it has only one partition.
+      if (!this.hasFeature('libraryLocks')) fail(tooEarly('KAHUNA.SCAN', 'libraryLocks'));
+      return send(at, new LeaderNeeded(false, slotToAsk(cursor)));
+    };
+    return { keyAt, revision: keyAt, history: () => send(0, new LeaderNeeded(true)), scanAt };
+  }
+
+  /** The leader has sent its present queue with the lock. */
+  override waiterCount(namespace: Namespace, key: string): number {
+    const value = this.source.objectAt({ namespace, key })?.value;
+    return value instanceof Lock ? value.queue.length : 0;
+  }
+
+  override firstWaiters(): never {
+    throw new LeaderNeeded(false);
   }
 
   /** Chooses the commit timestamp in advance. It must still lie in the future when the participants prepare. */

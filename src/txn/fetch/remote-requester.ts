@@ -59,12 +59,16 @@ export class RemoteRequester {
     await allWhenSettled(copies.map((fetch) => fetch(isIndexed, () => this.#attempts.prolong(attempt))));
   }
 
-  async #call(attempt: Attempt, { names, written, protocol, calls, past }: RemoteRequest): Promise<Called> {
+  async #call(attempt: Attempt, { names, written, protocol, calls, need }: RemoteRequest): Promise<Called> {
     const { id, view, deadlineMs, mark } = attempt;
     // The commit does not validate old versions, so they must have committed.
-    const isConfirmed = attempt.isConfirmed || past !== undefined;
-    const group = this.#host.partitions.groupOf(mustExist(names[0], 'a remote request is about keys').key);
-    const checks = past === 'one version' ? [] : view.source.checksOf(names);
+    const isConfirmed = attempt.isConfirmed || need !== undefined;
+    const { partitions } = this.#host;
+    const group =
+      need?.slot === undefined
+        ? partitions.groupOf(mustExist(names[0], 'a remote request is about keys').key)
+        : partitions.groupOfSlot(need.slot);
+    const checks = need?.countsAsRead === false ? [] : view.source.checksOf(names);
     const writes = names.flatMap((name, i) => {
       const change = written[i] ?? null;
       return change === null ? [] : [writeOf(name, change)];

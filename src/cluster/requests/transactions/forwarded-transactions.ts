@@ -21,6 +21,7 @@ import { ANSWER_MARGIN_TIMEOUTS } from '../../../txn/batch/limits.ts';
 import { Member } from '../../../txn/batch/member.ts';
 import type { Coordinator } from '../../../txn/coordinator.ts';
 import type { Request, TransactionHost } from '../../../txn/host.ts';
+import { Trace } from '../../../txn/trace.ts';
 
 type Calls = Pick<Request, 'call' | 'transaction'>;
 type Leader = Pick<Replica, 'group' | 'term' | 'isServing'>;
@@ -58,7 +59,8 @@ export class ForwardedTransactions {
     const { call, transaction } = calls;
     const request = { call, transaction, protocol, isNoTouch, isCombined, deadlineMs, mark: leaders.newMark() };
     request.mark.client = job.client;
-    const member = new Member(request, sent.keys, clock);
+    const trace = transactions.host.hasFeature('forwardedTraces') ? new Trace(clock, 'coordinator') : undefined;
+    const member = new Member(request, sent.keys, clock, trace);
     member.sinceMs -= job.waitedMs;
     member.first = sent.first;
     const { group, term } = leader;

@@ -100,6 +100,7 @@ function partitionsOf({ topology, leaderOf }: TransactionsOptions): Partitions {
   return {
     leaderOf,
     groupOf: (key) => topology.groupOf(key),
+    groupOfSlot: (slot) => topology.groupOfSlot(slot),
     replicasOf: (group) => topology.replicasOf(group),
     get groups() {
       return topology.groups;

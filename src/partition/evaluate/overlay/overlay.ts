@@ -426,7 +426,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
   }
 
   /** Only leaders know who waits. */
-  waiterCount(): number {
+  waiterCount(_namespace: Namespace, _key: string): number {
     return 0;
   }
 
