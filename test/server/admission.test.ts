@@ -88,6 +88,21 @@ describe('admission control', () => {
     for (const client of clients.slice(1)) assert.equal(client.take(), '+OK\r\n');
   });
 
+  it('shares the memory for large requests by user', async () => {
+    world.settings.set([['maxmemory-clients', '8mb']]);
+    await (await world.connect()).send('ACL SETUSER other on >pw ~* +@all');
+    const set = (key: string): string => encode(['SET', key, 'v'.repeat(1_100_000)]);
+    for (let i = 0; i < 6; i++) await (await world.connect()).raw(set('bulk'));
+    await (await world.connect()).raw(`AUTH other pw\r\n${set('quiet')}`);
+    const order: string[] = [];
+    while (order.length < 7) {
+      order.push(String(world.cluster.held[0].work.call.argv[1]));
+      world.cluster.release([0]);
+      await world.time.pass(1);
+    }
+    assert.ok(order.indexOf('quiet') <= 2, order.join());
+  });
+
   it('pauses large requests after a remote leader has refused one', async () => {
     world.settings.set([['maxmemory-clients', '8mb']]);
     const set = encode(['SET', 'k', 'v'.repeat(1_100_000)]);

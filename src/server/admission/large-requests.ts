@@ -1,6 +1,6 @@
 /**
- * Limits the memory of the large requests that a node has in flight. Further ones wait in order of arrival, and their
- * sockets are not read.
+ * Limits the memory of the large requests that a node has in flight. Further ones wait, and their sockets are not read.
+ * Users and connections get equal shares of the bytes.
  *
  * A leader holds the large writes of all nodes, and refuses those that it has no memory for
  * (partition/leader/long-writes.ts). Their clients would then send more at the speed of the network, and the buffers of
@@ -8,6 +8,7 @@
  */
 import { Alarm } from '../../base/alarm.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
+import { WaitingClients } from './waiting-clients.ts';
 
 export const LARGE_BYTES = 1024 * 1024;
 /** Of the memory for clients. A leader then has room for the requests of several nodes. */
@@ -16,6 +17,7 @@ const FLIGHT_SHARE = 1 / 8;
 const BACKOFF_MS = 1_000;
 
 interface Client {
+  readonly user: object;
   takeTurn(): void;
 }
 
@@ -27,8 +29,7 @@ interface Host {
 export class LargeRequests {
   readonly #host: Host;
   readonly #alarm: Alarm;
-  /** With the monotonic ms at which each one is refused. */
-  readonly #waiting = new Map<Client, number>();
+  readonly #waiting = new WaitingClients<Client>(LARGE_BYTES);
   /** Refused and abandoned requests that are still part of `#flightBytes`, oldest first. */
   readonly #backingOff: { readonly bytes: number; readonly untilMs: number }[] = [];
   #flightBytes = 0;
@@ -40,12 +41,12 @@ export class LargeRequests {
   }
 
   get waitingCount(): number {
-    return this.#waiting.size;
+    return this.#waiting.count;
   }
 
   /** True if a large request must `ask`. */
   get isContended(): boolean {
-    return this.#turn !== null || this.#waiting.size > 0 || !this.#hasRoom();
+    return this.#turn !== null || this.#waiting.count > 0 || !this.#hasRoom();
   }
 
   /** `later`: the client gets a call of `takeTurn`, and asks again in it. */
@@ -54,9 +55,8 @@ export class LargeRequests {
       this.#turn = null;
       return this.#hasRoom() ? 'now' : 'refused';
     }
-    const untilMs = this.#host.platform.clock.monotonicMs() + this.#host.live.commandTimeoutMs;
-    this.#waiting.set(client, untilMs);
-    this.#wakeBy(untilMs);
+    this.#waiting.add(client, this.#host.platform.clock.monotonicMs());
+    this.#wakeLater();
     return 'later';
   }
 
@@ -69,29 +69,41 @@ export class LargeRequests {
     const nowMs = this.#host.platform.clock.monotonicMs();
     if (mustBackOff) this.#backingOff.push({ bytes, untilMs: nowMs + BACKOFF_MS });
     else this.#flightBytes -= bytes;
-    if (this.#waiting.size > 0) this.#wakeBy(nowMs);
+    if (this.#waiting.count > 0) this.#alarm.at(nowMs);
   }
 
   forget(client: Client): void {
-    if (this.#waiting.delete(client) && this.#waiting.size === 0) this.#alarm.cancel();
+    this.#waiting.delete(client);
+    if (this.#waiting.count === 0) this.#alarm.cancel();
   }
 
   #giveTurns(): void {
+    const timeoutMs = this.#host.live.commandTimeoutMs;
     const nowMs = this.#host.platform.clock.monotonicMs();
-    for (const [client, untilMs] of this.#waiting) {
-      if (!this.#hasRoom() && nowMs < untilMs) {
-        this.#wakeBy(untilMs);
-        return;
-      }
-      this.forget(client);
-      this.#turn = client;
-      client.takeTurn();
-      this.#turn = null;
+    while (this.#hasRoom()) {
+      const client = this.#waiting.next(nowMs - timeoutMs / 2);
+      if (client === undefined) return;
+      this.#giveTurn(client);
     }
+    for (const client of this.#waiting.olderThan(nowMs - timeoutMs)) this.#giveTurn(client);
+    this.#wakeLater();
   }
 
-  #wakeBy(timeMs: number): void {
-    this.#alarm.at(Math.min(timeMs, this.#backingOff[0]?.untilMs ?? timeMs));
+  #giveTurn(client: Client): void {
+    const bytesBefore = this.#flightBytes;
+    this.#turn = client;
+    this.#waiting.serve(client, () => {
+      client.takeTurn();
+      return Math.max(0, this.#flightBytes - bytesBefore);
+    });
+    this.#turn = null;
+  }
+
+  /** Sets the alarm for the next refusal, or for the end of a back-off if that comes first. */
+  #wakeLater(): void {
+    if (this.#waiting.count === 0) return;
+    const refusalMs = this.#waiting.oldestSinceMs + this.#host.live.commandTimeoutMs + 1;
+    this.#alarm.at(Math.min(refusalMs, this.#backingOff[0]?.untilMs ?? refusalMs));
   }
 
   /** The size of the next request does not matter, so that it always fits at some time. */

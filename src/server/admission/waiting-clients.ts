@@ -24,6 +24,12 @@ export class WaitingClients<Client extends { readonly user: object }> {
     return this.#waits.size;
   }
 
+  /** The monotonic ms at which the oldest client began to wait; Infinity if none waits. */
+  get oldestSinceMs(): number {
+    const [oldest] = this.#waits.values();
+    return oldest?.sinceMs ?? Number.POSITIVE_INFINITY;
+  }
+
   /** The client that is furthest behind its share. */
   get first(): Client | undefined {
     const user = this.#users.first;
