@@ -39,6 +39,7 @@ import {
 } from '../../storage/data/key-value-store.ts';
 import type { Checkpoints } from '../../storage/data/wal/wal-holes.ts';
 import { checkWriteAhead } from '../../storage/data/wal/wal-scanner.ts';
+import { openWithLowCompactionPriority } from '../leveldb/compaction-priority.ts';
 import { type ChainedBatch, chainedBatch, codeOf, createDatabase, type Database } from '../leveldb/database.ts';
 import { readQueue } from '../leveldb/read-queue.ts';
 import { inspect, repairOnce } from '../leveldb/repair.ts';
@@ -100,7 +101,7 @@ export async function openPlatformStore(
   });
   const store = new LevelStore(database, new WriteBehind(() => syncOrStop(options)));
   try {
-    await database.open();
+    await openWithLowCompactionPriority(database, log);
     await repairOnce(inspection, { database, store, log });
   } catch (error) {
     await database.close();
