@@ -82,6 +82,7 @@ describe('the views of the console', () => {
     const healths = map.nodes.map(({ health }) => health);
     assert.deepEqual(healths.at(-1), { text: 'not answering', tone: 'bad' });
     assert.deepEqual(tables[1].rows.at(-1)[1], healths.at(-1));
+    assert.equal(map.nodes.at(-1).replicas[0].role, 'unreachable');
   });
 
   it('counts each key of each database once, and shows no total of which a part is unknown', async () => {

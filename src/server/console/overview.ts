@@ -3,7 +3,7 @@
  * None of its sources needs a majority. The history is included if the request has the parameter `after`.
  */
 import { ErrorReply } from '../../resp/reply.ts';
-import { isAvailable, type Row, withServingLeaders } from '../health/checks.ts';
+import { isAvailable, namesUp, type Row, withServingLeaders } from '../health/checks.ts';
 import type { Reports } from '../health/node-reports.ts';
 import { missingReplicas } from '../observe/partition-health.ts';
 import { errorIn, fieldsOf, itemsOf, shown, shownDuration, shownSize, textOf } from './cells.ts';
@@ -82,9 +82,10 @@ function nodeTable(nodes: readonly Row[], partitions: readonly Row[], reports: R
 }
 
 function partitionTable(partitions: readonly Row[], nodes: readonly Row[], reports: Reports): Omit<Table, 'note'> {
+  const up = namesUp({ nodes, partitions, silent: reports.silent });
   const rows = partitions.map((partition) => [
     shown(partition.get('id')),
-    partitionHealth(partition, nodes),
+    partitionHealth(partition, nodes, up),
     `${shown(partition.get('first-slot'))}–${shown(partition.get('last-slot'))}`,
     shown(partition.get('leader')),
     itemsOf(partition.get('replicas')).map(shown).join(', '),
@@ -96,7 +97,7 @@ function partitionTable(partitions: readonly Row[], nodes: readonly Row[], repor
   return { title: 'Partitions', columns, rows };
 }
 
-function partitionHealth(partition: Row, nodes: readonly Row[]): Cell {
+function partitionHealth(partition: Row, nodes: readonly Row[], up: ReadonlySet<string>): Cell {
   if (partition.get('leader') === null) return { text: 'no leader', tone: 'bad' };
   const state = shown(partition.get('state'));
   // A user who may not list the nodes cannot tell whether replicas are missing.
@@ -105,8 +106,7 @@ function partitionHealth(partition: Row, nodes: readonly Row[]): Cell {
   const missing = missingReplicas({
     factor: Number(partition.get('replication-factor')),
     members: nodes.length,
-    connected: nodes.filter((node) => node.get('connected') === 1 && replicas.includes(textOf(node.get('name'))))
-      .length,
+    connected: replicas.filter((name) => up.has(name)).length,
   });
   if (missing > 0) return { text: `lacks ${missing} ${missing === 1 ? 'replica' : 'replicas'}`, tone: 'warning' };
   return { text: state, tone: state === 'steady' ? 'good' : 'warning' };

@@ -2,18 +2,19 @@
  * The map of partitions on nodes. The topology says where replicas should be, and the reports of the nodes say where
  * they are. During a move, the difference shows its source and its target.
  */
-import { isAvailable, type Row } from '../health/checks.ts';
+import { isAvailable, namesUp, type Row } from '../health/checks.ts';
 import { partOf } from '../health/node-facts.ts';
 import type { Reports } from '../health/node-reports.ts';
 import { itemsOf, shown, shownSize, textOf } from './cells.ts';
 import type { Cell, MapReplica, PartitionMap } from './view.ts';
 
 export function partitionMap(nodes: readonly Row[], partitions: readonly Row[], reports: Reports): PartitionMap {
-  const isClusterAvailable = isAvailable({ nodes, partitions, silent: reports.silent });
+  const topology = { nodes, partitions, silent: reports.silent };
+  const [isClusterAvailable, up] = [isAvailable(topology), namesUp(topology)];
   const placed = nodes.map((node) => {
     const report = reports.answers.get(textOf(node.get('name')));
     const replicas = partitions.flatMap((partition): MapReplica[] => {
-      const role = roleOf(node, partition, report?.fields);
+      const role = roleOf(textOf(node.get('name')), partition, up, report?.fields);
       const hasLeader = partition.get('leader') !== null;
       return role === null ? [] : [{ partition: Number(partition.get('id')), role, hasLeader }];
     });
@@ -39,13 +40,17 @@ export function nodeHealth(node: Row, { silent }: Reports, isClusterAvailable: b
 }
 
 /** `fields`: of the node's INFO, if it has given a report. */
-function roleOf(node: Row, partition: Row, fields: ReadonlyMap<string, string> | undefined): MapReplica['role'] | null {
-  const name = textOf(node.get('name'));
+function roleOf(
+  name: string,
+  partition: Row,
+  up: ReadonlySet<string>,
+  fields: ReadonlyMap<string, string> | undefined,
+): MapReplica['role'] | null {
   const isWanted = itemsOf(partition.get('replicas')).map(textOf).includes(name);
   const isMoving = textOf(partition.get('state')) !== 'steady';
   const reported = partOf(fields?.get(`replica${textOf(partition.get('id'))}`), 'role');
   if (!isWanted) return isMoving && reported !== '' ? 'leaving' : null;
-  if (node.get('connected') !== 1) return 'unreachable';
+  if (!up.has(name)) return 'unreachable';
   if (textOf(partition.get('leader')) === name) return 'leader';
   if (!isMoving || fields === undefined) return 'follower';
   // A new replica has applied nothing until it has installed its snapshot, and only then learns that it is a learner.
