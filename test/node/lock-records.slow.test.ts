@@ -1,5 +1,6 @@
 /** `lock-max-records`. Complete nodes in virtual time. */
 import { strict as assert } from 'node:assert';
+import { tagOfSlot } from '../../src/base/slots.ts';
 import { OK, type Reply } from '../../src/resp/reply.ts';
 import { LOCK_NAMESPACE } from '../../src/values/value.ts';
 import { BUILD_3, BUILD_4 } from '../doubles/builds.ts';
@@ -54,6 +55,16 @@ describe('the records of locks', () => {
     const count = namespaces.keyCount(LOCK_NAMESPACE);
     assert.ok(count > 500 && count < 1_000, `${count} records`);
     assert.ok((await recordCount()) < 100);
+  });
+
+  it('are left to the new partition if a split takes them from a walk', async () => {
+    scene = await Scene.start({ values: { 'lock-max-records': 1_000 } });
+    const moved = names(1_001, `{${tagOfSlot(8_000)}}`);
+    await useOnce(moved);
+    await scene.cluster.time.pass(100);
+    assert.deepEqual(await scene.ask('KAHUNA.CLUSTER SPLIT 1'), OK);
+    assert.equal(await recordCount(), 0);
+    assert.ok((await scene.ask(`KAHUNA.LOCK ACQUIRE ${moved[0]} me PX 9000`)) > 1);
   });
 
   it('all stay while they are few', async () => {

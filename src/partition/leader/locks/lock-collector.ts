@@ -9,7 +9,7 @@
  */
 import { isPauseDue } from '../../../base/pause.ts';
 import { collectLock } from '../../../commands/locks/lock-tokens.ts';
-import { decodeRecordKey, isWithin } from '../../../storage/data/keys.ts';
+import { decodeRecordKey } from '../../../storage/data/keys.ts';
 import { readPage } from '../../../storage/data/mvcc-iterator.ts';
 import { selectKeys } from '../../../storage/data/selectors.ts';
 import { LOCK_NAMESPACE } from '../../../values/value.ts';
@@ -111,8 +111,6 @@ export class LockCollector {
     // Each name has its own evaluation, so that a transaction that holds one does not stop the walk.
     for (const key of walk.keys.slice(0, stepRecords)) {
       walk.keys.shift();
-      // A split may have given the key away since its page was read.
-      if (!isWithin(key, this.#host.range)) continue;
       evaluator.changeInBackground((view) => {
         if (!collectLock(view, decodeRecordKey(key).key)) walk.keptCount++;
       });
