@@ -85,7 +85,7 @@ export interface Connection {
   /** Takes ownership of `chunk`: the caller must not change it afterwards. */
   write(chunk: Uint8Array): void;
   /** As `write`, but the caller keeps `chunk`. Only the bytes that have to wait are copied. */
-  writeBorrowed?(chunk: Uint8Array): void;
+  writeBorrowed(chunk: Uint8Array): void;
   /** Combines the writes until `uncork` into as few system calls as possible. */
   cork(): void;
   uncork(): void;

@@ -217,8 +217,7 @@ export class Channel {
     writer.patchU32(0, writer.length - FRAME_HEADER_BYTES);
     writer.patchU32(4, crc32Between(writer.memory, FRAME_HEADER_BYTES, writer.length));
     const { connection } = this.#options;
-    if (connection.writeBorrowed === undefined) connection.write(Buffer.from(writer.finish()));
-    else connection.writeBorrowed(writer.finish());
+    connection.writeBorrowed(writer.finish());
     writer.reset(SCRATCH_BYTES_KEPT);
     writer.reserve(FRAME_HEADER_BYTES);
   }

@@ -362,6 +362,7 @@ async function channelExamples(): Promise<void> {
       connection: {
         attach,
         write,
+        writeBorrowed: write,
         bufferedBytes: 0,
         cork: ignore,
         uncork: ignore,

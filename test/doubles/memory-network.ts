@@ -281,6 +281,10 @@ export class MemoryConnection implements Connection {
     else this.#deliverSoon();
   }
 
+  writeBorrowed(chunk: Uint8Array): void {
+    this.write(Buffer.from(chunk));
+  }
+
   write(chunk: Uint8Array): void {
     if (this.#isClosed || this.#isEnding || chunk.length === 0) return;
     this.#outbox.push(chunk);

@@ -664,6 +664,10 @@ class BootConnection implements Connection {
     if (this.#boot.isAlive) this.#inner.write(chunk);
   }
 
+  writeBorrowed(chunk: Uint8Array): void {
+    if (this.#boot.isAlive) this.#inner.writeBorrowed(chunk);
+  }
+
   cork(): void {
     this.#inner.cork();
   }

@@ -20,11 +20,12 @@ class End {
   #handler: ConnectionHandler | null = null;
 
   constructor(node: number) {
-    const connection: Pick<Connection, 'attach' | 'write' | 'destroy'> = {
+    const connection: Pick<Connection, 'attach' | 'write' | 'writeBorrowed' | 'destroy'> = {
       attach: (handler) => {
         this.#handler = handler;
       },
       write: (chunk) => void this.#written.push(chunk),
+      writeBorrowed: (chunk) => void this.#written.push(Buffer.from(chunk)),
       destroy: () => undefined,
     };
     this.channel = new Channel({
@@ -71,9 +72,10 @@ describe('channel', () => {
 
   it('sends the messages of a tick as one frame, but not more than a frame should hold', () => {
     const frames: number[] = [];
-    const connection: Pick<Connection, 'attach' | 'write'> = {
+    const connection: Pick<Connection, 'attach' | 'write' | 'writeBorrowed'> = {
       attach: () => undefined,
       write: (chunk) => void frames.push(chunk.length),
+      writeBorrowed: (chunk) => void frames.push(chunk.length),
     };
     const channel = new Channel({
       connection: connection as Connection,

@@ -7,9 +7,9 @@
  */
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { MB } from '../../config/units.ts';
 import { machineMemoryBytes } from './machine-memory.ts';
 
-const MB = 1024 * 1024;
 /** While heap and buffers take this share of the memory, each GROWTH_BYTES of new buffers cause a collection. */
 const TIGHT_SHARE = 0.35;
 const GROWTH_BYTES = 24 * MB;

@@ -5,9 +5,9 @@
  * the size: growth by a fixed step, or by a fifth of the heap if that is more.
  */
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { MB } from '../../config/units.ts';
 import { machineMemoryBytes } from './machine-memory.ts';
 
-const MB = 1024 * 1024;
 /**
  * The step is a share of the machine's memory. A collection delays requests for about a tenth of a second, and with the
  * smallest step, a leader that writes 1 MB a second has one every 15 seconds.

@@ -11,9 +11,9 @@ import { resourceLimits } from 'node:worker_threads';
 import type { Logger } from '../../base/log.ts';
 import type { Settings } from '../../config/live.ts';
 import { residentBytesGoal, residentBytesMax } from '../../config/effective-limits.ts';
+import { MB } from '../../config/units.ts';
 import { machineMemoryBytes } from './machine-memory.ts';
 
-const MB = 1024 * 1024;
 /** V8 gives up when collections leave more than four fifths of its limit in use. */
 const HEAP_SHARE = 0.75;
 /** The heap grows by a fifth between two collections (heap-growth.ts). */

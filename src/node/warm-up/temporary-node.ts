@@ -86,6 +86,7 @@ function connect(accept: (connection: Connection) => void, timers: Timers): Call
     bufferedBytes: 0,
     attach: (attached) => (handler = attached),
     write: (reply) => answered(reply),
+    writeBorrowed: (reply) => answered(Buffer.from(reply)),
     end: close,
     destroy: close,
     cork: ignore,

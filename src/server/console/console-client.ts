@@ -50,6 +50,7 @@ export class ConsoleClient {
       ...(hasPlainPort(server.settings.values) ? {} : { tls: { commonName: null } }),
       bufferedBytes: 0,
       write: (chunk) => this.#receive(chunk),
+      writeBorrowed: (chunk) => this.#receive(Buffer.from(chunk)),
       end: close,
       destroy: close,
       attach: ignore,
