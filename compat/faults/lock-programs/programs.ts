@@ -1,4 +1,4 @@
-/** Builds and starts the programs of the guide as they stand there. The first line of each block names its file. */
+/** Builds and starts the programs of the guides as they stand there. The first line of each block names its file. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -11,7 +11,7 @@ import { ServerProcess, temporaryFolder } from '../../harness/process.ts';
 import { requireTool } from '../../harness/tools.ts';
 import { buildGo, provideGoRedis } from '../failover/go-libraries.ts';
 
-const GUIDE = 'docs/guides/locks-in-other-languages.md';
+const GUIDES = ['docs/guides/locks-in-other-languages.md', 'docs/guides/leader-election.md'];
 
 export const LANGUAGES = ['python', 'go', 'java'] as const;
 export type Language = (typeof LANGUAGES)[number];
@@ -46,13 +46,15 @@ export class Programs {
   readonly #started: ServerProcess[] = [];
 
   constructor() {
-    const { blocks } = parseMarkdown(readFileSync(join(PROJECT_FOLDER, GUIDE), 'utf8'));
+    const blocks = GUIDES.flatMap((guide) =>
+      parseMarkdown(readFileSync(join(PROJECT_FOLDER, guide), 'utf8')).blocks.map((block) => ({ ...block, guide })),
+    );
     const build = (language: Language): Commands => {
       const cwd = join(this.#folder, language);
       mkdirSync(cwd, { recursive: true });
-      for (const { lines, line } of blocks.filter((block) => block.language === language)) {
+      for (const { guide, lines, line } of blocks.filter((block) => block.language === language)) {
         const file = /^(?:#|\/\/) (\w+\.\w+)$/.exec(lines[0])?.[1];
-        assert.ok(file !== undefined, `${GUIDE}:${line} does not name its file`);
+        assert.ok(file !== undefined, `${guide}:${line} does not name its file`);
         writeFileSync(join(cwd, file), `${lines.join('\n')}\n`);
       }
       return BUILD[language](cwd);
