@@ -14,12 +14,14 @@ const PROGRAM = `
   import { readdirSync, readFileSync } from 'node:fs';
   import { readdir } from 'node:fs/promises';
   import { getPriority } from 'node:os';
-  import { openWithLowCompactionPriority } from ${source('node/leveldb/compaction-priority.ts')};
+  import { lowerCompactionPriority, threadsBeforeFirstDatabase } from ${source('node/leveldb/compaction-priority.ts')};
   import { createDatabase } from ${source('node/leveldb/database.ts')};
   const directory = process.argv[1];
   await readdir(directory);
   const database = createDatabase(directory, { cacheSize: 2 ** 20, writeBufferSize: 2 ** 24 });
-  await openWithLowCompactionPriority(database, console);
+  const first = threadsBeforeFirstDatabase();
+  await database.open();
+  await lowerCompactionPriority(database, first, console);
   await database.put(Buffer.from('key'), randomBytes(2 ** 20));
   const threads = readdirSync('/proc/self/task');
   const written = (id) => Number(/wchar: (\\d+)/.exec(readFileSync('/proc/self/task/' + id + '/io', 'utf8'))[1]);

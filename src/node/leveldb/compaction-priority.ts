@@ -4,7 +4,8 @@
  * (bench: compat/bench/latency).
  *
  * Only Linux gives each thread a priority of its own. The library does not name its thread, and starts it at the first
- * compaction of the process. So the first database provokes one, and the thread that appears meanwhile is that thread.
+ * compaction of the process. So the thread is recognized as the only one that has appeared since before the first
+ * database was opened.
  */
 import { existsSync, readdirSync } from 'node:fs';
 import { constants, getPriority, setPriority } from 'node:os';
@@ -16,20 +17,34 @@ const THREADS = '/proc/self/task';
 const NICENESS = 10;
 /** No table has this key, so the compaction rewrites nothing. */
 const NO_KEY = new Uint8Array(0);
+const NOT_LOWERED = 'compactions keep their normal CPU priority, and may delay requests';
 
 let isFirst = true;
 
-export async function openWithLowCompactionPriority(database: Database, log: Logger): Promise<void> {
-  const before = isFirst && existsSync(THREADS) ? readdirSync(THREADS) : null;
+/** Call it before a database is opened. Null if there is nothing to lower. */
+export function threadsBeforeFirstDatabase(): readonly string[] | null {
+  const threads = isFirst && existsSync(THREADS) ? readdirSync(THREADS) : null;
   isFirst = false;
-  await database.open();
-  if (before === null) return;
-  await database.compactRange(NO_KEY, NO_KEY);
-  const [thread, other] = readdirSync(THREADS).filter((id) => !before.includes(id));
-  if (thread === undefined || other !== undefined) return;
+  return threads;
+}
+
+/** Call it after the repair, which must precede all compactions that it can (repair.ts). */
+export async function lowerCompactionPriority(
+  database: Database,
+  before: readonly string[],
+  log: Logger,
+): Promise<void> {
+  const newThreads = (): readonly string[] => readdirSync(THREADS).filter((id) => !before.includes(id));
+  // This would wait for a compaction that is due, but then the thread exists already.
+  if (newThreads().length === 0) await database.compactRange(NO_KEY, NO_KEY);
+  const threads = newThreads();
+  if (threads.length !== 1) {
+    log.debug(NOT_LOWERED, { threads });
+    return;
+  }
   try {
-    setPriority(Number(thread), Math.min(constants.priority.PRIORITY_LOW, getPriority() + NICENESS));
+    setPriority(Number(threads[0]), Math.min(constants.priority.PRIORITY_LOW, getPriority() + NICENESS));
   } catch (error) {
-    log.warn('compactions keep their normal CPU priority, and may delay requests', { error });
+    log.warn(NOT_LOWERED, { error });
   }
 }

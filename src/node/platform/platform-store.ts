@@ -39,7 +39,7 @@ import {
 } from '../../storage/data/key-value-store.ts';
 import type { Checkpoints } from '../../storage/data/wal/wal-holes.ts';
 import { checkWriteAhead } from '../../storage/data/wal/wal-scanner.ts';
-import { openWithLowCompactionPriority } from '../leveldb/compaction-priority.ts';
+import { lowerCompactionPriority, threadsBeforeFirstDatabase } from '../leveldb/compaction-priority.ts';
 import { type ChainedBatch, chainedBatch, codeOf, createDatabase, type Database } from '../leveldb/database.ts';
 import { readQueue } from '../leveldb/read-queue.ts';
 import { inspect, repairOnce } from '../leveldb/repair.ts';
@@ -101,8 +101,10 @@ export async function openPlatformStore(
   });
   const store = new LevelStore(database, new WriteBehind(() => syncOrStop(options)));
   try {
-    await openWithLowCompactionPriority(database, log);
+    const threads = threadsBeforeFirstDatabase();
+    await database.open();
     await repairOnce(inspection, { database, store, log });
+    if (threads !== null) await lowerCompactionPriority(database, threads, log);
   } catch (error) {
     await database.close();
     const cause = (error instanceof Error ? error.cause : undefined) ?? error;
