@@ -5,6 +5,7 @@
 import { isPauseDue } from '../../base/pause.ts';
 import type { NotResident } from '../../commands/framework/view.ts';
 import type { WrittenKey } from '../../partition/evaluate/overlay/write-set.ts';
+import type { KeyName } from '../../partition/records/transaction-parts.ts';
 import { isCollection } from '../../values/codec.ts';
 import type { Attempt } from '../commit/attempt.ts';
 import { Evaluator } from '../evaluation/evaluator.ts';
@@ -42,7 +43,10 @@ export async function evaluateBatch(context: Context, outcomes: Map<Member, Outc
   const evaluated: EvaluatedMember[] = [];
   const untilMs = host.clock.monotonicMs() + BATCH_TIMEOUTS_MAX * host.commandTimeoutMs;
   let sliceMs = host.clock.monotonicMs();
+  // One member was rolled back because of each of these keys, so others that name them are not tried.
+  const finalKeys: KeyName[] = [];
   for (const [at, member] of members.entries()) {
+    if (finalKeys.some((name) => member.keys.has(name))) continue;
     if (at > 0 && (host.clock.monotonicMs() > untilMs || writes.bytes > BATCH_BYTES_MAX)) break;
     if (at > 0 && isPauseDue(host.clock, sliceMs)) {
       await sleep(host, 0);
@@ -50,16 +54,16 @@ export async function evaluateBatch(context: Context, outcomes: Map<Member, Outc
     }
     const [start, bytesBefore] = [writes.savepoint(), writes.bytes];
     const versions = host.keepsHistory ? writes.keys().filter(needsOwnRevision) : [];
-    // It would have to wait for the next commit, but the members behind it need not.
-    if (versions.some((name) => member.keys.has(name))) continue;
     const result = await evaluateMember(context, member, () => members.slice(at));
     const isTooLarge = start > 0 && writes.bytes - bytesBefore > MEMBER_BYTES_MAX;
+    const replaced = versions.find(({ namespace, key, written }) => writes.at(namespace, key) !== written);
     if (typeof result === 'string') {
       writes.rollback(start);
       outcomes.set(member, result);
-    } else if (isTooLarge || versions.some(({ namespace, key, written }) => writes.at(namespace, key) !== written)) {
+    } else if (isTooLarge || replaced !== undefined) {
       writes.rollback(start);
-      break;
+      if (replaced === undefined || !member.keys.has(replaced)) break;
+      finalKeys.push(replaced);
     } else {
       const { hits, misses, outbox } = view;
       const mayHaveWritten = writes.savepoint() > start;
