@@ -5,7 +5,7 @@
  * Rules:
  * - A vote is sent only when term and vote are durable.
  * - A request for votes is sent only when the candidate's own vote and the log that the request describes are durable.
- *   Otherwise a grant to an earlier start of this node could elect it with a shorter log.
+ *   Otherwise a vote for an earlier start of this node could elect it with a shorter log.
  * - Only voters campaign and are counted, but every node answers a request, because a learner may have been
  *   promoted by an entry that it has not received.
  * - Pre-candidates whose requests cross would grant each other's prevotes, and then split the vote. So the one with the
@@ -99,7 +99,7 @@ export function admitTerm(s: RaftState, m: Message): boolean {
     return false;
   }
   if (m.term === s.term || m.type === MESSAGE_TYPES.preVote) return true;
-  // The grant of a prevote carries the term of the possible election; it does not start that term.
+  // A granted prevote carries the term of the possible election; it does not start that term.
   if (m.type === MESSAGE_TYPES.preVoteResponse && !m.reject) return true;
   becomeFollower(s, m.term, isFromLeader(m.type) ? m.from : 0);
   return true;
@@ -138,7 +138,7 @@ export function handleVote(s: RaftState, m: Message): void {
   const response = s.draft(isPreVote ? MESSAGE_TYPES.preVoteResponse : MESSAGE_TYPES.voteResponse, m.from);
   response.reject = !isGranted;
   if (isPreVote) {
-    // A grant echoes the term of the request. A refusal carries this node's own term, in case the candidate is behind.
+    // A granted vote echoes the term of the request. A refusal carries this node's own term, in case the candidate is behind.
     if (isGranted) {
       response.term = m.term;
       s.send(response);

@@ -191,7 +191,7 @@ function deriveCategories(definition: CommandDefinition): readonly string[] {
   const { groupCategory = GROUP_DEFAULTS[definition.group].category ?? null } = definition;
   if (groupCategory !== null) categories.add(groupCategory);
   if (flags.includes('write')) categories.add('write');
-  if (flags.includes('readonly') && definition.group !== 'scripting') categories.add('read');
+  if (flags.includes('readonly') && groupCategory !== 'scripting') categories.add('read');
   if (flags.includes('admin')) categories.add('admin').add('dangerous');
   if (flags.includes('pubsub')) categories.add('pubsub');
   if (flags.includes('blocking')) categories.add('blocking');

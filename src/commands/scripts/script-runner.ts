@@ -338,7 +338,6 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     }
     if (calls === undefined) return this.#callOrSuspend(entry, argv, mode, maySuspend);
     const startedMs = calls.nowMs();
-    const database = this.#database;
     let reply: Reply | typeof SUSPENDED | undefined;
     try {
       reply = this.#callOrSuspend(entry, argv, mode, maySuspend);
@@ -346,7 +345,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     } finally {
       if (reply !== SUSPENDED) {
         entry.counter?.ended(startedMs, reply === undefined || reply instanceof ErrorReply);
-        if (calls.isWatched) calls.watched(entry.name, argv, entry.name === 'SELECT' ? this.#database : database);
+        if (calls.isWatched) calls.watched(entry.name, argv, this.#database);
       }
     }
   }
