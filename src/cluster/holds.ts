@@ -51,11 +51,16 @@ import { ReplicaDamaged } from '../partition/damage.ts';
 import { evaluationOf, hold, holdSpec } from '../partition/evaluate/past/hold-specs.ts';
 import type { RecordReader } from '../partition/records/record-reader.ts';
 import type { Replica } from '../partition/replica/replica.ts';
-import { fail, HOLD_LAPSED, historyGone, stepMalformed, TOO_MANY_HOLDS } from '../resp/errors.ts';
+import { fail, historyGone, stepMalformed } from '../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
 import { parseInt64 } from '../values/integer.ts';
 import { isStringValue, stringFromBytes, toBytes } from '../values/string.ts';
 import type { LiveTopology } from './topology.ts';
+
+const TOO_MANY_HOLDS = new ErrorReply(
+  'OOM the cluster has reached its limit of holds; release some, or let their leases expire',
+);
+const HOLD_LAPSED = new ErrorReply('TRYAGAIN the lease was over before the hold was in effect; nothing is held');
 
 const NAMESPACE = 1;
 const KEY = 'holds';

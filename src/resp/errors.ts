@@ -29,7 +29,6 @@ export const NO_SUCH_KEY = error('ERR no such key');
 export const DB_OUT_OF_RANGE = error('ERR DB index is out of range');
 export const INVALID_CURSOR = error('ERR invalid cursor');
 export const INVALID_TIMEOUT = error('ERR timeout is not an integer or out of range');
-export const INVALID_FLOAT_TIMEOUT = error('ERR timeout is not a float or out of range');
 export const NEGATIVE_TIMEOUT = error('ERR timeout is negative');
 export const TIMEOUT_OUT_OF_RANGE = error('ERR timeout is out of range');
 
@@ -70,30 +69,14 @@ export const unknownSubcommandOrArity = (container: string, subcommand: Uint8Arr
       `Try ${container.toUpperCase()} HELP.`,
   );
 
-export const NO_AUTH = error('NOAUTH Authentication required.');
 /** `missing` says which right. */
 export const noPermission = (missing: string): ErrorReply => error(`NOPERM ${missing}`);
-export const FUNCTIONS_BUSY = error('ERR other clients are changing functions; try again');
-
-export const CERTIFICATE_REFUSED = error('DENIED the client certificate is missing, expired or not trusted');
-
-/** For a client with subscriptions in RESP2 (server.c processCommand). `command` is the full name in any case. */
-export const onlySubscribeAllowed = (command: string): ErrorReply =>
-  error(
-    `ERR Can't execute '${command.toLowerCase()}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET ` +
-      'are allowed in this context',
-  );
 
 // ---------------------------------------------------------------------------------------------------------------
 // State of the server and of the cluster. All except UNCERTAIN guarantee that the command was not applied and never
 // will be.
 
-export const NO_REPLICAS = error('NOREPLICAS Not enough good replicas to write.');
 export const LOADING = error('LOADING Redis is loading the dataset in memory');
-
-/** The cluster would lose its quorum through the change. */
-export const noQuorum = (reason: string): ErrorReply => error(`NOQUORUM ${reason}`);
-export const REQUEST_TOO_LARGE = error("ERR request too large (a name is too long for 'election-timeout')");
 
 /** Nothing was applied. `reason` explains it, and ends without a full stop. */
 export const tryAgain = (reason: string): ErrorReply => error(`TRYAGAIN ${reason}`);
@@ -106,12 +89,9 @@ export const uncertain = (reason: string): ErrorReply => error(`UNCERTAIN ${reas
 
 export const INCREMENT_OVERFLOW = error('ERR increment or decrement would overflow');
 export const INCREMENT_NAN = error('ERR increment would produce NaN or Infinity');
-export const OUT_OF_RANGE = error('ERR value is out of range');
 export const STRING_TOO_LONG = error('ERR string exceeds maximum allowed size (proto-max-bulk-len)');
 
 export const LIMIT_NEGATIVE = error("ERR LIMIT can't be negative");
-
-export const COUNT_NOT_POSITIVE = error('ERR count should be greater than 0');
 
 // ---------------------------------------------------------------------------------------------------------------
 // Transactions (multi.c)
@@ -134,12 +114,6 @@ export const FUNCTION_NOT_FOUND = error('ERR Function not found');
 export const SCRIPT_DEBUG = error(
   'ERR SCRIPT DEBUG is not supported: a script that stops would hold up its partition; redis.log writes to the log',
 );
-export const SCRIPT_NO_ARGUMENTS = error('ERR Please specify at least one argument for this redis lib call');
-export const SCRIPT_ARGUMENT_TYPE = error('ERR Lua redis lib command arguments must be strings or integers');
-export const SCRIPT_LEFT = error(
-  'TRYAGAIN the node gave up the leadership of its partition while the script ran longer than lua-time-limit; nothing was applied',
-);
-export const SCRIPT_KILLED = error('ERR Script killed by user with SCRIPT KILL...');
 
 // ---------------------------------------------------------------------------------------------------------------
 // Blocked clients (networking.c)
@@ -164,12 +138,6 @@ export const allKeysTooLong = (ms: number): ErrorReply =>
     `ERR a transaction or script about all keys of several partitions may take ${ms} ms; nothing was applied. ` +
       'Go through the keys with SCAN, in several requests, or raise command-timeout',
   );
-/** For a transaction across partitions. */
-export const clockAhead = (aheadMs: number): ErrorReply =>
-  error(
-    `MISCONF the clocks of two partitions are ${aheadMs} ms apart; nothing was applied. Synchronize the clocks of the nodes`,
-  );
-export const SCRIPTS_FULL = error('OOM the cluster has reached its limit of stored scripts; SCRIPT FLUSH removes them');
 /** For an invalid message of another node about a transaction. */
 export const stepMalformed = (what: string): ErrorReply => error(`ERR a step of a transaction cannot be read: ${what}`);
 /** A leader's answer to a request that needs a key of another partition; never sent to clients. */
@@ -202,20 +170,12 @@ export const answerTooLarge = (bytesMax: number): ErrorReply =>
 /** A command failed because of a bug. Its changes were undone, and the cause is in the node's log. */
 export const INTERNAL_ERROR = error('ERR internal error; nothing was applied. See the log of the node for the cause');
 export const CROSS_CLASS = error('CROSSCLASS A request cannot use both durable and ephemeral data');
-export const EPHEMERAL_FULL = error("OOM command not allowed when used memory > 'ephemeral-memory'.");
 export const DISK_LOW = error(
   "OOM command not allowed when free disk space < 'disk-reserve'; nothing was applied. Delete keys or add disk space.",
 );
-export const DISK_TOO_SMALL = error('OOM the write does not fit into the free disk space; nothing was applied.');
-export const DISK_EXHAUSTED = error('OOM the disk has no space left even to delete keys; nothing was applied.');
-export const EPHEMERAL_OFF = error("ERR ephemeral keys and locks are switched off: 'ephemeral-memory' is 0");
-export const EPHEMERAL_TOO_EARLY = error('TRYAGAIN a member runs an earlier build; nothing was applied');
 export const notEphemeral = (what: string): ErrorReply => error(`ERR ${what} does not work with ephemeral data`);
 export const TRANSACTION_READ_ONLY = error('ERR A READONLY transaction changes nothing');
 export const conflict = (reason: string): ErrorReply => error(`CONFLICT ${reason}`);
-export const ONCE_FULL = error(
-  "ONCEFULL the partition of this id holds 'once-max-records' records of this user; nothing was applied. Try again when some have expired",
-);
 
 // ---------------------------------------------------------------------------------------------------------------
 // The past of keys
@@ -228,8 +188,6 @@ export const historyGone = (timestamp: number, oldest: number): ErrorReply =>
   );
 export const databaseSwapped = (database: number, at: number): ErrorReply =>
   error(`HISTORYGONE database ${database} was swapped with another one at ${at}; read it again, and resume from there`);
-export const tooManyChangesAt = (at: number): ErrorReply =>
-  error(`HISTORYGONE the transaction at ${at} has changed too many keys; read them again, and resume from there`);
 export const NO_HISTORY = error('ERR no history is kept: set version-retention on all nodes');
 export const futureTimestamp = (aheadMs: number): ErrorReply =>
   error(`ERR the timestamp is ${aheadMs} ms ahead of the cluster's time; KAHUNA.TIME returns the latest readable one`);
@@ -240,14 +198,6 @@ export const BAD_TIMESTAMP = error(
   'ERR a timestamp or revision must be an integer of at least 1, as KAHUNA.TIME returns',
 );
 export const badHistoryCount = (most: number): ErrorReply => error(`ERR COUNT must be 1 to ${most}`);
-export const historyTooLong = (bytesMax: number): ErrorReply =>
-  error(`ERR the values of these revisions take more than ${bytesMax} bytes; ask for fewer with COUNT`);
-export const collectionTooLargeThen = (bytesMax: number): ErrorReply =>
-  error(`ERR a collection of more than ${bytesMax} bytes cannot be read at a past timestamp`);
-export const TOO_MANY_HOLDS = error(
-  'OOM the cluster has reached its limit of holds; release some, or let their leases expire',
-);
-export const HOLD_LAPSED = error('TRYAGAIN the lease was over before the hold was in effect; nothing is held');
 export const AS_OF_READ_ONLY = error(
   'ERR this connection reads at a past timestamp and cannot write; KAHUNA.ASOF OFF returns to the present',
 );

@@ -11,7 +11,7 @@
  */
 import { assert } from '../base/assert.ts';
 import type { Clock } from '../base/platform.ts';
-import { cString, FUNCTION_NOT_FOUND, SCRIPT_KILLED } from '../resp/errors.ts';
+import { cString, FUNCTION_NOT_FOUND } from '../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
 import { baseGuards, osLibrary, tableGuards } from './base-guards.ts';
 import { Budget } from './budget.ts';
@@ -33,6 +33,8 @@ import type { EngineKind, ScriptLog, ScriptRun } from './script-run.ts';
 import { stringGuards } from './string-guards.ts';
 import { coroutineGuards, ScriptThreads } from './threads.ts';
 import type { LuaModule, LuaState } from './wasm.ts';
+
+const SCRIPT_KILLED = new ErrorReply('ERR Script killed by user with SCRIPT KILL...');
 
 const GC_SET_STEP_MULTIPLIER = 7;
 const HANDLER = 1;

@@ -2,7 +2,6 @@
  * The table `redis` (script_lua.c luaRegisterRedisAPI, eval.c). Hot path: `call` and `pcall`.
  */
 import { assert, mustExist } from '../base/assert.ts';
-import { SCRIPT_ARGUMENT_TYPE, SCRIPT_NO_ARGUMENTS } from '../resp/errors.ts';
 import { ErrorReply, type Protocol, type Reply, ReplyError } from '../resp/reply.ts';
 import { ArgumentCache } from './argument-cache.ts';
 import type { Budget } from './budget.ts';
@@ -13,6 +12,9 @@ import { type EngineKind, LOG_LEVELS, type ScriptRun, SUSPENDED } from './script
 import { sha1Hex } from './sha1.ts';
 import type { ScriptThreads } from './threads.ts';
 import type { LuaState } from './wasm.ts';
+
+const SCRIPT_NO_ARGUMENTS = new ErrorReply('ERR Please specify at least one argument for this redis lib call');
+const SCRIPT_ARGUMENT_TYPE = new ErrorReply('ERR Lua redis lib command arguments must be strings or integers');
 
 const REPL_ALL = 3;
 /** Units charged for one command. */

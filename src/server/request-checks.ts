@@ -5,8 +5,8 @@
  */
 import { type FeatureOf, lacksFeature, tooEarly } from '../commands/framework/features.ts';
 import { asksKeepAlive } from '../commands/locks/keepalive.ts';
-import { LOADING, NOT_ALLOWED_IN_MULTI, NO_AUTH, onlySubscribeAllowed } from '../resp/errors.ts';
-import type { ErrorReply } from '../resp/reply.ts';
+import { LOADING, NOT_ALLOWED_IN_MULTI } from '../resp/errors.ts';
+import { ErrorReply } from '../resp/reply.ts';
 import { refusalOf as accessRefusal } from './access/session-access.ts';
 import { type CommandEntry, ENTRY } from './command-entry.ts';
 import type { CommandTable } from './command-table.ts';
@@ -21,6 +21,14 @@ import { STALL } from './session/stall.ts';
 import type { Session } from './session/session.ts';
 import { holdsForVersion } from './version-wait.ts';
 import type { Request } from './wrapped-command.ts';
+
+const NO_AUTH = new ErrorReply('NOAUTH Authentication required.');
+/** For a client with subscriptions in RESP2 (server.c processCommand). `command` is the full name in any case. */
+const onlySubscribeAllowed = (command: string): ErrorReply =>
+  new ErrorReply(
+    `ERR Can't execute '${command.toLowerCase()}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET ` +
+      'are allowed in this context',
+  );
 
 /** A request as the client has sent it. `once` is null unless it is a KAHUNA.ONCE. */
 export interface SentRequest extends Request {

@@ -67,6 +67,9 @@ export interface TransactionHost {
   readonly encodingLimits: () => EncodingLimits;
   readonly stats: TransactionStats;
   readonly commandTimeoutMs: number;
+  /** READ_BYTES_MAX and FETCHED_ELEMENT_BYTES_MAX, or less on a node with little memory. */
+  readonly readBytesMax: number;
+  readonly copiedBytesMax: number;
   /** True while this node keeps old versions, for `version-retention` or for a hold. */
   readonly keepsHistory: boolean;
   readonly partitions: Partitions;

@@ -47,7 +47,7 @@ export function answerOf<T>(schema: Pick<s.Schema<T>, 'read'>, reply: Reply, unr
 /** The objects that a partition hands out for `keyCount` keys, or the refusal of a lock. Throws ReplyError. */
 export function fetchedOf(reply: Reply, keyCount: number, mayRefuse: boolean): Fetched {
   const fetched = answerOf(FETCHED, reply);
-  return (fetched.isGranted ? fetched.objects.length === keyCount : mayRefuse) ? fetched : fail(UNREADABLE_ANSWER);
+  return (fetched.hasObjects ? fetched.objects.length === keyCount : mayRefuse) ? fetched : fail(UNREADABLE_ANSWER);
 }
 
 export interface CalledReply {

@@ -472,7 +472,7 @@ describe('a read that waits', () => {
     assert.equal(second.isDone, true);
     // When the link ends, the data kept for it is deleted.
     bench.there.linkDown(1);
-    reply = encode(FETCHED, { isGranted: true, term: TERM, closed: 0, settled: 0, nowMs: 1, wallMs: 1, objects: [] });
+    reply = encode(FETCHED, { hasObjects: true, term: TERM, closed: 0, settled: 0, nowMs: 1, wallMs: 1, objects: [] });
     const third = bench.read(2, 3);
     await bench.settle();
     await answerLast();

@@ -21,6 +21,18 @@ async function start(values: Partial<SettingValues> = {}): Promise<Scene> {
 }
 
 describe('a node with little memory', () => {
+  it('limits what a transaction reads to the share of its clients', async () => {
+    const scene = await start();
+    const keys = Array.from({ length: Math.ceil(shares.clientBytes / (4 * MB)) + 1 }, (_, i) => `key:${i}`);
+    for (const key of keys) await scene.ask(`SETRANGE ${key} ${4 * MB - 1} x`);
+    await scene.ask('KAHUNA.TX BEGIN');
+    const replies = [];
+    for (const key of keys) replies.push(await scene.ask(`STRLEN ${key}`));
+    assert.equal(replies[0], 4 * MB);
+    assert.match(replies.join(), new RegExp(`read ${shares.clientBytes} bytes`));
+    await scene.close();
+  });
+
   for (const valueBytes of [50_000, 100_000]) {
     it(`slows pipelines of ${valueBytes}-byte values to the share of its logs, without an error or a lost lease`, async () => {
       const scene = await start();

@@ -76,6 +76,13 @@ describe('a cross-partition transaction', () => {
     assert.deepEqual(found.sort(), ['a', 'b']);
   });
 
+  it('reads the past of a swapped database as one partition does', async () => {
+    const old = await scene.ask('KAHUNA.SET a 1');
+    const [, read] = await exec('SWAPDB 0 1', `KAHUNA.GET a ASOF ${old}`);
+    assert.equal(read[1], '1');
+    assert.deepEqual(read, await scene.ask(`KAHUNA.GET a ASOF ${old}`));
+  });
+
   it('sees the waiters of a lock', async () => {
     await scene.ask('KAHUNA.LOCK ACQUIRE a holder PX 600000');
     void scene.ask('KAHUNA.LOCK ACQUIRE a next PX 1000 WAIT 600000', await scene.cluster.client('n2'));

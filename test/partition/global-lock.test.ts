@@ -177,7 +177,7 @@ describe('the global lock', () => {
 });
 
 describe('the messages of the global lock', () => {
-  const fetched = { isGranted: true, term: 1, closed: 2, settled: 3, nowMs: 4, wallMs: 5, objects: [] };
+  const fetched = { hasObjects: true, term: 1, closed: 2, settled: 3, nowMs: 4, wallMs: 5, objects: [] };
   const namespaces = Array.from({ length: TRANSACTION_NAMESPACE }, (_, storedAs) => ({ storedAs, keyCount: 7 }));
   const ids = '15010500000001000000000000000100000000000000';
   const census = namespaces.map(({ storedAs }) => `${storedAs.toString(16).padStart(2, '0')}0700000000000000`).join('');

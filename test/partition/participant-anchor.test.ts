@@ -181,7 +181,7 @@ describe('an anchor', () => {
     await world.lock(B, ['j'])();
     await world.prepare(A, { writes: [put('k', 'v')] });
     const late = await world.lock(A, ['j'])();
-    assert.ok(typeof late !== 'string' && !late.isGranted);
+    assert.ok(typeof late !== 'string' && !late.hasObjects);
     await world.resolve(A, world.laterTimestamp);
     assert.equal(await world.ask('GET', 'k'), 'v');
   });

@@ -64,8 +64,8 @@ describe('a lock of a transaction', () => {
     world.leader.submit('lock', ['%TXLOCK', lockPayload(A, ['k', 'absent'])]);
     const answer = world.leader.replies.get('lock');
     assert.ok(answer instanceof Uint8Array && !world.leader.replies.has('set'), 'before the batch is closed');
-    const { isGranted, term, nowMs, objects } = decode(FETCHED, answer);
-    assert.deepEqual({ isGranted, term, nowMs }, { isGranted: true, term: 1, nowMs: world.nowMs });
+    const { hasObjects, term, nowMs, objects } = decode(FETCHED, answer);
+    assert.deepEqual({ hasObjects, term, nowMs }, { hasObjects: true, term: 1, nowMs: world.nowMs });
     assert.deepEqual(
       objects.map(({ object }) => object),
       [{ value: 'v', expiresAtMs: world.nowMs + 5_000 }, null],

@@ -163,7 +163,7 @@ describe('the reservation of a client that waits in several partitions', () => {
     assert.equal(valuesOf(await world.lock(A, ['k'])()), '(taken)');
     assert.equal((await world.prepare(A, { writes: [put('k', 'text')] })).isDone, false);
     const own = await world.lock(B, ['k'])();
-    assert.equal(typeof own !== 'string' && own.isGranted, true);
+    assert.equal(typeof own !== 'string' && own.hasObjects, true);
     await world.release(B);
     assert.equal(await world.ask('FLUSHALL'), 'OK');
   });

@@ -154,7 +154,7 @@ const cases: readonly Case[] = [
   codec({
     name: 'objects',
     golden: {
-      isGranted: true,
+      hasObjects: true,
       term: 1,
       closed: 6,
       settled: 7,
@@ -173,7 +173,7 @@ const cases: readonly Case[] = [
       '0600000000000000',
     any: fc.record(
       {
-        isGranted: fc.boolean(),
+        hasObjects: fc.boolean(),
         term: u64,
         closed: u64,
         settled: u64,

@@ -204,7 +204,7 @@ export function shown(reply: Reply): string {
 
 export function valuesOf(fetched: Fetched | string): readonly (string | null)[] | string {
   if (typeof fetched === 'string') return fetched;
-  return fetched.isGranted
+  return fetched.hasObjects
     ? fetched.objects.map(({ object }) => (typeof object?.value === 'string' ? object.value : null))
     : '(taken)';
 }

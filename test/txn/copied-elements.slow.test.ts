@@ -192,8 +192,7 @@ describe('a command that needs large collections of several partitions', () => {
 
   it('is refused if there is no memory for them, and leaves none taken', async () => {
     const world = await withSets();
-    const { remoteRequester } = world.twoPhase;
-    remoteRequester.heldBytesMax = 2.5 * 2 ** 20;
+    world.copiedBytesMax = 2.5 * 2 ** 20;
     assert.match(await world.run(['SINTERCARD', '2', '2set', '3set']), /^-ERR a request may use large collections/);
     const alone = ['SINTERCARD', '2', '2set', '1none'];
     const together = [world.start(alone), world.start(alone)];

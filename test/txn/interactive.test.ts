@@ -163,7 +163,7 @@ describe('an optimistic transaction', () => {
     const run = begin(world);
     // Each answer is the same long value.
     const answer = encode(FETCHED, {
-      isGranted: true,
+      hasObjects: true,
       term: 1,
       closed: 1,
       settled: 1,

@@ -40,6 +40,7 @@ import type { SlotMap } from '../../src/txn/past/as-of-reads.ts';
 import { Coordinator } from '../../src/txn/coordinator.ts';
 import type { EndOfWait, Mark, TransactionHost, Request, StepOptions, PartitionStep } from '../../src/txn/host.ts';
 import { TwoPhaseClient } from '../../src/txn/commit/two-phase-client.ts';
+import { FETCHED_ELEMENT_BYTES_MAX, READ_BYTES_MAX } from '../../src/txn/limits.ts';
 import { TransactionStats } from '../../src/txn/transaction-stats.ts';
 import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
@@ -103,6 +104,8 @@ export class Partitions implements TransactionHost {
   readonly node = 7;
   readonly bootEpoch = 3;
   readonly commandTimeoutMs = 5_000;
+  readonly readBytesMax = READ_BYTES_MAX;
+  copiedBytesMax = FETCHED_ELEMENT_BYTES_MAX;
   readonly random = new SeededRandom(1);
   readonly keyspaceStats = new KeyspaceStats();
   readonly eventDemand = new EventDemand();

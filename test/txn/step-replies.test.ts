@@ -8,8 +8,16 @@ import { ReplyError } from '../../src/resp/reply.ts';
 import { fetchedOf } from '../../src/txn/step-replies.ts';
 
 const objects = [{ version: 1, object: null }];
-const granted = encode(FETCHED, { isGranted: true, term: 1, closed: 0, settled: 0, nowMs: 1, wallMs: 1, objects });
-const refused = encode(FETCHED, { isGranted: false, term: 1, closed: 0, settled: 0, nowMs: 1, wallMs: 1, objects: [] });
+const granted = encode(FETCHED, { hasObjects: true, term: 1, closed: 0, settled: 0, nowMs: 1, wallMs: 1, objects });
+const refused = encode(FETCHED, {
+  hasObjects: false,
+  term: 1,
+  closed: 0,
+  settled: 0,
+  nowMs: 1,
+  wallMs: 1,
+  objects: [],
+});
 
 describe('the answer of a partition', () => {
   it('is an object for each key', () => {
@@ -20,7 +28,7 @@ describe('the answer of a partition', () => {
   });
 
   it('can be refused only where a key can be taken', () => {
-    assert.equal(fetchedOf(refused, 1, true).isGranted, false);
+    assert.equal(fetchedOf(refused, 1, true).hasObjects, false);
     assert.throws(() => fetchedOf(refused, 1, false), ReplyError);
   });
 });

@@ -10,12 +10,16 @@ import { rethrowIfBug } from '../../base/assert.ts';
 import type { GroupId, Timestamp } from '../../base/ids.ts';
 import { slotOfKey, slotOfPrefix } from '../../base/slots.ts';
 import type { ChangesPage, KeyFilter } from '../../partition/records/past/past-changes.ts';
-import { tooManyChangesAt } from '../../resp/errors.ts';
-import { ReplyError } from '../../resp/reply.ts';
+import { ErrorReply, ReplyError } from '../../resp/reply.ts';
 import type { KeyChange } from '../api.ts';
 import type { GroupCalls } from '../requests/group-calls.ts';
 import type { LiveTopology } from '../topology.ts';
 import { inOrder } from './change-log.ts';
+
+const tooManyChangesAt = (at: number): ErrorReply =>
+  new ErrorReply(
+    `HISTORYGONE the transaction at ${at} has changed too many keys; read them again, and resume from there`,
+  );
 
 const CHANGES_MAX = 20_000;
 /** Changes that are put in order at once: some milliseconds of work. */

@@ -11,8 +11,8 @@ import type { Alarm } from '../../base/alarm.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { EphemeralView } from '../../commands/framework/view.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
-import { EPHEMERAL_OFF, EPHEMERAL_TOO_EARLY, fail, tryAgain } from '../../resp/errors.ts';
-import type { ErrorReply } from '../../resp/reply.ts';
+import { fail, tryAgain } from '../../resp/errors.ts';
+import { ErrorReply } from '../../resp/reply.ts';
 import type { EphemeralStatus } from '../status.ts';
 import type { ClusterVersion } from '../members/versions/cluster-version.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
@@ -23,6 +23,9 @@ import { VoterProbe, type VoterProbeHost } from './voter-probe.ts';
 import { decodeGeneration, type Generation, holdersOf, TOKEN_BLOCK } from './generation.ts';
 import { GenerationChange, type GenerationChangeHost, wantedVoters } from './generation-change.ts';
 import { areSame, nextVoterStep } from './voter-steps.ts';
+
+const EPHEMERAL_OFF = new ErrorReply("ERR ephemeral keys and locks are switched off: 'ephemeral-memory' is 0");
+const EPHEMERAL_TOO_EARLY = new ErrorReply('TRYAGAIN a member runs an earlier build; nothing was applied');
 
 /** Time between two checks while something is to be done, in ms. */
 const LOOK_MS = 50;

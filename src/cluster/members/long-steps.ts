@@ -14,12 +14,13 @@ import * as s from '../../base/schema.ts';
 import { longestStepMs } from '../../commands/framework/request-size.ts';
 import type { CommandSpec } from '../../commands/framework/spec.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
-import { REQUEST_TOO_LARGE } from '../../resp/errors.ts';
-import type { ErrorReply } from '../../resp/reply.ts';
+import { ErrorReply } from '../../resp/reply.ts';
 import type { LongSteps } from '../api.ts';
 import { defineMessage } from '../message-table.ts';
 import type { Messenger } from '../messenger.ts';
 import type { LiveTopology } from '../topology.ts';
+
+const REQUEST_TOO_LARGE = new ErrorReply("ERR request too large (a name is too long for 'election-timeout')");
 
 /** For how long the receiver should be patient, in ms. */
 const LONG_STEPS = defineMessage({ name: 'longSteps', kind: 150, since: 'advisory', schema: s.u16 });

@@ -8,9 +8,11 @@ import { whenSettled } from '../../base/when-settled.ts';
 import { decodeSender } from '../../commands/scripts/sender.ts';
 import { type FoundFunction, Libraries } from '../../commands/framework/libraries.ts';
 import { callsOf, type Job } from '../../partition/evaluate/job.ts';
-import { FUNCTIONS_BUSY } from '../../resp/errors.ts';
+import { ErrorReply } from '../../resp/reply.ts';
 import type { FunctionCatalog } from '../api.ts';
 import { changeText, type SharedText } from './shared-text.ts';
+
+const FUNCTIONS_BUSY = new ErrorReply('ERR other clients are changing functions; try again');
 
 export class ReplicatedFunctions implements FunctionCatalog {
   readonly #text: Pick<SharedText, 'revision' | 'text' | 'isCurrent' | 'refresh' | 'replace'>;

@@ -14,11 +14,14 @@ import { ReplicaDamaged } from '../../partition/damage.ts';
 import { callsOf, type Job } from '../../partition/evaluate/job.ts';
 import type { PartitionState } from '../../partition/records/partition-state.ts';
 import type { LoadedKey, RecordReader } from '../../partition/records/record-reader.ts';
-import { SCRIPTS_FULL } from '../../resp/errors.ts';
 import { ErrorReply, OK, type Reply, ReplyError } from '../../resp/reply.ts';
 import { PagedString, toBytes } from '../../values/string.ts';
 import type { StringValue, Value } from '../../values/value.ts';
 import type { ScriptCatalog, ScriptCatalogReport } from '../api.ts';
+
+const SCRIPTS_FULL = new ErrorReply(
+  'OOM the cluster has reached its limit of stored scripts; SCRIPT FLUSH removes them',
+);
 
 /** Maximum number of scripts in the cluster, and maximum size of one, in bytes. */
 const SCRIPTS_MAX = 100_000;

@@ -108,6 +108,7 @@ export function createRequestComponents(options: ClusterNodeOptions, inputs: Req
     eventDemand,
     encodingLimits: () => settings.values,
     commandTimeoutMs,
+    budget: options.budget,
     keepsHistory: () => data.keepsHistory,
     topology,
     version,

@@ -6,8 +6,8 @@
  */
 import type { GroupId, NodeId, Slot } from '../../base/ids.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
-import { genericError, noQuorum, tryAgain } from '../../resp/errors.ts';
-import { ReplyError } from '../../resp/reply.ts';
+import { genericError, tryAgain } from '../../resp/errors.ts';
+import { ErrorReply, ReplyError } from '../../resp/reply.ts';
 import type { Members } from '../members/members.ts';
 import { withLeader, withState } from '../metadata/member-list.ts';
 import {
@@ -30,6 +30,9 @@ import type { ListedNode, LiveTopology, MemberList } from '../topology.ts';
 import type { Balancer } from './balancer.ts';
 import type { LoadMetrics } from './load-metrics.ts';
 import type { Splits } from './splits.ts';
+
+/** The cluster would lose its quorum through the change. */
+const noQuorum = (reason: string): ErrorReply => new ErrorReply(`NOQUORUM ${reason}`);
 
 /** Time between two checks whether a node leads, in ms. */
 const LOOK_MS = 10;

@@ -1,8 +1,8 @@
 /**
  * HRANDFIELD, SRANDMEMBER and ZRANDMEMBER: random elements of a collection (t_hash.c, t_set.c, t_zset.c, Redis 7.2).
  */
-import { fail, OUT_OF_RANGE, rangeError, SYNTAX_ERROR } from '../../resp/errors.ts';
-import type { Reply } from '../../resp/reply.ts';
+import { fail, rangeError, SYNTAX_ERROR } from '../../resp/errors.ts';
+import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import { INT64_MAX } from '../../values/integer.ts';
 import { AnswerSize } from '../framework/answer-size.ts';
@@ -12,6 +12,8 @@ import { randomElements, randomName } from './random-elements.ts';
 import { takeEach } from '../framework/steps.ts';
 import { TextList } from '../framework/text-list.ts';
 import type { View } from '../framework/view.ts';
+
+const OUT_OF_RANGE = new ErrorReply('ERR value is out of range');
 
 /** Estimated size of an element in the answer without its text: a negative count may ask for any number of elements. */
 export const DRAWN_BYTES = 64;

@@ -1,6 +1,6 @@
 /** Commands that pop from the first of several lists or sorted sets that has elements (t_list.c, t_zset.c, Redis 7.2). */
-import { type Reply, NULL_ARRAY } from '../../resp/reply.ts';
-import { fail, SYNTAX_ERROR, COUNT_NOT_POSITIVE, KEY_COUNT_NOT_POSITIVE } from '../../resp/errors.ts';
+import { ErrorReply, NULL_ARRAY, type Reply } from '../../resp/reply.ts';
+import { fail, SYNTAX_ERROR, KEY_COUNT_NOT_POSITIVE } from '../../resp/errors.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import type { Heading, CommandDefinition, DataCommand } from '../framework/spec.ts';
 import { defineCommand } from '../framework/define.ts';
@@ -11,6 +11,8 @@ import { TAKES } from '../framework/key-uses.ts';
 import { waitForElements } from '../framework/blocking.ts';
 import { blockedMsOf, readTimeoutMs } from '../framework/waiting-time.ts';
 import { readKeyRef, type KeyRef } from './elements.ts';
+
+const COUNT_NOT_POSITIVE = new ErrorReply('ERR count should be greater than 0');
 
 /** Pops from the first of the keys that exists; if none does, `otherwise` makes the reply. */
 type PopFromFirst<How> = (view: View, keys: readonly KeyRef[], how: How, otherwise: () => Reply) => Reply;

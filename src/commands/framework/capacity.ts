@@ -2,9 +2,13 @@
  * Refuses writes for lack of disk space or of memory in the ephemeral class, and at `max-data-size`. Redis does so for
  * the commands with the flag `denyoom`. A lack of replicas refuses all writes of clients.
  */
-import { EPHEMERAL_FULL, fail, NO_REPLICAS } from '../../resp/errors.ts';
+import { fail } from '../../resp/errors.ts';
+import { ErrorReply } from '../../resp/reply.ts';
 import type { DataCommand } from './spec.ts';
 import type { View } from './view.ts';
+
+const NO_REPLICAS = new ErrorReply('NOREPLICAS Not enough good replicas to write.');
+const EPHEMERAL_FULL = new ErrorReply("OOM command not allowed when used memory > 'ephemeral-memory'.");
 
 /** Throws ReplyError if the command needs more headroom than is left, or NotResident if it must wait for eviction. */
 export function mustHaveHeadroom(view: View, command: DataCommand): void {

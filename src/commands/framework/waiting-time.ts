@@ -2,10 +2,12 @@
  * The waiting time of commands that end with a timeout (WAIT, BLPOP), for `waitMsOf` of their specs. The command itself
  * reads the argument again, and refuses a wrong one.
  */
-import { fail, INVALID_FLOAT_TIMEOUT, NEGATIVE_TIMEOUT, TIMEOUT_OUT_OF_RANGE } from '../../resp/errors.ts';
-import { ReplyError } from '../../resp/reply.ts';
+import { fail, NEGATIVE_TIMEOUT, TIMEOUT_OUT_OF_RANGE } from '../../resp/errors.ts';
+import { ErrorReply, ReplyError } from '../../resp/reply.ts';
 import { parseLongDouble } from '../../values/float.ts';
 import { parseInt64 } from '../../values/integer.ts';
+
+const INVALID_FLOAT_TIMEOUT = new ErrorReply('ERR timeout is not a float or out of range');
 
 /** The time in ms; Infinity for 0, which waits indefinitely, and 0 for a malformed timeout. `unitMs`: 1 or 1000. */
 export function timeoutMsOf(argument: Buffer | undefined, unitMs: number): number {

@@ -8,10 +8,12 @@ import type { Logger } from '../../base/log.ts';
 import type { Network } from '../../base/platform.ts';
 import type { SettingValues } from '../../config/settings.ts';
 import { encodeReply } from '../../resp/encode.ts';
-import { CERTIFICATE_REFUSED } from '../../resp/errors.ts';
+import { ErrorReply } from '../../resp/reply.ts';
 import type { Tls, TlsPeers } from '../../server/tls.ts';
 import { blaming, type Credentials, readCredentials, tlsModule } from './credentials.ts';
 import { connectTls, type OnFailure, TlsAcceptor } from './handshakes.ts';
+
+const CERTIFICATE_REFUSED = new ErrorReply('DENIED the client certificate is missing, expired or not trusted');
 
 /** Anybody can fail a handshake, so only one failure in this time is a warning. */
 const WARNING_GAP_MS = 10_000;

@@ -12,11 +12,17 @@
 import { assert } from '../../base/assert.ts';
 import { msOfTimestamp, nextTimestamp, timestampFromMs } from '../../base/hlc.ts';
 import type { LogIndex, Timestamp } from '../../base/ids.ts';
-import { clockAhead, futureTimestamp, TIMESTAMP_NOT_OVER } from '../../resp/errors.ts';
-import { ReplyError } from '../../resp/reply.ts';
+import { futureTimestamp, TIMESTAMP_NOT_OVER } from '../../resp/errors.ts';
+import { ErrorReply, ReplyError } from '../../resp/reply.ts';
 import { CLOCK_AHEAD_MAX_MS, TIMESTAMP_AHEAD_MAX_MS } from '../limits.ts';
 import type { Batch } from './batch.ts';
 import type { EvaluationHost } from './evaluation-context.ts';
+
+/** For a transaction across partitions. */
+const clockAhead = (aheadMs: number): ErrorReply =>
+  new ErrorReply(
+    `MISCONF the clocks of two partitions are ${aheadMs} ms apart; nothing was applied. Synchronize the clocks of the nodes`,
+  );
 
 export class CommitClock {
   /** Partition time of the present evaluation, in ms. */

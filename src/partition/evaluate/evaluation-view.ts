@@ -526,7 +526,7 @@ export class EvaluationView implements View {
   // -------------------------------------------------------------------------------------------------------------
   // Databases
 
-  /** A coordinator asks for one page of this partition. */
+  /** A remote call scans only this partition, and its coordinator follows the cursor to the next one. */
   beforeAllKeys(): void {
     if (!this.isForCoordinator) this.keyspace.mustHaveAllSlots();
   }

@@ -8,10 +8,15 @@
 import { SLOT_COUNT } from '../../base/ids.ts';
 import { userOfRecord } from '../../commands/once/record.ts';
 import { ONCE_SHARE_FULL } from '../../resp/data-size-errors.ts';
-import { fail, ONCE_FULL } from '../../resp/errors.ts';
+import { fail } from '../../resp/errors.ts';
+import { ErrorReply } from '../../resp/reply.ts';
 import { storedSize } from '../../values/stored-size.ts';
 import type { Value } from '../../values/value.ts';
 import type { EvaluationHost } from './evaluation-context.ts';
+
+const ONCE_FULL = new ErrorReply(
+  "ONCEFULL the partition of this id holds 'once-max-records' records of this user; nothing was applied. Try again when some have expired",
+);
 
 /** The share of `max-data-size` that the records of one user may take once half of it is used. */
 const USER_SHARE = 1 / 4;

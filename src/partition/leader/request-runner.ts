@@ -14,15 +14,8 @@ import type { DataCommand } from '../../commands/framework/spec.ts';
 import { type Steps, takeSteps, Unfinished } from '../../commands/framework/steps.ts';
 import { NotResident, type ScriptKind } from '../../commands/framework/view.ts';
 import { killSpec } from '../../commands/scripts/kill-spec.ts';
-import {
-  INTERNAL_ERROR,
-  PIPELINE_STOPPED,
-  SCRIPT_LEFT,
-  UNBLOCKED,
-  WRONG_PARTITION,
-  WRONG_TYPE,
-} from '../../resp/errors.ts';
-import { type ErrorReply, NULL_ARRAY, type Reply, ReplyError } from '../../resp/reply.ts';
+import { INTERNAL_ERROR, PIPELINE_STOPPED, UNBLOCKED, WRONG_PARTITION, WRONG_TYPE } from '../../resp/errors.ts';
+import { ErrorReply, NULL_ARRAY, type Reply, ReplyError } from '../../resp/reply.ts';
 import { ReplicaDamaged } from '../damage.ts';
 import { type Need, RequestAborted, Suspend, WrongPartition } from '../evaluate/evaluation-interrupts.ts';
 import type { DirectCall, Job, JobCall, Unblocking } from '../evaluate/job.ts';
@@ -40,6 +33,10 @@ import type { PendingAnswers } from './pending-answers.ts';
 import type { Renewals } from './locks/renewals.ts';
 import type { Scheduler } from './scheduler.ts';
 import { TOO_MANY_WAITING, type WaitTable } from './waiting/wait-table.ts';
+
+const SCRIPT_LEFT = new ErrorReply(
+  'TRYAGAIN the node gave up the leadership of its partition while the script ran longer than lua-time-limit; nothing was applied',
+);
 
 interface RunnerParts {
   readonly evaluator: Evaluator;

@@ -39,8 +39,8 @@ export type LockWait = s.Infer<typeof LOCK_WAIT>;
 export const LOCK_WAITS = s.list(LOCK_WAIT);
 
 export const FETCHED = s.struct({
-  /** False if a key was locked; there are no objects then. */
-  isGranted: s.bool,
+  /** False if another transaction had locked a key. */
+  hasObjects: s.bool,
   term: s.term,
   /**
    * This leader and later ones evaluate nothing at or below this timestamp from now on, except prepared participants.
@@ -255,7 +255,10 @@ export const FORWARD_REQUEST = s.merge(
 );
 export type ForwardRequest = s.Infer<typeof FORWARD_REQUEST>;
 
-/** Nothing was applied unless the outcome is `reply`. */
+/**
+ * Nothing was applied unless the outcome is `reply`. With `forwardedTraces`, a coordinator may send an array of two
+ * replies instead: this answer, and its steps as a status for the slow log.
+ */
 export const FORWARD_ANSWER = s.union('outcome', {
   /**
    * The reply is in RESP. `hasMetOthers`: another request was using one of its keys when it arrived, or, for an

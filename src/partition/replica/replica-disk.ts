@@ -13,12 +13,15 @@ import type { Clock } from '../../base/platform.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import type { RaftCore } from '../../raft/core.ts';
 import { ENTRY_TYPES, type Entry } from '../../raft/types.ts';
-import { DISK_EXHAUSTED, DISK_LOW, DISK_TOO_SMALL } from '../../resp/errors.ts';
-import type { ErrorReply } from '../../resp/reply.ts';
+import { DISK_LOW } from '../../resp/errors.ts';
+import { ErrorReply } from '../../resp/reply.ts';
 import type { DiskReport, DiskSpace } from '../../storage/space/disk-space.ts';
 import type { PartitionDisks } from '../evaluate/evaluation-context.ts';
 import { RequestAborted } from '../evaluate/evaluation-interrupts.ts';
 import { LONG_WRITE_BYTES } from '../limits.ts';
+
+const DISK_TOO_SMALL = new ErrorReply('OOM the write does not fit into the free disk space; nothing was applied.');
+const DISK_EXHAUSTED = new ErrorReply('OOM the disk has no space left even to delete keys; nothing was applied.');
 
 /** Time for which a follower takes nothing after an entry or a snapshot did not fit, in ms. */
 const PAUSE_MS = 10_000;

@@ -31,7 +31,7 @@ import { globalLockKey, type PartitionWideChange } from '../../partition/records
 import { cursorAtSlot, slotOfCursor } from '../../partition/records/scanner.ts';
 import type { KeyName, KeyWrite, TransactionId } from '../../partition/records/transaction-parts.ts';
 import { allKeysTooLarge, allKeysTooLong, fail } from '../../resp/errors.ts';
-import { type ErrorReply, ReplyError } from '../../resp/reply.ts';
+import type { ErrorReply } from '../../resp/reply.ts';
 import { TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import type { Attempt } from '../commit/attempt.ts';
 import type { Changes } from '../commit/committer.ts';
@@ -41,7 +41,7 @@ import { NotFetched, NotListed } from '../evaluation/needs.ts';
 import { writesOf } from '../evaluation/write-encoding.ts';
 import { type KeyAccess, mustRenewLocks } from '../fetch/fetcher.ts';
 import { keysByGroup } from '../keys.ts';
-import { FETCHED_KEY_BYTES, GLOBAL_LOCK_TIMEOUTS_MAX, READ_BYTES_MAX } from '../limits.ts';
+import { FETCHED_KEY_BYTES, GLOBAL_LOCK_TIMEOUTS_MAX } from '../limits.ts';
 import { answerOf, CONFLICT } from '../step-replies.ts';
 import type { LockedKeyspace } from './locked-keyspace.ts';
 
@@ -148,7 +148,7 @@ export class GlobalLock implements KeyAccess {
     const neededIn = keysByGroup(needed, partitions);
     const prefetchIn = keysByGroup(this.#prefetch(needed), partitions);
     const asked = [...new Set([...neededIn.keys(), ...prefetchIn.keys()])];
-    const bytes = Math.min(PREFETCH_BYTES_MAX, Math.floor((READ_BYTES_MAX - this.#bytes) / 2 / asked.length));
+    const bytes = Math.min(PREFETCH_BYTES_MAX, Math.floor(this.#bytesLeft / 2 / asked.length));
     await allWhenSettled(
       asked.map(async (group) => {
         const own = neededIn.get(group) ?? [];
@@ -162,7 +162,7 @@ export class GlobalLock implements KeyAccess {
 
   #prefetch([first]: readonly KeyName[]): readonly KeyName[] {
     const source = this.#source;
-    const countMax = Math.min(this.#prefetchCount, (READ_BYTES_MAX - this.#bytes) / 4 / FETCHED_KEY_BYTES);
+    const countMax = Math.min(this.#prefetchCount, this.#bytesLeft / 4 / FETCHED_KEY_BYTES);
     const names: KeyName[] = [];
     for (const name of first === undefined ? [] : source.listings.following(first)) {
       if (names.length >= countMax) break;
@@ -240,6 +240,10 @@ export class GlobalLock implements KeyAccess {
 
   #count(bytes: number): void {
     this.#bytes += bytes;
-    if (this.#bytes > READ_BYTES_MAX) throw new ReplyError(allKeysTooLarge(READ_BYTES_MAX));
+    if (this.#bytesLeft < 0) fail(allKeysTooLarge(this.#tools.host.readBytesMax));
+  }
+
+  get #bytesLeft(): number {
+    return this.#tools.host.readBytesMax - this.#bytes;
   }
 }

@@ -131,7 +131,7 @@ export function answerFor({ first, trace }: Member, result: Outcome): Reply {
   return result.reply instanceof EncodedReply ? traced(result.reply, trace) : null;
 }
 
-/** Pairs the answer with the steps of the request. They cannot be part of it, because it is logged before they end. */
+/** The answer is logged with the commit, before the last step has ended. So the steps are sent beside it. */
 function traced(answer: EncodedReply, trace: Trace | undefined): EncodedReply {
   const steps = trace?.describe() ?? null;
   if (steps === null) return answer;

@@ -155,8 +155,8 @@ export class TwoPhaseClient {
     participant.isWaiting = false;
     const fetched = fetchedOf(reply, names.length, true);
     this.#closed.heard(group, fetched);
-    participant.isLocked = fetched.isGranted;
-    return fetched.isGranted && !attempt.isAbandoned && attempt.take(group, names, fetched, this.#nowMs());
+    participant.isLocked = fetched.hasObjects;
+    return fetched.hasObjects && !attempt.isAbandoned && attempt.take(group, names, fetched, this.#nowMs());
   }
 
   /** Gives an attempt that has waited as much time as a new one. */

@@ -21,7 +21,7 @@ import { discoveredKeysTooLarge, tooManyRestarts } from '../../resp/errors.ts';
 import type { ErrorReply, Reply } from '../../resp/reply.ts';
 import type { TransactionHost } from '../host.ts';
 import { KeySet } from '../keys.ts';
-import { READ_BYTES_MAX, RESTARTS_BEFORE_SUSPENSION, RESTARTS_MAX } from '../limits.ts';
+import { RESTARTS_BEFORE_SUSPENSION, RESTARTS_MAX } from '../limits.ts';
 import { endOf, type Evaluated, type Evaluation, runOverTicks, runRequest } from './evaluate.ts';
 import { fetchedBytes, type KnownKeys } from './fetched-keys.ts';
 import { Missing, NotFetched } from './needs.ts';
@@ -38,7 +38,7 @@ export interface EvaluatorHooks {
   readonly mustRestart?: boolean;
 }
 
-type Node = Pick<TransactionHost, 'clock' | 'log' | 'timers'>;
+export type Node = Pick<TransactionHost, 'clock' | 'log' | 'timers' | 'readBytesMax'>;
 
 export class Evaluator implements Fetching {
   readonly isSpeculative = false;
@@ -179,7 +179,7 @@ export class Evaluator implements Fetching {
     const lack = this.#lack;
     this.#lack = null;
     if (lack instanceof NotFetched) this.#fetchedBytes += fetchedBytes(this.#view.source, lack.names);
-    return this.#fetchedBytes > READ_BYTES_MAX ? discoveredKeysTooLarge(READ_BYTES_MAX) : null;
+    return this.#fetchedBytes > this.#node.readBytesMax ? discoveredKeysTooLarge(this.#node.readBytesMax) : null;
   }
 
   #undo(): void {

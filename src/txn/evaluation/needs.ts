@@ -41,13 +41,13 @@ export class NotListed extends NotResident {
 /** A command reads what only a leader has: old versions, or the waiters of a lock. */
 export class LeaderNeeded extends NotResident {
   override readonly kind = 'leader';
-  /** True if the commit must check that the key is unchanged. A single old version never changes. */
-  readonly countsAsRead: boolean;
+  /** A moment or a revision never changes, so only in the present does the key count as read. */
+  readonly time: 'moment' | 'revision' | 'present';
   /** Names the partition of a command that has no key. */
   readonly slot: Slot | undefined;
-  constructor(countsAsRead: boolean, slot?: Slot) {
+  constructor(time: LeaderNeeded['time'], slot?: Slot) {
     super();
-    this.countsAsRead = countsAsRead;
+    this.time = time;
     this.slot = slot;
   }
 }

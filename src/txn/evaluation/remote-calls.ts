@@ -177,7 +177,7 @@ export class RemoteCalls {
   readAtLeader(view: Overlay, sent: SentCall, need: LeaderNeeded): Reply {
     const { protocol } = view;
     const names = keyNames(commandOf(sent), sent.argv, sent.database);
-    if (need.countsAsRead) this.#readWritten(names);
+    if (need.time === 'present') this.#readWritten(names);
     const reply = this.#replay(sent, view);
     return reply === undefined ? this.#ask({ names, need, written: [], protocol, calls: [copied(sent)] }) : reply;
   }

@@ -60,7 +60,13 @@ export class TransactionView extends Overlay<FetchedKeys> {
     } catch (thrown) {
       if (!(thrown instanceof LeaderNeeded)) throw thrown;
       this.#mustBeAlone();
-      return this.remote.readAtLeader(this, { name: command.name, argv, database }, thrown);
+      // The leader does not know of a swap in this transaction, and finds the database of a moment by its number.
+      const sent = {
+        name: command.name,
+        argv,
+        database: thrown.time === 'moment' ? this.databaseOf(database) : database,
+      };
+      return this.remote.readAtLeader(this, sent, thrown);
     }
   }
 
@@ -71,23 +77,27 @@ export class TransactionView extends Overlay<FetchedKeys> {
       if (at >= (this.chosenRevision ?? Number.POSITIVE_INFINITY)) fail(TIMESTAMP_NOT_OVER);
       throw need;
     };
-    const keyAt: PastView['keyAt'] = (_namespace, _key, at) => send(at, new LeaderNeeded(false));
     const scanAt: PastView['scanAt'] = ({ cursor }, at) => {
-      // A leader of an earlier release would refuse it, because it has only one partition.
+      // This feature stands for cluster version 5. Earlier leaders refuse a scan in a remote call.
       if (!this.hasFeature('libraryLocks')) fail(tooEarly('KAHUNA.SCAN', 'libraryLocks'));
-      return send(at, new LeaderNeeded(false, slotToAsk(cursor)));
+      return send(at, new LeaderNeeded('moment', slotToAsk(cursor)));
     };
-    return { keyAt, revision: keyAt, history: () => send(0, new LeaderNeeded(true)), scanAt };
+    return {
+      keyAt: (_namespace, _key, at) => send(at, new LeaderNeeded('moment')),
+      revision: (_namespace, _key, at) => send(at, new LeaderNeeded('revision')),
+      history: () => send(0, new LeaderNeeded('present')),
+      scanAt,
+    };
   }
 
-  /** The leader has sent its present queue with the lock. */
+  /** The leader has sent the queue with the lock. */
   override waiterCount(namespace: Namespace, key: string): number {
     const value = this.source.objectAt({ namespace, key })?.value;
     return value instanceof Lock ? value.queue.length : 0;
   }
 
   override firstWaiters(): never {
-    throw new LeaderNeeded(false);
+    throw new LeaderNeeded('present');
   }
 
   /** Chooses the commit timestamp in advance. It must still lie in the future when the participants prepare. */

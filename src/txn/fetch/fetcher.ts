@@ -165,7 +165,7 @@ export class Fetcher implements KeyAccess {
       const reply = await leaders.step(group, partsSpec, request, { deadlineMs, mark: leaders.newMark() });
       const answer = answerOf(PARTS_ANSWER, reply);
       const fetched = fetchedOf(answer.fetched, names.length, true);
-      if (!fetched.isGranted || !attempt.take(group, names, fetched, clock.monotonicMs())) fail(CONFLICT);
+      if (!fetched.hasObjects || !attempt.take(group, names, fetched, clock.monotonicMs())) fail(CONFLICT);
       for (const [i, name] of wanted.entries()) {
         const part = answer.parts[i];
         if (part !== undefined) view.source.addPart(name, part);

@@ -25,12 +25,11 @@ import { type Protocol, type Reply, ReplyError } from '../../resp/reply.ts';
 import type { LargeCollection } from '../../values/collections/large.ts';
 import type { Namespace } from '../../values/value.ts';
 import { type Evaluated, runOverTicks, runRequest } from '../evaluation/evaluate.ts';
+import type { Node } from '../evaluation/evaluator.ts';
 import { fetchedBytes, type KnownKeys } from '../evaluation/fetched-keys.ts';
 import { type Missing, ElementsNotFetched, NotFetched } from '../evaluation/needs.ts';
 import type { AnsweredCall, RemoteCalls } from '../evaluation/remote-calls.ts';
-import type { TransactionHost } from '../host.ts';
 import { KeySet } from '../keys.ts';
-import { READ_BYTES_MAX } from '../limits.ts';
 import { GuessedKeys } from './guessed-keys.ts';
 import { type PredictedPart, WantedParts } from './wanted-parts.ts';
 
@@ -73,7 +72,7 @@ export interface Run {
 
 export class Reconnaissance {
   readonly #real: Real;
-  readonly #node: Pick<TransactionHost, 'clock' | 'log' | 'timers'>;
+  readonly #node: Node;
   readonly #parts = new WantedParts();
   #credit = CREDIT_AT_START;
   #foundCount = 0;
@@ -81,7 +80,7 @@ export class Reconnaissance {
   #last: readonly KeyName[] = [];
   #fetchedBytes = 0;
 
-  constructor(real: Real, node: Pick<TransactionHost, 'clock' | 'log' | 'timers'>) {
+  constructor(real: Real, node: Node) {
     this.#real = real;
     this.#node = node;
   }
@@ -115,7 +114,7 @@ export class Reconnaissance {
     this.#credit += CREDIT_PER_ROUND;
     const horizon = HORIZON_MIN + HORIZON_GROWTH * (realWork + calls.length) + HORIZON_PER_SCRIPT * scriptCount;
     const bytes = this.#fetchedBytes + (this.#real.source.elementBytes ?? 0);
-    if (this.#credit < 0 || this.#foundCount > 2 * horizon || bytes > READ_BYTES_MAX) return null;
+    if (this.#credit < 0 || this.#foundCount > 2 * horizon || bytes > this.#node.readBytesMax) return null;
     this.#parts.callCount = calls.length;
     const source = new GuessedKeys({ source: this.#real.source, earlier, parts: this.#parts }, horizon);
     const view = new SpeculativeView(source, this.#real.remote?.answeredCalls() ?? []);

@@ -15,7 +15,6 @@ import { ElementsNotFetched } from '../evaluation/needs.ts';
 import { NotAnswered, type RemoteRequest } from '../evaluation/remote-calls.ts';
 import { writeOf } from '../evaluation/write-encoding.ts';
 import type { TransactionHost } from '../host.ts';
-import { FETCHED_ELEMENT_BYTES_MAX } from '../limits.ts';
 import { type Called, calledOf } from '../step-replies.ts';
 import { beginCopy } from './copied-elements.ts';
 
@@ -30,8 +29,6 @@ export class RemoteRequester {
   readonly #attempts: Attempts;
   /** Estimated memory of all elements that running requests have fetched, in bytes. */
   #heldBytes = 0;
-  /** Its limit; tests set a lower one. */
-  heldBytesMax = FETCHED_ELEMENT_BYTES_MAX;
 
   constructor(host: TransactionHost, attempts: Attempts) {
     this.#host = host;
@@ -63,12 +60,14 @@ export class RemoteRequester {
     const { id, view, deadlineMs, mark } = attempt;
     // The commit does not validate old versions, so they must have committed.
     const isConfirmed = attempt.isConfirmed || need !== undefined;
+    // The waiters of a lock change without its version, so the other reads must still hold afterwards.
+    if (need?.time === 'present') attempt.isOfOneSnapshot = false;
     const { partitions } = this.#host;
     const group =
       need?.slot === undefined
         ? partitions.groupOf(mustExist(names[0], 'a remote request is about keys').key)
         : partitions.groupOfSlot(need.slot);
-    const checks = need?.countsAsRead === false ? [] : view.source.checksOf(names);
+    const checks = need !== undefined && need.time !== 'present' ? [] : view.source.checksOf(names);
     const writes = names.flatMap((name, i) => {
       const change = written[i] ?? null;
       return change === null ? [] : [writeOf(name, change)];
@@ -79,8 +78,9 @@ export class RemoteRequester {
 
   /** Throws ReplyError if there is no memory for so many bytes. */
   #hold(attempt: Attempt, bytes: number): void {
-    if (attempt.elementBytes + bytes > this.heldBytesMax) fail(remoteCollectionTooLarge(this.heldBytesMax));
-    if (this.#heldBytes + bytes > this.heldBytesMax)
+    const { copiedBytesMax } = this.#host;
+    if (attempt.elementBytes + bytes > copiedBytesMax) fail(remoteCollectionTooLarge(copiedBytesMax));
+    if (this.#heldBytes + bytes > copiedBytesMax)
       fail(tryAgain('other requests of this node use large collections of several partitions'));
     this.#heldBytes += bytes;
     attempt.elementBytes += bytes;

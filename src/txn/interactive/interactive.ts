@@ -47,7 +47,7 @@ import { NotFetched } from '../evaluation/needs.ts';
 import { TransactionView } from '../evaluation/transaction-view.ts';
 import type { Mark, TransactionHost } from '../host.ts';
 import { keysByGroup, KeySet } from '../keys.ts';
-import { READ_BYTES_MAX, TRANSACTION_KEYS_MAX, WRITTEN_BYTES_MAX } from '../limits.ts';
+import { TRANSACTION_KEYS_MAX, WRITTEN_BYTES_MAX } from '../limits.ts';
 import type { AsOfReads } from '../past/as-of-reads.ts';
 import { CONFLICT, replyOfError } from '../step-replies.ts';
 import { Fences } from './fences.ts';
@@ -202,8 +202,11 @@ export class InteractiveTransaction {
   #mustBeOpen(): void {
     if (this.#failure !== null) fail(this.#failure);
     const { source, writes } = this.#view;
-    if (Math.max(source.count, writes.keyCount, this.#fences.count) > TRANSACTION_KEYS_MAX) fail(TOO_LARGE);
-    if (this.#readBytes + source.elementBytes > READ_BYTES_MAX || writes.bytes > WRITTEN_BYTES_MAX) fail(TOO_LARGE);
+    const { readBytesMax } = this.#host;
+    const keyCount = Math.max(source.count, writes.keyCount, this.#fences.count);
+    const readsTooMuch = this.#readBytes + source.elementBytes > readBytesMax;
+    if (keyCount > TRANSACTION_KEYS_MAX || readsTooMuch || writes.bytes > WRITTEN_BYTES_MAX)
+      fail(tooLarge(readBytesMax));
   }
 
   #runAtTimestamp(call: JobCall, protocol: Protocol): Promise<Reply> {
@@ -405,10 +408,11 @@ export class InteractiveTransaction {
   }
 }
 
-const TOO_LARGE = genericError(
-  `a transaction may touch at most ${TRANSACTION_KEYS_MAX} keys, read ${READ_BYTES_MAX} bytes and write ${WRITTEN_BYTES_MAX}; ` +
-    'it was rolled back',
-);
+const tooLarge = (readBytesMax: number): ErrorReply =>
+  genericError(
+    `a transaction may touch at most ${TRANSACTION_KEYS_MAX} keys, read ${readBytesMax} bytes and write ${WRITTEN_BYTES_MAX}; ` +
+      'it was rolled back',
+  );
 const OVERTAKEN = conflict(
   'something that the transaction writes was changed since it began; nothing was applied. Begin a new one',
 );

@@ -147,9 +147,9 @@ const messages: readonly FuzzTarget[] = [
     name: 'transaction-objects',
     about: 'what a leader answers to both',
     seeds: () => [
-      encode(FETCHED, { isGranted: false, term: 3, closed: 2, settled: 1, nowMs: 4, wallMs: 1, objects: [] }),
+      encode(FETCHED, { hasObjects: false, term: 3, closed: 2, settled: 1, nowMs: 4, wallMs: 1, objects: [] }),
       encode(FETCHED, {
-        isGranted: true,
+        hasObjects: true,
         term: 3,
         closed: 2,
         settled: 1,
@@ -277,7 +277,7 @@ const messages: readonly FuzzTarget[] = [
       encode(GLOBAL_LOCK_ANSWER, {
         lastSlot: 99,
         namespaces: Array.from({ length: 18 }, (_, storedAs) => ({ storedAs, keyCount: 1 })),
-        fetched: { isGranted: true, term: 3, closed: 2, settled: 1, nowMs: 4, wallMs: 1, objects: [] },
+        fetched: { hasObjects: true, term: 3, closed: 2, settled: 1, nowMs: 4, wallMs: 1, objects: [] },
         page: { keys: ['k'], next: 5n },
       }),
     ],

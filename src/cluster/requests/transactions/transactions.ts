@@ -7,6 +7,7 @@ import { TwoPhaseClient } from '../../../txn/commit/two-phase-client.ts';
 import { Coordinator } from '../../../txn/coordinator.ts';
 import type { Leaders, Partitions, TransactionHost } from '../../../txn/host.ts';
 import { InteractiveTransaction, type TransactionOptions } from '../../../txn/interactive/interactive.ts';
+import { FETCHED_ELEMENT_BYTES_MAX, READ_BYTES_MAX } from '../../../txn/limits.ts';
 import { AsOfReads } from '../../../txn/past/as-of-reads.ts';
 import { TransactionStats } from '../../../txn/transaction-stats.ts';
 import type { LiveTopology } from '../../topology.ts';
@@ -24,6 +25,7 @@ interface TransactionsOptions
     LeaderStepsHost,
     AbandonedTransactionsHost,
     Routing {
+  readonly budget: { readonly heldBytesMax: number };
   readonly keepsHistory: () => boolean;
   readonly topology: LiveTopology;
   readonly version: { has(feature: Feature): boolean };
@@ -79,6 +81,12 @@ function createHost(options: TransactionsOptions, leaders: Leaders, blocked: Blo
     stats: new TransactionStats(),
     get commandTimeoutMs() {
       return options.commandTimeoutMs();
+    },
+    get readBytesMax() {
+      return Math.min(READ_BYTES_MAX, options.budget.heldBytesMax);
+    },
+    get copiedBytesMax() {
+      return Math.min(FETCHED_ELEMENT_BYTES_MAX, options.budget.heldBytesMax);
     },
     get keepsHistory() {
       return options.keepsHistory();

@@ -92,20 +92,20 @@ export const lockSpec = spec('%TXLOCK', 'readonly', LOCK_REQUEST, (view, request
 function* lock(view: EvaluationView, request: LockRequest, payload: Uint8Array): InSteps<Reply> {
   const { participants } = view;
   const { locks } = participants;
-  if (locks.withdrawn.has(payload)) return notGranted(view);
+  if (locks.withdrawn.has(payload)) return withoutObjects(view);
   let participant = locks.participant(request.id);
   if (participant === undefined) {
     const obstacle = participants.obstacleOfNew();
     if (obstacle !== null) {
       if (request.waits) throw obstacle;
-      return notGranted(view);
+      return withoutObjects(view);
     }
     participant = locks.open(request.id, 0);
     participant.isInteractive = request.isConfirmed;
     participant.sinceMs = view.firstRunMs;
   } else if (participant.isPrepared) {
     // The participant is prepared already, and must keep its locks.
-    return notGranted(view);
+    return withoutObjects(view);
   }
   participants.lease(participant, Math.min(request.leaseMs, LOCK_LEASE_MAX_MS));
   participants.own = participant;
@@ -116,7 +116,7 @@ function* lock(view: EvaluationView, request: LockRequest, payload: Uint8Array):
     if (isStepDue()) {
       yield;
       // Its coordinator was lost meanwhile: it must not lock any more.
-      if (locks.participant(request.id) !== participant) return notGranted(view);
+      if (locks.participant(request.id) !== participant) return withoutObjects(view);
     }
     if (locks.isFree(participant, key, key.mode)) participants.lock(participant, key, key.mode);
     else if (request.waits) {
@@ -125,7 +125,7 @@ function* lock(view: EvaluationView, request: LockRequest, payload: Uint8Array):
       throw participants.obstacleOf(key);
     } else {
       participants.close(participant);
-      return notGranted(view);
+      return withoutObjects(view);
     }
   }
   return yield* fetch(view, keys, request.isConfirmed);
@@ -155,7 +155,7 @@ function* fetchWithParts(view: EvaluationView, { id, isConfirmed, keys, parts }:
   const { participants } = view;
   participants.own = participants.locks.participant(id) ?? null;
   if (!isConfirmed && participants.own === null && participants.obstacleOfNew() !== null)
-    return encode(PARTS_ANSWER, { fetched: notGranted(view), parts: [] });
+    return encode(PARTS_ANSWER, { fetched: withoutObjects(view), parts: [] });
   participants.passExclusiveHolder();
   const found = yield* readParts(view, parts);
   return encode(PARTS_ANSWER, { fetched: yield* fetch(view, located(view, keys), isConfirmed), parts: found });
@@ -382,7 +382,7 @@ function isValid(view: EvaluationView, { namespace, key, version }: KeyCheck, ma
   return !mayBeInteractive || !view.isOverdue(namespace, key);
 }
 
-function notGranted(view: EvaluationView): Buffer {
+function withoutObjects(view: EvaluationView): Buffer {
   view.isUnconfirmed = true;
   return encode(FETCHED, fetchedIn(view, false, []));
 }

@@ -1,6 +1,7 @@
 /**
  * Remote calls: commands of a transaction that are evaluated at the leader of their keys, because those hold large
- * collections. Only the command and its changes are sent, never the collection (txn/evaluation/remote-calls.ts).
+ * collections, or because the commands read old versions or the waiters of a lock. Only the command and its changes are
+ * sent, never the collection (txn/evaluation/remote-calls.ts).
  *
  * The leader replays the changes that the transaction has made so far, evaluates the commands on top of them, answers
  * with the replies and all changes, and undoes everything. So it keeps nothing for the transaction, and no other

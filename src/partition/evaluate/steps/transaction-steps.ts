@@ -110,10 +110,10 @@ export function withoutLapsed(view: EvaluationView, key: string, value: Value): 
 }
 
 /** The answer that has these objects. */
-export function fetchedIn(view: EvaluationView, isGranted: boolean, objects: readonly FetchedObject[]): Fetched {
+export function fetchedIn(view: EvaluationView, hasObjects: boolean, objects: readonly FetchedObject[]): Fetched {
   const { participants, nowMs, wallMs } = view;
   const settled = view.reads.settledTimestamp;
-  return { isGranted, term: participants.term, settled, nowMs, wallMs, objects, closed: participants.closedTimestamp };
+  return { hasObjects, term: participants.term, settled, nowMs, wallMs, objects, closed: participants.closedTimestamp };
 }
 
 /** Clients' transactions write to the namespace of transaction records only to change databases as a whole. */

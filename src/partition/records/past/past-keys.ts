@@ -8,7 +8,7 @@ import { msOfTimestamp } from '../../../base/hlc.ts';
 import type { Timestamp } from '../../../base/ids.ts';
 import { allWhenSettled } from '../../../base/when-settled.ts';
 import type { PastKey } from '../../../commands/framework/view.ts';
-import { collectionTooLargeThen, fail, historyTooLong } from '../../../resp/errors.ts';
+import { fail } from '../../../resp/errors.ts';
 import { ErrorReply } from '../../../resp/reply.ts';
 import { elementNameOf, elementRange, encodeRecordKey } from '../../../storage/data/keys.ts';
 import { CONCURRENT_READS_MAX } from '../../../storage/data/listed-iterator.ts';
@@ -28,6 +28,11 @@ import type { KeyRevision, RevisionValues } from './past-changes-codec.ts';
 import { answerOf, flushedAsOf, mustHaveSubrecords, type PastSource } from './past-source.ts';
 import { elementPayload, missingPage, pageIn, pageKeyOf } from '../subrecords.ts';
 import type { KeyName } from '../transaction-parts.ts';
+
+const historyTooLong = (bytesMax: number): ErrorReply =>
+  new ErrorReply(`ERR the values of these revisions take more than ${bytesMax} bytes; ask for fewer with COUNT`);
+const collectionTooLargeThen = (bytesMax: number): ErrorReply =>
+  new ErrorReply(`ERR a collection of more than ${bytesMax} bytes cannot be read at a past timestamp`);
 
 /** Number of values that are read concurrently, and the total size after which reading stops. */
 export const REVISIONS_PER_READ = 16;
