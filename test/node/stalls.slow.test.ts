@@ -1,4 +1,7 @@
-/** Real stalls. On a busy machine any of them may rightly be blamed on the CPU, so each is repeated until it is named. */
+/**
+ * Real stalls. On a busy machine any of them may rightly be blamed on the CPU, so each is repeated until it is named.
+ * That ends on any machine only if the work fits into one time slice of the scheduler. Longer work needs a free core.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { utimesSync } from 'node:fs';
@@ -24,13 +27,18 @@ async function expectStall(event: string, ms: number, provoke: (server: Server) 
   }
 }
 
+function computeWithoutPause(url: string, ms: number): Promise<unknown> {
+  const script = 'coroutine.wrap(function() local t = os.clock() + ARGV[1] / 1000 while os.clock() < t do end end)()';
+  return ask(url, 'EVAL', script, '0', String(ms));
+}
+
 describe('a real node', () => {
   const folder = useFolder();
 
-  it('names a script that cannot pause', () => {
-    const script = 'coroutine.wrap(function() local t = os.clock() while os.clock() < t + 0.1 do end end)()';
-    return expectStall('pause-script', 90, ({ url }) => ask(url, 'EVAL', script, '0'));
-  });
+  it('names a script', () => expectStall('pause-script', 1, ({ url }) => computeWithoutPause(url, 2)));
+
+  it('reports a long script that cannot pause as one stall @nightly', () =>
+    expectStall('pause-script', 90, ({ url }) => computeWithoutPause(url, 100)));
 
   it('names the time for which it was stopped', () =>
     expectStall('pause-cpu', 250, ({ pid }) =>
