@@ -148,7 +148,7 @@ export class GlobalLock implements KeyAccess {
     const neededIn = keysByGroup(needed, partitions);
     const prefetchIn = keysByGroup(this.#prefetch(needed), partitions);
     const asked = [...new Set([...neededIn.keys(), ...prefetchIn.keys()])];
-    const bytes = Math.min(PREFETCH_BYTES_MAX, Math.floor(this.#bytesLeft / 2 / asked.length));
+    const bytes = Math.min(PREFETCH_BYTES_MAX, Math.floor(this.#bytesLeft() / 2 / asked.length));
     await allWhenSettled(
       asked.map(async (group) => {
         const own = neededIn.get(group) ?? [];
@@ -162,7 +162,7 @@ export class GlobalLock implements KeyAccess {
 
   #prefetch([first]: readonly KeyName[]): readonly KeyName[] {
     const source = this.#source;
-    const countMax = Math.min(this.#prefetchCount, this.#bytesLeft / 4 / FETCHED_KEY_BYTES);
+    const countMax = Math.min(this.#prefetchCount, this.#bytesLeft() / 4 / FETCHED_KEY_BYTES);
     const names: KeyName[] = [];
     for (const name of first === undefined ? [] : source.listings.following(first)) {
       if (names.length >= countMax) break;
@@ -240,10 +240,10 @@ export class GlobalLock implements KeyAccess {
 
   #count(bytes: number): void {
     this.#bytes += bytes;
-    if (this.#bytesLeft < 0) fail(allKeysTooLarge(this.#tools.host.readBytesMax));
+    if (this.#bytesLeft() < 0) fail(allKeysTooLarge(this.#tools.host.readBytesMax));
   }
 
-  get #bytesLeft(): number {
+  #bytesLeft(): number {
     return this.#tools.host.readBytesMax - this.#bytes;
   }
 }

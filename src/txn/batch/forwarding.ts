@@ -62,7 +62,7 @@ export async function forward(
   const options = { deadlineMs, mark, sinceMs };
   host.stats.forwarded++;
   const answered = await host.leaders.step(group, forwardSpec, sentOf(member, isIndependent), options);
-  const [reply = null, steps]: readonly Reply[] = Array.isArray(answered) ? answered : [answered];
+  const [reply = null, steps] = Array.isArray(answered) ? (answered as readonly Reply[]) : [answered];
   trace?.lap(`forward to partition ${group}`);
   if (trace !== undefined && steps instanceof Status) trace.remoteSteps = steps.text;
   if (reply instanceof ErrorReply) return { outcome: isUncertain(reply) ? { reply } : 'alone' };
