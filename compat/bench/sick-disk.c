@@ -37,3 +37,6 @@ ssize_t pwrite64(int fd, const void *bytes, size_t count, off64_t position) {
   if (fcntl(fd, F_GETFL) & O_DSYNC) delay();
   return next(fd, bytes, count, position);
 }
+
+/* Which of the two names libuv calls depends on how it was built. */
+ssize_t pwrite(int fd, const void *bytes, size_t count, off_t position) { return pwrite64(fd, bytes, count, position); }
