@@ -65,6 +65,15 @@ describe('the soak runner', () => {
     assert.equal(readdirSync(folder).length, 2);
   });
 
+  it('lets the sessions of real servers have the CPU first', async function () {
+    if (!existsSync('/proc/self/autogroup')) this.skip();
+    const note = (name: string) =>
+      `fs.writeFileSync(${JSON.stringify(join(folder, name))}, fs.readFileSync('/proc/self/autogroup'))`;
+    await run([testOf('servers', note('servers'), true), testOf('other', note('other'))]);
+    assert.match(readFileSync(join(folder, 'servers'), 'utf8'), / nice 0$/m);
+    assert.match(readFileSync(join(folder, 'other'), 'utf8'), / nice 19$/m);
+  });
+
   it('never runs two tests with real servers at once', async () => {
     const lock = JSON.stringify(join(folder, 'lock'));
     const program = `fs.mkdirSync(${lock}); setTimeout(() => fs.rmdirSync(${lock}), 500);`;

@@ -39,6 +39,12 @@ export interface Round extends StepResult {
   readonly replays: readonly string[];
 }
 
+/**
+ * Each round and each server is a session of its own. Linux may share the CPU equally among sessions, and `nice` then
+ * counts only within one, so the priority of the session is lowered as well (see "The autogroup feature" in sched(7)).
+ */
+const LOW_PRIORITY = ['sh', '-c', '{ echo 19 > /proc/self/autogroup; } 2> /dev/null; exec nice "$@"', 'sh'] as const;
+
 export async function soak(tests: readonly SoakTest[], options: SoakOptions): Promise<readonly Round[]> {
   const endMs = performance.now() + options.totalMs;
   const rounds: Round[] = [];
@@ -80,7 +86,7 @@ async function runRound(test: SoakTest, lengthMs: number, options: SoakOptions):
   const logFile = join(options.folder, `${test.name}-${seed}.log`);
   const startMs = performance.now();
   const { code, reason } = await runBounded({
-    command: test.isRealTime ? command : ['nice', ...command],
+    command: test.isRealTime ? command : [...LOW_PRIORITY, ...command],
     cwd: PROJECT_FOLDER,
     logFile,
     timeMsMax: lengthMs + options.overrunMsMax,
