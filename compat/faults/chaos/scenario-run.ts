@@ -82,20 +82,24 @@ export const FORWARDED_DURING_FAULTS = 'transactions on hot keys forwarded durin
 const GRACE = ['--command-timeout', '10s'];
 /**
  * In its first minute, a node uses as much CPU time for optimizing its code as for its work, in four more threads. With
- * several nodes on two cores, that would leave each event loop a tenth of a core, and it never pays off in a scenario.
+ * several nodes on two cores, that would leave each event loop a tenth of a core. So only short functions are optimized:
+ * without that, the loops that hash a value of several megabytes take ten times as long, and stop a node for seconds.
  */
-const NODE_ARGS = ['--no-opt'];
+const NODE_ARGS = ['--no-turbo-inlining', '--max-optimized-bytecode-size=300'];
 /** Longest time for which faults wait until each workload has had its first success. */
 const START_MAX_MS = 5_000;
 const START_LOOK_MS = 100;
 const STEADY_MS = 1_000;
-/** Of each workload in a scenario: the clients of all of them would ask for more than two cores can do. */
-const LEFT_OUT_CHANCE = 0.5;
+/**
+ * Of each workload in a scenario: the clients of all of them would ask for more than two cores can do. A request across
+ * partitions costs several times as much, and a hot key serves one at a time, so its queue would reach the timeout.
+ */
+const LEFT_OUT_CHANCE = { onePartition: 0.5, severalPartitions: 0.7 };
 /**
  * Five nodes with several partitions get a third of a core each. One value of several megabytes then takes seconds, and
  * a global lock that waits for it stops all transactions for longer than their timeout. Three nodes run these workloads.
  */
-const CROWDED = { leftOutChance: 0.7, leftOut: ['swap', 'flush', 'census', 'members', 'large'] };
+const LEFT_OUT_IF_CROWDED = ['swap', 'flush', 'census', 'members', 'large'];
 /** Approximate length of a fault: none begins when less time is left. */
 const FAULT_MS = 3_000;
 /** Longest time for the clients' pending requests and their last reads. */
@@ -208,9 +212,8 @@ function createWorkloads({ scenario, random, partitions, disk }: Prepared, stage
   left.push('keepAlive', 'sentinel');
   // With several partitions, there are always transactions on hot keys.
   const kept = [partitions > 1 ? 'jobs' : '', scenario.workload];
-  const isCrowded = scenario.nodes > 3 && partitions > 1;
-  if (isCrowded) left.push(...CROWDED.leftOut);
-  const chance = isCrowded ? CROWDED.leftOutChance : LEFT_OUT_CHANCE;
+  if (scenario.nodes > 3 && partitions > 1) left.push(...LEFT_OUT_IF_CROWDED);
+  const chance = partitions > 1 ? LEFT_OUT_CHANCE.severalPartitions : LEFT_OUT_CHANCE.onePartition;
   for (const name of WORKLOADS) if (draw.float() < chance && !kept.includes(name)) left.push(name);
   const shared = WORKLOADS.filter((name) => !left.includes(name)).map((name) => createWorkload(name, stage));
   return [...shared, new WatcherWorkload(stage), new SpreadBankWorkload(stage)];
