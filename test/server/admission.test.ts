@@ -171,6 +171,14 @@ describe('admission control', () => {
     });
   }
 
+  it('starts the renewals of any number of connections while the leader answers nothing', async () => {
+    await flood(1, 1_000);
+    for (let i = 0; i < 2_000; i++) await (await world.connect()).send(`PEXPIRE job${i} 3000`);
+    assert.equal(world.cluster.submitted, LIMIT_MIN + 2_000);
+    await (await world.connect()).raw(encode(['PEXPIRE', 'cached', '3000']).repeat(1_000));
+    assert.equal(world.cluster.submitted, LIMIT_MIN + 2_001);
+  });
+
   it('shares the cluster by user, and then by connection', async () => {
     await (await world.connect()).send('ACL SETUSER other on >pw ~* +@all');
     const many = await flood(10, 1_000);

@@ -143,8 +143,9 @@ export class Admission implements TickMember {
 
   /** This request may pass the waiting clients while those that have done so weigh less than the result. */
   #reserveFor(client: Applicant, isUrgent: boolean): number {
-    // A pipeline of renewals must not take the reserve from the other holders.
-    if (isUrgent) return client.pendingSinceMs === Infinity ? LIMIT_MIN : LIMIT_MIN / 2;
+    // A lease is protected only once its renewal has reached the leader. So each connection may always have one renewal
+    // in flight, which `maxclients` bounds, and only pipelines of renewals share a reserve.
+    if (isUrgent) return client.pendingSinceMs === Infinity ? Infinity : LIMIT_MIN / 2;
     // A single request passes pipelines, but no other single request.
     const mayPass = this.#turn === null && client.hasOnlyOneRequest && this.#waiting.first?.hasOnlyOneRequest === false;
     return mayPass ? LIMIT_MIN / 4 : 0;
