@@ -7,9 +7,9 @@ import type { KahunaCluster } from '../../compat/harness/kahuna.ts';
 import { encodeRequest } from '../../compat/harness/resp.ts';
 import { SETUPS, type Word } from './large-requests.ts';
 
-/** These stop the node, lock its clients out, wait by design, or reach other servers or files. */
+/** These stop the node, lock its clients out, wait by design, or reach other servers. */
 export const UNMEASURED =
-  /^(shutdown|debug|monitor|p?sync|migrate|replicaof|slaveof|failover|wait|client\|(pause|kill|reply)|kahuna\.(backup|cluster|watch))/;
+  /^(shutdown|debug|monitor|p?sync|migrate|replicaof|slaveof|failover|wait|client\|(pause|kill|reply))/;
 
 function cpuMs(pid: number, thread: string): number {
   return Number(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'latin1').split(' ')[0]) / 1e6;

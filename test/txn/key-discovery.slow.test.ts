@@ -150,6 +150,13 @@ describe('a script whose keys do not depend on one another', () => {
     });
   }
 
+  it('reads and writes 100,000 of them @nightly', async () => {
+    const world = await createWorld();
+    const script = `${KEY} local n = 0 for i = 1, 100000 do n = n + redis.call('INCR', key(i)) end return n`;
+    assert.equal(await world.run(['EVAL', script, '0']), ':100000');
+    for (const i of [1, 50_001, 100_000]) assert.equal(await world.ask('GET', key(i)), '$1 1');
+  });
+
   it('gets the elements of many large collections together', async () => {
     const world = await withJobs(300, 'x'.repeat(2_000));
     assert.equal(await world.run(['EVAL', CLEAN_UP, '1', '1jobs']), ':300');
