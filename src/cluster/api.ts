@@ -15,6 +15,7 @@ import type { KeyChange } from '../partition/records/changes/committed-changes.t
 import type { KeyFilter } from '../partition/records/past/past-changes.ts';
 import type { ErrorReply, Protocol, Reply } from '../resp/reply.ts';
 import type { TransactionOptions, TransactionStatus } from '../txn/interactive/interactive.ts';
+import type { Trace } from '../txn/trace.ts';
 import type { TransactionStats } from '../txn/transaction-stats.ts';
 import type { HoldsApi } from './holds.ts';
 import type { RebalancingApi } from './rebalancing-api.ts';
@@ -359,6 +360,8 @@ export interface OpenTransaction {
   readonly name: string;
   /** Memory of the objects that it has read or will write. */
   readonly memoryBytes: number;
+  /** The steps of its commit; null before that. */
+  readonly trace: Trace | null;
   run(call: Call, protocol: Protocol): Promise<Reply>;
   /** The message is sent after the commit. Returns the error that ended the transaction, if it is over. */
   publish(publication: Publication): ErrorReply | null;

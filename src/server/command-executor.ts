@@ -182,8 +182,11 @@ export class CommandExecutor {
     session.append(slot);
     if (entry.data !== null) this.#recorder.feedMonitors(session, entry, argv);
     session.stall(STALL.barrier);
+    const { openTransaction } = session;
+    session.backgroundTrace = undefined;
     const settle = (reply: Reply): void => {
-      this.#recorder.recordCall(session, entry, argv, startedMs, reply);
+      const trace = openTransaction?.trace ?? session.backgroundTrace;
+      this.#recorder.recordCall(session, entry, argv, startedMs, reply, trace);
       this.#recorder.recordIfLarge(session, entry, argv, reply);
       session.settleBarrier(slot, reply);
       if (entry.data === null) this.#recorder.feedMonitors(session, entry, argv);

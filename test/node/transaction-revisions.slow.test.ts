@@ -60,6 +60,17 @@ describe('a cross-partition transaction', () => {
     }
   });
 
+  it('lists the revisions of a deleted or changed key in a snapshot, without a conflict', async () => {
+    const other = await scene.cluster.client('n2');
+    for (const command of ['SET a 1', 'DEL a', 'SET b 1', 'KAHUNA.TX BEGIN SNAPSHOT']) await scene.ask(command);
+    await scene.ask('SET b 2', other);
+    for (const read of ['KAHUNA.HISTORY a', 'KAHUNA.REVISIONS b'])
+      assert.deepEqual(await scene.ask(read), await scene.ask(read, other));
+    assert.equal(await scene.ask('GET b'), '1');
+    await scene.ask('INCR c');
+    assert.ok((await scene.ask('KAHUNA.TX COMMIT')) > 0);
+  });
+
   it('scans all partitions as of a timestamp', async () => {
     await scene.ask('SET a 1');
     const old = await scene.ask('KAHUNA.SET b 1');
@@ -109,6 +120,19 @@ describe('a cross-partition transaction', () => {
       ['GET a', 'EXEC ... (transaction, attempt 1, batch of 1: queue, evaluate, lock, prepare, commit)'],
     );
   });
+
+  for (const [commands, steps] of [
+    [['KAHUNA.TX BEGIN', 'INCR a', 'INCR b', 'KAHUNA.TX COMMIT'], /transaction: prepare, commit/],
+    [['KAHUNA.TX BEGIN SNAPSHOT', 'INCR a', 'INCR b', 'KAHUNA.TX COMMIT'], /transaction: lock, prepare, commit/],
+    [[`EVAL return(redis.call('MSET','a',1,'b',1)) 2 a b`], /batch of 1: .*prepare, commit/],
+  ])
+    it(`shows the steps of the commit after ${commands[0]}`, async () => {
+      await scene.ask('CONFIG SET slowlog-log-slower-than 0');
+      for (const command of [...commands, 'INFO keyspace']) await scene.ask(command);
+      const [next, commit] = await scene.ask('SLOWLOG GET 2');
+      assert.match(commit[3].at(-1).replace(/ [\d.]+ ms/g, ''), steps);
+      assert.deepEqual(next[3], ['INFO', 'keyspace']);
+    });
 
   it('shows the steps at the coordinator to which it was forwarded', async () => {
     await scene.lead('n2', 1, 2);

@@ -237,6 +237,7 @@ export class SideWork implements Work {
   readonly mark: WriteMark;
   readonly isNoTouch: boolean;
   readonly asOf: Timestamp;
+  trace: Work['trace'] = undefined;
   #done: ((reply: Reply) => void) | null;
 
   constructor(

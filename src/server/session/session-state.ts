@@ -7,7 +7,7 @@ import { clientText } from '../../values/locks/client.ts';
 import type { Connection } from '../../base/platform.ts';
 import type { OpenTransaction } from '../../cluster/api.ts';
 import type { PartitionDescription } from '../../cluster/status.ts';
-import { type WatchedKey, WriteMark } from '../../cluster/work.ts';
+import { type WatchedKey, type Work, WriteMark } from '../../cluster/work.ts';
 import type { Protocol } from '../../resp/reply.ts';
 import type { User } from '../access/users.ts';
 import type { ServerContext } from '../context.ts';
@@ -63,6 +63,8 @@ export abstract class SessionState implements Asker {
   #watchedBytes = 0;
   /** KAHUNA.TX: data commands run inside it. */
   openTransaction: OpenTransaction | null = null;
+  /** The steps of the last work that the running command has submitted in the background, for the slow log. */
+  backgroundTrace: Work['trace'] = undefined;
   /**
    * MULTI inside KAHUNA.TX, or KAHUNA.TX BEGIN, was refused, and its client may have sent more commands before it could
    * know that. Those must run neither by themselves nor in another transaction on the same connection.

@@ -310,6 +310,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
     return new Promise((resolve) => {
       const work = new SideWork(this, { what, protocol }, (reply) => {
         this.#sideWorks.delete(work);
+        this.backgroundTrace = work.trace;
         resolve(reply);
       });
       this.#sideWorks.add(work);

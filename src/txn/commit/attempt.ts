@@ -55,7 +55,9 @@ export class Attempt {
   isOfOneSnapshot = true;
   /** Memory for the elements of large collections that it has fetched in pages, in bytes. */
   elementBytes = 0;
-  /** Records its steps for the slow log, unless the transaction is interactive. */
+  /** Its view holds the keys as of a past timestamp. */
+  readsPast = false;
+  /** Records its steps for the slow log. */
   trace: Trace | null = null;
   /** The time by which its preparation has missed the commit timestamp that it had chosen, in ms. */
   lateMs = 0;

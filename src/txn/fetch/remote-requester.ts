@@ -67,7 +67,8 @@ export class RemoteRequester {
       need?.slot === undefined
         ? partitions.groupOf(mustExist(names[0], 'a remote request is about keys').key)
         : partitions.groupOfSlot(need.slot);
-    const checks = need !== undefined && need.time !== 'present' ? [] : view.source.checksOf(names);
+    const isChecked = need === undefined || (need.time === 'present' && !attempt.readsPast);
+    const checks = isChecked ? view.source.checksOf(names) : [];
     const writes = names.flatMap((name, i) => {
       const change = written[i] ?? null;
       return change === null ? [] : [writeOf(name, change)];

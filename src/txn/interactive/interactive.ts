@@ -39,6 +39,7 @@ import { ErrorReply, type Protocol, type Reply, ReplyError } from '../../resp/re
 import { isWrongPartition } from '../../resp/wrong-partition.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
 import type { Attempt } from '../commit/attempt.ts';
+import type { Changes } from '../commit/committer.ts';
 import type { TransactionTools, TwoPhaseClient } from '../commit/two-phase-client.ts';
 import { keysOfCall } from '../evaluation/evaluate.ts';
 import { Evaluator } from '../evaluation/evaluator.ts';
@@ -50,6 +51,7 @@ import { keysByGroup, KeySet } from '../keys.ts';
 import { TRANSACTION_KEYS_MAX, WRITTEN_BYTES_MAX } from '../limits.ts';
 import type { AsOfReads } from '../past/as-of-reads.ts';
 import { CONFLICT, replyOfError } from '../step-replies.ts';
+import { Trace } from '../trace.ts';
 import { Fences } from './fences.ts';
 
 export interface TransactionOptions {
@@ -74,6 +76,8 @@ export interface TransactionStatus extends TransactionOptions {
 const EXPIRED = conflict('the transaction has passed its deadline and was rolled back; begin a new one');
 
 export class InteractiveTransaction {
+  /** The steps of its commit; null before that. */
+  trace: Trace | null = null;
   readonly #host: TransactionHost;
   readonly #twoPhase: TwoPhaseClient;
   readonly #asOfReads: AsOfReads;
@@ -111,6 +115,7 @@ export class InteractiveTransaction {
       isConfirmed: true,
       leaseUntilMs: this.#deadlineMs + host.commandTimeoutMs,
     });
+    this.#attempt.readsPast = options.timestamp !== 0;
     this.#timer = host.timers.after(options.timeoutMs, () => this.#fail(EXPIRED));
   }
 
@@ -255,13 +260,13 @@ export class InteractiveTransaction {
   /** As `TwoPhaseClient.lockInOrder`, but throws ReplyError if this transaction is chosen to end a deadlock. */
   #lock(attempt: Attempt, names: readonly KeyName[]): Promise<boolean> {
     const twoPhase = this.#twoPhase;
-    return new Promise((resolve, reject) => {
+    return new Promise<boolean>((resolve, reject) => {
       const giveWay = (): void => {
         twoPhase.abandon(attempt);
         reject(new ReplyError(DEADLOCKED));
       };
       twoPhase.deadlocks.watch(attempt.name, twoPhase.lockInOrder(attempt, names), giveWay).then(resolve, reject);
-    });
+    }).finally(() => this.trace?.lap('lock'));
   }
 
   /** Locks the keys against changes; false if one has changed since the read timestamp. */
@@ -278,14 +283,17 @@ export class InteractiveTransaction {
     if (this.#failure !== null) return this.#end();
     this.#timer.cancel();
     this.#startStep();
+    this.trace = new Trace(this.#host.clock);
     try {
       const reply = await this.#commit();
+      if (reply instanceof ErrorReply) this.trace.lap('abort');
       if (reply === CHANGED) return await this.#fencedOr(CHANGED);
       if (reply === OVERTAKEN) return await this.#fencedOr(OVERTAKEN);
       if (!(reply instanceof ErrorReply)) this.#host.clients.publish(this.#view.outbox.publications);
       return reply;
     } catch (thrown) {
       if (!(thrown instanceof ReplyError)) throw thrown;
+      this.trace.lap('abort');
       return this.#host.clock.monotonicMs() >= this.#deadlineMs ? EXPIRED : explained(thrown.reply);
     } finally {
       this.#end();
@@ -300,9 +308,10 @@ export class InteractiveTransaction {
     if (timestamp !== 0) return this.#commitSnapshot(writes);
     if (writes.length === 0) {
       if (reads.length > 0 && !(await this.#isStillSo(reads))) return CHANGED;
+      this.trace?.lap('confirm');
       return reads.reduce<Timestamp>((latest, { version }) => Math.max(latest, version), 0);
     }
-    const first = await this.#twoPhase.committer.commit(this.#attempt, { reads, writes });
+    const first = await this.#commitAttempt(this.#attempt, { reads, writes });
     if (first !== CONFLICT) return first;
     if (this.#options.mode === 'pessimistic') return CHANGED;
     // Another transaction briefly held a key, or has changed it. Queue behind it and compare again.
@@ -317,8 +326,13 @@ export class InteractiveTransaction {
       this.#twoPhase.release(attempt);
       return CHANGED;
     }
-    const second = await this.#twoPhase.committer.commit(attempt, { reads: view.source.checksOf(reads), writes });
+    const second = await this.#commitAttempt(attempt, { reads: view.source.checksOf(reads), writes });
     return second === CONFLICT ? CHANGED : second;
+  }
+
+  #commitAttempt(attempt: Attempt, changes: Changes): Promise<Reply> {
+    attempt.trace = this.trace;
+    return this.#twoPhase.committer.commit(attempt, changes);
   }
 
   async #commitSnapshot(writes: readonly KeyWrite[]): Promise<Reply> {
@@ -332,7 +346,7 @@ export class InteractiveTransaction {
       this.#view.source.hasSeenEndOf(writes, view.source);
     if (!isLocked || isLate()) return OVERTAKEN;
     const reads = view.source.checksOf(writes);
-    const done = await this.#twoPhase.committer.commit(attempt, { reads: [...reads, ...guards], writes });
+    const done = await this.#commitAttempt(attempt, { reads: [...reads, ...guards], writes });
     return done === CONFLICT ? OVERTAKEN : done;
   }
 
