@@ -138,7 +138,8 @@ export function handleVote(s: RaftState, m: Message): void {
   const response = s.draft(isPreVote ? MESSAGE_TYPES.preVoteResponse : MESSAGE_TYPES.voteResponse, m.from);
   response.reject = !isGranted;
   if (isPreVote) {
-    // A granted vote echoes the term of the request. A refusal carries this node's own term, in case the candidate is behind.
+    // A granted prevote echoes the term of the request. A refusal carries this node's own term, in case the candidate
+    // is behind.
     if (isGranted) {
       response.term = m.term;
       s.send(response);

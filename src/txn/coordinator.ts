@@ -88,7 +88,7 @@ export class Coordinator {
     if ('reply' in asked) return asked.reply;
     if (!('waitsFor' in asked)) return INTERNAL_ERROR;
     const { type, group } = asked.waitsFor;
-    const waiting = this.#waiting(member, { keys: view.source.checksOf(keys.names), type, group });
+    const waiting = this.#waiting(member, { keys: view.source.checksOf(keys.names), type, consumerGroup: group });
     return takeFromFirst(host, request, waiting).finally(() => member.trace?.lap('blocked'));
   }
 

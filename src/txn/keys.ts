@@ -4,6 +4,10 @@ import { KeyMap } from '../partition/records/key-map.ts';
 import type { KeyName } from '../partition/records/transaction-parts.ts';
 import type { Partitions } from './host.ts';
 
+export function isSameName(a: KeyName, b: KeyName): boolean {
+  return a.namespace === b.namespace && a.key === b.key;
+}
+
 /** Sorts keys by partition, in order of first mention. */
 export function keysByGroup<T extends KeyName>(
   keys: readonly T[],

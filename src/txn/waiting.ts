@@ -28,7 +28,7 @@ import type { CollectionType } from '../values/collections/types.ts';
 import { LOCK_NAMESPACE } from '../values/value.ts';
 import type { Attempt } from './commit/attempt.ts';
 import { declaredKeys } from './evaluation/evaluate.ts';
-import { keysByGroup } from './keys.ts';
+import { isSameName, keysByGroup } from './keys.ts';
 import type { EndOfWait, Request, TransactionHost } from './host.ts';
 
 /** What a request waits for. */
@@ -38,7 +38,7 @@ export interface Awaited {
   /** Null: any change of a key may end the wait. */
   readonly type: CollectionType | null;
   /** See AwaitRequest. */
-  readonly group: string;
+  readonly consumerGroup: string;
 }
 
 export interface Waiting extends Awaited {
@@ -90,7 +90,7 @@ export async function waitForReservation(
     const replies = await host.leaders.runIn(group, [alone, release], request);
     const reply = Array.isArray(replies) ? ((replies as readonly Reply[])[0] ?? null) : replies;
     if (!isNothing(reply) && !isWrongPartition(reply)) return { reply };
-    keys = keys.map((one) => (one.key === key.key && one.namespace === key.namespace ? key : one));
+    keys = keys.map((one) => (isSameName(one, key) ? key : one));
   }
 }
 
@@ -104,7 +104,7 @@ async function turnsOf(
   const deadlineMs = Math.min(request.deadlineMs, host.clock.monotonicMs() + host.commandTimeoutMs);
   const isFirstFor = async (name: KeyName): Promise<boolean> => {
     if (name.key === reserved.key) return true;
-    const ask = { id, takes: false, type: null, group: '', waitMs: 0, keys: [{ ...name, version: 0 }] };
+    const ask = { id, takes: false, type: null, consumerGroup: '', waitMs: 0, keys: [{ ...name, version: 0 }] };
     const options = { deadlineMs, mark, sinceMs };
     return Array.isArray(await host.leaders.step(host.partitions.groupOf(name.key), awaitSpec, ask, options));
   };
@@ -125,7 +125,7 @@ export async function takeFromFirst(host: TransactionHost, request: Request, wai
     if (first instanceof ErrorReply) return first;
     if (first === null) {
       const end = await waitForReservation(host, request, waiting);
-      assert('reply' in end, 'who takes from one key needs no other');
+      assert('reply' in end, 'a pop from one key is not evaluated again');
       return end.reply;
     }
     const alone = mustExist(aboutOne(call, first), 'the command needs one key');
@@ -157,7 +157,7 @@ async function findFirst(
 function nextReservation(
   host: TransactionHost,
   request: Request,
-  { keys, type, group: consumers, sinceMs, attempt, takes }: Waiting & { readonly takes: boolean },
+  { keys, type, consumerGroup, sinceMs, attempt, takes }: Waiting & { readonly takes: boolean },
 ): Promise<EndOfQueuing> {
   const { call } = request;
   const waitMs = call?.command.waitMsOf?.(call.argv) ?? 0;
@@ -183,7 +183,7 @@ function nextReservation(
       resolve(how);
     };
     for (const [group, own] of keysByGroup(keys, host.partitions)) {
-      const wait = { id, takes, type, group: consumers, waitMs, keys: own };
+      const wait = { id, takes, type, consumerGroup, waitMs, keys: own };
       const withdraw = host.leaders.await(group, awaitSpec, wait, { deadlineMs, mark, sinceMs }, (reply) => {
         if (reply === null) end('timeout', group);
         else if (reply instanceof ErrorReply) end(reply, group);

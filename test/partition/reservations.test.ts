@@ -11,7 +11,7 @@ import type { Reply } from '../../src/resp/reply.ts';
 import type { JobFields } from './leader.ts';
 import { A, B, put, shown, valuesOf, WAITING, World } from './transaction-world.ts';
 
-const REQUEST = { takes: true, type: 'list', group: '', waitMs: Number.POSITIVE_INFINITY } as const;
+const REQUEST = { takes: true, type: 'list', consumerGroup: '', waitMs: Number.POSITIVE_INFINITY } as const;
 
 describe('the reservation of a client that waits in several partitions', () => {
   let world: World;
@@ -171,7 +171,7 @@ describe('the reservation of a client that waits in several partitions', () => {
   it('is not needed by those who only read', async () => {
     const readers = [A, B].map((id) => stand(id, ['k'], { takes: false, type: 'stream' }));
     const plain = world.plain('XREAD', 'BLOCK', '0', 'STREAMS', 'k', '$');
-    const consumer = stand({ ...A, counter: 9 }, ['k'], { type: null, group: 'g' });
+    const consumer = stand({ ...A, counter: 9 }, ['k'], { type: null, consumerGroup: 'g' });
     // It learns that there is no such group.
     assert.equal(await consumer(), 0);
     await world.ask('XADD', 'k', '1-1', 'f', 'v');

@@ -129,14 +129,21 @@ const cases: readonly Case[] = [
   }),
   codec({
     name: 'await',
-    golden: { id: ID, takes: true, type: 'zset', group: 'g', waitMs: 0x2233, keys: [{ ...KEY, version: 0x0a0b }] },
+    golden: {
+      id: ID,
+      takes: true,
+      type: 'zset',
+      consumerGroup: 'g',
+      waitMs: 0x2233,
+      keys: [{ ...KEY, version: 0x0a0b }],
+    },
     hex: `${ID_HEX}01033322000000000000016701${KEY_HEX}0b0a000000000000`,
     any: fc.record(
       {
         id,
         takes: fc.boolean(),
         type: fc.constantFrom(null, 'list', 'set', 'zset', 'hash', 'stream'),
-        group: latin1,
+        consumerGroup: latin1,
         waitMs: fc.oneof(fc.nat(), fc.constant(Number.POSITIVE_INFINITY)),
         keys: fc.array(check),
       },
@@ -398,7 +405,7 @@ const cases: readonly Case[] = [
       outcome: 'waits',
       keys: [{ ...KEY, version: 5 }],
       type: null,
-      group: 'g',
+      consumerGroup: 'g',
       first: { ms: 6, remembered: '' },
     },
     hex: `0101${KEY_HEX}0500000000000000000167060000000000000000`,

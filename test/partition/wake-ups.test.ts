@@ -35,7 +35,7 @@ async function waiting(before: readonly string[], count: number, waitOf: (i: num
   for (let i = 0; i < count; i++) {
     const wait = waitOf(i);
     const id = { ...A, counter: 100 + i };
-    const part = { id, takes: true, type: null, group: '', waitMs: Number.POSITIVE_INFINITY, keys };
+    const part = { id, takes: true, type: null, consumerGroup: '', waitMs: Number.POSITIVE_INFINITY, keys };
     const argv =
       typeof wait === 'string'
         ? wait.split(' ')
@@ -141,13 +141,13 @@ const CASES: Record<string, Case> = {
   'a push, for waiters in several partitions': { wait: () => ({ type: 'list' }), changes: ['RPUSH k a'], serves: [0] },
   'an entry, for a group in several partitions': {
     before: GROUPS,
-    wait: () => ({ group: 'g0' }),
+    wait: () => ({ consumerGroup: 'g0' }),
     changes: ['XADD k * f v', 'XADD k * f v'],
     serves: [0],
   },
   'XCLAIM, XACK and XDEL, for readers in several partitions': {
     before: DELIVERED,
-    wait: (i) => (i % 2 === 0 ? { group: 'g0' } : { type: 'stream', takes: false }),
+    wait: (i) => (i % 2 === 0 ? { consumerGroup: 'g0' } : { type: 'stream', takes: false }),
     changes: BOOKKEEPING,
     serves: [],
   },
@@ -184,7 +184,7 @@ describe('wake-ups', () => {
 
   for (const change of ['DEL k', 'FLUSHDB', 'FLUSHALL', 'SWAPDB 0 1']) {
     it(`tell the readers in a group that their stream is gone: ${change}`, async () => {
-      const leader = await waiting(GROUPS, 3, (i) => (i === 1 ? { group: 'g0', takes: false } : inGroup(i)));
+      const leader = await waiting(GROUPS, 3, (i) => (i === 1 ? { consumerGroup: 'g0', takes: false } : inGroup(i)));
       leader.unloadAll();
       await run(leader, change);
       assert.deepEqual(new Set(served(leader)), new Set([0, 1, 2]));

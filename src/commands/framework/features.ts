@@ -4,8 +4,7 @@
  */
 import { ErrorReply } from '../../resp/reply.ts';
 
-/** The features of cluster versions that commands ask for. */
-export const COMMAND_FEATURES = [
+const VERSION_4_FEATURES = [
   /** Options of Redis 8 and Valkey for bitmaps, hashes, sorted sets and geo searches. */
   'newerOptions',
   /** KAHUNA.ONCE keeps records in a namespace of their own. */
@@ -20,13 +19,25 @@ export const COMMAND_FEATURES = [
   'eviction',
   /** Locks with several holders, semaphores, and the order of waiters in the record of a lock. */
   'sharedLocks',
+] as const;
+
+const VERSION_5_FEATURES = [
   /** The holders of a lock may be stored in pages (values/locks/grants.ts). No command is refused for it. */
   'lockPages',
   /** The records of free locks are deleted, and leave a floor for the tokens of their slot (locks/lock-tokens.ts). */
   'tokenFloors',
   /** Fences and tokens by OWNER, and the lock hint on a hash (locks/library-locks.ts). */
   'libraryLocks',
+  /** A lease does not end while its renewal waits at the leader. No command is refused for it. */
+  'leaseClocks',
+  /** The records of KAHUNA.ONCE count towards `max-data-size`, and KAHUNA.FORGET deletes them. */
+  'onceAccounting',
+  /** A leader accepts KAHUNA.SCAN with ASOF in a remote call. */
+  'remoteScans',
 ] as const;
+
+/** The features of cluster versions that commands ask for. */
+export const COMMAND_FEATURES = [...VERSION_4_FEATURES, ...VERSION_5_FEATURES] as const;
 
 export type CommandFeature = (typeof COMMAND_FEATURES)[number];
 
@@ -47,9 +58,9 @@ export function lacksFeature(features: Features, featureOf: FeatureOf | null, ar
   return feature !== null && !features.hasFeature(feature);
 }
 
-/** The error for a request that needs this feature; all but the newest came with version 4. */
+/** The error for a request that needs this feature, or one of version 4 if none is given. */
 export function tooEarly(command: string, feature?: CommandFeature | null): ErrorReply {
-  const version = feature === 'libraryLocks' ? 5 : 4;
+  const version = VERSION_5_FEATURES.some((one) => one === feature) ? 5 : 4;
   return new ErrorReply(
     `ERR This call of ${command.replace('|', ' ')} needs cluster version ${version}, which begins when all members are upgraded and connected`,
   );

@@ -278,7 +278,7 @@ export interface Runnable {
 interface Nesting {
   /** In a transaction across partitions, the command may be carried out where its keys lie. */
   run(command: Runnable, args: Args): Reply;
-  /** Call it before a command that concerns all keys. It aborts the evaluation if the view lacks some partitions. */
+  /** Call it before a command that concerns all keys. It may abort the evaluation if the view lacks partitions. */
   beforeAllKeys(): void;
   /** Call it after each command of EXEC. It may abort the evaluation. */
   afterCall?(): void;

@@ -28,14 +28,14 @@ export function threadsBeforeFirstDatabase(): readonly string[] | null {
   return threads;
 }
 
-/** Call it after the repair, which must precede all compactions that it can (repair.ts). */
+/** Call it after the repair (repair.ts), because it may start a compaction. */
 export async function lowerCompactionPriority(
   database: Database,
   before: readonly string[],
   log: Logger,
 ): Promise<void> {
   const newThreads = (): readonly string[] => readdirSync(THREADS).filter((id) => !before.includes(id));
-  // This would wait for a compaction that is due, but then the thread exists already.
+  // An empty compaction starts the thread. If the thread exists already, it would wait for the running compaction.
   if (newThreads().length === 0) await database.compactRange(NO_KEY, NO_KEY);
   const threads = newThreads();
   if (threads.length !== 1) {

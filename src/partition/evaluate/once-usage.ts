@@ -43,7 +43,7 @@ export class OnceUsage {
     const { count = 0, bytes = 0 } = this.#byUser.get(userOfRecord(key)) ?? {};
     if (count >= host.onceRecordsMax()) fail(ONCE_FULL);
     const { dataLimit, slots } = host;
-    if (dataLimit?.isHalfFull !== true || !host.hasFeature('libraryLocks')) return;
+    if (dataLimit?.isHalfFull !== true || !host.hasFeature('onceAccounting')) return;
     const shareBytes = (USER_SHARE * dataLimit.limitBytes * (slots.last - slots.first + 1)) / SLOT_COUNT;
     if (bytes >= shareBytes) fail(ONCE_SHARE_FULL);
     // Below that, a request can still delete keys or release a lock in a full database.

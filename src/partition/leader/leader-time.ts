@@ -45,7 +45,7 @@ export class LeaderTime {
   /** It is 0 until all nodes are upgraded, because an older coordinator would not extend leases by this delay. */
   get inputDelayMs(): number {
     const { ms } = this.#host.time.inputDelay;
-    return ms > 0 && this.#host.hasFeature('libraryLocks') ? ms : 0;
+    return ms > 0 && this.#host.hasFeature('leaseClocks') ? ms : 0;
   }
 
   /** Partition time, read from the clock now. */

@@ -39,7 +39,7 @@ export type LockWait = s.Infer<typeof LOCK_WAIT>;
 export const LOCK_WAITS = s.list(LOCK_WAIT);
 
 export const FETCHED = s.struct({
-  /** False if another transaction had locked a key. */
+  /** False if the keys were not locked, for example because another transaction holds one. */
   hasObjects: s.bool,
   term: s.term,
   /**
@@ -75,7 +75,7 @@ export const AWAIT_REQUEST = s.struct({
     (ms) => Math.min(Math.ceil(ms), Number.MAX_SAFE_INTEGER),
   ),
   /** The consumer group that waits for entries (`groupConditionOf` in commands/streams/conditions.ts); empty: none. */
-  group: s.latin1,
+  consumerGroup: s.latin1,
   /** The keys, with the versions at which they had nothing for the client. */
   keys: KEY_CHECKS,
 });
@@ -266,7 +266,7 @@ export const FORWARD_ANSWER = s.union('outcome', {
    */
   reply: [0, { hasMetOthers: s.bool, reply: s.buffer }],
   /** The request must wait for keys, as in AWAIT_REQUEST. */
-  waits: [1, { keys: KEY_CHECKS, type: AWAITED_TYPE, group: s.latin1, first: FIRST_EVALUATION }],
+  waits: [1, { keys: KEY_CHECKS, type: AWAITED_TYPE, consumerGroup: s.latin1, first: FIRST_EVALUATION }],
   /** The request needs a commit of its own. */
   alone: [2, {}],
   /** The leader that had taken the request was lost, or the link to it. */

@@ -43,7 +43,7 @@ export async function evaluateBatch(context: Context, outcomes: Map<Member, Outc
   const evaluated: EvaluatedMember[] = [];
   const untilMs = host.clock.monotonicMs() + BATCH_TIMEOUTS_MAX * host.commandTimeoutMs;
   let sliceMs = host.clock.monotonicMs();
-  // One member was rolled back because of each of these keys, so others that name them are not tried.
+  // This batch may not change these keys again, so members that name one wait for the next batch.
   const finalKeys: KeyName[] = [];
   for (const [at, member] of members.entries()) {
     if (finalKeys.some((name) => member.keys.has(name))) continue;
@@ -105,7 +105,7 @@ async function evaluateMember(context: Context, member: Member, rest: () => read
     if ('reply' in evaluation) return evaluation;
     const { keys, type, group } = evaluation.waitsFor;
     member.first = { ms: view.firstRunMs, remembered: view.remembered };
-    return { waitsFor: { keys: view.source.checksOf(keys), type, group } };
+    return { waitsFor: { keys: view.source.checksOf(keys), type, consumerGroup: group } };
   } catch (thrown) {
     if (thrown instanceof ScopeNeeded) return thrown.kind;
     throw thrown;

@@ -73,7 +73,7 @@ export async function forward(
       return { outcome: { reply: new EncodedReply(answer.reply) }, hasMetOthers: answer.hasMetOthers };
     case 'waits':
       member.first = answer.first;
-      return { outcome: { waitsFor: { keys: answer.keys, type: answer.type, group: answer.group } } };
+      return { outcome: { waitsFor: { keys: answer.keys, type: answer.type, consumerGroup: answer.consumerGroup } } };
     case 'alone':
       return { outcome: 'alone' };
     case 'lost':

@@ -41,8 +41,8 @@ export class NotListed extends NotResident {
 /** A command reads what only a leader has: old versions, or the waiters of a lock. */
 export class LeaderNeeded extends NotResident {
   override readonly kind = 'leader';
-  /** A moment or a revision never changes, so only in the present does the key count as read. */
-  readonly time: 'moment' | 'revision' | 'present';
+  /** The past never changes, so the key counts as read only if the command reads the present. */
+  readonly time: 'timestamp' | 'revision' | 'present';
   /** Names the partition of a command that has no key. */
   readonly slot: Slot | undefined;
   constructor(time: LeaderNeeded['time'], slot?: Slot) {

@@ -36,7 +36,7 @@ import { ErrorReply, type Protocol, type Reply, ReplyError } from '../../resp/re
 import { LargeCollection, packAll } from '../../values/collections/large.ts';
 import type { Value } from '../../values/value.ts';
 import type { Partitions } from '../host.ts';
-import { keysByGroup, KeySet } from '../keys.ts';
+import { isSameName, keysByGroup, KeySet } from '../keys.ts';
 import {
   CALLS_AT_ONCE_MAX,
   CALLS_BEFORE_LONG_COPY,
@@ -404,10 +404,6 @@ function isSameChange(name: KeyName, a: Written | null = null, b: Written | null
   if (a === b) return true;
   if (a === null || b === null) return false;
   return encode(KEY_WRITES, [writeOf(name, a)]).equals(encode(KEY_WRITES, [writeOf(name, b)]));
-}
-
-function isSameName(a: KeyName, b: KeyName): boolean {
-  return a.namespace === b.namespace && a.key === b.key;
 }
 
 /** The arguments of a script's call are valid during the call only. */

@@ -60,11 +60,11 @@ export class TransactionView extends Overlay<FetchedKeys> {
     } catch (thrown) {
       if (!(thrown instanceof LeaderNeeded)) throw thrown;
       this.#mustBeAlone();
-      // The leader does not know of a swap in this transaction, and finds the database of a moment by its number.
+      // The leader does not know of a swap in this transaction, and finds the database at a timestamp by its number.
       const sent = {
         name: command.name,
         argv,
-        database: thrown.time === 'moment' ? this.databaseOf(database) : database,
+        database: thrown.time === 'timestamp' ? this.databaseOf(database) : database,
       };
       return this.remote.readAtLeader(this, sent, thrown);
     }
@@ -78,12 +78,11 @@ export class TransactionView extends Overlay<FetchedKeys> {
       throw need;
     };
     const scanAt: PastView['scanAt'] = ({ cursor }, at) => {
-      // This feature stands for cluster version 5. Earlier leaders refuse a scan in a remote call.
-      if (!this.hasFeature('libraryLocks')) fail(tooEarly('KAHUNA.SCAN', 'libraryLocks'));
-      return send(at, new LeaderNeeded('moment', slotToAsk(cursor)));
+      if (!this.hasFeature('remoteScans')) fail(tooEarly('KAHUNA.SCAN', 'remoteScans'));
+      return send(at, new LeaderNeeded('timestamp', slotToAsk(cursor)));
     };
     return {
-      keyAt: (_namespace, _key, at) => send(at, new LeaderNeeded('moment')),
+      keyAt: (_namespace, _key, at) => send(at, new LeaderNeeded('timestamp')),
       revision: (_namespace, _key, at) => send(at, new LeaderNeeded('revision')),
       history: () => send(0, new LeaderNeeded('present')),
       scanAt,

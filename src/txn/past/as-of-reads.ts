@@ -8,8 +8,7 @@
  * locks, no validation and no second round.
  */
 import { type GroupId, type Slot, SLOT_COUNT, type Timestamp } from '../../base/ids.ts';
-import type { NotResident } from '../../commands/framework/view.ts';
-import type { ScanPage } from '../../commands/framework/view.ts';
+import type { NotResident, ScanPage } from '../../commands/framework/view.ts';
 import { keysAtSpec, pageAtSpec } from '../../partition/evaluate/past/as-of-specs.ts';
 import { Overlay } from '../../partition/evaluate/overlay/overlay.ts';
 import { FOUND_KEYS, OBJECTS_AT } from '../../partition/records/past/as-of-codec.ts';

@@ -65,7 +65,7 @@ const waiting: AwaitRequest = {
   id,
   takes: true,
   type: 'list',
-  group: '',
+  consumerGroup: '',
   waitMs: Number.POSITIVE_INFINITY,
   keys: intent.checks,
 };
@@ -133,7 +133,7 @@ const messages: readonly FuzzTarget[] = [
     about: 'a coordinator stands in the queues of keys',
     seeds: () => [
       encode(AWAIT_REQUEST, waiting),
-      encode(AWAIT_REQUEST, { ...waiting, takes: false, group: 'g', waitMs: 1, keys: [] }),
+      encode(AWAIT_REQUEST, { ...waiting, takes: false, consumerGroup: 'g', waitMs: 1, keys: [] }),
     ],
     again: (input) => encode(AWAIT_REQUEST, decode(AWAIT_REQUEST, input)),
   }),
@@ -209,7 +209,7 @@ const messages: readonly FuzzTarget[] = [
         outcome: 'waits',
         keys: intent.checks,
         type: 'list',
-        group: '',
+        consumerGroup: '',
         first: forwarded.first,
       }),
       encode(FORWARD_ANSWER, { outcome: 'lost' }),

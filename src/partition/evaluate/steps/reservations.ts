@@ -57,10 +57,10 @@ export const findSpec = spec('%TXFIND', 'readonly', KEY_NAMES, (view, keys) => {
 function readyAt(
   view: EvaluationView,
   { namespace, key, version }: KeyCheck,
-  { id, type, group }: AwaitRequest,
+  { id, type, consumerGroup }: AwaitRequest,
 ): number {
   if (namespace === LOCK_NAMESPACE) return turnAt(view, key, id);
-  if (group !== '') return groupConditionOf(type, group).metAtMs(view, { namespace, key });
+  if (consumerGroup !== '') return groupConditionOf(type, consumerGroup).metAtMs(view, { namespace, key });
   if (view.isUnchanged(namespace, key, version)) return Number.POSITIVE_INFINITY;
   const value = view.peek(namespace, key)?.value;
   const isAwaited = type === null || (value !== undefined && isCollection(value) && value.type === type);
@@ -86,9 +86,13 @@ function turnAt(view: EvaluationView, key: string, id: TransactionId): number {
  * The request does not carry the ids of an XREAD. But the stream has had nothing for it so far, so only a later entry
  * can serve it.
  */
-function conditionOf(view: EvaluationView, key: KeyName, { id, type, group }: AwaitRequest): Condition | undefined {
+function conditionOf(
+  view: EvaluationView,
+  key: KeyName,
+  { id, type, consumerGroup }: AwaitRequest,
+): Condition | undefined {
   if (key.namespace === LOCK_NAMESPACE) return isFreeFor(id);
-  if (group !== '') return groupConditionOf(type, group);
+  if (consumerGroup !== '') return groupConditionOf(type, consumerGroup);
   if (type === null) return undefined;
   return type === 'stream' ? hasLaterEntry(view, key) : hasElements(type);
 }

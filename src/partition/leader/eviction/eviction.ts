@@ -78,7 +78,7 @@ export class Eviction {
   /** Begins or ends the accounting. Returns false if it must be called again. */
   setAccounting(isOn: boolean): boolean {
     const { evaluator } = this.#parts;
-    const isOutdated = this.size?.countsRecords === false && this.#host.hasFeature('libraryLocks');
+    const isOutdated = this.size?.countsRecords === false && this.#host.hasFeature('onceAccounting');
     if (isOn === (this.size !== null) && !isOutdated) return true;
     if (evaluator.isOpen) return false;
     if (!isOn) evaluator.view.changes.size = null;
@@ -89,7 +89,7 @@ export class Eviction {
   #beginCount(): void {
     const { evaluator, failed } = this.#parts;
     const { changes, namespaces } = evaluator.view;
-    const size = new DataSize(this.#limit, this.#host.hasFeature('libraryLocks'));
+    const size = new DataSize(this.#limit, this.#host.hasFeature('onceAccounting'));
     changes.size = size;
     const hasRecords = size.countsRecords && namespaces.keyCount(ONCE_NAMESPACE) > 0;
     size.isCounted = !hasRecords && DATABASES.every((namespace) => namespaces.keyCount(namespace) === 0);

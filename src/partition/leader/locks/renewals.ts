@@ -45,7 +45,7 @@ export class Renewals implements WaitObserver {
   entered(job: Job): void {
     const isLockStep = job.call?.command === lockSpec;
     // Clocks are stopped only once all nodes are upgraded. An older coordinator would still treat the lease as expired.
-    if (!(isLockStep || mayRenew(job)) || !this.#view.hasFeature('libraryLocks')) return;
+    if (!(isLockStep || mayRenew(job)) || !this.#view.hasFeature('leaseClocks')) return;
     this.#view.leases.stop(job, this.#time.now(), isLockStep || callsOf(job).some(isScript));
   }
 
@@ -83,7 +83,7 @@ export class Renewals implements WaitObserver {
 
   /** The locks whose running leases the job appears to renew. It does not disturb an open evaluation. */
   renewedBy(job: Job, scope: Scope = 'any'): readonly string[] {
-    if (!mayRenew(job) || !this.#view.hasFeature('libraryLocks')) return [];
+    if (!mayRenew(job) || !this.#view.hasFeature('leaseClocks')) return [];
     const names: string[] = [];
     let count = 0;
     try {
