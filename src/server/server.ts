@@ -249,7 +249,7 @@ function buildComponents(
     gate,
     clients,
     remoteClients,
-    admission: new Admission({ platform, tickQueue, cluster: options.cluster, live }),
+    admission: new Admission({ platform, tickQueue, cluster: options.cluster, settings, live }),
     clientMemory: new ClientMemory({
       timers: platform.timers,
       log: options.log,

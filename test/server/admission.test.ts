@@ -171,12 +171,24 @@ describe('admission control', () => {
     });
   }
 
-  it('starts the renewals of any number of connections while the leader answers nothing', async () => {
+  it('starts the renewals of thousands of connections while the leader answers nothing', async () => {
     await flood(1, 1_000);
     for (let i = 0; i < 2_000; i++) await (await world.connect()).send(`PEXPIRE job${i} 3000`);
     assert.equal(world.cluster.submitted, LIMIT_MIN + 2_000);
     await (await world.connect()).raw(encode(['PEXPIRE', 'cached', '3000']).repeat(1_000));
     assert.equal(world.cluster.submitted, LIMIT_MIN + 2_001);
+  });
+
+  it('bounds the renewals of clients that leave and reconnect', async () => {
+    world.settings.set([['maxclients', '10']]);
+    const admin = await world.connect();
+    await flood(1, 1_000);
+    for (let i = 0; i < 2 * LIMIT_MIN; i++) {
+      const client = await world.connect();
+      await client.send('PEXPIRE job 3000');
+      await admin.send(`CLIENT KILL ${client.address}`);
+    }
+    assert.equal(world.cluster.submitted, 2 * LIMIT_MIN + 10);
   });
 
   it('shares the cluster by user, and then by connection', async () => {

@@ -26,7 +26,7 @@ const VERSION_5_FEATURES = [
   'lockPages',
   /** The records of free locks are deleted, and leave a floor for the tokens of their slot (locks/lock-tokens.ts). */
   'tokenFloors',
-  /** Fences and tokens by OWNER, and the lock hint on a hash (locks/library-locks.ts). */
+  /** Fences and tokens by OWNER, the lock hint on a hash, BREAK, the clients of holders, and `lease_expired`. */
   'libraryLocks',
   /** A lease does not end while its renewal waits at the leader. No command is refused for it. */
   'leaseClocks',

@@ -63,6 +63,7 @@ export interface AdmissionHost {
   readonly platform: { readonly clock: Clock; readonly timers: Timers };
   readonly tickQueue: Pick<TickQueue, 'mark'>;
   readonly cluster: Pick<Cluster, 'isReady' | 'load'>;
+  readonly settings: { readonly values: { readonly maxclients: number } };
   readonly live: { readonly commandTimeoutMs: number; readonly clientBytesMax: number };
 }
 
@@ -143,9 +144,10 @@ export class Admission implements TickMember {
 
   /** This request may pass the waiting clients while those that have done so weigh less than the result. */
   #reserveFor(client: Applicant, isUrgent: boolean): number {
-    // A lease is protected only once its renewal has reached the leader. So each connection may always have one renewal
-    // in flight, which `maxclients` bounds, and only pipelines of renewals share a reserve.
-    if (isUrgent) return client.pendingSinceMs === Infinity ? Infinity : LIMIT_MIN / 2;
+    // A lease is protected only once its renewal has reached the leader. So there is room for one renewal of each
+    // connection, and pipelines of renewals must not take that room.
+    if (isUrgent)
+      return client.pendingSinceMs === Infinity ? LIMIT_MIN + this.#host.settings.values.maxclients : LIMIT_MIN / 2;
     // A single request passes pipelines, but no other single request.
     const mayPass = this.#turn === null && client.hasOnlyOneRequest && this.#waiting.first?.hasOnlyOneRequest === false;
     return mayPass ? LIMIT_MIN / 4 : 0;

@@ -47,10 +47,10 @@ import { ANY_KEY, objectBytes } from '../evaluation/fetched-keys.ts';
 import { NotFetched } from '../evaluation/needs.ts';
 import { TransactionView } from '../evaluation/transaction-view.ts';
 import type { Mark, TransactionHost } from '../host.ts';
-import { keysByGroup, KeySet } from '../keys.ts';
+import { isSameName, keysByGroup, KeySet } from '../keys.ts';
 import { TRANSACTION_KEYS_MAX, WRITTEN_BYTES_MAX } from '../limits.ts';
 import type { AsOfReads } from '../past/as-of-reads.ts';
-import { CONFLICT, replyOfError } from '../step-replies.ts';
+import { CONFLICT, isUncertain, replyOfError } from '../step-replies.ts';
 import { Trace } from '../trace.ts';
 import { Fences } from './fences.ts';
 
@@ -191,7 +191,7 @@ export class InteractiveTransaction {
     if (need instanceof NotFetched) {
       const declared = compares ? keysOfCall(call).filter((name) => !source.has(name)) : [];
       // Any key tells the time.
-      const needsTime = need.names[0]?.key === ANY_KEY.key && need.names[0].namespace === ANY_KEY.namespace;
+      const needsTime = need.names[0] !== undefined && isSameName(need.names[0], ANY_KEY);
       const { names } = new KeySet(needsTime && declared.length > 0 ? declared : [...declared, ...need.names]);
       if (!(await this.#fetch(names, compares)))
         fail(await this.#fencedOr(this.#options.timestamp === 0 ? CHANGED : TAKEN_LATE));
@@ -286,7 +286,7 @@ export class InteractiveTransaction {
     this.trace = new Trace(this.#host.clock);
     try {
       const reply = await this.#commit();
-      if (reply instanceof ErrorReply) this.trace.lap('abort');
+      if (reply instanceof ErrorReply && !isUncertain(reply)) this.trace.lap('abort');
       if (reply === CHANGED) return await this.#fencedOr(CHANGED);
       if (reply === OVERTAKEN) return await this.#fencedOr(OVERTAKEN);
       if (!(reply instanceof ErrorReply)) this.#host.clients.publish(this.#view.outbox.publications);
