@@ -38,10 +38,11 @@ describe('a cross-partition transaction', () => {
       assert.ok(expected.flat().map(String).includes('old'), `${read}: ${expected}`);
       for (const other of ['GET b', 'INCR b', 'DBSIZE'])
         assert.deepEqual((await exec(other, read))[1], expected, other);
-      for (const options of ['OPTIMISTIC', 'PESSIMISTIC', 'SNAPSHOT']) {
+      for (const options of ['OPTIMISTIC', 'PESSIMISTIC', 'SNAPSHOT', 'SNAPSHOT READONLY', `READONLY ASOF ${old}`]) {
         await scene.ask(`KAHUNA.TX BEGIN ${options}`);
         await scene.ask('SET a uncommitted');
         assert.deepEqual(await scene.ask(read), expected, options);
+        assert.deepEqual(await scene.ask(`EVAL_RO return(redis.call(unpack(ARGV))) 0 ${read}`), expected, options);
         await scene.ask('KAHUNA.TX ROLLBACK');
       }
     }

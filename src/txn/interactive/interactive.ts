@@ -34,7 +34,7 @@ import type { JobCall } from '../../partition/evaluate/job.ts';
 import type { ObjectAt } from '../../partition/records/past/as-of-codec.ts';
 import type { KeyCheck, KeyName, KeyWrite } from '../../partition/records/transaction-parts.ts';
 import { steady } from '../../partition/wall-time.ts';
-import { conflict, fail, genericError, TRANSACTION_READ_ONLY } from '../../resp/errors.ts';
+import { AS_OF_NAMED, conflict, fail, genericError, TRANSACTION_READ_ONLY } from '../../resp/errors.ts';
 import { ErrorReply, type Protocol, type Reply, ReplyError } from '../../resp/reply.ts';
 import { isWrongPartition } from '../../resp/wrong-partition.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
@@ -151,7 +151,11 @@ export class InteractiveTransaction {
   }
 
   async #run(call: JobCall, protocol: Protocol): Promise<Reply> {
-    if (this.#options.isReadOnly && this.#options.timestamp !== 0) return this.#runAtTimestamp(call, protocol);
+    if (this.#options.isReadOnly && this.#options.timestamp !== 0) {
+      const reply = await this.#runAtTimestamp(call, protocol);
+      // A read of other revisions needs a remote call. A script appends its position to the error.
+      if (!(reply instanceof ErrorReply && reply.text.startsWith(AS_OF_NAMED.text))) return reply;
+    }
     const view = this.#view;
     // The reads of a suspended script are compared once at its end: the client sees nothing of them before that.
     const reads = { areCompared: true };
