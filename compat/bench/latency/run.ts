@@ -75,7 +75,11 @@ async function compare(writes: number): Promise<Result[]> {
   for (const row of rows) await measure(row, writes, options.warmup);
   await pause(SETTLE_MS);
   for (let round = 0; round < options.rounds; round++) {
-    for (const [i, row] of rows.entries()) rounds[i].push(await measure(row, writes, options.seconds));
+    for (const [i, row] of rows.entries()) {
+      const result = await measure(row, writes, options.seconds);
+      rounds[i].push(result);
+      console.error(`round ${round + 1}, ${row.name}: ${result.ms.map((ms) => ms.toFixed(2)).join(', ')} ms`);
+    }
   }
   return rows.map((row, i) => ({
     ...row,
