@@ -26,8 +26,11 @@ import { lockDirectory } from '../directory-lock.ts';
 import { ThreadLoad } from '../thread-load.ts';
 import { FREED_STEP_BYTES, removePaced } from './paced-removal.ts';
 
-/** The kernel caches a file in units of the size in which it was written, and each later sync walks a whole unit. */
-const PACED_STEP = { bytes: 64 * 1024, pauseMs: 8 };
+/**
+ * Smaller steps take more CPU time for each byte. Larger ones slow down the log: the kernel caches a file in units of the
+ * size in which it was written, and each later sync walks a whole unit.
+ */
+const PACED_STEP = { bytes: 256 * 1024, pauseMs: 32 };
 const URGENT_STEP_BYTES = 1024 * 1024;
 /** The space of a removed file is freed at once unless the disk has this many times as much left. */
 const AMPLE_FREE_FACTOR = 32;
