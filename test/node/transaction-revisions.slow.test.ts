@@ -43,6 +43,7 @@ describe('a cross-partition transaction', () => {
         await scene.ask('SET a uncommitted');
         assert.deepEqual(await scene.ask(read), expected, options);
         assert.deepEqual(await scene.ask(`EVAL_RO return(redis.call(unpack(ARGV))) 0 ${read}`), expected, options);
+        assert.deepEqual(await scene.ask(`EVAL_RO return{redis.pcall(unpack(ARGV))} 0 ${read}`), [expected], options);
         await scene.ask('KAHUNA.TX ROLLBACK');
       }
     }

@@ -34,7 +34,7 @@ import type { JobCall } from '../../partition/evaluate/job.ts';
 import type { ObjectAt } from '../../partition/records/past/as-of-codec.ts';
 import type { KeyCheck, KeyName, KeyWrite } from '../../partition/records/transaction-parts.ts';
 import { steady } from '../../partition/wall-time.ts';
-import { AS_OF_NAMED, conflict, fail, genericError, TRANSACTION_READ_ONLY } from '../../resp/errors.ts';
+import { conflict, fail, genericError, TRANSACTION_READ_ONLY } from '../../resp/errors.ts';
 import { ErrorReply, type Protocol, type Reply, ReplyError } from '../../resp/reply.ts';
 import { isWrongPartition } from '../../resp/wrong-partition.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
@@ -44,7 +44,7 @@ import type { TransactionTools, TwoPhaseClient } from '../commit/two-phase-clien
 import { keysOfCall } from '../evaluation/evaluate.ts';
 import { Evaluator } from '../evaluation/evaluator.ts';
 import { ANY_KEY, objectBytes } from '../evaluation/fetched-keys.ts';
-import { NotFetched } from '../evaluation/needs.ts';
+import { LeaderNeeded, NotFetched } from '../evaluation/needs.ts';
 import { TransactionView } from '../evaluation/transaction-view.ts';
 import type { Mark, TransactionHost } from '../host.ts';
 import { isSameName, keysByGroup, KeySet } from '../keys.ts';
@@ -152,9 +152,12 @@ export class InteractiveTransaction {
 
   async #run(call: JobCall, protocol: Protocol): Promise<Reply> {
     if (this.#options.isReadOnly && this.#options.timestamp !== 0) {
-      const reply = await this.#runAtTimestamp(call, protocol);
-      // A read of other revisions needs a remote call. A script appends its position to the error.
-      if (!(reply instanceof ErrorReply && reply.text.startsWith(AS_OF_NAMED.text))) return reply;
+      try {
+        return await this.#runAtTimestamp(call, protocol);
+      } catch (thrown) {
+        // A read of other revisions needs a remote call, which only the transaction's own view can make.
+        if (!(thrown instanceof LeaderNeeded)) throw thrown;
+      }
     }
     const view = this.#view;
     // The reads of a suspended script are compared once at its end: the client sees nothing of them before that.
@@ -222,7 +225,7 @@ export class InteractiveTransaction {
     this.#startStep();
     const { deadlineMs, sessionMark: mark } = this.#attempt;
     const request = { call, transaction: null, protocol, isNoTouch: false, deadlineMs, mark };
-    return this.#asOfReads.run(request, this.#options.timestamp);
+    return this.#asOfReads.run(request, this.#options.timestamp, { mayAskLeader: true });
   }
 
   /** False if a key that was read earlier has changed. An optimistic transaction checks that only if `compares`. */

@@ -45,14 +45,15 @@ export class AsOfReads {
     this.#slots = slots;
   }
 
-  /** Answers as if the request had been evaluated at the timestamp. */
-  run(request: Request, at: Timestamp): Promise<Reply> {
-    return this.#run(request, at).catch(replyOfError);
+  /** Answers as if the request had been evaluated at the timestamp. With `mayAskLeader`, it may throw LeaderNeeded. */
+  run(request: Request, at: Timestamp, { mayAskLeader = false } = {}): Promise<Reply> {
+    return this.#run(request, at, mayAskLeader).catch(replyOfError);
   }
 
-  async #run(request: Request, at: Timestamp): Promise<Reply> {
+  async #run(request: Request, at: Timestamp, mayAskLeader: boolean): Promise<Reply> {
     const host = this.#host;
     const keys = new PastKeys(at, host.random, host);
+    keys.mayAskLeader = mayAskLeader;
     const view = new Overlay(keys);
     const mark = host.leaders.newMark();
     await this.fetch(keys, declaredKeys(request), { deadlineMs: request.deadlineMs, mark });

@@ -19,7 +19,7 @@ import type { ValueBlob } from '../../values/blob.ts';
 import { fitted } from '../../values/collections/large.ts';
 import type { Namespace } from '../../values/value.ts';
 import type { KnownKeys } from '../evaluation/fetched-keys.ts';
-import { NotFetched, NotListed } from '../evaluation/needs.ts';
+import { LeaderNeeded, NotFetched, NotListed } from '../evaluation/needs.ts';
 
 /** A request for the keys that a namespace had at the timestamp, starting at a cursor. */
 export type PageRequest = Pick<ScanRequest, 'namespace' | 'cursor' | 'count' | 'type'>;
@@ -36,6 +36,8 @@ export class PastKeys extends Snapshot implements KnownKeys, Keyspace {
   readonly events = { classes: 0, hasNew: false };
   readonly changeable = 'none';
   readonly keyspace: Keyspace = this;
+  /** True in a transaction, which can send a read of other revisions to a leader. */
+  mayAskLeader = false;
   /** All pages show the same snapshot, so a page that was fetched once can be used again. */
   readonly #pages = new Map<string, ScanPage>();
   /** Stays the same in every evaluation of a request. */
@@ -64,6 +66,7 @@ export class PastKeys extends Snapshot implements KnownKeys, Keyspace {
 
   /** A command that names its own timestamp is refused on a connection that already reads as of another. */
   refuse(what: Refusable): never {
+    if (what === 'past' && this.mayAskLeader) throw new LeaderNeeded('revision');
     return fail(what === 'past' ? AS_OF_NAMED : AS_OF_READ_ONLY);
   }
 
