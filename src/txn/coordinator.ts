@@ -87,8 +87,8 @@ export class Coordinator {
     const asked = evaluateAtOnce(request, view, host.log);
     if ('reply' in asked) return asked.reply;
     if (!('waitsFor' in asked)) return INTERNAL_ERROR;
-    const { type, group } = asked.waitsFor;
-    const waiting = this.#waiting(member, { keys: view.source.checksOf(keys.names), type, consumerGroup: group });
+    const { type, consumerGroup } = asked.waitsFor;
+    const waiting = this.#waiting(member, { keys: view.source.checksOf(keys.names), type, consumerGroup });
     return takeFromFirst(host, request, waiting).finally(() => member.trace?.lap('blocked'));
   }
 

@@ -20,7 +20,7 @@ export interface ChangeNeed {
   /** Only a value of this type ends the wait; null: other changes do too. */
   readonly type: CollectionType | null;
   /** The consumer group that waits for new entries; empty if there is none. */
-  readonly group: string;
+  readonly consumerGroup: string;
 }
 
 /** A cross-partition transaction must release a key. */
@@ -74,7 +74,7 @@ export function untilChanged(
   metAtMs = Number.POSITIVE_INFINITY,
 ): Suspend {
   const { type = null, group = '' } = keys[0]?.condition ?? {};
-  return new Suspend({ kind: 'change', keys, deadlineMs, metAtMs, type, group });
+  return new Suspend({ kind: 'change', keys, deadlineMs, metAtMs, type, consumerGroup: group });
 }
 
 export function untilReleased({ namespace, key, condition }: AwaitedKey, isForAll = false): Suspend {

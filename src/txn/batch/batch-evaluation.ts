@@ -103,9 +103,9 @@ async function evaluateMember(context: Context, member: Member, rest: () => read
     const evaluation = await new Evaluator(request, view, host, hooks).run();
     if (sliceCount > MEMBER_SLICES_MAX) return 'alone';
     if ('reply' in evaluation) return evaluation;
-    const { keys, type, group } = evaluation.waitsFor;
+    const { keys, type, consumerGroup } = evaluation.waitsFor;
     member.first = { ms: view.firstRunMs, remembered: view.remembered };
-    return { waitsFor: { keys: view.source.checksOf(keys), type, consumerGroup: group } };
+    return { waitsFor: { keys: view.source.checksOf(keys), type, consumerGroup } };
   } catch (thrown) {
     if (thrown instanceof ScopeNeeded) return thrown.kind;
     throw thrown;

@@ -36,7 +36,7 @@ import { type LargeCollection, fitted } from '../../values/collections/large.ts'
 import { Lock } from '../../values/locks/lock.ts';
 import type { Namespace } from '../../values/value.ts';
 import type { TransactionHost } from '../host.ts';
-import { FETCHED_ELEMENT_BYTES_MAX, FETCHED_KEY_BYTES } from '../limits.ts';
+import { FETCHED_KEY_BYTES } from '../limits.ts';
 import { ElementsNotFetched, NotFetched, ScopeNeeded } from './needs.ts';
 
 /** The partition of this key gives the time to transactions that name no key. */
@@ -111,6 +111,7 @@ export class FetchedKeys implements KnownKeys {
   /** The keys that evaluations have read since `begin`. */
   readonly #read: FetchedKey[] = [];
   readonly #clockKey: KeyName;
+  readonly #copiedBytesMax: number;
   #nowMs = 0;
   #wallMs = 0;
   /** Monotonic ms of the last `advance`; 0 if a partition has reported its time since. */
@@ -121,7 +122,7 @@ export class FetchedKeys implements KnownKeys {
 
   /** If the time is needed before any key was fetched, `clockKey` is fetched for it. */
   constructor(
-    node: Pick<TransactionHost, 'random' | 'encodingLimits' | 'eventDemand' | 'hasFeature'>,
+    node: Pick<TransactionHost, 'random' | 'encodingLimits' | 'eventDemand' | 'hasFeature' | 'copiedBytesMax'>,
     clockKey = ANY_KEY,
   ) {
     this.random = node.random;
@@ -129,6 +130,7 @@ export class FetchedKeys implements KnownKeys {
     this.features = node;
     this.encodingLimits = node.encodingLimits();
     this.#clockKey = clockKey;
+    this.#copiedBytesMax = node.copiedBytesMax;
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -284,7 +286,7 @@ export class FetchedKeys implements KnownKeys {
   }
 
   refuse(what: Refusable): never {
-    if (what === 'elements') fail(remoteCollectionTooLarge(FETCHED_ELEMENT_BYTES_MAX));
+    if (what === 'elements') fail(remoteCollectionTooLarge(this.#copiedBytesMax));
     return fail(notAcrossPartitions());
   }
 
