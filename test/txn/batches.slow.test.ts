@@ -100,6 +100,15 @@ describe('a batch of transactions', () => {
     assert.deepEqual(world.leftovers, []);
   });
 
+  it('waits for the next requests of both clients that have shared a commit', async () => {
+    world.interfere = ({ line, run }) =>
+      line.includes('COMMIT') ? world.pass(COMMIT_DELAY_MS_MAX).then(run) : undefined;
+    await together(COUNTS, COUNTS, COUNTS);
+    world.lines.length = 0;
+    await together(COUNTS, COUNTS);
+    assert.equal(count(/COMMIT/), 1);
+  });
+
   it('lets the event loop continue between its members', async () => {
     const started = times(4, () => world.start(['RENAMENX', '1a', '2b']));
     Object.assign(world.clock, { isPauseDue: () => true });

@@ -2,16 +2,21 @@
  * Delays the start of a batch, so that it gets more members (as `commit_delay` does in PostgreSQL).
  *
  * Clients usually send their next request soon after a reply. If a batch began as soon as the last one ended, they
- * would just miss it: they would form two batches that take turns, and pay for two commits. So after a large batch, the
- * next one waits until as many requests have arrived as were answered, but at most twice as long as that batch took.
+ * would just miss it: they would form two batches that take turns, and pay for two commits. So after a shared commit, the
+ * next batch waits until as many requests have arrived as were answered, but at most twice as long as the last one took.
  */
 import type { TimerHandle, Timers } from '../../base/platform.ts';
 import type { Evaluated } from '../evaluation/evaluate.ts';
-import { COMMIT_DELAY_BLOCKING_FACTOR, COMMIT_DELAY_MEMBERS_MIN, COMMIT_DELAY_MS_MAX, MEMBERS_MAX } from './limits.ts';
+import { COMMIT_DELAY_BLOCKING_FACTOR, COMMIT_DELAY_MS_MAX, MEMBERS_MAX } from './limits.ts';
 
 export interface LastCommit {
   readonly answered: readonly Evaluated[];
   readonly ms: number;
+}
+
+/** True if several requests have shared a commit, which suggests that another one will follow soon. */
+export function expectsMore(requests: readonly Evaluated[]): boolean {
+  return requests.length > 1 || requests[0]?.isCombined === true;
 }
 
 export class CommitDelay {
@@ -27,8 +32,7 @@ export class CommitDelay {
     const untilCount = Math.min(MEMBERS_MAX, waitingCount + answered.length);
     const factor = answered.some(({ call }) => call?.command.mayBlock === true) ? COMMIT_DELAY_BLOCKING_FACTOR : 1;
     const ms = Math.floor(factor * Math.min(2 * last.ms, COMMIT_DELAY_MS_MAX));
-    const isLarge = answered.length >= COMMIT_DELAY_MEMBERS_MIN || answered.some((one) => one.isCombined === true);
-    if (!isLarge || untilCount <= waitingCount || ms === 0) start();
+    if (!expectsMore(answered) || untilCount <= waitingCount || ms === 0) start();
     else this.#active = { untilCount, start, timer: timers.after(ms, () => this.noteWaiting(untilCount)) };
   }
 

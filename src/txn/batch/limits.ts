@@ -49,8 +49,7 @@ export const INDEPENDENT_FORWARDED_MAX = 32;
 export const INDEPENDENT_PREPARE_MS = 250;
 /** Time for which they form no batches after one has failed, or are not forwarded after that was useless, in ms. */
 export const INDEPENDENT_PAUSE_MS = 1_000;
-/** Members of a batch after which the next one is delayed (commit-delay.ts), and the longest delay, in ms. */
-export const COMMIT_DELAY_MEMBERS_MIN = 4;
+/** The longest delay of a batch (commit-delay.ts), in ms. */
 export const COMMIT_DELAY_MS_MAX = 12;
 /** The delay is this many times as long after blocking commands, whose clients first acknowledge their jobs. */
 export const COMMIT_DELAY_BLOCKING_FACTOR = 3;

@@ -32,8 +32,9 @@ import {
 import { CONFLICT, isUncertain, replyOfError } from '../step-replies.ts';
 import { Trace } from '../trace.ts';
 import { evaluateBatch } from './batch-evaluation.ts';
+import { expectsMore } from './commit-delay.ts';
 import { forwardedOf } from './forwarding.ts';
-import { COMMIT_DELAY_MEMBERS_MIN, FOREIGN_LOCK_TIMEOUTS, INDEPENDENT_PREPARE_MS } from './limits.ts';
+import { FOREIGN_LOCK_TIMEOUTS, INDEPENDENT_PREPARE_MS } from './limits.ts';
 import type { EvaluatedMember, Member, Outcome, Result } from './member.ts';
 
 type Outcomes = ReadonlyMap<Member, Outcome>;
@@ -162,7 +163,7 @@ export class TransactionBatch {
       twoPhase.release(attempt);
       return null;
     }
-    const isFollowed = evaluated.length >= COMMIT_DELAY_MEMBERS_MIN;
+    const isFollowed = expectsMore(evaluated.map(({ member }) => member.request));
     const forwarded = forwardedOf(evaluated);
     const timestamp = await twoPhase.committer.commit(attempt, { reads, writes, at, isFollowed, forwarded });
     const error = timestamp instanceof ErrorReply ? timestamp : null;
