@@ -21,15 +21,9 @@
  */
 import type { GroupId } from '../base/ids.ts';
 import type { JobCall } from '../partition/evaluate/job.ts';
-import { type ReadJob, UnansweredReads } from './unanswered-reads.ts';
+import { type PipelinedJob, UnansweredReads } from './unanswered-reads.ts';
 
 const SEVERAL = -1;
-
-/** The requests under way form a list, in order of their counters. */
-export interface PipelinedJob extends ReadJob {
-  earlier: PipelinedJob | null;
-  later: PipelinedJob | null;
-}
 
 /** The requests that a session has started since it last had none under way. */
 export class PipelineOrder {
@@ -79,7 +73,6 @@ export class PipelineOrder {
     job.pipeline = this.number;
     job.unansweredFrom = this.#first.counter;
     if (job.mayWrite) job.followsRead = this.number !== 0 && this.#reads.conflictsWith(job);
-    else this.#reads.add(job);
     if (job.followsRead) this.readsLoggedBefore = Math.max(this.readsLoggedBefore, job.counter);
   }
 
@@ -96,7 +89,7 @@ export class PipelineOrder {
   }
 
   #remove(job: PipelinedJob): void {
-    if (!job.mayWrite) this.#reads.delete(job);
+    this.#reads.delete(job);
     const { earlier, later } = job;
     if (earlier === null) this.#first = later;
     else earlier.later = later;

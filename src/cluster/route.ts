@@ -10,7 +10,7 @@
 import { EPHEMERAL_GROUP, type GroupId, type NodeId, type Term } from '../base/ids.ts';
 import { NumberMap } from '../base/number-map.ts';
 import { Job, type JobOwner } from '../partition/evaluate/job.ts';
-import type { PipelinedJob } from './pipeline-order.ts';
+import type { PipelinedJob } from './unanswered-reads.ts';
 import type { Work } from './work.ts';
 
 /**
@@ -38,7 +38,7 @@ export class EntryJob extends Job {
   /** True if its partition was split or merged after it was routed. */
   isRouteOutdated = false;
   /** See PipelinedJob. */
-  unexaminedAt = -1;
+  readKeys: PipelinedJob['readKeys'] = null;
   earlier: PipelinedJob | null = null;
   later: PipelinedJob | null = null;
 

@@ -8,9 +8,12 @@ import { latin1Of } from '../base/latin1.ts';
 import { keyIndicesIfValid } from '../commands/framework/key-indices.ts';
 import { callsOf, type Job, type JobCall } from '../partition/evaluate/job.ts';
 
-export interface ReadJob extends Job {
-  /** Its position among the requests whose keys were not examined yet; -1 if it is not among them. */
-  unexaminedAt: number;
+/** The requests under way form a list, in order of their counters. */
+export interface PipelinedJob extends Job {
+  earlier: PipelinedJob | null;
+  later: PipelinedJob | null;
+  /** The keys of a read that a write has followed; null for any other request. */
+  readKeys: readonly Key[] | null;
 }
 
 /** Stands for the keys of a request that does not name them all. */
@@ -18,42 +21,25 @@ const ANY = null;
 type Key = string | typeof ANY;
 
 export class UnansweredReads {
-  readonly #unexamined: ReadJob[] = [];
-  /** By key, the number of examined requests that use it. */
+  /** By key, the number of examined reads that use it. */
   #uses: Map<Key, number> | null = null;
-  #keysByJob: Map<ReadJob, readonly Key[]> | null = null;
-  #count = 0;
 
-  add(job: ReadJob): void {
-    job.unexaminedAt = this.#unexamined.push(job) - 1;
-    this.#count++;
+  delete(job: PipelinedJob): void {
+    if (job.readKeys === null) return;
+    this.#countUses(job.readKeys, -1);
+    job.readKeys = null;
   }
 
-  delete(job: ReadJob): void {
-    this.#count--;
-    if (job.unexaminedAt === -1) {
-      this.#countUses(mustExist(this.#keysByJob?.get(job), 'the job was added'), -1);
-      this.#keysByJob?.delete(job);
-      return;
+  /** True if the write may share a key with one of them. It must be called for each write that joins the list. */
+  conflictsWith(write: PipelinedJob): boolean {
+    // The reads before an earlier write have been examined already.
+    for (let job = write.earlier; job?.readKeys === null && !job.mayWrite; job = job.earlier) {
+      job.readKeys = keysOf(job);
+      this.#countUses(job.readKeys, 1);
     }
-    const last = mustExist(this.#unexamined.pop(), 'the job was added');
-    if (last !== job) this.#unexamined[job.unexaminedAt] = last;
-    last.unexaminedAt = job.unexaminedAt;
-    job.unexaminedAt = -1;
-  }
-
-  /** True if the request may share a key with one of them. */
-  conflictsWith(request: Job): boolean {
-    if (this.#count === 0) return false;
-    this.#keysByJob ??= new Map();
-    for (let job = this.#unexamined.pop(); job !== undefined; job = this.#unexamined.pop()) {
-      const keys = keysOf(job);
-      job.unexaminedAt = -1;
-      this.#keysByJob.set(job, keys);
-      this.#countUses(keys, 1);
-    }
-    const uses = mustExist(this.#uses, 'a request was examined');
-    return uses.has(ANY) || keysOf(request).some((key) => key === ANY || uses.has(key));
+    const uses = this.#uses;
+    if (uses === null || uses.size === 0) return false;
+    return uses.has(ANY) || keysOf(write).some((key) => key === ANY || uses.has(key));
   }
 
   #countUses(keys: readonly Key[], change: number): void {
