@@ -75,7 +75,7 @@ export const LARGE_BATCH_BYTES = 16 * 1024;
  * time for which the leader collects them (HELD_MS in transport/limits.ts), so that the two delays rarely add up.
  */
 export const DEFERRED_FLUSH_MS = 5;
-/** Time for which a batch stays open if it only carries out decisions that nothing waits for, in ms. */
+/** Time for which a batch stays open if it only carries out decisions that no request waits for, in ms. */
 export const DEFERRED_BATCH_MS = 20;
 /** Record bytes handed to one LevelDB batch; more wait for the next. */
 export const APPLY_BATCH_BYTES_MAX = 4 * 1024 * 1024;

@@ -9,6 +9,7 @@ import { A, put, World } from './transaction-world.ts';
 const ENDS: Readonly<Record<string, (leader: TestLeader) => unknown>> = {
   'a write': (leader) => leader.submit('write', ['SET', 'other', 'x']),
   'a read of its changes': (leader) => leader.submit('read', ['GET', 'k']),
+  'a read of old versions': (leader) => leader.submit('history', ['KAHUNA.HISTORY', 'k']),
   'a short time': (leader) => leader.pass(DEFERRED_BATCH_MS),
 };
 

@@ -32,6 +32,7 @@ import type { KeyName } from '../records/transaction-parts.ts';
 import type { BlockSplits } from './block-splits.ts';
 import type { Evaluator } from './evaluator.ts';
 import type { LeaderHost } from './leader-host.ts';
+import type { PendingAnswers } from './pending-answers.ts';
 import type { Scheduler, Task } from './scheduler.ts';
 import type { JobHolder, WaitTable } from './waiting/wait-table.ts';
 
@@ -46,6 +47,7 @@ interface DiskReadsParts {
   readonly scheduler: Scheduler;
   readonly results: ReadResults;
   readonly blockSplits: BlockSplits;
+  readonly answers: Pick<PendingAnswers, 'endDeferral'>;
 }
 
 export class DiskReads implements JobHolder {
@@ -105,6 +107,7 @@ export class DiskReads implements JobHolder {
         return this.#loadElements(need.name, need.wanted, job);
       case 'read':
         // The data that it waits for may still be in the open batch.
+        this.#parts.answers.endDeferral();
         this.#host.wake();
         return need.read(job);
       default:

@@ -108,7 +108,7 @@ export class LeaderState implements EvaluationContext {
     });
     const evaluator = new Evaluator(host, { view, batch, time, scheduler, answers, waits, scans, results });
     const blockSplits = new BlockSplits(host, { evaluator, scheduler, past });
-    const diskReads = new DiskReads(host, { evaluator, waitTable, scheduler, results, blockSplits });
+    const diskReads = new DiskReads(host, { evaluator, waitTable, scheduler, results, blockSplits, answers });
     const staged = new StagedWrites(host, { evaluator, scheduler, sweeper: () => this.sweeper });
     const records = new ExpiredRecords(host, { view, staged });
     const expiries = new Expiries(host, evaluator, { time, records });

@@ -111,6 +111,11 @@ export class PendingAnswers {
     this.#time.wakeAt(this.#deferredUntilMs);
   }
 
+  /** A request depends on the open batch. */
+  endDeferral(): void {
+    this.#deferredCount = 0;
+  }
+
   #awaitDeadline({ deadlineMs }: Job): void {
     if (deadlineMs < this.#firstDeadlineMs) this.#firstDeadlineMs = deadlineMs;
     this.#time.wakeAt(deadlineMs);
@@ -180,7 +185,7 @@ export class PendingAnswers {
   addRead(job: Job, reply: Reply): void {
     job.enter('answered');
     job.reply = reply;
-    if (job.observedIndex >= this.#batch.index) this.#deferredCount = 0;
+    if (job.observedIndex >= this.#batch.index) this.endDeferral();
     if (this.isConfirmed(job.supporter)) {
       if (job.observedIndex <= this.#host.commitIndex) {
         completeRead(job);
