@@ -62,6 +62,13 @@ describe('a cross-partition transaction', () => {
     }
   });
 
+  it('locks nothing in a read-only snapshot, even for a script that lists revisions', async () => {
+    const other = await scene.cluster.client('n2');
+    for (const command of ['SET a old', 'KAHUNA.TX BEGIN PESSIMISTIC SNAPSHOT READONLY']) await scene.ask(command);
+    await scene.ask('SET a new', other);
+    assert.equal(await scene.ask("EVAL_RO redis.call('KAHUNA.HISTORY','a')return(redis.call('GET','a')) 0"), 'old');
+  });
+
   it('lists the revisions of a deleted or changed key in a snapshot, without a conflict', async () => {
     const other = await scene.cluster.client('n2');
     for (const command of ['SET a 1', 'DEL a', 'SET b 1', 'KAHUNA.TX BEGIN SNAPSHOT']) await scene.ask(command);

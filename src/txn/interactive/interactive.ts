@@ -230,16 +230,16 @@ export class InteractiveTransaction {
 
   /** False if a key that was read earlier has changed. An optimistic transaction checks that only if `compares`. */
   async #fetch(names: readonly KeyName[], compares: boolean): Promise<boolean> {
-    const { timestamp } = this.#options;
+    const { timestamp, mode, isReadOnly } = this.#options;
     if (timestamp !== 0) {
-      if (this.#options.mode === 'pessimistic' && !(await this.#lockForSnapshot(names))) return false;
+      if (mode === 'pessimistic' && !isReadOnly && !(await this.#lockForSnapshot(names))) return false;
       const add = (name: KeyName, object: ObjectAt): void =>
         this.#view.source.add(name, { version: object?.version ?? 0, object });
       const options = { deadlineMs: this.#attempt.deadlineMs, mark: this.#host.leaders.newMark() };
       await this.#asOfReads.fetch({ timestamp, add }, names, options);
       return true;
     }
-    if (this.#options.mode === 'pessimistic') return this.#lock(this.#attempt, names);
+    if (mode === 'pessimistic') return this.#lock(this.#attempt, names);
     if (this.#attempt.participants.size === 0) this.#twoPhase.noteClosed(this.#attempt);
     await this.#twoPhase.read(this.#attempt, names);
     // Either all reads are current as of the first one, or the transaction is over.
