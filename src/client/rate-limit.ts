@@ -1,9 +1,9 @@
 /**
- * A sliding window: no span of `windowMs` has more than `limit` granted units.
+ * A sliding window: no span of `windowMs` has more than `limit` allowed units.
  *
- * Each granted unit is a field of the hash `units` that expires after the window, so the hash's length is the current
+ * Each allowed unit is a field of the hash `units` that expires after the window, so the hash's length is the current
  * usage. Units are numbered in order, so the one that a refused call must wait for is found without a search. The hash
- * `calls` has the last number, and the id of each granted call for as long as its units count: a repeated call gets its
+ * `calls` has the last number, and the id of each allowed call for as long as its units count: a repeated call gets its
  * first answer. Timestamps in a sorted set would not do, because TIME is the wall clock, which can be set.
  *
  * Clients of earlier releases count their units in the same hashes, so their names and their content must not change.
@@ -12,7 +12,7 @@ import { randomUUID } from 'node:crypto';
 import { COST_MAX, LIMIT_MAX, mustBeInteger, mustBeText, WINDOW_MS_MAX } from './limits.ts';
 import { ask, type Route } from './route.ts';
 
-/** Returns the remaining units, and the time to wait: 0 if the call is granted. */
+/** Returns the remaining units, and the time to wait: 0 if the call is allowed. */
 const TAKE = `
 local units, calls = KEYS[1], KEYS[2]
 local id, window, limit, cost = ARGV[1], ARGV[2], tonumber(ARGV[3]), tonumber(ARGV[4])

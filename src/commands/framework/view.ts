@@ -209,7 +209,7 @@ export interface Condition {
   /** The type of collection that is awaited; null if other changes end the wait too. Other nodes are sent this. */
   readonly type: CollectionType | null;
   /** The consumer group that waits for entries. Other nodes are sent this too. */
-  readonly group?: string;
+  readonly consumerGroup?: string;
   /** The command can also continue if the key is a lock with this owner. */
   readonly owner?: string;
   /** What the command asks of a lock. The requester names its place in the queue, also at a later leader. */

@@ -34,7 +34,7 @@ export function hasNewsFor(group: string): Condition {
   return {
     name: `group ${group}`,
     type: null,
-    group,
+    consumerGroup: group,
     takes: true,
     metAtMs: (view, keyRef) => {
       const found = findMembership(view, keyRef, group);
@@ -49,7 +49,7 @@ export function hasNewsOrIdleFor(group: string, minIdleMs: number): Condition {
   return {
     name: `claim ${description}`,
     type: 'stream',
-    group: description,
+    consumerGroup: description,
     takes: true,
     metAtMs: (view, keyRef) => {
       const found = findMembership(view, keyRef, group);

@@ -27,8 +27,8 @@ import { ThreadLoad } from '../thread-load.ts';
 import { FREED_STEP_BYTES, removePaced } from './paced-removal.ts';
 
 /**
- * Smaller steps take more CPU time for each byte. Larger ones slow down the log: the kernel caches a file in units of the
- * size in which it was written, and each later sync walks a whole unit.
+ * Smaller steps take more CPU time for each byte. Larger ones slow down the log: the kernel caches a file in units of
+ * the size in which it was written, and each later sync walks a whole unit.
  */
 const PACED_STEP = { bytes: 256 * 1024, pauseMs: 32 };
 const URGENT_STEP_BYTES = 1024 * 1024;

@@ -73,8 +73,8 @@ export function untilChanged(
   deadlineMs: number,
   metAtMs = Number.POSITIVE_INFINITY,
 ): Suspend {
-  const { type = null, group = '' } = keys[0]?.condition ?? {};
-  return new Suspend({ kind: 'change', keys, deadlineMs, metAtMs, type, consumerGroup: group });
+  const { type = null, consumerGroup = '' } = keys[0]?.condition ?? {};
+  return new Suspend({ kind: 'change', keys, deadlineMs, metAtMs, type, consumerGroup });
 }
 
 export function untilReleased({ namespace, key, condition }: AwaitedKey, isForAll = false): Suspend {

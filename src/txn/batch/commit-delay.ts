@@ -2,8 +2,8 @@
  * Delays the start of a batch, so that it gets more members (as `commit_delay` does in PostgreSQL).
  *
  * Clients usually send their next request soon after a reply. If a batch began as soon as the last one ended, they
- * would just miss it: they would form two batches that take turns, and pay for two commits. So after a shared commit, the
- * next batch waits until as many requests have arrived as were answered, but at most twice as long as the last one took.
+ * would just miss it: they would form two batches that take turns, and pay for two commits. So after a shared commit,
+ * the next batch waits until as many requests have arrived as were answered, but at most twice as long as that took.
  */
 import type { TimerHandle, Timers } from '../../base/platform.ts';
 import type { Evaluated } from '../evaluation/evaluate.ts';
@@ -14,7 +14,7 @@ export interface LastCommit {
   readonly ms: number;
 }
 
-/** True if several requests have shared a commit, which suggests that another one will follow soon. */
+/** True for several requests or a combined pipeline. Their commit is usually followed by another commit soon. */
 export function expectsMore(requests: readonly Evaluated[]): boolean {
   return requests.length > 1 || requests[0]?.isCombined === true;
 }

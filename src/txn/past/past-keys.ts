@@ -64,7 +64,7 @@ export class PastKeys extends Snapshot implements KnownKeys, Keyspace {
     throw new NotFetched(names);
   }
 
-  /** A command that names its own timestamp is refused on a connection that already reads as of another. */
+  /** A command that names its own timestamp is refused after KAHUNA.ASOF, and sent to a leader in a transaction. */
   refuse(what: Refusable): never {
     if (what === 'past' && this.mayAskLeader) throw new LeaderNeeded('revision');
     return fail(what === 'past' ? AS_OF_NAMED : AS_OF_READ_ONLY);
