@@ -61,6 +61,9 @@ describe('the sizes of partitions', () => {
     replica.requests.sample.totalCount = 50_000;
     state.nowMs += 1_000;
     assert.deepEqual(await measure(), [64 * 1024]);
+    replica.requests.sample.totalCount += 50_000;
+    state.nowMs += 1_000;
+    assert.deepEqual([await measure(), state.readBytes], [[64 * 1024], 64 * 1024]);
     state.nowMs += 1_000;
     assert.deepEqual(await measure(), [5 * MIB]);
   });

@@ -85,8 +85,10 @@ export class PartitionSizes {
       const fileBytes = await data.sizeOf(range);
       const isBusy = busy.has(group);
       const bytesMax = isBusy ? BUSY_COUNTED_BYTES_MAX : COUNTED_BYTES_MAX;
-      const counted = fileBytes < bytesMax ? await data.countBytes(range, bytesMax) : 0;
-      const bytes = isBusy ? Math.max(counted, last?.bytes ?? 0) : counted;
+      // A partial count can only raise the last one.
+      const keptBytes = isBusy ? (last?.bytes ?? 0) : 0;
+      const counted = Math.max(fileBytes, keptBytes) < bytesMax ? await data.countBytes(range, bytesMax) : 0;
+      const bytes = Math.max(counted, keptBytes);
       readBytes += Math.max(counted, VISIT_BYTES);
       counts.set(group, {
         lastSlot: slots.last,

@@ -22,6 +22,7 @@
  * Databases that earlier releases wrote may have such keys already; leveldb/repair.ts removes them at the first start.
  * test/node/leveldb.test.ts provokes the fault in the library, and pins the behaviour that this argument relies on.
  */
+import { setTimeout } from 'node:timers/promises';
 import { KahunaError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Disk, Platform, ProcessControl } from '../../base/platform.ts';
@@ -68,7 +69,8 @@ const WRITE_BUFFER_BYTES = 16 * 1024 * 1024;
 /** Replicas get the same writes. With equal buffers they would all compact at once, and no majority would be fast. */
 const WRITE_BUFFER_SPREAD = 1 / 8;
 const KEYS_PER_DELETION = 2_000;
-const KEYS_PER_COUNT = 500;
+/** Each record costs the server's thread two buffers, so long pages would delay locks (bench: compat/bench/latency). */
+const COUNT_PACE = { keys: 50, pauseMs: 2 };
 
 /** The `openStore` of a node on the real disk, with the sizes of its settings. */
 export function storeOpener(
@@ -185,9 +187,10 @@ class LevelStore implements KeyValueStore {
     let bytes = 0;
     try {
       while (bytes < bytesMax && !this.#isClosing) {
-        const entries = await iterator.nextv(KEYS_PER_COUNT);
+        const entries = await iterator.nextv(COUNT_PACE.keys);
         if (entries.length === 0) break;
         for (const [key, value] of entries) bytes += key.length + value.length;
+        await setTimeout(COUNT_PACE.pauseMs);
       }
     } catch (error) {
       // A size is only an estimate. Damage is reported by the scrub, or by the request that needs the record.
