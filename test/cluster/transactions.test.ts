@@ -104,6 +104,7 @@ class World {
       eventDemand: new EventDemand(),
       encodingLimits: () => DEFAULT_ENCODING_LIMITS,
       commandTimeoutMs: () => 5_000,
+      budget: { heldBytesMax: Number.POSITIVE_INFINITY },
       topology: TOPOLOGY,
       keepsHistory: () => this.keepsHistory,
       version: { has: () => true },

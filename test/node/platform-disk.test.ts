@@ -41,7 +41,7 @@ describe('platform-disk', () => {
     const shares = [];
     const file = await nodeDisk.openForWriting(path, 2 ** 21, (share) => shares.push(share) > 2);
     await file.close();
-    assert.deepEqual(shares, [0, 1 / 32, 2 / 32, 18 / 32]);
+    assert.deepEqual(shares, [0, 1 / 8, 2 / 8, 6 / 8]);
     assert.ok((await readFile(path)).equals(Buffer.alloc(2 ** 21)));
   });
 
