@@ -8,6 +8,7 @@ describe('the sizes of partitions', () => {
     const state = { nowMs: 0, fileBytes: 0, storedBytes: 5 * MIB, readBytes: 0 };
     const replica = {
       group: 1,
+      isServing: true,
       appliedIndex: 1,
       slots: { first: 0, last: 99 },
       requests: { sample: { totalCount: 0 } },
@@ -42,6 +43,15 @@ describe('the sizes of partitions', () => {
     replica.appliedIndex++;
     state.fileBytes = 100 * MIB;
     assert.deepEqual([await measure(), state.readBytes], [[100 * MIB], 5 * MIB]);
+  });
+
+  it('are not reported if the partition is split or loses its leader during the count', async () => {
+    for (const change of [{ slots: { first: 0, last: 49 } }, { isServing: false }]) {
+      const { replica, measure } = scene();
+      const measured = measure();
+      Object.assign(replica, change);
+      assert.deepEqual(await measured, []);
+    }
   });
 
   it('are counted in turn if they are too large for one pass', async () => {

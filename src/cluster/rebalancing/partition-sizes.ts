@@ -85,7 +85,7 @@ export class PartitionSizes {
       const fileBytes = await data.sizeOf(range);
       const isBusy = busy.has(group);
       const bytesMax = isBusy ? BUSY_COUNTED_BYTES_MAX : COUNTED_BYTES_MAX;
-      // A partial count can only raise the last one.
+      // A busy partition keeps its last count, so counting is useless once that reaches the limit.
       const keptBytes = isBusy ? (last?.bytes ?? 0) : 0;
       const counted = Math.max(fileBytes, keptBytes) < bytesMax ? await data.countBytes(range, bytesMax) : 0;
       const bytes = Math.max(counted, keptBytes);
@@ -100,7 +100,9 @@ export class PartitionSizes {
     }
     this.#counts = counts;
     this.#dueMs = clock.monotonicMs() + Math.max(REST_MS_MIN, (1_000 * readBytes) / COUNTED_BYTES_PER_SECOND);
-    return sizes;
+    // Counting takes seconds, in which a partition may have been split or may have got another leader.
+    const lastSlots = new Map(led.filter(({ isServing }) => isServing).map(({ group, slots }) => [group, slots.last]));
+    return sizes.filter(({ group, lastSlot }) => lastSlots.get(group) === lastSlot);
   }
 
   /** The partitions that have been busy since the last pass. */
