@@ -3,6 +3,7 @@
  * for those that are not due.
  */
 import { mustExist } from './assert.ts';
+import { TransientMap } from './maps/transient-map.ts';
 
 interface Node<T> {
   readonly item: T;
@@ -12,7 +13,7 @@ interface Node<T> {
 
 export class Deadlines<T> {
   readonly #heap: Node<T>[] = [];
-  readonly #nodes = new Map<T, Node<T>>();
+  readonly #nodes = new TransientMap<T, Node<T>>();
 
   /** The earliest time; Infinity if there is no item. */
   get nextMs(): number {

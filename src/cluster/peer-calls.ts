@@ -5,7 +5,7 @@
  */
 import { Alarm } from '../base/alarm.ts';
 import type { NodeId } from '../base/ids.ts';
-import { NumberMap } from '../base/number-map.ts';
+import { NumberMap } from '../base/maps/number-map.ts';
 import type { MessageSpec } from './message-table.ts';
 import type { Messenger } from './messenger.ts';
 

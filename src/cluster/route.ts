@@ -8,7 +8,7 @@
  * (forwarder.ts). So if it refuses a request, it cannot accept a later one.
  */
 import { EPHEMERAL_GROUP, type GroupId, type NodeId, type Term } from '../base/ids.ts';
-import { NumberMap } from '../base/number-map.ts';
+import { NumberMap } from '../base/maps/number-map.ts';
 import { Job, type JobOwner } from '../partition/evaluate/job.ts';
 import type { PipelinedJob } from './unanswered-reads.ts';
 import type { Work } from './work.ts';

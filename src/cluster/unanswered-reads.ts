@@ -30,7 +30,10 @@ export class UnansweredReads {
     job.readKeys = null;
   }
 
-  /** True if the write may share a key with one of them. It must be called for each write that joins the list. */
+  /**
+   * True if the write may share a key with an unanswered read. It must be called for each write that joins the list,
+   * unless the pipeline's number is 0.
+   */
   conflictsWith(write: PipelinedJob): boolean {
     // The reads before an earlier write have been examined already.
     for (let job = write.earlier; job?.readKeys === null && !job.mayWrite; job = job.earlier) {

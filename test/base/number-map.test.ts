@@ -1,6 +1,6 @@
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
-import { NumberMap } from '../../src/base/number-map.ts';
+import { NumberMap } from '../../src/base/maps/number-map.ts';
 
 describe('a map of what is under way', () => {
   it('does what a Map does, also where numbers share a bucket', () => {

@@ -1,10 +1,6 @@
 /**
- * A map from numbers to requests in flight: entries are added and deleted all the time, and each exists only briefly.
- *
- * V8's own Map allocates a new table whenever deletions have filled the old one, and the old table points to the new
- * one. Once an old table is in the old generation, it keeps its successors in memory, with all their entries at the
- * time when they were replaced, until that generation is collected. So nearly every request counts as long-lived, and
- * garbage collection takes ten times as long. Here the arrays stay the same as long as they are large enough.
+ * A map from numbers to requests in flight. Like TransientMap, it lets deleted entries die young. It is for the paths
+ * that every request takes, because it allocates nothing as long as its arrays are large enough.
  *
  * Open addressing with linear probing; a deletion closes the gap (Knuth, "The Art of Computer Programming" 3, §6.4,
  * algorithm R). The numbers are scattered by Fibonacci hashing. Consecutive numbers would otherwise form one run, which

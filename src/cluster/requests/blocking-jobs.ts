@@ -1,5 +1,6 @@
 /** The requests of this node that may wait for a key at a leader, so that they can be cancelled or unblocked. */
 import type { GroupId, NodeId } from '../../base/ids.ts';
+import { TransientMap } from '../../base/maps/transient-map.ts';
 import type { Unblocking } from '../../partition/evaluate/job.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { EntryJob } from '../route.ts';
@@ -21,7 +22,7 @@ export interface BlockingHost {
 
 export class BlockingJobs {
   readonly #host: BlockingHost;
-  readonly #jobs = new Map<Work, EntryJob>();
+  readonly #jobs = new TransientMap<Work, EntryJob>();
   /** Jobs that another node was asked to unblock. */
   readonly #unblocking = new Set<EntryJob>();
 

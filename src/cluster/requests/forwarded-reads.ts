@@ -6,7 +6,7 @@
  */
 import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, NodeId, Term } from '../../base/ids.ts';
-import { NumberMap } from '../../base/number-map.ts';
+import { NumberMap } from '../../base/maps/number-map.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import type { Job } from '../../partition/evaluate/job.ts';
 import type { Replica } from '../../partition/replica/replica.ts';

@@ -8,7 +8,7 @@
  */
 import type { GroupId, LogIndex, NodeId, Term } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
-import { NumberMap } from '../../base/number-map.ts';
+import { NumberMap } from '../../base/maps/number-map.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import { Job, type JobOwner, type Unblocking } from '../../partition/evaluate/job.ts';
 import { forwardSpec } from '../../partition/evaluate/steps/participant.ts';

@@ -311,7 +311,9 @@ export class KeyChanges {
       const member = { type: collection.type, name, before, after: payload };
       moveMember(this.#batch, { slot, id: collection.storedOrder.id, timestamp }, member);
       countMove(counts, member, 1);
-      undo.restore = () => countMove(counts, member, -1);
+      // If the function were assigned directly, V8 would allocate it in the old generation.
+      const restore = (): void => countMove(counts, member, -1);
+      undo.restore = restore;
     }
     this.#residents.charge(resident);
     if (collection.nextFieldExpiryMs !== 0) this.schedule(resident);

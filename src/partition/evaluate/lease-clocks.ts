@@ -23,6 +23,7 @@
 import { mustExist } from '../../base/assert.ts';
 import { Deadlines } from '../../base/deadlines.ts';
 import { latin1Of } from '../../base/latin1.ts';
+import { TransientMap } from '../../base/maps/transient-map.ts';
 import { keyIndicesIfValid } from '../../commands/framework/key-indices.ts';
 import { callsOf, type Job, type JobCall } from './job.ts';
 
@@ -40,10 +41,10 @@ interface Stop {
 }
 
 export class LeaseClocks {
-  readonly #stops = new Map<Job, Stop>();
-  readonly #unindexed = new Set<Stop>();
+  readonly #stops = new TransientMap<Job, Stop>();
+  readonly #unindexed = new TransientMap<Stop, true>();
   /** By name: its stops, each with the time that it holds. */
-  readonly #byName = new Map<string, Deadlines<Stop>>();
+  readonly #byName = new TransientMap<string, Deadlines<Stop>>();
   /** By name, in the order of `untilMs`: the stops of renewals that were refused. */
   readonly #refused = new Map<string, { readonly atMs: number; readonly untilMs: number }>();
   #ended: Stop[] = [];
@@ -86,7 +87,7 @@ export class LeaseClocks {
   stop(job: Job, nowMs: number, hasUnknownKeys: boolean): void {
     const stop: Stop = { job, arrivedMs: this.#arrivalAt(nowMs), names: [] };
     this.#stops.set(job, stop);
-    this.#unindexed.add(stop);
+    this.#unindexed.set(stop, true);
     if (hasUnknownKeys) this.#add(stop, ANY_NAME);
   }
 
@@ -148,7 +149,7 @@ export class LeaseClocks {
 
   #index(): void {
     if (this.#unindexed.size === 0) return;
-    for (const stop of this.#unindexed) {
+    for (const stop of this.#unindexed.keys()) {
       for (const { name } of namedKeys(stop.job)) if (name !== ANY_NAME) this.#add(stop, name);
     }
     this.#unindexed.clear();

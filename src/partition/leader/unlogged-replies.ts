@@ -12,7 +12,7 @@
  *
  * Hot path (bench: compat/bench, GET and SET through a follower).
  */
-import { NumberMap } from '../../base/number-map.ts';
+import { NumberMap } from '../../base/maps/number-map.ts';
 import { encodeReply } from '../../resp/encode.ts';
 import type { Protocol, Reply } from '../../resp/reply.ts';
 import type { Job } from '../evaluate/job.ts';

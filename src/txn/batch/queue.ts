@@ -31,7 +31,7 @@ export class BatchQueue {
   readonly #owner: QueueOwner;
   /** The latest batch, for whose end the queue waits, and all that run. */
   #awaited: TransactionBatch | null = null;
-  readonly #running = new Set<TransactionBatch>();
+  #running: TransactionBatch[] = [];
   #timer: TimerHandle | null = null;
 
   constructor(owner: QueueOwner, isIndependent: boolean) {
@@ -47,7 +47,7 @@ export class BatchQueue {
   }
 
   ended(batch: TransactionBatch, last: LastCommit): void {
-    this.#running.delete(batch);
+    this.#running = this.#running.filter((other) => other !== batch);
     if (batch !== this.#awaited) return;
     this.#awaited = null;
     this.#timer?.cancel();
@@ -60,8 +60,8 @@ export class BatchQueue {
     this.waiting.sort((a, b) => a.sinceMs - b.sinceMs || b.conflicts - a.conflicts);
     for (let members = this.#take(); members.length > 0; members = this.#take()) {
       this.#awaited = this.#owner.start(members, this);
-      this.#running.add(this.#awaited);
-      const keys = this.isIndependent ? this.keys : [...this.#running].flatMap((batch) => batch.keys.names);
+      this.#running.push(this.#awaited);
+      const keys = this.isIndependent ? this.keys : this.#running.flatMap((batch) => batch.keys.names);
       this.#owner.register(this, keys);
     }
     if (this.#awaited === null) this.#owner.register(this, []);
@@ -71,7 +71,7 @@ export class BatchQueue {
   /** Removes the members of one batch. A commit has one anchor, so forwarded requests must agree on it. */
   #take(): readonly Member[] {
     // Once the latest batch has ended, the oldest requests start in any case, so that none starves.
-    const obstacles = this.#awaited === null ? [] : [...this.#running];
+    const obstacles = this.#awaited === null ? [] : this.#running;
     const taken: Member[] = [];
     let anchor: Origin | null = null;
     for (const member of this.waiting.splice(0)) {

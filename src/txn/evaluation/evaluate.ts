@@ -43,7 +43,9 @@ export async function runOverTicks(
   let goOn = first;
   for (;;) {
     const sinceMs = clock.monotonicMs();
-    view.isSliceOver = () => isPauseDue(clock, sinceMs);
+    // If the function were assigned directly, V8 would keep it and the whole batch in the old generation.
+    const isSliceOver = (): boolean => isPauseDue(clock, sinceMs);
+    view.isSliceOver = isSliceOver;
     view.mayPause = true;
     try {
       return goOn();

@@ -11,6 +11,7 @@
 import { mustExist } from '../../../base/assert.ts';
 import { KahunaError } from '../../../base/errors.ts';
 import { decode } from '../../../base/schema.ts';
+import { TransientMap } from '../../../base/maps/transient-map.ts';
 import { acceptsArguments, type DataCommand } from '../../../commands/framework/spec.ts';
 import type { Job, JobCall } from '../../../partition/evaluate/job.ts';
 import { transactionName } from '../../../partition/records/key-locks.ts';
@@ -36,7 +37,7 @@ export interface ForwardedTransactionsHost {
 export class ForwardedTransactions {
   readonly #host: ForwardedTransactionsHost;
   /** By term and id: the repetition that waits for the request, or null. Its predecessors have lost their link. */
-  readonly #running = new Map<string, (() => void) | null>();
+  readonly #running = new TransientMap<string, (() => void) | null>();
 
   constructor(host: ForwardedTransactionsHost) {
     this.#host = host;

@@ -99,10 +99,12 @@ export function untilRefilled(
   if (combinable(mark.waiting, isAcross).length < mark.waiting.length) return null;
   return new Promise((resolve) => {
     const delay = new CommitDelay();
-    mark.onWaiting = () => {
+    // If the function were assigned directly, V8 would allocate it in the old generation.
+    const onWaiting = (): void => {
       const mayCombine = combinable(mark.waiting.slice(-1), isAcross).length > 0;
       delay.noteWaiting(mayCombine ? mark.waiting.length : Number.POSITIVE_INFINITY);
     };
+    mark.onWaiting = onWaiting;
     delay.begin(timers, last, mark.waiting.length, () => {
       mark.onWaiting = null;
       resolve();

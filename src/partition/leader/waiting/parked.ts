@@ -7,6 +7,7 @@
  * Each queue is also indexed by the conditions of its waiters, so that those whom a change cannot serve are skipped
  * together (key-waits.ts).
  */
+import { TransientMap } from '../../../base/maps/transient-map.ts';
 import type { AwaitedKey, Condition } from '../../../commands/framework/view.ts';
 import type { Namespace } from '../../../values/value.ts';
 import type { Job } from '../../evaluate/job.ts';
@@ -73,8 +74,8 @@ export class KeyQueue implements KeyName {
 export class Parked {
   /** Number of entries in all queues. */
   entryCount = 0;
-  readonly #byKey = new Map<string, KeyQueue>();
-  readonly #byJob = new Map<Job, Map<KeyQueue, Waiter>>();
+  readonly #byKey = new TransientMap<string, KeyQueue>();
+  readonly #byJob = new TransientMap<Job, Map<KeyQueue, Waiter>>();
   readonly #onLeave: (queue: KeyQueue, waiter: Waiter) => void;
   #lastNumber = 0;
 

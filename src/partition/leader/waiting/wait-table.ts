@@ -9,6 +9,7 @@
  * wait, also within an evaluation or a background task.
  */
 import { Deadlines } from '../../../base/deadlines.ts';
+import { TransientMap } from '../../../base/maps/transient-map.ts';
 import { PIPELINE_STOPPED, WRONG_PARTITION } from '../../../resp/errors.ts';
 import type { ErrorReply, Reply } from '../../../resp/reply.ts';
 import type { Job } from '../../evaluate/job.ts';
@@ -67,12 +68,12 @@ export class WaitTable {
   readonly #host: WaitHost;
   readonly #parts: WaitTableParts;
   /** In order of arrival. */
-  readonly #waits = new Map<Job, Wait>();
-  readonly #lastOfSession = new Map<number, Wait>();
+  readonly #waits = new TransientMap<Job, Wait>();
+  readonly #lastOfSession = new TransientMap<number, Wait>();
   /** Blocked jobs, by the partition time at which they are evaluated again. Some may have been woken since. */
   readonly #timeouts = new Deadlines<Wait>();
   /** The waits that have a `lateReply`. Each ends within the timeout of a command. */
-  readonly #limited = new Set<Wait>();
+  readonly #limited = new TransientMap<Wait, true>();
   /** The suspended jobs that wait for eviction, in the order in which they began to. */
   readonly #evictionWaits = new Set<Job>();
   #behindCount = 0;
@@ -169,7 +170,7 @@ export class WaitTable {
     const wait = this.#waitOf(job);
     wait.lateReply = lateReply;
     if (lateReply === null) return;
-    this.#limited.add(wait);
+    this.#limited.set(wait, true);
     this.#parts.time.wakeAt(job.deadlineMs);
   }
 
@@ -290,7 +291,7 @@ export class WaitTable {
     for (const { job } of timedOut) if (job.state === 'blocked') this.resume(job);
     this.#wakeAtTime(this.#timeouts.nextMs);
     const nowMs = clock.monotonicMs();
-    for (const { job, lateReply } of this.#limited) {
+    for (const { job, lateReply } of this.#limited.keys()) {
       if (lateReply === null || (job.state !== 'deferred' && job.state !== 'suspended')) continue;
       const dueMs = Math.max(job.deadlineMs, this.#host.graceUntilMs);
       if (dueMs > nowMs) this.#parts.time.wakeAt(dueMs);
