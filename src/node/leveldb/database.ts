@@ -26,6 +26,7 @@ export interface PinnedOptions {
   readonly gte: Uint8Array;
   readonly lt?: Uint8Array;
   readonly lte?: Uint8Array;
+  /** If false, the caller must ignore the values. */
   readonly values?: boolean;
   readonly reverse?: boolean;
   readonly highWaterMarkBytes: number;
@@ -49,7 +50,9 @@ export function openPinnedIterator(database: Database, options: PinnedOptions) {
   // Without an explicit snapshot, classic-level would register one of its own until the iterator is closed.
   const snapshot = database.snapshot();
   try {
-    return database.iterator<Uint8Array, Uint8Array>({ ...ENCODING, ...options, snapshot });
+    // classic-level converts even the values that it has not read, and an empty string costs less than a buffer.
+    const valueEncoding = options.values === false ? 'utf8' : ENCODING.valueEncoding;
+    return database.iterator<Uint8Array, Uint8Array>({ ...ENCODING, valueEncoding, ...options, snapshot });
   } finally {
     // The release is synchronous, so the promise cannot fail any more.
     void snapshot.close();
