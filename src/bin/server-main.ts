@@ -15,7 +15,6 @@ import { optimizeEarly } from '../node/early-optimization.ts';
 import { boundBufferGarbage } from '../node/memory/buffer-garbage.ts';
 import { boundHeapGrowth } from '../node/memory/heap-growth.ts';
 import { watchMemory } from '../node/memory/memory-ceiling.ts';
-import { paceYoungCollections } from '../node/memory/young-collections.ts';
 import { storeDirectoryOf } from '../node/open-stores.ts';
 import { findOwnAddresses } from '../node/own-name.ts';
 import { openParentLink } from '../node/parent-link.ts';
@@ -37,7 +36,6 @@ import { interruptibly, onSignal } from './server-thread.ts';
 export async function runServer({ isEmbedded = false } = {}): Promise<void> {
   makeGlobalsPlain();
   boundHeapGrowth();
-  paceYoungCollections();
   boundBufferGarbage();
   const request = orRefuse(readRequest);
   if (request.kind === 'help') {
