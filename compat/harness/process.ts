@@ -1,6 +1,6 @@
 /**
- * Real processes under test. Each runs in a process group of its own, writes to a log file, and is killed when the test
- * ends in any way.
+ * Real processes under test. Each writes to a log file, and is killed when the test ends in any way. By default, it has
+ * a session and process group of its own, so that signals reach its children too.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, statSync } from 'node:fs';
@@ -35,6 +35,7 @@ const TICKS_PER_SECOND = 100;
 /** All running processes, for the clean-up at exit. */
 const running = new Set<ServerProcess>();
 const folders = new Set<string>();
+let isSessionShared = false;
 let keepFolders = process.env['COMPAT_KEEP'] !== undefined;
 let cleanUpInstalled = false;
 
@@ -43,6 +44,7 @@ export class ServerProcess {
   readonly logFile: string;
   readonly #child: ChildProcess;
   readonly #ended: Promise<ProcessEnd>;
+  readonly #hasOwnGroup = !isSessionShared;
   #end: ProcessEnd | null = null;
 
   private constructor(options: ProcessOptions, child: ChildProcess) {
@@ -67,7 +69,7 @@ export class ServerProcess {
     installCleanUp();
     const log = openSync(options.logFile, 'a');
     const child = spawn(options.command, options.args, {
-      detached: true,
+      detached: !isSessionShared,
       stdio: ['ignore', log, log],
       cwd: options.cwd,
       env: { ...process.env, ...options.env },
@@ -96,11 +98,11 @@ export class ServerProcess {
     return this.#ended;
   }
 
-  /** Sends the signal to the whole group; it is no error if the process has ended. */
+  /** It is no error if the process has ended. */
   signal(signal: NodeJS.Signals): void {
     if (this.pid === 0 || !this.isRunning) return;
     try {
-      process.kill(-this.pid, signal);
+      process.kill(this.#hasOwnGroup ? -this.pid : this.pid, signal);
     } catch (error) {
       if (!(error instanceof Error && 'code' in error && error.code === 'ESRCH')) throw error;
     }
@@ -163,6 +165,14 @@ export class ServerProcess {
     const stat = readFileSync(`/proc/${this.pid}/stat`, 'utf8');
     return stat.slice(stat.lastIndexOf(')') + 2, stat.lastIndexOf(')') + 3);
   }
+}
+
+/**
+ * Starts later processes in this one's session, as a shell does. With autogroup scheduling, Linux applies priorities
+ * only within a session. In separate sessions, a compaction would compete at full priority with other nodes' requests.
+ */
+export function shareSession(): void {
+  isSessionShared = true;
 }
 
 /** A folder that disappears with the test, unless the test asks to keep it. On disk, not in memory: it is fsynced. */

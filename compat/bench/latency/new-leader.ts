@@ -6,6 +6,7 @@
 import { readFileSync } from 'node:fs';
 import { type KahunaCluster, type KahunaNode, startKahuna } from '../../harness/kahuna.ts';
 import { readOptions } from '../../harness/options.ts';
+import { shareSession } from '../../harness/process.ts';
 import { median, percentile, table } from '../../harness/report.ts';
 import { pause, waitFor } from '../../harness/wait.ts';
 import { withServers } from '../trial.ts';
@@ -50,6 +51,7 @@ async function firstSecond(cluster: KahunaCluster, lock: LockKind): Promise<numb
   return [0.5, 1].map((share) => percentile(tookMs, share));
 }
 
+shareSession();
 const cells: string[][] = [];
 for (const lock of ['KAHUNA.LOCK', 'SET NX PX'] as const) {
   const rounds: number[][] = [];

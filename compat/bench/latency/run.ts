@@ -6,6 +6,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { readOptions } from '../../harness/options.ts';
+import { shareSession } from '../../harness/process.ts';
 import { median, percentile, table } from '../../harness/report.ts';
 import { pause } from '../../harness/wait.ts';
 import { Contestants } from '../contestants.ts';
@@ -58,6 +59,7 @@ interface Result extends Row, Round {
 }
 
 const rows = [FLOOR, ...OTHERS.filter(({ name }) => name.includes(options.match))];
+shareSession();
 const servers = await Contestants.start(rows.map(({ server }) => server));
 
 async function measure({ server, lock }: Row, writes: number, seconds: number): Promise<Round> {
