@@ -185,7 +185,8 @@ export interface WritableFile {
   /**
    * Writes `chunk` at `position` and makes it durable (fdatasync), then calls back. One call at a time per file. The
    * chunk must not change before the callback. After an error the outcome is unknown. `mayBlock`: no other node waits
-   * for this one, so a short write on a fast disk may block its thread.
+   * for this one, so a short write on a fast disk may block its thread. A write beyond the end of the file may be
+   * padded with zeros to a whole page.
    */
   writeAndSync(chunk: Uint8Array, position: number, done: (error: Error | null) => void, mayBlock?: boolean): void;
   close(): Promise<void>;

@@ -1,12 +1,36 @@
 /** The contract of Disk on the real one. */
 import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
 import fs, { existsSync } from 'node:fs';
 import { mkdtemp, readFile, rm, stat } from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { DirectFile } from '../../src/node/platform/direct-file.ts';
 import { createNodeDisk, nodeDisk } from '../../src/node/platform/platform-disk.ts';
 import { diskContract } from '../contracts/disk.ts';
+
+function hasDirectWrites(directory) {
+  return spawnSync('dd', ['if=/dev/zero', `of=${directory}/probe`, 'bs=4096', 'count=1', 'oflag=direct']).status === 0;
+}
+
+/** Appends, leaves a gap, fills it as a long flush does, and writes beyond the end. */
+async function expectWrites(file, path, paddingBytes = 0) {
+  const expected = Buffer.alloc(5 * 2 ** 20);
+  const ranges = [
+    [0, 512],
+    [512, 5_120],
+    [20_992, 40_448],
+    [5_120, 20_992],
+    [40_448, expected.length - paddingBytes],
+  ];
+  for (const [i, [start, end]] of ranges.entries()) {
+    const chunk = expected.subarray(start, end).fill(i + 1);
+    assert.ifError(await new Promise((resolve) => file.writeAndSync(chunk, start, resolve)));
+  }
+  await file.close();
+  assert.ok((await readFile(path)).equals(expected));
+}
 
 async function temporaryDirectory(): Promise<string> {
   return mkdtemp(join(tmpdir(), 'kahuna-disk-'));
@@ -45,6 +69,32 @@ describe('platform-disk', () => {
     assert.ok((await readFile(path)).equals(Buffer.alloc(2 ** 21)));
   });
 
+  it('bypasses the page cache for a new file, and keeps the bytes around each write', async function () {
+    if (process.platform !== 'linux' || !hasDirectWrites(directory)) return this.skip();
+    const path = join(directory, 'segment');
+    const file = await nodeDisk.openForWriting(path, 2 ** 16);
+    assert.ok(file instanceof DirectFile);
+    await expectWrites(file, path, 512);
+  });
+
+  it('uses the page cache if the file system refuses direct writes', async () => {
+    const path = join(directory, 'segment');
+    const { writeFile } = fs.promises;
+    fs.promises.writeFile = (name, bytes, options) =>
+      options.flag & fs.constants.O_DIRECT
+        ? Promise.reject(Object.assign(new Error('refused'), { code: 'EINVAL' }))
+        : writeFile(name, bytes, options);
+    syncBuiltinESMExports();
+    try {
+      const file = await nodeDisk.openForWriting(path, 2 ** 16);
+      assert.ok(!(file instanceof DirectFile));
+      await expectWrites(file, path);
+    } finally {
+      fs.promises.writeFile = writeFile;
+      syncBuiltinESMExports();
+    }
+  });
+
   it('directories are private', async () => {
     await nodeDisk.makeDirectory(join(directory, 'a', 'b'));
     for (const made of ['a', 'a/b']) assert.equal((await stat(join(directory, made))).mode & 0o777, 0o700);
@@ -55,7 +105,7 @@ describe('platform-disk', () => {
 
     it(`${how} is on the disk when it calls back, which is after the call`, async () => {
       const path = join(directory, 'log');
-      const file = await nodeDisk.openForWriting(path, 512);
+      const file = await nodeDisk.openForWriting(path, 4_096);
       let hasReturned = false;
       for (const text of ['first', 'again']) {
         await new Promise<void>((resolve, reject) => {

@@ -5,7 +5,7 @@
  *
  *   POWERCUT_ROOT    only files below this path are watched (real path, no trailing slash)
  *   POWERCUT_SHADOW  directory for the shadows: one file per inode, and "names", a journal of synced directories
- *   POWERCUT_FAIL    if set to n > 0: the n-th synced write fails with EIO, after it reached the page cache
+ *   POWERCUT_FAIL    if set to n > 0: the n-th synced write fails with EIO, after it reached the file
  *   POWERCUT_BOOT    if set: a file that is read instead of the kernel's boot id, which a real power failure changes
  *
  * Synced are: what fsync and fdatasync cover, taken as of their beginning, and each pwrite to a descriptor opened with O_DSYNC.

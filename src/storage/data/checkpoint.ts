@@ -12,7 +12,7 @@
  * error.
  *
  * On macOS LevelDB's own fsync leaves tables in the drive's cache. The syncs here flush that whole cache
- * (node/platform/platform-disk.ts), and the sync of the directory comes last, so it covers the tables too.
+ * (node/platform/synced-file.ts), and the sync of the directory comes last, so it covers the tables too.
  */
 import type { Disk } from '../../base/platform.ts';
 
