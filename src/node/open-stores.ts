@@ -22,6 +22,7 @@ import { DiskSpace } from '../storage/space/disk-space.ts';
 import { ReclaimingStore } from '../storage/space/reclaiming-store.ts';
 import { LOCK_NAMESPACE } from '../values/value.ts';
 import { listenAddressOf, listening } from './cluster-port.ts';
+import { PAGE_BYTES } from './platform/direct-file.ts';
 
 /** The journal of an index is written as one batch, so it must be much smaller than the store's write buffer. */
 const JOURNALS_PER_WRITE_BUFFER = 8;
@@ -53,7 +54,7 @@ export async function openDirectory(
       platform,
       directory,
       log,
-      sizes: { segmentBytes, writeBufferBytes },
+      sizes: { segmentBytes: segmentBytes - (segmentBytes % PAGE_BYTES), writeBufferBytes },
       reserveBytes: () => settings.values['disk-reserve'],
     });
     return { space, lock: await platform.disk.lock(directory) };

@@ -42,6 +42,12 @@ async function write(world: SmallCluster, bytes: number): Promise<void> {
 }
 
 describe('the log of a node on the disk', () => {
+  it('accepts a segment size that is not a multiple of a sector', async () => {
+    const world = new SmallCluster({ members: ['n1'], values: { 'log-segment-size': 2_000_000 } });
+    await startAll(world);
+    assert.equal(await (await world.client('n1')).call('INCR', 'a'), 1);
+  });
+
   for (const members of [['n1'], ['n1', 'n2', 'n3']]) {
     it(`does not grow with the writes of one partition while another is idle (${members.length} nodes)`, async () => {
       const world = new SmallCluster({ members, values: { ...VALUES, partitions: 2 } });
