@@ -84,9 +84,9 @@ export const LONG_ENTRY_BYTES = 256 * 1024;
 /** Pause between LevelDB batches of a node, in ms (replica/apply-pace.ts). */
 export const APPLY_PAUSE_MS = 25;
 /**
- * The pause is repeated up to `countMax` times while `changesMin` changes arrive in each. It is not repeated for
- * `hurriedMs` after something has needed it short. Longer pauses save hardly more CPU time, and their batches delay
- * locks under load (bench: compat/bench/overload.ts).
+ * The pause is repeated up to `countMax` times while `changesMin` changes arrive in each, or several partitions wait.
+ * It is not repeated for `hurriedMs` after something has needed it short. Longer pauses save hardly more CPU time, and
+ * their batches delay locks under load (bench: compat/bench/overload.ts).
  */
 export const APPLY_EXTENSION = { changesMin: 200, countMax: 3, hurriedMs: 5_000 };
 /** Bytes of a group's waiting entries that end a pause early, unless it may be extended. */

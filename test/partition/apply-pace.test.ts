@@ -38,13 +38,13 @@ describe('the pace of appliers', () => {
 
   it('those who come within a pause go together at its end, each once', async () => {
     const { time, pace, told, a, b } = setup();
-    const endMs = time.monotonicMs() + APPLY_PAUSE_MS;
+    const endMs = time.monotonicMs() + 2 * APPLY_PAUSE_MS;
     pace.pause();
     pace.soon(a);
     await time.pass(3);
     pace.soon(b);
     pace.soon(a);
-    await time.pass(APPLY_PAUSE_MS);
+    await time.pass(2 * APPLY_PAUSE_MS);
     assert.deepEqual(told, [`a ${endMs}`, `b ${endMs}`]);
   });
 
@@ -78,6 +78,15 @@ describe('the pace of appliers', () => {
     assert.equal(await pausesWith((pause) => (pause < 3 ? bytesMin : 0)), 4);
     assert.equal(await pausesWith(() => bytesMin), 1 + countMax);
     assert.equal(await pausesWith(() => APPLY_BATCH_BYTES_MAX / 2), 2);
+  });
+
+  it('pauses once for each waiting applier, up to the same limit of time', async () => {
+    const besideOthers = (count) => (pause, pace) => {
+      for (let i = 0; pause === 0 && i < count; i++) pace.soon(() => undefined);
+      return 1;
+    };
+    assert.equal(await pausesWith(besideOthers(2)), 3);
+    assert.equal(await pausesWith(besideOthers(100)), 1 + APPLY_EXTENSION.countMax);
   });
 
   it('does not extend it for as many bytes in fewer changes', async () => {

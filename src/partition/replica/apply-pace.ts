@@ -6,7 +6,8 @@
  * with many partitions each has few entries. So after a write all appliers pause together, and entries collect.
  *
  * Under heavy load the pause is extended, because each record of a large batch costs less
- * (records/changes/net-changes.ts). Otherwise it is not, because a large batch delays requests.
+ * (records/changes/net-changes.ts). It is also extended once for each further applier that waits, because each has a
+ * fixed cost for a batch. Otherwise it is not, because a large batch delays requests.
  * Work that grows with the unapplied entries, such as a scan, suspends that by calling `hurry`.
  */
 import type { Clock, TimerHandle, Timers } from '../../base/platform.ts';
@@ -80,8 +81,9 @@ export class ApplyPace {
 
   readonly #ring = (): void => {
     const isBusy = (this.#bytes - this.#bytesAtExtension) * this.#changesPerByte >= APPLY_EXTENSION.changesMin;
+    const isShared = this.#waiting.size > 1 + this.#extensions;
     const isFull = this.#bytes >= APPLY_BATCH_BYTES_MAX || this.#extensions === APPLY_EXTENSION.countMax;
-    if (isBusy && !isFull && this.#mayExtend()) {
+    if ((isBusy || isShared) && !isFull && this.#mayExtend()) {
       this.#extensions++;
       this.#bytesAtExtension = this.#bytes;
       this.#timer = this.#timers.after(APPLY_PAUSE_MS, this.#ring);
