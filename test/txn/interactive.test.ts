@@ -5,6 +5,7 @@
 import { strict as assert } from 'node:assert';
 import { timestampFromMs } from '../../src/base/hlc.ts';
 import { encode } from '../../src/base/schema.ts';
+import { PRIORITY_LEASE_MS } from '../../src/partition/limits.ts';
 import { FETCHED } from '../../src/partition/records/transaction-messages.ts';
 import type { Reply } from '../../src/resp/reply.ts';
 import { InteractiveTransaction, type TransactionOptions } from '../../src/txn/interactive/interactive.ts';
@@ -433,4 +434,20 @@ describe('a snapshot transaction', () => {
     assert.equal(await acquire('other'), ':3');
     assert.match(await run('COMMIT'), /^-FENCED/);
   });
+});
+
+describe('a pessimistic transaction that an older request waits for', () => {
+  for (const commands of [[['FLUSHALL']], [['SWAPDB', '0', '1']], [['DBSIZE'], ['INCR', '1c']]]) {
+    it(`does not hold up ${commands[0][0]}, which waits for that request in another partition`, async () => {
+      const world = await Partitions.create();
+      await begin(world, 'pessimistic')('GET', '2b');
+      const older = world.start(['INCR', '1a'], ['INCR', '2b']);
+      await world.settle();
+      await world.pass(5);
+      const startMs = world.nowMs;
+      assert.doesNotMatch(await world.settled(world.start(...commands)), /^-/);
+      assert.ok(world.nowMs - startMs < 2 * PRIORITY_LEASE_MS, `${world.nowMs - startMs} ms`);
+      assert.equal(await world.settled(older), '*2 :1 :1');
+    });
+  }
 });

@@ -14,6 +14,7 @@ import { DELETED } from '../../partition/evaluate/overlay/write-set.ts';
 import { partsSpec } from '../../partition/evaluate/steps/participant.ts';
 import { PARTS_ANSWER } from '../../partition/records/collection-parts.ts';
 import type { PartitionWideChange } from '../../partition/records/open-transactions.ts';
+import { isPartitionLock } from '../../partition/records/key-locks.ts';
 import type { KeyCheck, KeyName } from '../../partition/records/transaction-parts.ts';
 import { fail } from '../../resp/errors.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
@@ -111,8 +112,8 @@ export class Fetcher implements KeyAccess {
   async changes(): Promise<Changes> {
     const { view } = this.#attempt;
     const writes = view.keyWrites();
-    // A flush names no keys, and must queue for the partition locks that it writes.
-    if (this.#isOrdered && this.#firstKeys !== null) await this.#lockOrRead(writes);
+    // A flush names no keys, and must ask for the partition locks that it writes, so that other holders give way.
+    if (this.#firstKeys !== null && (this.#isOrdered || writes.some(isPartitionLock))) await this.#lockOrRead(writes);
     return { reads: view.source.reads(), writes, at: view.chosenRevision };
   }
 

@@ -118,10 +118,13 @@ function* lock(view: EvaluationView, request: LockRequest, payload: Uint8Array):
       // Its coordinator was lost meanwhile: it must not lock any more.
       if (locks.participant(request.id) !== participant) return withoutObjects(view);
     }
-    if (locks.isFree(participant, key, key.mode)) participants.lock(participant, key, key.mode);
+    const isFree = locks.isFree(participant, key, key.mode);
+    // An attempt that does not wait does this too, because it reaches all partitions. The next one may wait in an
+    // earlier partition for an older request, which waits here for an interactive transaction.
+    if (!isFree && isPartitionLock(key)) participants.prioritizeOthers();
+    if (isFree) participants.lock(participant, key, key.mode);
     else if (request.waits) {
-      if (isPartitionLock(key)) participants.prioritizeOthers();
-      else participant.awaited = { ...key, payload };
+      if (!isPartitionLock(key)) participant.awaited = { ...key, payload };
       throw participants.obstacleOf(key);
     } else {
       participants.close(participant);
