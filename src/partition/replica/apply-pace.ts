@@ -7,8 +7,8 @@
  *
  * Under heavy load the pause is extended, because each record of a large batch costs less
  * (records/changes/net-changes.ts). It is also extended once for each further applier that waits, because each has a
- * fixed cost for a batch. Otherwise it is not, because a large batch delays requests.
- * Work that grows with the unapplied entries, such as a scan, suspends that by calling `hurry`.
+ * fixed cost for a batch. In all other cases the pause stays short, because a large batch delays requests.
+ * Work that grows with the unapplied entries, such as a scan, prevents extensions by calling `hurry`.
  */
 import type { Clock, TimerHandle, Timers } from '../../base/platform.ts';
 import { APPLY_BATCH_BYTES_MAX, APPLY_EARLY_BYTES, APPLY_EXTENSION, APPLY_PAUSE_MS } from '../limits.ts';
@@ -81,9 +81,9 @@ export class ApplyPace {
 
   readonly #ring = (): void => {
     const isBusy = (this.#bytes - this.#bytesAtExtension) * this.#changesPerByte >= APPLY_EXTENSION.changesMin;
-    const isShared = this.#waiting.size > 1 + this.#extensions;
+    const hasManyWaiters = this.#waiting.size > 1 + this.#extensions;
     const isFull = this.#bytes >= APPLY_BATCH_BYTES_MAX || this.#extensions === APPLY_EXTENSION.countMax;
-    if ((isBusy || isShared) && !isFull && this.#mayExtend()) {
+    if ((isBusy || hasManyWaiters) && !isFull && this.#mayExtend()) {
       this.#extensions++;
       this.#bytesAtExtension = this.#bytes;
       this.#timer = this.#timers.after(APPLY_PAUSE_MS, this.#ring);

@@ -38,7 +38,8 @@ export class CommittedEntries {
   /** The entry is committed, and durable on this node. */
   take(entry: Entry, leaderState: LeaderState | null): void {
     // A new leader serves once its first entry is applied, and a new group begins with the last one of a term.
-    if (entry.data.length === 0 || (entry.type === ENTRY_TYPES.normal && isLastOfTerm(entry.data)))
+    // A change of membership waits until the previous one is applied.
+    if (entry.data.length === 0 || entry.type === ENTRY_TYPES.confChange || isLastOfTerm(entry.data))
       this.#applier.prioritizeUpTo(entry.index);
     this.#applier.enqueue(entry);
     this.enqueuedIndex = entry.index;
