@@ -212,7 +212,7 @@ export const PREPARING_LEASE_MS = 10_000;
  */
 export const RESERVATION_LEASE_MS = 1_000;
 /**
- * Remaining lease of an unprepared participant once a flush or a swap of databases waits for the partition lock, in ms.
+ * Remaining lease of an unprepared participant once a flush or a swap of databases asks for the partition lock, in ms.
  */
 export const PRIORITY_LEASE_MS = 200;
 /**

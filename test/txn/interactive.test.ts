@@ -440,12 +440,17 @@ describe('a pessimistic transaction that an older request waits for', () => {
   for (const commands of [[['FLUSHALL']], [['SWAPDB', '0', '1']], [['DBSIZE'], ['INCR', '1c']]]) {
     it(`does not hold up ${commands[0][0]}, which waits for that request in another partition`, async () => {
       const world = await Partitions.create();
-      await begin(world, 'pessimistic')('GET', '2b');
+      const run = begin(world, 'pessimistic');
+      await run('GET', '2b');
       const older = world.start(['INCR', '1a'], ['INCR', '2b']);
       await world.settle();
       await world.pass(5);
       const startMs = world.nowMs;
-      assert.doesNotMatch(await world.settled(world.start(...commands)), /^-/);
+      const preempting = world.start(...commands);
+      await world.pass(PRIORITY_LEASE_MS / 4);
+      // A further lock must not restore the lease.
+      assert.equal(await run('GET', '2c'), '$-1');
+      assert.doesNotMatch(await world.settled(preempting), /^-/);
       assert.ok(world.nowMs - startMs < 2 * PRIORITY_LEASE_MS, `${world.nowMs - startMs} ms`);
       assert.equal(await world.settled(older), '*2 :1 :1');
     });

@@ -170,13 +170,13 @@ export class LocalParticipants {
 
   /**
    * An unprepared participant holds its locks for `leaseMs` from now on. A participant that already holds some gets no
-   * more time while a flush or a swap waits for the partition lock.
+   * more time once it was preempted, or while a request waits for all participants.
    */
   lease(participant: Participant, leaseMs: number): void {
     const untilMs = this.#clock.nowMs + leaseMs;
-    const hasPriority =
-      participant.held.size > 0 && !this.locks.holdsPartitionLock(participant) && this.#context.waits.isAllAwaited();
-    participant.untilMs = hasPriority ? Math.min(participant.untilMs, untilMs) : untilMs;
+    const holdsKeys = participant.held.size > 0 && !this.locks.holdsPartitionLock(participant);
+    const mustGiveWay = holdsKeys && (participant.isPreempted || this.#context.waits.isAllAwaited());
+    participant.untilMs = mustGiveWay ? Math.min(participant.untilMs, untilMs) : untilMs;
     this.#context.time.wakeAtTime(participant.untilMs);
     this.#context.host.transactionOpened();
   }
@@ -187,14 +187,14 @@ export class LocalParticipants {
   }
 
   /**
-   * A flush or a swap waits for the partition lock, so the leases of the other unprepared participants are cut short.
+   * A flush or a swap asks for the partition lock, so the leases of the other unprepared participants are cut short.
    * An older request gets more time, and keeps its age across attempts, so that no number of flushes and swaps can
    * starve it. That time is generous, because its next attempt would go first again. It is still limited, because the
    * request may be waiting in another partition behind an interactive transaction, which may be idle for minutes.
    * Another flush or swap keeps its full lease: it locks all partitions one after the other, and several of them would
    * preempt each other for ever.
    */
-  prioritizeOthers(): void {
+  preemptOthers(): void {
     const { nowMs } = this.#clock;
     const elderMs = Math.max(PRIORITY_LEASE_MS, this.#context.host.commandTimeoutMs / 2);
     const sinceMs = this.own?.sinceMs ?? 0;
@@ -202,6 +202,7 @@ export class LocalParticipants {
       if (participant === this.own || participant.isPrepared || this.locks.holdsPartitionLock(participant)) continue;
       const isElder = !participant.isInteractive && participant.sinceMs < sinceMs;
       participant.untilMs = Math.min(participant.untilMs, nowMs + (isElder ? elderMs : PRIORITY_LEASE_MS));
+      participant.isPreempted = participant.held.size > 0;
       this.#context.time.wakeAtTime(participant.untilMs);
     }
   }

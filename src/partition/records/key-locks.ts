@@ -9,7 +9,7 @@
  *
  * A participant may also take the partition lock (for a flush). No other participant can hold locks then, and once this
  * one is prepared, all other requests wait. It waits only a short time for the locks of unprepared participants
- * (`LocalParticipants.prioritizeOthers`). If it reads all keys, it first takes the *global lock*, and other requests
+ * (`LocalParticipants.preemptOthers`). If it reads all keys, it first takes the *global lock*, and other requests
  * wait from then on (evaluate/partition-wide/global-lock-specs.ts).
  *
  * A participant may also hold the *reservation* of a key: a client that waits for keys of several partitions was woken
@@ -72,6 +72,8 @@ export class Participant {
   stagedValue: StagedValue | null = null;
   /** The transaction is interactive, and its client may leave it idle for minutes. */
   isInteractive = false;
+  /** Its locks are in the way of a request for the partition lock, so its lease was shortened. */
+  isPreempted = false;
   /** Partition time in ms at which the request began, with its earlier attempts; 0 if that is not known. */
   sinceMs = 0;
   /** Partition time in ms at which it took the global lock; 0 if it has not. */

@@ -119,9 +119,9 @@ function* lock(view: EvaluationView, request: LockRequest, payload: Uint8Array):
       if (locks.participant(request.id) !== participant) return withoutObjects(view);
     }
     const isFree = locks.isFree(participant, key, key.mode);
-    // An attempt that does not wait does this too, because it reaches all partitions. The next one may wait in an
-    // earlier partition for an older request, which waits here for an interactive transaction.
-    if (!isFree && isPartitionLock(key)) participants.prioritizeOthers();
+    // Preempt even if this attempt does not wait, because only such an attempt reaches all partitions at once. Its retry
+    // may wait in an earlier partition for an older request, which waits here for an interactive transaction.
+    if (!isFree && isPartitionLock(key)) participants.preemptOthers();
     if (isFree) participants.lock(participant, key, key.mode);
     else if (request.waits) {
       if (!isPartitionLock(key)) participant.awaited = { ...key, payload };
