@@ -13,7 +13,7 @@ export const STORAGE_SETTINGS = {
   'log-segment-size': own('storage', {
     kind: memory({ min: MB, max: GB }),
     default: 64 * MB,
-    doc: 'Size of one segment file of the Raft log. It is capped at 1/64 of the size of the disk.',
+    doc: 'Size of one segment file of the Raft log, in whole 4 KiB pages. It is capped at 1/64 of the size of the disk.',
   }),
   'log-memory-size': own('storage', {
     kind: memory({ min: MB, max: 16 * GB }),

@@ -54,6 +54,7 @@ export async function openDirectory(
       platform,
       directory,
       log,
+      // The log is written in whole pages.
       sizes: { segmentBytes: segmentBytes - (segmentBytes % PAGE_BYTES), writeBufferBytes },
       reserveBytes: () => settings.values['disk-reserve'],
     });

@@ -95,6 +95,18 @@ describe('platform-disk', () => {
     }
   });
 
+  it('gives open files separate buffers, even after a file was closed twice', async () => {
+    const open = (name) => nodeDisk.openForWriting(join(directory, name), 4_096);
+    const closed = await open('closed');
+    await Promise.all([closed.close(), closed.close()]);
+    const files = Object.entries({ a: await open('a'), b: await open('b') });
+    await Promise.all(files.map(([name, file]) => new Promise((end) => file.writeAndSync(Buffer.from(name), 0, end))));
+    for (const [name, file] of files) {
+      await file.close();
+      assert.equal((await readFile(join(directory, name), 'latin1'))[0], name);
+    }
+  });
+
   it('directories are private', async () => {
     await nodeDisk.makeDirectory(join(directory, 'a', 'b'));
     for (const made of ['a', 'a/b']) assert.equal((await stat(join(directory, made))).mode & 0o777, 0o700);

@@ -11,6 +11,7 @@
 /// <reference lib="es2024.arraybuffer" />
 import { assert } from '../../base/assert.ts';
 import type { WritableFile } from '../../base/platform.ts';
+import { allWhenSettled } from '../../base/when-settled.ts';
 
 /** Many disks accept 512 bytes too, but then read the rest of the page themselves. */
 export const PAGE_BYTES = 4_096;
@@ -75,7 +76,7 @@ export class DirectFile implements WritableFile {
     const lastRead = lastOffset === 0 ? null : this.#loadPage(start + lastOffset, lastOffset);
     // If the first page needs no read, no later one does.
     if (firstRead === null) write();
-    else Promise.all([firstRead, lastRead]).then(write, done);
+    else allWhenSettled([firstRead, lastRead ?? firstRead]).then(write, done);
   }
 
   /** Copies a page of the file to this offset of the buffer. Returns null if that needed no read. */

@@ -11,7 +11,7 @@ const SEGMENT_SHARE = 1 / 64;
 const WRITE_BUFFER_SHARE = 1 / 128;
 const RESERVE_SHARE = 1 / 3;
 const BALLAST_SHARE = 1 / 5;
-/** LevelDB's smallest write buffer; also a multiple of the log's sector. */
+/** LevelDB's smallest write buffer; also a multiple of the log's sector and page. */
 const UNIT_BYTES = 64 * KB;
 
 export interface FileSizes {
