@@ -113,6 +113,7 @@ export async function openStores(
       definitions: INDEXES,
       timers: platform.timers,
       pace: options.pace,
+      random: platform.random.fork('indexes'),
       journalBytesMax: options.indexJournalBytes ?? space.sizes.writeBufferBytes / JOURNALS_PER_WRITE_BUFFER,
       hasSpace: () => space.level === 'ok',
     },

@@ -3,7 +3,7 @@ import { DutyCycle } from '../../../src/base/duty-cycle.ts';
 import { EntryWriter } from '../../../src/storage/data/indexes/format.ts';
 import { VISITS_PER_STEP } from '../../../src/storage/data/indexes/merge.ts';
 import { StoredIndex } from '../../../src/storage/data/indexes/stored-index.ts';
-import { Upkeep } from '../../../src/storage/data/indexes/upkeep.ts';
+import { SKIPPED_MAX, Upkeep } from '../../../src/storage/data/indexes/upkeep.ts';
 import { writeBatch } from '../../../src/storage/data/key-value-store.ts';
 import { MemoryDevice } from '../../doubles/memory-store.ts';
 import { SeededRandom } from '../../doubles/seeded-random.ts';
@@ -76,5 +76,53 @@ describe('an index that receives more entries in a rest than a step handles', ()
       index.runs.reduce((sum, run) => sum + run.entryCount, 0),
       100 * RUN_ENTRIES,
     );
+  });
+});
+
+describe('a merge that becomes due while an index is written', () => {
+  /** The number of rounds until the merge, with this random number and these further events. */
+  async function roundsUntilMerge(random, { changeCount = 1, addedRuns = 1, isRead = false, hasSpace = true } = {}) {
+    const { storage, index, add } = createIndex(new DutyCycle());
+    const addRuns = async (count) => {
+      for (let i = 0; i < count; i++) {
+        add(1);
+        index.flush();
+        await index.settled();
+      }
+    };
+    const upkeep = new Upkeep(index, {
+      ...storage,
+      duty: new DutyCycle(),
+      random: { float: () => random },
+      sync: () => Promise.resolve(),
+      isClosed: () => false,
+      isExact: () => false,
+      hasSpace: () => hasSpace,
+    });
+    await addRuns(15);
+    await upkeep.round();
+    await addRuns(addedRuns);
+    if (isRead) index.read({ start: Buffer.of(0), end: Buffer.of(255), visitsMax: 1 });
+    for (let count = 1; ; count++) {
+      upkeep.changed(changeCount);
+      const isAnotherDue = await upkeep.round();
+      if (index.runs.length === 1) return count;
+      assert.ok(isAnotherDue && count <= SKIPPED_MAX.rounds);
+    }
+  }
+
+  it('runs at a different time on each node', async () => {
+    assert.equal(await roundsUntilMerge(0), 1);
+    assert.equal(await roundsUntilMerge(0.5, { addedRuns: SKIPPED_MAX.runs }), 1 + SKIPPED_MAX.rounds / 2);
+  });
+
+  it('runs at once if the writes end, runs pile up, the index is read, or the disk is full', async () => {
+    for (const events of [
+      { changeCount: 0 },
+      { addedRuns: SKIPPED_MAX.runs + 1 },
+      { isRead: true },
+      { hasSpace: false },
+    ])
+      assert.equal(await roundsUntilMerge(0.5, events), 1, JSON.stringify(events));
   });
 });

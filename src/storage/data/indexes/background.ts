@@ -1,5 +1,6 @@
 /** What the background work on indexes needs from the data store. */
 import type { DutyCycle } from '../../../base/duty-cycle.ts';
+import type { Random } from '../../../base/platform.ts';
 import type { BatchWriter } from '../batch-writer.ts';
 import type { KeyValueStore } from '../key-value-store.ts';
 
@@ -7,6 +8,8 @@ export interface Background {
   readonly store: KeyValueStore;
   readonly writer: BatchWriter;
   readonly duty: DutyCycle;
+  /** See IndexOptions. */
+  readonly random?: Random | undefined;
   /** True once the store is being closed. `sync` and `pause` then return without effect, and the work must end. */
   readonly isClosed: () => boolean;
   /** Makes all batches durable that were begun before. */

@@ -10,7 +10,7 @@ import { compareBytes } from '../../../base/bytes.ts';
 import { messageOf } from '../../../base/errors.ts';
 import { SLOT_COUNT } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/log.ts';
-import type { TimerHandle, Timers } from '../../../base/platform.ts';
+import type { Random, TimerHandle, Timers } from '../../../base/platform.ts';
 import { isDataDamage } from '../damage.ts';
 import { readEntries } from '../key-value-store.ts';
 import { allRecords, slotEnd } from '../keys.ts';
@@ -33,6 +33,8 @@ import { Upkeep } from './upkeep.ts';
 const ROUND_MS = 1_000;
 /** The same while a damaged record keeps an index from being built. */
 const RETRY_MS = 10_000;
+/** Each node reduces its journals by a random share of up to this, so that replicas sort at different times. */
+const JOURNAL_SPREAD = 1 / 8;
 const ALL_SLOTS: IndexedSlots = { first: 0, last: SLOT_COUNT - 1 };
 const NO_BYTES = new Uint8Array(0);
 
@@ -40,6 +42,8 @@ export interface IndexOptions {
   readonly definitions: readonly IndexDefinition[];
   readonly timers: Timers;
   readonly pace?: BackgroundPace;
+  /** Lets replicas do their background work at different times. Without it, the work is done when it is due. */
+  readonly random?: Random;
   /** The size at which the unsorted entries of an index are sorted. They are kept in memory until then. */
   readonly journalBytesMax: number;
   /** Default: always true. */
@@ -76,6 +80,7 @@ export class NodeIndexes implements Indexes {
     this.#log = log;
     this.#background = {
       ...parts,
+      random: options?.random,
       isClosed: () => this.#isClosed,
       pause: async (msMin) => {
         const ms = Math.max(msMin, this.#endStep?.() ?? 0);
@@ -96,9 +101,11 @@ export class NodeIndexes implements Indexes {
 
   async #open(isStale: boolean): Promise<void> {
     if (this.#options === undefined) return;
+    const { journalBytesMax, random } = this.#options;
+    const ownBytesMax = Math.ceil(journalBytesMax * (1 - JOURNAL_SPREAD * (random?.float() ?? 0)));
     const kept: Kept[] = [];
     for (const definition of this.#options.definitions) {
-      const index = await this.#load(definition, this.#options.journalBytesMax, isStale);
+      const index = await this.#load(definition, ownBytesMax, isStale);
       kept.push({ index, upkeep: new Upkeep(index, this.#background), isDamaged: false });
     }
     this.#kept = kept;

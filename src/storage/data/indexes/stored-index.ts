@@ -84,6 +84,8 @@ export class StoredIndex {
   indexedUpTo: Uint8Array = Buffer.alloc(0);
   /** Entries of runs that reads have visited although they were cancelled. upkeep.ts resets it. */
   cancelledCount = 0;
+  /** The calls of `read` so far. */
+  readCount = 0;
   readonly #storage: IndexStorage;
   readonly #journal: EntryWriter;
   /** The bytes that have left the journal, and those that are stored. Both only grow. */
@@ -227,6 +229,7 @@ export class StoredIndex {
 
   /** Null if entries after `since` have left the journal. Throws KahunaError 'DATA_DAMAGED'. */
   read({ slots, deadUpTo = -1, since, visitsMax, ...bounds }: IndexQuery): IndexPage | null {
+    this.readCount++;
     if (since !== undefined && since < this.#flushedBytes) return null;
     const unsorted = this.#journal.entriesFrom(since === undefined ? 0 : since - this.#flushedBytes);
     const [start, end] = [entryOfBound(bounds.start), entryOfBound(bounds.end)];

@@ -8,6 +8,10 @@
  *   each entry is checked against its record. That happens when positions change, and when a replica is removed.
  * - The obsolete front of each run is cut off, because readers of an index with positions use it as a queue.
  *
+ * Replicas apply the same writes, so they would all merge at once, and the point reads of a merge make LevelDB compact.
+ * That would delay every commit. So while an index is only written, each node skips the merges of a random number of
+ * rounds (bench: compat/bench/latency).
+ *
  * A power cut may keep a later batch and lose an earlier one. So a merge syncs its blocks before one batch exchanges
  * the descriptions, and syncs again before it deletes the old blocks. Blocks without a description are deleted after
  * the next start.
@@ -24,6 +28,8 @@ import type { StoredIndex } from './stored-index.ts';
 const FAN_IN = 16;
 /** With this many runs, merging has fallen behind, and takes no more rests. */
 const HURRIED_RUNS = 4 * FAN_IN;
+/** The most rounds that are skipped in a row, and the most runs that may be added meanwhile. */
+export const SKIPPED_MAX = { rounds: 90, runs: FAN_IN / 2 };
 /** The share of deletions from which all runs are merged. */
 const DELETED_SHARE = 1 / 4;
 /** A sample is taken when the number of changed records has reached this share of the entries. */
@@ -47,6 +53,8 @@ export class Upkeep {
   #unsampledCount = Number.POSITIVE_INFINITY;
   #recentCount = 0;
   #sampleCount = 0;
+  /** The limits for skipping, and the index's `readCount` when they were set. */
+  #skipping = { roundsLeft: 0, runsMax: 0, readCount: 0 };
 
   constructor(index: StoredIndex, background: Background) {
     this.#index = index;
@@ -60,7 +68,7 @@ export class Upkeep {
     this.#recentCount += count;
   }
 
-  /** Does all that is due. True if another round should follow. Rejects with 'DATA_DAMAGED' if a run is damaged. */
+  /** True if another round should follow. Rejects with 'DATA_DAMAGED' if a run is damaged. */
   async round(): Promise<boolean> {
     const index = this.#index;
     const background = this.#background;
@@ -69,13 +77,30 @@ export class Upkeep {
     const hasJournal = index.journalBytes >= RESTING_BLOCKS_MIN * index.blockBytes;
     if (isResting && hasJournal) index.flush();
     if (this.#orphansBelow > 0) await this.#deleteOrphans();
+    // This is never postponed, because a new leader would have to read the obsolete fronts.
     if (!index.definition.isByKey) await this.#cutFronts();
+    if (!isResting && this.#maySkip()) {
+      this.#skipping.roundsLeft--;
+      return true;
+    }
     while (!background.isClosed()) {
       const garbage = this.#isMostlyCancelled() ? 'cancelled' : this.#sampleGarbage();
       const runs = garbage === 'little' ? similarRuns(index.runs) : index.runs;
       if (runs.length === 0 || !(await this.#merge(runs, garbage === 'unexplained'))) break;
     }
+    this.#skipping = {
+      roundsLeft: Math.floor(SKIPPED_MAX.rounds * (background.random?.float() ?? 0)),
+      runsMax: index.runs.length + SKIPPED_MAX.runs,
+      readCount: index.readCount,
+    };
     return hasJournal && !isResting;
+  }
+
+  #maySkip(): boolean {
+    const { runs, readCount } = this.#index;
+    const skipping = this.#skipping;
+    const mayWait = runs.length <= skipping.runsMax && readCount === skipping.readCount && this.#background.hasSpace();
+    return mayWait && skipping.roundsLeft > 0;
   }
 
   /** Gives up all runs, one of which is damaged. The records are then indexed again. */
