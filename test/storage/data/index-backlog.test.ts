@@ -32,7 +32,17 @@ function createIndex(duty: DutyCycle) {
       entries.add(NAMES, { key: key(`k${++timestamp}`), sealed: Buffer.of(), timestamp, replaces: 0 }, 0);
     index.add(entries.take());
   };
-  return { storage, index, add };
+  const createUpkeep = (background) =>
+    new Upkeep(index, {
+      ...storage,
+      duty,
+      sync: () => Promise.resolve(),
+      isClosed: () => false,
+      isExact: () => false,
+      hasSpace: () => true,
+      ...background,
+    });
+  return { index, add, createUpkeep };
 }
 
 describe('an index that receives more entries in a rest than a step handles', () => {
@@ -51,7 +61,7 @@ describe('an index that receives more entries in a rest than a step handles', ()
   });
 
   it('rests until it has 64 runs', async () => {
-    const { storage, index, add } = createIndex(new DutyCycle());
+    const { index, add, createUpkeep } = createIndex(new DutyCycle());
     let [leftCount, peakCount] = [100, 0];
     const addRuns = async (count: number): Promise<void> => {
       for (let i = 0; i < count && leftCount > 0; i++, leftCount--) {
@@ -61,14 +71,7 @@ describe('an index that receives more entries in a rest than a step handles', ()
       }
       peakCount = Math.max(peakCount, index.runs.length);
     };
-    const upkeep = new Upkeep(index, {
-      ...storage,
-      duty: restingFor(() => addRuns(16)),
-      sync: () => Promise.resolve(),
-      isClosed: () => false,
-      isExact: () => false,
-      hasSpace: () => true,
-    });
+    const upkeep = createUpkeep({ duty: restingFor(() => addRuns(16)) });
     await addRuns(16);
     await upkeep.round();
     assert.ok(peakCount >= 64 && peakCount < 64 + 16, `${peakCount} runs`);
@@ -82,7 +85,7 @@ describe('an index that receives more entries in a rest than a step handles', ()
 describe('a merge that becomes due while an index is written', () => {
   /** The number of rounds until the merge, with this random number and these further events. */
   async function roundsUntilMerge(random, { changeCount = 1, addedRuns = 1, isRead = false, hasSpace = true } = {}) {
-    const { storage, index, add } = createIndex(new DutyCycle());
+    const { index, add, createUpkeep } = createIndex(new DutyCycle());
     const addRuns = async (count) => {
       for (let i = 0; i < count; i++) {
         add(1);
@@ -90,15 +93,7 @@ describe('a merge that becomes due while an index is written', () => {
         await index.settled();
       }
     };
-    const upkeep = new Upkeep(index, {
-      ...storage,
-      duty: new DutyCycle(),
-      random: { float: () => random },
-      sync: () => Promise.resolve(),
-      isClosed: () => false,
-      isExact: () => false,
-      hasSpace: () => hasSpace,
-    });
+    const upkeep = createUpkeep({ random: { float: () => random }, hasSpace: () => hasSpace });
     await addRuns(15);
     await upkeep.round();
     await addRuns(addedRuns);
