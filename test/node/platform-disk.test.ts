@@ -79,18 +79,18 @@ describe('platform-disk', () => {
 
   it('uses the page cache if the file system refuses direct writes', async () => {
     const path = join(directory, 'segment');
-    const { writeFile } = fs.promises;
-    fs.promises.writeFile = (name, bytes, options) =>
-      options.flag & fs.constants.O_DIRECT
+    const { open } = fs.promises;
+    fs.promises.open = (name, flags, mode) =>
+      flags & fs.constants.O_DIRECT
         ? Promise.reject(Object.assign(new Error('refused'), { code: 'EINVAL' }))
-        : writeFile(name, bytes, options);
+        : open(name, flags, mode);
     syncBuiltinESMExports();
     try {
       const file = await nodeDisk.openForWriting(path, 2 ** 16);
       assert.ok(!(file instanceof DirectFile));
       await expectWrites(file, path);
     } finally {
-      fs.promises.writeFile = writeFile;
+      fs.promises.open = open;
       syncBuiltinESMExports();
     }
   });

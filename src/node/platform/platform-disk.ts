@@ -136,10 +136,14 @@ async function openForWriting(
   return isDirect ? new DirectFile(file) : file;
 }
 
-/** Writes a page of zeros. Some file systems refuse the flag, and others need a larger alignment. */
+/**
+ * Writes a page of zeros. Some file systems refuse the flag, and others need a larger alignment. `writeFile` cannot
+ * test this, because it loses the alignment of the buffer on Node.js 26.
+ */
 async function supportsDirectWrites(path: string): Promise<boolean> {
   try {
-    await writeFile(path, ZEROS.subarray(0, PAGE_BYTES), { flag: O_RDWR | O_DIRECT });
+    const file = await open(path, O_RDWR | O_DIRECT);
+    await writeWhole(file, ZEROS.subarray(0, PAGE_BYTES), 0).finally(() => file.close());
     return true;
   } catch (error) {
     if (codeOf(error) === 'EINVAL') return false;
