@@ -26,6 +26,11 @@ import { PAGE_BYTES } from './platform/direct-file.ts';
 
 /** The journal of an index is written as one batch, so it must be much smaller than the store's write buffer. */
 const JOURNALS_PER_WRITE_BUFFER = 8;
+/**
+ * Each node reduces its buffers by a random share of up to this. Replicas get the same writes, so with equal buffers
+ * they would all sort and compact at once, and no majority would be fast.
+ */
+const BUFFER_SPREAD = 1 / 8;
 
 export interface StoreOptions {
   readonly platform: Platform;
@@ -91,7 +96,15 @@ export async function openStores(
   });
   const dataDirectory = storeDirectoryOf(directory);
   const checkpoints = new Map([...raftLog.recovered].map(([group, { checkpoint }]) => [group, checkpoint]));
-  const { store, isTailTorn } = await options.openStore(dataDirectory, checkpoints, space.sizes.writeBufferBytes);
+  const random = platform.random.fork('indexes');
+  const ownShare = 1 - BUFFER_SPREAD * random.float();
+  const { writeBufferBytes } = space.sizes;
+  const journalBytes = options.indexJournalBytes ?? writeBufferBytes / JOURNALS_PER_WRITE_BUFFER;
+  const { store, isTailTorn } = await options.openStore(
+    dataDirectory,
+    checkpoints,
+    Math.ceil(ownShare * writeBufferBytes),
+  );
   if ((storedFormat(store) ?? Number.POSITIVE_INFINITY) < known[0].dataFormat)
     await listening(awaitUpgradedMajority(check, listenAddressOf(settings.values, topology)));
   space.storeBytes = await store.approximateSize(WHOLE_STORE);
@@ -113,8 +126,8 @@ export async function openStores(
       definitions: INDEXES,
       timers: platform.timers,
       pace: options.pace,
-      random: platform.random.fork('indexes'),
-      journalBytesMax: options.indexJournalBytes ?? space.sizes.writeBufferBytes / JOURNALS_PER_WRITE_BUFFER,
+      random,
+      journalBytesMax: Math.ceil(ownShare * journalBytes),
       hasSpace: () => space.level === 'ok',
     },
   });

@@ -66,23 +66,19 @@ export interface PlatformStoreOptions {
 
 const CACHE_BYTES = 64 * 1024 * 1024;
 const WRITE_BUFFER_BYTES = 16 * 1024 * 1024;
-/** Replicas get the same writes. With equal buffers they would all compact at once, and no majority would be fast. */
-const WRITE_BUFFER_SPREAD = 1 / 8;
 const KEYS_PER_DELETION = 2_000;
 /** Each record costs the server's thread two buffers, so long pages would delay locks (bench: compat/bench/latency). */
 const COUNT_PACE = { keys: 50, pauseMs: 2 };
 
 /** The `openStore` of a node on the real disk, with the sizes of its settings. */
 export function storeOpener(
-  { disk, process, random }: Pick<Platform, 'disk' | 'process' | 'random'>,
+  { disk, process }: Pick<Platform, 'disk' | 'process'>,
   values: Pick<SettingValues, 'data-cache-size'>,
   log: Logger,
 ): (directory: string, checkpoints: Checkpoints, writeBufferBytes: number) => ReturnType<typeof openPlatformStore> {
   const cacheBytes = values['data-cache-size'];
-  return (directory, checkpoints, writeBufferBytesMax) => {
-    const writeBufferBytes = Math.floor(writeBufferBytesMax * (1 - WRITE_BUFFER_SPREAD * random.float()));
-    return openPlatformStore({ directory, checkpoints, disk, process, log, cacheBytes, writeBufferBytes });
-  };
+  return (directory, checkpoints, writeBufferBytes) =>
+    openPlatformStore({ directory, checkpoints, disk, process, log, cacheBytes, writeBufferBytes });
 }
 
 /**

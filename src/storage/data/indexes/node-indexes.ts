@@ -33,8 +33,6 @@ import { Upkeep } from './upkeep.ts';
 const ROUND_MS = 1_000;
 /** The same while a damaged record keeps an index from being built. */
 const RETRY_MS = 10_000;
-/** Each node reduces its journals by a random share of up to this, so that replicas sort at different times. */
-const JOURNAL_SPREAD = 1 / 8;
 const ALL_SLOTS: IndexedSlots = { first: 0, last: SLOT_COUNT - 1 };
 const NO_BYTES = new Uint8Array(0);
 
@@ -101,11 +99,9 @@ export class NodeIndexes implements Indexes {
 
   async #open(isStale: boolean): Promise<void> {
     if (this.#options === undefined) return;
-    const { journalBytesMax, random } = this.#options;
-    const ownBytesMax = Math.ceil(journalBytesMax * (1 - JOURNAL_SPREAD * (random?.float() ?? 0)));
     const kept: Kept[] = [];
     for (const definition of this.#options.definitions) {
-      const index = await this.#load(definition, ownBytesMax, isStale);
+      const index = await this.#load(definition, this.#options.journalBytesMax, isStale);
       kept.push({ index, upkeep: new Upkeep(index, this.#background), isDamaged: false });
     }
     this.#kept = kept;
