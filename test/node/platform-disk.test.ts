@@ -77,23 +77,24 @@ describe('platform-disk', () => {
     await expectWrites(file, path, 512);
   });
 
-  it('uses the page cache if the file system refuses direct writes', async () => {
-    const path = join(directory, 'segment');
-    const { open } = fs.promises;
-    fs.promises.open = (name, flags, mode) =>
-      flags & fs.constants.O_DIRECT
-        ? Promise.reject(Object.assign(new Error('refused'), { code: 'EINVAL' }))
-        : open(name, flags, mode);
-    syncBuiltinESMExports();
-    try {
-      const file = await nodeDisk.openForWriting(path, 2 ** 16);
-      assert.ok(!(file instanceof DirectFile));
-      await expectWrites(file, path);
-    } finally {
-      fs.promises.open = open;
+  const refuse = () => Promise.reject(Object.assign(new Error('refused'), { code: 'EINVAL' }));
+  const refusals = { flag: refuse, alignment: async () => ({ write: refuse, close: () => Promise.resolve() }) };
+  for (const [what, openDirect] of Object.entries(refusals))
+    it(`uses the page cache if the file system refuses the ${what} of direct writes`, async () => {
+      const path = join(directory, 'segment');
+      const { open } = fs.promises;
+      fs.promises.open = (name, flags, mode) =>
+        flags & fs.constants.O_DIRECT ? openDirect() : open(name, flags, mode);
       syncBuiltinESMExports();
-    }
-  });
+      try {
+        const file = await nodeDisk.openForWriting(path, 2 ** 16);
+        assert.ok(!(file instanceof DirectFile));
+        await expectWrites(file, path);
+      } finally {
+        fs.promises.open = open;
+        syncBuiltinESMExports();
+      }
+    });
 
   it('gives open files separate buffers, even after a file was closed twice', async () => {
     const open = (name) => nodeDisk.openForWriting(join(directory, name), 4_096);
