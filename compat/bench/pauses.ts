@@ -3,7 +3,7 @@
  * nodes. One partition is split and merged in turn. Each node has one client for each half of the slots, which writes,
  * waits for the reply, and pauses briefly. The pause of a change is the longest wait of any of them, from the command
  * until the preferred nodes lead again. So it includes the transfers of leadership that belong to the change.
- * docs/reference/benchmarks.md has the figures.
+ * compat/bench/README.md has the figures.
  */
 import { tagOfSlot } from '../../src/base/slots.ts';
 import { RespClient } from '../harness/client.ts';
