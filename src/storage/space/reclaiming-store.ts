@@ -3,7 +3,10 @@
  * call for each record.) Every deletion passes here, whether it comes from a command, an expiry, the sweep after a
  * flush, the collector of old versions, or the removal of a replica.
  *
- * A deletion does not carry the size of its record, so a sample of the records is read before they are deleted.
+ * A deletion does not carry the size of its record, so a sample of the records is read before they are deleted. Such a
+ * read blocks the thread while LevelDB removes a file, and keys that serve as locks are deleted in almost every batch.
+ * So unless the disk is tight, batches share their sample of key records (bench: compat/bench/latency). These records
+ * are small, so a wrong estimate matters little.
  */
 import { isDataDamage } from '../data/damage.ts';
 import type {
@@ -14,11 +17,13 @@ import type {
   StoreRange,
   StoreSnapshot,
 } from '../data/key-value-store.ts';
+import { isKeyRecord, METADATA_SLOT, slotOfRecord } from '../data/keys.ts';
 import { Compactor, type CompactorOptions } from './compactor.ts';
 
-/** This many deletions of a batch are measured, and then one in SAMPLE_GAP: a prime, since records come in patterns. */
+/** A sample measures this many deletions, and then one in SAMPLE_GAP: a prime, since records come in patterns. */
 const SAMPLED_FIRST = 4;
 const SAMPLE_GAP = 127;
+const SHARED_SAMPLE_MS = 1_000;
 
 interface ReclaimingOptions extends CompactorOptions {
   /**
@@ -32,6 +37,7 @@ export class ReclaimingStore implements KeyValueStore {
   readonly #options: ReclaimingOptions;
   readonly #store: KeyValueStore;
   readonly #compactor: Compactor;
+  #keySizes: { readonly sample: SizeSample; readonly endMs: number } | null = null;
 
   constructor(options: ReclaimingOptions) {
     this.#options = options;
@@ -44,7 +50,10 @@ export class ReclaimingStore implements KeyValueStore {
   }
 
   batch(): StoreBatch {
-    return new CountingBatch(this.#options, this.#compactor);
+    const nowMs = this.#options.platform.clock.monotonicMs();
+    if (this.#keySizes === null || nowMs >= this.#keySizes.endMs || this.#options.space.isTight)
+      this.#keySizes = { sample: new SizeSample(this.#store), endMs: nowMs + SHARED_SAMPLE_MS };
+    return new CountingBatch(this.#options, this.#compactor, this.#keySizes.sample);
   }
 
   snapshot(range: StoreRange, concurrency?: number): StoreSnapshot {
@@ -81,15 +90,16 @@ class CountingBatch implements StoreBatch {
   readonly #options: ReclaimingOptions;
   readonly #compactor: Compactor;
   readonly #batch: StoreBatch;
+  readonly #keySizes: SizeSample;
+  readonly #otherSizes: SizeSample;
   #putBytes = 0;
-  #deletedCount = 0;
-  #sampledCount = 0;
-  #sampledBytes = 0;
 
-  constructor(options: ReclaimingOptions, compactor: Compactor) {
+  constructor(options: ReclaimingOptions, compactor: Compactor, keySizes: SizeSample) {
     this.#options = options;
     this.#compactor = compactor;
     this.#batch = options.store.batch();
+    this.#keySizes = keySizes;
+    this.#otherSizes = new SizeSample(options.store);
   }
 
   put(key: Uint8Array, value: Uint8Array): void {
@@ -110,15 +120,32 @@ class CountingBatch implements StoreBatch {
   }
 
   #estimate(key: Uint8Array): number {
-    const isSampled = this.#deletedCount < SAMPLED_FIRST || this.#deletedCount % SAMPLE_GAP === 0;
-    this.#deletedCount++;
+    const isKey = slotOfRecord(key) < METADATA_SLOT && isKeyRecord(key);
+    return (isKey ? this.#keySizes : this.#otherSizes).estimate(key);
+  }
+}
+
+/** Estimates the sizes of records by reading some of them. */
+class SizeSample {
+  readonly #store: KeyValueStore;
+  #estimatedCount = 0;
+  #sampledCount = 0;
+  #sampledBytes = 0;
+
+  constructor(store: KeyValueStore) {
+    this.#store = store;
+  }
+
+  estimate(key: Uint8Array): number {
+    const isSampled = this.#estimatedCount < SAMPLED_FIRST || this.#estimatedCount % SAMPLE_GAP === 0;
+    this.#estimatedCount++;
     return isSampled ? this.#measure(key) : this.#sampledBytes / this.#sampledCount;
   }
 
   #measure(key: Uint8Array): number {
     this.#sampledCount++;
     try {
-      const bytes = this.#options.store.getSync(key)?.length ?? 0;
+      const bytes = this.#store.getSync(key)?.length ?? 0;
       this.#sampledBytes += bytes;
       return bytes;
     } catch (error) {

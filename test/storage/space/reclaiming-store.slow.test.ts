@@ -28,6 +28,7 @@ describe('a reclaiming store', () => {
   let store: KeyValueStore;
   /** Sizes of the ranges that were compacted. */
   let compacted: number[];
+  let readCount: number;
 
   /** Each range appears to hold `deadBytes` of deleted records, so that a test need not write that much. */
   async function open(deadBytes = 0): Promise<void> {
@@ -44,6 +45,11 @@ describe('a reclaiming store', () => {
     });
     const approximateSize = inner.approximateSize.bind(inner);
     inner.approximateSize = async (range: StoreRange) => deadBytes + (await approximateSize(range));
+    const getSync = inner.getSync.bind(inner);
+    inner.getSync = (key) => {
+      readCount++;
+      return getSync(key);
+    };
     const compactRange = inner.compactRange.bind(inner);
     inner.compactRange = async (range: StoreRange) => {
       // The range behind all records is compacted only to delete obsolete files.
@@ -102,6 +108,7 @@ describe('a reclaiming store', () => {
     directory = mkdtempSync(join(tmpdir(), 'kahuna-reclaim-'));
     time = new VirtualTime();
     compacted = [];
+    readCount = 0;
     await open();
     // The sample after the start must not do the work of the counters.
     await passRounds(2);
@@ -117,6 +124,17 @@ describe('a reclaiming store', () => {
     assert.ok(fileBytes() > 20 * MB);
     await until(() => fileBytes() < 2 * MB);
     for (let i = COUNT - 100; i < COUNT; i++) assert.equal(store.getSync(spread(i))?.length, VALUE_BYTES);
+  });
+
+  it('frees the space of keys that are deleted one by one, and reads few of them', async () => {
+    await write(COUNT, spread, 'put');
+    // These absent keys have no size, which must be forgotten.
+    await write(20 * COUNT, () => spread(COUNT), 'delete');
+    await passRounds(3);
+    readCount = 0;
+    for (let i = 0; i < COUNT; i++) await write(1, () => spread(i), 'delete');
+    assert.ok(readCount < COUNT / 100, `${readCount} reads`);
+    await until(() => fileBytes() < 2 * MB);
   });
 
   it('waits while deletions go on', async () => {
