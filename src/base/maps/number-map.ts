@@ -11,7 +11,7 @@ const CAPACITY_MIN = 16;
 const CAPACITY_KEPT = 4_096;
 const NOTHING = -1;
 /** 2^32 divided by the golden ratio. */
-const GOLDEN = 0x9e37_79b1;
+export const GOLDEN = 0x9e37_79b1;
 
 export class NumberMap<T> {
   #size = 0;

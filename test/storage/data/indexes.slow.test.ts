@@ -331,6 +331,31 @@ describe('secondary indexes', () => {
     bench.assertComplete();
   });
 
+  it('with positions drop short-lived records without reading them, and keep one that comes back', async () => {
+    const bench = await new Bench().open();
+    for (const [i, name] of range(1_000).entries()) {
+      await bench.write([name], String(i));
+      await bench.write([name], null);
+    }
+    await bench.write(['k999'], '999');
+    await bench.time.pass(5_000);
+    assert.deepEqual(bench.entries(VALUES).map(nameOf), ['k999']);
+    assert.ok(bench.recordReadCount < 100, `${bench.recordReadCount} reads`);
+  });
+
+  it('read the blocks of a merge as ranges', async () => {
+    const timers = new VirtualTime();
+    const bench = await new Bench().open({ indexes: { definitions: [NAMES], timers, journalBytesMax: 1024 * 1024 } });
+    for (const value of ['', null]) {
+      await bench.write(range(40_000), value);
+      [bench.readCount, bench.recordReadCount] = [0, 0];
+      await timers.pass(5_000);
+    }
+    assert.ok(bench.indexBytes < 500, `${bench.indexBytes} bytes`);
+    const blockReadCount = bench.readCount - bench.recordReadCount;
+    assert.ok(blockReadCount < 100, `${blockReadCount} reads`);
+  });
+
   it('get no entry for a record that one batch creates and deletes', async () => {
     const bench = await new Bench().open();
     const revision = () => bench.data.indexes.read(NAMES, { ...boundsOfPrefix(0, ''), visitsMax: 1 })?.revision;

@@ -13,7 +13,7 @@ import type { Logger } from '../../../base/log.ts';
 import type { Random, TimerHandle, Timers } from '../../../base/platform.ts';
 import { isDataDamage } from '../damage.ts';
 import { readEntries } from '../key-value-store.ts';
-import { allRecords, slotEnd } from '../keys.ts';
+import { allRecords, isKeyRecord, slotEnd } from '../keys.ts';
 import type { RecordChange } from '../types.ts';
 import type { Background } from './background.ts';
 import { buildStage, isBuilt } from './build.ts';
@@ -169,14 +169,22 @@ export class NodeIndexes implements Indexes {
   }
 
   /** Null if there are none. The result is valid until the next call. */
-  #entriesOf({ definition }: StoredIndex, changes: readonly RecordChange[]): Uint8Array | null {
+  #entriesOf({ definition, recentPositions }: StoredIndex, changes: readonly RecordChange[]): Uint8Array | null {
     const entries = this.#entries;
     for (const change of changes) {
-      const { key, sealed } = change;
-      const isNew = change.replaces === 0 || change.isReplacedUnknown === true;
-      const isNeeded = sealed === null ? definition.isByKey && change.wasAbsent !== true : isNew || !definition.isByKey;
-      if (!isNeeded) continue;
-      const position = definition.positionOf(key, sealed ?? NO_BYTES);
+      const { key, sealed, replaces } = change;
+      if (sealed === null && change.wasAbsent === true) continue;
+      let position = NO_ENTRY;
+      if (definition.isByKey) {
+        const isOverwrite = sealed !== null && replaces !== 0 && change.isReplacedUnknown !== true;
+        if (!isOverwrite) position = definition.positionOf(key, sealed ?? NO_BYTES);
+      } else if (sealed !== null) {
+        position = definition.positionOf(key, sealed);
+        if (position !== NO_ENTRY) recentPositions.remember(change.timestamp, position);
+      } else if (isKeyRecord(key)) {
+        // `replaces` is exact only for these records.
+        position = recentPositions.take(replaces);
+      }
       if (position !== NO_ENTRY) entries.add(definition, change, position);
     }
     return entries.length === 0 ? null : entries.take();

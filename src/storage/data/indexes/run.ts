@@ -1,10 +1,11 @@
 /**
  * A run: sorted index entries in numbered blocks, each of which is one value of the store. Blocks never change, and
- * are found by binary search with point reads. So reading a run is synchronous, and passes over no deleted values.
+ * are found by binary search with point reads. So a query is synchronous, and passes over no deleted values.
  */
+import { equalBytes } from '../../../base/bytes.ts';
 import { KahunaError } from '../../../base/errors.ts';
 import * as s from '../../../base/schema.ts';
-import type { KeyValueStore, StoreBatch } from '../key-value-store.ts';
+import { type KeyValueStore, readEntries, type StoreBatch } from '../key-value-store.ts';
 import { openMetadata, sealMetadata } from '../metadata.ts';
 import {
   blockKey,
@@ -25,6 +26,7 @@ import { Packer, unpack } from './packing.ts';
 /** All searches begin with the same blocks, so the first keys of this many steps stay in memory if they are short. */
 const CACHED_STEPS = 8;
 const CACHED_KEY_BYTES_MAX = 256;
+const BLOCKS_PER_READ = 16;
 
 export interface RunName {
   readonly index: number;
@@ -59,20 +61,33 @@ export class Run {
     return (this.stored.entryCount * this.size) / this.stored.blockCount;
   }
 
+  /** An estimate, if blocks were deleted. */
+  get deletionCount(): number {
+    return (this.stored.deletionCount * this.size) / this.stored.blockCount;
+  }
+
   describeIn(batch: StoreBatch): void {
     batch.put(this.key, sealMetadata(this.key, STORED_RUN, this.stored));
   }
 
-  /** Throws KahunaError 'DATA_DAMAGED'. */
-  block(number: number): DataView {
+  /** The stored values of some consecutive blocks, beginning with `first`. They end before a missing block. */
+  async valuesFrom(first: number): Promise<Uint8Array[]> {
+    const keyOf = (number: number): Uint8Array => blockKey(this.name.index, this.name.id, number);
+    const count = Math.min(BLOCKS_PER_READ, this.stored.blockCount - first);
+    const entries = await readEntries(this.#store, { start: keyOf(first), end: keyOf(first + count) }, count);
+    return entries.filter(([key], i) => equalBytes(key, keyOf(first + i))).map(([, value]) => value);
+  }
+
+  /** Reads the block unless its stored value is given. Throws KahunaError 'DATA_DAMAGED'. */
+  block(number: number, knownValue?: Uint8Array): DataView {
     const key = blockKey(this.name.index, this.name.id, number);
-    const value = this.#store.getSync(key);
+    const value = knownValue ?? this.#store.getSync(key);
     if (value === undefined) throw new KahunaError('DATA_DAMAGED', `block ${number} of run ${this.name.id} is missing`);
     return viewOf(unpack(openMetadata(key, s.rest, value)));
   }
 
   /** The entries from the sort key of the entry `start` on; by default, all. */
-  cursor(start?: DataView): EntryCursor {
+  cursor(start?: DataView): RunCursor {
     const { firstBlock } = this.stored;
     const number = start === undefined ? firstBlock : this.#lastBlockBefore(start);
     const view = this.block(number);
@@ -113,6 +128,8 @@ class RunCursor implements EntryCursor {
   #nextAt: number;
   /** The length of `view`, which is slow to get. */
   #end: number;
+  /** The stored values of the next blocks. */
+  #ahead: Uint8Array[] = [];
 
   constructor(
     run: Run,
@@ -125,10 +142,22 @@ class RunCursor implements EntryCursor {
     this.#end = view.byteLength;
   }
 
+  get canReadAhead(): boolean {
+    return this.#ahead.length === 0 && this.#number + 1 < this.#run.stored.blockCount;
+  }
+
+  /**
+   * Reads the next blocks as a range. Point reads of a whole run would make LevelDB compact all its newest tables. The
+   * cursor must not advance meanwhile.
+   */
+  async readAhead(): Promise<void> {
+    this.#ahead = await this.#run.valuesFrom(this.#number + 1);
+  }
+
   advance(): boolean {
     if (this.#nextAt === this.#end) {
       if (this.#number + 1 === this.#run.stored.blockCount) return false;
-      this.view = this.#run.block(++this.#number);
+      this.view = this.#run.block(++this.#number, this.#ahead.shift());
       this.#nextAt = 0;
       this.#end = this.view.byteLength;
     }

@@ -42,6 +42,7 @@ import {
 } from './format.ts';
 import { MergingCursor, SortingCursor, VISITS_PER_STEP } from './merge.ts';
 import { pack, unpack } from './packing.ts';
+import { RecentPositions } from './recent-positions.ts';
 import { Run, RunWriter } from './run.ts';
 import { sortedOffsets } from './sort.ts';
 import type { IndexDefinition, IndexEntry, IndexPage, IndexQuery } from './types.ts';
@@ -86,6 +87,7 @@ export class StoredIndex {
   cancelledCount = 0;
   /** The calls of `read` so far. */
   readCount = 0;
+  readonly recentPositions = new RecentPositions();
   readonly #storage: IndexStorage;
   readonly #journal: EntryWriter;
   /** The bytes that have left the journal, and those that are stored. Both only grow. */

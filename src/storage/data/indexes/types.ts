@@ -21,7 +21,7 @@ export interface IndexDefinition {
   readonly id: number;
   /**
    * True: a record yields position 0 or no entry, and its key alone decides which. Then overwriting it costs nothing,
-   * and deleting it cancels its entry.
+   * and deleting it always cancels its entry. Otherwise only recent entries are cancelled (recent-positions.ts).
    */
   readonly isByKey: boolean;
   /**

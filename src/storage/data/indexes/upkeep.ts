@@ -8,9 +8,8 @@
  *   each entry is checked against its record. That happens when positions change, and when a replica is removed.
  * - The obsolete front of each run is cut off, because readers of an index with positions use it as a queue.
  *
- * Replicas apply the same writes, so they would all merge at once, and the point reads of a merge make LevelDB compact.
- * That would delay every commit. So while an index is only written, each node skips the merges of a random number of
- * rounds (bench: compat/bench/latency).
+ * Replicas apply the same writes, so they would all merge at once, which would delay every commit. So while an index is
+ * only written, each node skips the merges of a random number of rounds (bench: compat/bench/latency).
  *
  * A power cut may keep a later batch and lose an earlier one. So a merge syncs its blocks before one batch exchanges
  * the descriptions, and syncs again before it deletes the old blocks. Blocks without a description are deleted after
@@ -200,7 +199,8 @@ export class Upkeep {
     const { store, writer } = background;
     const isAll = runs.length === this.#index.runs.length;
     if (isAll) this.#index.cancelledCount = 0;
-    const cursor = new MergingCursor(runs.map((run) => run.cursor()));
+    const sources = runs.map((run) => run.cursor());
+    const cursor = new MergingCursor(sources);
     const target = this.#index.beginRun();
     const check = this.#newCheck();
     const step = (batch: StoreBatch): void => {
@@ -214,8 +214,10 @@ export class Upkeep {
     };
     for (;;) {
       const batch = store.batch();
-      for (let count = 0; count < STEPS_PER_BATCH && cursor.unvisited !== undefined; count++)
+      for (let count = 0; count < STEPS_PER_BATCH && cursor.unvisited !== undefined; count++) {
+        for (const source of sources) if (source.canReadAhead && !background.isClosed()) await source.readAhead();
         await this.#inSlice(() => step(batch));
+      }
       const merged = cursor.unvisited === undefined ? target.finish(batch, store) : undefined;
       await writer.writeAsync(batch);
       if (merged !== undefined) return this.#replace(runs, merged);
@@ -273,7 +275,7 @@ export class Upkeep {
 }
 
 function deletionCountOf(runs: readonly Run[]): number {
-  return runs.reduce((sum, { stored }) => sum + stored.deletionCount, 0);
+  return runs.reduce((sum, run) => sum + run.deletionCount, 0);
 }
 
 function entryCountOf(runs: readonly Run[]): number {
