@@ -10,10 +10,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Level } from 'level';
 import { silentLogger } from '../../src/base/log.ts';
+import { REUSED_BYTES_MAX } from '../../src/node/leveldb/batch-pool.ts';
 import { createDatabase, openPinnedIterator } from '../../src/node/leveldb/database.ts';
+import { LARGE_CHUNK_COUNT } from '../../src/node/leveldb/views.ts';
 import { nodeDisk } from '../../src/node/platform/platform-disk.ts';
 import { openPlatformStore } from '../../src/node/platform/platform-store.ts';
-import { writeBatch } from '../../src/storage/data/key-value-store.ts';
+import { readEntries, writeBatch } from '../../src/storage/data/key-value-store.ts';
 import { encodeRecordKey, slotRange } from '../../src/storage/data/keys.ts';
 import { splitKeysOf, tablesOf } from '../../src/storage/data/manifest.ts';
 import { sealRecord } from '../../src/storage/data/records.ts';
@@ -236,6 +238,37 @@ describe('LevelDB with google/leveldb#320', () => {
     assert.equal(count, 0);
     await writeBatch(store.batch());
     assert.equal(count, 1);
+  });
+
+  it('reuses a batch without repeating its operations, unless it was large', async () => {
+    const { store, write } = await openAdapter();
+    const { batch_init: real } = binding;
+    closers.push(() => Object.assign(binding, { batch_init: real }));
+    let count = 0;
+    binding.batch_init = (context) => real(context, count++);
+    const [first, second] = [store.batch(), store.batch()];
+    first.put(KEY, OLD);
+    second.put(KEY, NEW);
+    await writeBatch(first);
+    await writeBatch(second);
+    const other = encodeRecordKey(4, 0, 'other');
+    for (let i = 0; i < 2; i++) await write(other, Buffer.alloc(REUSED_BYTES_MAX));
+    assert.deepEqual([count, Buffer.compare(store.getSync(KEY), NEW)], [2, 0]);
+    await write(other, NEW);
+    assert.equal(count, 3);
+    await store.close();
+    await assert.rejects(write(other, NEW), /not open/);
+  });
+
+  it('leaves no large chunk to the finalizer of an iterator that is closed within its range', async () => {
+    const { store, write } = await openAdapter();
+    for (let i = 0; i < 2 * LARGE_CHUNK_COUNT; i++) await write(encodeRecordKey(4, 0, `key ${i}`), NEW);
+    const { iterator_nextv: real } = binding;
+    closers.push(() => Object.assign(binding, { iterator_nextv: real }));
+    const counts = [];
+    binding.iterator_nextv = (context, count) => real(context, count, counts.push(count));
+    for (const count of [LARGE_CHUNK_COUNT, 2]) await readEntries(store, ALL, count);
+    assert.deepEqual(counts, [LARGE_CHUNK_COUNT, 1, 2]);
   });
 
   it('a pinned iterator has released its snapshot when it is returned', async () => {

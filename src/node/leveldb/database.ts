@@ -18,6 +18,8 @@ export type Database = Level<Uint8Array, Uint8Array> & {
 export type ChainedBatch = ChainedBatchOf<Database, Uint8Array, Uint8Array> & {
   _put(key: Uint8Array, value: Uint8Array): void;
   _del(key: Uint8Array): void;
+  _write(options: object): Promise<void>;
+  _clear(): void;
 };
 
 export type DatabaseIterator = ReturnType<typeof openPinnedIterator>;
@@ -59,10 +61,6 @@ export function openPinnedIterator(database: Database, options: PinnedOptions) {
     // abstract-level counts the reads of a snapshot, and would refuse those of a closed one.
     Object.assign(snapshot, { ref: doNothing, unref: doNothing });
   }
-}
-
-export function chainedBatch(database: Database): ChainedBatch {
-  return database.batch() as ChainedBatch;
 }
 
 export function codeOf(error: unknown): string {

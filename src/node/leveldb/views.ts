@@ -26,11 +26,17 @@ import { readQueue } from './read-queue.ts';
 import type { WriteGate } from './write-gate.ts';
 
 const EMPTY = new Uint8Array(0);
+/**
+ * The library keeps an iterator's last chunk until its finalizer runs, so a full garbage collection would have to free
+ * the chunks of all closed iterators at once. A chunk of this many entries is worth a further read, which frees it on
+ * another thread (bench: compat/bench/latency). At the end of the range, the library ignores that read.
+ */
+export const LARGE_CHUNK_COUNT = 128;
 
 export class LevelIterator implements StoreIterator {
   readonly #iterator: Promise<DatabaseIterator>;
   readonly #options: StoreIteratorOptions;
-  #lastRead: Promise<unknown> | null = null;
+  #lastRead: Promise<readonly StoreEntry[]> | null = null;
 
   constructor(database: Database, gate: WriteGate, options: StoreIteratorOptions) {
     const { start, end, keysOnly = false, isReverse = false } = options;
@@ -54,8 +60,10 @@ export class LevelIterator implements StoreIterator {
 
   async close(): Promise<void> {
     // A read that still waits in the queue would fail.
-    await Promise.allSettled([this.#lastRead]);
-    await (await this.#iterator).close();
+    const chunk = await this.#lastRead?.catch(() => null);
+    const iterator = await this.#iterator;
+    if ((chunk?.length ?? 0) >= LARGE_CHUNK_COUNT) await Promise.allSettled([this.nextv(1)]);
+    await iterator.close();
   }
 }
 

@@ -23,6 +23,7 @@
  * test/node/leveldb.test.ts provokes the fault in the library, and pins the behaviour that this argument relies on.
  */
 import { setTimeout } from 'node:timers/promises';
+import { assert } from '../../base/assert.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Disk, Platform, ProcessControl } from '../../base/platform.ts';
@@ -40,8 +41,9 @@ import {
 } from '../../storage/data/key-value-store.ts';
 import type { Checkpoints } from '../../storage/data/wal/wal-holes.ts';
 import { checkWriteAhead } from '../../storage/data/wal/wal-scanner.ts';
+import { BatchPool } from '../leveldb/batch-pool.ts';
 import { lowerCompactionPriority, threadsBeforeFirstDatabase } from '../leveldb/compaction-priority.ts';
-import { type ChainedBatch, chainedBatch, codeOf, createDatabase, type Database } from '../leveldb/database.ts';
+import { type ChainedBatch, codeOf, createDatabase, type Database } from '../leveldb/database.ts';
 import { readQueue } from '../leveldb/read-queue.ts';
 import { inspect, repairOnce } from '../leveldb/repair.ts';
 import { LevelIterator, LevelSnapshot } from '../leveldb/views.ts';
@@ -124,6 +126,7 @@ function syncOrStop({ disk, directory, process }: PlatformStoreOptions): Promise
 
 class LevelStore implements KeyValueStore {
   readonly #database: Database;
+  readonly #batches: BatchPool;
   readonly #gate = new WriteGate();
   readonly #writeBehind: WriteBehind;
   #isClosing = false;
@@ -131,6 +134,7 @@ class LevelStore implements KeyValueStore {
   constructor(database: Database, writeBehind: WriteBehind) {
     this.#writeBehind = writeBehind;
     this.#database = database;
+    this.#batches = new BatchPool(database);
   }
 
   getSync(key: Uint8Array): Uint8Array | undefined {
@@ -142,7 +146,7 @@ class LevelStore implements KeyValueStore {
   }
 
   batch(): StoreBatch {
-    return new LevelBatch(this.#database, this.#gate, this.#writeBehind);
+    return new LevelBatch(this.#batches, this.#gate, this.#writeBehind);
   }
 
   snapshot(range: StoreRange, concurrency = 1): StoreSnapshot {
@@ -206,38 +210,35 @@ class LevelStore implements KeyValueStore {
   }
 }
 
-/**
- * Hot path (bench: compat/bench, pipelined SET). The library's `put` and `del` process options, encodings and hooks,
- * which takes longer than the native call. So only the first operation uses them, and marks the batch as not empty.
- */
+/** Hot path (bench: compat/bench, pipelined SET). */
 class LevelBatch implements StoreBatch {
-  readonly #database: Database;
+  readonly #pool: BatchPool;
   readonly #gate: WriteGate;
   readonly #writeBehind: WriteBehind;
   #opened: ChainedBatch | null = null;
   #bytes = 0;
+  #isWritten = false;
 
-  constructor(database: Database, gate: WriteGate, writeBehind: WriteBehind) {
+  constructor(pool: BatchPool, gate: WriteGate, writeBehind: WriteBehind) {
     this.#writeBehind = writeBehind;
-    this.#database = database;
+    this.#pool = pool;
     this.#gate = gate;
   }
 
-  /** The library keeps each batch until it is written, and callers may drop one that has stayed empty. */
+  /** The library keeps each batch until it is closed, and callers may drop one that has stayed empty. */
   #batch(): ChainedBatch {
-    return (this.#opened ??= chainedBatch(this.#database));
+    assert(!this.#isWritten, 'a batch is used after its write');
+    return (this.#opened ??= this.#pool.take());
   }
 
   put(key: Uint8Array, value: Uint8Array): void {
     this.#bytes += key.length + value.length;
-    if (this.#opened === null) this.#batch().put(key, value);
-    else this.#opened._put(key, value);
+    this.#batch()._put(key, value);
   }
 
   delete(key: Uint8Array): void {
     this.#bytes += key.length;
-    if (this.#opened === null) this.#batch().del(key);
-    else this.#opened._del(key);
+    this.#batch()._del(key);
   }
 
   write(done: (error: Error | null) => void): void {
@@ -247,8 +248,9 @@ class LevelBatch implements StoreBatch {
       done(error);
     };
     const batch = this.#batch();
+    this.#isWritten = true;
     this.#gate.write(() => {
-      batch.write().then(
+      this.#pool.write(batch, this.#bytes).then(
         () => end(null),
         (error: unknown) => end(writeError(error)),
       );
