@@ -60,7 +60,8 @@ export class LevelIterator implements StoreIterator {
 
   async close(): Promise<void> {
     // A read that still waits in the queue would fail.
-    const chunk = await this.#lastRead?.catch(() => null);
+    const [last] = await Promise.allSettled([this.#lastRead]);
+    const chunk = last.status === 'fulfilled' ? last.value : null;
     const iterator = await this.#iterator;
     if ((chunk?.length ?? 0) >= LARGE_CHUNK_COUNT) await Promise.allSettled([this.nextv(1)]);
     await iterator.close();
