@@ -11,7 +11,7 @@ const CAPACITY_MIN = 16;
 const CAPACITY_KEPT = 4_096;
 const NOTHING = -1;
 /** 2^32 divided by the golden ratio. */
-export const GOLDEN = 0x9e37_79b1;
+const GOLDEN = 0x9e37_79b1;
 
 export class NumberMap<T> {
   #size = 0;
@@ -92,6 +92,7 @@ export class NumberMap<T> {
   }
 }
 
-function homeOf(key: number, mask: number): number {
+/** The bucket of a key in a table of `mask + 1` buckets, which must be a power of two. */
+export function homeOf(key: number, mask: number): number {
   return Math.imul(key, GOLDEN) >>> Math.clz32(mask);
 }

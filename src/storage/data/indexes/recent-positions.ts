@@ -9,33 +9,28 @@
  * entries of overwritten records, and those whose position is not known any more, still need their point reads.
  */
 import type { Timestamp } from '../../../base/ids.ts';
-import { GOLDEN } from '../../../base/maps/number-map.ts';
+import { homeOf } from '../../../base/maps/number-map.ts';
 import { NO_ENTRY } from './types.ts';
 
 /** There are fewer buckets than entries in a full journal, so a deletion and its entry usually share a journal. */
-const BUCKET_BITS = 13;
+const BUCKET_COUNT = 8192;
 
 export class RecentPositions {
-  readonly #timestamps = new Float64Array(1 << BUCKET_BITS).fill(Number.NaN);
-  readonly #positions = new Float64Array(1 << BUCKET_BITS);
+  readonly #timestamps = new Float64Array(BUCKET_COUNT).fill(Number.NaN);
+  readonly #positions = new Float64Array(BUCKET_COUNT);
 
   /** It may displace another position. */
   remember(timestamp: Timestamp, position: number): void {
-    const bucket = bucketOf(timestamp);
+    const bucket = homeOf(timestamp, BUCKET_COUNT - 1);
     this.#timestamps[bucket] = timestamp;
     this.#positions[bucket] = position;
   }
 
   /** Returns a position only once, and NO_ENTRY if none is known. */
   take(timestamp: Timestamp): number {
-    const bucket = bucketOf(timestamp);
+    const bucket = homeOf(timestamp, BUCKET_COUNT - 1);
     if (this.#timestamps[bucket] !== timestamp) return NO_ENTRY;
     this.#timestamps[bucket] = Number.NaN;
     return this.#positions[bucket] ?? NO_ENTRY;
   }
-}
-
-/** Fibonacci hashing, because the low bits of timestamps are mostly zero. */
-function bucketOf(timestamp: Timestamp): number {
-  return Math.imul(timestamp, GOLDEN) >>> (32 - BUCKET_BITS);
 }
