@@ -22,7 +22,7 @@ export interface Load {
   readonly pipeline: number;
   /** Number of random keys, default: KEY_COUNT; or elements of the collection, default: COLLECTION_SIZE. */
   readonly keys?: number;
-  readonly isEphemeral?: true;
+  readonly isEphemeral?: boolean;
   /** Nearly all keys that it names do not exist. */
   readonly isAbsent?: true;
 }

@@ -135,10 +135,10 @@ async function measureRates(options: Options, binary: string): Promise<Rates> {
   const generator = new LoadGenerator(binary, options.quick ? 1.5 : options.seconds);
   try {
     await servers.fill(data);
-    for (const load of loadsOf(wanted)) {
+    for (const group of groupsOf(wanted)) {
       // Round 0 is not counted: code is compiled meanwhile, and files grow to their size.
       for (let round = options.quick ? 1 : 0; round <= (options.quick ? 1 : options.rounds); round += 1) {
-        for (const { contestant } of wanted.filter((measurement) => loadId(measurement.load) === loadId(load))) {
+        for (const { contestant, load } of group) {
           const endpoint = await servers.endpointOf(contestant);
           const length = round === 0 && contestant.startsWith('kahuna') ? WARM_UP_SECONDS : undefined;
           const rate = await generator.measure(endpoint, load, servers.processesOf(contestant), length);
@@ -150,7 +150,7 @@ async function measureRates(options: Options, binary: string): Promise<Rates> {
         }
       }
       // EVALSHA empties the databases; GET needs its keys.
-      if (load.operation === 'EVALSHA') await servers.fill(data);
+      if (group.some(({ load }) => load.operation === 'EVALSHA')) await servers.fill(data);
     }
   } finally {
     await servers.stop();
@@ -171,8 +171,10 @@ function wantedMeasurements(options: Options): Measurement[] {
   return [...byId.values()].filter(({ contestant }) => !options['no-kahuna'] || contestant === 'redis');
 }
 
-function loadsOf(measurements: readonly Measurement[]): Load[] {
-  return [...new Map(measurements.map(({ load }) => [loadId(load), load])).values()];
+/** The measurements of a group alternate. A group has one load, on both durable and ephemeral keys. */
+function groupsOf(measurements: readonly Measurement[]): Measurement[][] {
+  const groupOf = ({ load }: Measurement): string => loadId({ ...load, isEphemeral: false });
+  return [...new Set(measurements.map(groupOf))].map((id) => measurements.filter((each) => groupOf(each) === id));
 }
 
 async function etcdRate(options: Options): Promise<number | null> {
