@@ -20,8 +20,8 @@ import {
 const MB = 1024 * 1024;
 const SAMPLE_MS = 20;
 const SLOW_CLIENT_MS = 3_000;
-/** On a slow machine, 100 clients wait for admission past the default timeout, and redis-benchmark ends at an error. */
-const LONG_TIMEOUT = ['--command-timeout', '30s'];
+/** 100 clients may wait for admission past the default timeout, and redis-benchmark exits on the first error. */
+const LONG_TIMEOUT_ARGS = ['--command-timeout', '30s'];
 
 interface LargeLoad {
   readonly test: 'set' | 'get';
@@ -33,7 +33,7 @@ interface LargeLoad {
 export const LARGE_VALUE_TRIALS: readonly Trial[] = [
   { name: 'large values, 30 MB', measure: (binary) => onThreeNodes(binary, processorTime) },
   { name: 'large values, 512 MB', measure: (binary) => onThreeNodes(binary, largestValue) },
-  { name: 'large values, 100 clients', measure: (binary) => onThreeNodes(binary, manyClients, LONG_TIMEOUT) },
+  { name: 'large values, 100 clients', measure: (binary) => onThreeNodes(binary, manyClients, LONG_TIMEOUT_ARGS) },
 ];
 
 function onThreeNodes(binary: string, measure: typeof processorTime, args: string[] = []): Promise<readonly Figure[]> {

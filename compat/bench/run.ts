@@ -171,7 +171,7 @@ function wantedMeasurements(options: Options): Measurement[] {
   return [...byId.values()].filter(({ contestant }) => !options['no-kahuna'] || contestant === 'redis');
 }
 
-/** The measurements of a group alternate. A group has one load, on both durable and ephemeral keys. */
+/** Groups measurements by load. Durable and ephemeral variants share a group, so that their rounds alternate. */
 function groupsOf(measurements: readonly Measurement[]): Measurement[][] {
   const groupOf = ({ load }: Measurement): string => loadId({ ...load, isEphemeral: false });
   return [...new Set(measurements.map(groupOf))].map((id) => measurements.filter((each) => groupOf(each) === id));

@@ -92,7 +92,7 @@ export class NumberMap<T> {
   }
 }
 
-/** The bucket of a key in a table of `mask + 1` buckets, which must be a power of two. */
+/** The bucket of a key in a table of `mask + 1` buckets. That count must be a power of two. */
 export function homeOf(key: number, mask: number): number {
   return Math.imul(key, GOLDEN) >>> Math.clz32(mask);
 }

@@ -15,6 +15,7 @@ import { NO_ENTRY } from './types.ts';
 /** There are fewer buckets than entries in a full journal, so a deletion and its entry usually share a journal. */
 const BUCKET_COUNT = 8192;
 
+/** Timestamps are hashed, because their low bits are mostly zero. */
 export class RecentPositions {
   readonly #timestamps = new Float64Array(BUCKET_COUNT).fill(Number.NaN);
   readonly #positions = new Float64Array(BUCKET_COUNT);
