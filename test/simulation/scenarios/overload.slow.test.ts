@@ -41,13 +41,17 @@ describe('a flood', () => {
     pay();
   }
 
-  /** Returns the outcomes of the pipelines that have ended. */
-  function flood(connections: number, depth: number): Outcome[][] {
+  /** Each client repeats its pipeline while `goesOn` is true. Returns the outcomes of the clients that have ended. */
+  function flood(connections: number, depth: number, goesOn = () => false): Outcome[][] {
     const ended: Outcome[][] = [];
-    for (let i = 0; i < connections; i++) {
-      const requests = Array.from({ length: depth }, () => ['INCR', 'count']);
-      void new SimClient(cluster.world, `flood${i}`, entry.name).pipeline(requests).then((all) => ended.push([...all]));
-    }
+    const requests = Array.from({ length: depth }, () => ['INCR', 'count']);
+    const send = async (client: SimClient): Promise<void> => {
+      const outcomes: Outcome[] = [];
+      do outcomes.push(...(await client.pipeline(requests)));
+      while (goesOn());
+      ended.push(outcomes);
+    };
+    for (let i = 0; i < connections; i++) void send(new SimClient(cluster.world, `flood${i}`, entry.name));
     return ended;
   }
 
@@ -99,10 +103,12 @@ describe('a flood', () => {
       return backgroundMs / foregroundMs;
     };
     assert.ok(Array.isArray(await cluster.mustCall(other, 'KAHUNA.BACKUP', 'PAGE', String(at), '0')));
-    const ended = flood(20, 300);
+    let isMeasuring = true;
+    const ended = flood(20, 300, () => isMeasuring);
     await cluster.pass(500);
     const meanwhile = await slowdown();
-    assert.ok(meanwhile > 2.5 && ended.length < 20, `${meanwhile}`);
+    isMeasuring = false;
+    assert.ok(meanwhile > 2.5, `${meanwhile}`);
     await cluster.until('the flood has ended', () => ended.length === 20);
     await cluster.pass(1_500);
     const afterwards = await slowdown();
