@@ -8,6 +8,8 @@ import type { Fault, Strike } from './fault.ts';
 
 const CONNECTIONS = 4;
 const DEPTH = 250;
+/** The counters of a flood stay behind if another fault interrupts it. */
+export const FLOOD_PREFIX = 'flood';
 export const FLOOD_SERVED = 'floods that were served without an error';
 
 async function flood(strike: Strike): Promise<void> {
@@ -17,7 +19,7 @@ async function flood(strike: Strike): Promise<void> {
   if (admission === undefined) return;
   const { delayedCount } = admission;
   const send = async (): Promise<readonly Outcome[]> => {
-    const key = `flood${strike.random.u32()}`;
+    const key = `${FLOOD_PREFIX}${strike.random.u32()}`;
     const client = new SimClient(world, key, machine.name);
     const outcomes = await client.pipeline([...Array.from({ length: DEPTH }, () => ['INCR', key]), ['DEL', key]]);
     client.disconnect();

@@ -1,6 +1,7 @@
 /** Clients that fill a bounded cache, unevenly over its partitions, and hold locks among its keys. */
 import { storedSize } from '../../../src/values/stored-size.ts';
 import { checkEviction } from '../checkers/eviction.ts';
+import { FLOOD_PREFIX } from '../faults/flood.ts';
 import { Actor, actors, mustRead, type Workload } from '../workload.ts';
 import { STRING_LOCK } from './library-lock.ts';
 import type { Request, Stage } from './stage.ts';
@@ -111,8 +112,13 @@ export class EvictionWorkload implements Workload {
     const { reply: keys } = await mustRead(actor, 'KEYS', '*');
     const held = new Set(Array.isArray(keys) ? keys.map(String) : []);
     const { reply: info } = await mustRead(actor, 'INFO', 'memory');
+    const counters = new Map<string, string>();
+    for (const key of [...held].filter((name) => name.startsWith(FLOOD_PREFIX))) {
+      const { reply } = await mustRead(actor, 'GET', key);
+      if (typeof reply === 'string') counters.set(key, reply);
+    }
     const bytesOf = (names: Iterable<string>): number =>
-      [...names].reduce((sum, key) => sum + storedSize(key, valueOf(key)), 0);
+      [...names].reduce((sum, key) => sum + storedSize(key, counters.get(key) ?? valueOf(key)), 0);
     this.#stage.mark(EVICTED, this.#entries.filter((key) => !held.has(key)).length);
     this.#broken = checkEviction({
       limitBytes: DATA_BYTES_MAX,
