@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 
 import { waitFor } from '../../harness/wait.ts';
-import { adviceIfMissing, extractRelease, LAST_RELEASE } from '../upgrade/releases.ts';
+import { adviceIfMissing, extractRelease, RELEASE_0_3 } from '../upgrade/releases.ts';
 import { check } from './checks.ts';
 import { APPS, CORE, ControlPlane } from './control-plane.ts';
 import { LIMIT_MS } from './engine.ts';
@@ -27,7 +27,7 @@ export async function checkRollouts(): Promise<void> {
   const plane = await ControlPlane.start();
   const scene = { plane, kubelet: new Kubelet(plane) };
   const steps: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
-    [`upgrade from the chart of ${LAST_RELEASE.name}`]: checkReleasedChart,
+    [`upgrade from the chart of ${RELEASE_0_3.name}`]: checkReleasedChart,
     'install, adopt a release': checkAdoption,
     'a pod is down': checkPodDown,
     'a pod fails midway': checkFailureMidway,
@@ -66,9 +66,9 @@ async function finish({ kubelet }: Scene): Promise<string[]> {
 /** The first upgrade already keeps the majority, with either way to pass the values, and Helm can undo it. */
 async function checkReleasedChart(scene: Scene): Promise<void> {
   const { plane, kubelet } = scene;
-  const advice = adviceIfMissing(LAST_RELEASE.commit);
+  const advice = adviceIfMissing(RELEASE_0_3.commit);
   if (advice !== null) throw new Error(advice);
-  const released = join(await extractRelease(LAST_RELEASE.commit, CHART_PATH), CHART_PATH);
+  const released = join(await extractRelease(RELEASE_0_3.commit, CHART_PATH), CHART_PATH);
   const secrets = async (): Promise<object> =>
     (await plane.call<{ data: object }>('GET', `${CORE}/secrets/kahuna`)).data;
   await plane.helm('install', 'kahuna', released, '--set', 'minReadySeconds=0', '--wait');

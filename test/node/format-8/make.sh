@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Makes the data directory, the backup and the archive of this folder with a built checkout:
+# Makes the data directory, the backup and the archive of this folder with a built checkout of commit c464ee4d, which
+# is release 0.4.0:
 #   test/node/format-8/make.sh CHECKOUT
-# The format is not released yet, so run this again whenever it changes.
+# The format is released, so the stored files must not be written again.
 source "$(dirname "$0")/../stored-directory.sh"
 
 export KAHUNA_MERGE_SIZE=5
