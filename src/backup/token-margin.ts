@@ -1,9 +1,12 @@
 /** Lets fencing tokens and sequences skip the values that may have been given out after a backup. */
 import { timestampFromMs } from '../base/hlc.ts';
-import type { Timestamp } from '../base/ids.ts';
+import { type Slot, SLOT_COUNT, type Timestamp } from '../base/ids.ts';
 import { CLOCK_AHEAD_MAX_MS } from '../partition/limits.ts';
 import { decodeContent, encodeContent } from '../partition/records/backup/entries.ts';
-import { DATABASE_COUNT, descriptorOf, type Value } from '../values/value.ts';
+import { hasTokens, markOf, NO_TOKENS } from '../values/lock-marks.ts';
+import { floorNameOfSlot } from '../values/locks/floors.ts';
+import { Lock } from '../values/locks/lock.ts';
+import { DATABASE_COUNT, descriptorOf, LOCK_NAMESPACE, type Value } from '../values/value.ts';
 import type { Entries } from './chunks.ts';
 
 /**
@@ -17,13 +20,24 @@ export function durableTokenFloor(nowMs: number, newest: Timestamp): number {
   return Math.max(timestampFromMs(nowMs), newest) + timestampFromMs(CLOCK_AHEAD_MAX_MS);
 }
 
-/** `tokenFloor`: the highest token of each lock becomes at least this. */
+/** `tokenFloor`: the next token of every name is above this, also if the entries do not know the name. */
 export async function* advanced(entries: Entries, count: number, tokenFloor: number): Entries {
+  const floors = new Set<Slot>();
   for await (const entry of entries) {
-    const content = entry.namespace < DATABASE_COUNT ? null : decodeContent(entry.body);
-    if (content?.kind !== 'whole') yield entry;
-    else
-      yield { ...entry, body: encodeContent({ ...content, value: advancedValue(content.value, count, tokenFloor) }) };
+    if (entry.namespace === LOCK_NAMESPACE && entry.key === floorNameOfSlot(entry.slot)) floors.add(entry.slot);
+    const content = entry.subkey === '' ? decodeContent(entry.body) : null;
+    if (content?.kind !== 'whole' || (entry.namespace < DATABASE_COUNT && !hasTokens(content.lockMark))) {
+      yield entry;
+      continue;
+    }
+    // The owners of a key may have been replaced after the backup, so they lose their tokens.
+    const lockMark = markOf(content.lockMark?.hasHint === true, NO_TOKENS);
+    const value = advancedValue(content.value, count, tokenFloor);
+    yield { ...entry, body: encodeContent({ ...content, value, lockMark }) };
+  }
+  const body = encodeContent({ kind: 'whole', database: LOCK_NAMESPACE, expiresAtMs: 0, value: new Lock(tokenFloor) });
+  for (let slot = 0; slot < SLOT_COUNT; slot++) {
+    if (!floors.has(slot)) yield { slot, namespace: LOCK_NAMESPACE, key: floorNameOfSlot(slot), subkey: '', body };
   }
 }
 

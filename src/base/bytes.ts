@@ -357,6 +357,11 @@ export function putU32(target: Uint8Array, at: number, value: number): void {
   target[at + 3] = value >>> 24;
 }
 
+export function putU16(target: Uint8Array, at: number, value: number): void {
+  target[at] = value;
+  target[at + 1] = value >>> 8;
+}
+
 export function getU32(source: Uint8Array, at: number): number {
   return (
     ((source[at] ?? 0) |

@@ -367,7 +367,8 @@ export interface OpenTransaction {
   publish(publication: Publication): ErrorReply | null;
   /** Commit timestamp, or an error. */
   commit(): Promise<Reply>;
-  rollback(): void;
+  /** Later commands of the transaction, and its commit, get `reason` as their error. */
+  rollback(reason?: ErrorReply): void;
   status(): TransactionStatus;
 }
 

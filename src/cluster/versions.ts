@@ -101,6 +101,7 @@ export const VERSIONS: KnownVersions = [
     ],
   },
   {
+    // Release 0.4.0.
     number: 5,
     dataFormat: 8,
     layouts: 'c6b54aa0b8b61131',
@@ -120,6 +121,12 @@ export const VERSIONS: KnownVersions = [
       'forwardedTraces',
       'pipelineOrder',
     ],
+  },
+  {
+    number: 6,
+    dataFormat: 9,
+    layouts: 'e3b0c44298fc1c14',
+    features: ['keyTokens', 'lockScopes'],
   },
 ];
 

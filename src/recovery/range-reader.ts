@@ -34,6 +34,7 @@ import { openRecord } from '../storage/data/records.ts';
 import { decodeKeyRecord } from '../values/codec.ts';
 import { fieldExpiryOf, valueOf } from '../values/collections/field-ttl.ts';
 import { LargeCollection } from '../values/collections/large.ts';
+import { NO_MARK } from '../values/lock-marks.ts';
 import { PagedString } from '../values/string.ts';
 import { DATABASE_COUNT, ONCE_NAMESPACE, type Namespace } from '../values/value.ts';
 import type { ValueBlob } from '../values/blob.ts';
@@ -114,9 +115,9 @@ export class RangeReader {
     try {
       const { timestamp, payload } = openRecord(recordKey, sealed);
       if (timestamp <= (this.#flushedAt[name.namespace] ?? 0)) return;
-      const { expiresAtMs, hasLockHint, value = await this.#longValue(name) } = decodeKeyRecord(payload);
+      const { expiresAtMs, lockMark, value = await this.#longValue(name) } = decodeKeyRecord(payload);
       if (value instanceof LargeCollection) await this.#mustBeIntact(name.slot, value);
-      yield* this.#value(name, write?.object ?? { value, expiresAtMs, hasLockHint });
+      yield* this.#value(name, write?.object ?? { value, expiresAtMs, lockMark });
       if (value instanceof LargeCollection) yield* this.#elements(name, value, write?.elements ?? new Map());
     } catch (error) {
       if (!isDamage(error)) throw error;
@@ -134,12 +135,12 @@ export class RangeReader {
   }
 
   /** The head of a key, and the pieces of a long string. */
-  *#value(name: EntryName, { value, expiresAtMs, hasLockHint = false }: ValueBlob): Generator<Entry> {
+  *#value(name: EntryName, { value, expiresAtMs, lockMark = NO_MARK }: ValueBlob): Generator<Entry> {
     const database = name.namespace < DATABASE_COUNT ? this.#namespaces.indexOf(name.namespace) : name.namespace;
     const isLong = value instanceof PagedString;
     yield entryOf(
       name,
-      headOf({ value: isLong ? undefined : value, expiresAtMs, hasLockHint }, database, this.#source.wallAheadMs),
+      headOf({ value: isLong ? undefined : value, expiresAtMs, lockMark }, database, this.#source.wallAheadMs),
     );
     if (isLong) for (const [i, page] of value.pages.entries()) yield entryOf(name, pieceOf(page), u32Text(i));
   }

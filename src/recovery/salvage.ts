@@ -24,6 +24,7 @@ import { decodeContent, type Entry } from '../partition/records/backup/entries.t
 import { readOpenTransactions } from '../partition/records/open-transactions.ts';
 import { METADATA_SLOT } from '../storage/data/keys.ts';
 import type { LogIdentity } from '../storage/log/types.ts';
+import { isFloorName } from '../values/locks/floors.ts';
 import { allocate, Sequence } from '../values/sequences/sequence.ts';
 import { SEQUENCE_NAMESPACE } from '../values/value.ts';
 import { differentClusters, membersOf, mustShareHistory, type Outline, outlineOf } from './old-cluster.ts';
@@ -147,7 +148,7 @@ async function copyRanges({ members, ranges, unusable }: Found, options: Salvage
   const exhausted = new Listing<string>();
   async function* counted(entries: Entries): Entries {
     for await (const entry of entries) {
-      if (entry.subkey === '' && entry.slot !== METADATA_SLOT) keys++;
+      if (entry.subkey === '' && entry.slot !== METADATA_SLOT && !isFloorName(entry.key)) keys++;
       if (isExhaustedSequence(entry)) exhausted.add(entry.key);
       yield entry;
     }

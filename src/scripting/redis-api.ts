@@ -20,7 +20,7 @@ const REPL_ALL = 3;
 /** Units charged for one command. */
 const COMMAND_UNITS = 100;
 
-type Calls = Pick<ScriptRun, 'call' | 'checkCommand' | 'log'>;
+type Calls = Pick<ScriptRun, 'call' | 'failed' | 'checkCommand' | 'log'>;
 
 /** A command in which the script has paused. */
 interface SuspendedCall {
@@ -77,12 +77,12 @@ export class RedisApi {
 
   /** Pushes the reply of the repeated command, or raises its error. */
   answerSuspended(L: LuaState): number {
-    const { reply, raises } = mustExist(this.#suspended, 'a command is suspended');
+    const { argv, reply, raises } = mustExist(this.#suspended, 'a command is suspended');
     assert(reply !== SUSPENDED, 'a script continues once its command has a reply');
     this.#suspended = null;
     // The script may spend all its time waiting, and execute too few instructions for a check.
     this.#budget.checkLimits(L);
-    return this.#answer(L, reply, raises);
+    return this.#answer(L, argv, reply, raises);
   }
 
   /**
@@ -144,8 +144,9 @@ export class RedisApi {
   #call(L: LuaState, raises: boolean): number {
     if (this.#budget.isAborted) return this.#budget.continueAbort(L);
     if (this.#suspended !== null) return this.answerSuspended(L);
-    const argv = this.#arguments(L);
-    if (argv instanceof ErrorReply) return this.#answerError(L, argv.text, raises);
+    const argv = new Array<Buffer>(this.#lua.top(L));
+    const invalid = this.#readArguments(L, argv);
+    if (invalid !== null) return this.#reportFailure(L, argv, invalid) ?? this.#answerError(L, invalid.text, raises);
     this.#budget.charge(L, COMMAND_UNITS);
     let reply: Reply | typeof SUSPENDED;
     try {
@@ -155,13 +156,25 @@ export class RedisApi {
       if (!(error instanceof ReplyError)) return this.#budget.abort(L, error);
       reply = error.reply;
     }
-    if (reply !== SUSPENDED) return this.#answer(L, reply, raises);
+    if (reply !== SUSPENDED) return this.#answer(L, argv, reply, raises);
     this.#suspended = { argv, raises, reply };
     return this.#lua.api.lua_yield(L, 0);
   }
 
-  #answer(L: LuaState, reply: Reply, raises: boolean): number {
+  /** Null if the script may go on. */
+  #reportFailure(L: LuaState, argv: Buffer[], error: ErrorReply): number | null {
+    try {
+      if (argv.length > 0) this.#mustRun().failed?.(argv, error);
+      return null;
+    } catch (thrown) {
+      return this.#budget.abort(L, thrown);
+    }
+  }
+
+  #answer(L: LuaState, argv: Buffer[], reply: Reply, raises: boolean): number {
     if (reply instanceof ErrorReply) {
+      const aborted = this.#reportFailure(L, argv, reply);
+      if (aborted !== null) return aborted;
       this.#converter.pushError(L, reply.text);
       this.#lua.pushLatin1(L, 'ignore_error_stats_update');
       this.#lua.api.lua_pushboolean(L, 1);
@@ -172,24 +185,24 @@ export class RedisApi {
     return 1;
   }
 
-  /** The arguments of the running function as a request. Empties the stack. */
-  #arguments(L: LuaState): Buffer[] | ErrorReply {
+  /** Fills `argv` with the arguments of the running function, up to the first invalid one. Empties the stack. */
+  #readArguments(L: LuaState, argv: Buffer[]): ErrorReply | null {
     const lua = this.#lua;
     const count = lua.top(L);
     if (count === 0) return SCRIPT_NO_ARGUMENTS;
-    const argv = new Array<Buffer>(count);
     for (let index = 1; index <= count; index++) {
       const address = lua.slot(L, index);
       const type = lua.typeAt(address);
       if (type === TYPE.string) argv[index - 1] = this.#cache.ofString(L, index, lua.pointerAt(address));
       else if (type === TYPE.number) argv[index - 1] = this.#cache.ofNumber(lua.numberAt(address));
       else {
+        argv.length = index - 1;
         lua.clear(L);
         return SCRIPT_ARGUMENT_TYPE;
       }
     }
     lua.clear(L);
-    return argv;
+    return null;
   }
 
   /** Pushes an error of the API itself; `text` has no code. */
@@ -275,8 +288,9 @@ export class RedisApi {
   }
 
   #aclCheckCommand(L: LuaState): number {
-    const argv = this.#arguments(L);
-    if (argv instanceof ErrorReply) return this.#answerError(L, argv.text, true);
+    const argv: Buffer[] = [];
+    const invalid = this.#readArguments(L, argv);
+    if (invalid !== null) return this.#answerError(L, invalid.text, true);
     const isAllowed = this.#mustRun().checkCommand(argv);
     if (isAllowed === undefined) return this.#fail(L, 'Invalid command passed to redis.acl_check_cmd()', true);
     this.#lua.api.lua_pushboolean(L, isAllowed ? 1 : 0);

@@ -1,5 +1,5 @@
 /** The input of one run of a script, and its access to commands. */
-import type { Protocol, Reply } from '../resp/reply.ts';
+import type { ErrorReply, Protocol, Reply } from '../resp/reply.ts';
 import type { Library } from './library.ts';
 
 /** Levels of redis.log, with Redis's numbers. */
@@ -38,6 +38,8 @@ export interface ScriptRun {
    * is thrown to its caller. The argument list belongs to the callee. SUSPENDED is allowed only if `maySuspend`.
    */
   readonly call: (argv: Buffer[], mode: CallMode, maySuspend: boolean) => Reply | typeof SUSPENDED;
+  /** Is told of each call that gets an error, with its leading valid words. It may throw to end the run. */
+  readonly failed?: (argv: Buffer[], error: ErrorReply) => void;
   /** True if the session's user may run the command; undefined if the command does not exist. */
   readonly checkCommand: (argv: Buffer[]) => boolean | undefined;
   readonly log: ScriptLog;

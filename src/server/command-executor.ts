@@ -87,7 +87,7 @@ export class CommandExecutor {
   #readsAtOnce(session: Session, entry: CommandEntry, argv: readonly Buffer[]): boolean {
     const { protocol, isNoTouch, mark } = session;
     const command = mustExist(entry.data, 'a data command has a spec');
-    const database = databaseOfCall(command, argv, session.database);
+    const database = databaseOfCall(command, argv, session.database, this.#context.cluster);
     const reply = this.#context.cluster.answerAtOnce({ command, argv, database, protocol, isNoTouch, mark });
     if (reply === undefined) return false;
     this.#recorder.recordCall(session, entry, argv, session.nowMs, reply);

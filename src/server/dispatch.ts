@@ -24,6 +24,7 @@ import type { RequestChecks, SentRequest } from './request-checks.ts';
 import { GATE } from './session/session-state.ts';
 import { STALL } from './session/stall.ts';
 import type { Session } from './session/session.ts';
+import { wrappedAt } from './wrapped-command.ts';
 
 const ORDERED = ENTRY.afterEarlier | ENTRY.publishing;
 
@@ -46,7 +47,7 @@ export class Dispatcher {
     const entry = this.#find(session, argv);
     if (entry === null) return;
     const refusal = acceptsArguments(entry, argv) ? this.#admit(session, entry, argv) : wrongArity(entry.fullName);
-    if (refusal !== null) this.#reject(session, entry, refusal);
+    if (refusal !== null) this.#reject(session, entry, argv, refusal);
   }
 
   /** The entry, or null after answering that there is none. */
@@ -55,7 +56,7 @@ export class Dispatcher {
     assert(name !== undefined, 'a request has a name');
     const entry = this.#context.table.find(name);
     if (entry === undefined) {
-      this.#reject(session, null, unknownCommand(argv));
+      this.#reject(session, null, argv, unknownCommand(argv));
       return null;
     }
     const { subcommands } = entry;
@@ -64,7 +65,7 @@ export class Dispatcher {
     const spelling = spellingOf(second);
     const subcommand = subcommands.get(spelling) ?? subcommands.get(spelling.toUpperCase());
     if (subcommand !== undefined) return subcommand;
-    this.#reject(session, null, unknownSubcommand(entry.fullName, second));
+    this.#reject(session, null, argv, unknownSubcommand(entry.fullName, second));
     return null;
   }
 
@@ -112,7 +113,7 @@ export class Dispatcher {
     const command = once?.wrapped ?? request;
     const objection = this.#checks.objection(session, request, command, gate);
     if (objection !== null) {
-      if (objection !== 'held') this.#reject(session, entry, objection);
+      if (objection !== 'held') this.#reject(session, entry, argv, objection);
       return false;
     }
     session.beginReply();
@@ -132,8 +133,8 @@ export class Dispatcher {
     return false;
   }
 
-  /** An error before anything ran: it makes an open MULTI fail as a whole. */
-  #reject(session: Session, entry: CommandEntry | null, error: ErrorReply): void {
+  /** An error before anything ran: it makes an open MULTI fail as a whole, and that of a fence ends KAHUNA.TX. */
+  #reject(session: Session, entry: CommandEntry | null, argv: readonly Buffer[], error: ErrorReply): void {
     if (entry !== null) entry.stats.rejected++;
     this.#context.stats.recordError(error);
     session.beginReply();
@@ -146,6 +147,11 @@ export class Dispatcher {
       return;
     }
     session.transaction?.abort();
+    if (session.openTransaction !== null && entry !== null) {
+      const command =
+        (entry.bits & ENTRY.wraps) === 0 ? entry : this.#context.table.resolve(argv.slice(wrappedAt(argv)));
+      if (command?.data?.isFence === true) session.openTransaction.rollback(error);
+    }
     session.tracking?.begin(entry, session.transaction !== null);
     session.answer(error);
   }

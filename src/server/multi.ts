@@ -66,6 +66,8 @@ export function execTransaction(
   // Rights may have changed since the commands were queued, and a log-in among them changes those of the later ones.
   if (session.user.rights !== null || (calls.length < queued.length && queued.some(({ entry }) => isLogin(entry)))) {
     queued = checkedQueue(session, queued);
+    for (const { entry, refusal } of queued)
+      if (refusal && entry.data?.isFence === true) return fail(execAbortBecause(refusal));
     calls = callsOf(session, queued);
   }
   const { once } = transaction;

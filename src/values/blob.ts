@@ -13,14 +13,8 @@ import { assert } from '../base/assert.ts';
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { KahunaError } from '../base/errors.ts';
 import type { Schema } from '../base/schema.ts';
-import {
-  assembleValue,
-  changedPages,
-  decodeKeyRecord,
-  encodedSize,
-  encodeKeyRecordInto,
-  setLockHint,
-} from './codec.ts';
+import { assembleValue, changedPages, decodeKeyRecord, encodedSize, encodeKeyRecordInto } from './codec.ts';
+import { type LockMark, NO_MARK } from './lock-marks.ts';
 import { valueBytes } from './memory.ts';
 import { descriptorOf, type Value } from './value.ts';
 
@@ -30,20 +24,18 @@ export interface ValueBlob {
   readonly value: Value;
   /** Partition time in ms; 0 = never. */
   readonly expiresAtMs: number;
-  /** See lock-hints.ts. */
-  readonly hasLockHint?: boolean;
+  readonly lockMark?: LockMark | undefined;
 }
 
 export const BLOB: Schema<ValueBlob> = { write: writeBlob, read: readBlob };
 
-export function writeBlob(writer: ByteWriter, { value: held, expiresAtMs, hasLockHint }: ValueBlob): void {
+export function writeBlob(writer: ByteWriter, { value: held, expiresAtMs, lockMark }: ValueBlob): void {
   const value = typeof held === 'string' ? held : (descriptorOf(held).detached?.(held) ?? held);
-  const size = encodedSize(value, expiresAtMs);
+  const size = encodedSize(value, expiresAtMs, lockMark);
   writer.varint(size);
   const start = writer.reserve(size);
-  const end = encodeKeyRecordInto(writer.memory, start, value, expiresAtMs);
+  const end = encodeKeyRecordInto(writer.memory, start, { value, expiresAtMs, lockMark });
   assert(end === start + size, `a record of ${end - start} bytes was sized as ${size}`);
-  if (hasLockHint === true) setLockHint(writer.memory, start);
   if (typeof value === 'string') {
     writer.varint(0);
     return;
@@ -70,6 +62,6 @@ export function readBlob(reader: ByteReader): ValueBlob {
   }
   const pages: Uint8Array[] = [];
   for (let left = count; left > 0; left--) pages.push(Uint8Array.from(reader.lengthPrefixed()));
-  const { expiresAtMs, hasLockHint, value = assembleValue(decoded, pages) } = decoded;
-  return hasLockHint ? { value, expiresAtMs, hasLockHint } : { value, expiresAtMs };
+  const { expiresAtMs, lockMark, value = assembleValue(decoded, pages) } = decoded;
+  return lockMark !== NO_MARK ? { value, expiresAtMs, lockMark } : { value, expiresAtMs };
 }

@@ -6,8 +6,9 @@
  *
  *   0  u8   the number of the type
  *   1  u8   flags: 1 = the key expires, 2 = it has pages, and the RECORD_FLAGS of descriptor.ts;
- *           for a string or a small hash, 64 = it has the lock hint (lock-hints.ts)
+ *           for a string or a small hash, 64 = it has the lock hint (lock-marks.ts); 32 = it states tokens
  *   2  u64  time of expiry in ms, at least 1                        (only with flag 1)
+ *      u16  bytes of the tokens, then each: u64 token | u16 length | owner   (only with flag 32; cluster version 6)
  *   …  the body, which the type's descriptor writes, to the end of the record
  *
  * A record has exactly one encoding. Decoding checks every bound, and throws KahunaError 'VALUE_MALFORMED' for bytes
@@ -15,7 +16,7 @@
  * newer format.
  */
 import { AssertionFailure, assert } from '../base/assert.ts';
-import { ByteReader, getU64, putU64 } from '../base/bytes.ts';
+import { ByteReader, getU64, putU16, putU64 } from '../base/bytes.ts';
 import { writeLatin1 } from '../base/latin1.ts';
 import { earlierOf } from './collections/field-ttl.ts';
 import { LargeCollection } from './collections/large.ts';
@@ -23,7 +24,8 @@ import { PackedCollection } from './collections/packed.ts';
 import { firstFieldExpiryIn } from './collections/stored-field-ttls.ts';
 import { COLLECTIONS } from './collections/types.ts';
 import { type Assembly, malformed, type PagedHeader, type Paging, readAll, RECORD_FLAGS } from './descriptor.ts';
-import { asBuffer, STRING_INLINE_BYTES_MAX } from './string.ts';
+import { type KeyToken, type LockMark, type MarkedKey, markOf, NO_MARK } from './lock-marks.ts';
+import { asBuffer, latin1, STRING_INLINE_BYTES_MAX } from './string.ts';
 import { stringDescriptor } from './string-descriptor.ts';
 import { type Collection, descriptorByNumber, descriptorOf, type Value, type ValueType } from './value.ts';
 
@@ -31,9 +33,12 @@ export { readPayload } from './collections/descriptor.ts';
 
 const FLAG_EXPIRES = 1;
 const FLAG_PAGED = 2;
+const FLAG_TOKENS = 32;
 const FLAG_LOCK_HINT = 64;
 const HEADER_BYTES = 2;
 const EXPIRY_BYTES = 8;
+const LENGTH_BYTES = 2;
+const TOKEN_BYTES = 8;
 const STRING_NUMBER = stringDescriptor.number;
 
 /** A decoded key record. `value` is undefined if pages have to be read first: then call `assembleValue`. */
@@ -41,7 +46,7 @@ export interface DecodedKey {
   readonly type: ValueType;
   /** 0 = never. */
   readonly expiresAtMs: number;
-  readonly hasLockHint: boolean;
+  readonly lockMark: LockMark;
   readonly value: Value | undefined;
   /** Page records of the value: numbers from `firstPage` up to, not including, `firstPage + pageCount`. */
   readonly firstPage: number;
@@ -70,21 +75,29 @@ export function hasPages(value: Value | undefined): boolean {
 }
 
 /** Number of bytes that `encodeKeyRecordInto` will write. */
-export function encodedSize(value: Value, expiresAtMs: number): number {
+export function encodedSize(value: Value, expiresAtMs: number, { tokens } = NO_MARK): number {
   const bodySize = typeof value === 'string' ? value.length : descriptorOf(value).size(value);
-  return HEADER_BYTES + (expiresAtMs === 0 ? 0 : EXPIRY_BYTES) + bodySize;
+  return HEADER_BYTES + (expiresAtMs === 0 ? 0 : EXPIRY_BYTES) + (tokens === null ? 0 : tokensSize(tokens)) + bodySize;
 }
 
 /** Writes the key record at `offset`, where `encodedSize` bytes must be free; returns the offset after it. */
-export function encodeKeyRecordInto(target: Uint8Array, offset: number, value: Value, expiresAtMs: number): number {
-  let flags = 0;
+export function encodeKeyRecordInto(
+  target: Uint8Array,
+  offset: number,
+  { value, expiresAtMs, lockMark = NO_MARK }: MarkedKey,
+): number {
+  let flags = lockMark.hasHint ? FLAG_LOCK_HINT : 0;
   let at = offset + HEADER_BYTES;
   if (expiresAtMs !== 0) {
     const isTime = expiresAtMs > 0 && expiresAtMs <= Number.MAX_SAFE_INTEGER;
     if (!isTime) throw new AssertionFailure(`${expiresAtMs} is not a time of expiry`);
-    flags = FLAG_EXPIRES;
+    flags |= FLAG_EXPIRES;
     putU64(target, at, expiresAtMs);
     at += EXPIRY_BYTES;
+  }
+  if (lockMark.tokens !== null) {
+    flags |= FLAG_TOKENS;
+    at = writeTokens(target, at, lockMark.tokens);
   }
   if (typeof value === 'string') {
     target[offset] = STRING_NUMBER;
@@ -94,14 +107,43 @@ export function encodeKeyRecordInto(target: Uint8Array, offset: number, value: V
   const descriptor = descriptorOf(value);
   if ((descriptor.paging?.pages(value).length ?? 0) > 0) flags |= FLAG_PAGED;
   target[offset] = descriptor.number;
-  target[offset + 1] = flags | (descriptor.flags?.(value) ?? 0);
+  flags |= descriptor.flags?.(value) ?? 0;
+  assert(
+    !lockMark.hasHint || mayHaveLockHint(descriptor.number, flags),
+    'only a string or a small hash has the lock hint',
+  );
+  target[offset + 1] = flags;
   return descriptor.write(target, at, value);
 }
 
-/** Sets the lock hint in the record of a string or a small hash, which begins at `offset`. */
-export function setLockHint(target: Uint8Array, offset: number): void {
-  assert(mayHaveLockHint(target[offset], target[offset + 1] ?? 0), 'only a string or a small hash has the lock hint');
-  target[offset + 1] = (target[offset + 1] ?? 0) | FLAG_LOCK_HINT;
+function tokensSize(tokens: readonly KeyToken[]): number {
+  return tokens.reduce((bytes, { owner }) => bytes + TOKEN_BYTES + LENGTH_BYTES + owner.length, LENGTH_BYTES);
+}
+
+function writeTokens(target: Uint8Array, offset: number, tokens: readonly KeyToken[]): number {
+  let at = offset + LENGTH_BYTES;
+  for (const { token, owner } of tokens) {
+    putU64(target, at, token);
+    putU16(target, at + TOKEN_BYTES, owner.length);
+    at = writeLatin1(target, at + TOKEN_BYTES + LENGTH_BYTES, owner);
+  }
+  putU16(target, offset, at - offset - LENGTH_BYTES);
+  return at;
+}
+
+/** The offset after the tokens that begin at `offset`. */
+function afterTokens(bytes: Uint8Array, offset: number): number {
+  return offset + LENGTH_BYTES + (bytes[offset] ?? 0) + 256 * (bytes[offset + 1] ?? 0);
+}
+
+function readTokens(payload: Uint8Array, offset: number): readonly KeyToken[] {
+  const end = afterTokens(payload, offset);
+  if (end > payload.length) throw malformed('a key record is cut');
+  return readAll(new ByteReader(payload.subarray(offset + LENGTH_BYTES, end)), (reader) => {
+    const tokens: KeyToken[] = [];
+    while (reader.remaining > 0) tokens.push({ token: reader.u64(), owner: latin1(reader.bytes(reader.u16())) });
+    return tokens;
+  });
 }
 
 function mayHaveLockHint(number: number | undefined, flags: number): boolean {
@@ -109,11 +151,10 @@ function mayHaveLockHint(number: number | undefined, flags: number): boolean {
 }
 
 /** The key record in newly allocated memory. */
-export function encodeKeyRecord(value: Value, expiresAtMs: number, hasLockHint = false): Uint8Array {
-  const bytes = new Uint8Array(encodedSize(value, expiresAtMs));
-  const end = encodeKeyRecordInto(bytes, 0, value, expiresAtMs);
+export function encodeKeyRecord(value: Value, expiresAtMs: number, lockMark = NO_MARK): Uint8Array {
+  const bytes = new Uint8Array(encodedSize(value, expiresAtMs, lockMark));
+  const end = encodeKeyRecordInto(bytes, 0, { value, expiresAtMs, lockMark });
   assert(end === bytes.length, `a record of ${end} bytes was sized as ${bytes.length}`);
-  if (hasLockHint) setLockHint(bytes, 0);
   return bytes;
 }
 
@@ -127,8 +168,8 @@ export function decodeKeyRecord(payload: Uint8Array): DecodedKey {
   const number = payload[0];
   const allFlags = payload[1];
   if (number === undefined || allFlags === undefined) throw malformed('a key record is cut');
-  const hasLockHint = (allFlags & FLAG_LOCK_HINT) !== 0 && mayHaveLockHint(number, allFlags);
-  const flags = hasLockHint ? allFlags & ~FLAG_LOCK_HINT : allFlags;
+  const hasHint = (allFlags & FLAG_LOCK_HINT) !== 0 && mayHaveLockHint(number, allFlags);
+  const flags = allFlags & ~(hasHint ? FLAG_LOCK_HINT | FLAG_TOKENS : FLAG_TOKENS);
   let at = HEADER_BYTES;
   let expiresAtMs = 0;
   if ((flags & FLAG_EXPIRES) !== 0) {
@@ -138,8 +179,13 @@ export function decodeKeyRecord(payload: Uint8Array): DecodedKey {
     if (expiresAtMs === 0 || expiresAtMs > Number.MAX_SAFE_INTEGER)
       throw malformed(`${expiresAtMs} is not a time of expiry`);
   }
+  let lockMark = markOf(hasHint, null);
+  if ((allFlags & FLAG_TOKENS) !== 0) {
+    lockMark = { hasHint, tokens: readTokens(payload, at) };
+    at = afterTokens(payload, at);
+  }
   if (number === STRING_NUMBER && (flags & ~FLAG_EXPIRES) === 0 && payload.length - at <= STRING_INLINE_BYTES_MAX)
-    return unpaged('string', expiresAtMs, asBuffer(payload).toString('latin1', at), hasLockHint);
+    return unpaged('string', expiresAtMs, asBuffer(payload).toString('latin1', at), lockMark);
 
   const descriptor = descriptorByNumber(number);
   if (descriptor === undefined) throw malformed(`unknown type ${number} in a key record`);
@@ -150,12 +196,12 @@ export function decodeKeyRecord(payload: Uint8Array): DecodedKey {
   const reader = new ByteReader(payload, at);
   if ((flags & FLAG_PAGED) === 0) {
     const value = readAll(reader, () => descriptor.read(reader, typeFlags));
-    return unpaged(type, expiresAtMs, value, hasLockHint);
+    return unpaged(type, expiresAtMs, value, lockMark);
   }
   if (paging === undefined) throw malformed(`a ${type} has no pages`);
   const header = readAll(reader, () => paging.readHeader(reader, typeFlags));
   const { firstPage, pageCount } = header;
-  return { type, expiresAtMs, hasLockHint, value: undefined, firstPage, pageCount, header };
+  return { type, expiresAtMs, lockMark, value: undefined, firstPage, pageCount, header };
 }
 
 /**
@@ -166,12 +212,14 @@ export function firstExpiryIn(bytes: Uint8Array, offset: number): number {
   const flags = bytes[offset + 1] ?? 0;
   const expires = (flags & FLAG_EXPIRES) !== 0 && bytes.length >= offset + HEADER_BYTES + EXPIRY_BYTES;
   const expiresAtMs = expires ? getU64(bytes, offset + HEADER_BYTES) : 0;
-  if (bytes[offset] !== COLLECTIONS.hash.number || (flags & ~(FLAG_EXPIRES | FLAG_LOCK_HINT)) !== 0) return expiresAtMs;
-  return earlierOf(expiresAtMs, firstFieldExpiryIn(bytes, offset + HEADER_BYTES + (expires ? EXPIRY_BYTES : 0)));
+  if (bytes[offset] !== COLLECTIONS.hash.number || (flags & ~(FLAG_EXPIRES | FLAG_LOCK_HINT | FLAG_TOKENS)) !== 0)
+    return expiresAtMs;
+  const at = offset + HEADER_BYTES + (expires ? EXPIRY_BYTES : 0);
+  return earlierOf(expiresAtMs, firstFieldExpiryIn(bytes, (flags & FLAG_TOKENS) === 0 ? at : afterTokens(bytes, at)));
 }
 
-function unpaged(type: ValueType, expiresAtMs: number, value: Value, hasLockHint: boolean): DecodedKey {
-  return { type, expiresAtMs, hasLockHint, value, firstPage: 0, pageCount: 0, header: undefined };
+function unpaged(type: ValueType, expiresAtMs: number, value: Value, lockMark: LockMark): DecodedKey {
+  return { type, expiresAtMs, lockMark, value, firstPage: 0, pageCount: 0, header: undefined };
 }
 
 /** The value of a paged key, from its pages in order (one for each number given by `decoded`). Copies the pages. */

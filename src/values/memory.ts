@@ -17,7 +17,7 @@ export const PACKED_KEY_BYTES = 72;
 /** The times in that record, and the node in the expiry heap without the name. */
 const PACKED_EXPIRY_BYTES = 56;
 /** Longest name and string together that a leader packs (partition/evaluate/cache/packed-keys.ts). */
-export const PACKED_BYTES_MAX = 2_024;
+export const PACKED_BYTES_MAX = 2_016;
 
 /** `key` and short strings have one character per byte. */
 export function isPackable(key: string, value: Value | undefined): value is string | Lock {

@@ -251,6 +251,13 @@ describe('kahuna-cli backup and restore', () => {
     const jumped = await say(source, 'KAHUNA.LOCK TOKEN later');
     await assert.rejects(say(redis, `KAHUNA.FENCE free ${await say(redis, 'KAHUNA.LOCK TOKEN free')}`), /FENCED/);
     assert.ok((await say(redis, 'KAHUNA.LOCK ACQUIRE free you PX 1000')) > Math.max(1001, jumped));
+    assert.ok(
+      (await say(redis, 'KAHUNA.LOCK ACQUIRE later you PX 1000')) > jumped,
+      'the backup does not know this name',
+    );
+    const floor = await say(redis, 'KAHUNA.LOCK TOKEN unknown');
+    await say(redis, 'SET unknown me NX PX 900000');
+    assert.ok((await say(redis, 'KAHUNA.LOCK TOKEN unknown OWNER me')) > floor);
     assert.equal(await say(redis, 'KAHUNA.LOCK ACQUIRE held you PX 1000'), null);
     await assert.rejects(say(redis, 'KAHUNA.FENCE held 1'), /FENCED/);
     assert.equal(await say(redis, 'GET job'), 'ann');

@@ -20,6 +20,7 @@ import type {
   KeyWaiter,
   PastKey,
   PastView,
+  PutOptions,
   Runnable,
   RunningScript,
   Savepoint,
@@ -27,6 +28,7 @@ import type {
   ScanRequest,
   View,
 } from '../../src/commands/framework/view.ts';
+import { markOfWrite } from '../../src/commands/locks/key-tokens.ts';
 import { fail, futureTimestamp, historyGone } from '../../src/resp/errors.ts';
 import type { ErrorReply, Protocol, Reply } from '../../src/resp/reply.ts';
 import { typeOf } from '../../src/values/codec.ts';
@@ -61,6 +63,7 @@ export class Aborted {
 class StoredKey implements KeyObject {
   value: Value;
   expiresAtMs: number;
+  lockMark: KeyObject['lockMark'];
   version: Timestamp;
   memoryBytes: number;
   accessedAtSeconds: number;
@@ -69,6 +72,7 @@ class StoredKey implements KeyObject {
   constructor(fields: KeyObject) {
     this.value = fields.value;
     this.expiresAtMs = fields.expiresAtMs;
+    this.lockMark = fields.lockMark;
     this.version = fields.version;
     this.memoryBytes = fields.memoryBytes;
     this.accessedAtSeconds = fields.accessedAtSeconds;
@@ -225,7 +229,7 @@ export class MemoryView implements View {
     return this.version(namespace, key) === version;
   }
 
-  put(namespace: Namespace, key: string, given: Value, expiresAtMs: number, { forgetsPast = false } = {}): void {
+  put(namespace: Namespace, key: string, given: Value, expiresAtMs: number, options: PutOptions = {}): void {
     const value = fitted(given, this.random);
     assert(Number.isSafeInteger(expiresAtMs), `${expiresAtMs} is no time of expiry`);
     assert(typeof value !== 'string' || value.length <= STRING_INLINE_BYTES_MAX, 'a long string must be paged');
@@ -241,16 +245,20 @@ export class MemoryView implements View {
       this.past.entries.push({ namespace, key, version: this.#lastTimestamp, value: undefined, expiresAtMs: 0 });
       return;
     }
-    if (forgetsPast)
+    if (options.forgetsPast)
       this.past.entries = this.past.entries.filter((entry) => entry.namespace !== namespace || entry.key !== key);
     this.past.entries.push({ namespace, key, version: this.#lastTimestamp, value, expiresAtMs });
     const memoryBytes = residentBytes(key, value, expiresAtMs);
+    const version = this.#lastTimestamp;
+    const before = this.#live(namespace, key);
+    const lockMark = markOfWrite(this, { ...options, namespace, key, before, value, expiresAtMs });
     keys.set(
       key,
       new StoredKey({
         value,
         expiresAtMs,
-        version: this.#lastTimestamp,
+        lockMark,
+        version,
         memoryBytes,
         accessedAtSeconds: Math.floor(this.nowMs / 1000),
         accessCount: 5,

@@ -162,7 +162,7 @@ describe('a cluster setting', () => {
     await start({ n2: {} });
     await start({ n3: {} });
     const restarted = start({ n1: CACHE }).catch(() => undefined);
-    await scene.cluster.time.until(() => [...scene.nodes.values()].some(({ cluster }) => cluster.version === 5));
+    await scene.cluster.time.until(() => [...scene.nodes.values()].some(({ cluster }) => cluster.version >= 5));
     scene.isolate('n3');
     await restarted;
     await scene.cluster.time.pass(20_000);

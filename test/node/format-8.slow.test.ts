@@ -23,6 +23,7 @@ async function expectLocks(redis: Redis): Promise<void> {
   assert.equal(await redis.call('KAHUNA.SEMAPHORE', 'TOKEN', 'pool', 'OWNER', 'worker-40'), 40);
   const info = (await redis.call('KAHUNA.LOCK', 'INFO', 'library')) as unknown[];
   assert.equal(info[1], 'owner-1');
+  assert.equal(await redis.call('KAHUNA.FENCE', 'library', info[3]), 'OK');
   assert.match(String(info[info.indexOf('address') + 1]), /^127\.0\.0\.1:\d+$/);
 }
 

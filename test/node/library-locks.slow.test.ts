@@ -87,15 +87,19 @@ describe('the locks of libraries', () => {
     scene = await Scene.start();
     for (const [key, script] of Object.entries({ ...OTHER_SCRIPTS, sortedSet: UNCLEAR_LOCK_SCRIPTS.sortedSet })) {
       assert.equal(await take(script, key === 'counterByPath' ? '/api/login' : 'client-7', key), 1, key);
-      assert.equal(await scene.ask(`KAHUNA.LOCK TOKEN ${key}`), 0, key);
     }
+    for (const increment of ['INCRBY', 'DECRBY', 'INCRBYFLOAT']) {
+      await askAll(`SET ${increment} 0 NX EX 9000`, `${increment} ${increment} 1`);
+      await askAll(`SET ${LOCK}${increment} 0 NX EX 9000`, TX[0], `${increment} ${LOCK}${increment} 1`, TX[1]);
+    }
+    assert.deepEqual(await scene.ask('KAHUNA.LOCK LIST 0 COUNT 100').then(([, names]) => names), []);
     assert.deepEqual(await survivors(), []);
   });
 
-  it('may have a random owner that looks like a path or a number', async () => {
+  it('get tokens however their owners are spelled', async () => {
     scene = await Scene.start();
     let last = 0;
-    for (const owner of ['/3JkQm0x7Zr1+aPq9sLw2A==', '4071e93355208816', '/aB3x']) {
+    for (const owner of ['4071e93355208816', '/aB3x', '{"id":1}']) {
       await take(LOCK_SCRIPTS.string, owner);
       const token = Number(await tokenOf(owner));
       assert.ok(token > last, owner);
@@ -104,19 +108,11 @@ describe('the locks of libraries', () => {
     }
   });
 
-  it('may have any owner in base64 from the start, and any identifier after BREAK', async () => {
+  it('are not evicted if their owner is base64 that begins with a slash', async () => {
     scene = await Scene.start();
-    for (const [key, owner] of Object.entries({
-      slashes: '/3Jk/m0x7Z/1+aPq9sLw2A==',
-      unpadded: '/3JkQm0x7Zr1+aPq9sLw2A',
-    })) {
-      await take(LOCK_SCRIPTS.string, owner, key);
-      const first = Number(await tokenOf(owner, key));
-      assert.ok(first > 0, key);
-      await scene.ask(`KAHUNA.LOCK BREAK ${key}`);
-      assert.equal(await take(LOCK_SCRIPTS.string, '4071', key), 1);
-      assert.ok(Number(await tokenOf('4071', key)) > first, key);
-    }
+    await take(LOCK_SCRIPTS.string, '/3Jk/m0x7Z/1+aPq9sLw2A==', 'slashes');
+    await take(LOCK_SCRIPTS.string, '/3JkQm0x7Zr1+aPq9sLw2A', 'unpadded');
+    assert.deepEqual((await survivors()).sort(), ['slashes', 'unpadded']);
   });
 
   it('keep the further keys of Redisson with the patterns of the manual', async () => {

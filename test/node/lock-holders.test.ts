@@ -65,6 +65,20 @@ describe('the holders of locks', () => {
       assert.equal((await info())['owner'], 'secret');
     });
 
+    it('are listed only under names that the user may read', async () => {
+      await start();
+      for (const name of ['mine', 'secret']) await scene.ask(`SET ${LEFT}${name} ann NX PX 60000`);
+      await scene.ask('ACL SETUSER viewer on >pw ~*mine %W~* +@all');
+      await scene.ask('AUTH viewer pw');
+      const list = 'KAHUNA.LOCK LIST 0';
+      const script = "EVAL return(redis.call('KAHUNA.LOCK','LIST',0)) 0";
+      for (const requests of [[list], [`${list} WITHIN *`], [script], ['MULTI', `KAHUNA.ONCE id ${list}`, 'EXEC']]) {
+        let shown = '';
+        for (const words of requests) shown = JSON.stringify(await scene.ask(words));
+        assert.ok(shown.includes('mine') && !shown.includes('secret'), shown);
+      }
+    });
+
     it('are those of the selected database, and never ordinary data', async () => {
       await start();
       await scene.ask('SELECT 3');

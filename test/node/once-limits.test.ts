@@ -86,7 +86,7 @@ describe('the limits of KAHUNA.ONCE', () => {
     await nodes.get('n3').close();
     cluster.builds.delete('n3');
     nodes.set('n3', await cluster.start('n3'));
-    await cluster.time.until(() => nodes.get('n1').cluster.version === 5);
+    await cluster.time.until(() => nodes.get('n1').cluster.version >= 5);
     await cluster.time.pass(1_500);
     assert.ok((await dataSize()) > MB);
   });

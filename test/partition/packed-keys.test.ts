@@ -96,7 +96,7 @@ describe('packed keys', () => {
     const { budget, table, set, packAll } = setup();
     for (const [value, isPacked] of [
       [new Lock(0), true],
-      [new Lock(Number.MAX_SAFE_INTEGER).withKeyClient('10.0.0.1:5000 worker'), true],
+      [new Lock(Number.MAX_SAFE_INTEGER, undefined, [], '10.0.0.1:5000 worker'), true],
       [new Lock(7, undefined, [42]), false],
       [new Lock(2 ** 40 + 258).withTokenSkipped(), true],
     ] as const) {

@@ -86,7 +86,7 @@ const passedLock = exclusiveLock({
   acquiredAt: 6_963_200_000_000_000,
 });
 const freeLock = new Lock(258);
-const keyLock = freeLock.withKeyClient('a b');
+const keyLock = new Lock(freeLock.highestToken, undefined, [], 'a b');
 const withClients = ({ highestToken, grants, queue }: Lock): Lock =>
   new Lock(
     highestToken,
@@ -222,7 +222,7 @@ describe('stored values', () => {
   it('are written where they are asked to, and nowhere else', () => {
     for (const value of values) {
       const target = Buffer.alloc(encodedSize(value, EXPIRY) + 10, 0xaa);
-      const end = encodeKeyRecordInto(target, 5, value, EXPIRY);
+      const end = encodeKeyRecordInto(target, 5, { value, expiresAtMs: EXPIRY });
       assert.equal(end, target.length - 5);
       assert.deepEqual([...target.subarray(0, 5), ...target.subarray(end)], new Array<number>(10).fill(0xaa));
       assert.deepEqual(new Uint8Array(target.subarray(5, end)), new Uint8Array(encodeKeyRecord(value, EXPIRY)));
@@ -298,7 +298,7 @@ describe('stored values', () => {
           const decoded = decodeKeyRecord(mutated);
           if (decoded.value !== undefined)
             assert.deepEqual(
-              Buffer.from(encodeKeyRecord(decoded.value, decoded.expiresAtMs, decoded.hasLockHint)),
+              Buffer.from(encodeKeyRecord(decoded.value, decoded.expiresAtMs, decoded.lockMark)),
               mutated,
             );
         } catch (error) {
@@ -318,7 +318,7 @@ describe('stored values', () => {
     assertMalformed(() => decodeKeyRecord(record('0104')), 'an id without pages');
     assertMalformed(() => decodeKeyRecord(record('0110')), 'an unknown flag');
     assert.deepEqual(
-      Buffer.from(encodeKeyRecord('a', 0, true)),
+      Buffer.from(encodeKeyRecord('a', 0, { hasHint: true, tokens: null })),
       Buffer.from(record('014061')),
       'a string with the lock hint',
     );
@@ -430,5 +430,18 @@ describe('memory estimates', () => {
     assert.ok(valueBytes(long) > 10 * PAGE_BYTES && valueBytes(long) < 11 * PAGE_BYTES);
     assert.ok(valueBytes(lock) > valueBytes(freeLock));
     assert.ok(valueBytes(sequenceWithAnswers(200)) > valueBytes(sequenceWithAnswers(3)) + 100 * 100);
+  });
+});
+
+describe('the tokens in a key record', () => {
+  it('follow the expiry', () => {
+    const lockMark = { hasHint: true, tokens: [{ owner: 'a', token: 7 }] };
+    const hash = emptyCollection('hash').with('a', '1');
+    const record = Buffer.from(encodeKeyRecord(hash, 5, lockMark));
+    const [type, body] = [hex(hash).slice(0, 2), hex(hash).slice(4)];
+    assert.equal(record.toString('hex'), `${type}6105000000000000000b000700000000000000010061${body}`);
+    assert.deepEqual(decodeKeyRecord(record).lockMark, lockMark);
+    for (let length = 0; length < 23; length++)
+      assert.throws(() => decodeKeyRecord(record.subarray(0, length)), { code: 'VALUE_MALFORMED' });
   });
 });

@@ -154,8 +154,8 @@ for (const [name, number] of Object.entries(VALUE_TYPES)) {
             assert.equal((error as { code?: string }).code, MALFORMED.code);
             continue;
           }
-          const { expiresAtMs, hasLockHint } = decodeKeyRecord(record!);
-          assert.deepEqual(Buffer.from(encodeKeyRecord(value, expiresAtMs, hasLockHint)), record);
+          const { expiresAtMs, lockMark } = decodeKeyRecord(record!);
+          assert.deepEqual(Buffer.from(encodeKeyRecord(value, expiresAtMs, lockMark)), record);
         }
       }
     });

@@ -21,6 +21,7 @@ import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, LogIndex, Term } from '../../base/ids.ts';
 import { sliceLatin1 } from '../../base/latin1.ts';
 import * as s from '../../base/schema.ts';
+import { NO_DATABASE } from '../../commands/framework/ephemeral.ts';
 import { acceptsArguments, type DataCommand } from '../../commands/framework/spec.ts';
 import type { Job, JobCall, JobTransaction, JobWatch } from '../../partition/evaluate/job.ts';
 import type { Protocol } from '../../resp/reply.ts';
@@ -240,7 +241,8 @@ function readCall(
   const command = commandOf(name);
   if (command === undefined) return name;
   if (!acceptsArguments(command, argv)) throw malformed(`${name} has ${argv.length} arguments`);
-  return { command, argv, database: checkedDatabase(database) };
+  const hasNone = database === NO_DATABASE && command.asksEphemeral !== null;
+  return { command, argv, database: hasNone ? database : checkedDatabase(database) };
 }
 
 function checkedDatabase(database: number): number {

@@ -10,6 +10,7 @@ import { clampToSafe, parseInt64 } from '../../values/integer.ts';
 import { isMalformed } from '../../values/rdb/malformed.ts';
 import { footerProblemOf, readDump, versionOf } from '../../values/rdb/reader.ts';
 import { stringFromBytes } from '../../values/string.ts';
+import { beginReplacement } from '../collections/replacement.ts';
 import { type Accesses, countOfFrequency, FREQUENCY_MAX } from '../framework/access-frequency.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
@@ -116,10 +117,12 @@ function* restoreSteps(view: View, keyRef: KeyRef, { dump, expiresAtMs, accesses
     const dumped = yield* readDump(dump);
     if (dumped.type === 'string') view.put(namespace, name, stringFromBytes(dumped.bytes), expiresAtMs);
     else {
+      const endReplacement = beginReplacement(view, keyRef);
       view.remove(namespace, name);
       yield* fill(view, keyRef, dumped);
       const object = expiresAtMs === 0 ? undefined : view.peek(namespace, name);
       if (object !== undefined) view.put(namespace, name, object.value, expiresAtMs);
+      endReplacement();
     }
   } catch (error) {
     // The elements restored so far are undone, as after any error.

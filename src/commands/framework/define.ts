@@ -36,7 +36,8 @@ export function defineCommand(
     readonly request?: Schema<unknown>;
     readonly worksOn?: DataCommand['worksOn'];
     readonly libraryLockUse?: DataCommand['libraryLockUse'];
-    readonly showsLockValue?: boolean;
+    readonly limitedTo?: DataCommand['limitedTo'];
+    readonly isFence?: boolean;
     readonly wakesOnDeletion?: true;
     readonly perKey?: PerKey;
     readonly storesArgument?: true;
@@ -88,7 +89,8 @@ export function defineCommand(
     request: definition.request ?? null,
     worksOn,
     libraryLockUse: definition.libraryLockUse ?? null,
-    showsLockValue: definition.showsLockValue ?? false,
+    limitedTo: definition.limitedTo ?? null,
+    isFence: definition.isFence ?? false,
     wakesOnDeletion: definition.wakesOnDeletion ?? false,
     perKey: definition.perKey ?? null,
     allKeys: definition.allKeys ?? null,

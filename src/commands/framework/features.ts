@@ -15,7 +15,7 @@ const VERSION_4_FEATURES = [
   'streamState',
   /** KAHUNA.SEQ UPDATE, and what it adds to the records of a sequence. */
   'sequenceUpdates',
-  /** Records mark the strings that were created with NX (values/lock-hints.ts). No command is refused for it. */
+  /** Records mark the strings that were created with NX (values/lock-marks.ts). No command is refused for it. */
   'eviction',
   /** Locks with several holders, semaphores, and the order of waiters in the record of a lock. */
   'sharedLocks',
@@ -36,13 +36,20 @@ const VERSION_5_FEATURES = [
   'remoteScans',
 ] as const;
 
+const VERSION_6_FEATURES = [
+  /** Keys store the fencing tokens of their owners (values/lock-marks.ts). No command is refused for it. */
+  'keyTokens',
+  /** LIST takes WITHIN, and a command on a durable lock may name no database (ephemeral.ts). */
+  'lockScopes',
+] as const;
+
 /** The features of cluster versions that commands ask for. */
-export const COMMAND_FEATURES = [...VERSION_4_FEATURES, ...VERSION_5_FEATURES] as const;
+export const COMMAND_FEATURES = [...VERSION_4_FEATURES, ...VERSION_5_FEATURES, ...VERSION_6_FEATURES] as const;
 
 export type CommandFeature = (typeof COMMAND_FEATURES)[number];
 
 /** A cluster that has this feature has all of them. A feature of a later cluster version must take its place here. */
-export const NEWEST_COMMAND_FEATURE: CommandFeature = 'libraryLocks';
+export const NEWEST_COMMAND_FEATURE: CommandFeature = 'lockScopes';
 
 export interface Features {
   hasFeature(feature: CommandFeature): boolean;
@@ -60,7 +67,8 @@ export function lacksFeature(features: Features, featureOf: FeatureOf | null, ar
 
 /** The error for a request that needs this feature, or one of version 4 if none is given. */
 export function tooEarly(command: string, feature?: CommandFeature | null): ErrorReply {
-  const version = VERSION_5_FEATURES.some((one) => one === feature) ? 5 : 4;
+  const isAmong = (features: readonly CommandFeature[]): boolean => features.some((one) => one === feature);
+  const version = isAmong(VERSION_6_FEATURES) ? 6 : isAmong(VERSION_5_FEATURES) ? 5 : 4;
   return new ErrorReply(
     `ERR This call of ${command.replace('|', ' ')} needs cluster version ${version}, which begins when all members are upgraded and connected`,
   );

@@ -7,6 +7,7 @@ import type { Namespace } from '../../values/value.ts';
 import type { Args } from './args.ts';
 import type { FeatureOf } from './features.ts';
 import type { KeyUse, KeyUses } from './key-uses.ts';
+import type { LimitedTo } from './script-caller.ts';
 import type { View } from './view.ts';
 
 export type CommandGroup =
@@ -207,8 +208,10 @@ export interface DataCommand extends CommandSpec {
   readonly worksOn: 'strings' | 'keys' | 'collections' | null;
   /** What lock libraries use the command for, outside scripts. A renewal of this kind does not name the owner. */
   readonly libraryLockUse: 'acquire' | 'renew' | 'release' | null;
-  /** Without the option NOVALUES, its reply may contain the value of a key that the user has no right to read. */
-  readonly showsLockValue: boolean;
+  /** Set if its reply may contain names or values of keys that the user has no right to read. */
+  readonly limitedTo: LimitedTo | null;
+  /** If it is refused for any reason, the transaction or script that contains it has no effect. */
+  readonly isFence: boolean;
   /** The deletion of a key ends a wait for that key. */
   readonly wakesOnDeletion: boolean;
   /** Null if the command needs its keys together. */

@@ -12,6 +12,7 @@ import type { LargeCollection } from '../../values/collections/large.ts';
 import type { WantedRange } from '../../values/collections/name-ranges.ts';
 import type { WantedSample } from '../../values/collections/samples.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
+import type { KeyToken, LockMark } from '../../values/lock-marks.ts';
 import type { Lock, Terms } from '../../values/locks/lock.ts';
 import type { StoredApart } from '../../values/stored-ids.ts';
 import type { ByteRange } from '../../values/string.ts';
@@ -28,8 +29,7 @@ export interface KeyObject extends Accesses {
   readonly value: Value;
   /** Partition time in ms at which the key expires; 0 = never. */
   readonly expiresAtMs: number;
-  /** See values/lock-hints.ts. */
-  readonly hasLockHint?: boolean;
+  readonly lockMark?: LockMark;
   /** Commit timestamp of the last change; what WATCH remembers. */
   readonly version: Timestamp;
   /** Bytes that the resident key is charged for. */
@@ -39,8 +39,12 @@ export interface KeyObject extends Accesses {
 export interface PutOptions {
   /** What the key was before is not kept for readers of the past, unless history is held. */
   readonly forgetsPast?: boolean;
-  /** The key gets the lock hint (values/lock-hints.ts). Otherwise it may keep a hint that it has. */
+  /** The key gets the lock hint (values/lock-marks.ts). Otherwise it may keep a hint that it has. */
   readonly hasLockHint?: boolean;
+  /** Whether new owners get tokens (locks/key-tokens.ts). By default, the mark of the key decides that. */
+  readonly issuesTokens?: boolean;
+  /** See collections/replacement.ts. */
+  readonly keptTokens?: readonly KeyToken[];
 }
 
 export const WITH_LOCK_HINT: PutOptions = { hasLockHint: true };
@@ -111,6 +115,8 @@ interface Keys {
    * replaces what is known of its accesses.
    */
   touch(namespace: Namespace, key: string, restored?: Partial<Accesses>): boolean;
+  /** Set if a key can be replaced unread. Reads such a key, to add the mark that its new value will inherit. */
+  withInheritedMark?(name: KeyRef, found: KeyObject): KeyObject;
   /** Set if keys are fetched from other nodes: these keys, all different, will be looked up, and come together. */
   expect?(keys: () => readonly KeyRef[]): void;
   /**
@@ -280,6 +286,8 @@ interface Nesting {
   run(command: Runnable, args: Args): Reply;
   /** Call it before a command that concerns all keys. It may abort the evaluation if the view lacks partitions. */
   beforeAllKeys(): void;
+  /** Call it before a fence. It throws if the view shows the past, and nothing would check the fence again. */
+  beforeFence?(): void;
   /** Call it after each command of EXEC. It may abort the evaluation. */
   afterCall?(): void;
   /** Marks the present state; `rollback` returns to it. */
@@ -402,6 +410,7 @@ export interface PastKey {
   readonly value: Value | undefined;
   /** Partition time in ms at which the key expires; 0 = never. */
   readonly expiresAtMs: number;
+  readonly lockMark?: LockMark;
   /** Commit timestamp of the version: its revision. */
   readonly version: Timestamp;
 }

@@ -3,9 +3,11 @@ import { ENTRIES_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { fieldExpiryOf, hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
+import { hasMembers } from '../../values/lock-marks.ts';
 import { isStoredApart } from '../../values/stored-ids.ts';
 import { ALL_BYTES } from '../../values/string.ts';
 import type { KeyRef } from '../collections/elements.ts';
+import { beginReplacement } from '../collections/replacement.ts';
 import { takeSteps } from '../framework/steps.ts';
 import type { KeyObject, View } from '../framework/view.ts';
 
@@ -20,9 +22,10 @@ export function copyKey(
   end: () => Reply,
 ): Reply {
   const { value, expiresAtMs } = from.object;
-  if (value instanceof LargeCollection) return takeSteps(view, copySteps(view, { from, to, expiresAtMs }, end));
+  const finish = replacing(view, value, to, end);
+  if (value instanceof LargeCollection) return takeSteps(view, copySteps(view, { from, to, expiresAtMs }, finish));
   view.put(to.namespace, to.key, value, expiresAtMs);
-  return end();
+  return finish();
 }
 
 /** Like `copyKey`, and deletes the first key. A string may be partial. */
@@ -33,12 +36,22 @@ export function moveKey(
   end: () => Reply,
 ): Reply {
   const { value } = from.object;
-  if (isStoredApart(value) && view.moveElements?.(from, to, value) === true) return end();
+  const finish = replacing(view, value, to, end);
+  if (isStoredApart(value) && view.moveElements?.(from, to, value) === true) return finish();
   view.loadBytes?.(from.namespace, from.key, ALL_BYTES);
   return copyKey(view, from, to, () => {
     view.remove(from.namespace, from.key);
     return end();
   });
+}
+
+function replacing(view: View, value: KeyObject['value'], to: KeyRef, end: () => Reply): () => Reply {
+  if (!hasMembers(value)) return end;
+  const endReplacement = beginReplacement(view, to);
+  return () => {
+    endReplacement();
+    return end();
+  };
 }
 
 function* copySteps(

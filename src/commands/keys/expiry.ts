@@ -19,7 +19,6 @@ import { key, oneOf, optional, token } from '../framework/grammar.ts';
 import { UPDATES } from '../framework/key-uses.ts';
 import type { View } from '../framework/view.ts';
 import { readKeyRef } from '../collections/elements.ts';
-import { leaseChanged } from '../locks/lock-tokens.ts';
 import { EXPIRE_GT_LT_CONFLICT, EXPIRE_NX_CONFLICT, unsupportedOption } from './errors.ts';
 
 /** The words that `Conditions` reads. */
@@ -52,7 +51,6 @@ function expire(view: View, args: Args, command: string, unit: ExpiryUnit): Repl
   if (expiresAtMs <= view.nowMs) {
     view.remove(args.database, name);
   } else {
-    if (object.hasLockHint === true) leaseChanged(view, name, object.expiresAtMs, expiresAtMs);
     view.put(args.database, name, object.value, expiresAtMs);
   }
   view.notify(expiresAtMs <= view.nowMs ? 'del' : 'expire', args.database, name);

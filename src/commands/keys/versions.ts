@@ -19,7 +19,6 @@ import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import { expiryOf, notifyExpiry, toWall } from '../framework/expiry-time.ts';
 import { after, integer, key, many, oneOf, optional, text, token } from '../framework/grammar.ts';
-import { leaseChanged } from '../locks/lock-tokens.ts';
 import { asString } from '../framework/lookup.ts';
 import { BAD_REVISION } from './errors.ts';
 import { readScanCount, readScanCursor, SCAN_COUNT_DEFAULT } from './scans.ts';
@@ -118,12 +117,10 @@ const set = defineCommand({
     if (isConditional && !isAsExpected(view, present, options)) return null;
     const { revision } = view;
     // As with SET, a conditional write of a key with the lock hint renews a lock.
-    const hasLockHint = options.presence === 'NX' || present?.hasLockHint === true;
-    const beforeMs = present?.expiresAtMs ?? 0;
+    const hasLockHint = options.presence === 'NX' || present?.lockMark?.hasHint === true;
     view.put(args.database, name, value, expiresAtMs, { forgetsPast: options.forgetsPast, hasLockHint });
     view.notify('set', args.database, name);
     if (options.ttl !== null) notifyExpiry(view, { namespace: args.database, key: name }, expiresAtMs);
-    if (hasLockHint) leaseChanged(view, name, beforeMs, expiresAtMs);
     return revision;
   },
 });

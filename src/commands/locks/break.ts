@@ -38,6 +38,8 @@ export function defineBreak(family: Family, summary: string): DataCommand {
       const left = !isHeld ? live : owner === null ? NO_GRANTS : live.without(owner);
       const count = live.length - left.length + (family.hasKeys ? deleteKey(view, name, owner) : 0);
       if (count === 0) return 0;
+      // The tokens of a key end with the key. The record also serves the keys of other databases.
+      if (left.length === live.length && view.hasFeature('keyTokens')) return count;
       const isHighestHeld = lock !== undefined && left.some(({ token }) => token === lock.highestToken);
       const highest = isHighestHeld ? lock.highestToken : nextToken(view, name.key, lock);
       putLock(view, name.key, new Lock(highest, left, lock?.queue).withTokenSkipped(!isHighestHeld));
@@ -52,7 +54,7 @@ function deleteKey(view: View, name: KeyRef, owner: string | null): number {
   if (found === undefined) return 0;
   const owners = ownersOfKey(view, name, found);
   if (owner !== null && !owners.includes(owner)) return 0;
-  // The owners of a key share one token, so one of them cannot be fenced alone.
+  // Only the library knows what else must change when one of its owners leaves.
   if (owner !== null && owners.length > 1) fail(KEY_HAS_OTHER_OWNERS);
   view.remove(name.namespace, name.key);
   view.notify('del', name.namespace, name.key);

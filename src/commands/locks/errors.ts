@@ -10,7 +10,11 @@ export const BAD_TOKEN = new ErrorReply('ERR The token is not an integer or out 
 export const BAD_RESOURCE_COUNT = new ErrorReply('ERR The number of resources is not an integer or out of range');
 
 export const UNKNOWN_TOKEN = new ErrorReply('FENCED This token is not known for the resource; nothing was applied');
+export const NOT_HELD = new ErrorReply('FENCED The lock is not held with this token; nothing was applied');
 export const NOT_OWNER = new ErrorReply('FENCED This owner does not hold the lock; nothing was applied');
+export const FENCE_IN_PAST = new ErrorReply(
+  'ERR KAHUNA.FENCE needs the present state of the lock, but KAHUNA.ASOF is set',
+);
 export const LIMIT_MISSING = new ErrorReply('ERR A semaphore needs the option LIMIT');
 export const BAD_PERMITS = new ErrorReply('ERR PERMITS must be an integer from 1 to LIMIT');
 export const OTHER_TERMS = new ErrorReply(

@@ -1,68 +1,79 @@
 /**
  * The commands with which a holder proves that it still has its lock: KAHUNA.FENCE and the subcommand TOKEN. Both fail
  * closed, so a misspelt name or an invented token protects no write.
+ *
+ * While KAHUNA.LOCK or a semaphore of the name is held, its grants decide. Otherwise the key of that name does, in the
+ * selected database.
  */
-import { fail } from '../../resp/errors.ts';
-import { OK, type Reply } from '../../resp/reply.ts';
-import { isCollection } from '../../values/codec.ts';
+import { type ErrorReply, OK, type Reply, ReplyError } from '../../resp/reply.ts';
 import { parseInt64 } from '../../values/integer.ts';
-import { LOCK_NAMESPACE } from '../../values/value.ts';
+import { hasMembers, type KeyToken } from '../../values/lock-marks.ts';
+import { type Collection, LOCK_NAMESPACE, type Value } from '../../values/value.ts';
 import { type KeyRef, openElements } from '../collections/elements.ts';
+import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import { after, integer, key, oneOf, optional, text } from '../framework/grammar.ts';
 import type { DataCommand } from '../framework/spec.ts';
 import type { View } from '../framework/view.ts';
-import { EPHEMERAL, hasWord, mayHaveOption, readOwner, readResource } from './arguments.ts';
-import { BAD_TOKEN, FENCED, NOT_HOLDER, NOT_OWNER, UNKNOWN_TOKEN } from './errors.ts';
+import { EPHEMERAL, mayHaveOption, readOwner, readResource } from './arguments.ts';
+import { BAD_TOKEN, FENCED, NOT_HELD, NOT_HOLDER, NOT_OWNER, UNKNOWN_TOKEN } from './errors.ts';
 import { liveGrants } from './grants.ts';
-import { findLockKey } from './holders.ts';
+import { findKey } from './holders.ts';
+import { tokenAmong, tokensOfKey } from './key-tokens.ts';
 import { findLock, highestToken } from './lock-tokens.ts';
 import { BY_HOLDERS, type Family, headingOf, NEVER_LONG } from './subcommands.ts';
 
 const OWNER = after('OWNER', text('owner'));
 
-/** True if a call of KAHUNA.FENCE also reads the key that has the name of its resource. */
-export function fencesByOwner(argv: readonly Buffer[]): boolean {
-  return hasWord(argv, 2, 'OWNER');
-}
-
-/** True if the owner is the key's string, a field of its hash or a member of its sorted set. */
-function isInKey(view: View, name: KeyRef, owner: string): boolean {
-  const value = view.peek(name.namespace, name.key)?.value;
-  if (value === undefined || typeof value === 'string') return value === owner;
-  if (!isCollection(value) || (value.type !== 'hash' && value.type !== 'zset')) return false;
-  return openElements(view, name, value.type).get(owner) !== undefined;
-}
-
-function tokenOfOwner(view: View, name: KeyRef, owner: string): number | null {
+/** Null if the owner does not hold the lock. One that holds a key may have no token. */
+function holderOf(view: View, name: KeyRef, owner: string): { token: number | null; isOutdated: boolean } | null {
   const lock = findLock(view, name.key);
-  const own = liveGrants(view, name.key, lock).of(owner);
-  if (own !== undefined) return own.token;
-  // If the key does not count as a lock, its owner got no token, and the token in the record is an earlier owner's.
-  if (lock === undefined || lock.isTokenSkipped || findLockKey(view, name) === undefined) return null;
-  return isInKey(view, name, owner) ? lock.highestToken : null;
+  const grants = liveGrants(view, name.key, lock);
+  if (grants.length > 0) return grants.of(owner) ?? null;
+  const found = findKey(view, name);
+  if (found === undefined) return null;
+  const { value } = found;
+  const token = tokenAmong(tokensOfKey(view, name.key, found, lock), value, owner);
+  // An application may keep data under the name of a KAHUNA.LOCK, and that data may name a former holder.
+  if (token === null && lock?.keyClient === '') return null;
+  const isInKey = hasMembers(value) ? isMember(view, name, value, { owner, token }) : value === owner;
+  return isInKey ? { token, isOutdated: false } : null;
 }
 
-function isOwner(view: View, name: KeyRef, owner: string): boolean {
+/** A token shows that its owner is there, unless fields expire. So a transaction need not fetch a large collection. */
+function isMember(view: View, name: KeyRef, value: Collection, held: { owner: string; token: number | null }): boolean {
+  if (held.token !== null && value.nextFieldExpiryMs === 0) return true;
+  return openElements(view, name, value.type).get(held.owner) !== undefined;
+}
+
+function refusalOfToken(view: View, name: KeyRef, token: number | bigint): ErrorReply | null {
   const lock = findLock(view, name.key);
-  const own = liveGrants(view, name.key, lock).of(owner);
-  if (own !== undefined) return !own.isOutdated;
-  if (lock?.isTokenSkipped === true) return false;
-  // An application may keep data under the name of a KAHUNA.LOCK, and that data may name a former holder. So the key
-  // proves ownership only if it counts as a lock, or if the last token was issued for a key.
-  const isData = lock?.keyClient === '' && findLockKey(view, name) === undefined;
-  return !isData && isInKey(view, name, owner);
-}
-
-function fenceByToken(view: View, resource: string, token: number | bigint): Reply {
-  const lock = findLock(view, resource);
   // Each acquisition removes the lapsed grants from the record. So if a grant is still there, nobody has taken over
-  // from it, and its token is valid even after its lease has ended.
-  if (lock?.grants.some((held) => held.token === token && !held.isOutdated) === true) return OK;
+  // from it, and its token is valid even after its lease has ended. The same holds for the last grant of the name.
+  if (lock?.grants.some((held) => held.token === token && !held.isOutdated) === true) return null;
   // A free ephemeral lock has no record, so it is unknown whether a later token was issued.
-  if (view.ephemeral !== undefined) return view.abort(NOT_HOLDER);
-  const highest = lock?.highestToken ?? 0;
-  return token === highest && lock?.isTokenSkipped !== true ? OK : view.abort(token < highest ? FENCED : UNKNOWN_TOKEN);
+  if (view.ephemeral !== undefined) return NOT_HOLDER;
+  if (lock === undefined || token > lock.highestToken) return UNKNOWN_TOKEN;
+  if (token === lock.highestToken && !lock.isTokenSkipped && lock.keyClient === '') return null;
+  const found = liveGrants(view, name.key, lock).length === 0 ? findKey(view, name) : undefined;
+  const isValid = (held: KeyToken, value: Value): boolean =>
+    held.token === token && (!hasMembers(value) || isMember(view, name, value, held));
+  if (found && tokensOfKey(view, name.key, found, lock).some((held) => isValid(held, found.value))) return null;
+  return token < lock.highestToken ? FENCED : NOT_HELD;
+}
+
+/** Null if the fence holds. */
+function refusalOf(view: View, args: Args): ErrorReply | null {
+  try {
+    view.beforeFence?.();
+    const name = { namespace: args.database, key: readResource(args) };
+    if (args.maybeToken('OWNER')) return holderOf(view, name, readOwner(args))?.isOutdated === false ? null : NOT_OWNER;
+    const token = parseInt64(args.bytes()) ?? 0;
+    return token < 1 ? BAD_TOKEN : refusalOfToken(view, name, token);
+  } catch (thrown) {
+    if (thrown instanceof ReplyError) return thrown.reply;
+    throw thrown;
+  }
 }
 
 export function defineToken(family: Family, summary: string): DataCommand {
@@ -74,7 +85,7 @@ export function defineToken(family: Family, summary: string): DataCommand {
     ...mayHaveOption({ word: 'OWNER', at: 3, count: 5 }, 3, family),
     run: (view, args): Reply => {
       const name = { namespace: args.database, key: readResource(args) };
-      if (args.maybeToken('OWNER')) return tokenOfOwner(view, name, readOwner(args));
+      if (args.maybeToken('OWNER')) return holderOf(view, name, readOwner(args))?.token ?? null;
       return highestToken(view, name.key, findLock(view, name.key));
     },
   });
@@ -91,10 +102,9 @@ export const fence = defineCommand({
   args: [key('resource'), oneOf('holder', integer('token'), OWNER), EPHEMERAL],
   ...mayHaveOption({ word: 'OWNER', at: 2, count: 4 }, 3, { featureOf: null }),
   namespace: LOCK_NAMESPACE,
+  isFence: true,
   run: (view, args): Reply => {
-    const name = { namespace: args.database, key: readResource(args) };
-    if (args.maybeToken('OWNER')) return isOwner(view, name, readOwner(args)) ? OK : view.abort(NOT_OWNER);
-    const token = parseInt64(args.bytes()) ?? fail(BAD_TOKEN);
-    return token < 1 ? fail(BAD_TOKEN) : fenceByToken(view, name.key, token);
+    const refusal = refusalOf(view, args);
+    return refusal === null ? OK : view.abort(refusal);
   },
 });

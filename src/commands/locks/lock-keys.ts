@@ -1,5 +1,6 @@
 /** The setting `lock-keys`: glob patterns that say which keys are the locks of libraries. */
 import { compileGlob } from '../../resp/glob.ts';
+import { hasTokens, type MarkedKey } from '../../values/lock-marks.ts';
 
 type Settings = { readonly 'lock-keys': string };
 export type LockKeys = (key: string) => boolean;
@@ -10,20 +11,25 @@ let compiled: { readonly text: string; readonly matches: LockKeys } = { text: ''
 export function lockKeysOf(settings: Settings): LockKeys | null {
   const text = settings['lock-keys'];
   if (text === '') return null;
-  if (text !== compiled.text) {
-    // Keys have one character per byte.
-    const patterns = Buffer.from(text, 'utf8').toString('latin1').split(' ');
-    const globs = patterns.map((pattern) => compileGlob(pattern));
-    compiled = { text, matches: (key) => globs.some((matches) => matches(key)) };
-  }
+  // Keys have one character per byte.
+  if (text !== compiled.text) compiled = { text, matches: anyOfPatterns(Buffer.from(text, 'utf8').toString('latin1')) };
   return compiled.matches;
 }
 
-/** True if a key in this state is a lock: by the setting, or else by its lock hint and its TTL. */
-export function isLockKey(
-  lockKeys: LockKeys | null,
-  key: string,
-  { hasLockHint, expiresAtMs }: { readonly hasLockHint?: boolean; readonly expiresAtMs: number },
-): boolean {
-  return lockKeys?.(key) ?? (hasLockHint === true && expiresAtMs !== 0);
+/** The glob patterns are separated by spaces. */
+export function anyOfPatterns(patterns: string): LockKeys {
+  const globs = patterns.split(' ').map((pattern) => compileGlob(pattern));
+  return (key) => globs.some((matches) => matches(key));
+}
+
+type KeyState = Omit<MarkedKey, 'value'>;
+
+/** True if a key in this state is listed as a lock: by the setting, or else by its lock hint and its TTL. */
+export function isListedKey(lockKeys: LockKeys | null, key: string, { lockMark, expiresAtMs }: KeyState): boolean {
+  return lockKeys?.(key) ?? (lockMark?.hasHint === true && expiresAtMs !== 0);
+}
+
+/** True if it is listed as a lock, or if one of its owners has a token. */
+export function isLockKey(lockKeys: LockKeys | null, key: string, state: KeyState): boolean {
+  return hasTokens(state.lockMark) || isListedKey(lockKeys, key, state);
 }

@@ -9,7 +9,7 @@ import type { FeatureOf } from '../framework/features.ts';
 import { after, integer, key, optional, pattern, text, token } from '../framework/grammar.ts';
 import type { ArgSpec, CommandDefinition, DataCommand, LeaseUse } from '../framework/spec.ts';
 import type { View } from '../framework/view.ts';
-import { readScanOptions } from '../keys/scans.ts';
+import { readScanCursor, readScanFilters } from '../keys/scans.ts';
 import {
   acquireArguments,
   EPHEMERAL,
@@ -33,7 +33,9 @@ import {
   holdersOfKey,
   leaseFields,
 } from './holders.ts';
+import { anyOfPatterns, isListedKey, type LockKeys } from './lock-keys.ts';
 import { findLock } from './lock-tokens.ts';
+import { withinReadableKeys, withValuesHidden } from './read-rights.ts';
 
 export const WAITERS_SHOWN_MAX = 100;
 
@@ -175,7 +177,7 @@ export function defineInfo(
     ...NEVER_LONG,
     flags: ['readonly', 'fast'],
     tellsTimeFrom: 0,
-    showsLockValue: family.hasKeys,
+    limitedTo: family.hasKeys ? withValuesHidden : null,
     args: [key('resource'), ...(family.hasKeys ? [optional(token('NOVALUES'))] : []), EPHEMERAL],
     ...(family.hasKeys ? mayHaveOption({ word: 'NOVALUES', at: 3, count: 4 }, 3, family) : mayEndInEphemeral(3)),
     run: (view, args): Reply => {
@@ -233,23 +235,30 @@ export function defineList(family: Family, summary: string): DataCommand {
     flags: ['readonly'],
     args: [
       integer('cursor'),
+      optional(after('WITHIN', text('patterns'))),
       optional(after('MATCH', pattern())),
       optional(after('COUNT', integer('count'))),
       EPHEMERAL,
     ],
     // The other options come in pairs.
     asksEphemeral: (argv) => argv.length % 2 === 0 && hasWord(argv, -1, 'EPHEMERAL'),
+    featureOf: (argv) => (hasWord(argv, 3, 'WITHIN') ? 'lockScopes' : (family.featureOf?.(argv) ?? null)),
+    limitedTo: withinReadableKeys,
     allKeys: { kind: 'paged', cursorAt: 2 },
     run: (view, args): Reply => {
       if (view.ephemeral !== undefined) args.reset(args.argv.slice(0, -1), args.database).skip(1);
-      const { cursor, count, matches, filter } = readScanOptions(args, false);
+      const cursor = readScanCursor(args);
+      const scopes: LockKeys[] = [];
+      while (args.remaining > 1 && args.maybeToken('WITHIN')) scopes.push(anyOfPatterns(args.text()));
+      const { count, matches, filter } = readScanFilters(args, { takesType: false });
       const page = view.keyspace.scan({ namespace: LOCK_NAMESPACE, cursor, count, matches, filter });
       const held = page.keys.filter((resource) => {
+        if (!scopes.every((isWithin) => isWithin(resource))) return false;
         const lock = findLock(view, resource);
         const { any } = liveGrants(view, resource, lock);
         if (any !== undefined) return family.owns(any);
         const name = { namespace: args.database, key: resource };
-        return family.hasKeys && lock !== undefined && findLockKey(view, name) !== undefined;
+        return family.hasKeys && lock !== undefined && findLockKey(view, name, isListedKey) !== undefined;
       });
       return [String(page.next), held];
     },

@@ -43,8 +43,7 @@ import { isOfOtherClass } from '../framework/ephemeral.ts';
 import { lacksFeature, tooEarly } from '../framework/features.ts';
 import { keyNamesIfValid } from '../framework/key-indices.ts';
 import type { ScriptCaller } from '../framework/script-caller.ts';
-import { withValuesHidden } from '../locks/holders.ts';
-import { AbsentKeys, runWithTokens } from '../locks/library-locks.ts';
+import { AbsentKeys, runNotingAbsence } from '../locks/absent-keys.ts';
 import {
   BUSY_FUNCTION,
   BUSY_SCRIPT,
@@ -410,12 +409,17 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
   }
 
   #limitedToRights(view: View, spec: DataCommand, argv: Buffer[]): Buffer[] {
-    if (this.#caller === null) return argv;
-    return withValuesHidden(view, spec, argv, (read) => this.checkCommand(read) === true) ?? argv;
+    const rights = this.#caller?.rights ?? null;
+    return (rights && spec.limitedTo?.(rights, argv, view)) ?? argv;
   }
 
   #runCommand(view: View, spec: DataCommand, argv: Buffer[]): Reply {
-    return runWithTokens(view, spec, this.#args.reset(argv, view.namespaceOf(this.#database)), this.#absentKeys);
+    return runNotingAbsence(view, spec, this.#args.reset(argv, view.namespaceOf(this.#database)), this.#absentKeys);
+  }
+
+  /** A script must not get past a fence by catching its error, nor keep the writes that it made before. */
+  failed(argv: Buffer[], error: ErrorReply): void {
+    if (this.#entries.find(argv)?.spec?.isFence === true) this.#view().abort(error);
   }
 
   checkCommand(argv: Buffer[]): boolean | undefined {

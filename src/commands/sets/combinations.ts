@@ -4,6 +4,7 @@ import { fail, KEY_COUNT_NOT_POSITIVE, KEY_COUNT_TOO_BIG, LIMIT_NEGATIVE, SYNTAX
 import type { Reply } from '../../resp/reply.ts';
 import { ElementTable } from '../../values/collections/element-table.ts';
 import type { Namespace } from '../../values/value.ts';
+import { beginReplacement } from '../collections/replacement.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import type { DataCommand } from '../framework/spec.ts';
@@ -88,11 +89,13 @@ function defineStore({ name, noun, complexity, storeUse, event, members }: Combi
     const keyRef = readKeyRef(args);
     const sets = yield* findSets(view, args.database, readKeys(args, args.remaining));
     const found = yield* members(view, sets);
+    const endReplacement = beginReplacement(view, keyRef);
     const isReplaced = view.remove(keyRef.namespace, keyRef.key);
     const destination = openElements(view, keyRef, 'set');
     yield* eachInSteps(found.length, (at) => {
       addMember(destination, found[at] ?? '');
     });
+    endReplacement();
     if (found.length > 0) destination.notify(event);
     else if (isReplaced) view.notify('del', keyRef.namespace, keyRef.key);
     return found.length;

@@ -11,6 +11,7 @@ import { CountedTree } from '../../values/collections/counted-tree.ts';
 import { scoreIndexOf } from '../../values/collections/score-index.ts';
 import { orderKeyOf } from '../../values/collections/stored-order.ts';
 import { parseScore, scoreOf, scorePayload, sortedScore } from '../../values/score.ts';
+import { beginReplacement } from '../collections/replacement.ts';
 import type { Args } from '../framework/args.ts';
 import {
   type ElementList,
@@ -237,12 +238,14 @@ export interface ChangedKeyRef extends KeyRef {
 
 /** Stores the members at a key, replacing any value. Returns their number; if it is 0, the key is deleted. */
 export function* storeMembers(view: View, keyRef: ChangedKeyRef, members: readonly Member[]): InSteps<number> {
+  const endReplacement = beginReplacement(view, keyRef);
   const isReplaced = view.remove(keyRef.namespace, keyRef.key);
   const zset = openSortedSet(view, keyRef);
   for (const [i, { name, score }] of members.entries()) {
     if (i % ELEMENTS_PER_STEP === ELEMENTS_PER_STEP - 1) yield;
     setScore(zset, name, score);
   }
+  endReplacement();
   if (members.length > 0) zset.notify(keyRef.event);
   else if (isReplaced) view.notify('del', keyRef.namespace, keyRef.key);
   return members.length;

@@ -13,7 +13,6 @@ import { CREATES, REPLACES } from '../framework/key-uses.ts';
 import { isString } from '../framework/lookup.ts';
 import { takeArguments, takeSteps } from '../framework/steps.ts';
 import { WITH_LOCK_HINT, type View } from '../framework/view.ts';
-import { leaseChanged } from '../locks/lock-tokens.ts';
 import { BAD_KEY_COUNT, BAD_PAIR_COUNT } from './errors.ts';
 
 const KEY_COUNT_MAX = 2_147_483_647;
@@ -143,7 +142,6 @@ function* setPairs(view: View, args: Args, set: PairsToSet): InSteps<Reply> {
       ? (view.find(args.database, name, 'partial')?.expiresAtMs ?? 0)
       : set.expiresAtMs(name);
     view.put(args.database, name, args.value(), expiresAtMs, set.presence === 'NX' ? WITH_LOCK_HINT : undefined);
-    if (set.presence === 'NX') leaseChanged(view, name, 0, expiresAtMs);
     // In Redis's order.
     if (set.isExpiring) notifyExpiry(view, { namespace: args.database, key: name }, expiresAtMs);
     view.notify('set', args.database, name);

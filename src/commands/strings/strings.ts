@@ -18,8 +18,6 @@ import {
 } from '../framework/expiry-time.ts';
 import { expiration, key, oneOf, optional, text, token } from '../framework/grammar.ts';
 import { CREATES, READS_AND_UPDATES, REPLACES, TAKES } from '../framework/key-uses.ts';
-import { keepsLockHint } from '../../values/lock-hints.ts';
-import { leaseChanged } from '../locks/lock-tokens.ts';
 import { asString, findString, deleteKey } from '../framework/lookup.ts';
 import { WITH_LOCK_HINT, type View } from '../framework/view.ts';
 import type { Heading, DataCommand } from '../framework/spec.ts';
@@ -123,14 +121,12 @@ function setWithOptions(view: View, args: Args, target: { readonly name: string;
   if (condition !== null && !holds(condition, old === undefined ? undefined : asString(old.value))) return oldReply;
 
   if (options.hasWord && old !== undefined) expiresAtMs = old.expiresAtMs;
-  // A conditional write of a key with the lock hint renews a lock.
-  const hasLockHint = presence === 'NX' || (old?.hasLockHint === true && (presence === 'XX' || condition !== null));
-  const keepsHint = old?.hasLockHint === true && keepsLockHint(old, target.value, expiresAtMs);
-  const beforeMs = old?.expiresAtMs ?? 0;
+  // A write that depends on the old key renews a lock, or takes it over.
+  const dependsOnOld = presence === 'XX' || condition !== null || options.hasWord;
+  const hasLockHint = presence === 'NX' || (dependsOnOld && old?.lockMark?.hasHint === true);
   view.put(args.database, target.name, target.value, expiresAtMs, hasLockHint ? WITH_LOCK_HINT : undefined);
   view.notify('set', args.database, target.name);
   if (options.expiry !== null) notifyExpiry(view, { namespace: args.database, key: target.name }, expiresAtMs);
-  if (hasLockHint || keepsHint) leaseChanged(view, target.name, beforeMs, expiresAtMs);
   return options.wantsOld ? oldReply : OK;
 }
 
@@ -243,7 +239,6 @@ const getex = defineCommand({
     if (options.expiry !== null) {
       const expiring = { namespace: args.database, key: name, command: 'GETEX' };
       const expiresAtMs = expiryOf(view, options.expiry, expiring);
-      if (object.hasLockHint === true) leaseChanged(view, name, object.expiresAtMs, expiresAtMs);
       view.put(args.database, name, value, expiresAtMs);
       view.notify(expiresAtMs <= view.nowOf(args.database, name) ? 'del' : 'expire', args.database, name);
     } else if (options.hasWord && object.expiresAtMs !== 0) {

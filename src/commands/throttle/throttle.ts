@@ -11,7 +11,7 @@ import { type Args, isToken } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import { integer, key, optional, token } from '../framework/grammar.ts';
 import { asString } from '../framework/lookup.ts';
-import { WITH_LOCK_HINT, type KeyObject, type View } from '../framework/view.ts';
+import type { KeyObject, View } from '../framework/view.ts';
 import { badThrottleArgument, NOT_A_RATE_LIMIT, refillTooLong } from './errors.ts';
 import { decide, type ExactTime, type Rate } from './gcra.ts';
 
@@ -76,7 +76,7 @@ function take(view: View, args: Args, isInMs: boolean): Reply {
   );
   if (fullAt !== null) {
     // Evicting the key would let more through than the rate allows.
-    view.put(database, name, textOfState(fullAt), nowMs + resetAfterMs, WITH_LOCK_HINT);
+    view.put(database, name, textOfState(fullAt), nowMs + resetAfterMs, { hasLockHint: true, issuesTokens: false });
     view.notify('set', database, name);
     view.notify('expire', database, name);
   }

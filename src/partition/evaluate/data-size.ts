@@ -85,10 +85,10 @@ export class DataSize {
   }
 
   /** The key has changed. */
-  add({ namespace, key, value, expiresAtMs, hasLockHint }: ResidentKey): void {
+  add({ namespace, key, value, expiresAtMs, lockMark }: ResidentKey): void {
     if (value === undefined || !this.#isData(namespace)) return;
     this.#change(namespace, storedSize(key, value));
-    if (namespace === ONCE_NAMESPACE || (hasLockHint && !this.#limit.hasLockKeys)) return;
+    if (namespace === ONCE_NAMESPACE || (lockMark.hasHint && !this.#limit.hasLockKeys)) return;
     this.writeCount++;
     if (expiresAtMs !== 0) this.volatileWriteCount++;
   }

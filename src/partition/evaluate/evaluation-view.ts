@@ -34,10 +34,12 @@ import type {
   View,
   WantedElements,
 } from '../../commands/framework/view.ts';
+import { markOfWrite, mayTakeLock } from '../../commands/locks/key-tokens.ts';
 import { isLockKey, lockKeysOf } from '../../commands/locks/lock-keys.ts';
 import { CROSS_CLASS, fail } from '../../resp/errors.ts';
 import type { ErrorReply, Protocol, Reply } from '../../resp/reply.ts';
-import { keepsLockHint, maySetLockHint } from '../../values/lock-hints.ts';
+import { METADATA_SLOT } from '../../storage/data/keys.ts';
+import { type LockMark, markAfter, markOf, NO_MARK } from '../../values/lock-marks.ts';
 import { isCollection } from '../../values/codec.ts';
 import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { fitted, LargeCollection } from '../../values/collections/large.ts';
@@ -68,6 +70,11 @@ import { StoredKeys } from './stored/stored-keys.ts';
 import { StoredPages } from './stored/stored-pages.ts';
 import type { UndoMark } from './undo-log.ts';
 import { LocalParticipants } from './local-participants.ts';
+
+interface StoreOptions {
+  readonly forgetsPast?: boolean;
+  readonly lockMark?: LockMark | undefined;
+}
 
 export class EvaluationView implements View {
   /** The clock's time, except under the global lock (partition-wide/global-lock-specs.ts). */
@@ -396,37 +403,53 @@ export class EvaluationView implements View {
       if (this.events.classes !== 0)
         this.events.emitNew(namespace, key, this.reads.resident(namespace, key), leaseTimeOf(this, namespace, key));
       this.erase(namespace, key);
-    } else {
-      this.store(namespace, key, value, expiresAtMs, options);
+      return;
     }
+    const present = this.reads.resident(namespace, key);
+    const stored = fitted(value, this.random);
+    let mark = NO_MARK;
+    if ((present?.lockMark ?? NO_MARK) !== NO_MARK || mayTakeLock(this, namespace, key, options)) {
+      const write = { ...options, namespace, key, before: this.#ifLive(present), value: stored, expiresAtMs };
+      // A coordinator would not validate the record of the lock, and the keys of the metadata are no locks.
+      if (this.isForCoordinator || this.#context.host.slotOf(key) === METADATA_SLOT) write.issuesTokens = false;
+      mark = markOfWrite(this, write);
+    }
+    this.#replace(this.#toReplace(namespace, key, present), stored, expiresAtMs, options?.forgetsPast, mark);
   }
 
   /**
-   * As `put`, for a cross-partition transaction. If the key's expiry has passed since its command was evaluated, the
-   * key is still stored and then expires like any other, with the usual notifications. Point-in-time reads find it
-   * until its expiry.
+   * As `put`, for a restore or a cross-partition transaction, which bring their tokens with them. If the key's expiry
+   * has passed since its command was evaluated, the key is still stored and then expires like any other, with the usual
+   * notifications. Point-in-time reads find it until its expiry.
    */
-  store(namespace: Namespace, key: string, value: Value, expiresAtMs: number, options?: PutOptions): void {
-    const resident = this.#toReplace(namespace, key);
-    const forgets = options?.forgetsPast === true && this.changes.holds.floor === 0;
+  store(namespace: Namespace, key: string, value: Value, expiresAtMs: number, options?: StoreOptions): void {
+    const resident = this.#toReplace(namespace, key, this.reads.resident(namespace, key));
+    const stored = fitted(value, this.random);
+    const given = options?.lockMark ?? NO_MARK;
+    const { hasHint, tokens } = given.tokens === null ? markAfter(this.#ifLive(resident), stored, expiresAtMs) : given;
+    this.#replace(resident, stored, expiresAtMs, options?.forgetsPast, markOf(hasHint || given.hasHint, tokens));
+  }
+
+  #replace(
+    resident: ResidentKey,
+    value: Value,
+    expiresAtMs: number,
+    forgetsPast: boolean | undefined,
+    mark: LockMark,
+  ): void {
+    const forgets = forgetsPast === true && this.changes.holds.floor === 0;
     const isWhole = typeof value === 'string' || !isCollection(value);
-    const stored = isWhole ? value : fitted(value, this.random);
-    const hasLockHint =
-      options?.hasLockHint === true
-        ? maySetLockHint(this, stored)
-        : resident.hasLockHint && this.#keepsLockHint(resident, stored, expiresAtMs);
     // The record of a collection is written later, and does not drop the key's history.
     if (forgets && !isWhole) this.changes.put(resident, '', 0, true);
-    this.changes.put(resident, stored, expiresAtMs, forgets && isWhole, hasLockHint);
+    this.changes.put(resident, value, expiresAtMs, forgets && isWhole, mark);
     this.#accessed(resident);
   }
 
-  #keepsLockHint(resident: ResidentKey, value: Value, expiresAtMs: number): boolean {
-    return !this.live.hasExpired(resident, this.nowMs) && keepsLockHint(resident, value, expiresAtMs);
+  #ifLive(resident: ResidentKey | undefined): KeyObject | undefined {
+    return resident && isPresent(resident) && !this.live.hasExpired(resident, this.nowMs) ? resident : undefined;
   }
 
-  #toReplace(namespace: Namespace, key: string): ResidentKey {
-    const present = this.reads.resident(namespace, key);
+  #toReplace(namespace: Namespace, key: string, present: ResidentKey | undefined): ResidentKey {
     this.participants.passToChange(namespace, key, present);
     if (this.events.classes !== 0) this.events.emitNew(namespace, key, present, leaseTimeOf(this, namespace, key));
     // A new key does not inherit the accesses of a deleted one.
@@ -469,7 +492,7 @@ export class EvaluationView implements View {
   moveElements(from: KeyName, to: KeyName, value: StoredApart): boolean {
     if (this.isForCoordinator || !this.#mayMove(value, from.key, to.key)) return false;
     const source = this.#toChange(from.namespace, from.key);
-    const target = this.#toReplace(to.namespace, to.key);
+    const target = this.#toReplace(to.namespace, to.key, this.reads.resident(to.namespace, to.key));
     this.changes.move(value, source, target);
     this.#accessed(target);
     return true;

@@ -15,8 +15,10 @@ import type { Timestamp } from '../../base/ids.ts';
 import { bareId, withSlot } from '../../base/subrecord-ids.ts';
 import type { Savepoint } from '../../commands/framework/view.ts';
 import { isCollection } from '../../values/codec.ts';
+import { fieldExpiryOf, hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { LargeCollection, type StoredOrder } from '../../values/collections/large.ts';
 import { PackedCollection } from '../../values/collections/packed.ts';
+import { type LockMark, markAfter, NO_MARK, withoutOwner } from '../../values/lock-marks.ts';
 import { Lock } from '../../values/locks/lock.ts';
 import { PagedString, pagesIdOf } from '../../values/string.ts';
 import { idsOf, isStoredApart, type StoredApart, withIds } from '../../values/stored-ids.ts';
@@ -148,18 +150,18 @@ export class KeyChanges {
   // Changing
 
   /** `forgetsPast`: point-in-time reads find no earlier version. */
-  put(resident: ResidentKey, given: Value, expiresAtMs: number, forgetsPast: boolean, hasLockHint = false): void {
+  put(resident: ResidentKey, given: Value, expiresAtMs: number, forgetsPast: boolean, lockMark = NO_MARK): void {
     if (!this.isDecided) this.#batch.mustTakeChange(this.unsaved.bytesMax);
     this.#put(
       resident,
       given instanceof PagedString ? this.owners.placed(resident, given) : given,
       expiresAtMs,
       forgetsPast,
-      hasLockHint,
+      lockMark,
     );
   }
 
-  #put(resident: ResidentKey, value: Value, expiresAtMs: number, forgetsPast: boolean, hasLockHint: boolean): void {
+  #put(resident: ResidentKey, value: Value, expiresAtMs: number, forgetsPast: boolean, lockMark: LockMark): void {
     const { value: old } = resident;
     const { timestamp } = this.#clock;
     const undo = this.undoLog.remember(resident);
@@ -168,7 +170,7 @@ export class KeyChanges {
     this.#uncount(resident);
     resident.value = value;
     resident.expiresAtMs = expiresAtMs;
-    resident.hasLockHint = hasLockHint;
+    resident.lockMark = lockMark;
     this.#count(resident);
     resident.version = timestamp;
     resident.changedIndex = this.#batch.index;
@@ -217,7 +219,7 @@ export class KeyChanges {
     this.#uncount(resident);
     resident.value = undefined;
     resident.expiresAtMs = 0;
-    resident.hasLockHint = false;
+    resident.lockMark = NO_MARK;
     resident.version = timestamp;
     resident.changedIndex = this.#batch.index;
     if (isStoredApart(old) && !isMoved) this.owners.leave(resident, old);
@@ -231,7 +233,7 @@ export class KeyChanges {
     const { value } = resident;
     if (!(value instanceof Lock)) return;
     const left = value.with(value.grantsAt(nowMs));
-    this.#put(resident, left, resident.expiresAtMs, false, false);
+    this.#put(resident, left, resident.expiresAtMs, false, NO_MARK);
   }
 
   /** The absent key was created and deleted within the evaluation. No record changes, but WATCH must notice it. */
@@ -296,6 +298,10 @@ export class KeyChanges {
     this.#uncount(resident);
     const before = collection.set(name, payload);
     this.#count(resident);
+    if (resident.lockMark !== NO_MARK) {
+      const hasEnded = payload === undefined || hasFieldExpired(fieldExpiryOf(before ?? ''), this.#clock.nowMs);
+      if (hasEnded) resident.lockMark = withoutOwner(resident.lockMark, name);
+    }
     undo.element = name;
     undo.payload = before;
     const target = this.owners.elementTarget(
@@ -328,7 +334,8 @@ export class KeyChanges {
     this.isDecided = true;
     const left = value instanceof PackedCollection ? value.withoutEnded(nowMs) : value;
     if (left instanceof PackedCollection) {
-      this.put(resident, left, resident.expiresAtMs, false, resident.hasLockHint);
+      const { expiresAtMs, lockMark } = resident;
+      this.put(resident, left, expiresAtMs, false, markAfter({ value, expiresAtMs, lockMark }, left, expiresAtMs));
     } else {
       for (const name of left.ended(nowMs, EXPIRED_PER_LOOKUP)) this.setElement(resident, left, [name, undefined]);
     }
@@ -371,7 +378,7 @@ export class KeyChanges {
     // This need not be undone: the new ids are valid for the old key too.
     const value = withIds(held, (id) => (isSameSlot ? id : withSlot(id, slot)));
     for (const id of idsOf(value)) this.undoLog.add().restore = this.moved.add(id, this.#batch.index);
-    this.#put(to, value, from.expiresAtMs, false, false);
+    this.#put(to, value, from.expiresAtMs, false, NO_MARK);
     this.delete(from, true);
   }
 
@@ -381,7 +388,7 @@ export class KeyChanges {
    */
   relocate(resident: ResidentKey, held: StoredApart, copyOf: (id: string) => string): void {
     if (held instanceof PagedString) {
-      this.#put(resident, withIds(held, copyOf), resident.expiresAtMs, false, resident.hasLockHint);
+      this.#put(resident, withIds(held, copyOf), resident.expiresAtMs, false, resident.lockMark);
       return;
     }
     this.#change(resident);
@@ -455,7 +462,7 @@ export class KeyChanges {
     this.#uncount(resident);
     resident.value = undo.value;
     resident.expiresAtMs = undo.expiresAtMs;
-    resident.hasLockHint = undo.hasLockHint;
+    resident.lockMark = undo.lockMark;
     resident.version = undo.version;
     resident.changedIndex = undo.changedIndex;
     resident.unsaved = undo.unsaved;

@@ -157,7 +157,7 @@ export class KeyReads {
     }
     if (resident.lock !== null) this.#participants.pass(resident.lock, false);
     this.observe(resident.changedIndex);
-    const { version, value, expiresAtMs } = resident;
-    return { version, value: isPartialString(value) ? null : value, expiresAtMs };
+    const { version, value, expiresAtMs, lockMark } = resident;
+    return { version, value: isPartialString(value) ? null : value, expiresAtMs, lockMark };
   }
 }

@@ -10,7 +10,7 @@ import { mustAdmit } from '../../commands/framework/capacity.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import { takeSteps, Unfinished } from '../../commands/framework/steps.ts';
 import type { Savepoint, View } from '../../commands/framework/view.ts';
-import { AbsentKeys, runWithTokens } from '../../commands/locks/library-locks.ts';
+import { AbsentKeys, runNotingAbsence } from '../../commands/locks/absent-keys.ts';
 import { guardSpec, recording } from '../../commands/once/once.ts';
 import { NULL_ARRAY, type Reply, ReplyError, bulkBytes } from '../../resp/reply.ts';
 import { isSuspend } from './evaluation-interrupts.ts';
@@ -42,7 +42,7 @@ function* transactionSteps(view: View, args: Args, { watched, calls }: JobTransa
   }));
   if (checks.some(({ namespace, key, version }) => !view.isUnchanged(namespace, key, version))) return NULL_ARRAY;
   const absent = checks.length === 0 ? null : AbsentKeys.ofWatched(view, checks);
-  const run = (command: DataCommand): Reply => runWithTokens(view, command, args, absent);
+  const run = (command: DataCommand): Reply => runNotingAbsence(view, command, args, absent);
   for (const call of calls) mustAdmit(view, call);
   const replies: Reply[] = [];
   const size = new AnswerSize(view);

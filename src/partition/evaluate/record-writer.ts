@@ -19,17 +19,11 @@ import {
   writeRecordKey,
 } from '../../storage/data/keys.ts';
 import { markHistoryStart, SEAL_BYTES } from '../../storage/data/records.ts';
-import {
-  changedPages,
-  encodedSize,
-  encodeKeyRecordInto,
-  hasPages,
-  setLockHint,
-  type PageChange,
-} from '../../values/codec.ts';
+import { changedPages, encodedSize, encodeKeyRecordInto, hasPages, type PageChange } from '../../values/codec.ts';
 import { fieldExpiryOf, storedPayload } from '../../values/collections/field-ttl.ts';
 import { orderKeyIn } from '../../values/collections/stored-order.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
+import type { LockMark } from '../../values/lock-marks.ts';
 import { PAGE_BYTES, PagedString, pagesIdOf } from '../../values/string.ts';
 import type { Namespace, Value } from '../../values/value.ts';
 import { CHANGE_OPS } from '../records/changes/entry-changes.ts';
@@ -62,7 +56,7 @@ export interface KeyPut extends KeyTarget {
   readonly old: Value | undefined;
   readonly value: Value;
   readonly expiresAtMs: number;
-  readonly hasLockHint?: boolean;
+  readonly lockMark?: LockMark;
   /** True if the replaced record, if any, was committed at or before `replaces`: a flush has left it. */
   readonly isReplacedUnknown: boolean;
   /** Point-in-time reads find no earlier version. */
@@ -71,12 +65,11 @@ export interface KeyPut extends KeyTarget {
 
 export function putKeyRecords(batch: Batch, put: KeyPut): void {
   const { value, expiresAtMs, timestamp } = put;
-  const size = encodedSize(value, expiresAtMs);
+  const size = encodedSize(value, expiresAtMs, put.lockMark);
   const op = put.isReplacedUnknown && put.replaces !== 0 ? CHANGE_OPS.putUnknown : CHANGE_OPS.put;
   const { buffer, offset } = batch.put(recordKeyBytes(put.key), SEAL_BYTES + size, timestamp, put.replaces, op);
   const sealAt = writeRecordKey(buffer, offset, put);
-  const end = encodeKeyRecordInto(buffer, sealAt + SEAL_BYTES, value, expiresAtMs);
-  if (put.hasLockHint === true) setLockHint(buffer, sealAt + SEAL_BYTES);
+  const end = encodeKeyRecordInto(buffer, sealAt + SEAL_BYTES, put);
   putU64(buffer, sealAt + 4, timestamp);
   if (put.forgetsPast) markHistoryStart(buffer, sealAt);
   putU32(buffer, sealAt, crc32Between(buffer, sealAt + 4, end, crc32Between(buffer, offset, sealAt)));

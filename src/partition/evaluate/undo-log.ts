@@ -4,6 +4,7 @@
  */
 import type { LogIndex, Timestamp } from '../../base/ids.ts';
 import { bareId } from '../../base/subrecord-ids.ts';
+import { NO_MARK } from '../../values/lock-marks.ts';
 import { pagesIdOf } from '../../values/string.ts';
 import type { Value } from '../../values/value.ts';
 import type { ResidentKey, SavedKey } from './cache/resident-key.ts';
@@ -24,7 +25,7 @@ export class UndoRecord {
   resident: ResidentKey | null = null;
   value: Value | undefined;
   expiresAtMs = 0;
-  hasLockHint = false;
+  lockMark = NO_MARK;
   version: Timestamp = 0;
   changedIndex: LogIndex = 0;
   unsaved: SavedKey | null = null;
@@ -94,7 +95,7 @@ export class UndoLog {
     undo.resident = resident;
     undo.value = resident.value;
     undo.expiresAtMs = resident.expiresAtMs;
-    undo.hasLockHint = resident.hasLockHint;
+    undo.lockMark = resident.lockMark;
     undo.version = resident.version;
     undo.changedIndex = resident.changedIndex;
     undo.unsaved = resident.unsaved;

@@ -132,7 +132,7 @@ export class UnsavedKeys {
       old,
       value,
       expiresAtMs,
-      hasLockHint: resident.hasLockHint,
+      lockMark: resident.lockMark,
       timestamp: resident.version,
       // A flush may have left a record of this key that was not read since.
       replaces: old === undefined ? this.#namespaces.flushedAt(namespace) : version,

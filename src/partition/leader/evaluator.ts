@@ -17,7 +17,6 @@ import { mustAdmit } from '../../commands/framework/capacity.ts';
 import { KEY_EVENTS } from '../../commands/framework/key-events.ts';
 import { type Steps, Unfinished } from '../../commands/framework/steps.ts';
 import type { Condition } from '../../commands/framework/view.ts';
-import { runWithTokens } from '../../commands/locks/library-locks.ts';
 import { DATA_TOO_LARGE } from '../../resp/data-size-errors.ts';
 import { encodeReply } from '../../resp/encode.ts';
 import { bulkBytes, type Reply } from '../../resp/reply.ts';
@@ -213,7 +212,7 @@ export class Evaluator {
     mustAdmit(this.view, call);
     this.#args.reset(call.argv, this.view.namespaceOf(call.database));
     this.view.countsLookups = call.command.countsLookups;
-    return runWithTokens(this.view, call.command, this.#args, null);
+    return this.view.run(call.command, this.#args);
   }
 
   /** The reply together with the messages that it carries. Throws RequestAborted if it or the changes are too large. */

@@ -7,6 +7,7 @@ import type { ProcessControl, Timers } from '../../base/platform.ts';
 import { encodeElementKey, encodeRecordKey } from '../../storage/data/keys.ts';
 import type { DataStore, OpenedRecord } from '../../storage/data/types.ts';
 import { assembleValue, type DecodedKey, decodeKeyRecord, ValueAssembly } from '../../values/codec.ts';
+import type { LockMark } from '../../values/lock-marks.ts';
 import type { PagedString } from '../../values/string.ts';
 import type { PageDecoder } from '../../values/string-descriptor.ts';
 import type { Namespace, Value } from '../../values/value.ts';
@@ -19,7 +20,7 @@ import { elementPayload, missingPage, pageKeyUnder, pagesIdOf, pageUnder } from 
 export interface LoadedKey {
   readonly timestamp: Timestamp;
   readonly expiresAtMs: number;
-  readonly hasLockHint: boolean;
+  readonly lockMark: LockMark;
   /** Null: too long to be read within an evaluation. */
   readonly value: Value | null;
   /** A string that is too long, without its pages. */
@@ -54,13 +55,13 @@ export class RecordReader {
     const record = this.#get(recordKey);
     if (record === undefined) return undefined;
     const decoded = decodeKeyRecord(record.payload);
-    const { expiresAtMs, hasLockHint } = decoded;
+    const { expiresAtMs, lockMark } = decoded;
     const { timestamp } = record;
-    if (decoded.value !== undefined) return { timestamp, expiresAtMs, hasLockHint, value: decoded.value };
+    if (decoded.value !== undefined) return { timestamp, expiresAtMs, lockMark, value: decoded.value };
     if (decoded.pageCount > SYNCHRONOUS_PAGES_MAX)
-      return { timestamp, expiresAtMs, hasLockHint, value: null, unread: decoded.header?.unread?.() };
+      return { timestamp, expiresAtMs, lockMark, value: null, unread: decoded.header?.unread?.() };
     const pages = this.#readPages(recordKey, decoded, decoded.firstPage, decoded.pageCount);
-    return { timestamp, expiresAtMs, hasLockHint, value: assembleValue(decoded, pages) };
+    return { timestamp, expiresAtMs, lockMark, value: assembleValue(decoded, pages) };
   }
 
   /**
@@ -77,8 +78,8 @@ export class RecordReader {
     if (record === undefined) return undefined;
     const decoded = decodeKeyRecord(record.payload);
     const { timestamp } = record;
-    const { expiresAtMs, hasLockHint } = decoded;
-    if (decoded.value !== undefined) return { timestamp, expiresAtMs, hasLockHint, value: decoded.value };
+    const { expiresAtMs, lockMark } = decoded;
+    if (decoded.value !== undefined) return { timestamp, expiresAtMs, lockMark, value: decoded.value };
     const assembly = new ValueAssembly(decoded);
     while (assembly.pageCount < decoded.pageCount) {
       // Lets other work of the node run between the steps; the key may change meanwhile.
@@ -88,7 +89,7 @@ export class RecordReader {
       const first = decoded.firstPage + assembly.pageCount;
       for (const page of this.#readPages(recordKey, decoded, first, count)) assembly.add(page);
     }
-    return { timestamp, expiresAtMs, hasLockHint, value: assembly.value() };
+    return { timestamp, expiresAtMs, lockMark, value: assembly.value() };
   }
 
   /** Lets other work of the node run between two steps of a long read. */

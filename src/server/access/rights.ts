@@ -40,6 +40,10 @@ export class Rights {
     this.#table = table;
   }
 
+  get readPatterns(): readonly string[] {
+    return this.#selectors.flatMap((selector) => selector.patternsFor(USE.read));
+  }
+
   allows(argv: readonly Buffer[]): boolean {
     const entry = this.#table.resolve(argv);
     return entry !== undefined && this.denial(entry, argv) === null;
@@ -78,7 +82,8 @@ export class Rights {
 
   #canUseAllKeys(use: number, entry: CommandEntry, argv: readonly Buffer[]): boolean {
     return this.#selectors.some(
-      (selector) => selector.usesAllKeys(use) && selector.denial(entry, argv, namedIn(entry, argv)) === null,
+      (selector) =>
+        selector.patternsFor(use).includes('*') && selector.denial(entry, argv, namedIn(entry, argv)) === null,
     );
   }
 }
@@ -162,8 +167,9 @@ class SelectorRights {
     this.#channels = selector.channels.map((glob) => compileGlob(glob));
   }
 
-  usesAllKeys(use: number): boolean {
-    return this.#selector.isAllKeys || this.#selector.keys.some(({ glob, uses }) => glob === '*' && (uses & use) !== 0);
+  patternsFor(use: number): readonly string[] {
+    const { isAllKeys, keys } = this.#selector;
+    return isAllKeys ? ['*'] : keys.filter(({ uses }) => (uses & use) !== 0).map(({ glob }) => glob);
   }
 
   denial(entry: CommandEntry, argv: readonly Buffer[], named: Named): Denial | null {

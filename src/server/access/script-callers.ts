@@ -64,6 +64,10 @@ class Caller implements ScriptCaller {
     this.#server = server;
   }
 
+  get rights(): ScriptCaller['rights'] {
+    return this.#user.rights;
+  }
+
   may(name: string, argv: readonly Buffer[]): boolean {
     const entry = this.#server.table.findByFullName(name);
     return entry !== undefined && (this.#user.rights?.denial(entry, argv) ?? null) === null;

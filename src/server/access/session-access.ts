@@ -2,7 +2,6 @@
 import { mustExist } from '../../base/assert.ts';
 import type { Call } from '../../cluster/work.ts';
 import { databaseOfCall } from '../../commands/framework/ephemeral.ts';
-import { withValuesHidden } from '../../commands/locks/holders.ts';
 import { encodeSender } from '../../commands/scripts/sender.ts';
 import { withReader } from '../../commands/scripts/read-keys.ts';
 import { noPermission, UNBLOCKED } from '../../resp/errors.ts';
@@ -42,7 +41,7 @@ export function refusalOf(session: Session, entry: CommandEntry, argv: readonly 
 
 /** The request that runs in place of one that would show its user too much; null if it does not. */
 export function limitedToRights({ context }: Session, { user: { rights }, entry, argv }: Request): Buffer[] | null {
-  return rights && withValuesHidden(context.cluster, entry.data, argv, (read) => rights.allows(read));
+  return rights && (entry.data?.limitedTo?.(rights, argv, context.cluster) ?? null);
 }
 
 const NO_BYTES = Buffer.alloc(0);
@@ -106,7 +105,7 @@ export function hasSender({ user, tracking }: Session, entry: CommandEntry): boo
  */
 export function callOf({ context }: Pick<Session, 'context'>, { user, entry, argv }: Request, selected: number): Call {
   const command = mustExist(entry.data, 'a leader runs data commands');
-  const database = databaseOfCall(command, argv, selected);
+  const database = databaseOfCall(command, argv, selected, context.cluster);
   const isFunction = (entry.bits & ENTRY.functionCall) !== 0;
   if (command.script === null) return { command, argv, database };
   const reader = context.tracking.readerOf(argv);

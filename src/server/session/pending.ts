@@ -128,7 +128,7 @@ export class CommandWork extends ClusterSlot implements Call {
   ) {
     super(session, entry, argv, waitMs);
     this.command = command;
-    this.database = databaseOfCall(command, argv, session.database);
+    this.database = databaseOfCall(command, argv, session.database, session.context.cluster);
   }
 
   get call(): Call {

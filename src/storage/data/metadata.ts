@@ -26,7 +26,7 @@ import type { RecordRange } from './types.ts';
  * The newest format that this build reads. It is raised when an earlier build could misread new data, together with the
  * version of the cluster that brings it (cluster/versions.ts). docs/operations/upgrades.md lists the numbers.
  */
-export const DATA_FORMAT = 8;
+export const DATA_FORMAT = 9;
 
 /** Keys with this first byte or a greater one are not records. */
 export const NODE_PREFIX = 0x80;

@@ -6,7 +6,7 @@ import { Args } from '../../commands/framework/args.ts';
 import { keyNames } from '../../commands/framework/key-indices.ts';
 import { takeSteps, Unfinished } from '../../commands/framework/steps.ts';
 import { NotResident, type View } from '../../commands/framework/view.ts';
-import { type AbsentKeys, runWithTokens } from '../../commands/locks/library-locks.ts';
+import { type AbsentKeys, runNotingAbsence } from '../../commands/locks/absent-keys.ts';
 import { type ChangeNeed, isSuspend, RequestAborted } from '../../partition/evaluate/evaluation-interrupts.ts';
 import { callsOf, type JobCall, type JobTransaction } from '../../partition/evaluate/job.ts';
 import { runTransaction } from '../../partition/evaluate/multi-exec.ts';
@@ -76,7 +76,7 @@ export function runRequest({ call, transaction, absentKeys }: Evaluated, view: V
   if (call === null) return runTransaction(view, args, mustExist(transaction, 'a request has work'));
   args.reset(call.argv, call.database);
   view.countsLookups = call.command.countsLookups;
-  return runWithTokens(view, call.command, args, absentKeys ?? null);
+  return runNotingAbsence(view, call.command, args, absentKeys ?? null);
 }
 
 /** The outcome of an evaluation that has thrown, or what it needs. */

@@ -190,8 +190,8 @@ export class FetchedKeys implements KnownKeys {
     this.elementBytes += collection.bytes;
   }
 
-  #held({ value, expiresAtMs, hasLockHint = false }: ValueBlob): ValueBlob {
-    return hasLockHint ? { value, expiresAtMs, hasLockHint } : { value: fitted(value, this.random), expiresAtMs };
+  #held({ value, expiresAtMs, lockMark }: ValueBlob): ValueBlob {
+    return { value: fitted(value, this.random), expiresAtMs, lockMark };
   }
 
   /** Forgets keys that earlier steps fetched and no evaluation has read, so that later steps do not compare them. */

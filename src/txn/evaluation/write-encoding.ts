@@ -11,7 +11,7 @@ export function writeOf({ namespace, key }: KeyName, { object, forgetsPast, elem
   const write =
     elements === null || !(object?.value instanceof LargeCollection)
       ? { namespace, key, object }
-      : { namespace, key, object: { value: headOf(object.value), expiresAtMs: object.expiresAtMs }, elements };
+      : { namespace, key, object: { ...object, value: headOf(object.value) }, elements };
   return forgetsPast ? { ...write, forgetsPast } : write;
 }
 

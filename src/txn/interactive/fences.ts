@@ -7,7 +7,6 @@
  * transaction runs: that changes the record, but breaks no fence.
  */
 import type { Logger } from '../../base/log.ts';
-import { fence, fencesByOwner } from '../../commands/locks/fencing.ts';
 import type { JobCall } from '../../partition/evaluate/job.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
 import { conflict } from '../../resp/errors.ts';
@@ -22,7 +21,7 @@ const UNCHECKED = conflict('the holders of a fenced lock have changed; nothing w
 export class Fences {
   /** By their words. Each token counts, because several may hold a shared lock or a semaphore. */
   readonly #calls = new Map<string, JobCall>();
-  /** The records of the fenced locks, and the keys of those that are fenced by OWNER. */
+  /** The records of the fenced locks, and the keys of the same names. */
   readonly #fenced = new KeySet([]);
   /** Locks and keys that a command other than KAHUNA.FENCE has named. */
   readonly #shown = new KeySet([]);
@@ -35,7 +34,7 @@ export class Fences {
   note(call: JobCall): void {
     const { command, argv, database } = call;
     const names = keysOfCall(call);
-    if (command !== fence) {
+    if (!command.isFence) {
       this.#hasScript ||= command.script !== null;
       this.#hasUnnamedReads ||= command.allKeys !== null || command.patternDenial !== null;
       for (const name of names) this.#shown.add(name);
@@ -44,7 +43,7 @@ export class Fences {
     this.#calls.set(JSON.stringify([database, ...argv.slice(1).map((word) => word.toString('latin1'))]), call);
     for (const name of names) {
       this.#fenced.add(name);
-      if (fencesByOwner(argv)) this.#fenced.add({ namespace: database, key: name.key });
+      this.#fenced.add({ namespace: database, key: name.key });
     }
   }
 

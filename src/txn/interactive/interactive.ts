@@ -28,7 +28,7 @@ import type { Timestamp } from '../../base/ids.ts';
 import type { TimerHandle } from '../../base/platform.ts';
 import type { Publication } from '../../commands/framework/publication.ts';
 import type { NotResident } from '../../commands/framework/view.ts';
-import { AbsentKeys } from '../../commands/locks/library-locks.ts';
+import { AbsentKeys } from '../../commands/locks/absent-keys.ts';
 import { RequestAborted } from '../../partition/evaluate/evaluation-interrupts.ts';
 import type { JobCall } from '../../partition/evaluate/job.ts';
 import type { ObjectAt } from '../../partition/records/past/as-of-codec.ts';
@@ -128,7 +128,7 @@ export class InteractiveTransaction {
     return this.#failure === null ? this.#readBytes + this.#view.source.elementBytes + this.#view.writes.bytes : 0;
   }
 
-  /** Runs one command. An error undoes this command alone; CONFLICT and FENCED end the transaction. */
+  /** Runs one command. An error undoes this command alone; CONFLICT and any error of a fence end the transaction. */
   async run(call: JobCall, protocol: Protocol): Promise<Reply> {
     // Never fall back to running the command outside the transaction: the client may not have noticed that it is over.
     if (this.#failure !== null) {
@@ -155,7 +155,7 @@ export class InteractiveTransaction {
       try {
         return await this.#runAtTimestamp(call, protocol);
       } catch (thrown) {
-        // A read of other revisions needs a remote call, which only the transaction's own view can make.
+        // Only the transaction's own view can make a remote call for other revisions, and have a fence validated.
         if (!(thrown instanceof LeaderNeeded)) throw thrown;
       }
     }
@@ -311,7 +311,11 @@ export class InteractiveTransaction {
     const { timestamp } = this.#options;
     const reads = timestamp === 0 ? this.#view.source.reads() : [];
     const writes = this.#view.keyWrites();
-    if (writes.length === 0 && timestamp !== 0) return timestamp;
+    if (writes.length === 0 && timestamp !== 0) {
+      // Its messages are effects too, which its fences guard.
+      const guards = this.#view.outbox.count === 0 ? [] : await this.#guards(writes);
+      return guards instanceof ErrorReply ? guards : timestamp;
+    }
     if (timestamp !== 0) return this.#commitSnapshot(writes);
     if (writes.length === 0) {
       if (reads.length > 0 && !(await this.#isStillSo(reads))) return CHANGED;
@@ -364,15 +368,14 @@ export class InteractiveTransaction {
     const reads = this.#view.source.reads();
     const locks = new Set(reads.filter(({ namespace }) => namespace === LOCK_NAMESPACE).map(({ key }) => key));
     const written = new KeySet(writes);
-    // A fence by OWNER, also one in a script, reads the key of the same name beside the record.
+    // A fence, also one in a script, may read the key of the same name beside the record.
     const names = reads.filter((name) => locks.has(name.key) && !written.has(name));
     if (names.length === 0) return [];
     const view = await this.#readAgain(new KeySet([...names, ...this.#fences.names]).names);
     const checks = view.source.checksOf(names);
     const changed = checks.filter(({ version }) => version > this.#options.timestamp);
     if (changed.length === 0) return checks;
-    const fenced = new KeySet(this.#fences.names);
-    if (!changed.every((name) => fenced.has(name))) return OVERTAKEN;
+    if (!changed.every(this.#fences.renewable(writes))) return OVERTAKEN;
     return this.#fences.broken(view, this.#host.log) ?? checks;
   }
 
@@ -391,8 +394,8 @@ export class InteractiveTransaction {
   }
 
   /** Ends the transaction; none of its writes is applied. */
-  rollback(): void {
-    this.#end();
+  rollback(reason?: ErrorReply): void {
+    this.#end(reason);
   }
 
   status(): TransactionStatus {

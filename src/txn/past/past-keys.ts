@@ -9,6 +9,7 @@ import type { Random } from '../../base/platform.ts';
 import { DEFAULT_ENCODING_LIMITS } from '../../commands/framework/encoding-limits.ts';
 import type { Features } from '../../commands/framework/features.ts';
 import type { Keyspace, ScanPage, ScanRequest } from '../../commands/framework/view.ts';
+import { FENCE_IN_PAST } from '../../commands/locks/errors.ts';
 import type { Refusable } from '../../partition/evaluate/overlay/key-source.ts';
 import { Snapshot } from '../../partition/evaluate/overlay/snapshot.ts';
 import type { ObjectAt } from '../../partition/records/past/as-of-codec.ts';
@@ -68,6 +69,10 @@ export class PastKeys extends Snapshot implements KnownKeys, Keyspace {
   refuse(what: Refusable): never {
     if (what === 'past' && this.mayAskLeader) throw new LeaderNeeded('revision');
     return fail(what === 'past' ? AS_OF_NAMED : AS_OF_READ_ONLY);
+  }
+
+  beforeFence(): never {
+    return this.mayAskLeader ? this.refuse('past') : fail(FENCE_IN_PAST);
   }
 
   randomKey(namespace: Namespace): string | undefined {

@@ -6,6 +6,9 @@
 /** Of the address and of the name. The length of the whole text is stored in one byte. */
 const PART_BYTES_MAX = 64;
 
+/** Takes the place of the empty text where a record must have a client. */
+export const UNKNOWN_CLIENT = '?';
+
 /** A client's name has no spaces. */
 export function clientText(address: string, name: string): string {
   return `${address.slice(0, PART_BYTES_MAX).replace(/[^ -~]/g, '?')} ${name.slice(0, PART_BYTES_MAX)}`;

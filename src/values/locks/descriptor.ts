@@ -32,7 +32,7 @@ import { type Grant, LOCK_MODES } from './grant.ts';
 import { Grants, NO_GRANTS, pageNumberOf } from './grants.ts';
 import { EXCLUSIVE, HOLDERS_MAX, Lock, QUEUE_MAX } from './lock.ts';
 
-/** `passed`: the lock is held, and a higher token was granted since. */
+/** `passed`: the lock is held, but its grant is outdated. */
 const STATES = { free: 0, held: 1, passed: 2, general: 3 } as const;
 const HAS_CLIENT = 0x80;
 const SKIPPED = 0x40;
@@ -143,7 +143,9 @@ function stateOf({ highestToken, grants, queue }: Lock): number {
   if (grant === undefined) return STATES.free;
   if (grant.terms.mode !== 'exclusive') return STATES.general;
   assert(grants.length === 1, 'an exclusive lock has one holder');
-  return grant.token === highestToken ? STATES.held : STATES.passed;
+  if (grant.token === highestToken) return STATES.held;
+  // A key of the same name has got a later token, which needs cluster version 6.
+  return grant.isOutdated ? STATES.passed : STATES.general;
 }
 
 function writeGeneral(target: Uint8Array, offset: number, { highestToken, grants, queue }: Lock): number {

@@ -21,7 +21,7 @@ export interface Grant {
   readonly expiresAtMs: number;
   /** Its commit timestamp. */
   readonly acquiredAt: Timestamp;
-  /** A later token may have been granted regardless of this grant: by SET NX, or before a restore. */
+  /** A later token may have been granted regardless of this grant, before a restore. */
   readonly isOutdated: boolean;
   /** See client.ts. */
   readonly client: string;

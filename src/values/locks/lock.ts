@@ -16,9 +16,8 @@ export const SHARED: Terms = { mode: 'shared', permits: 1, limit: PERMITS_MAX };
 const NO_QUEUE: readonly number[] = [];
 
 /**
- * A fenced lock (KAHUNA.LOCK) or a semaphore. The record also counts successful calls of SET NX with an expiry for the
- * key of the same name (commands/locks/lock-tokens.ts). It outlives release and expiry, because the tokens of a name
- * must never fall.
+ * A fenced lock (KAHUNA.LOCK) or a semaphore. The record also counts the tokens that keys of the same name have got
+ * (commands/locks/key-tokens.ts). It outlives release and expiry, because the tokens of a name must never fall.
  */
 export class Lock {
   /** Highest fencing token that was granted or skipped; never falls. */
@@ -29,7 +28,7 @@ export class Lock {
   readonly queue: readonly number[];
   /** The client whose key got the highest token (client.ts). Empty if there are grants or waiters. */
   readonly keyClient: string;
-  /** True if nobody has got the highest token, because BREAK or a restore has used it up. */
+  /** True if the highest token went to no grant: BREAK or a restore has used it up, or a key stores it. */
   readonly isTokenSkipped: boolean;
 
   constructor(
@@ -73,10 +72,6 @@ export class Lock {
   /** A skipped token has no client. Only a new grant clears the mark, so `false` changes nothing. */
   withTokenSkipped(isSkipped = true): Lock {
     return isSkipped ? new Lock(this.highestToken, this.grants, this.queue, '', true) : this;
-  }
-
-  withKeyClient(client: string): Lock {
-    return new Lock(this.highestToken, this.grants, this.queue, client);
   }
 
   /** The lock after tokens up to this one went to others. Its owners keep their leases, but fences refuse them. */

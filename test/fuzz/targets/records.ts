@@ -78,10 +78,10 @@ const PAGES_MAX = 4;
 
 function valueAgain(input: Buffer): Uint8Array | null {
   const decoded = decodeKeyRecord(input);
-  if (decoded.value !== undefined) return encodeKeyRecord(decoded.value, decoded.expiresAtMs, decoded.hasLockHint);
+  if (decoded.value !== undefined) return encodeKeyRecord(decoded.value, decoded.expiresAtMs, decoded.lockMark);
   if (decoded.pageCount > PAGES_MAX || decoded.type !== 'string') return null;
   const value = assembleValue(decoded, new Array<Uint8Array>(decoded.pageCount).fill(NOTHING));
-  return encodeKeyRecord(value, decoded.expiresAtMs, decoded.hasLockHint);
+  return encodeKeyRecord(value, decoded.expiresAtMs, decoded.lockMark);
 }
 
 function sequence(): ReturnType<typeof createSequence> {

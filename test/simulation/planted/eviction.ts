@@ -12,7 +12,10 @@ export const EVICTION_BUGS: readonly PlantedBug[] = [
         'admit',
         (admit) =>
           function (this: StoredKeys, namespace, key, value, fields) {
-            return admit.call(this, namespace, key, value, { ...fields, hasLockHint: false });
+            return admit.call(this, namespace, key, value, {
+              ...fields,
+              lockMark: { ...fields.lockMark, hasHint: false },
+            });
           },
       ),
     options: aimed({

@@ -1,6 +1,7 @@
 /** Bugs of tokens, and of semaphores, shared locks and their queues. */
 import { dataCommandsByName } from '../../../src/commands/index.ts';
 import { EvaluationView } from '../../../src/partition/evaluate/evaluation-view.ts';
+import { StoredKeys } from '../../../src/partition/evaluate/stored/stored-keys.ts';
 import { lockDescriptor } from '../../../src/values/locks/descriptor.ts';
 import { Grants } from '../../../src/values/locks/grants.ts';
 import { Lock } from '../../../src/values/locks/lock.ts';
@@ -37,6 +38,23 @@ export const LOCK_BUGS: readonly PlantedBug[] = [
         (put) =>
           function (this: EvaluationView, namespace, key, ...rest) {
             if (!key.startsWith('\0floor')) put.call(this, namespace, key, ...rest);
+          },
+      ),
+    options: LIBRARY_LOCKS,
+    caughtBy: 'libraryLock',
+  },
+  {
+    name: 'a key loses its tokens when it is loaded',
+    plant: () =>
+      method(
+        StoredKeys.prototype,
+        'admit',
+        (admit) =>
+          function (this: StoredKeys, namespace, key, value, fields) {
+            return admit.call(this, namespace, key, value, {
+              ...fields,
+              lockMark: { ...fields.lockMark, tokens: null },
+            });
           },
       ),
     options: LIBRARY_LOCKS,

@@ -19,9 +19,15 @@ type Take = (name: string, owner: string, ttlMs: number) => Request;
 const byScript =
   (script: string): Take =>
   (name, owner, ttlMs) => ['EVAL', script, 1, name, owner, ttlMs];
+const RENAMED_LOCK = `local prepared = KEYS[1] .. ':prepared' redis.call('SET', prepared, ARGV[1], 'PX', ARGV[2])
+  return redis.call('RENAMENX', prepared, KEYS[1])`;
+const TWO_STEP_LOCK = `if redis.call('SETNX', KEYS[1], ARGV[1]) == 0 then return 0 end
+  redis.call('PSETEX', KEYS[1], ARGV[2], ARGV[1]) return 1`;
 const BY_KEY: readonly Take[] = [
   byScript(STRING_LOCK),
   byScript(HASH_LOCK),
+  byScript(RENAMED_LOCK),
+  byScript(TWO_STEP_LOCK),
   (name, owner, ttlMs) => ['SET', name, owner, 'NX', 'PX', ttlMs],
 ];
 const BY_COMMAND: readonly Take[] = [(name, owner, ttlMs) => ['KAHUNA.LOCK', 'ACQUIRE', name, owner, 'PX', ttlMs]];

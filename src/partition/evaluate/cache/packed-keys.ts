@@ -10,9 +10,9 @@
  *     0  i32  address of the next record in the bucket    32  u16  bytes of the name
  *     4  i32  hash of the name                            34  u16  bytes of the value
  *     8  f64  version                                     36  u8   flags
- *    16  f64  changedIndex                                37  the name, the value, and with HAS_TIMES:
- *    24  u32  accessedAtSeconds                               f64 expiresAtMs, f64 scheduledAtMs
- *    28  u32  accessCount
+ *    16  f64  changedIndex                                37  the name, the value, with HAS_TIMES:
+ *    24  u32  accessedAtSeconds                               f64 expiresAtMs, f64 scheduledAtMs,
+ *    28  u32  accessCount                                     and with HAS_TOKEN: f64 token, 0 = none
  *
  * An *address* is the position of a record among those of its size, and the number of that size. It is valid until a
  * record is removed.
@@ -20,6 +20,7 @@
  * Hot path (bench: compat/bench, GET and SET).
  */
 import { sliceLatin1, writeLatin1 } from '../../../base/latin1.ts';
+import { type KeyToken, markOf, NO_TOKENS, WHOLE_VALUE } from '../../../values/lock-marks.ts';
 import { lockOfText } from '../../../values/locks/lock-text.ts';
 import { PACKED_BYTES_MAX } from '../../../values/memory.ts';
 import type { Namespace } from '../../../values/value.ts';
@@ -40,16 +41,19 @@ const VALUE_BYTES_AT = 34;
 const FLAGS_AT = 36;
 const NAME_AT = 37;
 const TIMES_BYTES = 16;
+const TOKEN_BYTES = 8;
 const IS_REFERENCED = 1;
 const HAS_TIMES = 2;
 const HAS_LOCK_HINT = 4;
 const IS_LOCK = 8;
+const HAS_TOKEN = 16;
 
 const SIZE_STEP = 16;
 const SIZE_BITS = 7;
 const SIZE_MASK = (1 << SIZE_BITS) - 1;
 /** The smallest record. The largest has 127 steps more, and fits PACKED_BYTES_MAX. */
-const RECORD_BYTES_MIN = Math.ceil((NAME_AT + PACKED_BYTES_MAX + TIMES_BYTES) / SIZE_STEP - SIZE_MASK) * SIZE_STEP;
+const RECORD_BYTES_MIN =
+  Math.ceil((NAME_AT + PACKED_BYTES_MAX + TIMES_BYTES + TOKEN_BYTES) / SIZE_STEP - SIZE_MASK) * SIZE_STEP;
 /** Addresses have 31 bits. */
 const RECORDS_MAX = 2 ** (31 - SIZE_BITS);
 
@@ -112,7 +116,9 @@ export class PackedKeys {
     resident.accessedAtSeconds = view.getUint32(at + ACCESSED_AT, true);
     resident.accessCount = view.getUint32(at + ACCESS_COUNT_AT, true);
     resident.isReferenced = (flags & IS_REFERENCED) !== 0;
-    resident.hasLockHint = (flags & HAS_LOCK_HINT) !== 0;
+    const tokenAt = timesAt + ((flags & HAS_TIMES) === 0 ? 0 : TIMES_BYTES);
+    const tokens = (flags & HAS_TOKEN) === 0 ? null : tokensOf(view.getFloat64(tokenAt, true));
+    resident.lockMark = markOf((flags & HAS_LOCK_HINT) !== 0, tokens);
     if ((flags & HAS_TIMES) !== 0) {
       resident.expiresAtMs = view.getFloat64(timesAt, true);
       resident.scheduledAtMs = view.getFloat64(timesAt + 8, true);
@@ -124,7 +130,9 @@ export class PackedKeys {
   write(resident: ResidentKey, value: string): void {
     const { key, hash, packedValue } = resident;
     const hasTimes = resident.expiresAtMs !== 0 || resident.scheduledAtMs !== 0;
-    const size = sizeOf(NAME_AT + key.length + value.length + (hasTimes ? TIMES_BYTES : 0));
+    const { hasHint, tokens } = resident.lockMark;
+    const tokenAt = NAME_AT + key.length + value.length + (hasTimes ? TIMES_BYTES : 0);
+    const size = sizeOf(tokenAt + (tokens === null ? 0 : TOKEN_BYTES));
     const old = packedValue === undefined ? NO_RECORD : this.find(key, hash);
     const address = old !== NO_RECORD && (old & SIZE_MASK) === size ? old : this.#replace(old, resident, size);
     const records = this.#recordsOf(address);
@@ -136,12 +144,14 @@ export class PackedKeys {
     view.setUint32(at + ACCESSED_AT, resident.accessedAtSeconds, true);
     view.setUint32(at + ACCESS_COUNT_AT, resident.accessCount, true);
     view.setUint16(at + VALUE_BYTES_AT, value.length, true);
-    const marks = (resident.isReferenced ? IS_REFERENCED : 0) | (resident.hasLockHint ? HAS_LOCK_HINT : 0);
+    const marks =
+      (resident.isReferenced ? IS_REFERENCED : 0) | (hasHint ? HAS_LOCK_HINT : 0) | (tokens === null ? 0 : HAS_TOKEN);
     view.setUint8(
       at + FLAGS_AT,
       marks | (hasTimes ? HAS_TIMES : 0) | (typeof resident.value === 'string' ? 0 : IS_LOCK),
     );
     if (value !== packedValue || (old & SIZE_MASK) !== size) writeLatin1(bytes, valueAt, value);
+    if (tokens !== null) view.setFloat64(at + tokenAt, tokens[0]?.token ?? 0, true);
     if (!hasTimes) return;
     view.setFloat64(valueAt + value.length, resident.expiresAtMs, true);
     view.setFloat64(valueAt + value.length + 8, resident.scheduledAtMs, true);
@@ -277,6 +287,10 @@ export class PackedKeys {
   #recordsOf(address: number): RecordPages {
     return this.#bySize[address & SIZE_MASK] as RecordPages;
   }
+}
+
+function tokensOf(token: number): readonly KeyToken[] {
+  return token === 0 ? NO_TOKENS : [{ owner: WHOLE_VALUE, token }];
 }
 
 function newSegment(buckets: number): Int32Array {

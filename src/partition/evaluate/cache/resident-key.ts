@@ -6,6 +6,7 @@ import type { LogIndex, Timestamp } from '../../../base/ids.ts';
 import type { KeyObject } from '../../../commands/framework/view.ts';
 import { isCollection } from '../../../values/codec.ts';
 import { earlierOf } from '../../../values/collections/field-ttl.ts';
+import { NO_MARK } from '../../../values/lock-marks.ts';
 import { Lock } from '../../../values/locks/lock.ts';
 import type { Namespace, Value } from '../../../values/value.ts';
 import type { KeyLock } from '../../records/key-locks.ts';
@@ -23,8 +24,7 @@ export class ResidentKey {
   value: Value | undefined = undefined;
   /** Partition time in ms at which the key expires; 0 = never. */
   expiresAtMs = 0;
-  /** See values/lock-hints.ts. */
-  hasLockHint = false;
+  lockMark = NO_MARK;
   /** Commit timestamp of the last change; 0 while absent and never changed under this leader. */
   version: Timestamp = 0;
   /** Log index of the entry that carries the last change; 0 if it was loaded and not changed since. */

@@ -14,6 +14,7 @@ import { keyIndices, keyNamespace, keyUse } from '../../../commands/framework/ke
 import { type DatabaseNames, type KeyObject, NotResident, type View } from '../../../commands/framework/view.ts';
 import type { ValueBlob } from '../../../values/blob.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
+import { hasTokens } from '../../../values/lock-marks.ts';
 import type { Namespace } from '../../../values/value.ts';
 import type { KeyName } from '../../records/transaction-parts.ts';
 import type { JobCall } from '../job.ts';
@@ -61,7 +62,7 @@ export class CopiedKeys extends Snapshot implements KeySource {
     const read = new Set(keys.filter((_, i) => !keyUse(command, argv, i).includes('OW')));
     for (const key of new Set(keys)) {
       const found = view.find(namespace, key);
-      if (view.stoppedClockOf?.(namespace, key) !== undefined) refuse();
+      if (view.stoppedClockOf?.(namespace, key) !== undefined || hasTokens(found?.lockMark)) refuse();
       const object = found === undefined ? null : copyOf(found, read.has(key));
       this.objects.set(namespace, key, { object, version: found?.version ?? 0 });
       if (!command.isReadonly) this.#checks.push({ namespace, key, version: view.version(namespace, key) });

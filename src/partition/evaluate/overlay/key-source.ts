@@ -28,6 +28,7 @@ export interface KeySource extends Time, Partial<Capabilities>, Pick<View, 'ephe
   refuse(what: Refusable): never;
   /** See View. */
   beforeAllKeys?(): void;
+  beforeFence?(): void;
 
   /** True if the source knows the key, which may be absent. */
   has(name: KeyName): boolean;

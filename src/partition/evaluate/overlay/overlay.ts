@@ -25,9 +25,10 @@ import type {
   View,
   WantedElements,
 } from '../../../commands/framework/view.ts';
+import { markOfWrite, mayTakeLock, statedMark } from '../../../commands/locks/key-tokens.ts';
 import type { ErrorReply, Protocol, Reply } from '../../../resp/reply.ts';
 import type { ValueBlob } from '../../../values/blob.ts';
-import { keepsLockHint, maySetLockHint } from '../../../values/lock-hints.ts';
+import { type LockMark, markAfter, NO_MARK, withoutOwner } from '../../../values/lock-marks.ts';
 import { fitted, LargeCollection } from '../../../values/collections/large.ts';
 import { residentBytes } from '../../../values/memory.ts';
 import type { Lock } from '../../../values/locks/lock.ts';
@@ -83,10 +84,8 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
   /** The locks whose leaders have said that this request has waited longer than all their waiters. */
   turns: readonly string[] = [];
   #partials: PartialCollections | null = null;
-  /**
-   * The keys that were read with a lock hint. If one is replaced unread, its leader decides whether it keeps the hint.
-   */
-  #withLockHint: KeyMap<ValueBlob> | null = null;
+  /** The keys that were read with a mark. If a key is replaced unread, its leader decides what is left of its mark. */
+  #marked: KeyMap<true> | null = null;
 
   constructor(source: Source, writes = new WriteSet()) {
     this.source = source;
@@ -113,7 +112,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     this.next(protocol);
     this.writes.clear();
     this.#partials = null;
-    this.#withLockHint = null;
+    this.#marked = null;
     this.outbox.clear();
   }
 
@@ -204,16 +203,30 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     if (isHead(value) && !isOver && elements === null) this.source.refuse('elements');
     if (this.source.events.hasNew && this.#live(namespace, key) === undefined) this.notify('new', namespace, key);
     const object = { value: fitted(value, this.random), expiresAtMs };
-    const hasLockHint =
-      options?.hasLockHint === true ? maySetLockHint(this, object.value) : this.#keepsLockHint(namespace, key, object);
-    const kept = hasLockHint ? { ...object, hasLockHint } : object;
-    this.#change(namespace, key, { object: isOver ? null : kept, forgetsPast, elements });
+    const lockMark = isOver ? NO_MARK : this.#markOf({ namespace, key }, object, elements !== null, options);
+    const marked = lockMark === NO_MARK ? object : { ...object, lockMark };
+    this.#change(namespace, key, { object: isOver ? null : marked, forgetsPast, elements });
   }
 
-  #keepsLockHint(namespace: Namespace, key: string, { value, expiresAtMs }: ValueBlob): boolean {
+  /** `isSameCollection`: the value is the large collection that the key holds already. */
+  #markOf({ namespace, key }: KeyName, object: ValueBlob, isSameCollection: boolean, options?: PutOptions): LockMark {
+    if (namespace >= DATABASE_COUNT) return NO_MARK;
     const written = this.writes.at(namespace, key);
-    const before = written === null ? this.#withLockHint?.get(namespace, key) : written.object;
-    return before?.hasLockHint === true && keepsLockHint(before, value, expiresAtMs);
+    const isMarked =
+      written === null ? this.#marked?.get(namespace, key) : (written.object?.lockMark ?? NO_MARK) !== NO_MARK;
+    // The leader sees only the last write, so it must be told if an earlier one has replaced the owner.
+    if (isMarked !== true && !mayTakeLock(this, namespace, key, options))
+      return written === null || written.object?.value === object.value ? NO_MARK : statedMark(this, NO_MARK);
+    const found = this.#live(namespace, key);
+    const before = found && isSameCollection ? { ...found, value: object.value } : found;
+    const mark = markOfWrite(this, { ...options, namespace, key, before, ...object });
+    return mark === before?.lockMark ? mark : statedMark(this, mark);
+  }
+
+  withInheritedMark({ namespace, key }: KeyName, found: KeyObject): KeyObject {
+    if (found.lockMark !== NO_MARK || !this.#isWritten(namespace, key)) return found;
+    const stored = this.source.read(namespace, key).object ?? undefined;
+    return { ...found, lockMark: markAfter(stored, found.value, found.expiresAtMs) };
   }
 
   remove(namespace: Namespace, key: string): boolean {
@@ -231,7 +244,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     const written = this.writes.at(namespace, key);
     if (written === null) {
       const { object, version } = this.source.read(namespace, key);
-      if (object?.hasLockHint === true) (this.#withLockHint ??= new KeyMap()).set(namespace, key, object);
+      if ((object?.lockMark ?? NO_MARK) !== NO_MARK) (this.#marked ??= new KeyMap()).set(namespace, key, true);
       return this.#shown({ namespace, key }, object, version);
     }
     const { object } = written;
@@ -250,7 +263,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     return {
       value: isHead(value) ? this.#collectionAt(name) : value,
       expiresAtMs,
-      hasLockHint: object.hasLockHint === true,
+      lockMark: object.lockMark ?? NO_MARK,
       version,
       memoryBytes: residentBytes(name.key, value, expiresAtMs),
       accessedAtSeconds: Math.floor(this.nowMs / 1_000),
@@ -289,7 +302,17 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     const keyName = { namespace, key };
     const collection = this.#own(keyName, this.#withElement(keyName, name));
     this.writes.setElement(keyName, collection, name, payload);
+    if (payload === undefined) this.#dropToken(keyName, name);
     return collection;
+  }
+
+  #dropToken(name: KeyName, owner: string): void {
+    const written = mustExist(this.writes.at(name.namespace, name.key), 'the collection was changed');
+    const { object } = written;
+    if (object?.lockMark === undefined) return;
+    const left = withoutOwner(object.lockMark, owner);
+    if (left !== object.lockMark)
+      this.writes.extend(name, { ...written, object: { ...object, lockMark: statedMark(this, left) } });
   }
 
   setElementState(namespace: Namespace, key: string, state: string): LargeCollection {
@@ -329,9 +352,9 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     const value = this.source.toChange(stored);
     value.state = this.#collectionAt(name).state;
     for (const [element, payload] of written.elements ?? []) value.set(element, payload);
-    const { expiresAtMs } = mustExist(written.object, 'the key holds a collection');
+    const { expiresAtMs, lockMark } = mustExist(written.object, 'the key holds a collection');
     const elements = new Map(written.elements);
-    this.writes.extend(name, { ...written, object: { value, expiresAtMs }, elements });
+    this.writes.extend(name, { ...written, object: { value, expiresAtMs, lockMark }, elements });
     return value;
   }
 
@@ -340,10 +363,10 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     const { namespace, key } = name;
     const isOfSource = this.#partials?.isAt(name, collection) !== true && this.source.holds(name, collection);
     if (!isOfSource && collection === this.writes.at(namespace, key)?.object?.value) return collection;
-    const { expiresAtMs } = mustExist(this.#live(namespace, key), 'the key was found');
+    const { expiresAtMs, lockMark } = mustExist(this.#live(namespace, key), 'the key was found');
     const elements = this.#changedElements(namespace, key, collection);
     const value = isOfSource ? this.source.toChange(collection) : collection;
-    this.#change(namespace, key, { object: { value, expiresAtMs }, forgetsPast: false, elements });
+    this.#change(namespace, key, { object: { value, expiresAtMs, lockMark }, forgetsPast: false, elements });
     return value;
   }
 
@@ -404,6 +427,10 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
 
   beforeAllKeys(): void {
     this.source.beforeAllKeys?.();
+  }
+
+  beforeFence(): void {
+    this.source.beforeFence?.();
   }
 
   namespaceOf(database: number): Namespace {

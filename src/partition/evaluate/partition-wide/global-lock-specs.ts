@@ -21,6 +21,7 @@ import { takeSteps } from '../../../commands/framework/steps.ts';
 import type { ScanPage } from '../../../commands/framework/view.ts';
 import type { Reply } from '../../../resp/reply.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
+import { NO_MARK } from '../../../values/lock-marks.ts';
 import { TRANSACTION_NAMESPACE } from '../../../values/value.ts';
 import { blobSize } from '../../../values/blob.ts';
 import {
@@ -102,7 +103,7 @@ function* fetch(view: EvaluationView, { keys, neededCount, bytes: bytesMax }: Fe
     const object = {
       value: withoutLapsed(view, key, found.value),
       expiresAtMs: found.expiresAtMs,
-      hasLockHint: found.hasLockHint === true,
+      lockMark: found.lockMark ?? NO_MARK,
     };
     objects.push({ version: found.version, object, namedAt: view.namespaces.namedAt(namespace) });
     // A large collection is sent without its elements.

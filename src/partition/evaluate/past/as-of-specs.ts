@@ -20,7 +20,7 @@ export const keysAtSpec = spec('%PASTKEYS', 'readonly', KEYS_AT, (view, { at, ke
     .keysAt(named, at)
     .map((key): ObjectAt => {
       if (key?.value === undefined) return null;
-      return { value: key.value, expiresAtMs: key.expiresAtMs, version: key.version };
+      return { ...key, value: key.value };
     });
   return encode(OBJECTS_AT, found);
 });

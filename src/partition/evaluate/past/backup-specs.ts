@@ -1,16 +1,17 @@
 /** Internal commands that read and load the entries of a backup. Clients cannot call them. */
 import { assert } from '../../../base/assert.ts';
 import { encode, rest } from '../../../base/schema.ts';
-import type { View } from '../../../commands/framework/view.ts';
 import { OK } from '../../../resp/reply.ts';
 import { hasFieldExpired, withFieldExpiry } from '../../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
 import { PackedCollection } from '../../../values/collections/packed.ts';
+import { markOf } from '../../../values/lock-marks.ts';
 import { ALL_BYTES, append, isPartialString, isStringValue } from '../../../values/string.ts';
 import { CHANGE_REQUEST } from '../../records/backup/change-cursor.ts';
 import { BACKUP_PAGE, BACKUP_REQUEST } from '../../records/backup/cursor.ts';
 import { decodeContent, entriesIn, type Head, type Subrecord } from '../../records/backup/entries.ts';
 import { shiftedTime, shiftedValue } from '../../records/backup/times.ts';
+import type { EvaluationView } from '../evaluation-view.ts';
 import { pastOf } from './as-of-specs.ts';
 import { mustBeReadable, spec } from '../steps/transaction-steps.ts';
 
@@ -51,31 +52,31 @@ function decodeLoadedKeys(bytes: Uint8Array): readonly LoadedKey[] {
   return keys;
 }
 
-function load(view: View, { key, head, subrecords }: LoadedKey): void {
+function load(view: EvaluationView, { key, head, subrecords }: LoadedKey): void {
   // A new cluster has swapped no databases.
   const namespace = head.database;
-  const byMs = -view.wallAheadOf(namespace, key);
+  const byMs = -view.wallAheadOf();
   const expiresAtMs = shiftedTime(head.expiresAtMs, byMs);
   if (hasFieldExpired(expiresAtMs, view.nowMs)) return;
   if (head.kind === 'whole') {
     const shifted = shiftedValue(head.value, byMs);
-    const options = { hasLockHint: head.hasLockHint === true };
-    if (!(shifted instanceof PackedCollection)) view.put(namespace, key, shifted, expiresAtMs, options);
+    const options = { lockMark: head.lockMark };
+    if (!(shifted instanceof PackedCollection)) view.store(namespace, key, shifted, expiresAtMs, options);
     else if (!hasFieldExpired(shifted.lastFieldExpiryMs, view.nowMs))
-      view.put(namespace, key, shifted.withoutEnded(view.nowMs), expiresAtMs, options);
+      view.store(namespace, key, shifted.withoutEnded(view.nowMs), expiresAtMs, options);
     return;
   }
   let value = view.find(namespace, key, 'partial')?.value;
   if (head.kind !== 'collection') {
     value ??= '';
     assert(isStringValue(value), 'pieces are added to a string');
-    if (isPartialString(value)) view.loadBytes?.(namespace, key, ALL_BYTES);
+    if (isPartialString(value)) view.loadBytes(namespace, key, ALL_BYTES);
     const pieces = subrecords.map((subrecord) => {
       assert(subrecord.kind === 'piece', 'a string has pieces');
       return subrecord.bytes;
     });
-    view.put(namespace, key, append(value, Buffer.concat(pieces)), expiresAtMs, {
-      hasLockHint: head.kind === 'stringWithLockHint',
+    view.store(namespace, key, append(value, Buffer.concat(pieces)), expiresAtMs, {
+      lockMark: markOf(head.kind === 'stringWithLockHint', null),
     });
     return;
   }
@@ -86,7 +87,7 @@ function load(view: View, { key, head, subrecords }: LoadedKey): void {
     // No collection is empty, so the first element that has not expired creates it.
     if (value === undefined) {
       const empty = { id: '', seed: view.random.u32(), count: 0, bytes: 0, state: head.state };
-      view.put(namespace, key, new LargeCollection(head.type, empty), expiresAtMs);
+      view.store(namespace, key, new LargeCollection(head.type, empty), expiresAtMs);
     }
     value = view.setElement(namespace, key, subrecord.name, withFieldExpiry(subrecord.value, fieldExpiresAtMs));
   }

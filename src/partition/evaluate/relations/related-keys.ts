@@ -12,7 +12,7 @@ import { SLOT_COUNT } from '../../../base/ids.ts';
 import { slotOfKey } from '../../../base/slots.ts';
 import { keyIndicesIfValid } from '../../../commands/framework/key-indices.ts';
 import type { DataCommand } from '../../../commands/framework/spec.ts';
-import { isFloorName } from '../../../commands/locks/lock-tokens.ts';
+import { isFloorName } from '../../../values/locks/floors.ts';
 import { LOCK_NAMESPACE, type Namespace, ONCE_NAMESPACE, TRANSACTION_NAMESPACE } from '../../../values/value.ts';
 import { hasSlot, type SlotSpan } from '../../records/slot-spans.ts';
 import type { Job, JobCall } from '../job.ts';

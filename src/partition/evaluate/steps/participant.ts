@@ -349,13 +349,13 @@ function* fetch(view: EvaluationView, keys: readonly KeyName[], isConfirmed: boo
     if (isStepDue()) yield;
     const found = view.find(namespace, key);
     if (found === undefined) continue;
-    const { version, expiresAtMs, hasLockHint = false, value } = found;
+    const { version, expiresAtMs, lockMark, value } = found;
     if (!isConfirmed && (expiresAtMs !== 0 || value instanceof Lock)) stopClock(view, { namespace, key });
     size.add(isStringValue(value) ? byteLength(value) : 0);
     present[i] = {
       version,
       expiresAtMs,
-      hasLockHint,
+      lockMark,
       value: value instanceof Lock ? withoutLapsed(view, key, view.withWaiters(key, value)) : value,
     };
   }

@@ -16,6 +16,7 @@ import { dataCommandsByName } from '../../../commands/index.ts';
 import { KEY_EVENTS } from '../../../commands/framework/key-events.ts';
 import { isKeyEvent } from '../../../commands/framework/publication.ts';
 import { takeSteps, Unfinished } from '../../../commands/framework/steps.ts';
+import { statedMark } from '../../../commands/locks/key-tokens.ts';
 import { encodeReply } from '../../../resp/encode.ts';
 import { stepMalformed } from '../../../resp/errors.ts';
 import { type Reply, ReplyError } from '../../../resp/reply.ts';
@@ -88,7 +89,9 @@ function* steps(view: EvaluationView, request: CallRequest): InSteps<Reply> {
   }
   view.countsLookups = false;
   const changes =
-    calls.length === 0 ? keys.map((name) => present(view, name)) : [...view.changes.undoLog.since(start)].map(written);
+    calls.length === 0
+      ? keys.map((name) => present(view, name))
+      : [...view.changes.undoLog.since(start)].map((changed) => written(view, changed));
   for (const { object } of changes) size.add(object === null ? 0 : blobSize(object));
   const answer = encode(CALL_ANSWER, {
     isCurrent: true,
@@ -127,26 +130,27 @@ function* replyOf(view: EvaluationView, { name, argv, database }: SentCall): InS
 function present(view: EvaluationView, { namespace, key }: KeyName): KeyWrite {
   const found = view.find(namespace, key);
   if (found === undefined) return { namespace, key, object: null };
-  const { value, expiresAtMs, hasLockHint = false } = found;
+  const { value, expiresAtMs, lockMark } = found;
   return {
     namespace,
     key,
     object: {
       value: withAllElements(value instanceof LargeCollection ? view.allElements(namespace, key) : value, view.nowMs),
       expiresAtMs,
-      hasLockHint,
+      lockMark,
     },
   };
 }
 
 /** The key as the transaction leaves it. */
-function written({ resident, before, elements }: ChangedKey): KeyWrite {
-  const { namespace, key, value, expiresAtMs, hasLockHint } = resident;
+function written(view: EvaluationView, { resident, before, elements }: ChangedKey): KeyWrite {
+  const { namespace, key, value, expiresAtMs } = resident;
+  const lockMark = statedMark(view, resident.lockMark);
   if (value === undefined) return { namespace, key, object: null };
   if (!(value instanceof LargeCollection) || value !== before)
-    return { namespace, key, object: { value: withAllElements(value), expiresAtMs, hasLockHint } };
+    return { namespace, key, object: { value: withAllElements(value), expiresAtMs, lockMark } };
   const changed = new Map([...elements].map((name) => [name, value.find(name) ?? undefined]));
-  return { namespace, key, object: { value, expiresAtMs }, elements: changed };
+  return { namespace, key, object: { value, expiresAtMs, lockMark }, elements: changed };
 }
 
 /** Omits elements that have expired by `nowMs`. */

@@ -134,22 +134,19 @@ export function* apply(view: EvaluationView, writes: readonly KeyWrite[]): InSte
   const isStepDue = everyFew();
   for (const { namespace, key, object, elements, isStaged, forgetsPast = false } of applyFlushes(view, writes)) {
     if (isStepDue()) yield;
+    const options = { forgetsPast, lockMark: object?.lockMark };
     if (namespace === TRANSACTION_NAMESPACE)
       applySwap(view, mustExist(partitionWideChangeOf(key), 'what is written there was looked at'));
     else if (elements !== undefined)
       yield* applyElements(view, { namespace, key }, mustExist(object, 'the head comes along'), elements);
     else if (object !== null && isStaged === true)
-      view.store(namespace, key, stagedValueFor(view, { namespace, key }), object.expiresAtMs, { forgetsPast });
+      view.store(namespace, key, stagedValueFor(view, { namespace, key }), object.expiresAtMs, options);
     else if (object !== null && object.value instanceof PackedCollection && object.value.count > PUT_AT_ONCE_MAX)
       yield* putElements(view, { namespace, key }, { ...object, value: object.value, forgetsPast });
-    else if (object !== null)
-      view.store(namespace, key, object.value, object.expiresAtMs, {
-        forgetsPast,
-        hasLockHint: object.hasLockHint === true,
-      });
+    else if (object !== null) view.store(namespace, key, object.value, object.expiresAtMs, options);
     else {
       // The key was set in a way that forgets its past, and then deleted.
-      if (forgetsPast) view.put(namespace, key, '', 0, { forgetsPast });
+      if (forgetsPast) view.store(namespace, key, '', 0, { forgetsPast });
       view.erase(namespace, key);
     }
   }
@@ -170,11 +167,16 @@ function stagedValueFor({ participants }: EvaluationView, { namespace, key }: Ke
 function* putElements(
   view: EvaluationView,
   { namespace, key }: KeyName,
-  { value, expiresAtMs, forgetsPast }: ValueBlob & { readonly value: PackedCollection; readonly forgetsPast: boolean },
+  {
+    value,
+    expiresAtMs,
+    lockMark,
+    forgetsPast,
+  }: ValueBlob & { readonly value: PackedCollection; readonly forgetsPast: boolean },
 ): InSteps<void> {
   const { type, state } = value;
   const collection = new LargeCollection(type, { id: '', seed: view.random.u32(), count: 0, bytes: 0, state });
-  view.store(namespace, key, collection, expiresAtMs, { forgetsPast });
+  view.store(namespace, key, collection, expiresAtMs, { forgetsPast, lockMark });
   const isStepDue = everyFew();
   for (const [name, payload] of value.entries()) {
     if (isStepDue()) yield;
@@ -186,7 +188,7 @@ function* putElements(
 function* applyElements(
   view: EvaluationView,
   { namespace, key }: KeyName,
-  { value: head, expiresAtMs }: ValueBlob,
+  { value: head, expiresAtMs, lockMark }: ValueBlob,
   elements: ElementChanges,
 ): InSteps<void> {
   if (!(view.reads.newest(namespace, key).value instanceof LargeCollection && head instanceof LargeCollection))
@@ -197,7 +199,7 @@ function* applyElements(
     if (isStepDue()) yield;
     view.setElement(namespace, key, name, payload);
   }
-  view.store(namespace, key, collection, expiresAtMs);
+  view.store(namespace, key, collection, expiresAtMs, { lockMark });
 }
 
 function applySwap(view: EvaluationView, change: PartitionWideChange): void {

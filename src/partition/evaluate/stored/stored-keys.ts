@@ -5,6 +5,7 @@
  * a flush may have killed them.
  */
 import type { Timestamp } from '../../../base/ids.ts';
+import type { LockMark } from '../../../values/lock-marks.ts';
 import type { Namespace, Value } from '../../../values/value.ts';
 import type { LoadedKey, RecordReader } from '../../records/record-reader.ts';
 import type { CommitClock } from '../commit-clock.ts';
@@ -21,7 +22,7 @@ export interface NewestKey {
   /** Null: too long to be read within an evaluation. */
   readonly value: Value | null | undefined;
   readonly expiresAtMs: number;
-  readonly hasLockHint?: boolean;
+  readonly lockMark?: LockMark;
 }
 
 export class StoredKeys {
@@ -87,12 +88,12 @@ export class StoredKeys {
     namespace: Namespace,
     key: string,
     value: Value,
-    fields: Pick<LoadedKey, 'expiresAtMs' | 'hasLockHint' | 'timestamp'>,
+    fields: Pick<LoadedKey, 'expiresAtMs' | 'lockMark' | 'timestamp'>,
   ): ResidentKey {
     const resident = this.#residents.add(namespace, key);
     resident.value = value;
     resident.expiresAtMs = fields.expiresAtMs;
-    resident.hasLockHint = fields.hasLockHint;
+    resident.lockMark = fields.lockMark;
     resident.version = fields.timestamp;
     resident.accessedAtSeconds = this.#clock.nowSeconds;
     this.#residents.charge(resident);
@@ -107,8 +108,8 @@ export class StoredKeys {
     // A flush has killed the record: the sweep will delete it, and no tombstone is needed.
     const absent = { version: Math.max(this.#residents.forgottenVersion, flushedAt), value: undefined, expiresAtMs: 0 };
     if (loaded === undefined) return absent;
-    const { timestamp, value, expiresAtMs, hasLockHint } = loaded;
+    const { timestamp, value, expiresAtMs, lockMark } = loaded;
     if (timestamp <= flushedAt) return absent;
-    return { version: timestamp, value, expiresAtMs, hasLockHint };
+    return { version: timestamp, value, expiresAtMs, lockMark };
   }
 }

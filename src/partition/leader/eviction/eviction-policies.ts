@@ -13,6 +13,7 @@ import {
 import type { EncodingLimits } from '../../../commands/framework/encoding-limits.ts';
 import { type LockKeys, lockKeysOf } from '../../../commands/locks/lock-keys.ts';
 import { isThrottleState } from '../../../commands/throttle/throttle.ts';
+import type { LockMark } from '../../../values/lock-marks.ts';
 import type { KeyName } from '../../records/transaction-parts.ts';
 
 /** A key that was created with NX and has no TTL is protected for this long, in ms: an EXPIRE may follow. */
@@ -40,7 +41,7 @@ export interface KeyFacts {
   readonly key: string;
   readonly value: unknown;
   readonly expiresAtMs: number;
-  readonly hasLockHint: boolean;
+  readonly lockMark: LockMark;
   readonly version: Timestamp;
 }
 
@@ -60,8 +61,8 @@ export function mayEvict(policy: EvictionPolicy, key: KeyFacts, nowMs: number): 
 }
 
 /** True for a lock, and for the state of a rate limit, which also has the lock hint because it must stay exact. */
-export function isProtected({ lockKeys }: EvictionPolicy, { key, value, hasLockHint }: KeyFacts): boolean {
-  return lockKeys === null ? hasLockHint : lockKeys(key) || (hasLockHint && isThrottleState(value));
+export function isProtected({ lockKeys }: EvictionPolicy, { key, value, lockMark }: KeyFacts): boolean {
+  return lockKeys === null ? lockMark.hasHint : lockKeys(key) || (lockMark.hasHint && isThrottleState(value));
 }
 
 /**

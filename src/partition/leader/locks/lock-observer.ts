@@ -15,7 +15,7 @@ import { latin1Of } from '../../../base/latin1.ts';
 import { KEY_EVENTS, type KeyEvent } from '../../../commands/framework/key-events.ts';
 import { firstKeyOf } from '../../../commands/framework/key-indices.ts';
 import { keyAcquiredAtMs } from '../../../commands/locks/holders.ts';
-import { isLockKey, type LockKeys, lockKeysOf } from '../../../commands/locks/lock-keys.ts';
+import { isListedKey, type LockKeys, lockKeysOf } from '../../../commands/locks/lock-keys.ts';
 import { hasFieldExpired } from '../../../values/collections/field-ttl.ts';
 import { kindOf } from '../../../values/locks/grant.ts';
 import { Lock } from '../../../values/locks/lock.ts';
@@ -61,7 +61,7 @@ export class LockObserver {
     const view = this.#view;
     const name = view.ephemeral === undefined ? firstKeyOf(command, argv) : undefined;
     const held = name === undefined ? undefined : view.residents.get(view.namespaceOf(database), latin1Of(name));
-    if (held?.value !== undefined && isLockKey(this.#lockKeys(), held.key, held))
+    if (held?.value !== undefined && isListedKey(this.#lockKeys(), held.key, held))
       this.#host.keyspaceStats.locks.key.refusals++;
   }
 
@@ -79,7 +79,7 @@ export class LockObserver {
       const mayBeLock =
         resident.namespace === LOCK_NAMESPACE ||
         (lockKeys === null
-          ? before.hasLockHint || resident.hasLockHint
+          ? before.lockMark.hasHint || resident.lockMark.hasHint
           : resident.namespace < DATABASE_COUNT && lockKeys(resident.key));
       if (!mayBeLock) continue;
       changes ??= new Map<ResidentKey, UndoRecord>();
@@ -116,13 +116,13 @@ export class LockObserver {
     const earlier = lockOf(record && (changes.get(record) ?? record).value);
     const hasNewToken = lockOf(record?.value).highestToken > earlier.highestToken;
     if (hasNewToken && resident.value !== undefined) counts.acquisitions++;
-    if (before.value === undefined || !isLockKey(lockKeys, resident.key, before)) return;
+    if (before.value === undefined || !isListedKey(lockKeys, resident.key, before)) return;
     const hasExpired =
       hasFieldExpired(before.expiresAtMs, nowMs) && before.expiresAtMs <= this.#view.leases.read(resident.key, nowMs);
     if (hasExpired) counts.expirations++;
     if (earlier === NO_LOCK || !(hasExpired || resident.value === undefined)) return;
     const endMs = hasExpired ? before.expiresAtMs : nowMs;
-    counts.held.add(endMs - keyAcquiredAtMs(earlier, endMs));
+    counts.held.add(endMs - keyAcquiredAtMs(earlier.highestToken, endMs));
   }
 
   #isEventWanted(): boolean {

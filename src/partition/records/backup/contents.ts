@@ -22,16 +22,16 @@ export function isInBackup({ slot, namespace, key }: EntryName): boolean {
 
 /** A record without its value stands for a long string. */
 export function headOf(
-  record: Pick<DecodedKey, 'value' | 'expiresAtMs' | 'hasLockHint'>,
+  record: Pick<DecodedKey, 'value' | 'expiresAtMs' | 'lockMark'>,
   database: number,
   wallAheadMs: number,
 ): Head {
-  const { value, hasLockHint } = record;
+  const { value, lockMark } = record;
   const expiresAtMs = shiftedTime(record.expiresAtMs, wallAheadMs);
-  if (value === undefined) return { kind: hasLockHint ? 'stringWithLockHint' : 'string', database, expiresAtMs };
+  if (value === undefined) return { kind: lockMark.hasHint ? 'stringWithLockHint' : 'string', database, expiresAtMs };
   if (value instanceof LargeCollection)
     return { kind: 'collection', database, expiresAtMs, type: value.type, state: value.state };
-  return { kind: 'whole', database, expiresAtMs, hasLockHint, value: shiftedValue(value, wallAheadMs) };
+  return { kind: 'whole', database, expiresAtMs, lockMark, value: shiftedValue(value, wallAheadMs) };
 }
 
 export function pieceOf(page: Uint8Array): Subrecord {

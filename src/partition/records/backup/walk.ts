@@ -73,7 +73,7 @@ class BackupWalk {
     const { namespace, subkey } = name;
     const at = this.#at;
     const decoded = decodeKeyRecord(payload);
-    const { expiresAtMs, hasLockHint } = decoded;
+    const { expiresAtMs, lockMark } = decoded;
     if (timestamp <= flushedAsOf(state, namespace, at) || hasFieldExpired(expiresAtMs, msOfTimestamp(at))) return '';
     mustHaveSubrecords(this.#source, decoded, at);
     const database = namespace < DATABASE_COUNT ? this.#namespaces.indexOf(namespace) : namespace;
@@ -81,7 +81,7 @@ class BackupWalk {
     // The other values with pages, a sequence with many remembered ids and a lock with many holders, take one entry.
     const isLongString = decoded.value === undefined && decoded.type === 'string';
     const value = isLongString ? undefined : (decoded.value ?? (await readPagedValue(snapshot, head)));
-    if (subkey === '') this.#add(name, headOf({ value, expiresAtMs, hasLockHint }, database, wallAheadMs));
+    if (subkey === '') this.#add(name, headOf({ value, expiresAtMs, lockMark }, database, wallAheadMs));
     if (isLongString) return this.#pieces(name, head);
     return value instanceof LargeCollection ? this.#elements(name, value) : '';
   }

@@ -207,7 +207,7 @@ async function pastKeyOf(
   const decoded = decodeKeyRecord(payload);
   mustHaveSubrecords(source, decoded, head.at);
   const value = decoded.value ?? (await readPagedValue(source.snapshot, { ...head, decoded }));
-  return { value, expiresAtMs: decoded.expiresAtMs, version: timestamp };
+  return { value, expiresAtMs: decoded.expiresAtMs, lockMark: decoded.lockMark, version: timestamp };
 }
 
 export async function readPagedValue(snapshot: DataSnapshot, head: PastHead): Promise<Value> {
