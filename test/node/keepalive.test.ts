@@ -1,8 +1,16 @@
 /** ACQUIRE … KEEPALIVE on complete nodes, in virtual time. The holder is a client of n3, and n2 leads. */
 import { strict as assert } from 'node:assert';
 import { OK, type Reply, Status } from '../../src/resp/reply.ts';
-import { KEPT_LEASES_MAX, KEPT_LEASES_OF_CLIENT_MAX, KEPT_PROBE_IDLE_MS } from '../../src/server/limits.ts';
+import {
+  HELD_BYTES_MAX,
+  PACED_BYTES_MAX,
+  KEPT_LEASES_MAX,
+  KEPT_LEASES_OF_CLIENT_MAX,
+  KEPT_PROBE_IDLE_MS,
+} from '../../src/server/limits.ts';
 import type { ServerComponents } from '../../src/server/server-components.ts';
+import type { Session } from '../../src/server/session/session.ts';
+import { STALL } from '../../src/server/session/stall.ts';
 import { BUILD_3 } from '../doubles/builds.ts';
 import type { MemoryConnection } from '../doubles/memory-network.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
@@ -49,6 +57,51 @@ describe('a lease with KEEPALIVE', () => {
     scene.client = await scene.cluster.client('n1');
     await assertEndsAfter(PX);
     assert.equal(server('n3').keptLeaseTotal.count, 0);
+  });
+
+  describe('and requests that are backed up', () => {
+    const VALUE = 'x'.repeat(256 * 1024);
+    const queue = (bytes: number): void => {
+      for (let sent = 0; sent < bytes; sent += VALUE.length) holder.send('EXISTS', VALUE);
+    };
+    async function startStalled(reason: number): Promise<Session> {
+      await startAlone();
+      await ask(KEEP);
+      const session = server().clients.get(Number(await ask('CLIENT ID')));
+      session.stall(reason);
+      return session;
+    }
+
+    // The end of a tick lifts its stall.
+    for (const [name, reason] of Object.entries(STALL).filter(([, bit]) => bit !== STALL.tick)) {
+      for (const bytes of [4 * VALUE.length, HELD_BYTES_MAX + 8 * VALUE.length]) {
+        it(`ends with a client that leaves ${bytes} bytes behind the stall "${name}"`, async () => {
+          await startStalled(reason);
+          queue(bytes);
+          holder.connection.end();
+          await pass(2 * PX);
+          assert.deepEqual([await isHeld(), server().keptLeaseTotal.count], [false, 0]);
+        });
+      }
+    }
+
+    it('lasts while a pipeline waits for an overloaded node', async () => {
+      await startStalled(STALL.admission);
+      queue(PACED_BYTES_MAX + 4 * VALUE.length);
+      await pass(3 * PX);
+      assert.deepEqual([await isHeld(), holder.isClosed], [true, false]);
+    });
+
+    it('lasts while the node reads slowly', async () => {
+      await startAlone();
+      await ask(KEEP);
+      for (let sent = 0; sent < HELD_BYTES_MAX + 16 * VALUE.length; sent += VALUE.length) {
+        holder.send('BLPOP', 'list', String(PX / 4_000));
+        queue(VALUE.length);
+      }
+      await pass(3 * PX);
+      assert.deepEqual([await isHeld(), holder.isClosed], [true, false]);
+    });
   });
 
   it('may be shared, ephemeral, one of several, or a permit', async () => {

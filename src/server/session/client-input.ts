@@ -2,7 +2,8 @@
  * The input of one client: it turns bytes into requests, and keeps them while the session does not dispatch.
  *
  * The socket is read ahead up to HELD_BYTES_MAX meanwhile, so that the disconnect of a waiting client is noticed, and a
- * client that writes its whole pipeline before it reads is served. A client that is only slowed down needs neither.
+ * client that writes its whole pipeline before it reads is served. A client that is only slowed down needs neither,
+ * unless it keeps leases alive, which are renewed only while its socket is read.
  */
 import { assert } from '../../base/assert.ts';
 import { pooledCopy } from '../../base/buffer-piece.ts';
@@ -89,8 +90,8 @@ export class ClientInput {
   }
 
   /** Back-pressure towards the client. `stall`: the bits of STALL for which its session waits. */
-  adjustReading(stall: number): void {
-    const bytesMax = (stall & ~PACING) === 0 ? PACED_BYTES_MAX : HELD_BYTES_MAX;
+  adjustReading(stall: number, keepsLeases: boolean): void {
+    const bytesMax = (stall & ~PACING) === 0 && !keepsLeases ? PACED_BYTES_MAX : HELD_BYTES_MAX;
     const mustPause = stall !== 0 && this.reader.bufferedBytes > bytesMax;
     if (mustPause === this.isReadPaused) return;
     this.isReadPaused = mustPause;

@@ -105,5 +105,5 @@ function renewalsOf(session: Session, table: CommandTable, name: LeaseName): Kep
       });
     });
   };
-  return { platform, extend };
+  return { platform, extend, unheardMs: () => session.unheardMs };
 }

@@ -7,6 +7,9 @@
  *
  * Renewals ask for a quarter more than PX, which covers the time between two of them. So about PX remains when this
  * node dies. Safety does not rest on that surplus, because the last renewal of an earlier connection may remove it.
+ *
+ * The end of a connection arrives behind its data, so a node that does not read cannot know whether the client exists.
+ * It does not renew meanwhile. If that lasts, the lease becomes overdue, which closes the connection.
  */
 import type { Clock, TimerHandle, Timers } from '../../base/platform.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
@@ -42,6 +45,8 @@ export function withSurplus(ttlMs: number): number {
 
 export interface KeptLeaseHost {
   readonly platform: { readonly clock: Clock; readonly timers: Timers };
+  /** For how long the node has been unable to hear from the client. */
+  unheardMs(): number;
   /** Sends EXTEND. Never rejects. */
   extend(ttlMs: number): Promise<Reply>;
 }
@@ -95,7 +100,7 @@ export class KeptLease {
 
   #renewAfter(delayMs: number, onLost: () => void): void {
     const renew = async (): Promise<void> => {
-      const outcome = await this.#renew();
+      const outcome = this.#host.unheardMs() > this.ttlMs * RENEWAL_SHARE ? 'failed' : await this.#renew();
       if (this.#state !== 'renewing') return;
       if (outcome === 'lost') {
         this.stop();

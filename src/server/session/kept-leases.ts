@@ -20,6 +20,7 @@ export interface KeptLeaseTotal {
 
 export interface KeptLeasesHost {
   readonly id: number;
+  readonly unheardMs: number;
   readonly context: {
     readonly platform: Pick<Platform, 'clock' | 'timers'>;
     readonly log: Logger;
@@ -89,7 +90,8 @@ export class KeptLeases {
     if (!hasPassed(this.#checkAt, clock)) return false;
     this.#checkAt = [...this.#leases.values()].map(({ trustedUntil }) => trustedUntil).reduce(earlier, NEVER);
     if (!hasPassed(this.#checkAt, clock)) return false;
-    this.#disconnect('could not be renewed in time');
+    const isUnheard = this.#host.unheardMs > 0;
+    this.#disconnect(isUnheard ? 'was not renewed while its requests were backed up' : 'could not be renewed in time');
     return true;
   }
 

@@ -131,6 +131,12 @@ export class Session extends SessionState implements ConnectionHandler, Applican
     return this.#input.reader.bufferedBytes;
   }
 
+  /** The time since the client's last bytes if its socket is not read or has ended; otherwise 0. */
+  get unheardMs(): number {
+    const isReading = !this.#input.isReadPaused && !this.#isPeerDone;
+    return isReading ? 0 : this.context.platform.clock.monotonicMs() - this.lastActiveMs;
+  }
+
   /** Everything that the node holds for the client. */
   get heldBytes(): number {
     return (
@@ -450,7 +456,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
     }
     this.#replies.flush();
     // A client that does not read may still be writing its pipeline.
-    if (this.#input.isReadPaused) this.#input.adjustReading(this.#stalls.bits);
+    if (this.#input.isReadPaused) this.#input.adjustReading(this.#stalls.bits, this.keptLeases !== null);
     // The client may have read the refusal before it sends anything more.
     if ((this.gate & GATE.unbegun) !== 0 && this.#input.isEmpty) {
       this.setUnbegun(null);
@@ -479,7 +485,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
       this.#isFeeding = false;
     }
     if (this.#isClosed) return;
-    this.#input.adjustReading(this.#stalls.bits);
+    this.#input.adjustReading(this.#stalls.bits, this.keptLeases !== null);
     this.tellMemory();
   }
 
