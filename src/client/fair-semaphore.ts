@@ -5,7 +5,7 @@
 import { nullIfBusy } from './acquire.ts';
 import { holding } from './lease.ts';
 import { mustBeInteger, mustBeText, PERMITS_MAX } from './limits.ts';
-import { acquireFenced, type FencedOptions, type Labelled, type Lock } from './lock.ts';
+import { acquireFenced, type FencedOptions, type InternalOptions, type Lock } from './lock.ts';
 import type { Route } from './route.ts';
 
 export interface FairSemaphoreOptions {
@@ -23,7 +23,7 @@ export interface PermitOptions extends Omit<FencedOptions, 'isEphemeral'> {
 export async function acquirePermits(
   route: Route,
   name: string,
-  { limit, permits = 1, ...options }: FairSemaphoreOptions & PermitOptions & Labelled,
+  { limit, permits = 1, ...options }: FairSemaphoreOptions & PermitOptions & InternalOptions,
 ): Promise<Lock> {
   mustBeInteger('permits', permits, { min: 1, max: limit });
   const mode = { command: 'KAHUNA.SEMAPHORE', noun: 'permit of', words: ['LIMIT', limit, 'PERMITS', permits] };

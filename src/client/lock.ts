@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { acquire, type AcquireOptions, type Acquisition, limitsOf, ttlOf } from './acquire.ts';
 import { closeConnection } from './connection.ts';
-import { Lease } from './lease.ts';
+import { Lease, startStopwatch, type Stopwatch } from './lease.ts';
 import { ANSWER_TIMEOUT_MS } from './limits.ts';
 import { prefixed, type Route } from './route.ts';
 import { onAbort } from './waiting.ts';
@@ -42,12 +42,15 @@ interface Mode {
 
 export interface Lock extends Lease, Fence {}
 
-export interface Labelled {
+/** Options that the package does not offer to its users. */
+export interface InternalOptions {
   /** Becomes part of the owner, where others can read it. */
   readonly label?: string;
+  /** The server keeps the lock for this long after it was acquired, even if its holder releases it or dies. */
+  readonly holdMsMin?: number | undefined;
 }
 
-export async function acquireLock(route: Route, name: string, options: LockOptions & Labelled): Promise<Lock> {
+export async function acquireLock(route: Route, name: string, options: LockOptions & InternalOptions): Promise<Lock> {
   const words = options.isShared === true ? ['SHARED'] : [];
   return acquireFenced(route, name, { command: 'KAHUNA.LOCK', noun: 'lock', words }, options);
 }
@@ -56,18 +59,21 @@ export async function acquireFenced(
   route: Route,
   name: string,
   { command, noun, words: modeWords }: Mode,
-  options: FencedOptions & Labelled,
+  options: FencedOptions & InternalOptions,
 ): Promise<Lock> {
   const resource = prefixed(route, name);
   const owner = options.label === undefined ? randomUUID() : `${options.label}/${randomUUID()}`;
   const ttlMs = ttlOf(options);
-  const { isEphemeral = false } = options;
+  const { isEphemeral = false, holdMsMin = 0 } = options;
   const inClass = isEphemeral ? ['EPHEMERAL'] : [];
-  const terms = [resource, owner, 'PX', ttlMs, ...inClass];
-  const request: Words = [command, 'ACQUIRE', ...terms, ...modeWords];
+  const terms = (leaseMs: number): (string | number)[] => [resource, owner, 'PX', leaseMs, ...inClass];
+  const request: Words = [command, 'ACQUIRE', ...terms(Math.max(ttlMs, holdMsMin)), ...modeWords];
   const call = (...words: (string | number)[]): Promise<unknown> =>
     route.send((redis) => redis.call(command, ...words), limitsOf(ttlMs));
   let token = 0;
+  /** Null until the caller has the lock. */
+  let heldMs: Stopwatch | null = null;
+  const owedMs = (): number => Math.ceil(holdMsMin - (heldMs?.() ?? 0));
   const acquisition: Acquisition = {
     title: `${noun} ${JSON.stringify(resource)}`,
     ttlMs,
@@ -80,10 +86,14 @@ export async function acquireFenced(
       token = Math.max(token, Number(reply));
       return true;
     },
-    renew: async () => Number(await call('EXTEND', ...terms)) === token,
-    release: () => call('RELEASE', resource, owner, ...inClass),
+    renew: async () => Number(await call('EXTEND', ...terms(Math.max(ttlMs, owedMs())))) === token,
+    release: () => {
+      const leftMs = heldMs === null ? 0 : owedMs();
+      return leftMs > 0 ? call('EXTEND', ...terms(leftMs)) : call('RELEASE', resource, owner, ...inClass);
+    },
   };
   const ageMs = await acquire(route, acquisition, options);
+  heldMs = startStopwatch();
   return Object.assign(new Lease(acquisition, ageMs), { resource, token, isEphemeral });
 }
 

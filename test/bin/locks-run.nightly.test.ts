@@ -4,10 +4,11 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import type { KahunaNode } from '../../compat/harness/kahuna.ts';
 import { until, untilWaiters, useServers } from '../client/servers.ts';
-import { Processes, type Program } from './processes.ts';
+import { Processes, type Program, type StartOptions } from './processes.ts';
 
 /** Prints the id of a descendant that ignores SIGTERM. */
 const STUBBORN = `sh -c 'trap "" TERM; echo "descendant $$"; exec sleep 600' &`;
+const STEP = `sh -c 'echo "descendant $$"; exec sleep 600'`;
 const UNTIL_SIGNAL = 'echo started; while :; do sleep 0.05; done';
 
 const addressesOf = (nodes: readonly KahunaNode[]): string =>
@@ -29,6 +30,11 @@ describe('kahuna-cli locks run', () => {
     processes.start('kahuna-cli', ['-p', String(port), ...words.split(' '), '--', ...command]);
   const run = (words: string, script: string, port = cluster().endpoints[0].port): Program =>
     cli(port, `locks run ${words}`, 'sh', '-c', script);
+  const runWith = (options: StartOptions, words: string, script: string): Program => {
+    const line = `-p ${cluster().endpoints[0].port} locks run ${words} -- sh -c`;
+    return processes.start('kahuna-cli', [...line.split(' '), script], options);
+  };
+  const inBash = (line: string): StartOptions => ({ wrapper: ['bash', '-c', line, 'bash'] });
 
   it('passes the token and the exit code, and releases the lock', async () => {
     for (const token of [1, 2]) {
@@ -46,7 +52,8 @@ describe('kahuna-cli locks run', () => {
 
   it('waits for the holder, which gets signals and keeps the lock until it has ended', async () => {
     const { redis } = await connect();
-    const holder = run('turns', `trap 'echo hangup' HUP; trap 'exit 9' TERM; ${UNTIL_SIGNAL}`);
+    // The tests themselves may run under nohup.
+    const holder = runWith({ env: { _: '' } }, 'turns', `trap 'echo hangup' HUP; trap 'exit 9' TERM; ${UNTIL_SIGNAL}`);
     await holder.logged(/started/);
     const refused = run('turns --wait 0s', 'echo ran');
     assert.equal(await refused.ended(), 4);
@@ -100,6 +107,99 @@ describe('kahuna-cli locks run', () => {
     killed.child.kill('SIGKILL');
     assert.equal(await ending.ended(), 0);
     await until('the end of the descendants', () => !descendants.some(isRunning));
+  });
+
+  it('leaves the lock held for --at-least from its start, even if it is killed, and no longer', async () => {
+    const { redis } = await connect();
+    const leaseMs = async (name: string): Promise<number> =>
+      Number(((await redis.call('KAHUNA.LOCK', 'INFO', name)) as unknown[])[5]);
+    assert.equal(await run('short --ttl 1d --at-least 1h', 'exit 7').ended(), 7);
+    assert.equal(await run('short --wait 0s', ':').ended(), 4);
+    assert.equal(await run('crashed --at-least 1h', 'kill -KILL $PPID').ended(), 'SIGKILL');
+    // This command outlasts a renewal.
+    assert.equal(await run('renewed --ttl 5s --at-least 1h', 'sleep 2; kill -KILL $PPID').ended(), 'SIGKILL');
+    for (const name of ['short', 'crashed', 'renewed'])
+      assert.equal(Math.ceil((await leaseMs(name)) / 600_000), 6, name);
+    assert.equal(await run('long --ttl 1h --at-least 10ms', 'sleep 0.02').ended(), 0);
+    assert.equal(await redis.call('KAHUNA.LOCK', 'INFO', 'long'), null);
+  });
+
+  (process.platform === 'linux' ? describe : describe.skip)('on Linux', () => {
+    const withoutProc = { preload: "Object.defineProperty(process, 'platform', { value: 'darwin' });" };
+    const steps: Record<string, [string, StartOptions]> = {
+      timeout: [`timeout 600 ${STEP}; :`, {}],
+      orphan: [`(timeout 600 ${STEP} &); sleep 600`, {}],
+      setsid: [`setsid ${STEP}; :`, {}],
+      'timeout-with-ps': [`timeout 600 ${STEP}; :`, withoutProc],
+    };
+    for (const [name, [script, options]] of Object.entries(steps)) {
+      it(`has stopped a step in another process group when it exits: ${name}`, async () => {
+        const { redis } = await connect();
+        const [broken, ended] = [1, 2].map((i) => runWith(options, `${name}${i} --ttl 5s`, script));
+        const descendants = [await descendantOf(broken), await descendantOf(ended)];
+        await redis.call('KAHUNA.LOCK', 'BREAK', `${name}1`);
+        ended.child.kill('SIGTERM');
+        assert.deepEqual([await ended.ended(), await broken.ended()], [143, 75]);
+        assert.deepEqual(descendants.filter(isRunning), []);
+      });
+    }
+
+    it('stops a step under timeout if kahuna-cli is killed', async () => {
+      const program = run('watched', `timeout 600 ${STEP}; :`);
+      const descendant = await descendantOf(program);
+      program.child.kill('SIGKILL');
+      await until('the end of the step', () => !isRunning(descendant));
+    });
+
+    it('names the processes that it may not stop', async () => {
+      const { redis } = await connect();
+      const preload = "process.kill = () => { throw Object.assign(new Error(), { code: 'EPERM', syscall: 'kill' }); };";
+      const broken = runWith({ preload }, 'foreign1 --ttl 5s', `exec ${STEP}`);
+      const ended = runWith({ preload }, 'foreign2 --ttl 5s', `${STEP} &`);
+      const descendants = [await descendantOf(broken), await descendantOf(ended)];
+      try {
+        await redis.call('KAHUNA.LOCK', 'BREAK', 'foreign1');
+        assert.deepEqual([await broken.ended(), await ended.ended()], [75, 0]);
+        assert.deepEqual(
+          [broken, ended].map(({ log }) => /still run: (.*)/.exec(log)?.[1]),
+          descendants,
+        );
+        assert.doesNotMatch(broken.log, /was stopped/);
+      } finally {
+        for (const descendant of descendants) process.kill(Number(descendant), 'SIGKILL');
+      }
+    });
+
+    for (const [prefix, words] of [
+      ['nohup', 'hangup1'],
+      ['trap "" HUP;', 'hangup2'],
+      ['', 'hangup3 --nohup'],
+    ]) {
+      it(`ignores a hangup while it waits and while it runs: ${prefix} locks run ${words}`, async () => {
+        const { redis, kahuna } = await connect();
+        const [name] = words.split(' ');
+        const script = `trap 'exit 9' TERM; kill -HUP $PPID; kill -TERM $PPID; ${UNTIL_SIGNAL}`;
+        const program = await kahuna.withLock(name, async () => {
+          const waiting = runWith(inBash(`${prefix} "$@" & echo "descendant $!"; wait $!`), words, script);
+          await untilWaiters(redis, name, 1);
+          process.kill(Number(await descendantOf(waiting)), 'SIGHUP');
+          return waiting;
+        });
+        assert.equal(await program.ended(), 9);
+      });
+    }
+
+    it('passes on the descriptors of its caller, and no pipe or connection of its own', async () => {
+      const script =
+        'cd /proc/$$/fd; for fd in *; do [ -c $fd ] || [ ! -e $fd ] || stat -Lc "%n %i" $fd; done; echo end';
+      // Descriptors 3 and 4 are the ends of one pipe, as with the job server of make.
+      const opening = 'exec 3< <(:); exec 4>/dev/fd/3 7>&1 9< <(:) 200>&1';
+      const program = runWith(inBash(`${opening}; sh -c '${script}'; exec "$@"`), 'descriptors', script);
+      assert.equal(await program.ended(), 0);
+      const [direct, underLock] = program.log.split('end\n');
+      assert.match(direct, /^9 /m);
+      assert.equal(underLock, direct);
+    });
   });
 
   it('logs in, and has the exit codes of other sub-commands if it cannot', async () => {

@@ -12,6 +12,8 @@ export const GRACE_MS = 60_000;
 export interface StartOptions {
   /** CommonJS that Node.js runs first, in each thread and in the process for look-ups. */
   readonly preload?: string;
+  /** A command that gets the command line of Node.js as further arguments. */
+  readonly wrapper?: readonly string[];
   readonly nodeArgs?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -80,12 +82,17 @@ export class Processes {
     return join(this.folder, `${++this.#count}-${name}`);
   }
 
-  start(name: string, args: readonly string[], { preload, nodeArgs = [], env }: StartOptions = {}): Program {
+  start(
+    name: string,
+    args: readonly string[],
+    { preload, wrapper = [], nodeArgs = [], env }: StartOptions = {},
+  ): Program {
     const [logFile, preloadFile] = [this.path('log'), this.path('preload.cjs')];
     if (preload !== undefined) writeFileSync(preloadFile, preload);
     const before = preload === undefined ? nodeArgs : [...nodeArgs, '--require', preloadFile];
     const log = openSync(logFile, 'a');
-    const child = spawn(process.execPath, [...before, join(this.#bundles, `dist/bin/${name}.js`), ...args], {
+    const [file, ...words] = [...wrapper, process.execPath, ...before];
+    const child = spawn(file, [...words, join(this.#bundles, `dist/bin/${name}.js`), ...args], {
       stdio: ['ignore', log, log],
       env: { ...process.env, ...env },
     });

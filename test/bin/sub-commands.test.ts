@@ -121,6 +121,7 @@ describe('sub-commands of kahuna-cli', () => {
       'acquire job --ttl 1.5m': /^64 .*so write 90s/,
       'release job': /^64 give the --owner/,
       'run job': /^64 missing required argument 'command'/,
+      'run job --at-least 2d -- true': /^64 --at-least must be at most 1d/,
       'run job rm --shared': /^64 the usage is/,
       'run a b -- true': /^64 the usage is/,
       'run -- job true': /^64 the usage is/,

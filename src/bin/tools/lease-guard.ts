@@ -4,7 +4,7 @@
  */
 import type { Lease } from '../../client/lease.ts';
 import { onAbort } from '../../client/waiting.ts';
-import type { ProcessGroup } from './process-group.ts';
+import type { ProcessTree } from './process-tree.ts';
 
 /** The time between SIGTERM and SIGKILL, as a share of the lease. */
 export const GRACE_SHARE = 0.2;
@@ -18,12 +18,12 @@ export class LeaseGuard {
   #kill: NodeJS.Timeout | undefined;
   #hasStopped = false;
 
-  constructor(lease: Pick<Lease, 'signal' | 'remainingMs'>, ttlMs: number, processGroup: Pick<ProcessGroup, 'signal'>) {
+  constructor(lease: Pick<Lease, 'signal' | 'remainingMs'>, ttlMs: number, processTree: Pick<ProcessTree, 'signal'>) {
     const graceMs = ttlMs * GRACE_SHARE;
     const stop = (signal: NodeJS.Signals): void => {
       clearInterval(this.#poll);
       this.#hasStopped = true;
-      processGroup.signal(signal);
+      processTree.signal(signal);
     };
     const check = (): void => {
       // Reading the time that remains may fire the signal.

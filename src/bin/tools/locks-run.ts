@@ -7,13 +7,15 @@ import { acquirePermits } from '../../client/fair-semaphore.ts';
 import { PERMITS_MAX, TTL_MS_MAX } from '../../client/limits.ts';
 import { acquireLock, type Lock } from '../../client/lock.ts';
 import type { Route } from '../../client/route.ts';
+import { onAbort } from '../../client/waiting.ts';
 import { Failure } from '../cli-outcome.ts';
 import { type HostAndPort, leaseOption, readAddresses, readCountUpTo, readDuration } from './arguments.ts';
 import { splitAtSeparator } from './command-tree.ts';
 import { processLabel, type ToolContext } from './context.ts';
+import { inheritedDescriptors, wasHangupIgnored } from './inheritance.ts';
 import { GRACE_SHARE, LeaseGuard } from './lease-guard.ts';
 import { openRoute } from './node-route.ts';
-import { type CommandEnd, ProcessGroup } from './process-group.ts';
+import { type CommandEnd, type Invocation, ProcessTree } from './process-tree.ts';
 
 /** A shorter lease leaves a command no time to end. */
 const TTL_MS_MIN = 1_000;
@@ -33,6 +35,8 @@ const USAGE = 'locks run RESOURCE [options] -- COMMAND [ARGUMENT…]';
 interface RunFlags {
   readonly ttl: number;
   readonly wait?: number;
+  readonly atLeast?: number;
+  readonly nohup?: true;
   readonly nodes?: readonly HostAndPort[];
   readonly shared?: true;
   readonly limit?: number;
@@ -48,6 +52,8 @@ export function addRunCommand(locks: Command, context: ToolContext): void {
     .description('run a command while holding a lock, with the fencing token in KAHUNA_LOCK_TOKEN')
     .addOption(leaseOption())
     .option('--wait <duration>', 'wait in the queue for at most this long (default: no limit)', readDuration)
+    .option('--at-least <duration>', 'leave the lock held for this long, even if the command ends sooner', readDuration)
+    .option('--nohup', 'ignore SIGHUP instead of passing it to the command')
     .option('--nodes <list>', 'host:port of several nodes, separated by commas, instead of -h and -p', readAddresses)
     .addOption(new Option('--shared', 'share the lock with others who also ask for that').conflicts('limit'))
     .option('--limit <n>', 'use a semaphore with this many permits', readPermits)
@@ -72,10 +78,12 @@ export function addRunCommand(locks: Command, context: ToolContext): void {
   });
 }
 
-function objectionTo(resource: string, [file]: readonly string[], { ttl, limit, permits }: RunFlags): string | null {
+function objectionTo(resource: string, [file]: readonly string[], flags: RunFlags): string | null {
+  const { ttl, atLeast = 0, limit, permits } = flags;
   if (resource === '') return 'the resource must not be empty';
   if (file === '') return 'the command must not be empty';
   if (ttl < TTL_MS_MIN || ttl > TTL_MS_MAX) return '--ttl must be from 1s to 1d';
+  if (atLeast > TTL_MS_MAX) return '--at-least must be at most 1d';
   return permits !== undefined && permits > (limit ?? 0) ? '--permits needs a --limit that is at least as high' : null;
 }
 
@@ -85,6 +93,10 @@ async function run(
   command: readonly string[],
   flags: RunFlags,
 ): Promise<CommandEnd> {
+  const invocation = { command, descriptors: inheritedDescriptors() };
+  const ignoresHangup = flags.nohup ?? wasHangupIgnored();
+  if (ignoresHangup) process.on('SIGHUP', () => undefined);
+  const forwarded = FORWARDED.filter((signal) => signal !== 'SIGHUP' || !ignoresHangup);
   const options = host.options();
   const route = await openRoute(options, flags.nodes ?? [{ host: options.host, port: options.port }]);
   try {
@@ -92,7 +104,14 @@ async function run(
     const lock = await take(route, resource, flags);
     host.expect?.(null);
     try {
-      return await runHolding(lock, flags.ttl, command);
+      const { end, survivors } = await runHolding(lock, flags.ttl, invocation, forwarded);
+      const warning = `these processes of the command could not be stopped, and still run: ${survivors.join(', ')}`;
+      if (end === 'lost') {
+        const outcome = survivors.length > 0 ? `; ${warning}` : ', so the command was stopped';
+        throw new Failure('lockLost', `the lock was lost or could not be renewed${outcome}`);
+      }
+      if (survivors.length > 0) host.output.warn(warning);
+      return end;
     } finally {
       await lock.release();
     }
@@ -103,7 +122,7 @@ async function run(
 
 async function take(route: Route, resource: string, flags: RunFlags): Promise<Lock> {
   const { ttl: ttlMs, wait: waitMs = Infinity, shared: isShared, ephemeral: isEphemeral, limit, permits } = flags;
-  const options = { ttlMs, waitMs, isEphemeral, label: processLabel() };
+  const options = { ttlMs, waitMs, isEphemeral, label: processLabel(), holdMsMin: flags.atLeast };
   try {
     if (limit === undefined) return await acquireLock(route, resource, { ...options, isShared });
     return await acquirePermits(route, resource, { ...options, limit, permits });
@@ -116,30 +135,36 @@ async function take(route: Route, resource: string, flags: RunFlags): Promise<Lo
 }
 
 /**
- * Settles when no process of the command runs any more. Nothing is printed before that, because a full pipe would block
- * this program, and with it the guard.
+ * Settles when all processes of the command have ended, except the `survivors` of SIGKILL. Nothing is printed before
+ * that, because a full pipe would block this program, and with it the guard.
  */
-async function runHolding(lock: Lock, ttlMs: number, command: readonly string[]): Promise<CommandEnd> {
+async function runHolding(
+  lock: Lock,
+  ttlMs: number,
+  invocation: Invocation,
+  forwarded: readonly NodeJS.Signals[],
+): Promise<{ readonly end: CommandEnd | 'lost'; readonly survivors: readonly number[] }> {
   const env = { ...process.env, KAHUNA_LOCK_NAME: lock.resource, KAHUNA_LOCK_TOKEN: String(lock.token) };
-  let processGroup: ProcessGroup | undefined;
-  const forward = (signal: NodeJS.Signals): void => void processGroup?.signal(signal);
+  let processTree: ProcessTree | undefined;
+  const forward = (signal: NodeJS.Signals): void => processTree?.forward(signal);
   // Ctrl-Z would stop the renewals, but not the command.
   const keepRunning = (): void => undefined;
-  for (const signal of FORWARDED) process.on(signal, forward);
+  for (const signal of forwarded) process.on(signal, forward);
   process.on('SIGTSTP', keepRunning);
   try {
-    processGroup = await ProcessGroup.start(command, env).catch((error: unknown) => {
-      throw startFailure(command[0] ?? '', error);
+    processTree = await ProcessTree.start(invocation, env).catch((error: unknown) => {
+      throw startFailure(invocation.command[0] ?? '', error);
     });
-    const guard = new LeaseGuard(lock, ttlMs, processGroup);
-    const end = await processGroup.ended;
+    const guard = new LeaseGuard(lock, ttlMs, processTree);
+    const lost = new Promise<'lost'>((resolve) => onAbort(lock.signal, () => resolve('lost')));
+    const end = await Promise.race([processTree.ended, lost]);
     // Reading the signal checks the clock, in case this process was paused while the command ended.
     const isLost = lock.signal.aborted || guard.hasStopped;
-    await processGroup.close(ttlMs * GRACE_SHARE).finally(() => guard.close());
-    if (isLost) throw new Failure('lockLost', 'the lock was lost or could not be renewed, so the command was stopped');
-    return end;
+    const graceMs = lock.signal.aborted ? 0 : ttlMs * GRACE_SHARE;
+    const survivors = await processTree.close(graceMs).finally(() => guard.close());
+    return { end: isLost ? 'lost' : end, survivors };
   } finally {
-    for (const signal of FORWARDED) process.off(signal, forward);
+    for (const signal of forwarded) process.off(signal, forward);
     process.off('SIGTSTP', keepRunning);
   }
 }
