@@ -12,6 +12,8 @@ import { type Language, LANGUAGES, type Programs } from './programs.ts';
 const TIMEOUT_MS = 60_000;
 /** Longer than the programs' lease, with the surplus of KEEPALIVE. */
 const BEYOND_LEASE_S = 14;
+/** Longer than the timeouts of the programs' sockets. */
+const LONG_WAIT_MS = 7_000;
 const PAGES = 10;
 
 export interface Scene {
@@ -67,6 +69,36 @@ async function isFenced({ language, programs, nodes, redis }: Scene): Promise<st
   return 'wrote nothing after it had lost its lock, and said so';
 }
 
+const untilQueued = (redis: Redis, count: number, waitedMs = 0): Promise<boolean> =>
+  until(`${count} replicated places that are ${waitedMs} ms old`, async () => {
+    const waiters = (await redis.call('KAHUNA.LOCK', 'WAITERS', 'report')) as unknown[][];
+    const field = (waiter: unknown[], name: string): number => Number(waiter[waiter.indexOf(name) + 1]);
+    return waiters.filter((one) => field(one, 'replicated') === 1 && field(one, 'waited') >= waitedMs).length === count;
+  });
+
+async function keepsPlace({ language, programs, nodes, redis }: Scene): Promise<string> {
+  await redis.call('KAHUNA.LOCK', 'ACQUIRE', 'report', 'holder', 'PX', 10 * TIMEOUT_MS);
+  const report = programs.start(language, 'report', nodes);
+  await untilQueued(redis, 1);
+  programs.start(language, 'report', nodes.slice(2));
+  await untilQueued(redis, 2, LONG_WAIT_MS);
+  await nodes[0].kill();
+  await untilQueued(redis, 2);
+  await redis.call('KAHUNA.LOCK', 'RELEASE', 'report', 'holder');
+  assert.equal((await untilPrinted(report, /wrote page 1 with token (\d+)/))[1], '2');
+  return 'stayed ahead of a later waiter through a long wait and the loss of its node';
+}
+
+async function leavesFrozenNode({ language, programs, nodes, redis }: Scene): Promise<string> {
+  await redis.call('KAHUNA.LOCK', 'ACQUIRE', 'report', 'holder', 'PX', 10 * TIMEOUT_MS);
+  const report = programs.start(language, 'report', nodes.slice(1));
+  await untilQueued(redis, 1);
+  await nodes[1].process.freeze();
+  await redis.call('KAHUNA.LOCK', 'RELEASE', 'report', 'holder');
+  await untilPrinted(report, /wrote page 1 /).finally(() => nodes[1].process.thaw());
+  return 'got the lock although its node froze while it waited';
+}
+
 async function leads({ language, programs, nodes, redis, kahuna }: Scene): Promise<string> {
   const election = kahuna.election('scheduler');
   const untilWaiters = (count: number): Promise<boolean> =>
@@ -108,4 +140,10 @@ async function leads({ language, programs, nodes, redis, kahuna }: Scene): Promi
   return `followed Node.js, led through the loss of its node, and was replaced by ${successor.candidate} when it hung`;
 }
 
-export const SCENARIOS = { lock: keepsLock, fence: isFenced, election: leads } as const;
+export const SCENARIOS = {
+  lock: keepsLock,
+  fence: isFenced,
+  queue: keepsPlace,
+  frozen: leavesFrozenNode,
+  election: leads,
+} as const;
