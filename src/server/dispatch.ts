@@ -10,6 +10,7 @@ import { assert } from '../base/assert.ts';
 import { databaseOfCall } from '../commands/framework/ephemeral.ts';
 import { CHECKED_FROM_BYTES } from '../commands/framework/request-size.ts';
 import { acceptsArguments } from '../commands/framework/spec.ts';
+import { hasTooManyResources, TOO_MANY_RESOURCES } from '../commands/locks/arguments.ts';
 import { execAbortBecause, unknownCommand, unknownSubcommand, wrongArity } from '../resp/errors.ts';
 import { ErrorReply, QUEUED } from '../resp/reply.ts';
 import { limitedToRights } from './access/session-access.ts';
@@ -75,6 +76,7 @@ export class Dispatcher {
     const once = (entry.bits & ENTRY.wraps) === 0 ? null : readOnce(table, argv);
     const command = once?.wrapped?.entry ?? entry;
     const commandArgv = once?.wrapped?.argv ?? argv;
+    if (hasTooManyResources(command.spec, commandArgv)) return TOO_MANY_RESOURCES;
     if (session.requestBytes >= CHECKED_FROM_BYTES) {
       const tooLarge = cluster.longSteps.announce(command.spec, commandArgv);
       if (tooLarge !== null) return tooLarge;

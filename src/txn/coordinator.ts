@@ -18,6 +18,7 @@ import { TAKES } from '../commands/framework/key-uses.ts';
 import { callsOf } from '../partition/evaluate/job.ts';
 import { INTERNAL_ERROR } from '../resp/errors.ts';
 import type { Reply } from '../resp/reply.ts';
+import { LOCK_NAMESPACE } from '../values/value.ts';
 import { answerFor } from './batch/forwarding.ts';
 import { Member } from './batch/member.ts';
 import { BatchScheduler } from './batch/scheduler.ts';
@@ -25,6 +26,7 @@ import type { TransactionTools, TwoPhaseClient } from './commit/two-phase-client
 import { declaredKeys, evaluateAtOnce, keysOfCall } from './evaluation/evaluate.ts';
 import { TransactionView } from './evaluation/transaction-view.ts';
 import type { Request, TransactionHost } from './host.ts';
+import { LockPlaces } from './lock-places.ts';
 import { replyOfError } from './step-replies.ts';
 import type { Trace } from './trace.ts';
 import { type Awaited, takeFromFirst, waitForReservation, type Waiting } from './waiting.ts';
@@ -63,14 +65,22 @@ export class Coordinator {
   }
 
   async #run(member: Member): Promise<Reply> {
-    for (;;) {
-      const result = await this.#scheduler.run(member);
-      assert(typeof result !== 'string', 'only a forwarded request is sent back');
-      if ('reply' in result) return result.reply;
-      const end = await waitForReservation(this.#tools.host, member.request, this.#waiting(member, result.waitsFor));
-      member.trace?.lap('blocked');
-      if ('reply' in end) return end.reply;
-      member.wake(end.reservation, end.turns ?? []);
+    const { host } = this.#tools;
+    let places: LockPlaces | undefined;
+    try {
+      for (;;) {
+        const result = await this.#scheduler.run(member);
+        assert(typeof result !== 'string', 'only a forwarded request is sent back');
+        if ('reply' in result) return result.reply;
+        const waiting = this.#waiting(member, result.waitsFor);
+        if (waiting.keys[0]?.namespace === LOCK_NAMESPACE) places ??= new LockPlaces(host, member);
+        const end = await (places?.waitForLast(waiting) ?? waitForReservation(host, member.request, waiting));
+        member.trace?.lap('blocked');
+        if ('reply' in end) return end.reply;
+        member.wake(end.reservation, places?.turns ?? []);
+      }
+    } finally {
+      places?.withdrawExcept([]);
     }
   }
 

@@ -25,9 +25,7 @@ import { tryAgain, UNBLOCKED } from '../resp/errors.ts';
 import { isWrongPartition } from '../resp/wrong-partition.ts';
 import { ErrorReply, NULL_ARRAY, NullArray, type Reply } from '../resp/reply.ts';
 import type { CollectionType } from '../values/collections/types.ts';
-import { LOCK_NAMESPACE } from '../values/value.ts';
 import type { Attempt } from './commit/attempt.ts';
-import { declaredKeys } from './evaluation/evaluate.ts';
 import { isSameName, keysByGroup } from './keys.ts';
 import type { EndOfWait, Request, TransactionHost } from './host.ts';
 
@@ -49,9 +47,7 @@ export interface Waiting extends Awaited {
 }
 
 /** The answer, or the attempt with which the request is to be evaluated again; null: with a new one. */
-export type EndOfWaiting =
-  | { readonly reply: Reply }
-  | { readonly reservation: Attempt | null; readonly turns?: readonly string[] };
+export type EndOfWaiting = { readonly reply: Reply } | { readonly reservation: Attempt | null };
 
 type EndOfQueuing = Reserved | EndOfWait | ErrorReply;
 
@@ -83,8 +79,7 @@ export async function waitForReservation(
     const alone = aboutOne(call, key);
     if (alone === null) {
       attempt.participant(group).isLocked = true;
-      if (key.namespace !== LOCK_NAMESPACE) return { reservation: attempt };
-      return { reservation: attempt, turns: await turnsOf(host, request, waiting, key) };
+      return { reservation: attempt };
     }
     const release = stepCall(releaseSpec, encode(TRANSACTION_IDS, [attempt.id]));
     const replies = await host.leaders.runIn(group, [alone, release], request);
@@ -92,25 +87,6 @@ export async function waitForReservation(
     if (!isNothing(reply) && !isWrongPartition(reply)) return { reply };
     keys = keys.map((one) => (isSameName(one, key) ? key : one));
   }
-}
-
-/** A MACQUIRE has got the reservation of one lock. Asks the leaders of its other locks whether it is first there too. */
-async function turnsOf(
-  host: TransactionHost,
-  request: Request,
-  { attempt: { id, mark }, sinceMs }: Waiting,
-  reserved: KeyName,
-): Promise<readonly string[]> {
-  const deadlineMs = Math.min(request.deadlineMs, host.clock.monotonicMs() + host.commandTimeoutMs);
-  const isFirstFor = async (name: KeyName): Promise<boolean> => {
-    if (name.key === reserved.key) return true;
-    const ask = { id, takes: false, type: null, consumerGroup: '', waitMs: 0, keys: [{ ...name, version: 0 }] };
-    const options = { deadlineMs, mark, sinceMs };
-    return Array.isArray(await host.leaders.step(host.partitions.groupOf(name.key), awaitSpec, ask, options));
-  };
-  const names = declaredKeys(request);
-  const answers = await Promise.all(names.map(isFirstFor));
-  return names.filter((_, i) => answers[i]).map(({ key }) => key);
 }
 
 /**

@@ -1,5 +1,6 @@
 /** Waiting for semaphores and shared locks on complete nodes: the order of waiters, also across a change of leader. */
 import { strict as assert } from 'node:assert';
+import { RESOURCES_MAX } from '../../src/commands/locks/arguments.ts';
 import { PLACE_KEPT_MS, QUEUE_COPY_DELAY_MS } from '../../src/partition/limits.ts';
 import { NULL_ARRAY, OK, type Reply } from '../../src/resp/reply.ts';
 import { BUILD_3, BUILD_4 } from '../doubles/builds.ts';
@@ -247,6 +248,80 @@ describe('the queue of a lock or a semaphore', () => {
       await scene.heal();
     });
 
+    const [low, high] = [R, other].sort();
+    const take = (name: string, owner: string): string => `KAHUNA.LOCK ACQUIRE ${name} ${owner} PX 60000`;
+    const takeBoth = `KAHUNA.LOCK MACQUIRE 2 ${high} ${low} both PX 60000`;
+    const free = async (name: string, owner: string): Promise<void> => {
+      assert.equal(await scene.ask(`KAHUNA.LOCK RELEASE ${name} ${owner}`), 1);
+      await pass();
+    };
+
+    for (const [what, happen] of Object.entries({
+      'a long wait': () => pass(20_000),
+      'a change of leader': () => scene.lead('n3', 1, 2),
+      'a merge': () => scene.merge(),
+    })) {
+      it(`keeps the turn of a MACQUIRE at one lock while it waits for the next, through ${what}, ${where}`, async () => {
+        await start();
+        for (const name of [low, high]) await scene.ask(take(name, 'a'));
+        const all = [await waiter('n3', takeBoth)];
+        for (const name of [low, high]) all.push(await waiter('n1', take(name, 'later')));
+        await free(low, 'a');
+        await happen();
+        await pass(2 * PLACE_KEPT_MS);
+        await free(high, 'a');
+        assert.deepEqual(tokens(...all), [[2, 2], 'waits', 'waits']);
+        for (const name of [low, high]) await free(name, 'both');
+        assert.deepEqual(tokens(...all), [[2, 2], 3, 3]);
+      });
+    }
+
+    it(`keeps the turn of a MACQUIRE while a transaction holds its next lock, ${where}`, async () => {
+      await start();
+      await scene.ask(take(low, 'a'));
+      const all = [await waiter('n3', takeBoth), await waiter('n1', take(low, 'later'))];
+      const client = await scene.cluster.client('n1');
+      for (const words of ['KAHUNA.TX BEGIN PESSIMISTIC', take(high, 'a')]) await scene.ask(words, client);
+      await free(low, 'a');
+      await scene.ask('KAHUNA.TX ROLLBACK', client);
+      await pass();
+      assert.deepEqual(tokens(...all), [[1, 2], 'waits']);
+    });
+
+    it(`keeps the turn that a MACQUIRE gets at a new leader, ${where}`, async () => {
+      await start();
+      for (const name of [low, high]) await scene.ask(take(name, 'a'));
+      const all = [await waiter('n3', takeBoth), await waiter('n1', take(low, 'later'))];
+      await scene.lead('n3', 1, 2);
+      for (const name of [low, high]) await free(name, 'a');
+      assert.deepEqual(tokens(...all), [[2, 2], 'waits']);
+    });
+
+    it(`gives up the places of a MACQUIRE whose client has left, ${where}`, async () => {
+      await start();
+      await scene.ask(take(high, 'a'));
+      const [both, later] = [await waiter('n3', takeBoth), await waiter('n1', take(low, 'later'))];
+      assert.deepEqual(tokens(later), ['waits']);
+      both.connection.destroy();
+      await pass();
+      assert.deepEqual(tokens(later), [1]);
+    });
+
+    it(`lets no MACQUIRE block a holder that takes its locks in the order of their names, ${where}`, async () => {
+      await start();
+      await scene.ask(take(low, 'a'));
+      await waiter('n3', takeBoth);
+      assert.equal(await scene.ask(take(high, 'a')), 1);
+    });
+
+    it(`lets a shared MACQUIRE join the readers of a lock at which it has kept its turn, ${where}`, async () => {
+      await start();
+      for (const words of [`${take(low, 'a')} SHARED`, take(high, 'a')]) await scene.ask(words);
+      const both = await waiter('n3', `${takeBoth} SHARED`);
+      await free(high, 'a');
+      assert.deepEqual(tokens(both), [[2, 2]]);
+    });
+
     it(`serves MACQUIREs that name their locks in opposite orders, ${where}`, async () => {
       await start();
       const macquire = (names: readonly string[], owner: string): string =>
@@ -264,6 +339,15 @@ describe('the queue of a lock or a semaphore', () => {
       );
     });
   }
+
+  it('refuses a MACQUIRE of too many resources before it reaches a leader, and also in a script', async () => {
+    scene = await Scene.start();
+    const names = Array.from({ length: RESOURCES_MAX + 1 }, (_, i) => `r${i}`);
+    const request = `KAHUNA.LOCK MACQUIRE ${names.length} ${names.join(' ')} a PX 1000`;
+    for (const words of [request, `EVAL return(redis.call(unpack(ARGV))) 0 ${request}`])
+      assert.match(String(await scene.ask(words)), /^ERR MACQUIRE may have at most 2000 resources/);
+    assert.match(String(await exec(request)), /^EXECABORT/);
+  });
 
   it('checks each fence of an interactive transaction at the commit', async () => {
     scene = await Scene.start();

@@ -1,12 +1,13 @@
 /** The arguments of the commands on locks and semaphores. */
 import { NOT_AN_INTEGER, SYNTAX_ERROR, fail, invalidExpireTime } from '../../resp/errors.ts';
-import { ReplyError } from '../../resp/reply.ts';
+import { ErrorReply, ReplyError } from '../../resp/reply.ts';
 import { clampToSafe, parseInt64 } from '../../values/integer.ts';
 import { EXCLUSIVE, PERMITS_MAX, SHARED, type Terms } from '../../values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
 import { Args, isToken } from '../framework/args.ts';
 import { after, integer, optional, text, token } from '../framework/grammar.ts';
-import type { ArgSpec, DataCommand } from '../framework/spec.ts';
+import { keyIndicesIfValid } from '../framework/key-indices.ts';
+import type { ArgSpec, CommandSpec, DataCommand } from '../framework/spec.ts';
 import {
   BAD_RESOURCE_COUNT,
   BAD_WAIT,
@@ -26,6 +27,9 @@ const OWNER_BYTES_MAX = 256;
 const BAD_LIMIT = badLimit(PERMITS_MAX);
 /** The name, the subcommand, a resource, the owner, PX and its value. */
 const ACQUIRE_WORDS_MIN = 6;
+/** A MACQUIRE may wait in the queue of each of its resources, and checks all of them whenever it is woken. */
+export const RESOURCES_MAX = 2_000;
+export const TOO_MANY_RESOURCES = new ErrorReply(`ERR MACQUIRE may have at most ${RESOURCES_MAX} resources`);
 
 /** The arguments of a request for a grant, after its resources. */
 export function acquireArguments(terms: readonly ArgSpec[]): readonly ArgSpec[] {
@@ -43,9 +47,17 @@ export function readResources(args: Args): readonly string[] {
   const count = parseInt64(args.bytes());
   if (typeof count !== 'number' || count < 1) fail(BAD_RESOURCE_COUNT);
   if (count > args.remaining) fail(SYNTAX_ERROR);
+  if (count > RESOURCES_MAX) fail(TOO_MANY_RESOURCES);
   const resources: string[] = [];
   for (let i = 0; i < count; i++) resources.push(readResource(args));
   return resources;
+}
+
+/** The client's node refuses such a request, because a coordinator would lock all its resources before it parses it. */
+export function hasTooManyResources(command: CommandSpec, argv: readonly Buffer[]): boolean {
+  return (
+    argv.length > RESOURCES_MAX && command.lease !== null && keyIndicesIfValid(command, argv).length > RESOURCES_MAX
+  );
 }
 
 export function readOwner(args: Args): string {

@@ -95,11 +95,34 @@ export function obstacle(
   return grants.length < HOLDERS_MAX ? null : fail(tooManyHolders(HOLDERS_MAX));
 }
 
-/** Blocks the request by throwing. It returns only if the request may not wait, or if its time is up. */
-export function maybeWait(view: View, key: string, { owner, terms, waitMs }: Acquisition, fitsMs: number): void {
+/** The name of the condition of `keepsPlace`. */
+export const KEEPS_PLACE = 'place';
+
+/** For a request that stays in the queue of this lock while it waits for another one. It is never met. */
+export function keepsPlace(condition: Condition): Condition {
+  return { ...condition, name: KEEPS_PLACE, metAtMs: () => Number.POSITIVE_INFINITY };
+}
+
+/**
+ * Blocks the request by throwing. It waits for the last of the resources, and keeps a place in the queues of the others.
+ * Returns only if the request may not wait, or if its time is up.
+ */
+export function maybeWait(
+  view: View,
+  names: string | readonly string[],
+  acquisition: Acquisition,
+  fitsMs: number,
+): void {
+  const { owner, terms, waitMs } = acquisition;
   if (!view.mayWait || view.nowMs >= view.firstRunMs + waitMs) return;
-  const awaited = { namespace: LOCK_NAMESPACE, key, condition: { ...hasRoomFor(terms, owner), owner } };
-  view.waitFor([awaited], view.firstRunMs + waitMs, fitsMs);
+  const resources = [names].flat();
+  const hasRoom = { ...hasRoomFor(terms, owner), owner };
+  const awaited = resources.map((key, i) => ({
+    namespace: LOCK_NAMESPACE,
+    key,
+    condition: i === resources.length - 1 ? hasRoom : keepsPlace(hasRoom),
+  }));
+  view.waitFor(awaited, view.firstRunMs + waitMs, fitsMs);
 }
 
 /** Grants an acquisition that has no obstacle, or renews the owner's present grant. Returns the token. */

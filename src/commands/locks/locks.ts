@@ -11,7 +11,7 @@ import type { View } from '../framework/view.ts';
 import { acquireArguments, hasOption, readAcquisition, readResources, waitMsOf } from './arguments.ts';
 import { defineBreak } from './break.ts';
 import { defineToken, fence } from './fencing.ts';
-import { type Acquisition, grant, maybeWait, obstacle } from './grants.ts';
+import { type Acquisition, grant, liveGrants, maybeWait, obstacle } from './grants.ts';
 import { clientFields, type Fields, leaseFields } from './holders.ts';
 import { expectFloors, findLock } from './lock-tokens.ts';
 import {
@@ -47,7 +47,6 @@ const acquire = defineAcquire(
 
 const MACQUIRE = { name: 'KAHUNA.LOCK|MACQUIRE', lease: { verb: 'MACQUIRE', kind: 'lock' } } as const;
 
-/** It holds nothing while it waits, so it cannot take part in a deadlock. */
 const macquire = defineCommand({
   ...MACQUIRE,
   group: 'kahuna',
@@ -67,15 +66,22 @@ const macquire = defineCommand({
   },
 });
 
+/**
+ * The request waits for its first obstacle in the order of the names, and keeps a place in the queues of the locks before
+ * that one. It does not starve, because only an older request can take one of those. It is in no queue of a later name,
+ * so requests cannot wait for each other in a cycle, even if two queues disagree about which of them is older.
+ */
 function* acquireAll(view: View, resources: readonly string[], acquisition: Acquisition): InSteps<Reply> {
   const unrecorded: string[] = [];
-  for (const [i, resource] of resources.entries()) {
+  const wanted: string[] = [];
+  for (const [i, resource] of [...new Set(resources)].sort().entries()) {
     if (i > 0 && i % RESOURCES_PER_STEP === 0) yield;
     const lock = findLock(view, resource);
     if (lock === undefined) unrecorded.push(resource);
+    if (liveGrants(view, resource, lock).of(acquisition.owner) === undefined) wanted.push(resource);
     const fitsMs = obstacle(view, resource, lock, acquisition);
     if (fitsMs === null) continue;
-    maybeWait(view, resource, acquisition, fitsMs);
+    maybeWait(view, wanted, acquisition, fitsMs);
     return NULL_ARRAY;
   }
   expectFloors(view, unrecorded);

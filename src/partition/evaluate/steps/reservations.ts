@@ -13,7 +13,7 @@
  */
 import { hasElements } from '../../../commands/framework/blocking.ts';
 import type { AwaitedKey, Condition } from '../../../commands/framework/view.ts';
-import { hasRoomFor, obstacle } from '../../../commands/locks/grants.ts';
+import { hasRoomFor, keepsPlace, obstacle } from '../../../commands/locks/grants.ts';
 import { findLock } from '../../../commands/locks/lock-tokens.ts';
 import { groupConditionOf, hasLaterEntry } from '../../../commands/streams/conditions.ts';
 import { isCollection } from '../../../values/codec.ts';
@@ -28,6 +28,9 @@ import { located, spec } from './transaction-steps.ts';
 /**
  * Waits until one of the keys is ready, and answers with its index and version. A caller that wants to take an element
  * also gets the reservation. Answers null on timeout.
+ *
+ * A caller that does not take a lock is concerned only with its queue (txn/lock-places.ts). If it may wait, it keeps a
+ * place there until it is withdrawn. Otherwise it asks whether it is first.
  */
 export const awaitSpec = spec('%TXAWAIT', ['readonly', 'blocking'], AWAIT_REQUEST, (view, request) => {
   const { id, takes } = request;
@@ -54,12 +57,9 @@ export const findSpec = spec('%TXFIND', 'readonly', KEY_NAMES, (view, keys) => {
 });
 
 /** Partition time from which the key is ready, unless it is changed. */
-function readyAt(
-  view: EvaluationView,
-  { namespace, key, version }: KeyCheck,
-  { id, type, consumerGroup }: AwaitRequest,
-): number {
-  if (namespace === LOCK_NAMESPACE) return turnAt(view, key, id);
+function readyAt(view: EvaluationView, { namespace, key, version }: KeyCheck, request: AwaitRequest): number {
+  const { type, consumerGroup } = request;
+  if (namespace === LOCK_NAMESPACE) return turnAt(view, key, request);
   if (consumerGroup !== '') return groupConditionOf(type, consumerGroup).metAtMs(view, { namespace, key });
   if (view.isUnchanged(namespace, key, version)) return Number.POSITIVE_INFINITY;
   const value = view.peek(namespace, key)?.value;
@@ -76,7 +76,12 @@ function requesterOf({ node, epoch, counter }: TransactionId): string {
   return `%TXAWAIT ${node} ${epoch} ${counter}`;
 }
 
-function turnAt(view: EvaluationView, key: string, id: TransactionId): number {
+function turnAt(view: EvaluationView, key: string, { id, takes, waitMs }: AwaitRequest): number {
+  if (!takes) {
+    // This also loads the record, which has the places that an earlier leader has replicated.
+    const isFirst = !view.hasEarlierWaiter(key, findLock(view, key), requesterOf(id));
+    return isFirst && waitMs === 0 ? 0 : Number.POSITIVE_INFINITY;
+  }
   // A request that is repeated may have received the reservation before.
   if (view.participants.locks.participant(id)?.reservation?.key === key) return 0;
   return obstacle(view, key, findLock(view, key), { owner: requesterOf(id), terms: EXCLUSIVE }) ?? 0;
@@ -89,9 +94,9 @@ function turnAt(view: EvaluationView, key: string, id: TransactionId): number {
 function conditionOf(
   view: EvaluationView,
   key: KeyName,
-  { id, type, consumerGroup }: AwaitRequest,
+  { id, takes, type, consumerGroup }: AwaitRequest,
 ): Condition | undefined {
-  if (key.namespace === LOCK_NAMESPACE) return isFreeFor(id);
+  if (key.namespace === LOCK_NAMESPACE) return takes ? isFreeFor(id) : keepsPlace(isFreeFor(id));
   if (consumerGroup !== '') return groupConditionOf(type, consumerGroup);
   if (type === null) return undefined;
   return type === 'stream' ? hasLaterEntry(view, key) : hasElements(type);

@@ -9,14 +9,14 @@
  *
  * Invariants:
  * - A request gets a new grant only if no waiter or place is before it. Its position follows from the time at which it
- *   began, so it is the same in every queue, and two MACQUIREs never give way to each other. A coordinator applies the
- *   same rule to the queue that it has fetched (txn/waiting.ts).
+ *   began. A coordinator applies the same rule to the queue that it has fetched (txn/lock-places.ts).
  * - A place counts only while its id is in the record. A grant removes the id in the same write.
  * - During the first PLACE_KEPT_MS of a term, the leader notes a key in `#places` before it writes the queue of that
  *   key. So the queue in the record of any other key is that of an earlier leader.
  */
 import { Deadlines } from '../../../base/deadlines.ts';
 import type { View } from '../../../commands/framework/view.ts';
+import { KEEPS_PLACE } from '../../../commands/locks/grants.ts';
 import { findLock, putLock } from '../../../commands/locks/lock-tokens.ts';
 import { type Lock, QUEUE_MAX, waiterId } from '../../../values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../../values/value.ts';
@@ -81,11 +81,12 @@ export class LockOrder {
     if (queue === undefined) this.#copySoon(key);
     const places = this.#placesOf(key, lock);
     const id = places.length === 0 ? null : waiterId(requester);
+    const first = queue && firstAcquirer(queue);
     const own =
       places.find((place) => place.waiterId === id) ??
       (queue && this.#parts.parked.waiterOf(job, queue)) ??
-      arrivalOf(job);
-    return [places[0], queue && firstAcquirer(queue)].some((first) => first !== undefined && isBefore(first, own));
+      (first !== undefined && keepsPlaceFor(first, requester) ? first : arrivalOf(job));
+    return [places[0], first].some((other) => other !== undefined && isBefore(other, own));
   }
 
   /**
@@ -142,6 +143,10 @@ export class LockOrder {
         places.filter((place) => place !== own),
       );
       parked.move(waiter, queue, own);
+    } else if (waiter.condition?.name === KEEPS_PLACE && residentLock(queue.key)?.queue[0] === id) {
+      // It follows a step that has just left the head of the queue. Its age would put it behind inherited waiters.
+      const [head = waiter] = queue.waiters;
+      parked.move(waiter, queue, { sinceMs: head.sinceMs, number: head.number - 1 });
     }
     return true;
   }
@@ -271,6 +276,10 @@ export class LockOrder {
 /** The first waiter that wants to acquire the lock. Others, such as a RELEASE, only wait for a transaction to end. */
 function firstAcquirer(queue: KeyQueue): Waiter | undefined {
   return queue.waiters.find((waiter) => waiter.waiterId !== null);
+}
+
+function keepsPlaceFor({ condition }: Waiter, requester: string): boolean {
+  return condition?.name === KEEPS_PLACE && condition.acquisition?.requester === requester;
 }
 
 function byPosition(a: Position, b: Position): number {

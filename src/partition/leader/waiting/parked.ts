@@ -124,12 +124,15 @@ export class Parked {
 
   /**
    * Adds the job to the queues of the keys, and returns these queues. A job that waits there already keeps its
-   * positions, also if it waits for more or for fewer keys now; one that has waited at an earlier leader, or in several
-   * partitions, goes before those that began to wait later.
+   * positions. One that has waited at an earlier leader, or in several partitions, goes before those that began to wait
+   * later.
    */
   park(job: Job, keys: readonly AwaitedKey[]): readonly KeyQueue[] {
-    if (this.#waitsElsewhere(job, keys)) this.unpark(job);
     const own = this.#byJob.get(job) ?? new Map<KeyQueue, Waiter>();
+    for (const [queue, waiter] of this.#outdated(own, keys)) {
+      own.delete(queue);
+      this.#dequeue(queue, waiter);
+    }
     this.#byJob.set(job, own);
     return keys.map((name) => {
       const queue = this.queueOf(name) ?? this.#beginQueue(name);
@@ -140,12 +143,18 @@ export class Parked {
     });
   }
 
-  /** True if the job names a key for which it does not wait yet, and no longer names one for which it waits. */
-  #waitsElsewhere(job: Job, keys: readonly KeyName[]): boolean {
-    const own = this.#byJob.get(job);
-    if (own === undefined) return false;
-    const kept = keys.map((name) => this.queueOf(name)).filter((queue) => queue !== undefined && own.has(queue));
-    return kept.length < keys.length && kept.length < own.size;
+  /**
+   * The queues that a job leaves when it waits for these keys. An acquisition names all queues in which it may stay
+   * (commands/locks/locks.ts). Any other wait, as for a transaction, costs no place in the queue of a lock, and other
+   * positions only if it is for a new key.
+   */
+  #outdated(own: ReadonlyMap<KeyQueue, Waiter>, keys: readonly AwaitedKey[]): readonly [KeyQueue, Waiter][] {
+    if (own.size === 0) return [];
+    const named = new Set(keys.map((name) => this.queueOf(name)));
+    const others = [...own].filter(([queue]) => !named.has(queue));
+    if (keys[0]?.condition?.acquisition !== undefined) return others;
+    const hasNewKey = own.size - others.length < named.size;
+    return hasNewKey ? others.filter(([, { waiterId }]) => waiterId === null) : [];
   }
 
   #beginQueue(name: KeyName): KeyQueue {
@@ -170,13 +179,15 @@ export class Parked {
     const own = this.#byJob.get(job);
     if (own === undefined) return false;
     this.#byJob.delete(job);
-    this.entryCount -= own.size;
-    for (const [queue, waiter] of own) {
-      queue.remove(waiter);
-      if (queue.waiters.length === 0) this.#byKey.delete(nameOf(queue.namespace, queue.key));
-      this.#onLeave(queue, waiter);
-    }
+    for (const [queue, waiter] of own) this.#dequeue(queue, waiter);
     return true;
+  }
+
+  #dequeue(queue: KeyQueue, waiter: Waiter): void {
+    this.entryCount--;
+    queue.remove(waiter);
+    if (queue.waiters.length === 0) this.#byKey.delete(nameOf(queue.namespace, queue.key));
+    this.#onLeave(queue, waiter);
   }
 
   /** True if a job before `job` (any job, if `job` is not waiting) waits until no transaction is prepared. */
