@@ -211,6 +211,20 @@ describe('a request that waits for keys of several partitions', () => {
     assert.equal(last.reply, '*2 :3 :3');
   });
 
+  it('keeps the leases that it renews in one partition for as long as another is busy', async () => {
+    const request = ['KAHUNA.LOCK', 'MACQUIRE', '2', '1r', '2s', 'a', 'PX', '1000'];
+    await world.run(request);
+    let endWork = (): void => undefined;
+    const work = new Promise<void>((resolve) => (endWork = resolve));
+    world.interfere = ({ group, run }) => (group === 2 ? work.then(run) : undefined);
+    const renewal = await wait(...request);
+    for (let i = 0; i < 30; i++) await world.pass(1_000);
+    endWork();
+    await world.pass(100);
+    await world.settle();
+    assert.match(renewal.reply, /^\*2 :1 /);
+  });
+
   it('ends with its time, with CLIENT UNBLOCK and with its client', async () => {
     const timed = await wait('BLPOP', '1a', '2b', '0.5');
     const lock = ['KAHUNA.LOCK', 'MACQUIRE', '2', '1r', '2s'];

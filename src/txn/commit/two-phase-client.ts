@@ -3,6 +3,7 @@
  */
 import { assert, mustExist } from '../../base/assert.ts';
 import type { GroupId } from '../../base/ids.ts';
+import type { TimerHandle } from '../../base/platform.ts';
 import { encode } from '../../base/schema.ts';
 import { allWhenSettled } from '../../base/when-settled.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
@@ -114,8 +115,21 @@ export class TwoPhaseClient {
     const locking = this.#sharesOf(names).map(([group, own]) =>
       this.#lock(attempt, group, { names: own, waits: false }),
     );
-    // A release must not overtake a lock request.
-    return !(await allWhenSettled(locking)).includes(false);
+    // A step outlasts its deadline only behind long work. The attempt keeps its other keys meanwhile, because it may be
+    // renewing their leases. It waits for no lock, so this prolongs no deadlock.
+    const { timers, commandTimeoutMs } = this.#host;
+    const prolongLater = (): TimerHandle =>
+      timers.after(Math.ceil(Math.max(0, attempt.deadlineMs - this.#nowMs()) + commandTimeoutMs / 2), () => {
+        this.prolong(attempt);
+        timer = prolongLater();
+      });
+    let timer = attempt.isConfirmed ? null : prolongLater();
+    try {
+      // A release must not overtake a lock request.
+      return !(await allWhenSettled(locking)).includes(false);
+    } finally {
+      timer?.cancel();
+    }
   }
 
   /**
