@@ -11,10 +11,12 @@ import { databaseOfCall } from '../commands/framework/ephemeral.ts';
 import { CHECKED_FROM_BYTES } from '../commands/framework/request-size.ts';
 import { acceptsArguments } from '../commands/framework/spec.ts';
 import { hasTooManyResources, TOO_MANY_RESOURCES } from '../commands/locks/arguments.ts';
+import { lockKeysOf } from '../commands/locks/lock-keys.ts';
+import { isDeclaredRenewal } from '../commands/locks/renewals.ts';
 import { execAbortBecause, unknownCommand, unknownSubcommand, wrongArity } from '../resp/errors.ts';
 import { ErrorReply, QUEUED } from '../resp/reply.ts';
 import { limitedToRights } from './access/session-access.ts';
-import { isUrgent, needsAdmission, OVERLOADED } from './admission/requests.ts';
+import { needsAdmission, OVERLOADED } from './admission/requests.ts';
 import { type CommandEntry, ENTRY } from './command-entry.ts';
 import type { CommandExecutor } from './command-executor.ts';
 import { type CommandTable, spellingOf } from './command-table.ts';
@@ -93,7 +95,9 @@ export class Dispatcher {
     }
     const bytes = session.requestBytes + (session.transaction?.memoryBytes ?? 0);
     if (!admission.hasRoom(session.nowMs, bytes) && needsAdmission(entry, session.gate)) {
-      const verdict = admission.ask(session, isUrgent(command, commandArgv, settings.values), bytes);
+      const isUrgent =
+        command.data !== null && isDeclaredRenewal(command.data, commandArgv, lockKeysOf(settings.values));
+      const verdict = admission.ask(session, isUrgent, bytes);
       if (verdict === 'refused') {
         if (entry.session?.begins === 'KAHUNA.TX') session.setUnbegun('KAHUNA.TX');
         return OVERLOADED;

@@ -2,6 +2,7 @@
 import { strict as assert } from 'node:assert';
 import { encode } from '../../src/base/schema.ts';
 import type { DataCommand } from '../../src/commands/framework/spec.ts';
+import { EXAMINED_KEYS_MAX } from '../../src/commands/locks/renewals.ts';
 import { killSpec } from '../../src/commands/scripts/kill-spec.ts';
 import { createScriptCommands } from '../../src/commands/scripts/scripts.ts';
 import { Suspend } from '../../src/partition/evaluate/evaluation-interrupts.ts';
@@ -151,7 +152,7 @@ describe('a renewal that waits at the leader', () => {
       const first = send(renew);
       pass(500);
       const second = send(renew);
-      for (const other of [setNx('rival'), acquire('rival'), words('PEXPIRE other 1')])
+      for (const other of [words('SET free rival NX PX 1000'), acquire('rival'), words('PEXPIRE other 1')])
         assert.match(await send(other)(), /^BUSY/);
       pass(3_000);
       end();
@@ -189,15 +190,64 @@ describe('a renewal that waits at the leader', () => {
     }
   }
 
-  it('is not a rival whose script times out', async () => {
-    const { take } = LOCKS['a script on a hash'];
-    await send(take('me'))();
+  it('can be repeated for as long as one transaction holds its key', async () => {
+    await send(setNx('me'))();
     const end = await lockKey();
-    const rival = send(['EVAL', COUNT_HOLD, '1', 'l', 'rival']);
-    pass(5_000);
-    assert.match(await rival(), /^TRYAGAIN/);
+    for (let i = 0; i < 4; i++) {
+      const renewal = send(LOCKS['a script'].renew);
+      pass(5_000);
+      assert.match(await renewal(), /^TRYAGAIN/);
+    }
     await end();
-    assert.equal(await send(take('rival'))(), '1');
+    assert.equal(await send(LOCKS['a script'].renew)(), '1');
+  });
+
+  it('does not let rivals whose scripts keep timing out prolong the lease of a dead holder', async () => {
+    await send(words('SET dead me NX PX 1000'))();
+    await lockKey();
+    const seen = [];
+    for (let i = 0; i < 2; i++) {
+      const rival = send(['EVAL', COUNT_HOLD, '2', 'l', 'dead', 'me']);
+      pass(5_000);
+      assert.match(await rival(), /^TRYAGAIN/);
+      seen.push(await send(words('GET dead'))());
+    }
+    assert.deepEqual(seen, ['me', 'null']);
+  });
+
+  it('does not get BUSY for a batch of locks, however it spells their owners', async () => {
+    const keys = Array.from({ length: 100 }, (_, i) => `l${i}`);
+    for (const key of keys) await send(words(`SET ${key} me NX PX 1000`))();
+    slowFromMs = 100;
+    const end = runScript();
+    pass(500);
+    const script = "local n = 0 for _, key in ipairs(KEYS) do n = n + redis.call('pexpire', key, 1000) end return n";
+    const renewal = send(['EVAL', script, '100', ...keys]);
+    pass(3_000);
+    world.leader.pauses = () => false;
+    end();
+    assert.equal(await renewal(), '100');
+  });
+
+  it('does not get BUSY for the step that locks its key for a cross-partition request', async () => {
+    await send(setNx('me'))();
+    slowFromMs = 100;
+    const end = runScript();
+    pass(500);
+    world.lock(A, ['l'], { leaseMs: 60_000 });
+    pass(3_000);
+    end();
+    await world.leader.settle();
+    assert.equal(await send(words('GET l'))(), 'me');
+  });
+
+  it('keeps a lock that it names after more keys than the leader examines', async () => {
+    await send(words('SET last me NX PX 1000'))();
+    await lockKey();
+    const keys = [...Array<string>(EXAMINED_KEYS_MAX).fill('l'), 'last'];
+    await send(['EVAL', COUNT_HOLD, String(keys.length), ...keys, 'me'])();
+    pass(3_000);
+    assert.equal(await send(words('GET last'))(), 'me');
   });
 
   it('is not an unrelated script that waits for an earlier request of its session', async () => {

@@ -171,6 +171,14 @@ describe('admission control', () => {
     });
   }
 
+  it('starts a write to many locks at once while other requests wait', async () => {
+    world.settings.set([['lock-keys', 'lock:*']]);
+    await flood(2 * LIMIT_MIN, 1);
+    const { submitted } = world.cluster;
+    await (await world.connect()).send(`DEL ${Array.from({ length: 100 }, (_, i) => `lock:${i}`).join(' ')}`);
+    assert.equal(world.cluster.submitted, submitted + 1);
+  });
+
   it('starts the renewals of thousands of connections while the leader answers nothing', async () => {
     await flood(1, 1_000);
     for (let i = 0; i < 2_000; i++) await (await world.connect()).send(`PEXPIRE job${i} 3000`);

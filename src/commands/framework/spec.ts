@@ -206,7 +206,7 @@ export interface DataCommand extends CommandSpec {
   readonly request: Schema<unknown> | null;
   /** Strings as text or numbers, keys of any type, or the elements of collections; null for anything else. */
   readonly worksOn: 'strings' | 'keys' | 'collections' | null;
-  /** What lock libraries use the command for, outside scripts. A renewal of this kind does not name the owner. */
+  /** What lock libraries use the command for, outside scripts. */
   readonly libraryLockUse: 'acquire' | 'renew' | 'release' | null;
   /** Set if its reply may contain names or values of keys that the user has no right to read. */
   readonly limitedTo: LimitedTo | null;

@@ -15,22 +15,20 @@
  *   request has seen ended is not renewed by another.
  * - A write that arrives after a lease has ended by its clock does not delay that end. So rivals cannot keep the lease
  *   of a dead holder alive, and nothing of a stop is stored.
+ * - A refusal keeps the clock at the arrival of the refused write, and not at an earlier time that this write has
+ *   inherited. So a series of refused rivals only makes the clock lag.
  * - A stop ends only between evaluations.
  *
  * Names are compared without their namespace, because a script may use a name in any of them. They are indexed only
  * when a clock is read, so a queue of ordinary writes costs little.
  */
-import { mustExist } from '../../base/assert.ts';
 import { Deadlines } from '../../base/deadlines.ts';
-import { latin1Of } from '../../base/latin1.ts';
 import { TransientMap } from '../../base/maps/transient-map.ts';
-import { keyIndicesIfValid } from '../../commands/framework/key-indices.ts';
-import { callsOf, type Job, type JobCall } from './job.ts';
+import { EXAMINED_KEYS_MAX, leaseWrites } from '../../commands/locks/renewals.ts';
+import { callsOf, type Job } from './job.ts';
 
 /** The client of a renewal that was refused has this long to send it again, in ms. */
 export const REPEAT_WITHIN_MS = 2_000;
-/** Words of one request that are searched for names, without a pause. */
-const WORDS_MAX = 10_000;
 /** Stands for every lock. No lock has this name. */
 const ANY_NAME = '';
 
@@ -38,6 +36,13 @@ interface Stop {
   readonly job: Job;
   readonly arrivedMs: number;
   readonly names: string[];
+  /** It has too many keys to index, so it stops all clocks for as long as it waits. */
+  isForAll: boolean;
+}
+
+interface Refusal {
+  readonly atMs: number;
+  readonly untilMs: number;
 }
 
 export class LeaseClocks {
@@ -45,8 +50,8 @@ export class LeaseClocks {
   readonly #unindexed = new TransientMap<Stop, true>();
   /** By name: its stops, each with the time that it holds. */
   readonly #byName = new TransientMap<string, Deadlines<Stop>>();
-  /** By name, in the order of `untilMs`: the stops of renewals that were refused. */
-  readonly #refused = new Map<string, { readonly atMs: number; readonly untilMs: number }>();
+  /** By name, in the order of the last refusal. Both times rise within a list. */
+  readonly #refused = new Map<string, readonly Refusal[]>();
   #ended: Stop[] = [];
   readonly #inputDelayMs: () => number;
   /** The partition time of the last evaluation, and the time that a clock without stops showed to it. */
@@ -79,13 +84,12 @@ export class LeaseClocks {
   }
 
   #refusedAt(name: string, nowMs: number): number {
-    const kept = this.#refused.get(name);
-    return kept !== undefined && nowMs < kept.untilMs ? Math.min(nowMs, kept.atMs) : nowMs;
+    return Math.min(nowMs, this.#refused.get(name)?.find(({ untilMs }) => nowMs < untilMs)?.atMs ?? nowMs);
   }
 
   /** The write begins to wait. If it may use keys that it does not name, it stops all clocks until `narrow`. */
   stop(job: Job, nowMs: number, hasUnknownKeys: boolean): void {
-    const stop: Stop = { job, arrivedMs: this.#arrivalAt(nowMs), names: [] };
+    const stop: Stop = { job, arrivedMs: this.#arrivalAt(nowMs), names: [], isForAll: false };
     this.#stops.set(job, stop);
     this.#unindexed.set(stop, true);
     if (hasUnknownKeys) this.#add(stop, ANY_NAME);
@@ -94,8 +98,8 @@ export class LeaseClocks {
   /** An evaluation has shown that the job waits for these keys, and not for the leader as a whole. */
   narrow(job: Job, names: () => readonly string[]): void {
     const stop = this.#stops.get(job);
-    if (stop === undefined || !this.#delete(stop, ANY_NAME)) return;
-    for (const name of names().slice(0, WORDS_MAX)) if (name !== ANY_NAME) this.#add(stop, name);
+    if (stop === undefined || stop.isForAll || !this.#delete(stop, ANY_NAME)) return;
+    this.#addAll(stop, names());
   }
 
   /** The job was evaluated, or never will be. */
@@ -104,11 +108,22 @@ export class LeaseClocks {
     if (stop !== undefined) this.#ended.push(stop);
   }
 
-  /** Keeps the clock where it is for REPEAT_WITHIN_MS, and for the writes that arrive meanwhile. */
-  awaitRepetition(name: string, nowMs: number): void {
-    const atMs = this.read(name, nowMs);
+  /**
+   * Keeps the clock at the arrival of the refused job for REPEAT_WITHIN_MS, and for the writes that arrive meanwhile. If
+   * no write could run since `blockedSinceMs`, the job counts as having arrived then.
+   */
+  awaitRepetition(job: Job, name: string, nowMs: number, blockedSinceMs: number): void {
+    const arrivedMs = this.#stops.get(job)?.arrivedMs ?? this.#arrivalAt(nowMs);
+    const atMs = Math.max(this.read(name, nowMs), Math.min(arrivedMs, blockedSinceMs));
+    const untilMs = nowMs + REPEAT_WITHIN_MS;
+    const earlier = this.#refused.get(name) ?? [];
+    const last = earlier.at(-1);
+    if (last?.untilMs === untilMs && last.atMs <= atMs) return;
     this.#refused.delete(name);
-    this.#refused.set(name, { atMs, untilMs: nowMs + REPEAT_WITHIN_MS });
+    this.#refused.set(name, [
+      ...earlier.filter((one) => one.untilMs > this.#shownMs && one.atMs < atMs),
+      { atMs, untilMs },
+    ]);
   }
 
   /** Restarts the clocks whose stops have ended. Hot path: it runs before each evaluation. */
@@ -141,18 +156,28 @@ export class LeaseClocks {
 
   #removeRefused(nowMs: number): void {
     this.#index();
-    for (const [name, { untilMs }] of this.#refused) {
-      if (untilMs > nowMs) return;
+    for (const [name, refusals] of this.#refused) {
+      if (refusals.some(({ untilMs }) => untilMs > nowMs)) return;
       this.#refused.delete(name);
     }
   }
 
   #index(): void {
     if (this.#unindexed.size === 0) return;
-    for (const stop of this.#unindexed.keys()) {
-      for (const { name } of namedKeys(stop.job)) if (name !== ANY_NAME) this.#add(stop, name);
-    }
+    for (const stop of this.#unindexed.keys()) this.#addAll(stop, namedKeys(stop.job));
     this.#unindexed.clear();
+  }
+
+  #addAll(stop: Stop, names: Iterable<string>): void {
+    let count = 0;
+    for (const name of names) {
+      if (++count > EXAMINED_KEYS_MAX) {
+        stop.isForAll = true;
+        this.#add(stop, ANY_NAME);
+        return;
+      }
+      if (name !== ANY_NAME) this.#add(stop, name);
+    }
   }
 
   #add(stop: Stop, name: string): void {
@@ -171,16 +196,6 @@ export class LeaseClocks {
   }
 }
 
-/** The keys that the writes of a request name, within its first WORDS_MAX words. */
-export function* namedKeys(job: Job): Generator<{ readonly name: string; readonly call: JobCall }, void, undefined> {
-  let wordCount = 0;
-  for (const call of callsOf(job)) {
-    const { command, argv } = call;
-    for (const at of command.isReadonly ? [] : keyIndicesIfValid(command, argv)) {
-      if (wordCount + at > WORDS_MAX) return;
-      yield { name: latin1Of(mustExist(argv[at], 'a key is an argument')), call };
-    }
-    wordCount += argv.length;
-    if (wordCount > WORDS_MAX) return;
-  }
+function* namedKeys(job: Job): Generator<string, void, undefined> {
+  for (const { command, argv } of callsOf(job)) for (const { key } of leaseWrites(command, argv)) yield key;
 }

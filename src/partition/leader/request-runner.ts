@@ -397,7 +397,7 @@ export class RequestRunner {
   /** A renewal waits for the end of a slow script, because its lock would otherwise be lost. */
   #getsBusy(job: Job): boolean {
     if (!mayRefuse(job) || this.#sparedRenewals.has(job)) return false;
-    if (this.#parts.renewals.renewedBy(job).length === 0) return true;
+    if (!this.#parts.renewals.isRenewal(job)) return true;
     this.#sparedRenewals.add(job);
     return false;
   }

@@ -1,37 +1,38 @@
 /**
  * Decides which waiting requests stop the clocks of locks (evaluate/lease-clocks.ts): all writes that can set a time.
  *
- * A request that is refused waits no longer, so its lease would end after all. Renewals that can be recognized without
- * an evaluation are therefore not refused with BUSY, and the clock of one that gets TRYAGAIN, or is returned to its
- * entry node, waits for its repetition.
+ * A request that is refused waits no longer, so its lease would end after all. A renewal (commands/locks/renewals.ts)
+ * is therefore not refused with BUSY, and the clock of one that gets TRYAGAIN, or is returned to its entry node, waits for
+ * its repetition. A rival that is taken for a renewal gains nothing, because its clock stops only at its own arrival.
  */
-import { latin1Of } from '../../../base/latin1.ts';
 import { decode } from '../../../base/schema.ts';
 import { keyNamespace } from '../../../commands/framework/key-indices.ts';
 import { isByHolder } from '../../../commands/locks/keepalive.ts';
 import { isLockKey, lockKeysOf } from '../../../commands/locks/lock-keys.ts';
+import { EXAMINED_KEYS_MAX, type LeaseWrite, leaseWrites } from '../../../commands/locks/renewals.ts';
 import { PIPELINE_STOPPED } from '../../../resp/errors.ts';
-import type { ErrorReply } from '../../../resp/reply.ts';
-import { PackedCollection } from '../../../values/collections/packed.ts';
+import { type ErrorReply, ReplyError } from '../../../resp/reply.ts';
 import { Lock } from '../../../values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../../values/value.ts';
 import { ReplicaDamaged } from '../../damage.ts';
 import { type Need, WrongPartition } from '../../evaluate/evaluation-interrupts.ts';
 import type { EvaluationView } from '../../evaluate/evaluation-view.ts';
 import { callsOf, type Job, type JobCall } from '../../evaluate/job.ts';
-import { namedKeys } from '../../evaluate/lease-clocks.ts';
-import { lockSpec } from '../../evaluate/steps/participant.ts';
+import { commitSpec, lockSpec, prepareSpec } from '../../evaluate/steps/participant.ts';
+import { mustBeReadable, type Step } from '../../evaluate/steps/transaction-steps.ts';
 import { ALL_PARTICIPANTS } from '../../records/key-locks.ts';
+import type { KeyName } from '../../records/transaction-parts.ts';
 import type { LeaderTime } from '../leader-time.ts';
 import type { WaitObserver } from '../waiting/wait-table.ts';
 
 const ASKS_TO_REPEAT = /^(TRYAGAIN|UNCERTAIN) /;
-/** Recognizing a renewal may read the disk for each key, so only the first keys and last words of a request count. */
-const RECOGNIZED_MAX = 16;
-const OWNER_BYTES_MAX = 1_024;
+/** The disk is read without a pause, so the reads for one request end once this many have found no lock. */
+const VAIN_READS_MAX = 16;
 
 /** The locks to consider: all, only those in memory, or only those in memory that a new request could still renew. */
 type Scope = 'any' | 'resident' | 'residentInTime';
+
+type Found = Parameters<typeof isLockKey>[2] & { readonly value: unknown };
 
 export class Renewals implements WaitObserver {
   readonly #view: EvaluationView;
@@ -66,59 +67,76 @@ export class Renewals implements WaitObserver {
 
   refused(job: Job, error: ErrorReply): void {
     if (error !== PIPELINE_STOPPED && !ASKS_TO_REPEAT.test(error.text)) return;
-    for (const name of this.renewedBy(job)) this.#view.leases.awaitRepetition(name, this.#time.now());
+    const { leases, participants } = this.#view;
+    for (const { namespace, key } of this.#renewedBy(job, 'any')) {
+      // Nobody can take the lock while one transaction holds its key, so a renewal may be repeated for that long.
+      const holder = participants.locks.find(namespace, key)?.writer ?? participants.locks.exclusiveHolder;
+      const sinceMs = holder === null ? Number.POSITIVE_INFINITY : holder.sinceMs || holder.preparedMs;
+      leases.awaitRepetition(job, key, this.#time.now(), sinceMs);
+    }
   }
 
-  /** True if the job appears to renew or release a lock. The leader is busy, so this does not read the disk. */
+  /** True if the job goes before others. The leader is busy, so this does not read the disk. */
   isUrgent(job: Job): boolean {
-    if (this.renewedBy(job, 'resident').length === 0) return job.call !== null && isByHolder(job.call.command);
+    if (!mayRenew(job) || !this.isRenewal(job, 'resident')) return job.call !== null && isByHolder(job.call.command);
     // A lease that is past its expiry may still run because earlier writes have stopped its clock. A renewal that
     // arrives after the expiry must not overtake those writes, or it would revive the lease.
-    return this.renewedBy(job, 'residentInTime').length > 0;
+    return this.isRenewal(job, 'residentInTime');
   }
 
   left(job: Job): void {
     this.#view.leases.end(job);
   }
 
-  /** The locks whose running leases the job appears to renew. It does not disturb an open evaluation. */
-  renewedBy(job: Job, scope: Scope = 'any'): readonly string[] {
-    if (!mayRenew(job) || !this.#view.hasFeature('leaseClocks')) return [];
-    const names: string[] = [];
+  /** It does not disturb an open evaluation. */
+  isRenewal(job: Job, scope: Scope = 'any'): boolean {
+    return this.#renewedBy(job, scope).next().done !== true;
+  }
+
+  /** The held locks that the job writes. */
+  *#renewedBy(job: Job, scope: Scope): Generator<KeyName, void, undefined> {
+    const view = this.#view;
+    if (!view.hasFeature('leaseClocks')) return;
+    const nowMs = this.#time.now();
+    let readsLeft = scope === 'any' ? VAIN_READS_MAX : 0;
     let count = 0;
     try {
-      for (const { name, call } of namedKeys(job)) {
-        if (this.#renews(call, name, scope)) names.push(name);
-        if (++count === RECOGNIZED_MAX) break;
+      for (const { namespace: named, key, owner } of writesOf(job)) {
+        if (++count > EXAMINED_KEYS_MAX) return;
+        const namespace = named === LOCK_NAMESPACE ? named : view.ephemeral === undefined ? view.namespaceOf(named) : 0;
+        const resident = view.residents.peek(namespace, key);
+        const found = resident ?? (readsLeft > 0 ? view.stored.newest(namespace, key) : undefined);
+        const endMs = found === undefined ? 0 : this.#leaseEndMs({ namespace, key, owner }, found);
+        if (endMs === 0) readsLeft -= Number(resident === undefined);
+        else if (
+          endMs > (scope === 'residentInTime' ? view.leases.readForArrival(key, nowMs) : view.leases.read(key, nowMs))
+        )
+          yield { namespace, key };
       }
     } catch (thrown) {
       // The request cannot be evaluated here, so it renews nothing.
-      if (thrown instanceof WrongPartition || thrown instanceof ReplicaDamaged) return [];
-      throw thrown;
+      if (!(thrown instanceof WrongPartition || thrown instanceof ReplicaDamaged || thrown instanceof ReplyError))
+        throw thrown;
     }
-    return names;
   }
 
-  #renews({ command, argv, database }: JobCall, name: string, scope: Scope): boolean {
-    const view = this.#view;
-    const namespace = keyNamespace(command, view.ephemeral === undefined ? view.namespaceOf(database) : 0);
-    const found =
-      view.residents.peek(namespace, name) ?? (scope === 'any' ? view.stored.newest(namespace, name) : undefined);
-    if (found?.value === undefined) return false;
-    if (namespace !== LOCK_NAMESPACE && !isLockKey(lockKeysOf(view.encodingLimits), name, found)) return false;
+  /** The end of the last lease that the write could renew; 0 if there is none. */
+  #leaseEndMs({ namespace, key, owner }: KeyName & LeaseWrite, found: Found): number {
     const { value, expiresAtMs } = found;
-    const nowMs = this.#time.now();
-    const clockMs =
-      scope === 'residentInTime' ? view.leases.readForArrival(name, nowMs) : view.leases.read(name, nowMs);
-    const words = argv
-      .slice(-RECOGNIZED_MAX)
-      .filter(({ length }) => length <= OWNER_BYTES_MAX)
-      .map((word) => latin1Of(word));
-    if (namespace === LOCK_NAMESPACE)
-      return !(value instanceof Lock) || words.some((word) => (value.grants.of(word)?.expiresAtMs ?? 0) > clockMs);
-    const isOwner = (word: string): boolean =>
-      value instanceof PackedCollection ? value.get(word) !== undefined : word === value;
-    return expiresAtMs > clockMs && (command.libraryLockUse === 'renew' || words.some(isOwner));
+    if (value === undefined) return 0;
+    if (value instanceof Lock)
+      return owner === null ? value.grants.lastEndMs : (value.grants.of(owner)?.expiresAtMs ?? 0);
+    // The holders are in pages that have not been read.
+    if (namespace === LOCK_NAMESPACE) return Number.POSITIVE_INFINITY;
+    return isLockKey(lockKeysOf(this.#view.encodingLimits), key, found) ? expiresAtMs : 0;
+  }
+}
+
+function* writesOf(job: Job): Generator<KeyName & LeaseWrite, void, undefined> {
+  for (const { namespace, key } of keysOfStep(job)) yield { namespace, key, owner: null };
+  for (const { command, argv, database } of mayRenew(job) ? callsOf(job) : []) {
+    const namespace = keyNamespace(command, database);
+    for (const { key, owner } of leaseWrites(command, argv)) yield { namespace, key, owner };
   }
 }
 
@@ -130,8 +148,15 @@ function isScript({ command }: JobCall): boolean {
   return command.script !== null;
 }
 
-/** The keys of a step that locks them for a cross-partition request. Its evaluation has shown that it is readable. */
-function lockedKeys({ call }: Job): readonly string[] {
-  const payload = call?.command === lockSpec ? call.argv[1] : undefined;
-  return payload === undefined ? [] : decode(lockSpec.request, payload).keys.map(({ key }) => key);
+/** The keys that a step locks or writes for a cross-partition request. Throws ReplyError if it is malformed. */
+function keysOfStep({ call }: Job): readonly KeyName[] {
+  const payload = call?.argv[1];
+  const read = <T>(step: Step<T>): T | undefined =>
+    payload && call.command === step ? mustBeReadable((bytes) => decode(step.request, bytes), payload) : undefined;
+  return read(lockSpec)?.keys ?? (read(prepareSpec) ?? read(commitSpec)?.intent)?.writes ?? [];
+}
+
+/** The job's evaluation has shown that it is readable. */
+function lockedKeys(job: Job): readonly string[] {
+  return keysOfStep(job).map(({ key }) => key);
 }
