@@ -5,7 +5,7 @@
  * token must end with its owner, whichever of them does that.
  *
  * Idea. The tokens are stored in the key, as its expiry is, so they vanish with it. Every write passes `markAfter` or
- * `withoutOwner`, which keep only the tokens of owners that are still there. No command needs to know about them.
+ * `withoutOwner`, which keep only the tokens of owners that are still there. No command can prevent that.
  *
  * Invariant: an owner that has a token has been in the key without interruption since the token was issued
  * (commands/locks/key-tokens.ts).
@@ -25,7 +25,7 @@ export interface KeyToken {
 }
 
 export interface LockMark {
-  /** The *lock hint*: the key is probably a lock, so it is listed as one and is not evicted. No fence relies on it. */
+  /** The *lock hint*: the key is probably a lock, so it is listed as one and is not evicted. It validates no token. */
   readonly hasHint: boolean;
   /**
    * Null if the record states none. A lock from before cluster version 6 has its token in the record of its name
@@ -36,7 +36,7 @@ export interface LockMark {
 
 export const NO_TOKENS: readonly KeyToken[] = [];
 export const NO_MARK: LockMark = { hasHint: false, tokens: null };
-export const ONLY_HINT: LockMark = { hasHint: true, tokens: null };
+const ONLY_HINT: LockMark = { hasHint: true, tokens: null };
 
 export interface MarkedKey {
   readonly value: Value;

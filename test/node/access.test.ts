@@ -80,8 +80,9 @@ async function answersTo(
     const own = replies.slice(i * size, (i + 1) * size);
     const reply = own[before === undefined ? 0 : 1] as Reply;
     const done = own.at(-1) as Reply;
-    // EXEC answers for a command that was queued.
-    const told = before?.[0] === 'MULTI' && Array.isArray(done) ? (done[0] as Reply) : reply;
+    // EXEC answers for a command that was queued, and fails as a whole if that has a fence.
+    const isQueued = before?.[0] === 'MULTI' && !(reply instanceof ErrorReply);
+    const told = !isQueued ? reply : Array.isArray(done) ? (done[0] as Reply) : done;
     return told instanceof ErrorReply ? told.text : '';
   });
 }

@@ -65,7 +65,7 @@ async function takeLocks(call: Call): Promise<readonly string[]> {
   await call('KAHUNA.SET', 'own', '2', 'XX', 'PX', '6000');
   const revision = await call('KAHUNA.SET', 'own', '3', 'IFEQ', '2', 'PX', '7000');
   await call('KAHUNA.SET', 'own', '4', 'IFREV', String(revision), 'PX', '9000000');
-  await across('INCR renewed-across', 'EXPIRE renewed-across 9000');
+  await across('SET renewed-across 2 KEEPTTL', 'EXPIRE renewed-across 9000');
   await across('SETNX across a', 'EXPIRE across 9000');
   await call('KAHUNA.THROTTLE', 'rate', '1', '1', '9000');
   for (const key of ['string', 'hash'] as const) await call('EVAL', LOCK_SCRIPTS[key], '1', key, 'me', '9000000');

@@ -94,6 +94,26 @@ describe('fences', () => {
     for (let i = 0; i < 10; i++) await ask(`KAHUNA.LOCK ACQUIRE ${LOCK}${i} bob PX 1`);
     await scene.cluster.time.pass(2_000);
     assert.equal(await passes('OWNER ann'), false);
+    await ask('SELECT 1', `SET ${LOCK} bob NX PX 9000`, 'SELECT 0');
+    assert.equal(await passes('OWNER ann'), false);
+  });
+
+  it('refuse the last token of a free KAHUNA.LOCK while the key of its name is held', async () => {
+    scene = await Scene.start();
+    const [old, granted] = [await take('old'), await ask(`KAHUNA.LOCK ACQUIRE ${LOCK} new PX 100`)];
+    await scene.cluster.time.pass(101);
+    assert.deepEqual([await passes(old), await passes(granted)], [true, false]);
+  });
+
+  it('let a holder renew its lock beside a transaction that runs scripts', async () => {
+    scene = await Scene.start();
+    const watchdog = await scene.cluster.client('n1');
+    const write = `EVAL redis.call('KAHUNA.FENCE',KEYS[1],ARGV[1]);redis.call('INCR','n') 1 ${LOCK} ${await take('ann')}`;
+    for (const mode of ['SERIALIZABLE', 'SNAPSHOT']) {
+      await ask(`KAHUNA.TX BEGIN ${mode}`, write);
+      await scene.ask(`PEXPIRE ${LOCK} 700000`, watchdog);
+      assert.equal(typeof (await ask('KAHUNA.TX COMMIT')), 'number', mode);
+    }
   });
 
   it('accept a holder that has renewed its key unread in the same transaction', async () => {

@@ -198,7 +198,7 @@ describe('locks in a snapshot transaction', () => {
       assert.equal(await holder.call('EVAL', script, '1', 'printer', token), 1);
       await holder.call('SET', 'a', '1');
       if (isLost) await lose(stage);
-      assert.match(textOf(await holder.call('KAHUNA.TX', 'COMMIT')), isLost ? /^CONFLICT / : /^\d+$/);
+      assert.match(textOf(await holder.call('KAHUNA.TX', 'COMMIT')), isLost ? /^FENCED / : /^\d+$/);
     }
   });
 });

@@ -219,7 +219,7 @@ describe('an optimistic transaction', () => {
     for (const key of ['2b', '3c']) await world.ask('SET', key, 'x');
     let hear: (() => void) | undefined;
     world.interfere = (step) => {
-      if (step.line !== '1 GET r') return undefined;
+      if (step.line !== '1 GET r r') return undefined;
       return step.run().then((reply) => new Promise((resolve) => (hear = () => resolve(reply))));
     };
     const answer = transaction.run(callOf(['MGET', '2b', '3c']), 2);

@@ -7,7 +7,10 @@ import type { Features } from './features.ts';
 import type { DataCommand } from './spec.ts';
 import type { View } from './view.ts';
 
-/** In a call, it says that the client has selected none of the durable databases. */
+/**
+ * In a call, it says that the client has selected none of the durable databases. Messages take it because it is also a
+ * namespace, so a command on locks must read keys through `findKey` (locks/holders.ts).
+ */
 export const NO_DATABASE = DATABASE_COUNT;
 
 /**

@@ -3,12 +3,13 @@
  * closed, so a misspelt name or an invented token protects no write.
  *
  * While KAHUNA.LOCK or a semaphore of the name is held, its grants decide. Otherwise the key of that name does, in the
- * selected database.
+ * selected database. If nobody holds that either, the token of the last grant is still valid.
  */
 import { type ErrorReply, OK, type Reply, ReplyError } from '../../resp/reply.ts';
 import { parseInt64 } from '../../values/integer.ts';
-import { hasMembers, type KeyToken } from '../../values/lock-marks.ts';
-import { type Collection, LOCK_NAMESPACE, type Value } from '../../values/value.ts';
+import { hasMembers } from '../../values/lock-marks.ts';
+import type { Lock } from '../../values/locks/lock.ts';
+import { type Collection, LOCK_NAMESPACE } from '../../values/value.ts';
 import { type KeyRef, openElements } from '../collections/elements.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
@@ -34,8 +35,7 @@ function holderOf(view: View, name: KeyRef, owner: string): { token: number | nu
   if (found === undefined) return null;
   const { value } = found;
   const token = tokenAmong(tokensOfKey(view, name.key, found, lock), value, owner);
-  // An application may keep data under the name of a KAHUNA.LOCK, and that data may name a former holder.
-  if (token === null && lock?.keyClient === '') return null;
+  if (token === null && lock?.distrustsKeys === true) return null;
   const isInKey = hasMembers(value) ? isMember(view, name, value, { owner, token }) : value === owner;
   return isInKey ? { token, isOutdated: false } : null;
 }
@@ -48,18 +48,25 @@ function isMember(view: View, name: KeyRef, value: Collection, held: { owner: st
 
 function refusalOfToken(view: View, name: KeyRef, token: number | bigint): ErrorReply | null {
   const lock = findLock(view, name.key);
-  // Each acquisition removes the lapsed grants from the record. So if a grant is still there, nobody has taken over
-  // from it, and its token is valid even after its lease has ended. The same holds for the last grant of the name.
-  if (lock?.grants.some((held) => held.token === token && !held.isOutdated) === true) return null;
   // A free ephemeral lock has no record, so it is unknown whether a later token was issued.
-  if (view.ephemeral !== undefined) return NOT_HOLDER;
+  if (view.ephemeral !== undefined) return hasGrant(lock, token) ? null : NOT_HOLDER;
   if (lock === undefined || token > lock.highestToken) return UNKNOWN_TOKEN;
-  if (token === lock.highestToken && !lock.isTokenSkipped && lock.keyClient === '') return null;
-  const found = liveGrants(view, name.key, lock).length === 0 ? findKey(view, name) : undefined;
-  const isValid = (held: KeyToken, value: Value): boolean =>
-    held.token === token && (!hasMembers(value) || isMember(view, name, value, held));
-  if (found && tokensOfKey(view, name.key, found, lock).some((held) => isValid(held, found.value))) return null;
+  if (isCurrent(view, name, lock, token)) return null;
   return token < lock.highestToken ? FENCED : NOT_HELD;
+}
+
+function isCurrent(view: View, name: KeyRef, lock: Lock, token: number | bigint): boolean {
+  const found = liveGrants(view, name.key, lock).length === 0 ? findKey(view, name) : undefined;
+  const tokens = found === undefined ? [] : tokensOfKey(view, name.key, found, lock);
+  if (found === undefined || tokens.length === 0)
+    return hasGrant(lock, token) || (token === lock.highestToken && lock.lastRecipient === 'grant');
+  const { value } = found;
+  return tokens.some((held) => held.token === token && (!hasMembers(value) || isMember(view, name, value, held)));
+}
+
+/** Each acquisition removes the lapsed grants from the record. So nobody has taken over from one that is still there. */
+function hasGrant(lock: Lock | undefined, token: number | bigint): boolean {
+  return lock?.grants.some((held) => held.token === token && !held.isOutdated) === true;
 }
 
 /** Null if the fence holds. */

@@ -29,6 +29,7 @@ import { Lock } from '../../values/locks/lock.ts';
 import { isStringValue } from '../../values/string.ts';
 import { DATABASE_COUNT, LOCK_NAMESPACE, type Value } from '../../values/value.ts';
 import type { KeyRef } from '../collections/elements.ts';
+import { look } from '../framework/lookup.ts';
 import type { PutOptions, View } from '../framework/view.ts';
 import { liveGrants } from './grants.ts';
 import { isLockKey, lockKeysOf } from './lock-keys.ts';
@@ -78,7 +79,11 @@ function tokenOwners(value: Value): readonly string[] {
 }
 
 /** Returns all tokens of the key. */
-function issue(view: View, { key, before, value }: KeyWrite, entering: readonly string[]): LockMark['tokens'] {
+function issue(
+  view: View,
+  { namespace, key, before, value }: KeyWrite,
+  entering: readonly string[],
+): LockMark['tokens'] {
   expectRecord(view, key);
   const lock = peekLock(view, key);
   const grants = liveGrants(view, key, lock);
@@ -94,18 +99,27 @@ function issue(view: View, { key, before, value }: KeyWrite, entering: readonly 
   if (owners.length === 0 && grants.length > 0) return kept;
   // The timestamp lets INFO tell when the lock was acquired.
   const first = Math.max(highestToken(view, key, lock) + 1, view.timestamp);
-  const client = view.hasFeature('libraryLocks') ? view.client || UNKNOWN_CLIENT : '';
+  // A lock in this database must not turn the data in another one into a proof.
+  const staysDistrustful =
+    storesTokens && grants.length === 0 && lock?.distrustsKeys === true && isInOtherDatabase(view, { namespace, key });
+  const client = view.hasFeature('libraryLocks') && !staysDistrustful ? view.client || UNKNOWN_CLIENT : '';
   const highest = first + Math.max(0, owners.length - 1);
   view.put(LOCK_NAMESPACE, key, new Lock(highest, grants, lock?.queue, client, storesTokens), 0);
   return storesTokens ? [...kept, ...owners.map((owner, i) => ({ owner, token: first + i }))] : null;
+}
+
+function isInOtherDatabase(view: View, { namespace, key }: KeyRef): boolean {
+  const others = Array.from({ length: DATABASE_COUNT }, (_, i) => ({ namespace: i, key })).toSpliced(namespace, 1);
+  view.expect?.(() => others);
+  return others.some((name) => look(view, name) !== undefined);
 }
 
 /** The tokens of the key's owners. `lock` is the record of its name. */
 export function tokensOfKey(view: View, key: string, found: MarkedKey, lock: Lock | undefined): readonly KeyToken[] {
   const stored = found.lockMark?.tokens ?? null;
   if (stored !== null) return stored;
-  const isEarlierFormat = lock !== undefined && lock.keyClient !== '' && !lock.isTokenSkipped;
-  if (!isEarlierFormat || !isLockKey(lockKeysOf(view.encodingLimits), key, found)) return NO_TOKENS;
+  if (lock?.lastRecipient !== 'sharedByKeys' || !isLockKey(lockKeysOf(view.encodingLimits), key, found))
+    return NO_TOKENS;
   return tokenOwners(found.value).map((owner) => ({ owner, token: lock.highestToken }));
 }
 

@@ -8,7 +8,7 @@
  *   timestamp of its write, or one more than the last if that is greater.
  * - Names are often used once, so the record of a free lock may be deleted (partition/leader/locks/lock-collector.ts). The
  *   same evaluation raises the *floor* of its slot to its token, and a name without a record counts on from that floor.
- *   The floor is the record of a lock itself, so splits, backups and restores need not know about it.
+ *   The floor is the record of a lock itself, so splits and backups need not know about it.
  *
  * Ephemeral locks take no memory while they are free. So all of them draw from one counter, and keys get no tokens
  * there.
@@ -85,7 +85,7 @@ export function collectLock(view: View, name: string): boolean {
   for (let namespace = 0; namespace < DATABASE_COUNT; namespace++) {
     const key = view.peek(namespace, name);
     // LIST finds the lock of a library by this record. That of a KAHUNA.LOCK tells fences that the key is only data.
-    if (key !== undefined && (lock.keyClient === '' || isLockKey(lockKeysOf(view.encodingLimits), name, key)))
+    if (key !== undefined && (lock.distrustsKeys || isLockKey(lockKeysOf(view.encodingLimits), name, key)))
       return false;
   }
   const floorName = floorNameOf(name);

@@ -6,7 +6,7 @@ import { msOfTimestamp, timestampFromMs } from '../../base/hlc.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import type { Args } from '../../commands/framework/args.ts';
 import { tooEarly } from '../../commands/framework/features.ts';
-import type { PastView, Runnable } from '../../commands/framework/view.ts';
+import { NotResident, type PastView, type Runnable } from '../../commands/framework/view.ts';
 import { Overlay } from '../../partition/evaluate/overlay/overlay.ts';
 import type { WriteSet } from '../../partition/evaluate/overlay/write-set.ts';
 import { slotToAsk } from '../../partition/records/scanner.ts';
@@ -33,6 +33,8 @@ export class TransactionView extends Overlay<FetchedKeys> {
   prepareBudgetMs = 0;
   /** The revision that the request has been told. */
   chosenRevision: Timestamp | undefined = undefined;
+  /** Is told of each command that has run, also within a script. The words are valid only during the call. */
+  onCommand: ((name: string, argv: readonly Buffer[], database: Namespace) => void) | null = null;
   /** Null unless the request is combined. */
   #filled: FilledKeys | null = null;
 
@@ -54,6 +56,19 @@ export class TransactionView extends Overlay<FetchedKeys> {
   }
 
   override run(command: Runnable, args: Args): Reply {
+    const { argv, database } = args;
+    let hasRun = true;
+    try {
+      return this.#run(command, args);
+    } catch (thrown) {
+      hasRun = !(thrown instanceof NotResident);
+      throw thrown;
+    } finally {
+      if (hasRun) this.onCommand?.(command.name, argv, database);
+    }
+  }
+
+  #run(command: Runnable, args: Args): Reply {
     const { argv, database } = args;
     try {
       return this.source.hasHeads ? this.remote.run(this, command, args) : command.run(this, args);

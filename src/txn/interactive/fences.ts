@@ -7,12 +7,14 @@
  * transaction runs: that changes the record, but breaks no fence.
  */
 import type { Logger } from '../../base/log.ts';
+import { keyNamesIfValid } from '../../commands/framework/key-indices.ts';
+import { dataCommandsByName } from '../../commands/index.ts';
 import type { JobCall } from '../../partition/evaluate/job.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
 import { conflict } from '../../resp/errors.ts';
 import { ErrorReply } from '../../resp/reply.ts';
-import { LOCK_NAMESPACE } from '../../values/value.ts';
-import { evaluateAtOnce, keysOfCall } from '../evaluation/evaluate.ts';
+import { LOCK_NAMESPACE, type Namespace } from '../../values/value.ts';
+import { evaluateAtOnce } from '../evaluation/evaluate.ts';
 import type { TransactionView } from '../evaluation/transaction-view.ts';
 import { KeySet } from '../keys.ts';
 
@@ -25,21 +27,20 @@ export class Fences {
   readonly #fenced = new KeySet([]);
   /** Locks and keys that a command other than KAHUNA.FENCE has named. */
   readonly #shown = new KeySet([]);
-  /** A script ran, which may have read any lock. */
-  #hasScript = false;
   /** A command ran that may have read any key. */
   #hasUnnamedReads = false;
 
-  /** Notes a command that was answered without an error. */
-  note(call: JobCall): void {
-    const { command, argv, database } = call;
-    const names = keysOfCall(call);
+  /** Notes a command that has run. A script counts by the commands that it calls. */
+  note(commandName: string, argv: readonly Buffer[], database: Namespace): void {
+    const command = dataCommandsByName.get(commandName);
+    if (command?.script !== null) return;
+    const names = keyNamesIfValid(command, argv, database);
     if (!command.isFence) {
-      this.#hasScript ||= command.script !== null;
       this.#hasUnnamedReads ||= command.allKeys !== null || command.patternDenial !== null;
       for (const name of names) this.#shown.add(name);
       return;
     }
+    const call = { command, argv: argv.map((word) => Buffer.from(word)), database };
     this.#calls.set(JSON.stringify([database, ...argv.slice(1).map((word) => word.toString('latin1'))]), call);
     for (const name of names) {
       this.#fenced.add(name);
@@ -57,7 +58,7 @@ export class Fences {
    * and does not write them.
    */
   renewable(writes: readonly KeyName[]): (name: KeyName) => boolean {
-    if (this.#calls.size === 0 || this.#hasScript) return () => false;
+    if (this.#calls.size === 0) return () => false;
     const written = new KeySet(writes);
     return (name) =>
       (name.namespace === LOCK_NAMESPACE || !this.#hasUnnamedReads) &&

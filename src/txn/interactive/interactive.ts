@@ -103,6 +103,7 @@ export class InteractiveTransaction {
     this.#options = options;
     this.#deadlineMs = host.clock.monotonicMs() + options.timeoutMs;
     this.#view = new TransactionView(host);
+    this.#view.onCommand = this.#fences.note.bind(this.#fences);
     // Fetching a key locks it.
     if (options.mode === 'pessimistic') this.#view.source.changeable = 'present';
     if (options.timestamp !== 0) {
@@ -185,7 +186,6 @@ export class InteractiveTransaction {
     if ('waitsFor' in evaluation) return null;
     this.#host.keyspaceStats.count(view);
     if (evaluation.isAborted === true && evaluation.reply instanceof ErrorReply) return this.#fail(evaluation.reply);
-    if (!(evaluation.reply instanceof ErrorReply)) this.#fences.note(call);
     this.#mustBeOpen();
     return evaluation.reply;
   }
@@ -257,7 +257,9 @@ export class InteractiveTransaction {
     if (await this.#twoPhase.confirm(this.#attempt, reads)) return true;
     const renewable = reads.filter(this.#fences.renewable(this.#view.keyWrites()));
     if (renewable.length === 0) return false;
-    await this.#twoPhase.read(this.#attempt, renewable);
+    // Once a lease has ended, its fence also needs the key of the same name.
+    const unread = this.#fences.names.filter((name) => !this.#view.source.has(name));
+    await this.#twoPhase.read(this.#attempt, [...renewable, ...unread]);
     // The transaction may be over by now: then the view is empty, and the result does not matter.
     if (this.#failure !== null) return true;
     if (this.#fences.broken(this.#view, this.#host.log) !== null) return false;
@@ -332,7 +334,7 @@ export class InteractiveTransaction {
     const isRenewable = this.#fences.renewable(writes);
     const isUnchanged = (read: KeyCheck): boolean =>
       isRenewable(read) || view.isUnchanged(read.namespace, read.key, read.version);
-    const isLocked = await this.#lock(attempt, new KeySet([...reads, ...writes]).names);
+    const isLocked = await this.#lock(attempt, new KeySet([...reads, ...writes, ...this.#fences.names]).names);
     if (!isLocked || !reads.every(isUnchanged) || this.#fences.broken(view, this.#host.log) !== null) {
       this.#twoPhase.release(attempt);
       return CHANGED;
@@ -375,7 +377,7 @@ export class InteractiveTransaction {
     const checks = view.source.checksOf(names);
     const changed = checks.filter(({ version }) => version > this.#options.timestamp);
     if (changed.length === 0) return checks;
-    if (!changed.every(this.#fences.renewable(writes))) return OVERTAKEN;
+    if (!changed.every(this.#fences.renewable(writes))) return CHANGED;
     return this.#fences.broken(view, this.#host.log) ?? checks;
   }
 

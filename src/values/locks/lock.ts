@@ -49,6 +49,23 @@ export class Lock {
     return 'lock';
   }
 
+  /**
+   * Who has got the highest token. `sharedByKeys`: all owners of keys of this name, before cluster version 6. `other`:
+   * nobody, or a key while the name was also in use for a KAHUNA.LOCK.
+   */
+  get lastRecipient(): 'grant' | 'key' | 'sharedByKeys' | 'other' {
+    if (this.keyClient === '') return this.isTokenSkipped ? 'other' : 'grant';
+    return this.isTokenSkipped ? 'key' : 'sharedByKeys';
+  }
+
+  /**
+   * True if a key of this name proves nothing unless its owner has a token. An application may keep data under the name
+   * of a KAHUNA.LOCK, and that data may name a former holder.
+   */
+  get distrustsKeys(): boolean {
+    return this.lastRecipient === 'grant' || this.lastRecipient === 'other';
+  }
+
   /** True if it has neither grants nor waiters, so that it only remembers its last token. */
   get isFree(): boolean {
     return this.grants === NO_GRANTS && this.queue === NO_QUEUE;
