@@ -10,7 +10,8 @@ import { assert } from '../base/assert.ts';
 import { databaseOfCall } from '../commands/framework/ephemeral.ts';
 import { CHECKED_FROM_BYTES } from '../commands/framework/request-size.ts';
 import { acceptsArguments } from '../commands/framework/spec.ts';
-import { hasTooManyResources, TOO_MANY_RESOURCES } from '../commands/locks/arguments.ts';
+import { hasTooManyResources, RESOURCES_MAX } from '../commands/locks/arguments.ts';
+import { tooManyResources } from '../commands/locks/errors.ts';
 import { lockKeysOf } from '../commands/locks/lock-keys.ts';
 import { isDeclaredRenewal } from '../commands/locks/renewals.ts';
 import { execAbortBecause, unknownCommand, unknownSubcommand, wrongArity } from '../resp/errors.ts';
@@ -78,7 +79,7 @@ export class Dispatcher {
     const once = (entry.bits & ENTRY.wraps) === 0 ? null : readOnce(table, argv);
     const command = once?.wrapped?.entry ?? entry;
     const commandArgv = once?.wrapped?.argv ?? argv;
-    if (hasTooManyResources(command.spec, commandArgv)) return TOO_MANY_RESOURCES;
+    if (hasTooManyResources(command.spec, commandArgv)) return tooManyResources(RESOURCES_MAX);
     if (session.requestBytes >= CHECKED_FROM_BYTES) {
       const tooLarge = cluster.longSteps.announce(command.spec, commandArgv);
       if (tooLarge !== null) return tooLarge;

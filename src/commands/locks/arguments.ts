@@ -1,6 +1,6 @@
 /** The arguments of the commands on locks and semaphores. */
 import { NOT_AN_INTEGER, SYNTAX_ERROR, fail, invalidExpireTime } from '../../resp/errors.ts';
-import { ErrorReply, ReplyError } from '../../resp/reply.ts';
+import { ReplyError } from '../../resp/reply.ts';
 import { clampToSafe, parseInt64 } from '../../values/integer.ts';
 import { EXCLUSIVE, PERMITS_MAX, SHARED, type Terms } from '../../values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
@@ -18,6 +18,7 @@ import {
   KEEPALIVE_NOT_ALONE,
   LIMIT_MISSING,
   ownerTooLong,
+  tooManyResources,
 } from './errors.ts';
 import type { Acquisition } from './grants.ts';
 
@@ -29,7 +30,6 @@ const BAD_LIMIT = badLimit(PERMITS_MAX);
 const ACQUIRE_WORDS_MIN = 6;
 /** A MACQUIRE may wait in the queue of each of its resources, and checks all of them whenever it is woken. */
 export const RESOURCES_MAX = 2_000;
-export const TOO_MANY_RESOURCES = new ErrorReply(`ERR MACQUIRE may have at most ${RESOURCES_MAX} resources`);
 
 /** The arguments of a request for a grant, after its resources. */
 export function acquireArguments(terms: readonly ArgSpec[]): readonly ArgSpec[] {
@@ -47,7 +47,7 @@ export function readResources(args: Args): readonly string[] {
   const count = parseInt64(args.bytes());
   if (typeof count !== 'number' || count < 1) fail(BAD_RESOURCE_COUNT);
   if (count > args.remaining) fail(SYNTAX_ERROR);
-  if (count > RESOURCES_MAX) fail(TOO_MANY_RESOURCES);
+  if (count > RESOURCES_MAX) fail(tooManyResources(RESOURCES_MAX));
   const resources: string[] = [];
   for (let i = 0; i < count; i++) resources.push(readResource(args));
   return resources;

@@ -32,6 +32,10 @@ export function ownerTooLong(bytesMax: number): ErrorReply {
   return new ErrorReply(`ERR The owner of a shared lock or of permits may have at most ${bytesMax} bytes`);
 }
 
+export function tooManyResources(resourcesMax: number): ErrorReply {
+  return new ErrorReply(`ERR MACQUIRE may have at most ${resourcesMax} resources`);
+}
+
 export function tooManyHolders(holdersMax: number): ErrorReply {
   return new ErrorReply(`ERR A shared lock or a semaphore may have at most ${holdersMax} holders`);
 }

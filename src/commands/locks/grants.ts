@@ -107,15 +107,9 @@ export function keepsPlace(condition: Condition): Condition {
  * Blocks the request by throwing. It waits for the last of the resources, and keeps a place in the queues of the others.
  * Returns only if the request may not wait, or if its time is up.
  */
-export function maybeWait(
-  view: View,
-  names: string | readonly string[],
-  acquisition: Acquisition,
-  fitsMs: number,
-): void {
+export function maybeWait(view: View, resources: readonly string[], acquisition: Acquisition, fitsMs: number): void {
   const { owner, terms, waitMs } = acquisition;
   if (!view.mayWait || view.nowMs >= view.firstRunMs + waitMs) return;
-  const resources = [names].flat();
   const hasRoom = { ...hasRoomFor(terms, owner), owner };
   const awaited = resources.map((key, i) => ({
     namespace: LOCK_NAMESPACE,

@@ -88,7 +88,7 @@ export function defineAcquire(family: Family, summary: string, terms: readonly A
       const lock = findLock(view, resource);
       const fitsMs = obstacle(view, resource, lock, acquisition);
       if (fitsMs === null) return grant(view, resource, lock, acquisition);
-      maybeWait(view, resource, acquisition, fitsMs);
+      maybeWait(view, [resource], acquisition, fitsMs);
       return null;
     },
   });
