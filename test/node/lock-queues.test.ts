@@ -1,6 +1,7 @@
 /** Waiting for semaphores and shared locks on complete nodes: the order of waiters, also across a change of leader. */
 import { strict as assert } from 'node:assert';
 import { RESOURCES_MAX } from '../../src/commands/locks/arguments.ts';
+import { givesWay, nextChangeMs } from '../../src/partition/leader/locks/giving-way.ts';
 import { PLACE_KEPT_MS, QUEUE_COPY_DELAY_MS } from '../../src/partition/limits.ts';
 import { NULL_ARRAY, OK, type Reply } from '../../src/resp/reply.ts';
 import { BUILD_3, BUILD_4 } from '../doubles/builds.ts';
@@ -25,9 +26,9 @@ describe('the queue of a lock or a semaphore', () => {
   const pass = (ms = SETTLED_MS): Promise<void> => scene.cluster.time.pass(ms);
   const tokens = (...clients: readonly TestClient[]): Reply[] => clients.map(({ replies }) => replies[0] ?? 'waits');
 
-  async function waiter(node: string, request: string): Promise<TestClient> {
+  async function waiter(node: string, request: string, waitMs = 60_000): Promise<TestClient> {
     const client = await scene.cluster.client(node);
-    client.send(...`${request} WAIT 60000`.split(' '));
+    client.send(...`${request} WAIT ${waitMs}`.split(' '));
     await pass();
     return client;
   }
@@ -249,7 +250,7 @@ describe('the queue of a lock or a semaphore', () => {
     });
 
     const [low, high] = [R, other].sort();
-    const take = (name: string, owner: string): string => `KAHUNA.LOCK ACQUIRE ${name} ${owner} PX 60000`;
+    const take = (name: string, owner: string): string => `KAHUNA.LOCK ACQUIRE ${name} ${owner} PX 600000`;
     const takeBoth = `KAHUNA.LOCK MACQUIRE 2 ${high} ${low} both PX 60000`;
     const free = async (name: string, owner: string): Promise<void> => {
       assert.equal(await scene.ask(`KAHUNA.LOCK RELEASE ${name} ${owner}`), 1);
@@ -264,7 +265,11 @@ describe('the queue of a lock or a semaphore', () => {
       it(`keeps the turn of a MACQUIRE at one lock while it waits for the next, through ${what}, ${where}`, async () => {
         await start();
         for (const name of [low, high]) await scene.ask(take(name, 'a'));
-        const all = [await waiter('n3', takeBoth)];
+        const now = (): number => scene.replicaAt('n2', 1).time.now();
+        const sinceMs = now();
+        const all = [await waiter('n3', takeBoth, 600_000)];
+        // The rest of the test falls between two of the times at which the place gives way.
+        while (givesWay(sinceMs, now()) || nextChangeMs(sinceMs, now()) < now() + 26_000) await pass(500);
         for (const name of [low, high]) all.push(await waiter('n1', take(name, 'later')));
         await free(low, 'a');
         await happen();
@@ -275,6 +280,58 @@ describe('the queue of a lock or a semaphore', () => {
         assert.deepEqual(tokens(...all), [[2, 2], 3, 3]);
       });
     }
+
+    for (const [what, request, reply] of [
+      ['ACQUIRE', take(low, 'alias'), 2],
+      ['MACQUIRE', `KAHUNA.LOCK MACQUIRE 2 ${low} ${high} a PX 60000`, [2, 1]],
+    ] as const) {
+      for (const count of [1, 4]) {
+        it(`lets a holder's ${what} pass ${count} MACQUIREs that wait for its lock, ${where}`, async () => {
+          await start();
+          for (const name of [low, high]) await scene.ask(take(name, 'a'));
+          await free(low, 'a');
+          const all: TestClient[] = [];
+          for (let i = 0; i < count; i++) {
+            all.push(await waiter('n3', takeBoth.replace('both', `m${i}`)));
+            await pass(300);
+          }
+          const holder = await waiter('n1', request);
+          await pass((count === 1 ? 2 : 4) * PLACE_KEPT_MS);
+          assert.deepEqual(tokens(holder), [reply]);
+          await free(high, 'a');
+          await free(low, what === 'ACQUIRE' ? 'alias' : 'a');
+          for (const [i, client] of all.entries()) {
+            assert.deepEqual(tokens(client), [[2 + i, 3 + i]]);
+            for (const name of [low, high]) await free(name, `m${i}`);
+          }
+        });
+      }
+    }
+
+    it(`lets a holder that polls pass a MACQUIRE, also at a new leader, ${where}`, async () => {
+      await start();
+      for (const name of [low, high]) await scene.ask(take(name, 'a'));
+      await waiter('n3', takeBoth);
+      await free(low, 'a');
+      await scene.lead('n3', 1, 2);
+      for (let i = 0; (await scene.ask(takeBoth.replace('both', 'a'))) === NULL_ARRAY; i++) {
+        assert.ok(i * SETTLED_MS < 2 * PLACE_KEPT_MS, 'the holder is still blocked');
+        await pass();
+      }
+      assert.equal(await scene.ask(`KAHUNA.LOCK TOKEN ${low} OWNER a`), 2);
+    });
+
+    it(`serves a MACQUIRE whose locks are always held for longer than its first period, ${where}`, async () => {
+      await start();
+      const queueFor = (name: string, i: number) => waiter('n1', `KAHUNA.LOCK ACQUIRE ${name} w${i} PX 7000`);
+      await queueFor(low, 0);
+      await pass(3_000);
+      await queueFor(high, 0);
+      const both = await waiter('n3', takeBoth);
+      for (let i = 1; i < 10; i++) for (const name of [low, high]) await queueFor(name, i);
+      await pass(45_000);
+      assert.ok(Array.isArray(both.replies[0]));
+    });
 
     it(`keeps the turn of a MACQUIRE while a transaction holds its next lock, ${where}`, async () => {
       await start();

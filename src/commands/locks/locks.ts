@@ -68,8 +68,9 @@ const macquire = defineCommand({
 
 /**
  * The request waits for its first obstacle in the order of the names, and keeps a place in the queues of the locks before
- * that one. It does not starve, because only an older request can take one of those. It is in no queue of a later name,
- * so requests cannot wait for each other in a cycle, even if two queues disagree about which of them is older.
+ * that one. The places prevent starvation. It is in no queue of a later name, so requests cannot wait for each other in
+ * a cycle, even if two queues disagree about which of them is older. A cycle through a client that already holds a lock
+ * ends when the places give way (partition/leader/locks/giving-way.ts).
  */
 function* acquireAll(view: View, resources: readonly string[], acquisition: Acquisition): InSteps<Reply> {
   const unrecorded: string[] = [];

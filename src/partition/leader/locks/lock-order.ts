@@ -9,7 +9,8 @@
  *
  * Invariants:
  * - A request gets a new grant only if no waiter or place is before it. Its position follows from the time at which it
- *   began. A coordinator applies the same rule to the queue that it has fetched (txn/lock-places.ts).
+ *   began. A coordinator applies the same rule to the queue that it has fetched (txn/lock-places.ts). A MACQUIRE
+ *   that waits for another lock does not count while it gives way (giving-way.ts).
  * - A place counts only while its id is in the record. A grant removes the id in the same write.
  * - During the first PLACE_KEPT_MS of a term, the leader notes a key in `#places` before it writes the queue of that
  *   key. So the queue in the record of any other key is that of an earlier leader.
@@ -25,6 +26,7 @@ import { PLACE_KEPT_MS, QUEUE_COPY_DELAY_MS } from '../../limits.ts';
 import type { LeaderHost } from '../leader-host.ts';
 import type { LeaderTime } from '../leader-time.ts';
 import { arrivalOf, isBefore, type KeyQueue, type Parked, type Position, type Waiter } from '../waiting/parked.ts';
+import { givesWay, nextChangeMs } from './giving-way.ts';
 
 interface Place extends Position {
   readonly waiterId: number;
@@ -81,7 +83,7 @@ export class LockOrder {
     if (queue === undefined) this.#copySoon(key);
     const places = this.#placesOf(key, lock);
     const id = places.length === 0 ? null : waiterId(requester);
-    const first = queue && firstAcquirer(queue);
+    const first = queue && this.#firstAcquirer(queue);
     const own =
       places.find((place) => place.waiterId === id) ??
       (queue && this.#parts.parked.waiterOf(job, queue)) ??
@@ -100,12 +102,21 @@ export class LockOrder {
     const all: (Place | Waiter)[] = [...places];
     for (const waiter of queue?.waiters ?? []) {
       if (all.length === places.length + QUEUE_MAX) break;
-      if (waiter.waiterId !== null) all.push(waiter);
+      if (waiter.waiterId !== null && !this.#givesWay(waiter)) all.push(waiter);
     }
     const ids = [...new Set(all.sort(byPosition).flatMap((one) => one.waiterId ?? []))].slice(0, QUEUE_MAX);
     if (ids.length === lock.queue.length && ids.every((id, i) => id === lock.queue[i])) return lock;
     this.#keep(key, places);
     return lock.with(lock.grants, ids);
+  }
+
+  /** The first waiter that wants to acquire the lock. Others, such as a RELEASE, only wait for a transaction to end. */
+  #firstAcquirer(queue: KeyQueue): Waiter | undefined {
+    return queue.waiters.find((waiter) => waiter.waiterId !== null && !this.#givesWay(waiter));
+  }
+
+  #givesWay({ condition, job }: Waiter): boolean {
+    return condition?.name === KEEPS_PLACE && givesWay(job.firstRunMs, this.#parts.time.now());
   }
 
   #queueOf(key: string): KeyQueue | undefined {
@@ -115,7 +126,7 @@ export class LockOrder {
 
   /** The only waiter that may get a new grant; undefined if it is the turn of an absent one. */
   nextOf(queue: KeyQueue): Waiter | undefined {
-    const first = firstAcquirer(queue);
+    const first = this.#firstAcquirer(queue);
     const [place] = this.#placesOf(queue.key, this.#parts.residentLock(queue.key));
     if (first === undefined || place === undefined) return first;
     return place.waiterId === first.waiterId || isBefore(first, place) ? first : undefined;
@@ -131,6 +142,10 @@ export class LockOrder {
   joined(job: Job, queue: KeyQueue): boolean {
     const { parked, residentLock } = this.#parts;
     const waiter = parked.waiterOf(job, queue);
+    if (waiter?.condition?.name === KEEPS_PLACE) {
+      this.#copyAtNextChange(queue.key, waiter);
+      if (this.#givesWay(waiter)) this.#parts.wake(queue);
+    }
     if (waiter?.waiterId !== null) return false;
     const id = waiterId(waiter.condition?.acquisition?.requester ?? '');
     waiter.waiterId = id;
@@ -146,7 +161,7 @@ export class LockOrder {
     } else if (waiter.condition?.name === KEEPS_PLACE && residentLock(queue.key)?.queue[0] === id) {
       // It follows a step that has just left the head of the queue. Its age would put it behind inherited waiters.
       const [head = waiter] = queue.waiters;
-      parked.move(waiter, queue, { sinceMs: head.sinceMs, number: head.number - 1 });
+      if (!this.#givesWay(head)) parked.move(waiter, queue, { sinceMs: head.sinceMs, number: head.number - 1 });
     }
     return true;
   }
@@ -225,6 +240,11 @@ export class LockOrder {
     this.#copyAt(key, this.#parts.time.now() + QUEUE_COPY_DELAY_MS);
   }
 
+  /** The copy also wakes the requests that may then pass this waiter. */
+  #copyAtNextChange(key: string, { job }: Waiter): void {
+    this.#copyAt(key, nextChangeMs(job.firstRunMs, this.#parts.time.now()));
+  }
+
   #copyAt(key: string, atMs: number): void {
     if (atMs >= this.#copies.get(key)) return;
     this.#copies.set(key, atMs);
@@ -257,6 +277,7 @@ export class LockOrder {
     else if (this.#places.has(key)) this.#copyAt(key, this.#inheritedUntilMs);
     this.#overdue.delete(key);
     if (queue === undefined) return;
+    for (const waiter of queue.byCondition.get(KEEPS_PLACE) ?? []) this.#copyAtNextChange(key, waiter);
     // The first waiter is checked again, because a place before it may have expired. If the copy has failed because the
     // record is not in memory, the evaluation of that waiter also loads it.
     wake(queue);
@@ -271,11 +292,6 @@ export class LockOrder {
     const present = this.withWaiters(key, lock);
     if (present !== lock) putLock(view, key, present);
   }
-}
-
-/** The first waiter that wants to acquire the lock. Others, such as a RELEASE, only wait for a transaction to end. */
-function firstAcquirer(queue: KeyQueue): Waiter | undefined {
-  return queue.waiters.find((waiter) => waiter.waiterId !== null);
 }
 
 function keepsPlaceFor({ condition }: Waiter, requester: string): boolean {
