@@ -1,9 +1,11 @@
 /** A cluster in virtual time that stops dead at any instant, and the node that is recovered from some of its machines. */
 import assert from 'node:assert/strict';
+import type { Entries } from '../../src/backup/chunks.ts';
 import { loadEntries } from '../../src/backup/load.ts';
 import { tagOfSlot } from '../../src/base/slots.ts';
 import { type SalvageOptions, salvage } from '../../src/recovery/salvage.ts';
 import type { Source } from '../../src/recovery/survivor.ts';
+import { isFloorName } from '../../src/values/locks/floors.ts';
 import { connect, open } from '../backup/virtual-cluster.ts';
 import { Scene, THREE } from '../node/scene.ts';
 import { joined, type SmallClusterOptions } from '../node/small-cluster.ts';
@@ -51,13 +53,19 @@ export class Disaster {
     };
   }
 
-  /** The time of the old cluster must not pass any more. */
-  async recover(survivors: readonly (string | Source)[], options: Partial<SalvageOptions> = {}) {
+  /** The time of the old cluster must not pass any more. `skipsFloors` saves time in a test that takes no locks. */
+  async recover(
+    survivors: readonly (string | Source)[],
+    options: Partial<SalvageOptions> & { skipsFloors?: boolean } = {},
+  ) {
     const fresh = await open();
     const { time } = fresh.cluster;
     await time.pass(Math.max(0, this.scene.cluster.time.wallMs() - time.wallMs()));
     const sources = survivors.map((one) => (typeof one === 'string' ? this.sourceOf(one) : one));
-    const load: SalvageOptions['load'] = (entries) => loadEntries(fresh.node.backups, entries);
+    async function* wanted(entries: Entries): Entries {
+      for await (const entry of entries) if (options.skipsFloors !== true || !isFloorName(entry.key)) yield entry;
+    }
+    const load: SalvageOptions['load'] = (entries) => loadEntries(fresh.node.backups, wanted(entries));
     const report = await fresh.cluster.finished(
       salvage(sources, { clock: time, timers: time, advance: 0, load, ...options }),
     );

@@ -56,7 +56,7 @@ describe('a recovery with prepared transactions', () => {
         const old = await filled();
         begin(old.send, commands);
         await old.pass(delayMs);
-        const { report, call } = await old.recover(['n1', 'n2']);
+        const { report, call } = await old.recover(['n1', 'n2'], { skipsFloors: true });
         const { committed, aborted, undecided, partial } = report.transactions;
         const content = await contentOf(call);
         const isDone = committed > 0 || (aborted === 0 && !isDeepStrictEqual(content, before));
@@ -80,7 +80,7 @@ describe('a recovery with prepared transactions', () => {
         // The anchor forgets the decision meanwhile.
         await old.scene.cluster.time.until(() => decidedAt(old.scene.replicaAt('n1', 1)).length === 0);
         await old.pass(50);
-        const { report, call } = await old.recover(['n3']);
+        const { report, call } = await old.recover(['n3'], { skipsFloors: true });
         const { committed, partial } = report.transactions;
         const [a, b] = await pairOf(call);
         assert.equal(partial.count, a === b ? 0 : 1, `${leader} after ${delayMs} ms`);
@@ -103,7 +103,7 @@ describe('a recovery with prepared transactions', () => {
       await old.scene.cluster.finished(written);
       await old.scene.cluster.time.until(() => decidedAt(old.scene.replicaAt('n1', 1)).length === 0);
       await old.pass(50);
-      const { report, call } = await old.recover(['n3']);
+      const { report, call } = await old.recover(['n3'], { skipsFloors: true });
       await call(...request);
       const isLost = (await call('GET', `${A}key`)) === null;
       assert.equal(report.transactions.partial.count, isLost ? 1 : 0, `after ${delayMs} ms`);
@@ -118,7 +118,7 @@ describe('a recovery with prepared transactions', () => {
     void old.send('MSET', `${A}key`, 1, `${B}key`, 1);
     await old.scene.cluster.time.until(() => preparedAt(old, 'n2', 2).length > 0);
     await old.pass(2);
-    const { report, call } = await old.recover(['n3']);
+    const { report, call } = await old.recover(['n3'], { skipsFloors: true });
     assert.deepEqual(await pairOf(call), [null, null]);
     const [{ partitions, keys }] = report.transactions.undecided.first;
     assert.deepEqual({ partitions, keys }, { partitions: [1], keys: [`${B}key`] });
@@ -131,7 +131,7 @@ describe('a recovery with prepared transactions', () => {
     // The participant loses the coordinator, and asks the next leader of the anchor, which aborts.
     old.scene.isolate('n1');
     await old.scene.cluster.time.until(() => old.scene.cluster.events.some((line) => line.includes('settled a trans')));
-    const { report, call } = await old.recover(['n3']);
+    const { report, call } = await old.recover(['n3'], { skipsFloors: true });
     assert.deepEqual(await pairOf(call), [null, null]);
     assert.deepEqual([report.transactions.aborted, report.transactions.undecided.count], [1, 0]);
   });
@@ -159,7 +159,7 @@ describe('a recovery with prepared transactions', () => {
     }
     assert.equal(await old.call('SCARD', `${A}copy`), 5_000);
     await old.pass(50);
-    const { report, call } = await old.recover(['n3']);
+    const { report, call } = await old.recover(['n3'], { skipsFloors: true });
     assert.deepEqual(await pairOf(call), ['1', '1']);
     assert.deepEqual(
       report.damaged.first.map(({ key }) => key),
