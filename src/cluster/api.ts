@@ -290,6 +290,8 @@ export interface Cluster {
   readonly load: Load;
   /** This node has lost its disk, or is new, and does not vote yet in a group that counts on it. */
   readonly isRestoring: boolean;
+  /** False after a start, until the replicas on this node have applied what they missed. */
+  readonly hasCaughtUp: boolean;
   /** This node gives up its replicas, or has done so. */
   readonly isDrained: boolean;
   nodes(): readonly NodeDescription[];

@@ -42,6 +42,10 @@ export class RaftView {
     return this.state.log.lastIndex;
   }
 
+  get electionTicks(): number {
+    return this.state.config.electionTicks;
+  }
+
   get commitIndex(): LogIndex {
     return this.state.log.commit;
   }

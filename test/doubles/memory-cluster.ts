@@ -57,6 +57,7 @@ export class MemoryCluster implements Cluster {
   readonly version = 3;
   isReady = true;
   isRestoring = false;
+  hasCaughtUp = true;
   /** Submitted and not yet completed, in order of submission. */
   readonly held: { readonly work: Work; readonly reply: Reply }[] = [];
   readonly parked: Work[] = [];

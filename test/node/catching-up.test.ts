@@ -12,6 +12,19 @@ const MEMBERS = ['n1', 'n2', 'n3'];
 const PARTITION = 1;
 
 describe('a node that comes back', () => {
+  it('has not caught up until each of its partitions has', async () => {
+    const scene = await Scene.start({ members: MEMBERS, latencyMs: 20, values: { partitions: 1 } });
+    await scene.ask('KAHUNA.CLUSTER SPLIT 1');
+    await scene.stop('n3');
+    for (let i = 0; i < 20; i++) await scene.ask(`SET k${i} v`);
+    await scene.start('n3');
+    const { cluster } = scene.nodes.get('n3');
+    await scene.cluster.time.until(() => cluster.hasCaughtUp);
+    const counts = cluster.partitions().map(({ id }) => scene.replicaAt('n3', id).appliedState.keyCounts[0]);
+    assert.equal(counts[0] + counts[1], 20);
+    await scene.close();
+  });
+
   it('needs one snapshot, though clients go on writing @slow', async () => {
     const world = new SmallCluster({
       members: MEMBERS,
@@ -104,6 +117,13 @@ describe('a node that gets a snapshot while clients write more than the log keep
     assert.deepEqual([countOf('sending a snapshot'), countOf(SENDS)], [1, 1]);
     // Entries younger than six seconds stay in any case, until a checkpoint.
     assert.ok(most.logBytes < 9 * RATE && most.fileBytes > 25 * RATE, JSON.stringify(most));
+    await endsWithAllKeys();
+  });
+
+  it('says that it has caught up only when it can stand in for another node', async () => {
+    await writeUntil(0.5 * RATE, () => scene.nodes.get('n3').cluster.hasCaughtUp);
+    assert.ok(replicaAt('n3').applier.state.keyCounts[0] >= 30 + writeCount - 1_000 / WRITE_GAP_MS);
+    await scene.stop('n2');
     await endsWithAllKeys();
   });
 

@@ -42,6 +42,9 @@ describe('the admin service', () => {
     world.cluster.isRestoring = true;
     assert.equal((await get(world, '/readyz')).status, 503);
     world.cluster.isRestoring = false;
+    world.cluster.hasCaughtUp = false;
+    assert.equal((await get(world, '/readyz')).status, 503);
+    world.cluster.hasCaughtUp = true;
     world.cluster.isReady = false;
     assert.equal((await get(world, '/healthz')).status, 200);
     assert.equal((await get(world, '/readyz?verbose')).status, 503);

@@ -2,6 +2,7 @@
  * This folder builds the cluster layer of a node. node/compose.ts runs its components through `NodeLifecycle`, and
  * gives the server `ClusterNode`, which presents them as cluster/api.ts describes.
  */
+import type { Replica } from '../../partition/replica/replica.ts';
 import { LoadProbes } from '../members/health/load-probes.ts';
 import type { Slot, Timestamp } from '../../base/ids.ts';
 import type { Unblocking } from '../../partition/evaluate/job.ts';
@@ -57,6 +58,7 @@ export class ClusterNode implements Cluster {
   readonly #requests: NodeComponents['requests'];
   readonly #router: NodeComponents['router'];
   readonly #version: NodeComponents['version'];
+  #hasCaughtUp = false;
 
   constructor(options: ClusterNodeOptions, components: NodeComponents) {
     this.clusterId = options.topology.clusterId;
@@ -115,12 +117,20 @@ export class ClusterNode implements Cluster {
   }
 
   get isRestoring(): boolean {
+    return this.#neededReplicas().some(({ core }) => core.isAmnesiac);
+  }
+
+  get hasCaughtUp(): boolean {
+    // Replicas that a split or a move opens later must not make the node unready.
+    return (this.#hasCaughtUp ||= this.isReady && this.#neededReplicas().every(({ catchUp }) => catchUp.isDone));
+  }
+
+  /** The replicas on this node that their groups count on. While a partition moves here, its old replicas still vote. */
+  #neededReplicas(): readonly Replica[] {
     const { metadata, partitions, list, self } = this.#topology;
-    // While a partition moves here, its old replicas still vote.
-    return [metadata, ...partitions].some(
-      ({ id, replicas }) =>
-        replicas.includes(self.id) && !isMoving(list, id) && this.engine.replicas.get(id)?.core.isAmnesiac === true,
-    );
+    return [metadata, ...partitions]
+      .filter(({ id, replicas }) => replicas.includes(self.id) && !isMoving(list, id))
+      .flatMap(({ id }) => this.engine.replicas.get(id) ?? []);
   }
 
   get isDrained(): boolean {

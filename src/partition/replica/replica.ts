@@ -25,6 +25,7 @@ import type { RecordReader } from '../records/record-reader.ts';
 import type { SlotSpan } from '../records/slot-spans.ts';
 import { WallTime } from '../wall-time.ts';
 import { Applier, type ApplierEvents } from './applier.ts';
+import { CatchUp } from './catch-up.ts';
 import { CommittedEntries } from './committed-entries.ts';
 import { DataReplacement, type ReplacementEvents } from './data-replacement.ts';
 import { AnnouncementsOfEntries } from './entry-announcements.ts';
@@ -51,6 +52,7 @@ export class Replica {
   readonly time: PartitionTime;
   readonly wallTime: WallTime;
   readonly quiescence = new Quiescence();
+  readonly catchUp: CatchUp = new CatchUp(this);
   readonly window: LogWindow;
   readonly applier: Applier;
   readonly commits: CommittedEntries;
@@ -196,6 +198,7 @@ export class Replica {
   tickRaft(isReluctant = false, isPatient = false): void {
     this.core.tick(isReluctant, isPatient);
     this.quiescence.ticked();
+    this.catchUp.tick();
     // Hot path (bench: compat/bench/idle.ts). A Raft tick gives work to a follower only by ending the wait for its
     // leader.
     if (this.core.role === 'follower' && this.core.leader !== 0) return;
@@ -358,6 +361,7 @@ export class Replica {
     for (const entry of ready.committed) this.commits.take(entry, leaderState);
     if (leaderState !== null) this.commits.takeUnsynced(leaderState);
     for (const { context } of ready.readStates) this.leadership.confirmed(context);
+    this.catchUp.take(ready);
     // A committed batch frees headroom for the open one.
     if (leaderState !== null && this.commits.handedIndex > handedIndex) this.#host.wake(this);
     leaderState?.answers.releaseReads();

@@ -204,9 +204,8 @@ function probe(server: ServerComponents, path: string): Answer | null {
       if (server.cluster.ephemeral.isRestoring) return plain(503, 'the ephemeral keys and locks are not restored yet');
       if (!server.cluster.isReady) return plain(503, 'a partition on this node has no leader yet');
       // A rolling restart must not stop the next node while this one cannot stand in for it.
-      return server.cluster.isRestoring
-        ? plain(503, 'a replica on this node is not restored yet')
-        : plain(200, 'ready');
+      if (server.cluster.isRestoring) return plain(503, 'a replica on this node is not restored yet');
+      return server.cluster.hasCaughtUp ? plain(200, 'ready') : plain(503, 'a replica on this node is catching up');
     default:
       return null;
   }
