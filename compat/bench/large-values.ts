@@ -20,8 +20,6 @@ import {
 const MB = 1024 * 1024;
 const SAMPLE_MS = 20;
 const SLOW_CLIENT_MS = 3_000;
-/** 100 clients may wait for admission past the default timeout, and redis-benchmark exits on the first error. */
-const LONG_TIMEOUT_ARGS = ['--command-timeout', '30s'];
 
 interface LargeLoad {
   readonly test: 'set' | 'get';
@@ -33,11 +31,11 @@ interface LargeLoad {
 export const LARGE_VALUE_TRIALS: readonly Trial[] = [
   { name: 'large values, 30 MB', measure: (binary) => onThreeNodes(binary, processorTime) },
   { name: 'large values, 512 MB', measure: (binary) => onThreeNodes(binary, largestValue) },
-  { name: 'large values, 100 clients', measure: (binary) => onThreeNodes(binary, manyClients, LONG_TIMEOUT_ARGS) },
+  { name: 'large values, 100 clients', measure: (binary) => onThreeNodes(binary, manyClients) },
 ];
 
-function onThreeNodes(binary: string, measure: typeof processorTime, args: string[] = []): Promise<readonly Figure[]> {
-  return withServers(startKahuna({ nodes: 3, args }), (cluster) => measure(binary, cluster));
+function onThreeNodes(binary: string, measure: typeof processorTime): Promise<readonly Figure[]> {
+  return withServers(startKahuna({ nodes: 3 }), (cluster) => measure(binary, cluster));
 }
 
 async function processorTime(binary: string, cluster: KahunaCluster): Promise<readonly Figure[]> {

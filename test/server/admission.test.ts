@@ -130,6 +130,24 @@ describe('admission control', () => {
     assert.equal(world.cluster.submitted, 1);
   });
 
+  for (const [memory, bytes, count] of [
+    ['8mb', 1_100_000, 5],
+    ['0', 70_000, 200],
+  ] as const) {
+    it(`refuses no request of ${bytes} bytes while the cluster serves others, however slowly`, async () => {
+      world.settings.set([['maxmemory-clients', memory]]);
+      const clients: Client[] = [];
+      for (let i = 0; i < count; i++) clients.push(await world.connect());
+      for (const client of clients) await client.raw(encode(['SET', 'k', 'v'.repeat(bytes)]));
+      while (world.cluster.held.length > 0) {
+        await world.time.pass(20_000 / count);
+        world.cluster.release([0]);
+        await world.time.pass(1);
+      }
+      for (const client of clients) assert.equal(client.take(), '+OK\r\n');
+    });
+  }
+
   it('starts the deadline of a request when it is admitted', async () => {
     await flood(1, 2_000);
     await serve(100);

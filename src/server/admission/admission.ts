@@ -34,6 +34,8 @@ const TURN_MAX = 64;
 const TURNS_SLICE_MS = 2;
 /** The node is overloaded if a client has waited for this many target latencies. */
 const OVERLOADED_TARGETS = 3;
+/** These errors show no progress. A waiting client is refused only if the cluster makes none for `command-timeout`. */
+const UNSERVED = /^(TRYAGAIN|UNCERTAIN|CLUSTERDOWN) /;
 
 /** `later`: the client gets a call of `takeTurn`. `afterReplies`: it asks again when its requests are answered. */
 export type Verdict = 'now' | 'later' | 'afterReplies' | 'refused';
@@ -168,6 +170,11 @@ export class Admission implements TickMember {
     if (request.tally === null) return;
     const weight = weightOf(request);
     this.#period.answeredWeight += weight;
+    if (this.waitingCount > 0 && !UNSERVED.test(errorOf(reply)?.text ?? '')) {
+      const nowMs = this.#host.platform.clock.monotonicMs();
+      this.#waiting.noteProgress(nowMs);
+      if (request.bytes >= LARGE_BYTES) this.#large.noteProgress(nowMs);
+    }
     this.limit.answered(weight, latencyMs, this.limit.weight < 3 * this.#recentWeight());
     this.#uncount(request, request.bytes >= LARGE_BYTES && errorOf(reply)?.text.startsWith('TRYAGAIN') === true);
     this.ended(request);
@@ -206,7 +213,7 @@ export class Admission implements TickMember {
     const { platform, live } = this.#host;
     const nowMs = platform.clock.monotonicMs();
     if (nowMs >= this.#periodEndMs()) this.#beginPeriod(nowMs);
-    for (const client of this.#waiting.olderThan(nowMs - live.commandTimeoutMs)) this.#giveTurn(client, true);
+    for (const client of this.#waiting.stalledBefore(nowMs - live.commandTimeoutMs)) this.#giveTurn(client, true);
     // Reads that are answered at once take no room, so the room alone would not end this tick.
     for (let left = this.limit.weight; left > 0 && platform.clock.monotonicMs() - nowMs < TURNS_SLICE_MS; ) {
       // A client that is ahead of its share must not be refused while the others catch up.

@@ -72,6 +72,10 @@ export class LargeRequests {
     if (this.#waiting.count > 0) this.#alarm.at(nowMs);
   }
 
+  noteProgress(nowMs: number): void {
+    this.#waiting.noteProgress(nowMs);
+  }
+
   forget(client: Client): void {
     this.#waiting.delete(client);
     if (this.#waiting.count === 0) this.#alarm.cancel();
@@ -85,7 +89,7 @@ export class LargeRequests {
       if (client === undefined) return;
       this.#giveTurn(client);
     }
-    for (const client of this.#waiting.olderThan(nowMs - timeoutMs)) this.#giveTurn(client);
+    for (const client of this.#waiting.stalledBefore(nowMs - timeoutMs)) this.#giveTurn(client);
     this.#wakeLater();
   }
 
@@ -102,7 +106,7 @@ export class LargeRequests {
   /** Sets the alarm for the next refusal, or for the end of a back-off if that comes first. */
   #wakeLater(): void {
     if (this.#waiting.count === 0) return;
-    const refusalMs = this.#waiting.oldestSinceMs + this.#host.live.commandTimeoutMs + 1;
+    const refusalMs = this.#waiting.stalledSinceMs + this.#host.live.commandTimeoutMs + 1;
     this.#alarm.at(Math.min(refusalMs, this.#backingOff[0]?.untilMs ?? refusalMs));
   }
 

@@ -14,6 +14,7 @@ export class WaitingClients<Client extends { readonly user: object }> {
   /** In order of arrival. */
   readonly #waits = new Map<Client, Wait>();
   #turnCount = 0;
+  #progressMs = Number.NEGATIVE_INFINITY;
 
   constructor(headStart: number) {
     this.#headStart = headStart;
@@ -24,10 +25,20 @@ export class WaitingClients<Client extends { readonly user: object }> {
     return this.#waits.size;
   }
 
-  /** The monotonic ms at which the oldest client began to wait; Infinity if none waits. */
-  get oldestSinceMs(): number {
+  /** The cluster has served a request, so the clients that wait will get their turns. */
+  noteProgress(nowMs: number): void {
+    this.#progressMs = nowMs;
+  }
+
+  /** The monotonic ms since which some client has waited without any progress; Infinity if none waits. */
+  get stalledSinceMs(): number {
     const [oldest] = this.#waits.values();
-    return oldest?.sinceMs ?? Number.POSITIVE_INFINITY;
+    return Math.max(this.#progressMs, oldest?.sinceMs ?? Number.POSITIVE_INFINITY);
+  }
+
+  /** The clients that have waited without any progress since before this monotonic time. */
+  stalledBefore(timeMs: number): readonly Client[] {
+    return this.#progressMs < timeMs ? this.olderThan(timeMs) : [];
   }
 
   /** The client that is furthest behind its share. */

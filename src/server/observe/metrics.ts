@@ -150,7 +150,7 @@ const METRICS: readonly Metric[] = [
   },
   {
     name: 'kahuna_admission_refused_total',
-    help: 'Requests that got TRYAGAIN because they were not admitted within command-timeout.',
+    help: 'Requests that got TRYAGAIN because admission made no progress for command-timeout.',
     read: ({ admission }) => admission.refusedCount,
   },
   {
