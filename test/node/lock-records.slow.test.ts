@@ -2,6 +2,8 @@
 import { strict as assert } from 'node:assert';
 import { tagOfSlot } from '../../src/base/slots.ts';
 import { OK, type Reply } from '../../src/resp/reply.ts';
+import { floorNameOfSlot } from '../../src/values/locks/floors.ts';
+import { Lock } from '../../src/values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../src/values/value.ts';
 import { BUILD_3, BUILD_4 } from '../doubles/builds.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
@@ -101,6 +103,18 @@ describe('the records of locks', () => {
     await scene.startAll();
     const [next, afterKey] = (await scene.ask(`KAHUNA.LOCK MACQUIRE 2 ${counted} ${byKey} me PX 9000`)) as number[];
     assert.ok(next > 3 && afterKey > Number(keyToken), `${next}, ${afterKey}`);
+  });
+
+  it('leave a floor that binds a script whose timestamp is older, as that of a long one is', async () => {
+    scene = await Scene.start();
+    const floor = (await scene.ask('KAHUNA.TIME')) + 1e9;
+    const { leaderState } = scene.replicaAt('n1', 1).leadership;
+    leaderState.beginInBackground();
+    leaderState.view.put(LOCK_NAMESPACE, floorNameOfSlot(1), new Lock(floor), 0);
+    leaderState.view.commit();
+    const script = "for _, key in ipairs(KEYS) do redis.call('SET', key, 'me', 'NX', 'PX', 9000) end";
+    await scene.client.call('EVAL', script, '2', `${RIGHT}first`, `${LEFT}second`);
+    assert.equal(await scene.ask(`KAHUNA.LOCK TOKEN ${LEFT}second OWNER me`), floor + 1);
   });
 
   it('leave a floor that a transaction over several partitions reads', async () => {

@@ -35,7 +35,7 @@ import { liveGrants } from './grants.ts';
 import { isLockKey, lockKeysOf } from './lock-keys.ts';
 import { expectRecord, highestToken, peekLock } from './lock-tokens.ts';
 
-export interface KeyWrite extends KeyRef, PutOptions {
+export interface ValueWrite extends KeyRef, PutOptions {
   /** Undefined if the key was absent. */
   readonly before: MarkedKey | undefined;
   readonly value: Value;
@@ -43,13 +43,13 @@ export interface KeyWrite extends KeyRef, PutOptions {
 }
 
 /** True if a write can make a lock of a key that has no mark. */
-export function mayTakeLock(view: View, namespace: number, key: string, options: PutOptions | undefined): boolean {
+export function mayBecomeLock(view: View, namespace: number, key: string, options: PutOptions | undefined): boolean {
   if (options?.hasLockHint === true || options?.issuesTokens === true || options?.keptTokens !== undefined) return true;
   return namespace < DATABASE_COUNT && lockKeysOf(view.encodingLimits)?.(key) === true;
 }
 
 /** The mark with which the key is to be stored. If that has new tokens, this raises the highest token of the name. */
-export function markOfWrite(view: View, write: KeyWrite): LockMark {
+export function markOfWrite(view: View, write: ValueWrite): LockMark {
   const { key, before, value, expiresAtMs, issuesTokens, keptTokens } = write;
   const left = markAfter(before, value, expiresAtMs);
   if (keptTokens !== undefined) {
@@ -81,7 +81,7 @@ function tokenOwners(value: Value): readonly string[] {
 /** Returns all tokens of the key. */
 function issue(
   view: View,
-  { namespace, key, before, value }: KeyWrite,
+  { namespace, key, before, value }: ValueWrite,
   entering: readonly string[],
 ): LockMark['tokens'] {
   expectRecord(view, key);

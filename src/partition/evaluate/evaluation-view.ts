@@ -34,7 +34,7 @@ import type {
   View,
   WantedElements,
 } from '../../commands/framework/view.ts';
-import { markOfWrite, mayTakeLock } from '../../commands/locks/key-tokens.ts';
+import { markOfWrite, mayBecomeLock } from '../../commands/locks/key-tokens.ts';
 import { isLockKey, lockKeysOf } from '../../commands/locks/lock-keys.ts';
 import { CROSS_CLASS, fail } from '../../resp/errors.ts';
 import type { ErrorReply, Protocol, Reply } from '../../resp/reply.ts';
@@ -408,7 +408,7 @@ export class EvaluationView implements View {
     const present = this.reads.resident(namespace, key);
     const stored = fitted(value, this.random);
     let mark = NO_MARK;
-    if ((present?.lockMark ?? NO_MARK) !== NO_MARK || mayTakeLock(this, namespace, key, options)) {
+    if ((present?.lockMark ?? NO_MARK) !== NO_MARK || mayBecomeLock(this, namespace, key, options)) {
       const write = { ...options, namespace, key, before: this.#ifLive(present), value: stored, expiresAtMs };
       // A coordinator would not validate the record of the lock, and the keys of the metadata are no locks.
       if (this.isForCoordinator || this.#context.host.slotOf(key) === METADATA_SLOT) write.issuesTokens = false;

@@ -25,7 +25,7 @@ import type {
   View,
   WantedElements,
 } from '../../../commands/framework/view.ts';
-import { markOfWrite, mayTakeLock, statedMark } from '../../../commands/locks/key-tokens.ts';
+import { markOfWrite, mayBecomeLock, statedMark } from '../../../commands/locks/key-tokens.ts';
 import type { ErrorReply, Protocol, Reply } from '../../../resp/reply.ts';
 import type { ValueBlob } from '../../../values/blob.ts';
 import { type LockMark, markAfter, NO_MARK, withoutOwner } from '../../../values/lock-marks.ts';
@@ -215,7 +215,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     const isMarked =
       written === null ? this.#marked?.get(namespace, key) : (written.object?.lockMark ?? NO_MARK) !== NO_MARK;
     // The leader sees only the last write, so it must be told if an earlier one has replaced the owner.
-    if (isMarked !== true && !mayTakeLock(this, namespace, key, options))
+    if (isMarked !== true && !mayBecomeLock(this, namespace, key, options))
       return written === null || written.object?.value === object.value ? NO_MARK : statedMark(this, NO_MARK);
     const found = this.#live(namespace, key);
     const before = found && isSameCollection ? { ...found, value: object.value } : found;
