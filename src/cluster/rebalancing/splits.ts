@@ -37,6 +37,7 @@ interface Tried {
   readonly split: ListedSplit;
   /** Monotonic ms of the first obstacle. */
   obstructedSinceMs: number | null;
+  loggedReason?: string;
 }
 
 export interface SplitsHost {
@@ -138,14 +139,16 @@ export class Splits {
     const adopt = (): Promise<boolean> =>
       this.#changeAsLeader(split, term, (list) => ({ ...list, splitting: { ...split, term } }));
     const outcome = await splitPartition(partition, { at, group: to }, { timers, adopt });
-    if (typeof outcome === 'string') {
-      log.info(outcome === 'split' ? 'splits a partition' : 'a partition cannot be split yet', { group, at, to });
+    if (outcome === 'split') {
+      log.info('splits a partition', { group, at, to });
       return;
     }
-    const fields = { group, at, to, reason: outcome.obstacle };
-    tried.obstructedSinceMs ??= clock.monotonicMs();
-    if (clock.monotonicMs() - tried.obstructedSinceMs < OBSTRUCTED_MAX_MS) {
-      log.info('a partition cannot be split yet', fields);
+    const fields = { group, at, to, reason: outcome.reason };
+    const nowMs = clock.monotonicMs();
+    const obstructedMs = outcome.isObstacle === true ? nowMs - (tried.obstructedSinceMs ??= nowMs) : 0;
+    if (obstructedMs < OBSTRUCTED_MAX_MS) {
+      if (outcome.reason !== tried.loggedReason) log.info('a partition cannot be split yet', fields);
+      tried.loggedReason = outcome.reason;
     } else if (await this.#changeAsLeader(split, term, withoutSplitting)) {
       log.warn('gives up splitting a partition', fields);
       this.#givenUpMs.set(group, clock.monotonicMs());

@@ -34,6 +34,7 @@ export function whenAppliedExactly(
   },
   index: LogIndex,
   taken: (data: DataAtIndex | null) => void,
+  concurrency = 1,
 ): void {
   if (replica.isQuarantined) {
     taken(null);
@@ -42,7 +43,7 @@ export function whenAppliedExactly(
   const { group, applier, data } = replica;
   applier.stopAt(index, (isReached) => {
     if (isReached && data.isExact(group)) {
-      taken({ snapshot: data.snapshot(), state: encodePartitionState(applier.state) });
+      taken({ snapshot: data.snapshot(concurrency), state: encodePartitionState(applier.state) });
     } else taken(null);
   });
 }

@@ -13,7 +13,7 @@
 import type { GroupId, Slot } from '../../base/ids.ts';
 import type { Timers } from '../../base/platform.ts';
 import type { KeyCounts } from '../records/entry-format.ts';
-import { countKeys } from '../records/key-count.ts';
+import { COUNT_CONCURRENCY, countKeys } from '../records/key-count.ts';
 import { decodePartitionState } from '../records/partition-state.ts';
 import { findSeparatedKeys, type SeparatedKeys } from '../records/separated-keys.ts';
 import { whileDraining } from './draining.ts';
@@ -26,8 +26,8 @@ interface Examined {
   readonly separated: SeparatedKeys;
 }
 
-/** `obstacle`: why the split is not possible, if that may last for any time. */
-export type SplitOutcome = 'split' | 'later' | { readonly obstacle: string };
+/** Why the split is not possible now. An *obstacle* may last for any time. */
+export type SplitOutcome = 'split' | { readonly reason: string; readonly isObstacle?: true };
 
 export interface SplittingHost {
   readonly timers: Timers;
@@ -35,10 +35,18 @@ export interface SplittingHost {
   readonly adopt: () => Promise<boolean>;
 }
 
-const HISTORY_KEPT = {
-  obstacle: 'a hold or version-retention keeps an old version of a value that was renamed from one half to the other',
+const NONE: SeparatedKeys = { live: [], pastUntil: 0 };
+const HISTORY_KEPT: SplitOutcome = {
+  reason: 'a hold or version-retention keeps an old version of a value that was renamed from one half to the other',
+  isObstacle: true,
 };
-const NO_SPACE = { obstacle: 'there is no disk space to copy a value that was renamed from one half to the other' };
+const NO_SPACE: SplitOutcome = {
+  reason: 'there is no disk space to copy a value that was renamed from one half to the other',
+  isObstacle: true,
+};
+const VOTER_MISSING = { reason: 'a replica is unreachable, is being moved, or is catching up' };
+const LEADER_CHANGED = { reason: 'its leader is changing' };
+const RELOCATING = { reason: 'values that were renamed from one half to the other are being copied' };
 
 /**
  * Resolves with 'split' when the split is in the log. Rejects if the data cannot be read, or has other keys than it
@@ -49,23 +57,25 @@ export async function splitPartition(
   { at, group }: { readonly at: Slot; readonly group: GroupId },
   { timers, adopt }: SplittingHost,
 ): Promise<SplitOutcome> {
-  if (!areVotersReady(replica)) return 'later';
+  if (!areVotersReady(replica)) return VOTER_MISSING;
   const leader = replica.leadership.activeLeaderState();
-  if (leader === null || leader.relocations.isRunning) return 'later';
+  if (leader === null) return LEADER_CHANGED;
+  if (leader.relocations.isRunning) return RELOCATING;
   const isHistoryKept = (): boolean => leader.view.splitAt === at && leader.host.data.historyFloor < leader.splitFloor;
   if (isHistoryKept()) return HISTORY_KEPT;
   const leaving = leader.countLeaving(at);
-  if (leaving === null) return 'later';
+  if (leaving === null) return { reason: 'a long command is running' };
   const { first, last } = replica.slots;
   const found = await examine(replica, leaving.after, at);
-  if (found === null || replica.leadership.activeLeaderState() !== leader) return 'later';
+  if (replica.leadership.activeLeaderState() !== leader) return LEADER_CHANGED;
+  if (found === null) return { reason: 'a scrub or a long command has interrupted the count of its keys' };
   const { counts: before, separated } = found;
   leader.splitFloor = separated.pastUntil;
   const { hasLackedSpace } = leader.relocations;
   if (separated.live.length > 0) leader.relocations.start(separated.live);
-  if (separated.live.length > 0) return hasLackedSpace ? NO_SPACE : 'later';
+  if (separated.live.length > 0) return hasLackedSpace ? NO_SPACE : RELOCATING;
   if (isHistoryKept()) return HISTORY_KEPT;
-  if (!(await adopt())) return 'later';
+  if (!(await adopt())) return { reason: 'the member list could not be changed' };
   const isSplit = await whileDraining([replica], timers, () => {
     // Only the leader state that began the count has kept it up to date.
     if (replica.leadership.activeLeaderState()?.view.namespaces.leaving !== leaving || !areVotersReady(replica))
@@ -76,7 +86,9 @@ export async function splitPartition(
     });
     return isDone || leaving.since(before) === null ? isDone : null;
   });
-  return isSplit === true ? 'split' : 'later';
+  if (isSplit !== false) return isSplit === true ? 'split' : { reason: 'cross-partition transactions are still open' };
+  if (replica.leadership.activeLeaderState() !== leader) return LEADER_CHANGED;
+  return areVotersReady(replica) ? { reason: 'a flush has outdated the count of its keys' } : VOTER_MISSING;
 }
 
 /**
@@ -97,7 +109,7 @@ export function areVotersReady({ core, members }: Replica): boolean {
 async function examine(replica: Replica, index: number, at: Slot): Promise<Examined | null> {
   const { first, last } = replica.slots;
   const data = await new Promise<DataAtIndex | null>((resolve) => {
-    whenAppliedExactly(replica, index, resolve);
+    whenAppliedExactly(replica, index, resolve, COUNT_CONCURRENCY);
   });
   if (data === null) return null;
   try {
@@ -111,7 +123,9 @@ async function examine(replica: Replica, index: number, at: Slot): Promise<Exami
         `this leader stores ${found} keys in namespace ${namespace}, not ${count}; the scrub must mend it first`,
       );
     }
-    return { counts: leaving, separated: await findSeparatedKeys(data.snapshot, state, { first, last, at }) };
+    const mayBeSeparated = staying.hasRenamed || leaving.hasRenamed || replica.data.hasHistory;
+    const separated = mayBeSeparated ? await findSeparatedKeys(data.snapshot, state, { first, last, at }) : NONE;
+    return { counts: leaving, separated };
   } finally {
     data.snapshot.release();
   }
