@@ -17,7 +17,7 @@ const COMMON_JS = {
 };
 
 function buildPrograms() {
-  const groups = [['kahuna-server'], ['kahuna-cluster'], ['kahuna-cli', 'backup-thread']];
+  const groups = [['kahuna-server'], ['kahuna-cluster'], ['kahuna-cli', 'backup-thread'], ['reader-thread']];
   return groups.map((names) =>
     bundle({ entryPoints: names.map((name) => `src/bin/${name}.ts`), outdir: 'dist/bin', splitting: true }),
   );

@@ -127,7 +127,7 @@ async function serve(request: StartRequest & { readonly kind: 'start' }, isEmbed
     facts,
     configPath: request.configFile ?? '',
     rereadSettings,
-    openStore: storeOpener(platform, values, internals),
+    openStore: storeOpener(platform, values, internals, new URL('reader-thread.js', import.meta.url)),
     memoryCeiling: watchMemory(settings, logger),
     findOwnAddresses: (name) => findOwnAddresses(name, { ...platform, addressesOf, log: logger }),
     onShutdown: ({ isImmediate }) => {

@@ -5,7 +5,7 @@ const LINUX_LIMITS = '/proc/self/limits';
 
 /**
  * Descriptors that a node needs for other purposes: the log, links to its peers, snapshots, the admin service, and
- * clients that are being refused. LevelDB uses up to a fifth of the total in addition (env_posix.cc MaxOpenFiles).
+ * clients that are being refused. The data store uses up to a fifth of the total in addition (leveldb/held-files.ts).
  */
 const OWN_DESCRIPTORS = 192;
 const STORE_SHARE = 0.2;
@@ -17,6 +17,10 @@ export function readDescriptorsMax(): number {
     ? /^Max open files +(\d+)/m.exec(readFileSync(LINUX_LIMITS, 'latin1'))
     : /"open_files":\{"soft":(\d+)/.exec(JSON.stringify(process.report.getReport()));
   return found === null ? Number.POSITIVE_INFINITY : Number(found[1]);
+}
+
+export function storeFilesWithin(descriptorsMax: number): number {
+  return Math.floor(descriptorsMax * STORE_SHARE);
 }
 
 /** Maximum number of clients, so that the node itself never runs out of descriptors, which would end it. */

@@ -107,6 +107,11 @@ export class MemoryDevice {
   isFull = false;
   /** False if a batch of this size does not fit on the disk. */
   hasSpaceFor: (bytes: number) => boolean = () => true;
+  /** What its stores report: see KeyValueStore. */
+  hasSlowReads = false;
+  writeRateMax = Number.POSITIVE_INFINITY;
+  /** Calls `go` when the device has had the time to write this many bytes. */
+  #whenWritten: ((bytes: number, go: () => void) => void) | null = null;
   /** Number of failures that occurred. */
   failureCount = 0;
   /** Stalls that have not ended, and the callbacks that wait for the last one's end. */
@@ -357,7 +362,26 @@ export class MemoryDevice {
       this.completedCount++;
       done(null);
     };
-    store.later(complete, isDelayed ? this.#delayTurns : 0);
+    store.later(complete, isDelayed ? this.#delayTurns : 0, this.#whenWritten?.bind(null, bytes));
+  }
+
+  /** Batches are written one after the other at this rate, until the returned function is called. */
+  limitWrites(timers: { after(ms: number, work: () => void): unknown }, bytesPerSecond: number): () => void {
+    const queue: { bytes: number; go: () => void }[] = [];
+    const writeNext = (): void => {
+      if (queue.length === 0) return;
+      timers.after((1_000 * queue[0].bytes) / bytesPerSecond, () => {
+        queue.shift()?.go();
+        writeNext();
+      });
+    };
+    this.#whenWritten = (bytes, go) => {
+      if (queue.push({ bytes, go }) === 1) writeNext();
+    };
+    return () => {
+      this.#whenWritten = null;
+      for (const { go } of queue.splice(0)) go();
+    };
   }
 
   /** True while an operation that has begun, and perhaps failed, has not reported. */
@@ -474,6 +498,25 @@ class MemoryStore implements KeyValueStore {
     return this.#read(this.#liveMap(), key);
   }
 
+  /** The value is that of the call, so it may be outdated when it arrives. */
+  async get(key: Uint8Array): Promise<Uint8Array | undefined> {
+    const value = this.getSync(key);
+    return this.laterValue(() => value);
+  }
+
+  /** Like a filter, it fails to exclude some absent keys. */
+  mayHave(key: Uint8Array): boolean {
+    return key.length % 2 === 0 || this.#liveMap().get(nameOf(key)) !== undefined;
+  }
+
+  get hasSlowReads(): boolean {
+    return this.#device.hasSlowReads;
+  }
+
+  get writeRateMax(): number {
+    return this.#device.writeRateMax;
+  }
+
   #read(view: SortedView, key: Uint8Array): Uint8Array | undefined {
     const name = nameOf(key);
     if (this.#device.failsToRead() || this.#device.isUnreadable(name)) throw unreadableKey(key, new Error('EIO'));
@@ -586,14 +629,15 @@ class MemoryStore implements KeyValueStore {
   }
 
   /** Runs the callback later, unless this process has ended by then. */
-  later(callback: () => void, turns = 0): void {
+  later(callback: () => void, turns = 0, when = (go: () => void): void => go()): void {
     this.#underWayCount++;
-    this.#device.schedule(() => {
+    const run = (): void => {
       if (this.#isDead) return;
       this.#underWayCount--;
       callback();
       if (this.#underWayCount === 0) this.#onIdle?.();
-    }, turns);
+    };
+    when(() => this.#device.schedule(run, turns));
   }
 
   /** Computes a value later, and not before the batches that `view` shows have completed. */

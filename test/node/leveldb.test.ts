@@ -190,7 +190,7 @@ describe('LevelDB with google/leveldb#320', () => {
     const count = { writes: 0, snapshots: 0, iterators: 0 };
     // Every other function that the adapter calls must be known to register nothing.
     const harmless =
-      /^(db_(get_sync|compact_range|approximate_size|close)|batch_(init|put|del|clear)|iterator_(seek|nextv|close))$/;
+      /^(db_(get_sync|get_property|compact_range|approximate_size|close)|batch_(init|put|del|clear)|iterator_(seek|nextv|close))$/;
     for (const name of Object.keys(real).filter((one) => !harmless.test(one)))
       binding[name] = () => overlaps.push(name);
     binding.snapshot_init = (...args) => {

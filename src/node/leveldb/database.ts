@@ -3,6 +3,13 @@ import { type ChainedBatch as ChainedBatchOf, Level } from 'level';
 import { assert } from '../../base/assert.ts';
 
 const ENCODING = { keyEncoding: 'view', valueEncoding: 'view' } as const;
+/**
+ * LevelDB keeps 1,000 tables open, which at its default size of 2 MiB is 2 GB. With larger tables than these, a
+ * compaction would outgrow the disk reserve (storage/space/sizes.ts).
+ */
+const TABLES_PER_WRITE_BUFFER = 2;
+/** A compaction makes a system call for each block. At the default of 4 KiB, these take half of its CPU time. */
+const BLOCK_BYTES = 16 * 1024;
 
 /**
  * `level` declares only functions that browsers have too; under Node.js its class is that of classic-level, which can
@@ -36,9 +43,16 @@ export interface PinnedOptions {
 
 export function createDatabase(
   directory: string,
-  sizes: { readonly cacheSize: number; readonly writeBufferSize: number },
+  options: { readonly cacheSize: number; readonly writeBufferSize: number; readonly multithreading?: boolean },
 ): Database {
-  const database = new Level<Uint8Array, Uint8Array>(directory, { ...ENCODING, compression: true, ...sizes });
+  const maxFileSize = Math.ceil(options.writeBufferSize / TABLES_PER_WRITE_BUFFER);
+  const database = new Level<Uint8Array, Uint8Array>(directory, {
+    ...ENCODING,
+    compression: true,
+    blockSize: BLOCK_BYTES,
+    maxFileSize,
+    ...options,
+  });
   assert(canCompact(database), 'level is not classic-level');
   return database;
 }

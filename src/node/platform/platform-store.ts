@@ -12,8 +12,8 @@
  * - A snapshot is registered only within `openPinnedIterator` (leveldb/database.ts), which is synchronous and releases
  *   it before it returns. The iterator keeps its view, because it pins the memtables and tables that it reads.
  * - That function is called only while no write is in flight (leveldb/write-gate.ts). Only this thread starts writes.
- * - Apart from it, the adapter uses only calls that register nothing: `getSync`, batches, `compactRange` and
- *   `approximateSize`.
+ * - Apart from it, the adapter uses only calls that register nothing: `getSync`, on this thread and others,
+ *   batches, `compactRange`, `getProperty` and `approximateSize`.
  *
  * Safety. A compaction keeps an overwritten entry only if the oldest registered snapshot is older than the entry that
  * overwrote it. By the invariant, a registered snapshot always has the newest sequence number. So each compaction
@@ -41,10 +41,16 @@ import {
 } from '../../storage/data/key-value-store.ts';
 import type { Checkpoints } from '../../storage/data/wal/wal-holes.ts';
 import { checkWriteAhead } from '../../storage/data/wal/wal-scanner.ts';
+import { WHOLE_STORE } from '../../storage/space/compactor.ts';
+import { readDescriptorsMax, storeFilesWithin } from '../descriptors.ts';
 import { BatchPool } from '../leveldb/batch-pool.ts';
 import { lowerCompactionPriority, threadsBeforeFirstDatabase } from '../leveldb/compaction-priority.ts';
 import { type ChainedBatch, codeOf, createDatabase, type Database } from '../leveldb/database.ts';
+import { HeldFiles } from '../leveldb/held-files.ts';
+import { KeyFilter } from '../leveldb/key-filter.ts';
+import { levelZeroFiles, writeRateFor } from '../leveldb/level-zero.ts';
 import { readQueue } from '../leveldb/read-queue.ts';
+import { ReaderThreads } from '../leveldb/reader-threads.ts';
 import { inspect, repairOnce } from '../leveldb/repair.ts';
 import { LevelIterator, LevelSnapshot } from '../leveldb/views.ts';
 import { WriteBehind } from '../leveldb/write-behind.ts';
@@ -64,10 +70,17 @@ export interface PlatformStoreOptions {
   readonly cacheBytes?: number;
   /** Size at which a write-ahead file and its memtable are replaced; memory use is up to twice that. */
   readonly writeBufferBytes?: number;
+  /** The program of the reader threads. Without it, all point reads block. */
+  readonly readerScript?: URL | undefined;
 }
 
 const CACHE_BYTES = 64 * 1024 * 1024;
 const WRITE_BUFFER_BYTES = 16 * 1024 * 1024;
+/** A reader thread takes about this much memory, so a node with a small cache gets fewer. */
+const READER_BYTES = 8 * 1024 * 1024;
+const READERS_MAX = 4;
+/** The size of the key filter, as a share of the cache. */
+const FILTER_SHARE = 1 / 2;
 const KEYS_PER_DELETION = 2_000;
 /** Each record costs the server's thread two buffers, so long pages would delay locks (bench: compat/bench/latency). */
 const COUNT_PACE = { keys: 50, pauseMs: 2 };
@@ -77,10 +90,11 @@ export function storeOpener(
   { disk, process }: Pick<Platform, 'disk' | 'process'>,
   values: Pick<SettingValues, 'data-cache-size'>,
   log: Logger,
+  readerScript?: URL,
 ): (directory: string, checkpoints: Checkpoints, writeBufferBytes: number) => ReturnType<typeof openPlatformStore> {
   const cacheBytes = values['data-cache-size'];
   return (directory, checkpoints, writeBufferBytes) =>
-    openPlatformStore({ directory, checkpoints, disk, process, log, cacheBytes, writeBufferBytes });
+    openPlatformStore({ directory, checkpoints, disk, process, log, cacheBytes, writeBufferBytes, readerScript });
 }
 
 /**
@@ -98,15 +112,17 @@ export async function openPlatformStore(
   const database = createDatabase(directory, {
     cacheSize: options.cacheBytes ?? CACHE_BYTES,
     writeBufferSize: options.writeBufferBytes ?? WRITE_BUFFER_BYTES,
+    multithreading: options.readerScript !== undefined,
   });
-  const store = new LevelStore(database, new WriteBehind(() => syncOrStop(options)));
+  const store = new LevelStore(database, options);
   try {
     const threads = threadsBeforeFirstDatabase();
     await database.open();
     await repairOnce(inspection, { database, store, log });
     if (threads !== null) await lowerCompactionPriority(database, threads, log);
+    await store.adaptToSize();
   } catch (error) {
-    await database.close();
+    await store.close();
     const cause = (error instanceof Error ? error.cause : undefined) ?? error;
     const said = `the data store in ${directory} cannot be opened: ${describe(cause)}`;
     if (codeOf(cause) === 'LEVEL_CORRUPTION' || isDataDamage(error)) {
@@ -124,20 +140,30 @@ function syncOrStop({ disk, directory, process }: PlatformStoreOptions): Promise
   );
 }
 
+/** A batch has completed, and has added its keys to this filter. */
+type Written = (bytes: number, filter: KeyFilter | null) => void;
+
 class LevelStore implements KeyValueStore {
   readonly #database: Database;
   readonly #batches: BatchPool;
   readonly #gate = new WriteGate();
   readonly #writeBehind: WriteBehind;
+  readonly #options: PlatformStoreOptions;
+  #readers: ReaderThreads | null = null;
+  #heldFiles: HeldFiles | null = null;
+  #filter: KeyFilter | null = null;
+  #levelZeroFiles = 0;
   #isClosing = false;
 
-  constructor(database: Database, writeBehind: WriteBehind) {
-    this.#writeBehind = writeBehind;
+  constructor(database: Database, options: PlatformStoreOptions) {
+    this.#options = options;
+    this.#writeBehind = new WriteBehind(() => syncOrStop(options));
     this.#database = database;
     this.#batches = new BatchPool(database);
   }
 
   getSync(key: Uint8Array): Uint8Array | undefined {
+    if (!this.mayHave(key)) return undefined;
     try {
       return this.#database.getSync(key);
     } catch (error) {
@@ -145,9 +171,48 @@ class LevelStore implements KeyValueStore {
     }
   }
 
-  batch(): StoreBatch {
-    return new LevelBatch(this.#batches, this.#gate, this.#writeBehind);
+  async get(key: Uint8Array): Promise<Uint8Array | undefined> {
+    const value = this.#readers === null ? null : await this.#readers.get(key);
+    return value === null ? this.getSync(key) : value;
   }
+
+  mayHave(key: Uint8Array): boolean {
+    return this.#filter?.mayHave(key) ?? true;
+  }
+
+  get hasSlowReads(): boolean {
+    return this.#readers?.isReady === true;
+  }
+
+  /** While all tables fit into the cache, a read takes less time than passing it on, and few files are removed at once. */
+  async adaptToSize(): Promise<void> {
+    const { readerScript: script, directory, log, cacheBytes = CACHE_BYTES } = this.#options;
+    if (script === undefined || (await this.approximateSize(WHOLE_STORE)) <= cacheBytes || this.#isClosing) return;
+    const threadCount = Math.min(READERS_MAX, Math.ceil(cacheBytes / READER_BYTES));
+    this.#readers ??= new ReaderThreads({ script, directory, log, threadCount });
+    this.#heldFiles ??= new HeldFiles(directory, storeFilesWithin(readDescriptorsMax()));
+    if (this.#filter?.needsRebuild !== false) this.#filter = new KeyFilter(this, cacheBytes * FILTER_SHARE);
+  }
+
+  get writeRateMax(): number {
+    // Only writes add files, but compactions also remove them while none come.
+    const mayHaveRisen = Number.isFinite(writeRateFor(this.#levelZeroFiles)) && !this.#isClosing;
+    if (mayHaveRisen) this.#levelZeroFiles = levelZeroFiles(this.#database);
+    return writeRateFor(this.#levelZeroFiles);
+  }
+
+  batch(): StoreBatch {
+    return new LevelBatch(this.#batches, this.#gate, this.#filter, this.#written);
+  }
+
+  readonly #written: Written = (bytes, filter) => {
+    if (filter !== this.#filter) this.#filter?.scan();
+    this.#writeBehind.written(bytes);
+    if (this.#isClosing) return;
+    const before = this.#levelZeroFiles;
+    this.#levelZeroFiles = levelZeroFiles(this.#database);
+    if (this.#levelZeroFiles !== before) void this.adaptToSize();
+  };
 
   snapshot(range: StoreRange, concurrency = 1): StoreSnapshot {
     return new LevelSnapshot(this.#database, this.#gate, range, concurrency);
@@ -175,6 +240,7 @@ class LevelStore implements KeyValueStore {
 
   async compactRange(range: StoreRange): Promise<void> {
     await this.#database.compactRange(range.start, range.end);
+    await this.#heldFiles?.look();
   }
 
   approximateSize(range: StoreRange): Promise<number> {
@@ -203,9 +269,12 @@ class LevelStore implements KeyValueStore {
 
   async close(): Promise<void> {
     this.#isClosing = true;
+    await this.#filter?.close();
     await readQueue.started();
     await this.#gate.drained();
     await this.#writeBehind.settled();
+    await this.#readers?.close();
+    await this.#heldFiles?.close();
     await this.#database.close();
   }
 }
@@ -214,13 +283,15 @@ class LevelStore implements KeyValueStore {
 class LevelBatch implements StoreBatch {
   readonly #pool: BatchPool;
   readonly #gate: WriteGate;
-  readonly #writeBehind: WriteBehind;
+  readonly #filter: KeyFilter | null;
+  readonly #written: Written;
   #opened: ChainedBatch | null = null;
   #bytes = 0;
   #isWritten = false;
 
-  constructor(pool: BatchPool, gate: WriteGate, writeBehind: WriteBehind) {
-    this.#writeBehind = writeBehind;
+  constructor(pool: BatchPool, gate: WriteGate, filter: KeyFilter | null, written: Written) {
+    this.#filter = filter;
+    this.#written = written;
     this.#pool = pool;
     this.#gate = gate;
   }
@@ -233,6 +304,7 @@ class LevelBatch implements StoreBatch {
 
   put(key: Uint8Array, value: Uint8Array): void {
     this.#bytes += key.length + value.length;
+    this.#filter?.add(key);
     this.#batch()._put(key, value);
   }
 
@@ -243,7 +315,7 @@ class LevelBatch implements StoreBatch {
 
   write(done: (error: Error | null) => void): void {
     const end = (error: Error | null): void => {
-      this.#writeBehind.written(this.#bytes);
+      this.#written(this.#bytes, this.#filter);
       this.#gate.written();
       done(error);
     };

@@ -147,6 +147,24 @@ class KeyValueDataStore implements DataStore {
     return sealed === undefined ? undefined : openRecord(key, sealed);
   }
 
+  async fetch(key: Uint8Array): Promise<OpenedRecord | undefined> {
+    this.#assertOpen();
+    const sealed = await this.#store.get(key);
+    return sealed === undefined ? undefined : openRecord(key, sealed);
+  }
+
+  mayHave(key: Uint8Array): boolean {
+    return this.#store.mayHave(key);
+  }
+
+  get hasSlowReads(): boolean {
+    return this.#store.hasSlowReads;
+  }
+
+  get writeRateMax(): number {
+    return this.#store.writeRateMax;
+  }
+
   apply(group: GroupId, changes: BatchChanges, applied: AppliedState, done: () => void): void {
     this.#groups.apply(group, changes, applied, done);
   }

@@ -122,6 +122,11 @@ export interface DataStore extends RecordSource {
 
   /** Newest version of a record. Throws KahunaError 'DATA_DAMAGED' if the checksum does not match key and value. */
   get(key: Uint8Array): OpenedRecord | undefined;
+  /** The same without blocking the thread. KeyValueStore explains it and the next three. */
+  fetch(key: Uint8Array): Promise<OpenedRecord | undefined>;
+  mayHave(key: Uint8Array): boolean;
+  readonly hasSlowReads: boolean;
+  readonly writeRateMax: number;
   /**
    * Applies the changes of consecutive entries of one group in one atomic batch, together with its new applied state.
    * The batch is not synced.

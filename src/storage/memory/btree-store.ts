@@ -25,6 +25,8 @@ type Tree = BTreeEx<string, string>;
 const ENTRY_BYTES = 64;
 
 export class BTreeStore implements KeyValueStore {
+  readonly hasSlowReads = false;
+  readonly writeRateMax = Number.POSITIVE_INFINITY;
   readonly #timers: Pick<Timers, 'endOfTick'>;
   readonly #tree: Tree = new BTreeEx<string, string>(undefined, (a, b) => (a < b ? -1 : a === b ? 0 : 1));
   #usedBytes = 0;
@@ -40,6 +42,14 @@ export class BTreeStore implements KeyValueStore {
 
   getSync(key: Uint8Array): Uint8Array | undefined {
     return valueIn(this.#tree, key);
+  }
+
+  get(key: Uint8Array): Promise<Uint8Array | undefined> {
+    return Promise.resolve(this.getSync(key));
+  }
+
+  mayHave(): boolean {
+    return true;
   }
 
   batch(): StoreBatch {

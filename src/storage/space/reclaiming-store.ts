@@ -49,6 +49,22 @@ export class ReclaimingStore implements KeyValueStore {
     return this.#store.getSync(key);
   }
 
+  get(key: Uint8Array): Promise<Uint8Array | undefined> {
+    return this.#store.get(key);
+  }
+
+  mayHave(key: Uint8Array): boolean {
+    return this.#store.mayHave(key);
+  }
+
+  get hasSlowReads(): boolean {
+    return this.#store.hasSlowReads;
+  }
+
+  get writeRateMax(): number {
+    return this.#store.writeRateMax;
+  }
+
   batch(): StoreBatch {
     const nowMs = this.#options.platform.clock.monotonicMs();
     if (this.#keySizes === null || nowMs >= this.#keySizes.endMs || this.#options.space.isTight)

@@ -1,0 +1,57 @@
+/**
+ * Keeps the freeing of files out of LevelDB's mutex (bench: compat/bench/growth.ts).
+ *
+ * LevelDB removes the inputs of a compaction while it holds its mutex, so all reads and writes wait meanwhile. Freeing
+ * the blocks and cached pages of a file takes milliseconds for each megabyte. The kernel does that only when the last
+ * descriptor is closed. So this class holds each file open, and closes it once its name is gone.
+ */
+import { type FileHandle, open, readdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { rethrowIfBug } from '../../base/assert.ts';
+
+const LOOK_MS = 250;
+const TABLE_OR_LOG = /^\d+\.(ldb|log)$/;
+
+export class HeldFiles {
+  readonly #directory: string;
+  readonly #countMax: number;
+  readonly #files = new Map<string, FileHandle>();
+  readonly #timer = setInterval(() => void this.look(), LOOK_MS).unref();
+  #looking: Promise<void> | null = null;
+
+  constructor(directory: string, countMax: number) {
+    this.#directory = directory;
+    this.#countMax = countMax;
+  }
+
+  /** Opens new files, and frees removed ones. A file may be gone before it is opened; the next look does the rest. */
+  look(): Promise<void> {
+    return (this.#looking ??= this.#look()
+      .catch(rethrowIfBug)
+      .finally(() => {
+        this.#looking = null;
+      }));
+  }
+
+  async #look(): Promise<void> {
+    const names = (await readdir(this.#directory)).filter((name) => TABLE_OR_LOG.test(name));
+    // The newest files are replaced soonest.
+    await this.#hold(new Set(names.sort((a, b) => parseInt(b, 10) - parseInt(a, 10)).slice(0, this.#countMax)));
+  }
+
+  async #hold(names: ReadonlySet<string>): Promise<void> {
+    for (const [name, file] of this.#files) {
+      if (names.has(name)) continue;
+      this.#files.delete(name);
+      await file.close();
+    }
+    for (const name of names)
+      if (!this.#files.has(name)) this.#files.set(name, await open(join(this.#directory, name)));
+  }
+
+  async close(): Promise<void> {
+    clearInterval(this.#timer);
+    await this.#looking;
+    await this.#hold(new Set());
+  }
+}

@@ -1,0 +1,104 @@
+/**
+ * A Bloom filter of all keys in the store, so that a new key or lock name needs no read.
+ *
+ * LevelDB has filters of its own, but it charges each lookup of an absent key to a table, and compacts that table after
+ * a few hundred. A leader that creates keys would compact without a pause (bench: compat/bench/growth.ts).
+ *
+ * Invariant: once the filter is complete, it has every key of every completed batch. Batches add their keys before they
+ * are written, and a scan adds the earlier ones. Nothing is removed, so a filter that has filled up is replaced.
+ */
+import { setTimeout } from 'node:timers/promises';
+import { isDataDamage } from '../../storage/data/damage.ts';
+import type { KeyValueStore } from '../../storage/data/key-value-store.ts';
+
+const SCAN_PACE = { keys: 256, pauseMs: 2 };
+/** The scan has a range for each first byte, so that no iterator pins tables for long. The last would have no end. */
+const UNFILTERED_BYTE = 0xff;
+
+export class KeyFilter {
+  readonly #store: Pick<KeyValueStore, 'iterator'>;
+  readonly #words: Int32Array;
+  #state: 'unscanned' | 'scanning' | 'complete' | 'failed' | 'closed' = 'unscanned';
+  #scanning: Promise<void> = Promise.resolve();
+  #addedCount = 0;
+  #scannedCount = 0;
+
+  constructor(store: Pick<KeyValueStore, 'iterator'>, bytes: number) {
+    this.#store = store;
+    this.#words = new Int32Array(Math.ceil(bytes / Int32Array.BYTES_PER_ELEMENT));
+    this.scan();
+  }
+
+  /** It is full with a key for each byte. The keys must also have doubled, so that scans cost little for each write. */
+  get needsRebuild(): boolean {
+    if (this.#state === 'failed') return true;
+    return this.#state === 'complete' && this.#addedCount > Math.max(this.#words.byteLength, 2 * this.#scannedCount);
+  }
+
+  add(key: Uint8Array): void {
+    if (!this.#probe(key, true)) this.#addedCount++;
+  }
+
+  mayHave(key: Uint8Array): boolean {
+    return this.#state !== 'complete' || (key[0] ?? UNFILTERED_BYTE) === UNFILTERED_BYTE || this.#probe(key, false);
+  }
+
+  /** True if the key's bits were set. All three lie in one word, which costs one cache miss. */
+  #probe(key: Uint8Array, sets: boolean): boolean {
+    let place = 0x811c9dc5;
+    let bits = 0;
+    for (const byte of key) {
+      place = Math.imul(place ^ byte, 0x01000193);
+      bits = Math.imul(bits + place, 0x9e3779b1);
+    }
+    const at = ((place ^ (place >>> 15)) >>> 0) % this.#words.length;
+    const mask = (1 << (bits >>> 27)) | (1 << (bits >>> 22)) | (1 << (bits >>> 17));
+    const word = this.#words[at] ?? 0;
+    if (sets) this.#words[at] = word | mask;
+    return (word & mask) === mask;
+  }
+
+  /** Begins the scan anew. Call it when a batch completes that has not added its keys. */
+  scan(): void {
+    if (this.#state === 'closed') return;
+    this.#state = 'unscanned';
+    this.#scanning = this.#scanning
+      .then(() => this.#scan())
+      .catch((error: unknown) => {
+        // The filter stays incomplete, so the request that needs a damaged record reports it.
+        if (!isDataDamage(error)) throw error;
+        if (this.#isScanning()) this.#state = 'failed';
+      });
+  }
+
+  async #scan(): Promise<void> {
+    if (this.#state !== 'unscanned') return;
+    this.#state = 'scanning';
+    for (let byte = 0; byte < UNFILTERED_BYTE && this.#isScanning(); byte++) await this.#scanRange(byte);
+    if (this.#isScanning()) this.#state = 'complete';
+    this.#scannedCount = this.#addedCount;
+  }
+
+  async #scanRange(byte: number): Promise<void> {
+    const iterator = this.#store.iterator({ start: Buffer.of(byte), end: Buffer.of(byte + 1), keysOnly: true });
+    try {
+      while (this.#isScanning()) {
+        const entries = await iterator.nextv(SCAN_PACE.keys);
+        if (entries.length === 0) return;
+        for (const [key] of entries) this.add(key);
+        await setTimeout(SCAN_PACE.pauseMs);
+      }
+    } finally {
+      await iterator.close();
+    }
+  }
+
+  #isScanning(): boolean {
+    return this.#state === 'scanning';
+  }
+
+  close(): Promise<void> {
+    this.#state = 'closed';
+    return this.#scanning;
+  }
+}

@@ -1,0 +1,84 @@
+/**
+ * Point reads that leave the server's thread free (bench: compat/bench/growth.ts).
+ *
+ * The library's `get` will not do. It registers a snapshot (platform-store.ts says why it must not), takes LevelDB's
+ * mutex on the calling thread, and occupies the threads that sync the Raft log. So worker threads share the open
+ * database, and call `getSync` (reader.ts).
+ */
+import { Worker } from 'node:worker_threads';
+import type { Logger } from '../../base/log.ts';
+import type { ReadBatch, ReadValues } from './reader.ts';
+
+/** A read waits for the others of its batch, each of which may need the disk. */
+const BATCH_KEYS_MAX = 32;
+
+export interface ReaderOptions {
+  /** It calls `serveReads`. */
+  readonly script: URL;
+  readonly directory: string;
+  readonly threadCount: number;
+  readonly log: Logger;
+}
+
+interface Read {
+  readonly key: string;
+  readonly done: (value: Uint8Array | undefined | null) => void;
+}
+
+export class ReaderThreads {
+  readonly #waiting: Read[] = [];
+  /** The threads that have opened the database, with their reads in progress. */
+  readonly #ready = new Map<Worker, readonly Read[]>();
+  readonly #exits = new Map<Worker, Promise<void>>();
+
+  constructor(options: ReaderOptions) {
+    for (let i = 0; i < options.threadCount; i++) this.#start(options);
+  }
+
+  get isReady(): boolean {
+    return this.#ready.size > 0;
+  }
+
+  /** Undefined if the key is absent, and null if it could not be read. */
+  get(key: Uint8Array): Promise<Uint8Array | undefined | null> {
+    return new Promise((done) => {
+      const read = { key: Buffer.from(key).toString('latin1'), done };
+      if (this.#waiting.push(read) === 1) queueMicrotask(() => this.#dispatch());
+    });
+  }
+
+  #start({ script, directory, log }: ReaderOptions): void {
+    const worker = new Worker(script, { workerData: directory, resourceLimits: { maxYoungGenerationSizeMb: 1 } });
+    worker.on('message', (values: ReadValues) => {
+      for (const [i, { done }] of (this.#ready.get(worker) ?? []).entries()) {
+        const value = values[i];
+        done(typeof value === 'string' ? Buffer.from(value, 'latin1') : value);
+      }
+      this.#ready.set(worker, []);
+      this.#dispatch();
+    });
+    worker.on('error', (error) => log.warn('a thread that reads the data store has failed', { error }));
+    const exit = new Promise((resolve) => worker.once('exit', resolve)).then(() => {
+      for (const { done } of this.#ready.get(worker) ?? []) done(null);
+      this.#ready.delete(worker);
+      this.#dispatch();
+    });
+    this.#exits.set(worker, exit);
+  }
+
+  #dispatch(): void {
+    if (!this.isReady) for (const { done } of this.#waiting.splice(0)) done(null);
+    for (const [worker, running] of this.#ready) {
+      if (running.length > 0 || this.#waiting.length === 0) continue;
+      const reads = this.#waiting.splice(0, BATCH_KEYS_MAX);
+      this.#ready.set(worker, reads);
+      worker.postMessage(reads.map(({ key }) => key) satisfies ReadBatch);
+    }
+  }
+
+  /** Resolves when no thread has the database open. */
+  async close(): Promise<void> {
+    for (const worker of this.#exits.keys()) worker.postMessage(null satisfies ReadBatch);
+    await Promise.all(this.#exits.values());
+  }
+}

@@ -1,0 +1,129 @@
+/** Real LevelDB with more data than its cache holds: reader threads, the key filter and held files. */
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { existsSync, mkdtempSync, readdirSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
+import { Level } from 'level';
+import { silentLogger } from '../../src/base/log.ts';
+import { HeldFiles } from '../../src/node/leveldb/held-files.ts';
+import { nodeDisk } from '../../src/node/platform/platform-disk.ts';
+import { openPlatformStore } from '../../src/node/platform/platform-store.ts';
+import { writeBatch } from '../../src/storage/data/key-value-store.ts';
+import { MemoryProcess } from '../doubles/memory-process.ts';
+
+const READER = new URL('../../dist/bin/reader-thread.js', import.meta.url);
+const CACHE_BYTES = 16 * 1024;
+const keyOf = (i: number) => Buffer.of(i % 256, i >> 8, i >> 16);
+const ABSENT = Array.from({ length: 100 }, (_, i) => Buffer.from(`absent ${i}`));
+
+describe('a store that exceeds its cache', () => {
+  let directory: string;
+  let store;
+  let values: Buffer[];
+
+  async function open(): Promise<void> {
+    const sizes = { cacheBytes: CACHE_BYTES, writeBufferBytes: 64 * 1024, readerScript: READER };
+    const platform = { disk: nodeDisk, process: new MemoryProcess(), log: silentLogger };
+    ({ store } = await openPlatformStore({ directory, ...platform, ...sizes }));
+  }
+
+  async function add(count: number, bytes = 1_000): Promise<void> {
+    const batch = store.batch();
+    for (let i = 0; i < count; i++) batch.put(keyOf(values.push(randomBytes(bytes)) - 1), values.at(-1));
+    await writeBatch(batch);
+  }
+
+  const isFiltered = () => ABSENT.filter((key) => store.mayHave(key)).length < 20;
+  const lostCount = () => values.filter((value, i) => store.getSync(keyOf(i))?.equals(value) !== true).length;
+
+  async function untilAdapted(): Promise<void> {
+    // The store looks at its size after a write.
+    while (!store.hasSlowReads || !isFiltered()) await add(0).then(() => setImmediate());
+  }
+
+  async function grow(): Promise<void> {
+    for (let i = 0; i < 10; i++) await add(100);
+    await untilAdapted();
+  }
+
+  beforeEach(async () => {
+    directory = mkdtempSync(join(tmpdir(), 'kahuna-large-'));
+    values = [];
+    await open();
+  });
+
+  afterEach(async () => {
+    await store.close();
+    rmSync(directory, { recursive: true, force: true });
+  });
+
+  it('reads on other threads, which see each completed write', async () => {
+    await grow();
+    await add(1);
+    store.getSync = () => assert.fail('a read blocks');
+    assert.deepEqual(await Promise.all(values.map((_, i) => store.get(keyOf(i)))), values);
+    assert.equal(await store.get(ABSENT[0]), undefined);
+  });
+
+  it('finds each key that was written before, during or after the scan of its filter', async () => {
+    await grow();
+    await store.close();
+    await open();
+    assert.equal(lostCount(), 0);
+    await add(100);
+    await untilAdapted();
+    await add(100);
+    assert.equal(lostCount(), 0);
+  });
+
+  it('finds the keys of a batch that is older than its filter', async () => {
+    const early = store.batch();
+    early.put(Buffer.from('early'), Buffer.from('v'));
+    await grow();
+    await writeBatch(early);
+    assert.equal(String(store.getSync(Buffer.from('early'))), 'v');
+    await untilAdapted();
+    assert.equal(String(store.getSync(Buffer.from('early'))), 'v');
+  });
+
+  it('replaces a filter that is full of deleted keys', async () => {
+    await grow();
+    const batch = store.batch();
+    for (let i = 0; i < 4 * CACHE_BYTES; i++) {
+      batch.put(Buffer.from(`gone ${i}`), Buffer.of());
+      batch.delete(Buffer.from(`gone ${i}`));
+    }
+    assert.ok(!isFiltered());
+    await writeBatch(batch);
+    await grow();
+    assert.equal(lostCount(), 0);
+  });
+
+  it('leaves the database to others when it is closed', async () => {
+    await grow();
+    await store.close();
+    const other = new Level(directory);
+    await other.open();
+    await other.close();
+  });
+
+  it('frees a removed table only after its removal has returned', async function () {
+    if (!existsSync('/proc/self/fd')) this.skip();
+    const path = join(directory, '999999.ldb');
+    const isOpen = () =>
+      readdirSync('/proc/self/fd')
+        .map((fd) => `/proc/self/fd/${fd}`)
+        .some((link) => existsSync(link) && readlinkSync(link).startsWith(path));
+    const files = new HeldFiles(directory, 1);
+    writeFileSync(path, 'table');
+    await files.look();
+    rmSync(path);
+    const wasOpen = isOpen();
+    await files.look();
+    const states = [wasOpen, isOpen()];
+    await files.close();
+    assert.deepEqual(states, [true, false]);
+  });
+});
