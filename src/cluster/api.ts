@@ -27,6 +27,7 @@ import type {
   HistoryReport,
   NodeDescription,
   PartitionDescription,
+  ReplicaLag,
   ReplicaStatus,
   ScrubReport,
   SentinelStatus,
@@ -292,6 +293,8 @@ export interface Cluster {
   readonly isRestoring: boolean;
   /** False after a start, until the replicas on this node have applied what they missed. */
   readonly hasCaughtUp: boolean;
+  /** The replicas of the whole cluster that are behind. */
+  readonly lags: readonly ReplicaLag[];
   /** This node gives up its replicas, or has done so. */
   readonly isDrained: boolean;
   nodes(): readonly NodeDescription[];

@@ -81,6 +81,24 @@ export interface ReplicaStatus {
   readonly wallAheadMs: number;
 }
 
+/** A replica in several phases is shown with the first. Messages contain the positions. */
+export const LAG_PHASES = [
+  'installing a snapshot',
+  'receiving a snapshot',
+  'receiving the log',
+  'applying the log',
+] as const;
+
+/** A replica on a connected node that is behind. Progress and estimate refer to its present phase. */
+export interface ReplicaLag {
+  readonly group: GroupId;
+  readonly node: NodeId;
+  readonly phase: (typeof LAG_PHASES)[number];
+  readonly percent: number;
+  /** Null while it makes no progress. */
+  readonly secondsLeft: number | null;
+}
+
 /** The disk of this node; all sizes are 0 if its file system reports none. */
 export interface DiskStatus {
   /** Anything but `ok` is below the reserve. */

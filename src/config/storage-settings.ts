@@ -20,8 +20,8 @@ export const STORAGE_SETTINGS = {
     default: 64 * MB,
     doc:
       'Amount of Raft log that each partition retains, in memory and on disk, so that followers can catch up. A ' +
-      'follower that is further behind receives a snapshot. Unless it is set, all partitions together retain at ' +
-      'most a sixteenth of the memory.',
+      'leader keeps up to 16 times as much on disk for an absent follower. Unless it is set, all partitions together ' +
+      'retain at most a sixteenth of the memory.',
   }),
   'checkpoint-interval': own('storage', {
     kind: duration({ min: SECOND, max: HOUR }),

@@ -38,10 +38,11 @@ export const UNAPPLIED_BYTES_MAX = 96 * 1024 * 1024;
  */
 export const FOLLOWED_BYTES_MAX = 4 * UNAPPLIED_BYTES_MAX;
 /**
- * Multiples of the limits of the log: up to which the shortest writes pass, up to which renewals and releases of locks do
- * (leader/log-headroom.ts), and up to which a follower takes entries that it cannot apply yet (replica/log-budget.ts).
+ * Multiples of the limits of the log: up to which the shortest writes pass, up to which flow control fills it, up to
+ * which renewals and releases of locks pass (leader/log-headroom.ts), and up to which a follower takes entries that it
+ * cannot apply yet (replica/log-budget.ts).
  */
-export const FULLNESS_MAX = { shortest: 1.25, lease: 1.5, follower: 2 };
+export const FULLNESS_MAX = { shortest: 1.25, limited: 1.4, lease: 1.5, follower: 2 };
 /** One open batch is closed early at this size, so that one entry stays far below frame and flush limits. */
 export const BATCH_BYTES_MAX = 4 * 1024 * 1024;
 /**

@@ -224,14 +224,19 @@ export class Progress implements FollowerProgress {
    * the answer is out of date.
    */
   rejected(index: LogIndex, candidate: LogIndex): boolean {
-    if (this.state === 'snapshot') return false;
+    const next = Math.max(Math.min(index, candidate + 1), this.match + 1);
+    if (this.state === 'snapshot') {
+      // The driver may send entries instead of the snapshot, and learns from this that they begin too late.
+      this.next = Math.min(this.next, next);
+      return false;
+    }
     if (this.state === 'replicate') {
       if (index <= this.match) return false;
       this.becomeProbe();
       return true;
     }
     if (this.next - 1 !== index) return false;
-    this.next = Math.max(Math.min(index, candidate + 1), this.match + 1);
+    this.next = next;
     this.isProbeSent = false;
     return true;
   }

@@ -220,7 +220,6 @@ describe('sub-commands of kahuna-cli', () => {
       [{ fields: texts({ node_health: 'slow-disk' }) }, 'warning disks'],
       [{ fields: texts({ node_health: 'starved' }) }, 'warning capacity'],
       [{ fields: texts({ scrub_undecided: 1 }) }, 'fault replicas'],
-      [{ fields: texts({ replica1: 'commit=20000,applied=1' }) }, 'warning replicas'],
       [{ fields: texts({ data_size: 101, max_data_size: 100 }) }, 'warning capacity'],
       [{ fields: texts({ connected_clients: 95, maxclients: 100 }) }, 'warning capacity'],
       [{ fields: texts({ maxmemory: 9, used_memory_rss: 1, total_system_memory: 8 }) }, 'warning capacity'],
@@ -250,6 +249,17 @@ describe('sub-commands of kahuna-cli', () => {
         expected,
       );
     }
+    const behind = [['node', 'c', 'phase', 'receiving the log', 'percent', 40, 'seconds-left', 12]];
+    const lagging = diagnose({
+      nodes: names.map((name) => rowOf({ name, connected: 1 })),
+      partitions: [rowOf({ id: 1, leader: 'a', replicas: names, behind })],
+      answers: new Map(names.map((name) => [name, healthy])),
+      failures: new Map(),
+    });
+    assert.deepEqual(
+      lagging.flatMap(({ level, text }) => (level === 'warning' ? text : [])),
+      ['c is behind in partition 1: receiving the log, 40% done, about 12 s left'],
+    );
     const upgrading = diagnose({
       nodes: names.map((name) => rowOf({ name, connected: 1, 'newest-version': name === 'b' ? 3 : 4 })),
       partitions: [],

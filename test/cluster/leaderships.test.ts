@@ -29,6 +29,7 @@ describe('leaderships', () => {
       log: { info: () => undefined },
       colocation: { leaderFor: () => null },
       disks: { hasSpace: () => true },
+      flow: { isBehind: () => false },
       health: { isSick: () => false },
       platform: { clock: { monotonicMs: () => nowMs } },
       topology: { partitions: [{ id: 1, replicas: [1, 2, 3] }], list: {} },

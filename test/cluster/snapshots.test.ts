@@ -160,6 +160,7 @@ class Bench {
     return {
       recovered: { get: () => ({ index: this.found.inData }) },
       historyFloor: 0,
+      writeRateMax: Number.POSITIVE_INFINITY,
       iterate: () => ({
         next: async () => {
           await new Promise<void>((resolve) => this.time.after(1, resolve));
@@ -367,7 +368,12 @@ describe('sending a snapshot', () => {
       isQuarantined: false,
       applier: { index: 50, term: 6, state: emptyPartitionState(CONF) },
       window: { answersUpTo: () => [], keptInBacklog: new Map() },
-      core: { term: 7, reportSnapshot: (to: number, isDelivered: boolean) => reports.push(`${to} ${isDelivered}`) },
+      core: {
+        term: 7,
+        confState: CONF,
+        followers: () => [],
+        reportSnapshot: (to: number, isDelivered: boolean) => reports.push(`${to} ${isDelivered}`),
+      },
       wake: () => undefined,
     } as unknown as Replica;
     bench.snapshotSender.send(replica, draftMessage(MESSAGE_TYPES.snapshot, 2, 1, 7));
@@ -398,7 +404,12 @@ describe('sending a snapshot', () => {
       node: 2,
       isQuarantined: true,
       window: { keptInBacklog: new Map() },
-      core: { term: 7, reportSnapshot: (to: number, isDelivered: boolean) => reports.push(`${to} ${isDelivered}`) },
+      core: {
+        term: 7,
+        confState: CONF,
+        followers: () => [],
+        reportSnapshot: (to: number, isDelivered: boolean) => reports.push(`${to} ${isDelivered}`),
+      },
       wake: () => undefined,
     } as unknown as Replica;
     const message = draftMessage(MESSAGE_TYPES.snapshot, 2, 1, 7);
@@ -436,7 +447,12 @@ describe('a node that closes', () => {
       ...bench.replica,
       node: 2,
       isQuarantined: false,
-      core: { term: 7, reportSnapshot: () => assert.fail('the core is at its end') },
+      core: {
+        term: 7,
+        confState: CONF,
+        followers: () => [],
+        reportSnapshot: () => assert.fail('the core is at its end'),
+      },
       applier: { index: 50, term: 6, state },
       window: { answersUpTo: () => [], keptInBacklog: new Map() },
     } as unknown as Replica;

@@ -437,6 +437,8 @@ function sentinelExamples(): void {
   });
   exampleOf('sentinelMaster', { epoch: 1_800_000_000_000, node: 2 });
   exampleOf('longSteps', 30_000);
+  exampleOf('storeRate', { bytesPerSecond: 1_000_000, state: 'behind' });
+  exampleOf('replicaLags', [{ group: 1, node: 3, phase: 'receiving the log', percent: 40, secondsLeft: 12 }]);
   exampleOf('slowScript', 'FUNCTION');
   exampleOf('clientQuery', { id: 7, verb: 'kill', words: ['CLIENT', 'KILL', 'ID', '5'] });
   exampleOf('clientAnswer', { id: 7, count: 1, text: 'id=5\n' });

@@ -58,6 +58,7 @@ export class MemoryCluster implements Cluster {
   isReady = true;
   isRestoring = false;
   hasCaughtUp = true;
+  lags = [];
   /** Submitted and not yet completed, in order of submission. */
   readonly held: { readonly work: Work; readonly reply: Reply }[] = [];
   readonly parked: Work[] = [];

@@ -46,6 +46,7 @@ export interface SimMachineOptions {
   readonly diskBytes?: number | undefined;
   readonly diskMs: () => number;
   readonly storeMs: () => number;
+  readonly hasSlowReads?: boolean | undefined;
   /** From the first call of `endOfTick` in a tick to the end of that tick. */
   readonly turnMs: () => number;
   /** Monotonic ms a simulated ms; 1 = exact. */
@@ -138,13 +139,15 @@ export class SimMachine {
 
   #newDevice(): MemoryDevice {
     const { options } = this;
-    return new MemoryDevice({
+    const device = new MemoryDevice({
       random: options.random.fork(`store ${this.#diskCount}`),
       schedule: (callback) => {
         this.#schedule(options.storeMs(), SIM_EVENTS.stored, callback, null);
       },
       rotationBytes: 8 * 1024,
     });
+    device.hasSlowReads = options.hasSlowReads === true;
+    return device;
   }
 
   /** Replaces the disks by new, empty ones. No process may run. */

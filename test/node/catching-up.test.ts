@@ -5,6 +5,8 @@ import assert from 'node:assert/strict';
 import type { RunningNode } from '../../src/node/compose.ts';
 import { LOG_BYTES_MAX } from '../../src/partition/limits.ts';
 import { Status } from '../../src/resp/reply.ts';
+import { fieldsOf } from '../../src/server/console/cells.ts';
+import { describeLagging } from '../../src/server/health/lagging-replicas.ts';
 import { Scene } from './scene.ts';
 import { SmallCluster } from './small-cluster.ts';
 
@@ -124,6 +126,16 @@ describe('a node that gets a snapshot while clients write more than the log keep
     await writeUntil(0.5 * RATE, () => scene.nodes.get('n3').cluster.hasCaughtUp);
     assert.ok(replicaAt('n3').applier.state.keyCounts[0] >= 30 + writeCount - 1_000 / WRITE_GAP_MS);
     await scene.stop('n2');
+    await endsWithAllKeys();
+  });
+
+  it('is named by the other nodes, with its progress and an estimate', async () => {
+    const { cluster } = scene.nodes.get('n2');
+    await writeUntil(0.1 * RATE, () => cluster.lags.some(({ percent }) => percent > 0));
+    const partitions = (await scene.ask('KAHUNA.CLUSTER PARTITIONS', await scene.cluster.client('n2'))).map(fieldsOf);
+    const expected = /^n3 is behind in partition 1: receiving a snapshot, \d\d% done, about \d+ s left$/;
+    assert.match(describeLagging(partitions).join(), expected);
+    await writeUntil(0.1 * RATE, () => cluster.lags.length === 0);
     await endsWithAllKeys();
   });
 

@@ -116,7 +116,7 @@ describe('a cluster that changes its topology', () => {
     scene.isolate('n1');
     const other = await scene.cluster.client('n2');
     await scene.cluster.time.until(() => scene.leadersOf(1).some((name) => name !== 'n1'));
-    for (const words of ['SET changed new', 'DEL deleted', 'SET added new', `SET long ${'x'.repeat(5_000)}`])
+    for (const words of ['SET changed new', 'DEL deleted', 'SET added new', `SET long ${'x'.repeat(20_000)}`])
       await scene.ask(words, other);
     await scene.cluster.time.pass(15_000);
     await scene.heal();

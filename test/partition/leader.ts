@@ -106,6 +106,7 @@ export class TestLeader implements LeaderHost {
     return !this.isBackedUp;
   }
   noteWaitForHeadroom = (): void => undefined;
+  chargeWrite = (): void => undefined;
   isReported = false;
   hasFeature = (): boolean => true;
   longUncommittedBytes = 0;

@@ -45,6 +45,10 @@ describe('the admin service', () => {
     world.cluster.hasCaughtUp = false;
     assert.equal((await get(world, '/readyz')).status, 503);
     world.cluster.hasCaughtUp = true;
+    assert.equal((await get(world, '/readyz/replicas')).status, 200);
+    world.cluster.lags = [{ group: 1, node: 2 }];
+    assert.equal((await get(world, '/readyz/replicas')).status, 503);
+    assert.equal((await get(world, '/readyz')).status, 200);
     world.cluster.isReady = false;
     assert.equal((await get(world, '/healthz')).status, 200);
     assert.equal((await get(world, '/readyz?verbose')).status, 503);

@@ -322,6 +322,7 @@ describe('CLUSTER', () => {
       'term',
       5,
       ...['state', 'steady', 'replication-factor', 3, 'pinned', 0, 'bytes', null, 'requests-per-second', null],
+      ...['behind', []],
     ]);
     world.cluster.isHolding = true;
     assert.equal(await client.send('SET a 1', 'KAHUNA.TIME'), '');

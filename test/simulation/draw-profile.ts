@@ -172,6 +172,7 @@ function drawMixed(seed: number, draw: Draw): Profile {
     cutChance: draw.pick('cut pieces', [0, 0.02, 0.2]),
     diskMs: { min: 0.1, max: draw.pick('disk', [0.5, 2, 20]) },
     storeMs: { min: 0, max: draw.pick('store', [0.2, 2, 40]) },
+    hasSlowReads: draw.chance('slow reads', 0.5),
     drift: draw.pick('drift', [0, 0.001, 0.03]),
     wallOffsetMs: draw.pick('wall clocks', [0, 5, CLOCK_OFFSET_MAX_MS / 2]),
     faults,

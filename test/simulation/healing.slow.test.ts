@@ -137,7 +137,8 @@ describe('healing', function () {
     const cluster = await Cluster.filled({ logMemoryBytes: 1_500, checkpointIntervalMs: 200, commandTimeoutMs: 500 });
     const { world, follower } = cluster;
     world.kill(follower);
-    // Write until the others' logs have dropped the entries that it needs.
+    // Write until the others' logs have dropped the entries that it needs, and their files would be too large.
+    await cluster.ask('SET', 'k0', 'x'.repeat(30_000));
     for (let i = 0; i < KEYS; i++) await cluster.ask('SET', `k${i}`, `v${i}`);
     await world.scheduler.run(20_000, () => false);
     world.start(follower);

@@ -46,6 +46,8 @@ export interface Profile {
   /** Capacity of each disk (faults/space.ts); absent = unlimited. */
   readonly diskBytes?: number;
   readonly storeMs: { readonly min: number; readonly max: number };
+  /** The stores count as large, so leaders read cold keys asynchronously. */
+  readonly hasSlowReads?: boolean;
   /** Maximum error of the speed of monotonic clocks, as a fraction. */
   readonly drift: number;
   /** Maximum error of wall clocks, ms. */

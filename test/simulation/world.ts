@@ -176,6 +176,7 @@ export class World {
       diskBytes: profile.diskBytes,
       diskMs: within(profile.diskMs),
       storeMs: within(profile.storeMs),
+      hasSlowReads: profile.hasSlowReads,
       turnMs: () => turn.float() * 0.1,
       clockRate: 1 + (random.float() * 2 - 1) * profile.drift,
       wallOffsetMs: Math.round((random.float() * 2 - 1) * profile.wallOffsetMs),

@@ -1,5 +1,6 @@
-/** `kahuna-cli status`: prints nodes and partitions as two tables. */
+/** `kahuna-cli status`: prints nodes and partitions as two tables, and the replicas that are behind. */
 import type { Command } from 'commander';
+import { describeLagging } from '../../server/health/lagging-replicas.ts';
 import { addTool } from './arguments.ts';
 import type { ToolContext } from './context.ts';
 import { readTopology, type Topology } from './survey.ts';
@@ -39,5 +40,6 @@ function asTables({ nodes, partitions }: Topology): string {
     // Scripts read this table, so its header is printed only once.
     Number.POSITIVE_INFINITY,
   );
-  return `${nodeTable}\n${partitionTable}`;
+  const lagging = describeLagging(partitions).map((line) => `${line}\n`);
+  return [nodeTable, partitionTable, lagging.join('')].filter((part) => part !== '').join('\n');
 }

@@ -3,7 +3,8 @@
  * transactions (colocation.ts) or to the master of Sentinel clients, and away from a node that shuts down.
  *
  * One rule overrides all preferences: a node that is sick (node-health.ts) or below its disk reserve is *unfit*. It
- * gives its leaderships away if a majority is fit, and gets none until it is fit again.
+ * gives its leaderships away if a majority is fit, and gets none until it is fit again. A node whose store is behind
+ * (flow-control.ts) gets none either, but keeps those in which it serves.
  */
 import type { GroupId, NodeId, Term } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
@@ -17,6 +18,7 @@ import type { Messenger } from '../messenger.ts';
 import type { LiveTopology, TopologyPartition } from '../topology.ts';
 import type { Colocation } from './colocation.ts';
 import type { DiskReports } from './health/disk-reports.ts';
+import type { FlowControl } from './health/flow-control.ts';
 import type { NodeHealth } from './health/node-health.ts';
 import type { Members } from './members.ts';
 
@@ -50,6 +52,7 @@ export interface LeadershipsHost {
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly disks: Pick<DiskReports, 'hasSpace' | 'own'>;
   readonly health: Pick<NodeHealth, 'state' | 'isSick' | 'sharesSickness'>;
+  readonly flow: Pick<FlowControl, 'isBehind'>;
   readonly colocation: Pick<Colocation, 'leaderFor'>;
   readonly discovery: Pick<Discovery, 'appointment'>;
   readonly log: Logger;
@@ -113,6 +116,22 @@ export class Leaderships {
     }
   }
 
+  /** This node's store is behind. It may have won elections for its longer log, but others can serve sooner. */
+  transferIfNotServing(): void {
+    for (const replica of this.#host.replicas.values()) {
+      const { core, group, leadership } = replica;
+      if (core.role !== 'leader' || leadership.leaderState !== null || core.isTransferring) continue;
+      const target = this.#successorsOf(replica).find(({ id }) => this.#canServeAtOnce(id));
+      if (target === undefined || !core.transferLeadership(target.id)) continue;
+      this.#host.log.info('hands leadership to a node that can serve sooner', { group, to: target.id });
+      replica.wake();
+    }
+  }
+
+  #canServeAtOnce(node: NodeId): boolean {
+    return this.isFit(node) && !this.#host.flow.isBehind(node);
+  }
+
   /** The voters that answer this leader, the best first. One that cannot receive has no `match`. */
   #successorsOf({ core }: Replica): readonly FollowerProgress[] {
     return core
@@ -123,7 +142,7 @@ export class Leaderships {
   }
 
   readonly #bestFirst = (a: FollowerProgress, b: FollowerProgress): number =>
-    Number(this.isFit(b.id)) - Number(this.isFit(a.id)) || b.match - a.match;
+    Number(this.#canServeAtOnce(b.id)) - Number(this.#canServeAtOnce(a.id)) || b.match - a.match;
 
   /** The preferred leaders may have changed: checks at once, even for groups where an attempt has failed. */
   preferenceChanged(): void {
@@ -139,7 +158,7 @@ export class Leaderships {
     for (const partition of this.#host.topology.partitions) {
       const [preferred, whom] = this.#preferredFor(partition);
       const replica = this.#host.replicas.get(partition.id);
-      if (replica?.isServing !== true || preferred === this.#host.node || !this.isFit(preferred)) continue;
+      if (replica?.isServing !== true || preferred === this.#host.node || !this.#canServeAtOnce(preferred)) continue;
       // Long requests that make progress would have to begin again.
       if ((replica.leadership.leaderState?.host.graceUntilMs ?? 0) > now) continue;
       const upSince = this.#upSinceMs.get(preferred);

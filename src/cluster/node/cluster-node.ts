@@ -117,20 +117,24 @@ export class ClusterNode implements Cluster {
   }
 
   get isRestoring(): boolean {
-    return this.#neededReplicas().some(({ core }) => core.isAmnesiac);
+    return this.#neededReplicas().some((replica) => replica?.core.isAmnesiac === true);
   }
 
   get hasCaughtUp(): boolean {
     // Replicas that a split or a move opens later must not make the node unready.
-    return (this.#hasCaughtUp ||= this.isReady && this.#neededReplicas().every(({ catchUp }) => catchUp.isDone));
+    return (this.#hasCaughtUp ||= this.isReady && this.#neededReplicas().every((one) => one?.catchUp.isDone === true));
+  }
+
+  get lags(): Cluster['lags'] {
+    return this.#components.lags.all;
   }
 
   /** The replicas on this node that their groups count on. While a partition moves here, its old replicas still vote. */
-  #neededReplicas(): readonly Replica[] {
+  #neededReplicas(): readonly (Replica | undefined)[] {
     const { metadata, partitions, list, self } = this.#topology;
     return [metadata, ...partitions]
       .filter(({ id, replicas }) => replicas.includes(self.id) && !isMoving(list, id))
-      .flatMap(({ id }) => this.engine.replicas.get(id) ?? []);
+      .map(({ id }) => this.engine.replicas.get(id));
   }
 
   get isDrained(): boolean {

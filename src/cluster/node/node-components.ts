@@ -22,7 +22,7 @@ import { type CoreComponents, createCoreComponents, peersOf } from './core-compo
 import { createReplicaHost, type ReplicaServices } from './replica-services.ts';
 import { createReplicationComponents, type ReplicationComponents } from './replication-components.ts';
 import { createRequestComponents, type RequestComponents } from './request-components.ts';
-import { createStatusComponents, type StatusComponents } from './status-components.ts';
+import { createStatusComponents, type StatusComponents, tickStatus } from './status-components.ts';
 
 /** Minimum time between two runs of due work, in ms. */
 const WAKE_GAP_MS = 20;
@@ -57,7 +57,7 @@ export function createNodeComponents(options: ClusterNodeOptions, runDue: () => 
 
   const core: CoreComponents = createCoreComponents(options, {
     beforeTick: () => {
-      status.health.tick();
+      tickStatus(status, engine, topology.self.id);
       replication.quiescer.tick();
     },
     changeMembers: (next) => members.change(next),
@@ -85,6 +85,7 @@ export function createNodeComponents(options: ClusterNodeOptions, runDue: () => 
   const replication = createReplicationComponents(options, {
     ...core,
     disks,
+    flow: status.flow,
     clusterCreated: () => void rebalancing.splitDefaults.clusterCreated(),
   });
 

@@ -49,6 +49,8 @@ export class NodeLifecycle {
     components.sharedSettings.look();
     components.quarantine.tick();
     components.diskRelief.look();
+    components.snapshotSender.keepForAbsent(components.engine.durable.replicas.values());
+    components.lags.look();
     components.colocation.tick();
     components.leaderships.moveAwayIfUnfit();
     components.leaderships.moveToPreferred();

@@ -6,7 +6,7 @@ import type { KeyspaceStats } from '../../partition/evaluate/keyspace-stats.ts';
 import type { RedlockDetector } from '../../partition/leader/locks/redlock-detector.ts';
 import { ApplyPace } from '../../partition/replica/apply-pace.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
-import type { ReplicaHost } from '../../partition/replica/replica-host.ts';
+import type { ReplicaHost, WriteFlow } from '../../partition/replica/replica-host.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { StorageClass } from '../../partition/replica/storage-class.ts';
 import type { Transport } from '../../transport/transport.ts';
@@ -35,6 +35,7 @@ export interface ReplicaServices {
   readonly timeLag: TimeLag;
   readonly quarantine: Quarantine;
   readonly disks: DiskReports;
+  readonly flow: WriteFlow;
   readonly dataBound: DataBound;
   readonly keyspaceStats: KeyspaceStats;
   readonly redlockDetector: RedlockDetector;
@@ -74,6 +75,7 @@ export function createReplicaHost(
     data: storage.data,
     disks: isDurable ? disks : undefined,
     dataLimit: isDurable ? services.dataBound : undefined,
+    flow: isDurable ? services.flow : undefined,
     budget,
     applyPace: new ApplyPace(clock, timers, mayCollect),
     keyspaceStats: services.keyspaceStats,

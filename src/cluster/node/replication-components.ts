@@ -2,6 +2,8 @@
 import { ClockCheck } from '../members/health/clock-check.ts';
 import type { DiskReports } from '../members/health/disk-reports.ts';
 import { Bootstrap } from '../members/bootstrap.ts';
+import type { FlowControl } from '../members/health/flow-control.ts';
+import { ReplicaLags } from '../members/health/replica-lags.ts';
 import { Quarantine } from '../members/quarantine.ts';
 import { Quiescer } from '../members/quiescer.ts';
 import { TimeLag } from '../members/time-lag.ts';
@@ -18,6 +20,7 @@ export interface ReplicationComponents {
   readonly snapshotSender: SnapshotSender;
   readonly snapshotInstaller: SnapshotInstaller;
   readonly diskRelief: DiskRelief;
+  readonly lags: ReplicaLags;
   readonly quarantine: Quarantine;
   readonly scrub: Scrub;
   readonly clockCheck: ClockCheck;
@@ -28,6 +31,7 @@ export interface ReplicationComponents {
 
 interface ReplicationInputs extends CoreComponents {
   readonly disks: DiskReports;
+  readonly flow: FlowControl;
   readonly clusterCreated: () => void;
 }
 
@@ -38,26 +42,10 @@ export function createReplicationComponents(
   const { platform, log, topology, dataDirectory, settings } = options;
   const { clock } = platform;
   const { node } = options.identity;
-  const { engine, version, transport, messenger, disks, clusterCreated } = inputs;
+  const { engine, version, messenger, clusterCreated } = inputs;
   const { durable } = engine;
-  const snapshotSender = new SnapshotSender({
-    pace: options.pace,
-    platform,
-    engine,
-    dataDirectory,
-    log,
-    transport: () => transport,
-    bytesPerSecond: () => settings.values['snapshot-rate'],
-  });
-  const snapshotInstaller = new SnapshotInstaller({
-    platform,
-    engine,
-    dataDirectory,
-    log,
-    firstSpan: (group) => topology.firstSpan(group),
-    isFrozen: (replica) => isFrozen(replica, topology.list),
-  });
-  const diskRelief = new DiskRelief({ disks, replicas: durable.replicas, snapshots: snapshotSender });
+  const catchUp = createCatchUpComponents(options, inputs);
+  const { snapshotSender, snapshotInstaller } = catchUp;
   const quarantine = new Quarantine({
     clock,
     disk: platform.disk,
@@ -98,5 +86,41 @@ export function createReplicationComponents(
     electionTicks,
     idleHeartbeatTicks: idleHeartbeatTicksOf(electionTicks),
   });
-  return { snapshotSender, snapshotInstaller, diskRelief, quarantine, scrub, clockCheck, timeLag, bootstrap, quiescer };
+  return { ...catchUp, quarantine, scrub, clockCheck, timeLag, bootstrap, quiescer };
+}
+
+function createCatchUpComponents(
+  { platform, log, topology, dataDirectory, settings, pace }: ClusterNodeOptions,
+  { engine, transport, messenger, disks, flow }: ReplicationInputs,
+): Pick<ReplicationComponents, 'snapshotSender' | 'snapshotInstaller' | 'diskRelief' | 'lags'> {
+  const { replicas } = engine.durable;
+  const snapshotSender = new SnapshotSender({
+    pace,
+    platform,
+    engine,
+    dataDirectory,
+    log,
+    transport: () => transport,
+    bytesPerSecond: () => settings.values['snapshot-rate'],
+    flow,
+    disks,
+  });
+  const snapshotInstaller = new SnapshotInstaller({
+    platform,
+    engine,
+    dataDirectory,
+    log,
+    firstSpan: (group) => topology.firstSpan(group),
+    isFrozen: (replica) => isFrozen(replica, topology.list),
+  });
+  const diskRelief = new DiskRelief({ disks, replicas, snapshots: snapshotSender });
+  const lags = new ReplicaLags({
+    node: topology.self.id,
+    messenger,
+    replicas,
+    flow,
+    leftToSend: (group, to) => snapshotSender.slotsLeft(group, to),
+    leftToInstall: (group) => snapshotInstaller.chunksLeft.get(group),
+  });
+  return { snapshotSender, snapshotInstaller, diskRelief, lags };
 }

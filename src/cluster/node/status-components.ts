@@ -1,10 +1,13 @@
 /** Creates the components with which nodes tell each other their state, and those that move leaders because of it. */
+import type { NodeId } from '../../base/ids.ts';
+import type { Engine } from '../../partition/replica/engine.ts';
 import type { TransactionStats } from '../../txn/transaction-stats.ts';
 import { DataBound } from '../eviction/data-bound.ts';
 import { ClientQueries } from '../members/client-queries.ts';
 import { Colocation } from '../members/colocation.ts';
 import { NodeDiscovery } from '../members/discovery.ts';
 import { DiskReports } from '../members/health/disk-reports.ts';
+import { FlowControl } from '../members/health/flow-control.ts';
 import { Leaderships, type LeadershipsHost } from '../members/leaderships.ts';
 import { LongStepWarnings } from '../members/long-steps.ts';
 import { NodeHealth } from '../members/health/node-health.ts';
@@ -18,6 +21,7 @@ import type { ClusterNodeOptions } from './node-options.ts';
 export interface StatusComponents {
   readonly disks: DiskReports;
   readonly health: NodeHealth;
+  readonly flow: FlowControl;
   readonly dataBound: DataBound;
   readonly colocation: Colocation;
   readonly discovery: NodeDiscovery;
@@ -55,12 +59,13 @@ export function createStatusComponents(options: ClusterNodeOptions, inputs: Stat
       // A probe takes space in the log.
       if (options.space.level === 'ok') engine.probeDisk();
     },
-    changed: (state) => {
-      engine.isReluctant = state !== 'ok';
+    changed: () => {
       leaderships.moveAwayIfUnfit();
       discovery.onChange();
     },
   });
+  const isSick = health.isSick.bind(health);
+  const flow = new FlowControl({ node, messenger, data: durable.data, tickMs: values['heartbeat-interval'], isSick });
   const dataBound = new DataBound({
     node,
     platform,
@@ -83,7 +88,7 @@ export function createStatusComponents(options: ClusterNodeOptions, inputs: Stat
     leaderOf: (group) => routes.route(group).leader,
   });
   const discovery = new NodeDiscovery(messenger, node, (other) => transport.silenceMs(other));
-  const preferences = { topology, colocation, discovery, members: inputs.members };
+  const preferences = { topology, colocation, discovery, flow, members: inputs.members };
   const leaderships = new Leaderships({ node, platform, log, messenger, replicas, disks, health, ...preferences });
   const peers = new Peers({ messenger, node, bootEpoch });
   const longSteps = new LongStepWarnings({
@@ -98,6 +103,7 @@ export function createStatusComponents(options: ClusterNodeOptions, inputs: Stat
   return {
     disks,
     health,
+    flow,
     dataBound,
     colocation,
     discovery,
@@ -108,4 +114,12 @@ export function createStatusComponents(options: ClusterNodeOptions, inputs: Stat
     reports,
     peerClients,
   };
+}
+
+/** Called for each Raft tick. */
+export function tickStatus({ health, flow, leaderships }: StatusComponents, engine: Engine, node: NodeId): void {
+  health.tick();
+  flow.tick(engine.ticking);
+  engine.isReluctant = health.state !== 'ok' || flow.isBehind(node);
+  if (flow.isBehind(node)) leaderships.transferIfNotServing();
 }

@@ -1,18 +1,19 @@
 /**
- * The entries that a leader writes while a follower gets a snapshot.
+ * The entries that a leader writes while a follower is absent, or gets a snapshot.
  *
  * Problem: the follower needs them afterwards, but the log in memory is bounded. If they were dropped, it would need
- * another snapshot, again and again while clients write.
+ * a snapshot, again and again while clients write.
  *
  * Idea: when the log is longer than it should be, the leader copies these entries to files, and the log may drop them.
- * After the installation it sends them as ordinary appends. They are committed, so they are valid in any term. Raft's
+ * When the follower is ready, it sends them as appends. They are committed, so they are valid in any term. Raft's
  * core sends nothing to a follower that it believes is receiving a snapshot, and resumes by itself when the follower
  * has reached its log. The backlog ends only when the follower is near the end of that log, because the log's beginning
  * moves on.
  *
  * Bound: LOG_MEMORIES times `log-memory-size`, plus twice the snapshot. So one snapshot of any size is enough while
  * clients write less than it sends, and its installation is no slower. Beyond the bound the follower gets another
- * snapshot.
+ * snapshot. For an absent follower the bound is the first of these, or twice the partition if that is less: a snapshot
+ * is then cheaper. The files end with the leader's term.
  *
  * Rejected: slowing the writers. They would have to fit into the log's memory for the whole copy, which takes minutes.
  *
@@ -29,6 +30,8 @@ import { draftMessage } from '../../raft/messages.ts';
 import type { FollowerProgress } from '../../raft/progress.ts';
 import { type Entry, MESSAGE_TYPES, type Message } from '../../raft/types.ts';
 import type { Transport } from '../../transport/transport.ts';
+import type { DiskReports } from '../members/health/disk-reports.ts';
+import type { FlowControl } from '../members/health/flow-control.ts';
 import { RAFT } from '../members/raft-messages.ts';
 import { entryStream } from '../message-streams.ts';
 import { encodedMessage } from './snapshot-format.ts';
@@ -53,6 +56,8 @@ export interface BacklogHost {
   readonly transport: Pick<Transport, 'begin' | 'end' | 'flush' | 'isBusy'>;
   readonly stage: SnapshotStage;
   readonly replica: Replica;
+  readonly flow: Pick<FlowControl, 'admitsBacklog'>;
+  readonly disks: Pick<DiskReports, 'hasSpace'>;
 }
 
 interface KeptFile {
@@ -64,11 +69,12 @@ interface KeptFile {
 export class Backlog {
   /** Size of the snapshot, as far as it was sent. */
   snapshotBytes = 0;
-  /** The follower has installed the snapshot, and gets the entries. */
-  isSending = false;
+  /** True while the follower is to get these entries instead of a new snapshot. */
+  replacesSnapshot = false;
   readonly #host: BacklogHost;
   readonly #to: NodeId;
   readonly #term: Term;
+  readonly #startIndex: LogIndex;
   /** In order, without gaps. */
   readonly #files: KeptFile[] = [];
   /** The follower has the entries up to here, or gets them from the snapshot and the files. */
@@ -76,12 +82,14 @@ export class Backlog {
   #timer: TimerHandle | null = null;
   #writing: Promise<void> | null = null;
   #isOver = false;
+  #followsSnapshot = true;
 
-  /** `index`: the last entry in the snapshot that `message` announces. */
-  constructor(host: BacklogHost, { to, term }: Message, index: LogIndex) {
+  /** `index`: the last entry that the follower has, or gets with its snapshot. */
+  constructor(host: BacklogHost, { to, term }: Pick<Message, 'to' | 'term'>, index: LogIndex) {
     this.#host = host;
     this.#to = to;
     this.#term = term;
+    this.#startIndex = index;
     this.#keptIndex = index;
     this.#keepLater();
   }
@@ -115,17 +123,24 @@ export class Backlog {
       const before = this.#keptIndex;
       const last = before + entries.length;
       const content = encodedMessage(this.#appendOf({ index: before, term: replica.core.termAt(before) }, entries));
-      const memories = replica.disks !== undefined ? LOG_MEMORIES : LOG_MEMORIES_IN_MEMORY;
-      const bytesMax = memories * replica.window.configuredBytes + 2 * this.snapshotBytes;
-      if (this.#files.reduce((sum, { bytes }) => sum + bytes, content.length) > bytesMax)
-        throw new Error(`clients have written more than ${bytesMax} bytes; raise snapshot-rate or log-memory-size`);
-      if (replica.disks !== undefined && replica.disks.space.level !== 'ok')
-        throw new Error('the disk is below its reserve');
+      await this.#mustHaveRoom(this.#files.reduce((sum, { bytes }) => sum + bytes, content.length));
       const file = { name: `backlog-${this.#to}-${last}`, last, bytes: content.length };
       await stage.addFile(file.name, content);
       this.#files.push(file);
       this.#keptUpTo(last);
     }
+  }
+
+  async #mustHaveRoom(bytes: number): Promise<void> {
+    const { disks, window, data, range } = this.#host.replica;
+    const memories = disks === undefined ? LOG_MEMORIES_IN_MEMORY : LOG_MEMORIES;
+    const bytesMax = memories * window.configuredBytes + 2 * this.snapshotBytes;
+    const settings = this.#followsSnapshot ? 'snapshot-rate or log-memory-size' : 'log-memory-size';
+    if (bytes > bytesMax) throw new Error(`clients have written more than ${bytesMax} bytes; raise ${settings}`);
+    if (disks !== undefined && disks.space.level !== 'ok') throw new Error('the disk is below its reserve');
+    // The size of the tables lacks the latest writes.
+    if (!this.#followsSnapshot && bytes > 2 * ((await data.sizeOf(range)) + window.keepBytes))
+      throw new Error('a snapshot is smaller');
   }
 
   /** The entries of the next file; none while the log can hold them, or they are too few. */
@@ -160,28 +175,43 @@ export class Backlog {
   // -------------------------------------------------------------------------------------------------------------
   // Sending
 
-  /** The follower has installed the snapshot. Resolves when it needs no files any more, or cannot be helped by them. */
+  /** Keeps entries while the follower is absent, and then sends them. Resolves as `send` does. */
+  async sendOnReturn(): Promise<void> {
+    this.#followsSnapshot = false;
+    this.replacesSnapshot = true;
+    this.#keptUpTo(this.#keptIndex);
+    while (this.#follower()?.isThere === false) {
+      if (this.#host.replica.disks?.space.isTight === true) this.#giveUp('the disk is near its reserve');
+      else await this.#sleep(KEEP_LOOK_MS);
+    }
+    if (this.#follower()?.hasMemory === true) await this.send();
+  }
+
+  #sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.#host.platform.timers.after(ms, resolve));
+  }
+
+  /** Resolves when the follower needs no files any more, or cannot be helped by them. */
   async send(): Promise<void> {
-    this.isSending = true;
+    this.replacesSnapshot = true;
     try {
       await this.#send();
     } catch (error) {
       this.#giveUp(error);
     }
-    this.isSending = false;
+    this.replacesSnapshot = false;
   }
 
   async #send(): Promise<void> {
     const { platform, replica, transport, stage, log } = this.#host;
-    const { clock, timers } = platform;
+    const { clock } = platform;
     // The follower holds recent entries in memory. This rate is more than a leader accepts from its clients, and bounds
     // that memory.
     const throttle = new Throttle(
       platform,
       () => ((replica.window.keepBytes + 2 * LOG_BYTES_MAX) * 1_000) / replica.window.requestWindowMs,
     );
-    if (this.#files.length > 0)
-      log.info('sends the entries that follow a snapshot', { group: replica.group, to: this.#to });
+    if (this.#files.length > 0) log.info(`sends ${this.#name()}`, { group: replica.group, to: this.#to });
     let match = 0;
     let sentIndex = 0;
     let progressMs = clock.monotonicMs();
@@ -189,6 +219,7 @@ export class Backlog {
     for (let follower = this.#follower(); follower !== undefined; follower = this.#follower()) {
       // It has lost its disk.
       if (follower.match < match) return;
+      if (!this.#followsSnapshot && this.#needsSnapshot(follower)) return;
       const nowMs = clock.monotonicMs();
       const isHeldUp =
         (follower.isFull && follower.isRecentlyActive) || transport.isBusy(this.#to, entryStream(replica.group));
@@ -205,11 +236,24 @@ export class Backlog {
         await stage.removeFile(first.name);
       } else if (next !== undefined && follower.state === 'snapshot' && !follower.isFull) {
         await throttle.pass(next.bytes);
+        await this.#untilAdmitted(next.bytes);
+        // Time spent waiting here does not count towards the timeout.
+        progressMs += clock.monotonicMs() - nowMs;
         this.#sendAfter(match, decodeMessage(await stage.readFile(next.name)));
         sentIndex = next.last;
         sentMs = clock.monotonicMs();
-      } else await new Promise<void>((resolve) => timers.after(SEND_LOOK_MS, resolve));
+      } else await this.#sleep(SEND_LOOK_MS);
     }
+  }
+
+  /** It lacks entries before the files, or has a full disk, which only a snapshot frees (rebalancing/disk-relief.ts). */
+  #needsSnapshot({ next }: FollowerProgress): boolean {
+    return next <= this.#startIndex || !this.#host.disks.hasSpace(this.#to);
+  }
+
+  async #untilAdmitted(bytes: number): Promise<void> {
+    while (this.#follower() !== undefined && !this.#host.flow.admitsBacklog(this.#to, bytes))
+      await this.#sleep(SEND_LOOK_MS);
   }
 
   /** Leaves out the entries up to `match`: a follower ignores an append that begins before its commit index. */
@@ -235,8 +279,12 @@ export class Backlog {
       to: this.#to,
       error: error instanceof Error ? error.message : String(error),
     };
-    if (!this.#isOver) log.warn('cannot keep the entries that follow a snapshot', fields);
+    if (!this.#isOver) log[this.#followsSnapshot ? 'warn' : 'info'](`cannot keep ${this.#name()}`, fields);
     this.stop();
+  }
+
+  #name(): string {
+    return this.#followsSnapshot ? 'the entries that follow a snapshot' : 'the entries that a follower has missed';
   }
 
   /** Stops keeping and sending entries. */

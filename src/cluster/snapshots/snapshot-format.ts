@@ -80,3 +80,7 @@ export function encodedMessage(message: Message): Uint8Array {
   encodeMessage(message, writer);
   return writer.finishCopy();
 }
+
+export function bytesOf(records: readonly RawRecord[]): number {
+  return records.reduce((sum, { key, sealed }) => sum + key.length + sealed.length, 0);
+}

@@ -18,6 +18,7 @@ import type { LogCheckpoint } from '../../storage/log/types.ts';
 import type { SnapshotSize } from '../../storage/space/disk-space.ts';
 import type { Channel } from '../../transport/channel.ts';
 import { KeepAlive } from '../members/keep-alive.ts';
+import { Turns } from '../turns.ts';
 import { SNAPSHOT_PURPOSES, type SnapshotPurpose } from './snapshot-format.ts';
 import { type CheckedHeader, type SnapshotDestination, SnapshotReception } from './snapshot-reception.ts';
 import { SnapshotStage } from './snapshot-stage.ts';
@@ -28,7 +29,7 @@ import { type InstallTarget, installStaged, resumeInstallation } from './staged-
  * checks, in ms.
  */
 const REBUILD_WAIT_MS = 30_000;
-const REBUILD_POLL_MS = 50;
+const POLL_MS = 50;
 /** Longest time that a staged snapshot waits for the decision of Raft's core, in ms. */
 const DECISION_MS = 1_000;
 
@@ -44,6 +45,8 @@ export interface SnapshotInstallerOptions {
 }
 
 export class SnapshotInstaller implements SnapshotDestination {
+  /** Of the installations under way. */
+  readonly chunksLeft = new Map<GroupId, number>();
   readonly #options: SnapshotInstallerOptions;
   /** Staged snapshots that wait for the decision of Raft's core, by group. */
   readonly #offered = new Map<GroupId, (isInstalled: boolean) => void>();
@@ -53,6 +56,7 @@ export class SnapshotInstaller implements SnapshotDestination {
   /** Installations under way, which use the data store. */
   readonly #installations = new Set<Promise<unknown>>();
   readonly #channels = new Set<Channel>();
+  readonly #turns = new Turns();
   #isClosed = false;
 
   constructor(options: SnapshotInstallerOptions) {
@@ -169,7 +173,7 @@ export class SnapshotInstaller implements SnapshotDestination {
     if (replica.replacement.canRebuildFrom(at) === 'later' && (await this.#offerToCore(group, message))) return true;
     const deadlineMs = clock.monotonicMs() + REBUILD_WAIT_MS;
     while (replica.replacement.canRebuildFrom(at) === 'later' && clock.monotonicMs() < deadlineMs) {
-      await new Promise<void>((resolve) => timers.after(REBUILD_POLL_MS, resolve));
+      await new Promise<void>((resolve) => timers.after(POLL_MS, resolve));
     }
     if (this.#isClosed || replica.replacement.canRebuildFrom(at) !== 'now') return false;
     this.#installing.add(group);
@@ -237,8 +241,10 @@ export class SnapshotInstaller implements SnapshotDestination {
     const stage = this.#stage(replica.group, storage);
     const staged = await stage.open();
     assert(staged !== undefined, 'a snapshot is installed from its staged files');
+    this.chunksLeft.set(replica.group, staged.end.chunkCount);
     await replica.applier.suspend();
     const checkpoint = await installStaged(this.#targetOf(replica, storage), staged);
+    this.chunksLeft.delete(replica.group);
     await continueFrom(checkpoint, decodePartitionState(checkpoint.state));
     await stage.clear();
     return checkpoint;
@@ -259,7 +265,13 @@ export class SnapshotInstaller implements SnapshotDestination {
   }
 
   #targetOf({ group, slots }: Pick<Replica, 'group' | 'slots'>, storage: StorageClass): InstallTarget {
-    return { group, slots, storage, isClosed: () => this.#isClosed };
+    const { clock, timers } = this.#options.platform;
+    const beforeChunk = async (bytes: number, chunksLeft: number): Promise<void> => {
+      if (this.#installing.has(group)) this.chunksLeft.set(group, chunksLeft);
+      while (!this.#isClosed && !this.#turns.take(clock.monotonicMs(), storage.data.writeRateMax, bytes))
+        await new Promise<void>((resolve) => timers.after(POLL_MS, resolve));
+    };
+    return { group, slots, storage, beforeChunk, isClosed: () => this.#isClosed };
   }
 
   #stage(group: GroupId, { files }: StorageClass = this.#options.engine.durable): SnapshotStage {

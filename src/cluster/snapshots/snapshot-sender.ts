@@ -7,7 +7,7 @@
  * The receiver answers once: installed or not. Then it gets the entries that were written meanwhile (backlog.ts).
  */
 import type { BackgroundPace } from '../../base/background-pace.ts';
-import type { NodeId } from '../../base/ids.ts';
+import type { GroupId, LogIndex, NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Platform } from '../../base/platform.ts';
 import { decode, encode } from '../../base/schema.ts';
@@ -19,17 +19,19 @@ import { partitionRange } from '../../partition/records/ranges.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { draftMessage } from '../../raft/messages.ts';
+import type { FollowerProgress } from '../../raft/progress.ts';
 import { MESSAGE_TYPES, type Message } from '../../raft/types.ts';
-import { recordKeyLength } from '../../storage/data/keys.ts';
-import type { RecordIterator } from '../../storage/data/types.ts';
+import { recordKeyLength, slotOfRecord } from '../../storage/data/keys.ts';
+import type { RawRecord, RecordIterator } from '../../storage/data/types.ts';
 import { checkRawRecord } from '../../storage/data/versions.ts';
 import type { Channel } from '../../transport/channel.ts';
 import { PURPOSES } from '../../transport/handshake.ts';
 import type { Transport } from '../../transport/transport.ts';
 import { KeepAlive } from '../members/keep-alive.ts';
 import { type MessageSpec, sendOver } from '../message-table.ts';
-import { Backlog } from './backlog.ts';
+import { Backlog, type BacklogHost } from './backlog.ts';
 import {
+  bytesOf,
   encodedMessage,
   SNAPSHOT_END,
   SNAPSHOT_HEADER,
@@ -50,7 +52,7 @@ const UNSENT_BYTES_MAX = 4 * 1024 * 1024;
 /** Maximum number of concurrent streams; each takes memory, and keeps old files of LevelDB. */
 const STREAMS_MAX = 16;
 
-export interface SnapshotSenderOptions {
+export interface SnapshotSenderOptions extends Pick<BacklogHost, 'flow' | 'disks'> {
   readonly platform: Platform;
   readonly pace: BackgroundPace;
   readonly engine: Pick<Engine, 'storageOf'>;
@@ -67,13 +69,50 @@ export class SnapshotSender {
   readonly #sending = new Set<string>();
   /** Keyed like `#sending`. */
   readonly #backlogs = new Map<string, Backlog>();
+  /** Keyed like `#sending`. Records are sent in the order of their slots. */
+  readonly #slotsLeft = new Map<string, number>();
   readonly #channels = new Set<Channel>();
   readonly #throttle: Throttle;
+  /** The followers for whose present absence a backlog was begun. Each term has new objects. */
+  readonly #absent = new WeakSet<FollowerProgress>();
   #isClosed = false;
 
   constructor(options: SnapshotSenderOptions) {
     this.#options = options;
     this.#throttle = new Throttle(options.platform, options.bytesPerSecond);
+  }
+
+  /** Undefined unless a snapshot of the group is being sent to that node. */
+  slotsLeft(group: GroupId, to: NodeId): number | undefined {
+    return this.#slotsLeft.get(nameOf(group, to));
+  }
+
+  /** Begins backlogs for the absent followers of logs that may soon drop entries. */
+  keepForAbsent(replicas: Iterable<Replica>): void {
+    for (const replica of replicas) {
+      const { core, window } = replica;
+      for (const follower of core.followers()) {
+        if (follower.isThere) this.#absent.delete(follower);
+        else if (!this.#absent.has(follower) && 2 * window.memoryBytes > window.keepBytes)
+          this.#keep(replica, follower);
+      }
+    }
+  }
+
+  #keep(replica: Replica, follower: FollowerProgress): void {
+    const { core, group } = replica;
+    const { id: to, match } = follower;
+    const name = nameOf(group, to);
+    // A new leader does not know what an absent follower has.
+    const index = match === 0 ? core.firstIndex - 1 : match;
+    if (index < core.firstIndex - 1 || this.#sending.has(name) || this.#backlogs.has(name)) return;
+    this.#absent.add(follower);
+    this.#withBacklog(replica, { to, term: core.term, index }, (backlog) => backlog.sendOnReturn())
+      .catch((error: unknown) => this.#options.log.warn('could not delete kept entries', { group, to, error }))
+      .finally(() => {
+        // The core may have asked for a snapshot meanwhile, and asks again if the follower still needs one.
+        if (!this.#isClosed && !this.#sending.has(name)) core.reportSnapshot(to, false);
+      });
   }
 
   /** Sends the snapshot that Raft asks for, and reports to it how that ended. */
@@ -88,14 +127,14 @@ export class SnapshotSender {
   }
 
   #send(replica: Replica, message: Message, purpose: SnapshotPurpose): void {
-    const name = `${replica.group}:${message.to}`;
+    const name = nameOf(replica.group, message.to);
     const report = (isInstalled: boolean): void => {
       if (this.#isClosed || purpose !== SNAPSHOT_PURPOSES.catchUp) return;
       replica.core.reportSnapshot(message.to, isInstalled);
       replica.wake();
     };
-    // The follower has fallen behind the log again, and the backlog has what it lacks.
-    if (purpose === SNAPSHOT_PURPOSES.catchUp && this.#backlogs.get(name)?.isSending === true) return;
+    // The follower has fallen behind the log, and the backlog has what it lacks.
+    if (purpose === SNAPSHOT_PURPOSES.catchUp && this.#backlogs.get(name)?.replacesSnapshot === true) return;
     if (this.#sending.has(name) || this.#sending.size >= STREAMS_MAX) {
       // Without a report, the core would wait for ever for the end of a stream that never began.
       report(false);
@@ -107,9 +146,7 @@ export class SnapshotSender {
       report(isInstalled);
     };
     const delivered =
-      purpose === SNAPSHOT_PURPOSES.catchUp
-        ? this.#catchUp(replica, message, name)
-        : this.#deliver(replica, message, null);
+      purpose === SNAPSHOT_PURPOSES.catchUp ? this.#catchUp(replica, message) : this.#deliver(replica, message, null);
     delivered.then(
       (isInstalled) => {
         sent(isInstalled);
@@ -125,19 +162,27 @@ export class SnapshotSender {
   }
 
   /** Sends the snapshot and its backlog. Resolves with whether the snapshot was installed. */
-  async #catchUp(replica: Replica, message: Message, name: string): Promise<boolean> {
-    const { platform, log, transport, dataDirectory, engine } = this.#options;
-    const stage = new SnapshotStage(engine.storageOf(replica).files, dataDirectory, replica.group);
-    const backlog = new Backlog(
-      { platform, log, transport: transport(), stage, replica },
-      message,
-      replica.appliedIndex,
-    );
-    this.#backlogs.set(name, backlog);
-    try {
+  #catchUp(replica: Replica, message: Message): Promise<boolean> {
+    return this.#withBacklog(replica, { ...message, index: replica.appliedIndex }, async (backlog) => {
       const isInstalled = await this.#deliver(replica, message, backlog);
       if (isInstalled) await backlog.send();
       return isInstalled;
+    });
+  }
+
+  async #withBacklog<T>(
+    replica: Replica,
+    start: Pick<Message, 'to' | 'term'> & { readonly index: LogIndex },
+    use: (backlog: Backlog) => Promise<T>,
+  ): Promise<T> {
+    const { platform, log, transport, dataDirectory, engine, flow, disks } = this.#options;
+    const name = nameOf(replica.group, start.to);
+    const stage = new SnapshotStage(engine.storageOf(replica).files, dataDirectory, replica.group);
+    const host = { platform, log, transport: transport(), stage, replica, flow, disks };
+    const backlog = new Backlog(host, start, start.index);
+    this.#backlogs.set(name, backlog);
+    try {
+      return await use(backlog);
     } finally {
       this.#backlogs.delete(name);
       // A node that closes leaves its directory alone; the next start deletes the files.
@@ -179,19 +224,41 @@ export class SnapshotSender {
       const stream = new SnapshotStream(channel, this.#options.platform);
       try {
         await stream.send(SNAPSHOT_HEADER, header);
-        const end = await sendRecords(stream, iterator, this.#options.pace, (bytes) => {
-          if (backlog !== null) backlog.snapshotBytes += bytes;
-          return this.#throttle.pass(bytes);
-        });
+        const end = await this.#sendRecords(stream, iterator, { replica, to: message.to, backlog });
         if (!stream.isAnswered) await stream.send(SNAPSHOT_END, end);
         return await stream.result();
       } finally {
         stream.stop();
+        this.#slotsLeft.delete(nameOf(replica.group, message.to));
         this.#channels.delete(channel);
         channel.close();
       }
     } finally {
       await iterator.close();
+    }
+  }
+
+  /** Ends early if the receiver refuses the snapshot: it may be busy with another one, and is to be asked again soon. */
+  async #sendRecords(
+    stream: SnapshotStream,
+    iterator: RecordIterator,
+    { replica, to, backlog }: { readonly replica: Replica; readonly to: NodeId; readonly backlog: Backlog | null },
+  ): Promise<SnapshotEnd> {
+    const read = (): Promise<readonly RawRecord[]> => iterator.next(RECORDS_PER_MESSAGE, BYTES_PER_MESSAGE);
+    for (let recordCount = 0, chunkCount = 0; ; chunkCount++) {
+      // Clients gain nothing from a pause while their partition waits for this snapshot.
+      const isUrgent = isNeededForMajority(replica, to);
+      const records = await (isUrgent ? read() : this.#options.pace.run(read));
+      const [first] = records;
+      if (first === undefined || stream.isAnswered) return { recordCount, chunkCount };
+      runAs('snapshot', () => {
+        for (const record of records) checkRawRecord(record, recordKeyLength(record.key));
+      });
+      recordCount += records.length;
+      this.#slotsLeft.set(nameOf(replica.group, to), Math.max(0, replica.slots.last - slotOfRecord(first.key)));
+      if (backlog !== null) backlog.snapshotBytes += bytesOf(records);
+      await this.#throttle.pass(bytesOf(records));
+      await runAs('snapshot', () => stream.send(SNAPSHOT_RECORDS, records));
     }
   }
 
@@ -208,26 +275,17 @@ export class SnapshotSender {
   }
 }
 
-/** Ends early if the receiver refuses the snapshot: it may be busy with another one, and is to be asked again soon. */
-async function sendRecords(
-  stream: SnapshotStream,
-  iterator: RecordIterator,
-  pace: BackgroundPace,
-  mayLeave: (bytes: number) => Promise<void>,
-): Promise<SnapshotEnd> {
-  let recordCount = 0;
-  let chunkCount = 0;
-  for (;;) {
-    const records = await pace.run(() => iterator.next(RECORDS_PER_MESSAGE, BYTES_PER_MESSAGE));
-    if (records.length === 0 || stream.isAnswered) return { recordCount, chunkCount };
-    runAs('snapshot', () => {
-      for (const record of records) checkRawRecord(record, recordKeyLength(record.key));
-    });
-    recordCount += records.length;
-    chunkCount++;
-    await mayLeave(records.reduce((sum, { key, sealed }) => sum + key.length + sealed.length, 0));
-    await runAs('snapshot', () => stream.send(SNAPSHOT_RECORDS, records));
-  }
+function nameOf(group: GroupId, to: NodeId): string {
+  return `${group}:${to}`;
+}
+
+/** True if the group cannot commit before this follower has its snapshot. */
+function isNeededForMajority({ core }: Replica, to: NodeId): boolean {
+  const { voters } = core.confState;
+  const missing = core
+    .followers()
+    .filter(({ id, isThere, state }) => voters.includes(id) && (!isThere || state === 'snapshot'));
+  return missing.some(({ id }) => id === to) && 2 * missing.length >= voters.length;
 }
 
 /** Messages over one connection, which the receiver answers at the end. */

@@ -15,13 +15,15 @@ import type { StorageClass } from '../../partition/replica/storage-class.ts';
 import { decodeMessage } from '../../raft/codec.ts';
 import { sealRecord } from '../../storage/data/records.ts';
 import type { LogCheckpoint } from '../../storage/log/types.ts';
-import { SNAPSHOT_PURPOSES } from './snapshot-format.ts';
+import { bytesOf, SNAPSHOT_PURPOSES } from './snapshot-format.ts';
 import type { SnapshotStage, StagedSnapshot } from './snapshot-stage.ts';
 
 export interface InstallTarget extends Pick<Replica, 'group' | 'slots'> {
   readonly storage: StorageClass;
   /** True once the node is being closed. */
   readonly isClosed: () => boolean;
+  /** Called before each chunk. Resolves when the store can take its bytes without stalling. */
+  readonly beforeChunk: (bytes: number, chunksLeft: number) => Promise<void>;
 }
 
 /** Resolves when the data is durable. */
@@ -39,7 +41,9 @@ export async function installStaged(target: InstallTarget, staged: StagedSnapsho
   for (let chunk = 0; chunk < staged.end.chunkCount; chunk++) {
     // The same as a crash here: the next start finishes the installation, or asks for another copy.
     if (isClosed()) throw new Error('the node is being closed');
-    await install.write(await staged.read(chunk));
+    const records = await staged.read(chunk);
+    await target.beforeChunk(bytesOf(records), staged.end.chunkCount - chunk);
+    await install.write(records);
   }
   await install.finish({ index, term, state });
   const answers = encode(CARRIED_ANSWERS, decode(CARRIED_ANSWERS, staged.header.answers));

@@ -34,6 +34,8 @@ export interface ReleaseNeed {
 
 /** Data must be read from the store. */
 export type DataNeed =
+  /** A key that is not in memory (stored/cold-keys.ts). */
+  | { readonly kind: 'cold'; readonly name: KeyName; readonly read: () => Promise<unknown> }
   /** A long value that is no string. */
   | { readonly kind: 'key'; readonly name: KeyName }
   /** Pages of a long string. */

@@ -8,7 +8,7 @@ export type JobState =
   | 'deferred'
   /** An earlier request of its session waits. */
   | 'behind'
-  /** The earlier requests of its session are done, and it starts before all deferred ones. */
+  /** The earlier requests of its session are done, and it starts before all deferred ones if time is left. */
   | 'released'
   | 'running'
   /** Its evaluation continues in the next tick. */

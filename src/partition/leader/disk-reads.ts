@@ -74,7 +74,7 @@ export class DiskReads implements JobHolder {
       waitTable.refuse(job, tryAgain('its keys did not stay in memory; raise maxmemory'));
       return;
     }
-    if (job.deadlineMs <= this.#host.clock.monotonicMs()) {
+    if (Math.max(job.deadlineMs, this.#host.graceUntilMs) <= this.#host.clock.monotonicMs()) {
       waitTable.refuse(job, job.refusal('its keys could not be loaded in time'));
       return;
     }
@@ -96,8 +96,10 @@ export class DiskReads implements JobHolder {
     if (!this.#parts.evaluator.isOver && !(error instanceof WrongPartition)) this.#host.reader.fail(error);
   }
 
-  #read(job: Job, need: DataNeed): Promise<void> {
+  #read(job: Job, need: DataNeed): Promise<unknown> {
     switch (need.kind) {
+      case 'cold':
+        return need.read();
       case 'key':
         return this.#loadKey(need.name, job);
       case 'pages':

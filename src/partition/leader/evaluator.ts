@@ -76,6 +76,8 @@ export class Evaluator {
   readonly #host: LeaderHost;
   readonly #parts: EvaluatorParts;
   readonly #args = new Args();
+  /** The size of the batch when the present job began. */
+  #bytesBefore = 0;
 
   constructor(host: LeaderHost, parts: EvaluatorParts) {
     this.#host = host;
@@ -112,6 +114,7 @@ export class Evaluator {
   beginJob(job: Job): void {
     this.#begin(job, job.call === null || tellsTime(job.call));
     const { view } = this;
+    this.#bytesBefore = this.batch.sizeBytes;
     view.reads.related.beginJob(job);
     view.mayPause = true;
     view.mayWait = job.call !== null && !job.isUnblocked;
@@ -140,9 +143,15 @@ export class Evaluator {
   // Running
 
   /** Runs the commands of the job, and throws whatever they throw. */
-  run({ call, transaction }: Job): Reply {
-    if (call !== null) return this.#runCall(call);
-    return runTransaction(this.view, this.#args, mustExist(transaction, 'a job holds a call or a transaction'));
+  run(job: Job): Reply {
+    const { cold } = this.view.stored;
+    cold.request = job;
+    try {
+      if (job.call !== null) return this.#runCall(job.call);
+      return runTransaction(this.view, this.#args, mustExist(job.transaction, 'a job holds a call or a transaction'));
+    } finally {
+      cold.request = null;
+    }
   }
 
   /**
@@ -193,6 +202,7 @@ export class Evaluator {
   /** Runs a read. Undoes it and returns undefined if the answer cannot leave now. */
   tryRead(call: JobCall): Reply | undefined {
     const { view } = this;
+    view.stored.cold.request = call;
     try {
       const reply = this.#runCall(call);
       if (!view.hasChanged && view.outbox.count === 0 && view.reads.observedIndex <= this.#host.commitIndex) {
@@ -203,6 +213,8 @@ export class Evaluator {
     } catch (thrown) {
       if (thrown instanceof AssertionFailure) throw thrown;
       if (thrown instanceof Unfinished) thrown.steps.return(null);
+    } finally {
+      view.stored.cold.request = null;
     }
     view.undoAll();
     return undefined;
@@ -286,7 +298,10 @@ export class Evaluator {
     if (view.outbox.count !== 0) batch.announce(view.outbox.takeAll());
     const leaseEvents = this.lockObserver.countChanges();
     if (leaseEvents.length !== 0) batch.announce(leaseEvents);
-    if (job !== null) answers.addWrite(job, reply);
+    if (job !== null) {
+      answers.addWrite(job, reply);
+      this.#host.chargeWrite(job, batch.sizeBytes - this.#bytesBefore);
+    }
     if (this.#host.isReported) this.#noteAuthor(job);
     batch.timeMs = view.clock.nowMs;
     if (view.live.expired.length !== 0) {

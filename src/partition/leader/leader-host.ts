@@ -3,6 +3,7 @@ import type { Announcement } from '../../commands/framework/publication.ts';
 import type { DataSnapshot, DataStore, RecordRange } from '../../storage/data/types.ts';
 import type { EvaluationHost } from '../evaluate/evaluation-context.ts';
 import type { MemoryBudget } from '../evaluate/cache/resident.ts';
+import type { Job } from '../evaluate/job.ts';
 import type { PartitionTime } from '../partition-time.ts';
 import type { RequestLedger } from '../records/request-ledger.ts';
 import type { Scanner } from '../records/scanner.ts';
@@ -37,9 +38,11 @@ export interface LeaderHost extends EvaluationHost {
   readonly takesUpkeep: boolean;
   /**
    * Called repeatedly while a write waits for room in the log. If the log is full only of entries that are kept for
-   * retries, room will come by itself, so the deadlines of requests are suspended.
+   * retries, or because of flow control, room will come by itself, so the deadlines of requests are suspended.
    */
   noteWaitForHeadroom(): void;
+  /** Counts a request's changes for flow control. The leader's own do not count, because they would starve requests. */
+  chargeWrite(job: Job, changedBytes: number): void;
   /** Size of the long entries that are not committed yet. */
   readonly longUncommittedBytes: number;
   /** Deadlines are suspended until this monotonic time (ms), because long-running work is making progress. */

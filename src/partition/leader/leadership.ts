@@ -146,7 +146,7 @@ export class Leadership {
   #mayServe(): boolean {
     const { core, appliedIndex, isQuarantined } = this.#replica;
     if (isQuarantined || this.#leaderState !== null || this.#isClosed) return false;
-    if (this.#role !== 'leader' || appliedIndex < this.#ownTermIndex) return false;
+    if (this.#role !== 'leader' || appliedIndex < this.#ownTermIndex || core.isTransferring) return false;
     // The core may have stepped down since its last Ready. `isListed` is checked last, because it is the most
     // expensive.
     return core.role === 'leader' && core.term === this.#term && this.#replica.isListed;
@@ -240,6 +240,7 @@ export class Leadership {
 
   /** Continues to lead if the other node did not take over in time. */
   tick(): void {
+    this.maybeServe();
     // A node that has stepped down has also ended the transfer.
     if (!this.#isTransferring || this.#hasWrittenLast || this.#replica.core.isTransferring || this.#isOver()) return;
     this.#isTransferring = false;

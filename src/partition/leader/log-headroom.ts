@@ -3,7 +3,8 @@
  *
  * Writes may overfill the log a little, and shorter ones further. So a bulk load stops before the writes that are
  * shorter than its own. Renewals and releases of locks may go furthest. A write that has had to wait continues only when
- * there is headroom for all kinds. Otherwise a flood of short writes would keep the longer ones out.
+ * there is headroom for all kinds. Otherwise a flood of short writes would keep the longer ones out. Acquisitions of
+ * locks do not wait for the rest of the queue.
  *
  * Hot path (bench: compat/bench, SET): `admits` runs once per write.
  */
@@ -32,6 +33,8 @@ export class LogHeadroom implements JobHolder {
   readonly #parts: HeadroomParts;
   /** In order of arrival. */
   readonly #waiting = new Set<Job>();
+  /** Those of them that acquire a lock. */
+  readonly #acquiring = new Set<Job>();
   #hasTask = false;
 
   constructor(host: LeaderHost, parts: HeadroomParts) {
@@ -48,6 +51,7 @@ export class LogHeadroom implements JobHolder {
     waitTable.suspend(job, LOG_FULL);
     waitTable.addHolder(job, this);
     this.#waiting.add(job);
+    if (isAcquiring(job)) this.#acquiring.add(job);
     if (!this.#hasTask) scheduler.addFirst(this.#resumeAll());
     this.#hasTask = true;
     return false;
@@ -55,6 +59,7 @@ export class LogHeadroom implements JobHolder {
 
   finish(job: Job): void {
     this.#waiting.delete(job);
+    this.#acquiring.delete(job);
   }
 
   #mayPass(job: Job, fullness: number): boolean {
@@ -64,20 +69,22 @@ export class LogHeadroom implements JobHolder {
 
   *#resumeAll(): Task {
     while (this.#waiting.size > 0) {
-      if (this.#parts.answers.fullnessForShort < 1) this.#resumeFirst();
-      else this.#host.noteWaitForHeadroom();
+      if (this.#parts.answers.fullnessForShort < 1) {
+        this.#resumeFirst(this.#waiting);
+        this.#resumeFirst(this.#acquiring);
+      } else this.#host.noteWaitForHeadroom();
       yield 'stalled';
     }
     this.#hasTask = false;
   }
 
-  #resumeFirst(): void {
+  #resumeFirst(jobs: ReadonlySet<Job>): void {
     const { waitTable } = this.#parts;
     this.#host.noteProgress();
     let left = RESUMED_PER_TICK;
-    for (const job of this.#waiting) {
+    for (const job of jobs) {
       if (left-- === 0) return;
-      this.#waiting.delete(job);
+      this.finish(job);
       if (!waitTable.isSuspended(job)) continue;
       waitTable.extendDeadline(job);
       waitTable.resume(job);
@@ -86,7 +93,10 @@ export class LogHeadroom implements JobHolder {
 }
 
 /** From 0 for a write that is almost long, to 1 for an empty one and for the acquisition of a lock. */
-function shortnessOf({ call, argumentBytes }: Job): number {
-  if (call?.command.lease?.verb === 'ACQUIRE') return 1;
-  return 1 - Math.log1p(argumentBytes) / Math.log1p(LONG_WRITE_BYTES);
+function shortnessOf(job: Job): number {
+  return isAcquiring(job) ? 1 : 1 - Math.log1p(job.argumentBytes) / Math.log1p(LONG_WRITE_BYTES);
+}
+
+function isAcquiring({ call }: Job): boolean {
+  return call?.command.lease?.verb === 'ACQUIRE';
 }

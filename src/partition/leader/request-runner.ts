@@ -121,6 +121,7 @@ export class RequestRunner {
     const { waitTable, waits, scheduler } = this.#parts;
     job.enter('running');
     if (waitTable.hasEarlier(job)) {
+      this.#parts.evaluator.view.stored.cold.readAhead(job);
       if (waits.isFull) waitTable.refuse(job, job.refusal(TOO_MANY_WAITING));
       else waitTable.putBehind(job);
       this.#parts.renewals.waitsBehind(job);
@@ -192,7 +193,11 @@ export class RequestRunner {
 
   #takeUp(job: Job): void {
     if (job.isCancelled) this.#parts.waitTable.cancel(job);
-    else if (job.state === 'deferred' || job.state === 'released') {
+    else if (job.state === 'released' && this.#parts.scheduler.isOutOfTime) {
+      // A pipeline that has waited for its first request must not run in one piece.
+      job.enter('running');
+      this.#parts.waitTable.defer(job, this.#parts.renewals.isUrgent(job));
+    } else if (job.state === 'deferred' || job.state === 'released') {
       if (!this.#parts.waitTable.dropIfLate(job)) this.#start(job);
     } else {
       job.enter('running');

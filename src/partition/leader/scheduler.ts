@@ -77,7 +77,11 @@ export class Scheduler {
 
   /** True if a new request must be deferred: others are already, or the time is used up. */
   get isUsedUp(): boolean {
-    return this.#deferred.length + this.#urgent.length !== 0 || this.#usedMs >= this.#sliceMs();
+    return this.#deferred.length + this.#urgent.length !== 0 || this.isOutOfTime;
+  }
+
+  get isOutOfTime(): boolean {
+    return this.#usedMs >= this.#sliceMs();
   }
 
   #sliceMs(): number {

@@ -64,6 +64,22 @@ export class RecordReader {
     return { timestamp, expiresAtMs, lockMark, value: assembleValue(decoded, pages) };
   }
 
+  mayHaveKey(namespace: Namespace, key: string): boolean {
+    return this.#data.mayHave(encodeRecordKey(this.#slotOf(key), namespace, key));
+  }
+
+  get hasSlowReads(): boolean {
+    return this.#data.hasSlowReads;
+  }
+
+  /** Reads a key's own record without blocking the thread. A value in pages is null. Rejects if it cannot be read. */
+  async fetchKey(namespace: Namespace, key: string): Promise<LoadedKey | undefined> {
+    const record = await this.#data.fetch(encodeRecordKey(this.#slotOf(key), namespace, key));
+    if (record === undefined) return undefined;
+    const { expiresAtMs, lockMark, value = null } = decodeKeyRecord(record.payload);
+    return { timestamp: record.timestamp, expiresAtMs, lockMark, value };
+  }
+
   /**
    * Like `readKey`, for any length. Undefined if the key changed during the read, or if `isOver` returns true: the data
    * may then be in the process of being replaced by another replica's copy.

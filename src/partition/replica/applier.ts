@@ -26,8 +26,8 @@ import { afterSplit, type SplitEntry, splitOff } from '../records/splits.ts';
 import type { ApplyPace } from './apply-pace.ts';
 
 export interface ApplierEvents {
-  /** LevelDB holds all entries up to `index`. */
-  applied(index: LogIndex): void;
+  /** LevelDB holds all entries up to `index`. Those of the last batch had this size. */
+  applied(index: LogIndex, bytes: number): void;
   /**
    * An entry to be applied changes the holds. It is applied after this has resolved, because changes that were
    * evaluated after the hold may be in the same entry. Never rejects.
@@ -255,7 +255,7 @@ export class Applier {
       if (split !== null) this.#events.hasSplit(split);
       if (hasFrozen) this.#events.hasFrozen();
       this.#pace.pause(changes.count / Math.max(1, bytes));
-      this.#events.applied(index);
+      this.#events.applied(index, bytes);
       if (this.#queue.length > 0) this.#pumpSoon();
     };
     const apply = (): void => {

@@ -12,6 +12,7 @@ import type { RaftCore } from '../../raft/core.ts';
 import type { ConfState } from '../../raft/types.ts';
 import type { DataSnapshot, DataStore, RecordRange } from '../../storage/data/types.ts';
 import type { RecordFeature } from '../evaluate/evaluation-context.ts';
+import type { Job } from '../evaluate/job.ts';
 import { Leadership, type LeadingReplica } from '../leader/leadership.ts';
 import { COMPACT_AGAIN_MS, FULLNESS_MAX, LOG_BYTES_MAX, UNAPPLIED_BYTES_MAX } from '../limits.ts';
 import type { PartitionTime } from '../partition-time.ts';
@@ -73,6 +74,7 @@ export class LeaderContext implements LeadingReplica {
   readonly leadership: Leadership;
   readonly #services: NodeServices;
   readonly #parts: LeaderParts;
+  readonly #flow: NodeServices['flow'];
   readonly #commandTimeoutMs: () => number;
   /** Monotonic ms since which writes have waited for recent entries to be dropped. */
   #fullSinceMs: number | null = null;
@@ -81,6 +83,7 @@ export class LeaderContext implements LeadingReplica {
   constructor(services: NodeServices, options: ReplicaOptions, parts: LeaderParts) {
     this.#services = services;
     this.#parts = parts;
+    this.#flow = options.group === METADATA_GROUP ? undefined : services.flow;
     this.group = options.group;
     this.node = services.node;
     this.core = options.core;
@@ -171,7 +174,17 @@ export class LeaderContext implements LeadingReplica {
   }
 
   get isBackedUp(): boolean {
-    return this.#isStoreBehind() || this.#hasTooManyRecent();
+    return this.#isStoreBehind() || this.#hasTooManyRecent() || this.#isInDebt();
+  }
+
+  #isInDebt(): boolean {
+    return this.#flow?.isLimited === true && this.#flow.isInDebt(this.core.confState.voters);
+  }
+
+  chargeWrite(job: Job, changedBytes: number): void {
+    // A long string was staged before the evaluation.
+    if (this.#flow?.isLimited === true)
+      this.#flow.spend(this.core.confState.voters, Math.max(changedBytes, job.argumentBytes));
   }
 
   #isStoreBehind(): boolean {
@@ -197,6 +210,7 @@ export class LeaderContext implements LeadingReplica {
     return Math.max(
       shortBytes / this.budget.waitingBytesMax(UNAPPLIED_BYTES_MAX),
       window.excessOfShortBytes / LOG_BYTES_MAX,
+      this.#flow?.fullness(this.core.confState.voters) ?? 0,
       logBudget.unappliedFullness(shortBytes),
       logBudget.recentFullness(window.excessOfShortBytes),
     );
@@ -209,7 +223,11 @@ export class LeaderContext implements LeadingReplica {
   }
 
   noteWaitForHeadroom(): void {
-    if (this.#isStoreBehind() || !this.#hasTooManyRecent()) return;
+    if (this.#isStoreBehind()) return;
+    if (!this.#hasTooManyRecent()) {
+      if (this.#isInDebt()) this.noteProgress();
+      return;
+    }
     const nowMs = this.clock.monotonicMs();
     this.#fullSinceMs ??= nowMs;
     // A log that stays full for longer does not merely wait for its entries to age.

@@ -364,10 +364,11 @@ export class LogWindow {
     return this.#host.requestWindowMs;
   }
 
-  /** First entry that a connected follower lacks; Infinity if there is none, or if this replica does not lead. */
+  /** First entry that a connected follower or a backlog lacks; Infinity if there is none. */
   #wantedFrom(): LogIndex {
     let from = Number.POSITIVE_INFINITY;
-    for (const one of this.#host.core.followers()) if (one.isThere) from = Math.min(from, this.firstWantedBy(one));
+    for (const one of this.#host.core.followers())
+      if (one.isThere || this.keptInBacklog.has(one.id)) from = Math.min(from, this.firstWantedBy(one));
     return from;
   }
 

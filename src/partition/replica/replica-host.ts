@@ -24,6 +24,19 @@ import type { LogBudget } from './log-budget.ts';
 import type { ClusterDisks } from './replica-disk.ts';
 import type { ReplicaMinimum } from './replica-minimum.ts';
 
+/** Slows writers down to what the voters can store (cluster/members/health/flow-control.ts). */
+export interface WriteFlow {
+  readonly own: { applied(bytes: number): void };
+  /** False while no node limits its rate. */
+  readonly isLimited: boolean;
+  /** A request has made changes of this size. */
+  spend(voters: readonly NodeId[], bytes: number): void;
+  /** For short writes, as in log-budget.ts. */
+  fullness(voters: readonly NodeId[]): number;
+  /** True until all writes are paid for, including long ones. */
+  isInDebt(voters: readonly NodeId[]): boolean;
+}
+
 /** What all replicas of a node share. */
 export interface NodeServices {
   readonly node: NodeId;
@@ -35,6 +48,8 @@ export interface NodeServices {
   readonly disks?: ClusterDisks | undefined;
   /** As `disks`. */
   readonly dataLimit?: NodeDataLimit | undefined;
+  /** As `disks`. */
+  readonly flow?: WriteFlow | undefined;
   readonly budget: MemoryBudget;
   readonly logBudget: LogBudget;
   readonly applyPace: ApplyPace;

@@ -391,7 +391,8 @@ export class Replica {
   #applierEvents(): ApplierEvents {
     const host = this.#host;
     return {
-      applied: (index) => {
+      applied: (index, bytes) => {
+        host.flow?.own.applied(bytes);
         this.applied(index);
       },
       holdsChanged: (holds) => host.holdsChanged(this, holds),

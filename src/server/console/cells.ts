@@ -24,8 +24,10 @@ export function itemsOf(reply: Part): readonly Reply[] {
   return Array.isArray(reply) ? (reply as readonly Reply[]) : [];
 }
 
+/** RESP2 sends a map as a flat list. */
 export function fieldsOf(reply: Part): ReadonlyMap<string, Reply> {
-  return new Map(reply instanceof MapReply ? reply.entries.map(([name, value]) => [textOf(name), value]) : []);
+  if (reply instanceof MapReply) return new Map(reply.entries.map(([name, value]) => [textOf(name), value]));
+  return new Map(itemsOf(reply).flatMap((value, i, flat) => (i % 2 === 1 ? [[textOf(flat[i - 1]), value]] : [])));
 }
 
 /** The text of the first error among the replies; null if there is none. */

@@ -6,12 +6,12 @@ import { isSplitImminent } from '../../cluster/rebalancing-api.ts';
 import { CLUSTER_SETTING_NAMES } from '../../config/live.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { itemsOf, shown, shownSize } from '../console/cells.ts';
-import { type NodeFacts, partOf } from './node-facts.ts';
+import { describeLagging } from './lagging-replicas.ts';
+import type { NodeFacts } from './node-facts.ts';
 
 const CLOCKS_APART_MAX_MS = 500;
 /** From here on the server's log warns too. */
 const PARTITION_CLOCK_MAX_MS = 2_000;
-const UNAPPLIED_ENTRIES_MAX = 10_000;
 /** Eviction keeps the data below this share of `max-data-size`. */
 const DATA_SHARE_MAX = 0.99;
 const USED_SHARE_MAX = 0.9;
@@ -190,8 +190,10 @@ function* partitions(cluster: Cluster): Remarks {
   }
 }
 
-function* replicas({ answers }: Cluster): Remarks {
-  for (const [name, { fields }] of answers) {
+function* replicas(cluster: Cluster): Remarks {
+  for (const text of describeLagging(cluster.partitions))
+    yield ['warning', text, 'Stop no other node meanwhile. If it makes no progress, check its disk and its link.'];
+  for (const [name, { fields }] of cluster.answers) {
     if (Number(fields.get('replicas_quarantined')) > 0) {
       yield ['fault', `${name} has a damaged replica`, "Read the node's log, and check its disk."];
     }
@@ -201,13 +203,6 @@ function* replicas({ answers }: Cluster): Remarks {
         `${name} has found replicas that differ`,
         'Follow "Comparing replicas" in docs/operations/monitoring.md.',
       ];
-    }
-    const groups = [...fields].flatMap(([field, value]) => (/^replica\d+$/.test(field) ? [value] : []));
-    const behind = Math.max(
-      ...groups.map((group) => Number(partOf(group, 'commit')) - Number(partOf(group, 'applied'))),
-    );
-    if (behind > UNAPPLIED_ENTRIES_MAX) {
-      yield ['warning', `${name} has ${behind} entries to apply`, 'If that lasts, give it a faster disk or less load.'];
     }
   }
 }

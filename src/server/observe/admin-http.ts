@@ -17,6 +17,7 @@ import { HTTP_CONNECTIONS_MAX, HTTP_CONSOLE_REQUESTS_MAX, HTTP_HEAD_BYTES_MAX, H
 import type { ServerComponents } from '../server-components.ts';
 import { type Answer, encodeAnswer, type HttpRequest, parseRequest, plain } from './http-messages.ts';
 import { renderMetrics } from './metrics.ts';
+import { connectedReplicas } from './partition-health.ts';
 
 /** Time for the commands behind a page of the console. */
 const ANSWER_MS_MAX = 15_000;
@@ -206,7 +207,17 @@ function probe(server: ServerComponents, path: string): Answer | null {
       // A rolling restart must not stop the next node while this one cannot stand in for it.
       if (server.cluster.isRestoring) return plain(503, 'a replica on this node is not restored yet');
       return server.cluster.hasCaughtUp ? plain(200, 'ready') : plain(503, 'a replica on this node is catching up');
+    case '/readyz/replicas':
+      return probeReplicas(server);
     default:
       return null;
   }
+}
+
+/** It concerns the whole cluster, so it must not decide which nodes get clients. */
+function probeReplicas({ cluster }: ServerComponents): Answer {
+  const nodes = cluster.nodes();
+  if (cluster.partitions().some(({ replicas }) => connectedReplicas(replicas, nodes) < replicas.length))
+    return plain(503, 'a replica in the cluster is not connected');
+  return cluster.lags.length === 0 ? plain(200, 'ready') : plain(503, 'a replica in the cluster is behind');
 }

@@ -35,7 +35,7 @@ describe('a simulated cluster', () => {
 
     // The follower needs a snapshot of the new partition, but keeps the log of the old one.
     cluster.isolate(follower);
-    for (let i = 0; i < 40; i++) await cluster.mustCall(leader, 'SET', `${key}${i}`, 'x'.repeat(1_000));
+    for (let i = 0; i < 40; i++) await cluster.mustCall(leader, 'SET', `${key}${i}`, 'x'.repeat(10_000));
     await cluster.mustCall(leader, 'SET', key, 'after the split');
     await cluster.pass(20_000);
     for (const machine of world.machines) if (machine !== follower) await checkpoint(cluster, machine);

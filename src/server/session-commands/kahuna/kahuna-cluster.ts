@@ -1,7 +1,7 @@
 /** Kahuna's own commands about the cluster: its time, its map, and where a command would run. */
-import type { Slot } from '../../../base/ids.ts';
+import type { NodeId, Slot } from '../../../base/ids.ts';
 import { slotOfKey } from '../../../base/slots.ts';
-import type { PartitionDescription } from '../../../cluster/status.ts';
+import type { PartitionDescription, ReplicaLag } from '../../../cluster/status.ts';
 import { slotWithoutKeys } from '../../../cluster/requests/fan-out.ts';
 import type { Placement } from '../../../cluster/rebalancing-api.ts';
 import { many, optional, text } from '../../../commands/framework/grammar.ts';
@@ -130,6 +130,7 @@ const partitions = sessionCommand({
   run: ({ context: { cluster } }) => {
     const members = cluster.nodes();
     const names = new Map(members.map((node) => [node.id, node.name]));
+    const { lags } = cluster;
     return cluster
       .partitions()
       .map(
@@ -142,10 +143,20 @@ const partitions = sessionCommand({
             ['leader', partition.leader === 0 ? null : (names.get(partition.leader) ?? String(partition.leader))],
             ['term', partition.term],
             ...placementFields(cluster.rebalancing.placementOf(partition.id), hasServingLeader(partition, members)),
+            ['behind', lags.filter(({ group }) => group === partition.id).map((lag) => lagReply(lag, names))],
           ]),
       );
   },
 });
+
+function lagReply({ node, phase, percent, secondsLeft }: ReplicaLag, names: ReadonlyMap<NodeId, string>): Reply {
+  return new MapReply([
+    ['node', names.get(node) ?? String(node)],
+    ['phase', phase],
+    ['percent', percent],
+    ['seconds-left', secondsLeft],
+  ]);
+}
 
 /** The last rate that a leader has reported says nothing about a partition that has lost its leader. */
 function placementFields(
