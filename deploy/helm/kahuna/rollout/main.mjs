@@ -7,7 +7,8 @@ import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { isIPv6 } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
-import { nextStep } from './plan.mjs';
+import { isReady, nextStep } from './plan.mjs';
+import { isReplicaBehind } from './replicas.mjs';
 
 const STEP_EVERY_MS = 2_000;
 const REQUEST_MS_MAX = 10_000;
@@ -39,6 +40,9 @@ async function takeStep() {
   const step = nextStep(set, items, Date.now());
   if (step.action === 'none') return { isDone: true, text: 'all pods are updated and available' };
   if (step.action === 'wait') return { isDone: false, text: `waiting; ${step.reason}` };
+  // A pod that is not ready is probably the one that is behind, and the update may be its repair.
+  if (isReady(step.pod) && (await isReplicaBehind(items)))
+    return { isDone: false, text: 'waiting; a replica is behind (see kahuna-cli status)' };
 
   const { name: podName, uid, resourceVersion } = step.pod.metadata;
   // The request fails if the pod has changed since the decision.

@@ -41,7 +41,7 @@ const wait = (reason) => ({ action: 'wait', reason });
 const isEnding = (pod) => pod.metadata.deletionTimestamp !== undefined;
 const nodeOf = (pod) => pod.status.containerStatuses?.find(({ name }) => name === 'kahuna');
 const readinessOf = (pod) => pod.status.conditions?.find(({ type, status }) => type === 'Ready' && status === 'True');
-const isReady = (pod) => readinessOf(pod) !== undefined;
+export const isReady = (pod) => readinessOf(pod) !== undefined;
 const isRunning = (pod) => isReady(pod) || nodeOf(pod)?.state?.running !== undefined;
 
 /** A container that keeps crashing also runs for a moment each time. One that waits for a majority keeps running. */
