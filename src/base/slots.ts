@@ -12,12 +12,22 @@ for (let byte = 0; byte < 256; byte++) {
   TABLE[byte] = crc;
 }
 
-/** The last result is kept, because routing and each record of a key ask for its slot. */
+/**
+ * The last two results are kept. Routing and each record of a key ask for its slot, and a lock reads the floor of its
+ * tokens in between. A name of many megabytes would otherwise block the node twice as long.
+ */
 let lastKey = '';
 let lastSlot: Slot = 0;
+let earlierKey = '';
+let earlierSlot: Slot = 0;
 
 export function slotOfKey(key: string): Slot {
-  if (key !== lastKey) lastSlot = computeSlot(key);
+  if (key !== lastKey) {
+    const slot = key === earlierKey ? earlierSlot : computeSlot(key);
+    earlierKey = lastKey;
+    earlierSlot = lastSlot;
+    lastSlot = slot;
+  }
   lastKey = key;
   return lastSlot;
 }

@@ -404,9 +404,5 @@ function digitCount(value: number): number {
 }
 
 function oneLine(text: string): string {
-  for (let i = 0; i < text.length; i++) {
-    const code = text.charCodeAt(i);
-    if (code === CR || code === LF) return text.replace(/[\r\n]/g, ' ');
-  }
-  return text;
+  return text.includes('\r') || text.includes('\n') ? text.replace(/[\r\n]/g, ' ') : text;
 }
