@@ -246,7 +246,7 @@ export class Backlog {
     }
   }
 
-  /** It lacks entries before the files, or has a full disk, which only a snapshot frees (rebalancing/disk-relief.ts). */
+  /** It lacks entries before the files, or has a full disk, which only a snapshot frees (disk-relief.ts). */
   #needsSnapshot({ next }: FollowerProgress): boolean {
     return next <= this.#startIndex || !this.#host.disks.hasSpace(this.#to);
   }

@@ -238,7 +238,7 @@ export class SnapshotSender {
     }
   }
 
-  /** Ends early if the receiver refuses the snapshot: it may be busy with another one, and is to be asked again soon. */
+  /** Ends early if the receiver refuses the snapshot: it may be busy with another one, and is asked again soon. */
   async #sendRecords(
     stream: SnapshotStream,
     iterator: RecordIterator,

@@ -1,4 +1,4 @@
-/** The program of a reader thread (reader-threads.ts). Bytes travel as strings, which are cheaper to pass than buffers. */
+/** The program of a reader thread (reader-threads.ts). Bytes travel as strings, which cost less than buffers. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { Level } from 'level';
 import { mustExist, rethrowIfBug } from '../../base/assert.ts';

@@ -184,7 +184,7 @@ class LevelStore implements KeyValueStore {
     return this.#readers?.isReady === true;
   }
 
-  /** While all tables fit into the cache, a read takes less time than passing it on, and few files are removed at once. */
+  /** While all tables fit into the cache, reads and removals of files are too short to need these measures. */
   async adaptToSize(): Promise<void> {
     const { readerScript: script, directory, log, cacheBytes = CACHE_BYTES } = this.#options;
     if (script === undefined || (await this.approximateSize(WHOLE_STORE)) <= cacheBytes || this.#isClosing) return;

@@ -35,7 +35,7 @@ type Report = s.Infer<typeof STORE_RATE.schema>;
 
 /** Tokens are saved for this long, because waiting writes look for them only from time to time. */
 const BURST_MS = 50;
-/** Debt beyond the first time comes from a long write, and delays only long writes. Beyond the second it is forgiven. */
+/** Debt beyond the first time delays only long writes. Beyond the second it is forgiven. */
 const SHORT_DEBT_MS = 150;
 const LONG_DEBT_MS = 2_000;
 
