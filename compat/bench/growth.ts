@@ -10,7 +10,7 @@ import { type KahunaNode, startKahuna } from '../harness/kahuna.ts';
 import { readOptions } from '../harness/options.ts';
 import { shareSession } from '../harness/process.ts';
 import { percentile, table } from '../harness/report.ts';
-import type { Argument } from '../harness/resp.ts';
+import { type Argument, textOf } from '../harness/resp.ts';
 
 const CONNECTIONS = 8;
 const LOCK_GAP_MS = 50;
@@ -110,7 +110,7 @@ try {
   console.log(
     `the last tenth has ${share.toFixed(2)} of the first one's rate: ${verdict(share >= LAST_TENTH_SHARE_MIN)}`,
   );
-  const left = Number(await idleClients[0]?.must('DBSIZE'));
+  const left = Number(textOf(await mustExist(idleClients[0], 'locks were taken').must('DBSIZE')));
   console.log(`${left} keys are left: ${verdict(left === 9 * tenth)}`);
 } finally {
   console.log(table(['', 'seconds', 'requests/s', 'lock p99, ms', 'longest, ms', 'errors', 'goals'], rows));
