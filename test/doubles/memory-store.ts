@@ -498,10 +498,8 @@ class MemoryStore implements KeyValueStore {
     return this.#read(this.#liveMap(), key);
   }
 
-  /** The value is that of the call, so it may be outdated when it arrives. */
-  async get(key: Uint8Array): Promise<Uint8Array | undefined> {
-    const value = this.getSync(key);
-    return this.laterValue(() => value);
+  async prefetch(): Promise<void> {
+    if (!this.#isClosed) await this.laterValue(() => undefined);
   }
 
   /** Like a filter, it fails to exclude some absent keys. */

@@ -59,12 +59,15 @@ describe('a store that exceeds its cache', () => {
     rmSync(directory, { recursive: true, force: true });
   });
 
-  it('reads on other threads, which see each completed write', async () => {
+  it('prefetches on other threads, and ends the prefetches when it is closed', async () => {
     await grow();
-    await add(1);
     store.getSync = () => assert.fail('a read blocks');
-    assert.deepEqual(await Promise.all(values.map((_, i) => store.get(keyOf(i)))), values);
-    assert.equal(await store.get(ABSENT[0]), undefined);
+    let endedCount = 0;
+    const reads = values.map((_, i) => store.prefetch(keyOf(i)).then(() => endedCount++));
+    await Promise.race(reads);
+    assert.ok(endedCount < values.length);
+    await store.close();
+    await Promise.all([...reads, store.prefetch(ABSENT[0])]);
   });
 
   it('finds each key that was written before, during or after the scan of its filter', async () => {

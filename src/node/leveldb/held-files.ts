@@ -1,5 +1,5 @@
 /**
- * Keeps the freeing of files out of LevelDB's mutex (bench: compat/bench/growth.ts).
+ * Keeps the freeing of files out of LevelDB's mutex (bench: compat/bench/growth).
  *
  * LevelDB removes the inputs of a compaction while it holds its mutex, so all reads and writes wait meanwhile. Freeing
  * the blocks and cached pages of a file takes milliseconds for each megabyte. The kernel does that only when the last

@@ -2,7 +2,7 @@
  * A Bloom filter of all keys in the store, so that a new key or lock name needs no read.
  *
  * LevelDB has filters of its own, but it charges each lookup of an absent key to a table, and compacts that table after
- * a few hundred. A leader that creates keys would compact without a pause (bench: compat/bench/growth.ts).
+ * a few hundred. A leader that creates keys would compact without a pause (bench: compat/bench/growth).
  *
  * Invariant: once the filter is complete, it has every key of every completed batch. Batches add their keys before they
  * are written, and a scan adds the earlier ones. Nothing is removed, so a filter that has filled up is replaced.

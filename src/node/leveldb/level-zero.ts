@@ -1,5 +1,5 @@
 /**
- * The rate of writes that keeps LevelDB from stalling (bench: compat/bench/growth.ts).
+ * The rate of writes that keeps LevelDB from stalling (bench: compat/bench/growth).
  *
  * LevelDB stops all writes when level 0 has twelve files. It compacts the level that is furthest above its size first,
  * so such a stall lasts until the other levels are in shape, often for ten seconds and more. Meanwhile no entry is

@@ -1,5 +1,5 @@
 /**
- * Point reads that leave the server's thread free (bench: compat/bench/growth.ts).
+ * Reads records on other threads, so that the server's thread finds them cached (bench: compat/bench/growth).
  *
  * The library's `get` will not do. It registers a snapshot (platform-store.ts says why it must not), takes LevelDB's
  * mutex on the calling thread, and occupies the threads that sync the Raft log. So worker threads share the open
@@ -7,7 +7,7 @@
  */
 import { Worker } from 'node:worker_threads';
 import type { Logger } from '../../base/log.ts';
-import type { ReadBatch, ReadValues } from './reader.ts';
+import type { ReadBatch } from './reader.ts';
 
 /** A read waits for the others of its batch, each of which may need the disk. */
 const BATCH_KEYS_MAX = 32;
@@ -22,7 +22,7 @@ export interface ReaderOptions {
 
 interface Read {
   readonly key: string;
-  readonly done: (value: Uint8Array | undefined | null) => void;
+  readonly done: () => void;
 }
 
 export class ReaderThreads {
@@ -39,8 +39,7 @@ export class ReaderThreads {
     return this.#ready.size > 0;
   }
 
-  /** Undefined if the key is absent, and null if it could not be read. */
-  get(key: Uint8Array): Promise<Uint8Array | undefined | null> {
+  prefetch(key: Uint8Array): Promise<void> {
     return new Promise((done) => {
       const read = { key: Buffer.from(key).toString('latin1'), done };
       if (this.#waiting.push(read) === 1) queueMicrotask(() => this.#dispatch());
@@ -49,17 +48,14 @@ export class ReaderThreads {
 
   #start({ script, directory, log }: ReaderOptions): void {
     const worker = new Worker(script, { workerData: directory, resourceLimits: { maxYoungGenerationSizeMb: 1 } });
-    worker.on('message', (values: ReadValues) => {
-      for (const [i, { done }] of (this.#ready.get(worker) ?? []).entries()) {
-        const value = values[i];
-        done(typeof value === 'string' ? Buffer.from(value, 'latin1') : value);
-      }
+    worker.on('message', () => {
+      for (const { done } of this.#ready.get(worker) ?? []) done();
       this.#ready.set(worker, []);
       this.#dispatch();
     });
     worker.on('error', (error) => log.warn('a thread that reads the data store has failed', { error }));
     const exit = new Promise((resolve) => worker.once('exit', resolve)).then(() => {
-      for (const { done } of this.#ready.get(worker) ?? []) done(null);
+      for (const { done } of this.#ready.get(worker) ?? []) done();
       this.#ready.delete(worker);
       this.#dispatch();
     });
@@ -67,10 +63,11 @@ export class ReaderThreads {
   }
 
   #dispatch(): void {
-    if (!this.isReady) for (const { done } of this.#waiting.splice(0)) done(null);
+    if (!this.isReady) for (const { done } of this.#waiting.splice(0)) done();
+    const share = Math.min(BATCH_KEYS_MAX, Math.ceil(this.#waiting.length / this.#ready.size));
     for (const [worker, running] of this.#ready) {
       if (running.length > 0 || this.#waiting.length === 0) continue;
-      const reads = this.#waiting.splice(0, BATCH_KEYS_MAX);
+      const reads = this.#waiting.splice(0, share);
       this.#ready.set(worker, reads);
       worker.postMessage(reads.map(({ key }) => key) satisfies ReadBatch);
     }

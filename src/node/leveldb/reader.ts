@@ -1,30 +1,28 @@
-/** The program of a reader thread (reader-threads.ts). Bytes travel as strings, which cost less than buffers. */
+/** The program of a reader thread (reader-threads.ts). Keys travel as strings, which cost less than buffers. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { Level } from 'level';
 import { mustExist, rethrowIfBug } from '../../base/assert.ts';
 
-/** The keys to read. Null ends the thread. */
+/** The keys to read. Null ends the thread. The thread sends an empty message whenever it is ready for a batch. */
 export type ReadBatch = readonly string[] | null;
-/** Undefined for an absent key, and null for an unreadable one. An empty list says that the thread is ready. */
-export type ReadValues = readonly (string | undefined | null)[];
 
 export async function serveReads(): Promise<void> {
   const port = mustExist(parentPort, 'a reader runs in a worker thread');
   const options = { keyEncoding: 'buffer', valueEncoding: 'buffer', multithreading: true, createIfMissing: false };
   const database = new Level<Buffer, Buffer>(String(workerData), options);
   await database.open();
-  const read = (key: string): ReadValues[number] => {
+  const read = (keys: readonly string[]): void => {
     try {
-      return database.getSync(Buffer.from(key, 'latin1'))?.toString('latin1');
+      for (const key of keys) database.getSync(Buffer.from(key, 'latin1'));
     } catch (error) {
-      rethrowIfBug(error);
       // The server's thread repeats the read, and reports the error.
-      return null;
+      rethrowIfBug(error);
     }
+    port.postMessage(null);
   };
   port.on('message', (keys: ReadBatch) => {
     if (keys === null) void database.close().finally(() => port.close());
-    else port.postMessage(keys.map(read));
+    else read(keys);
   });
-  port.postMessage([]);
+  port.postMessage(null);
 }

@@ -171,9 +171,8 @@ class LevelStore implements KeyValueStore {
     }
   }
 
-  async get(key: Uint8Array): Promise<Uint8Array | undefined> {
-    const value = this.#readers === null ? null : await this.#readers.get(key);
-    return value === null ? this.getSync(key) : value;
+  prefetch(key: Uint8Array): Promise<void> {
+    return this.#readers?.prefetch(key) ?? Promise.resolve();
   }
 
   mayHave(key: Uint8Array): boolean {

@@ -34,7 +34,7 @@ export interface ReleaseNeed {
 
 /** Data must be read from the store. */
 export type DataNeed =
-  /** A key that is not in memory (stored/cold-keys.ts). */
+  /** Records that must be prefetched (stored/cold-reads.ts). */
   | { readonly kind: 'cold'; readonly name: KeyName; readonly read: () => Promise<unknown> }
   /** A long value that is no string. */
   | { readonly kind: 'key'; readonly name: KeyName }

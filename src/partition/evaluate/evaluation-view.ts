@@ -145,8 +145,8 @@ export class EvaluationView implements View {
     this.clock = clock;
     this.changes = new KeyChanges(context, { residents, namespaces, clock });
     this.stored = new StoredKeys(context, { residents, namespaces, clock });
-    this.#elements = new StoredElements(context, residents, this.changes.undoLog);
-    this.#pages = new StoredPages(context.host.reader, residents, this.changes.undoLog);
+    this.#elements = new StoredElements(context, residents, this.changes.undoLog, this.stored.cold);
+    this.#pages = new StoredPages(context.host.reader, residents, this.changes.undoLog, this.stored.cold);
     this.participants = new LocalParticipants(context, residents, clock);
     this.reads = new KeyReads(context, { residents, namespaces, clock }, this.stored, this.participants);
     const { reads, changes, participants, events } = this;

@@ -177,13 +177,19 @@ export class DiskReads implements JobHolder {
     const { reader } = this.#host;
     const id = pagesIdOf(resident.value);
     let decoder: PageDecoder | undefined;
-    for (;;) {
+    for (let wasCold = false; ; ) {
       await reader.nextTick();
       const { value } = resident;
       if (evaluator.isOver || !evaluator.view.residents.holds(resident)) return;
       if (!isPartialString(value) || value.id !== id) return;
       const missing = value.missingIn({ start, end }, PAGES_PER_STEP);
       if (missing.length === 0) return;
+      const keys = reader.prefetcher.isActive ? reader.pageKeysOf(resident, value, missing) : [];
+      wasCold = !wasCold && keys.some((key) => reader.prefetcher.isCold(key));
+      if (wasCold) {
+        await reader.prefetcher.fetch(keys);
+        continue;
+      }
       if (decoder?.byteLength !== value.byteLength)
         decoder = new PageDecoder(value.byteLength, start === 0 && end >= value.byteLength);
       reader.readPages(resident, value, missing, decoder);

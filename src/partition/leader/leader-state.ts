@@ -377,7 +377,6 @@ export class LeaderState implements EvaluationContext {
     this.scans.clear();
     this.past.clear();
     this.expiries.clear();
-    this.view.stored.cold.clear();
     this.view.residents.close();
     return jobs.filter((job) => !job.isCancelled);
   }

@@ -12,7 +12,7 @@ import type { SlotSpan } from './slot-spans.ts';
 
 /**
  * An iterator reads one chunk in each tick, and the ticks of a busy leader are long. With a single one, the partition
- * can grow faster than it is counted (bench: compat/bench/growth.ts).
+ * can grow faster than it is counted (bench: compat/bench/growth).
  */
 export const COUNT_CONCURRENCY = 4;
 

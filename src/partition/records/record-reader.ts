@@ -5,6 +5,7 @@
 import type { GroupId, Slot, Timestamp } from '../../base/ids.ts';
 import type { ProcessControl, Timers } from '../../base/platform.ts';
 import { encodeElementKey, encodeRecordKey } from '../../storage/data/keys.ts';
+import type { Prefetcher } from '../../storage/data/prefetcher.ts';
 import type { DataStore, OpenedRecord } from '../../storage/data/types.ts';
 import { assembleValue, type DecodedKey, decodeKeyRecord, ValueAssembly } from '../../values/codec.ts';
 import type { LockMark } from '../../values/lock-marks.ts';
@@ -16,6 +17,7 @@ import { SYNCHRONOUS_PAGES_MAX } from '../limits.ts';
 import { readCarriedAnswers } from './carried-answers.ts';
 import type { RecordedAnswer } from './entry-format.ts';
 import { elementPayload, missingPage, pageKeyUnder, pagesIdOf, pageUnder } from './subrecords.ts';
+import type { KeyName } from './transaction-parts.ts';
 
 export interface LoadedKey {
   readonly timestamp: Timestamp;
@@ -26,6 +28,9 @@ export interface LoadedKey {
   /** A string that is too long, without its pages. */
   readonly unread?: Value | undefined;
 }
+
+/** Gets the keys of the records that are about to be read, and may throw to prevent that. */
+export type BeforeRead = (recordKeys: readonly Uint8Array[]) => void;
 
 /** Pages read between two ticks of the event loop. */
 export const PAGES_PER_STEP = 64;
@@ -50,8 +55,13 @@ export class RecordReader {
     this.#slotOf = slotOf;
   }
 
-  readKey(namespace: Namespace, key: string): LoadedKey | undefined {
+  get prefetcher(): Prefetcher {
+    return this.#data.prefetcher;
+  }
+
+  readKey(namespace: Namespace, key: string, before?: BeforeRead): LoadedKey | undefined {
     const recordKey = encodeRecordKey(this.#slotOf(key), namespace, key);
+    before?.([recordKey]);
     const record = this.#get(recordKey);
     if (record === undefined) return undefined;
     const decoded = decodeKeyRecord(record.payload);
@@ -60,24 +70,10 @@ export class RecordReader {
     if (decoded.value !== undefined) return { timestamp, expiresAtMs, lockMark, value: decoded.value };
     if (decoded.pageCount > SYNCHRONOUS_PAGES_MAX)
       return { timestamp, expiresAtMs, lockMark, value: null, unread: decoded.header?.unread?.() };
-    const pages = this.#readPages(recordKey, decoded, decoded.firstPage, decoded.pageCount);
+    const { firstPage, pageCount } = decoded;
+    before?.(Array.from({ length: pageCount }, (_, i) => pageKeyUnder(recordKey, pagesIdOf(decoded), firstPage + i)));
+    const pages = this.#readPages(recordKey, decoded, firstPage, pageCount);
     return { timestamp, expiresAtMs, lockMark, value: assembleValue(decoded, pages) };
-  }
-
-  mayHaveKey(namespace: Namespace, key: string): boolean {
-    return this.#data.mayHave(encodeRecordKey(this.#slotOf(key), namespace, key));
-  }
-
-  get hasSlowReads(): boolean {
-    return this.#data.hasSlowReads;
-  }
-
-  /** Reads a key's own record without blocking the thread. A value in pages is null. Rejects if it cannot be read. */
-  async fetchKey(namespace: Namespace, key: string): Promise<LoadedKey | undefined> {
-    const record = await this.#data.fetch(encodeRecordKey(this.#slotOf(key), namespace, key));
-    if (record === undefined) return undefined;
-    const { expiresAtMs, lockMark, value = null } = decodeKeyRecord(record.payload);
-    return { timestamp: record.timestamp, expiresAtMs, lockMark, value };
   }
 
   /**
@@ -113,20 +109,23 @@ export class RecordReader {
     return new Promise((resolve) => this.#timers.endOfTick(resolve));
   }
 
+  /** The record keys of some pages of the string that a key holds. */
+  pageKeysOf({ namespace, key }: KeyName, { id }: PagedString, numbers: readonly number[]): readonly Uint8Array[] {
+    const recordKey = encodeRecordKey(this.#slotOf(key), namespace, key);
+    return numbers.map((page) => pageKeyUnder(recordKey, id, page));
+  }
+
   /** Brings missing pages of the string that a key holds into memory. */
-  readPages(
-    { namespace, key }: { readonly namespace: Namespace; readonly key: string },
-    value: PagedString,
-    numbers: readonly number[],
-    decoder: PageDecoder,
-  ): void {
+  readPages({ namespace, key }: KeyName, value: PagedString, numbers: readonly number[], decoder: PageDecoder): void {
     const recordKey = encodeRecordKey(this.#slotOf(key), namespace, key);
     value.admit(new Map(numbers.map((page) => [page, decoder.decode(page, this.#readPage(recordKey, value, page))])));
   }
 
   /** The payload of an element; undefined if there is none. `storedName`: as LargeCollection reports it. */
-  readElement(slot: Slot, id: string, storedName: string): string | undefined {
-    const record = this.#get(encodeElementKey(slot, id, storedName));
+  readElement(slot: Slot, id: string, storedName: string, before?: BeforeRead): string | undefined {
+    const recordKey = encodeElementKey(slot, id, storedName);
+    before?.([recordKey]);
+    const record = this.#get(recordKey);
     return record === undefined ? undefined : elementPayload(record.payload);
   }
 

@@ -21,7 +21,6 @@
 import { crc32 } from '../../base/checksum.ts';
 import { msOfTimestamp } from '../../base/hlc.ts';
 import { SLOT_COUNT, type Slot, type Timestamp } from '../../base/ids.ts';
-import type { InSteps } from '../../base/in-steps.ts';
 import type { Random, Timers } from '../../base/platform.ts';
 import { slotOfPrefix } from '../../base/slots.ts';
 import type { ScanPage, ScanRequest } from '../../commands/framework/view.ts';
@@ -39,6 +38,7 @@ import {
   slotStart,
 } from '../../storage/data/keys.ts';
 import { type Budget, type Cursor, MvccIterator, type Query } from '../../storage/data/mvcc-iterator.ts';
+import { PREFETCH_COUNT } from '../../storage/data/prefetcher.ts';
 import { selectKeys } from '../../storage/data/selectors.ts';
 import { chunksOf } from '../../storage/data/snapshot.ts';
 import type { RecordRange, RecordSource } from '../../storage/data/types.ts';
@@ -83,7 +83,7 @@ interface ScanOptions {
 /** What a scanner needs to use the index of names. */
 interface IndexAccess {
   readonly names: IndexedNames;
-  readonly reader: Pick<RecordReader, 'readRecord'>;
+  readonly reader: Pick<RecordReader, 'readRecord' | 'prefetcher'>;
   readonly timers: Pick<Timers, 'endOfTick'>;
 }
 
@@ -111,7 +111,7 @@ export class Scanner {
     const steps = this.#indexedPage(request, start, options);
     let step = steps.next();
     for (; step.done !== true; step = steps.next())
-      await new Promise<void>((resolve) => this.#index?.timers.endOfTick(resolve));
+      await (step.value ?? new Promise<void>((resolve) => this.#index?.timers.endOfTick(resolve)));
     if (step.value !== undefined) return step.value;
     const isWhole = fitsOnePage(request, options);
     const budget = budgetOf(Math.max(request.count / KEYS_PER_BUDGET, this.#share() * (isWhole ? WHOLE_BUDGETS : 1)));
@@ -179,8 +179,12 @@ export class Scanner {
     return Math.max(SHARE_MIN, (this.#slots.last - this.#slots.first + 1) / SLOT_COUNT);
   }
 
-  /** Undefined if the index does not help. */
-  *#indexedPage(request: ScanRequest, start: Uint8Array, options: ScanOptions): InSteps<ScannedRange | undefined> {
+  /** Undefined if the index does not help. It yields a prefetch to wait for, or nothing to pause for a tick. */
+  *#indexedPage(
+    request: ScanRequest,
+    start: Uint8Array,
+    options: ScanOptions,
+  ): Generator<Promise<unknown> | undefined, ScannedRange | undefined, undefined> {
     const { flushedAt = 0, keyCount = 0, isLate } = options;
     const prefix = prefixOfGlob(request.filter);
     // The index has no keys of the metadata group, and no records of KAHUNA.ONCE.
@@ -201,6 +205,10 @@ export class Scanner {
     for (let at = first, count = 0; at < end; at++) {
       if (at > first && (at - first) % READS_PER_STEP === 0) yield;
       const key = Buffer.from(names[at] ?? '', 'latin1');
+      if (reader.prefetcher.isCold(key)) {
+        const next = names.slice(at, Math.min(end, at + PREFETCH_COUNT, at + 1 + countMax - count));
+        yield reader.prefetcher.fetch(next.map((name) => Buffer.from(name, 'latin1')));
+      }
       const record = reader.readRecord(key);
       if (record === undefined || record.timestamp <= flushedAt) continue;
       if (last !== null && (count >= countMax || (isTimed && isLate?.() === true)))

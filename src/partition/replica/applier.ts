@@ -269,7 +269,9 @@ export class Applier {
         this.#giveUpBatch();
       }
     };
-    if (holds !== null) void this.#events.holdsChanged(holds).then(apply);
+    const prefetching = holds === null && split === null ? this.#data.prefetchReplaced(changes) : null;
+    if (prefetching !== null) void prefetching.then(apply);
+    else if (holds !== null) void this.#events.holdsChanged(holds).then(apply);
     else if (split === null) apply();
     else {
       void this.#events.splitting({ index, split, first: splitOff(beforeSplit, split) }).then((hasBegun) => {

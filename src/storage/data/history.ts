@@ -178,10 +178,16 @@ export class History {
       }
       const isSecond = change.replaces === change.timestamp;
       const isExact = !isSecond && isKeyRecord(change.key);
-      if (!isExact || change.replaces <= this.#since) this.#keepReplaced(batch, change);
+      if (this.mayCopy(change)) this.#keepReplaced(batch, change);
       // The second change of a record in one transaction has overwritten the version of the first one.
       if (!isSecond || change.sealed === null) this.#superseded.add(change, isExact);
     }
+  }
+
+  /** True if the version that the change replaces may have no copy yet, so that it must be read. */
+  mayCopy({ key, replaces, timestamp, isReplacedUnknown = false }: RecordChange): boolean {
+    if (replaces === 0) return false;
+    return replaces <= this.#since || replaces === timestamp || isReplacedUnknown || !isKeyRecord(key);
   }
 
   /** True if the group that was applied last must wait for a sync. */

@@ -24,6 +24,7 @@ import type { KeyValueStore } from './key-value-store.ts';
 import { EMPTY_GROUP, IDENTITY_KEY, sealMetadata, STORED_IDENTITY } from './metadata.ts';
 import type { DataStoreOptions } from './options.ts';
 import { checkPointReads } from './point-reads.ts';
+import { Prefetcher } from './prefetcher.ts';
 import { openRecord } from './records.ts';
 import { type RecoveredStore, recoverStore, storedFormat } from './recovery.ts';
 import { scrubRange } from './scrub.ts';
@@ -90,6 +91,7 @@ class KeyValueDataStore implements DataStore {
   readonly isSameBoot: boolean;
   readonly indexes: NodeIndexes;
   readonly changeIndex: ChangeIndex;
+  readonly prefetcher: Prefetcher;
   readonly #options: DataStoreOptions;
   readonly #store: KeyValueStore;
   readonly #garbage: Garbage;
@@ -109,6 +111,7 @@ class KeyValueDataStore implements DataStore {
   constructor(options: DataStoreOptions, recovered: RecoveredStore) {
     this.#options = options;
     this.#store = options.store;
+    this.prefetcher = new Prefetcher(options.store);
     this.recovered = new Map(recovered.groups);
     this.isSameBoot = recovered.isSameBoot;
     this.#garbage = new Garbage(options.store, options.garbageLimits);
@@ -120,6 +123,7 @@ class KeyValueDataStore implements DataStore {
       store,
       log,
       writer: this.#writer,
+      prefetcher: this.prefetcher,
       duty: new DutyCycle(options.eventLoop),
       sync: () => this.#syncUnlessClosed(),
       isExact: () => !this.#groups.isReplaying,
@@ -147,18 +151,11 @@ class KeyValueDataStore implements DataStore {
     return sealed === undefined ? undefined : openRecord(key, sealed);
   }
 
-  async fetch(key: Uint8Array): Promise<OpenedRecord | undefined> {
-    this.#assertOpen();
-    const sealed = await this.#store.get(key);
-    return sealed === undefined ? undefined : openRecord(key, sealed);
-  }
-
-  mayHave(key: Uint8Array): boolean {
-    return this.#store.mayHave(key);
-  }
-
-  get hasSlowReads(): boolean {
-    return this.#store.hasSlowReads;
+  prefetchReplaced(changes: { all(): readonly RecordChange[] }): Promise<unknown> | null {
+    const { prefetcher } = this;
+    if (!prefetcher.isActive || !this.keepsHistory) return null;
+    const cold = changes.all().filter((change) => this.#history.mayCopy(change) && prefetcher.isCold(change.key));
+    return cold.length === 0 ? null : prefetcher.fetch(cold.map(({ key }) => key));
   }
 
   get writeRateMax(): number {

@@ -5,6 +5,7 @@
 import type { KahunaError } from '../../base/errors.ts';
 import type { GroupId, LogIndex, Slot, Term, Timestamp } from '../../base/ids.ts';
 import type { Indexes } from './indexes/types.ts';
+import type { Prefetcher } from './prefetcher.ts';
 
 /** One change of one record. `key` is a record key without version suffix (see keys.ts). */
 export interface RecordChange {
@@ -122,10 +123,10 @@ export interface DataStore extends RecordSource {
 
   /** Newest version of a record. Throws KahunaError 'DATA_DAMAGED' if the checksum does not match key and value. */
   get(key: Uint8Array): OpenedRecord | undefined;
-  /** The same without blocking the thread. KeyValueStore explains it and the next three. */
-  fetch(key: Uint8Array): Promise<OpenedRecord | undefined>;
-  mayHave(key: Uint8Array): boolean;
-  readonly hasSlowReads: boolean;
+  readonly prefetcher: Prefetcher;
+  /** Prefetches the records that `apply` must read for the history. Null if none of them is cold. */
+  prefetchReplaced(changes: { all(): readonly RecordChange[] }): Promise<unknown> | null;
+  /** See KeyValueStore. */
   readonly writeRateMax: number;
   /**
    * Applies the changes of consecutive entries of one group in one atomic batch, together with its new applied state.

@@ -44,8 +44,8 @@ export class BTreeStore implements KeyValueStore {
     return valueIn(this.#tree, key);
   }
 
-  get(key: Uint8Array): Promise<Uint8Array | undefined> {
-    return Promise.resolve(this.getSync(key));
+  prefetch(): Promise<void> {
+    return Promise.resolve();
   }
 
   mayHave(): boolean {

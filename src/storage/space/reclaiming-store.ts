@@ -49,8 +49,8 @@ export class ReclaimingStore implements KeyValueStore {
     return this.#store.getSync(key);
   }
 
-  get(key: Uint8Array): Promise<Uint8Array | undefined> {
-    return this.#store.get(key);
+  prefetch(key: Uint8Array): Promise<void> {
+    return this.#store.prefetch(key);
   }
 
   mayHave(key: Uint8Array): boolean {

@@ -56,7 +56,6 @@ export class ResidentTable {
   readonly tombstones: Tombstones;
   /** Called for each key that leaves memory although it exists. */
   onUnloaded: (resident: ResidentKey) => void = () => undefined;
-  onAdded: (namespace: Namespace, key: string) => void = () => undefined;
   readonly #namespaces: NamespaceKeys[] = [];
   readonly #budget: MemoryBudget;
   readonly #locks: KeyLocks;
@@ -143,7 +142,6 @@ export class ResidentTable {
     const resident = new ResidentKey(namespace, key);
     this.#findLock(resident);
     this.#namespaceOf(namespace).add(resident);
-    this.onAdded(namespace, key);
     return resident;
   }
 

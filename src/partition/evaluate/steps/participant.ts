@@ -342,6 +342,7 @@ function locatedIntent(view: EvaluationView, intent: Intent): Intent {
 
 /** Answers with the objects; large collections are sent without their elements (transaction-calls.ts). */
 function* fetch(view: EvaluationView, keys: readonly KeyName[], isConfirmed: boolean): InSteps<Buffer> {
+  view.stored.cold.expect(keys);
   const size = new AnswerSize(view);
   const present: (ValueBlob & { readonly version: Timestamp })[] = [];
   const isStepDue = everyFew();

@@ -17,6 +17,7 @@ import type { EvaluationContext, EvaluationHost } from '../evaluation-context.ts
 import { Suspend } from '../evaluation-interrupts.ts';
 import type { ResidentTable } from '../cache/resident.ts';
 import type { ResidentKey } from '../cache/resident-key.ts';
+import type { ColdReads } from './cold-reads.ts';
 import { openCounts } from './stored-counts.ts';
 import type { UndoLog } from '../undo-log.ts';
 
@@ -31,22 +32,29 @@ export class StoredElements {
   readonly #context: Pick<EvaluationContext, 'orders'>;
   readonly #residents: ResidentTable;
   readonly #undoLog: UndoLog;
+  readonly #cold: ColdReads;
 
-  constructor(context: Pick<EvaluationContext, 'host' | 'orders'>, residents: ResidentTable, undoLog: UndoLog) {
+  constructor(
+    context: Pick<EvaluationContext, 'host' | 'orders'>,
+    residents: ResidentTable,
+    undoLog: UndoLog,
+    cold: ColdReads,
+  ) {
     this.#context = context;
     this.#host = context.host;
     this.#residents = residents;
     this.#undoLog = undoLog;
+    this.#cold = cold;
   }
 
-  /** The payload of an element; undefined if there is none. */
+  /** The payload of an element; undefined if there is none. Throws Suspend if it is cold. */
   get(resident: ResidentKey, name: string): string | undefined {
     const collection = largeOf(resident);
     const known = collection.find(name);
     if (known !== null) return known;
     keepInOrder(collection);
-    const { reader } = this.#host;
-    const payload = reader.readElement(this.#host.slotOf(resident.key), collection.id, collection.storedName(name));
+    const [slot, guard] = [this.#host.slotOf(resident.key), this.#cold.guardOf(resident, collection)];
+    const payload = this.#host.reader.readElement(slot, collection.id, collection.storedName(name), guard);
     if (payload !== undefined) collection.admit(name, payload);
     this.#residents.charge(resident);
     return payload;

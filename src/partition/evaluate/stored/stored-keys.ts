@@ -15,7 +15,7 @@ import type { ChangedState } from '../key-changes.ts';
 import type { ResidentTable } from '../cache/resident.ts';
 import type { ResidentKey } from '../cache/resident-key.ts';
 import type { Namespaces } from '../namespaces.ts';
-import { ColdKeys } from './cold-keys.ts';
+import { ColdReads } from './cold-reads.ts';
 
 /** The newest state of a key. If it is absent, `version` is the time of its deletion, or a later one. */
 export interface NewestKey {
@@ -27,7 +27,7 @@ export interface NewestKey {
 }
 
 export class StoredKeys {
-  readonly cold: ColdKeys;
+  readonly cold: ColdReads;
   readonly #context: EvaluationContext;
   readonly #reader: RecordReader;
   readonly #residents: ResidentTable;
@@ -46,14 +46,7 @@ export class StoredKeys {
     this.#residents = residents;
     this.#namespaces = namespaces;
     this.#clock = clock;
-    this.cold = new ColdKeys(context.host, {
-      residents,
-      namespaces,
-      found: ({ namespace, key }, loaded) => {
-        if (loaded.value !== null && loaded.timestamp > namespaces.flushedAt(namespace))
-          this.admit(namespace, key, loaded.value, loaded);
-      },
-    });
+    this.cold = new ColdReads(this.#reader.prefetcher, { residents, namespaces });
   }
 
   begin(): void {
@@ -87,8 +80,8 @@ export class StoredKeys {
 
   /** Asking LevelDB for an absent key takes longer than the rest of a pipelined SET, so it is avoided if possible. */
   #read(namespace: Namespace, key: string): LoadedKey | undefined {
-    if (!this.#residents.isFullyLoaded(namespace) && !this.cold.findsAbsent(namespace, key))
-      return this.#reader.readKey(namespace, key);
+    if (!this.#residents.isFullyLoaded(namespace))
+      return this.#reader.readKey(namespace, key, this.cold.guardOf({ namespace, key }));
     // Throws if another partition has the key.
     this.#context.host.slotOf(key);
     return undefined;

@@ -12,19 +12,22 @@ import { Suspend } from '../evaluation-interrupts.ts';
 import type { ResidentTable } from '../cache/resident.ts';
 import type { ResidentKey } from '../cache/resident-key.ts';
 import type { UndoLog } from '../undo-log.ts';
+import type { ColdReads } from './cold-reads.ts';
 
 export class StoredPages {
   readonly #reader: RecordReader;
   readonly #residents: ResidentTable;
   readonly #undoLog: UndoLog;
+  readonly #cold: ColdReads;
 
-  constructor(reader: RecordReader, residents: ResidentTable, undoLog: UndoLog) {
+  constructor(reader: RecordReader, residents: ResidentTable, undoLog: UndoLog, cold: ColdReads) {
     this.#reader = reader;
     this.#residents = residents;
     this.#undoLog = undoLog;
+    this.#cold = cold;
   }
 
-  /** Loads the pages with these bytes, if the key holds a string. Throws Suspend if many are missing. */
+  /** Loads the pages with these bytes, if the key holds a string. Throws Suspend if they are many, or cold. */
   load(resident: ResidentKey, bytes: ByteRange): void {
     const { value } = resident;
     if (!isPartialString(value)) return;
@@ -34,6 +37,7 @@ export class StoredPages {
       // The pages are loaded after the evaluation is undone, when a string that it has moved is at its old key.
       throw new Suspend({ kind: 'pages', name: this.#undoLog.firstOwnerOf(value.id) ?? resident, bytes });
     }
+    this.#cold.guardOf(resident)?.(this.#reader.pageKeysOf(resident, value, missing));
     this.#reader.readPages(resident, value, missing, new PageDecoder(value.byteLength, false));
     this.#residents.charge(resident);
   }

@@ -10,6 +10,7 @@
  */
 import { boundAt, getPosition } from '../../../storage/data/indexes/bounds.ts';
 import type { IndexEntry } from '../../../storage/data/indexes/types.ts';
+import { PREFETCH_COUNT } from '../../../storage/data/prefetcher.ts';
 import { EXPIRY_INDEX } from '../../records/expiry-index.ts';
 import type { LeaderHost } from '../leader-host.ts';
 
@@ -62,13 +63,21 @@ export class StoredExpiries {
     return end === -1 ? this.#queue : this.#queue.slice(0, end);
   }
 
-  /** Offers the entries that are due, in order, while `hasTime` holds. An entry stays queued unless it is taken. */
+  /**
+   * Offers the entries that are due, in order, while `hasTime` holds and their records are not cold. An entry stays
+   * queued unless it is taken.
+   */
   take(nowMs: number, isTaken: (entry: IndexEntry) => boolean, hasTime: () => boolean): void {
     this.#readUpTo(nowMs);
+    const { prefetcher } = this.#host.data;
     const kept: IndexEntry[] = [];
     let offered = 0;
     for (const entry of this.#queue) {
       if (entry.position > nowMs || !hasTime()) break;
+      if (prefetcher.isCold(entry.key)) {
+        void prefetcher.fetch(this.#queue.slice(offered, offered + PREFETCH_COUNT).map(({ key }) => key));
+        break;
+      }
       offered++;
       if (!isTaken(entry)) kept.push(entry);
     }

@@ -3,9 +3,11 @@ import type { DutyCycle } from '../../../base/duty-cycle.ts';
 import type { Random } from '../../../base/platform.ts';
 import type { BatchWriter } from '../batch-writer.ts';
 import type { KeyValueStore } from '../key-value-store.ts';
+import type { Prefetcher } from '../prefetcher.ts';
 
 export interface Background {
   readonly store: KeyValueStore;
+  readonly prefetcher: Prefetcher;
   readonly writer: BatchWriter;
   readonly duty: DutyCycle;
   /** See IndexOptions. */

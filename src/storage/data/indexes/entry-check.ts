@@ -6,6 +6,7 @@
  * the check was created: if their record changes afterwards, it gets a new entry.
  */
 import { isDataDamage } from '../damage.ts';
+import { PREFETCH_COUNT } from '../prefetcher.ts';
 import { openRecord } from '../records.ts';
 import type { Background } from './background.ts';
 import { getPosition, POSITION_BYTES } from './bounds.ts';
@@ -20,14 +21,28 @@ export class EntryCheck {
   /** The point reads so far. */
   readCount = 0;
   readonly #definition: IndexDefinition;
-  readonly #background: Pick<Background, 'store' | 'isExact'>;
+  readonly #background: Pick<Background, 'store' | 'prefetcher' | 'isExact'>;
   /** By the sort key without its position. */
   readonly #positions = new Map<string, number>();
   #rememberedBytes = 0;
 
-  constructor(definition: IndexDefinition, background: Pick<Background, 'store' | 'isExact'>) {
+  constructor(definition: IndexDefinition, background: Pick<Background, 'store' | 'prefetcher' | 'isExact'>) {
     this.#definition = definition;
     this.#background = background;
+  }
+
+  /** True if the check of this entry might wait for the disk. */
+  isCold(view: DataView, at: number): boolean {
+    const { prefetcher } = this.#background;
+    return prefetcher.isActive && prefetcher.isCold(decodeEntry(this.#definition, view, at).key);
+  }
+
+  /** Prefetches the records of the entries from `start` on. */
+  prefetch(view: DataView, start: number): Promise<unknown> {
+    const keys: Uint8Array[] = [];
+    for (let at = start; at < view.byteLength && keys.length < PREFETCH_COUNT; at = entryEnd(view, at))
+      keys.push(decodeEntry(this.#definition, view, at).key);
+    return this.#background.prefetcher.fetch(keys);
   }
 
   isObsolete(view: DataView, at: number): boolean {

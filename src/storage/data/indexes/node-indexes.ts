@@ -48,7 +48,9 @@ export interface IndexOptions {
   readonly hasSpace?: () => boolean;
 }
 
-type Parts = Pick<Background, 'store' | 'writer' | 'duty' | 'sync' | 'isExact'> & { readonly log: Logger };
+type Parts = Pick<Background, 'store' | 'prefetcher' | 'writer' | 'duty' | 'sync' | 'isExact'> & {
+  readonly log: Logger;
+};
 
 interface Kept {
   readonly index: StoredIndex;

@@ -177,6 +177,7 @@ export class Upkeep {
       const view = run.block(firstBlock);
       for (let at = run.firstOffset; at < view.byteLength; at = entryEnd(view, at)) {
         run.firstOffset = at;
+        if (check.isCold(view, at)) await check.prefetch(view, at);
         if (!(await this.#inSlice(() => check.isObsolete(view, at)))) return;
       }
       const batch = store.batch();
@@ -216,6 +217,7 @@ export class Upkeep {
       const batch = store.batch();
       for (let count = 0; count < STEPS_PER_BATCH && cursor.unvisited !== undefined; count++) {
         for (const source of sources) if (source.canReadAhead && !background.isClosed()) await source.readAhead();
+        for (const { view, at } of sources) if (isChecked && check.isCold(view, at)) await check.prefetch(view, at);
         await this.#inSlice(() => step(batch));
       }
       const merged = cursor.unvisited === undefined ? target.finish(batch, store) : undefined;

@@ -1,0 +1,129 @@
+/** A leader whose store is too large to be read on the server's thread. */
+import assert from 'node:assert/strict';
+import { SLOT_COUNT } from '../../src/base/ids.ts';
+import { encode } from '../../src/base/schema.ts';
+import { readSpec } from '../../src/partition/evaluate/steps/participant.ts';
+import { slotOfRecord } from '../../src/storage/data/keys.ts';
+import { drainPromises } from '../doubles/stepping.ts';
+import { TestLeader } from './leader.ts';
+
+const FIELDS = Array.from({ length: 200 }, (_, i) => `f${i}`);
+
+describe('a cold key', () => {
+  let leader: TestLeader;
+  /** Each ends a prefetch. */
+  let reads: (() => void)[];
+  /** The reads of records that were not prefetched. */
+  let blockingCount: number;
+
+  beforeEach(async () => {
+    let disk;
+    const cached = new Set<string>();
+    reads = [];
+    leader = await TestLeader.create(1, (device) => {
+      disk = device;
+      const store = device.open();
+      const getSync = store.getSync.bind(store);
+      store.mayHave = () => true;
+      store.prefetch = (key) => new Promise((resolve) => reads.push(resolve)).then(() => cached.add(key.join()));
+      store.getSync = (key) => {
+        if (slotOfRecord(key) < SLOT_COUNT && !cached.has(key.join())) blockingCount++;
+        return getSync(key);
+      };
+      return store;
+    });
+    await leader.ask('MSET', 'a', '1', 'b', '2', 'c', '3', 'paged', 'x'.repeat(50_000), 'long', 'x'.repeat(500_000));
+    await leader.ask('HSET', 'hash', ...FIELDS.flatMap((field) => [field, field]));
+    await leader.ask('SET', 'expiring', 'v', 'PX', '60000');
+    leader.begin();
+    disk.hasSlowReads = true;
+    blockingCount = 0;
+  });
+
+  async function endReads(): Promise<string[]> {
+    await leader.settle();
+    while (reads.length > 0) {
+      for (const deliver of reads.splice(0)) deliver();
+      await leader.settle();
+    }
+    return leader.answers.splice(0);
+  }
+
+  it('does not delay a cached one', async () => {
+    leader.submit('first', ['GET', 'a']);
+    await endReads();
+    leader.submit('cold', ['GET', 'b']);
+    assert.equal(await leader.ask('INCR', 'a'), ':2');
+    assert.deepEqual([await endReads(), blockingCount], [['cold: $1 2'], 0]);
+  });
+
+  it('is read together with the other keys of its request and its pipeline', async () => {
+    leader.submit('first', ['EXISTS', 'a', 'b', 'absent'], { sessionOrder: 100 });
+    leader.submit('second', ['GET', 'c'], { sessionOrder: 100 });
+    leader.submit('other', ['GET', 'a']);
+    assert.equal(reads.length, 4);
+    assert.deepEqual([(await endReads()).sort(), blockingCount], [['first: :2', 'other: $1 1', 'second: $1 3'], 0]);
+  });
+
+  for (const [argv, reply] of [
+    [['HMGET', 'hash', ...FIELDS], /f199/],
+    [['HSET', 'hash', 'f1', 'x', 'new', 'x'], /:1$/],
+    [['GETRANGE', 'paged', '40000', '40001'], /xx$/],
+    [['GETRANGE', 'long', '40000', '40001'], /xx$/],
+    [['BITCOUNT', 'long'], /:2000000$/],
+    [['KEYS', 'pa*'], /paged/],
+  ]) {
+    it(`does not block in ${argv.slice(0, 2).join(' ')}`, async () => {
+      leader.submit('it', argv);
+      assert.match((await endReads()).join(), reply);
+      assert.equal(blockingCount, 0);
+    });
+  }
+
+  it('does not block a request that has not declared it', async () => {
+    leader.submitOwn('script', (view) => view.find(0, 'a').value + view.find(0, 'b').value);
+    assert.deepEqual([await endReads(), blockingCount], [['script: $2 12'], 0]);
+  });
+
+  it('does not block the step of a transaction, which reads all its keys at once', async () => {
+    const names = ['a', 'b', 'c'].map((key) => ({ namespace: 0, key }));
+    leader.submitSpec('step', readSpec, ['%', Buffer.from(encode(readSpec.request, names)).toString('latin1')]);
+    assert.deepEqual([reads.length, (await endReads()).length, blockingCount], [3, 1, 0]);
+  });
+
+  it('does not block when it expires', async () => {
+    // The sweeper reads only what it has just scanned.
+    leader.leaderState.swept.sweep = () => ({ count: 0 });
+    leader.nowMs += 61_000;
+    for (let round = 0; round < 2; round++) {
+      leader.leaderState.runDue(leader.nowMs);
+      await endReads();
+    }
+    assert.deepEqual([await leader.ask('DBSIZE'), blockingCount], [':6', 0]);
+  });
+
+  it('does not block the applier, which copies it for the history', async () => {
+    leader.data.setHistory({ retentionMs: 60_000, heldFloor: 0 });
+    await leader.ask('FLUSHALL');
+    await leader.ask('SET', 'a', 'new');
+    await endReads();
+    assert.deepEqual([leader.appliedIndex, blockingCount], [leader.lastIndex, 0]);
+  });
+
+  it('does not make the rest of its pipeline run in one slice', async () => {
+    leader.submit('first', ['GET', 'a'], { sessionOrder: 100 });
+    await endReads();
+    await leader.ask('SET', 'a', 'x'.repeat(1_000_000));
+    const jobs = ['b', ...'a'.repeat(20)].map((key) => leader.submit(key, ['GET', key], { sessionOrder: 100 }));
+    reads.pop()();
+    await drainPromises();
+    leader.leaderState.nextSlice();
+    assert.deepEqual([jobs[0].state, jobs.at(-1).state], ['answered', 'behind']);
+  });
+
+  it('stays deleted by a flush during its read', async () => {
+    leader.submit('exists', ['EXISTS', 'a']);
+    await leader.ask('FLUSHALL');
+    assert.deepEqual(await endReads(), ['exists: :0']);
+  });
+});
