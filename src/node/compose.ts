@@ -20,7 +20,7 @@ import { openSettingsRecord, SettingsRecord } from '../config/settings-record.ts
 import { hasTlsBetweenNodes } from '../config/tls-settings.ts';
 import { MemoryBudget } from '../partition/evaluate/cache/resident.ts';
 import type { Engine } from '../partition/replica/engine.ts';
-import { LogBudget } from '../partition/replica/log-budget.ts';
+import { LogBudget } from '../partition/leader/flow/log-budget.ts';
 import { isLoopback } from '../server/addresses.ts';
 import type { AuditOutput } from '../server/audit/audit-log.ts';
 import type { BackupRunner } from '../server/backups/runner.ts';

@@ -12,7 +12,7 @@ export const UNCOMMITTED_BYTES_MAX = 64 * 1024 * 1024;
 export const UNCOUNTED_ENTRY_BYTES = 1024 * 1024;
 /**
  * Writes with arguments of this size and more are evaluated one after the other, while those in the log have fewer
- * uncommitted bytes than the second limit: all others wait behind them (leader/long-writes.ts).
+ * uncommitted bytes than the second limit: all others wait behind them (leader/flow/write-queue.ts).
  */
 export const LONG_WRITE_BYTES = 64 * 1024;
 export const LONG_UNCOMMITTED_BYTES = 1_000_000;
@@ -39,8 +39,8 @@ export const UNAPPLIED_BYTES_MAX = 96 * 1024 * 1024;
 export const FOLLOWED_BYTES_MAX = 4 * UNAPPLIED_BYTES_MAX;
 /**
  * Multiples of the limits of the log: up to which the shortest writes pass, up to which flow control fills it, up to
- * which renewals and releases of locks pass (leader/log-headroom.ts), and up to which a follower takes entries that it
- * cannot apply yet (replica/log-budget.ts).
+ * which renewals and releases of locks pass (leader/flow/write-queue.ts), and up to which a follower takes entries
+ * that it cannot apply yet.
  */
 export const FULLNESS_MAX = { shortest: 1.25, limited: 1.4, lease: 1.5, follower: 2 };
 /** One open batch is closed early at this size, so that one entry stays far below frame and flush limits. */

@@ -136,11 +136,6 @@ export interface Leaders {
   ): Promise<void>;
 }
 
-/** With 0 ms, it resolves in a later tick of the event loop. */
-export function sleep({ timers }: Pick<TransactionHost, 'timers'>, ms: number): Promise<void> {
-  return new Promise((resolve) => timers.after(ms, resolve));
-}
-
 /** Sends a step that is ordered with no other, with the command timeout as its deadline. */
 export function stepAlone<T>(
   host: TransactionHost,

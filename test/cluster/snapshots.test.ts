@@ -108,6 +108,7 @@ class Bench {
     const addressee = (group: number): Replica | undefined => replicas.get(group);
     const engine = { replicas, durable, addressee, storageOf: () => durable } as unknown as Engine;
     this.snapshotSender = new SnapshotSender({
+      peers: { isUp: () => true, lagOf: () => undefined },
       pace: new BackgroundPace(platform),
       platform,
       engine,

@@ -7,6 +7,7 @@ const VALUE = 'x'.repeat(LOG_BYTES / 16);
 
 describe('a node that was absent', () => {
   let scene: Scene;
+  let caughtUpMs: number;
 
   const fileCount = () => THREE.flatMap((name) => scene.cluster.machine(name).disk.names('/data/snapshots/1')).length;
   const leader = () => scene.replicaAt(scene.leadersOf(1)[0], 1);
@@ -35,7 +36,9 @@ describe('a node that was absent', () => {
   async function comeBack(name: string): Promise<number> {
     const { appliedIndex, appliedState } = leader();
     await scene.start(name);
-    await scene.cluster.time.until(() => scene.replicaAt(name, 1).appliedIndex >= appliedIndex && fileCount() === 0);
+    await scene.cluster.time.until(() => scene.replicaAt(name, 1).appliedIndex >= appliedIndex);
+    caughtUpMs = scene.cluster.time.monotonicMs();
+    await scene.cluster.time.until(() => fileCount() === 0);
     assert.deepEqual(scene.replicaAt(name, 1).appliedState.keyCounts, appliedState.keyCounts);
     await scene.close();
     return scene.cluster.events.filter((line) => line.endsWith('sending a snapshot')).length;
@@ -62,15 +65,33 @@ describe('a node that was absent', () => {
     });
   }
 
-  it('gets a snapshot at once if the files of a new leader begin too late', async () => {
+  it('gets what it has missed from a leader that was a follower meanwhile', async () => {
+    await miss('n3', 8);
+    await scene.stop('n1');
+    const { appliedIndex } = scene.replicaAt('n2', 1);
+    await scene.start('n3');
+    await scene.cluster.time.until(() => scene.replicaAt('n3', 1).appliedIndex > appliedIndex);
+    assert.equal(await comeBack('n1'), 0);
+  });
+
+  it('gets what it has missed in several terms', async () => {
     await miss('n3', 4);
     await scene.lead('n2', 1);
+    await scene.cluster.time.until(() => scene.leadersOf(1).join() === 'n1');
+    await writePastLog(4);
+    assert.equal(await comeBack('n3'), 0);
+  });
+
+  it('gets a snapshot at once if the files of a restarted leader begin too late', async () => {
+    await miss('n3', 8);
+    await scene.stop('n1');
+    await scene.start('n1');
     await scene.cluster.time.until(() => scene.leadersOf(1).join() === 'n1');
     await writePastLog(4);
     assert.ok(fileCount() > 0);
     const beganMs = scene.cluster.time.monotonicMs();
     assert.equal(await comeBack('n3'), 1);
-    assert.ok(scene.cluster.time.monotonicMs() - beganMs < 5_000);
+    assert.ok(caughtUpMs - beganMs < 5_000);
   });
 
   it('gets a snapshot if it has lost its disk', async () => {

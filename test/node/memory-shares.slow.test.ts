@@ -68,10 +68,10 @@ describe('a node with little memory', () => {
     for (let i = 0; i < 1_000; i++) loader.send('SET', LEFT, 'x'.repeat(100_000));
     const { host } = THREE.map((name) => scene.replicaAt(name, 1)).find((one) => one.isServing).leadership.leaderState;
     await scene.cluster.time.pass(4_000);
-    assert.ok(host.isBackedUp);
+    assert.ok(host.pressure.isBackedUp);
     await scene.ask('CONFIG SET max-data-size 1');
     await scene.cluster.time.pass(2_000);
-    assert.deepEqual([host.isBackedUp, await scene.ask(`EXISTS ${LEFT}cached`)], [true, 0]);
+    assert.deepEqual([host.pressure.isBackedUp, await scene.ask(`EXISTS ${LEFT}cached`)], [true, 0]);
     await scene.close();
   });
 

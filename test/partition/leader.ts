@@ -100,6 +100,7 @@ export class TestLeader implements LeaderHost {
   /** True: the pause of the applier does not end by itself. */
   isApplierPaused = false;
   isSoleMember = false;
+  readonly pressure = this;
   isBackedUp = false;
   fullnessForShort = 0;
   get takesUpkeep(): boolean {

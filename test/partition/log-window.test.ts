@@ -5,7 +5,7 @@
 import { strict as assert } from 'node:assert';
 
 import { memorySharesOf } from '../../src/config/memory-shares.ts';
-import { LogBudget } from '../../src/partition/replica/log-budget.ts';
+import { LogBudget } from '../../src/partition/leader/flow/log-budget.ts';
 import { LogWindow } from '../../src/partition/replica/log-window.ts';
 import { Batch } from '../../src/partition/evaluate/batch.ts';
 import { RequestLedger } from '../../src/partition/records/request-ledger.ts';

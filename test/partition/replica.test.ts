@@ -11,7 +11,7 @@ import { Job, type JobOwner } from '../../src/partition/evaluate/job.ts';
 import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';
 import { KeyspaceStats } from '../../src/partition/evaluate/keyspace-stats.ts';
 import { memorySharesOf } from '../../src/config/memory-shares.ts';
-import { LogBudget } from '../../src/partition/replica/log-budget.ts';
+import { LogBudget } from '../../src/partition/leader/flow/log-budget.ts';
 import { MemoryBudget } from '../../src/partition/evaluate/cache/resident.ts';
 import { BATCH_BYTES_MAX, FOLLOWED_BYTES_MAX, LOG_BYTES_MAX, LONG_WRITE_BYTES } from '../../src/partition/limits.ts';
 import { emptyPartitionState } from '../../src/partition/records/partition-state.ts';

@@ -86,7 +86,7 @@ export class Punctuality {
 }
 
 function canDelete({ host, isOpen, locks }: LeaderState): boolean {
-  return host.isActive && !host.isBackedUp && !isOpen && locks.participantCount === 0;
+  return host.isActive && !host.pressure.isBackedUp && !isOpen && locks.participantCount === 0;
 }
 
 function isLiveOutsideOfMemory({ device }: SimMachine, { view }: LeaderState, record: ScannedRecord): boolean {

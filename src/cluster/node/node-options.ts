@@ -10,7 +10,7 @@ import type { FunctionSource } from '../../commands/scripts/functions.ts';
 import type { Settings } from '../../config/live.ts';
 import type { SettingsRecord } from '../../config/settings-record.ts';
 import type { MemoryBudget } from '../../partition/evaluate/cache/resident.ts';
-import type { LogBudget } from '../../partition/replica/log-budget.ts';
+import type { LogBudget } from '../../partition/leader/flow/log-budget.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { RaftLog } from '../../storage/log/types.ts';

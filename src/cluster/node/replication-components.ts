@@ -94,7 +94,7 @@ function createCatchUpComponents(
   { engine, transport, messenger, disks, flow }: ReplicationInputs,
 ): Pick<ReplicationComponents, 'snapshotSender' | 'snapshotInstaller' | 'diskRelief' | 'lags'> {
   const { replicas } = engine.durable;
-  const snapshotSender = new SnapshotSender({
+  const snapshotSender: SnapshotSender = new SnapshotSender({
     pace,
     platform,
     engine,
@@ -104,6 +104,10 @@ function createCatchUpComponents(
     bytesPerSecond: () => settings.values['snapshot-rate'],
     flow,
     disks,
+    peers: {
+      isUp: (node) => messenger.isUp(node),
+      lagOf: (group, node) => lags.all.find((lag) => lag.group === group && lag.node === node)?.phase,
+    },
   });
   const snapshotInstaller = new SnapshotInstaller({
     platform,

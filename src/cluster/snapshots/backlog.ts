@@ -1,5 +1,5 @@
 /**
- * The entries that a leader writes while a follower is absent, or gets a snapshot.
+ * The entries that are committed while a follower is absent, or gets a snapshot.
  *
  * Problem: the follower needs them afterwards, but the log in memory is bounded. If they were dropped, it would need
  * a snapshot, again and again while clients write.
@@ -13,14 +13,15 @@
  * Bound: LOG_MEMORIES times `log-memory-size`, plus twice the snapshot. So one snapshot of any size is enough while
  * clients write less than it sends, and its installation is no slower. Beyond the bound the follower gets another
  * snapshot. For an absent follower the bound is the first of these, or twice the partition if that is less: a snapshot
- * is then cheaper. The files end with the leader's term.
+ * is then cheaper. All replicas keep such a backlog, so that it outlasts a change of leader.
  *
  * Rejected: slowing the writers. They would have to fit into the log's memory for the whole copy, which takes minutes.
  *
  * Each file holds one encoded append. They lie among the group's staged files, which are deleted at startup.
  */
-import type { LogIndex, NodeId, Term } from '../../base/ids.ts';
+import type { GroupId, LogIndex, NodeId, Term } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
+import { sleep } from '../../base/pause.ts';
 import type { Platform, TimerHandle } from '../../base/platform.ts';
 import { BATCH_BYTES_MAX, LOG_BYTES_MAX } from '../../partition/limits.ts';
 import { memoryOf } from '../../partition/replica/log-window.ts';
@@ -34,9 +35,10 @@ import type { DiskReports } from '../members/health/disk-reports.ts';
 import type { FlowControl } from '../members/health/flow-control.ts';
 import { RAFT } from '../members/raft-messages.ts';
 import { entryStream } from '../message-streams.ts';
+import type { ReplicaLag } from '../status.ts';
+import { TokenBucket } from '../token-bucket.ts';
 import { encodedMessage } from './snapshot-format.ts';
 import type { SnapshotStage } from './snapshot-stage.ts';
-import { Throttle } from './throttle.ts';
 
 const LOG_MEMORIES = 16;
 /** The same for the ephemeral class, whose files are in memory. */
@@ -56,8 +58,28 @@ export interface BacklogHost {
   readonly transport: Pick<Transport, 'begin' | 'end' | 'flush' | 'isBusy'>;
   readonly stage: SnapshotStage;
   readonly replica: Replica;
+  /** True once the node has closed the replica, as a merge does. */
+  readonly isRemoved: () => boolean;
   readonly flow: Pick<FlowControl, 'admitsBacklog'>;
   readonly disks: Pick<DiskReports, 'hasSpace'>;
+  readonly peers: {
+    isUp(node: NodeId): boolean;
+    /** Undefined unless the node's replica is known to be behind. */
+    lagOf(group: GroupId, node: NodeId): ReplicaLag['phase'] | undefined;
+  };
+}
+
+export interface BacklogStart {
+  readonly to: NodeId;
+  /** The last entry that the follower has, or gets with its snapshot. */
+  readonly index: LogIndex;
+  /** The term of the snapshot, with which the backlog ends; null if the follower is absent. */
+  readonly term: Term | null;
+}
+
+/** A leader knows whether a member answers. Other replicas know only whether its node is connected. */
+export function isPresent({ core }: Replica, node: NodeId, peers: BacklogHost['peers']): boolean {
+  return peers.isUp(node) && core.followers().find(({ id }) => id === node)?.isThere !== false;
 }
 
 interface KeptFile {
@@ -73,7 +95,7 @@ export class Backlog {
   replacesSnapshot = false;
   readonly #host: BacklogHost;
   readonly #to: NodeId;
-  readonly #term: Term;
+  readonly #term: Term | null;
   readonly #startIndex: LogIndex;
   /** In order, without gaps. */
   readonly #files: KeptFile[] = [];
@@ -82,10 +104,8 @@ export class Backlog {
   #timer: TimerHandle | null = null;
   #writing: Promise<void> | null = null;
   #isOver = false;
-  #followsSnapshot = true;
 
-  /** `index`: the last entry that the follower has, or gets with its snapshot. */
-  constructor(host: BacklogHost, { to, term }: Pick<Message, 'to' | 'term'>, index: LogIndex) {
+  constructor(host: BacklogHost, { to, term, index }: BacklogStart) {
     this.#host = host;
     this.#to = to;
     this.#term = term;
@@ -94,11 +114,22 @@ export class Backlog {
     this.#keepLater();
   }
 
-  /** Undefined once this node does not lead it in the term of the snapshot, or the backlog has ended. */
-  #follower(): FollowerProgress | undefined {
+  get #followsSnapshot(): boolean {
+    return this.#term !== null;
+  }
+
+  #isWanted(): boolean {
     const { core, isMuted } = this.#host.replica;
-    if (this.#isOver || isMuted || core.term !== this.#term) return undefined;
-    return core.followers().find(({ id }) => id === this.#to);
+    if (this.#isOver || isMuted) return false;
+    if (this.#followsSnapshot) return core.term === this.#term && core.followers().some(({ id }) => id === this.#to);
+    return !this.#host.isRemoved() && [...core.confState.voters, ...core.confState.learners].includes(this.#to);
+  }
+
+  /** Undefined unless this node leads it, and may send it entries now. */
+  #follower(): FollowerProgress | undefined {
+    const { replica, peers } = this.#host;
+    if (!this.#isWanted() || (!this.#followsSnapshot && !isPresent(replica, this.#to, peers))) return undefined;
+    return replica.core.followers().find(({ id }) => id === this.#to);
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -147,9 +178,8 @@ export class Backlog {
   #dueEntries(): readonly Entry[] {
     const { core, window, appliedIndex } = this.#host.replica;
     const { keepBytes } = window;
-    const follower = this.#follower();
-    if (follower === undefined) return [];
-    this.#keptUpTo(follower.match);
+    if (!this.#isWanted()) return [];
+    this.#keptUpTo(this.#follower()?.match ?? 0);
     if (!window.isLong) return [];
     const entries: Entry[] = [];
     let bytes = 0;
@@ -168,27 +198,30 @@ export class Backlog {
   }
 
   #appendOf(before: { readonly index: LogIndex; readonly term: Term }, entries: readonly Entry[]): Message {
-    const message = draftMessage(MESSAGE_TYPES.append, this.#host.replica.node, this.#to, this.#term);
+    const { node, core } = this.#host.replica;
+    const message = draftMessage(MESSAGE_TYPES.append, node, this.#to, core.term);
     return { ...message, index: before.index, logTerm: before.term, entries, commit: before.index + entries.length };
   }
 
   // -------------------------------------------------------------------------------------------------------------
   // Sending
 
-  /** Keeps entries while the follower is absent, and then sends them. Resolves as `send` does. */
+  /** Keeps entries while the follower is absent. Resolves when this node or another leader has sent them, or cannot. */
   async sendOnReturn(): Promise<void> {
-    this.#followsSnapshot = false;
+    const { platform, replica, peers } = this.#host;
     this.replacesSnapshot = true;
     this.#keptUpTo(this.#keptIndex);
-    while (this.#follower()?.isThere === false) {
-      if (this.#host.replica.disks?.space.isTight === true) this.#giveUp('the disk is near its reserve');
-      else await this.#sleep(KEEP_LOOK_MS);
+    for (let neededMs = platform.clock.monotonicMs(); this.#isWanted(); await sleep(platform, KEEP_LOOK_MS)) {
+      const follower = this.#follower();
+      if (follower?.hasMemory === true) await this.send();
+      // Otherwise the follower has left again, or the term has changed.
+      if (follower !== undefined && follower === this.#follower()) return;
+      const nowMs = platform.clock.monotonicMs();
+      const isBehind = follower !== undefined || peers.lagOf(replica.group, this.#to) === 'receiving the log';
+      if (isBehind || !isPresent(replica, this.#to, peers)) neededMs = nowMs;
+      else if (nowMs - neededMs > GRACE_MS) return;
+      if (replica.disks?.space.isTight === true) this.#giveUp('the disk is near its reserve');
     }
-    if (this.#follower()?.hasMemory === true) await this.send();
-  }
-
-  #sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => this.#host.platform.timers.after(ms, resolve));
   }
 
   /** Resolves when the follower needs no files any more, or cannot be helped by them. */
@@ -199,7 +232,6 @@ export class Backlog {
     } catch (error) {
       this.#giveUp(error);
     }
-    this.replacesSnapshot = false;
   }
 
   async #send(): Promise<void> {
@@ -207,8 +239,8 @@ export class Backlog {
     const { clock } = platform;
     // The follower holds recent entries in memory. This rate is more than a leader accepts from its clients, and bounds
     // that memory.
-    const throttle = new Throttle(
-      platform,
+    const tokens = new TokenBucket(
+      clock,
       () => ((replica.window.keepBytes + 2 * LOG_BYTES_MAX) * 1_000) / replica.window.requestWindowMs,
     );
     if (this.#files.length > 0) log.info(`sends ${this.#name()}`, { group: replica.group, to: this.#to });
@@ -235,14 +267,14 @@ export class Backlog {
         this.#files.shift();
         await stage.removeFile(first.name);
       } else if (next !== undefined && follower.state === 'snapshot' && !follower.isFull) {
-        await throttle.pass(next.bytes);
+        await sleep(platform, tokens.spend(next.bytes));
         await this.#untilAdmitted(next.bytes);
         // Time spent waiting here does not count towards the timeout.
         progressMs += clock.monotonicMs() - nowMs;
         this.#sendAfter(match, decodeMessage(await stage.readFile(next.name)));
         sentIndex = next.last;
         sentMs = clock.monotonicMs();
-      } else await this.#sleep(SEND_LOOK_MS);
+      } else await sleep(this.#host.platform, SEND_LOOK_MS);
     }
   }
 
@@ -253,7 +285,7 @@ export class Backlog {
 
   async #untilAdmitted(bytes: number): Promise<void> {
     while (this.#follower() !== undefined && !this.#host.flow.admitsBacklog(this.#to, bytes))
-      await this.#sleep(SEND_LOOK_MS);
+      await sleep(this.#host.platform, SEND_LOOK_MS);
   }
 
   /** Leaves out the entries up to `match`: a follower ignores an append that begins before its commit index. */

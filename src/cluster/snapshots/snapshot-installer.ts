@@ -8,6 +8,7 @@
 import { assert } from '../../base/assert.ts';
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
+import { sleep } from '../../base/pause.ts';
 import type { Platform } from '../../base/platform.ts';
 import { decodePartitionState, type PartitionState } from '../../partition/records/partition-state.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
@@ -18,7 +19,7 @@ import type { LogCheckpoint } from '../../storage/log/types.ts';
 import type { SnapshotSize } from '../../storage/space/disk-space.ts';
 import type { Channel } from '../../transport/channel.ts';
 import { KeepAlive } from '../members/keep-alive.ts';
-import { Turns } from '../turns.ts';
+import { TokenBucket } from '../token-bucket.ts';
 import { SNAPSHOT_PURPOSES, type SnapshotPurpose } from './snapshot-format.ts';
 import { type CheckedHeader, type SnapshotDestination, SnapshotReception } from './snapshot-reception.ts';
 import { SnapshotStage } from './snapshot-stage.ts';
@@ -56,11 +57,14 @@ export class SnapshotInstaller implements SnapshotDestination {
   /** Installations under way, which use the data store. */
   readonly #installations = new Set<Promise<unknown>>();
   readonly #channels = new Set<Channel>();
-  readonly #turns = new Turns();
+  /** The part of `chunksLeft` whose installations are writing to the disk. */
+  readonly #writing = new Map<GroupId, number>();
+  readonly #tokens: TokenBucket;
   #isClosed = false;
 
   constructor(options: SnapshotInstallerOptions) {
     this.#options = options;
+    this.#tokens = new TokenBucket(options.platform.clock, () => options.engine.durable.data.writeRateMax);
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -166,14 +170,14 @@ export class SnapshotInstaller implements SnapshotDestination {
    */
   async #rebuild(group: GroupId, message: Message): Promise<boolean> {
     const { engine, platform } = this.#options;
-    const { clock, timers } = platform;
+    const { clock } = platform;
     const replica = engine.replicas.get(group);
     const at = message.snapshot;
     if (replica === undefined || at === null) return false;
     if (replica.replacement.canRebuildFrom(at) === 'later' && (await this.#offerToCore(group, message))) return true;
     const deadlineMs = clock.monotonicMs() + REBUILD_WAIT_MS;
     while (replica.replacement.canRebuildFrom(at) === 'later' && clock.monotonicMs() < deadlineMs) {
-      await new Promise<void>((resolve) => timers.after(POLL_MS, resolve));
+      await sleep(platform, POLL_MS);
     }
     if (this.#isClosed || replica.replacement.canRebuildFrom(at) !== 'now') return false;
     this.#installing.add(group);
@@ -265,13 +269,23 @@ export class SnapshotInstaller implements SnapshotDestination {
   }
 
   #targetOf({ group, slots }: Pick<Replica, 'group' | 'slots'>, storage: StorageClass): InstallTarget {
-    const { clock, timers } = this.#options.platform;
     const beforeChunk = async (bytes: number, chunksLeft: number): Promise<void> => {
       if (this.#installing.has(group)) this.chunksLeft.set(group, chunksLeft);
-      while (!this.#isClosed && !this.#turns.take(clock.monotonicMs(), storage.data.writeRateMax, bytes))
-        await new Promise<void>((resolve) => timers.after(POLL_MS, resolve));
+      if (storage.isDurable) await this.#untilTurn(group, bytes, chunksLeft);
     };
     return { group, slots, storage, beforeChunk, isClosed: () => this.#isClosed };
+  }
+
+  /**
+   * The installation with the fewest chunks left goes first. LevelDB then gets its records in order, and moves their
+   * tables down without rewriting them.
+   */
+  async #untilTurn(group: GroupId, bytes: number, chunksLeft: number): Promise<void> {
+    this.#writing.set(group, chunksLeft);
+    while (!this.#isClosed && (Math.min(...this.#writing.values()) < chunksLeft || !this.#tokens.trySpend(bytes)))
+      await sleep(this.#options.platform, POLL_MS);
+    if (chunksLeft === 1) this.#writing.delete(group);
+    else this.#writing.set(group, chunksLeft - 1);
   }
 
   #stage(group: GroupId, { files }: StorageClass = this.#options.engine.durable): SnapshotStage {

@@ -7,8 +7,9 @@
  * The receiver answers once: installed or not. Then it gets the entries that were written meanwhile (backlog.ts).
  */
 import type { BackgroundPace } from '../../base/background-pace.ts';
-import type { GroupId, LogIndex, NodeId } from '../../base/ids.ts';
+import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
+import { sleep } from '../../base/pause.ts';
 import type { Platform } from '../../base/platform.ts';
 import { decode, encode } from '../../base/schema.ts';
 import { runAs } from '../../base/stalls.ts';
@@ -19,7 +20,6 @@ import { partitionRange } from '../../partition/records/ranges.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { draftMessage } from '../../raft/messages.ts';
-import type { FollowerProgress } from '../../raft/progress.ts';
 import { MESSAGE_TYPES, type Message } from '../../raft/types.ts';
 import { recordKeyLength, slotOfRecord } from '../../storage/data/keys.ts';
 import type { RawRecord, RecordIterator } from '../../storage/data/types.ts';
@@ -29,7 +29,8 @@ import { PURPOSES } from '../../transport/handshake.ts';
 import type { Transport } from '../../transport/transport.ts';
 import { KeepAlive } from '../members/keep-alive.ts';
 import { type MessageSpec, sendOver } from '../message-table.ts';
-import { Backlog, type BacklogHost } from './backlog.ts';
+import { TokenBucket } from '../token-bucket.ts';
+import { Backlog, type BacklogHost, type BacklogStart, isPresent } from './backlog.ts';
 import {
   bytesOf,
   encodedMessage,
@@ -43,7 +44,6 @@ import {
   type SnapshotPurpose,
 } from './snapshot-format.ts';
 import { SnapshotStage } from './snapshot-stage.ts';
-import { Throttle } from './throttle.ts';
 
 const RECORDS_PER_MESSAGE = 2_000;
 const BYTES_PER_MESSAGE = 1024 * 1024;
@@ -52,7 +52,7 @@ const UNSENT_BYTES_MAX = 4 * 1024 * 1024;
 /** Maximum number of concurrent streams; each takes memory, and keeps old files of LevelDB. */
 const STREAMS_MAX = 16;
 
-export interface SnapshotSenderOptions extends Pick<BacklogHost, 'flow' | 'disks'> {
+export interface SnapshotSenderOptions extends Pick<BacklogHost, 'flow' | 'disks' | 'peers'> {
   readonly platform: Platform;
   readonly pace: BackgroundPace;
   readonly engine: Pick<Engine, 'storageOf'>;
@@ -72,14 +72,14 @@ export class SnapshotSender {
   /** Keyed like `#sending`. Records are sent in the order of their slots. */
   readonly #slotsLeft = new Map<string, number>();
   readonly #channels = new Set<Channel>();
-  readonly #throttle: Throttle;
-  /** The followers for whose present absence a backlog was begun. Each term has new objects. */
-  readonly #absent = new WeakSet<FollowerProgress>();
+  readonly #tokens: TokenBucket;
+  /** Keyed like `#sending`: the members for whose present absence a backlog was begun. */
+  #absent = new Set<string>();
   #isClosed = false;
 
   constructor(options: SnapshotSenderOptions) {
     this.#options = options;
-    this.#throttle = new Throttle(options.platform, options.bytesPerSecond);
+    this.#tokens = new TokenBucket(options.platform.clock, () => options.bytesPerSecond() || Number.POSITIVE_INFINITY);
   }
 
   /** Undefined unless a snapshot of the group is being sent to that node. */
@@ -87,27 +87,31 @@ export class SnapshotSender {
     return this.#slotsLeft.get(nameOf(group, to));
   }
 
-  /** Begins backlogs for the absent followers of logs that may soon drop entries. */
+  /** Begins backlogs for the absent members of logs that may soon drop entries. Any replica may lead at their return. */
   keepForAbsent(replicas: Iterable<Replica>): void {
+    const before = this.#absent;
+    this.#absent = new Set();
     for (const replica of replicas) {
-      const { core, window } = replica;
-      for (const follower of core.followers()) {
-        if (follower.isThere) this.#absent.delete(follower);
-        else if (!this.#absent.has(follower) && 2 * window.memoryBytes > window.keepBytes)
-          this.#keep(replica, follower);
+      const { core, window, group, node } = replica;
+      const isDue = 2 * window.memoryBytes > window.keepBytes;
+      if (!isDue && before.size === 0) continue;
+      for (const to of [...core.confState.voters, ...core.confState.learners]) {
+        if (to === node || isPresent(replica, to, this.#options.peers)) continue;
+        if (before.has(nameOf(group, to))) this.#absent.add(nameOf(group, to));
+        else if (isDue) this.#keep(replica, to);
       }
     }
   }
 
-  #keep(replica: Replica, follower: FollowerProgress): void {
+  #keep(replica: Replica, to: NodeId): void {
     const { core, group } = replica;
-    const { id: to, match } = follower;
     const name = nameOf(group, to);
-    // A new leader does not know what an absent follower has.
+    // Only the leader that has seen it leave knows what an absent member has.
+    const match = core.followers().find(({ id }) => id === to)?.match ?? 0;
     const index = match === 0 ? core.firstIndex - 1 : match;
     if (index < core.firstIndex - 1 || this.#sending.has(name) || this.#backlogs.has(name)) return;
-    this.#absent.add(follower);
-    this.#withBacklog(replica, { to, term: core.term, index }, (backlog) => backlog.sendOnReturn())
+    this.#absent.add(name);
+    this.#withBacklog(replica, { to, index, term: null }, (backlog) => backlog.sendOnReturn())
       .catch((error: unknown) => this.#options.log.warn('could not delete kept entries', { group, to, error }))
       .finally(() => {
         // The core may have asked for a snapshot meanwhile, and asks again if the follower still needs one.
@@ -135,7 +139,9 @@ export class SnapshotSender {
     };
     // The follower has fallen behind the log, and the backlog has what it lacks.
     if (purpose === SNAPSHOT_PURPOSES.catchUp && this.#backlogs.get(name)?.replacesSnapshot === true) return;
-    if (this.#sending.has(name) || this.#sending.size >= STREAMS_MAX) {
+    // The receiver would refuse it until it has installed the snapshot of an earlier leader.
+    const isInstalling = this.#options.peers.lagOf(replica.group, message.to) === 'installing a snapshot';
+    if (isInstalling || this.#sending.has(name) || this.#sending.size >= STREAMS_MAX) {
       // Without a report, the core would wait for ever for the end of a stream that never began.
       report(false);
       return;
@@ -170,16 +176,14 @@ export class SnapshotSender {
     });
   }
 
-  async #withBacklog<T>(
-    replica: Replica,
-    start: Pick<Message, 'to' | 'term'> & { readonly index: LogIndex },
-    use: (backlog: Backlog) => Promise<T>,
-  ): Promise<T> {
-    const { platform, log, transport, dataDirectory, engine, flow, disks } = this.#options;
+  async #withBacklog<T>(replica: Replica, start: BacklogStart, use: (backlog: Backlog) => Promise<T>): Promise<T> {
+    const { platform, log, transport, dataDirectory, engine, flow, disks, peers } = this.#options;
     const name = nameOf(replica.group, start.to);
-    const stage = new SnapshotStage(engine.storageOf(replica).files, dataDirectory, replica.group);
-    const host = { platform, log, transport: transport(), stage, replica, flow, disks };
-    const backlog = new Backlog(host, start, start.index);
+    const { files, replicas } = engine.storageOf(replica);
+    const stage = new SnapshotStage(files, dataDirectory, replica.group);
+    const isRemoved = (): boolean => replicas.get(replica.group) !== replica;
+    const host = { platform, log, transport: transport(), stage, replica, isRemoved, flow, disks, peers };
+    const backlog = new Backlog(host, start);
     this.#backlogs.set(name, backlog);
     try {
       return await use(backlog);
@@ -257,7 +261,8 @@ export class SnapshotSender {
       recordCount += records.length;
       this.#slotsLeft.set(nameOf(replica.group, to), Math.max(0, replica.slots.last - slotOfRecord(first.key)));
       if (backlog !== null) backlog.snapshotBytes += bytesOf(records);
-      await this.#throttle.pass(bytesOf(records));
+      const debtMs = this.#tokens.spend(bytesOf(records));
+      if (debtMs > 0) await sleep(this.#options.platform, debtMs);
       await runAs('snapshot', () => stream.send(SNAPSHOT_RECORDS, records));
     }
   }

@@ -63,7 +63,7 @@ export class SnapshotStage {
     await this.#disk.writeFileAtomically(`${this.#directory}/part-${number}`, withChecksum(payload));
   }
 
-  /** For the files of a leader (backlog.ts), which are deleted with the others. */
+  /** For the files of a backlog (backlog.ts), which are deleted with the others. */
   async addFile(name: string, payload: Uint8Array): Promise<void> {
     await this.#disk.makeDirectory(this.#directory);
     await this.#disk.writeFileAtomically(`${this.#directory}/${name}`, withChecksum(payload));

@@ -186,7 +186,7 @@ export class Evaluator {
    */
   changeInBackground(change: (view: EvaluationView) => void): boolean {
     const { view } = this;
-    if (!this.#host.takesUpkeep || view.participants.locks.exclusiveHolder !== null) return false;
+    if (!this.#host.pressure.takesUpkeep || view.participants.locks.exclusiveHolder !== null) return false;
     this.beginInBackground();
     try {
       change(view);
@@ -300,7 +300,8 @@ export class Evaluator {
     if (leaseEvents.length !== 0) batch.announce(leaseEvents);
     if (job !== null) {
       answers.addWrite(job, reply);
-      this.#host.chargeWrite(job, batch.sizeBytes - this.#bytesBefore);
+      // A long string was staged before the evaluation.
+      this.#host.pressure.chargeWrite(Math.max(job.argumentBytes, batch.sizeBytes - this.#bytesBefore));
     }
     if (this.#host.isReported) this.#noteAuthor(job);
     batch.timeMs = view.clock.nowMs;

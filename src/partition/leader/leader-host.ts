@@ -3,11 +3,11 @@ import type { Announcement } from '../../commands/framework/publication.ts';
 import type { DataSnapshot, DataStore, RecordRange } from '../../storage/data/types.ts';
 import type { EvaluationHost } from '../evaluate/evaluation-context.ts';
 import type { MemoryBudget } from '../evaluate/cache/resident.ts';
-import type { Job } from '../evaluate/job.ts';
 import type { PartitionTime } from '../partition-time.ts';
 import type { RequestLedger } from '../records/request-ledger.ts';
 import type { Scanner } from '../records/scanner.ts';
 import type { WallTime } from '../wall-time.ts';
+import type { LogPressure } from './flow/log-pressure.ts';
 import type { RedlockDetector } from './locks/redlock-detector.ts';
 
 /** The replica, as the leader state uses it. */
@@ -30,21 +30,7 @@ export interface LeaderHost extends EvaluationHost {
   readonly isSoleMember: boolean;
   readonly lastIndex: LogIndex;
   readonly commitIndex: LogIndex;
-  /** True when LevelDB or the log lag so far behind that writes must wait. */
-  readonly isBackedUp: boolean;
-  /** That lag as a multiple of its limit. Long entries do not count. */
-  readonly fullnessForShort: number;
-  /** True while the leader may log short changes of its own, such as evictions. A bulk load does not stop them. */
-  readonly takesUpkeep: boolean;
-  /**
-   * Called repeatedly while a write waits for room in the log. If the log is full only of entries that are kept for
-   * retries, or because of flow control, room will come by itself, so the deadlines of requests are suspended.
-   */
-  noteWaitForHeadroom(): void;
-  /** Counts a request's changes for flow control. The leader's own do not count, because they would starve requests. */
-  chargeWrite(job: Job, changedBytes: number): void;
-  /** Size of the long entries that are not committed yet. */
-  readonly longUncommittedBytes: number;
+  readonly pressure: LogPressure;
   /** Deadlines are suspended until this monotonic time (ms), because long-running work is making progress. */
   readonly graceUntilMs: number;
   /** True while neither reads nor background work delete expired keys (CLIENT PAUSE). */

@@ -36,8 +36,8 @@ import { JobScans } from './job-scans.ts';
 import { KeyWaits } from './waiting/key-waits.ts';
 import { LeaderTime } from './leader-time.ts';
 import { LockCollector } from './locks/lock-collector.ts';
-import { LogHeadroom } from './log-headroom.ts';
-import { LongWrites } from './long-writes.ts';
+import { WriteQueue } from './flow/write-queue.ts';
+import { LongValues } from './long-values.ts';
 import { OnceCount } from './once-count.ts';
 import { PendingAnswers } from './pending-answers.ts';
 import { Relocations } from './relocations.ts';
@@ -119,7 +119,7 @@ export class LeaderState implements EvaluationContext {
       expiries,
       renewals,
       detached: new DetachedEvaluations(host, parts),
-      longWrites: new LongWrites(host, { ...parts, headroom: new LogHeadroom(host, { ...parts, renewals }) }),
+      writes: new WriteQueue(host, { ...parts, renewals, longValues: new LongValues(host, evaluator, staged) }),
     });
     this.orders = new StoredOrders(host, parts);
     this.blockSplits = blockSplits;
@@ -243,8 +243,8 @@ export class LeaderState implements EvaluationContext {
 
   /** Writes the partition time to the log if the log has not had it for `lagMs` (history-keeper.ts). */
   writeTime(lagMs: number): void {
-    const { time, appliedState, isBackedUp } = this.host;
-    if (isBackedUp || this.isOpen || time.now() - appliedState.timeMs < lagMs) return;
+    const { time, appliedState, pressure } = this.host;
+    if (pressure.isBackedUp || this.isOpen || time.now() - appliedState.timeMs < lagMs) return;
     this.beginInBackground();
     this.view.clock.writeTime();
     this.host.wake();

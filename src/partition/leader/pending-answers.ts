@@ -71,7 +71,7 @@ export class PendingAnswers {
   get isLogFull(): boolean {
     return (
       this.#inflightBytes + this.#batch.sizeBytes >= this.#host.budget.waitingBytesMax(UNCOMMITTED_BYTES_MAX) ||
-      this.#host.isBackedUp
+      this.#host.pressure.isBackedUp
     );
   }
 
@@ -80,8 +80,11 @@ export class PendingAnswers {
    */
   get fullnessForShort(): number {
     const openBytes = Math.min(this.#batch.sizeBytes, UNCOUNTED_ENTRY_BYTES);
-    const bytes = this.#inflightBytes - this.#host.longUncommittedBytes + openBytes;
-    return Math.max(bytes / this.#host.budget.waitingBytesMax(UNCOMMITTED_BYTES_MAX), this.#host.fullnessForShort);
+    const bytes = this.#inflightBytes - this.#host.pressure.longUncommittedBytes + openBytes;
+    return Math.max(
+      bytes / this.#host.budget.waitingBytesMax(UNCOMMITTED_BYTES_MAX),
+      this.#host.pressure.fullnessForShort,
+    );
   }
 
   /** The job has changed something: its answer leaves when the open batch has committed. */

@@ -28,7 +28,7 @@ import type { Expiries } from './expiry/expiries.ts';
 import type { KeyWaits } from './waiting/key-waits.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { LeaderTime } from './leader-time.ts';
-import type { LongWrites } from './long-writes.ts';
+import type { WriteQueue } from './flow/write-queue.ts';
 import type { PendingAnswers } from './pending-answers.ts';
 import type { Renewals } from './locks/renewals.ts';
 import type { Scheduler } from './scheduler.ts';
@@ -49,7 +49,7 @@ interface RunnerParts {
   readonly renewals: Renewals;
   readonly time: LeaderTime;
   readonly detached: DetachedEvaluations;
-  readonly longWrites: LongWrites;
+  readonly writes: WriteQueue;
 }
 
 export class RequestRunner {
@@ -223,9 +223,9 @@ export class RequestRunner {
   // Evaluation
 
   #evaluate(job: Job): void {
-    const { evaluator, detached, longWrites } = this.#parts;
+    const { evaluator, detached, writes } = this.#parts;
     const isReady = detached.hasResult(job);
-    if (job.mayWrite && !isReady && !(detached.barrier.admits(job) && longWrites.admits(job))) return;
+    if (job.mayWrite && !isReady && !(detached.barrier.admits(job) && writes.admits(job))) return;
     const { participants } = evaluator.view;
     evaluator.beginJob(job);
     let answer: Reply;

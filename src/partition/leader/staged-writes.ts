@@ -102,7 +102,7 @@ export class StagedWrites {
   }
 
   #hasHeadroom(): boolean {
-    const { clock, commitIndex, appliedIndex, isBackedUp } = this.#host;
+    const { clock, commitIndex, appliedIndex, pressure } = this.#host;
     const { bytesMin, bytesMax, fastMs, slowMs } = STAGED_WRITES_UNCOMMITTED;
     for (let first = this.#open[0]; first !== undefined && first.index <= commitIndex; first = this.#open[0]) {
       const tookMs = clock.monotonicMs() - first.sinceMs;
@@ -111,8 +111,8 @@ export class StagedWrites {
       this.#open.shift();
     }
     if (this.#lastIndex <= appliedIndex) this.#unappliedBytes = 0;
-    if (isBackedUp || this.#unappliedBytes >= STAGED_WRITES_UNAPPLIED_BYTES) {
-      this.#host.noteWaitForHeadroom();
+    if (pressure.isBackedUp || this.#unappliedBytes >= STAGED_WRITES_UNAPPLIED_BYTES) {
+      this.#host.pressure.noteWaitForHeadroom();
       this.#host.prioritizeUpTo(this.#lastIndex);
       return false;
     }

@@ -29,7 +29,7 @@ interface FoundCollection {
   readonly owner: Owner | null;
 }
 
-type SweptKeysHost = Pick<LeaderHost, 'appliedIndex' | 'isActive' | 'takesUpkeep' | 'reader'>;
+type SweptKeysHost = Pick<LeaderHost, 'appliedIndex' | 'isActive' | 'pressure' | 'reader'>;
 
 interface SweptKeysParts {
   readonly staged: { keeps(id: string): boolean };
@@ -60,7 +60,7 @@ export class SweptKeys implements SweepTarget {
   get isBusy(): boolean {
     const { isOpen, view } = this.#evaluator;
     const { locks } = view.participants;
-    return !this.#host.takesUpkeep || !this.#host.isActive || isOpen || locks.exclusiveHolder !== null;
+    return !this.#host.pressure.takesUpkeep || !this.#host.isActive || isOpen || locks.exclusiveHolder !== null;
   }
 
   wakeAt(atMs: number): void {

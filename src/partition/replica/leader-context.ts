@@ -12,9 +12,8 @@ import type { RaftCore } from '../../raft/core.ts';
 import type { ConfState } from '../../raft/types.ts';
 import type { DataSnapshot, DataStore, RecordRange } from '../../storage/data/types.ts';
 import type { RecordFeature } from '../evaluate/evaluation-context.ts';
-import type { Job } from '../evaluate/job.ts';
+import { LogPressure } from '../leader/flow/log-pressure.ts';
 import { Leadership, type LeadingReplica } from '../leader/leadership.ts';
-import { COMPACT_AGAIN_MS, FULLNESS_MAX, LOG_BYTES_MAX, UNAPPLIED_BYTES_MAX } from '../limits.ts';
 import type { PartitionTime } from '../partition-time.ts';
 import type { PartitionState } from '../records/partition-state.ts';
 import { partitionRange } from '../records/ranges.ts';
@@ -71,19 +70,16 @@ export class LeaderContext implements LeadingReplica {
   readonly wallTime: WallTime;
   readonly disks: ReplicaDisk | undefined;
   readonly wake: () => void;
+  readonly pressure: LogPressure;
   readonly leadership: Leadership;
   readonly #services: NodeServices;
   readonly #parts: LeaderParts;
-  readonly #flow: NodeServices['flow'];
   readonly #commandTimeoutMs: () => number;
-  /** Monotonic ms since which writes have waited for recent entries to be dropped. */
-  #fullSinceMs: number | null = null;
   #members: { readonly confState: ConfState; readonly isSole: boolean } | null = null;
 
   constructor(services: NodeServices, options: ReplicaOptions, parts: LeaderParts) {
     this.#services = services;
     this.#parts = parts;
-    this.#flow = options.group === METADATA_GROUP ? undefined : services.flow;
     this.group = options.group;
     this.node = services.node;
     this.core = options.core;
@@ -110,6 +106,17 @@ export class LeaderContext implements LeadingReplica {
     this.wallTime = parts.wallTime;
     this.disks = parts.disks;
     this.wake = parts.wake;
+    this.pressure = new LogPressure({
+      clock: services.clock,
+      core: options.core,
+      applier: parts.applier,
+      window: parts.window,
+      space: parts.disks?.space,
+      budget: services.budget,
+      logBudget: services.logBudget,
+      flow: options.group === METADATA_GROUP ? undefined : services.flow,
+      noteProgress: () => this.noteProgress(),
+    });
     this.leadership = new Leadership(this, options);
   }
 
@@ -171,71 +178,6 @@ export class LeaderContext implements LeadingReplica {
 
   hurryApplier(): void {
     this.#services.applyPace.hurry();
-  }
-
-  get isBackedUp(): boolean {
-    return this.#isStoreBehind() || this.#hasTooManyRecent() || this.#isInDebt();
-  }
-
-  #isInDebt(): boolean {
-    return this.#flow?.isLimited === true && this.#flow.isInDebt(this.core.confState.voters);
-  }
-
-  chargeWrite(job: Job, changedBytes: number): void {
-    // A long string was staged before the evaluation.
-    if (this.#flow?.isLimited === true)
-      this.#flow.spend(this.core.confState.voters, Math.max(changedBytes, job.argumentBytes));
-  }
-
-  #isStoreBehind(): boolean {
-    const { pendingBytes } = this.#parts.applier;
-    return (
-      this.disks?.space.isExhausted === true ||
-      pendingBytes > this.budget.waitingBytesMax(UNAPPLIED_BYTES_MAX) ||
-      this.#services.logBudget.unappliedFullness(pendingBytes) >= 1
-    );
-  }
-
-  #hasTooManyRecent(): boolean {
-    const bytes = this.#parts.window.excessWithShedBytes;
-    if (bytes >= LOG_BYTES_MAX || this.#services.logBudget.recentFullness(bytes) >= 1) return true;
-    this.#fullSinceMs = null;
-    return false;
-  }
-
-  get fullnessForShort(): number {
-    const { applier, window } = this.#parts;
-    const { logBudget } = this.#services;
-    const shortBytes = applier.pendingBytes - window.longBytes(applier.index, this.core.commitIndex);
-    return Math.max(
-      shortBytes / this.budget.waitingBytesMax(UNAPPLIED_BYTES_MAX),
-      window.excessOfShortBytes / LOG_BYTES_MAX,
-      this.#flow?.fullness(this.core.confState.voters) ?? 0,
-      logBudget.unappliedFullness(shortBytes),
-      logBudget.recentFullness(window.excessOfShortBytes),
-    );
-  }
-
-  get takesUpkeep(): boolean {
-    return (
-      !this.isBackedUp || (this.disks?.space.isExhausted !== true && this.fullnessForShort < FULLNESS_MAX.shortest)
-    );
-  }
-
-  noteWaitForHeadroom(): void {
-    if (this.#isStoreBehind()) return;
-    if (!this.#hasTooManyRecent()) {
-      if (this.#isInDebt()) this.noteProgress();
-      return;
-    }
-    const nowMs = this.clock.monotonicMs();
-    this.#fullSinceMs ??= nowMs;
-    // A log that stays full for longer does not merely wait for its entries to age.
-    if (nowMs - this.#fullSinceMs < this.#parts.window.requestWindowMs + COMPACT_AGAIN_MS) this.noteProgress();
-  }
-
-  get longUncommittedBytes(): number {
-    return this.#parts.window.longBytes(this.core.commitIndex, this.core.lastIndex);
   }
 
   hasFeature(feature: RecordFeature): boolean {

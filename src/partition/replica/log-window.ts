@@ -29,7 +29,7 @@ import type { AnswerGeneration } from '../records/carried-answers.ts';
 import { answersOf, decodeAnswers, decodeHeader, type RecordedAnswer } from '../records/entry-format.ts';
 import type { RecordReader } from '../records/record-reader.ts';
 import type { RequestLedger } from '../records/request-ledger.ts';
-import type { LogBudget } from './log-budget.ts';
+import type { LogBudget } from '../leader/flow/log-budget.ts';
 import { isSoleMember } from './member-changes.ts';
 import { ShedEntries } from './shed-entries.ts';
 
@@ -366,9 +366,8 @@ export class LogWindow {
 
   /** First entry that a connected follower or a backlog lacks; Infinity if there is none. */
   #wantedFrom(): LogIndex {
-    let from = Number.POSITIVE_INFINITY;
-    for (const one of this.#host.core.followers())
-      if (one.isThere || this.keptInBacklog.has(one.id)) from = Math.min(from, this.firstWantedBy(one));
+    let from = Math.min(...this.keptInBacklog.values()) + 1;
+    for (const one of this.#host.core.followers()) if (one.isThere) from = Math.min(from, this.firstWantedBy(one));
     return from;
   }
 

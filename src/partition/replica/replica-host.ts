@@ -11,6 +11,7 @@ import type { RaftLog } from '../../storage/log/types.ts';
 import type { EventDemand } from '../evaluate/event-demand.ts';
 import type { RecordFeature } from '../evaluate/evaluation-context.ts';
 import type { KeyspaceStats } from '../evaluate/keyspace-stats.ts';
+import type { WriteFlow } from '../leader/flow/log-pressure.ts';
 import type { RedlockDetector } from '../leader/locks/redlock-detector.ts';
 import type { MemoryBudget } from '../evaluate/cache/resident.ts';
 import type { NodeDataLimit } from '../leader/eviction/eviction.ts';
@@ -20,22 +21,9 @@ import type { RecordReader } from '../records/record-reader.ts';
 import type { Scanner } from '../records/scanner.ts';
 import type { SplitEntry } from '../records/splits.ts';
 import type { ApplyPace } from './apply-pace.ts';
-import type { LogBudget } from './log-budget.ts';
+import type { LogBudget } from '../leader/flow/log-budget.ts';
 import type { ClusterDisks } from './replica-disk.ts';
 import type { ReplicaMinimum } from './replica-minimum.ts';
-
-/** Slows writers down to what the voters can store (cluster/members/health/flow-control.ts). */
-export interface WriteFlow {
-  readonly own: { applied(bytes: number): void };
-  /** False while no node limits its rate. */
-  readonly isLimited: boolean;
-  /** A request has made changes of this size. */
-  spend(voters: readonly NodeId[], bytes: number): void;
-  /** For short writes, as in log-budget.ts. */
-  fullness(voters: readonly NodeId[]): number;
-  /** True until all writes are paid for, including long ones. */
-  isInDebt(voters: readonly NodeId[]): boolean;
-}
 
 /** What all replicas of a node share. */
 export interface NodeServices {

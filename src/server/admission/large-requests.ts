@@ -3,8 +3,8 @@
  * Users and connections get equal shares of the bytes.
  *
  * A leader holds the large writes of all nodes, and refuses those that it has no memory for
- * (partition/leader/long-writes.ts). Their clients would then send more at the speed of the network, and the buffers of
- * refused requests can fill a small machine.
+ * (partition/leader/flow/write-queue.ts). Their clients would then send more at the speed of the network, and the
+ * buffers of refused requests can fill a small machine.
  */
 import { Alarm } from '../../base/alarm.ts';
 import type { Clock, Timers } from '../../base/platform.ts';

@@ -2,7 +2,7 @@
  * Evaluates the members of a batch one after the other on one overlay, each on top of the changes of those before it. A
  * member that cannot share the commit is rolled back, and affects no other.
  */
-import { isPauseDue } from '../../base/pause.ts';
+import { isPauseDue, sleep } from '../../base/pause.ts';
 import type { NotResident } from '../../commands/framework/view.ts';
 import type { WrittenKey } from '../../partition/evaluate/overlay/write-set.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
@@ -12,7 +12,7 @@ import { Evaluator } from '../evaluation/evaluator.ts';
 import { NotFetched, ScopeNeeded } from '../evaluation/needs.ts';
 import type { TransactionView } from '../evaluation/transaction-view.ts';
 import { type KeyAccess, mustRenewLocks } from '../fetch/fetcher.ts';
-import { clientOf, sleep, type TransactionHost } from '../host.ts';
+import { clientOf, type TransactionHost } from '../host.ts';
 import { DISCOVERY_TIMEOUTS_MAX } from '../limits.ts';
 import { withAnswer } from './forwarding.ts';
 import {

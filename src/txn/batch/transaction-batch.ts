@@ -6,6 +6,7 @@
  * cross-partition request under way, so any order is permitted.
  */
 import { mustExist } from '../../base/assert.ts';
+import { sleep } from '../../base/pause.ts';
 import type { TimerHandle } from '../../base/platform.ts';
 import { callsOf } from '../../partition/evaluate/job.ts';
 import { WriteSet } from '../../partition/evaluate/overlay/write-set.ts';
@@ -20,7 +21,6 @@ import { hasScript, isReadOnly } from '../evaluation/evaluate.ts';
 import { FetchedKeys } from '../evaluation/fetched-keys.ts';
 import { TransactionView } from '../evaluation/transaction-view.ts';
 import { Fetcher, type KeyAccess } from '../fetch/fetcher.ts';
-import { sleep } from '../host.ts';
 import { KeySet } from '../keys.ts';
 import {
   CONFLICT_PAUSE_MAX_MS,

@@ -2,6 +2,7 @@
 import { mustExist } from '../../base/assert.ts';
 import { msOfTimestamp } from '../../base/hlc.ts';
 import type { GroupId, Term, Timestamp } from '../../base/ids.ts';
+import { sleep } from '../../base/pause.ts';
 import { elementsSize } from '../../partition/evaluate/overlay/write-set.ts';
 import { commitSpec, prepareSpec, statusSpec } from '../../partition/evaluate/steps/participant.ts';
 import type { Step } from '../../partition/evaluate/steps/transaction-steps.ts';
@@ -12,7 +13,7 @@ import { transactionTooLarge, tryAgain } from '../../resp/errors.ts';
 import { ErrorReply } from '../../resp/reply.ts';
 import { isWrongPartition } from '../../resp/wrong-partition.ts';
 import { blobSize } from '../../values/blob.ts';
-import { type Mark, sleep, stepAlone, type TransactionHost } from '../host.ts';
+import { type Mark, stepAlone, type TransactionHost } from '../host.ts';
 import { keysByGroup } from '../keys.ts';
 import { WRITTEN_BYTES_MAX } from '../limits.ts';
 import { CONFLICT, isUncertain, outcomeOf } from '../step-replies.ts';

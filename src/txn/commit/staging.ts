@@ -3,6 +3,7 @@
  * (partition/evaluate/steps/staged-values.ts). If there are several such collections, only the longest is staged. Its
  * partition becomes the anchor.
  */
+import { sleep } from '../../base/pause.ts';
 import { headOf } from '../../partition/evaluate/overlay/heads.ts';
 import { STAGE_STATES, stageSpec } from '../../partition/evaluate/steps/staged-values.ts';
 import { STAGED_ELEMENTS_MAX, STAGED_VALUES_BYTES_MAX } from '../../partition/limits.ts';
@@ -11,7 +12,7 @@ import type { KeyWrite } from '../../partition/records/transaction-parts.ts';
 import { ErrorReply } from '../../resp/reply.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { pack, type PackedCollection } from '../../values/collections/packed.ts';
-import { sleep, type TransactionHost } from '../host.ts';
+import type { TransactionHost } from '../host.ts';
 import type { Attempt } from './attempt.ts';
 
 /** A collection with more elements, or more bytes, is sent before the commit. */

@@ -1,7 +1,7 @@
 /** Runs requests on an overlay, at their coordinator. */
 import { AssertionFailure, mustExist } from '../../base/assert.ts';
 import type { Logger } from '../../base/log.ts';
-import { isPauseDue } from '../../base/pause.ts';
+import { isPauseDue, sleep } from '../../base/pause.ts';
 import { Args } from '../../commands/framework/args.ts';
 import { keyNames } from '../../commands/framework/key-indices.ts';
 import { takeSteps, Unfinished } from '../../commands/framework/steps.ts';
@@ -14,7 +14,7 @@ import type { Overlay } from '../../partition/evaluate/overlay/overlay.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
 import { INTERNAL_ERROR } from '../../resp/errors.ts';
 import { type Reply, ReplyError } from '../../resp/reply.ts';
-import { sleep, type TransactionHost } from '../host.ts';
+import type { TransactionHost } from '../host.ts';
 import type { TransactionView } from './transaction-view.ts';
 
 export interface Evaluated {

@@ -4,7 +4,7 @@
  * is blocked. Long pages are decoded over several ticks of the event loop here.
  */
 import type { InSteps } from '../../base/in-steps.ts';
-import { isPauseDue } from '../../base/pause.ts';
+import { isPauseDue, sleep } from '../../base/pause.ts';
 import { whenSettled } from '../../base/when-settled.ts';
 import { copySpec } from '../../partition/evaluate/steps/collection-copies.ts';
 import { COPY_ANSWER, type CopyAnswer } from '../../partition/records/transaction-messages.ts';
@@ -14,7 +14,7 @@ import { LargeCollection } from '../../values/collections/large.ts';
 import type { PackedCollection } from '../../values/collections/packed.ts';
 import { scoreIndexOf } from '../../values/collections/score-index.ts';
 import type { Attempt } from '../commit/attempt.ts';
-import { sleep, type TransactionHost } from '../host.ts';
+import type { TransactionHost } from '../host.ts';
 import { answerOf, CONFLICT } from '../step-replies.ts';
 
 /** Number of elements that are processed between two chances to pause. */

@@ -7,21 +7,22 @@
  * Idea. A node whose store falls behind tells its peers a rate: the lower of what it applies (store-rate.ts) and what
  * its compactions allow. Each peer keeps a token bucket for that node, and charges it for the requests of all groups
  * that have a voter there. A bucket in debt makes the logs of these groups count as full, so writes wait in the usual
- * order of priority (partition/leader/log-headroom.ts).
+ * order of priority (partition/leader/flow/write-queue.ts).
  *
  * Invariants:
  * - No debt delays a renewal or a release. One long write delays short ones by at most SHORT_DEBT_MS.
  * - Nodes that are sick or stalled are ignored, as long as the others are a majority.
  */
 import type { NodeId } from '../../../base/ids.ts';
+import type { Clock } from '../../../base/platform.ts';
 import * as s from '../../../base/schema.ts';
 import { FULLNESS_MAX } from '../../../partition/limits.ts';
-import type { WriteFlow } from '../../../partition/replica/replica-host.ts';
+import type { WriteFlow } from '../../../partition/leader/flow/log-pressure.ts';
 import type { Replica } from '../../../partition/replica/replica.ts';
 import type { DataStore } from '../../../storage/data/types.ts';
 import { defineMessage } from '../../message-table.ts';
 import type { Messenger } from '../../messenger.ts';
-import { Turns } from '../../turns.ts';
+import { TokenBucket } from '../../token-bucket.ts';
 import { RATE_MIN, STORE_STATES, StoreRate } from './store-rate.ts';
 
 /** A rate of 0 is unlimited. */
@@ -33,8 +34,6 @@ const STORE_RATE = defineMessage({
 });
 type Report = s.Infer<typeof STORE_RATE.schema>;
 
-/** Tokens are saved for this long, because waiting writes look for them only from time to time. */
-const BURST_MS = 50;
 /** Debt beyond the first time delays only long writes. Beyond the second it is forgiven. */
 const SHORT_DEBT_MS = 150;
 const LONG_DEBT_MS = 2_000;
@@ -47,29 +46,38 @@ export interface FlowControlHost {
   readonly isSick: (node: NodeId) => boolean;
 }
 
-interface Bucket extends Report {
-  /** Monotonic ms at which short writes, and long ones, may go on. */
-  paidMs: number;
-  longPaidMs: number;
-  readonly backlog: Turns;
-}
+/** What a node may be sent. */
+class Allowance {
+  report: Report;
+  readonly writes: TokenBucket;
+  /** For the entries that it has missed (snapshots/backlog.ts). */
+  readonly backlog: TokenBucket;
+  /** Monotonic ms at which long writes may go on. */
+  longPaidMs = 0;
 
-const NO_BUCKETS: readonly Bucket[] = [];
+  constructor(clock: Clock, report: Report) {
+    this.report = report;
+    this.writes = new TokenBucket(clock, () => this.report.bytesPerSecond, SHORT_DEBT_MS);
+    this.backlog = new TokenBucket(clock, () => this.report.bytesPerSecond);
+  }
+}
 
 export class FlowControl implements WriteFlow {
   readonly own: StoreRate;
   readonly #host: FlowControlHost;
   /** Only for the nodes whose rate is limited, including this one. */
-  readonly #buckets = new Map<NodeId, Bucket>();
+  readonly #allowances = new Map<NodeId, Allowance>();
+  /** Those that count for some voters. Each write asks for them, so they are kept until the next tick or report. */
+  readonly #counted = new Map<readonly NodeId[], readonly Allowance[]>();
 
   constructor(host: FlowControlHost) {
     const { messenger, node } = host;
     this.#host = host;
     this.own = new StoreRate(host.tickMs);
     messenger.on(STORE_RATE, (from, report) => this.#take(from, report));
-    messenger.onLinkDown((other) => this.#buckets.delete(other));
+    messenger.onLinkDown((other) => this.#allowances.delete(other));
     messenger.onLinkUp((other) => {
-      const report = this.#buckets.get(node);
+      const report = this.#allowances.get(node)?.report;
       if (report !== undefined) messenger.send(other, STORE_RATE, report);
     });
   }
@@ -77,73 +85,72 @@ export class FlowControl implements WriteFlow {
   /** Called for each Raft tick. */
   tick(replicas: Iterable<Replica>): void {
     const { node, messenger, data } = this.#host;
+    this.#counted.clear();
     const applying = [...replicas].filter(({ disks, applier }) => disks !== undefined && applier.pendingBytes > 0);
     const unappliedBytes = applying.reduce((sum, { applier }) => sum + applier.pendingBytes, 0);
     this.own.tick(unappliedBytes, new Set(applying.map(({ leader }) => leader)).size);
     const { state } = this.own;
     const rate = Math.ceil(Math.max(RATE_MIN, Math.min(this.own.bytesPerSecond, data.writeRateMax)));
     const report = { bytesPerSecond: Number.isFinite(rate) ? rate : 0, state };
-    const before = this.#buckets.get(node) ?? { bytesPerSecond: 0, state };
+    const before = this.#allowances.get(node)?.report ?? { bytesPerSecond: 0, state };
     if (report.bytesPerSecond === before.bytesPerSecond && state === before.state) return;
     this.#take(node, report);
     for (const other of messenger.connected) messenger.send(other, STORE_RATE, report);
   }
 
   #take(node: NodeId, report: Report): void {
-    if (report.bytesPerSecond === 0) this.#buckets.delete(node);
-    else
-      this.#buckets.set(node, {
-        paidMs: 0,
-        longPaidMs: 0,
-        backlog: new Turns(),
-        ...this.#buckets.get(node),
-        ...report,
-      });
+    const present = this.#allowances.get(node);
+    this.#counted.clear();
+    if (report.bytesPerSecond === 0) this.#allowances.delete(node);
+    else if (present === undefined)
+      this.#allowances.set(node, new Allowance(this.#host.messenger.platform.clock, report));
+    else present.report = report;
   }
 
-  /** True if this many bytes of the entries that a node has missed may be sent now (snapshots/backlog.ts). */
+  /** True if this many bytes of the entries that a node has missed may be sent now. */
   admitsBacklog(node: NodeId, bytes: number): boolean {
-    const bucket = this.#buckets.get(node);
-    return bucket?.backlog.take(this.#nowMs(), bucket.bytesPerSecond, bytes) ?? true;
+    return this.#allowances.get(node)?.backlog.trySpend(bytes) ?? true;
   }
 
   /** True if the node could not serve at once as a new leader. */
   isBehind(node: NodeId): boolean {
-    return (this.#buckets.get(node)?.state ?? 'current') !== 'current';
+    return (this.#allowances.get(node)?.report.state ?? 'current') !== 'current';
   }
 
   get isLimited(): boolean {
-    return this.#buckets.size > 0;
+    return this.#allowances.size > 0;
   }
 
   spend(voters: readonly NodeId[], bytes: number): void {
-    for (const bucket of this.#bucketsOf(voters)) {
-      const nowMs = this.#nowMs();
+    for (const allowance of this.#countedFor(voters)) {
       // New writes join the backlog, so it shrinks only if they are slower.
-      const rate = bucket.bytesPerSecond / (bucket.backlog.isTaken(nowMs, bucket.bytesPerSecond) ? 2 : 1);
-      const debtMs = Math.max(bucket.paidMs - nowMs, -BURST_MS) + (1_000 * bytes) / rate;
-      bucket.paidMs = nowMs + Math.min(debtMs, SHORT_DEBT_MS);
+      const debtMs = allowance.writes.spend(allowance.backlog.debtMs > 0 ? 2 * bytes : bytes);
       if (debtMs > SHORT_DEBT_MS)
-        bucket.longPaidMs = Math.max(bucket.longPaidMs, nowMs + Math.min(debtMs, LONG_DEBT_MS));
+        allowance.longPaidMs = Math.max(allowance.longPaidMs, this.#nowMs() + Math.min(debtMs, LONG_DEBT_MS));
     }
   }
 
   fullness(voters: readonly NodeId[]): number {
-    const debtMs = Math.max(0, ...this.#bucketsOf(voters).map(({ paidMs }) => paidMs - this.#nowMs()));
-    return debtMs === 0 ? 0 : 1 + (FULLNESS_MAX.limited - 1) * Math.min(1, debtMs / SHORT_DEBT_MS);
+    const debtMs = this.#countedFor(voters).reduce((most, { writes }) => Math.max(most, writes.debtMs), 0);
+    return debtMs === 0 ? 0 : 1 + ((FULLNESS_MAX.limited - 1) * debtMs) / SHORT_DEBT_MS;
   }
 
   isInDebt(voters: readonly NodeId[]): boolean {
-    return this.#bucketsOf(voters).some(({ paidMs, longPaidMs }) => Math.max(paidMs, longPaidMs) > this.#nowMs());
+    return this.#countedFor(voters).some(({ writes, longPaidMs }) => writes.debtMs > 0 || longPaidMs > this.#nowMs());
   }
 
-  #bucketsOf(voters: readonly NodeId[]): readonly Bucket[] {
-    if (!this.isLimited) return NO_BUCKETS;
+  #countedFor(voters: readonly NodeId[]): readonly Allowance[] {
+    const known = this.#counted.get(voters);
+    if (known !== undefined) return known;
     const { node, messenger, isSick } = this.#host;
     const healthy = voters.filter(
-      (id) => (id === node || messenger.isUp(id)) && !isSick(id) && this.#buckets.get(id)?.state !== 'stalled',
+      (id) =>
+        (id === node || messenger.isUp(id)) && !isSick(id) && this.#allowances.get(id)?.report.state !== 'stalled',
     );
-    return (2 * healthy.length > voters.length ? healthy : voters).flatMap((id) => this.#buckets.get(id) ?? []);
+    const pacing = 2 * healthy.length > voters.length ? healthy : voters;
+    const counted = pacing.flatMap((id) => this.#allowances.get(id) ?? []);
+    this.#counted.set(voters, counted);
+    return counted;
   }
 
   #nowMs(): number {

@@ -154,7 +154,7 @@ export class Expiries {
   /** Loads no more than one cycle deletes, and nothing while the heap is behind or cannot delete. */
   #loadDue(nowMs: number): void {
     const { locks } = this.#evaluator.view.participants;
-    if (!this.#host.takesUpkeep || locks.exclusiveHolder !== null) return;
+    if (!this.#host.pressure.takesUpkeep || locks.exclusiveHolder !== null) return;
     const records = this.#records;
     const countEnd = records.loadedCount + EXPIRED_PER_CYCLE_MAX - this.#heap.dueCount(nowMs, EXPIRED_PER_CYCLE_MAX);
     const bytesEnd = records.loadedBytes + LOADED_BYTES_PER_CYCLE_MAX;
@@ -176,7 +176,8 @@ export class Expiries {
       const before = elementCount(resident);
       if (locks.exclusiveHolder !== null || resident.lock?.admits(null, true) === false) this.#heap.hold(resident);
       // Any number of elements may have expired at once: while the log is full, they wait.
-      else if (!this.#host.takesUpkeep && before > 0) this.#heap.add(resident, view.nowMs + BACKED_UP_PAUSE_MS);
+      else if (!this.#host.pressure.takesUpkeep && before > 0)
+        this.#heap.add(resident, view.nowMs + BACKED_UP_PAUSE_MS);
       else if (view.isOverdue(resident.namespace, resident.key))
         this.#heap.add(resident, view.nowMs + OVERDUE_PAUSE_MS);
       else if (view.peek(resident.namespace, resident.key) !== undefined) view.changes.dropLapsed(resident, view.nowMs);

@@ -2,12 +2,12 @@
  * Bounds the memory of the logs of all replicas on a node, by making its leaders wait. A follower refuses entries only
  * while too many are unapplied, and otherwise relies on a leader with the same budget.
  *
- * *Fullness* is a size divided by its limit, so writes begin to wait at 1 (leader/log-headroom.ts). A partition that
+ * *Fullness* is a size divided by its limit, so writes begin to wait at 1 (write-queue.ts). A partition that
  * holds very little is not full even if the node is, so that a flood of one partition does not stop the others.
  *
  * The sums are counted once per Raft tick. In between, leaders add what they propose.
  */
-import { type GroupId, METADATA_GROUP } from '../../base/ids.ts';
+import { type GroupId, METADATA_GROUP } from '../../../base/ids.ts';
 
 /** The part of each limit that is divided evenly among the partitions, for use while the node is full. */
 const GUARANTEED_SHARE = 0.25;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { FULLNESS_MAX } from '../../src/partition/limits.ts';
-import { LogBudget } from '../../src/partition/replica/log-budget.ts';
+import { LogBudget } from '../../src/partition/leader/flow/log-budget.ts';
 import { TestLeader } from './leader.ts';
 
 /** The names of the requests that are answered without an error at this fullness. */
