@@ -11,7 +11,7 @@ import { ServerProcess, temporaryFolder } from '../../harness/process.ts';
 import { requireTool } from '../../harness/tools.ts';
 import { buildGo, provideGoRedis } from '../failover/go-libraries.ts';
 
-const GUIDES = ['docs/guides/locks-in-other-languages.md', 'docs/guides/leader-election.md'];
+const GUIDES = ['docs/guides/lock-libraries.md'];
 
 export const LANGUAGES = ['python', 'go', 'java'] as const;
 export type Language = (typeof LANGUAGES)[number];
