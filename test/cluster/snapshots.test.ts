@@ -108,7 +108,7 @@ class Bench {
     const addressee = (group: number): Replica | undefined => replicas.get(group);
     const engine = { replicas, durable, addressee, storageOf: () => durable } as unknown as Engine;
     this.snapshotSender = new SnapshotSender({
-      peers: { isUp: () => true, lagOf: () => undefined },
+      peers: { isUp: () => true, lagOf: () => this.peerLag },
       pace: new BackgroundPace(platform),
       platform,
       engine,
@@ -118,6 +118,7 @@ class Bench {
       bytesPerSecond: () => 0,
     });
     this.installer = new SnapshotInstaller({
+      isUrgent: () => false,
       isFrozen: () => this.isFrozen,
       platform,
       dataDirectory: '/d',
@@ -128,6 +129,7 @@ class Bench {
   }
 
   isFrozen = false;
+  peerLag: string | undefined;
   readonly replicas = new Map<number, Replica>();
 
   readonly replica = {
@@ -395,6 +397,16 @@ describe('sending a snapshot', () => {
     const { readCount } = bench;
     await bench.time.pass(50);
     assert.equal(bench.readCount, readCount);
+  });
+
+  it('does not begin while the receiver installs that of an earlier leader', async () => {
+    const bench = await new Bench().start();
+    const reports: boolean[] = [];
+    const core = { reportSnapshot: (_, isDelivered) => reports.push(isDelivered) };
+    const message = draftMessage(MESSAGE_TYPES.snapshot, 2, 1, 7);
+    bench.peerLag = 'installing a snapshot';
+    bench.snapshotSender.send({ group: GROUP, core, wake: () => undefined }, message);
+    assert.deepEqual(reports, [false]);
   });
 
   it('that finds another stream on its way to the same node tells the core, which would wait for its end', async () => {

@@ -11,9 +11,11 @@ import { type KahunaNode, kahunaServer, startKahuna } from '../../harness/kahuna
 import { readOptions } from '../../harness/options.ts';
 import { shareSession } from '../../harness/process.ts';
 import { type Argument, textOf } from '../../harness/resp.ts';
+import { secondsToCopy, secondsToRead } from './bare-store.ts';
 import { PATIENCE_MS, Steps, verdict } from './steps.ts';
 
 const LAST_TENTH_SHARE_MIN = 0.6;
+const BARE_SHARE_MIN = 0.5;
 const RESTART_RATIO_MAX = 2;
 const SCENARIOS = new Map([
   ['working-day', { nodes: 3, run: workingDay }],
@@ -44,18 +46,20 @@ async function workingDay(): Promise<void> {
   for (let part = 0; part < 10; part++) rates.push(await loadTenth(part));
   const share = (rates.at(-1) ?? 0) / (rates[0] ?? 1);
   console.log(`last tenth: ${share.toFixed(2)} of the first one's rate, ${verdict(share >= LAST_TENTH_SHARE_MIN)}`);
-  await steps.run('cold reads', () => steps.send(tenth, () => ['GET', `key:${randomInt(10 * tenth)}`], 4));
+  const anyKey = (): string => `key:${randomInt(10 * tenth)}`;
+  const readRate = await steps.run('cold reads', () => steps.send(tenth, () => ['GET', anyKey()], 4));
   await steps.run('a backup', backUp);
   await steps.run('a node misses a fifth', async () => {
     await nodeAt(2).terminate();
     return steps.send(2 * tenth, () => set(randomInt(10 * tenth)));
   });
   await steps.run('it catches up', () => restart(nodeAt(2)));
-  await steps.run('a lost disk is rebuilt', async () => {
-    await nodeAt(1).terminate();
-    nodeAt(1).wipe();
-    return restart(nodeAt(1));
-  });
+  await nodeAt(1).terminate();
+  compareWithBare('cold reads', readRate, tenth / (await secondsToRead(nodeAt(1).dataFolder, tenth, anyKey)));
+  const copyRate = keys / (await secondsToCopy(nodeAt(1).dataFolder));
+  nodeAt(1).wipe();
+  const rebuildRate = await steps.run('a lost disk is rebuilt', () => restart(nodeAt(1)).then(() => keys));
+  compareWithBare('the rebuild', rebuildRate, copyRate);
   await steps.run('a tenth is deleted', () => steps.send(tenth, (i) => ['DEL', `key:${i}`]));
   await checkKeyCount(9 * tenth);
 }
@@ -85,6 +89,11 @@ async function lockNames(): Promise<void> {
     };
     await steps.run(`names ${part + 1}/10`, () => steps.send(2 * tenth, request));
   }
+}
+
+function compareWithBare(what: string, rate: number, bareRate: number): void {
+  const share = rate / bareRate;
+  console.log(`${what}: ${share.toFixed(2)} of bare LevelDB's rate, ${verdict(share >= BARE_SHARE_MIN)}`);
 }
 
 function nodeAt(i: number): KahunaNode {

@@ -9,6 +9,7 @@ import { Quiescer } from '../members/quiescer.ts';
 import { TimeLag } from '../members/time-lag.ts';
 import { Scrub } from '../scrub/scrub.ts';
 import { DiskRelief } from '../rebalancing/disk-relief.ts';
+import { isNeededForMajority, type Peers } from '../snapshots/peers.ts';
 import { SnapshotInstaller } from '../snapshots/snapshot-installer.ts';
 import { SnapshotSender } from '../snapshots/snapshot-sender.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
@@ -94,7 +95,11 @@ function createCatchUpComponents(
   { engine, transport, messenger, disks, flow }: ReplicationInputs,
 ): Pick<ReplicationComponents, 'snapshotSender' | 'snapshotInstaller' | 'diskRelief' | 'lags'> {
   const { replicas } = engine.durable;
-  const snapshotSender: SnapshotSender = new SnapshotSender({
+  const peers: Peers = {
+    isUp: (node) => messenger.isUp(node),
+    lagOf: (group, node) => lags.all.find((lag) => lag.group === group && lag.node === node)?.phase,
+  };
+  const snapshotSender = new SnapshotSender({
     pace,
     platform,
     engine,
@@ -104,10 +109,7 @@ function createCatchUpComponents(
     bytesPerSecond: () => settings.values['snapshot-rate'],
     flow,
     disks,
-    peers: {
-      isUp: (node) => messenger.isUp(node),
-      lagOf: (group, node) => lags.all.find((lag) => lag.group === group && lag.node === node)?.phase,
-    },
+    peers,
   });
   const snapshotInstaller = new SnapshotInstaller({
     platform,
@@ -116,6 +118,10 @@ function createCatchUpComponents(
     log,
     firstSpan: (group) => topology.firstSpan(group),
     isFrozen: (replica) => isFrozen(replica, topology.list),
+    isUrgent: (group) => {
+      const replica = replicas.get(group);
+      return replica !== undefined && isNeededForMajority(replica, replica.node, peers);
+    },
   });
   const diskRelief = new DiskRelief({ disks, replicas, snapshots: snapshotSender });
   const lags = new ReplicaLags({

@@ -19,7 +19,7 @@
  *
  * Each file holds one encoded append. They lie among the group's staged files, which are deleted at startup.
  */
-import type { GroupId, LogIndex, NodeId, Term } from '../../base/ids.ts';
+import type { LogIndex, NodeId, Term } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import { sleep } from '../../base/pause.ts';
 import type { Platform, TimerHandle } from '../../base/platform.ts';
@@ -35,8 +35,8 @@ import type { DiskReports } from '../members/health/disk-reports.ts';
 import type { FlowControl } from '../members/health/flow-control.ts';
 import { RAFT } from '../members/raft-messages.ts';
 import { entryStream } from '../message-streams.ts';
-import type { ReplicaLag } from '../status.ts';
 import { TokenBucket } from '../token-bucket.ts';
+import { isPresent, type Peers } from './peers.ts';
 import { encodedMessage } from './snapshot-format.ts';
 import type { SnapshotStage } from './snapshot-stage.ts';
 
@@ -62,11 +62,7 @@ export interface BacklogHost {
   readonly isRemoved: () => boolean;
   readonly flow: Pick<FlowControl, 'admitsBacklog'>;
   readonly disks: Pick<DiskReports, 'hasSpace'>;
-  readonly peers: {
-    isUp(node: NodeId): boolean;
-    /** Undefined unless the node's replica is known to be behind. */
-    lagOf(group: GroupId, node: NodeId): ReplicaLag['phase'] | undefined;
-  };
+  readonly peers: Peers;
 }
 
 export interface BacklogStart {
@@ -75,11 +71,6 @@ export interface BacklogStart {
   readonly index: LogIndex;
   /** The term of the snapshot, with which the backlog ends; null if the follower is absent. */
   readonly term: Term | null;
-}
-
-/** A leader knows whether a member answers. Other replicas know only whether its node is connected. */
-export function isPresent({ core }: Replica, node: NodeId, peers: BacklogHost['peers']): boolean {
-  return peers.isUp(node) && core.followers().find(({ id }) => id === node)?.isThere !== false;
 }
 
 interface KeptFile {

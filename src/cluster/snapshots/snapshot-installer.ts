@@ -20,6 +20,7 @@ import type { SnapshotSize } from '../../storage/space/disk-space.ts';
 import type { Channel } from '../../transport/channel.ts';
 import { KeepAlive } from '../members/keep-alive.ts';
 import { TokenBucket } from '../token-bucket.ts';
+import { InstallTurns } from './install-turns.ts';
 import { SNAPSHOT_PURPOSES, type SnapshotPurpose } from './snapshot-format.ts';
 import { type CheckedHeader, type SnapshotDestination, SnapshotReception } from './snapshot-reception.ts';
 import { SnapshotStage } from './snapshot-stage.ts';
@@ -43,6 +44,8 @@ export interface SnapshotInstallerOptions {
   readonly firstSpan: (group: GroupId) => Replica['slots'] | undefined;
   /** A merge counts on the records of the replica as they are (node/merge-in.ts). */
   readonly isFrozen: (replica: Replica) => boolean;
+  /** True if the group cannot commit before this node has installed its snapshot. */
+  readonly isUrgent: (group: GroupId) => boolean;
 }
 
 export class SnapshotInstaller implements SnapshotDestination {
@@ -57,14 +60,13 @@ export class SnapshotInstaller implements SnapshotDestination {
   /** Installations under way, which use the data store. */
   readonly #installations = new Set<Promise<unknown>>();
   readonly #channels = new Set<Channel>();
-  /** The part of `chunksLeft` whose installations are writing to the disk. */
-  readonly #writing = new Map<GroupId, number>();
-  readonly #tokens: TokenBucket;
+  readonly #turns: InstallTurns;
   #isClosed = false;
 
   constructor(options: SnapshotInstallerOptions) {
     this.#options = options;
-    this.#tokens = new TokenBucket(options.platform.clock, () => options.engine.durable.data.writeRateMax);
+    const { platform, engine } = options;
+    this.#turns = new InstallTurns(new TokenBucket(platform.clock, () => engine.durable.data.writeRateMax));
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -276,16 +278,10 @@ export class SnapshotInstaller implements SnapshotDestination {
     return { group, slots, storage, beforeChunk, isClosed: () => this.#isClosed };
   }
 
-  /**
-   * The installation with the fewest chunks left goes first. LevelDB then gets its records in order, and moves their
-   * tables down without rewriting them.
-   */
   async #untilTurn(group: GroupId, bytes: number, chunksLeft: number): Promise<void> {
-    this.#writing.set(group, chunksLeft);
-    while (!this.#isClosed && (Math.min(...this.#writing.values()) < chunksLeft || !this.#tokens.trySpend(bytes)))
-      await sleep(this.#options.platform, POLL_MS);
-    if (chunksLeft === 1) this.#writing.delete(group);
-    else this.#writing.set(group, chunksLeft - 1);
+    const { platform, isUrgent } = this.#options;
+    while (!this.#isClosed && !this.#turns.tryTake(group, { isUrgent: isUrgent(group), chunksLeft }, bytes))
+      await sleep(platform, POLL_MS);
   }
 
   #stage(group: GroupId, { files }: StorageClass = this.#options.engine.durable): SnapshotStage {

@@ -30,7 +30,8 @@ import type { Transport } from '../../transport/transport.ts';
 import { KeepAlive } from '../members/keep-alive.ts';
 import { type MessageSpec, sendOver } from '../message-table.ts';
 import { TokenBucket } from '../token-bucket.ts';
-import { Backlog, type BacklogHost, type BacklogStart, isPresent } from './backlog.ts';
+import { Backlog, type BacklogHost, type BacklogStart } from './backlog.ts';
+import { isNeededForMajority, isPresent } from './peers.ts';
 import {
   bytesOf,
   encodedMessage,
@@ -92,11 +93,11 @@ export class SnapshotSender {
     const before = this.#absent;
     this.#absent = new Set();
     for (const replica of replicas) {
-      const { core, window, group, node } = replica;
+      const { core, window, group } = replica;
       const isDue = 2 * window.memoryBytes > window.keepBytes;
       if (!isDue && before.size === 0) continue;
       for (const to of [...core.confState.voters, ...core.confState.learners]) {
-        if (to === node || isPresent(replica, to, this.#options.peers)) continue;
+        if (isPresent(replica, to, this.#options.peers)) continue;
         if (before.has(nameOf(group, to))) this.#absent.add(nameOf(group, to));
         else if (isDue) this.#keep(replica, to);
       }
@@ -250,8 +251,9 @@ export class SnapshotSender {
   ): Promise<SnapshotEnd> {
     const read = (): Promise<readonly RawRecord[]> => iterator.next(RECORDS_PER_MESSAGE, BYTES_PER_MESSAGE);
     for (let recordCount = 0, chunkCount = 0; ; chunkCount++) {
-      // Clients gain nothing from a pause while their partition waits for this snapshot.
-      const isUrgent = isNeededForMajority(replica, to);
+      // Clients gain nothing from a pause while their partition waits for this snapshot. Other work yields to it.
+      const isUrgent = isNeededForMajority(replica, to, this.#options.peers);
+      if (isUrgent) this.#options.pace.noteBusy();
       const records = await (isUrgent ? read() : this.#options.pace.run(read));
       const [first] = records;
       if (first === undefined || stream.isAnswered) return { recordCount, chunkCount };
@@ -282,15 +284,6 @@ export class SnapshotSender {
 
 function nameOf(group: GroupId, to: NodeId): string {
   return `${group}:${to}`;
-}
-
-/** True if the group cannot commit before this follower has its snapshot. */
-function isNeededForMajority({ core }: Replica, to: NodeId): boolean {
-  const { voters } = core.confState;
-  const missing = core
-    .followers()
-    .filter(({ id, isThere, state }) => voters.includes(id) && (!isThere || state === 'snapshot'));
-  return missing.some(({ id }) => id === to) && 2 * missing.length >= voters.length;
 }
 
 /** Messages over one connection, which the receiver answers at the end. */

@@ -1,0 +1,37 @@
+/**
+ * Lets one installation at a time write to the store, at the rate that the store can take. LevelDB then gets its records
+ * in order, and moves their tables down without rewriting them (bench: compat/bench/growth).
+ *
+ * Installations that restore a majority go first, and otherwise the one with the fewest chunks left.
+ */
+import type { GroupId } from '../../base/ids.ts';
+import type { TokenBucket } from '../token-bucket.ts';
+
+interface Claim {
+  readonly isUrgent: boolean;
+  /** Including the one that is to be written. */
+  readonly chunksLeft: number;
+}
+
+export class InstallTurns {
+  readonly #tokens: Pick<TokenBucket, 'trySpend'>;
+  readonly #claims = new Map<GroupId, Claim>();
+
+  constructor(tokens: Pick<TokenBucket, 'trySpend'>) {
+    this.#tokens = tokens;
+  }
+
+  /** True if the group may write a chunk of this size now. Otherwise it must ask again. */
+  tryTake(group: GroupId, claim: Claim, bytes: number): boolean {
+    this.#claims.set(group, claim);
+    if ([...this.#claims.values()].some((other) => goesBefore(other, claim))) return false;
+    if (!this.#tokens.trySpend(bytes)) return false;
+    if (claim.chunksLeft === 1) this.#claims.delete(group);
+    else this.#claims.set(group, { ...claim, chunksLeft: claim.chunksLeft - 1 });
+    return true;
+  }
+}
+
+function goesBefore(a: Claim, b: Claim): boolean {
+  return a.isUrgent === b.isUrgent ? a.chunksLeft < b.chunksLeft : a.isUrgent;
+}

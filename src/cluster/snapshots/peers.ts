@@ -1,0 +1,26 @@
+/** What a replica knows about the other members of its group, whether it leads them or not. */
+import type { GroupId, NodeId } from '../../base/ids.ts';
+import type { Replica } from '../../partition/replica/replica.ts';
+import type { ReplicaLag } from '../status.ts';
+
+export interface Peers {
+  isUp(node: NodeId): boolean;
+  /** Undefined unless the node's replica is known to be behind. */
+  lagOf(group: GroupId, node: NodeId): ReplicaLag['phase'] | undefined;
+}
+
+/** A leader knows whether a member answers. Other replicas know only whether its node is connected. */
+export function isPresent({ core, node }: Replica, member: NodeId, peers: Peers): boolean {
+  return member === node || (peers.isUp(member) && core.followers().find(({ id }) => id === member)?.isThere !== false);
+}
+
+/** True if the group cannot commit before this member has its snapshot. */
+export function isNeededForMajority(replica: Replica, member: NodeId, peers: Peers): boolean {
+  const { voters } = replica.core.confState;
+  const others = voters.filter((id) => {
+    const phase = peers.lagOf(replica.group, id);
+    const needsSnapshot = id === member || phase === 'receiving a snapshot' || phase === 'installing a snapshot';
+    return !needsSnapshot && isPresent(replica, id, peers);
+  });
+  return voters.includes(member) && 2 * others.length <= voters.length;
+}
