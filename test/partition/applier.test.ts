@@ -57,6 +57,7 @@ class Bench {
         // The state is written into the same memory each time.
         this.batches.push({ changes, applied: { ...applied, state: applied.state.slice() }, done });
       },
+      prefetchReplaced: () => null,
       applyLong: (group: number, { pieces }: LongChanges, applied: () => AppliedState, done: () => void) => {
         this.longCount++;
         data.apply(group, [...{ [Symbol.iterator]: () => pieces }].flat(), applied(), done);
