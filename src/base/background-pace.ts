@@ -2,6 +2,7 @@
  * Makes background work yield to clients. While the cluster is busy, each step of such work is followed by a pause in
  * proportion to its duration. The pause is bounded, so the work never starves.
  */
+import { sleep } from './pause.ts';
 import type { Platform } from './platform.ts';
 
 /** The length of a pause, as a multiple of the step before it. */
@@ -38,7 +39,7 @@ export class BackgroundPace {
     const endStep = this.beginStep();
     const result = await step();
     const pauseMs = endStep();
-    if (pauseMs > 0) await new Promise<void>((resolve) => this.#platform.timers.after(pauseMs, resolve));
+    if (pauseMs > 0) await sleep(this.#platform, pauseMs);
     return result;
   }
 }

@@ -3,7 +3,7 @@
  * request in each of the ticks that it needs. So a short slice is followed by a rest of several times its length.
  * This is for computation on the thread. Work that mostly waits for the disk uses background-pace.ts.
  */
-import { isPauseDue, SLICE_MS } from './pause.ts';
+import { isPauseDue, SLICE_MS, sleep } from './pause.ts';
 import type { Platform } from './platform.ts';
 
 const REST_MS = 2;
@@ -29,7 +29,7 @@ export class DutyCycle {
     const endedMs = clock.monotonicMs();
     this.#usedMs = endedMs - sinceMs;
     if (!isPauseDue(clock, sinceMs, this.#sliceMs)) return result;
-    await new Promise<void>((resolve) => timers.after(REST_MS, resolve));
+    await sleep({ timers }, REST_MS);
     this.#usedMs = 0;
     this.#sliceMs = Math.min(SLICE_MS, SLICE_PER_REST * (clock.monotonicMs() - endedMs));
     return result;

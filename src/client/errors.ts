@@ -25,7 +25,7 @@ export function replyCode(error: unknown): string | null {
 }
 
 /**
- * The server has applied nothing, and another attempt may succeed (docs/reference/guarantees.md, section 5). CONFLICT
+ * The server has applied nothing, and another attempt may succeed (docs/reference/errors.md). CONFLICT
  * is not among these: outside an interactive transaction, it is the reply of a script.
  */
 export function isRefusedForNow(error: unknown): boolean {

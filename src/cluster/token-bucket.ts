@@ -1,4 +1,4 @@
-/** Keeps bytes to a rate that may change at any time. It may go into debt, so a write of any size passes some time. */
+/** Keeps bytes to a rate that may change at any time. It may go into debt, so a write of any size eventually passes. */
 import type { Clock } from '../base/platform.ts';
 
 /** Tokens are saved for this long, because waiting writes look for them only from time to time. */

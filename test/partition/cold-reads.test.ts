@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { SLOT_COUNT } from '../../src/base/ids.ts';
 import { encode } from '../../src/base/schema.ts';
-import { readSpec } from '../../src/partition/evaluate/steps/participant.ts';
+import { lockSpec, readSpec, releaseSpec } from '../../src/partition/evaluate/steps/participant.ts';
 import { slotOfRecord } from '../../src/storage/data/keys.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 import { TestLeader } from './leader.ts';
@@ -49,6 +49,17 @@ describe('a cold key', () => {
     return leader.answers.splice(0);
   }
 
+  const submitStep = (spec, request) =>
+    leader.submitSpec('step', spec, ['%', Buffer.from(encode(spec.request, request)).toString('latin1')]);
+
+  it('is not locked by a transaction that has given up during the read', async () => {
+    const [id, keys] = [{ node: 5, epoch: 1, counter: 1 }, [{ namespace: 0, key: 'a', mode: 'write' }]];
+    submitStep(lockSpec, { id, keys, waits: true, isConfirmed: false, leaseMs: 1_000 });
+    submitStep(releaseSpec, [id]);
+    await endReads();
+    assert.equal(await leader.ask('INCR', 'a'), ':2');
+  });
+
   it('does not delay a cached one', async () => {
     leader.submit('first', ['GET', 'a']);
     await endReads();
@@ -87,7 +98,7 @@ describe('a cold key', () => {
 
   it('does not block the step of a transaction, which reads all its keys at once', async () => {
     const names = ['a', 'b', 'c'].map((key) => ({ namespace: 0, key }));
-    leader.submitSpec('step', readSpec, ['%', Buffer.from(encode(readSpec.request, names)).toString('latin1')]);
+    submitStep(readSpec, names);
     assert.deepEqual([reads.length, (await endReads()).length, blockingCount], [3, 1, 0]);
   });
 

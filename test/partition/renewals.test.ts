@@ -260,12 +260,12 @@ describe('a renewal that waits at the leader', () => {
   });
 
   /** Sends a request whose first evaluation needs the disk. Returns the function that ends the read. */
-  function sendWithRead(argv: readonly string[]): () => Promise<string> {
-    const spec = specOf(argv);
+  function sendWithRead(argv: readonly string[], kind = 'read'): () => Promise<string> {
+    const spec = argv[0] === 'EVAL' ? evalSpec : specOf(argv);
     let endRead: (() => void) | undefined;
     const run: DataCommand['run'] = (view, args) => {
       if (endRead !== undefined) return spec.run(view, args);
-      throw new Suspend({ kind: 'read', read: () => new Promise((resolve) => (endRead = resolve)) });
+      throw new Suspend({ kind, read: () => new Promise((resolve) => (endRead = resolve)) });
     };
     const reply = send(argv, { ...spec, run });
     return () => {
@@ -292,6 +292,13 @@ describe('a renewal that waits at the leader', () => {
     await world.lock(A, ['l'])().finally(undo);
     pass(3_000);
     assert.equal(await send(setNx('rival'))(), 'null');
+  });
+
+  it('keeps a lock that its script has not declared while it waits for a cold record', async () => {
+    await send(setNx('me'))();
+    const renewal = sendWithRead(['EVAL', ownerScript("'l'"), '0', 'me'], 'cold');
+    pass(3_000);
+    assert.deepEqual([await send(setNx('rival'))(), await renewal()], ['null', '1']);
   });
 
   it('lets a waiter have the lock once the request has proved to be no renewal', async () => {

@@ -7,6 +7,8 @@ import type { Argument } from '../../harness/resp.ts';
 const CONNECTIONS = 8;
 const LOCK_GAP_MS = 50;
 const LOCK_MS_MAX = { p99: 300, longest: 1_000 };
+/** The default budgets of the runtime, the caches and the logs of a few partitions (docs/reference/resources.md). */
+const MEMORY_MB_MAX = 1_536;
 export const PATIENCE_MS = 1_800_000;
 
 export function verdict(isReached: boolean): string {
@@ -39,8 +41,10 @@ export class Steps {
     const waits = await Promise.all(locks);
     for (const client of this.#idleClients.splice(0)) client.close();
     const [p99, longest, errors] = [percentile(waits, 0.99), Math.max(...waits), this.#errorCount - errorsBefore];
-    const figures = [seconds, count / seconds, p99, longest, errors, this.#node.process.memory().own / 2 ** 20];
-    const isReached = errors === 0 && p99 <= LOCK_MS_MAX.p99 && longest <= LOCK_MS_MAX.longest;
+    const memoryMb = this.#node.process.memory().own / 2 ** 20;
+    const figures = [seconds, count / seconds, p99, longest, errors, memoryMb];
+    const isPrompt = p99 <= LOCK_MS_MAX.p99 && longest <= LOCK_MS_MAX.longest;
+    const isReached = isPrompt && errors === 0 && memoryMb <= MEMORY_MB_MAX;
     printRow(name, [...figures.map((figure) => figure.toFixed(0)), verdict(isReached)]);
     return count / seconds;
   }

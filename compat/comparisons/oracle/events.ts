@@ -13,7 +13,7 @@ import { itemsOf, printable } from '../../harness/resp.ts';
 import { waitFor } from '../../harness/wait.ts';
 
 const TIMEOUT_MS = 60_000;
-/** Without `new` and `keymiss`, which differ (docs/reference/differences.md). */
+/** Without `new` and `keymiss`, which differ (docs/reference/notifications.md). */
 const CLASSES = 'AKE';
 const MARK = 'end of the events';
 

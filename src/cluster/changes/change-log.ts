@@ -9,6 +9,7 @@
  * Bound: CHANGES_BYTES_MAX. The oldest changes are dropped; what comes before `floor` must be read from the history.
  */
 import type { GroupId, Timestamp } from '../../base/ids.ts';
+import { sleep } from '../../base/pause.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import { whenSettled } from '../../base/when-settled.ts';
 import { bytesOfChange } from '../../partition/records/changes/committed-changes.ts';
@@ -182,7 +183,7 @@ export class ChangeLog implements ChangeListener {
   async #run(): Promise<boolean> {
     const { clock, timers } = this.#host;
     const waitMs = this.#nextRoundMs - clock.monotonicMs();
-    if (waitMs > 0) await new Promise<void>((resolve) => void timers.after(waitMs, resolve));
+    if (waitMs > 0) await sleep({ timers }, waitMs);
     const startMs = clock.monotonicMs();
     try {
       return await this.#close();

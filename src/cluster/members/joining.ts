@@ -10,6 +10,7 @@
  */
 import { KahunaError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
+import { sleep } from '../../base/pause.ts';
 import type { Platform } from '../../base/platform.ts';
 import * as s from '../../base/schema.ts';
 import { Channel } from '../../transport/channel.ts';
@@ -103,7 +104,7 @@ export async function join(node: JoiningNode): Promise<MemberList> {
       sayAtMs = clock.monotonicMs() + SAY_MS;
       node.log.warn('this node cannot join yet, and asks again', { address, reason: text });
     }
-    await new Promise<void>((resolve) => timers.after(AGAIN_MS, resolve));
+    await sleep({ timers }, AGAIN_MS);
   }
 }
 

@@ -8,6 +8,7 @@
  */
 import type { GroupId, NodeId, Term } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
+import { sleep } from '../../base/pause.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import * as s from '../../base/schema.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
@@ -218,7 +219,7 @@ export class Leaderships {
         handedOverIn.set(replica.group, replica.term);
         replica.leadership.transfer(target.id);
       }
-      await new Promise<void>((resolve) => platform.timers.after(HAND_OVER_AGAIN_MS, resolve));
+      await sleep(platform, HAND_OVER_AGAIN_MS);
     }
   }
 

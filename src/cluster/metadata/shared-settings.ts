@@ -10,6 +10,7 @@
  * - Before cluster version 5 each node has its own values, and CONFIG SET changes only those.
  */
 import type { Logger } from '../../base/log.ts';
+import { sleep } from '../../base/pause.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import { CLUSTER_SETTING_NAMES, type Choice, type Choices, type Settings, textOf } from '../../config/live.ts';
 import type { SettingName } from '../../config/settings.ts';
@@ -267,7 +268,7 @@ export class SharedSettings implements ClusterSettings {
     const deadlineMs = platform.clock.monotonicMs() + settings.values['command-timeout'];
     while (!this.isCurrent || (!this.areShared && this.#sources().version.isRising)) {
       if (this.#isClosed || platform.clock.monotonicMs() >= deadlineMs) fail(NOT_CURRENT);
-      await new Promise<void>((resolve) => platform.timers.after(CHECK_MS, resolve));
+      await sleep(platform, CHECK_MS);
     }
   }
 }

@@ -22,6 +22,7 @@
  */
 import { type GroupId, METADATA_GROUP, type NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
+import { sleep } from '../../base/pause.ts';
 import type { Clock } from '../../base/platform.ts';
 import { type FreezingHost, freezePartitions } from '../../partition/replica/freezing.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
@@ -159,7 +160,7 @@ export class Merges {
       areTogether(list, merging) &&
       pair.every((replica) => hasMembers(replica, wantedOf(list, merging.left)));
     this.#deciding.run(async () => {
-      if (behindMs > 0) await new Promise<void>((resolve) => timers.after(behindMs, resolve));
+      if (behindMs > 0) await sleep({ timers }, behindMs);
       await members.change((list) => (isReady(list) ? withMerge(list) : null));
       if (this.#host.topology.list.merges?.at(-1)?.to === merging.to) log.info('merged two partitions', { ...merging });
     });

@@ -5,6 +5,7 @@
  * it, and the opposite operation reverts it at any time.
  */
 import type { GroupId, NodeId, Slot } from '../../base/ids.ts';
+import { sleep } from '../../base/pause.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import { genericError, tryAgain } from '../../resp/errors.ts';
 import { ErrorReply, ReplyError } from '../../resp/reply.ts';
@@ -147,7 +148,7 @@ export class Operations implements RebalancingApi {
     while (leaderOf(partition) !== chosen) {
       if (clock.monotonicMs() >= deadlineMs)
         throw new ReplyError(tryAgain(`${name} does not lead partition ${partition} yet; it will as soon as it can`));
-      await new Promise<void>((resolve) => timers.after(LOOK_MS, resolve));
+      await sleep({ timers }, LOOK_MS);
     }
   }
 

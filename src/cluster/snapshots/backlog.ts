@@ -4,11 +4,11 @@
  * Problem: the follower needs them afterwards, but the log in memory is bounded. If they were dropped, it would need
  * a snapshot, again and again while clients write.
  *
- * Idea: when the log is longer than it should be, the leader copies these entries to files, and the log may drop them.
- * When the follower is ready, it sends them as appends. They are committed, so they are valid in any term. Raft's
- * core sends nothing to a follower that it believes is receiving a snapshot, and resumes by itself when the follower
- * has reached its log. The backlog ends only when the follower is near the end of that log, because the log's beginning
- * moves on.
+ * Idea: when the log is longer than it should be, a replica copies these entries to files, and the log may drop them.
+ * When the follower is ready, the leader sends them as appends. They are committed, so they are valid in any term.
+ * Raft's core sends nothing to a follower that it believes is receiving a snapshot, and resumes by itself when the
+ * follower has reached its log. The backlog ends only when the follower is near the end of that log, because the log's
+ * beginning moves on.
  *
  * Bound: LOG_MEMORIES times `log-memory-size`, plus twice the snapshot. So one snapshot of any size is enough while
  * clients write less than it sends, and its installation is no slower. Beyond the bound the follower gets another
@@ -205,7 +205,7 @@ export class Backlog {
     for (let neededMs = platform.clock.monotonicMs(); this.#isWanted(); await sleep(platform, KEEP_LOOK_MS)) {
       const follower = this.#follower();
       if (follower?.hasMemory === true) await this.send();
-      // Otherwise the follower has left again, or the term has changed.
+      // The backlog goes on if the follower has left again, or if the term has changed.
       if (follower !== undefined && follower === this.#follower()) return;
       const nowMs = platform.clock.monotonicMs();
       const isBehind = follower !== undefined || peers.lagOf(replica.group, this.#to) === 'receiving the log';

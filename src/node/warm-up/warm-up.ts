@@ -8,6 +8,7 @@
 import { createHash } from 'node:crypto';
 import { setFlagsFromString } from 'node:v8';
 import type { Logger } from '../../base/log.ts';
+import { sleep } from '../../base/pause.ts';
 import { encodeRequest } from '../command-client.ts';
 import { type Call, startTemporaryNode, type TemporaryNodeOptions } from './temporary-node.ts';
 
@@ -35,7 +36,7 @@ async function runCycles(options: TemporaryNodeOptions, count: number): Promise<
   const { node, connect } = await startTemporaryNode(options);
   try {
     for (let waitedMs = 0; !node.cluster.isReady && waitedMs < READY_MS_MAX; waitedMs += READY_CHECK_MS)
-      await new Promise<void>((resolve) => options.platform.timers.after(READY_CHECK_MS, resolve));
+      await sleep(options.platform, READY_CHECK_MS);
     const calls = Array.from({ length: CLIENTS }, connect);
     for (const call of calls) await call(encodeRequest(['SCRIPT', 'LOAD', RELEASE]));
     const replies: string[] = [];

@@ -69,7 +69,8 @@ export class DiskReads implements JobHolder {
   /** Suspends the job, which is running, until the data is in memory. */
   load(job: Job, need: DataNeed): void {
     const { waitTable } = this.#parts;
-    job.loads++;
+    // Cold reads have a bound of their own.
+    if (need.kind !== 'cold') job.loads++;
     if (job.loads > LOAD_ROUNDS_MAX) {
       waitTable.refuse(job, tryAgain('its keys did not stay in memory; raise maxmemory'));
       return;

@@ -199,7 +199,7 @@ export class KeyLocks {
   *waits(): Iterable<LockWait> {
     for (const { id, awaited, isInteractive } of this.#participants.values()) {
       const holder = awaited === null ? null : (this.find(awaited.namespace, awaited.key)?.writer ?? null);
-      if (holder !== null) yield { waiter: id, isInteractive, holder: holder.id };
+      if (holder !== null && holder.id !== id) yield { waiter: id, isInteractive, holder: holder.id };
     }
   }
 

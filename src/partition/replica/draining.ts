@@ -1,4 +1,5 @@
 /** Before a split or a merge, a leader lets no new transaction begin, and waits a short time for the open ones. */
+import { sleep } from '../../base/pause.ts';
 import type { Timers } from '../../base/platform.ts';
 import type { Replica } from './replica.ts';
 
@@ -20,7 +21,7 @@ export async function whileDraining<T>(
       const result = attempt();
       if (result !== null) return result;
       for (const replica of replicas) replica.leadership.activeLeaderState()?.admitTransactions(false);
-      await new Promise<void>((resolve) => timers.after(LOOK_MS, resolve));
+      await sleep({ timers }, LOOK_MS);
     }
     return null;
   } finally {

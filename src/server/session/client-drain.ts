@@ -7,6 +7,7 @@
  * - A command that blocks on a key is cancelled without a reply.
  * - An open transaction may finish first, because it is bound to its connection.
  */
+import { sleep } from '../../base/pause.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import type { Cluster } from '../../cluster/api.ts';
 import { decodedReply } from '../../cluster/requests/decoded-reply.ts';
@@ -59,7 +60,7 @@ export class ClientDrain {
       if (nowMs - startMs >= timeoutMs || nowMs - readyMs >= LEADERLESS_MS) return;
       for (const session of [...clients.all()]) this.#letGo(session, nowMs, nowMs - startMs);
       if (clients.count === 0) return;
-      await new Promise<void>((resolve) => platform.timers.after(LOOK_MS, resolve));
+      await sleep(platform, LOOK_MS);
     }
   }
 

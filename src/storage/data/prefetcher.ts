@@ -12,14 +12,15 @@ import type { KeyValueStore } from './key-value-store.ts';
 
 /** How many records a walk over many should prefetch at once. */
 export const PREFETCH_COUNT = 256;
-/** The reads of one call that are in flight, so that a request does not queue behind all reads of a scan. */
-const IN_FLIGHT_MAX = 32;
+/** The reads of one call that are in flight, so that other keys do not queue behind all those of a scan. */
+const IN_FLIGHT_MAX = 128;
 /** At least this many records, and at most twice as many, are believed to be cached. */
 const GENERATION_COUNT = 8_192;
 
 type Store = Pick<KeyValueStore, 'hasSlowReads' | 'mayHave' | 'prefetch'>;
 
 export class Prefetcher {
+  inFlightCount = 0;
   readonly #store: Store;
   /** These three identify a record by the checksum of its key. */
   readonly #reading = new Map<number, Promise<void>>();
@@ -33,10 +34,6 @@ export class Prefetcher {
   /** False while no record is cold. */
   get isActive(): boolean {
     return this.#store.hasSlowReads;
-  }
-
-  get pendingCount(): number {
-    return this.#reading.size;
   }
 
   /** True if reading the record might wait for the disk. */
@@ -61,7 +58,9 @@ export class Prefetcher {
 
   async #read(chunk: readonly (readonly [id: number, key: Uint8Array])[], before: Promise<void> | null): Promise<void> {
     if (before !== null) await before;
+    this.inFlightCount += chunk.length;
     await Promise.all(chunk.map(([, key]) => this.#store.prefetch(key)));
+    this.inFlightCount -= chunk.length;
     if (this.#recent.size >= GENERATION_COUNT) [this.#older, this.#recent] = [this.#recent, new Set()];
     for (const [id] of chunk) {
       this.#reading.delete(id);

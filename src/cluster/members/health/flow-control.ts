@@ -67,7 +67,7 @@ export class FlowControl implements WriteFlow {
   readonly #host: FlowControlHost;
   /** Only for the nodes whose rate is limited, including this one. */
   readonly #allowances = new Map<NodeId, Allowance>();
-  /** Those that count for some voters. Each write asks for them, so they are kept until the next tick or report. */
+  /** By a group's voters, the allowances that its writes use. They are cached until the next tick or report. */
   readonly #counted = new Map<readonly NodeId[], readonly Allowance[]>();
 
   constructor(host: FlowControlHost) {

@@ -8,6 +8,7 @@
 import { AssertionFailure } from '../../../base/assert.ts';
 import { messageOf } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/log.ts';
+import { sleep } from '../../../base/pause.ts';
 import type { Connection, Platform } from '../../../base/platform.ts';
 import { Channel } from '../../../transport/channel.ts';
 import { type Purpose, PURPOSES } from '../../../transport/handshake.ts';
@@ -72,7 +73,7 @@ export async function awaitUpgradedMajority(
       const missing = topology.nodes.filter((node) => !upgraded.includes(node)).map(({ name }) => name);
       log.warn('this directory is converted once a majority of the members runs the new build', { missing });
     }
-    await new Promise<void>((resolve) => platform.timers.after(AGAIN_MS, resolve));
+    await sleep(platform, AGAIN_MS);
   }
   await listener.close();
 }

@@ -131,7 +131,11 @@ function* lock(view: EvaluationView, request: LockRequest, payload: Uint8Array):
       return withoutObjects(view);
     }
   }
-  return yield* fetch(view, keys, request.isConfirmed);
+  // A release must also withdraw a request that waits for the disk.
+  participant.awaited = keys[0] === undefined ? null : { ...keys[0], payload };
+  const fetched = yield* fetch(view, keys, request.isConfirmed);
+  participant.awaited = null;
+  return fetched;
 }
 
 /** Answers which transactions wait for which (txn/commit/deadlocks.ts). */

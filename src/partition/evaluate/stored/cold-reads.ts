@@ -17,8 +17,10 @@ import { Suspend } from '../evaluation-interrupts.ts';
 import { callsOf, type Job, type JobCall } from '../job.ts';
 import type { ChangedState } from '../key-changes.ts';
 
-/** Bounds the arguments that one miss looks at, and the reads in flight up to which pipelines are read ahead. */
+/** Pipelines are read ahead only while fewer reads are in flight. */
 const READS_MAX = 1_024;
+/** A request with more arguments runs in slices, and reads within them. */
+const ARGUMENTS_MAX = 4_096;
 /** A longer argument is probably a value. */
 const ELEMENT_NAME_BYTES_MAX = 256;
 /** A script that walks through cold keys would start again for each. After this many rounds, its reads block. */
@@ -27,6 +29,7 @@ const ROUNDS_MAX = 8;
 export class ColdReads {
   /** The request that is being evaluated; null if the evaluation cannot start again. */
   request: Job | JobCall | null = null;
+  readonly #rounds = new WeakMap<Job | JobCall, number>();
   readonly #prefetcher: Prefetcher;
   readonly #parts: Pick<ChangedState, 'residents' | 'namespaces'>;
 
@@ -36,32 +39,36 @@ export class ColdReads {
   }
 
   /** For reads of the key's records, or of elements of its collection. The result throws Suspend if one is cold. */
-  guardOf({ namespace, key }: KeyName, collection?: LargeCollection): BeforeRead | undefined {
+  guardOf(key: string, collection?: LargeCollection): BeforeRead | undefined {
     const { request } = this;
     if (!this.#prefetcher.isActive || request === null || !mayWait(request)) return undefined;
     return (recordKeys) => {
       if (!recordKeys.some((recordKey) => this.#prefetcher.isCold(recordKey))) return;
+      const round = this.#rounds.get(request) ?? 0;
+      if (round === ROUNDS_MAX || !isShort(request)) return;
       const read = (): Promise<unknown> => {
+        this.#rounds.set(request, round + 1);
         const next = collection === undefined ? this.#keysOf(request) : elementsOf(request, key, collection);
         return this.#prefetcher.fetch([...recordKeys, ...next]);
       };
-      throw new Suspend({ kind: 'cold', name: { namespace, key }, read });
+      throw new Suspend({ kind: 'cold', read });
     };
   }
 
   /** For the steps of transactions, whose arguments do not show their keys. Throws Suspend if one is cold. */
   expect(names: readonly KeyName[]): void {
-    if (names[0] !== undefined) this.guardOf(names[0])?.(this.#recordKeysOf(names.slice(0, READS_MAX)));
+    if (names[0] !== undefined) this.guardOf(names[0].key)?.(this.#recordKeysOf(names.slice(0, ARGUMENTS_MAX)));
   }
 
   /** The job waits behind an earlier request of its session. */
   readAhead(job: Job): void {
     const prefetcher = this.#prefetcher;
-    if (prefetcher.isActive && prefetcher.pendingCount < READS_MAX) void prefetcher.fetch(this.#keysOf(job));
+    if (prefetcher.isActive && prefetcher.inFlightCount < READS_MAX && isShort(job))
+      void prefetcher.fetch(this.#keysOf(job));
   }
 
   #keysOf(request: Job | JobCall): readonly Uint8Array[] {
-    const names = shortCallsOf(request)
+    const names = callsIn(request)
       .filter(({ database }) => database < DATABASE_COUNT)
       .flatMap(({ command, argv, database }) =>
         keyNamesIfValid(command, argv, this.#parts.namespaces.namespaceOf(database)),
@@ -83,19 +90,22 @@ export class ColdReads {
 /** A woken request would lose its turn, and a step that writes would lose its order among other steps. */
 function mayWait(request: Job | JobCall): boolean {
   if (!('call' in request)) return true;
-  if (request.waits > 0 || request.loads >= ROUNDS_MAX) return false;
+  if (request.waits > 0) return false;
   return request.isStep ? !request.mayWrite : request.origin !== 'node';
 }
 
-/** None if the request has too many arguments. */
-function shortCallsOf(request: Job | JobCall): readonly JobCall[] {
-  const calls = 'call' in request ? callsOf(request) : [request];
-  return calls.length > READS_MAX || calls.reduce((sum, { argv }) => sum + argv.length, 0) > READS_MAX ? [] : calls;
+function callsIn(request: Job | JobCall): readonly JobCall[] {
+  return 'call' in request ? callsOf(request) : [request];
+}
+
+function isShort(request: Job | JobCall): boolean {
+  const calls = callsIn(request);
+  return calls.length <= ARGUMENTS_MAX && calls.reduce((sum, { argv }) => sum + argv.length, 0) <= ARGUMENTS_MAX;
 }
 
 /** The store's filter answers for most arguments that name no element. */
 function elementsOf(request: Job | JobCall, key: string, collection: LargeCollection): readonly Uint8Array[] {
-  return shortCallsOf(request)
+  return callsIn(request)
     .flatMap(({ argv }) => argv.slice(2))
     .filter(({ length }) => length <= ELEMENT_NAME_BYTES_MAX)
     .map((name) => encodeElementKey(slotOfKey(key), collection.id, collection.storedName(latin1(name))));

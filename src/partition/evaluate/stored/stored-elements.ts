@@ -53,7 +53,7 @@ export class StoredElements {
     const known = collection.find(name);
     if (known !== null) return known;
     keepInOrder(collection);
-    const [slot, guard] = [this.#host.slotOf(resident.key), this.#cold.guardOf(resident, collection)];
+    const [slot, guard] = [this.#host.slotOf(resident.key), this.#cold.guardOf(resident.key, collection)];
     const payload = this.#host.reader.readElement(slot, collection.id, collection.storedName(name), guard);
     if (payload !== undefined) collection.admit(name, payload);
     this.#residents.charge(resident);

@@ -80,8 +80,7 @@ export class StoredKeys {
 
   /** Asking LevelDB for an absent key takes longer than the rest of a pipelined SET, so it is avoided if possible. */
   #read(namespace: Namespace, key: string): LoadedKey | undefined {
-    if (!this.#residents.isFullyLoaded(namespace))
-      return this.#reader.readKey(namespace, key, this.cold.guardOf({ namespace, key }));
+    if (!this.#residents.isFullyLoaded(namespace)) return this.#reader.readKey(namespace, key, this.cold.guardOf(key));
     // Throws if another partition has the key.
     this.#context.host.slotOf(key);
     return undefined;

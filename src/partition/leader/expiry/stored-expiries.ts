@@ -10,7 +10,6 @@
  */
 import { boundAt, getPosition } from '../../../storage/data/indexes/bounds.ts';
 import type { IndexEntry } from '../../../storage/data/indexes/types.ts';
-import { PREFETCH_COUNT } from '../../../storage/data/prefetcher.ts';
 import { EXPIRY_INDEX } from '../../records/expiry-index.ts';
 import type { LeaderHost } from '../leader-host.ts';
 
@@ -75,7 +74,7 @@ export class StoredExpiries {
     for (const entry of this.#queue) {
       if (entry.position > nowMs || !hasTime()) break;
       if (prefetcher.isCold(entry.key)) {
-        void prefetcher.fetch(this.#queue.slice(offered, offered + PREFETCH_COUNT).map(({ key }) => key));
+        void prefetcher.fetch(this.#queue.slice(offered).map(({ key }) => key));
         break;
       }
       offered++;

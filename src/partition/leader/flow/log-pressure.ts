@@ -1,6 +1,6 @@
 /**
  * Combines everything that limits the writes of a partition into one number, its *fullness*: the largest ratio of a
- * backlog to its limit. Writes begin to wait at 1 (write-queue.ts, docs/internals/flow-control.md).
+ * size to its limit. Writes begin to wait at 1 (write-queue.ts, docs/internals/flow-control.md).
  *
  * Hot path (bench: compat/bench, SET): `isBackedUp` is read once per write.
  */

@@ -53,6 +53,8 @@ export class Renewals implements WaitObserver {
   /** An evaluation of the job has ended with this need. */
   awaits(job: Job, need: Need): void {
     const { leases } = this.#view;
+    // A script may renew any lock after this short wait.
+    if (need.kind === 'cold') return;
     // A blocked request may be waiting for this very lease to expire, so it must not keep the clock stopped.
     if (need.kind === 'change') leases.end(job);
     else if (need.kind === 'read' || need.kind === 'eviction') leases.narrow(job, () => lockedKeys(job));
