@@ -11,7 +11,8 @@ function install(chunks: Record<string, number>, urgent = ''): [string, number] 
   while (tokens.trySpend(1));
   for (; Object.values(chunks).some((left) => left > 0); nowMs++) {
     for (const [group, chunksLeft] of Object.entries(chunks)) {
-      if (chunksLeft === 0 || !turns.tryTake(group, { isUrgent: group === urgent, chunksLeft }, 1)) continue;
+      const claim = { isUrgent: group === urgent, firstSlot: group.charCodeAt(0), isLastChunk: chunksLeft === 1 };
+      if (chunksLeft === 0 || !turns.tryTake(group, claim, 1)) continue;
       order += group;
       chunks[group]--;
     }
@@ -20,8 +21,8 @@ function install(chunks: Record<string, number>, urgent = ''): [string, number] 
 }
 
 describe('snapshots that arrive together', () => {
-  it('are installed one after the other at the rate of the store, the shortest first', () => {
-    assert.deepEqual(install({ a: 3, b: 1, c: 3 }), ['baaaccc', 7]);
+  it('are installed in the order of their slots, at the rate of the store', () => {
+    assert.deepEqual(install({ c: 3, a: 3, b: 1 }), ['aaabccc', 7]);
   });
 
   it('wait for one that restores a majority', () => {

@@ -2,15 +2,15 @@
  * Lets one installation at a time write to the store, at the rate that the store can take. LevelDB then gets its records
  * in order, and moves their tables down without rewriting them (bench: compat/bench/growth).
  *
- * Installations that restore a majority go first, and otherwise the one with the fewest chunks left.
+ * Installations that restore a majority go first, and otherwise they go in the order of their slots.
  */
-import type { GroupId } from '../../base/ids.ts';
+import type { GroupId, Slot } from '../../base/ids.ts';
 import type { TokenBucket } from '../token-bucket.ts';
 
 interface Claim {
   readonly isUrgent: boolean;
-  /** Including the one that is to be written. */
-  readonly chunksLeft: number;
+  readonly firstSlot: Slot;
+  readonly isLastChunk: boolean;
 }
 
 export class InstallTurns {
@@ -26,12 +26,11 @@ export class InstallTurns {
     this.#claims.set(group, claim);
     if ([...this.#claims.values()].some((other) => goesBefore(other, claim))) return false;
     if (!this.#tokens.trySpend(bytes)) return false;
-    if (claim.chunksLeft === 1) this.#claims.delete(group);
-    else this.#claims.set(group, { ...claim, chunksLeft: claim.chunksLeft - 1 });
+    if (claim.isLastChunk) this.#claims.delete(group);
     return true;
   }
 }
 
 function goesBefore(a: Claim, b: Claim): boolean {
-  return a.isUrgent === b.isUrgent ? a.chunksLeft < b.chunksLeft : a.isUrgent;
+  return a.isUrgent === b.isUrgent ? a.firstSlot < b.firstSlot : a.isUrgent;
 }

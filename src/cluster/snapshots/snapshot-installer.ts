@@ -6,7 +6,7 @@
  * copy for damaged data (quarantine.ts) comes the same way; it usually leaves the log as it is.
  */
 import { assert } from '../../base/assert.ts';
-import type { GroupId, NodeId } from '../../base/ids.ts';
+import { type GroupId, METADATA_GROUP, type NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import { sleep } from '../../base/pause.ts';
 import type { Platform } from '../../base/platform.ts';
@@ -271,17 +271,16 @@ export class SnapshotInstaller implements SnapshotDestination {
   }
 
   #targetOf({ group, slots }: Pick<Replica, 'group' | 'slots'>, storage: StorageClass): InstallTarget {
+    const { platform, isUrgent } = this.#options;
     const beforeChunk = async (bytes: number, chunksLeft: number): Promise<void> => {
       if (this.#installing.has(group)) this.chunksLeft.set(group, chunksLeft);
-      if (storage.isDurable) await this.#untilTurn(group, bytes, chunksLeft);
+      // The metadata is small, and has the last slot.
+      if (!storage.isDurable || group === METADATA_GROUP) return;
+      const claim = { firstSlot: slots.first, isLastChunk: chunksLeft === 1 };
+      while (!this.#isClosed && !this.#turns.tryTake(group, { ...claim, isUrgent: isUrgent(group) }, bytes))
+        await sleep(platform, POLL_MS);
     };
     return { group, slots, storage, beforeChunk, isClosed: () => this.#isClosed };
-  }
-
-  async #untilTurn(group: GroupId, bytes: number, chunksLeft: number): Promise<void> {
-    const { platform, isUrgent } = this.#options;
-    while (!this.#isClosed && !this.#turns.tryTake(group, { isUrgent: isUrgent(group), chunksLeft }, bytes))
-      await sleep(platform, POLL_MS);
   }
 
   #stage(group: GroupId, { files }: StorageClass = this.#options.engine.durable): SnapshotStage {

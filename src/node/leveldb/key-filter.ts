@@ -11,7 +11,8 @@ import { setTimeout } from 'node:timers/promises';
 import { isDataDamage } from '../../storage/data/damage.ts';
 import type { KeyValueStore } from '../../storage/data/key-value-store.ts';
 
-const SCAN_PACE = { keys: 256, pauseMs: 2 };
+/** Each step is followed by a pause of `rest` times its length, because a starting node also has to catch up. */
+const SCAN_PACE = { keys: 512, rest: 2 };
 /** The scan has a range for each first byte, so that no iterator pins tables for long. The last would have no end. */
 const UNFILTERED_BYTE = 0xff;
 
@@ -83,10 +84,11 @@ export class KeyFilter {
     const iterator = this.#store.iterator({ start: Buffer.of(byte), end: Buffer.of(byte + 1), keysOnly: true });
     try {
       while (this.#isScanning()) {
+        const beganMs = performance.now();
         const entries = await iterator.nextv(SCAN_PACE.keys);
         if (entries.length === 0) return;
         for (const [key] of entries) this.add(key);
-        await setTimeout(SCAN_PACE.pauseMs);
+        await setTimeout(SCAN_PACE.rest * (performance.now() - beganMs));
       }
     } finally {
       await iterator.close();

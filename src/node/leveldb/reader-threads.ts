@@ -64,10 +64,9 @@ export class ReaderThreads {
 
   #dispatch(): void {
     if (!this.isReady) for (const { done } of this.#waiting.splice(0)) done();
-    const share = Math.min(BATCH_KEYS_MAX, Math.ceil(this.#waiting.length / this.#ready.size));
     for (const [worker, running] of this.#ready) {
       if (running.length > 0 || this.#waiting.length === 0) continue;
-      const reads = this.#waiting.splice(0, share);
+      const reads = this.#waiting.splice(0, BATCH_KEYS_MAX);
       this.#ready.set(worker, reads);
       worker.postMessage(reads.map(({ key }) => key) satisfies ReadBatch);
     }

@@ -27,6 +27,11 @@ const ENTRIES_PER_STEP = 20_000;
 const BYTES_PER_STEP = 2 * 1024 * 1024;
 /** Pause between two steps of a walk, in ms. After a step that found many dead records there is none. */
 const STEP_PAUSE_MS = 250;
+/**
+ * A new leader walks only in case its predecessor has left dead records. After this many steps in a row without any, it
+ * takes longer pauses (bench: compat/bench/growth).
+ */
+const FRUITLESS = { steps: 40, pauseMs: 2_000 };
 /** Pause between two walks, in ms. */
 const WALK_PAUSE_MS = 60_000;
 /**
@@ -80,6 +85,7 @@ export class Sweeper {
   #nextMs: number;
   #isRunning = false;
   #hasMissedFlush = false;
+  #fruitlessSteps = 0;
   /** By id, in the order in which they were deleted. */
   readonly #dead = new Map<string, DeadCollection>();
 
@@ -206,7 +212,10 @@ export class Sweeper {
     this.#hasSkippedExpiry ||= !this.#target.findsExpired;
     const swept = this.#target.sweep(records);
     if (!swept.areLasting) this.#lastingAt = null;
-    this.#nextMs = swept.count > records.length * DENSE ? nowMs : nowMs + STEP_PAUSE_MS;
+    const hasReason = swept.count > 0 || this.#killedAt > 0 || this.#target.findsExpired;
+    this.#fruitlessSteps = hasReason ? 0 : this.#fruitlessSteps + 1;
+    const pauseMs = this.#fruitlessSteps > FRUITLESS.steps ? FRUITLESS.pauseMs : STEP_PAUSE_MS;
+    this.#nextMs = swept.count > records.length * DENSE ? nowMs : nowMs + pauseMs;
     // The collection is alive and has no expired elements, so the walk skips the rest of its records.
     if (swept.count === 0 && !swept.mayHoldExpired && last !== undefined && isElement(last.recordKey))
       this.#position = rangeOfKeyRecord(last.recordKey).end;
