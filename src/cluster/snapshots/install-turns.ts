@@ -1,8 +1,7 @@
 /**
- * Lets one installation at a time write to the store, at the rate that the store can take. LevelDB then gets its records
- * in order, and moves their tables down without rewriting them (bench: compat/bench/growth).
+ * Lets one installation at a time write to the store, at the rate that the store can take.
  *
- * Installations that restore a majority go first, and otherwise they go in the order of their slots.
+ * Installations that restore a majority go first, and the others follow by slot, so that the records come in order.
  */
 import type { GroupId, Slot } from '../../base/ids.ts';
 import type { TokenBucket } from '../token-bucket.ts';
