@@ -88,7 +88,7 @@ export class SnapshotSender {
     return this.#slotsLeft.get(nameOf(group, to));
   }
 
-  /** Begins backlogs for the absent members of logs that may soon drop entries. Any replica may lead at their return. */
+  /** Begins backlogs for the absent members of logs that may soon drop entries. Any replica may lead later. */
   keepForAbsent(replicas: Iterable<Replica>): void {
     const before = this.#absent;
     this.#absent = new Set();

@@ -3,7 +3,7 @@
  * slows down and gets no errors.
  *
  * Writes may overfill the log a little, and shorter ones further. So a bulk load stops before the writes that are
- * shorter than its own. Renewals and releases of locks may go furthest. A write that has had to wait continues only when
+ * shorter than its own. Renewals and releases of locks may go furthest. A write that has waited continues only when
  * there is headroom for all kinds. Otherwise a flood of short writes would keep the longer ones out. Acquisitions of
  * locks do not wait for the rest of the queue.
  *
