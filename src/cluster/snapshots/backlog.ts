@@ -87,6 +87,7 @@ export class Backlog {
   readonly #host: BacklogHost;
   readonly #to: NodeId;
   readonly #term: Term | null;
+  readonly #followsSnapshot: boolean;
   readonly #startIndex: LogIndex;
   /** In order, without gaps. */
   readonly #files: KeptFile[] = [];
@@ -100,13 +101,10 @@ export class Backlog {
     this.#host = host;
     this.#to = to;
     this.#term = term;
+    this.#followsSnapshot = term !== null;
     this.#startIndex = index;
     this.#keptIndex = index;
     this.#keepLater();
-  }
-
-  get #followsSnapshot(): boolean {
-    return this.#term !== null;
   }
 
   #isWanted(): boolean {
