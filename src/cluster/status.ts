@@ -160,3 +160,7 @@ export interface HistoryReport {
   /** Oldest timestamp that the applied holds protect; 0 = there is no hold. */
   readonly heldFloor: Timestamp;
 }
+
+export function hasMajority({ replicas }: PartitionDescription, counts: (node: NodeId) => boolean): boolean {
+  return 2 * replicas.filter(counts).length > replicas.length;
+}

@@ -3,6 +3,7 @@
  */
 import assert from 'node:assert/strict';
 import { OK, Status } from '../../src/resp/reply.ts';
+import { Scene, THREE } from './scene.ts';
 import { SmallCluster } from './small-cluster.ts';
 
 describe('a node that shuts down', () => {
@@ -47,5 +48,29 @@ describe('a node that shuts down', () => {
     assert.equal(await reader.call('GET', 'in-transaction'), '1');
     assert.deepEqual(world.failures, []);
     await world.finished(again.close(0));
+  });
+
+  it('answers a request that waits for a slow election', async () => {
+    const values = { partitions: 1, 'command-timeout': 60_000, 'election-timeout': 5_000 };
+    const scene = await Scene.start({ members: THREE, values });
+    await scene.lead('n2', 1);
+    scene.replicaAt('n2', 1).core.resign();
+    const client = await scene.cluster.client('n2');
+    client.send('INCR', 'count');
+    await scene.cluster.time.pass(10);
+    const beganMs = scene.cluster.time.monotonicMs();
+    await scene.cluster.finished(scene.nodes.get('n2').close(60_000));
+    assert.deepEqual([client.replies, scene.cluster.time.monotonicMs() - beganMs > 3_000], [[1], true]);
+    scene.nodes.delete('n2');
+    await scene.close();
+  });
+
+  it('does not wait for a majority that has stopped', async () => {
+    const scene = await Scene.start({ members: THREE, values: { 'command-timeout': 60_000 } });
+    for (const name of ['n2', 'n3']) await scene.stop(name);
+    scene.client.send('INCR', 'count');
+    const beganMs = scene.cluster.time.monotonicMs();
+    await scene.cluster.finished(scene.nodes.get('n1').close(60_000));
+    assert.ok(scene.cluster.time.monotonicMs() - beganMs < 10_000);
   });
 });

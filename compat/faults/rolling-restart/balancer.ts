@@ -11,6 +11,8 @@ export class Balancer implements Endpoint {
   readonly name = 'balancer';
   readonly host = '127.0.0.1';
   readonly port: number;
+  /** This node gets no new connections. */
+  excluded: Endpoint | null = null;
   readonly #nodes: readonly Endpoint[];
   readonly #server: Server;
   readonly #clients = new Set<Socket>();
@@ -36,7 +38,8 @@ export class Balancer implements Endpoint {
   }
 
   #join(client: Socket, attemptsLeft: number): void {
-    const node = this.#nodes[this.#next++ % this.#nodes.length];
+    const nodes = this.#nodes.filter((one) => one !== this.excluded);
+    const node = nodes[this.#next++ % nodes.length];
     if (node === undefined || attemptsLeft === 0) {
       client.destroy();
       return;

@@ -16,7 +16,8 @@ interface Member {
 }
 
 export class UpgradableNode extends KahunaNode {
-  /** A link to the entry file of the installed build. */
+  /** The entry file of the installed build, and a link to it. */
+  build = '';
   readonly #server: string;
   /** Length of the log before the present process. */
   #logStart = 0;
@@ -31,6 +32,7 @@ export class UpgradableNode extends KahunaNode {
   }
 
   startWith(server: string): void {
+    this.build = server;
     rmSync(this.#server, { force: true });
     symlinkSync(server, this.#server);
     this.#logStart = this.boots === 0 ? 0 : readFileSync(this.logFile, 'utf8').length;

@@ -1,6 +1,7 @@
 /** Three nodes go from a release to this build one by one, and partly back, while clients write. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
+import { once } from 'node:events';
 import { promisify } from 'node:util';
 import { Redis } from 'ioredis';
 import { newestOf, VERSIONS } from '../../../src/cluster/versions.ts';
@@ -56,7 +57,7 @@ export async function rollThrough(release: Release, builds: Builds): Promise<str
   const writers = createWriters(release.clusterVersion);
   const steps = [...STEPS, ...(knowsNewestVersion(release) ? STEPS_AT_SAME_VERSION : STEPS_AT_NEW_VERSION)];
   const cli = new CliUser(nodes);
-  const kinds = [...[...writers].map(([name, writer]) => kindOf(name, writer)), nodeProgram('bullmq'), cli];
+  const kinds = [...[...writers].map(([name, writer]) => kindOf(name, writer, balancer)), nodeProgram('bullmq'), cli];
   let isOver = false;
   const clients = kinds.map((kind) => {
     const findings = new Findings();
@@ -65,8 +66,8 @@ export async function rollThrough(release: Release, builds: Builds): Promise<str
   });
   const errors = (): string[] =>
     clients.flatMap(({ name, findings }) => findings.errors.map((one) => `${name}: ${one}`));
-  const untilAllAreServed = async (): Promise<void> => {
-    const wanted = clients.map(({ findings }) => findings.latenciesMs.length + ANSWERS_MIN);
+  const untilAllAreServed = async (count = ANSWERS_MIN): Promise<void> => {
+    const wanted = clients.map(({ findings }) => findings.latenciesMs.length + count);
     const areServed = (): boolean =>
       clients.every(({ findings }, i) => findings.latenciesMs.length >= (wanted[i] ?? 0));
     await waitFor({ what: 'all kinds of clients', timeoutMs: TIMEOUT_MS }, () => errors().length > 0 || areServed());
@@ -77,7 +78,13 @@ export async function rollThrough(release: Release, builds: Builds): Promise<str
     for (const [number, build, disk] of steps) {
       const node = nodes[number - 1] ?? assert.fail();
       const startMs = performance.now();
+      // As the upgrade page says, the releases drop their clients if an election during the shutdown takes 2 s.
+      if (node.build === builds.released) {
+        balancer.excluded = node.endpoint;
+        await untilAllAreServed(2);
+      }
       await cli.without(node, () => restart(node, builds[build], disk === 'wiped'));
+      balancer.excluded = null;
       await untilAllAreServed();
       const what = `${node.name} runs the ${build} build${disk === undefined ? '' : ', refilled'}`;
       console.log(`${what}: ${seconds(performance.now() - startMs)}`);
@@ -143,15 +150,23 @@ function compareAt(node: UpgradableNode, models: readonly Pick<Writer, 'compare'
   });
 }
 
-function kindOf(name: string, writer: Writer): Kind {
+function kindOf(name: string, writer: Writer, balancer: Balancer): Kind {
   return {
     name,
     count: 1,
     async run(setup) {
-      const client = new Redis(setup.balancer.port, setup.balancer.host);
+      const client = new Redis(balancer.port, balancer.host);
       // It connects again by itself; a request that fails rejects.
       client.on('error', () => undefined);
-      await repeat(setup, (round) => writer.write(client, round));
+      let { excluded } = balancer;
+      await repeat(setup, async (round) => {
+        if (excluded !== balancer.excluded) {
+          ({ excluded } = balancer);
+          client.disconnect(true);
+          await once(client, 'ready');
+        }
+        await writer.write(client, round);
+      });
       client.disconnect();
     },
   };

@@ -12,7 +12,7 @@
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { Cluster } from '../../cluster/api.ts';
-import type { NodeDescription, PartitionDescription } from '../../cluster/status.ts';
+import { hasMajority, type NodeDescription, type PartitionDescription } from '../../cluster/status.ts';
 import { knowsFeature } from '../../cluster/versions.ts';
 
 export interface MasterChoice {
@@ -81,10 +81,6 @@ function firstWithMajority(
   return usable >= quorum || partitions.every(isReached) ? partitions.find(isReached) : undefined;
 }
 
-export function hasMajority({ replicas }: PartitionDescription, counts: (node: NodeId) => boolean): boolean {
-  return replicas.filter(counts).length >= majorityOf(replicas.length);
-}
-
 /** The node that should take over from this one; undefined if no other is healthy. */
 export function successorOf(self: NodeId, { candidate, partition, healthy }: MasterChoice): NodeId | undefined {
   return [candidate?.id ?? 0, ...(partition?.replicas ?? []), ...healthy].find((id) => id !== self && healthy.has(id));
@@ -93,9 +89,5 @@ export function successorOf(self: NodeId, { candidate, partition, healthy }: Mas
 /** How many of the active members this node reaches, including itself, and how many are a majority. */
 export function quorumOf(nodes: readonly NodeDescription[]): { readonly usable: number; readonly quorum: number } {
   const active = nodes.filter(({ state }) => state === 'active');
-  return { usable: active.filter((node) => node.isConnected).length, quorum: majorityOf(active.length) };
-}
-
-function majorityOf(count: number): number {
-  return Math.floor(count / 2) + 1;
+  return { usable: active.filter((node) => node.isConnected).length, quorum: Math.floor(active.length / 2) + 1 };
 }

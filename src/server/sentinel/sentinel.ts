@@ -8,7 +8,7 @@
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { TimerHandle } from '../../base/platform.ts';
-import type { NodeDescription } from '../../cluster/status.ts';
+import { hasMajority, type NodeDescription } from '../../cluster/status.ts';
 import type { ServerContext } from '../context.ts';
 import { SENTINEL_DISCONNECT_MS, SENTINEL_GRACE_MS, SENTINEL_SWITCHOVER_MS } from '../limits.ts';
 import { ClientDrain, isOperator } from '../session/client-drain.ts';
@@ -16,7 +16,7 @@ import type { Session } from '../session/session.ts';
 import { eventsBetween, type Published, publishTo, SWITCH_CHANNEL } from './events.ts';
 import { SwitchPublisher } from './switch-publisher.ts';
 import { switchOver } from './switchover.ts';
-import { chooseMaster, hasMajority, type MasterChoice, successorOf } from './master-choice.ts';
+import { chooseMaster, type MasterChoice, successorOf } from './master-choice.ts';
 import { SilenceWatch } from './silence-watch.ts';
 
 export interface SentinelHost

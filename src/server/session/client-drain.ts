@@ -11,6 +11,7 @@ import { sleep } from '../../base/pause.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import type { Cluster } from '../../cluster/api.ts';
 import { decodedReply } from '../../cluster/requests/decoded-reply.ts';
+import { hasMajority } from '../../cluster/status.ts';
 import { UNBLOCKED } from '../../resp/errors.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import type { ClusterSlot } from './pending.ts';
@@ -24,15 +25,12 @@ const PAUSE_MS = 250;
 const GRACE_MS = 500;
 /** After this time, in ms, the drain no longer waits for a pause or for the next reply. */
 const HASTY_MS = 1_000;
-/**
- * If partitions have no leader for this long, the whole cluster is shutting down, and requests are not answered any
- * more.
- */
-const LEADERLESS_MS = 2_000;
+/** If a partition lacks its majority for this long, the whole cluster is shutting down, and no reply will come. */
+const NO_MAJORITY_MS = 2_000;
 
 export interface ClientDrainHost {
   readonly platform: { readonly clock: Clock; readonly timers: Timers };
-  readonly cluster: Pick<Cluster, 'isReady'>;
+  readonly cluster: Pick<Cluster, 'isReady' | 'nodes' | 'partitions'>;
   readonly clients: { readonly count: number; all(): Iterable<Session> };
 }
 
@@ -56,8 +54,8 @@ export class ClientDrain {
     let readyMs = startMs;
     for (;;) {
       const nowMs = platform.clock.monotonicMs();
-      if (cluster.isReady) readyMs = nowMs;
-      if (nowMs - startMs >= timeoutMs || nowMs - readyMs >= LEADERLESS_MS) return;
+      if (cluster.isReady || canElectLeaders(cluster)) readyMs = nowMs;
+      if (nowMs - startMs >= timeoutMs || nowMs - readyMs >= NO_MAJORITY_MS) return;
       for (const session of [...clients.all()]) this.#letGo(session, nowMs, nowMs - startMs);
       if (clients.count === 0) return;
       await sleep(platform, LOOK_MS);
@@ -104,6 +102,12 @@ export class ClientDrain {
     }
     void session.context.cluster.unblock(work, 'error');
   }
+}
+
+/** A slow disk can make an election take seconds, and the requests that wait for it will still be answered. */
+function canElectLeaders(cluster: ClientDrainHost['cluster']): boolean {
+  const connected = new Set(cluster.nodes().flatMap(({ id, isConnected }) => (isConnected ? id : [])));
+  return cluster.partitions().every((partition) => hasMajority(partition, (node) => connected.has(node)));
 }
 
 /** It is sending a request, or is in a transaction, or between WATCH and EXEC. */
