@@ -7,7 +7,7 @@ import { LOG_BYTES_MAX } from '../../src/partition/limits.ts';
 import { Status } from '../../src/resp/reply.ts';
 import { fieldsOf } from '../../src/server/console/cells.ts';
 import { describeLagging } from '../../src/server/health/lagging-replicas.ts';
-import { Scene } from './scene.ts';
+import { LEFT, RIGHT, Scene } from './scene.ts';
 import { SmallCluster } from './small-cluster.ts';
 
 const MEMBERS = ['n1', 'n2', 'n3'];
@@ -168,6 +168,39 @@ describe('a node that gets a snapshot while clients write more than the log keep
     await scene.stop('n3');
     await scene.cluster.time.until(() => scene.cluster.machine('n1').disk.names(FILES).length === 0);
     await scene.close();
+  });
+});
+
+describe('a node that needs two large snapshots from one leader', () => {
+  let scene: Scene;
+  const sentCount = () => scene.cluster.events.filter((line) => line === 'n1 info sending a snapshot').length;
+
+  /** Each transfer takes ten seconds. */
+  beforeEach(async () => {
+    const values = { 'log-memory-size': 64 * 1024, 'snapshot-rate': 500_000, 'command-timeout': 1_000 };
+    scene = await Scene.start({ members: MEMBERS, values: { ...values, 'checkpoint-interval': 1_000 } });
+    for (const partition of [1, 2]) await scene.ask(`KAHUNA.CLUSTER TRANSFER ${partition} n1`);
+    await scene.stop('n3');
+    for (const tag of [LEFT, RIGHT]) for (let i = 0; i < 25; i++) await scene.ask(`SET ${tag}${i} ${'x'.repeat(2e5)}`);
+    await scene.cluster.time.pass(10_000);
+    await scene.start('n3');
+    await scene.untilLogged('sending a snapshot');
+    await scene.cluster.time.pass(3_000);
+  });
+
+  afterEach(async () => {
+    await scene.cluster.time.until(() => scene.nodes.get('n3').cluster.hasCaughtUp);
+    await scene.close();
+  });
+
+  it('gets one after the other', () => {
+    assert.equal(sentCount(), 1);
+  });
+
+  it('does not wait for one that restores a majority', async () => {
+    await scene.stop('n2');
+    await scene.cluster.time.pass(500);
+    assert.equal(sentCount(), 2);
   });
 });
 

@@ -97,7 +97,7 @@ function createCatchUpComponents(
   const { replicas } = engine.durable;
   const peers: Peers = {
     isUp: (node) => messenger.isUp(node),
-    lagOf: (group, node) => lags.all.find((lag) => lag.group === group && lag.node === node)?.phase,
+    lagOf: (group, node) => lags.phaseOf(group, node),
   };
   const snapshotSender = new SnapshotSender({
     pace,

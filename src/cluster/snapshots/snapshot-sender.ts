@@ -52,6 +52,7 @@ const BYTES_PER_MESSAGE = 1024 * 1024;
 const UNSENT_BYTES_MAX = 4 * 1024 * 1024;
 /** Maximum number of concurrent streams; each takes memory, and keeps old files of LevelDB. */
 const STREAMS_MAX = 16;
+const TURN_LOOK_MS = 50;
 
 export interface SnapshotSenderOptions extends Pick<BacklogHost, 'flow' | 'disks' | 'peers'> {
   readonly platform: Platform;
@@ -74,6 +75,8 @@ export class SnapshotSender {
   readonly #slotsLeft = new Map<string, number>();
   readonly #channels = new Set<Channel>();
   readonly #tokens: TokenBucket;
+  /** By receiver, the replicas whose records are being read and sent, or wait for that, in order of arrival. */
+  readonly #queues = new Map<NodeId, Set<Replica>>();
   /** Keyed like `#sending`: the members for whose present absence a backlog was begun. */
   #absent = new Set<string>();
   #isClosed = false;
@@ -150,6 +153,8 @@ export class SnapshotSender {
     this.#sending.add(name);
     const sent = (isInstalled: boolean): void => {
       this.#sending.delete(name);
+      this.#slotsLeft.delete(name);
+      this.#endTransfer(replica, message.to);
       report(isInstalled);
     };
     const delivered =
@@ -169,12 +174,37 @@ export class SnapshotSender {
   }
 
   /** Sends the snapshot and its backlog. Resolves with whether the snapshot was installed. */
-  #catchUp(replica: Replica, message: Message): Promise<boolean> {
+  async #catchUp(replica: Replica, message: Message): Promise<boolean> {
+    if (!(await this.#awaitTurn(replica, message))) return false;
     return this.#withBacklog(replica, { ...message, index: replica.appliedIndex }, async (backlog) => {
       const isInstalled = await this.#deliver(replica, message, backlog);
       if (isInstalled) await backlog.send();
       return isInstalled;
     });
+  }
+
+  /**
+   * A node gets one transfer at a time, so that it installs each snapshot while the next one is sent (bench:
+   * compat/bench/growth). One that waits keeps no tables and no backlog. False if it is not needed any more.
+   */
+  async #awaitTurn(replica: Replica, { to, term }: Message): Promise<boolean> {
+    const { platform, peers, engine } = this.#options;
+    const { core, group, slots } = replica;
+    const queue = this.#queues.get(to) ?? new Set();
+    this.#queues.set(to, queue);
+    const isSmall = (await replica.data.sizeOf(replica.range)) <= UNSENT_BYTES_MAX;
+    if (!isSmall) queue.add(replica);
+    this.#slotsLeft.set(nameOf(group, to), slots.last - slots.first);
+    for (; ; await sleep(platform, TURN_LOOK_MS)) {
+      const isOpen = !this.#isClosed && engine.storageOf(replica).replicas.get(group) === replica;
+      if (!isOpen || core.term !== term || !core.followers().some(({ id }) => id === to)) return false;
+      const [first] = queue;
+      if (isSmall || first === replica || isNeededForMajority(replica, to, peers)) return true;
+    }
+  }
+
+  #endTransfer(replica: Replica, to: NodeId): void {
+    this.#queues.get(to)?.delete(replica);
   }
 
   async #withBacklog<T>(replica: Replica, start: BacklogStart, use: (backlog: Backlog) => Promise<T>): Promise<T> {
@@ -230,6 +260,7 @@ export class SnapshotSender {
       try {
         await stream.send(SNAPSHOT_HEADER, header);
         const end = await this.#sendRecords(stream, iterator, { replica, to: message.to, backlog });
+        this.#endTransfer(replica, message.to);
         if (!stream.isAnswered) await stream.send(SNAPSHOT_END, end);
         return await stream.result();
       } finally {

@@ -48,6 +48,8 @@ export class ReplicaLags {
   readonly #host: ReplicaLagsHost;
   /** By the reporting node. */
   readonly #reports = new Map<NodeId, readonly ReplicaLag[]>();
+  /** The first phase of each replica in these reports. */
+  #byReplica: ReadonlyMap<string, ReplicaLag> = new Map();
   /** For each phase in progress, the most that was left of it, and when. */
   #peaks = new Map<string, { readonly left: number; readonly atMs: number }>();
   readonly #committed = new WeakMap<Replica, LogIndex>();
@@ -55,15 +57,23 @@ export class ReplicaLags {
 
   constructor(host: ReplicaLagsHost) {
     this.#host = host;
-    host.messenger.on(REPLICA_LAGS, (from, lags) => this.#reports.set(from, lags));
-    host.messenger.onLinkDown((node) => this.#reports.delete(node));
+    host.messenger.on(REPLICA_LAGS, (from, lags) => this.#take(from, lags));
+    host.messenger.onLinkDown((node) => this.#take(node, []));
   }
 
   /** One item for each replica, with the first of its phases. */
   get all(): readonly ReplicaLag[] {
-    const lags = [...this.#reports.values()].flat();
+    return [...this.#byReplica.values()];
+  }
+
+  phaseOf(group: GroupId, node: NodeId): ReplicaLag['phase'] | undefined {
+    return this.#byReplica.get(`${group} ${node}`)?.phase;
+  }
+
+  #take(from: NodeId, report: readonly ReplicaLag[]): void {
+    const lags = [...this.#reports.set(from, report).values()].flat();
     lags.sort((a, b) => a.node - b.node || LAG_PHASES.indexOf(b.phase) - LAG_PHASES.indexOf(a.phase));
-    return [...new Map(lags.map((lag) => [`${lag.group} ${lag.node}`, lag])).values()];
+    this.#byReplica = new Map(lags.map((lag) => [`${lag.group} ${lag.node}`, lag]));
   }
 
   look(): void {
@@ -74,7 +84,7 @@ export class ReplicaLags {
     const work = [...replicas.values()].flatMap((replica) => [...this.#workOf(replica)]);
     if (work.length + this.#peaks.size === 0) return;
     const lags = this.#estimate(work, nowMs);
-    this.#reports.set(node, lags);
+    this.#take(node, lags);
     for (const other of messenger.connected) messenger.send(other, REPLICA_LAGS, lags);
   }
 
