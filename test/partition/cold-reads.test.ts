@@ -1,9 +1,8 @@
 /** A leader whose store is too large to be read on the server's thread. */
 import assert from 'node:assert/strict';
-import { SLOT_COUNT } from '../../src/base/ids.ts';
 import { encode } from '../../src/base/schema.ts';
 import { lockSpec, readSpec, releaseSpec } from '../../src/partition/evaluate/steps/participant.ts';
-import { slotOfRecord } from '../../src/storage/data/keys.ts';
+import { watchColdReads } from '../doubles/cold-reads.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 import { TestLeader } from './leader.ts';
 
@@ -13,31 +12,26 @@ describe('a cold key', () => {
   let leader: TestLeader;
   /** Each ends a prefetch. */
   let reads: (() => void)[];
-  /** The reads of records that were not prefetched. */
-  let blockingCount: number;
+  let cold;
 
   beforeEach(async () => {
     let disk;
-    const cached = new Set<string>();
+    let store;
     reads = [];
     leader = await TestLeader.create(1, (device) => {
       disk = device;
-      const store = device.open();
-      const getSync = store.getSync.bind(store);
-      store.mayHave = () => true;
-      store.prefetch = (key) => new Promise((resolve) => reads.push(resolve)).then(() => cached.add(key.join()));
-      store.getSync = (key) => {
-        if (slotOfRecord(key) < SLOT_COUNT && !cached.has(key.join())) blockingCount++;
-        return getSync(key);
-      };
+      store = device.open();
       return store;
     });
     await leader.ask('MSET', 'a', '1', 'b', '2', 'c', '3', 'paged', 'x'.repeat(50_000), 'long', 'x'.repeat(500_000));
     await leader.ask('HSET', 'hash', ...FIELDS.flatMap((field) => [field, field]));
     await leader.ask('SET', 'expiring', 'v', 'PX', '60000');
+    // These keys fill the journals of both indexes, which become runs.
+    for (const field of FIELDS) leader.submit('', ['SET', field.padEnd(100, '.'), 'v', 'PX', '9000000']);
+    await endReads();
+    await leader.data.sync();
     leader.begin();
-    disk.hasSlowReads = true;
-    blockingCount = 0;
+    cold = watchColdReads(disk, store, () => new Promise((resolve) => reads.push(resolve)));
   });
 
   async function endReads(): Promise<string[]> {
@@ -60,12 +54,17 @@ describe('a cold key', () => {
     assert.equal(await leader.ask('INCR', 'a'), ':2');
   });
 
+  it('is found in the index of names without blocking', async () => {
+    leader.submit('keys', ['KEYS', 'f77*']);
+    assert.deepEqual([await endReads(), cold.blockingCount], [[`keys: *1 $100 ${'f77'.padEnd(100, '.')}`], 0]);
+  });
+
   it('does not delay a cached one', async () => {
     leader.submit('first', ['GET', 'a']);
     await endReads();
     leader.submit('cold', ['GET', 'b']);
     assert.equal(await leader.ask('INCR', 'a'), ':2');
-    assert.deepEqual([await endReads(), blockingCount], [['cold: $1 2'], 0]);
+    assert.deepEqual([await endReads(), cold.blockingCount], [['cold: $1 2'], 0]);
   });
 
   it('is read together with the other keys of its request and its pipeline', async () => {
@@ -73,7 +72,10 @@ describe('a cold key', () => {
     leader.submit('second', ['GET', 'c'], { sessionOrder: 100 });
     leader.submit('other', ['GET', 'a']);
     assert.equal(reads.length, 4);
-    assert.deepEqual([(await endReads()).sort(), blockingCount], [['first: :2', 'other: $1 1', 'second: $1 3'], 0]);
+    assert.deepEqual(
+      [(await endReads()).sort(), cold.blockingCount],
+      [['first: :2', 'other: $1 1', 'second: $1 3'], 0],
+    );
   });
 
   for (const [argv, reply] of [
@@ -87,30 +89,31 @@ describe('a cold key', () => {
     it(`does not block in ${argv.slice(0, 2).join(' ')}`, async () => {
       leader.submit('it', argv);
       assert.match((await endReads()).join(), reply);
-      assert.equal(blockingCount, 0);
+      assert.equal(cold.blockingCount, 0);
     });
   }
 
   it('does not block a request that has not declared it', async () => {
     leader.submitOwn('script', (view) => view.find(0, 'a').value + view.find(0, 'b').value);
-    assert.deepEqual([await endReads(), blockingCount], [['script: $2 12'], 0]);
+    assert.deepEqual([await endReads(), cold.blockingCount], [['script: $2 12'], 0]);
   });
 
   it('does not block the step of a transaction, which reads all its keys at once', async () => {
     const names = ['a', 'b', 'c'].map((key) => ({ namespace: 0, key }));
     submitStep(readSpec, names);
-    assert.deepEqual([reads.length, (await endReads()).length, blockingCount], [3, 1, 0]);
+    assert.deepEqual([reads.length, (await endReads()).length, cold.blockingCount], [3, 1, 0]);
   });
 
   it('does not block when it expires', async () => {
     // The sweeper reads only what it has just scanned.
     leader.leaderState.swept.sweep = () => ({ count: 0 });
     leader.nowMs += 61_000;
-    for (let round = 0; round < 2; round++) {
+    // Each step of the search in the index takes a round.
+    for (let round = 0; round < 20; round++) {
       leader.leaderState.runDue(leader.nowMs);
       await endReads();
     }
-    assert.deepEqual([await leader.ask('DBSIZE'), blockingCount], [':6', 0]);
+    assert.deepEqual([await leader.ask('DBSIZE'), cold.blockingCount], [':206', 0]);
   });
 
   it('does not block the applier, which copies it for the history', async () => {
@@ -118,7 +121,7 @@ describe('a cold key', () => {
     await leader.ask('FLUSHALL');
     await leader.ask('SET', 'a', 'new');
     await endReads();
-    assert.deepEqual([leader.appliedIndex, blockingCount], [leader.lastIndex, 0]);
+    assert.deepEqual([leader.appliedIndex, cold.blockingCount], [leader.lastIndex, 0]);
   });
 
   it('does not make the rest of its pipeline run in one slice', async () => {

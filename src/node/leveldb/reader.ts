@@ -11,18 +11,18 @@ export async function serveReads(): Promise<void> {
   const options = { keyEncoding: 'buffer', valueEncoding: 'buffer', multithreading: true, createIfMissing: false };
   const database = new Level<Buffer, Buffer>(String(workerData), options);
   await database.open();
-  const read = (keys: readonly string[]): void => {
+  const read = (key: string): void => {
     try {
-      for (const key of keys) database.getSync(Buffer.from(key, 'latin1'));
+      database.getSync(Buffer.from(key, 'latin1'));
     } catch (error) {
       // The server's thread repeats the read, and reports the error.
       rethrowIfBug(error);
     }
-    port.postMessage(null);
   };
   port.on('message', (keys: ReadBatch) => {
+    keys?.forEach(read);
     if (keys === null) void database.close().finally(() => port.close());
-    else read(keys);
+    else port.postMessage(null);
   });
   port.postMessage(null);
 }

@@ -178,7 +178,7 @@ export class DiskReads implements JobHolder {
     const { reader } = this.#host;
     const id = pagesIdOf(resident.value);
     let decoder: PageDecoder | undefined;
-    for (let wasCold = false; ; ) {
+    for (let fetching: Promise<unknown> | null = null; ; ) {
       await reader.nextTick();
       const { value } = resident;
       if (evaluator.isOver || !evaluator.view.residents.holds(resident)) return;
@@ -186,9 +186,9 @@ export class DiskReads implements JobHolder {
       const missing = value.missingIn({ start, end }, PAGES_PER_STEP);
       if (missing.length === 0) return;
       const keys = reader.prefetcher.isActive ? reader.pageKeysOf(resident, value, missing) : [];
-      wasCold = !wasCold && keys.some((key) => reader.prefetcher.isCold(key));
-      if (wasCold) {
-        await reader.prefetcher.fetch(keys);
+      fetching = fetching === null ? reader.prefetcher.fetch(keys) : null;
+      if (fetching !== null) {
+        await fetching;
         continue;
       }
       if (decoder?.byteLength !== value.byteLength)

@@ -20,6 +20,8 @@ import { NAME_INDEX } from './index-table.ts';
 export const LISTED_NAMES_MAX = SLOT_COUNT;
 /** Entries of deleted and flushed keys are visited too, until a merge drops them. This limits the reads of a list. */
 const READS_MAX = 16;
+/** No binary search in a run has more steps. */
+const PREFETCHES_MAX = 32;
 /** A prefix with too many names is tried again after this many pages. */
 const PAGES_UNTIL_RETRY = 256;
 /** A list is read again when it may hold more deleted keys than this share, or than DELETED_MIN if that is more. */
@@ -58,12 +60,22 @@ export class IndexedNames {
     this.#indexes = indexes;
   }
 
-  /** Sorted record keys, one character per byte. Null if there are too many, or if the index is not complete. */
-  of({ namespace, prefix, flushedAt }: NameQuery): readonly string[] | null {
+  /**
+   * Sorted record keys, one character per byte. Null if there are too many, or if the index is not complete. It yields
+   * the prefetches to wait for.
+   */
+  *of({ namespace, prefix, flushedAt }: NameQuery): Generator<Promise<unknown>, readonly string[] | null, undefined> {
     const name = `${namespace} ${flushedAt} ${prefix}`;
     const query = { ...boundsOfPrefix(namespace, prefix), deadUpTo: flushedAt, visitsMax: LISTED_NAMES_MAX + 1 };
-    const kept = this.#take(name);
-    const list = (kept === undefined ? null : this.#updated(kept, query)) ?? this.#read(query);
+    let list = this.#takeUpdated(name, query);
+    for (let round = 0; list === null && round < PREFETCHES_MAX; round++) {
+      const fetching = this.#indexes.prefetch(NAME_INDEX, query);
+      if (fetching === null) break;
+      yield fetching;
+      // The scan of another partition may have read the list meanwhile.
+      list = this.#takeUpdated(name, query);
+    }
+    list ??= this.#read(query);
     if (list === null) return null;
     this.#lists.set(name, list);
     this.#bytes += name.length + list.bytes;
@@ -81,8 +93,10 @@ export class IndexedNames {
     return list;
   }
 
-  /** Null if the list must be read again. */
-  #updated(list: List, query: IndexQuery): List | null {
+  /** Null if the list must be read. */
+  #takeUpdated(name: string, query: IndexQuery): List | null {
+    const list = this.#take(name);
+    if (list === undefined) return null;
     if (list.kind === 'tooMany') return list.pagesLeft > 0 ? { ...list, pagesLeft: list.pagesLeft - 1 } : null;
     const page = this.#indexes.read(NAME_INDEX, { ...query, since: list.revision });
     if (page === null || page.next !== null) return null;

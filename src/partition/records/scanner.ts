@@ -192,7 +192,7 @@ export class Scanner {
     const isUseless = !isIndexed || (prefix === '' && keyCount > LISTED_NAMES_MAX);
     if (this.#index === undefined || isUseless) return undefined;
     const { reader } = this.#index;
-    const names = this.#index.names.of({ namespace: request.namespace, prefix, flushedAt });
+    const names = yield* this.#index.names.of({ namespace: request.namespace, prefix, flushedAt });
     if (names === null) return undefined;
     const isTimed = Number.isFinite(request.count);
     // LevelDB may still have keys that are deleted, and they must not fill the only page.
@@ -207,7 +207,7 @@ export class Scanner {
       const key = Buffer.from(names[at] ?? '', 'latin1');
       if (reader.prefetcher.isCold(key)) {
         const next = names.slice(at, Math.min(end, at + PREFETCH_COUNT, at + 1 + countMax - count));
-        yield reader.prefetcher.fetch(next.map((name) => Buffer.from(name, 'latin1')));
+        yield reader.prefetcher.fetch(next.map((name) => Buffer.from(name, 'latin1'))) ?? undefined;
       }
       const record = reader.readRecord(key);
       if (record === undefined || record.timestamp <= flushedAt) continue;

@@ -43,9 +43,13 @@ export class Prefetcher {
     return !this.#recent.has(id) && !this.#older.has(id);
   }
 
-  /** Resolves when all these records have been read. It never rejects, because the caller's own read reports errors. */
-  fetch(keys: readonly Uint8Array[]): Promise<unknown> {
+  /**
+   * Resolves when all these records have been read; null if none is cold. It never rejects, because the caller's own
+   * read reports errors.
+   */
+  fetch(keys: readonly Uint8Array[]): Promise<unknown> | null {
     const cold = new Map(keys.filter((key) => this.isCold(key)).map((key) => [crc32(key), key]));
+    if (cold.size === 0) return null;
     const unread = [...cold].filter(([id]) => !this.#reading.has(id));
     let last: Promise<void> | null = null;
     for (let at = 0; at < unread.length; at += IN_FLIGHT_MAX) {

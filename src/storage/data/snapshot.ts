@@ -1,7 +1,13 @@
 /** A consistent view of the store, whose ranges are read in chunks because each read of the store is asynchronous. */
 import { assert } from '../../base/assert.ts';
 import type { Timestamp } from '../../base/ids.ts';
-import type { KeyValueStore, StoreEntry, StoreIterator, StoreSnapshot } from './key-value-store.ts';
+import {
+  type KeyValueStore,
+  readEntries,
+  type StoreEntry,
+  type StoreIterator,
+  type StoreSnapshot,
+} from './key-value-store.ts';
 import { NODE_PREFIX } from './metadata.ts';
 import type { DataSnapshot, IterateOptions, RawRecord, RecordIterator, RecordRange } from './types.ts';
 
@@ -9,29 +15,54 @@ const ALL_RECORDS: RecordRange = { start: Buffer.of(0), end: Buffer.of(NODE_PREF
 
 export class StoreView implements DataSnapshot {
   readonly historyFloor: Timestamp;
+  readonly #store: KeyValueStore;
   readonly #inner: StoreSnapshot;
+  /** The owner, and the point reads that wait for a prefetch. */
+  #userCount = 1;
   #isReleased = false;
 
   constructor(store: KeyValueStore, historyFloor: Timestamp, concurrency: number) {
+    this.#store = store;
     this.#inner = store.snapshot(ALL_RECORDS, concurrency);
     this.historyFloor = historyFloor;
   }
 
   get(stored: Uint8Array): Promise<Uint8Array | undefined> {
     assert(!this.#isReleased, 'a released snapshot cannot be read');
-    return this.#inner.get(stored);
+    if (!this.#store.hasSlowReads) return this.#inner.get(stored);
+    this.#userCount++;
+    return this.#prefetchAt(stored)
+      .then(() => this.#inner.get(stored))
+      .finally(() => this.#leave());
   }
 
   iterate({ start, end }: RecordRange, { keysOnly = false, isReverse = false }: IterateOptions = {}): RecordIterator {
     assert(!this.#isReleased && !isReverse, 'a snapshot is read forwards, and only until it is released');
-    return new RangeIterator(this.#inner.iterator({ start, end, keysOnly }));
+    const iterator = this.#inner.iterator({ start, end, keysOnly });
+    return new RangeIterator(this.#store.hasSlowReads ? delayed(iterator, this.#prefetchAt(start)) : iterator);
+  }
+
+  /** A snapshot seeks on the server's thread. An iterator of the store reads mostly the same blocks on another one. */
+  #prefetchAt(start: Uint8Array): Promise<unknown> {
+    return Promise.allSettled([readEntries(this.#store, { ...ALL_RECORDS, start, keysOnly: true }, 1)]);
   }
 
   release(): void {
     if (this.#isReleased) return;
     this.#isReleased = true;
-    this.#inner.close();
+    this.#leave();
   }
+
+  #leave(): void {
+    if (--this.#userCount === 0) this.#inner.close();
+  }
+}
+
+function delayed(iterator: StoreIterator, until: Promise<unknown>): StoreIterator {
+  return {
+    nextv: (countMax) => until.then(() => iterator.nextv(countMax)),
+    close: () => until.then(() => iterator.close()),
+  };
 }
 
 export class RangeIterator implements RecordIterator {

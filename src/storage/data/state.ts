@@ -21,7 +21,7 @@ import { NodeIndexes } from './indexes/node-indexes.ts';
 import { Replacements } from './install.ts';
 import { JointBatch } from './joint-batch.ts';
 import type { KeyValueStore } from './key-value-store.ts';
-import { EMPTY_GROUP, IDENTITY_KEY, sealMetadata, STORED_IDENTITY } from './metadata.ts';
+import { EMPTY_GROUP, IDENTITY_KEY, INDEX_COVERAGE_KEY, sealMetadata, STORED_IDENTITY } from './metadata.ts';
 import type { DataStoreOptions } from './options.ts';
 import { checkPointReads } from './point-reads.ts';
 import { Prefetcher } from './prefetcher.ts';
@@ -154,8 +154,7 @@ class KeyValueDataStore implements DataStore {
   prefetchReplaced(changes: { all(): readonly RecordChange[] }): Promise<unknown> | null {
     const { prefetcher } = this;
     if (!prefetcher.isActive || !this.keepsHistory) return null;
-    const cold = changes.all().filter((change) => this.#history.mayCopy(change) && prefetcher.isCold(change.key));
-    return cold.length === 0 ? null : prefetcher.fetch(cold.map(({ key }) => key));
+    return prefetcher.fetch(changes.all().flatMap((change) => (this.#history.mayCopy(change) ? [change.key] : [])));
   }
 
   get writeRateMax(): number {
@@ -339,6 +338,7 @@ class KeyValueDataStore implements DataStore {
     // An index receives the entries of a batch when that is written.
     const { coverage } = this.#groups;
     await this.indexes.save();
+    await this.prefetcher.fetch([INDEX_COVERAGE_KEY]);
     if (this.indexes.isOpen) saveCoverage(this.#store, this.#writer, coverage);
     await this.#writer.settled();
     try {

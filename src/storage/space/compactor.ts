@@ -93,13 +93,10 @@ export class Compactor {
     this.#lookLater();
   }
 
-  deleted(key: Uint8Array, bytes: number): void {
+  /** `region` comes from `regionOf`. */
+  deleted(region: number | null, bytes: number): void {
     this.#isDeleting = true;
-    const region = Math.floor((((key[0] ?? 0) << 8) | (key[1] ?? 0)) / REGION_SLOTS);
-    if (region < SLOT_REGIONS.length) this.#note(region, bytes);
-    else if (isWithin(key, CHANGE_PIECE_RANGE)) this.#note(SLOT_REGIONS.length, bytes * INDEX_WEIGHT);
-    // The journal of an index is deleted so soon after it is written that LevelDB's own compactions remove it.
-    else if (isBlockKey(key)) this.#note(SLOT_REGIONS.length + 1, bytes);
+    if (region !== null) this.#note(region, region === SLOT_REGIONS.length ? bytes * INDEX_WEIGHT : bytes);
   }
 
   /**
@@ -270,6 +267,15 @@ export class Compactor {
       this.#timer = this.#options.platform.timers.after(ms, resolve);
     });
   }
+}
+
+/** Null if deletions of this key need no compaction. */
+export function regionOf(key: Uint8Array): number | null {
+  const region = Math.floor((((key[0] ?? 0) << 8) | (key[1] ?? 0)) / REGION_SLOTS);
+  if (region < SLOT_REGIONS.length) return region;
+  if (isWithin(key, CHANGE_PIECE_RANGE)) return SLOT_REGIONS.length;
+  // The journal of an index is deleted so soon after it is written that LevelDB's own compactions remove it.
+  return isBlockKey(key) ? SLOT_REGIONS.length + 1 : null;
 }
 
 /** The key halfway between two others; null if their leading bytes leave no key between them. */

@@ -3,10 +3,10 @@
  * call for each record.) Every deletion passes here, whether it comes from a command, an expiry, the sweep after a
  * flush, the collector of old versions, or the removal of a replica.
  *
- * A deletion does not carry the size of its record, so a sample of the records is read before they are deleted. Such a
- * read blocks the thread while LevelDB removes a file, and keys that serve as locks are deleted in almost every batch.
- * So unless the disk is tight, batches share their sample of key records (bench: compat/bench/latency). These records
- * are small, so a wrong estimate matters little.
+ * A deletion does not carry the size of its record, so a sample of the records is read before they are deleted. The
+ * batch waits for these reads, and keys that serve as locks are deleted in almost every batch. So unless the disk is
+ * tight, batches share their sample of key records (bench: compat/bench/latency). These records are small, so a wrong
+ * estimate matters little.
  */
 import { isDataDamage } from '../data/damage.ts';
 import type {
@@ -18,7 +18,7 @@ import type {
   StoreSnapshot,
 } from '../data/key-value-store.ts';
 import { isKeyRecord, METADATA_SLOT, slotOfRecord } from '../data/keys.ts';
-import { Compactor, type CompactorOptions } from './compactor.ts';
+import { Compactor, type CompactorOptions, regionOf } from './compactor.ts';
 
 /** A sample measures this many deletions, and then one in SAMPLE_GAP: a prime, since records come in patterns. */
 const SAMPLED_FIRST = 4;
@@ -68,7 +68,7 @@ export class ReclaimingStore implements KeyValueStore {
   batch(): StoreBatch {
     const nowMs = this.#options.platform.clock.monotonicMs();
     if (this.#keySizes === null || nowMs >= this.#keySizes.endMs || this.#options.space.isTight)
-      this.#keySizes = { sample: new SizeSample(this.#store), endMs: nowMs + SHARED_SAMPLE_MS };
+      this.#keySizes = { sample: new SizeSample(), endMs: nowMs + SHARED_SAMPLE_MS };
     return new CountingBatch(this.#options, this.#compactor, this.#keySizes.sample);
   }
 
@@ -106,16 +106,15 @@ class CountingBatch implements StoreBatch {
   readonly #options: ReclaimingOptions;
   readonly #compactor: Compactor;
   readonly #batch: StoreBatch;
-  readonly #keySizes: SizeSample;
-  readonly #otherSizes: SizeSample;
+  readonly #ofKeys: Deletions;
+  readonly #ofOthers = new Deletions(new SizeSample());
   #putBytes = 0;
 
   constructor(options: ReclaimingOptions, compactor: Compactor, keySizes: SizeSample) {
     this.#options = options;
     this.#compactor = compactor;
     this.#batch = options.store.batch();
-    this.#keySizes = keySizes;
-    this.#otherSizes = new SizeSample(options.store);
+    this.#ofKeys = new Deletions(keySizes);
   }
 
   put(key: Uint8Array, value: Uint8Array): void {
@@ -125,49 +124,71 @@ class CountingBatch implements StoreBatch {
 
   delete(key: Uint8Array, isAbsent = false): void {
     const isCounted = this.#options.space.isTight || (!isAbsent && this.#options.isShort?.(key) !== true);
+    const region = isCounted ? regionOf(key) : null;
     // The tombstone holds the key once more.
-    this.#compactor.deleted(key, isCounted ? 2 * key.length + this.#estimate(key) : 0);
+    this.#compactor.deleted(region, 2 * key.length);
+    if (region !== null)
+      (slotOfRecord(key) < METADATA_SLOT && isKeyRecord(key) ? this.#ofKeys : this.#ofOthers).add(key, region);
     this.#batch.delete(key);
   }
 
   write(done: (error: Error | null) => void): void {
-    this.#options.space.beforeWrite(this.#putBytes);
-    this.#batch.write(done);
-  }
-
-  #estimate(key: Uint8Array): number {
-    const isKey = slotOfRecord(key) < METADATA_SLOT && isKeyRecord(key);
-    return (isKey ? this.#keySizes : this.#otherSizes).estimate(key);
+    const { store, space } = this.#options;
+    const write = (): void => {
+      this.#ofKeys.report(store, this.#compactor);
+      this.#ofOthers.report(store, this.#compactor);
+      this.#batch.write(done);
+    };
+    space.beforeWrite(this.#putBytes);
+    const cold = store.hasSlowReads ? [...this.#ofKeys.sampled, ...this.#ofOthers.sampled] : [];
+    if (cold.length === 0) write();
+    else void Promise.all(cold.map((key) => store.prefetch(key))).then(write);
   }
 }
 
-/** Estimates the sizes of records by reading some of them. */
 class SizeSample {
-  readonly #store: KeyValueStore;
-  #estimatedCount = 0;
-  #sampledCount = 0;
-  #sampledBytes = 0;
+  deletedCount = 0;
+  measuredCount = 0;
+  measuredBytes = 0;
+}
 
-  constructor(store: KeyValueStore) {
-    this.#store = store;
+/** The deletions of a batch whose sizes one sample estimates. */
+class Deletions {
+  readonly sampled: Uint8Array[] = [];
+  /** The number of the others, by region. */
+  readonly #counts = new Map<number, number>();
+  readonly #sample: SizeSample;
+
+  constructor(sample: SizeSample) {
+    this.#sample = sample;
   }
 
-  estimate(key: Uint8Array): number {
-    const isSampled = this.#estimatedCount < SAMPLED_FIRST || this.#estimatedCount % SAMPLE_GAP === 0;
-    this.#estimatedCount++;
-    return isSampled ? this.#measure(key) : this.#sampledBytes / this.#sampledCount;
+  add(key: Uint8Array, region: number): void {
+    const isSmall = this.#sample.measuredCount + this.sampled.length < SAMPLED_FIRST;
+    if (this.#sample.deletedCount++ % SAMPLE_GAP === 0 || isSmall) this.sampled.push(Buffer.from(key));
+    else this.#counts.set(region, (this.#counts.get(region) ?? 0) + 1);
   }
 
-  #measure(key: Uint8Array): number {
-    this.#sampledCount++;
-    try {
-      const bytes = this.#store.getSync(key)?.length ?? 0;
-      this.#sampledBytes += bytes;
-      return bytes;
-    } catch (error) {
-      // A record that cannot be read can still be deleted.
-      if (isDataDamage(error)) return 0;
-      throw error;
+  /** Call it before the batch is written. */
+  report(store: KeyValueStore, compactor: Compactor): void {
+    const sample = this.#sample;
+    for (const key of this.sampled) {
+      const bytes = sizeOf(store, key);
+      sample.measuredCount++;
+      sample.measuredBytes += bytes;
+      compactor.deleted(regionOf(key), bytes);
     }
+    for (const [region, count] of this.#counts)
+      compactor.deleted(region, (count * sample.measuredBytes) / sample.measuredCount);
+  }
+}
+
+function sizeOf(store: KeyValueStore, key: Uint8Array): number {
+  try {
+    return store.getSync(key)?.length ?? 0;
+  } catch (error) {
+    // A record that cannot be read can still be deleted.
+    if (isDataDamage(error)) return 0;
+    throw error;
   }
 }

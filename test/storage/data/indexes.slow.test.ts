@@ -21,6 +21,7 @@ import { decodeRecordKey, isWithin, slotRange } from '../../../src/storage/data/
 import type { DataStoreOptions } from '../../../src/storage/data/options.ts';
 import { SEAL_BYTES } from '../../../src/storage/data/records.ts';
 import type { DataStore, RecordChange } from '../../../src/storage/data/types.ts';
+import { watchColdReads } from '../../doubles/cold-reads.ts';
 import { MemoryProcess } from '../../doubles/memory-process.ts';
 import { VirtualTime } from '../../doubles/virtual-time.ts';
 import { applied, apply, del, Node, put, SLOT, withSeeds } from './support.ts';
@@ -199,6 +200,26 @@ describe('secondary indexes', () => {
       await bench.time.until(() => bench.isComplete);
       bench.assertComplete();
     });
+  });
+
+  it('read no cold block or record without a prefetch, for queries or for their upkeep', async () => {
+    const bench = await new Bench().open();
+    await bench.write(range(3_000), '5');
+    await bench.takeCheckpoint();
+    bench.node.device.crash('process');
+    const store = bench.node.device.open();
+    await bench.open({ store });
+    const cold = watchColdReads(bench.node.device, store);
+    for (const [prefix, visitsMax, count] of [
+      ['k29', 1e9, 111],
+      ['k1', 50, 50],
+    ] as const) {
+      const query = { ...boundsOfPrefix(0, prefix), visitsMax };
+      for (let fetching; fetching !== null; await fetching) fetching = bench.data.indexes.prefetch(NAMES, query);
+      assert.equal(bench.data.indexes.read(NAMES, query).entries.length, count);
+    }
+    await bench.time.pass(10_000);
+    assert.deepEqual([cold.blockingCount, bench.recordReadCount > 32], [0, true]);
   });
 
   it('are not written before their data format, and are then built in stages that survive a restart', async () => {

@@ -49,7 +49,7 @@ export class ColdReads {
       const read = (): Promise<unknown> => {
         this.#rounds.set(request, round + 1);
         const next = collection === undefined ? this.#keysOf(request) : elementsOf(request, key, collection);
-        return this.#prefetcher.fetch([...recordKeys, ...next]);
+        return this.#prefetcher.fetch([...recordKeys, ...next]) ?? Promise.resolve();
       };
       throw new Suspend({ kind: 'cold', read });
     };

@@ -192,7 +192,8 @@ export class Expiries {
   expiredFields({ slot, id }: { readonly slot: Slot; readonly id: string }, nowMs: number): readonly string[] | null {
     if (this.#stored.nextMs > nowMs) return [];
     const range = elementRange(slot, id);
-    const due = this.#stored.allDue(nowMs);
+    // Without an answer, the command would have to load the whole hash.
+    const due = this.#stored.allDue(nowMs, { mayBlock: true });
     return due?.filter(({ key }) => isWithin(key, range)).map(({ key }) => elementNameOf(key)) ?? null;
   }
 

@@ -54,9 +54,9 @@ export class StoredExpiries {
     while ((this.#queue.at(-1)?.position ?? -1) >= dueMs) this.#queue.pop();
   }
 
-  /** All entries that are due; null if there are too many, or if the index is not complete. */
-  allDue(nowMs: number): readonly IndexEntry[] | null {
-    this.#readUpTo(nowMs);
+  /** All entries that are due; null if there are too many, or if the index is incomplete, or cold and must not block. */
+  allDue(nowMs: number, { mayBlock = false } = {}): readonly IndexEntry[] | null {
+    this.#readUpTo(nowMs, mayBlock);
     if (this.#cursorMs <= nowMs) return null;
     const end = this.#queue.findIndex(({ position }) => position > nowMs);
     return end === -1 ? this.#queue : this.#queue.slice(0, end);
@@ -67,7 +67,7 @@ export class StoredExpiries {
    * queued unless it is taken.
    */
   take(nowMs: number, isTaken: (entry: IndexEntry) => boolean, hasTime: () => boolean): void {
-    this.#readUpTo(nowMs);
+    this.#readUpTo(nowMs, false);
     const { prefetcher } = this.#host.data;
     const kept: IndexEntry[] = [];
     let offered = 0;
@@ -83,22 +83,26 @@ export class StoredExpiries {
     this.#queue = kept.concat(this.#queue.slice(offered));
   }
 
-  #readUpTo(nowMs: number): void {
+  #readUpTo(nowMs: number, mayBlock: boolean): void {
     if (this.#cursorMs > nowMs) return;
     for (let pages = 0; pages < PAGES_MAX && this.#cursorMs <= nowMs && this.#queue.length < QUEUED_MAX; pages++)
-      this.#readPage(nowMs + AHEAD_MS);
+      if (!this.#readPage(nowMs + AHEAD_MS, mayBlock)) return;
     // If nothing is due soon, the leader finds out how long it may sleep.
-    if (this.#queue.length === 0) this.#readPage(END_MS);
+    if (this.#queue.length === 0) this.#readPage(END_MS, false);
   }
 
-  #readPage(endMs: number): void {
+  /** False if the page cannot be read yet. */
+  #readPage(endMs: number, mayBlock: boolean): boolean {
     const { data, slots } = this.#host;
     const start = this.#cursor ?? boundAt(this.#cursorMs);
-    const page = data.indexes.read(EXPIRY_INDEX, { start, end: boundAt(endMs), slots, visitsMax: PAGE_VISITS });
-    if (page === null) return;
+    const query = { start, end: boundAt(endMs), slots, visitsMax: PAGE_VISITS };
+    if (!mayBlock && data.indexes.prefetch(EXPIRY_INDEX, query) !== null) return false;
+    const page = data.indexes.read(EXPIRY_INDEX, query);
+    if (page === null) return false;
     this.#queue = this.#queue.concat(page.entries);
     this.#cursor = page.next;
     if (page.next !== null) this.#cursorMs = getPosition(Buffer.from(page.next), 0);
     else this.#cursorMs = endMs === END_MS ? Number.POSITIVE_INFINITY : endMs;
+    return true;
   }
 }

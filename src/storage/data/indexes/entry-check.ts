@@ -31,18 +31,14 @@ export class EntryCheck {
     this.#background = background;
   }
 
-  /** True if the check of this entry might wait for the disk. */
-  isCold(view: DataView, at: number): boolean {
+  /** If the record of the entry at `start` is cold, prefetches it with those of the next entries. */
+  prefetch(view: DataView, start: number, count = PREFETCH_COUNT): Promise<unknown> | null {
     const { prefetcher } = this.#background;
-    return prefetcher.isActive && prefetcher.isCold(decodeEntry(this.#definition, view, at).key);
-  }
-
-  /** Prefetches the records of the entries from `start` on. */
-  prefetch(view: DataView, start: number): Promise<unknown> {
+    if (!prefetcher.isActive || !prefetcher.isCold(decodeEntry(this.#definition, view, start).key)) return null;
     const keys: Uint8Array[] = [];
-    for (let at = start; at < view.byteLength && keys.length < PREFETCH_COUNT; at = entryEnd(view, at))
+    for (let at = start; at < view.byteLength && keys.length < count; at = entryEnd(view, at))
       keys.push(decodeEntry(this.#definition, view, at).key);
-    return this.#background.prefetcher.fetch(keys);
+    return prefetcher.fetch(keys);
   }
 
   isObsolete(view: DataView, at: number): boolean {

@@ -202,14 +202,26 @@ export class NodeIndexes implements Indexes {
     return this.#completeOne(definition, slots) !== undefined;
   }
 
+  prefetch(definition: IndexDefinition, query: IndexQuery): Promise<unknown> | null {
+    const { prefetcher } = this.#background;
+    return prefetcher.isActive ? this.#use(definition, query, (index) => index.prefetch(query, prefetcher)) : null;
+  }
+
   read(definition: IndexDefinition, query: IndexQuery): IndexPage | null {
-    const kept = this.#completeOne(definition, query.slots ?? ALL_SLOTS);
+    return this.#use(definition, query, (index) => {
+      const { cancelledCount } = index;
+      const page = index.read(query);
+      if (index.cancelledCount > cancelledCount) this.#workSoon();
+      return page;
+    });
+  }
+
+  /** Null if the index is not complete, or turns out to be damaged. */
+  #use<T>(definition: IndexDefinition, { slots = ALL_SLOTS }: IndexQuery, use: (index: StoredIndex) => T): T | null {
+    const kept = this.#completeOne(definition, slots);
     if (kept === undefined) return null;
     try {
-      const { cancelledCount } = kept.index;
-      const page = kept.index.read(query);
-      if (kept.index.cancelledCount > cancelledCount) this.#workSoon();
-      return page;
+      return use(kept.index);
     } catch (error) {
       this.#damaged(kept, error);
       return null;

@@ -70,17 +70,20 @@ export class Run {
     batch.put(this.key, sealMetadata(this.key, STORED_RUN, this.stored));
   }
 
+  keyOf(blockNumber: number): Uint8Array {
+    return blockKey(this.name.index, this.name.id, blockNumber);
+  }
+
   /** The stored values of some consecutive blocks, beginning with `first`. They end before a missing block. */
   async valuesFrom(first: number): Promise<Uint8Array[]> {
-    const keyOf = (number: number): Uint8Array => blockKey(this.name.index, this.name.id, number);
     const count = Math.min(BLOCKS_PER_READ, this.stored.blockCount - first);
-    const entries = await readEntries(this.#store, { start: keyOf(first), end: keyOf(first + count) }, count);
-    return entries.filter(([key], i) => equalBytes(key, keyOf(first + i))).map(([, value]) => value);
+    const entries = await readEntries(this.#store, { start: this.keyOf(first), end: this.keyOf(first + count) }, count);
+    return entries.filter(([key], i) => equalBytes(key, this.keyOf(first + i))).map(([, value]) => value);
   }
 
   /** Reads the block unless its stored value is given. Throws KahunaError 'DATA_DAMAGED'. */
   block(number: number, knownValue?: Uint8Array): DataView {
-    const key = blockKey(this.name.index, this.name.id, number);
+    const key = this.keyOf(number);
     const value = knownValue ?? this.#store.getSync(key);
     if (value === undefined) throw new KahunaError('DATA_DAMAGED', `block ${number} of run ${this.name.id} is missing`);
     return viewOf(unpack(openMetadata(key, s.rest, value)));
@@ -97,14 +100,26 @@ export class Run {
     return new RunCursor(this, { number, view, at });
   }
 
-  #lastBlockBefore(start: DataView): number {
+  /** The keys of the blocks that a read of this many entries needs, as far as a search gets without cold blocks. */
+  keysToRead(start: DataView, end: DataView, entryCount: number, isCold: (key: Uint8Array) => boolean): Uint8Array[] {
+    const { blockCount } = this.stored;
+    const [first, last] = [this.#lastBlockBefore(start, isCold), this.#lastBlockBefore(end, isCold)];
+    const bounds = [this.keyOf(first), this.keyOf(last)];
+    if (bounds.some(isCold)) return bounds;
+    // A cursor reads one entry beyond the last that it returns.
+    const reach = 2 + Math.min(last - first, Math.ceil((entryCount * blockCount) / this.stored.entryCount));
+    return Array.from({ length: Math.min(reach, blockCount - first) }, (_, i) => this.keyOf(first + i));
+  }
+
+  /** If the search needs a cold block, it returns that one instead. */
+  #lastBlockBefore(start: DataView, isCold?: (key: Uint8Array) => boolean): number {
     // The search ignores that the front is deleted, so that it always asks for the same blocks.
     let [low, high] = [0, this.stored.blockCount];
     for (let step = 0; high - low > 1; step++) {
       const middle = (low + high) >>> 1;
-      const isBefore =
-        middle <= this.stored.firstBlock || compareEntries(this.#firstEntry(middle, step), 0, start, 0) < 0;
-      if (isBefore) low = middle;
+      if (middle <= this.stored.firstBlock) low = middle;
+      else if (!this.#firstEntries.has(middle) && isCold?.(this.keyOf(middle)) === true) return middle;
+      else if (compareEntries(this.#firstEntry(middle, step), 0, start, 0) < 0) low = middle;
       else high = middle;
     }
     return low;

@@ -23,6 +23,7 @@ import { runAs } from '../../../base/stalls.ts';
 import type { BatchWriter } from '../batch-writer.ts';
 import { entriesIn, type KeyValueStore, readEntries, type StoreBatch } from '../key-value-store.ts';
 import { openMetadata, sealMetadata } from '../metadata.ts';
+import type { Prefetcher } from '../prefetcher.ts';
 import {
   compareEntries,
   decodeEntry,
@@ -229,13 +230,24 @@ export class StoredIndex {
     };
   }
 
+  /** See Indexes.prefetch. Throws KahunaError 'DATA_DAMAGED'. */
+  prefetch({ deadUpTo = -1, visitsMax, ...bounds }: IndexQuery, prefetcher: Prefetcher): Promise<unknown> | null {
+    const [start, end] = [entryOfBound(bounds.start), entryOfBound(bounds.end)];
+    const isCold = (key: Uint8Array): boolean => prefetcher.isCold(key);
+    return prefetcher.fetch(this.#runsAfter(deadUpTo).flatMap((run) => run.keysToRead(start, end, visitsMax, isCold)));
+  }
+
+  #runsAfter(timestamp: number): readonly Run[] {
+    return this.runs.filter(({ stored }) => stored.timestampMax > timestamp);
+  }
+
   /** Null if entries after `since` have left the journal. Throws KahunaError 'DATA_DAMAGED'. */
   read({ slots, deadUpTo = -1, since, visitsMax, ...bounds }: IndexQuery): IndexPage | null {
     this.readCount++;
     if (since !== undefined && since < this.#flushedBytes) return null;
     const unsorted = this.#journal.entriesFrom(since === undefined ? 0 : since - this.#flushedBytes);
     const [start, end] = [entryOfBound(bounds.start), entryOfBound(bounds.end)];
-    const runs = since === undefined ? this.runs.filter(({ stored }) => stored.timestampMax > deadUpTo) : [];
+    const runs = since === undefined ? this.#runsAfter(deadUpTo) : [];
     const journal = atOnce(sortedJournal(this.#select(unsorted, { start, end, deadUpTo })));
     const cursor = new MergingCursor([journal, ...runs.map((run) => run.cursor(start))]);
     cursor.end = end;

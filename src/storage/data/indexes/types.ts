@@ -76,6 +76,8 @@ export interface Indexes {
    * background. It becomes false again if the index turns out to be damaged.
    */
   isComplete(index: IndexDefinition, slots: IndexedSlots): boolean;
+  /** Null if `read` would not wait for the disk. Otherwise ask again afterwards, because a search has several steps. */
+  prefetch(index: IndexDefinition, query: IndexQuery): Promise<unknown> | null;
   /** Reads synchronously. Null if the index is not complete for the slots of the query, or if `since` is too old. */
   read(index: IndexDefinition, query: IndexQuery): IndexPage | null;
 }

@@ -83,7 +83,7 @@ export class Upkeep {
       return true;
     }
     while (!background.isClosed()) {
-      const garbage = this.#isMostlyCancelled() ? 'cancelled' : this.#sampleGarbage();
+      const garbage = this.#isMostlyCancelled() ? 'cancelled' : await this.#sampleGarbage();
       const runs = garbage === 'little' ? similarRuns(index.runs) : index.runs;
       if (runs.length === 0 || !(await this.#merge(runs, garbage === 'unexplained'))) break;
     }
@@ -119,7 +119,7 @@ export class Upkeep {
     return deletionCount > 0 && (deletionCount >= DELETED_SHARE * entryCount || cancelledCount >= entryCount);
   }
 
-  #sampleGarbage(): 'little' | 'cancelled' | 'unexplained' {
+  async #sampleGarbage(): Promise<'little' | 'cancelled' | 'unexplained'> {
     const { runs } = this.#index;
     const isDue = runs.length > 0 && this.#unsampledCount >= SAMPLED_SHARE * entryCountOf(runs);
     if (!isDue || !this.#background.isExact()) return 'little';
@@ -127,7 +127,7 @@ export class Upkeep {
     const size = runs.reduce((sum, run) => sum + run.size, 0);
     const count = Math.min(SAMPLE_ENTRIES, Math.ceil(entryCountOf(runs)));
     let obsoleteCount = 0;
-    for (let i = 0; i < count; i++) if (this.#isSampleObsolete(runs, (i * size) / count)) obsoleteCount++;
+    for (let i = 0; i < count; i++) if (await this.#isSampleObsolete(runs, (i * size) / count)) obsoleteCount++;
     if (2 * obsoleteCount < count) return 'little';
     // A deletion and its entry cancel each other without a point read, which would make LevelDB compact its tables.
     const cancelledShare = (2 * deletionCountOf(runs)) / entryCountOf(runs);
@@ -138,20 +138,27 @@ export class Upkeep {
   }
 
   /** `place` counts the blocks of all runs. */
-  #isSampleObsolete(runs: readonly Run[], place: number): boolean {
+  async #isSampleObsolete(runs: readonly Run[], place: number): Promise<boolean> {
     let number = Math.floor(place);
     for (const run of runs) {
       if (number < run.size) {
-        const view = run.block(run.stored.firstBlock + number);
+        const view = await this.#readBlock(run, run.stored.firstBlock + number);
         const offsets: number[] = [];
         for (let at = 0; at < view.byteLength; at = entryEnd(view, at)) offsets.push(at);
         // The golden ratio spreads consecutive samples evenly.
         const share = (++this.#sampleCount * 0.618_034) % 1;
-        return this.#newCheck().isObsolete(view, offsets[Math.floor(share * offsets.length)] ?? 0);
+        const [check, at] = [this.#newCheck(), offsets[Math.floor(share * offsets.length)] ?? 0];
+        await check.prefetch(view, at, 1);
+        return check.isObsolete(view, at);
       }
       number -= run.size;
     }
     return false;
+  }
+
+  async #readBlock(run: Run, number: number): Promise<DataView> {
+    await this.#background.prefetcher.fetch([run.keyOf(number)]);
+    return run.block(number);
   }
 
   #inSlice<T>(step: () => T): Promise<T> {
@@ -174,14 +181,14 @@ export class Upkeep {
     const { store, writer } = this.#background;
     while (!this.#background.isClosed()) {
       const { firstBlock } = run.stored;
-      const view = run.block(firstBlock);
+      const view = await this.#readBlock(run, firstBlock);
       for (let at = run.firstOffset; at < view.byteLength; at = entryEnd(view, at)) {
         run.firstOffset = at;
-        if (check.isCold(view, at)) await check.prefetch(view, at);
+        await check.prefetch(view, at);
         if (!(await this.#inSlice(() => check.isObsolete(view, at)))) return;
       }
       const batch = store.batch();
-      batch.delete(blockKey(run.name.index, run.name.id, firstBlock));
+      batch.delete(run.keyOf(firstBlock));
       run.stored = { ...run.stored, firstBlock: firstBlock + 1 };
       run.firstOffset = 0;
       if (run.size > 0) run.describeIn(batch);
@@ -200,6 +207,7 @@ export class Upkeep {
     const { store, writer } = background;
     const isAll = runs.length === this.#index.runs.length;
     if (isAll) this.#index.cancelledCount = 0;
+    await background.prefetcher.fetch(runs.map((run) => run.keyOf(run.stored.firstBlock)));
     const sources = runs.map((run) => run.cursor());
     const cursor = new MergingCursor(sources);
     const target = this.#index.beginRun();
@@ -217,7 +225,7 @@ export class Upkeep {
       const batch = store.batch();
       for (let count = 0; count < STEPS_PER_BATCH && cursor.unvisited !== undefined; count++) {
         for (const source of sources) if (source.canReadAhead && !background.isClosed()) await source.readAhead();
-        for (const { view, at } of sources) if (isChecked && check.isCold(view, at)) await check.prefetch(view, at);
+        for (const { view, at } of sources) if (isChecked) await check.prefetch(view, at);
         await this.#inSlice(() => step(batch));
       }
       const merged = cursor.unvisited === undefined ? target.finish(batch, store) : undefined;
