@@ -13,6 +13,7 @@
 import { isIP } from 'node:net';
 import { KahunaError, messageOf } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
+import { sleep } from '../base/pause.ts';
 import type { Platform } from '../base/platform.ts';
 import { isLoopback, WILDCARDS } from '../server/addresses.ts';
 import { isNameError } from './name-resolver.ts';
@@ -93,7 +94,7 @@ async function waitForAddresses(host: string, components: Components): Promise<r
       const what = `cannot accept other nodes on ${host} (initial-cluster, cluster-host)`;
       throw new KahunaError('LISTEN', `${what} after ${seconds} s: ${found.obstacle}`);
     }
-    await pause(components);
+    await sleep(components, AGAIN_MS);
     found = await usableOf(host, components);
   }
   log.info('the name of this node leads to this machine now', { host });
@@ -136,7 +137,7 @@ async function waitForOthers(hosts: readonly string[], components: Components): 
     log.warn(`the name of this node is a loopback address here; ${wait}`, { unresolved: hosts });
   }
   while (isUnknown(others) && clock.monotonicMs() < deadlineMs) {
-    await pause(components);
+    await sleep(components, AGAIN_MS);
     others = await locate(hosts, components);
   }
   return others;
@@ -148,8 +149,4 @@ async function locate(hosts: readonly string[], { addressesOf }: Components): Pr
     isAnyElsewhere: results.some((result) => result.status === 'fulfilled' && !result.value.some(isLoopback)),
     unresolved: hosts.filter((_, i) => results[i]?.status === 'rejected'),
   };
-}
-
-function pause({ timers }: Components): Promise<void> {
-  return new Promise((resolve) => timers.after(AGAIN_MS, resolve));
 }

@@ -7,6 +7,7 @@
  */
 import { timestampFromMs } from '../../base/hlc.ts';
 import type { Timestamp } from '../../base/ids.ts';
+import { sleep } from '../../base/pause.ts';
 import type { Clock, TimerHandle, Timers } from '../../base/platform.ts';
 import { databaseSwapped, fail, futureTimestamp, tryAgain } from '../../resp/errors.ts';
 import type { ChangeFeed, FeedPage, FeedRequest, KeyChange, KeyChanges } from '../api.ts';
@@ -70,7 +71,7 @@ export class ClusterChangeFeed implements ChangeFeed {
       const leftMs = untilMs - clock.monotonicMs();
       if (leftMs <= 0 && after !== null) return { upTo: after, changes: [] };
       if (leftMs <= -SEARCH_MS) fail(tryAgain('the current revision is not known'));
-      if (!hasClosed || after === null) await this.#sleep(AGAIN_MS);
+      if (!hasClosed || after === null) await sleep(this.#host, AGAIN_MS);
       else if (!(await log.changes(leftMs, (change) => concerns(request, change)))) return { upTo: after, changes: [] };
       this.#usedMs = clock.monotonicMs();
       hasClosed = await log.round();
@@ -97,10 +98,6 @@ export class ClusterChangeFeed implements ChangeFeed {
   async #mustBeOver(at: Timestamp): Promise<void> {
     const now = await this.#host.calls.latestTimestamp(this.#host.clock.monotonicMs() + this.#host.commandTimeoutMs());
     if (at > now) fail(futureTimestamp(Math.ceil((at - now) / timestampFromMs(1))));
-  }
-
-  #sleep(forMs: number): Promise<void> {
-    return new Promise((resolve) => void this.#host.timers.after(forMs, resolve));
   }
 
   /** Null if the search takes longer than the request waits. */

@@ -4,6 +4,7 @@
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
+import { sleep } from '../../base/pause.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import type { CurrentSettings } from '../../config/live.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
@@ -78,7 +79,7 @@ export class GenerationChange {
     if (first.verdict === 'alive' || (first.verdict === 'waiting' && this.#initialMembers() === null)) return;
     const untilMs = clock.monotonicMs() + (first.verdict === 'waiting' ? AWAITED_ELECTIONS * electionTimeoutMs : 0);
     do {
-      if (first.verdict === 'waiting') await this.#pause(ASK_AGAIN_MS);
+      if (first.verdict === 'waiting') await sleep(this.#host, ASK_AGAIN_MS);
       if (this.#isClosed) return;
       const again = await this.#look(generation);
       if (again.verdict !== first.verdict || again.empty !== first.empty) return;
@@ -102,7 +103,7 @@ export class GenerationChange {
     // A leader that is cut off answers reads until its lease ends.
     const { values } = host.settings;
     if (values['read-consistency'] === 'lease' && informed.length < holdersOf(ended).length)
-      await this.#pause(values['election-timeout']);
+      await sleep(this.#host, values['election-timeout']);
     const initialMembers = this.#initialMembers();
     if (this.#isClosed || initialMembers === null) return;
     const voters = wantedVoters(host.topology);
@@ -117,10 +118,6 @@ export class GenerationChange {
     const voters = wantedVoters(host.topology);
     const isThere = (node: NodeId): boolean => host.isUp(node) && host.bootEpochOf(node) !== 0;
     return isMajority(voters, isThere) ? voters.filter(isThere).map((node) => [node, host.bootEpochOf(node)]) : null;
-  }
-
-  #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => this.#host.timers.after(ms, resolve));
   }
 
   #removedOf(generation: Generation): readonly NodeId[] {

@@ -9,6 +9,7 @@
  * 3. It gives the clients time to leave. The held writes of a connection that ends never run.
  * 4. It runs the writes of the remaining clients, which follow no events, and would get an error otherwise.
  */
+import { sleep } from '../../base/pause.ts';
 import type { Platform } from '../../base/platform.ts';
 import { SENTINEL_LEAVE_MS, SENTINEL_READ_REPLIES_MS } from '../limits.ts';
 import type { Pause } from '../clients/pause.ts';
@@ -27,7 +28,6 @@ export interface SwitchoverHost {
 /** Waits for requests for at most `answerMs`. Each of the two other waits is no longer than half of that. */
 export async function switchOver(host: SwitchoverHost, answerMs: number, appointSuccessor: () => void): Promise<void> {
   const { platform, pause, clients } = host;
-  const pass = (ms: number): Promise<void> => new Promise((resolve) => platform.timers.after(ms, resolve));
   const deadlineMs = platform.clock.monotonicMs() + answerMs;
   pause.holdForSwitchover(true);
 
@@ -35,11 +35,11 @@ export async function switchOver(host: SwitchoverHost, answerMs: number, appoint
   const unanswered = new Set([...clients.all()].filter(({ replicaWait }) => replicaWait === null));
   for (const session of [...unanswered]) session.afterReplies(() => unanswered.delete(session));
   while ([...unanswered].some(({ isClosed }) => !isClosed) && platform.clock.monotonicMs() < deadlineMs)
-    await pass(LOOK_MS);
-  await pass(Math.min(SENTINEL_READ_REPLIES_MS, answerMs / 2));
+    await sleep(platform, LOOK_MS);
+  await sleep(platform, Math.min(SENTINEL_READ_REPLIES_MS, answerMs / 2));
 
   appointSuccessor();
-  await pass(Math.min(SENTINEL_LEAVE_MS, answerMs / 2));
+  await sleep(platform, Math.min(SENTINEL_LEAVE_MS, answerMs / 2));
   for (const session of [...clients.all()]) if (mayAbortLater(session)) session.shut();
   pause.holdForSwitchover(false);
   // The held writes begin at the end of this tick. Until then, a drain would take their clients for idle.
