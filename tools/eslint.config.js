@@ -14,7 +14,10 @@ export default tseslint.config(
   },
   ...tseslint.configs.strictTypeChecked,
   {
-    languageOptions: { parserOptions: { projectService: true, tsconfigRootDir: dirname(import.meta.dirname) } },
+    // One program for all folders, so that the types of src/ are computed only once.
+    languageOptions: {
+      parserOptions: { project: 'tools/tsconfig.lint.json', tsconfigRootDir: dirname(import.meta.dirname) },
+    },
     linterOptions: { reportUnusedDisableDirectives: 'error' },
     rules: {
       eqeqeq: 'error',
@@ -33,6 +36,8 @@ export default tseslint.config(
       '@typescript-eslint/no-confusing-void-expression': 'off',
       // A default for what the compiler cannot see to be there (noUncheckedIndexedAccess) is no mistake.
       '@typescript-eslint/no-unnecessary-condition': ['error', { allowConstantLoopConditions: true }],
+      // The compiler forbids enums (erasableSyntaxOnly), and this rule is slow.
+      '@typescript-eslint/no-unsafe-enum-assignment': 'off',
       // An interface with one method, and a class of static facts, read well enough.
       '@typescript-eslint/no-extraneous-class': 'off',
       '@typescript-eslint/no-unused-vars': ['error', { args: 'none', ignoreRestSiblings: true }],
