@@ -171,33 +171,50 @@ describe('a node that gets a snapshot while clients write more than the log keep
   });
 });
 
-describe('a node that needs two large snapshots from one leader', () => {
+describe('a node that needs two large snapshots from one leader @slow', () => {
   let scene: Scene;
   const sentCount = () => scene.cluster.events.filter((line) => line === 'n1 info sending a snapshot').length;
 
   /** Each transfer takes ten seconds. */
   beforeEach(async () => {
     const values = { 'log-memory-size': 64 * 1024, 'snapshot-rate': 500_000, 'command-timeout': 1_000 };
-    scene = await Scene.start({ members: MEMBERS, values: { ...values, 'checkpoint-interval': 1_000 } });
+    scene = await Scene.start({ members: MEMBERS, latencyMs: 2, values: { ...values, 'checkpoint-interval': 1_000 } });
     for (const partition of [1, 2]) await scene.ask(`KAHUNA.CLUSTER TRANSFER ${partition} n1`);
     await scene.stop('n3');
     for (const tag of [LEFT, RIGHT]) for (let i = 0; i < 25; i++) await scene.ask(`SET ${tag}${i} ${'x'.repeat(2e5)}`);
     await scene.cluster.time.pass(10_000);
     await scene.start('n3');
+  });
+
+  async function untilUnderWay(): Promise<void> {
     await scene.untilLogged('sending a snapshot');
     await scene.cluster.time.pass(3_000);
-  });
+  }
 
   afterEach(async () => {
     await scene.cluster.time.until(() => scene.nodes.get('n3').cluster.hasCaughtUp);
     await scene.close();
   });
 
-  it('gets one after the other', () => {
-    assert.equal(sentCount(), 1);
+  it('gets one after the other', async () => {
+    await untilUnderWay();
+    const phases = scene.nodes.get('n2').cluster.lags.map(({ phase }) => phase);
+    assert.deepEqual([sentCount(), ...phases], [1, 'receiving a snapshot', 'receiving a snapshot']);
+  });
+
+  it('gets the second while it refuses the first', async () => {
+    await scene.ask('CONFIG SET snapshot-rate 0');
+    const { snapshotInstaller } = scene.nodes.get('n3').components;
+    const admit = snapshotInstaller.admit.bind(snapshotInstaller);
+    snapshotInstaller.admit = () => null;
+    await untilUnderWay();
+    snapshotInstaller.admit = (header) => (header.group === 1 ? null : admit(header));
+    const isInstalled = () => scene.replicaAt('n3', 2).appliedState.keyCounts[0] === 25;
+    await scene.cluster.time.until(isInstalled, 5_000).finally(() => (snapshotInstaller.admit = admit));
   });
 
   it('does not wait for one that restores a majority', async () => {
+    await untilUnderWay();
     await scene.stop('n2');
     await scene.cluster.time.pass(500);
     assert.equal(sentCount(), 2);

@@ -130,6 +130,7 @@ function createCatchUpComponents(
     replicas,
     flow,
     leftToSend: (group, to) => snapshotSender.slotsLeft(group, to),
+    awaitsSnapshot: (follower) => snapshotSender.postponed.has(follower),
     leftToInstall: (group) => snapshotInstaller.chunksLeft.get(group),
   });
   return { snapshotSender, snapshotInstaller, diskRelief, lags };

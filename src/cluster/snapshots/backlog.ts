@@ -36,7 +36,7 @@ import type { FlowControl } from '../members/health/flow-control.ts';
 import { RAFT } from '../members/raft-messages.ts';
 import { entryStream } from '../message-streams.ts';
 import { TokenBucket } from '../token-bucket.ts';
-import { isPresent, type Peers } from './peers.ts';
+import { followerOf, isPresent, type Peers } from './peers.ts';
 import { encodedMessage } from './snapshot-format.ts';
 import type { SnapshotStage } from './snapshot-stage.ts';
 
@@ -118,7 +118,7 @@ export class Backlog {
   #follower(): FollowerProgress | undefined {
     const { replica, peers } = this.#host;
     if (!this.#isWanted() || (!this.#followsSnapshot && !isPresent(replica, this.#to, peers))) return undefined;
-    return replica.core.followers().find(({ id }) => id === this.#to);
+    return followerOf(replica, this.#to);
   }
 
   // -------------------------------------------------------------------------------------------------------------

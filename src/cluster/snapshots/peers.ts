@@ -1,6 +1,7 @@
 /** What a replica knows about the other members of its group, whether it leads them or not. */
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
+import type { FollowerProgress } from '../../raft/progress.ts';
 import type { ReplicaLag } from '../status.ts';
 
 export interface Peers {
@@ -9,9 +10,14 @@ export interface Peers {
   lagOf(group: GroupId, node: NodeId): ReplicaLag['phase'] | undefined;
 }
 
+/** Undefined unless the replica leads that member. */
+export function followerOf({ core }: Replica, member: NodeId): FollowerProgress | undefined {
+  return core.followers().find(({ id }) => id === member);
+}
+
 /** A leader knows whether a member answers. Other replicas know only whether its node is connected. */
-export function isPresent({ core, node }: Replica, member: NodeId, peers: Peers): boolean {
-  return member === node || (peers.isUp(member) && core.followers().find(({ id }) => id === member)?.isThere !== false);
+export function isPresent(replica: Replica, member: NodeId, peers: Peers): boolean {
+  return member === replica.node || (peers.isUp(member) && followerOf(replica, member)?.isThere !== false);
 }
 
 /** True if the group cannot commit before this member has its snapshot. */

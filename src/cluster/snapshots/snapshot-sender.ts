@@ -5,6 +5,9 @@
  * It reads the partition's range at an explicit LevelDB snapshot, and writes no faster than the connection takes it and
  * `snapshot-rate` allows.
  * The receiver answers once: installed or not. Then it gets the entries that were written meanwhile (backlog.ts).
+ *
+ * A sender transfers one large snapshot at a time to each node, unless a majority depends on it. The node then installs
+ * each while the next is sent (bench: compat/bench/growth). The others are postponed until the core asks again.
  */
 import type { BackgroundPace } from '../../base/background-pace.ts';
 import type { GroupId, NodeId } from '../../base/ids.ts';
@@ -20,6 +23,7 @@ import { partitionRange } from '../../partition/records/ranges.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { draftMessage } from '../../raft/messages.ts';
+import type { FollowerProgress } from '../../raft/progress.ts';
 import { MESSAGE_TYPES, type Message } from '../../raft/types.ts';
 import { recordKeyLength, slotOfRecord } from '../../storage/data/keys.ts';
 import type { RawRecord, RecordIterator } from '../../storage/data/types.ts';
@@ -31,7 +35,7 @@ import { KeepAlive } from '../members/keep-alive.ts';
 import { type MessageSpec, sendOver } from '../message-table.ts';
 import { TokenBucket } from '../token-bucket.ts';
 import { Backlog, type BacklogHost, type BacklogStart } from './backlog.ts';
-import { isNeededForMajority, isPresent } from './peers.ts';
+import { followerOf, isNeededForMajority, isPresent } from './peers.ts';
 import {
   bytesOf,
   encodedMessage,
@@ -52,7 +56,8 @@ const BYTES_PER_MESSAGE = 1024 * 1024;
 const UNSENT_BYTES_MAX = 4 * 1024 * 1024;
 /** Maximum number of concurrent streams; each takes memory, and keeps old files of LevelDB. */
 const STREAMS_MAX = 16;
-const TURN_LOOK_MS = 50;
+/** A smaller snapshot is sent in less time than Raft's core takes to ask for it again, so it never waits. */
+const LARGE_BYTES = 4 * BYTES_PER_MESSAGE;
 
 export interface SnapshotSenderOptions extends Pick<BacklogHost, 'flow' | 'disks' | 'peers'> {
   readonly platform: Platform;
@@ -66,7 +71,13 @@ export interface SnapshotSenderOptions extends Pick<BacklogHost, 'flow' | 'disks
 }
 
 export class SnapshotSender {
+  /** The followers whose large snapshot has not begun yet. */
+  readonly postponed = new WeakSet<FollowerProgress>();
   readonly #options: SnapshotSenderOptions;
+  /** Keyed like `#sending`: the receivers of the large snapshots whose records are being sent. */
+  readonly #transfers = new Map<string, NodeId>();
+  /** Their last snapshot was not installed. A receiver may refuse it again and again, so no other waits for it. */
+  readonly #retried = new WeakSet<FollowerProgress>();
   /** Streams that have not ended, by group and receiver. */
   readonly #sending = new Set<string>();
   /** Keyed like `#sending`. */
@@ -75,8 +86,6 @@ export class SnapshotSender {
   readonly #slotsLeft = new Map<string, number>();
   readonly #channels = new Set<Channel>();
   readonly #tokens: TokenBucket;
-  /** By receiver, the replicas whose records are being read and sent, or wait for that, in order of arrival. */
-  readonly #queues = new Map<NodeId, Set<Replica>>();
   /** Keyed like `#sending`: the members for whose present absence a backlog was begun. */
   #absent = new Set<string>();
   #isClosed = false;
@@ -111,7 +120,7 @@ export class SnapshotSender {
     const { core, group } = replica;
     const name = nameOf(group, to);
     // Only the leader that has seen it leave knows what an absent member has.
-    const match = core.followers().find(({ id }) => id === to)?.match ?? 0;
+    const match = followerOf(replica, to)?.match ?? 0;
     const index = match === 0 ? core.firstIndex - 1 : match;
     if (index < core.firstIndex - 1 || this.#sending.has(name) || this.#backlogs.has(name)) return;
     this.#absent.add(name);
@@ -145,7 +154,8 @@ export class SnapshotSender {
     if (purpose === SNAPSHOT_PURPOSES.catchUp && this.#backlogs.get(name)?.replacesSnapshot === true) return;
     // The receiver would refuse it until it has installed the snapshot of an earlier leader.
     const isInstalling = this.#options.peers.lagOf(replica.group, message.to) === 'installing a snapshot';
-    if (isInstalling || this.#sending.has(name) || this.#sending.size >= STREAMS_MAX) {
+    const mustWait = purpose === SNAPSHOT_PURPOSES.catchUp && this.#mustWait(replica, message.to);
+    if (isInstalling || mustWait || this.#sending.has(name) || this.#sending.size >= STREAMS_MAX) {
       // Without a report, the core would wait for ever for the end of a stream that never began.
       report(false);
       return;
@@ -153,8 +163,7 @@ export class SnapshotSender {
     this.#sending.add(name);
     const sent = (isInstalled: boolean): void => {
       this.#sending.delete(name);
-      this.#slotsLeft.delete(name);
-      this.#endTransfer(replica, message.to);
+      this.#transfers.delete(name);
       report(isInstalled);
     };
     const delivered =
@@ -173,38 +182,31 @@ export class SnapshotSender {
     );
   }
 
+  #mustWait(replica: Replica, to: NodeId): boolean {
+    const follower = followerOf(replica, to);
+    if (follower === undefined || !this.postponed.has(follower)) return false;
+    return [...this.#transfers.values()].includes(to) && !isNeededForMajority(replica, to, this.#options.peers);
+  }
+
   /** Sends the snapshot and its backlog. Resolves with whether the snapshot was installed. */
   async #catchUp(replica: Replica, message: Message): Promise<boolean> {
-    if (!(await this.#awaitTurn(replica, message))) return false;
+    const { to, term } = message;
+    const isLarge = (await replica.data.sizeOf(replica.range)) >= LARGE_BYTES;
+    const follower = followerOf(replica, to);
+    const isOpen = !this.#isClosed && this.#options.engine.storageOf(replica).replicas.get(replica.group) === replica;
+    if (!isOpen || replica.core.term !== term || follower === undefined) return false;
+    if (isLarge) this.postponed.add(follower);
+    if (this.#mustWait(replica, to)) return false;
+    this.postponed.delete(follower);
+    if (isLarge && !this.#retried.has(follower)) this.#transfers.set(nameOf(replica.group, to), to);
+    this.#retried.add(follower);
     return this.#withBacklog(replica, { ...message, index: replica.appliedIndex }, async (backlog) => {
       const isInstalled = await this.#deliver(replica, message, backlog);
-      if (isInstalled) await backlog.send();
-      return isInstalled;
+      if (!isInstalled) return false;
+      this.#retried.delete(follower);
+      await backlog.send();
+      return true;
     });
-  }
-
-  /**
-   * A node gets one transfer at a time, so that it installs each snapshot while the next one is sent (bench:
-   * compat/bench/growth). One that waits keeps no tables and no backlog. False if it is not needed any more.
-   */
-  async #awaitTurn(replica: Replica, { to, term }: Message): Promise<boolean> {
-    const { platform, peers, engine } = this.#options;
-    const { core, group, slots } = replica;
-    const queue = this.#queues.get(to) ?? new Set();
-    this.#queues.set(to, queue);
-    const isSmall = (await replica.data.sizeOf(replica.range)) <= UNSENT_BYTES_MAX;
-    if (!isSmall) queue.add(replica);
-    this.#slotsLeft.set(nameOf(group, to), slots.last - slots.first);
-    for (; ; await sleep(platform, TURN_LOOK_MS)) {
-      const isOpen = !this.#isClosed && engine.storageOf(replica).replicas.get(group) === replica;
-      if (!isOpen || core.term !== term || !core.followers().some(({ id }) => id === to)) return false;
-      const [first] = queue;
-      if (isSmall || first === replica || isNeededForMajority(replica, to, peers)) return true;
-    }
-  }
-
-  #endTransfer(replica: Replica, to: NodeId): void {
-    this.#queues.get(to)?.delete(replica);
   }
 
   async #withBacklog<T>(replica: Replica, start: BacklogStart, use: (backlog: Backlog) => Promise<T>): Promise<T> {
@@ -260,7 +262,7 @@ export class SnapshotSender {
       try {
         await stream.send(SNAPSHOT_HEADER, header);
         const end = await this.#sendRecords(stream, iterator, { replica, to: message.to, backlog });
-        this.#endTransfer(replica, message.to);
+        this.#transfers.delete(nameOf(replica.group, message.to));
         if (!stream.isAnswered) await stream.send(SNAPSHOT_END, end);
         return await stream.result();
       } finally {

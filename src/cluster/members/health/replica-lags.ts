@@ -7,6 +7,7 @@
 import type { GroupId, LogIndex, NodeId } from '../../../base/ids.ts';
 import * as s from '../../../base/schema.ts';
 import type { Replica } from '../../../partition/replica/replica.ts';
+import type { FollowerProgress } from '../../../raft/progress.ts';
 import { defineMessage } from '../../message-table.ts';
 import type { Messenger } from '../../messenger.ts';
 import { LAG_PHASES, type ReplicaLag } from '../../status.ts';
@@ -38,6 +39,7 @@ export interface ReplicaLagsHost {
   /** What is left of a snapshot, in any unit; undefined if none is being sent or installed. */
   readonly leftToSend: (group: GroupId, to: NodeId) => number | undefined;
   readonly leftToInstall: (group: GroupId) => number | undefined;
+  readonly awaitsSnapshot: (follower: FollowerProgress) => boolean;
 }
 
 interface Work extends Pick<ReplicaLag, 'group' | 'node' | 'phase'> {
@@ -89,7 +91,7 @@ export class ReplicaLags {
   }
 
   *#workOf(replica: Replica): Generator<Work, void, undefined> {
-    const { node, messenger, flow, leftToSend, leftToInstall } = this.#host;
+    const { node, messenger, flow, leftToSend, leftToInstall, awaitsSnapshot } = this.#host;
     const { group, commitIndex, applier, core } = replica;
     const uninstalled = leftToInstall(group);
     if (uninstalled !== undefined) yield { group, node, phase: 'installing a snapshot', left: uninstalled };
@@ -98,11 +100,12 @@ export class ReplicaLags {
     const dueIndex = this.#committed.get(replica) ?? 0;
     // A new leader does not know yet what its followers have.
     this.#committed.set(replica, core.role === 'leader' ? commitIndex : 0);
-    for (const { id, match } of core.followers()) {
-      const unsent = leftToSend(group, id);
+    for (const follower of core.followers()) {
+      const { id, match } = follower;
+      const isBehind = match < dueIndex && messenger.isUp(id);
+      const unsent = isBehind && awaitsSnapshot(follower) ? 1 : leftToSend(group, id);
       if (unsent !== undefined) yield { group, node: id, phase: 'receiving a snapshot', left: unsent };
-      else if (match < dueIndex && messenger.isUp(id))
-        yield { group, node: id, phase: 'receiving the log', left: commitIndex - match };
+      else if (isBehind) yield { group, node: id, phase: 'receiving the log', left: commitIndex - match };
     }
   }
 
