@@ -541,11 +541,15 @@ class MemoryStore implements KeyValueStore {
     const view = this.#view();
     const startedCount = this.#startedCount;
     let isClosed = false;
+    const isFollowed = (): boolean => startedCount !== this.#startedCount;
     return {
+      get seeks() {
+        return isFollowed();
+      },
       get: async (key) => {
         assert.ok(!isClosed, 'the snapshot is closed');
         // As in LevelDB's adapter, a read takes time once a write has followed the snapshot.
-        const isAtOnce = startedCount === this.#startedCount && this.#awaitedBy(view) === undefined;
+        const isAtOnce = !isFollowed() && this.#awaitedBy(view) === undefined;
         return isAtOnce ? this.#read(view.entries, key) : this.laterValue(() => this.#read(view.entries, key), view);
       },
       iterator: (options) => {

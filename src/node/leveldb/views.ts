@@ -87,6 +87,10 @@ export class LevelSnapshot implements StoreSnapshot {
     });
   }
 
+  get seeks(): boolean {
+    return this.#cursors.length > 0;
+  }
+
   async get(wanted: Uint8Array): Promise<Uint8Array | undefined> {
     this.#assertCovers({ start: wanted, end: wanted });
     const key = Buffer.from(wanted);

@@ -12,7 +12,7 @@
  */
 import { SLOT_COUNT, type Timestamp } from '../../base/ids.ts';
 import { boundsOfPrefix } from '../../storage/data/indexes/bounds.ts';
-import type { IndexEntry, Indexes, IndexQuery } from '../../storage/data/indexes/types.ts';
+import { type IndexEntry, type Indexes, type IndexQuery, PREFETCHES_MAX } from '../../storage/data/indexes/types.ts';
 import type { Namespace } from '../../values/value.ts';
 import { NAME_LISTS_BYTES_MAX, NAME_LISTS_MAX } from '../limits.ts';
 import { NAME_INDEX } from './index-table.ts';
@@ -20,8 +20,6 @@ import { NAME_INDEX } from './index-table.ts';
 export const LISTED_NAMES_MAX = SLOT_COUNT;
 /** Entries of deleted and flushed keys are visited too, until a merge drops them. This limits the reads of a list. */
 const READS_MAX = 16;
-/** No binary search in a run has more steps. */
-const PREFETCHES_MAX = 32;
 /** A prefix with too many names is tried again after this many pages. */
 const PAGES_UNTIL_RETRY = 256;
 /** A list is read again when it may hold more deleted keys than this share, or than DELETED_MIN if that is more. */

@@ -60,6 +60,8 @@ export interface StoreBatch {
 }
 
 export interface StoreSnapshot {
+  /** True if each of its reads begins with a seek on the calling thread. */
+  readonly seeks?: boolean;
   /** As `getSync`. Until a write follows the snapshot, it is the same kind of read: a lookup, without an iterator. */
   get(key: Uint8Array): Promise<Uint8Array | undefined>;
   /** The iterator stays valid when the snapshot is closed. */

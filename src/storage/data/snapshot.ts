@@ -31,18 +31,18 @@ export class StoreView implements DataSnapshot {
     assert(!this.#isReleased, 'a released snapshot cannot be read');
     if (!this.#store.hasSlowReads) return this.#inner.get(stored);
     this.#userCount++;
-    return this.#prefetchAt(stored)
-      .then(() => this.#inner.get(stored))
-      .finally(() => this.#leave());
+    const prefetching = this.#inner.seeks === true ? this.#prefetchAt(stored) : this.#store.prefetch(stored);
+    return prefetching.then(() => this.#inner.get(stored)).finally(() => this.#leave());
   }
 
   iterate({ start, end }: RecordRange, { keysOnly = false, isReverse = false }: IterateOptions = {}): RecordIterator {
     assert(!this.#isReleased && !isReverse, 'a snapshot is read forwards, and only until it is released');
     const iterator = this.#inner.iterator({ start, end, keysOnly });
-    return new RangeIterator(this.#store.hasSlowReads ? delayed(iterator, this.#prefetchAt(start)) : iterator);
+    const mayBlock = this.#store.hasSlowReads && this.#inner.seeks === true;
+    return new RangeIterator(mayBlock ? delayed(iterator, this.#prefetchAt(start)) : iterator);
   }
 
-  /** A snapshot seeks on the server's thread. An iterator of the store reads mostly the same blocks on another one. */
+  /** An iterator of the store reads mostly the same blocks as the snapshot's seek, but on another thread. */
   #prefetchAt(start: Uint8Array): Promise<unknown> {
     return Promise.allSettled([readEntries(this.#store, { ...ALL_RECORDS, start, keysOnly: true }, 1)]);
   }

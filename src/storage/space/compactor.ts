@@ -28,6 +28,8 @@ const SLOT_REGIONS: readonly StoreRange[] = Array.from({ length: METADATA_SLOT /
   slotRange(region * REGION_SLOTS, Math.min(METADATA_SLOT, (region + 1) * REGION_SLOTS - 1)),
 );
 const REGIONS: readonly StoreRange[] = [...SLOT_REGIONS, CHANGE_PIECE_RANGE, INDEX_RANGE];
+const CHANGES_REGION = REGIONS.indexOf(CHANGE_PIECE_RANGE);
+const INDEX_REGION = REGIONS.indexOf(INDEX_RANGE);
 /**
  * The merges of a growing index delete up to half of its region, while the writes that cause them keep LevelDB
  * compacting anyway. So its deleted bytes count only with this factor.
@@ -96,7 +98,7 @@ export class Compactor {
   /** `region` comes from `regionOf`. */
   deleted(region: number | null, bytes: number): void {
     this.#isDeleting = true;
-    if (region !== null) this.#note(region, region === SLOT_REGIONS.length ? bytes * INDEX_WEIGHT : bytes);
+    if (region !== null) this.#note(region, region === CHANGES_REGION ? bytes * INDEX_WEIGHT : bytes);
   }
 
   /**
@@ -273,9 +275,9 @@ export class Compactor {
 export function regionOf(key: Uint8Array): number | null {
   const region = Math.floor((((key[0] ?? 0) << 8) | (key[1] ?? 0)) / REGION_SLOTS);
   if (region < SLOT_REGIONS.length) return region;
-  if (isWithin(key, CHANGE_PIECE_RANGE)) return SLOT_REGIONS.length;
+  if (isWithin(key, CHANGE_PIECE_RANGE)) return CHANGES_REGION;
   // The journal of an index is deleted so soon after it is written that LevelDB's own compactions remove it.
-  return isBlockKey(key) ? SLOT_REGIONS.length + 1 : null;
+  return isBlockKey(key) ? INDEX_REGION : null;
 }
 
 /** The key halfway between two others; null if their leading bytes leave no key between them. */

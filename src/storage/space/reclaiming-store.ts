@@ -155,7 +155,7 @@ class SizeSample {
 /** The deletions of a batch whose sizes one sample estimates. */
 class Deletions {
   readonly sampled: Uint8Array[] = [];
-  /** The number of the others, by region. */
+  /** The number of deletions that are not sampled, by region. */
   readonly #counts = new Map<number, number>();
   readonly #sample: SizeSample;
 
@@ -164,8 +164,8 @@ class Deletions {
   }
 
   add(key: Uint8Array, region: number): void {
-    const isSmall = this.#sample.measuredCount + this.sampled.length < SAMPLED_FIRST;
-    if (this.#sample.deletedCount++ % SAMPLE_GAP === 0 || isSmall) this.sampled.push(Buffer.from(key));
+    const needsSamples = this.#sample.measuredCount + this.sampled.length < SAMPLED_FIRST;
+    if (this.#sample.deletedCount++ % SAMPLE_GAP === 0 || needsSamples) this.sampled.push(Buffer.from(key));
     else this.#counts.set(region, (this.#counts.get(region) ?? 0) + 1);
   }
 

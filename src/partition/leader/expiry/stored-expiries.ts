@@ -9,7 +9,7 @@
  * it. Entries may be obsolete.
  */
 import { boundAt, getPosition } from '../../../storage/data/indexes/bounds.ts';
-import type { IndexEntry } from '../../../storage/data/indexes/types.ts';
+import { type IndexEntry, type IndexQuery, PREFETCHES_MAX } from '../../../storage/data/indexes/types.ts';
 import { EXPIRY_INDEX } from '../../records/expiry-index.ts';
 import type { LeaderHost } from '../leader-host.ts';
 
@@ -31,6 +31,9 @@ export class StoredExpiries {
   #cursorMs = Number.POSITIVE_INFINITY;
   /** Null: before all entries of that time. */
   #cursor: Uint8Array | null = null;
+  /** The prefetch in flight, and how many the next page has had. */
+  #prefetching: Promise<unknown> | null = null;
+  #prefetchCount = 0;
 
   constructor(host: Pick<LeaderHost, 'data' | 'slots'>) {
     this.#host = host;
@@ -54,7 +57,7 @@ export class StoredExpiries {
     while ((this.#queue.at(-1)?.position ?? -1) >= dueMs) this.#queue.pop();
   }
 
-  /** All entries that are due; null if there are too many, or if the index is incomplete, or cold and must not block. */
+  /** All entries that are due; null if there are too many, or if the index cannot be read yet. */
   allDue(nowMs: number, { mayBlock = false } = {}): readonly IndexEntry[] | null {
     this.#readUpTo(nowMs, mayBlock);
     if (this.#cursorMs <= nowMs) return null;
@@ -96,7 +99,8 @@ export class StoredExpiries {
     const { data, slots } = this.#host;
     const start = this.#cursor ?? boundAt(this.#cursorMs);
     const query = { start, end: boundAt(endMs), slots, visitsMax: PAGE_VISITS };
-    if (!mayBlock && data.indexes.prefetch(EXPIRY_INDEX, query) !== null) return false;
+    if (!mayBlock && this.#awaitsPrefetch(query)) return false;
+    this.#prefetchCount = 0;
     const page = data.indexes.read(EXPIRY_INDEX, query);
     if (page === null) return false;
     this.#queue = this.#queue.concat(page.entries);
@@ -104,5 +108,13 @@ export class StoredExpiries {
     if (page.next !== null) this.#cursorMs = getPosition(Buffer.from(page.next), 0);
     else this.#cursorMs = endMs === END_MS ? Number.POSITIVE_INFINITY : endMs;
     return true;
+  }
+
+  #awaitsPrefetch(query: IndexQuery): boolean {
+    if (this.#prefetching === null && this.#prefetchCount++ < PREFETCHES_MAX) {
+      this.#prefetching = this.#host.data.indexes.prefetch(EXPIRY_INDEX, query);
+      void this.#prefetching?.then(() => (this.#prefetching = null));
+    }
+    return this.#prefetching !== null;
   }
 }

@@ -15,6 +15,8 @@ import type { Slot, Timestamp } from '../../../base/ids.ts';
 
 /** The position of a record that is not in an index. */
 export const NO_ENTRY = -1;
+/** No binary search has more steps. A reader that needs more prefetches waits for the disk instead. */
+export const PREFETCHES_MAX = 32;
 
 export interface IndexDefinition {
   /** From 0 to 255. On disk: an id is never used for anything else. */
@@ -76,7 +78,7 @@ export interface Indexes {
    * background. It becomes false again if the index turns out to be damaged.
    */
   isComplete(index: IndexDefinition, slots: IndexedSlots): boolean;
-  /** Null if `read` would not wait for the disk. Otherwise ask again afterwards, because a search has several steps. */
+  /** Null if there is nothing to prefetch for `read`. Otherwise ask again afterwards, for the next step. */
   prefetch(index: IndexDefinition, query: IndexQuery): Promise<unknown> | null;
   /** Reads synchronously. Null if the index is not complete for the slots of the query, or if `since` is too old. */
   read(index: IndexDefinition, query: IndexQuery): IndexPage | null;

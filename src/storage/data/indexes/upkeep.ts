@@ -127,7 +127,8 @@ export class Upkeep {
     const size = runs.reduce((sum, run) => sum + run.size, 0);
     const count = Math.min(SAMPLE_ENTRIES, Math.ceil(entryCountOf(runs)));
     let obsoleteCount = 0;
-    for (let i = 0; i < count; i++) if (await this.#isSampleObsolete(runs, (i * size) / count)) obsoleteCount++;
+    for (let i = 0; i < count && !this.#background.isClosed(); i++)
+      if (await this.#isSampleObsolete(runs, (i * size) / count)) obsoleteCount++;
     if (2 * obsoleteCount < count) return 'little';
     // A deletion and its entry cancel each other without a point read, which would make LevelDB compact its tables.
     const cancelledShare = (2 * deletionCountOf(runs)) / entryCountOf(runs);
