@@ -29,14 +29,18 @@ export function secondsToRead(dataFolder: string, count: number, drawKey: () => 
   );
 }
 
-/** Writes all records to a new database, in order. It reads each chunk while it writes the one before. */
-export function secondsToCopy(dataFolder: string): Promise<number> {
+/**
+ * Writes all records to a new database, in order. It reads each chunk while it writes the one before. With `isShared`,
+ * each chunk also writes a key at either end of the database, as a node's other replicas and its indexes do.
+ */
+export function secondsToCopy(dataFolder: string, { isShared = false } = {}): Promise<number> {
   return timed(join(dataFolder, 'data'), (source) =>
-    timed(join(dataFolder, 'copy'), async (target) => {
+    timed(join(dataFolder, isShared ? 'shared-copy' : 'copy'), async (target) => {
       const iterator = source.iterator({ highWaterMarkBytes: CHUNK.highWaterMarkBytes });
       for (let entries = await iterator.nextv(CHUNK.count); entries.length > 0; ) {
         const batch = target.batch();
         for (const [key, value] of entries) batch.put(key, value);
+        if (isShared) for (const end of [0, 0xff]) batch.put(Buffer.of(end), Buffer.of());
         [entries] = await Promise.all([iterator.nextv(CHUNK.count), batch.write()]);
       }
     }),
