@@ -1,4 +1,7 @@
-/** The page docs/reference/commands.md, from the specs. */
+/**
+ * The page docs/reference/commands.md, from the specs. The *details* of a command (its options, reply and example) are
+ * written in the page itself, below the command's line of facts, and are carried over when the page is generated.
+ */
 import type { CommandSpec } from '../../src/commands/framework/spec.ts';
 import { syntaxOf } from '../../src/commands/framework/syntax.ts';
 import {
@@ -87,15 +90,20 @@ const NOTES: Readonly<Record<string, readonly string[]>> = {
       'change was committed.',
   ],
   backups: [
-    'The page on [backups](../operations/backup.md#back-up-from-any-client) describes backup locations, the required permissions and ' +
-      'the replies. With `PAGE` and `CHANGES`, start at cursor 0 and continue until the returned cursor is 0 ' +
-      'again.',
+    'The page on [backups](../operations/backup.md#back-up-from-any-client) shows how to use these commands, and ' +
+      'their [permissions](backups.md#backups-on-a-node) are listed separately. A `place` is a name from the setting ' +
+      '`backup-place`, which is `nightly /backups` in the examples. With `PAGE` and `CHANGES`, start at cursor 0 ' +
+      'and continue until the returned cursor is 0 again.',
   ],
   interactive: [
     'The guide to [transactions](../guides/transactions.md) explains how to use these commands and what they ' +
       'guarantee.',
   ],
-  cluster: ['The page on [topology changes](../operations/topology.md) shows how to use these commands.'],
+  cluster: [
+    'The page on [topology changes](../operations/topology.md) shows how to use these commands. A `node` is given ' +
+      'by its name, and a `partition` by its id. In the examples, port 7001 belongs to the first of three ' +
+      'nodes, `n1` to `n3`.',
+  ],
   locks: [
     'The guide to [locks](../guides/locks.md) shows how to use these commands.',
     'Locks have their own namespace. Their names never collide with keys and do not depend on ' +
@@ -114,8 +122,6 @@ const NOTES: Readonly<Record<string, readonly string[]>> = {
   sequences: [
     'The guide to [sequences](../guides/sequences.md) shows how to use these commands. Like ' +
       '[locks](#locks-and-semaphores), sequences have their own namespace.',
-    'The first value of a sequence is `START` + `INCREMENT`. `INCREMENT` may be negative, but not 0. `MAX` ' +
-      'requires a positive increment.',
     `An idempotency id has 1 to ${IDEMPOTENCY_ID_BYTES_MAX} bytes. A call that repeats an id gets the same reply for at ` +
       `least ${IDEMPOTENCY_RETENTION_MS / 60_000} minutes, or an error if its other arguments differ. A sequence remembers ` +
       `up to ${IDEMPOTENCY_IDS_MAX.toLocaleString('en')} ids. If none of them is old enough to be forgotten, calls with new ids ` +
@@ -126,15 +132,35 @@ const NOTES: Readonly<Record<string, readonly string[]>> = {
 /** Breaks a paragraph between words into lines of at most 120 columns. */
 const wrap = (text: string): string => text.replace(/(.{1,120})(?: |$)/g, '$1\n').trimEnd();
 
-/** `redisTable`: the lines of the last section. */
-export function renderCommandsPage(commands: readonly CommandSpec[], redisTable: readonly string[]): string {
-  const specs = commands
+/** The commands and subcommands that have an entry. */
+export function publicSpecs(commands: readonly CommandSpec[]): CommandSpec[] {
+  return commands
     .flatMap((command) => (command.subcommands.length > 0 ? command.subcommands : [command]))
     .filter((command) => !command.name.startsWith('%'));
+}
+
+export function titleOf({ name }: CommandSpec): string {
+  return name.replace('|', ' ');
+}
+
+/** Empty if the page has no details of the command. */
+export function detailsIn(page: string, spec: CommandSpec): string {
+  const [, rest = ''] = page.split(`\n### ${titleOf(spec)}\n`);
+  const [entry] = rest.split(/^#{2,3} /m, 1);
+  return /^\*since .*?\*\n\n(.*)/ms.exec(entry)?.[1].trim() ?? '';
+}
+
+/** `redisTable`: the lines of the last section. */
+export function renderCommandsPage(
+  specs: readonly CommandSpec[],
+  redisTable: readonly string[],
+  oldPage: string,
+): string {
   const sections = Object.entries(HEADINGS).flatMap(([group, heading]) => {
     const members = specs.filter((spec) => sectionOf(spec) === group).sort((a, b) => (a.name < b.name ? -1 : 1));
     const notes = (NOTES[group] ?? []).flatMap((note) => [wrap(note), '']);
-    return members.length === 0 ? [] : [`## ${heading}`, '', ...notes, ...members.flatMap(renderCommand)].join('\n');
+    const entries = members.flatMap((spec) => renderCommand(spec, detailsIn(oldPage, spec)));
+    return members.length === 0 ? [] : [`## ${heading}`, '', ...notes, ...entries].join('\n');
   });
   const unknown = specs.find((spec) => HEADINGS[sectionOf(spec)] === undefined);
   if (unknown !== undefined) throw new Error(`${unknown.name}: no heading for the group ${unknown.group}`);
@@ -142,6 +168,7 @@ export function renderCommandsPage(commands: readonly CommandSpec[], redisTable:
     '# Commands',
     '',
     '<!-- Generated from src/commands/ and src/server/session-commands/. To regenerate: REWRITE=1 npx mocha test/commands/docs.test.ts -->',
+    '<!-- Edit only the text between the line "since ..." of a command and the next heading. It is kept. -->',
     '',
     wrap(
       "This page gives the syntax of the commands that work on data, of `SENTINEL`, and of Kahuna's own commands, whose names " +
@@ -152,8 +179,14 @@ export function renderCommandsPage(commands: readonly CommandSpec[], redisTable:
     ),
     '',
     wrap(
-      'Each entry ends with the version that introduced the command, its time complexity, its flags and its ACL ' +
+      'Each entry gives the version that introduced the command, its time complexity, its flags and its ACL ' +
         "categories. The version is a release of Kahuna for Kahuna's own commands and `CL.THROTTLE`, and otherwise one of Redis or Valkey.",
+    ),
+    '',
+    wrap(
+      'The entries of `KAHUNA.` commands also have the options, the reply and an example that starts with an empty ' +
+        'server. The examples use RESP2, in which a map is an array of alternating names and values. A line with ' +
+        '`...` stands for omitted output.',
     ),
     '',
     ...Object.values(HEADINGS).map((heading) => `- [${heading}](#${heading.toLowerCase().replaceAll(' ', '-')})`),
@@ -163,7 +196,7 @@ export function renderCommandsPage(commands: readonly CommandSpec[], redisTable:
   ].join('\n');
 }
 
-function renderCommand(spec: CommandSpec): string[] {
+function renderCommand(spec: CommandSpec, details: string): string[] {
   const facts = [
     `since ${spec.since}`,
     `complexity ${spec.complexity.replace(/\.$/, '')}`,
@@ -171,7 +204,7 @@ function renderCommand(spec: CommandSpec): string[] {
     `ACL ${spec.categories.map((category) => `@${category}`).join(' ')}`,
   ].filter((fact) => fact !== null);
   return [
-    `### ${spec.name.replace('|', ' ')}`,
+    `### ${titleOf(spec)}`,
     '',
     '```text',
     syntaxOf(spec),
@@ -181,5 +214,6 @@ function renderCommand(spec: CommandSpec): string[] {
     '',
     wrap(`*${facts.join('; ')}*`),
     '',
+    ...(details === '' ? [] : [details, '']),
   ];
 }

@@ -1,10 +1,13 @@
 /** Replays the redis-cli transcripts of one page on nodes in virtual time. examples.test.ts describes the notation. */
 import assert from 'node:assert/strict';
+import { runTask, withBuffers } from '../../src/backup/tasks.ts';
 import { splitQuotedWords } from '../../src/base/quoted-words.ts';
 import { formatForPeople } from '../../src/bin/cli-format.ts';
 import { defaultValues, findSetting, withText } from '../../src/config/live.ts';
 import type { SettingValues } from '../../src/config/settings.ts';
 import type { RunningNode } from '../../src/node/compose.ts';
+import type { BackupRunner } from '../../src/server/backups/runner.ts';
+import { MemoryTarget } from '../backup/memory-target.ts';
 import { SmallCluster, type TestClient } from '../node/small-cluster.ts';
 import { type CodeBlock, parseMarkdown } from './markdown.ts';
 
@@ -66,6 +69,18 @@ function escaped(text: string): string {
   return text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
 }
 
+/** Runs the tasks of KAHUNA.BACKUP in this thread. All places are one target in memory. */
+function createBackupRunner({ time }: SmallCluster): BackupRunner {
+  const target = new MemoryTarget();
+  return (task, ask) => {
+    const call = async (...argv: readonly string[]) => withBuffers(await ask(argv));
+    return {
+      result: runTask(task, target, { clock: time, timers: time, call }),
+      stop: () => assert.fail('a transcript cannot stop a backup'),
+    };
+  };
+}
+
 /** One cluster, and the connections that a page has opened to it. */
 class Session {
   readonly #cluster: SmallCluster;
@@ -94,8 +109,9 @@ class Session {
     }
     const members = Array.from({ length: nodeCount }, (_, i) => `n${i + 1}`);
     const cluster = new SmallCluster({ members, values });
+    const backupRunner = createBackupRunner(cluster);
     const nodes = [];
-    for (const name of members) nodes.push(await cluster.start(name));
+    for (const name of members) nodes.push(await cluster.start(name, {}, {}, { backupRunner }));
     await cluster.ready(...nodes);
     return new Session(cluster, nodes);
   }
