@@ -36,7 +36,7 @@ const watch = sessionCommand({
   group: 'kahuna',
   since: '0.2.0',
   summary: 'Returns the changes to a key or prefix after a revision ($ means now), and the revision to resume at.',
-  complexity: 'O(N) where N is the number of changes; O(N) in all keys if the changes are not in memory any more',
+  complexity: 'O(N) where N is the number of changes; O(N) in the keys of the prefix if many keys have changed',
   flags: ['readonly', 'blocking', 'noscript', 'no_multi'],
   categories: ['read'],
   args: [
