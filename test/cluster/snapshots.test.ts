@@ -106,7 +106,7 @@ class Bench {
     const durable = { isDurable: true, data, raftLog, files, history: { holds: () => Promise.resolve() } };
     const replicas = this.replicas.set(GROUP, this.replica);
     const addressee = (group: number): Replica | undefined => replicas.get(group);
-    const engine = { replicas, durable, addressee, storageOf: () => durable } as unknown as Engine;
+    const engine = { replicas, durable, addressee, storageOf: () => ({ ...durable, replicas }) } as unknown as Engine;
     this.snapshotSender = new SnapshotSender({
       peers: { isUp: () => true, lagOf: () => this.peerLag },
       pace: new BackgroundPace(platform),
@@ -371,14 +371,16 @@ describe('sending a snapshot', () => {
       isQuarantined: false,
       applier: { index: 50, term: 6, state: emptyPartitionState(CONF) },
       window: { answersUpTo: () => [], keptInBacklog: new Map() },
+      data: { sizeOf: () => Promise.resolve(0) },
       core: {
         term: 7,
         confState: CONF,
-        followers: () => [],
+        followers: () => [{ id: 1, match: 0 }],
         reportSnapshot: (to: number, isDelivered: boolean) => reports.push(`${to} ${isDelivered}`),
       },
       wake: () => undefined,
     } as unknown as Replica;
+    bench.replicas.set(GROUP, replica);
     bench.snapshotSender.send(replica, draftMessage(MESSAGE_TYPES.snapshot, 2, 1, 7));
     await bench.time.pass(50);
     const [channel] = bench.opened;
@@ -402,7 +404,7 @@ describe('sending a snapshot', () => {
   it('does not begin while the receiver installs that of an earlier leader', async () => {
     const bench = await new Bench().start();
     const reports: boolean[] = [];
-    const core = { reportSnapshot: (_, isDelivered) => reports.push(isDelivered) };
+    const core = { followers: () => [], reportSnapshot: (_, isDelivered) => reports.push(isDelivered) };
     const message = draftMessage(MESSAGE_TYPES.snapshot, 2, 1, 7);
     bench.peerLag = 'installing a snapshot';
     bench.snapshotSender.send({ group: GROUP, core, wake: () => undefined }, message);
@@ -417,15 +419,17 @@ describe('sending a snapshot', () => {
       node: 2,
       isQuarantined: true,
       window: { keptInBacklog: new Map() },
+      data: { sizeOf: () => Promise.resolve(0) },
       core: {
         term: 7,
         confState: CONF,
-        followers: () => [],
+        followers: () => [{ id: 1, match: 0 }],
         reportSnapshot: (to: number, isDelivered: boolean) => reports.push(`${to} ${isDelivered}`),
       },
       wake: () => undefined,
     } as unknown as Replica;
     const message = draftMessage(MESSAGE_TYPES.snapshot, 2, 1, 7);
+    bench.replicas.set(GROUP, replica);
     // The sending fails, but in a later tick.
     bench.snapshotSender.sendCopy(replica, 1);
     bench.snapshotSender.send(replica, message);
@@ -463,13 +467,17 @@ describe('a node that closes', () => {
       core: {
         term: 7,
         confState: CONF,
-        followers: () => [],
+        followers: () => [{ id: 1, match: 0 }],
         reportSnapshot: () => assert.fail('the core is at its end'),
       },
       applier: { index: 50, term: 6, state },
       window: { answersUpTo: () => [], keptInBacklog: new Map() },
+      data: { sizeOf: () => Promise.resolve(0) },
     } as unknown as Replica;
+    bench.replicas.set(GROUP, replica);
     bench.snapshotSender.send(replica, draftMessage(MESSAGE_TYPES.snapshot, 2, 1, 7));
+    // The sender gets the size, and begins to connect.
+    await Promise.resolve();
     bench.snapshotSender.close();
     await bench.installer.close();
     const sender = await bench.connect();

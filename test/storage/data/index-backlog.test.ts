@@ -5,6 +5,7 @@ import { VISITS_PER_STEP } from '../../../src/storage/data/indexes/merge.ts';
 import { StoredIndex } from '../../../src/storage/data/indexes/stored-index.ts';
 import { SKIPPED_MAX, Upkeep } from '../../../src/storage/data/indexes/upkeep.ts';
 import { writeBatch } from '../../../src/storage/data/key-value-store.ts';
+import { Prefetcher } from '../../../src/storage/data/prefetcher.ts';
 import { MemoryDevice } from '../../doubles/memory-store.ts';
 import { SeededRandom } from '../../doubles/seeded-random.ts';
 import { key } from './support.ts';
@@ -23,7 +24,7 @@ function restingFor(rest: () => unknown): DutyCycle {
 
 function createIndex(duty: DutyCycle) {
   const store = new MemoryDevice({ random: new SeededRandom(1), schedule: queueMicrotask }).open();
-  const storage = { store, writer: { writeAsync: writeBatch } };
+  const storage = { store, prefetcher: new Prefetcher(store), writer: { writeAsync: writeBatch } };
   const index = new StoredIndex(NAMES, { ...storage, duty, journalBytesMax: JOURNAL_BYTES, flushed: () => undefined });
   let timestamp = 0;
   const add = (count: number): void => {
