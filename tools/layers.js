@@ -1,22 +1,17 @@
 /**
- * The layers of src/, and what each of them may use. docs/internals/architecture.md explains the design. Three checks
- * are derived from the table below:
+ * The layers of src/, and what each of them may use. docs/internals/architecture.md explains the design.
  *
- *   npm run layers      dependency-cruiser checks imports between layers, cycles, npm packages and `node:` modules.
- *   npm run lint        ESLint checks `node:` modules, and globals such as `Date` and `process`.
- *   npm run typecheck   The pure layers must compile without the types of Node.js.
+ * `npm run layers` checks imports between layers, cycles, npm packages and `node:` modules against the table below.
+ * .oxlintrc.jsonc forbids globals such as `Date`, and tsconfig.raft.json compiles raft/ without the types of Node.js.
  */
-import { builtinModules } from 'node:module';
-import { fileURLToPath } from 'node:url';
 
 /**
  * @typedef {object} Layer
  * @property {string[]} imports The layers that it may import, besides itself and base/.
- * @property {string[] | null} node The `node:` modules that it may import. Null allows all modules and globals.
+ * @property {string[] | null} node The `node:` modules that it may import. Null allows all modules.
  * @property {string[]} npm The npm packages that it may import.
  * @property {string[]} [sublayers] Its folders, from the top. Each may import those below it, and the files that are
  *   directly in the layer.
- * @property {boolean} [isPure] It uses only ECMAScript, and no API of Node.js such as `Buffer`.
  * @property {string} advice What to do instead. It is shown when a rule is broken.
  */
 
@@ -63,7 +58,6 @@ export const LAYERS = {
     imports: [],
     node: [],
     npm: [],
-    isPure: true,
     advice: 'raft/ is a pure core: hand in messages and ticks, carry out what ready() returns, in partition/.',
   },
   storage: {
@@ -183,8 +177,6 @@ function describeNodeModules(layer, node) {
   return `${layer}/ may import ${node.length === 0 ? 'no node: module' : node.join(', ')}.`;
 }
 
-// dependency-cruiser
-
 const names = Object.keys(LAYERS);
 const layersByPackage = new Map();
 for (const [layer, { npm }] of Object.entries(LAYERS)) {
@@ -291,64 +283,3 @@ export default {
     },
   },
 };
-
-// ESLint
-
-const PLATFORM_GLOBALS = [
-  'Date',
-  'performance',
-  'process',
-  'setTimeout',
-  'setInterval',
-  'setImmediate',
-  'clearTimeout',
-  'clearInterval',
-  'clearImmediate',
-  'queueMicrotask',
-  'crypto',
-  'fetch',
-  'WebSocket',
-  'console',
-].map((name) => ({ name, message: USE_PLATFORM }));
-
-const NODE_MODULES = builtinModules.filter((name) => !name.startsWith('_') && !name.includes('/')).join('|');
-
-/** The part of ESLint's configuration that depends on the layer of a file. */
-export const layerLintConfigs = [
-  {
-    files: ['src/**/*.ts'],
-    ignores: names.filter((layer) => LAYERS[layer].node === null).map((layer) => `src/${layer}/**`),
-    rules: {
-      'no-restricted-globals': ['error', ...PLATFORM_GLOBALS],
-      'no-restricted-properties': ['error', { object: 'Math', property: 'random', message: USE_PLATFORM }],
-    },
-  },
-  ...restrictedLayers.map(([layer, { node, advice }]) => {
-    const allowed = node.map((name) => `(?!${name.slice('node:'.length)}$)`).join('');
-    const regex = `^(?:node:)?${allowed}(?:${NODE_MODULES})(?:/.*)?$`;
-    const message = `${describeNodeModules(layer, node)} ${advice}`;
-    return {
-      files: [`src/${layer}/**/*.ts`],
-      rules: { 'no-restricted-imports': ['error', { patterns: [{ regex, message }] }] },
-    };
-  }),
-];
-
-// TypeScript
-
-/** Compiles the pure layers without the types of Node.js. Prints the errors, if any, and sets the exit code. */
-export async function checkPureLayers() {
-  const { default: ts } = await import('typescript');
-  const root = fileURLToPath(new URL('..', import.meta.url));
-  const config = {
-    extends: './tsconfig.json',
-    compilerOptions: { types: [], lib: ['es2023'] },
-    include: names.filter((layer) => LAYERS[layer].isPure).map((layer) => `src/${layer}`),
-  };
-  const { fileNames, options, errors } = ts.parseJsonConfigFileContent(config, ts.sys, root);
-  const diagnostics = [...errors, ...ts.getPreEmitDiagnostics(ts.createProgram(fileNames, options))];
-  if (diagnostics.length === 0) return;
-  console.error(ts.formatDiagnostics(diagnostics, ts.createCompilerHost(options)));
-  console.error(`${config.include.join(', ')} must compile without the types of Node.js: see tools/layers.js.`);
-  process.exitCode = 1;
-}

@@ -1,4 +1,4 @@
-/** Runs the tests with Mocha, as bundles: `node tools/test.js fast|slow|nightly|any [OPTIONS OF MOCHA]`. */
+/** Runs the tests with Mocha, as bundles: `node tools/test.js fast|slow|nightly|any|properties [OPTIONS OF MOCHA]`. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { availableParallelism } from 'node:os';
@@ -17,6 +17,7 @@ function filesOf(speed) {
     .map((name) => join('test', name))
     .sort();
   if (speed === 'any') return files;
+  if (speed === 'properties') return files.filter((file) => /fast-check|TEST_SEED/.test(readFileSync(file, 'utf8')));
   if (speed === 'fast') return files.filter((file) => !/\.(slow|nightly)\.test\.ts$/.test(file));
   return files.filter((file) => file.endsWith(`.${speed}.test.ts`) || readFileSync(file).includes(`@${speed}`));
 }
@@ -37,5 +38,5 @@ handOver(
     ...(speed === 'fast' ? [] : SLOW_OPTIONS),
     ...options,
   ],
-  { ...process.env, TEST_SPEED: speed },
+  { ...process.env, TEST_SPEED: speed === 'properties' ? 'any' : speed },
 );

@@ -1,48 +1,54 @@
 /** The lint rule against ignored errors, and the two functions that its message recommends. */
 import { strict as assert } from 'node:assert';
-import { readFileSync } from 'node:fs';
-import { Linter, type Rule } from 'eslint';
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { AssertionFailure, rethrowIfBug } from '../../src/base/assert.ts';
 import { KahunaError } from '../../src/base/errors.ts';
 import { whenSettled } from '../../src/base/when-settled.ts';
 
-const RULES = new URL('../../tools/eslint-rules.js', import.meta.url).href;
+const RULES = fileURLToPath(new URL('../../tools/lint-rules.js', import.meta.url));
+const LINTER = fileURLToPath(new URL('../../node_modules/.bin/oxlint', import.meta.url));
+const IGNORING = [
+  'try { f(); } catch {}',
+  'try { f(); } catch { g(); }',
+  'try { f(); } catch (error) { g(); }',
+  'try { f(); } catch (error) { void error; }',
+  'p.catch(() => {});',
+  'p?.catch(() => undefined);',
+  'p.catch((error, other) => other);',
+  'p.catch(function named(error) { named(); });',
+  'p.then(f, () => null);',
+];
+const HANDLING = [
+  'try { f(); } catch (error) { g(error); }',
+  'try { f(); } catch ({ code }) { g(code); }',
+  'try { f(); } finally { g(); }',
+  'p.catch(g);',
+  'p.then(() => 1, (error) => g(error));',
+  'p.then(() => 1).finally(() => 2);',
+];
 
-async function complaints(code: string): Promise<readonly (string | null)[]> {
-  const { noIgnoredError } = (await import(RULES)) as { noIgnoredError: Rule.RuleModule };
-  const config: Linter.Config = { plugins: { own: { rules: { rule: noIgnoredError } } }, rules: { 'own/rule': 2 } };
-  return new Linter().verify(code, config).map(({ ruleId }) => ruleId);
+function refusedAmong(lines: readonly string[]): string[] {
+  const cwd = mkdtempSync(join(tmpdir(), 'kahuna-lint-'));
+  const config = {
+    jsPlugins: [RULES],
+    categories: { correctness: 'off' },
+    rules: { 'kahuna/no-ignored-error': 'error' },
+  };
+  writeFileSync(join(cwd, '.oxlintrc.json'), JSON.stringify(config));
+  writeFileSync(join(cwd, 'sample.ts'), lines.join('\n'));
+  const { stdout } = spawnSync(LINTER, ['--format', 'unix'], { cwd, encoding: 'utf8' });
+  rmSync(cwd, { recursive: true });
+  return lines.filter((_, i) => stdout.includes(`sample.ts:${i + 1}:`));
 }
 
-describe('the lint rule against ignored errors', () => {
-  for (const code of [
-    'try { f(); } catch {}',
-    'try { f(); } catch { g(); }',
-    'try { f(); } catch (error) { g(); }',
-    'try { f(); } catch (error) { void error; }',
-    'p.catch(() => {});',
-    'p?.catch(() => undefined);',
-    'p.catch((error, other) => other);',
-    'p.catch(function named(error) { named(); });',
-    'p.then(f, () => null);',
-  ]) {
-    it(`refuses ${code}`, async () => {
-      assert.deepEqual(await complaints(code), ['own/rule']);
-    });
-  }
-
-  for (const code of [
-    'try { f(); } catch (error) { g(error); }',
-    'try { f(); } catch ({ code }) { g(code); }',
-    'try { f(); } finally { g(); }',
-    'p.catch(g);',
-    'p.then(() => 1, (error) => g(error));',
-    'p.then(() => 1).finally(() => 2);',
-  ]) {
-    it(`accepts ${code}`, async () => {
-      assert.deepEqual(await complaints(code), []);
-    });
-  }
+describe('the lint rule against ignored errors @slow', () => {
+  it('refuses exactly the handlers that do not read their error', () => {
+    assert.deepEqual(refusedAmong([...IGNORING, ...HANDLING]), IGNORING);
+  });
 });
 
 describe('rethrowIfBug', () => {

@@ -21,7 +21,7 @@ const HANDLER_POSITIONS = new Map([
 ]);
 
 /** A handler that does not look at its error also hides assertion failures, and the program goes on in a broken state. */
-export const noIgnoredError = {
+const noIgnoredError = {
   meta: {
     type: 'problem',
     schema: [],
@@ -50,9 +50,14 @@ export const noIgnoredError = {
 };
 
 /** In Node.js 20, even optimized code calls into V8's runtime for each use of a private getter or setter. */
-export const noPrivateAccessor = {
+const noPrivateAccessor = {
   meta: { type: 'problem', schema: [], messages: { slow: 'A private accessor is slow. Use a method.' } },
   create: (context) => ({
     'MethodDefinition[kind=/^[gs]et$/] > PrivateIdentifier.key': (node) => context.report({ node, messageId: 'slow' }),
   }),
+};
+
+export default {
+  meta: { name: 'kahuna' },
+  rules: { 'no-ignored-error': noIgnoredError, 'no-private-accessor': noPrivateAccessor },
 };
