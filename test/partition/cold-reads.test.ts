@@ -1,7 +1,16 @@
 /** A leader whose store is too large to be read on the server's thread. */
 import assert from 'node:assert/strict';
 import { encode } from '../../src/base/schema.ts';
-import { lockSpec, readSpec, releaseSpec } from '../../src/partition/evaluate/steps/participant.ts';
+import {
+  commitSpec,
+  lockSpec,
+  prepareSpec,
+  readSpec,
+  releaseSpec,
+  resolveSpec,
+  statusSpec,
+} from '../../src/partition/evaluate/steps/participant.ts';
+import { PREFETCHES_MAX } from '../../src/storage/data/indexes/types.ts';
 import { watchColdReads } from '../doubles/cold-reads.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 import { TestLeader } from './leader.ts';
@@ -102,6 +111,45 @@ describe('a cold key', () => {
     const names = ['a', 'b', 'c'].map((key) => ({ namespace: 0, key }));
     submitStep(readSpec, names);
     assert.deepEqual([reads.length, (await endReads()).length, cold.blockingCount], [3, 1, 0]);
+  });
+
+  describe('that a transaction sets without having read it', () => {
+    const id = { node: 5, epoch: 1, counter: 1 };
+    const writes = ['a', 'b'].map((key) => ({ namespace: 0, key, object: { value: 'x', expiresAtMs: 0 } }));
+    const intent = { id, anchor: 1, term: 0, decideByMs: 2 ** 50, checks: [], writes };
+    const commit = { timestampMin: 0, participants: [], settled: [], intent };
+
+    it('does not block the anchor', async () => {
+      submitStep(commitSpec, commit);
+      await endReads();
+      assert.deepEqual([await leader.ask('MGET', 'a', 'b'), cold.blockingCount], ['*2 $1 x $1 x', 0]);
+    });
+
+    it('does not block another participant', async () => {
+      submitStep(prepareSpec, intent);
+      await endReads();
+      submitStep(resolveSpec, { id, timestamp: 2 ** 53 - 1_000 });
+      await endReads();
+      assert.deepEqual([await leader.ask('MGET', 'a', 'b'), cold.blockingCount], ['*2 $1 x $1 x', 0]);
+    });
+
+    it('keeps its value if the transaction is aborted during the read', async () => {
+      submitStep(commitSpec, commit);
+      submitStep(statusSpec, intent);
+      await endReads();
+      assert.equal(await leader.ask('MGET', 'a', 'b'), '*2 $1 1 $1 2');
+    });
+  });
+
+  it('expires although the blocks of the index never stay cached', async () => {
+    leader.leaderState.swept.sweep = () => ({ count: 0 });
+    leader.data.indexes.prefetch = () => Promise.resolve();
+    leader.nowMs += 61_000;
+    for (let round = 0; round < 4 * PREFETCHES_MAX; round++) {
+      leader.leaderState.runDue(leader.nowMs);
+      await endReads();
+    }
+    assert.equal(await leader.ask('DBSIZE'), ':206');
   });
 
   it('does not block when it expires', async () => {

@@ -182,7 +182,7 @@ function* asNumber(answer: InSteps<boolean>): InSteps<Reply> {
   return (yield* answer) ? 1 : 0;
 }
 
-/** Renews the locks of a long evaluation, and suspends the deadlines of the requests that wait for its keys. */
+/** Renews the locks of a slow attempt, and suspends the deadlines of the requests that wait for its keys. */
 export const renewSpec = spec('%TXRENEW', 'readonly', RENEW_REQUEST, (view, { id, leaseMs }) => {
   const { participants } = view;
   const participant = participants.locks.participant(id);
@@ -405,6 +405,8 @@ function* admit(view: EvaluationView, intent: Intent, bytes: number): InSteps<Pa
   const { locks } = participants;
   const participant = locks.participant(intent.id);
   const { checks, writes, term } = intent;
+  // MSET and optimistic transactions have taken no locks, which would have loaded their keys.
+  if (participant === undefined) for (const names of [writes, checks]) view.stored.cold.expect(names);
   participants.own = participant ?? null;
   const holdsGlobalLock = participant !== undefined && participant === locks.globalLockHolder;
   const isUnchanged = (check: KeyCheck): boolean =>

@@ -40,6 +40,10 @@ export class ColdReads {
 
   /** For reads of the key's records, or of elements of its collection. The result throws Suspend if one is cold. */
   guardOf(key: string, collection?: LargeCollection): BeforeRead | undefined {
+    return this.#prefetcher.isActive && !isWritingStep(this.request) ? this.#guardOf(key, collection) : undefined;
+  }
+
+  #guardOf(key: string, collection?: LargeCollection): BeforeRead | undefined {
     const { request } = this;
     if (!this.#prefetcher.isActive || request === null || !mayWait(request)) return undefined;
     return (recordKeys) => {
@@ -57,7 +61,7 @@ export class ColdReads {
 
   /** For the steps of transactions, whose arguments do not show their keys. Throws Suspend if one is cold. */
   expect(names: readonly KeyName[]): void {
-    if (names[0] !== undefined) this.guardOf(names[0].key)?.(this.#recordKeysOf(names.slice(0, ARGUMENTS_MAX)));
+    if (names[0] !== undefined) this.#guardOf(names[0].key)?.(this.#recordKeysOf(names.slice(0, ARGUMENTS_MAX)));
   }
 
   /** The job waits behind an earlier request of its session. */
@@ -87,11 +91,14 @@ export class ColdReads {
   }
 }
 
-/** A woken request would lose its turn, and a step that writes would lose its order among other steps. */
+/** A woken request would lose its turn. */
 function mayWait(request: Job | JobCall): boolean {
-  if (!('call' in request)) return true;
-  if (request.waits > 0) return false;
-  return request.isStep ? !request.mayWrite : request.origin !== 'node';
+  return !('call' in request) || (request.waits === 0 && (request.isStep || request.origin !== 'node'));
+}
+
+/** Such a step waits only in `expect`, before it has changed the state of its participant. */
+function isWritingStep(request: Job | JobCall | null): boolean {
+  return request !== null && 'call' in request && request.isStep && request.mayWrite;
 }
 
 function callsIn(request: Job | JobCall): readonly JobCall[] {
