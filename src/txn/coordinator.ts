@@ -17,7 +17,7 @@ import { assert } from '../base/assert.ts';
 import { TAKES } from '../commands/framework/key-uses.ts';
 import { callsOf } from '../partition/evaluate/job.ts';
 import { INTERNAL_ERROR } from '../resp/errors.ts';
-import type { Reply } from '../resp/reply.ts';
+import { ErrorReply, type Reply } from '../resp/reply.ts';
 import { LOCK_NAMESPACE } from '../values/value.ts';
 import { answerFor } from './batch/forwarding.ts';
 import { Member } from './batch/member.ts';
@@ -27,7 +27,7 @@ import { declaredKeys, evaluateAtOnce, keysOfCall } from './evaluation/evaluate.
 import { TransactionView } from './evaluation/transaction-view.ts';
 import type { Request, TransactionHost } from './host.ts';
 import { LockPlaces } from './lock-places.ts';
-import { replyOfError } from './step-replies.ts';
+import { isTransient, replyOfError } from './step-replies.ts';
 import type { Trace } from './trace.ts';
 import { type Awaited, takeFromFirst, waitForReservation, type Waiting } from './waiting.ts';
 
@@ -46,6 +46,8 @@ export class Coordinator {
       const member = new Member(request, declaredKeys(request), this.#tools.host.clock, trace);
       const reply = await (takesFromFirst(request) ? this.#takeFromFirst(member) : this.#run(member));
       this.#noteKeys(member);
+      // A request that was served late must not cause the rest of its pipeline to time out.
+      if (!(reply instanceof ErrorReply && isTransient(reply))) member.allowForProgress(this.#tools.host);
       return reply;
     } catch (thrown) {
       return replyOfError(thrown);

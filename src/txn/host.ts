@@ -88,6 +88,8 @@ export interface Partitions {
   /** 0 if no leader is known. */
   leaderOf(group: GroupId): NodeId;
   replicasOf(group: GroupId): readonly NodeId[];
+  /** Monotonic ms at which slow work in the partition last made progress (cluster/members/work-progress.ts). */
+  lastProgressMs(group: GroupId): number;
 }
 
 export interface Clients {
@@ -158,7 +160,7 @@ export interface Request {
   readonly isCombined?: boolean;
   readonly protocol: Protocol;
   readonly isNoTouch: boolean;
-  /** Monotonic ms. The discovery of keys may extend it (batch/batch-evaluation.ts). */
+  /** Monotonic ms. Progress may extend it (batch/member.ts, batch/batch-evaluation.ts). */
   deadlineMs: number;
   /** The mark of the session, which has no other request under way; it receives the position of the last write. */
   readonly mark: Mark;

@@ -23,11 +23,6 @@ export const READ_BYTES_MAX = 256 * 1024 * 1024;
  */
 export const GLOBAL_LOCK_TIMEOUTS_MAX = 4;
 /**
- * Time that an attempt has at least for its commit once it has waited for its locks, in command timeouts. An attempt
- * that times out during its commit has kept others waiting in vain, and they would then time out too.
- */
-export const COMMIT_TIMEOUTS_MIN = 0.5;
-/**
  * Time between two searches for deadlocks, in command timeouts. A request may have to wait for several deadlocks in a
  * row, and must not time out meanwhile.
  */

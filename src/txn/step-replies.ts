@@ -18,6 +18,7 @@ import { decodeReplies } from '../resp/decode.ts';
 import { fail, tryAgain, uncertain } from '../resp/errors.ts';
 import { EncodedReply, ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
 import * as s from '../base/schema.ts';
+import { isWrongPartition } from '../resp/wrong-partition.ts';
 
 /** Another transaction has interfered, and nothing of the attempt remains. A client sees this only at its deadline. */
 export const CONFLICT = tryAgain('other transactions kept its keys; nothing was applied');
@@ -91,4 +92,9 @@ export function outcomeOf(reply: Reply): Outcome | ErrorReply {
 
 export function isUncertain({ text }: ErrorReply): boolean {
   return text.startsWith('UNCERTAIN');
+}
+
+/** True if the same step may succeed when it is retried. */
+export function isTransient(error: ErrorReply): boolean {
+  return isUncertain(error) || isWrongPartition(error) || /^(TRYAGAIN|CLUSTERDOWN)/.test(error.text);
 }

@@ -112,6 +112,7 @@ class World {
       transport: { isUp: () => true, silenceMs: () => 0 },
       peers: { bootEpochOf: () => 1 },
       router: this.router,
+      lastProgressMs: () => Number.NEGATIVE_INFINITY,
       leaderOf: () => 1,
       pubsub: { publishAll: () => undefined },
       submit: (work) => {

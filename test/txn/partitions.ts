@@ -119,6 +119,7 @@ export class Partitions implements TransactionHost {
   readonly hasFeature = (feature: string): boolean => !this.lacks.has(feature);
   leaderOf: (group: GroupId) => NodeId = () => this.node;
   replicasOf: (group: GroupId) => readonly NodeId[] = () => [this.node];
+  lastProgressMs = () => Number.NEGATIVE_INFINITY;
   readonly log: Logger;
   readonly clock = { monotonicMs: () => this.nowMs, wallMs: () => 1_700_000_000_000 + this.nowMs };
   nowMs = 0;

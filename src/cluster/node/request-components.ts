@@ -117,6 +117,7 @@ export function createRequestComponents(options: ClusterNodeOptions, inputs: Req
     peers,
     router,
     leaderOf: (group) => routes.route(group).leader,
+    lastProgressMs: (group) => progress.lastProgressMs(group),
     pubsub,
     submit,
     isAcross: (work) =>

@@ -3,14 +3,15 @@ import type { GroupId, Term } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
 import type { Announcement } from '../../commands/framework/publication.ts';
 import { callsOf } from '../../partition/evaluate/job.ts';
+import { LOCK_GRACE_TIMEOUTS } from '../../partition/limits.ts';
 import type { RequestId } from '../../partition/records/entry-format.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { LOCK_NAMESPACE, SEQUENCE_NAMESPACE } from '../../values/value.ts';
 import type { Attempt } from '../commit/attempt.ts';
 import { type Evaluated, isReadOnly } from '../evaluation/evaluate.ts';
-import type { Request } from '../host.ts';
-import { KeySet } from '../keys.ts';
+import type { Request, TransactionHost } from '../host.ts';
+import { KeySet, keysByGroup } from '../keys.ts';
 import { PREPARE_BUDGET_MS } from '../limits.ts';
 import type { Trace } from '../trace.ts';
 import type { Awaited } from '../waiting.ts';
@@ -85,6 +86,22 @@ export class Member {
     const keyCount = this.keys.names.length;
     if (keyCount === 0 || keyCount > MEMBER_KEYS_MAX || this.conflicts > MEMBER_CONFLICTS_MAX) return false;
     return this.scope === 'shared' && this.reservation === null;
+  }
+
+  /**
+   * A request waits for a batch as it would wait at a leader (partition/leader/waiting/key-waits.ts): longer while its
+   * partitions make progress. Only the entry node can extend the deadline of a forwarded request.
+   */
+  allowForProgress({ clock, partitions, commandTimeoutMs }: TransactionHost): void {
+    const { request } = this;
+    if (this.origin !== null || request.deadlineMs - clock.monotonicMs() > commandTimeoutMs / 2) return;
+    // It has expired behind an earlier request of its pipeline.
+    if (request.deadlineMs <= this.sinceMs) return;
+    const latestMs = this.sinceMs + LOCK_GRACE_TIMEOUTS * commandTimeoutMs;
+    for (const group of keysByGroup(this.keys.names, partitions).keys()) {
+      const progressMs = Math.min(latestMs, partitions.lastProgressMs(group));
+      request.deadlineMs = Math.max(request.deadlineMs, progressMs + commandTimeoutMs);
+    }
   }
 
   wake(reservation: Attempt | null, turns: readonly string[]): void {

@@ -15,7 +15,7 @@ interface QueueOwner {
   readonly timers: Pick<Timers, 'after'>;
   /** Starts a batch, and calls `BatchQueue.ended` later. */
   start(members: readonly Member[], queue: BatchQueue): TransactionBatch;
-  /** Ends a request that can wait no longer. False for any other. */
+  /** Ends a request that can wait no longer. False for any other, whose deadline it may extend. */
   dismiss(member: Member): boolean;
   /** Makes requests find the queue under these keys, and under no others. */
   register(queue: BatchQueue, keys: readonly KeyName[]): void;

@@ -120,8 +120,10 @@ export class BatchScheduler {
     return batch;
   }
 
-  dismiss({ request, origin, caller }: Member): boolean {
-    if (this.#nowMs() >= request.deadlineMs) caller?.resolve(origin === null ? { reply: CONFLICT } : 'alone');
+  dismiss(member: Member): boolean {
+    const { request, origin, caller } = member;
+    member.allowForProgress(this.#tools.host);
+    if (this.#nowMs() >= request.deadlineMs) caller?.resolve(origin === null ? { reply: CONFLICT } : 'conflict');
     else if (origin?.isCurrent() === false) caller?.resolve('conflict');
     else return false;
     return true;

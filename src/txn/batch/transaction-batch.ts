@@ -194,6 +194,7 @@ export class TransactionBatch {
     const isLate = ({ request }: Member): boolean => this.#tools.host.clock.monotonicMs() >= request.deadlineMs;
     // If the time of a member was up, the others stay together. Otherwise any of them may have caused the error.
     const others = this.#members.some(isLate) ? 'later' : 'alone';
+    if (isShared) for (const member of this.#members) member.allowForProgress(this.#tools.host);
     return this.#failAll((member) => (!isShared || (isLate(member) && member.origin === null) ? { reply } : others));
   }
 

@@ -11,12 +11,11 @@ import type { Intent, Outcome } from '../../partition/records/transaction-messag
 import type { KeyCheck, KeyWrite } from '../../partition/records/transaction-parts.ts';
 import { transactionTooLarge, tryAgain } from '../../resp/errors.ts';
 import { ErrorReply } from '../../resp/reply.ts';
-import { isWrongPartition } from '../../resp/wrong-partition.ts';
 import { blobSize } from '../../values/blob.ts';
 import { type Mark, stepAlone, type TransactionHost } from '../host.ts';
 import { keysByGroup } from '../keys.ts';
 import { WRITTEN_BYTES_MAX } from '../limits.ts';
-import { CONFLICT, isUncertain, outcomeOf } from '../step-replies.ts';
+import { CONFLICT, isTransient, isUncertain, outcomeOf } from '../step-replies.ts';
 import type { Attempt } from './attempt.ts';
 import type { Decisions } from './decisions.ts';
 import { withStagedValue } from './staging.ts';
@@ -69,7 +68,7 @@ export class Committer {
     attempt: Attempt,
     { reads, writes: changes, forwarded, isFollowed = false, at }: Changes,
   ): Promise<Timestamp | ErrorReply> {
-    const { id, mark } = attempt;
+    const { id } = attempt;
     const goesOn = (): void => this.#locks.prolong(attempt);
     // A staged value would choose the anchor.
     const writes =
@@ -98,7 +97,7 @@ export class Committer {
     attempt.preparing = at === undefined ? others : [...others, anchor];
     const sentMs = this.#nowMs();
     const prepared = await Promise.all(
-      attempt.preparing.map((group) => this.#stepOnce(group, prepareSpec, intentOf(group), attempt, mark)),
+      attempt.preparing.map((group) => this.#prepare(attempt, group, intentOf(group))),
     );
     attempt.trace?.lap('prepare');
     const refusal = prepared.find((outcome) => outcome instanceof ErrorReply || !outcome.isDone);
@@ -138,6 +137,13 @@ export class Committer {
       isFollowed && this.#host.hasFeature('forwardedTransactions') ? { isDeferrable: true as const } : null;
     this.#decisions.commit({ id, timestamp: decided.timestamp, ...deferrable }, anchor, others);
     return decided.timestamp;
+  }
+
+  async #prepare(attempt: Attempt, group: GroupId, intent: Intent): Promise<Outcome | ErrorReply> {
+    const outcome = await this.#stepOnce(group, prepareSpec, intent, attempt, attempt.mark);
+    // The first abort may have overtaken this step, and the keys must not wait for the slowest partition.
+    if (attempt.isAbandoned) this.#decisions.abort(attempt.id, [group]);
+    return outcome;
   }
 
   /**
@@ -221,9 +227,4 @@ function decisive(writes: readonly KeyWrite[]): KeyWrite {
 /** Names count too, because they may be long. */
 function sizeOf({ key, object, elements }: KeyWrite): number {
   return key.length + (object === null ? 0 : blobSize(object)) + elementsSize(elements ?? []);
-}
-
-/** True if the same step may succeed when it is retried. */
-function isTransient(error: ErrorReply): boolean {
-  return isUncertain(error) || isWrongPartition(error) || /^(TRYAGAIN|CLUSTERDOWN)/.test(error.text);
 }

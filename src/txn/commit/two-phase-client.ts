@@ -16,7 +16,6 @@ import type { TransactionView } from '../evaluation/transaction-view.ts';
 import { RemoteRequester } from '../fetch/remote-requester.ts';
 import { clientOf, type PartitionStep, type TransactionHost } from '../host.ts';
 import { byKey, keysByGroup } from '../keys.ts';
-import { COMMIT_TIMEOUTS_MIN } from '../limits.ts';
 import { CONFLICT, fetchedOf, replyOfError } from '../step-replies.ts';
 import { Attempt } from './attempt.ts';
 import { ClosedTimestamps } from './closed-timestamps.ts';
@@ -106,8 +105,8 @@ export class TwoPhaseClient {
   async mustLock(attempt: Attempt, names: readonly KeyName[], isOrdered: boolean): Promise<void> {
     const locking = isOrdered ? this.lockInOrder(attempt, names) : this.lockAtOnce(attempt, names);
     if (!(await locking.finally(() => attempt.trace?.lap('lock')))) fail(CONFLICT);
-    const leastMs = Math.ceil(COMMIT_TIMEOUTS_MIN * this.#host.commandTimeoutMs);
-    attempt.deadlineMs = Math.max(attempt.deadlineMs, this.#nowMs() + leastMs);
+    // After a long wait, the commit needs time, and the requests behind it must learn that their queue moves.
+    this.prolong(attempt);
   }
 
   /** Locks keys without waiting. False if a key was taken; some of the others may be locked then. */
@@ -141,12 +140,20 @@ export class TwoPhaseClient {
     try {
       for (const [group, names] of groups) {
         if (!(await this.#lock(attempt, group, { names: [...names].sort(byKey), waits: true }))) return false;
+        if (!attempt.isConfirmed && group !== groups.at(-1)?.[0]) this.#extendAfterWait(attempt, group);
       }
       return true;
     } catch (thrown) {
       this.release(attempt);
       throw thrown;
     }
+  }
+
+  /** The leader may have let the attempt wait beyond its deadline, so the next partition must not refuse it as late. */
+  #extendAfterWait(attempt: Attempt, group: GroupId): void {
+    const { partitions, commandTimeoutMs } = this.#host;
+    attempt.deadlineMs = Math.max(attempt.deadlineMs, partitions.lastProgressMs(group) + commandTimeoutMs);
+    attempt.leaseUntilMs = Math.max(attempt.leaseUntilMs, attempt.deadlineMs + commandTimeoutMs);
   }
 
   async #lock(
@@ -179,10 +186,7 @@ export class TwoPhaseClient {
     attempt.leaseUntilMs = attempt.deadlineMs + this.#host.commandTimeoutMs;
   }
 
-  /**
-   * Gives a long evaluation its initial time limit again. Its locks, and the requests that wait for them, are extended
-   * too.
-   */
+  /** Gives a slow attempt its full time again, and extends its locks and the requests that wait for them. */
   prolong(attempt: Attempt): void {
     const { commandTimeoutMs } = this.#host;
     if (attempt.deadlineMs - this.#nowMs() > commandTimeoutMs / 2) return;

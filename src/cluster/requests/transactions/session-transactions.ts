@@ -92,13 +92,14 @@ export class SessionTransactions {
     const trace = new Trace(this.#host.clock, `pipeline of ${works.length} transactions`);
     for (const work of works) work.trace = trace;
     mark.beginCombined(works.length);
-    const replies = divided(works, await this.#replyOf(this.#coordinator.run(combined(works, startMs), trace)));
+    const request = combined(works, startMs);
+    const replies = divided(works, await this.#replyOf(this.#coordinator.run(request, trace)));
     if (replies === null) {
       for (const work of works) mark.enqueue({ work, run: (trace) => this.#coordinator.run(work, trace), count: 0 });
       // They have only the time that the failed attempt has left them.
-      mark.endAcross(0);
+      mark.endAcross(request.deadlineMs);
     } else {
-      const graceUntilMs = this.#graceAfter(works[0]);
+      const graceUntilMs = Math.max(this.#graceAfter(works[0]), this.#graceAfter(request));
       const last = { answered: works, ms: this.#host.clock.monotonicMs() - startMs };
       const refilled = untilRefilled(mark, last, { timers: this.#host.timers, isAcross: this.#routing.isAcross });
       for (const [i, work] of works.entries()) work.complete(replies[i] ?? null);
@@ -119,7 +120,7 @@ export class SessionTransactions {
    * A pipeline may take longer than one request. But once a request has run out of time, those behind it get no
    * extension.
    */
-  #graceAfter({ deadlineMs }: Work): number {
+  #graceAfter({ deadlineMs }: Pick<Work, 'deadlineMs'>): number {
     const nowMs = this.#host.clock.monotonicMs();
     return nowMs < deadlineMs ? nowMs + this.#host.commandTimeoutMs : 0;
   }

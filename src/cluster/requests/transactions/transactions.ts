@@ -30,6 +30,7 @@ interface TransactionsOptions
   readonly topology: LiveTopology;
   readonly version: { has(feature: Feature): boolean };
   readonly leaderOf: (group: GroupId) => NodeId;
+  readonly lastProgressMs: (group: GroupId) => number;
   readonly pubsub: { publishAll(publications: readonly Announcement[]): void };
 }
 
@@ -104,9 +105,10 @@ function createHost(options: TransactionsOptions, leaders: Leaders, blocked: Blo
   };
 }
 
-function partitionsOf({ topology, leaderOf }: TransactionsOptions): Partitions {
+function partitionsOf({ topology, leaderOf, lastProgressMs }: TransactionsOptions): Partitions {
   return {
     leaderOf,
+    lastProgressMs,
     groupOf: (key) => topology.groupOf(key),
     groupOfSlot: (slot) => topology.groupOfSlot(slot),
     replicasOf: (group) => topology.replicasOf(group),
