@@ -8,6 +8,7 @@ import { setImmediate } from 'node:timers/promises';
 import { Level } from 'level';
 import { silentLogger } from '../../src/base/log.ts';
 import { HeldFiles } from '../../src/node/leveldb/held-files.ts';
+import { KeyFilter } from '../../src/node/leveldb/key-filter.ts';
 import { nodeDisk } from '../../src/node/platform/platform-disk.ts';
 import { openPlatformStore } from '../../src/node/platform/platform-store.ts';
 import { writeBatch } from '../../src/storage/data/key-value-store.ts';
@@ -16,7 +17,8 @@ import { MemoryProcess } from '../doubles/memory-process.ts';
 const READER = new URL('../../dist/bin/reader-thread.js', import.meta.url);
 const CACHE_BYTES = 16 * 1024;
 const keyOf = (i: number) => Buffer.of(i % 256, i >> 8, i >> 16);
-const ABSENT = Array.from({ length: 100 }, (_, i) => Buffer.from(`absent ${i}`));
+/** The scan of a filter reaches these keys last. */
+const ABSENT = Array.from({ length: 100 }, (_, i) => Buffer.from(`\xfe absent ${i}`, 'latin1'));
 
 describe('a store that exceeds its cache', () => {
   let directory: string;
@@ -102,6 +104,23 @@ describe('a store that exceeds its cache', () => {
     await writeBatch(batch);
     await grow();
     assert.equal(lostCount(), 0);
+  });
+
+  it('uses the part of a filter that is scanned, and keeps a filter that is full of live keys', async () => {
+    await add(512, 1);
+    const answers = new Set();
+    const iterator = (range) => {
+      answers.add([0, 200].map((byte) => filter.mayHave(Buffer.of(byte, 9, 9, 9))).join());
+      assert.ok(values.every((_, i) => filter.mayHave(keyOf(i))));
+      return store.iterator(range);
+    };
+    const filter = new KeyFilter({ iterator }, 4_096);
+    while (filter.mayHave(Buffer.of(254, 9, 9, 9))) await setImmediate();
+    assert.deepEqual([...answers], ['true,true', 'false,true', 'false,false']);
+    for (let i = 0; i < 8_000; i++) filter.add(keyOf(i));
+    assert.equal(filter.needsRebuild, false);
+    for (let i = 0; i < 4_000; i++) filter.noteDeletion();
+    assert.equal(filter.needsRebuild, true);
   });
 
   it('leaves the database to others when it is closed', async () => {

@@ -4,8 +4,9 @@
  * LevelDB has filters of its own, but it charges each lookup of an absent key to a table, and compacts that table after
  * a few hundred. A leader that creates keys would compact without a pause (bench: compat/bench/growth).
  *
- * Invariant: once the filter is complete, it has every key of every completed batch. Batches add their keys before they
- * are written, and a scan adds the earlier ones. Nothing is removed, so a filter that has filled up is replaced.
+ * Invariant: in the ranges that it has scanned, the filter has every key of every completed batch. Batches add their
+ * keys before they are written, and the scan adds the earlier ones. Nothing is removed, so a filter that has filled up
+ * with deleted keys is replaced.
  */
 import { setTimeout } from 'node:timers/promises';
 import { isDataDamage } from '../../storage/data/damage.ts';
@@ -22,7 +23,10 @@ export class KeyFilter {
   #state: 'unscanned' | 'scanning' | 'complete' | 'failed' | 'closed' = 'unscanned';
   #scanning: Promise<void> = Promise.resolve();
   #addedCount = 0;
+  #deletedCount = 0;
   #scannedCount = 0;
+  /** The scan has added all keys with a lower first byte. */
+  #scannedBefore = 0;
 
   constructor(store: Pick<KeyValueStore, 'iterator'>, bytes: number) {
     this.#store = store;
@@ -30,18 +34,26 @@ export class KeyFilter {
     this.scan();
   }
 
-  /** It is full with a key for each byte. The keys must also have doubled, so that scans cost little for each write. */
+  /**
+   * It is full with a key for each byte. The keys must also have doubled, so that scans cost little for each write.
+   * A new filter answers only for what it has scanned, and ends up as full unless many of the keys are gone.
+   */
   get needsRebuild(): boolean {
     if (this.#state === 'failed') return true;
-    return this.#state === 'complete' && this.#addedCount > Math.max(this.#words.byteLength, 2 * this.#scannedCount);
+    if (this.#state !== 'complete' || 2 * this.#deletedCount < this.#addedCount) return false;
+    return this.#addedCount > Math.max(this.#words.byteLength, 2 * this.#scannedCount);
   }
 
   add(key: Uint8Array): void {
     if (!this.#probe(key, true)) this.#addedCount++;
   }
 
+  noteDeletion(): void {
+    this.#deletedCount++;
+  }
+
   mayHave(key: Uint8Array): boolean {
-    return this.#state !== 'complete' || (key[0] ?? UNFILTERED_BYTE) === UNFILTERED_BYTE || this.#probe(key, false);
+    return (key[0] ?? UNFILTERED_BYTE) >= this.#scannedBefore || this.#probe(key, false);
   }
 
   /** True if the key's bits were set. All three lie in one word, which costs one cache miss. */
@@ -63,6 +75,7 @@ export class KeyFilter {
   scan(): void {
     if (this.#state === 'closed') return;
     this.#state = 'unscanned';
+    this.#scannedBefore = 0;
     this.#scanning = this.#scanning
       .then(() => this.#scan())
       .catch((error: unknown) => {
@@ -75,9 +88,12 @@ export class KeyFilter {
   async #scan(): Promise<void> {
     if (this.#state !== 'unscanned') return;
     this.#state = 'scanning';
-    for (let byte = 0; byte < UNFILTERED_BYTE && this.#isScanning(); byte++) await this.#scanRange(byte);
+    this.#scannedCount = 0;
+    for (let byte = 0; byte < UNFILTERED_BYTE && this.#isScanning(); byte++) {
+      await this.#scanRange(byte);
+      if (this.#isScanning()) this.#scannedBefore = byte + 1;
+    }
     if (this.#isScanning()) this.#state = 'complete';
-    this.#scannedCount = this.#addedCount;
   }
 
   async #scanRange(byte: number): Promise<void> {
@@ -88,6 +104,7 @@ export class KeyFilter {
         const entries = await iterator.nextv(SCAN_PACE.keys);
         if (entries.length === 0) return;
         for (const [key] of entries) this.add(key);
+        this.#scannedCount += entries.length;
         await setTimeout(SCAN_PACE.rest * (performance.now() - beganMs));
       }
     } finally {
@@ -101,6 +118,7 @@ export class KeyFilter {
 
   close(): Promise<void> {
     this.#state = 'closed';
+    this.#scannedBefore = 0;
     return this.#scanning;
   }
 }

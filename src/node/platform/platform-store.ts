@@ -308,6 +308,7 @@ class LevelBatch implements StoreBatch {
   }
 
   delete(key: Uint8Array): void {
+    this.#filter?.noteDeletion();
     this.#bytes += key.length;
     this.#batch()._del(key);
   }
