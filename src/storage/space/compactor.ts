@@ -98,7 +98,7 @@ export class Compactor {
   /** `region` comes from `regionOf`. */
   deleted(region: number | null, bytes: number): void {
     this.#isDeleting = true;
-    if (region !== null) this.#note(region, region === CHANGES_REGION ? bytes * INDEX_WEIGHT : bytes);
+    if (region !== null) this.#note(region, region === INDEX_REGION ? bytes * INDEX_WEIGHT : bytes);
   }
 
   /**
