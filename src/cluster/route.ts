@@ -47,13 +47,15 @@ export class EntryJob extends Job {
     route: Route,
     fields: { readonly owner: JobOwner; readonly node: NodeId; readonly epoch: number; readonly counter: number },
   ) {
+    // This order gives the literal a hidden class of its own. The session order of a forwarded request is too large for
+    // a small integer, so the first one would deprecate a shared class, and V8 would migrate each later literal.
     super({
+      sessionOrder: work.mark.sessionOrder,
       owner: fields.owner,
       call: work.call,
       transaction: work.transaction,
       protocol: work.protocol,
       deadlineMs: work.deadlineMs,
-      sessionOrder: work.mark.sessionOrder,
       node: fields.node,
       epoch: fields.epoch,
       counter: fields.counter,
@@ -90,6 +92,8 @@ export class Route {
   splitAfter = 0;
   /** True if the held requests will be sent at the end of this tick. */
   isDrainDue = false;
+  /** The requests of clients since the last report of the load (members/health/load-probes.ts). */
+  submittedCount = 0;
   /** Requests that wait for a leader, in order of submission. */
   held: EntryJob[] = [];
   /** Requests that were sent to another node and are not answered, by their count. */

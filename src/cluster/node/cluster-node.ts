@@ -75,7 +75,7 @@ export class ClusterNode implements Cluster {
     this.calls = components.calls;
     this.holds = components.holds;
     this.backups = new BackupRequests(components.calls, options.topology, options.pace);
-    this.load = new LoadProbes(components.messenger, components.engine.syncs, options.pace);
+    this.load = new LoadProbes(components.messenger, components.engine.syncs, options.pace, components.routes.byGroup);
     this.keyspaceStats = components.keyspaceStats;
     this.transactionStats = components.transactions.host.stats;
     this.scrub = components.scrub;

@@ -126,7 +126,9 @@ export class Router implements JobOwner {
   /** Submits a client's work, by default to the partition of its keys. */
   submit(work: Work, route = this.#routes.routeOf(work)): void {
     const job = this.#sessions.admit(work, route);
-    if (job !== null) this.#start(job);
+    if (job === null) return;
+    job.route.submittedCount++;
+    this.#start(job);
   }
 
   /** True if the work must go to the partition that knows whether it was applied, whatever its keys are. */

@@ -258,9 +258,10 @@ export class Admission implements TickMember {
 
   #beginPeriod(nowMs: number): void {
     const { cluster, live } = this.#host;
+    cluster.load.report(this.#waiting.count > 0);
+    this.limit.setBusyPartitions(cluster.load.busyPartitionCount);
     this.limit.lowerTo(2 * Math.max(this.#period.peakWeight, this.#lastPeriod.peakWeight));
     this.limit.isOverloaded = this.#waiting.olderThan(nowMs - OVERLOADED_TARGETS * this.limit.targetMs).length > 0;
-    cluster.load.report(this.#waiting.count > 0);
     if (Math.max(this.#period.peakWeight, this.#totalWeight) >= LIMIT_MIN) {
       this.#hasLeaders = cluster.isReady;
       this.limit.setBaseLatency(cluster.load.baseLatencyMs, live.commandTimeoutMs / PERIOD_TARGETS);

@@ -8,6 +8,8 @@
 
 /** A node always admits this much, so that requests which are slow by nature can still share a commit. */
 export const LIMIT_MIN = 128;
+/** All partitions share the CPUs, so the minimum grows with their number only up to this factor. */
+const BUSY_PARTITIONS_MAX = 4;
 const LIMIT_MAX = 16_384;
 const TARGET_MIN_MS = 20;
 /** While clients queue for long, a quiet client's latency matters more than the last tenth of the throughput. */
@@ -25,6 +27,7 @@ export class FlightLimit {
   /** True while clients wait for admission much longer than the target. */
   isOverloaded = false;
   #overloadedTargetMs = OVERLOADED_TARGET_MIN_MS;
+  #weightMin = LIMIT_MIN;
 
   /** A limit that is hardly used does not grow, because it has proved nothing. */
   answered(weight: number, latencyMs: number, isUsed: boolean): void {
@@ -32,12 +35,20 @@ export class FlightLimit {
     const speed = 2 * latencyMs <= targetMs ? 2 : targetMs / latencyMs;
     const change = weight * (GAIN * (speed - 1) + INCREASE / this.weight);
     if (change > 0 && !isUsed) return;
-    this.weight = Math.min(LIMIT_MAX, Math.max(LIMIT_MIN, this.weight + change));
+    this.weight = Math.min(LIMIT_MAX, Math.max(this.#weightMin, this.weight + change));
   }
 
   /** A limit that was not used for a while may be too high for the next kind of requests. */
   lowerTo(weight: number): void {
-    this.weight = Math.max(LIMIT_MIN, Math.min(this.weight, weight));
+    this.weight = Math.max(this.#weightMin, Math.min(this.weight, weight));
+  }
+
+  /**
+   * Only requests for the same partition share a commit. With one minimum for all partitions, each split would halve
+   * the batches of a busy cluster, and lower its throughput (bench: compat/bench/growth).
+   */
+  setBusyPartitions(count: number): void {
+    this.#weightMin = LIMIT_MIN * Math.min(BUSY_PARTITIONS_MAX, count);
   }
 
   /** Distant nodes and slow disks make requests slow without a queue, and fewer requests would not make them faster. */

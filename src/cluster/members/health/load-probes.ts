@@ -4,13 +4,14 @@
  * samples, because some probe finds the queues empty even under load.
  */
 import type { BackgroundPace } from '../../../base/background-pace.ts';
-import type { NodeId } from '../../../base/ids.ts';
+import type { GroupId, NodeId } from '../../../base/ids.ts';
 import * as s from '../../../base/schema.ts';
 import type { SyncTime, SyncTimer } from '../../../partition/replica/sync-timer.ts';
 import type { Load } from '../../api.ts';
 import { defineMessage } from '../../message-table.ts';
 import type { Messenger } from '../../messenger.ts';
 import { PeerCalls, type WithId } from '../../peer-calls.ts';
+import type { Route } from '../../route.ts';
 
 const LOAD_PROBE = defineMessage({
   name: 'loadProbe',
@@ -26,8 +27,12 @@ const PROBE_MS = 2_000;
 const SAMPLES_MAX = 150;
 /** Fewer samples may all have met a queue. */
 const SAMPLES_MIN = 3;
+/** Fewer requests between two reports, such as renewals beside a flood of transactions, make no partition busy. */
+const BUSY_REQUESTS_MIN = 32;
 
 export class LoadProbes implements Load {
+  busyPartitionCount = 1;
+  readonly #routes: ReadonlyMap<GroupId, Route>;
   readonly #messenger: Messenger;
   readonly #syncs: Pick<SyncTimer, 'last'>;
   readonly #pace: BackgroundPace;
@@ -36,7 +41,13 @@ export class LoadProbes implements Load {
   readonly #roundTripsMs = new Map<NodeId, number[]>();
   #probedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(messenger: Messenger, syncs: Pick<SyncTimer, 'last'>, pace: BackgroundPace) {
+  constructor(
+    messenger: Messenger,
+    syncs: Pick<SyncTimer, 'last'>,
+    pace: BackgroundPace,
+    routes: ReadonlyMap<GroupId, Route>,
+  ) {
+    this.#routes = routes;
     this.#messenger = messenger;
     this.#syncs = syncs;
     this.#pace = pace;
@@ -61,6 +72,7 @@ export class LoadProbes implements Load {
   report(isBusy: boolean): void {
     const { clock } = this.#messenger.platform;
     const sentMs = clock.monotonicMs();
+    this.busyPartitionCount = takeBusyPartitionCount(this.#routes.values());
     if (isBusy) this.#pace.noteBusy();
     else if (sentMs - this.#probedMs < PROBE_MS) return;
     this.#probedMs = sentMs;
@@ -74,6 +86,17 @@ export class LoadProbes implements Load {
       });
     }
   }
+}
+
+/** Resets the counts. */
+function takeBusyPartitionCount(routes: Iterable<Route>): number {
+  let [total, most] = [0, 0];
+  for (const route of routes) {
+    total += route.submittedCount;
+    most = Math.max(most, route.submittedCount);
+    route.submittedCount = 0;
+  }
+  return Math.max(1, total / Math.max(most, BUSY_REQUESTS_MIN));
 }
 
 function addSample<T>(samples: T[], sample: T): void {
