@@ -51,6 +51,8 @@ export interface KahunaOptions {
   readonly nodes: number;
   /** Default: one. */
   readonly partitions?: number;
+  /** Keeps the default of `split-load`. */
+  readonly splitsUnderLoad?: boolean;
   /** Further flags for every node. */
   readonly args?: readonly string[];
   /** Flags for Node.js itself (profiling), before the script. */
@@ -99,7 +101,7 @@ export async function startKahuna(options: KahunaOptions): Promise<KahunaCluster
       '--initial-cluster',
       initialCluster,
       // The number of partitions is part of what a check or benchmark describes, so load must not change it.
-      ...['--split-load', '0'],
+      ...(options.splitsUnderLoad === true ? [] : ['--split-load', '0']),
     ];
     return new KahunaNode({
       endpoint: { name, host: '127.0.0.1', port },

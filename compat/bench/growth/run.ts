@@ -36,7 +36,7 @@ const { nodes, run } = mustExist(SCENARIOS.get(scenario), 'the scenario is one t
 const tenth = Math.floor(keys / 10);
 
 shareSession();
-const cluster = await startKahuna({ nodes, hasAdminPorts: true });
+const cluster = await startKahuna({ nodes, hasAdminPorts: true, splitsUnderLoad: true });
 const steps = new Steps(nodeAt(0));
 await run().finally(() => cluster.stop());
 
