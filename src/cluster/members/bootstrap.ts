@@ -111,18 +111,14 @@ export class Bootstrap {
       const { group, core } = replica;
       if (!core.isAmnesiac) continue;
       const { length: voterCount } = core.confState.voters;
-      // The replica was moved to this node, and is receiving its data.
-      if (voterCount === 0 && core.leader !== 0) continue;
+      // The leader is restoring the replica, and `status` shows the progress.
+      if (core.leader !== 0) continue;
       if (core.isBlank && voterCount > 0 && !this.#lost.has(group)) {
         const members = this.#missing(replica).map((node) => this.#host.topology.nameOf(node));
         this.#host.log.warn('a first start needs every member once: still waiting for some', { group, members });
       } else {
         const advice = 'if no leader is elected, a majority has lost its memory, and only a copy of its data can help';
-        this.#host.log.warn('this replica still waits for a leader to restore it', {
-          group,
-          leader: core.leader,
-          advice,
-        });
+        this.#host.log.warn('this replica still waits for a leader to restore it', { group, advice });
       }
     }
   }
