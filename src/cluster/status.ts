@@ -164,3 +164,7 @@ export interface HistoryReport {
 export function hasMajority({ replicas }: PartitionDescription, counts: (node: NodeId) => boolean): boolean {
   return 2 * replicas.filter(counts).length > replicas.length;
 }
+
+export function hasConnectedMajority(partition: PartitionDescription, nodes: readonly NodeDescription[]): boolean {
+  return hasMajority(partition, (replica) => nodes.some(({ id, isConnected }) => id === replica && isConnected));
+}

@@ -8,6 +8,7 @@
  *
  * A sender transfers one large snapshot at a time to each node, unless a majority depends on it. The node then installs
  * each while the next is sent (bench: compat/bench/growth). The others are postponed until the core asks again.
+ * A snapshot that has failed before postpones no other, because the receiver may refuse it again and again.
  */
 import type { BackgroundPace } from '../../base/background-pace.ts';
 import type { GroupId, NodeId } from '../../base/ids.ts';
@@ -76,7 +77,7 @@ export class SnapshotSender {
   readonly #options: SnapshotSenderOptions;
   /** Keyed like `#sending`: the receivers of the large snapshots whose records are being sent. */
   readonly #transfers = new Map<string, NodeId>();
-  /** Their last snapshot was not installed. A receiver may refuse it again and again, so no other waits for it. */
+  /** Their last snapshot was not installed. */
   readonly #retried = new WeakSet<FollowerProgress>();
   /** Streams that have not ended, by group and receiver. */
   readonly #sending = new Set<string>();

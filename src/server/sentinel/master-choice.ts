@@ -12,7 +12,7 @@
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { Cluster } from '../../cluster/api.ts';
-import { hasMajority, type NodeDescription, type PartitionDescription } from '../../cluster/status.ts';
+import { hasConnectedMajority, type NodeDescription, type PartitionDescription } from '../../cluster/status.ts';
 import { knowsFeature } from '../../cluster/versions.ts';
 
 export interface MasterChoice {
@@ -73,8 +73,7 @@ function firstWithMajority(
   nodes: readonly NodeDescription[],
   unsorted: readonly PartitionDescription[],
 ): PartitionDescription | undefined {
-  const connected = new Set(nodes.filter((node) => node.isConnected).map(({ id }) => id));
-  const isReached = (partition: PartitionDescription): boolean => hasMajority(partition, (id) => connected.has(id));
+  const isReached = (partition: PartitionDescription): boolean => hasConnectedMajority(partition, nodes);
   const partitions = unsorted.toSorted((a, b) => a.firstSlot - b.firstSlot);
   const { usable, quorum } = quorumOf(nodes);
   // A minority must not name a master of its own, unless it holds all partitions, which leaves none to the others.

@@ -11,7 +11,7 @@ import { sleep } from '../../base/pause.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import type { Cluster } from '../../cluster/api.ts';
 import { decodedReply } from '../../cluster/requests/decoded-reply.ts';
-import { hasMajority } from '../../cluster/status.ts';
+import { hasConnectedMajority } from '../../cluster/status.ts';
 import { UNBLOCKED } from '../../resp/errors.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import type { ClusterSlot } from './pending.ts';
@@ -106,8 +106,8 @@ export class ClientDrain {
 
 /** A slow disk can make an election take seconds, and the requests that wait for it will still be answered. */
 function canElectLeaders(cluster: ClientDrainHost['cluster']): boolean {
-  const connected = new Set(cluster.nodes().flatMap(({ id, isConnected }) => (isConnected ? id : [])));
-  return cluster.partitions().every((partition) => hasMajority(partition, (node) => connected.has(node)));
+  const nodes = cluster.nodes();
+  return cluster.partitions().every((partition) => hasConnectedMajority(partition, nodes));
 }
 
 /** It is sending a request, or is in a transaction, or between WATCH and EXEC. */
