@@ -116,9 +116,8 @@ function startWithoutNetwork(options: NewDirectory): Promise<RunningNode> {
   });
 }
 
-/** A new node raises its cluster version a moment after its start. Until then, keys would lose their lock hints. */
 async function untilReady({ cluster }: RunningNode): Promise<void> {
-  for (let waitedMs = 0; !cluster.isReady || !cluster.hasFeature('eviction'); waitedMs += READY_CHECK_MS) {
+  for (let waitedMs = 0; !cluster.isReady; waitedMs += READY_CHECK_MS) {
     if (waitedMs > GRACE_MS) throw new Error('the new node did not get ready');
     await sleep(READY_CHECK_MS);
   }

@@ -182,7 +182,7 @@ export interface PartitionCalls {
 }
 
 export interface Discovery {
-  /** The last status of a node. Undefined if it has sent none, like a node of an earlier release. */
+  /** The last status of a node. Undefined if it has sent none. */
   statusOf(node: NodeId): SentinelStatus | undefined;
   announce(status: SentinelStatus): void;
   /** The newest one that this node knows. */
@@ -220,7 +220,7 @@ export type NodeReport = ReadonlyMap<string, string>;
 export interface NodeReports {
   /** Registers the source of this node's report. */
   attach(report: () => NodeReport): void;
-  /** Null if the node is not connected, runs an earlier release, or does not answer in time. */
+  /** Null if the node is not connected or does not answer in time. */
   ask(node: NodeId, timeoutMs: number): Promise<NodeReport | null>;
 }
 
@@ -251,7 +251,7 @@ export interface LocalClients {
 /** The clients of the other nodes. */
 export interface PeerClients {
   attach(clients: LocalClients): void;
-  /** The other connected nodes; none before cluster version 5. */
+  /** The other connected nodes. */
   readonly nodes: readonly NodeId[];
   /** Null if the node does not answer in time. */
   ask(node: NodeId, query: ClientQuery): Promise<ClientAnswer | null>;
@@ -261,8 +261,8 @@ export interface PeerClients {
 
 /** The data of the whole cluster, as far as this node knows it. */
 export interface DataSizeStatus {
-  /** `upgrading`: the bound waits for the cluster version. `counting`: the size of some partition is not known yet. */
-  readonly state: 'off' | 'upgrading' | 'counting' | 'ok';
+  /** `counting`: the size of some partition is not known yet. */
+  readonly state: 'off' | 'counting' | 'ok';
   /** Both are 0 unless a bound is in force. */
   readonly bytes: number;
   readonly limitBytes: number;
@@ -270,8 +270,6 @@ export interface DataSizeStatus {
 
 /** The settings that have one value in the whole cluster. Their values are in the node's `Settings`, like all others. */
 export interface ClusterSettings {
-  /** False before cluster version 5: each node then has its own values. */
-  readonly areShared: boolean;
   /** CONFIG SET. When it resolves, the values are durable, and all connected nodes use them. Rejects with ReplyError. */
   set(changes: ReadonlyMap<SettingName, string>): Promise<void>;
   /** CONFIG REWRITE has put these values into this node's file. The next start must not take them for edits. */

@@ -8,17 +8,17 @@
 import { assert } from '../base/assert.ts';
 import type { Schema } from '../base/schema.ts';
 import type { Channel } from '../transport/channel.ts';
-import { type Feature, type KnownVersions, newestOf } from './versions.ts';
+import type { KnownVersions } from './versions.ts';
 
 export interface MessageSpec<T> {
   readonly name: string;
   /** The first byte of the message. */
   readonly kind: number;
   /**
-   * The cluster version from which it may be sent, by its number or by a feature that it brings. An advisory message
-   * needs none, because the cluster is correct if a receiver ignores it, as every release does with unknown kinds.
+   * The cluster version from which it may be sent. An advisory message needs none, because the cluster is correct
+   * if a receiver ignores it, as every release does with unknown kinds.
    */
-  readonly since: number | Feature | 'advisory';
+  readonly since: number | 'advisory';
   /** Maps the key that the sender gives to an ordered stream (message-streams.ts). Absent: it belongs to no stream. */
   readonly stream?: (key: number) => number;
   /** True if a congested link drops it. Its sender repeats it, or can do without it. */
@@ -42,11 +42,7 @@ export function defineMessage<T>(spec: MessageSpec<T>): MessageSpec<T> {
 export function versionsByKind(known: KnownVersions): Uint16Array {
   const byKind = new Uint16Array(256);
   for (const { kind, since } of table.values()) {
-    if (since === 'advisory') continue;
-    const version = known.find(({ number, features }) =>
-      typeof since === 'number' ? number >= since : features.includes(since),
-    );
-    byKind[kind] = version?.number ?? newestOf(known).number + 1;
+    if (since !== 'advisory') byKind[kind] = Math.max(since, known[0].number);
   }
   return byKind;
 }

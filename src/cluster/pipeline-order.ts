@@ -13,9 +13,6 @@
  * therefore logs such replies with that write (leader/unlogged-replies.ts), and each job tells it which are needed. No
  * request waits here for this reason, because a renewal keeps its lock only once it has reached the leader.
  *
- * Before cluster version 5, leaders log no such replies. They return no requests either, so all requests wait behind
- * one that may need another partition.
- *
  * A split may separate the keys of any request, so the router then returns all that are unanswered. Returned requests
  * wait in the session's mark until none is under way, and start again under their old ids.
  */
@@ -57,7 +54,7 @@ export class PipelineOrder {
 
   admits(call: JobCall | null, group: GroupId, underWay: number, wasReturned: boolean): boolean {
     if (underWay >= this.#window && (wasReturned || this.#undeclaredIn !== null)) return false;
-    if (this.#undeclaredIn !== null && (group !== this.#undeclaredIn || this.number === 0)) return false;
+    if (this.#undeclaredIn !== null && group !== this.#undeclaredIn) return false;
     // If an earlier request were returned from another partition, it would wait for as long as this one blocks.
     return group === this.#commonGroup || (call?.command.waitMsOf?.(call.argv) ?? 0) === 0;
   }
@@ -72,7 +69,7 @@ export class PipelineOrder {
     this.#first ??= job;
     job.pipeline = this.number;
     job.unansweredFrom = this.#first.counter;
-    if (job.mayWrite) job.followsRead = this.number !== 0 && this.#reads.conflictsWith(job);
+    if (job.mayWrite) job.followsRead = this.#reads.conflictsWith(job);
     if (job.followsRead) this.readsLoggedBefore = Math.max(this.readsLoggedBefore, job.counter);
   }
 

@@ -31,8 +31,7 @@ export class UnansweredReads {
   }
 
   /**
-   * True if the write may share a key with an unanswered read. It must be called for each write that joins the list,
-   * unless the pipeline's number is 0.
+   * True if the write may share a key with an unanswered read. It must be called for each write that joins the list.
    */
   conflictsWith(write: PipelinedJob): boolean {
     // The reads before an earlier write have been examined already.

@@ -103,7 +103,7 @@ export class RequestChecks {
     if ((gate & (ENTRY.versioned | ENTRY.wraps)) === 0) return null;
     const { entry, argv } = part;
     if (!lacksFeature(this.#context.cluster, featureOf(entry), argv)) return null;
-    return holdsForVersion(session, request.argv) ? 'held' : tooEarly(entry.spec.name, featureOf(entry)?.(argv));
+    return holdsForVersion(session, request.argv) ? 'held' : tooEarly(entry.spec.name);
   }
 
   #holdIfEarly(session: Session, { entry, argv }: Request, gate: number): 'held' | null {

@@ -70,9 +70,6 @@ export interface ChannelVersion {
   adopt(version: number): Promise<void> | null;
 }
 
-/** Builds that know no later version do not know the message that announces one. */
-const UNTOLD_VERSION_MAX = 3;
-
 export interface ChannelOptions {
   readonly connection: Connection;
   readonly identity: Identity;
@@ -113,7 +110,7 @@ export class Channel {
   #closeTimer: TimerHandle | null = null;
   /** The reason why the channel was closed, if known. */
   #closedBy: Error | undefined;
-  #toldVersion = UNTOLD_VERSION_MAX;
+  #toldVersion = 0;
   /** The node is adopting a version that the other end has sent. */
   #isHeld = false;
   #isPaused = false;

@@ -3,7 +3,7 @@ import type { GroupId, LogIndex, NodeId, Slot } from '../base/ids.ts';
 import type { Logger } from '../base/log.ts';
 import type { Clock, Random, Timers } from '../base/platform.ts';
 import type { EncodingLimits } from '../commands/framework/encoding-limits.ts';
-import type { CommandFeature, Features } from '../commands/framework/features.ts';
+import type { CommandFeature } from '../commands/framework/features.ts';
 import type { Announcement } from '../commands/framework/publication.ts';
 import type { DataCommand } from '../commands/framework/spec.ts';
 import type { EventDemand } from '../partition/evaluate/event-demand.ts';
@@ -42,19 +42,6 @@ export interface Mark {
   wrote(group: GroupId, index: LogIndex): void;
 }
 
-/** The value of View.client for the requests of a session. */
-export function clientOf(features: Features, { client }: Mark): string {
-  return features.hasFeature('libraryLocks') ? client : '';
-}
-
-/** The features of cluster versions that concern only coordinators. */
-type CoordinatorFeature =
-  | 'forwardedTransactions'
-  | 'forwardedTraces'
-  | 'collectionParts'
-  | 'deadlockDetection'
-  | 'chosenTimestamps';
-
 export interface TransactionHost {
   readonly node: NodeId;
   readonly bootEpoch: number;
@@ -75,7 +62,7 @@ export interface TransactionHost {
   readonly partitions: Partitions;
   readonly leaders: Leaders;
   readonly clients: Clients;
-  hasFeature(feature: CommandFeature | CoordinatorFeature): boolean;
+  hasFeature(feature: CommandFeature): boolean;
 }
 
 export interface Partitions {

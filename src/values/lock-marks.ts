@@ -83,13 +83,8 @@ export function sharesOwner(value: Value, other: Value, owner: string): boolean 
   return typeof (other instanceof LargeCollection ? other.find(owner) : other.get(owner)) === 'string';
 }
 
-export function mayHaveHint(
-  cluster: { hasFeature(feature: 'eviction' | 'libraryLocks'): boolean },
-  value: Value,
-): boolean {
-  return isSmallHash(value)
-    ? cluster.hasFeature('libraryLocks')
-    : isStringValue(value) && cluster.hasFeature('eviction');
+export function mayHaveHint(value: Value): boolean {
+  return isSmallHash(value) || isStringValue(value);
 }
 
 function isSmallHash(value: Value): boolean {

@@ -49,7 +49,7 @@ export const SEQUENCE_NAMESPACE = 17;
  * it.
  */
 export const TRANSACTION_NAMESPACE = 18;
-/** See commands/once/record.ts. Cluster version 3 does not know it. */
+/** See commands/once/record.ts. */
 export const ONCE_NAMESPACE = 19;
 export const NAMESPACE_COUNT = 20;
 export type Namespace = number;

@@ -20,7 +20,6 @@ class Scene {
   readonly participants: { isInteractive: boolean }[] = [];
   replicas = [1, 2, 3];
   leader = SELF;
-  isUpgraded = true;
   readonly #sample = { totalCount: 0 };
   readonly #colocation: Colocation;
   #nowMs = 0;
@@ -33,7 +32,6 @@ class Scene {
       clock: { monotonicMs: () => this.#nowMs },
       settings: { values: this.values },
       topology: { list: this.list },
-      version: { has: () => this.isUpgraded },
       messenger: this.link.messenger,
       replicas: new Map([[1, { group: 1, isServing: true, requests: { sample: this.#sample }, leadership }]]),
       takeContended: () => this.#own,
@@ -89,7 +87,6 @@ describe('colocation of leaders', () => {
     'the partition is pinned': ({ list }) => Object.assign(list, { pinned: [1] }),
     'the partition is being merged': ({ list }) => Object.assign(list, { merging: { left: 2, right: 1 } }),
     'the coordinator is to have no replica': (scene) => Object.assign(scene, { replicas: [1, 4, 5] }),
-    'the cluster has an earlier version': (scene) => Object.assign(scene, { isUpgraded: false }),
   };
   for (const [name, arrange] of Object.entries(obstacles)) {
     it(`neither follows nor stays if ${name}`, () => {
@@ -102,12 +99,10 @@ describe('colocation of leaders', () => {
     });
   }
 
-  it('reports to the leader only if there are transactions, and not at an earlier cluster version', () => {
+  it('reports to the leader only if there are transactions', () => {
     const scene = Object.assign(new Scene(), { leader: 1 });
     scene.run(5_000, { requestsPerSecond: 1_000 });
     scene.run(ROUND_MS, OWN);
-    scene.isUpgraded = false;
-    scene.run(5_000, OWN);
     const payload = encodeAs('contendedRate', { group: 1, perSecond: 100 });
     assert.deepEqual(scene.link.sent, [{ to: 1, kind: kindNamed('contendedRate'), payload }]);
   });

@@ -4,7 +4,7 @@ import { ByteWriter } from '../../src/base/bytes.ts';
 import * as s from '../../src/base/schema.ts';
 import { defineMessage, type MessageSpec, versionsByKind } from '../../src/cluster/message-table.ts';
 import { Messenger } from '../../src/cluster/messenger.ts';
-import { BUILD_3, BUILD_5 } from '../doubles/builds.ts';
+import { BUILD_5 } from '../doubles/builds.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
 import { kindNamed } from './all-messages.ts';
 import { LinkDouble } from './link-double.ts';
@@ -62,10 +62,11 @@ describe('the table of messages', () => {
     assert.throws(() => defineMessage({ ...PLAIN, kind: kindNamed('raft') }), /two messages/);
   });
 
-  it('gives each message the version of its number or feature, which a build may not know', () => {
+  it('gives each message its version, or the oldest one that the build knows', () => {
     const kinds = ['raft', 'mergeStage', 'quiesced', 'diskSpace'].map((name) => kindNamed(name));
-    const versionsIn = (known: typeof BUILD_3): number[] => kinds.map((kind) => versionsByKind(known)[kind]);
-    assert.deepEqual(versionsIn(BUILD_5), [3, 4, 5, 0]);
-    assert.deepEqual(versionsIn(BUILD_3), [3, 4, 4, 0]);
+    assert.deepEqual(
+      kinds.map((kind) => versionsByKind(BUILD_5)[kind]),
+      [5, 5, 5, 0],
+    );
   });
 });

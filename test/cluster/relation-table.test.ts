@@ -9,18 +9,17 @@ const SPAN = { prefix: 'bull:', first: 10, last: 90 };
 
 describe('the table of related keys', () => {
   let nowMs: number;
-  let isShared: boolean;
   let text: { text: string; revision: number; isCurrent: boolean };
   let relations: KeyRelations;
 
   function start(): void {
     const clock = { wallMs: () => nowMs, monotonicMs: () => nowMs };
     const settings = { values: { 'balance-interval': 10_000 } };
-    relations = new KeyRelations({ clock, settings, text, isShared: () => isShared } as never);
+    relations = new KeyRelations({ clock, settings, text } as never);
   }
 
   beforeEach(() => {
-    [nowMs, isShared] = [1_000, true];
+    nowMs = 1_000;
     const replace = async (revision: number, next: string) =>
       Object.assign(text, { text: next, revision: revision + 1 });
     const refresh = async () => Object.assign(text, { isCurrent: true });
@@ -69,15 +68,6 @@ describe('the table of related keys', () => {
     start();
     assert.equal(relations.active(), null);
     assert.deepEqual([isKeptAfter(4 * MINUTE), isKeptAfter(2 * MINUTE)], [true, false]);
-  });
-
-  it('is not stored before the cluster version allows it', async () => {
-    isShared = false;
-    await use(HOUR);
-    assert.deepEqual([isKeptAfter(HOUR), text.revision], [true, 0]);
-    isShared = true;
-    await use(MINUTE, []);
-    assert.equal(text.revision, 1);
   });
 
   it('is seldom written for keys with random names, and still learns of a new application', async () => {

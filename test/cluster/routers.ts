@@ -33,7 +33,6 @@ export function routerOf(topology: LiveTopology, host: Partial<RouterHost> & Pic
     progress: { lastProgressTo: () => Number.NEGATIVE_INFINITY },
     alarm: { at: () => undefined },
     submitAcross: () => assert.fail('there is one partition'),
-    namesPipeline: () => true,
     sessionIsIdle: () => assert.fail('there is one partition'),
     leaderChanged: () => undefined,
     ...host,

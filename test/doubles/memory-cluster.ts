@@ -54,7 +54,7 @@ export type MemoryCommand = DataCommand & {
 
 export class MemoryCluster implements Cluster {
   readonly clusterId = 'c'.repeat(40);
-  readonly version = 3;
+  readonly version = 5;
   isReady = true;
   isRestoring = false;
   hasCaughtUp = true;
@@ -113,7 +113,6 @@ export class MemoryCluster implements Cluster {
   /** The settings of the server above this double. */
   nodeSettings = new Settings();
   readonly settings: Cluster['settings'] = {
-    areShared: true,
     set: (changes) => Promise.resolve(this.nodeSettings.set([...changes])),
     fileWasRewritten: () => Promise.resolve(),
   };
@@ -462,7 +461,7 @@ export function memoryNode(id: number, isSelf: boolean): NodeDescription {
     isConnected: true,
     state: 'active',
     zone: '',
-    newestVersion: 3,
+    newestVersion: 5,
   };
 }
 

@@ -1,17 +1,17 @@
 /** Cluster settings, and what the files of single nodes do to them and to the users. */
 import assert from 'node:assert/strict';
 import type { Disk } from '../../src/base/platform.ts';
-import { type KnownVersions, VERSIONS } from '../../src/cluster/versions.ts';
 import { Settings } from '../../src/config/live.ts';
 import { readStartRequest } from '../../src/config/parse.ts';
 import type { SettingValues } from '../../src/config/settings.ts';
 import { OK } from '../../src/resp/reply.ts';
 import { Scene, THREE } from './scene.ts';
 import { joined } from './small-cluster.ts';
+import { all, getter, method } from '../simulation/planted/patch.ts';
+import { SharedSettings } from '../../src/cluster/metadata/shared-settings.ts';
 
 type Values = Partial<SettingValues>;
 
-const LAST_RELEASE: KnownVersions = [VERSIONS[0], VERSIONS[1]];
 const BOUND = 'max-data-size';
 const CACHE: Values = { [BOUND]: 30_000, 'maxmemory-policy': 'allkeys-lru' };
 const ACL_FILE = '/data/users.acl';
@@ -36,6 +36,20 @@ const ask = async (node: string, words: string) => scene.ask(words, await scene.
 async function fill(count: number): Promise<void> {
   const client = await scene.cluster.client('n1');
   for (let i = 0; i < count; i++) assert.deepEqual(await client.call('SET', `key${i}`, 'x'.repeat(1_000)), OK);
+}
+
+/** Leaves stopped nodes with keys, but without shared settings, as releases up to 0.3.0 do. */
+async function fillWithoutSettings(): Promise<void> {
+  // With slow disks, the nodes need a while to agree.
+  scene = new Scene({ members: THREE, latencyMs: 1, syncMs: 40 });
+  const restore = all(
+    method(SharedSettings.prototype, 'look', () => () => undefined),
+    getter(SharedSettings.prototype, 'isCurrent', () => () => true),
+  );
+  await start(everywhere({}))
+    .then(() => fill(60))
+    .then(() => scene.close())
+    .finally(restore);
 }
 
 describe('a cluster setting', () => {
@@ -116,55 +130,21 @@ describe('a cluster setting', () => {
     assert.deepEqual(valuesOf(BOUND), [30_000, 30_000, 30_000]);
   });
 
-  it('belongs to each node until the upgrade ends, which evicts nothing if they disagree', async () => {
-    for (const name of THREE) scene.cluster.builds.set(name, LAST_RELEASE);
-    const given = { n1: { ...CACHE, [BOUND]: 2 ** 20 }, n2: CACHE, n3: CACHE };
-    await start(given);
-    await fill(60);
-    for (const [name, values] of Object.entries(given)) {
-      assert.deepEqual(new Set(valuesOf(BOUND)), new Set([30_000, 2 ** 20]));
-      scene.cluster.builds.delete(name);
-      await start({ [name]: values });
-      if (name === 'n1') assert.deepEqual(await ask('n1', 'CONFIG SET merge-size 5'), OK);
-    }
-    assert.deepEqual([...valuesOf(BOUND), ...valuesOf('merge-size')], [2 ** 20, 2 ** 20, 2 ** 20, 5, 5, 5]);
-    assert.equal(await ask('n2', 'DBSIZE'), 60);
-  });
-
   for (const [others, values, bound] of [
     ['a higher one', { ...CACHE, [BOUND]: 2 ** 20 }, 2 ** 20],
     ['none', {}, 0],
   ] as const) {
     it(`loses no key in an upgrade from 0.2.0 if the first node has a low bound, and the others have ${others}`, async () => {
-      // With slow disks, the nodes need a while to agree.
-      scene = new Scene({ members: THREE, latencyMs: 1, syncMs: 40 });
-      // That release has no eviction, so the low bound first comes into force with the upgrade.
-      for (const name of THREE) scene.cluster.builds.set(name, [VERSIONS[0]]);
-      const given = { n1: CACHE, n2: values, n3: values };
-      await start(given);
-      await fill(60);
-      for (const name of THREE) {
-        scene.cluster.builds.delete(name);
-        await start({ [name]: given[name] });
-      }
+      await fillWithoutSettings();
+      await start({ n1: CACHE, n2: values, n3: values });
       assert.deepEqual(valuesOf(BOUND), [bound, bound, bound]);
       assert.equal(await ask('n2', 'DBSIZE'), 60);
     });
   }
 
   it('loses no key to the low bound of one node while the offer of a third is missing', async () => {
-    scene = new Scene({ members: THREE, latencyMs: 1, syncMs: 40 });
-    for (const name of THREE) scene.cluster.builds.set(name, [VERSIONS[0]]);
-    const given = { n1: CACHE, n2: {}, n3: {} };
-    await start(given);
-    await fill(60);
-    for (const name of THREE) scene.cluster.builds.delete(name);
-    await start({ n2: {} });
-    await start({ n3: {} });
-    const restarted = start({ n1: CACHE }).catch(() => undefined);
-    await scene.cluster.time.until(() => [...scene.nodes.values()].some(({ cluster }) => cluster.version >= 5));
-    scene.isolate('n3');
-    await restarted;
+    await fillWithoutSettings();
+    await start({ n1: CACHE, n2: {} });
     await scene.cluster.time.pass(20_000);
     assert.equal(await ask('n2', 'DBSIZE'), 60);
   });

@@ -2,11 +2,11 @@
 import { strict as assert } from 'node:assert';
 import type { KnownVersions } from '../../src/cluster/versions.ts';
 import { OK } from '../../src/resp/reply.ts';
-import { BUILD_3, BUILD_4, BUILD_5, formatOn } from '../doubles/builds.ts';
+import { BUILD_5, BUILD_6, BUILD_7, formatOn } from '../doubles/builds.ts';
 import { LEFT, Scene, THREE } from './scene.ts';
 import { CLUSTER_PORT } from './small-cluster.ts';
 
-const TOO_EARLY = 'TRYAGAIN a member is away, or runs an earlier build';
+const NEWER = 'KAHUNA.LOCK LIST 0 WITHIN *';
 const JOINING = { 'initial-cluster': [], 'cluster-host': 'n4', 'cluster-port': CLUSTER_PORT };
 const BY_N1 = { ...JOINING, join: [{ host: 'n1', port: CLUSTER_PORT }] };
 
@@ -28,119 +28,120 @@ describe('the version of a cluster', () => {
   };
 
   it('stays while one member runs the earlier build, and so do the formats and the features', async () => {
-    await begin(BUILD_4, BUILD_4, BUILD_3);
+    await begin(BUILD_6, BUILD_6, BUILD_5);
     await scene.cluster.time.pass(5_000);
     assert.deepEqual(
       [versions(), formats()],
       [
-        [3, 3, 3],
-        [6, 6, 6],
+        [5, 5, 5],
+        [8, 8, 8],
       ],
     );
-    assert.equal(await scene.ask('KAHUNA.CLUSTER MERGE 1 2'), TOO_EARLY);
-    await restart('n2', BUILD_3);
+    for (const words of [NEWER, "EVAL return(redis.call('KAHUNA.LOCK','LIST',0,'WITHIN','*')) 0"])
+      assert.match(String(await scene.ask(words)), /needs cluster version 6/);
+    await restart('n2', BUILD_5);
     assert.deepEqual(await scene.ask('SET k v'), OK);
     await scene.close();
   });
 
   it('stays while a member is down, whichever build that ran last', async () => {
-    await begin(BUILD_4, BUILD_3, BUILD_4);
+    await begin(BUILD_6, BUILD_5, BUILD_6);
     await scene.stop('n3');
-    await restart('n2', BUILD_4);
+    await restart('n2', BUILD_6);
     await scene.cluster.time.pass(5_000);
-    assert.deepEqual(formats(), [6, 6, 6]);
-    await restart('n3', BUILD_3);
-    assert.deepEqual(versions(), [3, 3, 3]);
+    assert.deepEqual(formats(), [8, 8, 8]);
+    await restart('n3', BUILD_5);
+    assert.deepEqual(versions(), [5, 5, 5]);
     await scene.close();
   });
 
   it('rises to the newest one that all members know, and brings its format and its features', async () => {
-    await begin(BUILD_5, BUILD_5, BUILD_3);
-    await restart('n3', BUILD_4);
-    await reaches(4);
-    assert.deepEqual(formats(), [7, 7, 7]);
-    await scene.merge();
-    assert.match(String(await scene.ask('INFO kahuna')), /\r\ncluster_version:4\r\nnode_newest_version:5\r\n/);
+    await begin(BUILD_7, BUILD_7, BUILD_5);
+    await restart('n3', BUILD_6);
+    await reaches(6);
+    assert.deepEqual(formats(), [9, 9, 9]);
+    assert.ok(Array.isArray(await scene.ask(NEWER)));
+    assert.match(String(await scene.ask('INFO kahuna')), /\r\ncluster_version:6\r\nnode_newest_version:7\r\n/);
     assert.deepEqual(
       scene.nodes
         .get('n1')
         .cluster.nodes()
         .map(({ newestVersion }) => newestVersion),
-      [5, 5, 4],
+      [7, 7, 6],
     );
-    await restart('n3', BUILD_5);
-    await reaches(5);
+    await restart('n3', BUILD_7);
+    await reaches(7);
     await scene.close();
   });
 
   it('is known after a power cut, before any other node is', async () => {
-    await begin(BUILD_5, BUILD_5, BUILD_5);
-    await reaches(5);
+    await begin(BUILD_7, BUILD_7, BUILD_7);
+    await reaches(7);
     for (const name of THREE) await scene.stop(name);
     scene.cluster.machine('n2').disk.crash('none');
     await scene.start('n2');
-    assert.deepEqual(versions(), [5]);
+    assert.deepEqual(versions(), [7]);
     await scene.close();
   });
 
   it('is at once the newest one on a single node', async () => {
-    scene = await Scene.start({ builds: { n1: BUILD_3 } });
-    await restart('n1', BUILD_5);
-    assert.deepEqual([versions(), formatOn(scene.cluster.machine('n1').device)], [[5], 7]);
+    scene = await Scene.start({ builds: { n1: BUILD_5 } });
+    await restart('n1', BUILD_7);
+    assert.deepEqual([versions(), formatOn(scene.cluster.machine('n1').device)], [[7], 9]);
     await scene.close();
   });
 
   it('is stored by a node before that takes anything which was written at it', async () => {
-    await begin(BUILD_4, BUILD_4, BUILD_3);
+    await begin(BUILD_6, BUILD_6, BUILD_5);
     await scene.stop('n3');
     const { disk } = scene.cluster.machine('n3');
     const release = disk.holdNext({ kind: 'writeFileAtomically' });
-    await restart('n3', BUILD_4);
-    await scene.cluster.time.until(() => scene.nodes.get('n1').cluster.version === 4);
+    await restart('n3', BUILD_6);
+    await scene.cluster.time.until(() => scene.nodes.get('n1').cluster.version === 6);
     await scene.cluster.time.pass(500);
     const { lastIndex } = scene.replicaAt('n3', 1);
     assert.deepEqual(await scene.ask(`SET ${LEFT}k v`), OK);
     await scene.cluster.time.pass(500);
-    assert.deepEqual([formats(), scene.replicaAt('n3', 1).lastIndex], [[7, 7, 6], lastIndex]);
+    assert.deepEqual([formats(), scene.replicaAt('n3', 1).lastIndex], [[9, 9, 8], lastIndex]);
     release();
     await scene.cluster.time.until(() => scene.replicaAt('n3', 1).lastIndex > lastIndex);
-    assert.deepEqual(formats(), [7, 7, 7]);
+    assert.deepEqual(formats(), [9, 9, 9]);
     await scene.close();
   });
 
   it('is stored when the disk works again', async () => {
-    await begin(BUILD_4, BUILD_4, BUILD_3);
+    await begin(BUILD_6, BUILD_6, BUILD_5);
     scene.cluster.machine('n2').disk.failNext({ kind: 'writeFileAtomically', code: 'ENOSPC' });
-    await restart('n3', BUILD_4);
-    await reaches(4);
+    await restart('n3', BUILD_6);
+    await reaches(6);
     assert.ok(scene.cluster.events.includes('n2 warn the version of the cluster was not stored'));
     await scene.close();
   });
 
   it('reaches a node that has lost its disk', async () => {
-    await begin(BUILD_4, BUILD_4, BUILD_4);
-    await reaches(4);
+    await begin(BUILD_6, BUILD_6, BUILD_6);
+    await reaches(6);
     await scene.stop('n3');
     scene.cluster.wipe('n3');
-    await restart('n3', BUILD_4);
+    await restart('n3', BUILD_6);
     assert.deepEqual(
       [versions(), formats()],
       [
-        [4, 4, 4],
-        [7, 7, 7],
+        [6, 6, 6],
+        [9, 9, 9],
       ],
     );
     await scene.close();
   });
 
   describe('keeps out a build that does not know it', () => {
-    const OUTDATED = /the cluster has version 5, and this build knows versions up to 4: upgrade this node/;
+    const OUTDATED = /the cluster has version 7, and this build knows versions up to 6: upgrade this node/;
 
     beforeEach(async () => {
-      await begin(BUILD_5, BUILD_5, BUILD_5);
-      await reaches(5);
+      await begin(BUILD_7, BUILD_7, BUILD_7);
+      await reaches(7);
       await scene.stop('n3');
-      scene.cluster.builds.set('n3', BUILD_4).set('n4', BUILD_4);
+      scene.cluster.builds.set('n3', BUILD_6).set('n4', BUILD_6);
     });
 
     afterEach(async () => {
@@ -175,11 +176,11 @@ describe('the version of a cluster', () => {
     });
 
     it('that wants to join', async () => {
-      await assert.rejects(scene.cluster.start('n4', {}, BY_N1), /earlier build, which does not know version 5/);
+      await assert.rejects(scene.cluster.start('n4', {}, BY_N1), /earlier build, which does not know version 7/);
       scene.cluster.wipe('n4');
-      scene.cluster.builds.set('n4', BUILD_5);
+      scene.cluster.builds.set('n4', BUILD_7);
       scene.nodes.set('n4', await scene.cluster.start('n4', {}, BY_N1));
-      assert.deepEqual(versions(), [5, 5, 5]);
+      assert.deepEqual(versions(), [7, 7, 7]);
     });
   });
 });

@@ -7,7 +7,6 @@ import type { SettingValues } from '../../src/config/settings.ts';
 import type { RunningNode } from '../../src/node/compose.ts';
 import { ErrorReply, type Reply } from '../../src/resp/reply.ts';
 import { EphemeralClass } from '../../src/cluster/ephemeral/ephemeral-class.ts';
-import { BUILD_3, BUILD_4 } from '../doubles/builds.ts';
 import { method } from '../simulation/planted/patch.ts';
 import { plain } from '../simulation/workloads/stage.ts';
 import { CLUSTER_PORT, SmallCluster, type TestClient } from './small-cluster.ts';
@@ -477,19 +476,6 @@ describe('the ephemeral class', () => {
       await start('n2', { 'cluster-host': 'n2', join: [{ host: 'n3', port: CLUSTER_PORT }] });
       await restored('n2');
       assert.equal(await (await connect('n2', '255'))('GET k'), '1');
-    });
-
-    it('is refused while a member runs an earlier build, which hears of no leader, and served after its upgrade', async () => {
-      await begin(3, {}, { n1: BUILD_4, n2: BUILD_4, n3: BUILD_3 });
-      const client = await connect('n1', '255');
-      assert.match(await client('SET k 1'), /^TRYAGAIN a member runs an earlier build/);
-      await world.time.pass(5_000);
-      assert.equal(statusOf('n3').leader, 0);
-      await stop('n3');
-      world.builds.set('n3', BUILD_4);
-      await start('n3');
-      await world.time.until(() => nodes.get('n1').cluster.version === 4);
-      assert.equal(await client('SET k 1'), 'OK');
     });
   });
 });

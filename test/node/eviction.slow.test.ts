@@ -6,7 +6,6 @@ import type { SettingValues } from '../../src/config/settings.ts';
 import { DATA_FULL, DATA_FULL_OF_LOCKS, DATA_TOO_LARGE } from '../../src/resp/data-size-errors.ts';
 import { ErrorReply, NULL_ARRAY, OK, type Reply } from '../../src/resp/reply.ts';
 import { open } from '../backup/virtual-cluster.ts';
-import { BUILD_3, BUILD_4 } from '../doubles/builds.ts';
 import { Disaster } from '../recovery/disaster.ts';
 import { LOCK_SCRIPTS } from './lock-scripts.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
@@ -357,7 +356,6 @@ describe('max-data-size', () => {
       const locks = await takeLocks(call);
       const { id } = await backup({});
       const restored = await open({ values: { partitions: 2 } });
-      await restored.cluster.time.until(() => restored.node.hasFeature('eviction'));
       await restored.cluster.finished(
         loadEntries(restored.node.backups, readBackup(store, await mustFindChain(store, id))),
       );
@@ -372,21 +370,5 @@ describe('max-data-size', () => {
       const recovered = await old.recover(['n2']);
       await mustKeepOnly(recovered.call, (ms) => recovered.time.pass(ms), locks);
     });
-  });
-
-  it('waits until no member runs release 0.2.0, and marks no key before', async () => {
-    const values = { 'maxmemory-policy': 'allkeys-lru' } as const;
-    const scene = await Scene.start({ members: THREE, values, builds: { n1: BUILD_4, n2: BUILD_4, n3: BUILD_3 } });
-    assert.match(String(await scene.ask('CONFIG SET max-data-size 1')), /needs cluster version 4/);
-    await pipeline(scene, ['SET k v NX EX 9000', `MSETEX 2 ${LEFT} v ${RIGHT} v NX EX 9000`]);
-    await scene.cluster.finished(scene.nodes.get('n1').cluster.settings.set(new Map([['max-data-size', '1']])));
-    await scene.cluster.time.pass(1_000);
-    assert.equal(scene.nodes.get('n1').cluster.dataSize.state, 'upgrading');
-    assert.equal(await scene.ask('DBSIZE'), 3);
-    await scene.stop('n3');
-    scene.cluster.builds.set('n3', BUILD_4);
-    await scene.start('n3');
-    assert.equal(await sizeOf(scene), 0);
-    await scene.close();
   });
 });

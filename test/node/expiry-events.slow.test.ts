@@ -3,8 +3,8 @@ import { strict as assert } from 'node:assert';
 import { EPHEMERAL_GROUP } from '../../src/base/ids.ts';
 import { OK, type Reply } from '../../src/resp/reply.ts';
 import { EPHEMERAL_DATABASE } from '../../src/values/value.ts';
-import { BUILD_3, BUILD_4 } from '../doubles/builds.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
+import { VERSIONS } from '../../src/cluster/versions.ts';
 
 const TTL_MS = 20_000;
 const LATE_MS_MAX = 100;
@@ -73,11 +73,12 @@ describe('an expiry is announced on time', () => {
   }
 
   it('if its key was stored before the cluster had an index', async () => {
-    const scene = await Scene.start({ members: THREE, values, builds: { n1: BUILD_3, n2: BUILD_3, n3: BUILD_3 } });
+    const old = [{ ...VERSIONS[0], dataFormat: 6 }] as const;
+    const scene = await Scene.start({ members: THREE, values, builds: { n1: old, n2: old, n3: old } });
     await scene.ask(`SET k v PX ${TTL_MS}`);
     const dueMs = scene.cluster.time.monotonicMs() + TTL_MS;
     await scene.close();
-    for (const name of THREE) scene.cluster.builds.set(name, BUILD_4);
+    for (const name of THREE) scene.cluster.builds.set(name, [...old, VERSIONS[1]]);
     await scene.startAll();
     await mustAnnounce(scene, dueMs, 0);
   });

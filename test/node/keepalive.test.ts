@@ -11,7 +11,6 @@ import {
 import type { ServerComponents } from '../../src/server/server-components.ts';
 import type { Session } from '../../src/server/session/session.ts';
 import { STALL } from '../../src/server/session/stall.ts';
-import { BUILD_3 } from '../doubles/builds.ts';
 import type { MemoryConnection } from '../doubles/memory-network.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
 import type { SmallClusterOptions, TestClient } from './small-cluster.ts';
@@ -147,8 +146,8 @@ describe('a lease with KEEPALIVE', () => {
     assert.deepEqual([await isHeld(), holder.isClosed], [false, false]);
   });
 
-  it('outlasts the loss of the leader, in a cluster of an earlier version too', async () => {
-    await start({ builds: Object.fromEntries(THREE.map((name) => [name, BUILD_3])) });
+  it('outlasts the loss of the leader', async () => {
+    await start({});
     assert.equal(await ask(`KAHUNA.LOCK ACQUIRE ${R} a PX 10000 KEEPALIVE`), 1);
     scene.isolate('n2');
     await pass(15_000);

@@ -1,10 +1,9 @@
 /** The locks of libraries: their tokens, fences by owner, and `lock-keys`. Complete nodes in virtual time. */
 import { strict as assert } from 'node:assert';
 import { NOT_OWNER, UNKNOWN_TOKEN } from '../../src/commands/locks/errors.ts';
-import { ErrorReply, OK, type Reply } from '../../src/resp/reply.ts';
-import { BUILD_3, BUILD_4 } from '../doubles/builds.ts';
+import { ErrorReply, type Reply } from '../../src/resp/reply.ts';
 import { LOCK_SCRIPTS, OTHER_SCRIPTS, UNCLEAR_LOCK_SCRIPTS } from './lock-scripts.ts';
-import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
+import { LEFT, RIGHT, Scene } from './scene.ts';
 
 const LOCK = `${LEFT}lock`;
 const LEASE_MS = 60_000;
@@ -209,20 +208,5 @@ describe('the locks of libraries', () => {
     assert.equal(await fenced('OWNER first'), NOT_OWNER.text);
     await scene.ask(`KAHUNA.LOCK RELEASE ${LOCK} second`);
     assert.equal(await fenced('OWNER first'), NOT_OWNER.text);
-  });
-
-  it('are recognized once all members are upgraded', async () => {
-    scene = await Scene.start({ members: THREE, builds: { n1: BUILD_4, n2: BUILD_4, n3: BUILD_3 } });
-    assert.equal(await take(LOCK_SCRIPTS.hash, 'me'), 1);
-    assert.equal(await scene.ask(`KAHUNA.LOCK TOKEN ${LOCK}`), 0);
-    assert.match(String(await tokenOf('me')), /needs cluster version/);
-    assert.match(String(await scene.ask(`KAHUNA.FENCE ${LOCK} OWNER me`)), /needs cluster version/);
-    await scene.stop('n3');
-    scene.cluster.builds.set('n3', BUILD_4);
-    await scene.start('n3');
-    await scene.cluster.time.until(() => [...scene.nodes.values()].every(({ cluster }) => cluster.version === 4));
-    await take(LOCK_SCRIPTS.hash, 'me', 'later');
-    assert.equal(typeof (await tokenOf('me', 'later')), 'number');
-    assert.deepEqual(await scene.ask('KAHUNA.FENCE later OWNER me'), OK);
   });
 });

@@ -1,7 +1,6 @@
 /** What operators see of locks and can do to them, on complete nodes. The leader of LEFT is not the client's node. */
 import { strict as assert } from 'node:assert';
 import { NULL_ARRAY, OK, type Reply } from '../../src/resp/reply.ts';
-import { BUILD_3, BUILD_4 } from '../doubles/builds.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
 import type { SmallClusterOptions } from './small-cluster.ts';
 
@@ -157,14 +156,6 @@ describe('the holders of locks', () => {
         [first.address, 'first'],
         [second.address, 'x'.repeat(64)],
       ]);
-    });
-
-    it('only once all members can read them, and BREAK waits for that too', async () => {
-      await start({ builds: { n1: BUILD_4, n2: BUILD_4, n3: BUILD_3 } });
-      await scene.ask(acquire);
-      await scene.ask(`KAHUNA.LOCK MACQUIRE 2 ${R}2 ${RIGHT}r ann PX 60000`);
-      for (const name of [R, `${R}2`]) assert.deepEqual(clientOf(await info(name)), [null, null]);
-      assert.match(String(await scene.ask(`KAHUNA.LOCK BREAK ${R}`)), /needs cluster version 5/);
     });
   });
 

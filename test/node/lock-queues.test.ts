@@ -4,7 +4,6 @@ import { RESOURCES_MAX } from '../../src/commands/locks/arguments.ts';
 import { givesWay, nextChangeMs } from '../../src/partition/leader/locks/giving-way.ts';
 import { PLACE_KEPT_MS, QUEUE_COPY_DELAY_MS } from '../../src/partition/limits.ts';
 import { NULL_ARRAY, OK, type Reply } from '../../src/resp/reply.ts';
-import { BUILD_3, BUILD_4 } from '../doubles/builds.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
 import type { SmallClusterOptions, TestClient } from './small-cluster.ts';
 
@@ -428,19 +427,5 @@ describe('the queue of a lock or a semaphore', () => {
     for (const words of ['KAHUNA.ASOF OFF', 'AUTH ann x']) await scene.ask(words);
     for (const words of [info, permits('b', 1)]) assert.match(String(await scene.ask(words)), /^NOPERM/);
     assert.equal(await scene.ask('KAHUNA.SEMAPHORE ACQUIRE mine b PX 9 LIMIT 1'), 1);
-  });
-
-  it('is not written, and nothing is shared, while a member runs release 0.2.0', async () => {
-    await start({ builds: { n1: BUILD_4, n2: BUILD_4, n3: BUILD_3 } });
-    const script = (keys: string): string =>
-      `EVAL return(redis.call('KAHUNA.LOCK','ACQUIRE',KEYS[1],'a','PX',9,'SHARED')) ${keys}`;
-    for (const words of [permits('a', 1), lock('a', 'SHARED'), script(`1 ${R}`), script(`2 ${R} ${RIGHT}k`)])
-      assert.match(String(await scene.ask(words)), /needs cluster version 4/);
-    assert.match(String(await exec(permits('a', 1))), /^EXECABORT/);
-    assert.equal(await scene.ask(lock('a')), 1);
-    const b = await waiter('n1', lock('b'));
-    assert.equal(((await scene.ask(`KAHUNA.LOCK WAITERS ${R}`)) as Reply[][])[0].at(-1), 0);
-    await release('a');
-    assert.deepEqual(tokens(b), [2]);
   });
 });

@@ -5,7 +5,6 @@ import { OK, type Reply } from '../../src/resp/reply.ts';
 import { floorNameOfSlot } from '../../src/values/locks/floors.ts';
 import { Lock } from '../../src/values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../src/values/value.ts';
-import { BUILD_3, BUILD_4 } from '../doubles/builds.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
 
 const RECORDS_MAX = 20;
@@ -123,11 +122,5 @@ describe('the records of locks', () => {
     await useOnce(both);
     assert.equal(await recordCount(), 1);
     assert.deepEqual(await scene.ask(`KAHUNA.LOCK MACQUIRE 2 ${both.join(' ')} me PX 9000`), [2, 2]);
-  });
-
-  it('all stay while a member would not read the floors', async () => {
-    scene = await Scene.start({ members: THREE, values, builds: { n1: BUILD_4, n2: BUILD_4, n3: BUILD_3 } });
-    await useOnce(names(100));
-    assert.equal(await recordCount(), 100);
   });
 });

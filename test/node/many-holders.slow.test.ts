@@ -1,12 +1,13 @@
 /** Shared locks and semaphores whose holders are stored in pages, on complete nodes. */
 import { strict as assert } from 'node:assert';
 import { slotOfKey } from '../../src/base/slots.ts';
-import { VERSIONS } from '../../src/cluster/versions.ts';
 import { NULL_ARRAY, OK, type Reply } from '../../src/resp/reply.ts';
 import { encodePageKey, encodeRecordKey } from '../../src/storage/data/keys.ts';
 import { LOCK_NAMESPACE } from '../../src/values/value.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
 import type { TestClient } from './small-cluster.ts';
+import { getter } from '../simulation/planted/patch.ts';
+import { Grants } from '../../src/values/locks/grants.ts';
 
 const R = `${LEFT}r`;
 /** So many that a new leader reads their pages in the background. */
@@ -128,18 +129,12 @@ describe('a resource with many holders', () => {
     assert.deepEqual(await scene.ask(`KAHUNA.LOCK INFO ${R} EPHEMERAL`), NULL_ARRAY);
   });
 
-  it('has no pages while a member runs release 0.3.0, and gets them with the first change after the upgrade', async () => {
-    const released = [VERSIONS[0], VERSIONS[1]] as const;
-    scene = await Scene.start({ members: THREE, builds: { n3: released } });
+  it('gets pages with its first change if release 0.3.0 has stored it without', async () => {
+    scene = await Scene.start({ members: THREE });
     await scene.lead('n1', 1);
-    await fill(permit);
+    const restore = getter(Grants.prototype, 'isBalanced', () => () => true);
+    await fill(permit).finally(restore);
     assert.equal(await hasPages('n1'), false);
-    await scene.stop('n3');
-    scene.cluster.builds.delete('n3');
-    await scene.start('n3');
-    await scene.cluster.time.until(() =>
-      [...scene.nodes.values()].every(({ cluster }) => cluster.hasFeature('lockPages')),
-    );
     assert.equal(await scene.ask(`KAHUNA.SEMAPHORE EXTEND ${R} o9 PX 600000`), 9);
     assert.equal(await hasPages('n1'), true);
     await scene.lead('n3', 1);

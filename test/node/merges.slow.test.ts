@@ -7,7 +7,6 @@ import { COLD_ROUNDS } from '../../src/cluster/rebalancing/cold-pairs.ts';
 import { MERGE_STAGES } from '../../src/cluster/rebalancing/merge-stages.ts';
 import type { RunningNode } from '../../src/node/compose.ts';
 import { OK, type Reply } from '../../src/resp/reply.ts';
-import { BUILD_3, BUILD_4 } from '../doubles/builds.ts';
 import { method } from '../simulation/planted/patch.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
 
@@ -278,21 +277,7 @@ describe('a merge', () => {
         .cluster.nodes()
         .some(({ isConnected }) => !isConnected),
     );
-    assert.equal(await merge('2 3'), 'TRYAGAIN a member is away, or runs an earlier build');
-    await scene.close();
-  });
-
-  it('is refused while a member cannot read merged partitions, and allowed after its upgrade', async () => {
-    const scene = await Scene.start({ members: THREE, builds: { n1: BUILD_4, n2: BUILD_4, n3: BUILD_3 } });
-    const { cluster } = scene.nodes.get('n1');
-    const areConnected = (): boolean => cluster.nodes().every(({ isConnected }) => isConnected);
-    assert.ok(areConnected());
-    assert.equal(await scene.ask('KAHUNA.CLUSTER MERGE 1 2'), 'TRYAGAIN a member is away, or runs an earlier build');
-    await scene.stop('n3');
-    scene.cluster.builds.set('n3', BUILD_4);
-    scene.nodes.set('n3', await scene.cluster.start('n3'));
-    await scene.cluster.time.until(() => areConnected() && cluster.version === 4);
-    await scene.merge();
+    assert.equal(await merge('2 3'), 'TRYAGAIN a member is away');
     await scene.close();
   });
 

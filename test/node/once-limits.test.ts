@@ -1,6 +1,5 @@
 /** The room that the records of KAHUNA.ONCE may take, and their deletion. Complete nodes in virtual time. */
 import { strict as assert } from 'node:assert';
-import { VERSIONS } from '../../src/cluster/versions.ts';
 import { OK } from '../../src/resp/reply.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
 import type { TestClient } from './small-cluster.ts';
@@ -71,24 +70,6 @@ describe('the limits of KAHUNA.ONCE', () => {
     await scene.cluster.time.pass(1_500);
     assert.ok((await dataSize()) < 50_000);
     assert.deepEqual(await scene.ask(`KAHUNA.ONCE ${LEFT}id SET k v`, alice), OK);
-  });
-
-  it('begin to count records when the last member is upgraded', async () => {
-    await scene.close();
-    scene = new Scene({ members: THREE, values: { 'max-data-size': MB } });
-    const { cluster, nodes } = scene;
-    cluster.builds.set('n3', [VERSIONS[0], VERSIONS[1]]);
-    await scene.startAll();
-    await lead('n1');
-    await bound();
-    assert.equal(await fill(scene.client), 'none');
-    assert.ok((await dataSize()) < 50_000);
-    await nodes.get('n3').close();
-    cluster.builds.delete('n3');
-    nodes.set('n3', await cluster.start('n3'));
-    await cluster.time.until(() => nodes.get('n1').cluster.version >= 5);
-    await cluster.time.pass(1_500);
-    assert.ok((await dataSize()) > MB);
   });
 
   it('keep the records of many users within max-data-size', async () => {

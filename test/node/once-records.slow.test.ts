@@ -5,7 +5,6 @@ import { loadEntries } from '../../src/backup/load.ts';
 import { OK } from '../../src/resp/reply.ts';
 import { ONCE_NAMESPACE } from '../../src/values/value.ts';
 import { open } from '../backup/virtual-cluster.ts';
-import { BUILD_3, BUILD_4 } from '../doubles/builds.ts';
 import { Disaster } from '../recovery/disaster.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
 
@@ -82,20 +81,6 @@ describe('the records of KAHUNA.ONCE', () => {
   it('can be written as soon as a new cluster is ready', async () => {
     const scene = await Scene.start({ members: THREE, latencyMs: 20 });
     assert.equal(scene.nodes.get('n1').cluster.version, 3);
-    assert.equal(await scene.ask('KAHUNA.ONCE id INCR k'), 1);
-    await scene.close();
-  });
-
-  it('are written only once no member runs release 0.2.0', async () => {
-    const scene = await Scene.start({ members: THREE, builds: { n1: BUILD_4, n2: BUILD_4, n3: BUILD_3 } });
-    assert.match(
-      String(await scene.ask('KAHUNA.ONCE id INCR k')),
-      /^ERR This call of KAHUNA.ONCE needs cluster version 4/,
-    );
-    await scene.stop('n3');
-    scene.cluster.builds.set('n3', BUILD_4);
-    await scene.start('n3');
-    await scene.cluster.time.until(() => [...scene.nodes.values()].every(({ cluster }) => cluster.version === 4));
     assert.equal(await scene.ask('KAHUNA.ONCE id INCR k'), 1);
     await scene.close();
   });

@@ -56,7 +56,7 @@ describe('release 0.1.0 as a member', () => {
 
   it('ends a new node before that opens its directory', async () => {
     await playRelease(3);
-    const message = /^cannot work with n3 at n3:7101: .* such as release 0\.1\.0: stop all nodes/;
+    const message = /^cannot work with n3 at n3:7101: .* upgrade all nodes to 0\.4\.0 first, or stop them all/;
     const openedCount = (): number => scene.cluster.events.filter((line) => line.endsWith('was opened')).length;
     const before = openedCount();
     await assert.rejects(scene.start('n2'), { reason: 'incompatible', message });
@@ -77,7 +77,7 @@ describe('release 0.1.0 as a member', () => {
     assert.deepEqual(formats(), [1, 1, 1]);
     await Promise.all([starting, scene.start('n1')]);
     await scene.heal();
-    assert.deepEqual(formats(), [6, 1, 6]);
+    assert.deepEqual(formats(), [8, 1, 8]);
     await scene.start('n2');
     await scene.heal();
     assert.equal(await scene.ask('GET k', await scene.cluster.client('n2')), 'v');

@@ -1,6 +1,5 @@
 /** CLIENT TRACKING remembers the keys that a script reads, wherever the script runs. */
 import assert from 'node:assert/strict';
-import { VERSIONS } from '../../src/cluster/versions.ts';
 import { READ_KEYS_MAX } from '../../src/commands/scripts/read-keys.ts';
 import { PushReply } from '../../src/resp/reply.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
@@ -85,12 +84,5 @@ describe('CLIENT TRACKING of scripts', () => {
       assert.deepEqual(await invalidated(), ['everything']);
       await reader.call('KAHUNA.TX', 'ROLLBACK');
     });
-  });
-
-  it('follows the declared keys while a node runs release 0.2.0', async () => {
-    await start({ builds: { n2: [VERSIONS[0]] } });
-    await reader.call('EVAL', READ, '1', A, B);
-    assert.deepEqual(await changeAll(), [A]);
-    await scene.close();
   });
 });

@@ -1,7 +1,6 @@
 /** Sentinel discovery while nodes fail, leave and freeze. Complete nodes in one virtual time. */
 import assert from 'node:assert/strict';
 import type { SettingValues } from '../../src/config/settings.ts';
-import { VERSIONS } from '../../src/cluster/versions.ts';
 import { OK, type PushReply } from '../../src/resp/reply.ts';
 import { Scene, THREE } from './scene.ts';
 import type { TestClient } from './small-cluster.ts';
@@ -158,17 +157,6 @@ describe('the sentinels of a cluster', () => {
     assert.equal(await epoch(), first);
     await shutDown('n1');
     assert.ok((await epoch()) > first);
-  });
-
-  it('name the leader beside a node of release 0.3.0, which knows no appointments', async () => {
-    scene = new Scene({ members: THREE, latencyMs: 2, values: { partitions: 1 } });
-    scene.cluster.builds.set('n3', [VERSIONS[0], VERSIONS[1]]);
-    await scene.startAll();
-    for (const name of ['n1', 'n2']) {
-      await scene.lead(name, 1);
-      await scene.cluster.time.pass(50);
-      assert.equal(await agreed(...THREE), name);
-    }
   });
 
   it('name the next leader to a client that asks right after the master has died', async () => {

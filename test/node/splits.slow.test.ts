@@ -133,7 +133,7 @@ describe('a split', () => {
     await cluster.time.until(() => nodes[0].cluster.nodes().some(({ isConnected }) => !isConnected));
     const reply = await client.call('KAHUNA.CLUSTER', 'SPLIT', '1');
     assert.ok(reply instanceof ErrorReply);
-    assert.equal(reply.text, 'TRYAGAIN a member is away, or runs an earlier build');
+    assert.equal(reply.text, 'TRYAGAIN a member is away');
     await Promise.all(nodes.map((node) => cluster.finished(node.close(0))));
   });
 

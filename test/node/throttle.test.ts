@@ -1,8 +1,7 @@
 /** Rate limits and updates of sequences on complete nodes, in virtual time. */
 import { strict as assert } from 'node:assert';
 import { OK, type Reply } from '../../src/resp/reply.ts';
-import { BUILD_3, BUILD_4 } from '../doubles/builds.ts';
-import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
+import { LEFT, RIGHT, Scene } from './scene.ts';
 
 const limitOf = (key: string): string => `KAHUNA.THROTTLE ${key} 1 1 3600`;
 
@@ -35,13 +34,5 @@ describe('rate limits and updates of sequences', () => {
     assert.deepEqual(await scene.ask('KAHUNA.SEQ UPDATE own NOMAX'), OK);
     for (const words of [limitOf('seen'), 'CL.THROTTLE seen 1 1 1', 'KAHUNA.SEQ UPDATE seen NOMAX'])
       assert.match(String(await scene.ask(words)), /^NOPERM .*key/);
-  });
-
-  it('are refused while a member runs release 0.2.0', async () => {
-    scene = await Scene.start({ members: THREE, builds: { n1: BUILD_4, n2: BUILD_4, n3: BUILD_3 } });
-    await scene.ask('KAHUNA.SEQ CREATE s');
-    const script = "EVAL return(redis.call('KAHUNA.SEQ','UPDATE',KEYS[1],'MAX',5)) 1 s";
-    for (const words of [limitOf('k'), 'CL.THROTTLE k 1 1 1', 'KAHUNA.SEQ UPDATE s MAX 5', script])
-      assert.match(String(await scene.ask(words)), /needs cluster version 4/);
   });
 });

@@ -71,26 +71,6 @@ describe('a detached evaluation', () => {
     mend();
   });
 
-  it('writes only what the version of the cluster allows', async () => {
-    const leader = await TestLeader.create();
-    leader.hasFeature = () => false;
-    const adds = Array.from({ length: COUNT }, (_, i) => ['XADD', 's', String(i + 1), 'f', 'v']);
-    leader.submitTransaction('fill', [...adds, ['XGROUP', 'CREATE', 's', 'g', '0']]);
-    await leader.settle();
-    await leader.ask('XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', 's', '>');
-    let stream: LargeCollection | undefined;
-    mend = method(LargeCollection.prototype, 'copy', (copy) => {
-      return function (this: LargeCollection) {
-        stream = copy.call(this);
-        return stream;
-      };
-    });
-    leader.pauses = () => true;
-    await run(leader, ['XAUTOCLAIM', 's', 'g', 'd', '0', '0', 'COUNT', String(COUNT), 'JUSTID']);
-    // The stream, its group, two consumers, and each entry with its pending entry, which has no place.
-    assert.equal(stream?.count, 4 + 2 * COUNT);
-  });
-
   const read = ['SUNION', 'set', 'none'];
   const write = ['SPOP', 'set', String(POPPED)];
   const places: readonly (readonly [string, readonly string[], (thrown: unknown) => Undo])[] = [

@@ -13,6 +13,7 @@ import type { StoredApart } from '../../src/values/stored-ids.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 import { TestLeader, told } from './leader.ts';
 import { miscounts } from './recount.ts';
+import { getter } from '../simulation/planted/patch.ts';
 
 const NAMES = Array.from({ length: 300 }, (_, i) => `m${i}`);
 
@@ -155,7 +156,7 @@ describe('a long string that is renamed', () => {
     assert.ok((await leader.ask('GET', 'd')) === told(`x${LONG.slice(1)}`));
   });
 
-  it('is copied once if an earlier version of the cluster has stored it under its key', async () => {
+  it('is copied once if it is stored under its key', async () => {
     const leader = await TestLeader.create();
     const writtenBytes = async (...argv: readonly string[]): Promise<number> => {
       leader.begin();
@@ -163,9 +164,8 @@ describe('a long string that is renamed', () => {
       await leader.ask(...argv);
       return Buffer.concat(leader.entries.slice(first)).length;
     };
-    leader.hasFeature = () => false;
-    await leader.ask('SET', 'a', LONG);
-    leader.hasFeature = () => true;
+    const restore = getter(Object.getPrototypeOf(leader.data), 'trimsVersions', () => () => true);
+    await leader.ask('SET', 'a', LONG).finally(restore);
     assert.ok((await writtenBytes('SETRANGE', 'a', '0', '0')) < LONG.length / 10);
     assert.ok((await writtenBytes('RENAME', 'a', 'b')) > LONG.length);
     assert.ok((await writtenBytes('RENAME', 'b', 'c')) < 1_000);
@@ -174,9 +174,9 @@ describe('a long string that is renamed', () => {
 });
 
 describe('a large collection that must be copied to another slot', () => {
-  it('lets other requests pass, and names no slot at an earlier version of the cluster', async () => {
+  it('lets other requests pass, and names no slot while versions are retained', async () => {
     const leader = await TestLeader.create();
-    leader.hasFeature = () => false;
+    leader.data.setHistory({ retentionMs: 60_000, heldFloor: Infinity });
     await leader.ask('RPUSH', 'a', ...Array.from({ length: 3_000 }, (_, i) => String(i)));
     leader.pauses = () => true;
     leader.submit('rename', ['RENAME', 'a', 'b']);

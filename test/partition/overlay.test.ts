@@ -120,7 +120,7 @@ describe('an overlay', () => {
     refuses(notAcrossPartitions(), () => transaction.keyspace);
     refuses(notAcrossPartitions(), () => transaction.databases);
     const past = new Overlay(new PastKeys(4_096_000, new SeededRandom(1), { hasFeature: () => false }));
-    assert.equal(past.hasFeature('eviction'), false);
+    assert.equal(past.hasFeature('keyTokens'), false);
     refuses(AS_OF_NAMED, () => past.past);
     refuses(AS_OF_READ_ONLY, () => past.databases);
     refuses(AS_OF_READ_ONLY, () => {

@@ -11,11 +11,12 @@ import { miscounts } from './recount.ts';
 
 const LENGTH = 300;
 
-/** Stores the order from 80 pending entries on, if the cluster allows it. Each group has 100. */
-async function createLeader(hasFeatures: boolean): Promise<TestLeader> {
+/** The order is stored from 80 pending entries on. Each group has 100. */
+const LOW_LIMITS = { ...DEFAULT_ENCODING_LIMITS, 'stream-node-max-entries': 2 };
+
+async function createLeader(storesOrder: boolean): Promise<TestLeader> {
   const leader = await TestLeader.create();
-  leader.encodingLimits = () => ({ ...DEFAULT_ENCODING_LIMITS, 'stream-node-max-entries': 2 });
-  leader.hasFeature = () => hasFeatures;
+  if (storesOrder) leader.encodingLimits = () => LOW_LIMITS;
   leader.submitTransaction('fill', [
     ...Array.from({ length: LENGTH }, (_, i) => ['XADD', 's', `${i + 1}-0`, 'f', 'v']),
     ...['g', 'gg'].flatMap((group) => [
@@ -65,9 +66,9 @@ describe('a stream with many pending entries', () => {
     assert.deepEqual(miscounts(leader.budget), []);
   });
 
-  it('gets its order at first use if an earlier version of the cluster has written it', async () => {
+  it('gets its order at first use if it was written without one', async () => {
     const leader = await createLeader(false);
-    leader.hasFeature = () => true;
+    leader.encodingLimits = () => LOW_LIMITS;
     leader.begin();
     const summary = await leader.ask('XPENDING', 's', 'g');
     assert.ok(hasOrder(leader));

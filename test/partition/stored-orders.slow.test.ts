@@ -14,14 +14,18 @@ import { SeededRandom } from '../doubles/seeded-random.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 import { costOf } from './costs/meter.ts';
 import { TestLeader } from './leader.ts';
+import { method } from '../simulation/planted/patch.ts';
+import { OrderCounts } from '../../src/values/collections/order-counts.ts';
 
 const SCORES = ['-inf', '-1e300', '-2.5', '-1', '-0', '0', '1e-300', '1', '2', '3.5', '1e300', 'inf'];
 
-/** Stores the order of sorted sets from 128 members on, if all nodes can read it. */
-async function createLeader(seed = 1, hasFeatures = true): Promise<TestLeader> {
+/** The order of sorted sets is stored from 128 members on. */
+const LOW_LIMITS = { ...DEFAULT_ENCODING_LIMITS, 'zset-max-listpack-entries': 1 };
+const HIGH_LIMITS = { ...DEFAULT_ENCODING_LIMITS, 'zset-max-listpack-entries': 16 };
+
+async function createLeader(seed = 1, storesOrder = true): Promise<TestLeader> {
   const leader = await TestLeader.create(seed);
-  leader.encodingLimits = () => ({ ...DEFAULT_ENCODING_LIMITS, 'zset-max-listpack-entries': 1 });
-  leader.hasFeature = () => hasFeatures;
+  leader.encodingLimits = () => (storesOrder ? LOW_LIMITS : HIGH_LIMITS);
   return leader;
 }
 
@@ -178,15 +182,11 @@ describe('sorted sets with a stored order', () => {
     await assertRanksAreCheap(leader, 3_000);
   });
 
-  it('get their counts at first use if an earlier version of the cluster has stored their order', async () => {
+  it('get their counts at first use if release 0.2.0 has stored their order', async () => {
     const leader = await createLeader();
-    leader.hasFeature = () => false;
-    await leader.ask('ZADD', 'z', ...membersFrom(0, 3_000));
-    leader.begin();
-    assert.equal(await leader.ask('ZRANK', 'z', 'm7'), ':7');
-    await leader.ask('ZADD', 'z', ...membersFrom(3_000, 3_001));
+    const restore = method(OrderCounts.prototype, 'takeChanges', () => () => []);
+    await leader.ask('ZADD', 'z', ...membersFrom(0, 3_001)).finally(restore);
     assert.ok(!(await namesIn(leader, allRecords())).some((name) => /^\0{6}$/.test(name)));
-    leader.hasFeature = () => true;
     leader.begin();
     assert.equal(await leader.ask('ZRANK', 'z', 'm3000'), ':3000');
     await assertRanksAreCheap(leader, 3_001);
@@ -250,7 +250,7 @@ describe('sorted sets with a stored order', () => {
     };
     await leader.ask('ZADD', 'z', ...membersFrom(0, 300));
     const copy = largeAt(leader, 'z')?.copy() ?? assert.fail('the sorted set is large');
-    leader.hasFeature = () => true;
+    leader.encodingLimits = () => LOW_LIMITS;
     await leader.ask('ZRANGE', 'z', '0', '9');
     const { id } = largeAt(leader, 'z')?.storedOrder ?? assert.fail('the order is stored');
     await sweep();
@@ -259,7 +259,7 @@ describe('sorted sets with a stored order', () => {
       return null;
     });
     // Otherwise the next order is stored at once, and that wakes the sweeper.
-    leader.hasFeature = () => false;
+    leader.encodingLimits = () => HIGH_LIMITS;
     await sweep();
     assert.equal(largeAt(leader, 'z'), copy);
     assert.equal((await namesIn(leader, elementRange(leader.slotOf('z'), id))).length, 0);

@@ -9,6 +9,7 @@ import { PackedCollection } from '../../src/values/collections/packed.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { oldStreamDump } from '../values/old-stream-dump.ts';
 import { TestLeader } from './leader.ts';
+import { openElements } from '../../src/commands/collections/elements.ts';
 
 function ask(leader: TestLeader, request: string): Promise<string> {
   return leader.ask(...request.split(' '));
@@ -248,17 +249,6 @@ describe('the stored form of a stream', () => {
     return value;
   }
 
-  it('is that of the last release before cluster version 4', async () => {
-    const leader = await TestLeader.create();
-    leader.hasFeature = () => false;
-    leader.encodingLimits = () => ({ ...DEFAULT_ENCODING_LIMITS, 'stream-idmp-maxsize': 3 });
-    const value = await stored(leader, requests);
-    assert.deepEqual([value.count, value.state], [5, `${ID}${ZERO}1 1`]);
-    assert.equal(value.get('\x01g'), `${ZERO}-1`);
-    assert.equal(value.get(`\x03\x01g${ID}`), '5 2 c');
-    assert.equal(value.get(`\x04${ID}`), '\x01f\x01v');
-  });
-
   it('has these bytes from then on', async () => {
     const more = ['XNACK s g FAIL IDS 1 9000000000000-1', 'XIDMPRECORD s p i 9000000000000-1'];
     const value = await stored(await TestLeader.create(), [...requests, ...more]);
@@ -281,14 +271,20 @@ describe('the stored form of a stream', () => {
     );
   });
 
-  it('lets a stream of the last release be claimed from and trimmed', async () => {
+  it('lets a stream of release 0.2.0 be claimed from and trimmed', async () => {
     const leader = await TestLeader.create();
-    leader.hasFeature = () => false;
     await askAll(leader, 250, (i) => `XADD s ${i} f v`);
     await ask(leader, 'XGROUP CREATE s g 0');
     await ask(leader, 'XREADGROUP GROUP g c COUNT 3 STREAMS s >');
-    await ask(leader, 'XCLAIM s g d 0 2');
-    leader.hasFeature = () => true;
+    // That release stored no nodes, neither with the entries nor in the state.
+    leader.submitOwn('rewrite', () => {
+      const elements = openElements(leader.leaderState.view, { namespace: 0, key: 's' }, 'stream');
+      for (let i = 1; i <= 250; i++)
+        elements.put(`\x04${String.fromCharCode(i).padStart(8, '\0').padEnd(16, '\0')}`, '\x01f\x01v');
+      Object.assign(new Stream(elements), { lastNode: null, firstNodeCount: 0 }).save();
+      return null;
+    });
+    await leader.settle();
     await askAll(leader, 150, (i) => `XADD s ${250 + i} f v`);
     assert.deepEqual(idsIn(await ask(leader, 'XREADGROUP GROUP g c CLAIM 0 COUNT 4 STREAMS s >')), [1, 2, 3, 4]);
     assert.equal(await ask(leader, 'XTRIM s MAXLEN ~ 160'), ':200');

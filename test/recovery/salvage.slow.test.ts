@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { slotOfKey } from '../../src/base/slots.ts';
 import { encodeRecordKey } from '../../src/storage/data/keys.ts';
-import { BUILD_3 } from '../doubles/builds.ts';
+import { BUILD_5 } from '../doubles/builds.ts';
 import { A, B, contentOf, Disaster, fill } from './disaster.ts';
 
 const statesOf = (report) => report.ranges.map(({ firstSlot, lastSlot, state }) => `${firstSlot}-${lastSlot} ${state}`);
@@ -79,7 +79,7 @@ describe('a recovery', () => {
 
   it('asks for the number of partitions if the records do not tell it, and checks the answer', async () => {
     // A cluster that raises its version stores its list of members, which has the number.
-    const builds = { n1: BUILD_3, n2: BUILD_3, n3: BUILD_3 };
+    const builds = { n1: BUILD_5, n2: BUILD_5, n3: BUILD_5 };
     const old = await Disaster.start({ builds, values: { partitions: 3, 'replication-factor': 1 } });
     await old.call('SET', `${A}key`, 1);
     await assert.rejects(old.recover(['n1']), /--old-partitions/);

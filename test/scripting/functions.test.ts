@@ -259,7 +259,7 @@ describe('all libraries', () => {
     );
   });
 
-  it('sends the case of the name as white space before the revision, which release 0.3.0 skips', () => {
+  it('sends the case of the name as white space before the revision', () => {
     const sent = (name: string): Buffer => encodeSender(Buffer.from(name), { revision: 12, rights: Buffer.from('r') });
     assert.equal(String(sent('FCALL')), '12 r');
     assert.equal(String(sent('fcalL')), '\t\t\t\t\n12 r');

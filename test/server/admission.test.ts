@@ -178,7 +178,6 @@ describe('admission control', () => {
     ['lock:*', 'DEL lock:1', 'PEXPIRE cached 3000'],
   ]) {
     it(`starts ${urgent} at once while other requests wait`, async () => {
-      world.cluster.hasFeature = () => true;
       world.settings.set([['lock-keys', lockKeys]]);
       await flood(2 * LIMIT_MIN, 1);
       const { submitted } = world.cluster;

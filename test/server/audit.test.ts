@@ -55,7 +55,6 @@ describe('the audit log', () => {
   });
 
   it('has an administrative command that KAHUNA.ONCE wraps', async () => {
-    world.cluster.hasFeature = () => true;
     world.cluster.submit = (work) => work.complete(OK);
     await client.send('KAHUNA.ONCE a SET k v', 'KAHUNA.ONCE b FLUSHALL');
     assert.deepEqual(taken(), ['command default flushall']);
@@ -63,7 +62,6 @@ describe('the audit log', () => {
 
   it('has the locks that were broken, also inside MULTI', async () => {
     world = await createWorld({ options: { auditOutput: (record) => records.push(record), dataCommands } });
-    world.cluster.hasFeature = () => true;
     world.cluster.submit = (work) => work.complete(work.call === null ? [1] : 1);
     client = await world.connect();
     await client.send('KAHUNA.LOCK RELEASE r a', 'KAHUNA.LOCK BREAK r OWNER a');

@@ -5,10 +5,12 @@ import { createWorld } from './harness.ts';
 describe('the command of KAHUNA.ONCE', () => {
   it('needs the same cluster version as it would alone, also inside MULTI', async () => {
     const world = await createWorld({ options: { dataCommands } });
-    world.cluster.hasFeature = (feature) => feature === 'onceRecords';
     world.cluster.submit = (work) => work.complete(0);
     const client = await world.connect();
-    assert.match(await client.send('KAHUNA.ONCE a KAHUNA.LOCK BREAK r'), /BREAK needs cluster version 5/);
-    assert.match(await client.send('MULTI', 'KAHUNA.ONCE b KAHUNA.FENCE r OWNER ann'), /FENCE needs cluster version 5/);
+    assert.match(await client.send('KAHUNA.ONCE a KAHUNA.LOCK LIST 0 WITHIN *'), /LIST needs cluster version 6/);
+    assert.match(
+      await client.send('MULTI', 'KAHUNA.ONCE b KAHUNA.LOCK LIST 0 WITHIN *'),
+      /LIST needs cluster version 6/,
+    );
   });
 });

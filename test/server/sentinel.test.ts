@@ -21,7 +21,7 @@ const SENTINEL = `${COMMON} last-hello-message voted-leader voted-leader-epoch`;
 
 const STATUS = { isAccepting: true, isInUse: false, port: 6379, tlsPort: 0, rolePort: 0, isRolePortLocal: false };
 
-/** This node is n1, and n2 leads. The statuses are those of n2 and n3; without one, a node runs release 0.2.0. */
+/** This node is n1, and n2 leads. The statuses are those of n2 and n3. */
 async function threeNodes(
   statuses: readonly Partial<SentinelStatus>[] = [{}, {}],
   values: Partial<SettingValues> = {},
@@ -131,20 +131,6 @@ describe('SENTINEL', () => {
     assert.deepEqual(await probe('CLIENT SETINFO lib-name ioredis'), { isRefused: false, isInUse: false });
     assert.deepEqual(await probe('CLIENT SETINFO lib-name redis-py'), { isRefused: false, isInUse: true });
     assert.deepEqual(await probe('PING'), { isRefused: false, isInUse: true });
-  });
-
-  it('names the leader, as they do, while nodes of release 0.3.0 are connected', async () => {
-    const { cluster } = await threeNodes();
-    cluster.discovery.appoint(1);
-    assert.equal(chooseMaster(cluster, new Set()).master.id, 2);
-    cluster.nodeList = cluster.nodeList.map((node) => ({ ...node, newestVersion: 5 }));
-    assert.equal(chooseMaster(cluster, new Set()).master.id, 1);
-  });
-
-  it('names a leader of release 0.2.0, but not as a sentinel', async () => {
-    const client = await (await threeNodes([])).connect();
-    assert.deepEqual(await client.call('SENTINEL', 'GET-MASTER-ADDR-BY-NAME', 'mymaster'), ['n2', '7002']);
-    assert.deepEqual(await instances(client, 'SENTINELS', 'mymaster'), []);
   });
 
   it('gives up waiting for an election, in a way that makes clients ask the next sentinel', async () => {

@@ -282,24 +282,6 @@ describe('quiesced groups', () => {
     assert.equal(await scene.call(machine, 'TTL', KEY), 59);
   });
 
-  it('have no member of an earlier build', async () => {
-    const scene = await Scene.started({ nodeCount: 4, partitions: 4, faults: ['upgrade'] });
-    const { world } = scene;
-    for (const machine of world.machines) {
-      await scene.pass(3 * ELECTION_MS);
-      assert.deepEqual(
-        scene.replicasOn().filter(({ quiescence }) => quiescence.isQuiesced),
-        [],
-      );
-      world.kill(machine);
-      world.upgrades.install(machine, 1);
-      world.upgrades.install(machine, 1);
-      world.start(machine);
-    }
-    await scene.pass(5_000);
-    await scene.untilAsleep();
-  });
-
   it('are on a single node, too', async () => {
     const scene = await Scene.asleep({ nodeCount: 1 });
     assert.equal(await scene.call(scene.roles.machine, 'INCR', KEY), 1);

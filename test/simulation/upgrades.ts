@@ -1,7 +1,7 @@
 /** Runs whose nodes change their builds (faults/upgrades.ts), and the rules for the version of the cluster. */
 import type { ClusterNode } from '../../src/cluster/node/cluster-node.ts';
 import { type KnownVersions, newestOf, versionNumbered } from '../../src/cluster/versions.ts';
-import { BUILD_3, BUILD_4, BUILD_5, formatOn } from '../doubles/builds.ts';
+import { BUILD_5, BUILD_6, BUILD_7, formatOn } from '../doubles/builds.ts';
 import type { ProcessEnded } from '../doubles/memory-process.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import type { SimMachine } from '../doubles/sim-platform.ts';
@@ -10,21 +10,11 @@ import type { World } from './world.ts';
 
 export const RISEN = 'log: the cluster has a new version';
 export const REFUSED = 'outdated builds that were refused';
-const BUILDS = [BUILD_3, BUILD_4, BUILD_5];
+const BUILDS = [BUILD_5, BUILD_6, BUILD_7];
 /** Share of the seeds whose clusters are upgraded. */
 const UPGRADING_SHARE = 0.05;
 /** They need features that the first build lacks. */
-const LATE_WORKLOADS: readonly string[] = [
-  'ephemeral',
-  'census',
-  'eviction',
-  'once',
-  'semaphore',
-  'sharedLock',
-  'sentinel',
-  'libraryLock',
-  'pipeline',
-];
+const LATE_WORKLOADS: readonly string[] = ['libraryLock'];
 /** A node that joins with an outdated build stays out, and clock steps cannot be combined with restarts. */
 const UNFIT_FAULTS: readonly string[] = ['leave', 'replace', 'stepClock'];
 
@@ -91,7 +81,7 @@ export class Upgrades {
   wasRefused(machine: SimMachine, { message }: ProcessEnded): boolean {
     const named = /the cluster has version (\d+), and this build knows|has data format/.exec(message);
     if (named === null || this.buildOf(machine) === undefined) return false;
-    if (Number(named[1] ?? 4) > this.#versionMax) return false;
+    if (Number(named[1] ?? 6) > this.#versionMax) return false;
     this.#world.mark(REFUSED);
     this.#installed.set(machine, this.#highest.get(machine) ?? 0);
     return true;
@@ -106,8 +96,8 @@ export class Upgrades {
     if (version < before) fail(`after ${before}`);
     if (version > this.#versionMax) fail('which not every member has known');
     const format = formatOn(machine.device);
-    if (format < versionNumbered(BUILD_5, version).dataFormat) fail(`but data format ${format}`);
-    if (format > versionNumbered(BUILD_5, this.#versionMax).dataFormat) fail(`and data format ${format} too early`);
+    if (format < versionNumbered(BUILD_7, version).dataFormat) fail(`but data format ${format}`);
+    if (format > versionNumbered(BUILD_7, this.#versionMax).dataFormat) fail(`and data format ${format} too early`);
   }
 
   /** The newest version that every machine has known at some time. */

@@ -489,7 +489,6 @@ export class World {
     return this.#clientRandom.pick(this.machines).name;
   }
 
-  /** Every node does it, because before cluster version 5 each has its own settings. */
   #stopBalancer(machine: SimMachine): void {
     const { boot } = machine;
     const running = this.#running.get(machine);

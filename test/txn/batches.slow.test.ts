@@ -229,25 +229,23 @@ describe('a batch of transactions', () => {
       }
     }
 
-    for (const mayForward of [true, false])
-      it(`answers a request within three commits, ${mayForward ? 'with' : 'without'} forwarding`, async () => {
-        if (!mayForward) world.lacks.add('forwardedTransactions');
-        const commitsMeanwhile: number[] = [];
-        const started: Promise<Reply>[] = [];
-        for (let i = 0; i < 30; i++) {
-          const before = count(/COMMIT/);
-          const reply = world.start(['INCR', '2b'], ['INCR', i % 2 === 0 ? '1a' : '3c']);
-          started.push(reply.finally(() => commitsMeanwhile.push(count(/COMMIT/) - before)));
-          await pass(STEP_MS);
-        }
-        await pass(world.commandTimeoutMs);
-        const replies = await repliesOf(started);
-        assert.deepEqual(
-          replies.filter((reply) => !reply.startsWith('*2')),
-          [],
-        );
-        assert.ok(Math.max(...commitsMeanwhile) <= 3, commitsMeanwhile.join(' '));
-      });
+    it('answers a request within three commits', async () => {
+      const commitsMeanwhile: number[] = [];
+      const started: Promise<Reply>[] = [];
+      for (let i = 0; i < 30; i++) {
+        const before = count(/COMMIT/);
+        const reply = world.start(['INCR', '2b'], ['INCR', i % 2 === 0 ? '1a' : '3c']);
+        started.push(reply.finally(() => commitsMeanwhile.push(count(/COMMIT/) - before)));
+        await pass(STEP_MS);
+      }
+      await pass(world.commandTimeoutMs);
+      const replies = await repliesOf(started);
+      assert.deepEqual(
+        replies.filter((reply) => !reply.startsWith('*2')),
+        [],
+      );
+      assert.ok(Math.max(...commitsMeanwhile) <= 3, commitsMeanwhile.join(' '));
+    });
 
     it('keeps requests together that have little time left, and commits them once they have their locks', async () => {
       await otherLocks('1a');

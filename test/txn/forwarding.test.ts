@@ -130,12 +130,11 @@ describe('forwarding of contending requests', () => {
     assert.ok(request.mark.group === 2 && request.mark.index > 0);
   });
 
-  it('ends when the keys are no longer contended, and needs the cluster version', async () => {
-    world.lacks.add('forwardedTransactions');
+  it('ends when the keys are no longer contended', async () => {
     await repliesOf([entry.start(COUNTS), entry.start(COUNTS)]);
-    world.lacks.clear();
+    const { forwarded } = world.stats;
     await world.pass(3 * CONTENDED_MS);
-    assert.deepEqual([await repliesOf([entry.start(COUNTS)]), world.stats.forwarded], [counted(5), 0]);
+    assert.deepEqual([await repliesOf([entry.start(COUNTS)]), world.stats.forwarded], [counted(5), forwarded]);
   });
 
   it('answers a repetition that arrives before the commit with the reply of the first copy', async () => {

@@ -381,13 +381,6 @@ describe('a deadlock', () => {
     assert.match(await world.settled(holder.run(callOf(['GET', '1a']), 2)), DEADLOCKED);
     assert.equal(await other, ':1');
   });
-
-  it('ends by a timeout while a member runs an earlier release', async () => {
-    const world = await heardOf();
-    world.lacks.add('deadlockDetection');
-    const [first] = await ring(world, ['1a', '2b']);
-    assert.match(await world.settled(first), /^-CONFLICT a key could not be had in time/);
-  });
 });
 
 describe('a snapshot transaction', () => {

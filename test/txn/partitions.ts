@@ -113,10 +113,8 @@ export class Partitions implements TransactionHost {
   readonly stats = new TransactionStats();
   readonly lockablePartitions: readonly LockablePartition[];
   readonly groups: readonly GroupId[];
-  /** The features that the cluster does not have yet. */
-  readonly lacks = new Set<string>();
   keepsHistory = false;
-  readonly hasFeature = (feature: string): boolean => !this.lacks.has(feature);
+  readonly hasFeature = (): boolean => true;
   leaderOf: (group: GroupId) => NodeId = () => this.node;
   replicasOf: (group: GroupId) => readonly NodeId[] = () => [this.node];
   lastProgressMs = () => Number.NEGATIVE_INFINITY;

@@ -97,16 +97,6 @@ describe('a batch on large collections', () => {
     });
   }
 
-  it('sends no step that release 0.2.0 lacks while the cluster may contain it', async () => {
-    world.lacks.add('collectionParts');
-    await fillQueue();
-    assert.deepEqual(
-      await inBatch(times(5, () => [['EVAL', TAKE, ...QUEUE]])),
-      times(5, (i) => `:${i + 1}`),
-    );
-    assert.equal(count(/PARTS/), 0);
-  });
-
   it('does not use elements of a collection that has changed since it was locked', async () => {
     await world.ask('HSET', '2h', ...times(MANY, (i) => [`f${i}`, '0']).flat());
     world.interfere = async ({ line, run }) => {

@@ -15,6 +15,8 @@ import { CALLS_BEFORE_LONG_COPY, CALLS_BEFORE_SHORT_COPY } from '../../src/txn/l
 import { Recovery } from '../../src/txn/commit/recovery.ts';
 import { createTestHost } from '../scripting/script-client.ts';
 import { ALL_SLOTS_AT_FIRST, addSpecs, callOf, Partitions } from './partitions.ts';
+import { method } from '../simulation/planted/patch.ts';
+import { Reconnaissance } from '../../src/txn/fetch/reconnaissance.ts';
 
 const MANY = 200;
 const names = (prefix: string): readonly string[] => Array.from({ length: MANY }, (_, i) => `${prefix}${i}`);
@@ -22,8 +24,6 @@ const names = (prefix: string): readonly string[] => Array.from({ length: MANY }
 /** A hash, a list, a set and a sorted set, too large to travel, in the second partition, and a set in the third. */
 async function withLarge(): Promise<Partitions> {
   const world = await Partitions.create();
-  // Without predictions, each command that needs elements is a remote call.
-  world.lacks.add('collectionParts');
   await world.ask('HSET', '2hash', ...names('f').flatMap((name) => [name, `of ${name}`]));
   await world.ask('RPUSH', '2list', ...names('e'));
   await world.ask('SADD', '2set', ...names('m'));
@@ -32,12 +32,23 @@ async function withLarge(): Promise<Partitions> {
   return world;
 }
 
+/** Without predictions, each command that needs elements is a remote call. */
+function withoutPredictions(): void {
+  let restore: () => void;
+  before(() => {
+    restore = method(Reconnaissance.prototype, 'supply', () => () => Promise.resolve(false));
+  });
+  after(() => restore());
+}
+
 async function addScripts(): Promise<void> {
   const host = await createTestHost();
   addSpecs(createScriptCommands({ host, bodyOf: () => undefined, commandOf: (name) => dataCommandsByName.get(name) }));
 }
 
 describe('a transaction with a remote large collection', () => {
+  withoutPredictions();
+
   it('sends the change of a field, and never the hash', async () => {
     const world = await withLarge();
     const bytes: number[] = [];

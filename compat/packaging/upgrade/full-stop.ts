@@ -1,4 +1,4 @@
-/** The way from release 0.1.0, beside which this build cannot run. */
+/** The way from the releases beside which this build cannot run. */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -37,7 +37,7 @@ function filesOf({ dataFolder }: UpgradableNode): readonly string[] {
 async function expectRefusal(node: UpgradableNode): Promise<void> {
   const { code } = await within(`${node.name} ends`, TIMEOUT_MS, node.process.ended);
   assert.equal(code, FATAL_EXIT_CODES.incompatible, node.process.logTail());
-  assert.match(node.logged(/"level":"error"/).join('\n'), /^[^\n]*release 0\.1\.0: stop all nodes[^\n]*$/);
+  assert.match(node.logged(/"level":"error"/).join('\n'), /^[^\n]*0\.4\.0 first, or stop them all[^\n]*$/);
 }
 
 const untilLogged = (node: UpgradableNode, pattern: RegExp): Promise<unknown> =>
@@ -81,12 +81,15 @@ export async function stopAndUpgrade(first: string, current: string): Promise<vo
   await start(current, n1);
   await n3.untilReady(TIMEOUT_MS);
   n2.startWith(first);
-  for (const node of [n1, n3]) await untilLogged(node, /too old/);
+  // From 0.3.0 on, an outdated node notices that itself, and exits.
+  const isRefused = (): boolean => !n2.isRunning || [n1, n3].every((node) => node.logged(/too old/).length > 0);
+  await waitFor({ what: 'the refusal of n2', timeoutMs: TIMEOUT_MS }, isRefused);
   await pause(WATCH_MS);
   for (const node of [n1, n3])
-    assert.equal(node.logged(/too old|was refused|link down/).length, 1, node.process.logTail());
+    assert.ok(node.logged(/too old|was refused|link down/).length <= 1, node.process.logTail());
   await count(n1, 4);
-  await n2.stop();
+  if (n2.isRunning) await n2.stop();
+  else assert.equal(n2.process.end?.code, FATAL_EXIT_CODES.incompatible, n2.process.logTail());
   await start(current, n2);
   await n1.stop();
   await n2.untilVoting();

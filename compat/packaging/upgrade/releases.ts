@@ -18,13 +18,12 @@ export interface Release {
 export const LAST_RELEASE: Release = { name: '0.4.0', commit: 'c464ee4d', clusterVersion: 5 };
 /** Its Helm chart leaves updates to Kubernetes. */
 export const RELEASE_0_3: Release = { name: '0.3.0', commit: '64b5a4e0', clusterVersion: 4 };
-/** The other releases from which a cluster upgrades node by node. */
+/** From these, a cluster needs a full stop. */
 export const OLDER_RELEASES: readonly Release[] = [
   RELEASE_0_3,
   { name: '0.2.0', commit: 'c1ec5471', clusterVersion: 3 },
+  { name: '0.1.0', commit: '2d4627e', clusterVersion: 0 },
 ];
-/** It needs a full stop. */
-export const FIRST_RELEASE: Release = { name: '0.1.0', commit: '2d4627e', clusterVersion: 0 };
 
 /** The entry files of two servers. */
 export interface Builds {

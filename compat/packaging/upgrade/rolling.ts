@@ -54,7 +54,7 @@ export async function rollThrough(release: Release, builds: Builds): Promise<str
   for (const node of nodes) await node.untilVoting();
   const endpoints = nodes.map(({ endpoint }) => endpoint);
   const balancer = await Balancer.open(endpoints);
-  const writers = createWriters(release.clusterVersion);
+  const writers = createWriters();
   const steps = [...STEPS, ...(knowsNewestVersion(release) ? STEPS_AT_SAME_VERSION : STEPS_AT_NEW_VERSION)];
   const cli = new CliUser(nodes);
   const kinds = [...[...writers].map(([name, writer]) => kindOf(name, writer, balancer)), nodeProgram('bullmq'), cli];
@@ -95,7 +95,7 @@ export async function rollThrough(release: Release, builds: Builds): Promise<str
   await within('the end of all clients', TIMEOUT_MS, Promise.all(clients.map(({ running }) => running)));
   balancer.close();
   assert.deepEqual(errors(), []);
-  for (const node of nodes) await expectNewestVersion(node, release);
+  for (const node of nodes) await expectNewestVersion(node);
   for (const node of nodes) {
     await crashAll(nodes);
     await compareAt(node, [...writers.values(), cli]);
@@ -122,12 +122,11 @@ async function restart(node: UpgradableNode, server: string, isWiped: boolean): 
 }
 
 /** The cluster has the newest version, but keeps the defaults with which it was created. */
-function expectNewestVersion(node: UpgradableNode, release: Release): Promise<void> {
+function expectNewestVersion(node: UpgradableNode): Promise<void> {
   return node.withClient(async (client) => {
-    const [size, load] = release.clusterVersion >= 4 ? ['536870912', '10000'] : ['0', '0'];
     await waitFor({ what: `the version and the defaults of ${node.name}`, timeoutMs: TIMEOUT_MS }, async () => {
       assert.match(await client.info('kahuna'), new RegExp(`^cluster_version:${newestOf(VERSIONS).number}\r$`, 'm'));
-      assert.deepEqual(await client.config('GET', 'split-*'), ['split-size', size, 'split-load', load]);
+      assert.deepEqual(await client.config('GET', 'split-*'), ['split-size', '536870912', 'split-load', '10000']);
     });
   });
 }

@@ -10,15 +10,7 @@ import { stepLine, type StepResult } from '../../harness/report.ts';
 import { mixClients } from './clients.ts';
 import { stopAndUpgrade, upgradeSingleNode } from './full-stop.ts';
 import { joinAcrossBuilds } from './joining.ts';
-import {
-  adviceIfMissing,
-  type Builds,
-  buildRelease,
-  FIRST_RELEASE,
-  LAST_RELEASE,
-  OLDER_RELEASES,
-  type Release,
-} from './releases.ts';
+import { adviceIfMissing, type Builds, buildRelease, LAST_RELEASE, OLDER_RELEASES, type Release } from './releases.ts';
 import { rollThrough } from './rolling.ts';
 
 const OPTIONS = {
@@ -34,16 +26,19 @@ interface Check {
 
 function checksOf(release: Release): readonly Check[] {
   const check = (what: string, run: Check['run']): Check => ({ name: `${what} ${release.name}`, release, run });
-  if (release === FIRST_RELEASE) {
+  const clients = check('clients beside those of', ({ released }) => mixClients(released));
+  if (release !== LAST_RELEASE) {
     return [
       check('refusal and full stop from', ({ released, current }) => stopAndUpgrade(released, current)),
       check('single node from', ({ released, current }) => upgradeSingleNode(released, current)),
+      // Release 0.1.0 has no client package.
+      ...(release.clusterVersion === 0 ? [] : [clients]),
     ];
   }
   return [
     check('rolling upgrade from', async (builds) => console.log(await rollThrough(release, builds))),
     check('joining across', (builds) => joinAcrossBuilds(release, builds)),
-    check('clients beside those of', ({ released }) => mixClients(released)),
+    clients,
   ];
 }
 
@@ -53,7 +48,7 @@ function fail(reason: string): never {
 }
 
 const { older, only } = readOptions('npm run upgrade --', OPTIONS, process.argv.slice(2));
-const all = (older ? [...OLDER_RELEASES, FIRST_RELEASE] : [LAST_RELEASE]).flatMap(checksOf);
+const all = (older ? OLDER_RELEASES : [LAST_RELEASE]).flatMap(checksOf);
 const checks = all.filter(({ name }) => name.includes(only));
 if (checks.length === 0) fail(`the name of no check contains "${only}"`);
 const releases = [...new Set(checks.map(({ release }) => release))];

@@ -240,11 +240,10 @@ function semaphores(): Writer {
   );
 }
 
-/** The writers whose commands a cluster of this version has. */
-export function createWriters(clusterVersion: number): ReadonlyMap<string, Writer> {
-  const sinceVersion4 = Object.entries({ 'KAHUNA.ONCE': once(), semaphores: semaphores() });
+export function createWriters(): ReadonlyMap<string, Writer> {
   return new Map([
-    ...(clusterVersion >= 4 ? sinceVersion4 : []),
+    ['KAHUNA.ONCE', once()],
+    ['semaphores', semaphores()],
     ['strings', strings()],
     ['long strings', longStrings()],
     ['hashes', hashes()],

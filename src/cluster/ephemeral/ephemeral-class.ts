@@ -14,7 +14,6 @@ import type { Replica } from '../../partition/replica/replica.ts';
 import { fail, tryAgain } from '../../resp/errors.ts';
 import { ErrorReply } from '../../resp/reply.ts';
 import type { EphemeralStatus } from '../status.ts';
-import type { ClusterVersion } from '../members/versions/cluster-version.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import { SingleBackgroundTask } from '../single-background-task.ts';
 import { groupNowOf, takeStep } from '../rebalancing/replica-reconciler.ts';
@@ -25,7 +24,6 @@ import { GenerationChange, type GenerationChangeHost, wantedVoters } from './gen
 import { areSame, nextVoterStep } from './voter-steps.ts';
 
 const EPHEMERAL_OFF = new ErrorReply("ERR ephemeral keys and locks are switched off: 'ephemeral-memory' is 0");
-const EPHEMERAL_TOO_EARLY = new ErrorReply('TRYAGAIN a member runs an earlier build; nothing was applied');
 
 /** Time between two checks while something is to be done, in ms. */
 const LOOK_MS = 50;
@@ -38,7 +36,6 @@ const RESTORING_MS_MAX = 60_000;
 export interface EphemeralHost extends GenerationChangeHost, VoterProbeHost, EphemeralReplicaHost {
   readonly settings: GenerationChangeHost['settings'];
   readonly text: SharedText;
-  readonly version: Pick<ClusterVersion, 'has'>;
   /** Runs `look`. */
   readonly alarm: Pick<Alarm, 'at'>;
 }
@@ -101,10 +98,9 @@ export class EphemeralClass implements EphemeralView {
 
   /** Why the class takes no requests; undefined if it runs, or may begin. */
   refusal(): ErrorReply | undefined {
-    const { route, version } = this.#host;
+    const { route } = this.#host;
     if (route.leader !== 0 || !this.#generation.isEnded) return undefined;
-    if (this.#host.settings.values['ephemeral-memory'] === 0) return EPHEMERAL_OFF;
-    return version.has('ephemeral') ? undefined : EPHEMERAL_TOO_EARLY;
+    return this.#host.settings.values['ephemeral-memory'] === 0 ? EPHEMERAL_OFF : undefined;
   }
 
   /** Does the work that is due. Returns the time until the next check in ms, or Infinity. */

@@ -14,14 +14,14 @@ import type { Testimony } from './generation.ts';
 const QUERY = defineMessage({
   name: 'ephemeralQuery',
   kind: 67,
-  since: 'ephemeral',
+  since: 3,
   schema: s.struct({ id: s.u32, revision: s.u64, text: s.latin1 }),
 });
 
 const ANSWER = defineMessage({
   name: 'ephemeralAnswer',
   kind: 68,
-  since: 'ephemeral',
+  since: 3,
   schema: s.struct({ id: s.u32, hasMemory: s.bool, hasLeader: s.bool }),
 });
 

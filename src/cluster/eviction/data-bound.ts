@@ -19,7 +19,7 @@
  *   of what eviction has removed (data-usage.ts).
  * - The bound is the greatest `max-data-size` among the connected nodes. Otherwise the first node to get a lower value
  *   would evict the whole difference from its own partitions. Until the nodes have agreed on their settings, those
- *   that are down count too, so that a rolling upgrade evicts nothing. A node without a bound reports none, so
+ *   that are down count too, so that an upgrade evicts nothing. A node without a bound reports none, so
  *   nothing is evicted either while the nodes are agreeing.
  *
  * Hot path: `mustHaveRoom` is one comparison below the bound, and `changed` runs for each change while there is one.
@@ -64,14 +64,9 @@ export interface DataBoundHost {
   readonly settings: CurrentSettings & Pick<Settings, 'onChange'>;
   readonly topology: Pick<Topology, 'partitions'>;
   readonly messenger: Messenger;
-  /** False until the cluster has the version that stores lock hints. */
-  readonly isAllowed: () => boolean;
-  /** True if all members know a later version, as in the first moment of a new cluster. */
-  readonly isVersionRising: () => boolean;
   /** Until they are current, a node that has just started may have a bound that the cluster has raised. */
   readonly sharedSettings: {
     readonly isCurrent: boolean;
-    readonly areShared: boolean;
     readonly areAgreed: boolean;
     hasOfferOf(node: NodeId): boolean;
   };
@@ -123,7 +118,7 @@ export class DataBound implements NodeDataLimit {
     const { settings } = this.#host;
     const { limitBytes } = this;
     if (limitBytes === 0)
-      return { state: settings.values['max-data-size'] === 0 ? 'off' : 'upgrading', bytes: 0, limitBytes };
+      return { state: settings.values['max-data-size'] === 0 ? 'off' : 'counting', bytes: 0, limitBytes };
     return { state: this.#sizes.areAllKnown() ? 'ok' : 'counting', bytes: this.#sizes.sum(), limitBytes };
   }
 
@@ -192,7 +187,7 @@ export class DataBound implements NodeDataLimit {
   #areSettingsFinal(): boolean {
     const { sharedSettings, messenger } = this.#host;
     if (!sharedSettings.isCurrent) return false;
-    return !sharedSettings.areShared || messenger.connected.every((node) => sharedSettings.hasOfferOf(node));
+    return messenger.connected.every((node) => sharedSettings.hasOfferOf(node));
   }
 
   /** True if waiting would not bring the total below the bound. */
@@ -241,13 +236,11 @@ export class DataBound implements NodeDataLimit {
   #measure(): void {
     const wanted = this.#host.settings.values['max-data-size'];
     const ofOthers = this.#reports.limitBytesOf(this.#host.sharedSettings.areAgreed ? 'connected' : 'all');
-    const limitBytes = wanted === 0 || !this.#host.isAllowed() ? 0 : Math.max(wanted, ofOthers);
+    const limitBytes = wanted === 0 ? 0 : Math.max(wanted, ofOthers);
     if (limitBytes === 0) {
       if (this.limitBytes !== 0) this.#reports.forgetSizes();
       this.#usage.removeBound();
-      // The first locks of a new cluster must be marked too.
-      const isAboutToBegin = wanted !== 0 && this.#now() < this.#countWaitEndMs && this.#host.isVersionRising();
-      this.#passBytes = isAboutToBegin ? -1 : Number.POSITIVE_INFINITY;
+      this.#passBytes = Number.POSITIVE_INFINITY;
       this.#wakeBytes = Number.POSITIVE_INFINITY;
       return;
     }

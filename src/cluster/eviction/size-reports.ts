@@ -16,7 +16,7 @@ const REPORT = s.struct({
   rank: s.u16,
   partitions: s.list(PARTITION_SIZE),
 });
-const DATA_SIZES = defineMessage({ name: 'dataSizes', kind: 112, since: 'eviction', schema: REPORT });
+const DATA_SIZES = defineMessage({ name: 'dataSizes', kind: 112, since: 4, schema: REPORT });
 
 export type PartitionSize = s.Infer<typeof PARTITION_SIZE>;
 export type SizeReport = s.Infer<typeof REPORT>;

@@ -5,12 +5,11 @@ import type { ClientAnswer, ClientQuery, LocalClients, PeerClients } from '../ap
 import { defineMessage } from '../message-table.ts';
 import type { Messenger } from '../messenger.ts';
 import { PeerCalls } from '../peer-calls.ts';
-import type { Feature } from '../versions.ts';
 
 const QUERY = defineMessage({
   name: 'clientQuery',
   kind: 113,
-  since: 'remoteClients',
+  since: 5,
   schema: s.struct({
     id: s.u32,
     verb: s.enumeration(['list', 'kill', 'unblock', 'redirect', 'release']),
@@ -21,19 +20,19 @@ const QUERY = defineMessage({
 const ANSWER = defineMessage({
   name: 'clientAnswer',
   kind: 114,
-  since: 'remoteClients',
+  since: 5,
   schema: s.struct({ id: s.u32, count: s.u32, text: s.latin1 }),
 });
 
 const INVALIDATION = defineMessage({
   name: 'invalidation',
   kind: 115,
-  since: 'remoteClients',
+  since: 5,
   schema: s.struct({ client: s.u64, keys: s.nullable(s.list(s.latin1)) }),
 });
 
 /** The answer to an invalidation that has no receiver. It names the client. */
-const TARGET_LOST = defineMessage({ name: 'targetLost', kind: 116, since: 'remoteClients', schema: s.u64 });
+const TARGET_LOST = defineMessage({ name: 'targetLost', kind: 116, since: 5, schema: s.u64 });
 
 /** Time for another node to answer, in ms. */
 const ANSWER_MS = 2_000;
@@ -41,13 +40,11 @@ const NO_CLIENTS: ClientAnswer = { count: 0, text: '' };
 
 export class ClientQueries implements PeerClients {
   readonly #messenger: Messenger;
-  readonly #version: { has(feature: Feature): boolean };
   readonly #calls: PeerCalls<s.Infer<typeof ANSWER.schema>>;
   #clients: LocalClients | null = null;
 
-  constructor(messenger: Messenger, version: { has(feature: Feature): boolean }) {
+  constructor(messenger: Messenger) {
     this.#messenger = messenger;
-    this.#version = version;
     this.#calls = new PeerCalls(messenger, ANSWER);
     messenger.on(QUERY, (from, { id, ...query }) => {
       const answering = this.#clients?.answer(query) ?? Promise.resolve(NO_CLIENTS);
@@ -65,7 +62,7 @@ export class ClientQueries implements PeerClients {
   }
 
   get nodes(): readonly NodeId[] {
-    return this.#version.has('remoteClients') ? this.#messenger.connected : [];
+    return this.#messenger.connected;
   }
 
   ask(node: NodeId, query: ClientQuery): Promise<ClientAnswer | null> {

@@ -22,13 +22,12 @@ import type { Replica } from '../../partition/replica/replica.ts';
 import { defineMessage } from '../message-table.ts';
 import type { Messenger } from '../messenger.ts';
 import type { LiveTopology, TopologyPartition } from '../topology.ts';
-import type { Feature } from '../versions.ts';
 
 /** The contended transactions that the sender coordinates in a partition which the receiver leads. */
 const CONTENDED_RATE = defineMessage({
   name: 'contendedRate',
   kind: 91,
-  since: 'colocatedLeaders',
+  since: 4,
   mayBeLost: true,
   schema: s.struct({ group: s.groupId, perSecond: s.u32 }),
 });
@@ -55,7 +54,6 @@ export interface ColocationHost {
   readonly clock: Clock;
   readonly settings: CurrentSettings<'colocate-load' | 'balance-interval'>;
   readonly topology: Pick<LiveTopology, 'list'>;
-  readonly version: { has(feature: Feature): boolean };
   readonly messenger: Messenger;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   /** See TransactionStats.takeContended. */
@@ -125,9 +123,9 @@ export class Colocation {
   }
 
   #isEnabled(): boolean {
-    const { settings, topology, version } = this.#host;
+    const { settings, topology } = this.#host;
     const isBalancing = settings.values['balance-interval'] > 0 && topology.list.isPaused !== true;
-    return isBalancing && settings.values['colocate-load'] > 0 && version.has('colocatedLeaders');
+    return isBalancing && settings.values['colocate-load'] > 0;
   }
 
   /** A transfer would drop these locks, and the server cannot repeat such a transaction for its client. */

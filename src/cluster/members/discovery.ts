@@ -62,7 +62,7 @@ export class NodeDiscovery implements Discovery {
       this.onChange();
     });
     messenger.onLinkUp((other) => {
-      // The node may have returned to a release that sends no status.
+      // The node may have restarted.
       this.#statuses.delete(other);
       // First, because a leader that learns that Sentinel is in use appoints a master unless it knows one.
       messenger.send(other, SENTINEL_MASTER, this.#appointment);

@@ -61,8 +61,8 @@ export function incompatibilityOf(known: KnownVersions, current: number, other: 
     return { outdated: 'this', reason: tooOldFor(known, other.clusterVersion) };
   if (other.newestVersion < oldest.number || other.dataFormat < oldest.dataFormat) {
     const reason =
-      'the other node runs a build that is too old to run beside this one, such as release 0.1.0: ' +
-      'stop all nodes, then start them with the new build (docs/operations/upgrades.md)';
+      'the other node runs a release before 0.4.0, which is too old to run beside this build: upgrade all nodes to ' +
+      '0.4.0 first, or stop them all and then start them with this build (docs/operations/upgrades.md)';
     return { outdated: 'other', reason };
   }
   if (other.newestVersion >= current) return null;

@@ -59,7 +59,7 @@ export function serveJoin(
   channel: Channel,
   admit: (request: JoinRequest, newestVersion: number) => Promise<JoinAnswer>,
 ): void {
-  let toldVersion: number | null = null;
+  let toldVersion = 0;
   channel.attach({
     heard: () => undefined,
     drained: () => undefined,
@@ -68,16 +68,11 @@ export function serveJoin(
       if (kind === PROTOCOL.kind) toldVersion = s.decode(PROTOCOL.schema, payload);
       if (kind !== JOIN_REQUEST.kind) return;
       const request = s.decode(JOIN_REQUEST.schema, payload);
-      void admit(request, toldVersion ?? impliedVersion(request)).then((answer) => {
+      void admit(request, toldVersion).then((answer) => {
         if (!channel.isClosed) sendOver(channel, JOIN_ANSWER, answer);
       });
     },
   });
-}
-
-/** The newest version known to a node that sent no greeting. Release 0.2.0 has format 6 and version 3. */
-function impliedVersion({ format }: JoinRequest): number {
-  return format >= 6 ? 3 : 0;
 }
 
 export interface JoiningNode {

@@ -31,7 +31,6 @@ import type { Engine } from '../../partition/replica/engine.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { defineMessage } from '../message-table.ts';
 import type { Messenger } from '../messenger.ts';
-import type { ClusterVersion } from './versions/cluster-version.ts';
 
 /** The partition time of a group. All times in these messages are the sender's, in whole ms. */
 const GROUP_TIME = s.struct({ group: s.groupId, timeMs: s.u64 });
@@ -40,16 +39,16 @@ type GroupTime = s.Infer<typeof GROUP_TIME>;
 const QUIESCED = defineMessage({
   name: 'quiesced',
   kind: 78,
-  since: 'quiescence',
+  since: 3,
   schema: s.struct({ group: s.groupId, term: s.term, index: s.logIndex, timeMs: s.u64, monotonicMs: s.u64 }),
 });
 
-const AWAKE = defineMessage({ name: 'awake', kind: 79, since: 'quiescence', schema: s.list(s.groupId, s.u32) });
+const AWAKE = defineMessage({ name: 'awake', kind: 79, since: 3, schema: s.list(s.groupId, s.u32) });
 
 const COALESCED_HEARTBEAT = defineMessage({
   name: 'coalescedHeartbeat',
   kind: 80,
-  since: 'quiescence',
+  since: 3,
   mayBeLost: true,
   schema: s.struct({ wallMs: s.u64, monotonicMs: s.u64, times: s.list(GROUP_TIME, s.u32) }),
 });
@@ -61,7 +60,6 @@ export interface QuiescerHost {
   readonly platform: { readonly clock: Clock; readonly timers: Timers };
   readonly engine: Pick<Engine, 'replicas' | 'ticking' | 'setTicking'>;
   readonly messenger: Messenger;
-  readonly version: Pick<ClusterVersion, 'has'>;
   readonly electionTicks: number;
   /** Raft ticks between two coalesced heartbeats. */
   readonly idleHeartbeatTicks: number;
@@ -129,9 +127,9 @@ export class Quiescer {
   // Quiescing
 
   #maybeLull(replica: Replica): void {
-    const { messenger, version, platform } = this.#host;
+    const { messenger, platform } = this.#host;
     const { core, group, term, lastIndex: index } = replica;
-    if (!version.has('quiescence') || !isIdleLeader(replica)) return;
+    if (!isIdleLeader(replica)) return;
     const nodes = core.followers().map(({ id }) => id);
     if (!nodes.every((node) => messenger.isUp(node))) return;
     if (!core.quiesceAsLeader()) return;

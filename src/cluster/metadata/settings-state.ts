@@ -1,8 +1,8 @@
 /**
  * The stored form of the cluster's settings, and the rules by which a node's own values change it.
  *
- * Problem. Each node has its own file, environment and flags, and before cluster version 5 only those counted. If the
- * first node to store its values decided for all, a low bound on one node would evict the data of the whole cluster.
+ * Problem. Each node has its own file, environment and flags. If the first node to store its values decided for all,
+ * a low bound on one node would evict the data of the whole cluster.
  *
  * Idea. Each member first stores an offer, and keeps its own values, unless an earlier offer has a safer one. The
  * last offer combines them all, with `reconcile` of each setting's spec. From then on a node changes the cluster only by

@@ -7,7 +7,6 @@
  * - It records its given values only after the cluster has its edits, so a crash in between loses none.
  * - A node without a record, such as one that joins, changes nothing. The only member of a cluster is an exception: it
  *   is new or was restored, so it makes an offer.
- * - Before cluster version 5 each node has its own values, and CONFIG SET changes only those.
  */
 import type { Logger } from '../../base/log.ts';
 import { sleep } from '../../base/pause.ts';
@@ -19,7 +18,6 @@ import { fail, tryAgain } from '../../resp/errors.ts';
 import type { ClusterSettings } from '../api.ts';
 import { SingleBackgroundTask } from '../single-background-task.ts';
 import type { Topology } from '../topology.ts';
-import type { Feature } from '../versions.ts';
 import {
   choicesMeanwhile,
   decodeState,
@@ -47,14 +45,6 @@ export interface SharedSettingsHost {
   readonly hasData: boolean;
 }
 
-/** What exists only once the node's replicas can be built. */
-export interface SettingsSources {
-  readonly text: SharedText;
-  /** Once the users are current, the node has reached the cluster and knows its version. */
-  readonly users: Pick<SharedText, 'isCurrent'>;
-  readonly version: { has(feature: Feature): boolean; readonly isRising: boolean };
-}
-
 /**
  * The stages of a node's start, in their order. `current`: its values are at least as recent as its start. `stored`: the
  * cluster has its edits and its offer. `agreed`: all members have made their offers.
@@ -67,13 +57,11 @@ export class SharedSettings implements ClusterSettings {
   readonly whenCurrent: Promise<void>;
   #becameCurrent = (): void => undefined;
   readonly #host: SharedSettingsHost;
-  readonly #sources: () => SettingsSources;
+  readonly #text: () => SharedText;
   /** The values of this node's file, environment and flags. */
   readonly #given: Choices;
   /** What the next start compares its given values with, once it is recorded. */
   #givenTexts: Section;
-  /** The given values, changed by CONFIG SET before version 5. */
-  #own: Choices;
   /** Empty once the cluster has them. */
   readonly #edits: Map<SettingName, Edit>;
   #mustReopenOffers: boolean;
@@ -83,9 +71,10 @@ export class SharedSettings implements ClusterSettings {
   readonly #storing = new SingleBackgroundTask();
   #isClosed = false;
 
-  constructor(host: SharedSettingsHost, sources: () => SettingsSources) {
+  /** `text` exists only once the node's replicas can be built. */
+  constructor(host: SharedSettingsHost, text: () => SharedText) {
     this.#host = host;
-    this.#sources = sources;
+    this.#text = text;
     this.whenCurrent = new Promise((resolve) => {
       this.#becameCurrent = resolve;
     });
@@ -96,7 +85,6 @@ export class SharedSettings implements ClusterSettings {
     });
     this.#given = Object.fromEntries(given);
     this.#givenTexts = new Map(given.map(([name, { text }]) => [name, text]));
-    this.#own = this.#given;
     const recorded = settingsRecord.get('given');
     this.#edits = recorded === undefined ? new Map<SettingName, Edit>() : editsBetween(recorded, this.#given);
     this.#mustReopenOffers = recorded === undefined && topology.nodes.length === 1;
@@ -108,12 +96,7 @@ export class SharedSettings implements ClusterSettings {
 
   /** False until the values are at least as recent as the start of this node. Nothing may be evicted before. */
   get isCurrent(): boolean {
-    if (this.#stage === 'starting' && this.#sources().users.isCurrent && !this.areShared) this.#reach('current');
     return this.#stage !== 'starting';
-  }
-
-  get areShared(): boolean {
-    return this.#sources().version.has('sharedSettings');
   }
 
   /** True once all members have the same values. Before that, those of a node that is down may differ for good. */
@@ -129,7 +112,7 @@ export class SharedSettings implements ClusterSettings {
 
   /** The metadata group has a later revision. */
   textChanged(): void {
-    const { text } = this.#sources();
+    const text = this.#text();
     // After a crash, the record may be ahead of the entries that this node has applied.
     if (text.revision <= this.#revision) return;
     const { settings, settingsRecord, log } = this.#host;
@@ -146,13 +129,9 @@ export class SharedSettings implements ClusterSettings {
     }
   }
 
-  /** Stores what this node has to say about the settings, as soon as the cluster version allows it. */
+  /** Stores what this node has to say about the settings. */
   look(): void {
     if (this.#isClosed) return;
-    if (!this.areShared) {
-      if (this.isCurrent) this.#recordGiven();
-      return;
-    }
     if (this.#stage === 'stored' && this.areAgreed) {
       this.#reach('agreed');
       this.#warnOfOtherValues();
@@ -163,17 +142,11 @@ export class SharedSettings implements ClusterSettings {
   }
 
   async set(changes: ReadonlyMap<SettingName, string>): Promise<void> {
-    await this.#untilScopeIsKnown();
+    await this.#untilCurrent();
     const chosen = Object.fromEntries(Array.from(changes, ([name, text]) => [name, this.#choice(text, 'command')]));
-    if (this.areShared) {
-      const isSo = ({ choices }: SettingsState): boolean =>
-        [...changes].every(([name, text]) => choices[name]?.text === text && choices[name].source === 'command');
-      await this.#change((state) => (isSo(state) ? state : { ...state, choices: { ...state.choices, ...chosen } }));
-    } else {
-      this.#own = { ...this.#own, ...chosen };
-      const settings = [...changes.keys()].join(' ');
-      this.#host.log.warn('only this node has the new value until the cluster version is 5', { settings });
-    }
+    const isSo = ({ choices }: SettingsState): boolean =>
+      [...changes].every(([name, text]) => choices[name]?.text === text && choices[name].source === 'command');
+    await this.#change((state) => (isSo(state) ? state : { ...state, choices: { ...state.choices, ...chosen } }));
     for (const name of changes.keys()) this.#edits.delete(name);
     this.#adopt();
   }
@@ -207,7 +180,7 @@ export class SharedSettings implements ClusterSettings {
     const { topology, hasData } = this.#host;
     const edited = withEdits(this.#mustReopenOffers ? { ...state, offers: {} } : state, this.#edits);
     const members = topology.nodes.map(({ id }) => id);
-    return withOffer(edited, topology.self.id, { hasData, choices: this.#own }, members);
+    return withOffer(edited, topology.self.id, { hasData, choices: this.#given }, members);
   }
 
   #wouldChange(): boolean {
@@ -217,13 +190,13 @@ export class SharedSettings implements ClusterSettings {
   #adopt(): void {
     const { choices, offers } = this.#withOwn(this.#state);
     this.#host.settings.adopt(
-      offers === null ? choices : { ...choicesMeanwhile(this.#own, Object.values(offers)), ...choices },
+      offers === null ? choices : { ...choicesMeanwhile(this.#given, Object.values(offers)), ...choices },
     );
   }
 
   /** Rejects with ReplyError, after which the next call of `look` tries again. */
   async #store(): Promise<void> {
-    await this.#sources().text.refresh();
+    await this.#text().refresh();
     // A node whose change is refused, as on a full disk, must still serve its clients.
     await this.#change((state) => this.#withOwn(state)).finally(() => this.#reach('current'));
     if (this.#isClosed) return;
@@ -255,18 +228,17 @@ export class SharedSettings implements ClusterSettings {
 
   /** Applies the function to the latest state, again if another change comes first. Rejects with ReplyError. */
   #change(next: (state: SettingsState) => SettingsState): Promise<void> {
-    const { text } = this.#sources();
+    const text = this.#text();
     return changeText(text, CONTENDED, () => {
       const changed = encodeState(next(decodeState(text.text)));
       return changed === text.text ? null : changed;
     });
   }
 
-  /** A new cluster begins with an earlier version, and so does a node that has lost its disk. */
-  async #untilScopeIsKnown(): Promise<void> {
+  async #untilCurrent(): Promise<void> {
     const { platform, settings } = this.#host;
     const deadlineMs = platform.clock.monotonicMs() + settings.values['command-timeout'];
-    while (!this.isCurrent || (!this.areShared && this.#sources().version.isRising)) {
+    while (!this.isCurrent) {
       if (this.#isClosed || platform.clock.monotonicMs() >= deadlineMs) fail(NOT_CURRENT);
       await sleep(platform, CHECK_MS);
     }

@@ -87,11 +87,10 @@ export const userSpecs = textSpecs('users');
 export const functionSpecs = textSpecs('functions');
 /** See member-list.ts. */
 export const memberSpecs = textSpecs('members');
-/** From cluster version 5 on. */
 export const settingSpecs = textSpecs('settings');
 /** See ephemeral/generation.ts. */
 export const generationSpecs = textSpecs('generation');
-/** See rebalancing/key-relations.ts. From cluster version 5 on. */
+/** See rebalancing/key-relations.ts. */
 export const relationSpecs = textSpecs('relations');
 
 function bytesOf(value: Value | null | undefined): Buffer {

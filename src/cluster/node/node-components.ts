@@ -47,11 +47,7 @@ export function createNodeComponents(options: ClusterNodeOptions, runDue: () => 
   // First, because it replaces the values that the other components read.
   const sharedSettings: SharedSettings = new SharedSettings(
     { ...options, hasData: options.raftLog.recovered.size > 0 },
-    () => ({
-      text: metadata.settings,
-      users: metadata.users,
-      version,
-    }),
+    () => metadata.settings,
   );
   const alarm = new Alarm(platform, { gapMs: WAKE_GAP_MS, ring: runDue });
 
@@ -81,7 +77,6 @@ export function createNodeComponents(options: ClusterNodeOptions, runDue: () => 
   });
   const { router, forwarder, changes, metadata, transactions } = routing;
   metadata.settings.onChange = () => sharedSettings.textChanged();
-  version.onRise = () => sharedSettings.look();
   const replication = createReplicationComponents(options, {
     ...core,
     disks,
@@ -174,7 +169,7 @@ function createEphemeralClass(
 ): EphemeralClass {
   const { clock, timers } = platform;
   const { node, bootEpoch } = identity;
-  const { engine, routes, version, transport, messenger, alarm, metadata, peers } = inputs;
+  const { engine, routes, transport, messenger, alarm, metadata, peers } = inputs;
   return new EphemeralClass({
     platform,
     node,
@@ -184,7 +179,6 @@ function createEphemeralClass(
     topology,
     settings,
     messenger,
-    version,
     engine,
     alarm,
     text: metadata.generation,

@@ -2,7 +2,6 @@
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import { ErrorReply, ReplyError } from '../../resp/reply.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
-import type { ClusterVersion } from '../members/versions/cluster-version.ts';
 import type { Members } from '../members/members.ts';
 import type { Messenger } from '../messenger.ts';
 import { confirmSpec, mergeFactsOf, mergeFactsSpec } from '../metadata/internal-specs.ts';
@@ -21,7 +20,6 @@ import { PostponedSplits } from '../rebalancing/postponed-splits.ts';
 import { ReplicaReconciler } from '../rebalancing/replica-reconciler.ts';
 import { SplitDefaults } from '../rebalancing/split-defaults.ts';
 import { Splits } from '../rebalancing/splits.ts';
-import type { Feature } from '../versions.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 
 interface OtherComponents {
@@ -32,7 +30,6 @@ interface OtherComponents {
   readonly messenger: Messenger;
   readonly routes: RouteTable;
   readonly calls: GroupCalls;
-  readonly version: ClusterVersion;
   readonly members: Members;
   readonly metadata: ClusterMetadata;
   readonly transactions: Transactions;
@@ -52,7 +49,7 @@ export class RebalancingComponents {
     components: OtherComponents,
     stageOf: MergesHost['stageOf'],
   ) {
-    const { messenger, routes, version } = components;
+    const { messenger, routes } = components;
     const isUp = (node: NodeId): boolean => node === topology.self.id || messenger.isUp(node);
     const host = {
       clock: platform.clock,
@@ -67,7 +64,6 @@ export class RebalancingComponents {
       text: components.metadata.members,
       replicas: components.engine.durable.replicas,
       leaderOf: (group: GroupId) => routes.route(group).leader,
-      areAllUpgraded: () => version.has('moves'),
     };
     this.reconciler = new ReplicaReconciler({
       ...host,
@@ -78,8 +74,8 @@ export class RebalancingComponents {
         if (reply instanceof ErrorReply) throw new ReplyError(reply);
       },
     });
-    const areAllReadyFor = (feature: Feature) => (): boolean => version.has(feature) && topology.others.every(isUp);
-    this.splits = new Splits({ ...host, areAllReady: areAllReadyFor('splits') });
+    const areAllUp = (): boolean => topology.others.every(isUp);
+    this.splits = new Splits({ ...host, areAllUp });
     this.splitDefaults = new SplitDefaults({ ...host, disk: platform.disk, dataDirectory, settings });
     this.merges = new Merges({
       ...host,
@@ -88,10 +84,8 @@ export class RebalancingComponents {
       carryOutDecisions: (replica) => components.transactions.abandoned.carryOutDecisions(replica),
     });
     const factsOf = (group: GroupId) => components.calls.call(group, mergeFactsSpec, []).then(mergeFactsOf);
-    const merge = (pair: readonly [GroupId, GroupId]) =>
-      requestMerge({ ...host, areAllReady: areAllReadyFor('merges'), factsOf }, pair);
-    const isShared = (): boolean => version.has('keyRelations');
-    const relations = new KeyRelations({ ...host, settings, text: components.metadata.relations, isShared });
+    const merge = (pair: readonly [GroupId, GroupId]) => requestMerge({ ...host, areAllUp, factsOf }, pair);
+    const relations = new KeyRelations({ ...host, settings, text: components.metadata.relations });
     const postponed = new PostponedSplits({ ...host, messenger, space });
     this.loadMetrics = new LoadMetrics({
       ...host,

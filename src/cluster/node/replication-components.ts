@@ -43,7 +43,7 @@ export function createReplicationComponents(
   const { platform, log, topology, dataDirectory, settings } = options;
   const { clock } = platform;
   const { node } = options.identity;
-  const { engine, version, messenger, clusterCreated } = inputs;
+  const { engine, messenger, clusterCreated } = inputs;
   const { durable } = engine;
   const catchUp = createCatchUpComponents(options, inputs);
   const { snapshotSender, snapshotInstaller } = catchUp;
@@ -83,7 +83,6 @@ export function createReplicationComponents(
     platform,
     engine,
     messenger,
-    version,
     electionTicks,
     idleHeartbeatTicks: idleHeartbeatTicksOf(electionTicks),
   });

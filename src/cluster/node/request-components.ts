@@ -83,13 +83,12 @@ export function createRequestComponents(options: ClusterNodeOptions, inputs: Req
     commandTimeoutMs,
     replicas,
     peers: remoteLeaders,
-    namesClient: (job) => job.mayTakeLock(settings.values['lock-keys'] !== '') && version.has('libraryLocks'),
+    namesClient: (job) => job.mayTakeLock(settings.values['lock-keys'] !== ''),
     alarm,
     pubsub,
     progress,
     leaderChanged: (group) => groupReads.leaderChanged(group),
     submitAcross: (work, count) => transactions.sessions.submit(work, count),
-    namesPipeline: () => version.has('pipelineOrder'),
     sessionIsIdle: (mark) => transactions.sessions.mayBegin(mark),
   });
   remoteLeaders.answerTo(router);

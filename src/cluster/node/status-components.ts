@@ -44,7 +44,7 @@ export function createStatusComponents(options: ClusterNodeOptions, inputs: Stat
   const { clock } = platform;
   const { node, bootEpoch } = options.identity;
   const { values } = settings;
-  const { engine, routes, version, transport, messenger, sharedSettings, takeContended } = inputs;
+  const { engine, routes, transport, messenger, sharedSettings, takeContended } = inputs;
   const { replicas, durable } = engine;
   const disks = new DiskReports(options.space, messenger);
   const health = new NodeHealth({
@@ -72,8 +72,6 @@ export function createStatusComponents(options: ClusterNodeOptions, inputs: Stat
     settings,
     topology,
     messenger,
-    isAllowed: () => version.has('eviction'),
-    isVersionRising: () => version.isRising,
     sharedSettings,
   });
   const colocation = new Colocation({
@@ -81,7 +79,6 @@ export function createStatusComponents(options: ClusterNodeOptions, inputs: Stat
     clock,
     settings,
     topology,
-    version,
     messenger,
     replicas: durable.replicas,
     takeContended,
@@ -99,7 +96,7 @@ export function createStatusComponents(options: ClusterNodeOptions, inputs: Stat
   });
   const slowScripts = new SlowScriptReports(messenger);
   const reports = new ReportQueries(messenger);
-  const peerClients = new ClientQueries(messenger, version);
+  const peerClients = new ClientQueries(messenger);
   return {
     disks,
     health,

@@ -39,7 +39,6 @@ export interface BalancerHost {
   readonly routes: { readonly mayStoreList: boolean };
   readonly isUp: IsUp;
   readonly isSick: (node: NodeId) => boolean;
-  readonly areAllUpgraded: () => boolean;
   readonly leaderOf: (group: GroupId) => NodeId;
 }
 
@@ -63,11 +62,11 @@ export class Balancer {
 
   /** Begins a round if one is due. */
   tick(): void {
-    const { clock, settings, topology, isUp, members, areAllUpgraded, routes } = this.#host;
+    const { clock, settings, topology, isUp, members, routes } = this.#host;
     const nowMs = clock.monotonicMs();
     const away = topology.others.filter((node) => !isUp(node));
     this.#awaySinceMs = new Map(away.map((node) => [node, this.#awaySinceMs.get(node) ?? nowMs]));
-    if (topology.self.zone !== settings.values.zone && areAllUpgraded() && routes.mayStoreList) {
+    if (topology.self.zone !== settings.values.zone && routes.mayStoreList) {
       this.#task.run(() => members.change((list) => withZone(list, topology.self.id, settings.values.zone)));
     } else if (
       settings.values['balance-interval'] > 0 &&
@@ -161,10 +160,9 @@ export class Balancer {
 
   /** Why no step at all is taken; null if some may be. */
   #stopped(): string | null {
-    const { topology, settings, areAllUpgraded } = this.#host;
+    const { topology, settings } = this.#host;
     if (topology.list.isPaused === true) return 'paused';
-    if (settings.values['balance-interval'] === 0) return 'off: balance-interval is 0';
-    return areAllUpgraded() ? null : 'waiting: a member runs an earlier build';
+    return settings.values['balance-interval'] === 0 ? 'off: balance-interval is 0' : null;
   }
 
   /** Why only repairs are made now; null if other steps are, too. */

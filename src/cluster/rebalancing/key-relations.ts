@@ -1,7 +1,7 @@
 /**
  * Collects the related keys that this node's leaders and its coordinator have seen, and stores them in the metadata group
  * (relation-table.ts has the rules). The table names slots instead of partitions, so it survives splits and merges as
- * well as failovers and restarts. Before cluster version 5, a node knows only what it has seen itself.
+ * well as failovers and restarts.
  */
 import type { Clock } from '../../base/platform.ts';
 import type { CurrentSettings } from '../../config/live.ts';
@@ -19,8 +19,6 @@ export interface KeyRelationsHost {
   readonly clock: Clock;
   readonly settings: CurrentSettings<'balance-interval'>;
   readonly text: Pick<SharedText, 'text' | 'revision' | 'isCurrent' | 'refresh' | 'replace'>;
-  /** The cluster version has the table. */
-  readonly isShared: () => boolean;
 }
 
 export class KeyRelations {
@@ -43,9 +41,9 @@ export class KeyRelations {
 
   /** Stores what was added, in the background. If that fails or would change too little, it is kept for the next call. */
   store(): void {
-    const { text, isShared } = this.#host;
+    const { text } = this.#host;
     const uses = this.#unstored;
-    if (uses.length === 0 || !isShared()) return;
+    if (uses.length === 0) return;
     const next = (): string | null => {
       const table = withUses(this.#stored(), uses, this.#clock());
       return table === null ? null : JSON.stringify(table);
@@ -59,8 +57,8 @@ export class KeyRelations {
 
   /** The relations that a split must respect; null until this node has fetched the table after its start. */
   active(): readonly Relation[] | null {
-    const { text, isShared } = this.#host;
-    if (isShared() && !text.isCurrent) {
+    const { text } = this.#host;
+    if (!text.isCurrent) {
       this.#task.run(() => text.refresh());
       return null;
     }

@@ -13,8 +13,7 @@ export interface MergeRequestHost {
   readonly clock: Clock;
   readonly topology: LiveTopology;
   readonly members: Pick<Members, 'change'>;
-  /** Every node is connected, and can read partitions that were merged. */
-  readonly areAllReady: () => boolean;
+  readonly areAllUp: () => boolean;
   /** Asks the leader. Rejects with ReplyError. */
   readonly factsOf: (group: GroupId) => Promise<MergeFacts>;
 }
@@ -24,8 +23,8 @@ export async function requestMerge(
   host: MergeRequestHost,
   [staying, other]: readonly [GroupId, GroupId],
 ): Promise<void> {
-  const { clock, topology, members, areAllReady, factsOf } = host;
-  if (!areAllReady()) throw new ReplyError(tryAgain('a member is away, or runs an earlier build'));
+  const { clock, topology, members, areAllUp, factsOf } = host;
+  if (!areAllUp()) throw new ReplyError(tryAgain('a member is away'));
   mustBePair(topology, [staying, other]);
   const askedMs = clock.monotonicMs();
   const facts = await Promise.all([factsOf(staying), factsOf(other)]);

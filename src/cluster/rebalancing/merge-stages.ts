@@ -17,7 +17,7 @@ export type MergeStage = (typeof MERGE_STAGES)[keyof typeof MERGE_STAGES];
 const MERGE_STAGE = defineMessage({
   name: 'mergeStage',
   kind: 66,
-  since: 'merges',
+  since: 3,
   mayBeLost: true,
   schema: s.struct({ group: s.groupId, stage: s.u8 }),
 });

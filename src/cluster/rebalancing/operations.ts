@@ -50,8 +50,6 @@ export interface OperationsHost {
   readonly merge: (pair: readonly [GroupId, GroupId]) => Promise<void>;
   readonly balancer: Pick<Balancer, 'plan'>;
   readonly isUp: IsUp;
-  /** No connected node runs a build whose replicas do not move. */
-  readonly areAllUpgraded: () => boolean;
   /** 0 = none is known. */
   readonly leaderOf: (group: GroupId) => NodeId;
 }
@@ -199,9 +197,8 @@ export class Operations implements RebalancingApi {
   }
 
   async #change(change: (list: MemberList) => MemberList | null): Promise<void> {
-    const { text, members, areAllUpgraded } = this.#host;
+    const { text, members } = this.#host;
     await text.refresh();
-    if (!areAllUpgraded()) throw new ReplyError(tryAgain('a member runs an earlier build'));
     await members.change(change);
   }
 

@@ -8,7 +8,7 @@
  * entry can still be committed. Therefore a leader *adopts* the split before it logs the entry, by writing its term
  * into the list, and gives it up only if no later term has adopted it. Both are changes by compare-and-swap. A serving
  * leader has applied all entries of earlier terms that will ever be committed, and a later leader finds nothing to
- * adopt. Release 0.2.0 adopts no splits, but the obstacles exist only from cluster version 4 on.
+ * adopt.
  */
 import { rethrowIfBug } from '../../base/assert.ts';
 import type { GroupId, Slot, Term } from '../../base/ids.ts';
@@ -47,11 +47,7 @@ export interface SplitsHost {
   readonly log: Logger;
   readonly members: Pick<Members, 'change'>;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  /**
-   * Every node is connected, and can read a partition that was split. A replica that is down during the split may have
-   * to be restored before it votes in the new group.
-   */
-  readonly areAllReady: () => boolean;
+  readonly areAllUp: () => boolean;
 }
 
 export class Splits {
@@ -69,8 +65,8 @@ export class Splits {
 
   /** Resolves when the split is decided. `at`: null = in the middle. Rejects with ReplyError. */
   async begin(group: GroupId, at: Slot | null): Promise<void> {
-    const { topology, members, areAllReady } = this.#host;
-    if (!areAllReady()) throw new ReplyError(tryAgain('a member is away, or runs an earlier build'));
+    const { topology, members, areAllUp } = this.#host;
+    if (!areAllUp()) throw new ReplyError(tryAgain('a member is away'));
     await members.change((list) => {
       const partition = topology.partitions.find(({ id }) => id === group);
       if (partition === undefined) throw new ReplyError(genericError(`there is no partition ${group}`));

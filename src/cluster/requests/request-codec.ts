@@ -3,8 +3,8 @@
  *
  *   request: u32 group | u64 term | u64 counter | u32 session order | u8 flags (1 = may have been applied before,
  *            2 = transaction, 4 = waits no more, 8 = touches no key, 16 = has waited,
- *            32 = the sender supports the leader; from cluster version 5: 64 = names its client,
- *            128 = names its pipeline) | u8 protocol (from version 5: plus 128 if it follows a read) |
+ *            32 = the sender supports the leader, 64 = names its client,
+ *            128 = names its pipeline) | u8 protocol (plus 128 if it follows a read) |
  *            u32 remaining ms (2^32 - 1 = no limit) | with 16: u32 ms that it has waited at earlier leaders |
  *            with 64: u8 length, client | with 128: u64 pipeline, u64 lowest unanswered counter | calls | watched keys
  *     calls: u32 number, each: u8 database | u8 length, command name | u32 number of arguments, each: u32 length, bytes

@@ -21,8 +21,6 @@ export interface SessionJobsHost {
   readonly commandTimeoutMs: () => number;
   /** True if the leader must know the client of this request (Job.client). */
   readonly namesClient?: (job: Job) => boolean;
-  /** True if all leaders know Job.pipeline. */
-  readonly namesPipeline: () => boolean;
   /**
    * Runs work whose keys are in several partitions. `count`: its request counter, if it was first routed to a single
    * partition; otherwise Infinity.
@@ -77,7 +75,7 @@ export class SessionJobs {
   #admitTo(route: Route, work: Work, isAcross: boolean): EntryJob | null {
     const { mark } = work;
     const { pipeline } = mark;
-    if (mark.underWay === 0) pipeline.restart(this.#nextPipeline(), route.group);
+    if (mark.underWay === 0) pipeline.restart(++this.#lastPipeline, route.group);
     else if (!this.#mayJoinPipeline(route, work)) {
       mark.waitBehind(work);
       return null;
@@ -91,14 +89,7 @@ export class SessionJobs {
 
   #mayJoinPipeline({ group }: Route, work: Work): boolean {
     const { pipeline, underWay } = work.mark;
-    // A connection that is never idle would otherwise keep its pipeline from before the upgrade.
-    if (pipeline.number === 0 && this.#host.namesPipeline()) return false;
     return pipeline.admits(work.call, group, underWay, this.returnedJob(work) !== undefined);
-  }
-
-  /** The version of a cluster never decreases. */
-  #nextPipeline(): number {
-    return this.#lastPipeline !== 0 || this.#host.namesPipeline() ? ++this.#lastPipeline : 0;
   }
 
   /** A node's own request belongs to no pipeline, and starts at once. */

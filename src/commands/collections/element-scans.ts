@@ -3,7 +3,6 @@ import type { Reply } from '../../resp/reply.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import type { Args } from '../framework/args.ts';
 import { readScanCursor, readScanFilters } from '../keys/scans.ts';
-import type { FeatureOf } from '../framework/features.ts';
 import { takeEach } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
 import type { CommandDefinition, DataCommand } from '../framework/spec.ts';
@@ -17,7 +16,6 @@ interface ElementScan extends Pick<CommandDefinition, 'name' | 'group' | 'summar
   readonly isCompact: (elements: Elements) => boolean;
   /** The option that asks for the names of the elements alone. */
   readonly namesOnlyWord?: string;
-  readonly featureOf?: FeatureOf;
   /** Formats one element for the reply. */
   readonly shown: (name: string, payload: string, elements: Elements) => readonly Reply[];
 }

@@ -110,18 +110,6 @@ export class Args {
 }
 
 /**
- * True if the option is among the arguments from index `from` on. An argument that follows the keyword `except` is its
- * operand, which may be any text.
- */
-export function hasOption(argv: readonly Buffer[], from: number, option: string, except?: string): boolean {
-  for (let at = from, word = argv[at]; word !== undefined; word = argv[++at]) {
-    if (isToken(word, option)) return true;
-    if (except !== undefined && isToken(word, except)) at++;
-  }
-  return false;
-}
-
-/**
  * True if the bytes are this word, ignoring case. `token` is upper case and has letters, digits and underscores only.
  */
 export function isToken(bytes: Uint8Array, token: string): boolean {

@@ -3,7 +3,6 @@ import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { type Area, distanceInside, scoresAround } from '../../values/geo/area.ts';
 import { type Position, positionOf } from '../../values/geo/cell.ts';
-import { hasOption } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import type { ArgSpec, DataCommand } from '../framework/spec.ts';
 import { type Elements, type KeyRef, readKeyRef } from '../collections/elements.ts';
@@ -122,7 +121,6 @@ const geosearch = defineCommand({
   flags: ['readonly'],
   args: [key(), CENTER, SHAPE, ORDER, COUNT, ...DETAILS],
   arity: -7,
-  featureOf: (argv) => (hasOption(argv, 2, 'BYPOLYGON', 'FROMMEMBER') ? 'newerOptions' : null),
   run: (view, args): Reply => {
     const source = readKeyRef(args);
     const query = readQuery(args, findSortedSet(view, source), { form: 'search', mayStore: false });
@@ -140,7 +138,6 @@ const geosearchstore = defineCommand({
   keyUses: [REPLACES, READS],
   args: [key('destination'), key('source'), CENTER, SHAPE, ORDER, COUNT, optional(token('STOREDIST'))],
   arity: -8,
-  featureOf: (argv) => (hasOption(argv, 3, 'BYPOLYGON', 'FROMMEMBER') ? 'newerOptions' : null),
   run: (view, args): Reply => {
     const target = { ...readKeyRef(args), event: 'geosearchstore' } as const;
     const source = readKeyRef(args);

@@ -1,9 +1,8 @@
 /** Reading and setting fields together with their time to live (t_hash.c, Redis 8.8; NX and XX of Valkey 9.1). */
 import { SYNTAX_ERROR, fail, wrongArity } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
-import { parseInt64 } from '../../values/integer.ts';
 import { AnswerSize } from '../framework/answer-size.ts';
-import { type Args, isToken } from '../framework/args.ts';
+import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import { type Elements, openElements, readElement, readKeyRef } from '../collections/elements.ts';
 import { UNITS } from '../framework/expiry-time.ts';
@@ -132,7 +131,6 @@ const hsetex = defineCommand({
     expiration(token('KEEPTTL')),
     fieldsGrammar(block('data', text('field'), text('value'))),
   ],
-  featureOf: (argv) => (hasKeyPresence(argv) ? 'newerOptions' : null),
   run: (view, args): Reply => {
     const keyRef = readKeyRef(args);
     const { keyPresence, presence, time, isKept, fields } = readOptions(view, args, 'HSETEX');
@@ -160,18 +158,6 @@ const hsetex = defineCommand({
 
 type Presence = 'FNX' | 'FXX';
 type KeyPresence = 'NX' | 'XX';
-
-/** True if NX or XX is an option of this HSETEX, rather than one of its fields or values. */
-function hasKeyPresence(argv: readonly Buffer[]): boolean {
-  for (let at = 2, word = argv[at]; word !== undefined; word = argv[++at]) {
-    if (isToken(word, 'NX') || isToken(word, 'XX')) return true;
-    if (!isToken(word, 'FIELDS')) continue;
-    const count = parseInt64(argv[at + 1] ?? word);
-    if (typeof count !== 'number' || count < 1) return false;
-    at += 1 + 2 * count;
-  }
-  return false;
-}
 
 /** True if none of the fields is there (FNX), or all are (FXX). */
 function isPresence(args: Args, hash: Elements, { at, count }: FieldBlock, presence: Presence): boolean {

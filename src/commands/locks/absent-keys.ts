@@ -93,7 +93,7 @@ export class AbsentKeys {
     const isField =
       this.#scriptArgs !== null && value instanceof PackedCollection && value.type === 'hash' && value.count === 1;
     const owner = isField ? value.nameAt(0) : value;
-    if (typeof owner !== 'string' || owner.length > KEY_OWNER_BYTES_MAX || !view.hasFeature('libraryLocks')) return;
+    if (typeof owner !== 'string' || owner.length > KEY_OWNER_BYTES_MAX) return;
     if (this.#scriptArgs?.some((word) => word.length === owner.length && word.toString('latin1') === owner) === false)
       return;
     // The field of a lock counts the holds of its owner.

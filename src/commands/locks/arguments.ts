@@ -77,20 +77,18 @@ export function mayEndInEphemeral(
 }
 
 /**
- * The parts of a spec for a request of `plainCount` words, or of `count` if it has the option of cluster version 5 that
- * begins with `word`. Only EPHEMERAL may follow.
+ * The parts of a spec for a request of `plainCount` words, or of `count` if it has the option that begins with `word`.
+ * Only EPHEMERAL may follow.
  */
 export function mayHaveOption(
   { word, at, count }: { readonly word: string; readonly at: number; readonly count: number },
   plainCount: number,
-  { featureOf }: Pick<DataCommand, 'featureOf'>,
-): Pick<DataCommand, 'featureOf'> & ReturnType<typeof mayEndInEphemeral> {
+): ReturnType<typeof mayEndInEphemeral> {
   const countOf = (argv: readonly Buffer[]): number => (hasWord(argv, at, word) ? count : plainCount);
   const asksEphemeral = (argv: readonly Buffer[]): boolean => hasWord(argv, countOf(argv), 'EPHEMERAL');
   return {
     asksEphemeral,
     hasExtraWords: (argv) => argv.length !== countOf(argv) + (asksEphemeral(argv) ? 1 : 0),
-    featureOf: (argv) => (hasWord(argv, at, word) ? 'libraryLocks' : (featureOf?.(argv) ?? null)),
   };
 }
 

@@ -138,7 +138,7 @@ export function grant(view: View, resource: string, lock: Lock | undefined, acqu
     isOutdated: false,
     client: view.client,
   };
-  putLock(view, resource, new Lock(token, toStore(view, grants.with(granted)), lock && without(lock.queue, owner)));
+  putLock(view, resource, new Lock(token, toStore(grants.with(granted)), lock && without(lock.queue, owner)));
   return token;
 }
 
@@ -156,9 +156,9 @@ function without(queue: readonly number[], owner: string): readonly number[] {
 
 /** Replaces the grants in the record. */
 export function putGrants(view: View, resource: string, lock: Lock, grants: Grants): void {
-  putLock(view, resource, lock.with(toStore(view, grants)));
+  putLock(view, resource, lock.with(toStore(grants)));
 }
 
-function toStore(view: View, grants: Grants): Grants {
-  return grants.isBalanced || !view.hasFeature('lockPages') ? grants : grants.balanced();
+function toStore(grants: Grants): Grants {
+  return grants.isBalanced ? grants : grants.balanced();
 }

@@ -38,7 +38,7 @@ export function findKey(view: View, { namespace, key }: KeyRef): KeyObject | und
 
 /** The key, if it is a lock that is held. */
 export function findLockKey(view: View, name: KeyRef, isLock = isLockKey): KeyObject | undefined {
-  if (view.ephemeral !== undefined || !view.hasFeature('libraryLocks')) return undefined;
+  if (view.ephemeral !== undefined) return undefined;
   const found = findKey(view, name);
   return found !== undefined && isLock(lockKeysOf(view.encodingLimits), name.key, found) ? found : undefined;
 }

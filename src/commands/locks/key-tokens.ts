@@ -56,7 +56,7 @@ export function markOfWrite(view: View, write: ValueWrite): LockMark {
     const others = left.tokens?.filter(({ owner }) => !keptTokens.some((kept) => kept.owner === owner)) ?? NO_TOKENS;
     return markOf(left.hasHint, [...keptTokens, ...others]);
   }
-  const getsHint = write.hasLockHint === true && !left.hasHint && mayHaveHint(view, value);
+  const getsHint = write.hasLockHint === true && !left.hasHint && mayHaveHint(value);
   const mark = getsHint ? statedMark(view, markOf(true, left.tokens)) : left;
   if (issuesTokens === false || key === '' || view.ephemeral !== undefined) return mark;
   const lockKeys = lockKeysOf(view.encodingLimits);
@@ -102,7 +102,7 @@ function issue(
   // A lock in this database must not turn the data in another one into a proof.
   const staysDistrustful =
     storesTokens && grants.length === 0 && lock?.distrustsKeys === true && isInOtherDatabase(view, { namespace, key });
-  const client = view.hasFeature('libraryLocks') && !staysDistrustful ? view.client || UNKNOWN_CLIENT : '';
+  const client = staysDistrustful ? '' : view.client || UNKNOWN_CLIENT;
   const highest = first + Math.max(0, owners.length - 1);
   view.put(LOCK_NAMESPACE, key, new Lock(highest, grants, lock?.queue, client, storesTokens), 0);
   return storesTokens ? [...kept, ...owners.map((owner, i) => ({ owner, token: first + i }))] : null;

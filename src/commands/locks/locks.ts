@@ -3,7 +3,6 @@ import type { InSteps } from '../../base/in-steps.ts';
 import { NULL_ARRAY, type Reply } from '../../resp/reply.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
 import { defineCommand } from '../framework/define.ts';
-import type { FeatureOf } from '../framework/features.ts';
 import { integer, key, many, optional, token as word } from '../framework/grammar.ts';
 import { takeSteps } from '../framework/steps.ts';
 import { defineContainerWithHelp } from '../framework/syntax.ts';
@@ -30,17 +29,15 @@ const LOCKS: Family = {
   name: 'KAHUNA.LOCK',
   since: '0.1.0',
   kind: 'lock',
-  featureOf: null,
   owns: ({ terms }) => terms.mode !== 'semaphore',
   hasKeys: true,
 };
 
 const RESOURCES_PER_STEP = 16;
 const TERMS = [optional(word('SHARED'))];
-const featureOfAcquire: FeatureOf = (argv) => (hasOption(argv, 'SHARED') ? 'sharedLocks' : null);
 
 const acquire = defineAcquire(
-  { ...LOCKS, featureOf: featureOfAcquire },
+  LOCKS,
   'Acquires or renews an exclusive or shared lock. Returns its fencing token, or nil if others hold it or wait for it.',
   TERMS,
 );
@@ -56,7 +53,6 @@ const macquire = defineCommand({
   flags: ['write', 'denyoom', 'blocking'],
   args: [integer('numkeys'), many(key('resource')), ...acquireArguments(TERMS)],
   namespace: LOCK_NAMESPACE,
-  featureOf: featureOfAcquire,
   asksEphemeral: (argv) => hasOption(argv, 'EPHEMERAL'),
   waitMsOf: (argv) => waitMsOf(argv, MACQUIRE, readResources),
   run: (view, args): Reply => {

@@ -3,8 +3,8 @@ import type { LimitedTo } from '../framework/script-caller.ts';
 import { hasWord } from './arguments.ts';
 
 /** For INFO, because the owner of a key is its value. */
-export const withValuesHidden: LimitedTo = (rights, argv, features) => {
-  if (argv.length !== 3 || !features.hasFeature('libraryLocks')) return null;
+export const withValuesHidden: LimitedTo = (rights, argv) => {
+  if (argv.length !== 3) return null;
   const mayRead = ['GET', 'GETRANGE'].some((read) => rights.allows([Buffer.from(read), ...argv.slice(2)]));
   return mayRead ? null : [...argv, Buffer.from('NOVALUES')];
 };

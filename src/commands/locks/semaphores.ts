@@ -22,7 +22,6 @@ const SEMAPHORES: Family = {
   name: 'KAHUNA.SEMAPHORE',
   since: '0.3.0',
   kind: 'semaphore',
-  featureOf: () => 'sharedLocks',
   owns: ({ terms }) => terms.mode === 'semaphore',
   hasKeys: false,
 };

@@ -5,7 +5,6 @@ import { type Grant, type Terms, waiterId } from '../../values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
 import type { KeyRef } from '../collections/elements.ts';
 import { defineCommand } from '../framework/define.ts';
-import type { FeatureOf } from '../framework/features.ts';
 import { after, integer, key, optional, pattern, text, token } from '../framework/grammar.ts';
 import type { ArgSpec, CommandDefinition, DataCommand, LeaseUse } from '../framework/spec.ts';
 import type { View } from '../framework/view.ts';
@@ -44,22 +43,19 @@ export interface Family {
   readonly name: string;
   readonly since: string;
   readonly kind: LeaseUse['kind'];
-  /** Null if every cluster version knows the command. */
-  readonly featureOf: FeatureOf | null;
   /** True for the grants that the command extends, releases and lists. */
   readonly owns: (grant: Grant) => boolean;
   /** True if the command also shows and breaks the locks of libraries, in the selected database. */
   readonly hasKeys: boolean;
 }
 
-type Heading = Pick<CommandDefinition, 'name' | 'group' | 'since' | 'summary' | 'complexity' | 'namespace'> &
-  Pick<DataCommand, 'featureOf'>;
+type Heading = Pick<CommandDefinition, 'name' | 'group' | 'since' | 'summary' | 'complexity' | 'namespace'>;
 
 export const BY_HOLDERS = 'O(N) where N is the number of holders.';
 /** The number of holders is small enough for these commands to count as short. */
 export const NEVER_LONG = { mayRunLongFrom: Number.POSITIVE_INFINITY };
 
-export function headingOf({ name, since, featureOf }: Family, subcommand: string, summary: string): Heading {
+export function headingOf({ name, since }: Family, subcommand: string, summary: string): Heading {
   return {
     name: `${name}|${subcommand}`,
     group: 'kahuna',
@@ -67,7 +63,6 @@ export function headingOf({ name, since, featureOf }: Family, subcommand: string
     summary,
     complexity: 'O(1)',
     namespace: LOCK_NAMESPACE,
-    featureOf,
   };
 }
 
@@ -179,7 +174,7 @@ export function defineInfo(
     tellsTimeFrom: 0,
     limitedTo: family.hasKeys ? withValuesHidden : null,
     args: [key('resource'), ...(family.hasKeys ? [optional(token('NOVALUES'))] : []), EPHEMERAL],
-    ...(family.hasKeys ? mayHaveOption({ word: 'NOVALUES', at: 3, count: 4 }, 3, family) : mayEndInEphemeral(3)),
+    ...(family.hasKeys ? mayHaveOption({ word: 'NOVALUES', at: 3, count: 4 }, 3) : mayEndInEphemeral(3)),
     run: (view, args): Reply => {
       const name = { namespace: args.database, key: readResource(args) };
       const holders = holdersOf(view, name, family, !args.maybeToken('NOVALUES'));
@@ -242,7 +237,7 @@ export function defineList(family: Family, summary: string): DataCommand {
     ],
     // The other options come in pairs.
     asksEphemeral: (argv) => argv.length % 2 === 0 && hasWord(argv, -1, 'EPHEMERAL'),
-    featureOf: (argv) => (hasWord(argv, 3, 'WITHIN') ? 'lockScopes' : (family.featureOf?.(argv) ?? null)),
+    featureOf: (argv) => (hasWord(argv, 3, 'WITHIN') ? 'lockScopes' : null),
     limitedTo: withinReadableKeys,
     allKeys: { kind: 'paged', cursorAt: 2 },
     run: (view, args): Reply => {

@@ -392,8 +392,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
       if (entry.node !== null) return entry.node.run(view, argv);
       if (entry.spec === null) return this.#callOwn(entry.name, argv);
       if (isOfOtherClass(view, entry.spec, argv)) return CROSS_CLASS;
-      if (lacksFeature(view, entry.spec.featureOf, argv))
-        return tooEarly(entry.spec.name, entry.spec.featureOf?.(argv));
+      if (lacksFeature(view, entry.spec.featureOf, argv)) return tooEarly(entry.spec.name);
       const refusal = entry.spec.refusalInScript?.(argv) ?? null;
       if (refusal !== null) return refusal;
       if (entry.spec.allKeys !== null) view.beforeAllKeys();

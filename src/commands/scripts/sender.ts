@@ -4,7 +4,7 @@
  *   case of the name | revision in decimal | space | rights
  *
  * The case has a tab for each lower-case letter of the name that the client wrote, and a line feed for each other byte.
- * It is absent if the name is in upper case. Release 0.3.0 sends none, and skips it as white space before a number.
+ * It is absent if the name is in upper case.
  */
 const SPACE = 0x20;
 const LOWER = 0x09;

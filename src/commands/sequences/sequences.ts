@@ -91,7 +91,6 @@ const updateCommand = defineCommand({
   complexity: 'O(1)',
   flags: ['write', 'fast'],
   ...ON_SEQUENCES,
-  featureOf: () => 'sequenceUpdates',
   arity: -4,
   args: [
     key('name'),

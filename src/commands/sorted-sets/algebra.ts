@@ -9,9 +9,8 @@ import { fail, LIMIT_NEGATIVE, NOT_AN_INTEGER, SYNTAX_ERROR } from '../../resp/e
 import type { Reply } from '../../resp/reply.ts';
 import { parseInt64Text } from '../../values/integer.ts';
 import { parseScore, scoreOf } from '../../values/score.ts';
-import { type Args, hasOption } from '../framework/args.ts';
+import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
-import type { FeatureOf } from '../framework/features.ts';
 import type { ArgSpec, DataCommand, Heading } from '../framework/spec.ts';
 import { type Elements, findElements, readKeyRef } from '../collections/elements.ts';
 import { after, integer, key, many, oneOf, optional, token } from '../framework/grammar.ts';
@@ -104,14 +103,6 @@ function readCombination(view: View, args: Args, accepted: Accepted): Combinatio
 function readAggregate(args: Args): Aggregate {
   for (const [word, aggregate] of Object.entries(AGGREGATES)) if (args.maybeToken(word)) return aggregate;
   return fail(SYNTAX_ERROR);
-}
-
-/** For a command with `numkeys` at this index. After the keys, COUNT is valid only as the aggregate. */
-function featureOfAggregate(keyCountAt: number): FeatureOf {
-  return (argv) => {
-    const keyCount = Number(parseInt64Text(argv[keyCountAt]?.toString('latin1') ?? '') ?? 0);
-    return keyCount > 0 && hasOption(argv, keyCountAt + 1 + keyCount, 'COUNT') ? 'newerOptions' : null;
-  };
 }
 
 // ---------------------------------------------------------------------------------------------------------------
@@ -212,7 +203,6 @@ function defineAnswer(operation: Operation, name: string, summary: string): Data
     complexity: COMPLEXITIES[operation],
     flags: ['readonly'],
     args: [integer('numkeys'), many(key()), ...(weights ? WEIGHTS : []), WITHSCORES],
-    ...(weights && { featureOf: featureOfAggregate(1) }),
     run: (view, args): Reply => {
       const combination = readCombination(view, args, { command: name, weights, scores: true, limit: false });
       return takeSteps(view, answerSteps(view, operation, combination));
@@ -237,7 +227,6 @@ function defineStore(operation: Operation, spec: Heading & { readonly event: Key
     flags: ['write', 'denyoom'],
     keyUses: [REPLACES, READS],
     args,
-    ...(weights && { featureOf: featureOfAggregate(2) }),
     run: (view, args): Reply => {
       const target = { ...readKeyRef(args), event };
       const combination = readCombination(view, args, { command: name, weights, scores: false, limit: false });

@@ -2,7 +2,6 @@
 import { formatDigits, formatDouble } from '../../resp/double.ts';
 import { DoubleReply, type Reply } from '../../resp/reply.ts';
 import { scoreOf } from '../../values/score.ts';
-import { hasOption } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import { drawElements } from '../collections/element-draws.ts';
 import { defineScan } from '../collections/element-scans.ts';
@@ -32,7 +31,6 @@ const zscan = defineScan({
   type: 'zset',
   isCompact: (zset) => sortedSetEncoding(zset) === 'listpack',
   namesOnlyWord: 'NOSCORES',
-  featureOf: (argv) => (hasOption(argv, 3, 'NOSCORES', 'MATCH') ? 'newerOptions' : null),
   shown: (name, payload, zset) => {
     const format = sortedSetEncoding(zset) === 'skiplist' ? formatDigits : formatDouble;
     return [name, format(scoreOf(payload))];

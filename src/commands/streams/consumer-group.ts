@@ -88,10 +88,6 @@ export class ConsumerGroup {
     return this.placeCount > 0 || this.skippedId !== ID_MIN || this.rewoundFromId !== ID_MIN;
   }
 
-  #isExtensible(): boolean {
-    return this.#hasOrder() || this.#stream.isExtensible;
-  }
-
   /** No pending entry above this id lacks a place. */
   get highestId(): StreamId {
     return this.lastId > this.rewoundFromId ? this.lastId : this.rewoundFromId;
@@ -99,7 +95,7 @@ export class ConsumerGroup {
 
   /** Sets `lastId`, also to a lower id. */
   moveTo(id: StreamId): void {
-    if (id < this.lastId && this.#isExtensible()) {
+    if (id < this.lastId) {
       const isEmpty = this.allPending({ count: 1 }).count === 0;
       this.rewoundFromId = isEmpty ? ID_MIN : this.highestId;
       if (isEmpty) this.skippedId = ID_MIN;
@@ -126,8 +122,7 @@ export class ConsumerGroup {
 
   /** Makes any entry pending. Among deliveries of the same time, it follows the first ones up to `afterId`. */
   deliver(id: StreamId, entry: Delivered, afterId = this.highestId): void {
-    if (this.#isExtensible()) this.#place(id, entry, afterId);
-    else this.#setPending(id, entry);
+    this.#place(id, entry, afterId);
   }
 
   /** Makes an entry pending without a consumer. */

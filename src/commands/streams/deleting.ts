@@ -13,7 +13,7 @@ import { DELETED_ID_COUNT, DELETED_IDS_MISSING, IDS_REQUIRED } from './errors.ts
 import { findGroup, type ConsumerGroup, groupsOf } from './consumer-group.ts';
 import { exactId, idsGrammar, readCountedIds, readIds } from './ids.ts';
 import { dropReferences, isReferenced, maybePolicy, policyGrammar, type ReferencePolicy } from './references.ts';
-import { findStream, needsStreamState, type Stream } from './stream.ts';
+import { findStream, type Stream } from './stream.ts';
 
 /** What XDELEX and XACKDEL answer for each id. */
 const OUTCOME = { absent: -1, deleted: 1, referenced: 2 } as const;
@@ -62,7 +62,6 @@ const xdelex = defineCommand({
   complexity: 'O(N) for N ids; with DELREF or ACKED, O(N*G) for G groups.',
   flags: ['write', 'fast'],
   keyUses: [REMOVES_FROM],
-  featureOf: needsStreamState,
   args: [key(), optional(policyGrammar), idsGrammar],
   run: (view, args): Reply => {
     const stream = findStream(view, readKeyRef(args));
@@ -80,7 +79,6 @@ const xackdel = defineCommand({
   complexity: 'O(N) for N ids; with DELREF or ACKED, O(N*G) for G groups.',
   flags: ['write', 'fast'],
   keyUses: [['RW', 'update', 'delete']],
-  featureOf: needsStreamState,
   args: [key(), text('group'), optional(policyGrammar), idsGrammar],
   run: (view, args): Reply => {
     const stream = findStream(view, readKeyRef(args));

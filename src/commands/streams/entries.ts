@@ -18,9 +18,8 @@ import {
   type WrittenId,
 } from '../../values/streams/stream-id.ts';
 import { AnswerSize } from '../framework/answer-size.ts';
-import { type Args, isToken } from '../framework/args.ts';
+import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
-import type { CommandFeature } from '../framework/features.ts';
 import type { DataCommand } from '../framework/spec.ts';
 import { type KeyRef, readElement, readKeyRef } from '../collections/elements.ts';
 import { after, block, integer, key, many, oneOf, optional, text, token } from '../framework/grammar.ts';
@@ -46,7 +45,7 @@ import {
 import { exactId, readRange, writtenId } from './ids.ts';
 import { findStream, openStream, type Stream } from './stream.ts';
 import { entrySteps } from './listing.ts';
-import { policyGrammar, REFERENCE_POLICIES } from './references.ts';
+import { policyGrammar } from './references.ts';
 import type { Trim } from './trimmed-entries.ts';
 import { readOnlyTrim, readTrim, trimGrammar, trimSteps } from './trimming.ts';
 
@@ -59,7 +58,6 @@ const xadd = defineCommand({
   flags: ['write', 'denyoom', 'fast'],
   keyUses: [UPDATES],
   keyNotes: 'UPDATE instead of INSERT because of the optional trimming feature',
-  featureOf: featureOfOptions,
   args: [
     key(),
     optional(token('NOMKSTREAM')),
@@ -141,21 +139,6 @@ function endAddition(stream: Stream, id: StreamId, trimmedCount: number): Reply 
   return formatStreamId(id);
 }
 
-const OPTIONS_SINCE_8 = [...REFERENCE_POLICIES, 'IDMP', 'IDMPAUTO'];
-const OPTIONS_WITH_VALUE = ['MAXLEN', 'MINID', 'LIMIT'];
-
-/** Looks at the options of XADD or XTRIM, up to the first word that is none. */
-function featureOfOptions(argv: readonly Buffer[]): CommandFeature | null {
-  const isAt = (at: number, words: readonly string[]): boolean => {
-    const word = argv[at];
-    return word !== undefined && words.some((option) => isToken(word, option));
-  };
-  for (let at = 2; ; at++) {
-    if (isAt(at, OPTIONS_WITH_VALUE)) at += isAt(at + 1, ['~', '=']) ? 2 : 1;
-    else if (!isAt(at, ['NOMKSTREAM'])) return isAt(at, OPTIONS_SINCE_8) ? 'streamState' : null;
-  }
-}
-
 function isZero(written: WrittenId | null): boolean {
   return written !== null && written.hasSequence && written.id === ID_MIN;
 }
@@ -221,7 +204,6 @@ const xtrim = defineCommand({
   complexity: 'O(N) for N entries that are removed.',
   flags: ['write'],
   keyUses: [REMOVES_FROM],
-  featureOf: featureOfOptions,
   args: [key(), trimGrammar, optional(policyGrammar)],
   run: (view, args): Reply => {
     const keyRef = readKeyRef(args);

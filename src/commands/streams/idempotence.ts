@@ -22,7 +22,7 @@ import {
 } from './errors.ts';
 import { exactId } from './ids.ts';
 import { DURATION_SECONDS_MAX, type IdempotentKey, Producers, RECORDS_MAX, timeOfId } from './producers.ts';
-import { findStream, needsStreamState, type Stream } from './stream.ts';
+import { findStream, type Stream } from './stream.ts';
 
 export const idempotenceGrammar = oneOf(
   'idmp',
@@ -73,7 +73,6 @@ const xcfgset = defineCommand({
   complexity: 'O(N) for N idempotent ids that are forgotten.',
   flags: ['write', 'fast'],
   keyUses: [UPDATES],
-  featureOf: needsStreamState,
   args: [
     key(),
     optional(after('IDMP-DURATION', integer('idmp-duration'))),
@@ -126,7 +125,6 @@ const xidmprecord = defineCommand({
   complexity: 'O(1)',
   flags: ['write', 'denyoom', 'fast'],
   keyUses: [UPDATES],
-  featureOf: needsStreamState,
   args: [key(), text('pid'), text('iid'), text('stream-id')],
   run: (view, args): Reply => {
     const keyRef = readKeyRef(args);

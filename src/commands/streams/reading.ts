@@ -17,7 +17,6 @@ import { AnswerSize } from '../framework/answer-size.ts';
 import { Args, isToken } from '../framework/args.ts';
 import { waitForKeys } from '../framework/blocking.ts';
 import { defineCommand } from '../framework/define.ts';
-import type { CommandFeature } from '../framework/features.ts';
 import type { KeyRef } from '../collections/elements.ts';
 import { after, block, integer, key, many, optional, text, token } from '../framework/grammar.ts';
 import { READS } from '../framework/key-uses.ts';
@@ -66,7 +65,6 @@ const xread = defineCommand({
   flags: ['readonly', 'blocking'],
   keysOf: (argv) => streamKeys(argv, 1),
   waitMsOf: (argv) => validRequest(argv, false)?.timeoutMs ?? 0,
-  featureOf: (argv) => featureOf(validRequest(argv, false)),
   refusalInScript: (argv) => refusalInScript(argv, false),
   args: [optional(after('COUNT', integer('count'))), optional(after('BLOCK', integer('milliseconds'))), streams],
   run: (view, args): Reply => {
@@ -106,7 +104,6 @@ const xreadgroup = defineCommand({
   keyUses: [READS],
   keysOf: (argv) => streamKeys(argv, 4),
   waitMsOf: (argv) => validRequest(argv, true)?.timeoutMs ?? 0,
-  featureOf: (argv) => featureOf(validRequest(argv, true)),
   refusalInScript: (argv) => refusalInScript(argv, true),
   aboutOne: oneStream,
   args: [
@@ -231,12 +228,6 @@ function validRequest(argv: readonly Buffer[], isGroup: boolean, onBlock?: () =>
     if (error instanceof ReplyError) return null;
     throw error;
   }
-}
-
-function featureOf(request: Request | null): CommandFeature | null {
-  if (request === null) return null;
-  const { reader, sources } = request;
-  return (reader === null ? sources.some(({ id }) => id === '+') : reader.minIdleMs !== null) ? 'streamState' : null;
 }
 
 /** Redis 7.2 refuses BLOCK as soon as it meets the word. */

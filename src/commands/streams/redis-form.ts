@@ -1,12 +1,10 @@
 import { ENTRIES_PER_STEP, type InSteps } from '../../base/in-steps.ts';
-import { fail } from '../../resp/errors.ts';
 import { malformed } from '../../values/rdb/malformed.ts';
 import {
   type DumpedConsumerGroup,
   type DumpedIdempotence,
   type DumpedPending,
   type DumpedReleased,
-  type DumpedStream,
   StreamNodes,
   writerFor,
   writeStream,
@@ -16,7 +14,6 @@ import { unpackEntry } from '../../values/streams/entry.ts';
 import { ID_MAX, ID_MIN } from '../../values/streams/stream-id.ts';
 import type { AnswerSize } from '../framework/answer-size.ts';
 import type { Elements, KeyRef } from '../collections/elements.ts';
-import { tooEarly } from '../framework/features.ts';
 import { skipPlaced } from './delivery-order.ts';
 import { ConsumerGroup, loadedGroupsOf, pendingAt } from './consumer-group.ts';
 import { DURATION_SECONDS_MAX, Producers, RECORDS_MAX, timeOfId } from './producers.ts';
@@ -74,7 +71,6 @@ function dumpedGroup(group: ConsumerGroup, aheadMs: number): DumpedConsumerGroup
 
 function* restoreStream(view: View, keyRef: KeyRef, { stream: dumped }: Dumped<'stream'>): InSteps<void> {
   const stream = openStream(view, keyRef);
-  if (!stream.isExtensible && hasNewState(dumped)) fail(tooEarly('RESTORE'));
   let count = 0;
   for (const { id, texts } of dumped.entries) {
     if (id <= stream.lastId) throw malformed('an entry has the id 0-0');
@@ -92,12 +88,6 @@ function* restoreStream(view: View, keyRef: KeyRef, { stream: dumped }: Dumped<'
   const producers = new Producers(stream, view.nowOf(keyRef.namespace, keyRef.key));
   if (!isUnused(dumped.idempotence)) yield* restoreProducers(producers, dumped.idempotence, aheadMs);
   stream.save();
-}
-
-function hasNewState({ idempotence, groups }: DumpedStream): boolean {
-  return (
-    (idempotence !== undefined && !isUnused(idempotence)) || groups.some(({ released = [] }) => released.length > 0)
-  );
 }
 
 function* restoreGroup(stream: Stream, dumped: DumpedConsumerGroup, aheadMs: number): InSteps<void> {

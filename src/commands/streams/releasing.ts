@@ -21,7 +21,6 @@ import {
 } from './errors.ts';
 import { findMembership } from './consumer-group.ts';
 import { exactId, idsGrammar, readCountedIds } from './ids.ts';
-import { needsStreamState } from './stream.ts';
 
 type Recount = (deliveries: Int64) => Int64;
 
@@ -40,7 +39,6 @@ const xnack = defineCommand({
   complexity: 'O(N) for N ids.',
   flags: ['write', 'fast'],
   keyUses: [UPDATES],
-  featureOf: needsStreamState,
   args: [
     key(),
     text('group'),

@@ -27,7 +27,6 @@ import { type ElementList, type Elements, findElements, type KeyRef, openElement
 import { elementsIn, elementsOf } from '../collections/name-order.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { DEFAULT_ENCODING_LIMITS } from '../framework/encoding-limits.ts';
-import type { FeatureOf, Features } from '../framework/features.ts';
 import type { KeyEventName } from '../framework/key-events.ts';
 import type { View } from '../framework/view.ts';
 
@@ -58,8 +57,6 @@ export function hasDefaultLimits(limits: Pick<IdempotenceState, 'durationSeconds
   return limits.durationSeconds === durationSeconds && limits.recordsMax === recordsMax;
 }
 
-export const needsStreamState: FeatureOf = () => 'streamState';
-
 export class Stream {
   lastId: StreamId = ID_MIN;
   /** Greatest id that XDEL has deleted. */
@@ -73,14 +70,11 @@ export class Stream {
   /** See StreamState. */
   firstNodeCount = 0;
   readonly #elements: Elements;
-  readonly #features: Features | null;
   /** All elements of a small stream, until it changes. */
   #all: ElementList | null = null;
 
-  /** A stream that is only read needs no `features`. */
-  constructor(elements: Elements, features: Features | null = null) {
+  constructor(elements: Elements) {
     this.#elements = elements;
-    this.#features = features;
     if (elements.state === '') return;
     const state = decodeState(elements.state);
     this.lastId = state.lastId;
@@ -90,11 +84,6 @@ export class Stream {
     this.idempotence = state.idempotence;
     this.lastNode = state.lastNode;
     this.firstNodeCount = state.firstNodeCount;
-  }
-
-  /** True if it may store what cluster version 4 has added. Another node may have learned of that version first. */
-  get isExtensible(): boolean {
-    return this.lastNode !== null || this.#features?.hasFeature('streamState') === true;
   }
 
   /** Entries that Redis keeps in a node at most; 0 = as many as fit. */
@@ -112,11 +101,11 @@ export class Stream {
     assert(id > this.lastId, 'ids rise');
     this.#all = null;
     if (this.#elements.count === 0) this.#elements.put(SELF, '');
-    if (this.isExtensible) this.lastNode = withEntry(this.lastNode, id, texts, this.#elements.limits);
-    this.#elements.add(ENTRY + id, packEntry(texts, this.lastNode?.number));
+    this.lastNode = withEntry(this.lastNode, id, texts, this.#elements.limits);
+    this.#elements.add(ENTRY + id, packEntry(texts, this.lastNode.number));
     this.lastId = id;
     this.length++;
-    if (this.lastNode?.liveCount === this.length) this.firstNodeCount = this.length;
+    if (this.lastNode.liveCount === this.length) this.firstNodeCount = this.length;
     this.entriesAdded = addInt64(this.entriesAdded, 1) ?? this.entriesAdded;
   }
 
@@ -242,18 +231,18 @@ export class Stream {
 /** Undefined if the key is absent; WRONGTYPE if it holds something else. */
 export function findStream(view: View, keyRef: KeyRef): Stream | undefined {
   const elements = findElements(view, keyRef, 'stream');
-  return elements === undefined ? undefined : new Stream(elements, view);
+  return elements === undefined ? undefined : new Stream(elements);
 }
 
 /** To be changed: without entries if the key is absent; `save` creates it. */
 export function openStream(view: View, keyRef: KeyRef): Stream {
   const elements = openElements(view, keyRef, 'stream');
-  const stream = new Stream(elements, view);
+  const stream = new Stream(elements);
   if (elements.heldCount > 0) return stream;
   // As in Redis, a stream keeps the settings with which it was created.
   const { 'stream-idmp-duration': durationSeconds, 'stream-idmp-maxsize': recordsMax } = view.encodingLimits;
   const idempotence = { ...UNUSED_IDEMPOTENCE, durationSeconds, recordsMax };
-  if (!hasDefaultLimits(idempotence) && stream.isExtensible) stream.idempotence = idempotence;
+  if (!hasDefaultLimits(idempotence)) stream.idempotence = idempotence;
   return stream;
 }
 

@@ -196,8 +196,6 @@ function bitsOf(range: IndexRange, value: StringValue): BitRange | null {
   return start > end ? null : { start: start * scale, end: (end + 1) * scale };
 }
 
-const NEWER_OPERATIONS: readonly BitOperation[] = [...COMPARING_OPERATIONS, 'ONE'];
-
 const bitop = defineCommand({
   name: 'BITOP',
   group: 'bitmap',
@@ -207,8 +205,6 @@ const bitop = defineCommand({
   flags: ['write', 'denyoom'],
   keyUses: [REPLACES, READS],
   args: [oneOf('operation', ...BIT_OPERATIONS.map((word) => token(word))), key('destkey'), many(key('key'))],
-  featureOf: ([, word]) =>
-    word !== undefined && NEWER_OPERATIONS.some((operation) => isToken(word, operation)) ? 'newerOptions' : null,
   run: (view, args): Reply => {
     const operation = readOperation(args);
     const destination = args.key();

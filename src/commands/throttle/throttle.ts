@@ -30,7 +30,6 @@ const THROTTLE = {
   since: '0.3.0',
   complexity: 'O(1)',
   flags: ['write', 'denyoom', 'fast'],
-  featureOf: () => 'throttle' as const,
 } as const;
 const ARGS = [key(), integer('max-burst'), integer('count'), integer('period'), optional(integer('quantity'))];
 

@@ -39,8 +39,6 @@ interface DatabaseSize {
 }
 
 export class DataSize {
-  /** False until the cluster version at which administrators can delete the records. */
-  readonly countsRecords: boolean;
   isCounted = false;
   /** What the present evaluation has added. */
   growthBytes = 0;
@@ -52,8 +50,7 @@ export class DataSize {
   /** The databases as of the count. A flush replaces one in `#namespaces`, so that the rest of its count is ignored. */
   readonly #counted = [...this.#namespaces];
 
-  constructor(limit: Pick<DataLimit, 'changed' | 'flushed' | 'hasLockKeys'>, countsRecords = true) {
-    this.countsRecords = countsRecords;
+  constructor(limit: Pick<DataLimit, 'changed' | 'flushed' | 'hasLockKeys'>) {
     this.#limit = limit;
   }
 
@@ -94,7 +91,7 @@ export class DataSize {
   }
 
   #isData(namespace: Namespace): boolean {
-    return namespace < DATABASE_COUNT || (namespace === ONCE_NAMESPACE && this.countsRecords);
+    return namespace < DATABASE_COUNT || namespace === ONCE_NAMESPACE;
   }
 
   #change(namespace: Namespace, bytes: number): void {

@@ -28,9 +28,6 @@ import type { Lock } from '../../values/locks/lock.ts';
 import type { StagedContent } from './staged-content.ts';
 import type { ResidentKey } from './cache/resident-key.ts';
 
-/** The features of cluster versions that change what a leader writes. */
-export type RecordFeature = CommandFeature | 'indirectRecords' | 'idSlots' | 'storedCounts';
-
 /** The disks of the replicas, as their leader sees them (replica/replica-disk.ts). */
 export interface PartitionDisks extends DiskView {
   /** True while no data may be added. */
@@ -73,7 +70,7 @@ export interface EvaluationHost {
   hurryApplier(): void;
   slotOf(key: string): number;
   /** True if the version of the cluster allows these records (cluster/versions.ts). */
-  hasFeature(feature: RecordFeature): boolean;
+  hasFeature(feature: CommandFeature): boolean;
   /** A transaction was prepared or decided, or a new leader has taken over the open transactions of earlier ones. */
   transactionOpened(): void;
   /** Reports that long-running work is making progress. */

@@ -504,7 +504,7 @@ export class EvaluationView implements View {
     const slot = host.slotOf(to);
     if (this.splitAt !== null && isAcross(this.splitAt, slot, slotOfId(id, host.slotOf(from)))) return false;
     // A split would have to wait until the version that is written now is no longer retained.
-    return slot === host.slotOf(from) || (host.hasFeature('idSlots') && !host.data.hasRetention);
+    return slot === host.slotOf(from) || !host.data.hasRetention;
   }
 
   /** Replaces the key's large collection with a changed copy; see KeyChanges. */
@@ -584,7 +584,7 @@ export class EvaluationView implements View {
 
   /** See LockOrder. */
   withWaiters(key: string, lock: Lock): Lock {
-    return this.hasFeature('sharedLocks') ? this.#context.waits.withWaiters(key, lock) : lock;
+    return this.#context.waits.withWaiters(key, lock);
   }
 
   firstWaiters(namespace: Namespace, key: string, countMax: number): readonly KeyWaiter[] {

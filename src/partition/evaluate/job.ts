@@ -69,7 +69,7 @@ export class Job implements RequestId {
   readonly counter: number;
   /**
    * Shared by the requests of a session that overlap (cluster/pipeline-order.ts), and rising at each entry node. It is 0
-   * for a node's own requests, and before cluster version 5.
+   * for a node's own requests.
    */
   pipeline = 0;
   /** The entry node has the replies to all requests of the pipeline with a lower counter. */

@@ -39,11 +39,11 @@ export class OnceUsage {
   }
 
   /** Throws ReplyError if the record of this key may not be added, and NotResident while eviction makes room. */
-  mustHaveRoom(key: string, host: Pick<EvaluationHost, 'onceRecordsMax' | 'dataLimit' | 'slots' | 'hasFeature'>): void {
+  mustHaveRoom(key: string, host: Pick<EvaluationHost, 'onceRecordsMax' | 'dataLimit' | 'slots'>): void {
     const { count = 0, bytes = 0 } = this.#byUser.get(userOfRecord(key)) ?? {};
     if (count >= host.onceRecordsMax()) fail(ONCE_FULL);
     const { dataLimit, slots } = host;
-    if (dataLimit?.isHalfFull !== true || !host.hasFeature('onceAccounting')) return;
+    if (dataLimit?.isHalfFull !== true) return;
     const shareBytes = (USER_SHARE * dataLimit.limitBytes * (slots.last - slots.first + 1)) / SLOT_COUNT;
     if (bytes >= shareBytes) fail(ONCE_SHARE_FULL);
     // Below that, a request can still delete keys or release a lock in a full database.

@@ -89,7 +89,6 @@ export class BlockSplits {
     }
     openCounts(this.#host, resident, resident.value);
     counts.endSplits();
-    if (!this.#host.hasFeature('storedCounts')) return;
     evaluator.beginInBackground();
     writeCounts(this.#host, evaluator.batch, resident, evaluator.view.timestamp);
     if (!evaluator.view.hasChanged) return;

@@ -42,10 +42,8 @@ export class LeaderTime {
     return this.#wallAheadMs;
   }
 
-  /** It is 0 until all nodes are upgraded, because an older coordinator would not extend leases by this delay. */
   get inputDelayMs(): number {
-    const { ms } = this.#host.time.inputDelay;
-    return ms > 0 && this.#host.hasFeature('leaseClocks') ? ms : 0;
+    return this.#host.time.inputDelay.ms;
   }
 
   /** Partition time, read from the clock now. */

@@ -62,8 +62,7 @@ export class LongValues {
 
   /** The next evaluation may use the staged strings of this job, and no others. */
   offerTo(job: Job | null): void {
-    // A node of an earlier build may have come back since the strings were staged.
-    const strings = job !== null && this.#host.hasFeature('indirectRecords') ? this.#strings.get(job) : undefined;
+    const strings = job === null ? undefined : this.#strings.get(job);
     this.#evaluator.view.changes.owners.stagedStrings = strings ?? NO_STRINGS;
   }
 
@@ -77,7 +76,7 @@ export class LongValues {
 function stringsToStage(job: Job, host: LeaderHost): readonly StagedString[] {
   const { data, slots, random } = host;
   // Where only some older versions are kept, pages are stored under the key, and deleted with their version.
-  if (!host.hasFeature('indirectRecords') || data.trimsVersions) return NO_STRINGS;
+  if (data.trimsVersions) return NO_STRINGS;
   const strings: StagedString[] = [];
   let stagedBytes = 0;
   for (const { command, argv } of callsOf(job)) {

@@ -70,7 +70,7 @@ export class StoredOrders {
       ? STREAM_NODES_MIN * (limits['stream-node-max-entries'] || DEFAULT_ENCODING_LIMITS['stream-node-max-entries'])
       : LISTPACKS_MIN * limits['zset-max-listpack-entries'];
     if (value.storedOrder !== null) return isStream && size < sizeMin / SHRUNK_BY ? 'drop' : null;
-    if (size < sizeMin || !this.#host.hasFeature(isStream ? 'storedCounts' : 'indirectRecords')) return null;
+    if (size < sizeMin) return null;
     if (value.heldCount < size / 2 && size > LOADED_UP_TO * sizeMin) return null;
     const bytes = (value.bytes * size) / value.count;
     return disks !== undefined && (disks.isLow || disks.refusalOfSize(bytes) !== null) ? null : 'store';

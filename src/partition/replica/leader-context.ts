@@ -11,7 +11,6 @@ import type { Announcement } from '../../commands/framework/publication.ts';
 import type { RaftCore } from '../../raft/core.ts';
 import type { ConfState } from '../../raft/types.ts';
 import type { DataSnapshot, DataStore, RecordRange } from '../../storage/data/types.ts';
-import type { RecordFeature } from '../evaluate/evaluation-context.ts';
 import { LogPressure } from '../leader/flow/log-pressure.ts';
 import { Leadership, type LeadingReplica } from '../leader/leadership.ts';
 import type { PartitionTime } from '../partition-time.ts';
@@ -29,6 +28,7 @@ import type { ReplicaDisk } from './replica-disk.ts';
 import { lacksReplicas } from './replica-minimum.ts';
 import type { NodeServices, ReplicaOptions } from './replica-host.ts';
 import { whenAppliedExactly } from './scrub-point.ts';
+import type { CommandFeature } from '../../commands/framework/features.ts';
 
 interface LeaderParts {
   readonly applier: Applier;
@@ -180,7 +180,7 @@ export class LeaderContext implements LeadingReplica {
     this.#services.applyPace.hurry();
   }
 
-  hasFeature(feature: RecordFeature): boolean {
+  hasFeature(feature: CommandFeature): boolean {
     return this.#services.hasFeature(feature);
   }
 

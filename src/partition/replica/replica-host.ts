@@ -9,7 +9,6 @@ import type { Message } from '../../raft/types.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { RaftLog } from '../../storage/log/types.ts';
 import type { EventDemand } from '../evaluate/event-demand.ts';
-import type { RecordFeature } from '../evaluate/evaluation-context.ts';
 import type { KeyspaceStats } from '../evaluate/keyspace-stats.ts';
 import type { WriteFlow } from '../leader/flow/log-pressure.ts';
 import type { RedlockDetector } from '../leader/locks/redlock-detector.ts';
@@ -24,6 +23,7 @@ import type { ApplyPace } from './apply-pace.ts';
 import type { LogBudget } from '../leader/flow/log-budget.ts';
 import type { ClusterDisks } from './replica-disk.ts';
 import type { ReplicaMinimum } from './replica-minimum.ts';
+import type { CommandFeature } from '../../commands/framework/features.ts';
 
 /** What all replicas of a node share. */
 export interface NodeServices {
@@ -64,7 +64,7 @@ export interface NodeServices {
   wakeAt(atMs: number): void;
   /** Monotonic ms at which long work of the group last made progress; -Infinity if none did. */
   lastProgressMs(group: GroupId): number;
-  hasFeature(feature: RecordFeature): boolean;
+  hasFeature(feature: CommandFeature): boolean;
   /** Long work of the group makes progress on this node. */
   noteProgress(group: GroupId): void;
   /** A transaction was prepared or decided here, and may have to be settled. */

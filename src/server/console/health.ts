@@ -6,7 +6,7 @@ import type { ConsoleView, Health, ViewSources } from './view.ts';
 
 /** These checks reveal settings. */
 const SETTING_CHECKS = ['settings', 'security'];
-const NO_REPORTS: Reports = { answers: new Map(), silent: [], earlier: [] };
+const NO_REPORTS: Reports = { answers: new Map(), silent: [] };
 
 /** Without the right to run INFO, there are none. */
 export function reportsFor({ client, reports }: ViewSources): Promise<Reports> {
@@ -43,8 +43,6 @@ export async function health(sources: ViewSources): Promise<ConsoleView> {
       : skipped(finding.check, 'this user may not read settings', 'Grant +config|get, or run kahuna-cli doctor.'),
   );
   if (reports === NO_REPORTS) findings.push(skipped('nodes', 'this user may not examine nodes', 'Grant +info.'));
-  for (const name of reports.earlier)
-    findings.push(skipped('nodes', `${name} runs an earlier release`, 'Examine it with kahuna-cli doctor.'));
   const distinct = [...new Map(findings.map((finding) => [`${finding.check} ${finding.text}`, finding])).values()];
   const down = nodes
     .filter((one) => one.get('connected') !== 1 || failures.has(textOf(one.get('name'))))

@@ -26,11 +26,9 @@ export function keyCount(partition: Row, { answers }: Reports): number | null {
   return numberOf(report && keyCountAt(report, Number(partition.get('id'))));
 }
 
-/** Only a leader that has just answered knows the rate. An earlier release reports only the balancer's average. */
-export function requestRate(partition: Row, { answers, earlier }: Reports): number | null {
-  const leader = textOf(partition.get('leader'));
-  if (earlier.includes(leader)) return numberOf(textOf(partition.get('requests-per-second')));
-  const report = answers.get(leader);
+/** Only a leader that has just answered knows the rate. */
+export function requestRate(partition: Row, { answers }: Reports): number | null {
+  const report = answers.get(textOf(partition.get('leader')));
   return numberOf(report && rateAt(report, Number(partition.get('id'))));
 }
 

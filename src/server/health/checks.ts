@@ -24,7 +24,7 @@ const RECOVERY_ADVICE =
 
 const SICKNESS_ADVICE = 'see "Sick nodes" in docs/operations/overload.md.';
 
-/** If these differ, the cluster's behaviour depends on which node leads. Cluster settings can before version 5. */
+/** If these differ, the cluster's behaviour depends on which node leads. */
 const COMMON_SETTINGS = [...CLUSTER_SETTING_NAMES, 'read-consistency', 'election-timeout'] as const;
 
 /** The checks also ask whether `cluster-secret` is set. */

@@ -20,7 +20,7 @@ export interface NodeFacts {
   } | null;
 }
 
-/** Null if the node is of an earlier release, or its file system reports no size. */
+/** Null if the node's file system reports no size. */
 export function diskOf(fields: NodeFacts['fields']): NodeFacts['disk'] {
   const totalBytes = Number(fields.get('disk_total_bytes') ?? 0);
   if (totalBytes === 0) return null;

@@ -5,7 +5,6 @@
 import type { GroupId } from '../../base/ids.ts';
 import type { NodeReport } from '../../cluster/api.ts';
 import type { NodeDescription } from '../../cluster/status.ts';
-import { knowsFeature } from '../../cluster/versions.ts';
 import { textOf } from '../../config/live.ts';
 import { checkedFields, type InfoFields } from '../observe/info-sections.ts';
 import type { ServerComponents } from '../server-components.ts';
@@ -28,8 +27,6 @@ export interface Reports {
   readonly answers: ReadonlyMap<string, ReportedNode>;
   /** Connected nodes that did not answer in time. */
   readonly silent: readonly string[];
-  /** Connected nodes whose release gives no report. */
-  readonly earlier: readonly string[];
 }
 
 export function ownReport(server: ServerComponents): NodeReport {
@@ -76,14 +73,10 @@ export class ReportCollector {
 
   async #collect(): Promise<Reports> {
     const connected = this.#server.cluster.nodes().filter(({ isSelf, isConnected }) => isSelf || isConnected);
-    const isEarlier = ({ isSelf, newestVersion }: NodeDescription): boolean =>
-      !isSelf && !knowsFeature(newestVersion, 'nodeReports');
-    const asked = connected.filter((node) => !isEarlier(node));
-    const results = await Promise.all(asked.map(async (node) => [node.name, await this.#ask(node)] as const));
+    const results = await Promise.all(connected.map(async (node) => [node.name, await this.#ask(node)] as const));
     return {
       answers: new Map(results.flatMap(([name, facts]) => (facts === null ? [] : [[name, facts]]))),
       silent: results.flatMap(([name, facts]) => (facts === null ? [name] : [])),
-      earlier: connected.filter(isEarlier).map(({ name }) => name),
     };
   }
 

@@ -83,7 +83,7 @@ function replicasOf(client: AddressedClient, { nodes, named, isCutOff }: Sentine
   return nodes.filter((node) => node.id !== named.id && mainEndpoint(client, node).port !== 0);
 }
 
-/** A node of an earlier release has no status, and does not know the command. */
+/** A node has no status until it has been connected. */
 function otherSentinels(client: AddressedClient): readonly NodeDescription[] {
   const { cluster } = client.context;
   return cluster

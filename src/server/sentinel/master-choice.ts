@@ -8,12 +8,11 @@
  *   has elected that node already, so Sentinel needs no election of its own.
  * - A master that shuts down or is drained appoints its successor (switchover.ts).
  *
- * Nothing is stored. Before the first appointment, and beside nodes of an earlier release, the master is that leader.
+ * Nothing is stored. Before the first appointment, the master is that leader.
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { Cluster } from '../../cluster/api.ts';
 import { hasConnectedMajority, type NodeDescription, type PartitionDescription } from '../../cluster/status.ts';
-import { knowsFeature } from '../../cluster/versions.ts';
 
 export interface MasterChoice {
   readonly nodes: readonly NodeDescription[];
@@ -57,15 +56,10 @@ export function chooseMaster(cluster: Cluster, silent: ReadonlySet<NodeId>): Mas
   const candidate = leader === undefined ? null : (nodes.find(({ id }) => id === successor) ?? leader);
 
   const appointed = discovery.appointment.node;
-  const isAppointed = appointed !== 0 && nodes.every((node) => !node.isConnected || knowsAppointments(node));
+  const isAppointed = appointed !== 0;
   const master = isAppointed ? (accepting.find(({ id }) => id === appointed) ?? null) : candidate;
   if (master !== null) healthy.add(master.id);
   return { nodes, isCutOff: false, healthy, master, isAppointed, candidate, partition };
-}
-
-/** False for a node of an earlier release, and for one that is not connected. */
-export function knowsAppointments({ newestVersion }: NodeDescription): boolean {
-  return knowsFeature(newestVersion, 'appointments');
 }
 
 /** Undefined if this node is cut off. */

@@ -81,7 +81,7 @@ export class Sentinel {
     }
     this.#state = 'leaving';
     this.#announce();
-    // Beside nodes of release 0.3.0, the master changes with the leader.
+    // Before the first appointment, the master changes with the leader.
     if (this.#isInUse && this.#published?.master.isSelf === true) {
       await this.waitForMaster(Math.min(timeoutMs / 2, SENTINEL_SWITCHOVER_MS));
     }

@@ -6,7 +6,6 @@ import type { NodeId } from '../../base/ids.ts';
 import type { Platform, TimerHandle } from '../../base/platform.ts';
 import type { Cluster } from '../../cluster/api.ts';
 import type { CurrentSettings } from '../../config/live.ts';
-import { knowsAppointments } from './master-choice.ts';
 
 const BEATS_PER_TIMEOUT = 4;
 
@@ -48,9 +47,7 @@ export class SilenceWatch {
   #beat(): void {
     const { cluster } = this.#host;
     cluster.discovery.sendHeartbeat();
-    const overdue = cluster
-      .nodes()
-      .flatMap((node) => (knowsAppointments(node) && this.#isOverdue(node.id) ? [node.id] : []));
+    const overdue = cluster.nodes().flatMap((node) => (node.isConnected && this.#isOverdue(node.id) ? [node.id] : []));
     // Once is not enough: this node itself may have been frozen, and has not read its links yet.
     this.#silent = new Set(overdue.filter((node) => this.#overdue.includes(node)));
     this.#overdue = overdue;

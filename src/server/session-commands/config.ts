@@ -85,7 +85,6 @@ const set = sessionCommand({
     try {
       const wanted = context.settings.after(changes);
       checkEncryption(context.settings.values, { wanted, changes });
-      checkDataSize(context, wanted);
       const plan = planOf(context.settings.values, { wanted, changes });
       if (plan.moved !== undefined || plan.shared.size > 0 || plan.password !== undefined) {
         withTls(context, changes, (tls) => tls.check(wanted));
@@ -178,13 +177,6 @@ function checkEncryption(present: SettingValues, { wanted, changes }: Request): 
   if (!hasPlainPort(present) && wanted.port === 0 && wanted['tls-port'] === 0) {
     throw new SettingError('invalid', 'tls-port', 'it is the only port for clients; set port first');
   }
-}
-
-/** Nodes of release 0.2.0 neither report their sizes nor mark the keys that must not be evicted. */
-function checkDataSize({ cluster, settings }: ServerContext, wanted: SettingValues): void {
-  const isNew = wanted['max-data-size'] !== 0 && settings.values['max-data-size'] === 0;
-  if (isNew && !cluster.hasFeature('eviction') && !cluster.isVersionRising)
-    throw new SettingError('invalid', 'max-data-size', 'it needs cluster version 4; upgrade all nodes first');
 }
 
 /** Naming a TLS setting reads the files again, even if its value stays. Throws SettingError, with nothing changed. */

@@ -41,7 +41,7 @@ import { TrackedKeys } from './tracked-keys.ts';
 const COMPLETE_MS = 1_000;
 
 export interface TrackingHost {
-  readonly cluster: Pick<Cluster, 'changes' | 'hasFeature' | 'partitions' | 'partitionOfSlot' | 'self'>;
+  readonly cluster: Pick<Cluster, 'changes' | 'partitions' | 'partitionOfSlot' | 'self'>;
   readonly timers: Timers;
   readonly tickQueue: { mark(member: TickMember): void };
   /** `tracking-table-max-keys`; 0 = no limit. */
@@ -191,8 +191,7 @@ export class Tracking implements ChangeListener, TickMember {
     if ((entry.bits & ENTRY.tracked) === 0 || client.tracking?.isReading !== true) return;
     const isScript = (entry.bits & ANY_SCRIPT) !== 0;
     if (isScript && !isPresent) this.outdateAll(client);
-    else if (isScript && this.#host.cluster.hasFeature('scriptReads'))
-      this.#readers.set(argv, `${client.id} ${this.#recent.now()}`);
+    else if (isScript) this.#readers.set(argv, `${client.id} ${this.#recent.now()}`);
     else for (const key of keysOf(entry, argv)) this.#read(client, key, isPresent);
   }
 

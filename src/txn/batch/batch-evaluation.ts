@@ -12,7 +12,7 @@ import { Evaluator } from '../evaluation/evaluator.ts';
 import { NotFetched, ScopeNeeded } from '../evaluation/needs.ts';
 import type { TransactionView } from '../evaluation/transaction-view.ts';
 import { type KeyAccess, mustRenewLocks } from '../fetch/fetcher.ts';
-import { clientOf, type TransactionHost } from '../host.ts';
+import type { TransactionHost } from '../host.ts';
 import { DISCOVERY_TIMEOUTS_MAX } from '../limits.ts';
 import { withAnswer } from './forwarding.ts';
 import {
@@ -98,7 +98,7 @@ async function evaluateMember(context: Context, member: Member, rest: () => read
     suppliedMs = nowMs;
   };
   const isWanted = (): boolean => mayGoOn() && !(isShared && ++sliceCount > MEMBER_SLICES_MAX);
-  const hooks = { begin: () => begin(host, view, member), isWanted, supply, mustRestart: isShared };
+  const hooks = { begin: () => begin(view, member), isWanted, supply, mustRestart: isShared };
   try {
     const evaluation = await new Evaluator(request, view, host, hooks).run();
     if (sliceCount > MEMBER_SLICES_MAX) return 'alone';
@@ -113,16 +113,16 @@ async function evaluateMember(context: Context, member: Member, rest: () => read
 }
 
 /** Prepares the view for a run of the member from its start. */
-function begin(host: TransactionHost, view: TransactionView, { request, first, turns, prepareBudgetMs }: Member): void {
+function begin(view: TransactionView, { request, first, turns, prepareBudgetMs }: Member): void {
   if (view.isShared) view.next(request.protocol);
   else view.begin(request.protocol);
   view.outbox.clear();
-  view.client = clientOf(host, request.mark);
+  view.client = request.mark.client;
   view.mayWait = request.call !== null;
   view.firstAttemptMs = first.ms;
   view.remembered = first.remembered;
   view.turns = turns;
-  view.prepareBudgetMs = host.hasFeature('chosenTimestamps') ? prepareBudgetMs : 0;
+  view.prepareBudgetMs = prepareBudgetMs;
 }
 
 /** A long discovery of keys must leave time for the attempt that locks them. */

@@ -43,7 +43,7 @@ const UNREADABLE = uncertain('what the coordinator answered cannot be read');
 export function mayForward(host: TransactionHost, { request }: Member, group: GroupId): boolean {
   const { node, clock, commandTimeoutMs } = host;
   const leader = host.partitions.leaderOf(group);
-  if (!host.hasFeature('forwardedTransactions') || leader === 0 || leader === node) return false;
+  if (leader === 0 || leader === node) return false;
   const leftMs = request.deadlineMs - clock.monotonicMs();
   return leftMs > (TIME_LEFT_TIMEOUTS_MIN + ANSWER_MARGIN_TIMEOUTS) * commandTimeoutMs;
 }

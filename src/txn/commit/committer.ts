@@ -133,8 +133,7 @@ export class Committer {
     this.#host.stats.committed++;
     attempt.sessionMark.wrote(commitMark.group, commitMark.index);
     this.#locks.release(attempt, [...others, anchor]);
-    const deferrable =
-      isFollowed && this.#host.hasFeature('forwardedTransactions') ? { isDeferrable: true as const } : null;
+    const deferrable = isFollowed ? { isDeferrable: true as const } : null;
     this.#decisions.commit({ id, timestamp: decided.timestamp, ...deferrable }, anchor, others);
     return decided.timestamp;
   }

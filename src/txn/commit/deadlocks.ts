@@ -48,7 +48,7 @@ export class DeadlockDetector {
     const earlier = [...this.#waiting.keys()];
     this.#timer = this.#host.timers.after(intervalMs, () => {
       this.#schedule();
-      if (this.#host.hasFeature('deadlockDetection') && earlier.some((name) => this.#waiting.has(name))) this.#check();
+      if (earlier.some((name) => this.#waiting.has(name))) this.#check();
     });
   }
 

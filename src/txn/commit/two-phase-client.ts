@@ -14,7 +14,7 @@ import { fail } from '../../resp/errors.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import type { TransactionView } from '../evaluation/transaction-view.ts';
 import { RemoteRequester } from '../fetch/remote-requester.ts';
-import { clientOf, type PartitionStep, type TransactionHost } from '../host.ts';
+import type { PartitionStep, TransactionHost } from '../host.ts';
 import { byKey, keysByGroup } from '../keys.ts';
 import { CONFLICT, fetchedOf, replyOfError } from '../step-replies.ts';
 import { Attempt } from './attempt.ts';
@@ -55,7 +55,7 @@ export class TwoPhaseClient {
     const leaseUntilMs = fields.leaseUntilMs ?? deadlineMs + this.#host.commandTimeoutMs;
     const mark = this.#host.leaders.newMark();
     const { groups } = this.#host.partitions;
-    view.client = clientOf(this.#host, sessionMark);
+    view.client = sessionMark.client;
     return new Attempt(view, { id, sessionMark, mark, groups, sinceMs, deadlineMs, isConfirmed, leaseUntilMs });
   }
 

@@ -172,7 +172,7 @@ export class FetchedKeys implements KnownKeys {
   #stoppedClock(object: ValueBlob | null, nowMs: number): number | undefined {
     if (object === null) return undefined;
     const endMs = object.value instanceof Lock ? object.value.grants.firstEndMs : object.expiresAtMs;
-    return endMs !== 0 && endMs <= nowMs && this.features.hasFeature('leaseClocks') ? endMs - 1 : undefined;
+    return endMs !== 0 && endMs <= nowMs ? endMs - 1 : undefined;
   }
 
   addPart(name: KeyName, part: CollectionPart): void {

@@ -5,7 +5,6 @@
 import { msOfTimestamp, timestampFromMs } from '../../base/hlc.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import type { Args } from '../../commands/framework/args.ts';
-import { tooEarly } from '../../commands/framework/features.ts';
 import { NotResident, type PastView, type Runnable } from '../../commands/framework/view.ts';
 import { Overlay } from '../../partition/evaluate/overlay/overlay.ts';
 import type { WriteSet } from '../../partition/evaluate/overlay/write-set.ts';
@@ -93,7 +92,6 @@ export class TransactionView extends Overlay<FetchedKeys> {
       throw need;
     };
     const scanAt: PastView['scanAt'] = ({ cursor }, at) => {
-      if (!this.hasFeature('remoteScans')) fail(tooEarly('KAHUNA.SCAN', 'remoteScans'));
       return send(at, new LeaderNeeded('timestamp', slotToAsk(cursor)));
     };
     return {

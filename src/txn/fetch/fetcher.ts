@@ -92,15 +92,13 @@ export class Fetcher implements KeyAccess {
   }
 
   async supply(need: NotResident, run: Run): Promise<void> {
-    const { host, twoPhase } = this.#tools;
+    const { twoPhase } = this.#tools;
     const attempt = this.#attempt;
     if (!(need instanceof Missing)) throw need;
     if (this.#firstKeys !== null) return this.#lockOrRead(new KeySet([...this.#firstKeys, ...need.names]).names);
-    // Leaders of release 0.2.0 can only lock keys for a transaction that writes.
-    const mayFetch = host.hasFeature('collectionParts');
-    if (mayFetch && (await this.#predict(need, run))) return;
+    if (await this.#predict(need, run)) return;
     if (need instanceof NotFetched) {
-      await (mayFetch ? this.#fetch(need.names, [], attempt.deadlineMs) : this.#lockOrRead(need.names));
+      await this.#fetch(need.names, [], attempt.deadlineMs);
     } else {
       const isLong = need instanceof ElementsNotFetched && !attempt.view.remote.isShort(need.names);
       if (isLong && attempt.view.isShared) throw new ScopeNeeded('alone');

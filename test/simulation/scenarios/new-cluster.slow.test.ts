@@ -6,15 +6,19 @@ import { ScriptedCluster } from '../scripted-cluster.ts';
 describe('a new cluster', () => {
   it('serves its first data commands at its newest version', async () => {
     const restore = method(ClusterVersion.prototype, 'tick', () => () => undefined);
-    const cluster = await ScriptedCluster.start();
-    const sent = cluster.send(cluster.world.machines[0], ['MULTI'], ['KAHUNA.SET', 'a', 1], ['SET', 'b', 1], ['EXEC']);
+    const cluster = await ScriptedCluster.start({ partitions: 1 });
+    const sent = cluster.send(cluster.world.machines[0], [
+      'EVAL',
+      "return #redis.call('KAHUNA.LOCK', 'LIST', 0, 'WITHIN', '*')",
+      0,
+    ]);
     await cluster.pass(100).finally(restore);
-    assert.match(String(await cluster.answerTo(sent)), /^[1-9]\d*,OK$/);
+    assert.match(String(await cluster.answerTo(sent)), /^2$/);
   });
 
   for (const isLinkLate of [true, false]) {
     it(
-      isLinkLate ? 'marks a lock that is taken before a node has all its links' : 'does not wait long for a link',
+      isLinkLate ? 'waits for its version before a node has all its links' : 'does not wait long for a link',
       async () => {
         const restore = method(ClusterVersion.prototype, 'newestAt', (newestAt) => {
           return function (this: ClusterVersion, node) {
@@ -29,8 +33,10 @@ describe('a new cluster', () => {
           await cluster.pass(100);
           if (isLinkLate) restore();
           assert.equal(await cluster.answerTo(sent, 4_000), 'OK');
-          if (isLinkLate)
-            assert.match(String(await cluster.call(machine, 'KAHUNA.LOCK', 'TOKEN', 'lock', 'OWNER', 'me')), /^\d+$/);
+          assert.match(
+            String(await cluster.call(machine, 'INFO', 'kahuna')),
+            isLinkLate ? /cluster_version:6/ : /cluster_version:5/,
+          );
         } finally {
           restore();
           restoreLinks();

@@ -1,6 +1,5 @@
 /** The order of pipelined requests and what it costs. */
 import { strict as assert } from 'node:assert';
-import { ClusterVersion } from '../../../src/cluster/members/versions/cluster-version.ts';
 import { Forwarder } from '../../../src/cluster/requests/forwarder.ts';
 import { Scheduler } from '../../../src/partition/leader/scheduler.ts';
 import { sha1Hex } from '../../../src/scripting/sha1.ts';
@@ -131,33 +130,25 @@ describe('a pipeline with several partitions', () => {
   });
 });
 
-for (const isUpgraded of [true, false]) {
-  describe(`a pipeline ${isUpgraded ? 'from' : 'before'} cluster version 5`, () => {
-    let restoreVersion = (): void => undefined;
-    before(() => {
-      if (!isUpgraded) restoreVersion = method(ClusterVersion.prototype, 'newestAt', () => () => 4);
-    });
-    after(() => restoreVersion());
-
-    it('does not overtake a script that needs another partition', async () => {
-      const cluster = await Pipelines.withTwoPartitions();
-      const script = `redis.call('INCR', ARGV[1]) ${DECLARED}`;
-      await cluster.mustCall(cluster.follower, 'SCRIPT', 'LOAD', script);
-      const { replies } = await cluster.run([
-        ['EVAL', script, 1, LOW, HIGH],
-        ['INCR', LOW],
-      ]);
-      assert.deepEqual(replies, [1, 2]);
-    });
-
-    it('overlaps reads and writes of one key', async () => {
-      const cluster = await Pipelines.withTwoPartitions();
-      await cluster.pass(1_000);
-      const { ms } = await cluster.run(times(90, (i) => [['GET', 'INCR', 'PERSIST'][i % 3], LOW]));
-      assert.ok(ms < 15 * 2 * LATENCY_MS, `${ms} ms`);
-    });
+describe('a pipeline', () => {
+  it('does not overtake a script that needs another partition', async () => {
+    const cluster = await Pipelines.withTwoPartitions();
+    const script = `redis.call('INCR', ARGV[1]) ${DECLARED}`;
+    await cluster.mustCall(cluster.follower, 'SCRIPT', 'LOAD', script);
+    const { replies } = await cluster.run([
+      ['EVAL', script, 1, LOW, HIGH],
+      ['INCR', LOW],
+    ]);
+    assert.deepEqual(replies, [1, 2]);
   });
-}
+
+  it('overlaps reads and writes of one key', async () => {
+    const cluster = await Pipelines.withTwoPartitions();
+    await cluster.pass(1_000);
+    const { ms } = await cluster.run(times(90, (i) => [['GET', 'INCR', 'PERSIST'][i % 3], LOW]));
+    assert.ok(ms < 15 * 2 * LATENCY_MS, `${ms} ms`);
+  });
+});
 
 describe('a pipeline of reads and writes', () => {
   const long = 'x'.repeat(300_000);

@@ -69,10 +69,6 @@ export class EvictionWorkload implements Workload {
 
   /** Half of the locks are taken in a transaction with a key of another partition. */
   async #lock(actor: Actor): Promise<void> {
-    // Keys are marked from cluster version 4 on, which faults may keep a new cluster from reaching.
-    const { outcome } = await actor.call('INFO', 'memory');
-    if (outcome.kind !== 'ok' || typeof outcome.reply !== 'string' || !outcome.reply.includes('data_size_status:ok'))
-      return;
     if (actor.random.chance(0.3)) return this.#lockByScript(actor);
     const key = `lock:${this.#lockCount++}`;
     const requests: Request[] = actor.random.chance(0.5)
@@ -85,7 +81,6 @@ export class EvictionWorkload implements Workload {
     if ((await actor.exec(requests)).outcome.kind === 'ok') this.#locks.push(key);
   }
 
-  /** Only a token proves that the cluster version is one that recognizes such locks. */
   async #lockByScript(actor: Actor): Promise<void> {
     const key = `scripted:${this.#lockCount++}`;
     const { outcome } = await actor.exec([

@@ -100,7 +100,7 @@ export class PastWorkload implements Workload {
     }
   }
 
-  /** Only KAHUNA.SET tells the commit time, and only from cluster version 5 on. Otherwise it has to be read. */
+  /** Only KAHUNA.SET tells the commit time. Otherwise it has to be read. */
   async #exec(actor: Actor, puts: ReadonlyMap<string, string | null>): Promise<void> {
     const [[, ...first], ...others] = [...puts].map(requestOf);
     const operation = await actor.exec([[actor.random.pick(['SET', 'KAHUNA.SET']), ...first], ...others]);

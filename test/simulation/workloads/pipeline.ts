@@ -1,9 +1,8 @@
 /**
  * Clients that pipeline commands and scripts on counters in several partitions. No other client uses these counters, so
  * the order of the requests determines each reply. Some requests change nothing, and must not see later ones if they
- * are repeated. That promise begins with cluster version 5, so they are not sent earlier.
+ * are repeated.
  */
-import { knowsFeature } from '../../../src/cluster/versions.ts';
 import { type Actor, actors, type Workload } from '../workload.ts';
 import { plain, type Request, type Stage } from './stage.ts';
 
@@ -40,12 +39,9 @@ export class PipelineWorkload implements Workload {
 
   async #run(actor: Actor): Promise<void> {
     const counts = new Map<string, number>();
-    let upgradedClient = '';
     while (await actor.think()) {
       actor.maybeReconnect();
-      if (upgradedClient !== actor.clientName && (await isUpgraded(actor))) upgradedClient = actor.clientName;
-      const mayRead = upgradedClient === actor.clientName;
-      const steps = Array.from({ length: 2 + actor.random.below(PIPELINE_MAX - 1) }, () => drawStep(actor, mayRead));
+      const steps = Array.from({ length: 2 + actor.random.below(PIPELINE_MAX - 1) }, () => drawStep(actor));
       const span = { client: actor.clientName, startMs: actor.nowMs };
       const outcomes = await actor.client.pipeline(steps.map(({ request }) => request));
       for (const [i, outcome] of outcomes.entries()) {
@@ -72,13 +68,7 @@ export class PipelineWorkload implements Workload {
   }
 }
 
-async function isUpgraded({ client }: Actor): Promise<boolean> {
-  const [outcome] = await client.pipeline([['INFO', 'kahuna']]);
-  const version = outcome.kind === 'ok' ? /cluster_version:(\d+)/.exec(String(plain(outcome.reply)))?.[1] : 0;
-  return knowsFeature(Number(version), 'pipelineOrder');
-}
-
-function drawStep({ random, clientName }: Actor, mayRead: boolean): Step {
+function drawStep({ random, clientName }: Actor): Step {
   const [first, second] = [random.pick(TAGS), random.pick(TAGS)].map((tag) => `${clientName}:{${tag}}`);
   const steps: Step[] = [
     { request: ['GET', first], keys: [first], isRead: true },
@@ -91,5 +81,5 @@ function drawStep({ random, clientName }: Actor, mayRead: boolean): Step {
     { request: ['EVAL', UNDECLARED, 1, first, second], keys: [first, second] },
     { request: ['EVAL', DECLARED, 2, first, second], keys: [first, second] },
   ];
-  return random.pick(steps.filter(({ isRead }) => mayRead || !isRead));
+  return random.pick(steps);
 }

@@ -2,8 +2,8 @@
  * Two streams, in any partitions, with a consumer group each: some clients add entries, others wait for new ones in both
  * and acknowledge most of them. Each entry is delivered as new once and acknowledged once, and until then it is pending.
  *
- * Where the cluster version allows it, producers repeat an idempotent XADD whose answer is lost, which must not add a
- * second entry. Consumers then also release entries, claim idle ones, and delete what they acknowledge.
+ * Producers repeat an idempotent XADD whose answer is lost, which must not add a second entry.
+ * Consumers also release entries, claim idle ones, and delete what they acknowledge.
  */
 import type { Reply } from '../../../src/resp/reply.ts';
 import { Actor, actors, mustRead, type Workload } from '../workload.ts';

@@ -1,6 +1,6 @@
 /**
  * Asks other nodes for their reports, from which the console judges the health of the cluster. A report is a list of
- * named texts, so a later release can add fields. An earlier release ignores the query.
+ * named texts, so a later release can add fields.
  */
 import type { NodeId } from '../../../base/ids.ts';
 import * as s from '../../../base/schema.ts';

@@ -61,8 +61,6 @@ export interface ClusterVersionHost {
 export class ClusterVersion implements LinkVersion {
   readonly known: KnownVersions;
   readonly byKind: Uint16Array;
-  /** Called when this node begins to use a later version. */
-  onRise: () => void = () => undefined;
   readonly #host: ClusterVersionHost;
   readonly #byFeature: ReadonlyMap<Feature, number>;
   /** By node, the newest version that its build knows, as of its last link. */
@@ -209,7 +207,6 @@ export class ClusterVersion implements LinkVersion {
     log.info('the cluster has a new version', { from: this.#current, to: version, dataFormat });
     this.#current = version;
     for (const node of topology.others) this.disconnectIfOutdated(node);
-    this.onRise();
   }
 
   // -------------------------------------------------------------------------------------------------------------

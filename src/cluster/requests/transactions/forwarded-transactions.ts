@@ -60,7 +60,7 @@ export class ForwardedTransactions {
     const { call, transaction } = calls;
     const request = { call, transaction, protocol, isNoTouch, isCombined, deadlineMs, mark: leaders.newMark() };
     request.mark.client = job.client;
-    const trace = transactions.host.hasFeature('forwardedTraces') ? new Trace(clock, 'coordinator') : undefined;
+    const trace = new Trace(clock, 'coordinator');
     const member = new Member(request, sent.keys, clock, trace);
     member.sinceMs -= job.waitedMs;
     member.first = sent.first;

@@ -377,8 +377,7 @@ function* fetch(view: EvaluationView, keys: readonly KeyName[], isConfirmed: boo
 function stopClock(view: EvaluationView, { namespace, key }: KeyName): void {
   const resident = view.residents.get(namespace, key);
   const { own } = view.participants;
-  if (own !== null && resident?.lock?.writer === own && view.hasFeature('leaseClocks'))
-    resident.lock.clockStoppedAtMs = view.clockOf(resident);
+  if (own !== null && resident?.lock?.writer === own) resident.lock.clockStoppedAtMs = view.clockOf(resident);
 }
 
 /**

@@ -10,7 +10,7 @@ import type { EvaluationHost } from '../evaluation-context.ts';
 import { deleteElementRecord, type MovedMember, putElementRecord } from '../record-writer.ts';
 import type { ResidentKey } from '../cache/resident-key.ts';
 
-type CountsHost = Pick<EvaluationHost, 'reader' | 'slotOf' | 'hasFeature'>;
+type CountsHost = Pick<EvaluationHost, 'reader' | 'slotOf'>;
 
 /** The counts of the stored order of the key's collection. They must be opened before a change that they follow. */
 export function openCounts(host: CountsHost, { key }: ResidentKey, collection: LargeCollection): StoredCounts {
@@ -33,10 +33,7 @@ export function countMove(counts: StoredCounts, { type, name, before, after }: M
   if (to !== undefined) counts.changed(to, added ?? '', 1);
 }
 
-/**
- * Writes the counts that have changed, and returns them; null if the key has none to write. At an earlier version of
- * the cluster they stay in memory, because an earlier build would not keep them up to date.
- */
+/** Writes the counts that have changed, and returns them; null if the key has none to write. */
 export function writeCounts(
   host: CountsHost,
   batch: Batch,
@@ -46,7 +43,6 @@ export function writeCounts(
   const { value, key } = resident;
   if (!(value instanceof LargeCollection) || value.counts === null || value.storedOrder?.isComplete !== true)
     return null;
-  if (!host.hasFeature('storedCounts')) return null;
   const counts = openCounts(host, resident, value);
   const { id } = value.storedOrder;
   const slot = host.slotOf(key);

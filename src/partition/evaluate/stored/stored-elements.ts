@@ -25,10 +25,7 @@ import type { UndoLog } from '../undo-log.ts';
 const INDEXED_AT_ONCE_MAX = 4_000;
 
 export class StoredElements {
-  readonly #host: Pick<
-    EvaluationHost,
-    'reader' | 'slotOf' | 'appliedIndex' | 'hasFeature' | 'hurryApplier' | 'prioritizeUpTo'
-  >;
+  readonly #host: Pick<EvaluationHost, 'reader' | 'slotOf' | 'appliedIndex' | 'hurryApplier' | 'prioritizeUpTo'>;
   readonly #context: Pick<EvaluationContext, 'orders'>;
   readonly #residents: ResidentTable;
   readonly #undoLog: UndoLog;

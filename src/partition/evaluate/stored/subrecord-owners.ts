@@ -61,8 +61,7 @@ export class SubrecordOwners {
       this.stagedStrings = this.stagedStrings.filter((one) => one !== found);
       return value.under(found.id);
     }
-    if (!needsId(value, resident.value) || !this.#host.hasFeature('idSlots'))
-      return value.under(pagesIdOf(resident.value));
+    if (!needsId(value, resident.value)) return value.under(pagesIdOf(resident.value));
     const id = newCollectionId(this.#host.random);
     putPageRecords(this.#batch, { slot, id, timestamp: this.#clock.timestamp }, value);
     return value.under(id);

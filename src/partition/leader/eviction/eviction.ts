@@ -78,8 +78,7 @@ export class Eviction {
   /** Begins or ends the accounting. Returns false if it must be called again. */
   setAccounting(isOn: boolean): boolean {
     const { evaluator } = this.#parts;
-    const isOutdated = this.size?.countsRecords === false && this.#host.hasFeature('onceAccounting');
-    if (isOn === (this.size !== null) && !isOutdated) return true;
+    if (isOn === (this.size !== null)) return true;
     if (evaluator.isOpen) return false;
     if (!isOn) evaluator.view.changes.size = null;
     else if (this.#host.isActive && this.#host.clock.monotonicMs() >= this.#countsAtMs) this.#beginCount();
@@ -89,9 +88,9 @@ export class Eviction {
   #beginCount(): void {
     const { evaluator, failed } = this.#parts;
     const { changes, namespaces } = evaluator.view;
-    const size = new DataSize(this.#limit, this.#host.hasFeature('onceAccounting'));
+    const size = new DataSize(this.#limit);
     changes.size = size;
-    const hasRecords = size.countsRecords && namespaces.keyCount(ONCE_NAMESPACE) > 0;
+    const hasRecords = namespaces.keyCount(ONCE_NAMESPACE) > 0;
     size.isCounted = !hasRecords && DATABASES.every((namespace) => namespaces.keyCount(namespace) === 0);
     if (size.isCounted) return;
     // All earlier changes are in the snapshot then, and all later ones are noted in `size`.

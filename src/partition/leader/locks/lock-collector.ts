@@ -30,10 +30,7 @@ const HURRIED = { pageRecords: 48, stepRecords: 48, pauseMs: 0 };
 const PAUSE_MS = 250;
 const RECOUNT_MS = 10 * 60_000;
 
-type CollectorHost = Pick<
-  LeaderHost,
-  'data' | 'range' | 'clock' | 'hasFeature' | 'ephemeral' | 'isExpiryPaused' | 'lockRecordsMax'
->;
+type CollectorHost = Pick<LeaderHost, 'data' | 'range' | 'clock' | 'ephemeral' | 'isExpiryPaused' | 'lockRecordsMax'>;
 
 interface CollectorParts {
   readonly evaluator: Evaluator;
@@ -95,8 +92,7 @@ export class LockCollector {
       this.#parts.target.wakeAt(this.#recountAtMs);
       return false;
     }
-    // A leader of an earlier release ignores the token floors, and would repeat the tokens of a deleted record.
-    return host.ephemeral === undefined && host.hasFeature('tokenFloors');
+    return host.ephemeral === undefined;
   }
 
   /** Returns the pause before the next step, in ms. */

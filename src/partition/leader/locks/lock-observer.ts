@@ -126,7 +126,7 @@ export class LockObserver {
   }
 
   #isEventWanted(): boolean {
-    return (this.#host.eventDemand.classes & KEY_EVENTS.lease_expired) !== 0 && this.#view.hasFeature('libraryLocks');
+    return (this.#host.eventDemand.classes & KEY_EVENTS.lease_expired) !== 0;
   }
 
   #eventOf(key: string): KeyEvent {

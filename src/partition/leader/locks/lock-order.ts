@@ -288,7 +288,7 @@ export class LockOrder {
 
   #copy(view: View, key: string): void {
     const lock = findLock(view, key);
-    if (lock === undefined || !view.hasFeature('sharedLocks')) return;
+    if (lock === undefined) return;
     const present = this.withWaiters(key, lock);
     if (present !== lock) putLock(view, key, present);
   }

@@ -45,8 +45,7 @@ export class Renewals implements WaitObserver {
 
   entered(job: Job): void {
     const isLockStep = job.call?.command === lockSpec;
-    // Clocks are stopped only once all nodes are upgraded. An older coordinator would still treat the lease as expired.
-    if (!(isLockStep || mayRenew(job)) || !this.#view.hasFeature('leaseClocks')) return;
+    if (!(isLockStep || mayRenew(job))) return;
     this.#view.leases.stop(job, this.#time.now(), isLockStep || callsOf(job).some(isScript));
   }
 
@@ -98,7 +97,6 @@ export class Renewals implements WaitObserver {
   /** The held locks that the job writes. */
   *#renewedBy(job: Job, scope: Scope): Generator<KeyName, void, undefined> {
     const view = this.#view;
-    if (!view.hasFeature('leaseClocks')) return;
     const nowMs = this.#time.now();
     let readsLeft = scope === 'any' ? VAIN_READS_MAX : 0;
     let count = 0;

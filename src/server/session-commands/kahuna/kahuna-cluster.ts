@@ -182,7 +182,7 @@ const settingOrigins = sessionCommand({
   arity: -2,
   args: [optional(text('setting'))],
   isAudited: false,
-  run: ({ context: { cluster, settings } }, argv) => {
+  run: ({ context: { settings } }, argv) => {
     if (argv.length > 3) return fail(wrongArity('kahuna.cluster|settings'));
     const names =
       argv.length === 2
@@ -193,7 +193,7 @@ const settingOrigins = sessionCommand({
       return new MapReply([
         ['name', name],
         ['value', Buffer.from(shownTextOf(settings.values, name), 'utf8')],
-        ['scope', cluster.settings.areShared ? specOf(name).scope : 'node'],
+        ['scope', specOf(name).scope],
         ['source', source],
         ['node', node],
         ['time', atMs],

@@ -23,7 +23,6 @@ export const forget = sessionCommand({
   complexity: 'O(N) where N is the number of records of all users',
   flags: ['write', 'admin', 'noscript', 'no_multi'],
   args: [oneOf('records', after('USER', text('username')), token('ALL'))],
-  featureOf: () => 'onceAccounting',
   takesLong: 'working',
   run: (session, argv) => {
     if (session.openTransaction !== null) return NOT_ALLOWED_IN_MULTI;

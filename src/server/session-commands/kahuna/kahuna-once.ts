@@ -35,7 +35,6 @@ const once = sessionCommand({
   // It has no keys of its own. This flags it `movablekeys`, so that clients ask for those of the wrapped command.
   keysOf: () => [],
   wraps: true,
-  featureOf: () => 'onceRecords',
   hasOwnLimit: true,
   run: (session, argv, server) => {
     const request = readOnce(server.table, argv);
