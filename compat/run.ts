@@ -40,6 +40,11 @@ const STEPS: readonly Step[] = [
   { name: 'settings', program: 'comparisons/migrate/settings.ts', args: [] },
   { name: 'upgrade', program: 'packaging/upgrade/run.ts', args: [] },
   { name: 'older-upgrades', program: 'packaging/upgrade/run.ts', args: ['--older'] },
+  {
+    name: 'way-back',
+    program: 'faults/chaos/run.ts',
+    args: ['--scenario', 'upgrade', '--partitions', '4', '--seed', '1'],
+  },
   { name: 'kill', program: 'faults/chaos/run.ts', args: ['--scenario', 'kill', '--partitions', '4', '--seed', '1'] },
   {
     name: 'chaos',

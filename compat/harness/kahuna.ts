@@ -49,6 +49,8 @@ function newestSource(folder: string): number {
 
 export interface KahunaOptions {
   readonly nodes: number;
+  /** The entry file of the first build. Default: `kahunaServer()`. */
+  readonly server?: string;
   /** Default: one. */
   readonly partitions?: number;
   /** Keeps the default of `split-load`. */
@@ -75,7 +77,7 @@ export interface NodeSpecials {
 
 export async function startKahuna(options: KahunaOptions): Promise<KahunaCluster> {
   const { partitions = 1 } = options;
-  const script = kahunaServer();
+  const server = options.server ?? kahunaServer();
   const folder = temporaryFolder(`kahuna${options.nodes}`);
   const ports = await freePorts(options.nodes * (options.hasAdminPorts === true ? 3 : 2));
   const names = Array.from({ length: options.nodes }, (_, index) => `n${index + 1}`);
@@ -108,9 +110,9 @@ export async function startKahuna(options: KahunaOptions): Promise<KahunaCluster
       adminPort,
       dataFolder,
       logFile: join(folder, `${name}.log`),
+      nodeArgs: options.nodeArgs,
       command: [
-        ...(options.nodeArgs ?? []),
-        script,
+        server,
         ...['--port', String(port), '--dir', dataFolder],
         ...(adminPort === undefined ? [] : ['--admin-port', String(adminPort)]),
         ...(options.nodes > 1 ? clusterArgs : []),
@@ -141,6 +143,8 @@ interface NodeSetup {
   readonly adminPort?: number;
   readonly dataFolder: string;
   readonly logFile: string;
+  readonly nodeArgs?: readonly string[];
+  /** The entry file and its flags. */
   readonly command: readonly string[];
   readonly env: Readonly<Record<string, string>>;
 }
@@ -150,6 +154,8 @@ export class KahunaNode {
   #process: ServerProcess | null = null;
   /** Number of starts. */
   boots = 0;
+  /** Another entry file for the next starts, and further flags for it. */
+  installed: readonly string[] | null = null;
 
   constructor(setup: NodeSetup) {
     this.#setup = setup;
@@ -188,10 +194,11 @@ export class KahunaNode {
   start(): void {
     if (this.isRunning) throw new Error(`${this.name} runs already`);
     this.boots += 1;
+    const { nodeArgs = [], command } = this.#setup;
     this.#process = ServerProcess.start({
       name: this.name,
       command: process.execPath,
-      args: this.#setup.command,
+      args: [...nodeArgs, ...(this.installed ?? command.slice(0, 1)), ...command.slice(1)],
       logFile: this.#setup.logFile,
       env: this.#setup.env,
     });

@@ -19,7 +19,7 @@ import { abandonHold, acquireHold, type Hold, listHolds, releaseHold, renewHold,
 import { newId } from './manifest.ts';
 import type { BackupTarget } from './target.ts';
 import { archiveFolder, writeSegment } from './segments.ts';
-import { pause, presentTimestamp, readPages, type Source } from './source.ts';
+import { pause, presentFormat, presentTimestamp, readPages, type Source } from './source.ts';
 
 /** After a failure the pause doubles up to this length, unless the interval is longer. */
 const RETRY_MS_MAX = 60_000;
@@ -132,7 +132,8 @@ export class Archiver {
     this.#position = { hold, end: 0 };
     try {
       const { id, timestamp } = await createBackup(source, this.#target, { isIncremental: false, bytesPerSecond });
-      await writeSegment(this.#target, { folder, after: timestamp, upTo: timestamp }, null);
+      const format = await presentFormat(source);
+      await writeSegment(this.#target, { folder, format, after: timestamp, upTo: timestamp }, null);
       this.#position = { hold, end: timestamp };
       report({ event: 'began', archive: folder, timestamp, backup: id });
     } catch (error) {
@@ -149,7 +150,8 @@ export class Archiver {
     try {
       await this.#mustRenew(hold);
       const upTo = Math.max(after, await presentTimestamp(source));
-      const changes = await writeSegment(this.#target, { folder, after, upTo }, this.#changes(hold, { after, upTo }));
+      const segment = { folder, format: await presentFormat(source), after, upTo };
+      const changes = await writeSegment(this.#target, segment, this.#changes(hold, { after, upTo }));
       this.#position = { hold, end: upTo };
       this.#options.report({ event: 'segment', archive: folder, timestamp: upTo, changes });
       await this.#moveHold(hold, upTo);

@@ -7,7 +7,7 @@ import { listHolds, withHeldTimestamp } from './holds.ts';
 import { type Manifest, newId, writeManifest } from './manifest.ts';
 import type { BackupTarget } from './target.ts';
 import { isArchiveFolder } from './segments.ts';
-import { readPages, type Source } from './source.ts';
+import { presentFormat, readPages, type Source } from './source.ts';
 import { EntryTotals } from './entry-totals.ts';
 
 export interface CreateOptions {
@@ -32,6 +32,7 @@ export async function createBackup(source: Source, target: BackupTarget, options
     const chunks = await writeChunks(target, id, entries);
     return { id, timestamp: at, base: bases?.[0].id ?? null, ...totals.finish(), chunks, archives };
   });
+  const format = await presentFormat(source);
   // Meanwhile somebody may have deleted the base, or this backup because it looked incomplete.
   await chainOf(target, manifest);
   const files = new Set(await target.files(manifest.id));
@@ -44,6 +45,6 @@ export async function createBackup(source: Source, target: BackupTarget, options
       continue;
     throw new Error(`backup ${manifest.id} was deleted while it was written`);
   }
-  await writeManifest(target, manifest);
+  await writeManifest(target, manifest, format);
   return manifest;
 }

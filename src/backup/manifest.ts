@@ -3,9 +3,9 @@ import { createHash, randomBytes } from 'node:crypto';
 import { msOfTimestamp } from '../base/hlc.ts';
 import type { Timestamp } from '../base/ids.ts';
 import { BackupDamaged, type BackupTarget } from './target.ts';
+import { newestOf, VERSIONS } from '../cluster/versions.ts';
 
 export const MANIFEST_FILE = 'manifest.json';
-const FORMAT = 1;
 const MANIFEST_BYTES_MAX = 256 * 1024 * 1024;
 /** The longest key with the longest element stays below this. */
 export const CHUNK_BYTES_MAX = 2 ** 31 - 1;
@@ -51,8 +51,8 @@ export function sha256(content: string | Uint8Array): string {
   return createHash('sha256').update(content).digest('hex');
 }
 
-export function writeManifest(target: BackupTarget, backup: Manifest): Promise<void> {
-  const text = JSON.stringify({ format: FORMAT, sha256: sha256(JSON.stringify(backup)), backup });
+export function writeManifest(target: BackupTarget, backup: Manifest, format: number): Promise<void> {
+  const text = JSON.stringify({ format, sha256: sha256(JSON.stringify(backup)), backup });
   return target.write(backup.id, MANIFEST_FILE, Buffer.from(`${text}\n`));
 }
 
@@ -61,14 +61,20 @@ export async function readManifest(target: BackupTarget, id: string): Promise<Ma
   const bytes = await target.read(id, MANIFEST_FILE, MANIFEST_BYTES_MAX);
   if (bytes === null) return null;
   const { format, sha256: sum, backup } = fieldsOf(parsed(bytes, id));
-  if (typeof format === 'number' && format > FORMAT)
-    throw new Error(
-      `backup ${id} has format ${format}, and this version reads format ${FORMAT}: use a newer kahuna-cli`,
-    );
-  if (format !== FORMAT || !isManifest(backup) || sum !== sha256(JSON.stringify(backup)))
+  if (!isReadableFormat(format, `backup ${id}`) || !isManifest(backup) || sum !== sha256(JSON.stringify(backup)))
     throw new BackupDamaged(id, `${MANIFEST_FILE} was changed`);
   if (backup.id !== id) throw new BackupDamaged(id, `${MANIFEST_FILE} belongs to ${backup.id}`);
   return backup;
+}
+
+/** False if it is no format at all. Throws if it is that of a later release. */
+export function isReadableFormat(format: unknown, subject: string): boolean {
+  const newest = newestOf(VERSIONS).backupFormat;
+  if (typeof format !== 'number' || !Number.isInteger(format) || format < 1) return false;
+  if (format <= newest) return true;
+  throw new Error(
+    `${subject} is too new: it has format ${format}, and this release reads formats up to ${newest}; use a newer kahuna-cli`,
+  );
 }
 
 function parsed(bytes: Buffer, id: string): unknown {

@@ -5,7 +5,7 @@
  *
  *   folder  archive-ID
  *   name    AFTER-UPTO-INDEX.part, or .last
- *   file    u8 format = 1 | 32 bytes SHA-256 of "folder/name" and of what follows | gzip of changes
+ *   file    u8 format | 32 bytes SHA-256 of "folder/name" and of what follows | gzip of changes
  */
 import { createHash } from 'node:crypto';
 import { gunzipSync, gzipSync } from 'node:zlib';
@@ -13,10 +13,9 @@ import { ByteWriter } from '../base/bytes.ts';
 import type { Interval } from '../partition/records/backup/change-cursor.ts';
 import { entriesIn, writeEntry } from '../partition/records/backup/entries.ts';
 import { CHUNK_BYTES, type Entries } from './chunks.ts';
-import { CHUNK_BYTES_MAX, isId } from './manifest.ts';
+import { CHUNK_BYTES_MAX, isId, isReadableFormat } from './manifest.ts';
 import type { BackupTarget } from './target.ts';
 
-const FORMAT = 1;
 const HEADER_BYTES = 33;
 const FOLDER_PREFIX = 'archive-';
 const FILE_NAME = /^([1-9]\d{0,15})-([1-9]\d{0,15})-(0|[1-9]\d{0,7})\.(part|last)(\.tmp)?$/;
@@ -56,7 +55,7 @@ export function* fileNamesOf(segment: Segment): Generator<string, void> {
 /** The last file is written after `changes` has ended, so a source that throws leaves no segment. Resolves with the number of changes. */
 export async function writeSegment(
   target: BackupTarget,
-  { folder, ...interval }: Interval & { readonly folder: string },
+  { folder, format, ...interval }: Interval & { readonly folder: string; readonly format: number },
   changes: Entries | null,
 ): Promise<number> {
   const writer = new ByteWriter();
@@ -64,7 +63,7 @@ export async function writeSegment(
   const flush = async (isLast: boolean): Promise<void> => {
     const name = fileName(interval, index++, isLast);
     const packed = gzipSync(writer.finish(), { level: 3 });
-    await target.write(folder, name, Buffer.concat([Buffer.of(FORMAT), checksum(`${folder}/${name}`, packed), packed]));
+    await target.write(folder, name, Buffer.concat([Buffer.of(format), checksum(`${folder}/${name}`, packed), packed]));
     writer.reset();
   };
   let count = 0;
@@ -85,8 +84,8 @@ export async function* readSegment(target: BackupTarget, folder: string, segment
     const packed = bytes.subarray(HEADER_BYTES);
     if (!checksum(`${folder}/${name}`, packed).equals(bytes.subarray(1, HEADER_BYTES)))
       throw new Error(`${folder} is damaged: ${name} has a wrong checksum`);
-    if (bytes[0] !== FORMAT)
-      throw new Error(`${folder} is damaged, or needs a newer kahuna-cli: ${name} has format ${String(bytes[0])}`);
+    if (!isReadableFormat(bytes[0], `${folder}/${name}`))
+      throw new Error(`${folder} is damaged: ${name} has no format`);
     for (const change of entriesIn(gunzipSync(packed, { maxOutputLength: CHUNK_BYTES_MAX }))) yield change;
   }
 }

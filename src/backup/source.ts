@@ -1,5 +1,5 @@
 /** Sends requests to a running cluster, and reads its data page by page. */
-import { TRANSIENT_REPLY } from '../base/errors.ts';
+import { messageOf, TRANSIENT_REPLY } from '../base/errors.ts';
 import type { Timestamp } from '../base/ids.ts';
 import type { Platform } from '../base/platform.ts';
 import { entriesIn } from '../partition/records/backup/entries.ts';
@@ -23,6 +23,17 @@ export interface Source extends Pick<Platform, 'clock' | 'timers'> {
 /** Contains everything that was acknowledged before. */
 export async function presentTimestamp(source: Source): Promise<Timestamp> {
   return Number(await ask(source, 'KAHUNA.BACKUP', 'MOMENT'));
+}
+
+/** The format that all data up to the last timestamp needs. Ask for that timestamp first. */
+export async function presentFormat(source: Source): Promise<number> {
+  try {
+    return Number(await ask(source, 'KAHUNA.BACKUP', 'FORMAT'));
+  } catch (error) {
+    // Release 0.4.0 lacks the command, and rights that were granted for it may lack it too.
+    if (/^(ERR unknown subcommand|NOPERM) /.test(messageOf(error))) return 1;
+    throw error;
+  }
 }
 
 /** `request`: the arguments of KAHUNA.BACKUP before the cursor. `bytesPerSecond` 0: as fast as possible. */

@@ -281,9 +281,11 @@ export interface Cluster {
   readonly self: NodeDescription;
   /** The version of the cluster (versions.ts). */
   readonly version: number;
-  /** All members know a later version, as in the first moment of a new cluster. */
+  /** The version is about to rise, as in the first moment of a new cluster. */
   readonly isVersionRising: boolean;
   hasFeature(feature: Feature): boolean;
+  /** See ClusterVersion.finalize. */
+  finalizeUpgrade(deadlineMs: number): Promise<void>;
   /** False until this node knows the leader of every group. Requests are answered with LOADING until then. */
   readonly isReady: boolean;
   readonly load: Load;

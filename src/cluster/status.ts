@@ -25,6 +25,8 @@ export interface NodeDescription {
   readonly zone: string;
   /** The newest version of the cluster that its build knows; 0 if it is not connected. */
   readonly newestVersion: number;
+  /** It knows a later version than the cluster has, and runs with `finalize-upgrades no`. */
+  readonly awaitsFinalize: boolean;
 }
 
 /** The choice of a Sentinel master (server/sentinel/master-choice.ts). Both fields are 0 before the first one. */

@@ -16,6 +16,8 @@ export interface Version {
   readonly number: number;
   /** A directory is marked with this format when the cluster reaches the version; earlier builds then refuse it. */
   readonly dataFormat: number;
+  /** Backups and archives of this version are marked with it, so that earlier builds refuse what they would misread. */
+  readonly backupFormat: number;
   /** A digest of the examples of its messages in test/cluster/wire.txt, so that none changes unnoticed. */
   readonly layouts: string;
   readonly features: readonly Feature[];
@@ -30,12 +32,14 @@ export const VERSIONS: KnownVersions = [
     // Release 0.4.0.
     number: 5,
     dataFormat: 8,
+    backupFormat: 1,
     layouts: 'c6b54aa0b8b61131',
     features: [],
   },
   {
     number: 6,
     dataFormat: 9,
+    backupFormat: 2,
     layouts: 'e3b0c44298fc1c14',
     features: COMMAND_FEATURES,
   },
@@ -43,6 +47,10 @@ export const VERSIONS: KnownVersions = [
 
 export function newestOf(known: KnownVersions): Version {
   return known.at(-1) ?? known[0];
+}
+
+export function backupFormatAt(version: number): number {
+  return (VERSIONS.findLast(({ number }) => number <= version) ?? VERSIONS[0]).backupFormat;
 }
 
 export function versionNumbered(known: KnownVersions, number: number): Version {

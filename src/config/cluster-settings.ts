@@ -84,6 +84,13 @@ export const CLUSTER_SETTINGS = {
       'a member. Use a value that a mere restart does not change, such as the UID of a pod. If empty, a removed ' +
       'node never joins again with its directory.',
   }),
+  'finalize-upgrades': own('cluster', {
+    kind: yesNo,
+    default: true,
+    doc:
+      'Whether an upgrade becomes final once all members run the new release. With `no` on any member, all nodes can ' +
+      'return to the previous release until `kahuna-cli upgrade finalize`.',
+  }),
   'cluster-secret': own('cluster', {
     kind: text({ max: 256 }),
     default: '',

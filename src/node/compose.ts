@@ -108,7 +108,7 @@ async function buildNode(options: NodeOptions): Promise<RunningNode> {
     amongNodes = { ...platform, network: listeningOn(addresses, amongNodes.network) };
   }
   const check = { platform: amongNodes, log, topology, secret: values['cluster-secret'], known: versions };
-  const startingVersion = await findStartingVersion(check, topology.list, directory);
+  const startingVersion = await findStartingVersion(check, topology.list, values);
   const pace = new BackgroundPace(platform);
   const { raftLog, data } = await openStores({ ...options, pace }, check, startingVersion, space);
   const place = { disk: platform.disk, timers: platform.timers, directory, log };

@@ -7,12 +7,13 @@ import { tooOldFor } from '../cluster/members/greeting.ts';
 import { loadVersion } from '../cluster/members/versions/version-file.ts';
 import type { MemberList } from '../cluster/topology.ts';
 import { newestOf } from '../cluster/versions.ts';
+import type { SettingValues } from '../config/settings.ts';
 
 /** Ends the process if this build does not fit the directory or the other members. The directory must be locked. */
 export async function findStartingVersion(
   check: BuildCheck,
   list: MemberList,
-  directory: string,
+  { dir: directory, 'finalize-upgrades': isAutomatic }: SettingValues,
 ): Promise<StartingVersion> {
   const { platform, known } = check;
   const stored = await loadVersion(platform, directory);
@@ -22,6 +23,7 @@ export async function findStartingVersion(
   // A later start changes nothing that the previous start has not already changed, so an outdated member must not block
   // it.
   if (stored === null || stored < known[0].number) await checkBuilds(check);
-  // A single node is the only member.
-  return { known, stored, current: list.nodes.length === 1 ? newest : Math.max(reached, known[0].number) };
+  // A single node needs only its own consent.
+  const risesNow = list.nodes.length === 1 && (isAutomatic || stored === null);
+  return { known, stored, current: risesNow ? newest : Math.max(reached, known[0].number) };
 }

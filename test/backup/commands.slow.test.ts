@@ -339,10 +339,10 @@ describe('kahuna-cli backup and restore', () => {
   it('refuse a later format, and intact files that do not add up to the manifest', async () => {
     const { target, later } = await copyOfFormat1();
     const opened = new DirectoryTarget(target);
-    await writeManifest(opened, { ...(await mustFindChain(opened, later))[0], chunks: [] });
+    await writeManifest(opened, { ...(await mustFindChain(opened, later))[0], chunks: [] }, 1);
     await assert.rejects(cli('backup', 'verify', target), /its entries have a wrong checksum/);
-    await writeFile(join(target, later, 'manifest.json'), '{"format":2}');
-    await assert.rejects(cli('backup', 'verify', target), /has format 2/);
+    await writeFile(join(target, later, 'manifest.json'), '{"format":3}');
+    await assert.rejects(cli('backup', 'verify', target), /is too new: it has format 3/);
   });
 
   it('leave a directory on which no node starts if the restore breaks off', async () => {

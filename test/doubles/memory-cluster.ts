@@ -140,6 +140,8 @@ export class MemoryCluster implements Cluster {
     return this.nodeList.every(({ newestVersion }) => newestVersion > this.version);
   }
 
+  finalizeUpgrade = (): Promise<void> => Promise.resolve();
+
   hasFeature(feature: Feature): boolean {
     return versionNumbered(VERSIONS, this.version).features.includes(feature);
   }

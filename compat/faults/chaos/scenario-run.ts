@@ -27,6 +27,7 @@ import { StallWatch } from './stall-watch.ts';
 import { Timeline, unexcused } from './timeline.ts';
 import { WatcherWorkload } from './watchers.ts';
 import { SpreadBankWorkload } from './workloads/spread-bank.ts';
+import { buildRelease, LAST_RELEASE } from '../../packaging/upgrade/releases.ts';
 
 export interface RunSetup {
   readonly scenario: Scenario;
@@ -123,6 +124,7 @@ export async function runScenario(setup: RunSetup): Promise<RunResult> {
   try {
     cluster = await startKahuna({
       nodes: scenario.nodes,
+      server: scenario.isUpgrade === true ? await buildRelease(LAST_RELEASE.commit) : undefined,
       partitions: setup.partitions,
       args,
       nodeArgs: NODE_ARGS,
@@ -322,7 +324,7 @@ async function strikeFor(
   nemesis: Nemesis,
   random: SeededRandom,
 ): Promise<void> {
-  const endMs = timeline.nowMs() + lengthMs;
+  const endMs = timeline.nowMs() + (scenario.isUpgrade === true ? 0 : lengthMs);
   await pause(STEADY_MS);
   let left: string[] = [];
   let requiredCount = scenario.hasAllFaults === true ? scenario.faults.length : 1;

@@ -25,6 +25,8 @@ export interface Scenario {
   readonly clocks?: ClockKind;
   /** One node has its data on a disk of some megabytes. */
   readonly hasSmallDisk?: boolean;
+  /** The nodes begin with the last release. The faults occur once, because an upgrade ends for good. */
+  readonly isUpgrade?: boolean;
   /** Flags for every node, after the randomly drawn ones. */
   readonly args?: readonly string[];
 }
@@ -110,6 +112,24 @@ export const SCENARIOS: readonly Scenario[] = [
     ...WITH_SPLITS,
     untimedWorkloads: ['eviction'],
     args: ['--max-data-size', String(DATA_BYTES_MAX), '--maxmemory-policy', 'allkeys-lru'],
+  },
+  {
+    name: 'upgrade',
+    nodes: 3,
+    faults: ['upgrade'],
+    isUpgrade: true,
+    leaderChangesMin: 1,
+    untimedWorkloads: [
+      'counter',
+      'register',
+      'fence',
+      'libraryLock',
+      'semaphore',
+      'sequence',
+      'append',
+      'transaction',
+      'once',
+    ],
   },
   {
     name: 'kill',

@@ -1,5 +1,5 @@
 /** Real nodes that can be started with any build, on the same ports and directories. */
-import { mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { KahunaNode } from '../../harness/kahuna.ts';
@@ -16,25 +16,19 @@ interface Member {
 }
 
 export class UpgradableNode extends KahunaNode {
-  /** The entry file of the installed build, and a link to it. */
-  build = '';
-  readonly #server: string;
   /** Length of the log before the present process. */
   #logStart = 0;
 
   constructor(folder: string, { name, port, clusterPort }: Member, args: readonly string[]) {
-    const [dataFolder, server] = [join(folder, name), join(folder, `${name}.js`)];
+    const dataFolder = join(folder, name);
     mkdirSync(dataFolder);
     const own = ['--node-id', name, '--port', port, '--cluster-port', clusterPort, '--dir', dataFolder].map(String);
     const endpoint = { name, host: '127.0.0.1', port };
-    super({ endpoint, dataFolder, logFile: `${dataFolder}.log`, command: [server, ...own, ...args], env: {} });
-    this.#server = server;
+    super({ endpoint, dataFolder, logFile: `${dataFolder}.log`, command: ['', ...own, ...args], env: {} });
   }
 
-  startWith(server: string): void {
-    this.build = server;
-    rmSync(this.#server, { force: true });
-    symlinkSync(server, this.#server);
+  startWith(server: string, ...flags: readonly string[]): void {
+    this.installed = [server, ...flags];
     this.#logStart = this.boots === 0 ? 0 : readFileSync(this.logFile, 'utf8').length;
     this.start();
   }

@@ -79,7 +79,7 @@ export async function rollThrough(release: Release, builds: Builds): Promise<str
       const node = nodes[number - 1] ?? assert.fail();
       const startMs = performance.now();
       // As the upgrade page says, the releases drop their clients if an election during the shutdown takes 2 s.
-      if (node.build === builds.released) {
+      if (node.installed?.[0] === builds.released) {
         balancer.excluded = node.endpoint;
         await untilAllAreServed(2);
       }

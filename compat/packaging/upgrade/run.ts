@@ -12,6 +12,7 @@ import { stopAndUpgrade, upgradeSingleNode } from './full-stop.ts';
 import { joinAcrossBuilds } from './joining.ts';
 import { adviceIfMissing, type Builds, buildRelease, LAST_RELEASE, OLDER_RELEASES, type Release } from './releases.ts';
 import { rollThrough } from './rolling.ts';
+import { tryAndGoBack } from './way-back.ts';
 
 const OPTIONS = {
   older: { default: false, doc: 'checks the upgrades from all earlier releases, instead of that from the last one' },
@@ -37,6 +38,7 @@ function checksOf(release: Release): readonly Check[] {
   }
   return [
     check('rolling upgrade from', async (builds) => console.log(await rollThrough(release, builds))),
+    check('way back to', tryAndGoBack),
     check('joining across', (builds) => joinAcrossBuilds(release, builds)),
     clients,
   ];

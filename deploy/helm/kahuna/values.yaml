@@ -16,6 +16,7 @@ partitions: 1
 replicationFactor: 3
 
 # Further settings of kahuna-server, such as `maxmemory: 1gb`. Pass secret ones through extraEnv.
+# Add `finalize-upgrades: "no"` together with a new image, so that `helm rollback` can undo the upgrade.
 settings: {}
 extraEnv: []
 

@@ -1,10 +1,11 @@
-/** `kahuna-cli status`: prints nodes and partitions as two tables, and the replicas that are behind. */
+/** `kahuna-cli status`: prints nodes and partitions as two tables, then lagging replicas and a pending upgrade. */
 import type { Command } from 'commander';
 import { describeLagging } from '../../server/health/lagging-replicas.ts';
 import { addTool } from './arguments.ts';
 import type { ToolContext } from './context.ts';
 import { readTopology, type Topology } from './survey.ts';
 import { cell, mapOf, rowOf, table } from './tables.ts';
+import { describeUpgrade } from '../../server/health/checks.ts';
 
 export function addStatusCommand(program: Command, context: ToolContext): void {
   addTool(program, 'status', 'show nodes and partitions; fails while a partition has no leader').action(async () => {
@@ -40,6 +41,6 @@ function asTables({ nodes, partitions }: Topology): string {
     // Scripts read this table, so its header is printed only once.
     Number.POSITIVE_INFINITY,
   );
-  const lagging = describeLagging(partitions).map((line) => `${line}\n`);
-  return [nodeTable, partitionTable, lagging.join('')].filter((part) => part !== '').join('\n');
+  const notes = [...describeLagging(partitions), ...describeUpgrade({ nodes, partitions })].map((line) => `${line}\n`);
+  return [nodeTable, partitionTable, notes.join('')].filter((part) => part !== '').join('\n');
 }

@@ -1,4 +1,4 @@
-/** `nodes`, `partitions`, `balancer` and `explain`: the topology of the cluster, and its changes. */
+/** `nodes`, `partitions`, `balancer`, `upgrade` and `explain`: the topology of the cluster, and its changes. */
 import type { Command } from 'commander';
 import { fieldsOf, itemsOf } from '../cli-docs.ts';
 import { Failure } from '../cli-outcome.ts';
@@ -26,6 +26,10 @@ export function addTopologyCommands(program: Command, context: ToolContext): voi
   addNodeCommands(program.command('nodes').description('list, drain, remove and replace nodes'), context);
   addPartitionCommands(program.command('partitions').description('list, split, merge and move partitions'), context);
   addBalancerCommands(program.command('balancer').description('show and control the balancer'), context);
+  const upgrade = program.command('upgrade').description('complete an upgrade');
+  addTool(upgrade, 'finalize', 'enable the new features; no node can go back afterwards').action(async () =>
+    context.show(await context.call(CLUSTER, 'FINALIZE')),
+  );
   addTool(program, 'explain <command...>', 'show where a command would run, without running it')
     .passThroughOptions()
     .action(async (words: string[]) => context.showFields(await context.call('KAHUNA.EXPLAIN', ...words)));

@@ -109,6 +109,10 @@ export class ClusterNode implements Cluster {
     return this.#version.has(feature);
   }
 
+  finalizeUpgrade(deadlineMs: number): Promise<void> {
+    return this.#version.finalize(deadlineMs);
+  }
+
   get isReady(): boolean {
     if (!this.#components.metadata.users.isCurrent || !this.#components.sharedSettings.isCurrent) return false;
     return [this.#topology.metadata, ...this.#topology.partitions].every(
@@ -165,6 +169,7 @@ export class ClusterNode implements Cluster {
       state: isDraining ? 'draining' : node.state,
       zone: node.zone,
       newestVersion: this.#version.newestAt(node.id),
+      awaitsFinalize: this.#version.awaitsFinalize(node.id),
       isConnected: isSelf || this.#components.transport.isUp(node.id),
     };
   }

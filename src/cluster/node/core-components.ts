@@ -10,6 +10,7 @@ import { Messenger } from '../messenger.ts';
 import { RouteTable } from '../requests/route-table.ts';
 import type { Topology } from '../topology.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
+import { FinalizeConsent } from '../members/versions/finalize-consent.ts';
 
 export interface CoreComponents {
   readonly engine: Engine;
@@ -59,6 +60,7 @@ export function createCoreComponents(options: ClusterNodeOptions, callbacks: Cor
     data,
     topology,
     transport: () => transport,
+    consent: () => consent,
     mayDecide: () => replicas.get(METADATA_GROUP)?.isServing === true && routes.mayStoreList,
     changeMembers: callbacks.changeMembers,
   });
@@ -86,6 +88,12 @@ export function createCoreComponents(options: ClusterNodeOptions, callbacks: Cor
     },
   });
   const messenger = new Messenger(platform, transport);
+  const consent: FinalizeConsent = new FinalizeConsent({
+    messenger,
+    topology,
+    isAutomatic: values['finalize-upgrades'],
+    isFirstStart: options.version.stored === null,
+  });
   const progress = new WorkProgress({ clock, topology, transport, messenger, engine, routes });
   return { engine, routes, version, transport, messenger, progress };
 }

@@ -3,8 +3,9 @@ import { assert } from '../../base/assert.ts';
 import type { Cluster } from '../../cluster/api.ts';
 import { ReplyError } from '../../resp/reply.ts';
 import type { ClusterAnswer } from './runner.ts';
+import { backupFormatAt } from '../../cluster/versions.ts';
 
-export type ReadCluster = Pick<Cluster, 'holds' | 'backups'>;
+export type ReadCluster = Pick<Cluster, 'holds' | 'backups' | 'version'>;
 
 export class ClusterReader {
   /** Size of the pages so far. */
@@ -50,6 +51,8 @@ export class ClusterReader {
     switch (request) {
       case 'KAHUNA.BACKUP MOMENT':
         return backups.timestamp(deadlineMs);
+      case 'KAHUNA.BACKUP FORMAT':
+        return backupFormatAt(this.#cluster.version);
       case 'KAHUNA.BACKUP PAGE': {
         const { next, entries } = await backups.page(Number(first), second, deadlineMs);
         this.readBytes += entries.length;

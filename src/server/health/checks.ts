@@ -207,7 +207,15 @@ function* replicas(cluster: Cluster): Remarks {
   }
 }
 
+/** One line if an upgrade waits for an operator, and otherwise none. */
+export function describeUpgrade({ nodes }: Topology): readonly string[] {
+  const isHeld = nodes.some((node) => node.get('awaits-finalize') === 1);
+  return isHeld ? ['the upgrade is not finalized: nodes can go back, and new features are off'] : [];
+}
+
 function* versions(cluster: Cluster): Remarks {
+  for (const text of describeUpgrade(cluster))
+    yield ['warning', text, 'To keep the new release, upgrade all nodes and run: kahuna-cli upgrade finalize'];
   const found = differences(cluster, ({ fields }) => fields.get('kahuna_version'));
   if (found !== null)
     yield ['warning', `versions differ: ${found}`, 'Finish the upgrade: docs/operations/upgrades.md.'];

@@ -5,6 +5,7 @@ import type { FaultRow } from './fault.ts';
 import { NETWORK_FAULTS } from './network.ts';
 import { PROCESS_FAULTS } from './processes.ts';
 import { TOPOLOGY_FAULTS } from './topology.ts';
+import { UPGRADE_FAULTS } from './upgrades.ts';
 
 export const FAULTS: readonly FaultRow[] = [
   ...PROCESS_FAULTS,
@@ -12,6 +13,7 @@ export const FAULTS: readonly FaultRow[] = [
   ...DISK_FAULTS,
   ...CLOCK_FAULTS,
   ...TOPOLOGY_FAULTS,
+  ...UPGRADE_FAULTS,
 ];
 
 /** @throws if there is none of that name */

@@ -6,7 +6,8 @@
  *
  * Idea: every node says at the start of a link which versions its build knows (greeting.ts). When the leader of the
  * metadata group is connected to all members and all know a later version, it writes that version into the list of
- * members. The list changes by compare-and-swap, so no node can join unchecked in between.
+ * members. The list changes by compare-and-swap, so no node can join unchecked in between. Without the consent of all
+ * members (finalize-consent.ts), only an operator's command does that.
  *
  * - The version never decreases. A node adopts the highest one that its list, its directory or another node has.
  * - A node uses a version only after it has stored it, and has marked its directory with the version's data format.
@@ -30,11 +31,17 @@ import type { LiveTopology, MemberList } from '../../topology.ts';
 import { type Feature, type KnownVersions, newestOf, versionNumbered } from '../../versions.ts';
 import { incompatibilityOf, readGreeting, sendGreeting, tooOldFor } from '../greeting.ts';
 import { storeVersion } from './version-file.ts';
+import type { FinalizeConsent } from './finalize-consent.ts';
+import { fail, genericError } from '../../../resp/errors.ts';
+import { sleep } from '../../../base/pause.ts';
 
 /** Pause before the file is written again, in ms. */
 const STORE_AGAIN_MS = 1_000;
 /** After a new node has met a member, it expects the remaining ones within this time, in ms. */
 const MEMBERS_EXPECTED_MS = 3_000;
+/** Pause between two checks while an operator waits for the new version, in ms. */
+const CHECK_MS = 10;
+const NOT_STORED = genericError('the upgrade is finalized, but this node has not stored that yet; check its disk');
 
 /** What a node knows about versions when it starts. */
 export interface StartingVersion {
@@ -52,6 +59,7 @@ export interface ClusterVersionHost {
   readonly data: Pick<DataStore, 'markFormat'>;
   readonly topology: Pick<LiveTopology, 'list' | 'self' | 'others'>;
   readonly transport: () => Pick<Transport, 'isUp' | 'upCount' | 'disconnect'>;
+  readonly consent: () => Pick<FinalizeConsent, 'of' | 'announce'>;
   /** This node leads the metadata group, and the list of members may be written. */
   readonly mayDecide: () => boolean;
   /** See `Members.change`. */
@@ -104,16 +112,22 @@ export class ClusterVersion implements LinkVersion {
   }
 
   /**
-   * True if all members know a later version, as in the first moment of a new cluster. A new node may be ready before it
+   * True if the version is about to rise, as in the first moment of a new cluster. A new node may be ready before it
    * has all its links, so it briefly assumes that the members that it has not met have its own build.
    */
   get isRising(): boolean {
     const { platform, topology } = this.#host;
+    if (topology.list.nodes.some(({ id }) => this.awaitsFinalize(id))) return false;
     const isExpecting = platform.clock.monotonicMs() < this.#expectsMembersUntilMs;
     const own = this.newestAt(topology.self.id);
     return topology.list.nodes.every(
       ({ id }) => (isExpecting ? (this.#newest.get(id) ?? own) : this.newestAt(id)) > this.#current,
     );
+  }
+
+  /** True if the node knows a later version, but lets only an operator raise it. */
+  awaitsFinalize(node: NodeId): boolean {
+    return this.newestAt(node) > this.#current && this.#host.consent().of(node) === false;
   }
 
   start(): void {
@@ -212,12 +226,34 @@ export class ClusterVersion implements LinkVersion {
   // -------------------------------------------------------------------------------------------------------------
   // Deciding
 
-  /** Raises the version if every member knows a later one. */
+  /** Raises the version to the newest one of this build, and waits until this node uses it. Rejects with ReplyError. */
+  async finalize(deadlineMs: number): Promise<void> {
+    const { topology, changeMembers, platform } = this.#host;
+    const newest = newestOf(this.known).number;
+    await changeMembers((list) => {
+      if (this.#decided === newest) return null;
+      for (const { id, name } of list.nodes) {
+        const obstacle = this.newestAt(id) === 0 ? 'is not connected' : 'runs an earlier release';
+        if (this.newestAt(id) < newest) fail(genericError(`${name} ${obstacle}; the upgrade was not finalized`));
+      }
+      return this.#raised(list);
+    });
+    if (topology.others.length === 0) void this.adopt(newest);
+    while (this.#current < newest) {
+      if (this.#isClosed || platform.clock.monotonicMs() >= deadlineMs) fail(NOT_STORED);
+      await sleep(platform, CHECK_MS);
+    }
+  }
+
+  /** Raises the version if every member knows a later one, and consents. */
   tick(): void {
-    const { topology, mayDecide, changeMembers, log } = this.#host;
-    if (this.#isProposing || this.#raised(topology.list) === null || !mayDecide()) return;
+    const { topology, consent, mayDecide, changeMembers, log } = this.#host;
+    consent().announce();
+    const next = (list: MemberList): MemberList | null =>
+      list.nodes.every(({ id }) => consent().of(id) === true) ? this.#raised(list) : this.#held(list);
+    if (this.#isProposing || next(topology.list) === null || !mayDecide()) return;
     this.#isProposing = true;
-    void changeMembers((list) => this.#raised(list))
+    void changeMembers(next)
       .catch((error: unknown) => {
         if (!(error instanceof ReplyError)) throw error;
         log.debug('the version of the cluster was not raised yet', { error: error.reply.text });
@@ -227,8 +263,14 @@ export class ClusterVersion implements LinkVersion {
       });
   }
 
+  /** A list without a version gets the present one, so that nodes with empty disks do not take the cluster for new. */
+  #held(list: MemberList): MemberList | null {
+    const isHeld = list.nodes.length > 1 && list.nodes.some(({ id }) => this.awaitsFinalize(id));
+    return isHeld && list.version === undefined ? { ...list, version: this.#current } : null;
+  }
+
   #raised(list: MemberList): MemberList | null {
-    // A node that is alone has started with its newest version, and needs no list for that.
+    // A node that is alone needs no list to raise its version.
     if (list.nodes.length === 1) return null;
     const version = Math.min(...list.nodes.map(({ id }) => this.newestAt(id)));
     return version > (list.version ?? this.known[0].number) ? { ...list, version } : null;

@@ -13,6 +13,7 @@ import { sessionCommand } from '../../session/session-command.ts';
 import { sessionContainer } from '../../session/session-container.ts';
 import { helpCommand } from '../help.ts';
 import { BACKUP, backupTargetCommands, mustReadAllKeys } from './kahuna-backup-targets.ts';
+import { backupFormatAt } from '../../../cluster/versions.ts';
 
 const GROUP = { group: 'kahuna', since: '0.2.0', takesLong: 'working' } as const;
 
@@ -23,6 +24,16 @@ const timestamp = sessionCommand({
   complexity: 'O(N) where N is the number of partitions',
   args: [],
   run: (session): Promise<Reply> => session.context.cluster.backups.timestamp(session.nowMs + session.commandTimeoutMs),
+});
+
+const format = sessionCommand({
+  ...BACKUP,
+  name: 'KAHUNA.BACKUP|FORMAT',
+  since: '0.5.0',
+  summary: 'Returns the backup format that the data of the cluster needs.',
+  complexity: 'O(1)',
+  args: [],
+  run: ({ context }) => backupFormatAt(context.cluster.version),
 });
 
 const page = sessionCommand({
@@ -68,6 +79,6 @@ function timestampAt(argv: readonly Buffer[], index: number): Timestamp {
 export const kahunaBackupCommands = [
   sessionContainer(
     { ...GROUP, name: 'KAHUNA.BACKUP', summary: 'A container for commands that create and manage backups.' },
-    [...backupTargetCommands, changes, helpCommand('KAHUNA.BACKUP', GROUP), timestamp, page],
+    [...backupTargetCommands, changes, format, helpCommand('KAHUNA.BACKUP', GROUP), timestamp, page],
   ),
 ] as const;

@@ -116,6 +116,7 @@ const nodes = sessionCommand({
           ['state', node.state],
           ['zone', node.zone === '' ? null : node.zone],
           ['newest-version', node.newestVersion === 0 ? null : node.newestVersion],
+          ['awaits-finalize', node.awaitsFinalize ? 1 : 0],
         ]),
     ),
 });

@@ -1,4 +1,4 @@
-/** The subcommands of KAHUNA.CLUSTER that change the topology of the cluster. */
+/** The subcommands of KAHUNA.CLUSTER that change the cluster. */
 import { after, integer, oneOf, optional, text, token } from '../../../commands/framework/grammar.ts';
 import { SYNTAX_ERROR } from '../../../resp/errors.ts';
 import { MapReply, OK, type Reply } from '../../../resp/reply.ts';
@@ -109,7 +109,26 @@ const balance = sessionCommand({
   },
 });
 
-export const topologyCommands = [...nodeCommands, move, replication, transfer, split, merge, balance] as const;
+const finalize = sessionCommand({
+  ...CHANGE,
+  name: 'KAHUNA.CLUSTER|FINALIZE',
+  since: '0.5.0',
+  summary: 'Makes an upgrade final. No node can return to the previous release afterwards.',
+  complexity: 'O(N) where N is the number of nodes',
+  args: [],
+  run: (session) => okAfter(session.context.cluster.finalizeUpgrade(session.nowMs + session.commandTimeoutMs)),
+});
+
+export const topologyCommands = [
+  ...nodeCommands,
+  move,
+  replication,
+  transfer,
+  split,
+  merge,
+  balance,
+  finalize,
+] as const;
 
 async function okAfter(change: Promise<void>): Promise<Reply> {
   await change;
