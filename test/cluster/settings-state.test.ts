@@ -71,7 +71,7 @@ describe('the offers of nodes that disagree', () => {
   });
 
   it('are not bypassed by a bound that was edited on one node meanwhile', () => {
-    const edited = withEdits(decodeState(''), new Map([['max-data-size', { kind: 'set', choice: flag('300') }]]));
+    const edited = withEdits(decodeState(''), new Map([['max-data-size', { kind: 'set', choice: flag('300') }]]), [2]);
     const first = withOffer(edited, 1, offer({ 'max-data-size': flag('300') }), [1, 2]);
     assert.deepEqual([first.choices, withOffer(first, 2, offer({}), [1, 2]).choices], [{}, {}]);
   });

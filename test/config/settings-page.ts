@@ -57,7 +57,7 @@ export function configurationPage(): string {
     '| `CONFIG SET` on any node | When it replies, the value is on the disks of a majority, and all connected nodes use it. It fails without a majority. |',
     '| A node restarts with a value that differs from that of its previous start | The value applies to the whole cluster. |',
     '| A node restarts with the same value | Nothing changes, so the restart does not undo a `CONFIG SET`. The node logs a warning if the cluster has another value. |',
-    '| A node restarts without a value that it had before | The default applies again, unless the cluster has got another value since, or has got this one from `CONFIG SET`. |',
+    '| A node restarts without a value that it had before | The value stays, and the node logs a warning. The default applies again when the last member starts without it, unless the cluster has another value than that member had, or has it from `CONFIG SET`. |',
     '| A node joins, or starts with an empty disk | It takes the values of the cluster. |',
     '| A restored node starts for the first time | Its values replace those of the backup, except for those that came from `CONFIG SET`. |',
     '| A new cluster starts | A value that only some nodes have applies to all. If values differ, the one in the next table applies. |',

@@ -118,11 +118,22 @@ describe('a cluster setting', () => {
     await start({ n1: { [BOUND]: 2_000 } });
     await start({ n2: { [BOUND]: 1_000 } });
     assert.deepEqual(valuesOf(BOUND), [2_000, 2_000, 2_000]);
-    await start({ n1: {} });
-    assert.deepEqual(valuesOf(BOUND), [0, 0, 0]);
     await ask('n1', 'CONFIG SET max-data-size 1000');
-    await start({ n2: {} });
+    for (const name of THREE) await start({ [name]: {} });
     assert.deepEqual(valuesOf(BOUND), [1_000, 1_000, 1_000]);
+  });
+
+  it('keeps its value until the last member has lost its line, even if that one is down', async () => {
+    await start(everywhere({ 'version-retention': 60_000, 'lock-keys': 'lock:*' }));
+    await scene.stop('n3');
+    for (const name of ['n1', 'n2']) await start({ [name]: {} });
+    assert.deepEqual(
+      [...valuesOf('version-retention'), ...valuesOf('lock-keys')],
+      [60_000, 60_000, 'lock:*', 'lock:*'],
+    );
+    assert.ok(scene.cluster.events.some((line) => line.startsWith('n1 warn this node no longer has a setting')));
+    await start({ n3: { 'lock-keys': 'lock:*' } });
+    assert.deepEqual([valuesOf('version-retention'), valuesOf('lock-keys')[0]], [[0, 0, 0], 'lock:*']);
   });
 
   it('applies to a whole new cluster if one node has it', async () => {

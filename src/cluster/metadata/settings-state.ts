@@ -26,6 +26,8 @@ export interface SettingsState {
   readonly choices: Choices;
   /** By the number of the node. Null once all members have made their offers. */
   readonly offers: Readonly<Record<string, Offer>> | null;
+  /** By the number of the node, the settings that it was given. Nodes of release 0.4.0 record none. */
+  readonly given?: Readonly<Record<string, readonly string[]>>;
 }
 
 /** What an operator has done to a setting of one node between two starts. */
@@ -54,15 +56,35 @@ export function editsBetween(recorded: Section, given: Choices): Map<SettingName
   return edits;
 }
 
-/** Removing a line restores the default only if the cluster's value came from such a line. */
-export function withEdits(state: SettingsState, edits: ReadonlyMap<SettingName, Edit>): SettingsState {
+/** Records which settings a node was given, and forgets the nodes that have left. */
+export function withGiven(
+  state: SettingsState,
+  node: number,
+  names: readonly string[],
+  members: readonly number[],
+): SettingsState {
+  if (state.given?.[node]?.join() === names.join()) return state;
+  const kept = Object.entries(state.given ?? {}).filter(([id]) => members.includes(Number(id)));
+  return { ...state, given: { ...Object.fromEntries(kept), [node]: names } };
+}
+
+/**
+ * Removing a line restores the default only if the cluster's value came from such a line, and none of the `others` may
+ * still have one. A line that one node has lost by mistake could otherwise delete history, or expose locks to eviction.
+ */
+export function withEdits(
+  state: SettingsState,
+  edits: ReadonlyMap<SettingName, Edit>,
+  others: readonly number[],
+): SettingsState {
   const choices = new Map(Object.entries(state.choices));
   for (const [name, edit] of edits) {
     const present = choices.get(name);
     // The offer of the node has the edited value.
     if (present === undefined && state.offers !== null) continue;
     if (edit.kind === 'set' && present?.text !== edit.choice.text) choices.set(name, edit.choice);
-    if (edit.kind === 'removed' && present?.text === edit.text && present.source !== 'command') choices.delete(name);
+    if (edit.kind !== 'removed' || present?.text !== edit.text || present.source === 'command') continue;
+    if (others.every((node) => state.given?.[node]?.includes(name) === false)) choices.delete(name);
   }
   return { ...state, choices: Object.fromEntries(choices) };
 }
@@ -78,7 +100,7 @@ export function withOffer(state: SettingsState, node: number, offer: Offer, memb
     const choice = choices.get(name)?.source === 'command' ? undefined : combined(name, made);
     if (choice !== undefined) choices.set(name, choice);
   }
-  return { choices: Object.fromEntries(choices), offers: null };
+  return { ...state, choices: Object.fromEntries(choices), offers: null };
 }
 
 /** The values of a node while offers are missing: its own, unless the offers so far have a safer one. */

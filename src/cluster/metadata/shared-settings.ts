@@ -27,6 +27,7 @@ import {
   type SettingsState,
   withEdits,
   withOffer,
+  withGiven,
 } from './settings-state.ts';
 import { changeText, type SharedText } from './shared-text.ts';
 
@@ -136,9 +137,9 @@ export class SharedSettings implements ClusterSettings {
       this.#reach('agreed');
       this.#warnOfOtherValues();
     }
-    // The last offer may be missing because its node was removed.
-    const isOfferDue = this.#state.offers !== null && this.#wouldChange();
-    if (!this.#hasReached('stored') || isOfferDue) this.#storing.run(() => this.#store());
+    // The last offer may be missing because its node was removed, and CONFIG REWRITE adds given settings.
+    const isDue = this.areAgreed ? this.#withGiven(this.#state) !== this.#state : this.#wouldChange();
+    if (!this.#hasReached('stored') || isDue) this.#storing.run(() => this.#store());
   }
 
   async set(changes: ReadonlyMap<SettingName, string>): Promise<void> {
@@ -178,9 +179,16 @@ export class SharedSettings implements ClusterSettings {
   /** The state with the edits and the offer of this node. */
   #withOwn(state: SettingsState): SettingsState {
     const { topology, hasData } = this.#host;
-    const edited = withEdits(this.#mustReopenOffers ? { ...state, offers: {} } : state, this.#edits);
     const members = topology.nodes.map(({ id }) => id);
-    return withOffer(edited, topology.self.id, { hasData, choices: this.#given }, members);
+    const others = members.filter((id) => id !== topology.self.id);
+    const edited = withEdits(this.#mustReopenOffers ? { ...state, offers: {} } : state, this.#edits, others);
+    return withOffer(this.#withGiven(edited), topology.self.id, { hasData, choices: this.#given }, members);
+  }
+
+  #withGiven(state: SettingsState): SettingsState {
+    const { self, nodes } = this.#host.topology;
+    const members = nodes.map(({ id }) => id);
+    return withGiven(state, self.id, [...this.#givenTexts.keys()].sort(), members);
   }
 
   #wouldChange(): boolean {
@@ -201,6 +209,7 @@ export class SharedSettings implements ClusterSettings {
     await this.#change((state) => this.#withOwn(state)).finally(() => this.#reach('current'));
     if (this.#isClosed) return;
     this.#reach('stored');
+    this.#warnOfKeptValues();
     this.#edits.clear();
     this.#mustReopenOffers = false;
     this.#recordGiven();
@@ -211,6 +220,17 @@ export class SharedSettings implements ClusterSettings {
   #recordGiven(): void {
     const { settingsRecord } = this.#host;
     if (settingsRecord.get('given') !== this.#givenTexts) void settingsRecord.set('given', this.#givenTexts);
+  }
+
+  #warnOfKeptValues(): void {
+    for (const [setting, { kind }] of this.#edits) {
+      const value = this.#state.choices[setting]?.text;
+      if (kind !== 'removed' || value === undefined) continue;
+      this.#host.log.warn('this node no longer has a setting, but the cluster keeps its value; CONFIG SET changes it', {
+        setting,
+        value,
+      });
+    }
   }
 
   #warnOfOtherValues(): void {
