@@ -224,18 +224,21 @@ export class LiveTopology implements Topology {
   readonly #initialMembers: readonly Member[];
   readonly #firstSpans: readonly SlotSpan[];
   #list: MemberList;
+  /** The list before the addresses of the settings were put in. */
+  #received: MemberList;
   #now: Topology;
   #groups: readonly GroupId[];
 
   /**
-   * `initialMembers`: as the settings name them now. Their addresses win over those in a list, so that an operator can
-   * change them.
+   * `initialMembers`: as the settings name them now. For the founders and for this node, their addresses win over those
+   * in a list, so that an operator can change them. Any other node may have replaced the one that the settings mean.
    */
   constructor(list: MemberList, selfName: string, isFirst: boolean, initialMembers: readonly Member[] = []) {
     this.isFirst = isFirst;
     this.#initialMembers = initialMembers;
     this.#firstSpans = firstSpans(list);
-    this.#list = withAddresses(list, initialMembers);
+    this.#received = list;
+    this.#list = withAddresses(list, initialMembers, selfName);
     this.#now = topologyOf(this.#list, selfName);
     this.#groups = this.#now.partitions.map(({ id }) => id);
   }
@@ -304,6 +307,20 @@ export class LiveTopology implements Topology {
     return (group === METADATA_GROUP ? this.metadata.replicas : this.#list.replicas[group - 1]) ?? [];
   }
 
+  /** The address that the settings have for a node, if it is another one than in the list. */
+  otherAddressOf(node: Member): Member | undefined {
+    return this.#initialMembers.find(
+      ({ name, host, port }) => name === node.name && (host !== node.host || port !== node.port),
+    );
+  }
+
+  /** True if this node has moved, and must store its address for the members whose settings do not name it. */
+  get hasUnlistedAddress(): boolean {
+    const { nodes, founderCount } = this.#received;
+    const hasJoiners = nodes.some(({ id }) => id > founderCount);
+    return hasJoiners && nodes.some((node) => node.id === this.self.id && this.otherAddressOf(node) !== undefined);
+  }
+
   nameOf(node: NodeId): string {
     return this.nodes.find(({ id }) => id === node)?.name ?? String(node);
   }
@@ -320,15 +337,18 @@ export class LiveTopology implements Topology {
 
   adopt(list: MemberList): void {
     const haveSlotsChanged = slotChanges(list).length !== slotChanges(this.#list).length;
-    this.#list = withAddresses(list, this.#initialMembers);
+    this.#received = list;
+    this.#list = withAddresses(list, this.#initialMembers, this.self.name);
     this.#now = topologyOf(this.#list, this.self.name);
     if (haveSlotsChanged) this.#groups = this.#now.partitions.map(({ id }) => id);
   }
 }
 
-function withAddresses(list: MemberList, initialMembers: readonly Member[]): MemberList {
+function withAddresses(list: MemberList, initialMembers: readonly Member[], selfName: string): MemberList {
   const nodes = list.nodes.map((node) =>
-    node.id > list.founderCount ? node : { ...node, ...initialMembers.find(({ name }) => name === node.name) },
+    node.id > list.founderCount && node.name !== selfName
+      ? node
+      : { ...node, ...initialMembers.find(({ name }) => name === node.name) },
   );
   return { ...list, nodes };
 }

@@ -80,17 +80,26 @@ export async function presentTopology(values: SettingValues, components: Compone
   return new LiveTopology(list, member.name, false, values['initial-cluster']);
 }
 
+/** The addresses in the settings of a node that has a list of members. */
+function givenAddresses(values: SettingValues, { nodes, founderCount }: MemberList): readonly Member[] {
+  const self = selfOf(values);
+  const joined = nodes.find(({ id, name }) => name === self.name && id > founderCount);
+  // A single node may be given its peer address only now.
+  if (nodes.length === 1 && joined === undefined) return [self];
+  // The entry under its name may be that of a lost node which it has replaced.
+  const hasStayed = joined?.host === (values['cluster-host'] || self.host) && joined.port === self.port;
+  return values['initial-cluster'].filter(({ name }) => !(hasStayed && name === self.name));
+}
+
 /** Null if the node has to join first. */
 async function knownTopology(values: SettingValues, { disk }: Platform): Promise<LiveTopology | null> {
   const known = await loadMembers(disk, values.dir);
-  // A single node may be given its peer address only now.
-  const initialMembers = known?.nodes.length === 1 ? [selfOf(values)] : values['initial-cluster'];
   if (known !== null && known.nodes.length > 1 && hasFirstTopology(known) && !isJoiner(values)) {
     // Settings that describe another cluster are a mistake, for which the log refuses the node.
     const described = topologyOfSettings(values);
     if (described.clusterId !== known.clusterId) return described;
   }
-  if (known !== null) return new LiveTopology(known, values['node-id'], false, initialMembers);
+  if (known !== null) return new LiveTopology(known, values['node-id'], false, givenAddresses(values, known));
   // A node with a log, but without a list, is one of the first members, and the list has never changed.
   const hasLog = (await disk.list(`${values.dir}/log`)).some(isLogFile);
   return hasLog || !isJoiner(values) ? topologyOfSettings(values) : null;

@@ -31,6 +31,8 @@ export interface Peer {
   readonly name: string;
   readonly host: string;
   readonly port: number;
+  /** The node may have moved there. Trying it is safe, because the handshake proves which node has answered. */
+  readonly otherAddress?: { readonly host: string; readonly port: number } | undefined;
 }
 
 export interface TransportEvents {
@@ -357,6 +359,19 @@ export class Transport {
   }
 
   async #dial(peer: Peer, purpose: Purpose): Promise<{ readonly channel: Channel }> {
+    const { otherAddress } = peer;
+    try {
+      return await this.#dialAt(peer, purpose);
+    } catch (error) {
+      if (otherAddress === undefined || this.#isClosed) throw error;
+      // If both fail, a refusal tells more than a missing answer.
+      return this.#dialAt({ ...peer, ...otherAddress }, purpose).catch((second: unknown) => {
+        throw second instanceof HandshakeRefused ? second : error;
+      });
+    }
+  }
+
+  async #dialAt(peer: Peer, purpose: Purpose): Promise<{ readonly channel: Channel }> {
     const { network } = this.#options.platform;
     const connection = await network.connect({ host: peer.host, port: peer.port, timeoutMs: 2_000 });
     const channel = this.#channel(connection);

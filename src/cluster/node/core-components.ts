@@ -8,7 +8,7 @@ import type { Members } from '../members/members.ts';
 import { WorkProgress } from '../members/work-progress.ts';
 import { Messenger } from '../messenger.ts';
 import { RouteTable } from '../requests/route-table.ts';
-import type { Topology } from '../topology.ts';
+import type { LiveTopology } from '../topology.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 import { FinalizeConsent } from '../members/versions/finalize-consent.ts';
 
@@ -98,6 +98,10 @@ export function createCoreComponents(options: ClusterNodeOptions, callbacks: Cor
   return { engine, routes, version, transport, messenger, progress };
 }
 
-export function peersOf({ nodes }: Topology): readonly Peer[] {
-  return nodes.map(({ id, name, host, port }) => ({ node: id, name, host, port }));
+export function peersOf(topology: LiveTopology): readonly Peer[] {
+  return topology.nodes.map((member) => ({
+    ...member,
+    node: member.id,
+    otherAddress: topology.otherAddressOf(member),
+  }));
 }
