@@ -133,6 +133,17 @@ describe('SENTINEL', () => {
     assert.deepEqual(await probe('PING'), { isRefused: false, isInUse: true });
   });
 
+  it('fails the handshake of Lettuce, and of no other client, while it has no majority', async () => {
+    const world = await threeNodes();
+    const greet = async (library: string) => (await world.connect()).send(`CLIENT SETINFO LIB-NAME ${library}`);
+    disconnect(world, 2, 3);
+    assert.equal(await greet('Lettuce'), '+OK\r\n', 'Sentinel is not in use');
+    await (await world.connect()).send('SENTINEL REPLICAS mymaster');
+    assert.deepEqual([await greet('Lettuce(spring-data-redis)'), await greet('ioredis')], ['', '+OK\r\n']);
+    disconnect(world, 3);
+    assert.equal(await greet('Lettuce'), '+OK\r\n');
+  });
+
   it('gives up waiting for an election, in a way that makes clients ask the next sentinel', async () => {
     const world = await threeNodes([{ isAccepting: false }, {}]);
     const client = await world.connect();

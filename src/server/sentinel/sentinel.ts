@@ -113,6 +113,14 @@ export class Sentinel {
     for (const session of this.#movableClients()) session.kill();
   }
 
+  /**
+   * Lettuce asks the next sentinel only if a connection ends during its handshake, which includes CLIENT SETINFO.
+   * Refusing HELLO instead would also lock out operators.
+   */
+  mustFailHandshake({ libraryName, isClusterClient, isInExec }: Session): boolean {
+    return this.#isInUse && /^lettuce/i.test(libraryName) && !isClusterClient && !isInExec && this.view().isCutOff;
+  }
+
   view(): SentinelView {
     const { cluster, platform } = this.#host;
     const nowMs = platform.clock.monotonicMs();

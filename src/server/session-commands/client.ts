@@ -71,13 +71,14 @@ const setInfo = sessionCommand({
   summary: 'Sets the name or version of the client library.',
   complexity: 'O(1)',
   args: [oneOf('attr', after('LIB-NAME', text('libname')), after('LIB-VER', text('libver')))],
-  run: (session, argv) => {
+  run: (session, argv, { sentinel }) => {
     const attribute = textAt(argv, 2).toLowerCase();
     if (attribute !== 'lib-name' && attribute !== 'lib-ver') return fail(clientAttributeUnknown(textAt(argv, 2)));
     const value = textAt(argv, 3);
     if (value.length > CLIENT_TEXT_BYTES_MAX || !/^[!-~]*$/.test(value)) return fail(clientAttributeInvalid(attribute));
     if (attribute === 'lib-name') session.libraryName = value;
     else session.libraryVersion = value;
+    if (sentinel.mustFailHandshake(session)) session.shut();
     return OK;
   },
 });
