@@ -35,8 +35,6 @@ import { interruptibly, onSignal } from './server-thread.ts';
 /** `isEmbedded`: a test waits for the node, and may never run a script or take a lock, so it prepares for neither. */
 export async function runServer({ isEmbedded = false } = {}): Promise<void> {
   makeGlobalsPlain();
-  boundHeapGrowth();
-  boundBufferGarbage();
   const request = orRefuse(readRequest);
   if (request.kind === 'help') {
     process.stdout.write(helpText());
@@ -110,7 +108,9 @@ async function serve(request: StartRequest & { readonly kind: 'start' }, isEmbed
     );
   };
   const tls = new PlatformTls(logger);
-  const [version, facts] = [readVersion(), readProcessFacts()];
+  const [version, facts] = [readVersion(), readProcessFacts(values['node-memory'])];
+  boundHeapGrowth(facts.totalMemoryBytes);
+  boundBufferGarbage(facts.totalMemoryBytes);
   const running = startNode({
     isLuaLazy: isEmbedded,
     platform,
@@ -128,7 +128,7 @@ async function serve(request: StartRequest & { readonly kind: 'start' }, isEmbed
     configPath: request.configFile ?? '',
     rereadSettings,
     openStore: storeOpener(platform, values, internals, new URL('reader-thread.js', import.meta.url)),
-    memoryCeiling: watchMemory(settings, logger),
+    memoryCeiling: watchMemory(settings, facts.totalMemoryBytes, logger),
     findOwnAddresses: (name) => findOwnAddresses(name, { ...platform, addressesOf, log: logger }),
     onShutdown: ({ isImmediate }) => {
       stop(isImmediate ? 0 : settings.values['shutdown-timeout'] * 1_000);

@@ -42,14 +42,15 @@ export function runServerThread(entry: URL): void {
     });
   }
   limitHelperThreads();
-  countBuffersWithHeap();
+  const machineBytes = machineMemoryBytes();
+  countBuffersWithHeap(machineBytes);
   // This also opens process.stdout, which makes a pipe non-blocking, as node/logging/log-output.ts needs it.
   const thread = new Worker(entry, {
     argv: process.argv.slice(2),
     trackUnmanagedFds: false,
     resourceLimits: {
-      maxOldGenerationSizeMb: Math.ceil((HEAP_PER_MEMORY * machineMemoryBytes()) / 2 ** 20),
-      maxYoungGenerationSizeMb: Math.min(YOUNG_MB_MAX, Math.ceil((YOUNG_PER_MEMORY * machineMemoryBytes()) / 2 ** 20)),
+      maxOldGenerationSizeMb: Math.ceil((HEAP_PER_MEMORY * machineBytes) / 2 ** 20),
+      maxYoungGenerationSizeMb: Math.min(YOUNG_MB_MAX, Math.ceil((YOUNG_PER_MEMORY * machineBytes) / 2 ** 20)),
       stackSizeMb: STACK_MB,
     },
   });

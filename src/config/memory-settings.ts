@@ -2,7 +2,7 @@
 import { EVICTION_SETTINGS } from './eviction-settings.ts';
 import { memory } from './kinds.ts';
 import { memoryOrPercent } from './redis-kinds.ts';
-import { ownShared, redisLive } from './specs.ts';
+import { own, ownShared, redisLive } from './specs.ts';
 import { GB, LONG_MAX, MB } from './units.ts';
 
 export const MEMORY_SETTINGS = {
@@ -14,6 +14,13 @@ export const MEMORY_SETTINGS = {
       'memory and remain on disk. It never deletes data, so the data may be larger than memory; ' +
       '`max-data-size` bounds that. 0 means 256 MB, and values below 8 MB count as 8 MB. The default is lower ' +
       'on a machine with little memory.',
+  }),
+  'node-memory': own('memory', {
+    kind: memory({ min: 0, max: LONG_MAX }),
+    default: 0,
+    doc:
+      'Memory of the whole node, from which it derives its budgets. Set it if the node shares its machine, or cannot ' +
+      'see its limit. It only lowers what the node detects, and 0 changes nothing.',
   }),
   ...EVICTION_SETTINGS,
   'ephemeral-memory': ownShared('memory', {

@@ -5,7 +5,7 @@ import type { ProcessFacts } from '../server/observe/process-info.ts';
 import { clientsWithin, readDescriptorsMax } from './descriptors.ts';
 import { machineMemoryBytes } from './memory/machine-memory.ts';
 
-export function readProcessFacts(): ProcessFacts {
+export function readProcessFacts(statedMemoryBytes = 0): ProcessFacts {
   return {
     pid: process.pid,
     os: `${type()} ${release()} ${machine()}`,
@@ -13,7 +13,7 @@ export function readProcessFacts(): ProcessFacts {
     executable: process.argv[1] ?? process.execPath,
     runtimeVersion: process.version,
     runId: randomBytes(20).toString('hex'),
-    totalMemoryBytes: machineMemoryBytes(),
+    totalMemoryBytes: machineMemoryBytes(statedMemoryBytes),
     clientsMax: clientsWithin(readDescriptorsMax()),
     memory: () => {
       const { rss, heapUsed, heapTotal, external } = process.memoryUsage();

@@ -8,7 +8,6 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { MB } from '../../config/units.ts';
-import { machineMemoryBytes } from './machine-memory.ts';
 
 /** While heap and buffers take this share of the memory, each GROWTH_BYTES of new buffers cause a collection. */
 const TIGHT_SHARE = 0.35;
@@ -26,18 +25,18 @@ const REST = 2;
  * Node.js 26 starts a full collection after about 32 MB of new buffers, such as log entries. This lets them use the
  * allowance of the heap instead (heap-growth.ts). Call it before the server's thread is created.
  */
-export function countBuffersWithHeap(): void {
+export function countBuffersWithHeap(machineBytes: number): void {
   // Other versions have other flags.
-  if (!process.versions.node.startsWith('26.') || machineMemoryBytes() <= MACHINE_BYTES_MAX) return;
+  if (!process.versions.node.startsWith('26.') || machineBytes <= MACHINE_BYTES_MAX) return;
   setFlagsFromString('--external-memory-accounted-in-global-limit');
   // The cache consists of buffers too, and the default would allow garbage of 30% of its size.
   setFlagsFromString('--external-memory-max-growing-factor=1.1');
 }
 
 /** Runs until the process ends, without keeping it alive. */
-export function boundBufferGarbage(): void {
-  const tightBytes = TIGHT_SHARE * machineMemoryBytes();
-  if (machineMemoryBytes() > MACHINE_BYTES_MAX) return;
+export function boundBufferGarbage(machineBytes: number): void {
+  const tightBytes = TIGHT_SHARE * machineBytes;
+  if (machineBytes > MACHINE_BYTES_MAX) return;
   // Buffers are freed some time after a collection, so growth counts from the lowest point since.
   let lowestBytes = 0;
   const look = (): void => {

@@ -6,7 +6,6 @@
  */
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { MB } from '../../config/units.ts';
-import { machineMemoryBytes } from './machine-memory.ts';
 
 /**
  * The step is a share of the machine's memory. A collection delays requests for about a tenth of a second, and with the
@@ -20,8 +19,7 @@ const HEAP_BYTES_MIN = 32 * MB;
 const LOOK_MS = 500;
 
 /** Runs until the process ends, without keeping it alive. */
-export function boundHeapGrowth(): void {
-  const machineBytes = machineMemoryBytes();
+export function boundHeapGrowth(machineBytes: number): void {
   let present = 0;
   const look = (): void => {
     const percent = growthPercent(getHeapStatistics().used_heap_size, machineBytes);

@@ -12,7 +12,6 @@ import type { Logger } from '../../base/log.ts';
 import type { Settings } from '../../config/live.ts';
 import { residentBytesGoal, residentBytesMax } from '../../config/effective-limits.ts';
 import { MB } from '../../config/units.ts';
-import { machineMemoryBytes } from './machine-memory.ts';
 
 /** V8 gives up when collections leave more than four fifths of its limit in use. */
 const HEAP_SHARE = 0.75;
@@ -124,8 +123,8 @@ const overfullAt = (ceilingBytes: number): number => ceilingBytes + Math.max(16 
 const inMb = (bytes: number): string => `${Math.round(bytes / MB)} MB`;
 
 /** A ceiling for the limits of this thread, which follows its heap until the process ends. */
-export function watchMemory(settings: Settings, log: Logger): MemoryCeiling {
-  const ceiling = new MemoryCeiling(settings, { machineBytes: machineMemoryBytes(), heapBytes: heapLimitBytes() }, log);
+export function watchMemory(settings: Settings, machineBytes: number, log: Logger): MemoryCeiling {
+  const ceiling = new MemoryCeiling(settings, { machineBytes, heapBytes: heapLimitBytes() }, log);
   afterFullCollections(() => {
     const heap = getHeapStatistics();
     ceiling.collected(heap.used_heap_size, heap.external_memory);

@@ -10,6 +10,7 @@ import { lockDirectory } from '../directory-lock.ts';
 import { alignedZeros, DirectFile, PAGE_BYTES } from './direct-file.ts';
 import { FREED_STEP_BYTES, removePaced } from './paced-removal.ts';
 import { SyncedFile } from './synced-file.ts';
+import { blockBytesOf } from './block-size.ts';
 
 const { O_DIRECT, O_DSYNC, O_RDWR } = fs.constants;
 
@@ -81,8 +82,9 @@ async function remove(path: string, isPaced = false): Promise<void> {
 
 function space(directory: string): ReturnType<Disk['space']> {
   try {
-    const { blocks, bavail, bsize } = fs.statfsSync(directory);
-    return blocks > 0 ? { totalBytes: blocks * bsize, freeBytes: bavail * bsize } : null;
+    const stats = fs.statfsSync(directory);
+    const blockBytes = blockBytesOf(directory, stats);
+    return stats.blocks > 0 ? { totalBytes: stats.blocks * blockBytes, freeBytes: stats.bavail * blockBytes } : null;
   } catch (error) {
     // Some file systems do not implement the call. If the disk fails, the next write reports that.
     if (codeOf(error) === undefined) throw error;
