@@ -24,6 +24,7 @@ import { readVersion } from '../node/version.ts';
 import { ReplyError } from '../resp/reply.ts';
 import type { Entries } from './chunks.ts';
 import { loadEntries } from './load.ts';
+import { withBoundedClock } from '../node/platform/bounded-clock.ts';
 
 const RESIDENT_BYTES = 64 * 1024 * 1024;
 const GRACE_MS = 120_000;
@@ -103,7 +104,7 @@ function startWithoutNetwork(options: NewDirectory): Promise<RunningNode> {
   });
   // A node that must stop, as with a full disk, reports why and exits the process.
   const { logger } = createLogger('warning', { isForPeople: true });
-  const platform = { ...createNodePlatform(logger), network: NO_NETWORK, disk: withoutNotice(options.directory) };
+  const platform = { ...withBoundedClock(createNodePlatform(logger), logger), network: NO_NETWORK, disk: withoutNotice(options.directory) };
   return startNode({
     platform,
     settings,

@@ -31,6 +31,7 @@ import { PlatformTls } from '../node/tls/platform-tls.ts';
 import { readVersion } from '../node/version.ts';
 import { warmUp } from '../node/warm-up/warm-up.ts';
 import { interruptibly, onSignal } from './server-thread.ts';
+import { withBoundedClock } from '../node/platform/bounded-clock.ts';
 
 /** `isEmbedded`: a test waits for the node, and may never run a script or take a lock, so it prepares for neither. */
 export async function runServer({ isEmbedded = false } = {}): Promise<void> {
@@ -82,7 +83,7 @@ async function serve(request: StartRequest & { readonly kind: 'start' }, isEmbed
   noticeSettings(settings, request, logger);
   noticeUnknownVariables(request.unknownVariables, logger);
   noticeDataOfRedis(values, logger);
-  const platform = createNodePlatform(logger);
+  const platform = withBoundedClock(createNodePlatform(logger), logger);
   process.on('uncaughtException', (error) => platform.process.fatal('invariant', error.message, error));
   process.on('unhandledRejection', (error) =>
     platform.process.fatal('invariant', 'a rejection was not handled', error),
