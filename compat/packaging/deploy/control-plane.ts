@@ -18,7 +18,8 @@ import { LIMIT_MS } from './engine.ts';
 import { NAMESPACE } from './manifests.ts';
 
 const CONTROLLERS =
-  'statefulset,deployment,replicaset,disruption,garbagecollector,serviceaccount,root-ca-certificate-publisher-controller';
+  'statefulset,deployment,replicaset,job,resourcequota,disruption,' +
+  'garbagecollector,serviceaccount,root-ca-certificate-publisher-controller';
 
 export const CORE = `/api/v1/namespaces/${NAMESPACE}`;
 export const APPS = `/apis/apps/v1/namespaces/${NAMESPACE}`;
@@ -103,9 +104,9 @@ export class ControlPlane {
   }
 
   /** Hooks are left out, because no job can run. Helm gets none of the user's variables, which may name a cluster. */
-  async helm(...args: readonly string[]): Promise<void> {
+  async helm(command: string, ...args: readonly string[]): Promise<void> {
     const env = { HOME: this.folder, KUBECONFIG: this.#kubeconfig };
-    await promisify(execFile)(provide('helm'), [...args, '--no-hooks', '--timeout', `${LIMIT_MS}ms`], { env });
+    await promisify(execFile)(provide('helm'), [command, '--no-hooks', '--timeout', `${LIMIT_MS}ms`, ...args], { env });
   }
 
   async stop(): Promise<void> {

@@ -14,7 +14,7 @@ import { CORE, type ControlPlane } from './control-plane.ts';
 const SYNC_EVERY_MS = 200;
 const HOST = '127.0.0.1';
 
-export type Health = 'ready' | 'unready' | 'crashing';
+export type Health = 'ready' | 'unready' | 'crashing' | 'succeeded';
 
 interface VolumeSource {
   readonly configMap?: { readonly name: string };
@@ -31,7 +31,7 @@ export interface LivePod {
         readonly command: readonly string[];
         readonly args: readonly string[];
         readonly env: readonly { readonly name: string; readonly value?: string }[];
-        readonly ports: readonly [{ readonly containerPort: number }];
+        readonly ports?: readonly [{ readonly containerPort: number }];
         readonly volumeMounts: readonly { readonly name: string; readonly mountPath: string }[];
       },
     ];
@@ -83,7 +83,7 @@ export class Kubelet {
       for (const [uid, { process }] of this.#rollouts) {
         if (items.some(({ metadata }) => metadata.uid === uid)) continue;
         this.#rollouts.delete(uid);
-        assert.equal((await process.terminate()).wasForced, false);
+        if (process.isRunning) assert.equal((await process.terminate()).wasForced, false);
       }
       for (const pod of items) {
         const isNode = pod.metadata.labels['app.kubernetes.io/component'] === 'node';
@@ -98,9 +98,10 @@ export class Kubelet {
     if (this.#reported.get(uid) === health) return;
     this.#reported.set(uid, health);
     const [ready, isCrashing] = [health === 'ready', health === 'crashing'];
-    const state = isCrashing ? { waiting: { reason: 'CrashLoopBackOff' } } : { running: {} };
+    const started = health === 'succeeded' ? { terminated: { exitCode: 0 } } : { running: {} };
+    const state = isCrashing ? { waiting: { reason: 'CrashLoopBackOff' } } : started;
     const status = {
-      phase: 'Running',
+      phase: health === 'succeeded' ? 'Succeeded' : 'Running',
       conditions: [{ type: 'Ready', status: ready ? 'True' : 'False', lastTransitionTime: new Date().toISOString() }],
       containerStatuses: [{ name: spec.containers[0].name, ready, state, restartCount: Number(isCrashing) }],
     };
@@ -112,6 +113,7 @@ export class Kubelet {
 
   async #probe(pod: LivePod): Promise<Health> {
     const rollout = this.#rollouts.get(pod.metadata.uid) ?? (await this.#start(pod));
+    if (pod.spec.containers[0].name === 'check' && rollout.process.end?.code === 0) return 'succeeded';
     assert.ok(rollout.process.isRunning, rollout.process.logTail());
     // It does not listen at once.
     const response = await fetch(`http://${HOST}:${rollout.port}/`).catch(() => null);
@@ -131,7 +133,7 @@ export class Kubelet {
       }
     }
     const [port = 0] = await freePorts(1);
-    const replaced = { '$(POD_IP)': HOST, [container.ports[0].containerPort]: String(port) };
+    const replaced = { '$(POD_IP)': HOST, [container.ports?.[0].containerPort ?? 0]: String(port) };
     const local = (word: string): string => replaced[word] ?? (word.startsWith('/') ? root + word : word);
     const [program, ...args] = [...container.command, ...container.args].map(local);
     assert.equal(program, 'node');

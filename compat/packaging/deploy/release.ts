@@ -83,6 +83,8 @@ export class Release {
   async runHooks(manifests: readonly Manifest[], hook: string): Promise<string> {
     let output = '';
     for (const { metadata, spec } of ofKind(manifests, 'Job')) {
+      // It needs the real API, so rollout.ts runs it.
+      if (metadata.name.endsWith('-rollout-check')) continue;
       if (metadata.annotations?.['helm.sh/hook']?.split(',').includes(hook) === true)
         output += await this.runJob(spec.template);
     }

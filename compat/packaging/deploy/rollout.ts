@@ -8,7 +8,7 @@ import { check } from './checks.ts';
 import { APPS, CORE, ControlPlane } from './control-plane.ts';
 import { LIMIT_MS } from './engine.ts';
 import { Kubelet, type LivePod } from './kubelet.ts';
-import { CHART } from './manifests.ts';
+import { CHART, NAMESPACE } from './manifests.ts';
 
 const SET = `${APPS}/statefulsets/kahuna`;
 const CHART_PATH = 'deploy/helm/kahuna';
@@ -32,6 +32,7 @@ export async function checkRollouts(): Promise<void> {
     'a pod is down': checkPodDown,
     'a pod fails midway': checkFailureMidway,
     'bad update, rollback': checkRollback,
+    'a quota': checkQuota,
     'grow the volumes': checkGrowth,
   };
   for (const [name, step] of Object.entries(steps)) {
@@ -146,6 +147,34 @@ async function checkRollback(scene: Scene): Promise<void> {
   await plane.helm('rollback', 'kahuna');
   await soon('the bad pod is replaced', () => kubelet.created.length >= 2);
   assert.deepEqual(await finish(scene), ['kahuna-2', 'kahuna-2']);
+}
+
+/** A quota that demands limits lets the update pass. One that has no room for its pod makes Helm fail. */
+async function checkQuota(scene: Scene): Promise<void> {
+  const { plane, kubelet } = scene;
+  const quota = `${CORE}/resourcequotas/memory`;
+  const limitTo = async (size: string): Promise<void> => {
+    await plane.call('PATCH', quota, { spec: { hard: { 'limits.memory': size } } });
+    type Quota = { status: { hard?: Record<string, string> } };
+    await soon(
+      'the quota',
+      async () => (await plane.call<Quota>('GET', quota)).status.hard?.['limits.memory'] === size,
+    );
+  };
+  await plane.call('POST', `${CORE}/resourcequotas`, { metadata: { name: 'memory' } });
+  await limitTo('8Gi');
+  await upgrade(scene, 'podLabels.team=db', '--no-hooks=false');
+  await soon('all pods are replaced', () => kubelet.created.length === ALL.length);
+  assert.deepEqual(await finish(scene), ALL);
+  assert.deepEqual((await plane.call<{ items: [] }>('GET', `${CORE}/pods?labelSelector=team!%3Ddb`)).items, []);
+
+  await limitTo('1Gi');
+  await assert.rejects(
+    upgrade(scene, 'jobs.resources.requests.cpu=200m', '--no-hooks=false', '--timeout=5s'),
+    /post-upgrade/,
+  );
+  await plane.call('DELETE', `/apis/batch/v1/namespaces/${NAMESPACE}/jobs/kahuna-rollout-check`);
+  await plane.call('DELETE', quota);
 }
 
 /** The steps of the manual. A storage driver would bind the claims, and then resize their volumes. */

@@ -3,34 +3,16 @@
  * release. Its arguments are the namespace and the name of the StatefulSet, and the address and the port of its probe.
  * The probe succeeds while all pods are updated and available, which is what `helm --wait` waits for.
  */
-import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
-import { isIPv6 } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
+import { request } from './api.mjs';
 import { isReady, nextStep } from './plan.mjs';
 import { isReplicaBehind } from './replicas.mjs';
 
 const STEP_EVERY_MS = 2_000;
-const REQUEST_MS_MAX = 10_000;
 
 const [namespace, name, probeHost, probePort] = process.argv.slice(2);
-const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port, TOKEN_FILE: tokenFile } = process.env;
-const origin = `https://${isIPv6(host) ? `[${host}]` : host}:${port}`;
 const PODS = `/api/v1/namespaces/${namespace}/pods`;
-
-async function request(method, path, body) {
-  // The kubelet renews the token.
-  const token = await readFile(tokenFile, 'utf8');
-  const response = await fetch(origin + path, {
-    method,
-    headers: { Authorization: `Bearer ${token.trim()}`, 'Content-Type': 'application/json' },
-    body: JSON.stringify(body),
-    signal: AbortSignal.timeout(REQUEST_MS_MAX),
-  });
-  const text = await response.text();
-  if (!response.ok) throw new Error(`${method} ${path}: status ${response.status}: ${text.trim()}`);
-  return JSON.parse(text);
-}
 
 /** Returns the state for the log. */
 async function takeStep() {

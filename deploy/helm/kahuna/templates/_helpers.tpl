@@ -151,3 +151,34 @@ resources:
   requests:
     storage: {{ quote .size }}
 {{- end }}
+
+{{/* The fields that the two pods of rollout.yaml share. */}}
+{{- define "kahuna.rolloutPod" -}}
+{{ include "kahuna.pod" . }}
+serviceAccountName: {{ include "kahuna.name" . }}-rollout
+volumes:
+  - name: program
+    configMap: {name: {{ include "kahuna.name" . }}-rollout}
+  - name: account
+    projected:
+      sources:
+        - serviceAccountToken: {path: token}
+        - configMap: {name: kube-root-ca.crt}
+{{- end }}
+
+{{/* A quota on limits refuses a pod that has none, so its limits default to its requests. */}}
+{{- define "kahuna.rolloutContainer" -}}
+{{- $resources := .Values.jobs.resources | default dict -}}
+{{ include "kahuna.container" . }}
+resources: {{- mustMerge (deepCopy $resources) (dict "limits" ($resources.requests | default dict)) | toYaml | nindent 2 }}
+env:
+  - name: POD_IP
+    valueFrom:
+      fieldRef:
+        fieldPath: status.podIP
+  - {name: TOKEN_FILE, value: /account/token}
+  - {name: NODE_EXTRA_CA_CERTS, value: /account/ca.crt}
+volumeMounts:
+  - {name: program, mountPath: /rollout, readOnly: true}
+  - {name: account, mountPath: /account, readOnly: true}
+{{- end }}

@@ -6,6 +6,9 @@
 {{- range until (int .Values.replicas) }}{{ $pods = append $pods (printf "%s-%d" $name .) }}{{ end }}
 {{- $metadata := dict "name" (printf "%s-rollout" $name) "namespace" .Release.Namespace
   "labels" (include "kahuna.labels" . | fromYaml) | toYaml }}
+{{- $labels := mustMerge (dict "app.kubernetes.io/component" "rollout") (include "kahuna.releaseLabels" . | fromYaml)
+  .Values.podLabels | toYaml }}
+{{- $checksum := include (print .Template.BasePath "/statefulset.yaml") . | print $program | sha256sum }}
 apiVersion: v1
 kind: ConfigMap
 metadata: {{- $metadata | nindent 2 }}
@@ -44,43 +47,47 @@ spec:
       app.kubernetes.io/component: rollout
   template:
     metadata:
-      labels:
-        {{- include "kahuna.releaseLabels" . | nindent 8 }}
-        app.kubernetes.io/component: rollout
+      labels: {{- $labels | nindent 8 }}
       annotations:
         # Each change of the nodes creates a new pod, for which Helm and `kubectl rollout status` can wait.
-        checksum: {{ include (print .Template.BasePath "/statefulset.yaml") . | print $program | sha256sum | quote }}
+        checksum: {{ quote $checksum }}
     spec:
-      {{- include "kahuna.pod" . | nindent 6 }}
-      serviceAccountName: {{ $name }}-rollout
+      {{- include "kahuna.rolloutPod" . | nindent 6 }}
       containers:
         - name: rollout
-          {{- include "kahuna.container" . | nindent 10 }}
+          {{- include "kahuna.rolloutContainer" . | nindent 10 }}
           command: [node, /rollout/main.mjs]
           args: [{{ quote .Release.Namespace }}, {{ quote $name }}, $(POD_IP), "9100"]
-          env:
-            - name: POD_IP
-              valueFrom:
-                fieldRef:
-                  fieldPath: status.podIP
-            - {name: TOKEN_FILE, value: /account/token}
-            - {name: NODE_EXTRA_CA_CERTS, value: /account/ca.crt}
           ports:
             - {name: probe, containerPort: 9100}
           readinessProbe:
             httpGet: {path: /, port: probe}
             periodSeconds: 2
             failureThreshold: 1
-          resources: {{- toYaml .Values.jobs.resources | nindent 12 }}
-          volumeMounts:
-            - {name: program, mountPath: /rollout, readOnly: true}
-            - {name: account, mountPath: /account, readOnly: true}
-      volumes:
-        - name: program
-          configMap: {name: {{ $name }}-rollout}
-        - name: account
-          projected:
-            sources:
-              - serviceAccountToken: {path: token}
-              - configMap: {name: kube-root-ca.crt}
+{{- if .Release.IsUpgrade }}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-rollout-check
+  namespace: {{ quote .Release.Namespace }}
+  labels: {{- include "kahuna.labels" . | nindent 4 }}
+  annotations:
+    helm.sh/hook: post-upgrade,post-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  # Below Helm's default timeout, whose error would not name this job.
+  activeDeadlineSeconds: 240
+  template:
+    metadata:
+      labels: {{- $labels | nindent 8 }}
+    spec:
+      {{- include "kahuna.rolloutPod" . | nindent 6 }}
+      restartPolicy: Never
+      containers:
+        - name: check
+          {{- include "kahuna.rolloutContainer" . | nindent 10 }}
+          command: [node, /rollout/check.mjs]
+          args: [{{ quote .Release.Namespace }}, {{ quote $checksum }}]
+{{- end }}
 {{- end }}

@@ -1,0 +1,27 @@
+/**
+ * A hook that lets `helm upgrade` succeed only if the update can begin. It waits until the pod of main.mjs runs. Its own
+ * pod has the same labels and account, so a network policy that keeps one from the API also stops the other. Its
+ * arguments are the namespace and the checksum of that pod. The deadline of its job ends it.
+ */
+import { setTimeout as pause } from 'node:timers/promises';
+import { request } from './api.mjs';
+
+const CHECK_EVERY_MS = 1_000;
+const SELECTOR = encodeURIComponent('app.kubernetes.io/component=rollout');
+
+const [namespace, checksum] = process.argv.slice(2);
+
+async function findObstacle() {
+  const { items } = await request('GET', `/api/v1/namespaces/${namespace}/pods?labelSelector=${SELECTOR}`);
+  const pods = items.filter(({ metadata }) => metadata.annotations?.checksum === checksum);
+  if (pods.some(({ status }) => status.containerStatuses?.every(({ state }) => state.running))) return null;
+  return 'the rollout pod does not run; `kubectl get events` says why';
+}
+
+process.on('SIGTERM', () => process.exit(1));
+for (;;) {
+  const obstacle = await findObstacle().catch((error) => `the API has failed: ${(error.cause ?? error).message}`);
+  if (obstacle === null) break;
+  console.log(`no node is updated, because ${obstacle}`);
+  await pause(CHECK_EVERY_MS);
+}
