@@ -436,7 +436,7 @@ function sentinelExamples(): void {
     timerDelayMs: 3,
   });
   exampleOf('sentinelMaster', { epoch: 1_800_000_000_000, node: 2 });
-  exampleOf('finalizeConsent', true);
+  exampleOf('finalizeConsent', 'if new');
   exampleOf('longSteps', 30_000);
   exampleOf('storeRate', { bytesPerSecond: 1_000_000, state: 'behind' });
   exampleOf('replicaLags', [{ group: 1, node: 3, phase: 'receiving the log', percent: 40, secondsLeft: 12 }]);

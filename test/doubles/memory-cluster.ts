@@ -124,7 +124,7 @@ export class MemoryCluster implements Cluster {
       { begin: () => null, end: () => undefined, flush: () => undefined },
     );
     this.discovery = new NodeDiscovery(messenger, 1, () => 0);
-    this.peerClients = new ClientQueries(messenger, { has: () => true });
+    this.peerClients = new ClientQueries(messenger);
     this.slowScripts = new SlowScriptReports(messenger);
     this.pubsub = new ClusterPubSub({
       messenger,

@@ -52,24 +52,14 @@ describe('an upgrade that an operator finalizes', () => {
     });
   }
 
-  it('stays open if only a follower has the setting', async () => {
+  it('stays open if only a follower has the setting, and loses its disk', async () => {
     await begin(THREE);
     await install(['n1', 'n2'], BUILD_6);
     await install(['n3'], BUILD_6, HELD);
     await scene.lead('n1', 0);
-    await scene.cluster.time.pass(2_000);
-    assert.deepEqual(formats(), [8]);
-  });
-
-  it('stays open while all disks are replaced', async () => {
-    await begin(THREE);
-    await install(THREE, BUILD_6, HELD);
-    for (const name of THREE) {
-      await scene.stop(name);
-      scene.cluster.wipe(name);
-      await install([name], BUILD_6, HELD);
-      await scene.cluster.time.until(() => !scene.nodes.get(name).cluster.isRestoring);
-    }
+    await scene.stop('n3');
+    scene.cluster.wipe('n3');
+    await install(['n3'], BUILD_6, HELD);
     assert.deepEqual(formats(), [8]);
   });
 

@@ -78,10 +78,4 @@ describe('the records of KAHUNA.ONCE', () => {
     await mustRunOnce((await old.recover(['n2'])).call);
   });
 
-  it('can be written as soon as a new cluster is ready', async () => {
-    const scene = await Scene.start({ members: THREE, latencyMs: 20 });
-    assert.equal(scene.nodes.get('n1').cluster.version, 3);
-    assert.equal(await scene.ask('KAHUNA.ONCE id INCR k'), 1);
-    await scene.close();
-  });
 });

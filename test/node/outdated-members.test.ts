@@ -56,7 +56,7 @@ describe('release 0.1.0 as a member', () => {
 
   it('ends a new node before that opens its directory', async () => {
     await playRelease(3);
-    const message = /^cannot work with n3 at n3:7101: .* upgrade all nodes to 0\.4\.0 first, or stop them all/;
+    const message = /^cannot work with n3 at n3:7101: .* upgrade all nodes to 0\.4\.0 first .* or stop them all/;
     const openedCount = (): number => scene.cluster.events.filter((line) => line.endsWith('was opened')).length;
     const before = openedCount();
     await assert.rejects(scene.start('n2'), { reason: 'incompatible', message });

@@ -249,7 +249,7 @@ describe('the stored form of a stream', () => {
     return value;
   }
 
-  it('has these bytes from then on', async () => {
+  it('has these bytes', async () => {
     const more = ['XNACK s g FAIL IDS 1 9000000000000-1', 'XIDMPRECORD s p i 9000000000000-1'];
     const value = await stored(await TestLeader.create(), [...requests, ...more]);
     const elements = value.offsets().map((at) => [value.nameFrom(at), value.payloadFrom(at)]);

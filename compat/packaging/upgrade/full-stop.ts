@@ -37,7 +37,7 @@ function filesOf({ dataFolder }: UpgradableNode): readonly string[] {
 async function expectRefusal(node: UpgradableNode): Promise<void> {
   const { code } = await within(`${node.name} ends`, TIMEOUT_MS, node.process.ended);
   assert.equal(code, FATAL_EXIT_CODES.incompatible, node.process.logTail());
-  assert.match(node.logged(/"level":"error"/).join('\n'), /^[^\n]*0\.4\.0 first, or stop them all[^\n]*$/);
+  assert.match(node.logged(/"level":"error"/).join('\n'), /^[^\n]*0\.4\.0 first .* or stop them all[^\n]*$/);
 }
 
 const untilLogged = (node: UpgradableNode, pattern: RegExp): Promise<unknown> =>

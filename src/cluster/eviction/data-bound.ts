@@ -19,7 +19,7 @@
  *   of what eviction has removed (data-usage.ts).
  * - The bound is the greatest `max-data-size` among the connected nodes. Otherwise the first node to get a lower value
  *   would evict the whole difference from its own partitions. Until the nodes have agreed on their settings, those
- *   that are down count too, so that an upgrade evicts nothing. A node without a bound reports none, so
+ *   that have gone down since their last report count too. A node without a bound reports none, so
  *   nothing is evicted either while the nodes are agreeing.
  *
  * Hot path: `mustHaveRoom` is one comparison below the bound, and `changed` runs for each change while there is one.

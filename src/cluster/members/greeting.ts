@@ -62,7 +62,7 @@ export function incompatibilityOf(known: KnownVersions, current: number, other: 
   if (other.newestVersion < oldest.number || other.dataFormat < oldest.dataFormat) {
     const reason =
       'the other node runs a release before 0.4.0, which is too old to run beside this build: upgrade all nodes to ' +
-      '0.4.0 first, or stop them all and then start them with this build (docs/operations/upgrades.md)';
+      '0.4.0 first (from 0.2.0 on), or stop them all and then start them with this build (docs/operations/upgrades.md)';
     return { outdated: 'other', reason };
   }
   if (other.newestVersion >= current) return null;

@@ -75,8 +75,8 @@ export interface HoldState {
 }
 
 /**
- * How many entries of these tables by namespace are written. Cluster version 3 reads only those before ONCE_NAMESPACE,
- * whose own entries are all 0 at that version.
+ * How many entries of these tables by namespace are written. Those from ONCE_NAMESPACE on are left out while they are 0,
+ * as in data format 6.
  */
 export function writtenNamespaces(...tables: readonly (readonly number[])[]): number {
   return tables.every((table) => (table[ONCE_NAMESPACE] ?? 0) === 0) ? ONCE_NAMESPACE : NAMESPACE_COUNT;

@@ -105,7 +105,6 @@ export const CALL_REQUEST = s.struct({
   checks: KEY_CHECKS,
   /** The transaction's changes of these keys so far. */
   writes: KEY_WRITES,
-  /** Without any, the answer has the fully loaded objects of the keys. Only earlier releases ask for that. */
   calls: s.list(SENT_CALL),
 });
 export type CallRequest = s.Infer<typeof CALL_REQUEST>;

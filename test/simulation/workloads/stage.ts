@@ -125,7 +125,7 @@ export interface Stage {
 }
 
 const FAILED =
-  /^(TRYAGAIN|CLUSTERDOWN|LOADING|READONLY|OOM|MISCONF|MOVED|NOAUTH|EXECABORT|BUSY|CROSSSLOT|NOSCRIPT|FENCED|CONFLICT|NOTX|MASTERDOWN|ERR Function not found|ERR KAHUNA.ONCE needs cluster version|ERR This call of .* needs cluster version|ERR a transaction or script about all keys)\b/;
+  /^(TRYAGAIN|CLUSTERDOWN|LOADING|READONLY|OOM|MISCONF|MOVED|NOAUTH|EXECABORT|BUSY|CROSSSLOT|NOSCRIPT|FENCED|CONFLICT|NOTX|MASTERDOWN|ERR Function not found|ERR This call of .* needs cluster version|ERR a transaction or script about all keys)\b/;
 
 /** The class of an error reply, by its text. */
 export function classOfError(text: string): 'ok' | 'failed' | 'unknown' {

@@ -136,11 +136,22 @@ function command(commands: readonly CommandGenerator[]): Words {
   ]).map(asBothCount);
 }
 
+const NEWER_OPTIONS: readonly (readonly [command: RegExp, option: RegExp])[] = [
+  [/^BITOP$/i, /^(DIFF1?|ANDOR|ONE)$/i],
+  [/^GEOSEARCH/i, /^BYPOLYGON$/i],
+  [/^HSETEX$/i, /^(NX|XX)$/i],
+  [/^X(ADD|TRIM)$/i, /^(KEEPREF|DELREF|ACKED|IDMP|IDMPAUTO)$/i],
+  [/^XREAD$/i, /^\+$/],
+  [/^XREADGROUP$/i, /^CLAIM$/i],
+  [/^Z(UNION|INTER)(STORE)?$/i, /^COUNT$/i],
+  [/^ZSCAN$/i, /^NOSCORES$/i],
+];
+
 /** Damage must not add an option of a newer server, which Kahuna has and the oracle may lack. */
 function withoutNewOption(whole: readonly string[], damaged: readonly string[]): readonly string[] {
-  const featureOf = dataCommandsByName.get(whole[0]?.toUpperCase() ?? '')?.featureOf;
-  const [before, after] = [whole, damaged].map((args) => featureOf?.(args.map((arg) => Buffer.from(arg, 'latin1'))));
-  return before === null && after !== null ? whole : damaged;
+  const option = NEWER_OPTIONS.find(([name]) => name.test(whole[0] ?? ''))?.[1];
+  const [before, after] = [whole, damaged].map((args) => args.some((word) => option?.test(word)));
+  return !before && after ? whole : damaged;
 }
 
 /** Redis 7.2 takes other numbers of arguments than 7.0 here: both get one on which they agree. */

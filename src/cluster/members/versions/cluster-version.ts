@@ -59,7 +59,7 @@ export interface ClusterVersionHost {
   readonly data: Pick<DataStore, 'markFormat'>;
   readonly topology: Pick<LiveTopology, 'list' | 'self' | 'others'>;
   readonly transport: () => Pick<Transport, 'isUp' | 'upCount' | 'disconnect'>;
-  readonly consent: () => Pick<FinalizeConsent, 'of' | 'announce'>;
+  readonly consent: () => Pick<FinalizeConsent, 'of'>;
   /** This node leads the metadata group, and the list of members may be written. */
   readonly mayDecide: () => boolean;
   /** See `Members.change`. */
@@ -248,7 +248,6 @@ export class ClusterVersion implements LinkVersion {
   /** Raises the version if every member knows a later one, and consents. */
   tick(): void {
     const { topology, consent, mayDecide, changeMembers, log } = this.#host;
-    consent().announce();
     const next = (list: MemberList): MemberList | null =>
       list.nodes.every(({ id }) => consent().of(id) === true) ? this.#raised(list) : this.#held(list);
     if (this.#isProposing || next(topology.list) === null || !mayDecide()) return;

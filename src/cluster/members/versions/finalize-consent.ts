@@ -8,7 +8,9 @@ import { defineMessage } from '../../message-table.ts';
 import type { Messenger } from '../../messenger.ts';
 import type { LiveTopology } from '../../topology.ts';
 
-const CONSENT = defineMessage({ name: 'finalizeConsent', kind: 172, since: 'advisory', schema: s.bool });
+/** `if new`: a founder with an empty disk cannot tell a new cluster, which has no release to go back to, from an old one. */
+const ANSWER = s.enumeration(['no', 'yes', 'if new']);
+const CONSENT = defineMessage({ name: 'finalizeConsent', kind: 172, since: 'advisory', schema: ANSWER });
 
 export interface FinalizeConsentHost {
   readonly messenger: Messenger;
@@ -19,35 +21,22 @@ export interface FinalizeConsentHost {
 }
 
 export class FinalizeConsent {
-  readonly #host: FinalizeConsentHost;
-  readonly #byNode = new Map<NodeId, boolean>();
+  readonly #topology: FinalizeConsentHost['topology'];
+  readonly #answers = new Map<NodeId, s.Infer<typeof ANSWER>>();
 
-  constructor(host: FinalizeConsentHost) {
-    this.#host = host;
-    const { messenger } = host;
-    messenger.on(CONSENT, (from, consents) => this.#byNode.set(from, consents));
-    messenger.onLinkUp((node) => messenger.send(node, CONSENT, this.#consents()));
-    messenger.onLinkDown((node) => this.#byNode.delete(node));
-    this.announce();
+  constructor({ messenger, topology, isAutomatic, isFirstStart }: FinalizeConsentHost) {
+    this.#topology = topology;
+    const own = isAutomatic ? 'yes' : isFirstStart && topology.isFirst ? 'if new' : 'no';
+    this.#answers.set(topology.self.id, own);
+    messenger.on(CONSENT, (from, answer) => this.#answers.set(from, answer));
+    messenger.onLinkUp((node) => messenger.send(node, CONSENT, own));
+    messenger.onLinkDown((node) => this.#answers.delete(node));
   }
 
   /** Undefined if the node has not said, as the last release never does. */
   of(node: NodeId): boolean | undefined {
-    return this.#byNode.get(node);
-  }
-
-  /** Tells the other members if the answer of this node has changed. */
-  announce(): void {
-    const { messenger, topology } = this.#host;
-    const consents = this.#consents();
-    if (consents === this.of(topology.self.id)) return;
-    this.#byNode.set(topology.self.id, consents);
-    for (const node of messenger.connected) messenger.send(node, CONSENT, consents);
-  }
-
-  /** A cluster that is being created has no release to go back to. */
-  #consents(): boolean {
-    const { isAutomatic, isFirstStart, topology } = this.#host;
-    return isAutomatic || (isFirstStart && topology.isFirst && topology.list.version === undefined);
+    const answer = this.#answers.get(node);
+    if (answer === 'if new') return this.#topology.list.version === undefined;
+    return answer === undefined ? undefined : answer === 'yes';
   }
 }

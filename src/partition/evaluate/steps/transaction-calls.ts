@@ -89,9 +89,7 @@ function* steps(view: EvaluationView, request: CallRequest): InSteps<Reply> {
   }
   view.countsLookups = false;
   const changes =
-    calls.length === 0
-      ? keys.map((name) => present(view, name))
-      : [...view.changes.undoLog.since(start)].map((changed) => written(view, changed));
+    [...view.changes.undoLog.since(start)].map((changed) => written(view, changed));
   for (const { object } of changes) size.add(object === null ? 0 : blobSize(object));
   const answer = encode(CALL_ANSWER, {
     isCurrent: true,
