@@ -314,11 +314,13 @@ export class LiveTopology implements Topology {
     );
   }
 
-  /** True if this node has moved, and must store its address for the members whose settings do not name it. */
-  get hasUnlistedAddress(): boolean {
+  /** The list that this node must store if it has moved, for the members whose settings do not name it; else null. */
+  withOwnAddress(): MemberList | null {
     const { nodes, founderCount } = this.#received;
-    const hasJoiners = nodes.some(({ id }) => id > founderCount);
-    return hasJoiners && nodes.some((node) => node.id === this.self.id && this.otherAddressOf(node) !== undefined);
+    const own = nodes.find(({ id }) => id === this.self.id);
+    const address = own && this.otherAddressOf(own);
+    if (address === undefined || nodes.every(({ id }) => id <= founderCount)) return null;
+    return { ...this.#received, nodes: nodes.map((node) => (node === own ? { ...node, ...address } : node)) };
   }
 
   nameOf(node: NodeId): string {

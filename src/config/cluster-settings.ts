@@ -65,8 +65,8 @@ export const CLUSTER_SETTINGS = {
     default: [],
     doc:
       'The initial members of the cluster, including this node unless it has `join`, each as ' +
-      '`name=address:cluster-port`. Use the same names on all of them and at every start. If empty, the node ' +
-      'forms a cluster by itself.',
+      '`name=address:cluster-port`. Use the same names on all of them and at every start, unless addresses change. ' +
+      'If empty, the node forms a cluster by itself.',
   }),
   join: own('cluster', {
     kind: hostPortList,

@@ -81,14 +81,16 @@ export async function presentTopology(values: SettingValues, components: Compone
 }
 
 /** The addresses in the settings of a node that has a list of members. */
-function givenAddresses(values: SettingValues, { nodes, founderCount }: MemberList): readonly Member[] {
+function givenAddresses(values: SettingValues, { nodes, founderCount, nextId }: MemberList): readonly Member[] {
   const self = selfOf(values);
   const joined = nodes.find(({ id, name }) => name === self.name && id > founderCount);
   // A single node may be given its peer address only now.
-  if (nodes.length === 1 && joined === undefined) return [self];
-  // The entry under its name may be that of a lost node which it has replaced.
-  const hasStayed = joined?.host === (values['cluster-host'] || self.host) && joined.port === self.port;
-  return values['initial-cluster'].filter(({ name }) => !(hasStayed && name === self.name));
+  if (joined === undefined) return nodes.length === 1 ? [self] : values['initial-cluster'];
+  // Once a member has left, the entry under this name may be that of a predecessor. Other settings must confirm it.
+  const isTrusted = ({ host, port }: Member): boolean =>
+    nodes.length === nextId - 1 ||
+    (host === (values['cluster-host'] || joined.host) && port === (values['cluster-port'] || joined.port));
+  return values['initial-cluster'].filter((entry) => entry.name !== self.name || isTrusted(entry));
 }
 
 /** Null if the node has to join first. */

@@ -33,7 +33,11 @@ describe('a cluster that has grown by join', () => {
     assert.equal(await scene.ask('INCR k'), 3);
   });
 
-  it('is not misled by an outdated entry for a node that has joined', async () => {
+  it('is not misled by the entry of a node that was replaced', async () => {
+    await scene.stop('n3');
+    scene.cluster.wipe('n3');
+    await scene.ask('KAHUNA.CLUSTER REPLACE n3', await scene.cluster.client('n1'));
+    await restartAll(7101, []);
     await restartAll(7101, [...listAt(7101).slice(0, 2), { name: 'n3', host: 'lost', port: 7101 }]);
     for (const { cluster } of scene.nodes.values()) assert.equal(cluster.nodes()[2].clientHost, 'n3');
   });

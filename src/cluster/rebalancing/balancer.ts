@@ -68,8 +68,8 @@ export class Balancer {
     this.#awaySinceMs = new Map(away.map((node) => [node, this.#awaySinceMs.get(node) ?? nowMs]));
     if (topology.self.zone !== settings.values.zone && routes.mayStoreList) {
       this.#task.run(() => members.change((list) => withZone(list, topology.self.id, settings.values.zone)));
-    } else if (topology.hasUnlistedAddress) {
-      this.#task.run(() => members.change((list) => (topology.hasUnlistedAddress ? list : null)));
+    } else if (topology.withOwnAddress() !== null) {
+      this.#task.run(() => members.change(() => topology.withOwnAddress()));
     } else if (
       settings.values['balance-interval'] > 0 &&
       nowMs - this.#roundMs >= settings.values['balance-interval']

@@ -13,7 +13,7 @@ import type { Connection, Platform } from '../../../base/platform.ts';
 import { Channel } from '../../../transport/channel.ts';
 import { type Purpose, PURPOSES } from '../../../transport/handshake.ts';
 import { CLOSE_GRACE_MS } from '../../../transport/limits.ts';
-import type { Topology, TopologyNode } from '../../topology.ts';
+import { type LiveTopology, type Topology, type TopologyNode } from '../../topology.ts';
 import type { KnownVersions } from '../../versions.ts';
 import { incompatibilityOf, readGreeting, sendGreeting } from '../greeting.ts';
 
@@ -28,7 +28,7 @@ const CHECK_BOOT_EPOCH = 0;
 export interface BuildCheck {
   readonly platform: Platform;
   readonly log: Logger;
-  readonly topology: Topology;
+  readonly topology: LiveTopology;
   readonly secret: string;
   readonly known: KnownVersions;
 }
@@ -95,7 +95,12 @@ export function askOthers<T>(check: BuildCheck, ask: (node: TopologyNode) => Pro
         })
         .finally(() => timer.cancel());
     });
-  return Promise.all(othersOf(check.topology).map(answerOf));
+  return Promise.all(
+    othersOf(check.topology).map(async (node) => {
+      const moved = check.topology.otherAddressOf(node);
+      return (await answerOf(node)) ?? (moved === undefined ? null : answerOf({ ...node, ...moved }));
+    }),
+  );
 }
 
 /** Connects to a member for the duration of `read`. */
