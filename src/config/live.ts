@@ -6,6 +6,7 @@ import { KahunaError } from '../base/errors.ts';
 import { InvalidValue } from './kinds.ts';
 import type { SettingSpec } from './specs.ts';
 import { SETTINGS, type SettingName, type SettingValues } from './settings.ts';
+import { MB } from './units.ts';
 
 export type SettingErrorCode =
   | 'unknown'
@@ -129,6 +130,8 @@ export function contradictionsIn(values: SettingValues): readonly Contradiction[
   if (members.length > 0 && !hasContacts && !members.some(({ name }) => name === values['node-id'])) {
     add(['initial-cluster', 'node-id'], `does not name this node (node-id ${values['node-id']})`);
   }
+  if (values['node-memory'] !== 0 && values['node-memory'] < 256 * MB)
+    add(['node-memory', 'node-memory'], 'must be 0, or at least 256mb');
   if (values['rejoin-token'] !== '' && !hasContacts) add(['rejoin-token', 'join'], 'needs join');
   return found;
 }

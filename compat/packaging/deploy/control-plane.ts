@@ -103,7 +103,7 @@ export class ControlPlane {
     return (response.headers['content-type'] === 'application/json' ? JSON.parse(answer) : answer) as T;
   }
 
-  /** Hooks are left out, because no job can run. Helm gets none of the user's variables, which may name a cluster. */
+  /** Hooks run only with `--no-hooks=false`. Helm gets none of the user's variables, which may name a cluster. */
   async helm(command: string, ...args: readonly string[]): Promise<void> {
     const env = { HOME: this.folder, KUBECONFIG: this.#kubeconfig };
     await promisify(execFile)(provide('helm'), [command, '--no-hooks', '--timeout', `${LIMIT_MS}ms`, ...args], { env });

@@ -66,6 +66,8 @@ disruptionBudget:
 # Replaces a pod only while all others are available. This needs a Role. With false, Kubernetes replaces the pods, even
 # while one is down, which can lose the majority.
 safeRollout: true
+# Makes `helm upgrade` fail if the update cannot begin. Turn it off if an injected sidecar keeps jobs from ending.
+checkRollout: true
 
 metrics:
   # Needs the Prometheus operator.
@@ -104,7 +106,8 @@ scaleDown:
   wait: 1h
 
 jobs:
-  # For the jobs that scale down, back up and restore, and for the pod that carries out updates.
+  # For the jobs that scale down, back up and restore, and for the pod that carries out updates. Limits default to the
+  # requests, except for backups and restores, which need explicit ones under a quota.
   resources:
     requests:
       cpu: 100m

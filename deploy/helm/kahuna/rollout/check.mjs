@@ -1,12 +1,14 @@
 /**
  * A hook that lets `helm upgrade` succeed only if the update can begin. It waits until the pod of main.mjs runs. Its own
  * pod has the same labels and account, so a network policy that keeps one from the API also stops the other. Its
- * arguments are the namespace and the checksum of that pod. The deadline of its job ends it.
+ * arguments are the namespace and the checksum of that pod.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { request } from './api.mjs';
 
 const CHECK_EVERY_MS = 1_000;
+/** Below the deadline of the job, which would delete this pod with its log. */
+const WAIT_MS_MAX = 180_000;
 const SELECTOR = encodeURIComponent('app.kubernetes.io/component=rollout');
 
 const [namespace, checksum] = process.argv.slice(2);
@@ -23,5 +25,6 @@ for (;;) {
   const obstacle = await findObstacle().catch((error) => `the API has failed: ${(error.cause ?? error).message}`);
   if (obstacle === null) break;
   console.log(`no node is updated, because ${obstacle}`);
+  if (performance.now() > WAIT_MS_MAX) process.exit(1);
   await pause(CHECK_EVERY_MS);
 }

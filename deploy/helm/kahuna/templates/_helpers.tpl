@@ -167,10 +167,20 @@ volumes:
 {{- end }}
 
 {{/* A quota on limits refuses a pod that has none, so its limits default to its requests. */}}
-{{- define "kahuna.rolloutContainer" -}}
+{{- define "kahuna.limitedResources" -}}
 {{- $resources := .Values.jobs.resources | default dict -}}
+{{ mustMerge (deepCopy $resources) (dict "limits" ($resources.requests | default dict)) | toYaml }}
+{{- end }}
+
+{{/* Takes a component and the chart's context. Network policies may select all pods of a release by podLabels. */}}
+{{- define "kahuna.podLabels" -}}
+{{- $own := set (include "kahuna.releaseLabels" (last .) | fromYaml) "app.kubernetes.io/component" (first .) -}}
+{{ mustMerge $own (last .).Values.podLabels | toYaml }}
+{{- end }}
+
+{{- define "kahuna.rolloutContainer" -}}
 {{ include "kahuna.container" . }}
-resources: {{- mustMerge (deepCopy $resources) (dict "limits" ($resources.requests | default dict)) | toYaml | nindent 2 }}
+resources: {{- include "kahuna.limitedResources" . | nindent 2 }}
 env:
   - name: POD_IP
     valueFrom:

@@ -37,9 +37,7 @@ spec:
       backoffLimit: 2
       template:
         metadata:
-          labels:
-            {{- include "kahuna.releaseLabels" . | nindent 12 }}
-            app.kubernetes.io/component: backup
+          labels: {{- include "kahuna.podLabels" (list "backup" .) | nindent 12 }}
         spec:
           {{- include "kahuna.pod" . | nindent 10 }}
           restartPolicy: Never

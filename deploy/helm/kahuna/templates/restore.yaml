@@ -48,9 +48,7 @@ spec:
   backoffLimit: 0
   template:
     metadata:
-      labels:
-        {{- include "kahuna.releaseLabels" . | nindent 8 }}
-        app.kubernetes.io/component: restore
+      labels: {{- include "kahuna.podLabels" (list "restore" .) | nindent 8 }}
     spec:
       {{- include "kahuna.pod" . | nindent 6 }}
       restartPolicy: Never

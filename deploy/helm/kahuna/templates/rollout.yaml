@@ -6,8 +6,7 @@
 {{- range until (int .Values.replicas) }}{{ $pods = append $pods (printf "%s-%d" $name .) }}{{ end }}
 {{- $metadata := dict "name" (printf "%s-rollout" $name) "namespace" .Release.Namespace
   "labels" (include "kahuna.labels" . | fromYaml) | toYaml }}
-{{- $labels := mustMerge (dict "app.kubernetes.io/component" "rollout") (include "kahuna.releaseLabels" . | fromYaml)
-  .Values.podLabels | toYaml }}
+{{- $labels := include "kahuna.podLabels" (list "rollout" .) }}
 {{- $checksum := include (print .Template.BasePath "/statefulset.yaml") . | print $program | sha256sum }}
 apiVersion: v1
 kind: ConfigMap
@@ -64,7 +63,7 @@ spec:
             httpGet: {path: /, port: probe}
             periodSeconds: 2
             failureThreshold: 1
-{{- if .Release.IsUpgrade }}
+{{- if and .Release.IsUpgrade (ne (toString .Values.checkRollout) "false") }}
 ---
 apiVersion: batch/v1
 kind: Job
@@ -78,6 +77,7 @@ metadata:
 spec:
   # Below Helm's default timeout, whose error would not name this job.
   activeDeadlineSeconds: 240
+  backoffLimit: 0
   template:
     metadata:
       labels: {{- $labels | nindent 8 }}

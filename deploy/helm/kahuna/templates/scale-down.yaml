@@ -27,9 +27,7 @@ spec:
         onExitCodes: {operator: In, values: [4]}
   template:
     metadata:
-      labels:
-        {{- include "kahuna.releaseLabels" . | nindent 8 }}
-        app.kubernetes.io/component: scale-down
+      labels: {{- include "kahuna.podLabels" (list "scale-down" .) | nindent 8 }}
     spec:
       {{- include "kahuna.pod" . | nindent 6 }}
       restartPolicy: Never
@@ -47,6 +45,6 @@ spec:
           env:
             - name: KAHUNA_CLI_PASSWORD
               {{- include "kahuna.password" . | nindent 14 }}
-          resources: {{- toYaml .Values.jobs.resources | nindent 12 }}
+          resources: {{- include "kahuna.limitedResources" . | nindent 12 }}
           volumeMounts: {{- include "kahuna.mounts" . | nindent 12 }}
       volumes: {{- include "kahuna.volumes" . | nindent 8 }}
