@@ -104,7 +104,11 @@ function startWithoutNetwork(options: NewDirectory): Promise<RunningNode> {
   });
   // A node that must stop, as with a full disk, reports why and exits the process.
   const { logger } = createLogger('warning', { isForPeople: true });
-  const platform = { ...withBoundedClock(createNodePlatform(logger), logger), network: NO_NETWORK, disk: withoutNotice(options.directory) };
+  const platform = {
+    ...withBoundedClock(createNodePlatform(logger), logger),
+    network: NO_NETWORK,
+    disk: withoutNotice(options.directory),
+  };
   return startNode({
     platform,
     settings,

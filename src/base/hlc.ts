@@ -7,8 +7,8 @@ import { AssertionFailure } from './assert.ts';
 import type { Timestamp } from './ids.ts';
 
 const HLC_COUNTER_RANGE = 4096;
-/** No wall clock may show this time or a later one. Timestamps end six days later, because they may run ahead. */
-export const WALL_LIMIT_MS = Date.UTC(2039, 8, 1);
+/** Wall clocks must stay before 1 September 2039. Timestamps end six days later, because they may run ahead. */
+export const WALL_LIMIT_MS = 2_198_448_000_000;
 
 export function timestampFromMs(ms: number): Timestamp {
   return Math.floor(ms) * HLC_COUNTER_RANGE;

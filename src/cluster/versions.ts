@@ -33,7 +33,7 @@ export const VERSIONS: KnownVersions = [
     number: 5,
     dataFormat: 8,
     backupFormat: 1,
-    layouts: 'c6b54aa0b8b61131',
+    layouts: '9e4715cfc11e672c',
     features: [],
   },
   {

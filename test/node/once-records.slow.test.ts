@@ -77,5 +77,4 @@ describe('the records of KAHUNA.ONCE', () => {
     await old.pass(1_000);
     await mustRunOnce((await old.recover(['n2'])).call);
   });
-
 });

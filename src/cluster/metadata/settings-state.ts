@@ -27,7 +27,7 @@ export interface SettingsState {
   /** By the number of the node. Null once all members have made their offers. */
   readonly offers: Readonly<Record<string, Offer>> | null;
   /** By the number of the node, the settings that it was given. Nodes of release 0.4.0 record none. */
-  readonly given?: Readonly<Record<string, readonly string[]>>;
+  readonly given?: Readonly<Record<string, readonly string[] | undefined>>;
 }
 
 /** What an operator has done to a setting of one node between two starts. */

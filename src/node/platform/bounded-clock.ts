@@ -33,6 +33,9 @@ export function withBoundedClock(platform: Platform, log: Logger): Platform {
 }
 
 function describe(shownMs: number): string {
-  const [shown, limit] = [shownMs, WALL_LIMIT_MS].map((ms) => new Date(ms).toISOString().slice(0, 10));
-  return `the clock of this machine shows ${shown}, and this release works only before ${limit}: set the clock, or upgrade`;
+  const dateOf = (ms: number): string => new Date(ms).toISOString().slice(0, 10);
+  return (
+    `the clock of this machine shows ${dateOf(shownMs)}, and this release works only before ` +
+    `${dateOf(WALL_LIMIT_MS)}: set the clock, or upgrade`
+  );
 }

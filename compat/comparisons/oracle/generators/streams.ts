@@ -3,7 +3,6 @@
  */
 import fc from 'fast-check';
 
-import { dataCommandsByName } from '../../../../src/commands/index.ts';
 import { type ClientIndex, type Delivery, numbered, type Step, type Stream } from '../steps.ts';
 import { integerText, junk, key, list, options, pattern, value, weighted, words, type Words } from './arguments.ts';
 import { functionCommands } from './functions.ts';

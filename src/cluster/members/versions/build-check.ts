@@ -13,7 +13,7 @@ import type { Connection, Platform } from '../../../base/platform.ts';
 import { Channel } from '../../../transport/channel.ts';
 import { type Purpose, PURPOSES } from '../../../transport/handshake.ts';
 import { CLOSE_GRACE_MS } from '../../../transport/limits.ts';
-import { type LiveTopology, type Topology, type TopologyNode } from '../../topology.ts';
+import type { LiveTopology, Topology, TopologyNode } from '../../topology.ts';
 import type { KnownVersions } from '../../versions.ts';
 import { incompatibilityOf, readGreeting, sendGreeting } from '../greeting.ts';
 

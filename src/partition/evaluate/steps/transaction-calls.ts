@@ -88,8 +88,7 @@ function* steps(view: EvaluationView, request: CallRequest): InSteps<Reply> {
     replies.push(reply);
   }
   view.countsLookups = false;
-  const changes =
-    [...view.changes.undoLog.since(start)].map((changed) => written(view, changed));
+  const changes = [...view.changes.undoLog.since(start)].map((changed) => written(view, changed));
   for (const { object } of changes) size.add(object === null ? 0 : blobSize(object));
   const answer = encode(CALL_ANSWER, {
     isCurrent: true,
@@ -122,22 +121,6 @@ function* replyOf(view: EvaluationView, { name, argv, database }: SentCall): InS
   } catch (thrown) {
     return replyOfFailure(view, savepoint, thrown);
   }
-}
-
-/** The key with all that it holds. */
-function present(view: EvaluationView, { namespace, key }: KeyName): KeyWrite {
-  const found = view.find(namespace, key);
-  if (found === undefined) return { namespace, key, object: null };
-  const { value, expiresAtMs, lockMark } = found;
-  return {
-    namespace,
-    key,
-    object: {
-      value: withAllElements(value instanceof LargeCollection ? view.allElements(namespace, key) : value, view.nowMs),
-      expiresAtMs,
-      lockMark,
-    },
-  };
 }
 
 /** The key as the transaction leaves it. */
