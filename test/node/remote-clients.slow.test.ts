@@ -44,7 +44,7 @@ describe('the clients of a cluster', () => {
   beforeEach(async () => {
     const values = { 'cluster-clients': CLUSTER_CLIENTS_PORT, 'notify-keyspace-events': '$E', partitions: 6 };
     scene = await Scene.start({ members: THREE, values });
-    await scene.heal();
+    await scene.cluster.time.until(() => [...scene.nodes.values()].every(({ cluster }) => !cluster.isVersionRising));
   });
   afterEach(() => scene.close());
 

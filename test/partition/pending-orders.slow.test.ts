@@ -8,15 +8,16 @@ import { LargeCollection } from '../../src/values/collections/large.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { TestLeader } from './leader.ts';
 import { miscounts } from './recount.ts';
+import { withoutOrders } from './without-orders.ts';
 
 const LENGTH = 300;
 
 /** The order is stored from 80 pending entries on. Each group has 100. */
 const LOW_LIMITS = { ...DEFAULT_ENCODING_LIMITS, 'stream-node-max-entries': 2 };
 
-async function createLeader(storesOrder: boolean): Promise<TestLeader> {
+async function createLeader(): Promise<TestLeader> {
   const leader = await TestLeader.create();
-  if (storesOrder) leader.encodingLimits = () => LOW_LIMITS;
+  leader.encodingLimits = () => LOW_LIMITS;
   leader.submitTransaction('fill', [
     ...Array.from({ length: LENGTH }, (_, i) => ['XADD', 's', `${i + 1}-0`, 'f', 'v']),
     ...['g', 'gg'].flatMap((group) => [
@@ -56,19 +57,22 @@ function randomRequest(random: SeededRandom): string {
 describe('a stream with many pending entries', () => {
   it('answers the same from its stored order as from memory', async () => {
     const random = new SeededRandom(1);
-    const [leader, twin] = [await createLeader(true), await createLeader(false)];
+    const [leader, twin] = [await createLeader(), await withoutOrders(createLeader)];
     for (let step = 0; step < 150; step++) {
       const request = randomRequest(random);
       if (random.chance(0.4)) leader.begin();
-      assert.equal(await leader.ask(...request.split(' ')), await twin.ask(...request.split(' ')), request);
+      assert.equal(
+        await leader.ask(...request.split(' ')),
+        await withoutOrders(() => twin.ask(...request.split(' '))),
+        request,
+      );
     }
     assert.deepEqual([hasOrder(leader), hasOrder(twin)], [true, false]);
     assert.deepEqual(miscounts(leader.budget), []);
   });
 
   it('gets its order at first use if it was written without one', async () => {
-    const leader = await createLeader(false);
-    leader.encodingLimits = () => LOW_LIMITS;
+    const leader = await withoutOrders(createLeader);
     leader.begin();
     const summary = await leader.ask('XPENDING', 's', 'g');
     assert.ok(hasOrder(leader));
@@ -77,7 +81,7 @@ describe('a stream with many pending entries', () => {
   });
 
   it('gives up its order when few entries are pending', async () => {
-    const leader = await createLeader(true);
+    const leader = await createLeader();
     await leader.ask('XGROUP', 'DESTROY', 's', 'gg');
     leader.begin();
     await leader.ask('XACK', 's', 'g', ...Array.from({ length: 99 }, (_, i) => `${i + 1}-0`));

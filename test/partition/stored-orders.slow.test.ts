@@ -16,6 +16,7 @@ import { costOf } from './costs/meter.ts';
 import { TestLeader } from './leader.ts';
 import { method } from '../simulation/planted/patch.ts';
 import { OrderCounts } from '../../src/values/collections/order-counts.ts';
+import { withoutOrders } from './without-orders.ts';
 
 const SCORES = ['-inf', '-1e300', '-2.5', '-1', '-0', '0', '1e-300', '1', '2', '3.5', '1e300', 'inf'];
 
@@ -122,7 +123,7 @@ describe('sorted sets with a stored order', () => {
     let partialCount = 0;
     for (let seed = 1; seed <= 4; seed++) {
       const random = new SeededRandom(seed);
-      const [leader, twin] = [await createLeader(seed), await createLeader(seed, false)];
+      const [leader, twin] = [await createLeader(seed), await createLeader(seed)];
       const hasOneScore = seed % 2 === 0;
       const members = Array.from({ length: 300 }, (_, i) => [hasOneScore ? '7' : SCORES[i % 12], `m${i}`]).flat();
       for (let step = 0; step < 50; step++) {
@@ -131,7 +132,7 @@ describe('sorted sets with a stored order', () => {
         leader.pauses = () => random.u32() % 8 === 0;
         if (random.u32() % 3 === 0) leader.unloadAll();
         if (random.u32() % 6 === 0) leader.begin();
-        assert.equal(await leader.ask(...argv), await twin.ask(...argv), context);
+        assert.equal(await leader.ask(...argv), await withoutOrders(() => twin.ask(...argv)), context);
         if (largeAt(leader, 'z')?.isFullyLoaded === false) partialCount++;
         await checkOrder(leader, context);
       }
