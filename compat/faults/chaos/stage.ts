@@ -17,6 +17,7 @@ export interface ChaosStageSetup {
   readonly seed: number;
   readonly timeline: Timeline;
   readonly replicaCount: number;
+  readonly hasLastRelease: boolean;
   /** Bounds on the difference between clocks in this scenario, beyond the usual difference of any machines. */
   readonly clocks: ClockBounds;
 }
@@ -44,6 +45,7 @@ export class ChaosStage implements Stage {
   readonly hasFaults = true;
   readonly nodeCount: number;
   readonly replicaCount: number;
+  readonly hasLastRelease: boolean;
   readonly random: SeededRandom;
   /** Evidence, by name. */
   readonly marks = new Map<string, number>();
@@ -58,6 +60,7 @@ export class ChaosStage implements Stage {
     this.pacing = new Pacing(setup.timeline);
     this.nodeCount = setup.endpoints.length;
     this.replicaCount = setup.replicaCount;
+    this.hasLastRelease = setup.hasLastRelease;
     this.random = new SeededRandom(setup.seed);
   }
 

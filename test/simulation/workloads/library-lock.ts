@@ -23,11 +23,12 @@ const RENAMED_LOCK = `local prepared = KEYS[1] .. ':prepared' redis.call('SET', 
   return redis.call('RENAMENX', prepared, KEYS[1])`;
 const TWO_STEP_LOCK = `if redis.call('SETNX', KEYS[1], ARGV[1]) == 0 then return 0 end
   redis.call('PSETEX', KEYS[1], ARGV[2], ARGV[1]) return 1`;
+/** Release 0.4.0 gives these the token of the previous owner. */
+const SINCE_0_5 = [RENAMED_LOCK, TWO_STEP_LOCK].map(byScript);
 const BY_KEY: readonly Take[] = [
   byScript(STRING_LOCK),
   byScript(HASH_LOCK),
-  byScript(RENAMED_LOCK),
-  byScript(TWO_STEP_LOCK),
+  ...SINCE_0_5,
   (name, owner, ttlMs) => ['SET', name, owner, 'NX', 'PX', ttlMs],
 ];
 const BY_COMMAND: readonly Take[] = [(name, owner, ttlMs) => ['KAHUNA.LOCK', 'ACQUIRE', name, owner, 'PX', ttlMs]];
@@ -74,7 +75,8 @@ export class LibraryLockWorkload implements Workload {
 
   async #acquire(actor: Actor, { name, ways, grants }: Resource, ttlMs: number): Promise<Grant | null> {
     const owner = `owner-${this.#count++}`;
-    const { outcome, ...span } = await actor.call(...actor.random.pick(ways)(name, owner, ttlMs));
+    const usable = this.#stage.hasLastRelease === true ? ways.filter((way) => !SINCE_0_5.includes(way)) : ways;
+    const { outcome, ...span } = await actor.call(...actor.random.pick(usable)(name, owner, ttlMs));
     if (outcome.kind !== 'ok' || outcome.reply === null || outcome.reply === 0) return null;
     this.okCount++;
     if (actor.random.chance(0.3)) await this.#stage.sleep(actor.random.below(3 * ttlMs));

@@ -72,6 +72,8 @@ export interface Stage {
   readonly pacing?: { readonly thinkMs: number };
   /** Faults occur in this run, so conditions that hold only without them are not checked. */
   readonly hasFaults: boolean;
+  /** Nodes may run the real last release, with its known bugs. */
+  readonly hasLastRelease?: boolean;
   /** A machine may be suspended while its wall clock is set back, so that neither clock shows the pause. */
   readonly mayHidePauses?: boolean;
   readonly nodeCount: number;
