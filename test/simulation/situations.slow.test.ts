@@ -64,7 +64,13 @@ describe('a simulated cluster breaks no rule', function () {
 
   it('while its nodes are upgraded, go back, crash during a rise of the version, and are refused', () =>
     runUntilMarked(
-      { [RISEN]: 1, [REFUSED]: 1, 'fault: upgrade: back': 1, 'fault: upgrade: a crash during the rise': 1 },
+      {
+        [RISEN]: 1,
+        [REFUSED]: 1,
+        'fault: upgrade: back': 1,
+        'fault: upgrade: finalize': 1,
+        'fault: upgrade: a crash during the rise': 1,
+      },
       (drawn) => withUpgrades({ ...drawn, ...LIGHT, partitions: 1, workloads: ['counter'] }),
     ));
 

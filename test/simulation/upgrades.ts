@@ -46,6 +46,8 @@ export class Upgrades {
   readonly #highest = new Map<SimMachine, number>();
   /** By the device of a machine, which is replaced when the machine is wiped. */
   readonly #versions = new WeakMap<object, number>();
+  /** The highest version that an operator has asked for. */
+  #finalized = BUILD_5[0].number;
 
   constructor(world: World) {
     this.#world = world;
@@ -54,6 +56,26 @@ export class Upgrades {
   /** Undefined, which is the real build, in runs without upgrades. */
   buildOf(machine: SimMachine): KnownVersions | undefined {
     return this.#world.profile.faults.includes('upgrade') ? BUILDS[this.#installed.get(machine) ?? 0] : undefined;
+  }
+
+  /** In half of the runs with upgrades, only an operator may raise the version. */
+  get isHeld(): boolean {
+    const { faults, seed } = this.#world.profile;
+    return faults.includes('upgrade') && new SeededRandom(seed).fork('held upgrades').chance(0.5);
+  }
+
+  /** True if all machines have a build whose version no node uses yet. An operator then installs no further one. */
+  get awaitsFinalize(): boolean {
+    const { machines } = this.#world;
+    const reached = Math.max(BUILD_5[0].number, ...machines.map(({ device }) => this.#versions.get(device) ?? 0));
+    return this.isHeld && machines.every((machine) => newestOf(this.buildOf(machine)).number > reached);
+  }
+
+  finalizeAt(machine: SimMachine, done: () => void): void {
+    const cluster = this.#world.running(machine)?.cluster;
+    if (cluster?.self.awaitsFinalize !== true) return;
+    this.#finalized = Math.max(this.#finalized, cluster.self.newestVersion);
+    machine.boot?.enter(() => void cluster.finalizeUpgrade(machine.monotonicMs() + 2_000).then(done, () => undefined));
   }
 
   /** The machines that an operator would upgrade next. */
@@ -95,6 +117,7 @@ export class Upgrades {
       this.#world.violation('upgrades', `${machine.name} has version ${version}, ${text}`);
     if (version < before) fail(`after ${before}`);
     if (version > this.#versionMax) fail('which not every member has known');
+    if (this.isHeld && version > this.#finalized) fail('which nobody has finalized');
     const format = formatOn(machine.device);
     if (format < versionNumbered(BUILD_7, version).dataFormat) fail(`but data format ${format}`);
     if (format > versionNumbered(BUILD_7, this.#versionMax).dataFormat) fail(`and data format ${format} too early`);

@@ -509,6 +509,7 @@ export class World {
       'initial-cluster': this.#membersFor(machine).map(({ name }) => ({ name, host: name, port: CLUSTER_PORT })),
       'cluster-port': this.isGrowing ? CLUSTER_PORT : 0,
       'cluster-host': machine.name,
+      'finalize-upgrades': !this.upgrades.isHeld,
       join: this.#contactsOf(machine).map(({ name }) => ({ host: name, port: CLUSTER_PORT })),
       'cluster-secret': 'simulated',
       partitions: profile.partitions,

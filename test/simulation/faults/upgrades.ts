@@ -26,6 +26,8 @@ export const UPGRADE_FAULTS = [
     strike: (strike) => {
       const { world, random } = strike;
       const { upgrades } = world;
+      if (upgrades.awaitsFinalize && !random.chance(BACK_CHANCE))
+        return upgrades.finalizeAt(strike.any(), strike.part('finalize').did);
       const isBack = random.chance(BACK_CHANCE) || upgrades.oldest.length === 0;
       const machine = isBack ? strike.any() : random.pick(upgrades.oldest);
       if (isBack && !upgrades.mayGoBack(machine)) return;
