@@ -12,6 +12,11 @@ import { pause } from '../../harness/wait.ts';
 import { CORE, type ControlPlane } from './control-plane.ts';
 
 const SYNC_EVERY_MS = 200;
+/**
+ * A node takes time to start. If it were ready at once, the API server's retry of a concurrent eviction would count the
+ * new pod as disrupted, which blocks the budget for two minutes.
+ */
+const STARTUP_MS = 1_500;
 const HOST = '127.0.0.1';
 
 export type Health = 'ready' | 'unready' | 'crashing' | 'succeeded';
@@ -57,6 +62,7 @@ export class Kubelet {
   readonly #plane: ControlPlane;
   /** By the id of the pod. */
   readonly #reported = new Map<string, Health>();
+  readonly #readyAtMs = new Map<string, number>();
   readonly #rollouts = new Map<string, Rollout>();
   readonly #ended: Promise<void>;
   #isStopped = false;
@@ -88,10 +94,17 @@ export class Kubelet {
       for (const pod of items) {
         const isNode = pod.metadata.labels['app.kubernetes.io/component'] === 'node';
         if (isNode && !this.#reported.has(pod.metadata.uid)) this.created.push(pod.metadata.name);
-        await this.#report(pod, isNode ? this.healthOf(pod) : await this.#probe(pod));
+        await this.#report(pod, isNode ? this.#healthOfNode(pod) : await this.#probe(pod));
       }
       await pause(SYNC_EVERY_MS);
     }
+  }
+
+  #healthOfNode(pod: LivePod): Health {
+    const readyAtMs = this.#readyAtMs.get(pod.metadata.uid) ?? performance.now() + STARTUP_MS;
+    this.#readyAtMs.set(pod.metadata.uid, readyAtMs);
+    const health = this.healthOf(pod);
+    return health === 'ready' && performance.now() < readyAtMs ? 'unready' : health;
   }
 
   async #report({ metadata: { name, uid }, spec }: LivePod, health: Health): Promise<void> {
