@@ -26,7 +26,7 @@ export interface Version {
 /** The versions at which a build can run, in ascending order. The first includes all that earlier versions brought. */
 export type KnownVersions = readonly [Version, ...Version[]];
 
-/** A build runs beside the last release only. With each release, delete the first entry and the checks of the second. */
+/** A build runs beside the last release only. At each release, drop the first entry and the checks of the second. */
 export const VERSIONS: KnownVersions = [
   {
     // Release 0.4.0.

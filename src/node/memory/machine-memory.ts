@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
 import { rethrowIfBug } from '../../base/assert.ts';
 
-/** For versions 2 and 1 of control groups: the line that names the group of a process, and the files with its limits. */
+/** For versions 2 and 1 of control groups: the line that names the process's group, and the files with its limits. */
 const HIERARCHIES = [
   { line: /^0::(.*)$/m, mount: '/sys/fs/cgroup', files: ['memory.max', 'memory.high'] },
   { line: /^\d+:[^:]*\bmemory\b[^:]*:(.*)$/m, mount: '/sys/fs/cgroup/memory', files: ['memory.limit_in_bytes'] },

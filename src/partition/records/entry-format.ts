@@ -75,7 +75,7 @@ export interface HoldState {
 }
 
 /**
- * How many entries of these tables by namespace are written. Those from ONCE_NAMESPACE on are left out while they are 0,
+ * How many entries of these tables by namespace are written. Those from ONCE_NAMESPACE on are omitted while they are 0,
  * as in data format 6.
  */
 export function writtenNamespaces(...tables: readonly (readonly number[])[]): number {

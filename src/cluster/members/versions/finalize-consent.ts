@@ -8,7 +8,7 @@ import { defineMessage } from '../../message-table.ts';
 import type { Messenger } from '../../messenger.ts';
 import type { LiveTopology } from '../../topology.ts';
 
-/** `if new`: a founder with an empty disk cannot tell a new cluster, which has no release to go back to, from an old one. */
+/** A founder with an empty disk answers `if new`, because only a new cluster has no release to go back to. */
 const ANSWER = s.enumeration(['no', 'yes', 'if new']);
 const CONSENT = defineMessage({ name: 'finalizeConsent', kind: 172, since: 'advisory', schema: ANSWER });
 
