@@ -27,7 +27,7 @@ export interface SettingsState {
   /** By the number of the node. Null once all members have made their offers. */
   readonly offers: Readonly<Record<string, Offer>> | null;
   /** By the number of the node, the settings that it was given. Nodes of release 0.4.0 record none. */
-  readonly given?: Readonly<Record<string, readonly string[] | undefined>>;
+  readonly given?: Readonly<Record<string, readonly string[]>>;
 }
 
 /** What an operator has done to a setting of one node between two starts. */
@@ -63,8 +63,9 @@ export function withGiven(
   names: readonly string[],
   members: readonly number[],
 ): SettingsState {
-  if (state.given?.[node]?.join() === names.join()) return state;
-  const kept = Object.entries(state.given ?? {}).filter(([id]) => members.includes(Number(id)));
+  const { given = {} } = state;
+  if (given[node]?.join() === names.join()) return state;
+  const kept = Object.entries(given).filter(([id]) => members.includes(Number(id)));
   return { ...state, given: { ...Object.fromEntries(kept), [node]: names } };
 }
 
@@ -77,6 +78,7 @@ export function withEdits(
   edits: ReadonlyMap<SettingName, Edit>,
   others: readonly number[],
 ): SettingsState {
+  const { given = {} } = state;
   const choices = new Map(Object.entries(state.choices));
   for (const [name, edit] of edits) {
     const present = choices.get(name);
@@ -84,7 +86,7 @@ export function withEdits(
     if (present === undefined && state.offers !== null) continue;
     if (edit.kind === 'set' && present?.text !== edit.choice.text) choices.set(name, edit.choice);
     if (edit.kind !== 'removed' || present?.text !== edit.text || present.source === 'command') continue;
-    if (others.every((node) => state.given?.[node]?.includes(name) === false)) choices.delete(name);
+    if (others.every((node) => given[node]?.includes(name) === false)) choices.delete(name);
   }
   return { ...state, choices: Object.fromEntries(choices) };
 }
