@@ -16,6 +16,8 @@ import type { KeyValueStore } from '../../storage/data/key-value-store.ts';
 const SCAN_PACE = { keys: 512, rest: 2 };
 /** The scan has a range for each first byte, so that no iterator pins tables for long. The last would have no end. */
 const UNFILTERED_BYTE = 0xff;
+/** Longer keys count as present. Hashing the longest would block the thread for seconds. */
+const KEY_BYTES_MAX = 64 * 1024;
 
 export class KeyFilter {
   readonly #store: Pick<KeyValueStore, 'iterator'>;
@@ -58,6 +60,7 @@ export class KeyFilter {
 
   /** True if the key's bits were set. All three lie in one word, which costs one cache miss. */
   #probe(key: Uint8Array, sets: boolean): boolean {
+    if (key.length > KEY_BYTES_MAX) return true;
     let place = 0x811c9dc5;
     let bits = 0;
     for (const byte of key) {
