@@ -10,6 +10,14 @@ export const COMMAND_FEATURES = [
   'keyTokens',
   /** LIST takes WITHIN, and a command on a durable lock may name no database (ephemeral.ts). */
   'lockScopes',
+  /** Revisions follow real time across partitions (cluster/order/), and the feed marks changes of the expiry alone. */
+  'revisionOrder',
+  /** KAHUNA.RANGE. */
+  'keyRanges',
+  /** KAHUNA.LOCK OBSERVE and KAHUNA.SET … KEEPALIVE. */
+  'registration',
+  /** The idempotency ids of sequences are records like those of KAHUNA.ONCE. */
+  'sequenceIds',
 ] as const;
 
 export type CommandFeature = (typeof COMMAND_FEATURES)[number];
