@@ -64,7 +64,7 @@ const xread = defineCommand({
   complexity: 'O(N) where N is the number of entries returned.',
   flags: ['readonly', 'blocking'],
   keysOf: (argv) => streamKeys(argv, 1),
-  waitMsOf: (argv) => validRequest(argv, false)?.timeoutMs ?? 0,
+  waitMsOf: (argv) => validOptions(argv, false)?.timeoutMs ?? 0,
   refusalInScript: (argv) => refusalInScript(argv, false),
   args: [optional(after('COUNT', integer('count'))), optional(after('BLOCK', integer('milliseconds'))), streams],
   run: (view, args): Reply => {
@@ -103,7 +103,7 @@ const xreadgroup = defineCommand({
   flags: ['write', 'blocking'],
   keyUses: [READS],
   keysOf: (argv) => streamKeys(argv, 4),
-  waitMsOf: (argv) => validRequest(argv, true)?.timeoutMs ?? 0,
+  waitMsOf: (argv) => validOptions(argv, true)?.timeoutMs ?? 0,
   refusalInScript: (argv) => refusalInScript(argv, true),
   aboutOne: oneStream,
   args: [
@@ -181,7 +181,12 @@ function streamKeys(argv: readonly Uint8Array[], from: number): readonly number[
 // ---------------------------------------------------------------------------------------------------------------
 // Arguments
 
-function readRequest(args: Args, isGroup: boolean, onBlock?: () => void): Request {
+function readRequest(args: Args, isGroup: boolean): Request {
+  const { count, timeoutMs, reader } = readOptions(args, isGroup);
+  return { sources: readSources(args, isGroup), count, timeoutMs, reader };
+}
+
+function readOptions(args: Args, isGroup: boolean, onBlock?: () => void): Omit<Request, 'sources'> {
   let named: Pick<Reader, 'group' | 'consumer'> | null = null;
   let minIdleMs: number | null = null;
   let isTrusted = false;
@@ -202,9 +207,7 @@ function readRequest(args: Args, isGroup: boolean, onBlock?: () => void): Reques
     } else break;
   }
   if (args.remaining < 2 || !args.maybeToken('STREAMS')) fail(SYNTAX_ERROR);
-  const sources = readSources(args, isGroup);
   return {
-    sources,
     count: count === 0 ? Number.POSITIVE_INFINITY : count,
     timeoutMs,
     reader: named === null ? null : { group: named.group, consumer: named.consumer, isTrusted, minIdleMs },
@@ -220,10 +223,14 @@ function readSources(args: Args, isGroup: boolean): readonly Source[] {
   return keys.map((name) => ({ namespace: args.database, key: name, id: args.text() }));
 }
 
-/** Null if the arguments are wrong. */
-function validRequest(argv: readonly Buffer[], isGroup: boolean, onBlock?: () => void): Request | null {
+/** Null if they are wrong. The streams are not read, because there may be very many. */
+function validOptions(
+  argv: readonly Buffer[],
+  isGroup: boolean,
+  onBlock?: () => void,
+): Omit<Request, 'sources'> | null {
   try {
-    return readRequest(new Args().reset(argv, 0), isGroup, onBlock);
+    return readOptions(new Args().reset(argv, 0), isGroup, onBlock);
   } catch (error) {
     if (error instanceof ReplyError) return null;
     throw error;
@@ -233,7 +240,7 @@ function validRequest(argv: readonly Buffer[], isGroup: boolean, onBlock?: () =>
 /** Redis 7.2 refuses BLOCK as soon as it meets the word. */
 function refusalInScript(argv: readonly Buffer[], isGroup: boolean): ErrorReply | null {
   let refusal: ErrorReply | null = null;
-  validRequest(argv, isGroup, () => {
+  validOptions(argv, isGroup, () => {
     refusal = blockInScript(isGroup ? 'xreadgroup' : 'xread');
   });
   return refusal;
