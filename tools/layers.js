@@ -99,6 +99,7 @@ export const LAYERS = {
       'scrub',
       'pubsub',
       'changes',
+      'order',
       'requests',
       'metadata',
     ],

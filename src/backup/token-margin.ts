@@ -14,7 +14,7 @@ import type { Entries } from './chunks.ts';
  *
  * A grant either adds one to an earlier token, or takes its commit timestamp (commands/locks/lock-tokens.ts). Timestamps
  * rise by 4,096 in each millisecond, far faster than a lock can be granted, so no token is above the timestamp of the
- * present time. The margin for wrong clocks is the most by which partitions accept each other's timestamps.
+ * present time. The margin for wrong clocks is the most by which partitions may differ during a backup.
  */
 export function durableTokenFloor(nowMs: number, newest: Timestamp): number {
   return Math.max(timestampFromMs(nowMs), newest) + timestampFromMs(CLOCK_AHEAD_MAX_MS);

@@ -108,6 +108,7 @@ export interface KeyChanges {
   isComplete(partition: GroupId): boolean;
 }
 
+export { valueTypeOf } from '../partition/records/changes/committed-changes.ts';
 export type { KeyFilter };
 
 export interface FeedRequest {
@@ -117,7 +118,9 @@ export interface FeedRequest {
   readonly after: Timestamp | null;
   /** Changes of one transaction stay together, so there may be more. */
   readonly countMax: number;
-  /** Time to wait for a change if there is none, in ms. */
+  /** Changes of the expiry alone are left out. */
+  readonly omitsExpiry?: boolean;
+  /** Time to wait for a change if there is none, in ms. An empty page after a wait may not be up to date. */
   readonly waitMs: number;
 }
 
@@ -133,8 +136,8 @@ export interface ChangeFeed {
   read(request: FeedRequest): Promise<FeedPage>;
   /**
    * The string values that these changes wrote. If the values are long, only those of a prefix of the changes are
-   * returned, ending at a transaction boundary. Null: the value is not a string, or its history was deleted meanwhile.
-   * Rejects with ReplyError.
+   * returned, ending at a transaction boundary. Null: the value is not a string. Rejects with ReplyError: HISTORYGONE if
+   * a value was discarded.
    */
   values(changes: readonly KeyChange[]): Promise<readonly (string | null)[]>;
 }

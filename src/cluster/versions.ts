@@ -40,7 +40,7 @@ export const VERSIONS: KnownVersions = [
     number: 6,
     dataFormat: 9,
     backupFormat: 2,
-    layouts: 'e3b0c44298fc1c14',
+    layouts: '68c1cf05538079fa',
     features: COMMAND_FEATURES,
   },
 ];

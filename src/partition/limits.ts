@@ -193,7 +193,7 @@ export const LEDGER_AGE_MAX_MS = 60_000;
 /**
  * A commit timestamp from another partition may be ahead of the local time by at most this, in ms. Timestamps only
  * order commits, so running ahead costs nothing. Beyond this limit a clock must be wrong, and every participating
- * partition would have to follow it.
+ * partition would have to follow it. While revisions are ordered across partitions, it limits only snapshots.
  */
 export const CLOCK_AHEAD_MAX_MS = 60_000;
 /**

@@ -182,6 +182,14 @@ export class RaftCore extends RaftView {
     return index;
   }
 
+  /** Leader: commits no entry after `index` until the limit is raised, even if a quorum holds it. */
+  limitCommit(index: LogIndex): void {
+    const s = this.state;
+    if (s.role !== 'leader' || index === s.commitLimit) return;
+    s.commitLimit = index;
+    advanceCommit(s);
+  }
+
   /** Appends the end of a joint change if `mustLeaveJoint`; see RaftConfig.isJointLeftByDriver. */
   leaveJoint(): void {
     if (!this.mustLeaveJoint) return;

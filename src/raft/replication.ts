@@ -207,7 +207,7 @@ export function countOwnLog(s: RaftState): void {
  */
 export function advanceCommit(s: RaftState): void {
   const before = s.log.commit;
-  const index = s.tracker.committedIndex();
+  const index = Math.min(s.tracker.committedIndex(), s.commitLimit);
   if (index < s.termStartIndex || !s.log.commitTo(index)) return;
   s.releaseBytes(before + 1, index);
   s.isPumpDue = true;

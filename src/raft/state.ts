@@ -86,6 +86,8 @@ export class RaftState {
   transferElapsed = 0;
   /** A timeoutNow was sent in this term: its receiver may start an election at any time, despite leader stickiness. */
   isLeaseBroken = false;
+  /** See RaftCore.limitCommit. */
+  commitLimit: LogIndex = Number.POSITIVE_INFINITY;
   /** A heartbeat to every member is due. */
   isHeartbeatDue = false;
   /** Appends or commit notices may be due. */

@@ -44,7 +44,7 @@ export class LoggedOutcomes {
       if (key[NAMESPACE_AT] !== TRANSACTION_NAMESPACE || !isKeyRecord(key)) continue;
       const [, kind, name = ''] = /^\{\d+\}([pd])(.+)$/.exec(decodeRecordKey(key).key) ?? [];
       if (sealed === null) {
-        if (kind === 'p') this.#resolved(name, { entry, timestamp, keys: keysAt(timestamp) });
+        if (kind === 'p') this.#resolved(name, { entry, timestamp, keysAt });
         continue;
       }
       // A long intent is stored in pages. Its transaction is then known only from the anchor.
@@ -61,15 +61,21 @@ export class LoggedOutcomes {
   }
 
   /**
-   * A commit changes the locked keys at the timestamp at which it deletes the intent. An abort changes none of them.
+   * A commit changes the locked keys at the timestamp at which it deletes the intent, less their `earlierBy`. An abort
+   * changes none of them.
    */
   #resolved(
     name: string,
-    { entry, timestamp, keys }: { entry: DecodedEntry; timestamp: Timestamp; keys: readonly string[] },
+    {
+      entry,
+      timestamp,
+      keysAt,
+    }: { entry: DecodedEntry; timestamp: Timestamp; keysAt: (at: Timestamp) => readonly string[] },
   ): void {
     const intent = this.#prepared.get(name);
     this.#prepared.delete(name);
     if (intent === undefined) return;
+    const keys = [...new Set(intent.writes.map(({ earlierBy = 0 }) => timestamp - earlierBy))].flatMap(keysAt);
     const changed = new Set(keys);
     // Other changes of a transaction get the timestamp after that of its flushes
     // (partition/evaluate/partition-wide/flushes.ts).

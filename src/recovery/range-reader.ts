@@ -68,7 +68,7 @@ export class RangeReader {
         ? mustExist(partitionWideChangeOf(write.key), 'a prepared change was checked')
         : null;
       if (change === null) {
-        if (hasSlot(source.slots, slotOfKey(write.key))) this.#writes.set(idOf(write), write);
+        if (hasSlot(source.slots, slotOfKey(write.key))) this.#add(write);
       } else if (change.kind === 'swap') namespaces = exchanged(namespaces, change);
       else {
         const flushed = namespaces.filter((_, database) => change.what === 'all' || change.what === database);
@@ -76,6 +76,13 @@ export class RangeReader {
       }
     }
     this.#namespaces = namespaces;
+  }
+
+  /** Transactions that share a commit may each change some elements of the same collection. */
+  #add(write: KeyWrite): void {
+    const earlier = this.#writes.get(idOf(write))?.elements ?? [];
+    const elements = write.elements && { elements: new Map([...earlier, ...write.elements]) };
+    this.#writes.set(idOf(write), { ...write, ...elements });
   }
 
   async *entries(): AsyncGenerator<Entry> {

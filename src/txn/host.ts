@@ -13,6 +13,7 @@ import type { Step } from '../partition/evaluate/steps/transaction-steps.ts';
 import type { LockablePartition } from '../partition/records/open-transactions.ts';
 import type { Protocol, Reply } from '../resp/reply.ts';
 import type { TransactionStats } from './transaction-stats.ts';
+import type { RevisionOrder } from '../partition/revision-order.ts';
 
 /** Delivery of one step to a partition. */
 export interface StepOptions {
@@ -59,6 +60,7 @@ export interface TransactionHost {
   readonly copiedBytesMax: number;
   /** True while this node keeps old versions, for `version-retention` or for a hold. */
   readonly keepsHistory: boolean;
+  readonly order?: RevisionOrder | undefined;
   readonly partitions: Partitions;
   readonly leaders: Leaders;
   readonly clients: Clients;

@@ -182,6 +182,16 @@ describe('kahuna-cli backup and restore', () => {
     await assert.rejects(cli('restore', target, other), /is not empty/);
   });
 
+  it('leave no history in which a watcher could resume', async () => {
+    const [target, directory] = [newPath(), newPath()];
+    await cli('backup', 'create', target);
+    const revision = await say(source, 'KAHUNA.SET lost 1');
+    await cli('restore', target, directory);
+    const restored = await serve(directory);
+    await say(restored, 'CONFIG SET version-retention 1h');
+    await assert.rejects(say(restored, `KAHUNA.WATCH ${revision} KEY lost BLOCK 5000`), /HISTORYGONE/);
+  });
+
   it('restore points in time between two backups from an archive, and write nothing if a segment is damaged', async () => {
     const target = newPath();
     const archive = () => cli('backup', 'archive', target, '--once');

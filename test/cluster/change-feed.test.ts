@@ -82,18 +82,18 @@ describe('a watcher', () => {
     assert.ok(world.closes <= 4 * GROUPS.length, String(world.closes));
   });
 
-  it('asks less often where answers are slow, whatever happens', async () => {
+  it('gets a change after one round, however slow rounds are', async () => {
     const world = new World();
     let after = (await world.read(null, 'a')).upTo;
     world.closes = 0;
     world.closeMs = 200;
     const startMs = world.time.monotonicMs();
     for (let i = 0; i < 10; i++) {
-      world.change('a');
-      after = (await world.read(after, 'a')).upTo;
+      world.time.after(1, () => world.change('a'));
+      after = (await world.read(after, 'a', { waitMs: 1_000 })).upTo;
     }
-    const roundMs = (world.time.monotonicMs() - startMs) / (world.closes / GROUPS.length);
-    assert.ok(roundMs > 3 * world.closeMs, String(roundMs));
+    assert.equal(world.closes, 10 * GROUPS.length);
+    assert.ok(world.time.monotonicMs() - startMs < 11 * world.closeMs);
   });
 
   it('gets changes in small pages without asking the partitions for each', async () => {

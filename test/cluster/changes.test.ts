@@ -69,6 +69,7 @@ class World {
           term: 0,
           isServing: false,
           commitIndex: 0,
+          data: { historyFloor: 0 },
           leadership: { leaderState: null },
           commits: { handedIndex: 0, onCommit: null, nextChanges, missedChanges: () => null },
         },

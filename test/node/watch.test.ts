@@ -57,14 +57,9 @@ describe('a change feed', () => {
 
   it('tells each change once and in order, with its type and value, at any node', async () => {
     const sets: Reply[] = [];
-    // The clocks of partitions differ by some milliseconds.
-    const change = async (...argv: readonly string[]): Promise<Reply> => {
-      await world.time.pass(20);
-      return client.call(argv[0] ?? '', ...argv.slice(1));
-    };
-    for (const key of ['a', 'b', 'c', 'a']) sets.push(await change('KAHUNA.SET', key, `${key}${sets.length}`));
-    await change('DEL', 'b');
-    await change('RPUSH', 'list', 'x');
+    for (const key of ['a', 'b', 'c', 'a']) sets.push(await client.call('KAHUNA.SET', key, `${key}${sets.length}`));
+    await client.call('DEL', 'b');
+    await client.call('RPUSH', 'list', 'x');
     const expected = ['a string a0', 'b string b1', 'c string c2', 'a string a3', 'b none null', 'list list null'];
     for (const one of [client, other]) {
       const { upTo, changes, revisions } = await watch(one, from, 'PREFIX', '', 'VALUES');
@@ -80,9 +75,42 @@ describe('a change feed', () => {
     await client.call('MSET', 'a', '1', 'b', '1', 'c', '1', 'd', '1');
     await client.call('SET', 'e', '1');
     const { upTo, changes, revisions } = await watch(other, from, 'PREFIX', '', 'COUNT', '1');
-    assert.deepEqual([...changes].sort(), ['a string', 'b string', 'c string', 'd string']);
+    assert.deepEqual(changes, ['a string', 'b string', 'c string', 'd string']);
     assert.deepEqual([new Set(revisions).size, revisions[0]], [1, upTo]);
     assert.deepEqual((await watch(other, upTo, 'PREFIX', '', 'COUNT', '1')).changes, ['e string']);
+  });
+
+  it('keeps a flush together with the writes after it', async () => {
+    await client.call('EVAL', "redis.call('FLUSHDB') redis.call('SET', 'a', 1)", '0');
+    assert.deepEqual((await watch(other, from, 'PREFIX', '', 'COUNT', '1')).changes, ['null flushed', 'a string']);
+  });
+
+  it('says that a value is gone instead of leaving it out', async () => {
+    await client.call('SET', 'a', '1');
+    await client.call('KAHUNA.SET', 'a', '2', 'NOHISTORY');
+    await client.call('KAHUNA.HISTORY', 'a');
+    assert.match(await errorOf(client, 'KAHUNA.WATCH', String(from), 'KEY', 'a', 'VALUES'), /^HISTORYGONE a value/);
+  });
+
+  it('leaves out changes of the expiry alone with NOTTL, from memory and from the history', async () => {
+    const run = async (script: string): Promise<void> => {
+      for (const line of script.split('; '))
+        assert.ok(!((await client.call(...line.split(' '))) instanceof ErrorReply));
+    };
+    await run(`SET ts v; HSET th f v; SET tp ${'x'.repeat(200_000)}; RPUSH tl${' e'.repeat(500)}`);
+    const start = Number(await client.call('KAHUNA.TIME'));
+    for (const key of ['ts', 'th', 'tp', 'tl']) await run(`EXPIRE ${key} 100; PERSIST ${key}`);
+    await run('GETEX ts EX 100; MULTI; EXPIRE ts 200; EXPIRE th 200; EXPIRE tl 200; EXEC');
+    await run('MULTI; SET ts w; EXPIRE ts 100; EXEC; MULTI; EXPIRE tl 100; LSET tl 0 f; EXEC; PEXPIRE th 1');
+    await world.time.pass(500);
+    // After a flush, leaders do not report earlier changes from their logs.
+    await run('SELECT 5; FLUSHDB; SELECT 0; KAHUNA.HISTORY ts');
+    await world.time.pass(2_000);
+    for (const one of [client, await world.client('n3')]) {
+      assert.deepEqual((await watch(one, start, 'PREFIX', 't', 'NOTTL')).changes, ['ts string', 'tl list', 'th none']);
+      const { changes } = await watch(one, start, 'PREFIX', 't', 'VALUES');
+      assert.deepEqual([changes.length, changes[0]], [16, 'ts string v']);
+    }
   });
 
   it('waits for a change, for its time, or until it is unblocked', async () => {
@@ -118,6 +146,16 @@ describe('a change feed', () => {
     assert.match(await errorOf(other, 'KAHUNA.WATCH', String(from), 'PREFIX', ''), /^HISTORYGONE database 0/);
     assert.deepEqual((await watch(other, '$', 'PREFIX', '')).changes, []);
   });
+
+  for (const members of [undefined, ['n1', 'n2', 'n3']]) {
+    it(`refuses a revision from before its ${members?.length ?? 1} nodes were created`, async () => {
+      const fresh = new SmallCluster({ members, values: KEPT });
+      const earlier = String((fresh.time.wallMs() - 100) * 4096);
+      await fresh.ready(...(await Promise.all((members ?? ['n1']).map((name) => fresh.start(name)))));
+      const watcher = await fresh.client('n1');
+      assert.match(await errorOf(watcher, 'KAHUNA.WATCH', earlier, 'PREFIX', ''), /^HISTORYGONE/);
+    });
+  }
 
   it('shows a user only what it may read', async () => {
     await client.call('ACL', 'SETUSER', 'app', 'on', 'nopass', '~app:*', '+@read');

@@ -92,6 +92,34 @@ describe('a recovery with prepared transactions', () => {
     assert.deepEqual([...seen], expected);
   });
 
+  it('completes or reports transactions that share a commit and have revisions of their own', async () => {
+    let committedCount = 0;
+    for (const leader of ['n1', 'n2']) {
+      for (let delayMs = 0; delayMs < 30; delayMs += 2) {
+        const old = await Disaster.start({ values: { partitions: 2, 'version-retention': 3_600_000 } });
+        const { cluster } = old.scene;
+        for (const tag of [A, B]) await old.call('RPUSH', `${tag}list`, ...'e'.repeat(200));
+        await old.pass(200);
+        const clients = await Promise.all([1, 2, 3, 4].map(() => cluster.client('n1')));
+        const pushes = [A, B].map((tag) => ['RPUSH', `${tag}list`, 'new']);
+        // The last one writes nothing to the second partition.
+        const last = [
+          ['SET', `${A}key`, '1'],
+          ['LLEN', `${B}list`],
+        ];
+        clients.forEach((client, i) => begin(client.send.bind(client), i < 3 ? pushes : last));
+        await old.pass(delayMs);
+        cluster.network.cut(leader, 'n3');
+        await old.pass(200);
+        const { report, call } = await old.recover(['n3'], { skipsFloors: true });
+        const [a, b] = [await call('LRANGE', `${A}list`, 0, -1), await call('LRANGE', `${B}list`, 0, -1)];
+        assert.equal(report.transactions.partial.count === 0, isDeepStrictEqual(a, b), `${leader} after ${delayMs} ms`);
+        committedCount += report.transactions.committed;
+      }
+    }
+    assert.ok(committedCount > 0);
+  });
+
   it('reports a record of KAHUNA.ONCE that has survived without its write', async () => {
     let reportedCount = 0;
     for (let delayMs = 0; delayMs < 12; delayMs++) {

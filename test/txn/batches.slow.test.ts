@@ -277,8 +277,9 @@ describe('a batch of transactions', () => {
     assert.equal(reply, await world.ask('KAHUNA.GET', '1a'));
   });
 
-  it('gives each value of a string its own revision while history is kept', async () => {
+  it('gives each value of a string its own commit while history is kept before cluster version 6', async () => {
     world.keepsHistory = true;
+    world.hasFeature = (feature) => feature !== 'revisionOrder';
     await together(...times(4, () => COUNTS));
     assert.equal(count(/COMMIT/), 4);
     await together(
@@ -295,6 +296,7 @@ describe('a batch of transactions', () => {
 
   it('lets other members pass those that wait for a revision of their own', async () => {
     world.keepsHistory = true;
+    world.hasFeature = (feature) => feature !== 'revisionOrder';
     const push: Calls = [
       ['RPUSH', '1l', 'e'],
       ['RPUSH', '2l', 'e'],

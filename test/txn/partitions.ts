@@ -114,7 +114,7 @@ export class Partitions implements TransactionHost {
   readonly lockablePartitions: readonly LockablePartition[];
   readonly groups: readonly GroupId[];
   keepsHistory = false;
-  readonly hasFeature = (): boolean => true;
+  hasFeature = (_feature: string): boolean => true;
   leaderOf: (group: GroupId) => NodeId = () => this.node;
   replicasOf: (group: GroupId) => readonly NodeId[] = () => [this.node];
   lastProgressMs = () => Number.NEGATIVE_INFINITY;

@@ -13,16 +13,15 @@ import { databaseSwapped, fail, futureTimestamp, tryAgain } from '../../resp/err
 import type { ChangeFeed, FeedPage, FeedRequest, KeyChange, KeyChanges } from '../api.ts';
 import type { GroupCalls } from '../requests/group-calls.ts';
 import type { LiveTopology } from '../topology.ts';
-import { ChangeLog, type ChangeLogHost, positionAfter } from './change-log.ts';
-import { valuesOf } from './change-values.ts';
+import { AGAIN_MS, ChangeLog, type ChangeLogHost, positionAfter } from './change-log.ts';
+import { ChangeValues } from './change-values.ts';
 import { type Found, PastSearch } from './past-search.ts';
+import { changesOnlyExpiry } from '../../partition/records/changes/committed-changes.ts';
 
 /** The node stops listening this long after the last request, in ms. */
 const IDLE_MS = 60_000;
 /** Minimum time for a search in the history, and for a first round after a loss, in ms. */
 const SEARCH_MS = 1_000;
-/** Time between two rounds after a loss, in ms. */
-const AGAIN_MS = 50;
 
 export interface ChangeFeedHost {
   readonly clock: Clock;
@@ -38,11 +37,13 @@ export class ClusterChangeFeed implements ChangeFeed {
   #log: ChangeLog | null = null;
   #detach: (() => void) | null = null;
   readonly #past: PastSearch;
+  readonly #values: ChangeValues;
   #usedMs = 0;
   #timer: TimerHandle | null = null;
 
   constructor(host: ChangeFeedHost) {
     this.#host = host;
+    this.#values = new ChangeValues(host);
     this.#past = new PastSearch(host);
   }
 
@@ -53,9 +54,12 @@ export class ClusterChangeFeed implements ChangeFeed {
     let { after } = request;
     const ready = this.#ready(request);
     if (ready !== null) return ready;
-    if (after !== null && after > (this.#log?.closed ?? 0)) await this.#mustBeOver(after);
+    if (after !== null && after > (this.#log?.latest ?? 0)) await this.#mustBeOver(after);
     const log = this.#listen(after);
-    let hasClosed = await log.round();
+    // A round at the beginning of each wait would delay the round for the next change.
+    const willWait = request.waitMs > 0 && after !== null && log.isRecent && isQuiet(log, request, after);
+    if (willWait) after = Math.max(after ?? 0, log.closed);
+    let hasClosed = willWait || (await log.round());
     for (;;) {
       // The current revision is unknown until a round has closed everything from before this node began to listen.
       if (after === null && hasClosed && log.closed >= log.floor) return { upTo: log.closed, changes: [] };
@@ -79,7 +83,7 @@ export class ClusterChangeFeed implements ChangeFeed {
   }
 
   values(changes: readonly KeyChange[]): Promise<readonly (string | null)[]> {
-    return valuesOf(this.#host, changes);
+    return this.#values.of(changes);
   }
 
   /** A page that is full of changes in order needs no round. */
@@ -159,34 +163,37 @@ export class ClusterChangeFeed implements ChangeFeed {
 }
 
 /** True for changes that the request asks for, and for those that end it. */
-function concerns({ database, filter }: FeedRequest, change: KeyChange): boolean {
+function concerns({ database, filter, omitsExpiry = false }: FeedRequest, change: KeyChange): boolean {
   if (change.kind === 'swapped') return change.database === database || change.other === database;
   if (change.database !== database && change.database !== null) return false;
   if (change.kind === 'flushed') return true;
+  if (omitsExpiry && changesOnlyExpiry(change)) return false;
   return filter.isPrefix ? change.key.startsWith(filter.text) : change.key === filter.text;
 }
 
-function past({ upTo, changes }: Found, { countMax }: FeedRequest, after: Timestamp): FeedPage {
-  return pageOf(changes.slice(positionAfter(changes, after)), upTo, countMax);
+function isQuiet(log: ChangeLog, request: FeedRequest, after: Timestamp): boolean {
+  return after >= log.floor && live(log, request, after).changes.length === 0;
+}
+
+function past({ upTo, changes }: Found, request: FeedRequest, after: Timestamp): FeedPage {
+  return pageOf(changes.slice(positionAfter(changes, after)), upTo, request);
 }
 
 function live(log: ChangeLog, request: FeedRequest, after: Timestamp): FeedPage {
-  const { database, countMax } = request;
-  const wanted: KeyChange[] = [];
-  for (const change of log.after(after)) {
-    if (!concerns(request, change)) continue;
-    if (change.kind === 'swapped') fail(databaseSwapped(database, change.timestamp));
-    wanted.push(change);
-    // The first change beyond the limit shows where the page ends.
-    if (change.timestamp > (wanted[countMax - 1]?.timestamp ?? change.timestamp)) break;
-  }
-  return pageOf(wanted, log.closed, countMax);
+  return pageOf(log.after(after), log.closed, request);
 }
 
-/** The first changes; those of one timestamp stay together. */
-function pageOf(changes: readonly KeyChange[], upTo: Timestamp, countMax: number): FeedPage {
-  const last = changes[countMax - 1];
-  if (last === undefined) return { upTo, changes };
-  const end = changes.findIndex(({ timestamp }) => timestamp > last.timestamp);
-  return end === -1 ? { upTo, changes } : { upTo: last.timestamp, changes: changes.slice(0, end) };
+/** The first changes that the request asks for; those of one transaction stay together. */
+function pageOf(ordered: Iterable<KeyChange>, upTo: Timestamp, request: FeedRequest): FeedPage {
+  const changes: KeyChange[] = [];
+  let end: Timestamp = 0;
+  for (const change of ordered) {
+    if (!concerns(request, change)) continue;
+    if (change.kind === 'swapped') fail(databaseSwapped(request.database, change.timestamp));
+    if (changes.length >= request.countMax && change.timestamp > end) return { upTo: end, changes };
+    changes.push(change);
+    // What a transaction writes after a flush has the next revision.
+    end = change.timestamp + Number(change.kind === 'flushed');
+  }
+  return { upTo, changes };
 }

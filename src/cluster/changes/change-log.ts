@@ -18,14 +18,12 @@ import type { LiveTopology } from '../topology.ts';
 
 /** Memory of the ordered changes, and of those that are not in order yet. */
 const CHANGES_BYTES_MAX = 32 * 1024 * 1024;
-/** Minimum time between the beginnings of two rounds, in ms: a round asks all partitions, and may write to each. */
-const ROUND_GAP_MS = 50;
-/**
- * The same as a multiple of the time that the last one took: where rounds are slow, they must leave time for other
- * work.
- */
-const ROUND_GAPS = 4;
-const ROUND_GAP_MAX_MS = 1_000;
+/** Minimum time between the beginnings of two rounds, in ms for each partition, because a round may write to each. */
+const ROUND_GAP_MS = 1;
+/** Pause after a round that a loss or an undecided transaction has made useless, in ms. */
+export const AGAIN_MS = 50;
+/** While clients wait, rounds are at most this far apart, in ms. They keep revisions within the retention. */
+const RECENT_MS = 1_000;
 /** Number of dropped changes at which the array is compacted. */
 const DROPPED_MAX = 10_000;
 
@@ -64,6 +62,8 @@ export class ChangeLog implements ChangeListener {
   #running: Promise<boolean> | null = null;
   #next: Promise<boolean> | null = null;
   #nextRoundMs = 0;
+  #recentUntilMs = 0;
+  #latest: Timestamp = 0;
   readonly #waiting = new Set<Waiting>();
 
   /** The changes after `floor` are wanted, if the leaders still have them. */
@@ -81,6 +81,16 @@ export class ChangeLog implements ChangeListener {
   /** The changes up to this timestamp are in order. */
   get closed(): Timestamp {
     return this.#closed;
+  }
+
+  /** The highest timestamp that has been reported or closed. */
+  get latest(): Timestamp {
+    return Math.max(this.#latest, this.#closed);
+  }
+
+  /** True if a round has succeeded lately, and nothing was lost since. */
+  get isRecent(): boolean {
+    return this.#host.clock.monotonicMs() < this.#recentUntilMs;
   }
 
   /** The changes after a timestamp that is not below `floor`, in order, up to `closed`. */
@@ -111,7 +121,9 @@ export class ChangeLog implements ChangeListener {
     });
   }
 
-  #wakeAll(): void {
+  #noteLoss(): void {
+    this.#losses++;
+    this.#recentUntilMs = 0;
     for (const { end } of this.#waiting) end(true);
   }
 
@@ -129,6 +141,7 @@ export class ChangeLog implements ChangeListener {
       // Reported again.
       if (change.timestamp <= this.#closed) continue;
       pending.push(change);
+      this.#latest = Math.max(this.#latest, change.timestamp);
       this.#pendingBytes += bytesOfChange(change);
     }
     for (const { isWanted, end } of this.#waiting) if (changes.some(isWanted)) end(true);
@@ -136,10 +149,9 @@ export class ChangeLog implements ChangeListener {
   }
 
   lost(partition: GroupId): void {
-    this.#losses++;
     for (const change of this.#pending.get(partition) ?? []) this.#pendingBytes -= bytesOfChange(change);
     this.#pending.delete(partition);
-    this.#wakeAll();
+    this.#noteLoss();
   }
 
   began(_partition: GroupId, from: Timestamp): void {
@@ -148,14 +160,10 @@ export class ChangeLog implements ChangeListener {
 
   /** Too many changes wait for a partition that cannot be closed. */
   #forgetAll(): void {
-    this.#losses++;
-    let latest = this.#closed;
-    for (const changes of this.#pending.values())
-      for (const { timestamp } of changes) latest = Math.max(latest, timestamp);
     this.#pending.clear();
     this.#pendingBytes = 0;
-    this.#raiseFloor(latest);
-    this.#wakeAll();
+    this.#raiseFloor(this.latest);
+    this.#noteLoss();
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -181,23 +189,13 @@ export class ChangeLog implements ChangeListener {
   }
 
   async #run(): Promise<boolean> {
-    const { clock, timers } = this.#host;
-    const waitMs = this.#nextRoundMs - clock.monotonicMs();
-    if (waitMs > 0) await sleep({ timers }, waitMs);
-    const startMs = clock.monotonicMs();
-    try {
-      return await this.#close();
-    } finally {
-      const tookMs = clock.monotonicMs() - startMs;
-      this.#nextRoundMs = startMs + Math.min(Math.max(ROUND_GAP_MS, ROUND_GAPS * tookMs), ROUND_GAP_MAX_MS);
-    }
-  }
-
-  async #close(): Promise<boolean> {
     const host = this.#host;
+    const waitMs = this.#nextRoundMs - host.clock.monotonicMs();
+    if (waitMs >= 1) await sleep(host, waitMs);
     const { groups } = host.topology;
+    this.#nextRoundMs = host.clock.monotonicMs() + ROUND_GAP_MS * groups.length;
     const losses = this.#losses;
-    const closed = await Promise.all(groups.map((group) => host.calls.close(group, 0)));
+    const closed = await Promise.all(groups.map((group) => host.calls.close(group, this.#latest)));
     // At least 1, even before the first write, because clients cannot resume from 0.
     const wanted = Math.max(1, ...closed);
     const again = closed.map(async (at, i) => (at >= wanted ? at : host.calls.close(groups[i] ?? 0, wanted)));
@@ -205,6 +203,8 @@ export class ChangeLog implements ChangeListener {
     const have = await Promise.all(groups.map((group) => host.subscriptions.fence(group)));
     if (losses !== this.#losses || have.includes(false) || groups !== host.topology.groups) return false;
     if (upTo > this.#closed) this.#order(upTo);
+    else if (upTo < wanted) this.#nextRoundMs += AGAIN_MS;
+    this.#recentUntilMs = host.clock.monotonicMs() + RECENT_MS;
     return true;
   }
 
@@ -261,8 +261,9 @@ export function positionAfter(ordered: readonly (KeyChange | null)[], timestamp:
 }
 
 /**
- * Sorted by timestamp, each change once: of several changes of a key within one transaction the last one counts, and
- * each partition reports a flush.
+ * Sorted by timestamp and then by key, so that the order is the same at every node, from memory and from the history.
+ * Of several changes of a key within one transaction the last one counts, and each partition reports a flush. A flush
+ * sorts last, because it deletes the keys of its own timestamp.
  */
 export function inOrder(changes: readonly KeyChange[]): readonly KeyChange[] {
   const sorted = changes.toSorted((a, b) => a.timestamp - b.timestamp);
@@ -277,10 +278,9 @@ export function inOrder(changes: readonly KeyChange[]): readonly KeyChange[] {
       for (const change of sorted.slice(start, end)) {
         const name =
           'key' in change ? `${change.database} ${change.key}` : `${change.kind} ${change.database ?? 'all'}`;
-        byName.delete(name);
         byName.set(name, change);
       }
-      for (const change of byName.values()) kept.push(change);
+      for (const [, change] of [...byName].sort(([a], [b]) => (a < b ? -1 : 1))) kept.push(change);
     }
     start = end;
   }

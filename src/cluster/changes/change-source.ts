@@ -35,6 +35,7 @@ const ENDED = encode(REPORT_CONTENT, { kind: 'ended' });
 
 /** The members of a replica that are needed to read its changes. */
 export interface SourceReplica extends Pick<Replica, 'group' | 'term' | 'isServing' | 'commitIndex'> {
+  readonly data: Pick<Replica['data'], 'historyFloor'>;
   readonly leadership: Pick<Replica['leadership'], 'leaderState'>;
   readonly commits: Pick<Replica['commits'], 'handedIndex' | 'onCommit' | 'nextChanges'> & {
     missedChanges(after: Timestamp): Pick<MissedChanges, 'next' | 'isAtEnd'> | null;
@@ -101,8 +102,11 @@ export class ChangeSource {
     const feed = this.#feeds.get(group) ?? this.#begin(replica);
     feed.subscribers.set(from, number);
     feed.late.delete(from);
-    const missed = after === 0 ? null : replica.commits.missedChanges(after);
-    const began = missed === null ? feed.changes.lastTimestamp : after;
+    // The log may begin before the history, as after a restore. The subscriber's revision is then of another history.
+    const isKept = after > 0 && after >= replica.data.historyFloor;
+    const missed = isKept ? replica.commits.missedChanges(after) : null;
+    const floor = after > 0 && !isKept ? replica.data.historyFloor : 0;
+    const began = missed === null ? Math.max(floor, feed.changes.lastTimestamp) : after;
     const late = missed === null ? null : { missed, fences: [] };
     if (late !== null) feed.late.set(from, late);
     this.#send(group, [[from, number]], { kind: 'began', from: began });

@@ -1,9 +1,12 @@
 /** Reads the values that changes wrote, for KAHUNA.WATCH. */
-import type { GroupId } from '../../base/ids.ts';
+import { type GroupId, type Timestamp } from '../../base/ids.ts';
 import type { KeyRevision, Revisions, RevisionValues } from '../../partition/records/past/past-changes-codec.ts';
 import { VALUE_TYPES } from '../../values/value.ts';
 import type { KeyChange } from '../api.ts';
 import type { LiveTopology } from '../topology.ts';
+import { valueTypeOf } from '../../partition/records/changes/committed-changes.ts';
+import { ErrorReply } from '../../resp/reply.ts';
+import { fail } from '../../resp/errors.ts';
 
 /** Bytes after which no further values are read; those of one transaction stay together. */
 const VALUE_BYTES_MAX = 16 * 1024 * 1024;
@@ -16,14 +19,38 @@ export interface ChangeValuesHost {
   readonly calls: { revisions(group: GroupId, wanted: Revisions): Promise<RevisionValues> };
 }
 
-/**
- * The values of the first changes, up to the end of a transaction. Null: not a string, or its history was deleted
- * meanwhile.
- */
-export async function valuesOf(
-  host: ChangeValuesHost,
-  changes: readonly KeyChange[],
-): Promise<readonly (string | null)[]> {
+const valueGone = (revision: Timestamp): ErrorReply =>
+  new ErrorReply(
+    `HISTORYGONE a value of revision ${revision} is no longer kept; read the keys again, and resume from there`,
+  );
+
+type Values = Promise<readonly (string | null)[]>;
+
+/** One change often wakes many watchers, so those with the same page share its reading. */
+export class ChangeValues {
+  readonly #host: ChangeValuesHost;
+  /** By the first change of the page. */
+  readonly #reading = new Map<
+    KeyChange | undefined,
+    { readonly changes: readonly KeyChange[]; readonly values: Values }
+  >();
+
+  constructor(host: ChangeValuesHost) {
+    this.#host = host;
+  }
+
+  /** See ChangeFeed.values. */
+  of(changes: readonly KeyChange[]): Values {
+    const present = this.#reading.get(changes[0]);
+    if (present?.changes.length === changes.length && present.changes.every((change, i) => change === changes[i]))
+      return present.values;
+    const values = valuesOf(this.#host, changes).finally(() => this.#reading.delete(changes[0]));
+    this.#reading.set(changes[0], { changes, values });
+    return values;
+  }
+}
+
+async function valuesOf(host: ChangeValuesHost, changes: readonly KeyChange[]): Values {
   const values: (string | null)[] = [];
   for (let bytes = 0; values.length < changes.length; ) {
     const [last, next] = [changes[values.length - 1], changes[values.length]];
@@ -37,11 +64,11 @@ export async function valuesOf(
 }
 
 /** The values of the first changes, at least of one. */
-async function someValues(host: ChangeValuesHost, changes: readonly KeyChange[]): Promise<readonly (string | null)[]> {
+async function someValues(host: ChangeValuesHost, changes: readonly KeyChange[]): Values {
   const values: (string | null | undefined)[] = changes.map(() => null);
   const named = new Map<GroupId, { readonly at: number; readonly name: KeyRevision }[]>();
   changes.forEach((change, at) => {
-    if (change.kind !== 'set' || change.type !== VALUE_TYPES.string) return;
+    if (change.kind !== 'set' || valueTypeOf(change) !== VALUE_TYPES.string) return;
     values[at] = undefined;
     const group = host.topology.groupOf(change.key);
     const names = named.get(group) ?? [];
@@ -53,8 +80,8 @@ async function someValues(host: ChangeValuesHost, changes: readonly KeyChange[])
     [...named].map(async ([group, names]) => {
       const found = await host.calls.revisions(group, { database, names: names.map(({ name }) => name) });
       found.forEach((value, i) => {
-        const at = names[i]?.at;
-        if (at !== undefined) values[at] = value;
+        const asked = names[i];
+        if (asked !== undefined) values[asked.at] = value ?? fail(valueGone(asked.name.revision));
       });
     }),
   );

@@ -21,6 +21,9 @@ import type { LiveTopology } from '../topology.ts';
 /** The groups whose replicas at the sender are blank. */
 export const BLANK = defineMessage({ name: 'blank', kind: 28, since: 3, schema: s.list(s.groupId, s.u32) });
 
+/** Precedes BLANK: the earliest wall-clock time at which the sender knows a member to have started. */
+const STARTED = defineMessage({ name: 'started', kind: 175, since: 'advisory', schema: s.u64 });
+
 /** Time after which a replica that waits for its data logs that, and the time between two such messages, in ms. */
 const SAY_AFTER_MS = 10_000;
 const SAY_AGAIN_MS = 60_000;
@@ -40,8 +43,8 @@ export interface BootstrapHost {
   readonly messenger: Messenger;
   readonly replicas: { values(): Iterable<BootstrapReplica> };
   readonly topology: Pick<LiveTopology, 'nameOf'>;
-  /** The metadata group is new, and so is the cluster. */
-  readonly clusterCreated: () => void;
+  /** The metadata group is new, and so is the cluster. None of its timestamps is before this time. */
+  readonly clusterCreated: (wallMs: number) => void;
 }
 
 export class Bootstrap {
@@ -53,12 +56,18 @@ export class Bootstrap {
   /** Groups whose replica here is blank while another voter's is not. */
   readonly #lost = new Set<GroupId>();
   #sayAtMs: number;
+  #earliestMs: number;
 
   constructor(host: BootstrapHost) {
     this.#host = host;
     this.#sayAtMs = host.clock.monotonicMs() + SAY_AFTER_MS;
+    this.#earliestMs = Math.max(0, Math.floor(host.clock.wallMs()));
+    host.messenger.on(STARTED, (_, wallMs) => {
+      this.#earliestMs = Math.min(this.#earliestMs, wallMs);
+    });
     host.messenger.onLinkUp((node) => {
       const blank = [...host.replicas.values()].filter(({ core }) => core.isBlank).map(({ group }) => group);
+      if (blank.includes(METADATA_GROUP)) host.messenger.send(node, STARTED, this.#earliestMs);
       host.messenger.send(node, BLANK, blank);
     });
     host.messenger.on(BLANK, (from, groups) => this.#received(from, new Set(groups)));
@@ -71,7 +80,8 @@ export class Bootstrap {
       if (!blank.has(replica.group)) this.#noteLoss(replica, from);
       else if (this.#noteBlank(replica, from)) {
         bootstrappedCount++;
-        if (replica.group === METADATA_GROUP) this.#host.clusterCreated();
+        if (replica.group === METADATA_GROUP)
+          this.#host.clusterCreated(Math.min(this.#earliestMs, this.#host.clock.wallMs()));
       }
     }
     if (bootstrappedCount > 0) this.#host.log.info('first start: all members are new', { groups: bootstrappedCount });

@@ -11,6 +11,7 @@ import { RouteTable } from '../requests/route-table.ts';
 import type { LiveTopology } from '../topology.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 import { FinalizeConsent } from '../members/versions/finalize-consent.ts';
+import { ClusterOrder, type ClusterOrderHost } from '../order/cluster-order.ts';
 
 export interface CoreComponents {
   readonly engine: Engine;
@@ -19,10 +20,12 @@ export interface CoreComponents {
   readonly transport: Transport;
   readonly messenger: Messenger;
   readonly progress: WorkProgress;
+  readonly order: ClusterOrder;
 }
 
 interface CoreCallbacks extends Pick<Required<TransportEvents>, 'snapshotConnection' | 'joinConnection' | 'removed'> {
   readonly beforeTick: () => void;
+  readonly askLeaders: ClusterOrderHost['askLeaders'];
   readonly changeMembers: Members['change'];
 }
 
@@ -43,10 +46,11 @@ export function createCoreComponents(options: ClusterNodeOptions, callbacks: Cor
     durable,
     tickMs: values['heartbeat-interval'],
     events: {
-      flushMessages: () => transport.flush(),
+      flushMessages: () => messenger.sendAtOnce(beginRound),
       progressed: (group) => progress.noteProgress(group),
       beforeTick: () => {
         callbacks.beforeTick();
+        order.tick();
         if (engine.ticking.size > 0 || !options.logBudget.isUnused) options.logBudget.recount(replicas.values());
       },
     },
@@ -95,7 +99,16 @@ export function createCoreComponents(options: ClusterNodeOptions, callbacks: Cor
     isFirstStart: options.version.stored === null,
   });
   const progress = new WorkProgress({ clock, topology, transport, messenger, engine, routes });
-  return { engine, routes, version, transport, messenger, progress };
+  const order: ClusterOrder = new ClusterOrder({
+    messenger,
+    topology,
+    isActive: () =>
+      settings.values['version-retention'] > 0 && topology.groups.length > 1 && version.has('revisionOrder'),
+    metadata: () => replicas.get(METADATA_GROUP)?.core,
+    askLeaders: callbacks.askLeaders,
+  });
+  const beginRound = (): void => order.beginRound();
+  return { engine, routes, version, transport, messenger, progress, order };
 }
 
 export function peersOf(topology: LiveTopology): readonly Peer[] {

@@ -56,6 +56,7 @@ export function createNodeComponents(options: ClusterNodeOptions, runDue: () => 
       tickStatus(status, engine, topology.self.id);
       replication.quiescer.tick();
     },
+    askLeaders: () => routing.calls.highestTimestamp(),
     changeMembers: (next) => members.change(next),
     snapshotConnection: (from, channel) => replication.snapshotInstaller.receive(from, channel),
     joinConnection: (channel) => members.receive(channel),
@@ -81,7 +82,10 @@ export function createNodeComponents(options: ClusterNodeOptions, runDue: () => 
     ...core,
     disks,
     flow: status.flow,
-    clusterCreated: () => void rebalancing.splitDefaults.clusterCreated(),
+    clusterCreated: (wallMs) => {
+      options.data.beginHistory(wallMs);
+      void rebalancing.splitDefaults.clusterCreated();
+    },
   });
 
   const members = new Members({

@@ -19,10 +19,11 @@ export class NodeLifecycle {
     const { components } = this;
     await components.quarantine.load();
     await components.timeLag.load();
-    const { topology, raftLog } = this.#options;
+    const { topology, raftLog, data, platform } = this.#options;
     const { splitDefaults } = components.rebalancing;
     // A single node has nobody to ask whether its cluster is new.
     const isCreated = topology.isFirst && topology.nodes.length === 1 && raftLog.recovered.size === 0;
+    if (isCreated) data.beginHistory(platform.clock.wallMs());
     await (isCreated ? splitDefaults.clusterCreated() : splitDefaults.load());
     await components.replicas.openAll();
     await components.transport.start();

@@ -23,6 +23,7 @@ import { Splits } from '../rebalancing/splits.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 
 interface OtherComponents {
+  readonly order: { readonly isActive: boolean };
   readonly engine: Engine;
   readonly ephemeral: { needs(node: NodeId): boolean };
   readonly health: { isSick(node: NodeId): boolean };
@@ -68,6 +69,7 @@ export class RebalancingComponents {
     this.reconciler = new ReplicaReconciler({
       ...host,
       holdsEphemeral: (node) => components.ephemeral.needs(node),
+      mustKeepMembers: () => components.order.isActive && topology.groups.some((group) => host.leaderOf(group) === 0),
       termOf: (group) => routes.route(group).term,
       read: async (group) => {
         const reply = await components.calls.call(group, confirmSpec, []);

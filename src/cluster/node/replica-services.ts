@@ -27,6 +27,7 @@ import type { SnapshotSender } from '../snapshots/snapshot-sender.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 import type { NodeReplicas } from './node-replicas.ts';
 import type { Splits } from '../rebalancing/splits.ts';
+import type { RevisionOrder } from '../../partition/revision-order.ts';
 
 export interface ReplicaServices {
   readonly engine: Engine;
@@ -37,6 +38,7 @@ export interface ReplicaServices {
   readonly quarantine: Quarantine;
   readonly disks: DiskReports;
   readonly flow: WriteFlow;
+  readonly order: RevisionOrder;
   readonly dataBound: DataBound;
   readonly keyspaceStats: KeyspaceStats;
   readonly redlockDetector: RedlockDetector;
@@ -77,6 +79,7 @@ export function createReplicaHost(
     disks: isDurable ? disks : undefined,
     dataLimit: isDurable ? services.dataBound : undefined,
     flow: isDurable ? services.flow : undefined,
+    order: isDurable ? services.order : undefined,
     budget,
     applyPace: new ApplyPace(clock, timers, mayCollect),
     keyspaceStats: services.keyspaceStats,

@@ -33,7 +33,7 @@ export interface ReplicationComponents {
 interface ReplicationInputs extends CoreComponents {
   readonly disks: DiskReports;
   readonly flow: FlowControl;
-  readonly clusterCreated: () => void;
+  readonly clusterCreated: (wallMs: number) => void;
 }
 
 export function createReplicationComponents(

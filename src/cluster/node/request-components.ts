@@ -108,6 +108,7 @@ export function createRequestComponents(options: ClusterNodeOptions, inputs: Req
     encodingLimits: () => settings.values,
     commandTimeoutMs,
     budget: options.budget,
+    order: inputs.order,
     keepsHistory: () => data.keepsHistory,
     topology,
     version,

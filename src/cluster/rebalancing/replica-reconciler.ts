@@ -133,6 +133,8 @@ export interface ReplicaReconcilerHost {
   readonly isFit: (node: NodeId) => boolean;
   /** True while the ephemeral class has a voter on this node. */
   readonly holdsEphemeral: (node: NodeId) => boolean;
+  /** True if a change of the metadata group would stop all writes for now (order/cluster-order.ts). */
+  readonly mustKeepMembers: () => boolean;
   /** The greatest term in which this node has heard of a serving leader; 0 = none. */
   readonly termOf: (group: GroupId) => Term;
   /** Reads at the leader of that term, or at a later one. Rejects with ReplyError. */
@@ -213,7 +215,7 @@ export class ReplicaReconciler {
   #go(replica: Replica): void {
     const { topology, termOf } = this.#host;
     const { group } = replica;
-    if (replica.members.isChanging) return;
+    if (replica.members.isChanging || (group === METADATA_GROUP && this.#host.mustKeepMembers())) return;
     // A replica that leaves may not have begun the group that was split off, and that one may need it for its first
     // election.
     if (topology.list.splits?.some(({ from, to }) => from === group && termOf(to) === 0) === true) return;

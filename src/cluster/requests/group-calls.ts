@@ -30,6 +30,7 @@ import type { LiveTopology } from '../topology.ts';
 import { decodedReply, UNREADABLE } from './decoded-reply.ts';
 import type { RouteTable } from './route-table.ts';
 import type { Router } from './router.ts';
+import { highestSpec } from '../../partition/evaluate/steps/participant.ts';
 
 export interface GroupCallsHost {
   readonly clock: Clock;
@@ -138,6 +139,10 @@ export class GroupCalls {
 
   async latestTimestamp(deadlineMs: number): Promise<Timestamp> {
     return Math.max(...(await this.#each(timestampSpec, [], { deadlineMs })).map(Number));
+  }
+
+  async highestTimestamp(): Promise<Timestamp> {
+    return Math.max(...(await this.#each(highestSpec, [Buffer.alloc(0)], {})).map(Number));
   }
 
   async historyFloor(deadlineMs: number): Promise<Timestamp> {

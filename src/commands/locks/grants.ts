@@ -19,6 +19,7 @@ import { leaseTimeOf } from '../framework/lookup.ts';
 import type { Condition, View } from '../framework/view.ts';
 import { OTHER_TERMS, tooManyHolders } from './errors.ts';
 import { findLock, nextToken, putLock } from './lock-tokens.ts';
+import { timestampFromMs } from '../../base/hlc.ts';
 
 /** Lapses that one check of a waiter looks ahead, so that its cost does not grow with the number of holders. */
 const LAPSES_AHEAD_MAX = 4;
@@ -134,7 +135,8 @@ export function grant(view: View, resource: string, lock: Lock | undefined, acqu
     terms,
     token,
     expiresAtMs,
-    acquiredAt: view.timestamp,
+    // Timestamps may follow the faster clock of another partition.
+    acquiredAt: Math.min(view.timestamp, timestampFromMs(view.nowMs + 1) - 1),
     isOutdated: false,
     client: view.client,
   };

@@ -17,8 +17,8 @@ import { ErrorReply, ReplyError } from '../../resp/reply.ts';
 import { CLOCK_AHEAD_MAX_MS, TIMESTAMP_AHEAD_MAX_MS } from '../limits.ts';
 import type { Batch } from './batch.ts';
 import type { EvaluationHost } from './evaluation-context.ts';
+import type { RevisionOrder } from '../revision-order.ts';
 
-/** For a transaction across partitions. */
 const clockAhead = (aheadMs: number): ErrorReply =>
   new ErrorReply(
     `MISCONF the clocks of two partitions are ${aheadMs} ms apart; nothing was applied. Synchronize the clocks of the nodes`,
@@ -82,10 +82,22 @@ export class CommitClock {
   /** Timestamp of the changes of the present evaluation. */
   get timestamp(): Timestamp {
     if (this.#present === 0) {
-      this.#present = nextTimestamp(this.#last, this.nowMs);
+      this.#present = this.#order?.assign(this.#last, this.nowMs) ?? nextTimestamp(this.#last, this.nowMs);
       this.#last = this.#present;
     }
     return this.#present;
+  }
+
+  /** Set while timestamps follow the fastest clock of the cluster, however far ahead that is. */
+  get #order(): RevisionOrder | undefined {
+    const { order } = this.#host;
+    return order?.isActive === true ? order : undefined;
+  }
+
+  /** Leaves this many timestamps unused before the next one. */
+  skip(count: number): void {
+    this.#last = this.timestamp + count;
+    this.step();
   }
 
   /** Further changes of this evaluation get a new timestamp. */
@@ -101,7 +113,7 @@ export class CommitClock {
     if (timestamp <= this.#last) return;
     assert(this.#present === 0, 'the clock is advanced before a timestamp is taken');
     const aheadMs = msOfTimestamp(timestamp) - this.nowMs;
-    if (aheadMs > CLOCK_AHEAD_MAX_MS) {
+    if (aheadMs > CLOCK_AHEAD_MAX_MS && this.#order === undefined) {
       const { log, group, keyspaceStats } = this.#host;
       keyspaceStats.refusedTimestamps++;
       log.warn('a commit timestamp was refused: the clock of some node is wrong', { group, aheadMs });
@@ -131,15 +143,25 @@ export class CommitClock {
     if (at <= this.#host.appliedState.lastTimestamp) return false;
     const atMs = msOfTimestamp(at);
     const aheadMs = atMs - this.nowMs;
-    const isNew = isNamed && atMs - Math.max(this.nowMs, msOfTimestamp(this.#logged)) > TIMESTAMP_AHEAD_MAX_MS;
-    if (at > this.#logged && (isNew || aheadMs > CLOCK_AHEAD_MAX_MS)) throw new ReplyError(futureTimestamp(aheadMs));
+    const order = this.#order;
+    const knownMs = Math.max(this.nowMs, msOfTimestamp(Math.max(this.#logged, order?.highest ?? 0)));
+    const isNew = isNamed && atMs - knownMs > TIMESTAMP_AHEAD_MAX_MS;
+    const isTooFar = aheadMs > CLOCK_AHEAD_MAX_MS && (isNamed || order === undefined);
+    if (at > this.#logged && (isNew || isTooFar)) throw new ReplyError(futureTimestamp(aheadMs));
     this.#pass(at);
     return true;
   }
 
+  /** Throws ReplyError if a snapshot at this timestamp would take keys for expired that have long to live here. */
+  mustNotLagBehind(at: Timestamp): void {
+    const aheadMs = msOfTimestamp(at) - this.nowMs;
+    if (aheadMs > CLOCK_AHEAD_MAX_MS) throw new ReplyError(clockAhead(aheadMs));
+  }
+
   /** Writes the time into the log. No answer depends on this, so it need not wait for prepared participants. */
   writeTime(): void {
-    this.#pass(timestampFromMs(this.nowMs));
+    this.#last = Math.max(this.#last, timestampFromMs(this.nowMs));
+    this.promiseTime();
   }
 
   /** Makes the open batch an entry with the time of this evaluation, below which no later leader's time falls. */

@@ -27,6 +27,7 @@ import type { CommandFeature } from '../../commands/framework/features.ts';
 import type { Lock } from '../../values/locks/lock.ts';
 import type { StagedContent } from './staged-content.ts';
 import type { ResidentKey } from './cache/resident-key.ts';
+import type { RevisionOrder } from '../revision-order.ts';
 
 /** The disks of the replicas, as their leader sees them (replica/replica-disk.ts). */
 export interface PartitionDisks extends DiskView {
@@ -56,6 +57,8 @@ export interface EvaluationHost {
   readonly disks?: PartitionDisks | undefined;
   /** Set for the partitions, whose keys count towards `max-data-size`. */
   readonly dataLimit?: DataLimit | undefined;
+  /** As `dataLimit`. */
+  readonly order?: RevisionOrder | undefined;
   readonly data: Pick<DataStore, 'hasHistory' | 'hasRetention' | 'trimsVersions'>;
   readonly log: Logger;
   readonly transactionTag: string;

@@ -4,7 +4,7 @@ import { unreachable } from '../../base/assert.ts';
 export type JobState =
   /** No leader has the job: it was not submitted yet, is on its way to the next leader, or is complete. */
   | 'outside'
-  /** It arrived when the time slice was used up, and starts in a later one. */
+  /** It starts in a later time slice, because this one is used up or it must learn the latest revision first. */
   | 'deferred'
   /** An earlier request of its session waits. */
   | 'behind'

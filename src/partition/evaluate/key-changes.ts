@@ -164,6 +164,7 @@ export class KeyChanges {
   #put(resident: ResidentKey, value: Value, expiresAtMs: number, forgetsPast: boolean, lockMark: LockMark): void {
     const { value: old } = resident;
     const { timestamp } = this.#clock;
+    const isExpiryOnly = expiresAtMs + resident.expiresAtMs !== 0 && this.#keepsValue(resident, value);
     const undo = this.undoLog.remember(resident);
     if (old === undefined) this.#namespaces.count(resident, 1);
     this.#namespaces.countExpiring(resident, resident.expiresAtMs, expiresAtMs);
@@ -179,15 +180,25 @@ export class KeyChanges {
       this.owners.leave(resident, old);
     if (typeof value !== 'string' && isCollection(value)) {
       if (value instanceof LargeCollection && old !== value) this.owners.storeElements(resident, value);
-      this.unsaved.defer(resident, undo);
+      this.unsaved.defer(resident, undo, isExpiryOnly);
     } else {
       if (value instanceof PagedString && value.id !== '' && value.id !== pagesIdOf(old))
         this.owners.own(resident, value.id);
-      this.unsaved.saveNow(resident, undo, forgetsPast);
+      this.unsaved.saveNow(resident, undo, forgetsPast, isExpiryOnly);
     }
     this.#residents.charge(resident);
     this.schedule(resident);
     this.touched.push(resident);
+  }
+
+  /** True if the change feed is to learn that this revision has the value of the one before. */
+  #keepsValue({ value: old, version }: ResidentKey, value: Value): boolean {
+    const host = this.#host;
+    if (!host.data.hasHistory || version === this.#clock.timestamp || !host.hasFeature('revisionOrder')) return false;
+    // A cross-partition transaction brings a copy.
+    if (old instanceof PackedCollection && value instanceof PackedCollection)
+      return old.type === value.type && old.state === value.state && old.body === value.body;
+    return old === value;
   }
 
   /** The key is about to change. */
@@ -246,12 +257,24 @@ export class KeyChanges {
     this.#residents.tombstones.add(resident);
   }
 
-  flush(namespace: Namespace | 'all'): void {
-    // If these records were written later, they would hide what is set after the flush.
+  /** Further changes of the evaluation are versions of their own, with this timestamp. */
+  continueAt(timestamp: Timestamp): void {
+    this.#saveUnsaved();
+    this.#clock.step();
+    this.#clock.commitAt(timestamp);
+  }
+
+  #saveUnsaved(): void {
     for (const resident of this.unsaved.keys) {
+      if (resident.unsaved === null) continue;
       this.undoLog.remember(resident);
       this.unsaved.save(resident);
     }
+  }
+
+  flush(namespace: Namespace | 'all'): void {
+    // If these records were written later, they would hide what is set after the flush.
+    this.#saveUnsaved();
     const { timestamp } = this.#clock;
     this.#batch.flush(namespace === 'all' ? ALL_DATABASES : namespace, timestamp);
     this.#context.sweeper.prioritize(this.#host.clock.monotonicMs());

@@ -134,6 +134,7 @@ export class KeyReads {
    */
   promise(at: Timestamp, isNamed = false): void {
     if (this.#clock.promise(at, isNamed)) this.observeAll();
+    this.#clock.mustNotLagBehind(at);
   }
 
   /** Index of the entry after which LevelDB holds everything evaluated so far that was committed at or below `at`. */

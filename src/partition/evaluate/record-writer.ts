@@ -18,7 +18,7 @@ import {
   writeElementKey,
   writeRecordKey,
 } from '../../storage/data/keys.ts';
-import { markHistoryStart, SEAL_BYTES } from '../../storage/data/records.ts';
+import { markExpiryOnly, markHistoryStart, SEAL_BYTES } from '../../storage/data/records.ts';
 import { changedPages, encodedSize, encodeKeyRecordInto, hasPages, type PageChange } from '../../values/codec.ts';
 import { fieldExpiryOf, storedPayload } from '../../values/collections/field-ttl.ts';
 import { orderKeyIn } from '../../values/collections/stored-order.ts';
@@ -61,6 +61,7 @@ export interface KeyPut extends KeyTarget {
   readonly isReplacedUnknown: boolean;
   /** Point-in-time reads find no earlier version. */
   readonly forgetsPast: boolean;
+  readonly isExpiryOnly?: boolean;
 }
 
 export function putKeyRecords(batch: Batch, put: KeyPut): void {
@@ -72,6 +73,7 @@ export function putKeyRecords(batch: Batch, put: KeyPut): void {
   const end = encodeKeyRecordInto(buffer, sealAt + SEAL_BYTES, put);
   putU64(buffer, sealAt + 4, timestamp);
   if (put.forgetsPast) markHistoryStart(buffer, sealAt);
+  else if (put.isExpiryOnly === true) markExpiryOnly(buffer, sealAt);
   putU32(buffer, sealAt, crc32Between(buffer, sealAt + 4, end, crc32Between(buffer, offset, sealAt)));
   if (hasPages(value) || hasPages(put.old)) {
     writePages(batch, put, { key: encodeRecordKey(put.slot, put.namespace, put.key), old: put.old, value });

@@ -12,7 +12,6 @@ import type { Timestamp } from '../../base/ids.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { SMALL_BYTES_MAX } from '../../values/collections/packed.ts';
 import { COLLECTIONS } from '../../values/collections/types.ts';
-import type { Value } from '../../values/value.ts';
 import type { Batch } from './batch.ts';
 import type { EvaluationContext, EvaluationHost } from './evaluation-context.ts';
 import { deleteKeyRecords, putKeyRecords } from './record-writer.ts';
@@ -86,17 +85,19 @@ export class UnsavedKeys {
   }
 
   /** The record of the key is written later. The second argument is its state before the change. */
-  defer(resident: ResidentKey, { value, version }: SavedKey): void {
-    if (resident.unsaved !== null) return;
-    resident.unsaved = { value, version };
+  defer(resident: ResidentKey, { value, version }: SavedKey, isExpiryOnly = false): void {
+    const { unsaved } = resident;
+    if (unsaved?.isExpiryOnly === true) resident.unsaved = { ...unsaved, isExpiryOnly };
+    if (unsaved !== null) return;
+    resident.unsaved = { value, version, isExpiryOnly };
     this.#unsaved.push(resident);
   }
 
   /** Writes the record of a key that has just changed. `before` is its state before the change. */
-  saveNow(resident: ResidentKey, before: SavedKey, forgetsPast: boolean): void {
-    const { value, version } = resident.unsaved ?? before;
+  saveNow(resident: ResidentKey, before: SavedKey, forgetsPast: boolean, isExpiryOnly: boolean): void {
+    const saved = resident.unsaved ?? before;
     resident.unsaved = null;
-    this.#putRecords(resident, value, version, forgetsPast);
+    this.#putRecords(resident, saved, forgetsPast, isExpiryOnly);
   }
 
   /** Deletes the record of a key that is about to be deleted. */
@@ -118,11 +119,16 @@ export class UnsavedKeys {
     const { unsaved } = resident;
     if (unsaved === null) return;
     resident.unsaved = null;
-    this.#putRecords(resident, unsaved.value, unsaved.version);
+    this.#putRecords(resident, unsaved, false, unsaved.isExpiryOnly === true);
   }
 
-  /** `old` and `version`: the value and the version in the record that the new one replaces. */
-  #putRecords(resident: ResidentKey, old: Value | undefined, version: Timestamp, forgetsPast = false): void {
+  /** The second argument is the record that the new one replaces. */
+  #putRecords(
+    resident: ResidentKey,
+    { value: old, version }: SavedKey,
+    forgetsPast: boolean,
+    isExpiryOnly: boolean,
+  ): void {
     const { namespace, key, value, expiresAtMs } = resident;
     assert(value !== undefined, 'a key that is absent has no record');
     putKeyRecords(this.#batch, {
@@ -138,6 +144,7 @@ export class UnsavedKeys {
       replaces: old === undefined ? this.#namespaces.flushedAt(namespace) : version,
       isReplacedUnknown: old === undefined,
       forgetsPast,
+      isExpiryOnly,
     });
   }
 }

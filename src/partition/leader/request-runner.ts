@@ -33,6 +33,7 @@ import type { PendingAnswers } from './pending-answers.ts';
 import type { Renewals } from './locks/renewals.ts';
 import type { Scheduler } from './scheduler.ts';
 import { TOO_MANY_WAITING, type WaitTable } from './waiting/wait-table.ts';
+import { OrderedWrites } from './flow/ordered-writes.ts';
 
 const SCRIPT_LEFT = new ErrorReply(
   'TRYAGAIN the node gave up the leadership of its partition while the script ran longer than lua-time-limit; nothing was applied',
@@ -57,11 +58,13 @@ export class RequestRunner {
   readonly #parts: RunnerParts;
   /** Jobs that are known to renew a lock. It saves examining them again after each slice of a slow script. */
   readonly #sparedRenewals = new WeakSet<Job>();
+  readonly #ordered: OrderedWrites;
   #isRunningReady = false;
 
   constructor(host: LeaderHost, parts: RunnerParts) {
     this.#host = host;
     this.#parts = parts;
+    this.#ordered = new OrderedWrites(host, parts.waitTable);
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -74,8 +77,10 @@ export class RequestRunner {
     if (evaluator.isOpen && this.#answerMeanwhile(job)) return;
     this.runReady();
     if (this.#isOver()) job.owner.retry(job);
-    else if (this.#isBusy()) waitTable.defer(job, !waitTable.hasEarlier(job) && this.#parts.renewals.isUrgent(job));
-    else this.#start(job);
+    else if (!this.#ordered.hold(job)) {
+      if (this.#isBusy()) waitTable.defer(job, this.#isUrgent(job));
+      else this.#start(job);
+    }
     // The sender's confirmation of our leadership counts only on arrival. A later evaluation needs a ReadIndex round.
     job.supporter = 0;
     this.runReady();
@@ -110,6 +115,10 @@ export class RequestRunner {
   /** True if new requests must wait for a later slice. */
   #isBusy(): boolean {
     return this.#parts.evaluator.isOpen || this.#parts.scheduler.isUsedUp;
+  }
+
+  #isUrgent(job: Job): boolean {
+    return !this.#parts.waitTable.hasEarlier(job) && this.#parts.renewals.isUrgent(job);
   }
 
   #isOver(): boolean {
@@ -180,10 +189,13 @@ export class RequestRunner {
   /** Continues the open evaluation, and then starts deferred requests while the new slice lasts. */
   nextSlice(): void {
     const { evaluator, scheduler } = this.#parts;
+    this.#ordered.release(this.#schedule);
     if (evaluator.open !== null) this.#continue(evaluator.open);
     this.runReady();
     if (!evaluator.isOpen) scheduler.nextSlice(this.#startDeferred);
   }
+
+  readonly #schedule = (job: Job): void => this.#parts.waitTable.schedule(job, this.#isUrgent(job));
 
   readonly #startDeferred = (job: Job): boolean => {
     this.#takeUp(job);

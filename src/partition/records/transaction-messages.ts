@@ -204,6 +204,8 @@ export const COMMIT_REQUEST = s.struct({
   intent: INTENT,
   /** The answers to forwarded requests, which the anchor logs with the decision. Needs `forwardedTransactions`. */
   answers: s.trailing(RECORDED_ANSWERS),
+  /** The greatest `earlierBy` of the writes in all partitions. */
+  earlierByMax: s.trailing(s.u32),
 });
 export type CommitRequest = s.Infer<typeof COMMIT_REQUEST>;
 

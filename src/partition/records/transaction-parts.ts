@@ -63,6 +63,7 @@ const FORGETS_PAST = 2;
 const IS_NAMED = 4;
 const HAS_ELEMENTS = 8;
 const IS_STAGED = 16;
+const IS_EARLIER = 32;
 
 export interface FetchedObject {
   /** For an absent key: the time of its deletion, or a later one. */
@@ -143,33 +144,40 @@ export interface KeyWrite extends KeyName {
   readonly elements?: ElementChanges;
   /** The key gets a large collection that was staged, and of which `object` has the head. */
   readonly isStaged?: true;
+  /** Its revision is this much below the commit timestamp (txn/batch/member-writes.ts). Needs `revisionOrder`. */
+  readonly earlierBy?: number;
 }
 
-/** The flags that a write may have besides FORGETS_PAST. */
+/** The flags that a write may have besides FORGETS_PAST and IS_EARLIER. */
 const WRITE_KINDS = [0, HAS_OBJECT, HAS_OBJECT | HAS_ELEMENTS, HAS_OBJECT | IS_STAGED];
+
+const EARLIER_BY = s.range(s.u32, 1, 0xffff_ffff);
 
 export const KEY_WRITE: s.Schema<KeyWrite> = {
   write(writer, write) {
-    const { object, elements, forgetsPast = false, isStaged = false } = write;
+    const { object, elements, forgetsPast = false, isStaged = false, earlierBy = 0 } = write;
     KEY_NAME.write(writer, write);
     writer.u8(
       (object === null ? 0 : HAS_OBJECT) |
         (forgetsPast ? FORGETS_PAST : 0) |
         (elements === undefined ? 0 : HAS_ELEMENTS) |
-        (isStaged ? IS_STAGED : 0),
+        (isStaged ? IS_STAGED : 0) |
+        (earlierBy === 0 ? 0 : IS_EARLIER),
     );
     if (object !== null) BLOB.write(writer, object);
     if (elements !== undefined) ELEMENT_CHANGES.write(writer, elements);
+    if (earlierBy !== 0) EARLIER_BY.write(writer, earlierBy);
   },
   read(reader) {
     const { namespace, key } = KEY_NAME.read(reader);
     const flags = reader.u8();
-    if (!WRITE_KINDS.includes(flags & ~FORGETS_PAST)) s.refuse('a change contradicts itself');
+    if (!WRITE_KINDS.includes(flags & ~(FORGETS_PAST | IS_EARLIER))) s.refuse('a change contradicts itself');
     const object = (flags & HAS_OBJECT) === 0 ? null : BLOB.read(reader);
     if ((flags & ~HAS_OBJECT) === 0) return { namespace, key, object };
     const elements = (flags & HAS_ELEMENTS) === 0 ? null : { elements: ELEMENT_CHANGES.read(reader) };
     const staged = (flags & IS_STAGED) === 0 ? null : { isStaged: true as const };
     const forgets = (flags & FORGETS_PAST) === 0 ? null : { forgetsPast: true as const };
-    return { namespace, key, object, ...elements, ...staged, ...forgets };
+    const earlier = (flags & IS_EARLIER) === 0 ? null : { earlierBy: EARLIER_BY.read(reader) };
+    return { namespace, key, object, ...elements, ...staged, ...forgets, ...earlier };
   },
 };

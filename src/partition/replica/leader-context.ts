@@ -57,6 +57,7 @@ export class LeaderContext implements LeadingReplica {
   readonly data: DataStore;
   readonly budget: NodeServices['budget'];
   readonly dataLimit: NodeServices['dataLimit'];
+  readonly order: NodeServices['order'];
   readonly keyspaceStats: NodeServices['keyspaceStats'];
   readonly redlockDetector: NodeServices['redlockDetector'];
   readonly eventDemand: NodeServices['eventDemand'];
@@ -93,6 +94,7 @@ export class LeaderContext implements LeadingReplica {
     this.data = services.data;
     this.budget = services.budget;
     this.dataLimit = options.group === METADATA_GROUP ? undefined : services.dataLimit;
+    this.order = options.group === METADATA_GROUP ? undefined : services.order;
     this.keyspaceStats = services.keyspaceStats;
     this.redlockDetector = services.redlockDetector;
     this.eventDemand = services.eventDemand;

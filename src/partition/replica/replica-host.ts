@@ -24,6 +24,7 @@ import type { LogBudget } from '../leader/flow/log-budget.ts';
 import type { ClusterDisks } from './replica-disk.ts';
 import type { ReplicaMinimum } from './replica-minimum.ts';
 import type { CommandFeature } from '../../commands/framework/features.ts';
+import type { RevisionOrder } from '../revision-order.ts';
 
 /** What all replicas of a node share. */
 export interface NodeServices {
@@ -38,6 +39,8 @@ export interface NodeServices {
   readonly dataLimit?: NodeDataLimit | undefined;
   /** As `disks`. */
   readonly flow?: WriteFlow | undefined;
+  /** As `disks`. */
+  readonly order?: RevisionOrder | undefined;
   readonly budget: MemoryBudget;
   readonly logBudget: LogBudget;
   readonly applyPace: ApplyPace;

@@ -36,6 +36,7 @@ import { Quiescence } from './quiescence.ts';
 import { ReplicaDisk } from './replica-disk.ts';
 import type { ReplicaHost, ReplicaOptions } from './replica-host.ts';
 import { ReplicaRequests } from './replica-requests.ts';
+import { CommitGate } from './commit-gate.ts';
 
 /** Data of the entry with which a leader begins its term. */
 const NO_DATA = new Uint8Array(0);
@@ -68,6 +69,7 @@ export class Replica {
   isMuted = false;
   readonly #host: ReplicaHost<Replica>;
   readonly #options: ReplicaOptions;
+  readonly #gate: CommitGate | undefined;
   /** True if this replica started without its log and votes (raft/amnesia.ts) and has not yet recovered them. */
   #isAmnesiac: boolean;
 
@@ -108,7 +110,7 @@ export class Replica {
     this.commits = commits;
     this.window = window;
     this.replacement = replacement;
-    this.leadership = new LeaderContext(host, options, {
+    const { leadership, order } = new LeaderContext(host, options, {
       ...parts,
       replacement,
       quiescence,
@@ -118,7 +120,9 @@ export class Replica {
       servingChanged: (isServing) => {
         host.servingChanged(this, isServing);
       },
-    }).leadership;
+    });
+    this.leadership = leadership;
+    this.#gate = order && new CommitGate(core, order, wake);
     this.requests = new ReplicaRequests(this.leadership, quiescence);
 
     reader.onDamage = (error) => {
@@ -290,6 +294,7 @@ export class Replica {
     // An open batch knows its index, so no other entry may come before it. It may look empty while it has changes that
     // are not encoded yet.
     if (isBatchClosed) this.#proposeOwn();
+    this.#gate?.update();
     this.leadership.maybeTellCommit();
     if (!this.core.hasReady()) return null;
     this.quiescence.end();

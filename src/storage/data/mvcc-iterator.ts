@@ -21,7 +21,7 @@ import { compareBytes, equalBytes } from '../../base/bytes.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import { READ_BYTES_MAX } from './key-value-store.ts';
 import { afterRecord, encodeVersionKey, isHistoryStart, recordKeyLength, versionOf } from './keys.ts';
-import { isTombstone, openRecord, SEAL_BYTES } from './records.ts';
+import { isTombstone, openRecord, SEAL_BYTES, isExpiryOnly } from './records.ts';
 import type { Selector } from './selectors.ts';
 import type { RawRecord, RecordIterator, RecordRange, RecordSource } from './types.ts';
 import { checkRawRecord, HistoryGone, openHistoryStart } from './versions.ts';
@@ -79,6 +79,7 @@ export interface Version {
   /** Only within an interval. The payload is empty then. */
   readonly isDeletion: boolean;
   readonly payload: Uint8Array;
+  readonly isExpiryOnly?: boolean;
   /** Only within an interval: the version before this one, if the record has any. */
   replaced: Version | null;
 }
@@ -224,7 +225,8 @@ export class MvccIterator implements VersionPages {
     // This also drops the copy of the newest version.
     this.#upTo = timestamp - 1;
     const isDeletion = isTombstone(sealed);
-    const version = { key, timestamp, isDeletion, payload: sealed.subarray(SEAL_BYTES), replaced: null };
+    const payload = sealed.subarray(SEAL_BYTES);
+    const version = { key, timestamp, isDeletion, payload, isExpiryOnly: isExpiryOnly(sealed), replaced: null };
     this.#release(version);
     if (timestamp > after) {
       this.#waiting = version;

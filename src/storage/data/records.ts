@@ -8,7 +8,8 @@
  *     crc32      u32   over the record key, then everything that follows here
  *     timestamp  u56   commit timestamp
  *     flags      u8    0: a value; TOMBSTONE: the record was deleted at this timestamp (only as an older version);
- *                      STARTS_HISTORY: a value; historical reads cannot see earlier versions
+ *                      STARTS_HISTORY: a value; historical reads cannot see earlier versions;
+ *                      EXPIRY_ONLY: a value that equals the version before, apart from its expiry (format 9)
  *     payload    …
  *
  * All numbers are little-endian: timestamp and flags are one u64 whose top byte, which no timestamp uses, holds the
@@ -30,6 +31,7 @@ export const SEAL_BYTES = 12;
 const FLAGS_AT = 11;
 const TOMBSTONE = 1;
 const STARTS_HISTORY = 2;
+const EXPIRY_ONLY = 4;
 const TWO_32 = 0x1_0000_0000;
 const EMPTY = new Uint8Array(0);
 
@@ -58,6 +60,15 @@ export function sealHistoryStart(key: Uint8Array, timestamp: Timestamp, payload:
 /** True if earlier versions of a sealed record are not kept; the seal is not checked. */
 export function startsHistory(sealed: Uint8Array): boolean {
   return sealed[FLAGS_AT] === STARTS_HISTORY;
+}
+
+/** Marks a sealed record whose checksum is not computed yet. */
+export function markExpiryOnly(sealed: Uint8Array, sealAt: number): void {
+  sealed[sealAt + FLAGS_AT] = EXPIRY_ONLY;
+}
+
+export function isExpiryOnly(sealed: Uint8Array): boolean {
+  return sealed[FLAGS_AT] === EXPIRY_ONLY;
 }
 
 /** The version that marks a deletion. */
@@ -106,7 +117,8 @@ export function openVersion(key: Uint8Array, sealed: Uint8Array): OpenedRecord |
     throw damagedRecord(key, 'its checksum does not fit');
   const flags = sealed[FLAGS_AT];
   if (flags === TOMBSTONE && sealed.length === SEAL_BYTES) return undefined;
-  if (flags !== 0 && flags !== STARTS_HISTORY) throw damagedRecord(key, `its flags are ${String(flags)}`);
+  if (flags !== 0 && flags !== STARTS_HISTORY && flags !== EXPIRY_ONLY)
+    throw damagedRecord(key, `its flags are ${String(flags)}`);
   return { timestamp: sealedTimestamp(sealed), payload: sealed.subarray(SEAL_BYTES) };
 }
 

@@ -48,6 +48,7 @@ import type {
   ScrubLimits,
   SnapshotInstall,
 } from './types.ts';
+import { timestampFromMs } from '../../base/hlc.ts';
 
 /**
  * Checks the owner of the directory, cleans up after a crash, and stores the machine's boot id. Ends the process with
@@ -242,6 +243,10 @@ class KeyValueDataStore implements DataStore {
 
   get keepsHistory(): boolean {
     return this.#history.mode === 'on';
+  }
+
+  beginHistory(wallMs: number): void {
+    this.#history.raiseFloor(timestampFromMs(wallMs) - 1);
   }
 
   setHistory(policy: HistoryPolicy): void {

@@ -215,6 +215,8 @@ export interface DataStore extends RecordSource {
    */
   readonly trimsVersions: boolean;
   readonly changeIndex: ChangeReader;
+  /** The cluster was created at this time, so earlier timestamps belong to the history of another one. */
+  beginHistory(wallMs: number): void;
   /** Switches history on or off, at once or when a running `collect` has ended. */
   setHistory(policy: HistoryPolicy): void;
   /** Resolves when the last policy is in effect for all changes that are applied from then on. */

@@ -24,11 +24,14 @@ import {
   MEMBER_SLICES_MAX,
 } from './limits.ts';
 import type { EvaluatedMember, Member, Outcome } from './member.ts';
+import type { MemberWrites } from './member-writes.ts';
 
 interface Context {
   readonly host: TransactionHost;
   readonly attempt: Attempt;
   readonly access: KeyAccess;
+  /** Null if the members share a revision. */
+  readonly memberWrites: MemberWrites | null;
 }
 
 /**
@@ -36,7 +39,7 @@ interface Context {
  * need another scope. Throws ReplyError.
  */
 export async function evaluateBatch(context: Context, outcomes: Map<Member, Outcome>): Promise<EvaluatedMember[]> {
-  const { host, attempt } = context;
+  const { host, attempt, memberWrites } = context;
   const { view } = attempt;
   const { writes } = view;
   const members = [...outcomes.keys()];
@@ -53,7 +56,7 @@ export async function evaluateBatch(context: Context, outcomes: Map<Member, Outc
       sliceMs = host.clock.monotonicMs();
     }
     const [start, bytesBefore] = [writes.savepoint(), writes.bytes];
-    const versions = host.keepsHistory ? writes.keys().filter(needsOwnRevision) : [];
+    const versions = host.keepsHistory && memberWrites === null ? writes.keys().filter(needsOwnRevision) : [];
     const result = await evaluateMember(context, member, () => members.slice(at));
     const isTooLarge = start > 0 && writes.bytes - bytesBefore > MEMBER_BYTES_MAX;
     const replaced = versions.find(({ namespace, key, written }) => writes.at(namespace, key) !== written);
@@ -68,6 +71,8 @@ export async function evaluateBatch(context: Context, outcomes: Map<Member, Outc
       const { hits, misses, outbox } = view;
       const mayHaveWritten = writes.savepoint() > start;
       evaluated.push(withAnswer({ member, result, mayHaveWritten, publications: outbox.takeAll(), hits, misses }));
+      memberWrites?.take();
+      if (memberWrites?.isClosed === true) break;
     }
   }
   attempt.trace?.lap('evaluate');
@@ -132,8 +137,8 @@ function extendDeadline(host: TransactionHost, { request, sinceMs }: Member, ms:
 }
 
 /**
- * A batch writes one version of each key. History and the change feed show each value of a string and each deletion, so
- * while history is kept, no later member may replace these.
+ * Before cluster version 6, a batch writes one version of each key. History and the change feed show each value of a
+ * string and each deletion, so while history is kept, no later member may replace these.
  */
 function needsOwnRevision({ written: { object } }: WrittenKey): boolean {
   return object === null || !isCollection(object.value);

@@ -36,6 +36,7 @@ import { expectsMore } from './commit-delay.ts';
 import { forwardedOf } from './forwarding.ts';
 import { FOREIGN_LOCK_TIMEOUTS, INDEPENDENT_PREPARE_MS } from './limits.ts';
 import type { EvaluatedMember, Member, Outcome, Result } from './member.ts';
+import { MemberWrites } from './member-writes.ts';
 
 type Outcomes = ReadonlyMap<Member, Outcome>;
 
@@ -133,8 +134,10 @@ export class TransactionBatch {
         attempt.isConfirmed || this.#isContended || this.#members.some(({ request }) => hasScript(request));
       await this.#access.open(this.keys.names, this.#conflicts > 0, willRead);
       const outcomes = new Map<Member, Outcome>(this.#members.map((member) => [member, 'later']));
-      const evaluated = await evaluateBatch({ host, attempt, access: this.#access }, outcomes);
-      const uncertain = await this.#commit(evaluated);
+      const hasOwnRevisions = outcomes.size > 1 && host.keepsHistory && host.hasFeature('revisionOrder');
+      const memberWrites = hasOwnRevisions ? new MemberWrites(attempt.view.writes) : null;
+      const evaluated = await evaluateBatch({ host, attempt, access: this.#access, memberWrites }, outcomes);
+      const uncertain = await this.#commit(evaluated, memberWrites);
       for (const one of evaluated) {
         if (uncertain === null) outcomes.set(one.member, this.#announce(one));
         // A member without writes may have seen changes that were not committed, and can safely run again.
@@ -151,10 +154,11 @@ export class TransactionBatch {
   }
 
   /** Returns the error if the outcome is unknown. Throws ReplyError if nothing was applied. */
-  async #commit(evaluated: readonly EvaluatedMember[]): Promise<ErrorReply | null> {
+  async #commit(evaluated: readonly EvaluatedMember[], memberWrites: MemberWrites | null): Promise<ErrorReply | null> {
     const { host, twoPhase } = this.#tools;
     const attempt = this.#attempt;
-    const { reads, writes, at } = await this.#access.changes();
+    const { reads, writes: merged, at } = await this.#access.changes();
+    const writes = memberWrites?.all(host.order?.stride ?? 1) ?? merged;
     if (attempt.isConfirmed || writes.length === 0) {
       // A request that goes on to wait reveals nothing of what it has read.
       if (evaluated.some(({ result }) => 'reply' in result)) await this.#access.confirm(reads);

@@ -19,6 +19,7 @@ import { CONFLICT, isTransient, isUncertain, outcomeOf } from '../step-replies.t
 import type { Attempt } from './attempt.ts';
 import type { Decisions } from './decisions.ts';
 import { withStagedValue } from './staging.ts';
+import { NO_ORDER } from '../../partition/revision-order.ts';
 
 /** A write of more bytes than this determines which partition is the anchor. */
 const LONG_WRITE_BYTES = 64 * 1024;
@@ -96,9 +97,10 @@ export class Committer {
     // Only a prepared participant can take a timestamp that has passed, so the anchor may have to prepare too.
     attempt.preparing = at === undefined ? others : [...others, anchor];
     const sentMs = this.#nowMs();
-    const prepared = await Promise.all(
-      attempt.preparing.map((group) => this.#prepare(attempt, group, intentOf(group))),
-    );
+    const preparing = attempt.preparing.map((group) => this.#prepare(attempt, group, intentOf(group)));
+    const { order } = this.#host;
+    if (order?.isActive === true) preparing.push(order.learn(attempt.deadlineMs).then(outcomeOfRound));
+    const prepared = await Promise.all(preparing);
     attempt.trace?.lap('prepare');
     const refusal = prepared.find((outcome) => outcome instanceof ErrorReply || !outcome.isDone);
     if (refusal !== undefined) return this.#abort(attempt, refusal);
@@ -115,8 +117,10 @@ export class Committer {
     const commitMark = this.#host.leaders.newMark();
     const settled = this.#decisions.takeSettled(anchor);
     const answers = forwarded === undefined ? null : { answers: forwarded.answers };
+    const earlierByMax = writes[0]?.earlierBy ?? 0;
+    const revisions = earlierByMax === 0 ? null : { answers: [], earlierByMax };
     const timestampMin = at ?? preparedAt;
-    const request = { timestampMin, participants: others, settled, intent: intentOf(anchor), ...answers };
+    const request = { timestampMin, participants: others, settled, intent: intentOf(anchor), ...revisions, ...answers };
     const decided = await this.#stepOnce(anchor, commitSpec, request, attempt, commitMark);
     attempt.trace?.lap('commit');
     if (decided instanceof ErrorReply || !decided.isDone) {
@@ -198,6 +202,11 @@ export class Committer {
   ): Promise<Outcome | ErrorReply> {
     return outcomeOf(await this.#host.leaders.step(group, step, request, { deadlineMs, mark }));
   }
+}
+
+/** The commit timestamp must be above the result of the round, as it must be above that of each preparation. */
+function outcomeOfRound(timestamp: Timestamp | null): Outcome | ErrorReply {
+  return timestamp === null ? tryAgain(NO_ORDER) : { isDone: true, timestamp };
 }
 
 /** True if the attempt has read from another leader of the anchor than the one that took the requests. */

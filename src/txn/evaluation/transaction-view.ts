@@ -34,11 +34,13 @@ export class TransactionView extends Overlay<FetchedKeys> {
   chosenRevision: Timestamp | undefined = undefined;
   /** Is told of each command that has run, also within a script. The words are valid only during the call. */
   onCommand: ((name: string, argv: readonly Buffer[], database: Namespace) => void) | null = null;
+  readonly #order: TransactionHost['order'];
   /** Null unless the request is combined. */
   #filled: FilledKeys | null = null;
 
   constructor(node: TransactionHost, source = new FetchedKeys(node), writes?: WriteSet) {
     super(source, writes);
+    this.#order = node.order;
     this.remote = new RemoteCalls(source, this.writes, node.partitions);
   }
 
@@ -117,13 +119,14 @@ export class TransactionView extends Overlay<FetchedKeys> {
     this.#mustBeAlone();
     if (this.prepareBudgetMs === 0) return 0;
     const { source } = this;
-    this.chosenRevision ??= timestampFromMs(
-      Math.max(source.nowMs, msOfTimestamp(source.settled)) + this.prepareBudgetMs,
-    );
+    const order = this.#order?.isActive === true ? this.#order : undefined;
+    const latest = Math.max(source.settled, order?.highest ?? 0);
+    const atMs = Math.max(source.nowMs, msOfTimestamp(latest)) + this.prepareBudgetMs;
+    this.chosenRevision ??= order?.choose(atMs) ?? timestampFromMs(atMs);
     return this.chosenRevision;
   }
 
-  /** Requests that share a commit also share its revision, and no history has the changes of the earlier ones. */
+  /** A shared commit chooses its revisions only at the end, and no history has the changes of the earlier ones. */
   #mustBeAlone(): void {
     if (this.#filled !== null) this.abort(NOT_COMBINED);
     if (this.isShared) throw new ScopeNeeded('alone');

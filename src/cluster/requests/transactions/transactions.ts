@@ -26,6 +26,7 @@ interface TransactionsOptions
     AbandonedTransactionsHost,
     Routing {
   readonly budget: { readonly heldBytesMax: number };
+  readonly order?: TransactionHost['order'];
   readonly keepsHistory: () => boolean;
   readonly topology: LiveTopology;
   readonly version: { has(feature: Feature): boolean };
@@ -92,6 +93,7 @@ function createHost(options: TransactionsOptions, leaders: Leaders, blocked: Blo
     get keepsHistory() {
       return options.keepsHistory();
     },
+    order: options.order,
     hasFeature: (feature) => options.version.has(feature),
     partitions: partitionsOf(options),
     leaders,

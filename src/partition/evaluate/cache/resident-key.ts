@@ -15,6 +15,8 @@ import type { KeyLock } from '../../records/key-locks.ts';
 export interface SavedKey {
   readonly value: Value | undefined;
   readonly version: Timestamp;
+  /** True if nothing but the expiry has changed since. */
+  readonly isExpiryOnly?: boolean;
 }
 
 export class ResidentKey {

@@ -46,7 +46,8 @@ export const pageAtSpec = spec('%PASTPAGE', 'readonly', PAGE_AT, (view, { at, na
 export const closeSpec = spec('%CLOSE', 'readonly', timestamp, (view, at) => {
   // Without history, several changes of a collection may be merged into one version.
   if (!pastOf(view).isKept && view.changes.holds.floor === 0) throw new ReplyError(NO_HISTORY);
-  view.clock.promise(at);
+  // A client must be able to resume from the answer.
+  view.clock.promise(Math.max(at, pastOf(view).floor));
   view.reads.observeEvaluated();
   return Math.min(view.clock.logged, view.participants.locks.preparedFloor);
 });

@@ -144,6 +144,12 @@ export const waitsSpec = spec('%TXWAITS', 'readonly', constant(null), (view) => 
   return encode(LOCK_WAITS, [...view.participants.locks.waits()]);
 });
 
+/**
+ * Answers with the highest timestamp that this leader has assigned. It is a step, so that it does not wait for a
+ * transaction whose commit waits for this answer (cluster/order/cluster-order.ts).
+ */
+export const highestSpec = spec('%TXHIGHEST', 'readonly', constant(null), (view) => view.clock.last);
+
 /** Reads committed objects of keys without locking them. */
 export const readSpec = spec('%TXGET', 'readonly', KEY_NAMES, (view, keys) => {
   view.participants.passExclusiveHolder();
@@ -246,6 +252,7 @@ function* commit(view: EvaluationView, request: CommitRequest, bytes: number): I
   const participant = present?.isPrepared === true ? present : yield* admit(view, intent, bytes);
   if (participant === null) return REFUSED;
   view.clock.advance(request.timestampMin);
+  if (request.earlierByMax !== undefined) view.clock.skip(request.earlierByMax);
   parts.own = participant;
   const timestamp = participant.isPrepared ? request.timestampMin : view.timestamp;
   yield* participant.intent === null ? apply(view, intent.writes) : applyDecision(view, participant.intent, timestamp);
@@ -335,6 +342,7 @@ export const participantSpecs: readonly DataCommand[] = [
   forwardSpec,
   partsSpec,
   waitsSpec,
+  highestSpec,
 ];
 
 // ---------------------------------------------------------------------------------------------------------------

@@ -132,8 +132,15 @@ export function mustBeWritable(writes: readonly KeyWrite[]): void {
 
 export function* apply(view: EvaluationView, writes: readonly KeyWrite[]): InSteps<void> {
   const isStepDue = everyFew();
-  for (const { namespace, key, object, elements, isStaged, forgetsPast = false } of applyFlushes(view, writes)) {
+  let presentlyEarlierBy = 0;
+  const moveTo = (earlierBy: number): void => {
+    if (earlierBy !== presentlyEarlierBy) view.changes.continueAt(view.timestamp + presentlyEarlierBy - earlierBy);
+    presentlyEarlierBy = earlierBy;
+  };
+  for (const write of applyFlushes(view, writes)) {
+    const { namespace, key, object, elements, isStaged, forgetsPast = false } = write;
     if (isStepDue()) yield;
+    moveTo(write.earlierBy ?? 0);
     const options = { forgetsPast, lockMark: object?.lockMark };
     if (namespace === TRANSACTION_NAMESPACE)
       applySwap(view, mustExist(partitionWideChangeOf(key), 'what is written there was looked at'));
@@ -150,6 +157,7 @@ export function* apply(view: EvaluationView, writes: readonly KeyWrite[]): InSte
       view.erase(namespace, key);
     }
   }
+  moveTo(0);
 }
 
 /**
@@ -191,9 +199,10 @@ function* applyElements(
   { value: head, expiresAtMs, lockMark }: ValueBlob,
   elements: ElementChanges,
 ): InSteps<void> {
-  if (!(view.reads.newest(namespace, key).value instanceof LargeCollection && head instanceof LargeCollection))
+  const collection = view.reads.resident(namespace, key)?.value;
+  if (!(collection instanceof LargeCollection && head instanceof LargeCollection))
     throw new ReplyError(stepMalformed('it changes elements of what is no large collection'));
-  const collection = view.setElementState(namespace, key, head.state);
+  if (head.state !== collection.state) view.setElementState(namespace, key, head.state);
   const isStepDue = everyFew();
   for (const [name, payload] of elements) {
     if (isStepDue()) yield;

@@ -114,9 +114,18 @@ export class WaitTable {
 
   /** The job starts in a later slice, or is refused if too many do. */
   defer(job: Job, isUrgent = false): void {
+    this.hold(job, TIMED_OUT);
+    this.schedule(job, isUrgent);
+  }
+
+  /** The job does not start before `schedule`. If its deadline passes first, it is refused for this reason. */
+  hold(job: Job, reason: string): void {
     job.enter('deferred');
+    this.#refuseIfLate(job, job.refusal(reason));
+  }
+
+  schedule(job: Job, isUrgent: boolean): void {
     if (!this.#parts.scheduler.defer(job, isUrgent)) this.refuse(job, job.refusal(TOO_MANY_WAITING));
-    else this.#refuseIfLate(job, job.refusal(TIMED_OUT));
   }
 
   /** The job starts when the earlier requests of its session have left the table. */

@@ -7,7 +7,7 @@
  */
 import type { Timestamp } from '../../../base/ids.ts';
 import { decodeRecordKey, isKeyRecord } from '../../../storage/data/keys.ts';
-import { SEAL_BYTES } from '../../../storage/data/records.ts';
+import { isExpiryOnly, SEAL_BYTES } from '../../../storage/data/records.ts';
 import type { RecordChange } from '../../../storage/data/types.ts';
 import { DATABASE_COUNT } from '../../../values/value.ts';
 import type { SwapChange } from '../databases.ts';
@@ -24,7 +24,7 @@ export interface NamedChange {
   readonly kind: 'set' | 'deleted';
   readonly database: number;
   readonly key: string;
-  /** A number of VALUE_TYPES; absent: the key was deleted. */
+  /** See `typeOfChange`; absent: the key was deleted. */
   readonly type?: number;
   readonly timestamp: Timestamp;
   /** The client that alone has changed the key, as `WriteMark.authorAt` numbers it; absent = unknown. */
@@ -37,6 +37,21 @@ export type KeyChange =
   /** FLUSHDB; FLUSHALL if `database` is null. */
   | { readonly kind: 'flushed'; readonly database: number | null; readonly timestamp: Timestamp }
   | { readonly kind: 'swapped'; readonly database: number; readonly other: number; readonly timestamp: Timestamp };
+
+const EXPIRY_ONLY = 128;
+
+/** One byte that holds a number of VALUE_TYPES, and says whether only the expiry has changed. */
+export function typeOfChange(valueType: number, hasSameValue: boolean): number {
+  return hasSameValue ? valueType | EXPIRY_ONLY : valueType;
+}
+
+export function valueTypeOf({ type = 0 }: NamedChange): number {
+  return type & ~EXPIRY_ONLY;
+}
+
+export function changesOnlyExpiry({ type = 0 }: NamedChange): boolean {
+  return (type & EXPIRY_ONLY) !== 0;
+}
 
 /** Memory that a change takes. */
 export function bytesOfChange(change: KeyChange): number {
@@ -104,7 +119,8 @@ export class CommittedChanges {
     if (namespace >= DATABASE_COUNT || !isKeyRecord(recordKey)) return null;
     const database = this.#numbers[namespace] ?? namespace;
     if (sealed !== null) {
-      return { kind: 'set', database, key: decodeRecordKey(recordKey).key, type: sealed[SEAL_BYTES] ?? 0, timestamp };
+      const type = typeOfChange(sealed[SEAL_BYTES] ?? 0, isExpiryOnly(sealed));
+      return { kind: 'set', database, key: decodeRecordKey(recordKey).key, type, timestamp };
     }
     if (replaces <= (this.#flushedAt[namespace] ?? 0)) return null;
     return { kind: 'deleted', database, key: decodeRecordKey(recordKey).key, timestamp };

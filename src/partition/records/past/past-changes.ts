@@ -13,6 +13,7 @@ import type { Namespace } from '../../../values/value.ts';
 import { ChangedRecords, type ChangeLists } from '../changes/changed-records.ts';
 import { flushesOf } from '../partition-state.ts';
 import { flushesIn, type PastSource } from './past-source.ts';
+import { typeOfChange } from '../changes/committed-changes.ts';
 
 /** The work for one page. Writing and reading its message takes some milliseconds at most. */
 export const CHANGES_BUDGET: Readonly<Budget> = { entries: 2_000, bytes: 16 * 1024 * 1024 };
@@ -40,7 +41,7 @@ export interface ChangesWanted {
 export interface PastChange {
   readonly key: string;
   readonly timestamp: Timestamp;
-  /** A number of VALUE_TYPES; 0: the key was deleted. */
+  /** See `typeOfChange`; 0: the key was deleted. */
   readonly type: number;
 }
 
@@ -88,8 +89,8 @@ export async function readPastChanges(
   return lists.use({ name, select, after, upTo, slots, changesMax }, read);
 }
 
-function changeOf({ key, timestamp, payload }: Version): PastChange {
-  return { key: decodeRecordKey(key).key, timestamp, type: payload[0] ?? 0 };
+function changeOf({ key, timestamp, payload, isExpiryOnly = false }: Version): PastChange {
+  return { key: decodeRecordKey(key).key, timestamp, type: typeOfChange(payload[0] ?? 0, isExpiryOnly) };
 }
 
 /** True for the deletion of a record that an earlier flush had already made obsolete. */

@@ -2,7 +2,7 @@
  * KAHUNA.WATCH: the changes of keys after a revision (cluster/changes/change-feed.ts). It works like a blocking read of
  * a stream: each reply names the revision from which the next request resumes, on any node.
  */
-import type { FeedPage, FeedRequest, KeyChange } from '../../../cluster/api.ts';
+import { type FeedPage, type FeedRequest, type KeyChange, valueTypeOf } from '../../../cluster/api.ts';
 import { isToken } from '../../../commands/framework/args.ts';
 import { after, integer, key, oneOf, optional, text, token } from '../../../commands/framework/grammar.ts';
 import { timeoutMsOf } from '../../../commands/framework/waiting-time.ts';
@@ -21,6 +21,7 @@ import { refusalOf } from '../../access/session-access.ts';
 import { maybeInteger, mustIntegerAt, mustTimeoutAt, textAt, upperAt } from '../../arguments.ts';
 import { sessionCommand } from '../../session/session-command.ts';
 import type { Session } from '../../session/session.ts';
+import { tooEarly } from '../../../commands/framework/features.ts';
 
 const NO_BYTES = Buffer.alloc(0);
 const COUNT_DEFAULT = 100;
@@ -45,6 +46,7 @@ const watch = sessionCommand({
     optional(after('COUNT', integer('count'))),
     optional(after('BLOCK', integer('milliseconds'))),
     optional(token('VALUES')),
+    optional(token('NOTTL')),
   ],
   keysOf: (argv) => (argv.length > 3 && isToken(argv[2] ?? NO_BYTES, 'KEY') ? [3] : []),
   waitMsOf: (argv) => {
@@ -85,11 +87,11 @@ function readArguments(session: Session, argv: readonly Buffer[]): Wanted {
   if (word !== 'KEY' && word !== 'PREFIX') fail(SYNTAX_ERROR);
   let countMax = COUNT_DEFAULT;
   let blockMs = 0;
-  let withValues = false;
+  const flags = new Set<string>();
   for (let i = 4; i < argv.length; i++) {
     const option = upperAt(argv, i);
-    if (option === 'VALUES') {
-      withValues = true;
+    if (option === 'VALUES' || option === 'NOTTL') {
+      flags.add(option);
       continue;
     }
     i++;
@@ -103,7 +105,10 @@ function readArguments(session: Session, argv: readonly Buffer[]): Wanted {
   }
   const filter = { isPrefix: word === 'PREFIX', text: textAt(argv, 3) };
   const after = from === '$' ? null : revision;
-  return { request: { database: session.database, filter, after, countMax }, blockMs, withValues };
+  const omitsExpiry = flags.has('NOTTL');
+  if (omitsExpiry && !session.context.cluster.hasFeature('revisionOrder')) fail(tooEarly('KAHUNA.WATCH'));
+  const request = { database: session.database, filter, after, countMax, omitsExpiry };
+  return { request, blockMs, withValues: flags.has('VALUES') };
 }
 
 /** One wait of one session, which holds it in `replicaWait` meanwhile. */
@@ -148,8 +153,7 @@ class Watch {
     for (;;) {
       const leftMs = Math.max(0, deadlineMs - clock.monotonicMs());
       const page = await this.#ask(Math.min(leftMs, ROUND_MS));
-      const isDue = page.changes.length > 0 || clock.monotonicMs() >= deadlineMs;
-      if (isDue || this.#isOver || this.#session.isClosed) return page;
+      if (page.changes.length > 0 || leftMs === 0 || this.#isOver || this.#session.isClosed) return page;
       this.#after = page.upTo;
     }
   }
@@ -161,7 +165,7 @@ class Watch {
 
 /** Revision, key, and type or what else has happened. */
 function shown(change: KeyChange): readonly Reply[] {
-  if (change.kind === 'set') return [change.timestamp, change.key, TYPES[change.type ?? 0] ?? 'unknown'];
+  if (change.kind === 'set') return [change.timestamp, change.key, TYPES[valueTypeOf(change)] ?? 'unknown'];
   if (change.kind === 'deleted') return [change.timestamp, change.key, 'none'];
   return [change.timestamp, null, change.kind];
 }
