@@ -45,6 +45,11 @@ const STEPS: readonly Step[] = [
     program: 'faults/chaos/run.ts',
     args: ['--scenario', 'upgrade', '--partitions', '4', '--seed', '1'],
   },
+  {
+    name: 'order',
+    program: 'faults/chaos/run.ts',
+    args: ['--scenario', 'order', '--partitions', '8', '--clients', '3', '--seed', '1'],
+  },
   { name: 'kill', program: 'faults/chaos/run.ts', args: ['--scenario', 'kill', '--partitions', '4', '--seed', '1'] },
   {
     name: 'chaos',

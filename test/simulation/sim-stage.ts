@@ -31,6 +31,7 @@ export function createSimStage(world: World, workload: WorkloadName, home: strin
     // A replica that moves is on two nodes for a while.
     replicaCount: movesReplicas(profile) ? machines.length : Math.min(profile.replicationFactor, machines.length),
     history: profile,
+    ordersRevisions: profile.retentionMs > 0 && !profile.faults.includes('upgrade'),
     random: world.random,
     get nowMs() {
       return scheduler.nowMs;

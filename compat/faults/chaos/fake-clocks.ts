@@ -1,8 +1,8 @@
 /**
- * Wrong clocks: nodes run under libfaketime, which reads the time to show from a file. There are two kinds, since one
- * process cannot have both:
+ * Wrong clocks: nodes run under libfaketime, which reads the time to show from a file. A process has one of these kinds:
  *
  * - steps: the wall clock is set while the node runs, its monotonic clock is correct;
+ * - skewed: the wall clock of each node is three seconds ahead of that of the node before, from its start on;
  * - rates: both clocks of a node run too fast or too slow from its start on, each node by another amount.
  */
 import { writeFileSync } from 'node:fs';
@@ -12,7 +12,7 @@ import { RespClient } from '../../harness/client.ts';
 import type { KahunaNode, NodeSpecials } from '../../harness/kahuna.ts';
 import { itemsOf, textOf } from '../../harness/resp.ts';
 
-export type ClockKind = 'steps' | 'rates';
+export type ClockKind = 'steps' | 'skewed' | 'rates';
 
 /** Interval at which the library reads its file, in seconds. */
 const CACHE_SECONDS = 1;
@@ -31,13 +31,13 @@ export class FakeClocks {
   specialsOf(name: string, folder: string, rate: number): NodeSpecials {
     const file = join(folder, `${name}.clock`);
     this.#files.set(name, file);
-    this.#write(name, this.kind === 'rates' ? `+0 x${rate.toFixed(4)}` : '+0');
+    this.#write(name, { rates: `+0 x${rate.toFixed(4)}`, skewed: `+${3 * this.#files.size}`, steps: '+0' }[this.kind]);
     return {
       env: {
         LD_PRELOAD: this.#library,
         FAKETIME_TIMESTAMP_FILE: file,
         FAKETIME_CACHE_DURATION: String(CACHE_SECONDS),
-        ...(this.kind === 'steps' ? { FAKETIME_DONT_FAKE_MONOTONIC: '1' } : {}),
+        ...(this.kind !== 'rates' ? { FAKETIME_DONT_FAKE_MONOTONIC: '1' } : {}),
       },
     };
   }

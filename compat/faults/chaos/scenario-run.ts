@@ -233,6 +233,7 @@ async function runOn(cluster: KahunaCluster, setup: Prepared): Promise<RunResult
     timeline,
     replicaCount: scenario.nodes,
     hasLastRelease: scenario.isUpgrade === true,
+    ordersRevisions: setup.args.includes('--version-retention') && scenario.isUpgrade !== true,
     clocks: { drift: clocks?.kind === 'rates' ? RATE_MAX : 0, areSteppedByFaults: clocks?.kind === 'steps' },
   });
   const logs = new NodeLogs(cluster.nodes, timeline);

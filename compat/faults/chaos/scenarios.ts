@@ -114,6 +114,14 @@ export const SCENARIOS: readonly Scenario[] = [
     args: ['--max-data-size', String(DATA_BYTES_MAX), '--maxmemory-policy', 'allkeys-lru'],
   },
   {
+    name: 'order',
+    ...WITH_SPLITS,
+    faults: [...WITH_SPLITS.faults, 'kill-each', 'kill-all'],
+    clocks: 'skewed',
+    untimedWorkloads: ['feed'],
+    args: ['--version-retention', '1h'],
+  },
+  {
     name: 'upgrade',
     nodes: 3,
     faults: ['upgrade'],

@@ -18,6 +18,7 @@ export interface ChaosStageSetup {
   readonly timeline: Timeline;
   readonly replicaCount: number;
   readonly hasLastRelease: boolean;
+  readonly ordersRevisions: boolean;
   /** Bounds on the difference between clocks in this scenario, beyond the usual difference of any machines. */
   readonly clocks: ClockBounds;
 }
@@ -46,6 +47,7 @@ export class ChaosStage implements Stage {
   readonly nodeCount: number;
   readonly replicaCount: number;
   readonly hasLastRelease: boolean;
+  readonly ordersRevisions: boolean;
   readonly random: SeededRandom;
   /** Evidence, by name. */
   readonly marks = new Map<string, number>();
@@ -60,6 +62,7 @@ export class ChaosStage implements Stage {
     this.pacing = new Pacing(setup.timeline);
     this.nodeCount = setup.endpoints.length;
     this.replicaCount = setup.replicaCount;
+    this.ordersRevisions = setup.ordersRevisions;
     this.hasLastRelease = setup.hasLastRelease;
     this.random = new SeededRandom(setup.seed);
   }

@@ -3,7 +3,8 @@
  *
  * Rules: revisions rise over the pages of a watcher, and no change comes twice; watchers have seen the same changes
  * wherever their revisions overlap; a watcher has every acknowledged write since its beginning, with the revision that the
- * writer was told; what a write has set together arrives together; what was not applied never arrives.
+ * writer was told; what a write has set together arrives together; what was not applied never arrives; the keys
+ * of a revision are sorted; and, where that is promised, revisions follow real time.
  */
 import type { OutcomeKind } from './history.ts';
 
@@ -12,6 +13,9 @@ export interface FeedWrite {
   /** The revision, if the writer was told. */
   readonly revision: number | null;
   readonly keys: readonly string[];
+  readonly startMs: number;
+  /** When it was acknowledged, or its value was first read; Infinity if neither has happened. */
+  readonly seenMs: number;
   /** Unique. */
   readonly value: string;
 }
@@ -40,15 +44,27 @@ export interface FeedRecord {
   /** All of them after `from` of the first watcher. */
   readonly writes: readonly FeedWrite[];
   readonly watchers: readonly Watcher[];
+  readonly followsRealTime: boolean;
 }
 
-export function checkFeed({ writes, watchers }: FeedRecord): readonly string[] {
+export function checkFeed({ writes, watchers, followsRealTime }: FeedRecord): readonly string[] {
   const broken: string[] = [];
   for (const watcher of watchers) broken.push(...outOfOrder(watcher));
   broken.push(...differences(watchers));
   const [first] = watchers;
   if (first !== undefined) broken.push(...unfaithful(writes, first));
+  if (first !== undefined && followsRealTime) broken.push(...againstRealTime(writes, first));
   return broken.slice(0, 10);
+}
+
+function againstRealTime(writes: readonly FeedWrite[], { pages }: Watcher): readonly string[] {
+  const revisions = new Map(pages.flatMap(({ changes }) => changes.map(({ value, revision }) => [value, revision])));
+  return writes.flatMap(({ value, startMs }) => {
+    const earlier = writes.find((one) => one.seenMs < startMs && revisions.get(one.value) >= revisions.get(value));
+    return earlier === undefined
+      ? []
+      : [`${value} was sent after ${earlier.value} was seen, but has no higher revision`];
+  });
 }
 
 function outOfOrder({ name, from, pages }: Watcher): readonly string[] {
@@ -57,14 +73,14 @@ function outOfOrder({ name, from, pages }: Watcher): readonly string[] {
   for (const { upTo, changes } of pages) {
     if (upTo < before) broken.push(`${name} was sent back from ${before} to ${upTo}`);
     let last = before;
-    const seen = new Set<string>();
+    let lastKey = '';
     for (const { revision, key } of changes) {
       const id = `${revision} ${key}`;
       if (revision <= before) broken.push(`${name} got ${id} again after ${before}`);
       if (revision < last) broken.push(`${name} got ${id} behind ${last}`);
       if (revision > upTo) broken.push(`${name} got ${id}, but was told to go on from ${upTo}`);
-      if (seen.has(id)) broken.push(`${name} got ${id} twice`);
-      seen.add(id);
+      if (revision === last && key <= lastKey) broken.push(`${name} got ${id} behind ${lastKey}`);
+      lastKey = key;
       last = revision;
     }
     before = upTo;

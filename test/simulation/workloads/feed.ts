@@ -12,6 +12,7 @@ const WRITERS_MAX = 3;
 const WATCHERS = 3;
 const LEASE_MS = 600_000;
 const DELETE_CHANCE = 0.15;
+const READ_CHANCE = 0.2;
 
 interface Following extends Watcher {
   readonly pages: FeedPage[];
@@ -21,9 +22,11 @@ export class FeedWorkload implements Workload {
   readonly name = 'feed';
   okCount = 0;
   readonly #stage: Stage;
-  readonly #writes: FeedWrite[] = [];
+  readonly #writes: Omit<FeedWrite, 'seenMs'>[] = [];
   readonly #watchers: Following[] = [];
   readonly #broken: string[] = [];
+  /** When each value was first acknowledged or read. */
+  readonly #readMs = new Map<unknown, number>();
   #ids = 0;
 
   constructor(stage: Stage) {
@@ -60,16 +63,21 @@ export class FeedWorkload implements Workload {
 
   async #write(actor: Actor): Promise<void> {
     const value = `v${this.#ids++}`;
-    const { random } = actor;
+    const { random, nowMs: startMs } = actor;
     const key = random.pick(KEYS);
     if (random.chance(DELETE_CHANCE)) {
       await actor.call('DEL', key);
       return;
     }
+    if (random.chance(READ_CHANCE)) {
+      const { outcome } = await actor.call('GET', key);
+      if (outcome.kind === 'ok') this.#read(outcome.reply);
+      return;
+    }
     if (random.chance(0.5)) {
       const { outcome } = await actor.call('KAHUNA.SET', key, value);
       const revision = outcome.kind === 'ok' && typeof outcome.reply === 'number' ? outcome.reply : null;
-      this.#wrote({ outcome: outcome.kind, revision, keys: [key], value });
+      this.#wrote({ outcome: outcome.kind, revision, keys: [key], value, startMs });
       return;
     }
     const keys = [...new Set([key, random.pick(KEYS), random.pick(KEYS)])];
@@ -77,12 +85,18 @@ export class FeedWorkload implements Workload {
     const { outcome } = random.chance(0.5)
       ? await actor.call('MSET', ...words)
       : await actor.exec(keys.map((one): Request => ['SET', one, value]));
-    this.#wrote({ outcome: outcome.kind, revision: null, keys, value });
+    this.#wrote({ outcome: outcome.kind, revision: null, keys, value, startMs });
   }
 
-  #wrote(write: FeedWrite): void {
+  #wrote(write: Omit<FeedWrite, 'seenMs'>): void {
     this.#writes.push(write);
-    if (write.outcome === 'ok') this.okCount++;
+    if (write.outcome !== 'ok') return;
+    this.okCount++;
+    this.#read(write.value);
+  }
+
+  #read(value: unknown): void {
+    if (!this.#readMs.has(value)) this.#readMs.set(value, this.#stage.nowMs);
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -114,6 +128,7 @@ export class FeedWorkload implements Workload {
       return 0;
     }
     watcher.pages.push(page);
+    for (const { value } of page.changes) this.#read(value);
     this.okCount++;
     this.#stage.mark('changes watched', page.changes.length);
     return page.changes.length;
@@ -131,7 +146,12 @@ export class FeedWorkload implements Workload {
   }
 
   check(): readonly string[] {
-    return [...this.#broken, ...checkFeed({ writes: this.#writes, watchers: this.#watchers })];
+    const writes = this.#writes.map((write) => ({
+      ...write,
+      seenMs: this.#readMs.get(write.value) ?? Number.POSITIVE_INFINITY,
+    }));
+    const followsRealTime = this.#stage.ordersRevisions === true;
+    return [...this.#broken, ...checkFeed({ writes, watchers: this.#watchers, followsRealTime })];
   }
 }
 

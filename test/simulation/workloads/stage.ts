@@ -82,6 +82,8 @@ export interface Stage {
    * are kept.
    */
   readonly history?: { readonly retentionMs: number; readonly retentionCount: number };
+  /** Revisions follow real time during the whole run. */
+  readonly ordersRevisions?: boolean;
   /** Number of replicas per partition, leader included. */
   readonly replicaCount: number;
   readonly random: SeededRandom;
