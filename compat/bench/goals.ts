@@ -248,6 +248,7 @@ export const LOCK_GOALS = {
   kahuna: { what: '1 node KAHUNA.LOCK c50 P1 / own SET', floor: 0.9, aim: 1 },
   library: { what: '1 node lock library c50 P1 / own SET', floor: 0.9, aim: 1 },
   sequence: { what: '1 node KAHUNA.SEQ NEXT c50 P1 / own SET', floor: 0.9, aim: 1 },
+  sequenceIds: { what: '1 node KAHUNA.SEQ NEXT with ids c50 P1 / own INCR', floor: 0.5, aim: 1 },
   shared: { what: '1 node KAHUNA.LOCK SHARED c50 P1 / own SET', floor: 0.8, aim: 1 },
   semaphore: { what: '1 node KAHUNA.SEMAPHORE c50 P1 / own SET', floor: 0.8, aim: 1 },
   throttle: { what: '1 node KAHUNA.THROTTLE c50 P1 / own SET', floor: 0.8, aim: 1 },

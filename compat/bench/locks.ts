@@ -12,9 +12,10 @@ import { measure, type Operation, type Sizes } from './operations.ts';
  * - kahuna, shared, semaphore: ACQUIRE and RELEASE of an exclusive lock, a shared lock and a permit.
  * - library: SET NX PX and a script that compares and deletes, as lock libraries send them.
  * - sequence: KAHUNA.SEQ NEXT.
+ * - sequenceIds: the same with a new id for each call, on one sequence. It is compared with INCR of one key instead.
  * - throttle: KAHUNA.THROTTLE. Every call is allowed, and so writes.
  */
-export const LOCK_LOADS = ['kahuna', 'library', 'sequence', 'shared', 'semaphore', 'throttle'] as const;
+export const LOCK_LOADS = ['kahuna', 'library', 'sequence', 'sequenceIds', 'shared', 'semaphore', 'throttle'] as const;
 type LockLoad = (typeof LOCK_LOADS)[number];
 
 /** This many clients use one shared lock or one semaphore, and none of them has to wait. */
@@ -37,6 +38,16 @@ function inTurn(wordsOf: (client: number) => readonly [Words, Words]): Operation
 }
 
 const twice = (wordsOf: (client: number) => Words): Operation => inTurn((i) => [wordsOf(i), wordsOf(i)]);
+
+/** For requests that all differ. The load that it is compared with must pay for their encoding too. */
+function numbered(wordsOf: (number: number) => Words): Operation {
+  let count = 0;
+  return async (client) => {
+    const error = await client.call(encoded(wordsOf(count++)));
+    if (error !== null) throw new Error(error);
+    return true;
+  };
+}
 
 function sharing(command: string, prefix: string, ...options: Words): Operation {
   return inTurn((i) => {
@@ -61,7 +72,7 @@ export async function measureLocks(
   admin.close();
   if (loaded.type !== 'bulk') throw new Error('SCRIPT LOAD did not answer with a digest');
   const sha = loaded.bytes.toString();
-  const loads: Readonly<Record<'set' | LockLoad, Operation>> = {
+  const loads: Readonly<Record<'set' | 'incr' | LockLoad, Operation>> = {
     set: inTurn((i) => [
       ['SET', `own:${i}`, 'value'],
       ['SET', `own:${i}`, 'other'],
@@ -75,6 +86,8 @@ export async function measureLocks(
       ['EVALSHA', sha, '1', `library:${i}`, 'owner'],
     ]),
     sequence: twice((i) => ['KAHUNA.SEQ', 'NEXT', `sequence:${i}`]),
+    incr: numbered(() => ['INCR', 'counter']),
+    sequenceIds: numbered((n) => ['KAHUNA.SEQ', 'NEXT', 'sequence:0', 'IDEMPOTENCY', `request-${n}`]),
     shared: sharing('KAHUNA.LOCK', 'shared', 'SHARED'),
     semaphore: sharing('KAHUNA.SEMAPHORE', 'semaphore', 'LIMIT', String(HOLDERS)),
     throttle: twice((i) => ['KAHUNA.THROTTLE', `rate:${i}`, ...RATE]),
@@ -84,12 +97,14 @@ export async function measureLocks(
   for (let round = 0; round <= rounds; round++) {
     const rateOf = async (load: Operation): Promise<number> => (await measure([endpoint], load, sizes)).perSecond;
     // The speed of a machine drifts, so each load is compared with the SETs just before and after it.
-    let before = await rateOf(loads.set);
+    let last: { readonly base: Operation; readonly rate: number } | undefined;
     for (const [i, name] of wanted.entries()) {
+      const base = name === 'sequenceIds' ? loads.incr : loads.set;
+      const before = last?.base === base ? last.rate : await rateOf(base);
       const rate = await rateOf(loads[name]);
-      const after = await rateOf(loads.set);
+      const after = await rateOf(base);
       if (round > 0) ratios[i]?.push(rate / ((before + after) / 2));
-      before = after;
+      last = { base, rate: after };
     }
   }
   return ratios.map(median);

@@ -1,8 +1,8 @@
 /**
- * Sequences, by KAHUNA.SEQ. A sequence remembers only about 18 new ids a second, so a call without an id of the caller
- * is sent inside KAHUNA.ONCE instead. Where that is not available, a repeated call leaves a gap.
+ * Sequences, by KAHUNA.SEQ. A call without an id of the caller is sent inside KAHUNA.ONCE, which every supported server
+ * takes at any rate. Where that is not available, a repeated call leaves a gap.
  */
-import { mustBeInteger, mustBeText } from './limits.ts';
+import { mustBeInteger, mustBeText, ONCE_TTL_MS_MAX, ONCE_TTL_MS_MIN } from './limits.ts';
 import { askOnce } from './once.ts';
 import { ask, prefixed, type Route } from './route.ts';
 
@@ -28,8 +28,10 @@ export interface SequenceChange {
 }
 
 export interface DrawOptions {
-  /** Calls with the same id get the same values, for at least an hour. */
+  /** Calls with the same id get the same values. */
   readonly id?: string | undefined;
+  /** How long the `id` is kept. Default one hour. */
+  readonly ttlMs?: number | undefined;
 }
 
 export async function openSequence(route: Route, name: string, options: SequenceOptions): Promise<Sequence> {
@@ -67,10 +69,12 @@ export class Sequence {
     await ask(this.#route, (redis) => redis.call('KAHUNA.SEQ', 'UPDATE', this.#name, ...words));
   }
 
-  #draw(words: readonly (string | number)[], { id }: DrawOptions): Promise<unknown> {
+  #draw(words: readonly (string | number)[], { id, ttlMs }: DrawOptions): Promise<unknown> {
     if (id === undefined) return askOnce(this.#route, ['KAHUNA.SEQ', ...words], this.#name);
     mustBeText('id', id);
-    return ask(this.#route, (redis) => redis.call('KAHUNA.SEQ', ...words, 'IDEMPOTENCY', id));
+    const range = { min: ONCE_TTL_MS_MIN, max: ONCE_TTL_MS_MAX };
+    const expiry = ttlMs === undefined ? [] : ['PX', mustBeInteger('ttlMs', ttlMs, range)];
+    return ask(this.#route, (redis) => redis.call('KAHUNA.SEQ', ...words, 'IDEMPOTENCY', id, ...expiry));
   }
 }
 

@@ -9,7 +9,7 @@ import type { Call } from '../cluster/work.ts';
 import { databaseOfCall } from '../commands/framework/ephemeral.ts';
 import { acceptsArguments, type DataCommand } from '../commands/framework/spec.ts';
 import { ONCE_REQUEST } from '../commands/once/once.ts';
-import { recordKey } from '../commands/once/record.ts';
+import { RECORD_TTL_MS_MAX, recordKey } from '../commands/once/record.ts';
 import { AS_OF_READ_ONLY, fail, notEphemeral, unknownCommand, unknownSubcommand, wrongArity } from '../resp/errors.ts';
 import { ErrorReply, ReplyError } from '../resp/reply.ts';
 import { parseInt64 } from '../values/integer.ts';
@@ -17,7 +17,7 @@ import { EPHEMERAL_DATABASE } from '../values/value.ts';
 import { textAt } from './arguments.ts';
 import { type CommandEntry, ENTRY } from './command-entry.ts';
 import type { CommandTable } from './command-table.ts';
-import { ONCE_ID_BYTES_MAX, ONCE_TTL_DEFAULT_MS, ONCE_TTL_MAX_MS } from './limits.ts';
+import { ONCE_ID_BYTES_MAX, ONCE_TTL_DEFAULT_MS } from './limits.ts';
 import type { OnceId, QueuedCommand } from './session/queued-transaction.ts';
 import type { Session } from './session/session.ts';
 import { type Request, wrappedAt } from './wrapped-command.ts';
@@ -57,7 +57,7 @@ function parseOnce(table: CommandTable, argv: readonly Buffer[]): OnceRequest {
   if (idBytes < 1 || idBytes > ONCE_ID_BYTES_MAX) fail(badOnceId(ONCE_ID_BYTES_MAX));
   const at = wrappedAt(argv);
   const ttlMs = at === 2 ? ONCE_TTL_DEFAULT_MS : parseInt64(argv[3] ?? Buffer.alloc(0));
-  if (typeof ttlMs !== 'number' || ttlMs < 1 || ttlMs > ONCE_TTL_MAX_MS) return fail(badOnceTtl(ONCE_TTL_MAX_MS));
+  if (typeof ttlMs !== 'number' || ttlMs < 1 || ttlMs > RECORD_TTL_MS_MAX) return fail(badOnceTtl(RECORD_TTL_MS_MAX));
   return {
     id: textAt(argv, 1),
     ttlMs,

@@ -1,6 +1,8 @@
 /**
  * The record of a request that KAHUNA.ONCE has run: a string with a TTL in ONCE_NAMESPACE. So it is replicated, moved,
  * backed up and expired like any key, and no command that lists or flushes keys sees it.
+ *
+ * Sequences and KEEPALIVE keep records here too, with contents of their own.
  */
 import type { Timestamp } from '../../base/ids.ts';
 import * as s from '../../base/schema.ts';
@@ -16,6 +18,16 @@ import { ID_REUSED, onceReplyTooLarge } from './errors.ts';
 
 /** The size of a recorded reply, encoded in either protocol. */
 const REPLY_BYTES_MAX = 64 * 1024;
+
+export const RECORD_TTL_MS_MAX = 7 * 24 * 60 * 60 * 1000;
+
+/** The owners of the records that belong to no user. They are stored, and the name of a user has no space. */
+export const SEQUENCES_OWNER = ' s';
+export const KEPT_KEYS_OWNER = ' k';
+
+export function isUser(owner: string): boolean {
+  return !owner.startsWith(' ');
+}
 
 /** On disk and in backups: append-only. */
 export const ONCE_RECORD = s.struct({
@@ -34,12 +46,12 @@ export interface RecordRequest {
   readonly ttlMs: number;
 }
 
-/** The key lies in the slot of the id. Each user has ids of its own. */
-export function recordKey(user: string, id: string): string {
-  return `{${tagOfSlot(slotOfKey(id))}}${user.length} ${user}${id}`;
+/** The key lies in the slot of `beside`. Each owner has ids and limits of its own. */
+export function recordKey(owner: string, id: string, beside: string = id): string {
+  return `{${tagOfSlot(slotOfKey(beside))}}${owner.length} ${owner}${id}`;
 }
 
-export function userOfRecord(key: string): string {
+export function ownerOfRecord(key: string): string {
   const start = key.indexOf(' ') + 1;
   return key.slice(start, start + Number(key.slice(key.indexOf('}') + 1, start)));
 }

@@ -14,6 +14,12 @@ export const MAX_BELOW_START = new ErrorReply('ERR MAX must not be below START')
 export const RESERVE_COUNT = new ErrorReply('ERR The number of values to reserve must be positive');
 export const badIdempotencyId = (bytesMax: number): ErrorReply =>
   new ErrorReply(`ERR An idempotency id must have 1 to ${bytesMax} bytes`);
+export const badIdempotencyTtl = (msMax: number): ErrorReply =>
+  new ErrorReply(`ERR An idempotency id needs a PX of 1 to ${msMax} milliseconds`);
+export const idsFull = (limit: string): ErrorReply =>
+  new ErrorReply(
+    `ONCEFULL the idempotency ids of the sequences in this partition have reached ${limit}; nothing was allocated. Try again when some have expired`,
+  );
 export const idempotencyWindowFull = (idsMax: number): ErrorReply =>
   new ErrorReply(
     `ERR The sequence keeps ${idsMax} idempotency ids of the last hour and has no room for more; nothing was allocated`,

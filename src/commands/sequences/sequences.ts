@@ -1,15 +1,18 @@
 /**
- * Durable sequences: KAHUNA.SEQ. values/sequences/sequence.ts describes the guarantees for values and ids.
+ * Durable sequences: KAHUNA.SEQ. values/sequences/sequence.ts describes the values, and ids.ts the ids.
  */
 import { SYNTAX_ERROR, fail } from '../../resp/errors.ts';
 import { MapReply, OK, type Reply } from '../../resp/reply.ts';
-import { int64 } from '../../values/integer.ts';
-import { IDEMPOTENCY_IDS_MAX, IDEMPOTENCY_ID_BYTES_MAX } from '../../values/sequences/idempotency.ts';
+import { int64, parseInt64 } from '../../values/integer.ts';
+import {
+  IDEMPOTENCY_IDS_MAX,
+  IDEMPOTENCY_ID_BYTES_MAX,
+  IDEMPOTENCY_RETENTION_MS,
+} from '../../values/sequences/idempotency.ts';
 import {
   Sequence,
   type SequenceChange,
   type SequenceParameters,
-  allocate,
   createSequence,
   hasParameters,
   update,
@@ -17,11 +20,13 @@ import {
 import { SEQUENCE_NAMESPACE } from '../../values/value.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
-import { after, integer, key, oneOf, optional, pattern, text, token } from '../framework/grammar.ts';
+import { after, block, integer, key, oneOf, optional, pattern, text, token } from '../framework/grammar.ts';
 import { REMOVES } from '../framework/key-uses.ts';
 import { readScanOptions } from '../keys/scans.ts';
 import { defineContainerWithHelp } from '../framework/syntax.ts';
 import type { View } from '../framework/view.ts';
+import { hasWord } from '../locks/arguments.ts';
+import { RECORD_TTL_MS_MAX } from '../once/record.ts';
 import {
   EMPTY_SEQUENCE_NAME,
   IDEMPOTENCY_MISMATCH,
@@ -33,10 +38,12 @@ import {
   SEQUENCE_EXISTS,
   ZERO_INCREMENT,
   badIdempotencyId,
+  badIdempotencyTtl,
   idempotencyWindowFull,
   MAX_BELOW_CURRENT,
   SEQUENCE_REVERSED,
 } from './errors.ts';
+import { allocateOnce, type Draw } from './ids.ts';
 
 /** Sequences belong to no database, and are always durable. */
 const ON_SEQUENCES = { namespace: SEQUENCE_NAMESPACE, asksEphemeral: (): boolean => false };
@@ -123,6 +130,10 @@ function readChange(args: Args): SequenceChange {
   return change.increment === 0n ? fail(ZERO_INCREMENT) : change;
 }
 
+const IDEMPOTENCY = optional(
+  block('idempotency', after('IDEMPOTENCY', text('id')), optional(after('PX', integer('milliseconds')))),
+);
+
 const next = defineCommand({
   name: 'KAHUNA.SEQ|NEXT',
   group: 'kahuna',
@@ -131,11 +142,9 @@ const next = defineCommand({
   complexity: 'O(1)',
   flags: ['write', 'denyoom', 'fast'],
   ...ON_SEQUENCES,
-  args: [key('name'), optional(after('IDEMPOTENCY', text('id')))],
-  run: (view, args): Reply => {
-    const name = readName(args);
-    return take(view, name, { count: null, id: readId(args) }).last;
-  },
+  args: [key('name'), IDEMPOTENCY],
+  featureOf: (argv) => (hasWord(argv, 5, 'PX') ? 'sequenceIds' : null),
+  run: (view, args): Reply => take(view, readDraw(args, readName(args), null)).last,
 });
 
 const reserve = defineCommand({
@@ -146,23 +155,21 @@ const reserve = defineCommand({
   complexity: 'O(1)',
   flags: ['write', 'denyoom', 'fast'],
   ...ON_SEQUENCES,
-  args: [key('name'), integer('count'), optional(after('IDEMPOTENCY', text('id')))],
+  args: [key('name'), integer('count'), IDEMPOTENCY],
+  featureOf: (argv) => (hasWord(argv, 6, 'PX') ? 'sequenceIds' : null),
   run: (view, args): Reply => {
     const name = readName(args);
     const count = BigInt(args.integer());
     if (count < 1n) fail(RESERVE_COUNT);
-    const { first, last } = take(view, name, { count, id: readId(args) });
+    const { first, last } = take(view, readDraw(args, name, count));
     return [first, last];
   },
 });
 
-function take(
-  view: View,
-  name: string,
-  request: { readonly count: bigint | null; readonly id: string | null },
-): { readonly first: Reply; readonly last: Reply } {
+function take(view: View, draw: Draw): { readonly first: Reply; readonly last: Reply } {
+  const { name } = draw;
   const sequence = findSequence(view, name) ?? fail(NO_SEQUENCE);
-  const allocation = allocate(sequence, { ...request, nowMs: view.nowOf(SEQUENCE_NAMESPACE, name) });
+  const allocation = allocateOnce(view, sequence, draw);
   switch (allocation) {
     case 'exhausted':
       return fail(SEQUENCE_EXHAUSTED);
@@ -234,13 +241,15 @@ function readName(args: Args): string {
   return name === '' ? fail(EMPTY_SEQUENCE_NAME) : name;
 }
 
-/** `[IDEMPOTENCY id]` to the end. */
-function readId(args: Args): string | null {
-  if (args.remaining === 0) return null;
-  if (!args.maybeToken('IDEMPOTENCY')) fail(SYNTAX_ERROR);
-  const id = args.text();
+/** Parses `[IDEMPOTENCY id [PX milliseconds]]` to the end. */
+function readDraw(args: Args, name: string, count: bigint | null): Draw {
+  const id = args.maybeToken('IDEMPOTENCY') ? args.text() : null;
+  const ttlMs = id !== null && args.maybeToken('PX') ? parseInt64(args.bytes()) : IDEMPOTENCY_RETENTION_MS;
   args.end();
-  return id.length < 1 || id.length > IDEMPOTENCY_ID_BYTES_MAX ? fail(badIdempotencyId(IDEMPOTENCY_ID_BYTES_MAX)) : id;
+  if (id === '' || (id?.length ?? 0) > IDEMPOTENCY_ID_BYTES_MAX) fail(badIdempotencyId(IDEMPOTENCY_ID_BYTES_MAX));
+  if (typeof ttlMs !== 'number' || ttlMs < 1 || ttlMs > RECORD_TTL_MS_MAX)
+    return fail(badIdempotencyTtl(RECORD_TTL_MS_MAX));
+  return { name, count, id, ttlMs };
 }
 
 function findSequence(view: View, name: string): Sequence | undefined {

@@ -1,12 +1,13 @@
 /**
  * The records of KAHUNA.ONCE in one partition, by user, including uncommitted changes. Records cannot be evicted, so
- * each user has limits of its own, and cannot use up the room of the others.
+ * each user has limits of its own, and cannot use up the room of the others. All sequences count as one user.
  *
  * Like the size of the data, it is the sum of a count (leader/once-count.ts) and of the changes since. It is too low
  * until the count is complete.
  */
 import { SLOT_COUNT } from '../../base/ids.ts';
-import { userOfRecord } from '../../commands/once/record.ts';
+import { isUser, ownerOfRecord } from '../../commands/once/record.ts';
+import { idsFull } from '../../commands/sequences/errors.ts';
 import { ONCE_SHARE_FULL } from '../../resp/data-size-errors.ts';
 import { fail } from '../../resp/errors.ts';
 import { ErrorReply } from '../../resp/reply.ts';
@@ -28,7 +29,7 @@ export class OnceUsage {
   /** A record was found or written (1), or is about to be replaced or deleted (-1). */
   change({ key, value }: { readonly key: string; readonly value: Value | undefined }, sign: 1 | -1): void {
     if (value === undefined) return;
-    const user = userOfRecord(key);
+    const user = ownerOfRecord(key);
     const bytes = sign * storedSize(key, value);
     const usage = this.#byUser.get(user) ?? { count: 0, bytes: 0 };
     usage.count += sign;
@@ -40,12 +41,13 @@ export class OnceUsage {
 
   /** Throws ReplyError if the record of this key may not be added, and NotResident while eviction makes room. */
   mustHaveRoom(key: string, host: Pick<EvaluationHost, 'onceRecordsMax' | 'dataLimit' | 'slots'>): void {
-    const { count = 0, bytes = 0 } = this.#byUser.get(userOfRecord(key)) ?? {};
-    if (count >= host.onceRecordsMax()) fail(ONCE_FULL);
+    const owner = ownerOfRecord(key);
+    const { count = 0, bytes = 0 } = this.#byUser.get(owner) ?? {};
+    if (count >= host.onceRecordsMax()) fail(isUser(owner) ? ONCE_FULL : idsFull("'once-max-records'"));
     const { dataLimit, slots } = host;
     if (dataLimit?.isHalfFull !== true) return;
     const shareBytes = (USER_SHARE * dataLimit.limitBytes * (slots.last - slots.first + 1)) / SLOT_COUNT;
-    if (bytes >= shareBytes) fail(ONCE_SHARE_FULL);
+    if (bytes >= shareBytes) fail(isUser(owner) ? ONCE_SHARE_FULL : idsFull("their share of 'max-data-size'"));
     // Below that, a request can still delete keys or release a lock in a full database.
     if (this.#bytes >= shareBytes) dataLimit.mustHaveRoom();
   }

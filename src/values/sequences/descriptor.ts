@@ -2,7 +2,7 @@
  * Sequences as a value type. The body of the key record is
  *
  *   i64 start | i64 increment | i64 current | u8 HAS bits | [i64 max] | [i64 original increment] |
- *   [i64 original max] | u64 revision | u64 createdAtMs | u64 updatedAtMs | u32 first page |
+ *   [i64 original max] | [u64 incarnation] | u64 revision | u64 createdAtMs | u64 updatedAtMs | u32 first page |
  *   u32 number of closed pages | varint number of open answers | answers
  *
  * and a page record holds the answers of a closed page (idempotency.ts). An answer is
@@ -10,7 +10,7 @@
  *   varint length and bytes of the id | i64 count (0 = NEXT) | i64 last | u64 atMs | [i64 increment]
  *
  * where a negated count announces the increment. Original parameters and increments of answers exist only after
- * KAHUNA.SEQ UPDATE, and so only from data format 7 on.
+ * KAHUNA.SEQ UPDATE, and so only from data format 7 on. An incarnation exists from data format 9 on.
  */
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { varintSize } from '../../base/varint.ts';
@@ -27,12 +27,12 @@ import {
 import { Sequence, type SequenceFields } from './sequence.ts';
 
 /** The optional fields that a key record has. */
-const HAS = { max: 1, original: 2, originalMax: 4 } as const;
+const HAS = { max: 1, original: 2, originalMax: 4, incarnation: 8 } as const;
 
 const SEQUENCE_BYTES = 256;
 /** An answer with its two bigints, without its id. */
 const ANSWER_BYTES = 136;
-/** An entry in the maps from ids to pages. */
+/** An entry in the map of its page. */
 const ANSWER_INDEX_BYTES = 40;
 /** Hot path (bench: compat/bench, KAHUNA.SEQ NEXT): a new writer would allocate memory outside the heap. */
 const SCRATCH = new ByteWriter();
@@ -64,9 +64,10 @@ export const sequenceDescriptor: TypeDescriptor<'sequence', Sequence> = {
   name: 'sequence',
   number: 17,
   allowedFlags: 0,
-  size({ max, original, window }) {
+  size({ max, original, incarnation, window }) {
     let size = 25 + (max === null ? 0 : 8) + 32 + varintSize(window.open.length);
     if (original !== undefined) size += original.max === null ? 8 : 16;
+    if (incarnation !== undefined) size += 8;
     for (const { id, increment } of window.open)
       size += varintSize(id.length) + id.length + (increment === undefined ? 24 : 32);
     return size;
@@ -112,7 +113,7 @@ function readBody(reader: ByteReader, isPaged: boolean): { fields: SequenceField
   const start = readInt64(reader);
   const increment = readInt64(reader);
   const current = readInt64(reader);
-  const { max, original } = readOptionalFields(reader, start);
+  const { max, original, incarnation } = readOptionalFields(reader, start);
   const revision = reader.u64();
   const createdAtMs = reader.u64();
   const updatedAtMs = reader.u64();
@@ -124,29 +125,35 @@ function readBody(reader: ByteReader, isPaged: boolean): { fields: SequenceField
   if (openCount >= ANSWERS_PER_PAGE) throw malformed(`${openCount} open answers`);
   if (isPaged !== pageCount > 0) throw malformed('a sequence contradicts its flags');
   const window = new IdempotencyWindow({ firstPage, closed: [], open: readAnswers(reader, openCount) });
-  const fields = { start, increment, max, original, current, revision, createdAtMs, updatedAtMs, window };
+  const fields = { start, increment, max, original, current, revision, createdAtMs, updatedAtMs, incarnation, window };
   return { fields, pageCount };
 }
 
-function writeOptionalFields(writer: ByteWriter, { max, original }: Sequence): void {
+function writeOptionalFields(writer: ByteWriter, { max, original, incarnation }: Sequence): void {
   const originalBits = original === undefined ? 0 : HAS.original | (original.max === null ? 0 : HAS.originalMax);
-  writer.u8((max === null ? 0 : HAS.max) | originalBits);
+  writer.u8((max === null ? 0 : HAS.max) | originalBits | (incarnation === undefined ? 0 : HAS.incarnation));
   if (max !== null) writeInt64(writer, max);
-  if (original === undefined) return;
-  writeInt64(writer, original.increment);
-  if (original.max !== null) writeInt64(writer, original.max);
+  if (original !== undefined) {
+    writeInt64(writer, original.increment);
+    if (original.max !== null) writeInt64(writer, original.max);
+  }
+  if (incarnation !== undefined) writer.u64(incarnation);
 }
 
-function readOptionalFields(reader: ByteReader, start: bigint): Pick<SequenceFields, 'max' | 'original'> {
+function readOptionalFields(
+  reader: ByteReader,
+  start: bigint,
+): Pick<SequenceFields, 'max' | 'original' | 'incarnation'> {
   const bits = reader.u8();
   const hasOriginal = (bits & HAS.original) !== 0;
-  const known = hasOriginal ? HAS.max | HAS.original | HAS.originalMax : HAS.max;
+  const known = HAS.max | HAS.incarnation | (hasOriginal ? HAS.original | HAS.originalMax : 0);
   if ((bits & ~known) !== 0) throw malformed(`a sequence with the optional fields ${bits}`);
   const readIf = (bit: number): bigint | null => ((bits & bit) === 0 ? null : readInt64(reader));
   const max = readIf(HAS.max);
   return {
     max,
     original: hasOriginal ? { start, increment: readInt64(reader), max: readIf(HAS.originalMax) } : undefined,
+    incarnation: (bits & HAS.incarnation) === 0 ? undefined : reader.u64(),
   };
 }
 

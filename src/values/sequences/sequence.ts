@@ -1,6 +1,5 @@
 /**
- * A durable sequence (KAHUNA.SEQ): 64-bit values, each allocated at most once, with a window of idempotency ids (see
- * idempotency.ts). A full window never refuses calls without an id.
+ * A durable sequence (KAHUNA.SEQ): 64-bit values, each allocated at most once.
  *
  * Invariants: `current` only moves in the direction of `increment`, whose sign never changes, and stays within 64 bits.
  * No value past `max` is allocated. Only a restore moves `current` past `max` (see `advanced` in descriptor.ts).
@@ -27,6 +26,8 @@ export interface SequenceFields extends SequenceParameters {
   /** Partition times. */
   readonly createdAtMs: number;
   readonly updatedAtMs: number;
+  /** A random number that it gets with its first recorded id (commands/sequences/ids.ts). */
+  readonly incarnation?: number | undefined;
   readonly window: IdempotencyWindow;
 }
 
@@ -40,6 +41,7 @@ export class Sequence implements SequenceFields {
   readonly revision: number;
   readonly createdAtMs: number;
   readonly updatedAtMs: number;
+  readonly incarnation: number | undefined;
   readonly window: IdempotencyWindow;
 
   constructor(fields: SequenceFields) {
@@ -51,6 +53,7 @@ export class Sequence implements SequenceFields {
     this.revision = fields.revision;
     this.createdAtMs = fields.createdAtMs;
     this.updatedAtMs = fields.updatedAtMs;
+    this.incarnation = fields.incarnation;
     this.window = fields.window;
   }
 
@@ -116,7 +119,7 @@ export function update(
 export interface AllocationRequest {
   /** At least 1; null = NEXT, one value. */
   readonly count: bigint | null;
-  /** Null = no idempotency. */
+  /** An id that is in the window, or is to be added to it. */
   readonly id: string | null;
   readonly nowMs: number;
 }
@@ -151,6 +154,7 @@ export function allocate(sequence: Sequence, request: AllocationRequest): Alloca
     revision: sequence.revision + 1,
     createdAtMs: sequence.createdAtMs,
     updatedAtMs: nowMs,
+    incarnation: sequence.incarnation,
     window: id === null ? window : window.add(withIncrement(sequence, { id, count, last, atMs: nowMs })),
   });
   return { first: sequence.current + increment, last, sequence: next };

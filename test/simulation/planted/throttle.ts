@@ -1,6 +1,6 @@
 /** Bugs of rate limits, and of updates of sequences. */
 import { EvaluationView } from '../../../src/partition/evaluate/evaluation-view.ts';
-import { IdempotencyWindow } from '../../../src/values/sequences/idempotency.ts';
+import { ONCE_NAMESPACE } from '../../../src/values/value.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';
 
@@ -26,11 +26,13 @@ export const THROTTLE_BUGS: readonly PlantedBug[] = [
     name: 'a repeated reservation forgets the increment that it was made with',
     plant: () =>
       method(
-        IdempotencyWindow.prototype,
-        'add',
-        (add) =>
-          function (this: IdempotencyWindow, { id, count, last, atMs }) {
-            return add.call(this, { id, count, last, atMs });
+        EvaluationView.prototype,
+        'put',
+        (put) =>
+          function (this: EvaluationView, namespace, key, value, expiresAtMs, options) {
+            if (namespace !== ONCE_NAMESPACE) return put.call(this, namespace, key, value, expiresAtMs, options);
+            const [incarnation, count, , last] = String(value).split(' ').map(Number);
+            put.call(this, namespace, key, [incarnation, count, last - count + 1, last].join(' '), expiresAtMs);
           },
       ),
     options: aimed({ ...brief, workloads: ['sequenceUpdate'] }),

@@ -4,7 +4,7 @@ import { decodedReply } from '../../../cluster/requests/decoded-reply.ts';
 import { after, oneOf, text, token } from '../../../commands/framework/grammar.ts';
 import type { DataCommand } from '../../../commands/framework/spec.ts';
 import { deleteSpec, listSpec } from '../../../commands/once/once.ts';
-import { userOfRecord } from '../../../commands/once/record.ts';
+import { isUser, ownerOfRecord, SEQUENCES_OWNER } from '../../../commands/once/record.ts';
 import { fail, NOT_ALLOWED_IN_MULTI, SYNTAX_ERROR, uncertain } from '../../../resp/errors.ts';
 import { ErrorReply, type Reply } from '../../../resp/reply.ts';
 import { textAt } from '../../arguments.ts';
@@ -19,27 +19,30 @@ export const forget = sessionCommand({
   group: 'kahuna',
   since: '0.4.0',
   summary:
-    'Deletes the records of KAHUNA.ONCE, of one user or of all, so that their ids run again. Returns their number.',
+    'Deletes the records of KAHUNA.ONCE, of one user or of all, or the idempotency ids of all sequences, so that these ids run again. Returns their number.',
   complexity: 'O(N) where N is the number of records of all users',
   flags: ['write', 'admin', 'noscript', 'no_multi'],
-  args: [oneOf('records', after('USER', text('username')), token('ALL'))],
+  args: [oneOf('records', after('USER', text('username')), token('ALL'), token('SEQUENCES'))],
   takesLong: 'working',
   run: (session, argv) => {
     if (session.openTransaction !== null) return NOT_ALLOWED_IN_MULTI;
     const word = textAt(argv, 1).toUpperCase();
-    if (word === 'USER' && argv.length === 3) return deleteRecords(session, textAt(argv, 2));
-    return word === 'ALL' && argv.length === 2 ? deleteRecords(session, null) : fail(SYNTAX_ERROR);
+    if (argv.length !== (word === 'USER' ? 3 : 2)) return fail(SYNTAX_ERROR);
+    if (word === 'ALL') return deleteRecords(session, isUser);
+    if (word === 'SEQUENCES') return deleteRecords(session, (owner) => owner === SEQUENCES_OWNER);
+    const user = word === 'USER' ? textAt(argv, 2) : fail(SYNTAX_ERROR);
+    return deleteRecords(session, (owner) => owner === user && isUser(owner));
   },
 });
 
-async function deleteRecords(session: Session, user: string | null): Promise<Reply> {
+async function deleteRecords(session: Session, isMeant: (owner: string) => boolean): Promise<Reply> {
   let count = 0;
   let cursor = '0';
   do {
     const [next, page] = itemsOf(await call(session, listSpec, [cursor, 'COUNT', String(PAGE_RECORDS)]));
     const keys = itemsOf(page)
       .map(textOf)
-      .filter((key) => user === null || userOfRecord(key) === user);
+      .filter((key) => isMeant(ownerOfRecord(key)));
     if (keys.length > 0) count += Number(await call(session, deleteSpec, keys));
     cursor = textOf(next);
   } while (cursor !== '0' && !session.isClosed);
