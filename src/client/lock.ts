@@ -80,7 +80,7 @@ export async function acquireFenced(
     take: async (waitMs, signal) => {
       const reply = await (waitMs === 0
         ? route.send((redis) => redis.call(...request), { signal })
-        : queueUp(route, request, { waitMs, signal }));
+        : callBlocking(route, [...request, 'WAIT', waitMs], { waitMs, signal }));
       if (reply === null) return false;
       // The reply to an attempt that was given up may come after that of a later one.
       token = Math.max(token, Number(reply));
@@ -102,7 +102,7 @@ export function labelOf(owner: string): string {
 }
 
 /** Waits on a connection of its own: on the user's, it would hold up all commands, renewals too. */
-async function queueUp(
+export async function callBlocking(
   route: Route,
   request: Words,
   { waitMs, signal }: { readonly waitMs: number; readonly signal: AbortSignal | undefined },
@@ -110,7 +110,7 @@ async function queueUp(
   const connection = await route.open({ timeoutMs: waitMs + ANSWER_TIMEOUT_MS, signal });
   const stopListening = onAbort(signal, () => closeConnection(connection));
   try {
-    return await connection.call(...request, 'WAIT', waitMs);
+    return await connection.call(...request);
   } catch (error) {
     if (signal?.aborted !== true) route.report(connection, error);
     throw error;

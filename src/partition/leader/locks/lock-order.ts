@@ -121,7 +121,8 @@ export class LockOrder {
 
   #queueOf(key: string): KeyQueue | undefined {
     const { parked } = this.#parts;
-    return parked.count === 0 ? undefined : parked.queueOf({ namespace: LOCK_NAMESPACE, key });
+    const queue = parked.count === 0 ? undefined : parked.queueOf({ namespace: LOCK_NAMESPACE, key });
+    return queue?.waiters.length === 0 ? undefined : queue;
   }
 
   /** The only waiter that may get a new grant; undefined if it is the turn of an absent one. */
@@ -137,7 +138,7 @@ export class LockOrder {
 
   /**
    * Registers a blocked job as a waiter for the lock, and moves it to the place that was kept for its owner, if there
-   * is one. Returns false if it is already registered.
+   * is one. Returns false if it is already registered, or is an observer.
    */
   joined(job: Job, queue: KeyQueue): boolean {
     const { parked, residentLock } = this.#parts;
@@ -146,7 +147,7 @@ export class LockOrder {
       this.#copyAtNextChange(queue.key, waiter);
       if (this.#givesWay(waiter)) this.#parts.wake(queue);
     }
-    if (waiter?.waiterId !== null) return false;
+    if (waiter?.waiterId !== null || queue.isObserver(job)) return false;
     const id = waiterId(waiter.condition?.acquisition?.requester ?? '');
     waiter.waiterId = id;
     this.#copySoon(queue.key);

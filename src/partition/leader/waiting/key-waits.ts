@@ -152,7 +152,7 @@ export class KeyWaits implements JobHolder, KeyChecks {
 
   #left(queue: KeyQueue, waiter: Waiter): void {
     this.lockOrder.left(queue, waiter);
-    if (queue.waiters.length === 0) {
+    if (queue.isEmpty) {
       this.#lapses.delete(queue);
       this.#behindPartitionLock.delete(queue);
     } else if (queue.namespace === LOCK_NAMESPACE) {

@@ -9,7 +9,7 @@
  */
 import { TransientMap } from '../../../base/maps/transient-map.ts';
 import type { AwaitedKey, Condition } from '../../../commands/framework/view.ts';
-import type { Namespace } from '../../../values/value.ts';
+import { LOCK_NAMESPACE, type Namespace } from '../../../values/value.ts';
 import type { Job } from '../../evaluate/job.ts';
 import { ALL_PARTICIPANTS } from '../../records/key-locks.ts';
 import type { KeyName } from '../../records/transaction-parts.ts';
@@ -38,6 +38,7 @@ export const ANY_CHANGE = '';
 export class KeyQueue implements KeyName {
   readonly namespace: Namespace;
   readonly key: string;
+  /** Without the observers of a lock, which are only in the indexes. So they neither count nor slow down a grant. */
   readonly waiters: Waiter[] = [];
   readonly byCondition = new Map<string, Waiter[]>();
   readonly byOwner = new Map<string, Waiter[]>();
@@ -47,13 +48,22 @@ export class KeyQueue implements KeyName {
     this.key = key;
   }
 
+  get isEmpty(): boolean {
+    return this.byCondition.size === 0;
+  }
+
+  /** True if the job waits for a change of this lock, and wants no turn at it. */
+  isObserver({ call, isStep }: Job): boolean {
+    return this.namespace === LOCK_NAMESPACE && !isStep && call?.command.isReadonly === true && call.command.mayBlock;
+  }
+
   add(waiter: Waiter): void {
-    insert(this.waiters, waiter);
+    if (!this.isObserver(waiter.job)) insert(this.waiters, waiter);
     this.#index(waiter, addTo);
   }
 
   remove(waiter: Waiter): void {
-    this.waiters.splice(countBefore(this.waiters, waiter), 1);
+    if (!this.isObserver(waiter.job)) this.waiters.splice(countBefore(this.waiters, waiter), 1);
     this.#index(waiter, removeFrom);
   }
 
@@ -103,7 +113,7 @@ export class Parked {
     const queue = this.queueOf({ namespace, key });
     if (queue === undefined) return 0;
     const own = this.waiterOf(job, queue);
-    return own === undefined ? queue.waiters.length : countBefore(queue.waiters, own);
+    return own === undefined || queue.isObserver(own.job) ? queue.waiters.length : countBefore(queue.waiters, own);
   }
 
   waiterOf(job: Job | null, queue: KeyQueue): Waiter | undefined {
@@ -186,7 +196,7 @@ export class Parked {
   #dequeue(queue: KeyQueue, waiter: Waiter): void {
     this.entryCount--;
     queue.remove(waiter);
-    if (queue.waiters.length === 0) this.#byKey.delete(nameOf(queue.namespace, queue.key));
+    if (queue.isEmpty) this.#byKey.delete(nameOf(queue.namespace, queue.key));
     this.#onLeave(queue, waiter);
   }
 
