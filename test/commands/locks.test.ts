@@ -24,6 +24,16 @@ function woken(client: Client, afterMs: number, line: string): string {
 describe('locks', () => {
   goldenSuite('locks');
 
+  it('an observer asks to be woken when the lease ends, even if the record does not change then', () => {
+    const client = new Client();
+    const { view } = client;
+    client.line('KAHUNA.LOCK ACQUIRE r alice PX 300');
+    view.waitFor = (_keys, _deadlineMs, metAtMs) => {
+      throw new Error(`after ${metAtMs - view.nowMs} ms`);
+    };
+    assert.throws(() => client.line('KAHUNA.LOCK OBSERVE r 1 BLOCK 0'), /after 300 ms/);
+  });
+
   it('a request for permits is woken when enough leases have ended', () => {
     const client = new Client();
     for (const ttlMs of [300, 100, 200]) client.line(`KAHUNA.SEMAPHORE ACQUIRE s o${ttlMs} PX ${ttlMs} LIMIT 4`);

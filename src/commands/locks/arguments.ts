@@ -97,6 +97,10 @@ export function hasWord(argv: readonly Buffer[], index: number, word: string): b
   return argument !== undefined && isToken(argument, word);
 }
 
+export function hasWordFrom(argv: readonly Buffer[], start: number, word: string): boolean {
+  return argv.some((argument, i) => i >= start && isToken(argument, word));
+}
+
 /** True if the word is among the options after PX. Earlier words are names, which may look like an option. */
 export function hasOption(argv: readonly Buffer[], word: string): boolean {
   for (let i = argv.length - 1; i >= ACQUIRE_WORDS_MIN && !hasWord(argv, i, 'PX'); i--) {

@@ -6,6 +6,7 @@ export const NOT_HOLDER = new ErrorReply('FENCED The ephemeral lock is not held 
 export const EMPTY_RESOURCE = new ErrorReply('ERR The resource must not be empty');
 export const EMPTY_OWNER = new ErrorReply('ERR The owner must not be empty');
 export const BAD_WAIT = new ErrorReply('ERR WAIT is not an integer or out of range');
+export const BAD_BLOCK = new ErrorReply('ERR BLOCK is not an integer or out of range');
 export const BAD_TOKEN = new ErrorReply('ERR The token is not an integer or out of range');
 export const BAD_RESOURCE_COUNT = new ErrorReply('ERR The number of resources is not an integer or out of range');
 

@@ -13,6 +13,7 @@ import { defineToken, fence } from './fencing.ts';
 import { type Acquisition, grant, liveGrants, maybeWait, obstacle } from './grants.ts';
 import { clientFields, type Fields, leaseFields } from './holders.ts';
 import { expectFloors, findLock } from './lock-tokens.ts';
+import { defineObserve } from './observe.ts';
 import {
   defineAcquire,
   defineExtend,
@@ -21,6 +22,7 @@ import {
   defineRelease,
   defineWaiters,
   type Family,
+  type Holders,
   holdersReply,
   WAITERS_SHOWN_MAX,
 } from './subcommands.ts';
@@ -93,26 +95,28 @@ function* acquireAll(view: View, resources: readonly string[], acquisition: Acqu
 const info = defineInfo(
   LOCKS,
   'Returns the owner, token, expiry, number of waiters, kind and client of a lock, and all holders of a shared one, or nil if it is free.',
-  (holders) => {
-    const { kind, mode, first, waiterCount } = holders;
-    const several: Fields =
-      mode === 'exclusive'
-        ? []
-        : [
-            ['mode', mode],
-            ['holders', holdersReply(holders)],
-          ];
-    return [
-      ['owner', first.owner],
-      ['token', first.token],
-      ...leaseFields(first),
-      ['waiters', waiterCount],
-      ...several,
-      ['kind', kind],
-      ...clientFields(first),
-    ];
-  },
+  describeLock,
 );
+
+function describeLock(holders: Holders): Fields {
+  const { kind, mode, first, waiterCount } = holders;
+  const several: Fields =
+    mode === 'exclusive'
+      ? []
+      : [
+          ['mode', mode],
+          ['holders', holdersReply(holders)],
+        ];
+  return [
+    ['owner', first.owner],
+    ['token', first.token],
+    ...leaseFields(first),
+    ['waiters', waiterCount],
+    ...several,
+    ['kind', kind],
+    ...clientFields(first),
+  ];
+}
 
 const lockCommand = defineContainerWithHelp(
   {
@@ -131,6 +135,7 @@ const lockCommand = defineContainerWithHelp(
     ),
     defineRelease(LOCKS, 'Releases a lock. Returns 1, or 0 if the owner does not hold it.'),
     info,
+    defineObserve({ ...LOCKS, since: '0.5.0' }, describeLock),
     defineWaiters(
       { ...LOCKS, since: '0.3.0' },
       `Returns the first ${WAITERS_SHOWN_MAX} requests that wait for a lock, with their owners and the time that they have waited.`,

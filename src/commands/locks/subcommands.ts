@@ -145,7 +145,7 @@ export interface Holders {
 }
 
 /** Null if the resource is free. If it has grants, a library's lock of the same name is not shown. */
-function holdersOf(view: View, name: KeyRef, { hasKeys }: Family, showsValues: boolean): Holders | null {
+export function holdersOf(view: View, name: KeyRef, { hasKeys }: Family, showsValues: boolean): Holders | null {
   const lock = findLock(view, name.key);
   const grants = liveGrants(view, name.key, lock);
   const { any, lowestLimit: limit } = grants;
@@ -172,7 +172,7 @@ export function defineInfo(
     ...NEVER_LONG,
     flags: ['readonly', 'fast'],
     tellsTimeFrom: 0,
-    limitedTo: family.hasKeys ? withValuesHidden : null,
+    limitedTo: family.hasKeys ? withValuesHidden(3) : null,
     args: [key('resource'), ...(family.hasKeys ? [optional(token('NOVALUES'))] : []), EPHEMERAL],
     ...(family.hasKeys ? mayHaveOption({ word: 'NOVALUES', at: 3, count: 4 }, 3) : mayEndInEphemeral(3)),
     run: (view, args): Reply => {
