@@ -50,7 +50,7 @@ export class CommandExecutor {
     session.commandCount++;
     if (entry.data === null) {
       this.#runSession(session, entry, argv);
-    } else if ((entry.bits & SPECIAL_DATA) === 0) {
+    } else if ((entry.bits & SPECIAL_DATA) === 0 && (gate & ENTRY.lease) === 0) {
       const isPlain = gate === 0 || gate === GATE.tracking;
       if (isPlain && (entry.bits & ENTRY.quickRead) !== 0 && this.#readsAtOnce(session, entry, argv)) return;
       const work = new CommandWork(session, entry, entry.data, argv, 0);

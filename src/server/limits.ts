@@ -239,7 +239,6 @@ export const THAW_MS = 100;
 /** The id of KAHUNA.ONCE, and how long its record is kept. */
 export const ONCE_ID_BYTES_MAX = 256;
 export const ONCE_TTL_DEFAULT_MS = 10 * 60 * 1000;
-export const ONCE_TTL_MAX_MS = 7 * 24 * 60 * 60 * 1000;
 
 /** Leases with KEEPALIVE, of one connection and of the node. Each costs five writes within its PX. */
 export const KEPT_LEASES_OF_CLIENT_MAX = 1_000;
@@ -247,7 +246,7 @@ export const KEPT_LEASES_MAX = 20_000;
 /** Their PX. A shorter one would not outlast an ordinary delay, and a day is well within the range of timers. */
 export const KEPT_TTL_MS_MIN = 500;
 export const KEPT_TTL_MS_MAX = 24 * 60 * 60 * 1000;
-/** Bytes of their resource and of their owner. */
+/** Bytes of their key or resource, and of their owner. */
 export const KEPT_NAME_BYTES_MAX = 1024;
 /** Idle time after which TCP checks whether their client still exists, in ms. It replaces `tcp-keepalive`. */
 export const KEPT_PROBE_IDLE_MS = 5_000;

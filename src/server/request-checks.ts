@@ -127,7 +127,7 @@ export class RequestChecks {
   }
 
   #leaseRefusal(session: Session, command: Request, gate: number): ErrorReply | null {
-    if ((command.entry.bits & ENTRY.lease) === 0) return null;
+    if ((command.entry.bits & ENTRY.write) === 0) return null;
     const isAlone = (gate & (GATE.multi | GATE.open | ENTRY.wraps)) === 0;
     return admitLeaseRequest(session, this.#context.table, command, isAlone);
   }

@@ -81,10 +81,10 @@ export interface KeyWords {
   readonly takesRest?: true;
 }
 
-/** What a command of KAHUNA.LOCK or KAHUNA.SEMAPHORE does with a lease. */
+/** What a command does with a lease. The kind `key` is that of KAHUNA.SET … KEEPALIVE, whose lease has no owner. */
 export interface LeaseUse {
-  readonly verb: 'ACQUIRE' | 'MACQUIRE' | 'EXTEND' | 'RELEASE';
-  readonly kind: Exclude<LockKind, 'key'>;
+  readonly verb: 'ACQUIRE' | 'MACQUIRE' | 'SET' | 'EXTEND' | 'RELEASE';
+  readonly kind: LockKind;
 }
 
 /**

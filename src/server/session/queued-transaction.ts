@@ -31,6 +31,8 @@ export class QueuedTransaction {
   isPublishing = false;
   /** Set if KAHUNA.ONCE was queued. */
   once: OnceId | null = null;
+  /** The database of the next command, if a SELECT was queued. */
+  database: number | null = null;
 
   /** An error at queueing time: EXEC will refuse. */
   get isAborted(): boolean {
@@ -59,6 +61,7 @@ export class QueuedTransaction {
       );
     }
     this.queued.push({ entry, argv });
+    this.database = entry.session?.databaseOf?.(argv) ?? this.database;
     if ((entry.bits & ENTRY.publishing) !== 0) this.isPublishing = true;
     this.#bytes += bytes;
     this.#argumentCount += argv.length;
