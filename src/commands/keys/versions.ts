@@ -11,15 +11,17 @@
 import { msOfTimestamp } from '../../base/hlc.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import { BAD_TIMESTAMP, SYNTAX_ERROR, badHistoryCount, fail } from '../../resp/errors.ts';
-import { MapReply, NULL_ARRAY, type Reply } from '../../resp/reply.ts';
+import { MapReply, NULL_ARRAY, type Reply, ReplyError } from '../../resp/reply.ts';
 import { typeOf } from '../../values/codec.ts';
 import { parseInt64 } from '../../values/integer.ts';
 import { equalsBytes, toReply } from '../../values/string.ts';
-import type { Args } from '../framework/args.ts';
+import { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import { expiryOf, notifyExpiry, toWall } from '../framework/expiry-time.ts';
-import { after, integer, key, many, oneOf, optional, text, token } from '../framework/grammar.ts';
+import { after, block, integer, key, many, oneOf, optional, text, token } from '../framework/grammar.ts';
 import { asString } from '../framework/lookup.ts';
+import { hasWordFrom } from '../locks/arguments.ts';
+import { KEEPALIVE_NOT_ALONE } from '../locks/errors.ts';
 import { BAD_REVISION } from './errors.ts';
 import { readScanCount, readScanCursor, SCAN_COUNT_DEFAULT } from './scans.ts';
 import type { KeyObject, PastKey, View } from '../framework/view.ts';
@@ -81,6 +83,9 @@ interface SetOptions {
   revision: number | null;
   ttl: Buffer | null;
   forgetsPast: boolean;
+  /** The indices in argv of the value of PX, and of KEEPALIVE; 0 if absent. */
+  ttlAt: number;
+  keepAliveAt: number;
 }
 
 const set = defineCommand({
@@ -102,14 +107,17 @@ const set = defineCommand({
         after('IFREV', integer('ifrev-revision')),
       ),
     ),
-    optional(after('PX', integer('milliseconds'))),
+    optional(block('expiration', after('PX', integer('milliseconds')), optional(token('KEEPALIVE')))),
     optional(token('NOHISTORY')),
   ],
   valueArguments: 'all',
+  lease: { verb: 'SET', kind: 'key' },
+  featureOf: (argv) => (keptSetOptions(argv) === null ? null : 'registration'),
   run: (view, args): Reply => {
     const name = args.key();
     const value = args.value();
     const options = readSetOptions(args);
+    if (options.keepAliveAt !== 0) fail(KEEPALIVE_NOT_ALONE);
     const expiring = { namespace: args.database, key: name, command: 'KAHUNA.SET' };
     const expiresAtMs = options.ttl === null ? 0 : expiryOf(view, { unit: 'PX', argument: options.ttl }, expiring);
     const isConditional = hasCondition(options);
@@ -126,18 +134,44 @@ const set = defineCommand({
 });
 
 function readSetOptions(args: Args): SetOptions {
-  const options: SetOptions = { presence: null, equals: null, revision: null, ttl: null, forgetsPast: false };
+  const options: SetOptions = {
+    presence: null,
+    equals: null,
+    revision: null,
+    ttl: null,
+    forgetsPast: false,
+    ttlAt: 0,
+    keepAliveAt: 0,
+  };
   while (args.remaining > 0) {
+    const at = args.argv.length - args.remaining;
     const isFree = !hasCondition(options);
     if (isFree && args.maybeToken('NX')) options.presence = 'NX';
     else if (isFree && args.maybeToken('XX')) options.presence = 'XX';
     else if (isFree && args.maybeToken('IFEQ')) options.equals = args.bytes();
     else if (isFree && args.maybeToken('IFREV')) options.revision = readRevision(args);
-    else if (options.ttl === null && args.maybeToken('PX')) options.ttl = args.bytes();
+    else if (options.ttl === null && args.maybeToken('PX')) {
+      options.ttl = args.bytes();
+      options.ttlAt = at + 1;
+    } else if (options.keepAliveAt === 0 && args.maybeToken('KEEPALIVE')) options.keepAliveAt = at;
     else if (!options.forgetsPast && args.maybeToken('NOHISTORY')) options.forgetsPast = true;
     else fail(SYNTAX_ERROR);
   }
-  return options;
+  return options.keepAliveAt !== 0 && options.ttl === null ? fail(SYNTAX_ERROR) : options;
+}
+
+/** For the client's node (locks/keepalive.ts). Null unless the request is a well-formed KAHUNA.SET with KEEPALIVE. */
+export function keptSetOptions(argv: readonly Buffer[]): Pick<SetOptions, 'ttlAt' | 'keepAliveAt'> | null {
+  if (!hasWordFrom(argv, 3, 'KEEPALIVE')) return null;
+  const args = new Args().reset(argv, 0);
+  args.skip(2);
+  try {
+    const options = readSetOptions(args);
+    return options.keepAliveAt === 0 ? null : options;
+  } catch (error) {
+    if (error instanceof ReplyError) return null;
+    throw error;
+  }
 }
 
 function hasCondition({ presence, equals, revision }: SetOptions): boolean {

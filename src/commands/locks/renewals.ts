@@ -23,14 +23,14 @@ export interface LeaseWrite {
 /** The keys whose leases the call may renew, if they are locks. */
 export function* leaseWrites(command: DataCommand, argv: readonly Buffer[]): Generator<LeaseWrite, void, undefined> {
   const indices = command.isReadonly ? [] : keyIndicesIfValid(command, argv);
-  const ownerBytes = command.lease === null ? undefined : argv[(indices.at(-1) ?? 0) + 1];
+  const ownerBytes = namesOwner(command) ? argv[(indices.at(-1) ?? 0) + 1] : undefined;
   const owner = ownerBytes === undefined ? null : latin1Of(ownerBytes);
   for (const at of indices) yield { key: latin1Of(mustExist(argv[at], 'a key is an argument')), owner };
 }
 
 /** The rule for a node that does not have the keys. `lock-keys` says which are locks, or else the command's spec. */
 export function isDeclaredRenewal(command: DataCommand, argv: readonly Buffer[], lockKeys: LockKeys | null): boolean {
-  if (command.lease !== null) return isByHolder(command);
+  if (namesOwner(command)) return isByHolder(command);
   if (lockKeys === null) return command.libraryLockUse === 'renew' || command.libraryLockUse === 'release';
   let count = 0;
   for (const { key } of leaseWrites(command, argv)) {
@@ -38,4 +38,8 @@ export function isDeclaredRenewal(command: DataCommand, argv: readonly Buffer[],
     if (++count === EXAMINED_KEYS_MAX) break;
   }
   return false;
+}
+
+function namesOwner({ lease }: DataCommand): boolean {
+  return lease !== null && lease.kind !== 'key';
 }

@@ -1,7 +1,13 @@
-/** Checks ACQUIRE … KEEPALIVE, and the other requests about the leases that a connection keeps alive. */
+/** Checks requests with KEEPALIVE, and the other writes to the leases that a connection keeps alive. */
 import { mustExist } from '../../base/assert.ts';
 import { KEEPALIVE_NOT_ALONE } from '../../commands/locks/errors.ts';
-import { asksKeepAlive, extendRequest, type LeaseRequest, readLeaseRequest } from '../../commands/locks/keepalive.ts';
+import {
+  asksKeepAlive,
+  extendRequest,
+  type LeaseName,
+  type LeaseRequest,
+  readLeaseRequest,
+} from '../../commands/locks/keepalive.ts';
 import { ErrorReply, ReplyError } from '../../resp/reply.ts';
 import { refusalOf as accessRefusal } from '../access/session-access.ts';
 import type { CommandTable } from '../command-table.ts';
@@ -21,8 +27,9 @@ function badKeptTtl(minMs: number, maxMs: number): ErrorReply {
   return new ErrorReply(`ERR With KEEPALIVE, PX must be from ${minMs} to ${maxMs}`);
 }
 
-function keptNameTooLong(bytesMax: number): ErrorReply {
-  return new ErrorReply(`ERR With KEEPALIVE, a resource and an owner may each have at most ${bytesMax} bytes`);
+function keptNameTooLong({ owner }: LeaseName, bytesMax: number): ErrorReply {
+  const subject = owner === '' ? 'a key may' : 'a resource and an owner may each';
+  return new ErrorReply(`ERR With KEEPALIVE, ${subject} have at most ${bytesMax} bytes`);
 }
 
 function tooManyKeptLeases(holder: 'connection' | 'node', countMax: number): ErrorReply {
@@ -30,11 +37,11 @@ function tooManyKeptLeases(holder: 'connection' | 'node', countMax: number): Err
 }
 
 /**
- * The error if the session may not send this request about leases; otherwise null. `isAlone`: it is no part of MULTI,
+ * The error if the session may not send this write; otherwise null. `isAlone`: it is no part of MULTI,
  * KAHUNA.TX or KAHUNA.ONCE.
  *
  * A RELEASE ends the renewals now, whether or not it takes effect later. The client has said that it is done, and a
- * renewal that found the lock released would close the connection.
+ * renewal that found the lock released would close the connection. The same holds for a write of a kept key.
  */
 export function admitLeaseRequest(
   session: Session,
@@ -44,11 +51,11 @@ export function admitLeaseRequest(
 ): ErrorReply | null {
   const isKept = asksKeepAlive(entry.spec, argv);
   const { keptLeases } = session;
-  if (!isKept && keptLeases === null) return null;
+  if (!isKept && (keptLeases?.count ?? 0) === 0) return null;
   if (isKept && !isAlone) return KEEPALIVE_NOT_ALONE;
   let request: LeaseRequest;
   try {
-    request = readLeaseRequest(entry.spec, argv);
+    request = readLeaseRequest(entry.spec, argv, session.transaction?.database ?? session.database);
   } catch (error) {
     if (!(error instanceof ReplyError)) throw error;
     // The leader answers other malformed requests, so that an error within MULTI comes at its usual time.
@@ -66,9 +73,8 @@ export function admitLeaseRequest(
 
 function limitRefusal({ keptLeases, context }: Session, { names }: LeaseRequest, ttlMs: number): ErrorReply | null {
   if (ttlMs < KEPT_TTL_MS_MIN || ttlMs > KEPT_TTL_MS_MAX) return badKeptTtl(KEPT_TTL_MS_MIN, KEPT_TTL_MS_MAX);
-  if (names.some(({ resource, owner }) => Math.max(resource.length, owner.length) > KEPT_NAME_BYTES_MAX)) {
-    return keptNameTooLong(KEPT_NAME_BYTES_MAX);
-  }
+  const long = names.find(({ resource, owner }) => Math.max(resource.length, owner.length) > KEPT_NAME_BYTES_MAX);
+  if (long !== undefined) return keptNameTooLong(long, KEPT_NAME_BYTES_MAX);
   const newCount = names.filter((name) => keptLeases?.ttlOf(name) === undefined).length;
   if (Math.max(names.length, (keptLeases?.count ?? 0) + newCount) > KEPT_LEASES_OF_CLIENT_MAX) {
     return tooManyKeptLeases('connection', KEPT_LEASES_OF_CLIENT_MAX);

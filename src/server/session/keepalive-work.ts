@@ -1,8 +1,14 @@
-/** The work of ACQUIRE … KEEPALIVE in the cluster: a plain ACQUIRE, and a plain EXTEND for each renewal. */
+/** The work of a request with KEEPALIVE in the cluster: the same request without the option, and its renewals. */
 import { assert, mustExist } from '../../base/assert.ts';
 import { decodedReply } from '../../cluster/requests/decoded-reply.ts';
 import { type Call, WriteMark } from '../../cluster/work.ts';
-import { extendRequest, type LeaseName, plainAcquire, readLeaseRequest } from '../../commands/locks/keepalive.ts';
+import {
+  extendRequest,
+  keyRenewal,
+  type LeaseName,
+  plainRequest,
+  readLeaseRequest,
+} from '../../commands/locks/keepalive.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { callOf, refusalOf as accessRefusal } from '../access/session-access.ts';
 import type { CommandTable } from '../command-table.ts';
@@ -31,9 +37,9 @@ export class KeepAliveWork extends ClusterSlot {
   /** The request has been admitted (keepalive-admission.ts), and is submitted in the same tick. */
   constructor(session: Session, table: CommandTable, { entry, argv }: Request, waitMs: number) {
     super(session, entry, argv, waitMs);
-    const { names, ttl } = readLeaseRequest(entry.spec, argv);
-    assert(ttl !== null, 'ACQUIRE has a PX');
-    const plain = plainAcquire(argv, ttl.at, withSurplus(ttl.ms));
+    const { names, ttl } = readLeaseRequest(entry.spec, argv, session.database);
+    assert(ttl !== null, 'KEEPALIVE has a PX');
+    const plain = plainRequest(entry.spec, argv, ttl.at, withSurplus(ttl.ms));
     this.call = callOf(session, { user: session.user, entry, argv: plain }, session.database);
     this.#session = session;
     this.#table = table;
@@ -41,7 +47,7 @@ export class KeepAliveWork extends ClusterSlot {
     this.#ttlMs = ttl.ms;
     this.#sent = instantOf(session.context.platform.clock);
     this.#leases = session.keptLeases ?? new KeptLeases(session);
-    this.#leases.reserve(names.filter((name) => this.#leases.ttlOf(name) === undefined).length);
+    this.#leases.reserve(names);
     session.setKeptLeases(this.#leases);
     session.stall(STALL.barrier);
     // Already now, so that a client that vanishes while it waits is not granted the lock.
@@ -60,7 +66,7 @@ export class KeepAliveWork extends ClusterSlot {
     const session = this.#session;
     const granted = tokensIn(decodedReply(reply)).map((token, i) => {
       const name = mustExist(this.#names[i], 'each token belongs to a resource');
-      const lease = new KeptLease(renewalsOf(session, this.#table, name), {
+      const lease = new KeptLease(renewalsOf(session, this.#table, name, token), {
         ttlMs: this.#ttlMs,
         token,
         sent: this.#sent,
@@ -71,7 +77,7 @@ export class KeepAliveWork extends ClusterSlot {
     await Promise.resolve();
     const isConfirmed = (await Promise.all(granted.map(({ lease }) => lease.confirm()))).every(Boolean);
     if (session.isClosed) return;
-    this.#leases.reserve(0);
+    this.#leases.reserve([]);
     if (isConfirmed) for (const { name, lease } of granted) this.#leases.keep(name, lease);
     session.unstall(STALL.barrier);
     session.completed(this, isConfirmed ? reply : GRANT_UNCONFIRMED);
@@ -85,7 +91,7 @@ function tokensIn(reply: Reply): readonly number[] {
 }
 
 /** Each lease has its own order of requests, so that its renewals wait neither for a blocked client nor for each other. */
-function renewalsOf(session: Session, table: CommandTable, name: LeaseName): KeptLeaseHost {
+function renewalsOf(session: Session, table: CommandTable, name: LeaseName, token: number): KeptLeaseHost {
   const { cluster, platform } = session.context;
   const mark = new WriteMark();
   const extend = (ttlMs: number): Promise<Reply> => {
@@ -95,7 +101,7 @@ function renewalsOf(session: Session, table: CommandTable, name: LeaseName): Kep
     if (refusal !== null) return Promise.resolve(refusal);
     return new Promise((resolve) => {
       cluster.submit({
-        call: callOf(session, { user: session.user, entry, argv }, 0),
+        call: keyRenewal(name, ttlMs, token) ?? callOf(session, { user: session.user, entry, argv }, 0),
         transaction: null,
         protocol: 2,
         isNoTouch: false,
@@ -105,5 +111,6 @@ function renewalsOf(session: Session, table: CommandTable, name: LeaseName): Kep
       });
     });
   };
-  return { platform, extend, unheardMs: () => session.unheardMs };
+  const isBeingReplaced = (): boolean => session.keptLeases?.isReserved(name) === true;
+  return { platform, extend, isBeingReplaced, unheardMs: () => session.unheardMs };
 }

@@ -1,5 +1,5 @@
 /**
- * One lease that this node renews for a client (ACQUIRE … KEEPALIVE).
+ * One lease that this node renews for a client (KEEPALIVE), of a lock or of a key.
  *
  * A leader counts a lease from the arrival of a request, so the lease lasts at least PX from the time at which the last
  * confirmed request was *sent*. The node trusts it for two thirds of that. The rest is the client's time to stop, or to
@@ -47,7 +47,9 @@ export interface KeptLeaseHost {
   readonly platform: { readonly clock: Clock; readonly timers: Timers };
   /** For how long the node has been unable to hear from the client. */
   unheardMs(): number;
-  /** Sends EXTEND. Never rejects. */
+  /** True while the client repeats its request, which may itself end this lease and begin another. */
+  isBeingReplaced(): boolean;
+  /** Sends a renewal, whose reply is the token. Never rejects. */
   extend(ttlMs: number): Promise<Reply>;
 }
 
@@ -102,7 +104,7 @@ export class KeptLease {
     const renew = async (): Promise<void> => {
       const outcome = this.#host.unheardMs() > this.ttlMs * RENEWAL_SHARE ? 'failed' : await this.#renew();
       if (this.#state !== 'renewing') return;
-      if (outcome === 'lost') {
+      if (outcome === 'lost' && !this.#host.isBeingReplaced()) {
         this.stop();
         onLost();
       } else {

@@ -36,7 +36,8 @@ export class KeptLeases {
   readonly #alarm: Alarm;
   /** No lease is overdue before this. Renewals do not update it, so it may be too early. */
   #checkAt = NEVER;
-  /** Leases for which an ACQUIRE is under way. */
+  /** Leases for which a request is under way, and how many of them are new. */
+  #reserved: ReadonlySet<string> = new Set();
   #reservedCount = 0;
   /** The share of this connection in the node's total. */
   #countedCount = 0;
@@ -60,10 +61,16 @@ export class KeptLeases {
     return this.#leases.get(keyOf(name))?.ttlMs;
   }
 
-  /** Replaces the previous reservation: a connection has at most one such ACQUIRE under way. */
-  reserve(count: number): void {
-    this.#reservedCount = count;
+  /** Replaces the previous reservation: a connection has at most one such request under way. */
+  reserve(names: readonly LeaseName[]): void {
+    const keys = names.map(keyOf);
+    this.#reserved = new Set(keys);
+    this.#reservedCount = keys.filter((key) => !this.#leases.has(key)).length;
     this.#recount();
+  }
+
+  isReserved(name: LeaseName): boolean {
+    return this.#reserved.has(keyOf(name));
   }
 
   keep(name: LeaseName, lease: KeptLease): void {
@@ -100,11 +107,13 @@ export class KeptLeases {
     this.#alarm.close();
     for (const lease of this.#leases.values()) lease.leave();
     this.#leases.clear();
-    this.reserve(0);
+    this.reserve([]);
   }
 
   #disconnect(reason: string): void {
-    this.#host.context.log.warn(`a client was closed: its lock with KEEPALIVE ${reason}`, { client: this.#host.id });
+    this.#host.context.log.warn(`a client was closed: its lock or key with KEEPALIVE ${reason}`, {
+      client: this.#host.id,
+    });
     this.#host.kill();
   }
 
@@ -115,8 +124,8 @@ export class KeptLeases {
   }
 }
 
-function keyOf({ family, resource, owner, isEphemeral }: LeaseName): string {
-  return `${family} ${isEphemeral} ${resource.length} ${resource}${owner}`;
+function keyOf({ family, resource, owner, database }: LeaseName): string {
+  return `${family} ${database} ${resource.length} ${resource}${owner}`;
 }
 
 function earlier(one: Instant, other: Instant): Instant {

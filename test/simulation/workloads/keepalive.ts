@@ -22,6 +22,15 @@ interface Holding {
   readonly untilMs: number;
 }
 
+/** Unlike `Actor.call`, it never changes the connection first. */
+export async function sendOnSameConnection(actor: Actor, request: Request): Promise<Operation> {
+  const { nowMs: startMs, clientName: client } = actor;
+  const [outcome] = await actor.client.pipeline([request]);
+  const operation = { client, startMs, endMs: actor.nowMs, outcome };
+  actor.noted(request, operation);
+  return operation;
+}
+
 export class KeepAliveWorkload implements Workload {
   readonly name = 'keepAlive';
   okCount = 0;
@@ -93,13 +102,9 @@ export class KeepAliveWorkload implements Workload {
     return grant;
   }
 
-  /** Unlike `Actor.call`, it never changes the connection first. */
   async #send(actor: Actor, request: Request): Promise<Operation> {
-    const { nowMs: startMs, clientName: client } = actor;
-    const [outcome] = await actor.client.pipeline([request]);
-    const operation = { client, startMs, endMs: actor.nowMs, outcome };
-    if (outcome.kind === 'ok') this.okCount++;
-    actor.noted(request, operation);
+    const operation = await sendOnSameConnection(actor, request);
+    if (operation.outcome.kind === 'ok') this.okCount++;
     return operation;
   }
 
