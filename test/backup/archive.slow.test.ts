@@ -19,6 +19,7 @@ import { msOfTimestamp } from '../../src/base/hlc.ts';
 import { decodeContent, type Head } from '../../src/partition/records/backup/entries.ts';
 import { hasFieldExpired } from '../../src/values/collections/field-ttl.ts';
 import { PAGE_BYTES } from '../../src/values/string.ts';
+import { BUILD_5 } from '../doubles/builds.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { comparePagesAroundLateDecisions } from './late-decisions.ts';
 import { MemoryTarget } from './memory-target.ts';
@@ -140,9 +141,11 @@ function randomCommands(random: SeededRandom): unknown[][] {
 }
 
 describe('the archive of a running cluster', () => {
-  for (const seed of range(Number(process.env['ARCHIVE_SEEDS'] ?? 2))) {
+  for (const seed of range(Number(process.env['ARCHIVE_SEEDS'] ?? 3))) {
     it(`restores each point in time of random commands of all kinds (seed ${seed})`, async () => {
-      const world = await open({ values: { partitions: [1, 3][seed % 2] } });
+      // Only at version 5 does a sequence get pages.
+      const builds = seed % 3 === 2 ? { n1: BUILD_5 } : {};
+      const world = await open({ builds, values: { partitions: [1, 3][seed % 2] } });
       const { cluster, call, send, backup, target } = world;
       const random = new SeededRandom(seed + 1);
       await call('KAHUNA.SEQ', 'CREATE', 'ids');

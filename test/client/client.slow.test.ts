@@ -428,6 +428,26 @@ describe('client', () => {
     });
   }
 
+  it('observes the leaders of an election through a lost connection, until the signal fires', async () => {
+    const { kahuna, redis } = await connect();
+    const election = kahuna.election('observed');
+    const stop = new AbortController();
+    const leaders = election.observe({ signal: stop.signal });
+    const untilBlocked = () =>
+      until('the observer waits', async () => /id=(\d+) .*flags=b .*observe/.exec(String(await redis.client('LIST'))));
+    assert.equal((await leaders.next()).value, null);
+    const first = leaders.next();
+    await redis.client('KILL', 'ID', (await untilBlocked())[1]);
+    const leadership = await election.campaign('a');
+    assert.deepEqual((await first).value, { candidate: 'a', token: 1 });
+    await leadership.release();
+    assert.equal((await leaders.next()).value, null);
+    const last = leaders.next();
+    await untilBlocked();
+    stop.abort(new Error('enough'));
+    await assert.rejects(last, /enough/);
+  });
+
   it('refuses wrong arguments without the server', async () => {
     const { kahuna, relay } = await connect();
     relay.isSilent = true;
@@ -459,5 +479,6 @@ describe('client', () => {
     await assert.rejects(kahuna.semaphore('text', { limit: 1 }).acquire({ waitMs: Infinity }), /WRONGTYPE/);
     redis.disconnect();
     await assert.rejects(kahuna.election('closed').campaign('a'), /Connection is closed/);
+    await assert.rejects(kahuna.election('closed').observe().next(), /Connection is closed/);
   });
 });

@@ -14,7 +14,7 @@ const BUILDS = [BUILD_5, BUILD_6, BUILD_7];
 /** Share of the seeds whose clusters are upgraded. */
 const UPGRADING_SHARE = 0.05;
 /** They need features that the first build lacks. */
-const LATE_WORKLOADS: readonly string[] = ['libraryLock'];
+const LATE_WORKLOADS: readonly string[] = ['libraryLock', 'registration'];
 /** A node that joins with an outdated build stays out, and clock steps cannot be combined with restarts. */
 const UNFIT_FAULTS: readonly string[] = ['leave', 'replace', 'stepClock'];
 

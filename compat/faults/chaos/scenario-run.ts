@@ -211,7 +211,7 @@ function createWorkloads({ scenario, random, partitions, disk }: Prepared, stage
   const left = [...locking.toSpliced(Math.floor(draw.float() * locking.length), 1), disk === null ? '' : 'large'];
   // These scenarios allow no closed connection on a living node. KEEPALIVE closes one when its short lease is overdue,
   // and so do nodes while Sentinel is in use, which faults/failover checks.
-  left.push('keepAlive', 'sentinel');
+  left.push('keepAlive', 'registration', 'sentinel');
   // With several partitions, there are always transactions on hot keys.
   const kept = [partitions > 1 ? 'jobs' : '', scenario.workload];
   if (scenario.nodes > 3 && partitions > 1) left.push(...LEFT_OUT_IF_CROWDED);

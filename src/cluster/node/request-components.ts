@@ -7,6 +7,7 @@ import { floorSpec, holdSpec } from '../../partition/evaluate/past/hold-specs.ts
 import { EventDemand } from '../../partition/evaluate/event-demand.ts';
 import { KeyspaceStats } from '../../partition/evaluate/keyspace-stats.ts';
 import { asOfSpecs } from '../../partition/evaluate/past/as-of-specs.ts';
+import { renewKeySpec } from '../../commands/keys/renewal.ts';
 import { onceSpecs } from '../../commands/once/once.ts';
 import { participantSpecs } from '../../partition/evaluate/steps/participant.ts';
 import { ClusterChangeFeed } from '../changes/change-feed.ts';
@@ -59,6 +60,7 @@ const INTERNAL_SPECS = [
   ...participantSpecs,
   ...asOfSpecs,
   ...onceSpecs,
+  renewKeySpec,
   holdSpec,
   floorSpec,
 ];

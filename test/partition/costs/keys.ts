@@ -49,6 +49,7 @@ export const keyCases: CaseGroup = {
         'KAHUNA.LOCK RELEASE lock$run owner',
         'KAHUNA.LOCK BREAK lock$run',
         'KAHUNA.LOCK INFO lock$run',
+        'KAHUNA.LOCK OBSERVE lock$run 0',
         'KAHUNA.LOCK TOKEN lock$run',
         'KAHUNA.FENCE lock$run 1',
       ].map((request) => ({ request, before: held })),

@@ -1,4 +1,5 @@
 /** Bugs of the node that renews a lease for its client. */
+import { renewKeySpec } from '../../../src/commands/keys/renewal.ts';
 import { KeptLease } from '../../../src/server/session/kept-lease.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { getter, method } from './patch.ts';
@@ -26,5 +27,16 @@ export const KEEPALIVE_BUGS: readonly PlantedBug[] = [
     plant: () => method(KeptLease.prototype, 'leave', () => () => undefined),
     options: aimed({ ...KEEPING, faults: [] }),
     caughtBy: 'keepAlive',
+  },
+  {
+    name: 'KEEPALIVE: a node renews a key that another client has written',
+    plant: () =>
+      method(renewKeySpec, 'run', (run) => (view, args) => {
+        const [, key, , token] = args.argv.map(String);
+        const revision = Buffer.from(String(view.version(args.database, key)));
+        return run(view, args.reset(args.argv.with(3, revision), args.database)) && Number(token);
+      }),
+    options: aimed({ ...KEEPING, workloads: ['registration'], faults: [] }),
+    caughtBy: 'registration',
   },
 ];

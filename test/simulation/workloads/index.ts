@@ -41,6 +41,7 @@ import { SemaphoreWorkload, SharedLockWorkload } from './permits.ts';
 import { PipelineWorkload } from './pipeline.ts';
 import { PoolWorkload } from './pool.ts';
 import { RegisterWorkload } from './register.ts';
+import { RegistrationWorkload } from './registration.ts';
 import { ScanWorkload } from './scan.ts';
 import { DispatchWorkload } from './dispatch.ts';
 import { DiscoveryWorkload } from './discovery.ts';
@@ -60,6 +61,7 @@ const CREATE: Readonly<Record<WorkloadName, new (stage: Stage) => Workload>> = {
   register: RegisterWorkload,
   lock: LockWorkload,
   keepAlive: KeepAliveWorkload,
+  registration: RegistrationWorkload,
   semaphore: SemaphoreWorkload,
   sharedLock: SharedLockWorkload,
   sequence: SequenceWorkload,

@@ -52,6 +52,7 @@ export const WORKLOADS = [
   'sentinel',
   'libraryLock',
   'keepAlive',
+  'registration',
   'pipeline',
 ] as const;
 /** `eviction` needs a cluster that would evict the keys of most others, so only runs that aim at it have it. */
