@@ -62,7 +62,8 @@ export const STORAGE_SETTINGS = {
     reconcile: Math.max,
     doc:
       'The number of records of `KAHUNA.ONCE` that one user may have in one partition. At this number, new ids of ' +
-      'that user get `ONCEFULL` until records expire; none is dropped early.',
+      'that user get `ONCEFULL` until records expire; none is dropped early. The idempotency ids of all sequences ' +
+      'count as one more user.',
   }),
   'version-retention': ownShared('storage', {
     kind: duration({ min: 0, max: 365 * DAY }),

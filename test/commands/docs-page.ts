@@ -4,11 +4,7 @@
  */
 import type { CommandSpec } from '../../src/commands/framework/spec.ts';
 import { syntaxOf } from '../../src/commands/framework/syntax.ts';
-import {
-  IDEMPOTENCY_IDS_MAX,
-  IDEMPOTENCY_ID_BYTES_MAX,
-  IDEMPOTENCY_RETENTION_MS,
-} from '../../src/values/sequences/idempotency.ts';
+import { IDEMPOTENCY_ID_BYTES_MAX, IDEMPOTENCY_RETENTION_MS } from '../../src/values/sequences/idempotency.ts';
 
 const HEADINGS: Readonly<Record<string, string>> = {
   string: 'Strings',
@@ -122,10 +118,10 @@ const NOTES: Readonly<Record<string, readonly string[]>> = {
   sequences: [
     'The guide to [sequences](../guides/sequences.md) shows how to use these commands. Like ' +
       '[locks](#locks-and-semaphores), sequences have their own namespace.',
-    `An idempotency id has 1 to ${IDEMPOTENCY_ID_BYTES_MAX} bytes. A call that repeats an id gets the same reply for at ` +
-      `least ${IDEMPOTENCY_RETENTION_MS / 60_000} minutes, or an error if its other arguments differ. A sequence remembers ` +
-      `up to ${IDEMPOTENCY_IDS_MAX.toLocaleString('en')} ids. If none of them is old enough to be forgotten, calls with new ids ` +
-      'are rejected. Calls without an id are never rejected for this reason.',
+    `An idempotency id has 1 to ${IDEMPOTENCY_ID_BYTES_MAX} bytes. A call that repeats an id gets the same reply for ` +
+      `${IDEMPOTENCY_RETENTION_MS / 60_000} minutes or the \`PX\` of the first call, ` +
+      'or an error if its count differs. ' +
+      'At the [limit](limits.md#sequences-and-history), calls with new ids get `ONCEFULL`.',
   ],
 };
 
