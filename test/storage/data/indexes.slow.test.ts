@@ -162,6 +162,14 @@ class Bench {
   assertComplete(visitsMax = 1e9): void {
     const names = this.entries(NAMES, visitsMax).map(nameOf);
     assert.deepEqual(names, [...new Set(names)].sort());
+    const descending: string[] = [];
+    const bounds = boundsOfPrefix(0, 'k1');
+    for (let { end } = bounds; end !== null; ) {
+      const { entries, next } = this.data.indexes.read(NAMES, { ...bounds, end, visitsMax, isReverse: true });
+      descending.push(...entries.map(nameOf));
+      end = next && Buffer.concat([next, Buffer.of(0)]);
+    }
+    assert.deepEqual(descending.reverse(), this.names('k1'));
     const positions = this.entries(VALUES, visitsMax).map((entry) => `${entry.position} ${nameOf(entry)}`);
     const found = new Set([...names, ...positions]);
     for (const [name, { value }] of this.model) {

@@ -5,7 +5,8 @@
  *     record key without its slot (keys.ts)
  *     slot       u16, big-endian
  */
-import { keyPrefixRange, prefixRange } from '../keys.ts';
+import type { KeyRange } from '../../../base/key-range.ts';
+import { decodeRecordKey, keyPrefixRange, prefixRange } from '../keys.ts';
 import type { RecordRange } from '../types.ts';
 
 export const POSITION_BYTES = 7;
@@ -22,6 +23,19 @@ export function boundAt(position: number): Uint8Array {
 /** In an index by key: the entries of the keys that begin with `prefix`. */
 export function boundsOfPrefix(namespace: number, prefix: string): RecordRange {
   return prefixRange(keyPrefixRange(0, namespace, prefix).start.subarray(SLOT_BYTES));
+}
+
+/** In an index by key: the entries of a range of keys. */
+export function boundsOfKeys(namespace: number, { start, end }: KeyRange): RecordRange {
+  return {
+    start: boundsOfPrefix(namespace, start).start,
+    end: end === null ? boundsOfPrefix(namespace, '').end : boundsOfPrefix(namespace, end).start,
+  };
+}
+
+/** In an index by key: the user's key in a sort key. */
+export function nameInSortKey(sortKey: Uint8Array): string {
+  return decodeRecordKey(Buffer.concat([sortKey.subarray(-SLOT_BYTES), sortKey.subarray(0, -SLOT_BYTES)])).key;
 }
 
 export function putPosition(target: Buffer, at: number, position: number): void {

@@ -45,6 +45,32 @@ export class SortingCursor implements EntryCursor {
   }
 }
 
+export type EntryPlace = Pick<EntryCursor, 'view' | 'at'>;
+
+/** Goes through the entries that an iterator yields. */
+export class ListedCursor implements EntryCursor {
+  view: DataView = NO_ENTRIES;
+  at = 0;
+  readonly #places: Iterator<EntryPlace, unknown>;
+
+  constructor(places: Iterator<EntryPlace, unknown>) {
+    this.#places = places;
+  }
+
+  advance(): boolean {
+    const next = this.#places.next();
+    if (next.done !== true) ({ view: this.view, at: this.at } = next.value);
+    return next.done !== true;
+  }
+}
+
+/** The remaining entries of a cursor, from the last to the first. */
+export function reversed(cursor: EntryCursor): EntryCursor {
+  const places: EntryPlace[] = [];
+  while (cursor.advance()) places.push({ view: cursor.view, at: cursor.at });
+  return new ListedCursor(places.reverse().values());
+}
+
 /** Shows for each sort key a deletion, or an entry, or a deletion and then an entry, or nothing. */
 export class MergingCursor implements EntryCursor {
   view: DataView = NO_ENTRIES;
@@ -58,14 +84,19 @@ export class MergingCursor implements EntryCursor {
   /** The sequences that have not ended, as a binary heap. */
   readonly #heap: EntryCursor[];
   readonly #isJournal: boolean;
+  /** -1 if the sequences descend, and otherwise 1. */
+  readonly #sign: number;
   /** The entry that follows the deletion which is shown now. */
   #followingView: DataView | null = null;
   #followingAt = 0;
 
   /** `isJournal`: there is one sequence, and its equal keys are in the order of their changes. */
-  constructor(sequences: readonly EntryCursor[], { isJournal = false } = {}) {
+  constructor(sequences: readonly EntryCursor[], { isJournal = false, isReverse = false } = {}) {
+    this.#sign = isReverse ? -1 : 1;
     // A sorted array is a heap.
-    this.#heap = sequences.filter((one) => one.advance()).sort((a, b) => compareEntries(a.view, a.at, b.view, b.at));
+    this.#heap = sequences
+      .filter((one) => one.advance())
+      .sort((a, b) => this.#sign * compareEntries(a.view, a.at, b.view, b.at));
     this.#isJournal = isJournal;
   }
 
@@ -139,11 +170,11 @@ export class MergingCursor implements EntryCursor {
     for (let child = 1; child < heap.length; child = 2 * hole + 1) {
       let least = heap[child] ?? sinking;
       const right = child + 1 < heap.length ? heap[child + 1] : undefined;
-      if (right !== undefined && compareEntries(right.view, right.at, least.view, least.at) < 0) {
+      if (right !== undefined && this.#sign * compareEntries(right.view, right.at, least.view, least.at) < 0) {
         least = right;
         child++;
       }
-      if (compareEntries(least.view, least.at, sinking.view, sinking.at) >= 0) break;
+      if (this.#sign * compareEntries(least.view, least.at, sinking.view, sinking.at) >= 0) break;
       heap[hole] = least;
       hole = child;
     }

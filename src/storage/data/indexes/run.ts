@@ -20,7 +20,7 @@ import {
   timestampAt,
   viewOf,
 } from './format.ts';
-import type { EntryCursor } from './merge.ts';
+import type { EntryCursor, EntryPlace } from './merge.ts';
 import { Packer, unpack } from './packing.ts';
 
 /** All searches begin with the same blocks, so the first keys of this many steps stay in memory if they are short. */
@@ -100,15 +100,35 @@ export class Run {
     return new RunCursor(this, { number, view, at });
   }
 
+  /** The entries before `end`, down to and including `start`. */
+  *descending(start: DataView, end: DataView): Generator<EntryPlace, void, undefined> {
+    const { firstBlock } = this.stored;
+    for (let number = this.#lastBlockBefore(end); number >= firstBlock; number--) {
+      const view = this.block(number);
+      const offsets: number[] = [];
+      for (let at = number === firstBlock ? this.firstOffset : 0; at < view.byteLength; at = entryEnd(view, at))
+        if (compareEntries(view, at, end, 0) < 0) offsets.push(at);
+      for (const at of offsets.reverse()) {
+        if (compareEntries(view, at, start, 0) < 0) return;
+        yield { view, at };
+      }
+    }
+  }
+
   /** The keys of the blocks that a read of this many entries needs, as far as a search gets without cold blocks. */
-  keysToRead(start: DataView, end: DataView, entryCount: number, isCold: (key: Uint8Array) => boolean): Uint8Array[] {
+  keysToRead(
+    { start, end, isReverse }: { readonly start: DataView; readonly end: DataView; readonly isReverse: boolean },
+    entryCount: number,
+    isCold: (key: Uint8Array) => boolean,
+  ): Uint8Array[] {
     const { blockCount } = this.stored;
     const [first, last] = [this.#lastBlockBefore(start, isCold), this.#lastBlockBefore(end, isCold)];
     const bounds = [this.keyOf(first), this.keyOf(last)];
     if (bounds.some(isCold)) return bounds;
     // A cursor reads one entry beyond the last that it returns.
     const reach = 2 + Math.min(last - first, Math.ceil((entryCount * blockCount) / this.stored.entryCount));
-    return Array.from({ length: Math.min(reach, blockCount - first) }, (_, i) => this.keyOf(first + i));
+    const from = isReverse ? Math.max(first, last + 1 - reach) : first;
+    return Array.from({ length: Math.min(reach, blockCount - from) }, (_, i) => this.keyOf(from + i));
   }
 
   /** If the search needs a cold block, it returns that one instead. */

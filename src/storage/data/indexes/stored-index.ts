@@ -41,7 +41,7 @@ import {
   timestampAt,
   viewOf,
 } from './format.ts';
-import { MergingCursor, SortingCursor, VISITS_PER_STEP } from './merge.ts';
+import { ListedCursor, MergingCursor, reversed, SortingCursor, VISITS_PER_STEP } from './merge.ts';
 import { pack, unpack } from './packing.ts';
 import { RecentPositions } from './recent-positions.ts';
 import { Run, RunWriter } from './run.ts';
@@ -231,10 +231,15 @@ export class StoredIndex {
   }
 
   /** See Indexes.prefetch. Throws KahunaError 'DATA_DAMAGED'. */
-  prefetch({ deadUpTo = -1, visitsMax, ...bounds }: IndexQuery, prefetcher: Prefetcher): Promise<unknown> | null {
+  prefetch(
+    { deadUpTo = -1, isReverse = false, visitsMax, ...bounds }: IndexQuery,
+    prefetcher: Prefetcher,
+  ): Promise<unknown> | null {
     const [start, end] = [entryOfBound(bounds.start), entryOfBound(bounds.end)];
     const isCold = (key: Uint8Array): boolean => prefetcher.isCold(key);
-    return prefetcher.fetch(this.#runsAfter(deadUpTo).flatMap((run) => run.keysToRead(start, end, visitsMax, isCold)));
+    return prefetcher.fetch(
+      this.#runsAfter(deadUpTo).flatMap((run) => run.keysToRead({ start, end, isReverse }, visitsMax, isCold)),
+    );
   }
 
   #runsAfter(timestamp: number): readonly Run[] {
@@ -242,14 +247,17 @@ export class StoredIndex {
   }
 
   /** Null if entries after `since` have left the journal. Throws KahunaError 'DATA_DAMAGED'. */
-  read({ slots, deadUpTo = -1, since, visitsMax, ...bounds }: IndexQuery): IndexPage | null {
+  read({ slots, deadUpTo = -1, isReverse = false, since, visitsMax, ...bounds }: IndexQuery): IndexPage | null {
     this.readCount++;
     if (since !== undefined && since < this.#flushedBytes) return null;
     const unsorted = this.#journal.entriesFrom(since === undefined ? 0 : since - this.#flushedBytes);
     const [start, end] = [entryOfBound(bounds.start), entryOfBound(bounds.end)];
     const runs = since === undefined ? this.#runsAfter(deadUpTo) : [];
     const journal = atOnce(sortedJournal(this.#select(unsorted, { start, end, deadUpTo })));
-    const cursor = new MergingCursor([journal, ...runs.map((run) => run.cursor(start))]);
+    const sequences = isReverse
+      ? [reversed(journal), ...runs.map((run) => new ListedCursor(run.descending(start, end)))]
+      : [journal, ...runs.map((run) => run.cursor(start))];
+    const cursor = new MergingCursor(sequences, { isReverse });
     cursor.end = end;
     cursor.visitsMax = visitsMax;
     const entries: IndexEntry[] = [];

@@ -52,6 +52,8 @@ export interface IndexQuery {
   readonly start: Uint8Array;
   /** Excluded. */
   readonly end: Uint8Array;
+  /** From the last entry to the first. */
+  readonly isReverse?: boolean;
   /** Default: all slots. */
   readonly slots?: IndexedSlots;
   /** Entries with this timestamp or an earlier one are omitted. */
@@ -64,7 +66,7 @@ export interface IndexQuery {
 
 export interface IndexPage {
   readonly entries: readonly IndexEntry[];
-  /** The `start` of the next page; null at the end of the range. */
+  /** The sort key of the first entry that was not visited, with which the next page begins; null at the end of the range. */
   readonly next: Uint8Array | null;
   /** Grows with each batch that changes the index. It is valid until the process ends. */
   readonly revision: number;
