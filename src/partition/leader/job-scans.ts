@@ -5,7 +5,7 @@
  *
  * The changed keys are read from the log entries when a scan needs them, so writes pay nothing for this.
  *
- * Invariant: an entry is remembered until LevelDB holds it and no page is older than it.
+ * Invariant: an entry is remembered until LevelDB holds it and no page or pin (range-reads.ts) is older than it.
  */
 import type { LogIndex } from '../../base/ids.ts';
 import type { ScanPage, ScanRequest } from '../../commands/framework/view.ts';
@@ -141,11 +141,22 @@ export class JobScans {
   // -------------------------------------------------------------------------------------------------------------
   // Changes since pages were read
 
-  /** Includes the changes of the present evaluation. */
-  *#changedAfter(index: LogIndex): Generator<readonly KeyName[], void, undefined> {
+  /** The entries after `index` that LevelDB holds. */
+  appliedAfter(index: LogIndex): readonly Uint8Array[] {
+    const { appliedIndex } = this.#host;
+    return this.#entries.filter((entry) => entry.index > index && entry.index <= appliedIndex).map(({ data }) => data);
+  }
+
+  /** The keys that the entries after `index` change. */
+  *loggedAfter(index: LogIndex): Generator<readonly KeyName[], void, undefined> {
     for (const entry of this.#entries) {
       if (entry.index > index) yield (entry.names ??= keysChangedBy(entry.data));
     }
+  }
+
+  /** Includes the changes of the present evaluation. */
+  *#changedAfter(index: LogIndex): Generator<readonly KeyName[], void, undefined> {
+    yield* this.loggedAfter(index);
     yield this.#namesInBatch();
     yield this.#view.changes.unsaved.keys;
     yield this.#view.changes.touched;
@@ -166,8 +177,8 @@ export class JobScans {
     this.#inBatch = null;
   }
 
-  /** LevelDB holds everything up to `index`. */
-  applied(index: LogIndex): void {
+  /** LevelDB holds everything up to `index`, and no pin is older. */
+  forgetUpTo(index: LogIndex): void {
     const floor = Math.min(index, this.#results.oldestIndex);
     let count = 0;
     while (count < this.#entries.length && (this.#entries[count] as RecentEntry).index <= floor) count++;
