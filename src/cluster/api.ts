@@ -12,6 +12,7 @@ import type { SettingName } from '../config/settings.ts';
 import type { Unblocking } from '../partition/evaluate/job.ts';
 import type { KeyspaceStats } from '../partition/evaluate/keyspace-stats.ts';
 import type { KeyChange } from '../partition/records/changes/committed-changes.ts';
+import type { PartRequest, RangeEntry } from '../partition/records/key-ranges/range-codec.ts';
 import type { KeyFilter } from '../partition/records/past/past-changes.ts';
 import type { ErrorReply, Protocol, Reply } from '../resp/reply.ts';
 import type { TransactionOptions, TransactionStatus } from '../txn/interactive/interactive.ts';
@@ -34,6 +35,20 @@ import type {
 } from './status.ts';
 import type { Feature } from './versions.ts';
 import type { Call, QuickRead, Work, WriteMark } from './work.ts';
+
+/** See requests/key-ranges.ts. */
+export interface RangeRequest extends Pick<PartRequest, 'database' | 'range' | 'withValues'> {
+  readonly countMax: number;
+  /** 0: the present. */
+  readonly at: Timestamp;
+}
+
+export interface RangePage {
+  readonly revision: Timestamp;
+  readonly entries: readonly RangeEntry[];
+  /** The next page begins after this name; null if there is none. */
+  readonly last: string | null;
+}
 
 /** Shard channels are separate from the others, and have no patterns. */
 export type Subscribed = 'channels' | 'patterns' | 'shardChannels';
@@ -348,6 +363,7 @@ export interface Cluster {
   /** The past timestamps that this node can read. */
   readonly historyReport: HistoryReport;
   readonly holds: HoldsApi;
+  readonly ranges: { read(request: RangeRequest): Promise<RangePage> };
   readonly backups: Backups;
 
   readonly scripts: ScriptCatalog;

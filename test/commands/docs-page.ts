@@ -41,6 +41,7 @@ const KAHUNA_SECTIONS: Readonly<Record<string, readonly string[]>> = {
     'KAHUNA.HISTORY',
     'KAHUNA.REVISIONS',
     'KAHUNA.SCAN',
+    'KAHUNA.RANGE',
     'KAHUNA.WATCH',
     'KAHUNA.ASOF',
     'KAHUNA.HOLD',

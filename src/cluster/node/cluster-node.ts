@@ -40,6 +40,7 @@ export class ClusterNode implements Cluster {
   readonly functions: Cluster['functions'];
   readonly calls: Cluster['calls'];
   readonly holds: Cluster['holds'];
+  readonly ranges: Cluster['ranges'];
   readonly load: LoadProbes;
   readonly backups: BackupRequests;
   readonly keyspaceStats: Cluster['keyspaceStats'];
@@ -84,6 +85,7 @@ export class ClusterNode implements Cluster {
     this.longSteps = components.longSteps;
     this.slowScripts = components.slowScripts;
     this.feed = components.feed;
+    this.ranges = components.ranges;
     this.changes = components.changes.subscriptions;
     this.rebalancing = components.rebalancing.operations;
     this.#topology = options.topology;

@@ -6,6 +6,7 @@ import type { DataCommand } from '../../commands/framework/spec.ts';
 import { floorSpec, holdSpec } from '../../partition/evaluate/past/hold-specs.ts';
 import { EventDemand } from '../../partition/evaluate/event-demand.ts';
 import { KeyspaceStats } from '../../partition/evaluate/keyspace-stats.ts';
+import { rangeSpecs } from '../../partition/evaluate/partition-wide/range-specs.ts';
 import { asOfSpecs } from '../../partition/evaluate/past/as-of-specs.ts';
 import { renewKeySpec } from '../../commands/keys/renewal.ts';
 import { onceSpecs } from '../../commands/once/once.ts';
@@ -25,6 +26,7 @@ import { ForwardedTransactions } from '../requests/transactions/forwarded-transa
 import { Forwarder } from '../requests/forwarder.ts';
 import { GroupCalls } from '../requests/group-calls.ts';
 import { GroupReads } from '../requests/group-reads.ts';
+import { KeyRanges } from '../requests/key-ranges.ts';
 import { RemoteLeaders } from '../requests/remote-leaders.ts';
 import { Router } from '../requests/router.ts';
 import { classOf, type SessionRequests } from '../requests/session-requests.ts';
@@ -39,6 +41,7 @@ export interface RequestComponents {
   readonly changes: ClusterChanges;
   readonly calls: GroupCalls;
   readonly feed: ClusterChangeFeed;
+  readonly ranges: KeyRanges;
   readonly transactions: Transactions;
   readonly metadata: ClusterMetadata;
   readonly forwarder: Forwarder;
@@ -59,6 +62,7 @@ const INTERNAL_SPECS = [
   ...holdSpecs,
   ...participantSpecs,
   ...asOfSpecs,
+  ...rangeSpecs,
   ...onceSpecs,
   renewKeySpec,
   holdSpec,
@@ -153,6 +157,7 @@ export function createRequestComponents(options: ClusterNodeOptions, inputs: Req
     changes,
     calls,
     feed,
+    ranges: new KeyRanges({ clock, timers, commandTimeoutMs, topology, calls, processName: `${node}.${bootEpoch}` }),
     transactions,
     metadata,
     forwarder,

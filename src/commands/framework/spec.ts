@@ -147,8 +147,8 @@ export interface CommandSpec {
   readonly mayReplicate: boolean;
   /** The audit log records its requests. */
   readonly isAudited: boolean;
-  /** It reads the keys that begin with the argument after PREFIX, and the user needs the right to all of them. */
-  readonly readsPrefix: boolean;
+  /** It reads the keys that begin with a prefix, and the user needs the right to all of them. True: it follows PREFIX. */
+  readonly readsPrefix: boolean | ((argv: readonly Buffer[]) => { readonly at: number; readonly prefix: string });
   /** Which arguments besides keys are values, which may be much longer than names (request-size.ts). */
   readonly valueArguments: 'all' | 'last' | 'none' | 'by grammar';
   /** Null unless the command takes, extends or releases a lease. */
@@ -320,7 +320,7 @@ export interface CommandDefinition {
   readonly namespace?: Namespace;
   readonly valueArguments?: CommandSpec['valueArguments'];
   readonly lease?: LeaseUse;
-  readonly readsPrefix?: true;
+  readonly readsPrefix?: CommandSpec['readsPrefix'];
   readonly mayReplicate?: true;
   /** Categories besides those of flags and command group. */
   readonly categories?: readonly string[];

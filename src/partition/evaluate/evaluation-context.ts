@@ -1,4 +1,4 @@
-import type { GroupId, LogIndex, Slot, Term } from '../../base/ids.ts';
+import type { GroupId, LogIndex, Slot, Term, Timestamp } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Clock, Random } from '../../base/platform.ts';
 import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
@@ -15,6 +15,7 @@ import type { DataStore } from '../../storage/data/types.ts';
 import type { Namespace } from '../../values/value.ts';
 import type { RequestId } from '../records/entry-format.ts';
 import type { KeyLocks } from '../records/key-locks.ts';
+import type { PartRequest, RangePart } from '../records/key-ranges/range-codec.ts';
 import type { OpenDecision } from '../records/open-transactions.ts';
 import type { PartitionState } from '../records/partition-state.ts';
 import type { RecordReader } from '../records/record-reader.ts';
@@ -122,6 +123,12 @@ export interface EvaluationContext {
     page(request: ScanRequest, nowMs: number): ScanPage;
     /** A live key of the namespace; undefined if none is found. */
     randomKey(namespace: Namespace): string | undefined;
+  };
+  /** See leader/range-reads.ts. */
+  readonly ranges: {
+    pin(id: string): Timestamp;
+    part(request: PartRequest): RangePart | null;
+    unpin(id: string): void;
   };
   readonly expiries: {
     /** The key was given an expiry earlier than its scheduled one. */

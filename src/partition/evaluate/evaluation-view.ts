@@ -563,6 +563,10 @@ export class EvaluationView implements View {
     return this.ephemeral === undefined ? this.namespaces.numberOf(namespace) : EPHEMERAL_DATABASE;
   }
 
+  get ranges(): EvaluationContext['ranges'] {
+    return this.#context.ranges;
+  }
+
   get past(): PastView {
     return this.#context.past;
   }

@@ -41,6 +41,7 @@ import type { LeaderHost } from './leader-host.ts';
 import type { LeaderTime } from './leader-time.ts';
 import { LockObserver } from './locks/lock-observer.ts';
 import type { PendingAnswers } from './pending-answers.ts';
+import type { RangeReads } from './range-reads.ts';
 import type { Scheduler } from './scheduler.ts';
 
 /** An evaluation that spans ticks of the event loop. */
@@ -57,6 +58,7 @@ interface EvaluatorParts {
   readonly answers: PendingAnswers;
   readonly waits: KeyWaits;
   readonly scans: JobScans;
+  readonly ranges: Pick<RangeReads, 'hasPins'>;
   readonly results: ReadResults;
 }
 
@@ -129,9 +131,11 @@ export class Evaluator {
 
   #begin(job: Job | null, tellsTime: boolean): void {
     assert(this.open === null, 'an evaluation that spans ticks has exclusive use of the view');
-    const { view, batch, time, waits, results } = this.#parts;
+    const { view, batch, time, waits, results, ranges } = this.#parts;
     const { eventDemand } = this.#host;
     if (batch.isEmpty) batch.index = this.#host.lastIndex + 1;
+    // A pin may be read between two changes of a collection, which would otherwise share one record.
+    if (ranges.hasPins) view.changes.unsaved.saveAll();
     waits.begin(job);
     results.begin(job);
     view.begin(tellsTime ? time.renewed() : time.now(), job?.protocol ?? 2);

@@ -40,6 +40,7 @@ import { WriteQueue } from './flow/write-queue.ts';
 import { LongValues } from './long-values.ts';
 import { OnceCount } from './once-count.ts';
 import { PendingAnswers } from './pending-answers.ts';
+import { RangeReads } from './range-reads.ts';
 import { Relocations } from './relocations.ts';
 import { Renewals } from './locks/renewals.ts';
 import { RequestRunner } from './request-runner.ts';
@@ -62,6 +63,7 @@ export class LeaderState implements EvaluationContext {
   readonly waits: KeyWaits;
   readonly scans: JobScans;
   readonly past: HistoryReads;
+  readonly ranges: RangeReads;
   readonly expiries: Expiries;
   readonly swept: SweptKeys;
   readonly sweeper: Sweeper;
@@ -93,6 +95,8 @@ export class LeaderState implements EvaluationContext {
     const results = new ReadResults(host);
     const scans = new JobScans(host, { view, batch, results });
     const past = new HistoryReads(host, view, results);
+    const awaitExpiries = (): void => this.expiries.mustHaveCaughtUp();
+    const ranges = new RangeReads(host, { view, time, scans, past, results, awaitExpiries });
     // The deletion of expired keys may have waited for the transaction.
     const onRelease = (): void => {
       this.expiries.takeUpHeld();
@@ -106,7 +110,7 @@ export class LeaderState implements EvaluationContext {
       check: (condition, name) => this.#evaluator.check(condition, name),
       change: (change) => this.#evaluator.changeInBackground(change),
     });
-    const evaluator = new Evaluator(host, { view, batch, time, scheduler, answers, waits, scans, results });
+    const evaluator = new Evaluator(host, { view, batch, time, scheduler, answers, waits, scans, ranges, results });
     const blockSplits = new BlockSplits(host, { evaluator, scheduler, past });
     const diskReads = new DiskReads(host, { evaluator, waitTable, scheduler, results, blockSplits, answers });
     const staged = new StagedWrites(host, { evaluator, scheduler, sweeper: () => this.sweeper });
@@ -133,6 +137,7 @@ export class LeaderState implements EvaluationContext {
     this.waits = waits;
     this.scans = scans;
     this.past = past;
+    this.ranges = ranges;
     this.expiries = expiries;
     this.staged = staged;
     this.#scheduler = scheduler;
@@ -252,7 +257,7 @@ export class LeaderState implements EvaluationContext {
 
   /** LevelDB holds all entries up to `index`: resident keys that were changed by them are clean. */
   applied(index: LogIndex): void {
-    this.scans.applied(index);
+    this.ranges.trim();
     this.past.applied(index);
     // Changes of an open evaluation may still be undone.
     if (!this.isOpen) this.view.applied(index);
@@ -335,6 +340,7 @@ export class LeaderState implements EvaluationContext {
     const nowMs = host.clock.monotonicMs();
     if (host.budget.isExceeded) time.wakeAt(nowMs);
     this.answers.runDue(nowMs);
+    this.ranges.trim();
     this.#scheduler.runDue();
     this.sweeper.tick(nowMs, (error) => {
       this.#diskReads.failed(error);
@@ -376,6 +382,7 @@ export class LeaderState implements EvaluationContext {
     this.#results.clear();
     this.scans.clear();
     this.past.clear();
+    this.ranges.clear();
     this.expiries.clear();
     this.view.residents.close();
     return jobs.filter((job) => !job.isCancelled);

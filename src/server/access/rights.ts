@@ -93,7 +93,7 @@ const RANKS: Readonly<Record<Denial['reason'], number>> = { command: 1, key: 2, 
 /** The keys, key prefixes and channels that a request names. */
 interface Named {
   readonly keys: readonly { readonly at: number; readonly uses: number }[];
-  readonly prefixes: readonly { readonly at: number; readonly uses: number }[];
+  readonly prefixes: readonly { readonly at: number; readonly prefix: string }[];
   readonly channels: readonly number[];
   /** The channels are patterns: only the same pattern allows them. */
   readonly isPattern: boolean;
@@ -119,26 +119,35 @@ function namedIn(entry: CommandEntry, argv: readonly Buffer[]): Named {
     const at = argv.map((_, i) => i).slice(1, end);
     return { keys: [], prefixes: [], channels: at, isPattern: channels === 'patterns' };
   }
-  return { keys: keysIn(entry, argv), prefixes: prefixesIn(entry, argv), channels: [], isPattern: false };
+  return { keys: found(keysIn, entry, argv), prefixes: found(prefixesIn, entry, argv), channels: [], isPattern: false };
 }
 
 /** None if they cannot be found: the command itself refuses such a request. */
-function keysIn({ spec }: CommandEntry, argv: readonly Buffer[]): Named['keys'] {
-  // Shard channels have the positions of keys only because they are routed like keys.
-  if (spec.keyUses[0].includes('not_key')) return [];
+function found<T>(
+  find: (entry: CommandEntry, argv: readonly Buffer[]) => readonly T[],
+  entry: CommandEntry,
+  argv: readonly Buffer[],
+): readonly T[] {
   try {
-    return keyIndices(spec, argv).map((at, i) => ({ at, uses: usesOf(keyUse(spec, argv, i)) }));
+    return find(entry, argv);
   } catch (error) {
     if (error instanceof ReplyError) return [];
     throw error;
   }
 }
 
+function keysIn({ spec }: CommandEntry, argv: readonly Buffer[]): Named['keys'] {
+  // Shard channels have the positions of keys only because they are routed like keys.
+  if (spec.keyUses[0].includes('not_key')) return [];
+  return keyIndices(spec, argv).map((at, i) => ({ at, uses: usesOf(keyUse(spec, argv, i)) }));
+}
+
 /** KAHUNA.SCAN cursor … PREFIX prefix, and KAHUNA.WATCH revision PREFIX prefix: the first such word counts. */
 function prefixesIn({ spec }: CommandEntry, argv: readonly Buffer[]): Named['prefixes'] {
-  if (!spec.readsPrefix) return [];
+  if (spec.readsPrefix === false) return [];
+  if (spec.readsPrefix !== true) return [spec.readsPrefix(argv)];
   const word = argv.findIndex((argument, i) => i > 1 && i % 2 === 0 && isKeyword(argument, 'PREFIX'));
-  return word === -1 || word + 1 >= argv.length ? [] : [{ at: word + 1, uses: USE.read }];
+  return word === -1 || word + 1 >= argv.length ? [] : [{ at: word + 1, prefix: textAt(argv, word + 1) }];
 }
 
 interface KeyMatcher {
@@ -179,9 +188,8 @@ class SelectorRights {
         const key = textAt(argv, at);
         if (!this.#keys.some((one) => (one.uses & uses) === uses && one.matches(key))) return { reason: 'key', at };
       }
-      for (const { at, uses } of named.prefixes) {
-        const prefix = textAt(argv, at);
-        const holds = (one: KeyMatcher): boolean => one.isOpen && (one.uses & uses) === uses && one.matches(prefix);
+      for (const { at, prefix } of named.prefixes) {
+        const holds = (one: KeyMatcher): boolean => one.isOpen && (one.uses & USE.read) !== 0 && one.matches(prefix);
         if (!this.#keys.some(holds)) return { reason: 'key', at };
       }
     }

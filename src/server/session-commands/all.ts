@@ -16,6 +16,7 @@ import { kahunaBackupCommands } from './kahuna/kahuna-backup.ts';
 import { kahunaClusterCommands } from './kahuna/kahuna-cluster.ts';
 import { kahunaHoldsCommands } from './kahuna/kahuna-holds.ts';
 import { kahunaOnceCommands } from './kahuna/kahuna-once.ts';
+import { kahunaRangeCommands } from './kahuna/kahuna-range.ts';
 import { kahunaTxCommands } from './kahuna/kahuna-tx.ts';
 import { kahunaWatchCommands } from './kahuna/kahuna-watch.ts';
 import { latencyCommands } from './latency.ts';
@@ -46,6 +47,7 @@ export const sessionCommands: readonly (SessionCommand | CommandSpec)[] = [
   ...kahunaClusterCommands,
   ...kahunaHoldsCommands,
   ...kahunaOnceCommands,
+  ...kahunaRangeCommands,
   ...kahunaTxCommands,
   ...kahunaWatchCommands,
   ...latencyCommands,
