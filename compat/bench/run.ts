@@ -33,6 +33,7 @@ import {
   RESTART_GOAL,
 } from './goals.ts';
 import { KEY_MEMORY_TRIAL } from './key-memory.ts';
+import { KEY_RANGE_TRIAL } from './key-range.ts';
 import { LARGE_COLLECTION_TRIAL } from './large-collections.ts';
 import { LARGE_VALUE_TRIALS } from './large-values.ts';
 import { type Load, LoadGenerator, type Operation, type Rate } from './load.ts';
@@ -48,7 +49,14 @@ import {
 } from './scenarios.ts';
 import { measureWorkloads } from './workloads/table.ts';
 
-const TRIALS = [FIRST_USE_TRIAL, LOADED_LOCK_TRIAL, ...LARGE_VALUE_TRIALS, LARGE_COLLECTION_TRIAL, KEY_MEMORY_TRIAL];
+const TRIALS = [
+  FIRST_USE_TRIAL,
+  LOADED_LOCK_TRIAL,
+  ...LARGE_VALUE_TRIALS,
+  LARGE_COLLECTION_TRIAL,
+  KEY_MEMORY_TRIAL,
+  KEY_RANGE_TRIAL,
+];
 
 /** V8 needs about this long to optimize the code of a new load. */
 const WARM_UP_SECONDS = 6;

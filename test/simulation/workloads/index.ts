@@ -40,6 +40,7 @@ import { PastWorkload } from './past.ts';
 import { SemaphoreWorkload, SharedLockWorkload } from './permits.ts';
 import { PipelineWorkload } from './pipeline.ts';
 import { PoolWorkload } from './pool.ts';
+import { RangeWorkload } from './range.ts';
 import { RegisterWorkload } from './register.ts';
 import { RegistrationWorkload } from './registration.ts';
 import { ScanWorkload } from './scan.ts';
@@ -111,6 +112,7 @@ const CREATE: Readonly<Record<WorkloadName, new (stage: Stage) => Workload>> = {
   sentinel: SentinelWorkload,
   libraryLock: LibraryLockWorkload,
   pipeline: PipelineWorkload,
+  range: RangeWorkload,
   eviction: EvictionWorkload,
 };
 

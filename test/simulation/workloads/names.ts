@@ -54,6 +54,7 @@ export const WORKLOADS = [
   'keepAlive',
   'registration',
   'pipeline',
+  'range',
 ] as const;
 /** `eviction` needs a cluster that would evict the keys of most others, so only runs that aim at it have it. */
 export type WorkloadName = (typeof WORKLOADS)[number] | 'eviction';
