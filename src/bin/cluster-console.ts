@@ -16,7 +16,7 @@ export const VIEWER_RULES = `%R~* +info +latency|histogram +slowlog|get
   +kahuna.cluster|nodes +kahuna.cluster|partitions +select +scan +type +pttl +memory|usage
   +kahuna.lock|list +kahuna.lock|info +kahuna.lock|waiters +kahuna.seq|list +kahuna.seq|get
   +kahuna.semaphore|list +kahuna.semaphore|info +kahuna.semaphore|waiters
-  +kahuna.backup|list +kahuna.hold|list +kahuna.revisions +kahuna.asof
+  +kahuna.backup|list +kahuna.hold|list +kahuna.revisions +kahuna.asof +kahuna.range
   +strlen +getrange +hlen +hscan +scard +sscan +llen +lrange +zcard +zrange +xlen +xrange`.split(/\s+/);
 
 /** The admin port of each node. A default port that is in use must not prevent the start, and becomes 0. */

@@ -132,6 +132,10 @@ describe('sub-commands of kahuna-cli on a cluster', () => {
     assert.deepEqual([(await json('versions scan many: --limit 1200')).length, err], [1_200, '']);
     assert.equal((await json('versions scan many:')).length, 1_000);
     assert.match(err, /raise --limit/);
+    assert.deepEqual(await json('versions scan many: --limit 4'), ['many:0', 'many:1', 'many:10', 'many:100']);
+    await run('ACL SETUSER default -kahuna.range');
+    assert.equal((await json('versions scan many: --limit 1200')).length, 1_200);
+    await run('ACL SETUSER default +@all');
   });
 
   it('versions, holds and watch', async () => {

@@ -177,14 +177,19 @@ describe('the console', () => {
     await start();
     const all = Array.from({ length: 300 }, (_, i) => `k${i}`);
     await cluster.must('MSET', ...all.flatMap((name) => [name, 'v']));
-    const seen: unknown[] = [];
-    for (let cursor = '0'; cursor !== undefined; ) {
-      const page = await view(`keys?cursor=${cursor}`);
-      assert.ok(page.tables[0].rows.length < 200);
-      seen.push(...page.tables[0].rows.map(([name]) => name));
-      ({ cursor } = page);
-    }
-    assert.deepEqual(seen.sort(), all.sort());
+    const list = async (): Promise<unknown[]> => {
+      const seen: unknown[] = [];
+      for (let cursor = '0'; cursor !== undefined; ) {
+        const page = await view(`keys?cursor=${cursor}`);
+        assert.ok(page.tables[0].rows.length < 200);
+        seen.push(...page.tables[0].rows.map(([name]) => name));
+        ({ cursor } = page);
+      }
+      return seen;
+    };
+    assert.deepEqual(await list(), all.sort());
+    await run('ACL SETUSER ada -kahuna.range');
+    assert.deepEqual((await list()).sort(), all);
     assert.deepEqual(await names('keys?pattern=*299'), ['k299']);
   });
 

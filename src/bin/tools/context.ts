@@ -82,10 +82,15 @@ export class ToolContext {
 
   /** The same for words with one character per byte. */
   async callBytes(words: readonly string[]): Promise<Reply> {
+    return mustSucceed(await this.replyTo(words));
+  }
+
+  /** As `callBytes`, but returns an error reply. */
+  async replyTo(words: readonly string[]): Promise<Reply> {
     this.#connection ??= this.host.connection().catch((error: unknown) => {
       throw error instanceof LoginRefused ? error : new Failure('disconnected', messageOf(error));
     });
-    return mustSucceed(await (await this.#connection).call(words));
+    return (await this.#connection).call(words);
   }
 
   /** Rejects at Ctrl-C. */

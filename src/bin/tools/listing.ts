@@ -1,8 +1,8 @@
 /** Follows the cursor of a listing command up to a limit. */
 import { Option } from 'commander';
-import type { Reply } from '../../resp/reply.ts';
+import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { itemsOf, rawText } from '../cli-docs.ts';
-import { readCount } from './arguments.ts';
+import { given, readCount } from './arguments.ts';
 import type { ToolContext } from './context.ts';
 
 export const PAGE_COUNT = 500;
@@ -24,6 +24,32 @@ export async function listNames(
     for (const name of itemsOf(found)) if (typeof name === 'string') names.add(name);
     cursor = rawText(next);
   } while (cursor !== '0' && names.size <= limit);
-  if (names.size > limit) context.host.output.warn(`there are more than these ${limit}; raise --limit`);
-  return [...names].sort().slice(0, limit);
+  return firstOf(context, limit, [...names].sort());
+}
+
+/** As `listNames`, for the keys with a prefix. */
+export async function listKeys(
+  context: ToolContext,
+  prefix: string,
+  { at, limit }: { readonly at?: string; readonly limit: number },
+): Promise<string[]> {
+  const filter = given({ PREFIX: prefix, COUNT: PAGE_COUNT, ASOF: at });
+  const words = filter.map((word) => Buffer.from(String(word)).toString('latin1'));
+  const keys: string[] = [];
+  for (let after: readonly string[] = []; keys.length <= limit; ) {
+    const reply = await context.replyTo(['KAHUNA.RANGE', ...words, ...after]);
+    // The version of the cluster, the user's rights or the database may allow only a scan.
+    if (reply instanceof ErrorReply)
+      return listNames(context, limit, (cursor) => context.call('KAHUNA.SCAN', cursor, ...filter));
+    const [, last, entries] = itemsOf(reply);
+    for (const [, key] of itemsOf(entries).map(itemsOf)) if (typeof key === 'string') keys.push(key);
+    if (typeof last !== 'string') break;
+    after = ['AFTER', last];
+  }
+  return firstOf(context, limit, keys);
+}
+
+function firstOf(context: ToolContext, limit: number, names: readonly string[]): string[] {
+  if (names.length > limit) context.host.output.warn(`there are more than these ${limit}; raise --limit`);
+  return names.slice(0, limit);
 }

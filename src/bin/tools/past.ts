@@ -3,7 +3,7 @@ import { type Command, Option } from 'commander';
 import { msOfTimestamp } from '../../base/hlc.ts';
 import { addTool, given, readDuration, readInteger, readTimestamp } from './arguments.ts';
 import { type ToolContext, unlessDeclined } from './context.ts';
-import { limitOption, listNames, PAGE_COUNT } from './listing.ts';
+import { limitOption, listKeys } from './listing.ts';
 import { cell, type Row, rowsOf } from './tables.ts';
 
 const HOLD = 'KAHUNA.HOLD';
@@ -54,9 +54,8 @@ export function addVersionCommands(program: Command, context: ToolContext): void
   addTool(parent, 'scan <prefix>', 'list the keys that begin with a prefix')
     .addOption(atOption())
     .addOption(limitOption())
-    .action(async (prefix: string, { at, limit }: { at?: string; limit: number }) => {
-      const filter = given({ PREFIX: prefix, COUNT: PAGE_COUNT, ASOF: at });
-      const keys = await listNames(context, limit, (cursor) => context.call('KAHUNA.SCAN', cursor, ...filter));
+    .action(async (prefix: string, flags: { at?: string; limit: number }) => {
+      const keys = await listKeys(context, prefix, flags);
       context.show(keys, () => keys.map((key) => `${cell(key)}\n`).join(''));
     });
   addTool(program, 'timestamp', "print the cluster's current timestamp").action(async () => {

@@ -13,6 +13,9 @@ const SEARCH_MS_MAX = 2_000;
 const WIDE_STEP_NAMES = 250;
 /** What the page sends for a plain text. */
 const PREFIX_PATTERN = /^([^*?[\\]+)\*$/;
+/** A cursor of KAHUNA.RANGE is this mark and a name in base64url. It must fit into a URL. */
+const AFTER = 'after-';
+const AFTER_BYTES_MAX = 4_096;
 
 interface Listing {
   /** Its name in links. */
@@ -21,6 +24,8 @@ interface Listing {
   readonly columns: readonly string[];
   /** Takes the arguments of SCAN. */
   readonly scan: Words;
+  /** KAHUNA.RANGE lists these names. */
+  readonly isOrdered?: true;
   readonly questions: (name: string) => readonly Words[];
   /** The cells after the name, built from the replies to the queries about it; null if the name is gone by now. */
   readonly cells: (replies: readonly Reply[]) => readonly string[] | null;
@@ -41,6 +46,7 @@ export const keys = viewOf({
   title: 'Keys',
   columns: ['Key', 'Type', 'Size', 'Expires in'],
   scan: ['SCAN'],
+  isOrdered: true,
   questions: (name) => [
     ['TYPE', name],
     ['MEMORY', 'USAGE', name],
@@ -103,6 +109,26 @@ interface Found {
   readonly cursor: string;
 }
 
+/**
+ * Null if SCAN must search instead: the pattern is no prefix, or KAHUNA.RANGE is refused, for example during an upgrade
+ * or for a user who may read only some of the keys.
+ */
+async function orderedPage(client: ViewSources['client'], pattern: string, cursor: string): Promise<Found | null> {
+  const prefix = pattern === '*' ? '' : PREFIX_PATTERN.exec(pattern)?.[1];
+  if (prefix === undefined || (cursor !== '0' && !cursor.startsWith(AFTER))) return null;
+  // The right to SCAN decides everywhere in the console whether a user sees names.
+  if (client.refusalOf(['SCAN', '0']) !== null) return null;
+  const after =
+    cursor === '0' ? [] : ['AFTER', Buffer.from(cursor.slice(AFTER.length), 'base64url').toString('latin1')];
+  const reply = await client.call(['KAHUNA.RANGE', 'PREFIX', prefix, 'COUNT', String(PAGE_NAMES), ...after]);
+  if (reply instanceof ErrorReply) return null;
+  const [, last, entries] = itemsOf(reply);
+  const names = itemsOf(entries).map((entry) => textOf(itemsOf(entry)[1]));
+  if (typeof last !== 'string') return { names, cursor: '0' };
+  if (last.length > AFTER_BYTES_MAX) return null;
+  return { names, cursor: AFTER + Buffer.from(last, 'latin1').toString('base64url') };
+}
+
 async function search(listing: Listing, { client, query, clock }: ViewSources): Promise<Found | ErrorReply> {
   const parameter = (name: string): string => Buffer.from(query.get(name) ?? '').toString('latin1');
   const database = parameter('database') || '0';
@@ -115,6 +141,9 @@ async function search(listing: Listing, { client, query, clock }: ViewSources): 
   const endMs = clock.monotonicMs() + SEARCH_MS_MAX;
   const names: string[] = [];
   let cursor = parameter('cursor') || '0';
+  const ordered = listing.isOrdered === true ? await orderedPage(client, pattern, cursor) : null;
+  if (ordered !== null) return { ...ordered, names: ordered.names.filter(isVisible) };
+  if (cursor.startsWith(AFTER)) cursor = '0';
   let count = PAGE_NAMES;
   for (let step = 0; step < SEARCH_STEPS_MAX; step++) {
     const reply = await client.call([...listing.scan, cursor, 'MATCH', pattern, 'COUNT', String(count)]);
