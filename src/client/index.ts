@@ -4,13 +4,23 @@
  */
 import type { Redis, RedisOptions } from 'ioredis';
 import { nullIfBusy } from './acquire.ts';
+import {
+  consume,
+  type ConsumerOptions,
+  type EventHandler,
+  feedSource,
+  type StreamEntry,
+  streamSource,
+} from './consumer.ts';
 import { Election } from './election.ts';
 import { replyCode } from './errors.ts';
 import { Failover } from './failover.ts';
 import { FairSemaphore, type FairSemaphoreOptions } from './fair-semaphore.ts';
+import type { Change } from './feed.ts';
 import type { NodeOf, RedisConnection } from './ioredis-types.ts';
 import { holding } from './lease.ts';
 import { acquireLock, type Lock, type LockOptions } from './lock.ts';
+import { mirror, type MirrorOptions, type MirrorState } from './mirror.ts';
 import { type Address, listOfAddresses } from './node-lists.ts';
 import { type OnceOptions, type OnceWrite, runOnce } from './once.ts';
 import { RateLimit, type RateLimitOptions } from './rate-limit.ts';
@@ -22,12 +32,15 @@ import { Throttle, type ThrottleOptions } from './throttle.ts';
 import { runTransaction, type TransactionOptions, type TransactionWork } from './transaction.ts';
 
 export type { AcquireOptions, LeaseOptions } from './acquire.ts';
+export type { ConsumerOptions, EventHandler, StreamEntry } from './consumer.ts';
 export type { Election, Leader } from './election.ts';
 export { KahunaError, type KahunaErrorCode } from './errors.ts';
 export type { FairSemaphore, FairSemaphoreOptions, PermitOptions } from './fair-semaphore.ts';
+export type { Change } from './feed.ts';
 export type { RedisConnection } from './ioredis-types.ts';
 export type { Lease } from './lease.ts';
 export type { Fence, Lock, LockOptions } from './lock.ts';
+export type { MirrorOptions, MirrorState } from './mirror.ts';
 export type { Address } from './node-lists.ts';
 export type { OnceOptions, OnceWrite } from './once.ts';
 export type { RateDecision, RateLimit, RateLimitOptions } from './rate-limit.ts';
@@ -103,6 +116,31 @@ export class Kahuna<Connection extends RedisConnection = Redis> {
     options: OnceOptions = {},
   ): Promise<T> {
     return runOnce(this.#route, (redis) => write(redis as RedisConnection as Node), options);
+  }
+
+  /** Yields the strings under a prefix, at once and whenever they have changed. It needs `version-retention`. */
+  mirror(prefix: string, options: MirrorOptions = {}): AsyncGenerator<MirrorState, void, undefined> {
+    return mirror(this.#route, prefix, options);
+  }
+
+  /** Handles the entries of a stream in order, until the signal aborts. The writes for each entry are applied once. */
+  async consumeStream<Tx extends RedisConnection = NodeOf<Connection>>(
+    stream: string,
+    handle: EventHandler<StreamEntry, Tx>,
+    options: ConsumerOptions,
+  ): Promise<void> {
+    const source = streamSource(stream);
+    return consume(this.#route, source, (entry, tx) => handle(entry, tx as RedisConnection as Tx), options);
+  }
+
+  /** The same for the changes of the keys under a prefix. Rejects with HISTORYGONE if it has missed any. */
+  async consumeChanges<Tx extends RedisConnection = NodeOf<Connection>>(
+    prefix: string,
+    handle: EventHandler<Change, Tx>,
+    options: ConsumerOptions,
+  ): Promise<void> {
+    const source = feedSource(prefix, options);
+    return consume(this.#route, source, (change, tx) => handle(change, tx as RedisConnection as Tx), options);
   }
 
   /** Creates the sequence if it is new. Rejects with SEQEXISTS if it has other options. */
