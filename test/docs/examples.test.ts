@@ -24,7 +24,8 @@
  *
  * Programs. If the first `js` block of a page has the directive `prelude`, each later one is appended to it and run as
  * a program, against the built server and `kahuna/client`. It must print what its trailing comments say
- * (`console.log(1 + 1); // 2`), and end by itself once the prelude's connection `redis` is closed.
+ * (`console.log(1 + 1); // 2`), and end by itself once the prelude's connection `redis` is closed. With
+ * `prelude of PATH`, the first block is a program too, and the prelude is that of the other page.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -64,10 +65,14 @@ describe('the transcripts', () => {
 });
 
 describe('the programs', () => {
-  const programs = pages.flatMap(({ path, text }) => {
-    const [prelude, ...examples] = parseMarkdown(text).blocks.filter(
+  const blocksOf = (page: string) =>
+    parseMarkdown(pages.find(({ path }) => path === page).text).blocks.filter(
       ({ language, directives }) => language === 'js' && !directives.some((directive) => /^skip\b/.test(directive)),
     );
+  const programs = pages.flatMap(({ path }) => {
+    const blocks = blocksOf(path);
+    const lender = /^prelude of (.*)/.exec(blocks[0]?.directives[0] ?? '')?.[1];
+    const [prelude, ...examples] = lender === undefined ? blocks : [blocksOf(lender)[0], ...blocks];
     return prelude?.directives.includes('prelude') ? [{ path, prelude, examples }] : [];
   });
 
