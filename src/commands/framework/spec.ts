@@ -147,7 +147,7 @@ export interface CommandSpec {
   readonly mayReplicate: boolean;
   /** The audit log records its requests. */
   readonly isAudited: boolean;
-  /** It reads the keys that begin with a prefix, and the user needs the right to all of them. True: it follows PREFIX. */
+  /** It reads the keys with a prefix, and the user needs the right to all of them. True: it follows PREFIX. */
   readonly readsPrefix: boolean | ((argv: readonly Buffer[]) => { readonly at: number; readonly prefix: string });
   /** Which arguments besides keys are values, which may be much longer than names (request-size.ts). */
   readonly valueArguments: 'all' | 'last' | 'none' | 'by grammar';
