@@ -106,7 +106,7 @@ describe('KAHUNA.RANGE', () => {
     });
   }
 
-  it('has the writes up to its revision that a partition makes during the call, also if they share an entry', async () => {
+  it('has the writes up to its revision that are made during the call, also if they share an entry', async () => {
     scene = await Scene.start();
     // The second write to the hash is the first one after the revision.
     const at = await runAhead(50);
@@ -190,11 +190,13 @@ describe('KAHUNA.RANGE', () => {
   it('reads about as many records as it returns', async () => {
     scene = await Scene.start({ values: { partitions: 4 } });
     await scene.ask(`MSET ${Array.from({ length: 3_000 }, (_, i) => `k${i} v`).join(' ')}`);
+    await scene.stop('n1');
+    await scene.startAll();
     await scene.cluster.time.pass(5_000);
     let readCount = 0;
     replace(RecordReader.prototype, 'readRecord', (read) => ++readCount && read());
     assert.deepEqual([keysOf(await range(...ALL))[0], keysOf(await range(...ALL, 'REV'))[0]], ['k0', 'k999']);
-    assert.ok(readCount <= 2 * 200, String(readCount));
+    assert.ok(readCount > 0 && readCount <= 2 * 200, String(readCount));
     assert.equal(keysOf(await range('PREFIX', 'k', 'COUNT', 10_000)).length, 3_000);
   });
 

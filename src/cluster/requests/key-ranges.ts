@@ -12,7 +12,7 @@
  * The page starts again if a leader has lost its pin, or if the answers do not cover each slot exactly once. So
  * failovers, splits and merges need no handling of their own.
  */
-import { type GroupId, SLOT_COUNT, type Timestamp } from '../../base/ids.ts';
+import { type GroupId, SLOT_COUNT } from '../../base/ids.ts';
 import { compareIn, type KeyRange, rangeAfter, successorOf } from '../../base/key-range.ts';
 import { sleep } from '../../base/pause.ts';
 import type { Clock, Timers } from '../../base/platform.ts';

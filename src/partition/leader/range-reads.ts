@@ -2,7 +2,7 @@
  * The leader's part of KAHUNA.RANGE (cluster/requests/key-ranges.ts has the protocol).
  *
  * Problem. All partitions must be read as of one timestamp, which is known only after all have been asked. Keys change
- * meanwhile, and the store may keep no history. Writers must not wait for the reader, nor the reader for a quiet moment.
+ * meanwhile, and the store may keep no history. Writers must not wait for the reader, nor the reader for a pause.
  *
  * Idea. A *pin* keeps a short history in memory: a snapshot of the store, and the log entries after it (job-scans.ts).
  * A record as of a later timestamp is its last change up to then in those entries, or else the one in the snapshot.
@@ -193,7 +193,7 @@ export class RangeReads {
   #read(request: PartRequest, snapshot: DataSnapshot, old: OldVersions): Promise<RangePart> {
     const { data, reader, appliedState: state, slots } = this.#host;
     const isLate = this.#startTimeout(TIMEOUT_SHARES.part);
-    const source = { snapshot, state, slots: { ...slots }, slotOf: slotOfKey };
+    const source = { snapshot, state, slots: { ...slots }, slotOf: slotOfKey, cache: this.#parts.view.residents };
     return new PartReader({ ...source, indexes: data.indexes, reader, old, isLate }, request).read();
   }
 

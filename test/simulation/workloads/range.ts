@@ -1,6 +1,6 @@
 /**
  * KAHUNA.RANGE, with or without history. Transactions replace a family of keys, and describe it in one further key, so
- * each page shows by itself whether it is a snapshot. Other writes return their revisions, which are compared with those
+ * each page shows whether it is a snapshot. Other writes return their revisions, which are compared with those
  * of the pages. Where the history allows it, an earlier page is read again with ASOF, backwards and in pieces.
  */
 import { ErrorReply } from '../../../src/resp/reply.ts';

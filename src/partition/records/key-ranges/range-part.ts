@@ -4,8 +4,8 @@
  * Problem. The index of names knows only the present, and changes while it is read.
  *
  * Idea. A key that existed at the timestamp is in the index, or has changed since. So the index is read first, and the
- * names of changed keys are added afterwards. Each name is then checked against its record. That takes one point read,
- * unless the record has changed. If either source of names fails, the slots are walked instead.
+ * names of changed keys are added afterwards. Each name is then checked against its record. That takes at most one point
+ * read, unless the record has changed. If either source of names fails, the slots are walked instead.
  *
  * A key whose TTL has passed is listed until its deletion is committed, because only then does the change feed report
  * it. The timestamp may be ahead of the partition's time, so the key may even be renewed.
@@ -54,6 +54,8 @@ export interface RangeSource extends PastSource {
   readonly indexes: Indexes;
   readonly reader: Pick<RecordReader, 'readRecord' | 'prefetcher' | 'nextTick'>;
   readonly old: OldVersions;
+  /** The leader's keys in memory, none of which is flushed. */
+  readonly cache: { peek(namespace: Namespace, key: string): { value: unknown; version: Timestamp } | undefined };
   /** True once the answer must be sent. */
   readonly isLate: () => boolean;
 }
@@ -71,22 +73,25 @@ export class PartReader {
   /** Rejects with HistoryGone, ReplyError or 'DATA_DAMAGED'. */
   async read(): Promise<RangePart> {
     const { state, slots, reader, isLate } = this.#source;
-    const { at, database, withValues, bytesMax } = this.#request;
+    const { at, database, bytesMax } = this.#request;
     const namespace = namespaceAt(state.databases, state.databases.namespaces[database] ?? database, at);
     if (namespace === null) throw new HistoryGone(at, state.databases.earlierSwap);
     const flushedAt = flushedAsOf(state, namespace, at);
     const { names, last } = (await this.#findNames(namespace, flushedAt)).sorted();
-    const keys = names.map((key) => ({ key, recordKey: encodeRecordKey(slotOfKey(key), namespace, key) }));
+    const keys = names.map((key) => ({
+      key,
+      recordKey: encodeRecordKey(slotOfKey(key), namespace, key),
+      cached: this.#cachedEntry(namespace, key),
+    }));
     const entries: RangeEntry[] = [];
     let bytes = 0;
-    for (const [i, { key, recordKey }] of keys.entries()) {
-      if (reader.prefetcher.isCold(recordKey))
-        await reader.prefetcher.fetch(keys.slice(i, i + PREFETCH_COUNT).map((next) => next.recordKey));
-      const record = await this.#readRecord(recordKey);
-      if (record !== undefined && record.timestamp > flushedAt) {
-        const type = record.payload[0] ?? 0;
-        const value = withValues && type === VALUE_TYPES.string ? await this.#readString(recordKey, record) : null;
-        const entry = { key, revision: record.timestamp, type, value };
+    for (const [i, { key, recordKey, cached }] of keys.entries()) {
+      if (cached === undefined && reader.prefetcher.isCold(recordKey)) {
+        const uncached = keys.slice(i, i + PREFETCH_COUNT).filter((next) => next.cached === undefined);
+        await reader.prefetcher.fetch(uncached.map((next) => next.recordKey));
+      }
+      const entry = cached ?? (await this.#readEntry(key, recordKey, flushedAt));
+      if (entry !== undefined) {
         entries.push(entry);
         bytes += bytesOfEntry(entry);
       }
@@ -127,6 +132,27 @@ export class PartReader {
     });
     for await (const versions of iterator) for (const { key } of versions) names.add(decodeRecordKey(key).key);
     if (iterator.cursor !== null) fail(NOT_INDEXED);
+  }
+
+  /** Adjacent names lie in different blocks, so point reads are most of the cost (bench: compat/bench, key range). */
+  #cachedEntry(namespace: Namespace, key: string): RangeEntry | undefined {
+    const { at, withValues } = this.#request;
+    const found = this.#source.cache.peek(namespace, key);
+    if (typeof found?.value !== 'string' || found.version > at) return undefined;
+    return { key, revision: found.version, type: VALUE_TYPES.string, value: withValues ? found.value : null };
+  }
+
+  async #readEntry(key: string, recordKey: Uint8Array, flushedAt: Timestamp): Promise<RangeEntry | undefined> {
+    const record = await this.#readRecord(recordKey);
+    if (record === undefined || record.timestamp <= flushedAt) return undefined;
+    const type = record.payload[0] ?? 0;
+    const hasValue = this.#request.withValues && type === VALUE_TYPES.string;
+    return {
+      key,
+      revision: record.timestamp,
+      type,
+      value: hasValue ? await this.#readString(recordKey, record) : null,
+    };
   }
 
   async #readRecord(recordKey: Uint8Array): Promise<OpenedRecord | undefined> {

@@ -66,7 +66,7 @@ export interface IndexQuery {
 
 export interface IndexPage {
   readonly entries: readonly IndexEntry[];
-  /** The sort key of the first entry that was not visited, with which the next page begins; null at the end of the range. */
+  /** The sort key of the first entry that was not visited, with which the next page begins; null at the end. */
   readonly next: Uint8Array | null;
   /** Grows with each batch that changes the index. It is valid until the process ends. */
   readonly revision: number;
