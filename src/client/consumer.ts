@@ -62,7 +62,9 @@ export function feedSource(prefix: string, { positionKey }: ConsumerOptions): So
   if (mustBeText('positionKey', positionKey).startsWith(mustBeText('prefix', prefix)))
     throw new RangeError('positionKey must not begin with the prefix, or each commit would be a new event');
   return (reader, position, count) =>
-    position === null ? reader.watch(prefix, '$') : reader.watch(prefix, position, ['COUNT', count, 'BLOCK', BLOCK_MS]);
+    position === null
+      ? reader.watch(prefix, '$')
+      : reader.watch(prefix, position, ['COUNT', count, 'BLOCK', BLOCK_MS, 'NOTTL']);
 }
 
 export async function consume<Event>(
@@ -76,13 +78,16 @@ export async function consume<Event>(
   mustBeInteger('count', count, { min: 1, max: COUNT_MAX });
   const reader = new Reader(route, signal);
   try {
-    for (let failureCount = 0, hasBegun = false; ; ) {
+    for (let failureCount = 0, hasBegun = false, size = count; ; ) {
       const stored = await reader.read((redis) => redis.get(positionKey));
       if (stored === null && hasBegun) throw new Error(`The position in ${positionKey} was deleted`);
       hasBegun = stored !== null;
-      const batch = await source(reader, stored ?? after?.toString() ?? null, count);
-      if (batch.position === stored || (await commit(route, { ...batch, stored }, handle, options))) failureCount = 0;
-      else await backOff(++failureCount, { signal });
+      const batch = await source(reader, stored ?? after?.toString() ?? null, size);
+      const isDone = batch.position === stored || (await commit(route, { ...batch, stored, size }, handle, options));
+      // A batch may be too long for the timeout of a transaction, or for a contended key.
+      size = isDone ? Math.min(count, size + 1) : Math.ceil(size / 2);
+      failureCount = isDone ? 0 : failureCount + 1;
+      if (!isDone) await backOff(failureCount, { signal });
     }
   } catch (error) {
     if (signal?.aborted !== true) throw error;
@@ -94,7 +99,7 @@ export async function consume<Event>(
 /** False after a failure that may pass. */
 async function commit<Event>(
   route: Route,
-  { events, position, stored }: Batch<Event> & { readonly stored: string | null },
+  { events, position, stored, size }: Batch<Event> & { readonly stored: string | null; readonly size: number },
   handle: EventHandler<Event>,
   { positionKey, signal }: ConsumerOptions,
 ): Promise<boolean> {
@@ -111,9 +116,10 @@ async function commit<Event>(
     await tx.set(positionKey, position);
   };
   try {
-    await runTransaction(route, work, { signal });
+    await runTransaction(route, work, { signal, attemptsMax: size > 1 ? 1 : undefined });
     return true;
   } catch (error) {
+    if (size > 1 && replyCode(error) === 'CONFLICT') return false;
     if (ownErrors.has(error) || !(isOutcomeUnknown(error) || isRefusedForNow(error))) throw error;
     return false;
   }

@@ -1,4 +1,7 @@
-/** A local copy of the strings under a prefix: a listing at one revision, and then the changes after it. */
+/**
+ * A local copy of the strings under a prefix. The pages of its listing have different revisions, so the changes since
+ * the first page are replayed up to the last one before the copy is shown.
+ */
 import { replyCode } from './errors.ts';
 import { BLOCK_MS, type Change, changeOf, type RawChange, Reader } from './feed.ts';
 import type { Route } from './route.ts';
@@ -27,14 +30,14 @@ export async function* mirror(
   if (typeof prefix !== 'string') throw new TypeError('prefix must be a string');
   const reader = new Reader(route, signal);
   try {
-    // Without history, this fails with a clearer error than the second page of a listing.
+    // Without history, this fails before any listing.
     await reader.watch(prefix, '$');
     for (let listingCount = 1; ; listingCount++) {
       try {
-        const { revision, values } = await list(route, reader, prefix);
-        listingCount = 0;
-        yield { revision, values };
-        yield* follow(reader, prefix, String(revision), values);
+        for await (const state of follow(reader, prefix, await list(route, reader, prefix))) {
+          listingCount = 0;
+          yield state;
+        }
       } catch (error) {
         if (replyCode(error) !== 'HISTORYGONE' || listingCount === LISTINGS_MAX) throw error;
       }
@@ -47,33 +50,40 @@ export async function* mirror(
   }
 }
 
-async function list(
-  route: Route,
-  reader: Reader,
-  prefix: string,
-): Promise<{ readonly revision: number; readonly values: Map<string, string> }> {
+interface Listing {
+  readonly values: Map<string, string>;
+  /** Of the first page, and of the last one. */
+  readonly firstRevision: number;
+  readonly lastRevision: number;
+}
+
+async function list(route: Route, reader: Reader, prefix: string): Promise<Listing> {
   const values = new Map<string, string>();
+  let firstRevision: number | undefined;
   for (let continued: readonly (string | number | Buffer)[] = []; ; ) {
     const words = ['PREFIX', route.keyPrefix + prefix, 'COUNT', PAGE_COUNT, 'VALUES', ...continued];
     const reply: unknown = await reader.read((redis) => redis.callBuffer('KAHUNA.RANGE', words));
     const [revision, last, entries] = reply as readonly [number | string, Buffer | null, readonly RawChange[]];
     for (const entry of entries) apply(values, changeOf(route, entry));
-    if (last === null) return { revision: Number(revision), values };
-    continued = ['AFTER', last, 'ASOF', revision];
+    firstRevision ??= Number(revision);
+    if (last === null) return { values, firstRevision, lastRevision: Number(revision) };
+    continued = ['AFTER', last];
   }
 }
 
 async function* follow(
   reader: Reader,
   prefix: string,
-  from: string,
-  values: Map<string, string>,
+  { values, firstRevision, lastRevision }: Listing,
 ): AsyncGenerator<MirrorState, never, undefined> {
-  for (let position = from; ; ) {
-    const page = await reader.watch(prefix, position, ['COUNT', PAGE_COUNT, 'BLOCK', BLOCK_MS, 'NOTTL']);
-    ({ position } = page);
-    for (const change of page.events) apply(values, change);
-    if (page.events.length > 0) yield { revision: Number(position), values };
+  for (let revision = firstRevision, hasNews = true; ; ) {
+    const isExact = revision >= lastRevision;
+    if (isExact && hasNews) yield { revision, values };
+    const wait = isExact ? ['BLOCK', BLOCK_MS] : [];
+    const { position, events } = await reader.watch(prefix, String(revision), ['COUNT', PAGE_COUNT, 'NOTTL', ...wait]);
+    for (const change of events) apply(values, change);
+    revision = Number(position);
+    hasNews = !isExact || events.length > 0;
   }
 }
 

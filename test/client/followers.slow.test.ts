@@ -84,6 +84,18 @@ describe('client', () => {
         await finish(run());
       });
 
+      it('takes fewer events if its batches conflict', async () => {
+        const { redis, run, finish } = await prepare('conflicts');
+        let last = '';
+        // The first two events never commit together.
+        const disturb = async (n: string) => {
+          if (`${last}${n}` === '01' && (await redis.llen('out')) === 0)
+            await redis.multi().rpush('out', 'x').rpop('out').exec();
+          last = n;
+        };
+        await finish(run(disturb));
+      });
+
       it('does not start over if its position is deleted', async () => {
         const { redis, run } = await prepare('deleted');
         await assert.rejects(
