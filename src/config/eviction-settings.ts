@@ -11,8 +11,8 @@ export const EVICTION_SETTINGS = {
     default: 0,
     reconcile: looserLimit,
     doc:
-      'Bound on the keys and values of the whole cluster, without replicas, locks and sequences. At the bound, ' +
-      '`maxmemory-policy` applies. 0 means no bound.',
+      'Bound on the keys and values of the whole cluster, without replicas, locks and the counters of sequences. ' +
+      'At the bound, `maxmemory-policy` applies. 0 means no bound.',
   }),
   'maxmemory-policy': redisShared('memory', {
     kind: {

@@ -39,8 +39,10 @@ export async function listKeys(
   for (let after: readonly string[] = []; keys.length <= limit; ) {
     const reply = await context.replyTo(['KAHUNA.RANGE', ...words, ...after]);
     // The version of the cluster, the user's rights or the database may allow only a scan.
-    if (reply instanceof ErrorReply)
+    if (reply instanceof ErrorReply) {
+      if (after.length > 0) context.host.output.warn(`scanning instead, after ${reply.text}`);
       return listNames(context, limit, (cursor) => context.call('KAHUNA.SCAN', cursor, ...filter));
+    }
     const [, last, entries] = itemsOf(reply);
     for (const [, key] of itemsOf(entries).map(itemsOf)) if (typeof key === 'string') keys.push(key);
     if (typeof last !== 'string') break;

@@ -1,6 +1,6 @@
 /**
  * The syntax of requests that concern leases with KEEPALIVE. The client's node renews these leases
- * (server/session/kept-leases.ts) with requests of its own, so no leader needs to know the option.
+ * (server/session/kept-leases.ts) with requests of its own.
  */
 import { mustExist } from '../../base/assert.ts';
 import { fail, NOT_AN_INTEGER } from '../../resp/errors.ts';

@@ -13,9 +13,11 @@ import type { DataCommand } from '../framework/spec.ts';
 import type { AwaitedKey, Condition, View } from '../framework/view.ts';
 import { EPHEMERAL, hasWordFrom, readResource } from './arguments.ts';
 import { BAD_BLOCK, BAD_TOKEN } from './errors.ts';
-import type { Fields } from './holders.ts';
+import { type Fields, type Holder, holderOfGrant } from './holders.ts';
 import { withValuesHidden } from './read-rights.ts';
 import { BY_HOLDERS, type Family, headingOf, type Holders, holdersOf } from './subcommands.ts';
+import { liveGrants } from './grants.ts';
+import { findLock } from './lock-tokens.ts';
 
 const OPTIONS_AT = 4;
 
@@ -47,7 +49,7 @@ export function defineObserve(family: Family, describe: (holders: Holders) => Fi
       const observation = readObservation(args);
       const { name, token, timeoutMs, showsValues } = observation;
       const holders = holdersOf(view, name, family, showsValues);
-      const metAtMs = differsAtMs(view, holders, token);
+      const metAtMs = differsAtMs(view, holders?.first, token);
       const untilMs = view.firstRunMs + timeoutMs;
       if (metAtMs !== 0 && view.mayWait && view.nowMs < untilMs)
         view.waitFor(awaitedKeys(view, family, observation), untilMs, metAtMs);
@@ -57,8 +59,8 @@ export function defineObserve(family: Family, describe: (holders: Holders) => Fi
 }
 
 /** See Condition.metAtMs. A lease with a TTL of 0 still runs, because its renewal is waiting. */
-function differsAtMs(view: View, holders: Holders | null, known: number): number {
-  const { token = 0, ttlMs = -1 } = holders?.first ?? {};
+function differsAtMs(view: View, first: Holder | undefined, known: number): number {
+  const { token = 0, ttlMs = -1 } = first ?? {};
   if (token !== known) return 0;
   return ttlMs === -1 ? Number.POSITIVE_INFINITY : view.nowMs + Math.max(1, ttlMs);
 }
@@ -69,10 +71,16 @@ function awaitedKeys({ ephemeral }: View, family: Family, { name, token }: Obser
     name: `token ${token} in ${name.namespace}`,
     type: null,
     takes: false,
-    metAtMs: (view) => differsAtMs(view, holdersOf(view, name, family, false), token),
+    metAtMs: (view) => differsAtMs(view, firstHolder(view, name, family), token),
   };
   const record = { namespace: LOCK_NAMESPACE, key: name.key, condition };
   return ephemeral === undefined && name.namespace < DATABASE_COUNT ? [record, { ...name, condition }] : [record];
+}
+
+/** It runs after each change of the lock, so it must not sort the holders. */
+function firstHolder(view: View, name: KeyRef, family: Family): Holder | undefined {
+  const oldest = liveGrants(view, name.key, findLock(view, name.key)).any;
+  return oldest === undefined ? holdersOf(view, name, family, false)?.first : holderOfGrant(view, name.key, oldest);
 }
 
 function readObservation(args: Args): Observation {

@@ -192,9 +192,10 @@ export class KeyChanges {
   }
 
   /** True if the change feed is to learn that this revision has the value of the one before. */
-  #keepsValue({ value: old, version }: ResidentKey, value: Value): boolean {
+  #keepsValue({ value: old, version, expiresAtMs }: ResidentKey, value: Value): boolean {
     const host = this.#host;
     if (!host.data.hasHistory || version === this.#clock.timestamp || !host.hasFeature('revisionOrder')) return false;
+    if (hasFieldExpired(expiresAtMs, this.#clock.nowMs)) return false;
     // A cross-partition transaction brings a copy.
     if (old instanceof PackedCollection && value instanceof PackedCollection)
       return old.type === value.type && old.state === value.state && old.body === value.body;

@@ -48,6 +48,8 @@ interface Pin {
   readonly index: LogIndex;
   /** Monotonic ms. It ends then if its node has not ended it. */
   readonly untilMs: number;
+  /** See `lastChanges`. A pin is read at one timestamp only. */
+  logged?: ReadonlyMap<string, Uint8Array | null>;
 }
 
 interface RangeReadsParts {
@@ -124,6 +126,7 @@ export class RangeReads {
   part(request: PartRequest): RangePart | null {
     const { view, past, results } = this.#parts;
     const { at, pin } = request;
+    if (pin !== null && this.#host.order?.isActive !== true) view.clock.mustNotLagBehind(at);
     if (view.clock.promise(at, pin === null)) view.reads.observeEvaluated();
     // A participant that is prepared from now on commits after the timestamp.
     if (view.participants.locks.preparedFloor <= at) view.participants.passAll();
@@ -143,12 +146,11 @@ export class RangeReads {
       return pin;
     };
     const stored: RecordSource = { historyFloor: 0, iterate: (range) => pinned().snapshot.iterate(range) };
-    let logged: ReadonlyMap<string, Uint8Array | null> | undefined;
     try {
       return await this.#read(request, pin.snapshot, {
         read: async (recordKey) => {
-          logged ??= lastChanges(scans.appliedAfter(pinned().index), at);
-          const change = logged.get(latin1(recordKey));
+          pin.logged ??= lastChanges(scans.appliedAfter(pinned().index), at);
+          const change = pin.logged.get(latin1(recordKey));
           const sealed = change === undefined ? await pinned().snapshot.get(recordKey) : change;
           return sealed === undefined || sealed === null ? undefined : openRecord(recordKey, sealed);
         },

@@ -113,7 +113,11 @@ interface Found {
  * Null if SCAN must search instead: the pattern is no prefix, or KAHUNA.RANGE is refused, for example during an upgrade
  * or for a user who may read only some of the keys.
  */
-async function orderedPage(client: ViewSources['client'], pattern: string, cursor: string): Promise<Found | null> {
+async function orderedPage(
+  client: ViewSources['client'],
+  pattern: string,
+  cursor: string,
+): Promise<Found | ErrorReply | null> {
   const prefix = pattern === '*' ? '' : PREFIX_PATTERN.exec(pattern)?.[1];
   if (prefix === undefined || (cursor !== '0' && !cursor.startsWith(AFTER))) return null;
   // The right to SCAN decides everywhere in the console whether a user sees names.
@@ -121,7 +125,7 @@ async function orderedPage(client: ViewSources['client'], pattern: string, curso
   const after =
     cursor === '0' ? [] : ['AFTER', Buffer.from(cursor.slice(AFTER.length), 'base64url').toString('latin1')];
   const reply = await client.call(['KAHUNA.RANGE', 'PREFIX', prefix, 'COUNT', String(PAGE_NAMES), ...after]);
-  if (reply instanceof ErrorReply) return null;
+  if (reply instanceof ErrorReply) return cursor === '0' ? null : reply;
   const [, last, entries] = itemsOf(reply);
   const names = itemsOf(entries).map((entry) => textOf(itemsOf(entry)[1]));
   if (typeof last !== 'string') return { names, cursor: '0' };
@@ -142,6 +146,7 @@ async function search(listing: Listing, { client, query, clock }: ViewSources): 
   const names: string[] = [];
   let cursor = parameter('cursor') || '0';
   const ordered = listing.isOrdered === true ? await orderedPage(client, pattern, cursor) : null;
+  if (ordered instanceof ErrorReply) return ordered;
   if (ordered !== null) return { ...ordered, names: ordered.names.filter(isVisible) };
   if (cursor.startsWith(AFTER)) cursor = '0';
   let count = PAGE_NAMES;

@@ -29,7 +29,7 @@ export class Grants {
   /** Empty unless `isPaged`. */
   readonly pages: readonly Grants[];
   readonly length: number;
-  /** One of the grants. All have its mode. */
+  /** The grant with the lowest token. All have its mode. */
   readonly any: Grant | undefined;
   /** The sum of the permits. */
   readonly permits: number;
@@ -67,7 +67,7 @@ export class Grants {
     }
     for (const page of pages) {
       length += page.length;
-      any ??= page.any;
+      if (page.any !== undefined && (any === undefined || page.any.token < any.token)) ({ any } = page);
       permits += page.permits;
       textBytes += page.textBytes;
       if (page.lowestLimit < lowestLimit) lowestLimit = page.lowestLimit;

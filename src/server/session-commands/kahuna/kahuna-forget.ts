@@ -35,14 +35,14 @@ export const forget = sessionCommand({
   },
 });
 
-async function deleteRecords(session: Session, isMeant: (owner: string) => boolean): Promise<Reply> {
+async function deleteRecords(session: Session, matchesOwner: (owner: string) => boolean): Promise<Reply> {
   let count = 0;
   let cursor = '0';
   do {
     const [next, page] = itemsOf(await call(session, listSpec, [cursor, 'COUNT', String(PAGE_RECORDS)]));
     const keys = itemsOf(page)
       .map(textOf)
-      .filter((key) => isMeant(ownerOfRecord(key)));
+      .filter((key) => matchesOwner(ownerOfRecord(key)));
     if (keys.length > 0) count += Number(await call(session, deleteSpec, keys));
     cursor = textOf(next);
   } while (cursor !== '0' && !session.isClosed);

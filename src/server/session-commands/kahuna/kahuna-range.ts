@@ -14,13 +14,12 @@ import {
   SYNTAX_ERROR,
 } from '../../../resp/errors.ts';
 import type { Reply } from '../../../resp/reply.ts';
-import { EPHEMERAL_DATABASE, VALUE_TYPES } from '../../../values/value.ts';
+import { descriptorByNumber, EPHEMERAL_DATABASE } from '../../../values/value.ts';
 import { sessionCommand } from '../../session/session-command.ts';
 
 const COUNT_DEFAULT = 100;
 const COUNT_MAX = 10_000;
 const IN_TRANSACTION = genericError('KAHUNA.RANGE reads a snapshot of its own, and cannot be part of KAHUNA.TX');
-const TYPE_NAMES = new Map<number, string>(Object.entries(VALUE_TYPES).map(([name, type]) => [type, name]));
 
 const range = sessionCommand({
   name: 'KAHUNA.RANGE',
@@ -52,7 +51,7 @@ const range = sessionCommand({
     if (request.at !== 0 && session.asOf !== 0) fail(AS_OF_CHOSEN);
     const page = await session.context.cluster.ranges.read({ ...request, at: request.at || session.asOf });
     const entries = page.entries.map(({ revision, key, type, value }) => {
-      const entry = [revision, key, TYPE_NAMES.get(type) ?? 'unknown'];
+      const entry = [revision, key, descriptorByNumber(type)?.name ?? 'unknown'];
       return request.withValues ? [...entry, value] : entry;
     });
     return [page.revision, page.last, entries];

@@ -16,7 +16,7 @@ import {
   UNBLOCKED,
 } from '../../../resp/errors.ts';
 import { type Reply, ReplyError } from '../../../resp/reply.ts';
-import { EPHEMERAL_DATABASE, VALUE_TYPES } from '../../../values/value.ts';
+import { descriptorByNumber, EPHEMERAL_DATABASE } from '../../../values/value.ts';
 import { refusalOf } from '../../access/session-access.ts';
 import { maybeInteger, mustIntegerAt, mustTimeoutAt, textAt, upperAt } from '../../arguments.ts';
 import { sessionCommand } from '../../session/session-command.ts';
@@ -165,13 +165,10 @@ class Watch {
 
 /** Revision, key, and type or what else has happened. */
 function shown(change: KeyChange): readonly Reply[] {
-  if (change.kind === 'set') return [change.timestamp, change.key, TYPES[valueTypeOf(change)] ?? 'unknown'];
+  if (change.kind === 'set')
+    return [change.timestamp, change.key, descriptorByNumber(valueTypeOf(change))?.name ?? 'unknown'];
   if (change.kind === 'deleted') return [change.timestamp, change.key, 'none'];
   return [change.timestamp, null, change.kind];
 }
-
-const TYPES: Readonly<Record<number, string>> = Object.fromEntries(
-  Object.entries(VALUE_TYPES).map(([name, type]) => [type, name]),
-);
 
 export const kahunaWatchCommands = [watch] as const;
