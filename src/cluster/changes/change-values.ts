@@ -1,5 +1,5 @@
 /** Reads the values that changes wrote, for KAHUNA.WATCH. */
-import { type GroupId, type Timestamp } from '../../base/ids.ts';
+import type { GroupId, Timestamp } from '../../base/ids.ts';
 import type { KeyRevision, Revisions, RevisionValues } from '../../partition/records/past/past-changes-codec.ts';
 import { VALUE_TYPES } from '../../values/value.ts';
 import type { KeyChange } from '../api.ts';

@@ -82,14 +82,14 @@ export class CommitClock {
   /** Timestamp of the changes of the present evaluation. */
   get timestamp(): Timestamp {
     if (this.#present === 0) {
-      this.#present = this.#order?.assign(this.#last, this.nowMs) ?? nextTimestamp(this.#last, this.nowMs);
+      this.#present = this.#activeOrder()?.assign(this.#last, this.nowMs) ?? nextTimestamp(this.#last, this.nowMs);
       this.#last = this.#present;
     }
     return this.#present;
   }
 
   /** Set while timestamps follow the fastest clock of the cluster, however far ahead that is. */
-  get #order(): RevisionOrder | undefined {
+  #activeOrder(): RevisionOrder | undefined {
     const { order } = this.#host;
     return order?.isActive === true ? order : undefined;
   }
@@ -113,7 +113,7 @@ export class CommitClock {
     if (timestamp <= this.#last) return;
     assert(this.#present === 0, 'the clock is advanced before a timestamp is taken');
     const aheadMs = msOfTimestamp(timestamp) - this.nowMs;
-    if (aheadMs > CLOCK_AHEAD_MAX_MS && this.#order === undefined) {
+    if (aheadMs > CLOCK_AHEAD_MAX_MS && this.#activeOrder() === undefined) {
       const { log, group, keyspaceStats } = this.#host;
       keyspaceStats.refusedTimestamps++;
       log.warn('a commit timestamp was refused: the clock of some node is wrong', { group, aheadMs });
@@ -143,7 +143,7 @@ export class CommitClock {
     if (at <= this.#host.appliedState.lastTimestamp) return false;
     const atMs = msOfTimestamp(at);
     const aheadMs = atMs - this.nowMs;
-    const order = this.#order;
+    const order = this.#activeOrder();
     const knownMs = Math.max(this.nowMs, msOfTimestamp(Math.max(this.#logged, order?.highest ?? 0)));
     const isNew = isNamed && atMs - knownMs > TIMESTAMP_AHEAD_MAX_MS;
     const isTooFar = aheadMs > CLOCK_AHEAD_MAX_MS && (isNamed || order === undefined);
