@@ -85,8 +85,7 @@ export async function readKeysAt(
 
 /** The version without what had expired at that time; undefined if the key was deleted or expired. */
 export function liveAt(found: PastKey, at: Timestamp): PastKey | undefined {
-  // A revision may be ahead of the clock by which its key expires.
-  const atMs = at === found.version ? 0 : msOfTimestamp(at);
+  const atMs = msOfTimestamp(at);
   if (found.value === undefined || hasFieldExpired(found.expiresAtMs, atMs)) return undefined;
   // The elements of a large collection are checked for expiry when they are read.
   if (!(found.value instanceof PackedCollection)) return found;
