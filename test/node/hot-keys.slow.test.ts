@@ -28,16 +28,17 @@ describe('transactions that queue for a key', () => {
 
   afterEach(() => scene.close());
 
-  // Neither requests with many keys, nor those that replace a retained version, can share a commit.
-  for (const [where, values, keyCount] of [
-    ['at the leaders', {}, 70],
-    ['for batches', { 'version-retention': 60_000 }, 1],
+  // Requests with many keys cannot share a commit. With history, neither can those that create a large collection.
+  const pairs = Array.from({ length: 70 }, (_, i) => [`${RIGHT}${i}`, 'v']).flat();
+  for (const [where, values, request, reply] of [
+    ['at the leaders', {}, ['MSET', LEFT, 'v', ...pairs], OK],
+    ['for batches', { 'version-retention': 60_000 }, ['SUNIONSTORE', LEFT, RIGHT], 200],
   ]) {
     it(`wait ${where} for longer than the timeout while the queue moves`, async () => {
       await start(values);
-      const pairs = Array.from({ length: keyCount }, (_, i) => [`${RIGHT}${i}`, 'v']).flat();
-      const { replies, timeouts } = await fromMany(30, 'MSET', LEFT, 'v', ...pairs);
-      assert.deepEqual(replies, Array(30).fill(OK));
+      await scene.ask(`SADD ${RIGHT} ${Array.from({ length: 200 }, (_, i) => i).join(' ')}`);
+      const { replies, timeouts } = await fromMany(30, ...request);
+      assert.deepEqual(replies, Array(30).fill(reply));
       assert.ok(timeouts > 2, String(timeouts));
     });
   }

@@ -19,6 +19,7 @@ const TRACED_LENGTH_MAX = 2_000;
 /** `home`: the node to which all clients connect, if they should not choose one. */
 export function createSimStage(world: World, workload: WorkloadName, home: string | null = null): Stage {
   const { profile, scheduler, machines } = world;
+  const upgraded = new Set();
   const pins = world.random.fork(`pins of ${workload}`);
   const createClient = (name: string): SimClient =>
     new SimClient(world, name, home ?? (profile.isPinned ? pins.pick(machines).name : null));
@@ -31,7 +32,11 @@ export function createSimStage(world: World, workload: WorkloadName, home: strin
     // A replica that moves is on two nodes for a while.
     replicaCount: movesReplicas(profile) ? machines.length : Math.min(profile.replicationFactor, machines.length),
     history: profile,
-    ordersRevisions: profile.retentionMs > 0 && !profile.faults.includes('upgrade'),
+    get ordersRevisions() {
+      for (const machine of machines)
+        if (world.running(machine)?.cluster.hasFeature('revisionOrder')) upgraded.add(machine);
+      return profile.retentionMs > 0 && world.initialMembers.every((machine) => upgraded.has(machine));
+    },
     random: world.random,
     get nowMs() {
       return scheduler.nowMs;

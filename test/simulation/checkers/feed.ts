@@ -44,16 +44,18 @@ export interface FeedRecord {
   /** All of them after `from` of the first watcher. */
   readonly writes: readonly FeedWrite[];
   readonly watchers: readonly Watcher[];
-  readonly followsRealTime: boolean;
+  /** The revisions of the writes that began from then on must follow real time. */
+  readonly orderedFromMs: number;
 }
 
-export function checkFeed({ writes, watchers, followsRealTime }: FeedRecord): readonly string[] {
+export function checkFeed({ writes, watchers, orderedFromMs }: FeedRecord): readonly string[] {
   const broken: string[] = [];
   for (const watcher of watchers) broken.push(...outOfOrder(watcher));
   broken.push(...differences(watchers));
   const [first] = watchers;
   if (first !== undefined) broken.push(...unfaithful(writes, first));
-  if (first !== undefined && followsRealTime) broken.push(...againstRealTime(writes, first));
+  const ordered = writes.filter(({ startMs }) => startMs >= orderedFromMs);
+  if (first !== undefined) broken.push(...againstRealTime(ordered, first));
   return broken.slice(0, 10);
 }
 

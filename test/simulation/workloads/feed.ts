@@ -27,6 +27,7 @@ export class FeedWorkload implements Workload {
   readonly #broken: string[] = [];
   /** When each value was first acknowledged or read. */
   readonly #readMs = new Map<unknown, number>();
+  #orderedFromMs = Number.POSITIVE_INFINITY;
   #ids = 0;
 
   constructor(stage: Stage) {
@@ -64,6 +65,7 @@ export class FeedWorkload implements Workload {
   async #write(actor: Actor): Promise<void> {
     const value = `v${this.#ids++}`;
     const { random, nowMs: startMs } = actor;
+    if (this.#stage.ordersRevisions === true) this.#orderedFromMs = Math.min(this.#orderedFromMs, startMs);
     const key = random.pick(KEYS);
     if (random.chance(DELETE_CHANCE)) {
       await actor.call('DEL', key);
@@ -150,8 +152,8 @@ export class FeedWorkload implements Workload {
       ...write,
       seenMs: this.#readMs.get(write.value) ?? Number.POSITIVE_INFINITY,
     }));
-    const followsRealTime = this.#stage.ordersRevisions === true;
-    return [...this.#broken, ...checkFeed({ writes, watchers: this.#watchers, followsRealTime })];
+    const orderedFromMs = this.#orderedFromMs;
+    return [...this.#broken, ...checkFeed({ writes, watchers: this.#watchers, orderedFromMs })];
   }
 }
 

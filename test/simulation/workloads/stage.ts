@@ -82,7 +82,7 @@ export interface Stage {
    * are kept.
    */
   readonly history?: { readonly retentionMs: number; readonly retentionCount: number };
-  /** Revisions follow real time during the whole run. */
+  /** True once revisions follow real time, which needs cluster version 6. */
   readonly ordersRevisions?: boolean;
   /** Number of replicas per partition, leader included. */
   readonly replicaCount: number;
@@ -129,7 +129,7 @@ export interface Stage {
 }
 
 const FAILED =
-  /^(TRYAGAIN|CLUSTERDOWN|LOADING|READONLY|OOM|MISCONF|MOVED|NOAUTH|EXECABORT|BUSY|CROSSSLOT|NOSCRIPT|FENCED|CONFLICT|NOTX|MASTERDOWN|ERR Function not found|ERR This call of .* needs cluster version|ERR a transaction or script about all keys)\b/;
+  /^(TRYAGAIN|CLUSTERDOWN|LOADING|READONLY|OOM|ONCEFULL|MISCONF|MOVED|NOAUTH|EXECABORT|BUSY|CROSSSLOT|NOSCRIPT|FENCED|CONFLICT|NOTX|MASTERDOWN|ERR Function not found|ERR This call of .* needs cluster version|ERR a transaction or script about all keys)\b/;
 
 /** The class of an error reply, by its text. */
 export function classOfError(text: string): 'ok' | 'failed' | 'unknown' {
