@@ -380,10 +380,10 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
     plant: () =>
       method(IndexedNames.prototype, 'of', (of) => {
         const lists = new WeakMap<IndexedNames, Map<string, readonly string[] | null>>();
-        return function (this: IndexedNames, query) {
+        return function* (this: IndexedNames, query) {
           const known = lists.get(this) ?? new Map<string, readonly string[] | null>();
           const name = JSON.stringify(query);
-          lists.set(this, known.set(name, known.get(name) ?? of.call(this, query)));
+          lists.set(this, known.set(name, known.get(name) ?? (yield* of.call(this, query))));
           return known.get(name) ?? null;
         };
       }),

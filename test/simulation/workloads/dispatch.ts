@@ -62,6 +62,11 @@ function kinds.finish()
   if redis.call('ZCARD', active) <= KEPT then return 0 end
   local id = tonumber(redis.call('ZPOPMIN', active)[2])
   must('the oldest job', id, count(3) + 1)
+  if id % 3 == 0 then
+    -- A rank needs a remote call, after which the removed job must stay removed.
+    must('a rank', redis.call('ZRANK', active, name(id + 5)), 4)
+    must('the job after it', redis.call('ZRANGE', active, 0, 0)[1], name(id + 1))
+  end
   must('a finished job', redis.call('HGET', key(id), 'state'), '2')
   redis.call('DEL', key(id))
   return step(3, id)

@@ -103,6 +103,8 @@ export class EvictionWorkload implements Workload {
 
   async finish(): Promise<void> {
     const actor = new Actor(this.#stage, 'eviction-final');
+    // The ids of sequences count as data, and no client can list them.
+    await mustRead(actor, 'KAHUNA.FORGET', 'SEQUENCES');
     await this.#stage.sleep(SETTLE_MS);
     const { reply: keys } = await mustRead(actor, 'KEYS', '*');
     const held = new Set(Array.isArray(keys) ? keys.map(String) : []);
