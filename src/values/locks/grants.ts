@@ -31,6 +31,7 @@ export class Grants {
   readonly length: number;
   /** The grant with the lowest token. All have its mode. */
   readonly any: Grant | undefined;
+  readonly lowestToken: number;
   /** The sum of the permits. */
   readonly permits: number;
   readonly lowestLimit: number;
@@ -53,6 +54,7 @@ export class Grants {
   private constructor(list: readonly Grant[], pages: readonly Grants[]) {
     let { length } = list;
     let [any] = list;
+    let lowestToken = any?.token ?? Number.POSITIVE_INFINITY;
     let permits = 0;
     let lowestLimit = Number.POSITIVE_INFINITY;
     let firstEndMs = Number.POSITIVE_INFINITY;
@@ -67,7 +69,7 @@ export class Grants {
     }
     for (const page of pages) {
       length += page.length;
-      if (page.any !== undefined && (any === undefined || page.any.token < any.token)) ({ any } = page);
+      if (page.lowestToken < lowestToken) ({ any, lowestToken } = page);
       permits += page.permits;
       textBytes += page.textBytes;
       if (page.lowestLimit < lowestLimit) lowestLimit = page.lowestLimit;
@@ -78,6 +80,7 @@ export class Grants {
     this.pages = pages;
     this.length = length;
     this.any = any;
+    this.lowestToken = lowestToken;
     this.permits = permits;
     this.lowestLimit = lowestLimit;
     this.firstEndMs = firstEndMs;
