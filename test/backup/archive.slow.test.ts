@@ -15,9 +15,6 @@ import { loadEntries } from '../../src/backup/load.ts';
 import { NewestChanges } from '../../src/backup/newest-changes.ts';
 import { openPointInTime } from '../../src/backup/replay.ts';
 import { presentTimestamp, readPages, type Source } from '../../src/backup/source.ts';
-import { msOfTimestamp } from '../../src/base/hlc.ts';
-import { decodeContent, type Head } from '../../src/partition/records/backup/entries.ts';
-import { hasFieldExpired } from '../../src/values/collections/field-ttl.ts';
 import { PAGE_BYTES } from '../../src/values/string.ts';
 import { BUILD_5 } from '../doubles/builds.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
@@ -43,24 +40,17 @@ function program(world: World, source: Source = world.source(), target = world.t
   };
 }
 
-/** Without keys that had expired and were not deleted yet: the archive has them, and loading drops them. */
-async function linesOf(entries: Entries, at: number): Promise<string[]> {
+async function linesOf(entries: Entries): Promise<string[]> {
   const lines = [];
-  let isExpired = false;
-  for await (const { slot, namespace, key, subkey, body } of entries) {
-    if (subkey === '') isExpired = hasFieldExpired((decodeContent(body) as Head).expiresAtMs, msOfTimestamp(at));
-    if (!isExpired)
-      lines.push(
-        `${slot} ${namespace} ${key} ${JSON.stringify(subkey)} ${createHash('md5').update(body).digest('hex')}`,
-      );
-  }
+  for await (const { slot, namespace, key, subkey, body } of entries)
+    lines.push(`${slot} ${namespace} ${key} ${JSON.stringify(subkey)} ${createHash('md5').update(body).digest('hex')}`);
   return lines;
 }
 
 /** Everything that the cluster holds now. */
 async function note({ cluster, source }: World) {
   const at = await cluster.finished(presentTimestamp(source()));
-  return { at, lines: await cluster.finished(linesOf(readPages(source(), ['PAGE', String(at)], 0), at)) };
+  return { at, lines: await cluster.finished(linesOf(readPages(source(), ['PAGE', String(at)], 0))) };
 }
 
 /** With so little memory that changes are sorted in files. */
@@ -71,7 +61,7 @@ async function entriesAt(target: MemoryTarget, at: number) {
 
 async function mustGiveBack(target: MemoryTarget, notes: readonly { at: number; lines: string[] }[]) {
   for (const [i, { at, lines }] of notes.entries())
-    assert.deepEqual(await linesOf(await entriesAt(target, at), at), lines, `point in time ${i}`);
+    assert.deepEqual(await linesOf(await entriesAt(target, at)), lines, `point in time ${i}`);
 }
 
 async function restored(backupTarget: MemoryTarget, at: number) {
@@ -346,7 +336,7 @@ describe('the archive of a running cluster', () => {
     await mustGiveBack(target, notes);
   });
 
-  it('forgets the subkeys that a key had before a flush, and keeps those of a key that the backup saw expired', async () => {
+  it('forgets the subkeys that a key had before a flush, and keeps a key whose expiry only the timestamps have passed', async () => {
     const world = await open();
     const { call, target } = world;
     await call('SET', 'k', 'x'.repeat(70_000));
@@ -359,6 +349,8 @@ describe('the archive of a running cluster', () => {
     await call('PEXPIRE', 'h', 900);
     // As a partition whose clock is ahead does, this read moves the timestamps past the expiry, but not the time.
     await call('KAHUNA.GET', 'k', 'ASOF', (await call('KAHUNA.TIME')) + 950 * 4096);
+    notes.push(await note(world));
+    assert.ok(notes[1].lines.some((line) => line.includes(' 0 h ')));
     await world.backup();
     assert.equal(await call('PERSIST', 'h'), 1);
     notes.push(await note(world));

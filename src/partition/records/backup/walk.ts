@@ -1,9 +1,11 @@
 /**
  * Reads one page of a backup: the keys of all namespaces as they were at a timestamp, with their values. Unlike a scan
  * (scanner.ts) it returns nothing twice, and a page may end within a collection or a long string.
+ *
+ * A key is included until its deletion is committed, and loading drops it if it has expired. The timestamp cannot decide
+ * that, because it follows the fastest clock of the cluster.
  */
 import { ByteWriter, equalBytes } from '../../../base/bytes.ts';
-import { msOfTimestamp } from '../../../base/hlc.ts';
 import type { Timestamp } from '../../../base/ids.ts';
 import { encode } from '../../../base/schema.ts';
 import { u32At, u32Text } from '../../../base/u32-text.ts';
@@ -16,7 +18,6 @@ import {
 } from '../../../storage/data/keys.ts';
 import { MvccIterator, type Version } from '../../../storage/data/mvcc-iterator.ts';
 import { decodeKeyRecord } from '../../../values/codec.ts';
-import { hasFieldExpired } from '../../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
 import { DATABASE_COUNT, type Namespace } from '../../../values/value.ts';
 import { type PastHead, readPageAt, readPagedValue } from '../past/past-keys.ts';
@@ -74,7 +75,7 @@ class BackupWalk {
     const at = this.#at;
     const decoded = decodeKeyRecord(payload);
     const { expiresAtMs, lockMark } = decoded;
-    if (timestamp <= flushedAsOf(state, namespace, at) || hasFieldExpired(expiresAtMs, msOfTimestamp(at))) return '';
+    if (timestamp <= flushedAsOf(state, namespace, at)) return '';
     mustHaveSubrecords(this.#source, decoded, at);
     const database = namespace < DATABASE_COUNT ? this.#namespaces.indexOf(namespace) : namespace;
     const head = { recordKey, decoded, at };
