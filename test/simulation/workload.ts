@@ -2,6 +2,7 @@
 import { ErrorReply, type Reply } from '../../src/resp/reply.ts';
 import type { SeededRandom } from '../doubles/seeded-random.ts';
 import type { Outcome, Request, Stage, StageClient } from './workloads/stage.ts';
+import { WRONG_PARTITION } from '../../src/resp/errors.ts';
 
 export interface Workload {
   readonly name: string;
@@ -143,6 +144,8 @@ export class Actor {
 
   noted(request: Request, { client, startMs, endMs, outcome }: Operation): void {
     this.stage.ended({ client, request, startMs }, outcome);
+    if (outcome.kind === 'failed' && outcome.error === WRONG_PARTITION.text)
+      this.stage.violation(`${client} got an error that is meant for nodes: ${outcome.error}`);
     if (outcome.kind === 'unknown' && client === this.clientName) this.reconnect();
   }
 

@@ -5,7 +5,7 @@ import { VALUE_TYPES } from '../../values/value.ts';
 import type { KeyChange } from '../api.ts';
 import type { LiveTopology } from '../topology.ts';
 import { valueTypeOf } from '../../partition/records/changes/committed-changes.ts';
-import { ErrorReply } from '../../resp/reply.ts';
+import { ErrorReply, ReplyError } from '../../resp/reply.ts';
 import { fail } from '../../resp/errors.ts';
 
 /** Bytes after which no further values are read; those of one transaction stay together. */
@@ -14,7 +14,7 @@ const VALUE_BYTES_MAX = 16 * 1024 * 1024;
 const NAMES_MAX = 64;
 
 export interface ChangeValuesHost {
-  readonly topology: Pick<LiveTopology, 'groupOf'>;
+  readonly topology: Pick<LiveTopology, 'groups' | 'groupOf'>;
   /** Answers for the first of the names, at least one. Rejects with ReplyError. */
   readonly calls: { revisions(group: GroupId, wanted: Revisions): Promise<RevisionValues> };
 }
@@ -55,7 +55,15 @@ async function valuesOf(host: ChangeValuesHost, changes: readonly KeyChange[]): 
   for (let bytes = 0; values.length < changes.length; ) {
     const [last, next] = [changes[values.length - 1], changes[values.length]];
     if (bytes > VALUE_BYTES_MAX && next?.timestamp !== last?.timestamp) break;
-    for (const value of await someValues(host, changes.slice(values.length, values.length + NAMES_MAX))) {
+    const { groups } = host.topology;
+    const found = await someValues(host, changes.slice(values.length, values.length + NAMES_MAX)).catch(
+      (error: unknown) => {
+        if (!(error instanceof ReplyError) || groups === host.topology.groups) throw error;
+        // A split or merge may have moved the keys, so they are read again.
+        return [];
+      },
+    );
+    for (const value of found) {
       values.push(value);
       bytes += value?.length ?? 0;
     }

@@ -115,6 +115,37 @@ describe('a revision', () => {
     assert.notEqual(await cluster.call(third, 'SET', keyIn(1), 'v'), 'OK');
   });
 
+  it('is read with its value by watches, ranges and snapshots while its partition splits and merges', async () => {
+    const cluster = await ScriptedCluster.start(ORDERED);
+    const { machines } = cluster.world;
+    const key = keyIn(1);
+    const revision = Number(await cluster.mustCall(machines[0], 'KAHUNA.SET', key, 'old'));
+    await cluster.mustCall(machines[0], 'SET', key, 'new');
+    const entries = [[revision, key, 'string', 'old']];
+    const watching = ['KAHUNA.WATCH', revision - 1, 'KEY', key, 'COUNT', 1, 'BLOCK', 0, 'VALUES'];
+    for (const machine of machines) await cluster.mustCall(machine, ...watching);
+    for (const step of ['SPLIT 1', 'MERGE 1 7']) {
+      const reads = [];
+      cluster.send(machines[0], ['KAHUNA.CLUSTER', ...step.split(' ')]);
+      for (let i = 0; i < 150; i++) {
+        const send = (...requests) => cluster.send(machines[i % 3], ...requests);
+        reads.push([
+          send(watching),
+          send(['KAHUNA.RANGE', 'PREFIX', key, 'VALUES', 'ASOF', revision]),
+          send(['KAHUNA.ASOF', revision], ['GET', key]),
+        ]);
+        await cluster.pass(WAY_MS);
+      }
+      const partitions = (await cluster.mustCall(machines[0], 'KAHUNA.CLUSTER', 'PARTITIONS')) as unknown[];
+      assert.equal(partitions.length, step === 'SPLIT 1' ? 7 : 6);
+      for (const [watch, range, get] of reads) {
+        assert.deepEqual(await cluster.answerTo(watch), [revision, entries]);
+        assert.deepEqual(await cluster.answerTo(range), [revision, null, entries]);
+        assert.equal(await cluster.answerTo(get), 'old');
+      }
+    }
+  });
+
   it('costs a write one round trip, a transaction none, and nothing with one partition or without history', async () => {
     const roundTrips = async (changes: object): Promise<number[]> => {
       const cluster = await ScriptedCluster.start({ ...ORDERED, ...changes });
