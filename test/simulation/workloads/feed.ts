@@ -113,8 +113,9 @@ export class FeedWorkload implements Workload {
       const count = actor.random.pick([1, 3, 100]);
       const waitMs = actor.random.pick([1, 50, 200]);
       const { outcome } = await actor.call(...requestOf(watcher, count, waitMs));
-      if (outcome.kind === 'ok') this.#take(watcher, outcome.reply);
+      // A watcher that is killed loses its page, and resumes from its stored position.
       if (actor.random.chance(0.1)) actor.reconnect();
+      else if (outcome.kind === 'ok') this.#take(watcher, outcome.reply);
       if (actor.random.chance(0.1)) await stage.sleep(actor.random.below(1_000));
     }
   }
