@@ -9,7 +9,7 @@ const MADE_AT_MS = Number(readFileSync(new URL('made-at-ms', FOLDER), 'latin1'))
 
 describe('what a build of format 9 wrote', () => {
   for (const source of ['directory', 'backup', 'archive'] as const) {
-    it(`its ${source} has the keys, and the token of each owner`, async () => {
+    it(`its ${source} has the keys, the ids of sequences, and the token of each owner`, async () => {
       const stored = await (source === 'directory'
         ? openStored(FOLDER, MADE_AT_MS)
         : openRestored(FOLDER, MADE_AT_MS, source));
@@ -23,6 +23,13 @@ describe('what a build of format 9 wrote', () => {
           assert.equal(await redis.call('KAHUNA.LOCK', 'TOKEN', name, 'OWNER', owner), Number(token));
           assert.equal(await redis.call('KAHUNA.FENCE', name, token), 'OK');
         }
+        const next = (id: string) => redis.call('KAHUNA.SEQ', 'NEXT', 'numbers', 'IDEMPOTENCY', id);
+        assert.ok(Number(await next('second')) > 1);
+        assert.equal(await next('first'), 1);
+        if (source !== 'directory') return;
+        const watch = [await redis.get('registered-at'), 'KEY', 'service'];
+        assert.equal((await redis.call('KAHUNA.WATCH', watch))[1].length, 1);
+        assert.equal((await redis.call('KAHUNA.WATCH', ...watch, 'NOTTL'))[1].length, 0);
       } finally {
         await stored.close();
       }

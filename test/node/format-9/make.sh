@@ -15,6 +15,11 @@ run SET job:both bob
 for lock in 'job:string ann' 'job:set ann' 'job:set bob' 'job:both ann'; do
   run HSET tokens "$lock" "$(run KAHUNA.LOCK TOKEN "${lock% *}" OWNER "${lock#* }")"
 done
+# The record of an idempotency id, and a version that changes only an expiry.
+run KAHUNA.SEQ CREATE numbers
+run KAHUNA.SEQ NEXT numbers IDEMPOTENCY first PX 86400000
+run SET registered-at "$(run KAHUNA.SET service up)"
+run EXPIRE service 86400
 fill a
 fill_and_archive
 # A restart writes a table of LevelDB.
