@@ -4,9 +4,11 @@ import { startKahuna } from '../harness/kahuna.ts';
 import { itemsOf, textOf } from '../harness/resp.ts';
 import { fill } from './load.ts';
 import { atMost, durationMs, type Figure, type Trial, withServers } from './trial.ts';
+import { median } from '../harness/report.ts';
 
 const KEYS = 2_000_000;
 const LISTED = 20_000;
+const PAIRS = 5;
 const FILTER = ['PREFIX', 'config:', 'COUNT', 1_000];
 const VALUE = 'v'.repeat(100);
 
@@ -28,13 +30,17 @@ function measure(nodes: number, partitions: number): Promise<Figure> {
   return withServers(startKahuna({ nodes, partitions }), async (_, endpoint) => {
     await fill(endpoint, KEYS, (i) => ['SET', `${i % (KEYS / LISTED) === 0 ? 'config' : 'key'}:${i}`, VALUE]);
     const client = await RespClient.connect(endpoint);
-    const rangeMs = await listingMs(client, (key) => ['KAHUNA.RANGE', ...FILTER, ...(key ? ['AFTER', key] : [])]);
-    const scanMs = await listingMs(client, (cursor) => ['KAHUNA.SCAN', cursor ?? 0, ...FILTER]);
+    const [ranges, scans]: number[][] = [[], []];
+    for (let i = 0; i < PAIRS; i++) {
+      ranges.push(await listingMs(client, (key) => ['KAHUNA.RANGE', ...FILTER, ...(key ? ['AFTER', key] : [])]));
+      scans.push(await listingMs(client, (cursor) => ['KAHUNA.SCAN', cursor ?? 0, ...FILTER]));
+    }
     client.close();
+    const [rangeMs, scanMs] = [median(ranges), median(scans)];
     return {
       goal: atMost(`time of KAHUNA.RANGE / KAHUNA.SCAN, nodes: ${nodes}, partitions: ${partitions}`, 1 / 20, '×'),
       value: rangeMs / scanMs,
-      note: `${rangeMs.toFixed(0)} / ${scanMs.toFixed(0)} ms`,
+      note: `${rangeMs.toFixed(0)} / ${scanMs.toFixed(0)} ms; at first ${ranges[0].toFixed(0)} / ${scans[0].toFixed(0)} ms`,
     };
   });
 }

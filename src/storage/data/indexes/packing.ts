@@ -120,10 +120,16 @@ export function* pack(entries: Uint8Array): InSteps<Uint8Array> {
   return packer.take();
 }
 
-/** The caller has verified the checksum of `packed`. */
-export function unpack(packed: Uint8Array): Uint8Array {
+/** The size in memory of the first entry. */
+export function firstSizeIn(packed: Uint8Array): number {
   const source = viewOf(packed);
-  const size = source.getUint32(0, true);
+  const length = source.getUint8(WORD_BYTES + 1);
+  return HEAD_BYTES + (length === LONG ? source.getInt32(WORD_BYTES + 2, true) : length);
+}
+
+/** The entries up to `size`, by default all. The caller has verified the checksum of `packed`. */
+export function unpack(packed: Uint8Array, size = viewOf(packed).getUint32(0, true)): Uint8Array {
+  const source = viewOf(packed);
   const entries = new Uint8Array(size);
   const view = viewOf(entries);
   // The first entry refers to itself while it has only zeros.

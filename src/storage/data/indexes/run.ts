@@ -11,17 +11,15 @@ import {
   blockKey,
   compareEntries,
   entryEnd,
-  entryOfBound,
   isDeletionAt,
   partKey,
-  sortKeyAt,
   STORED_RUN,
   type StoredRun,
   timestampAt,
   viewOf,
 } from './format.ts';
 import type { EntryCursor, EntryPlace } from './merge.ts';
-import { Packer, unpack } from './packing.ts';
+import { firstSizeIn, Packer, unpack } from './packing.ts';
 
 /** All searches begin with the same blocks, so the first keys of this many steps stay in memory if they are short. */
 const CACHED_STEPS = 8;
@@ -83,10 +81,14 @@ export class Run {
 
   /** Reads the block unless its stored value is given. Throws KahunaError 'DATA_DAMAGED'. */
   block(number: number, knownValue?: Uint8Array): DataView {
+    return viewOf(unpack(this.#packedBlock(number, knownValue)));
+  }
+
+  #packedBlock(number: number, knownValue?: Uint8Array): Uint8Array {
     const key = this.keyOf(number);
     const value = knownValue ?? this.#store.getSync(key);
     if (value === undefined) throw new KahunaError('DATA_DAMAGED', `block ${number} of run ${this.name.id} is missing`);
-    return viewOf(unpack(openMetadata(key, s.rest, value)));
+    return openMetadata(key, s.rest, value);
   }
 
   /** The entries from the sort key of the entry `start` on; by default, all. */
@@ -148,9 +150,9 @@ export class Run {
   #firstEntry(number: number, step: number): DataView {
     const cached = this.#firstEntries.get(number);
     if (cached !== undefined) return cached;
-    const view = this.block(number);
-    if (step < CACHED_STEPS && entryEnd(view, 0) <= CACHED_KEY_BYTES_MAX)
-      this.#firstEntries.set(number, entryOfBound(sortKeyAt(view, 0)));
+    const packed = this.#packedBlock(number);
+    const view = viewOf(unpack(packed, firstSizeIn(packed)));
+    if (step < CACHED_STEPS && view.byteLength <= CACHED_KEY_BYTES_MAX) this.#firstEntries.set(number, view);
     return view;
   }
 }
