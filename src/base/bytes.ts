@@ -163,15 +163,6 @@ export class ByteWriter {
     this.bytes(value);
   }
 
-  /** A varint length, then the characters, one byte each. `readLatin1` (latin1.ts) reads them. */
-  latin1(text: string): void {
-    const { length } = text;
-    this.varint(length);
-    this.#ensure(length);
-    for (let i = 0; i < length; i++) this.#bytes[this.#length + i] = text.charCodeAt(i);
-    this.#length += length;
-  }
-
   /**
    * Reserves `count` bytes and returns their position in `memory`. The caller must fill all of them before the next
    * write.

@@ -1,7 +1,7 @@
 /**
  * Texts as bytes, one for each character. A hot path: every name, value and reply passes here (bench: compat/bench).
  */
-import type { ByteReader } from './bytes.ts';
+import type { ByteReader, ByteWriter } from './bytes.ts';
 
 /** Below this length a loop over characters is faster than a call into the engine. */
 const SHORT_TEXT = 24;
@@ -52,7 +52,14 @@ export function withText(bytes: Buffer & BytesWithText, text = sliceLatin1(bytes
   return bytes;
 }
 
-/** Reads what `ByteWriter.latin1` wrote. This is no method, because `ByteReader` must work without Node's API. */
+/** Writes a varint length, then the characters. This is no method, because `ByteWriter` must work without Node's API. */
+export function putLatin1(writer: ByteWriter, text: string): void {
+  writer.varint(text.length);
+  const at = writer.reserve(text.length);
+  writeLatin1(writer.memory, at, text);
+}
+
+/** Reads what `putLatin1` wrote. */
 export function readLatin1(reader: ByteReader): string {
   const length = reader.varint();
   reader.skip(length);

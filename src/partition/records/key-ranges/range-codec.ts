@@ -4,7 +4,7 @@ import { DATABASE_NUMBER } from '../databases.ts';
 
 /** The names that a partition looks at for one answer. Reading them from the index takes a few milliseconds. */
 export const PART_NAMES_MAX = 2_048;
-/** No longer value is returned. */
+/** The longest value that KAHUNA.RANGE returns. */
 export const RANGE_VALUE_BYTES_MAX = 64 * 1024 * 1024;
 
 export const PART_REQUEST = s.struct({

@@ -6,7 +6,7 @@
  *     slot       u16, big-endian
  */
 import type { KeyRange } from '../../../base/key-range.ts';
-import { decodeRecordKey, keyPrefixRange, prefixRange } from '../keys.ts';
+import { decodeRecordKey, encodeRecordKey, keyPrefixRange, prefixRange } from '../keys.ts';
 import type { RecordRange } from '../types.ts';
 
 export const POSITION_BYTES = 7;
@@ -27,10 +27,9 @@ export function boundsOfPrefix(namespace: number, prefix: string): RecordRange {
 
 /** In an index by key: the entries of a range of keys. */
 export function boundsOfKeys(namespace: number, { start, end }: KeyRange): RecordRange {
-  return {
-    start: boundsOfPrefix(namespace, start).start,
-    end: end === null ? boundsOfPrefix(namespace, '').end : boundsOfPrefix(namespace, end).start,
-  };
+  // Without the slot, the end of the name and the kind.
+  const before = (name: string): Uint8Array => encodeRecordKey(0, namespace, name).subarray(SLOT_BYTES, -3);
+  return { start: before(start), end: end === null ? boundsOfPrefix(namespace, '').end : before(end) };
 }
 
 /** In an index by key: the user's key in a sort key. */
