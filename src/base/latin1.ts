@@ -52,14 +52,14 @@ export function withText(bytes: Buffer & BytesWithText, text = sliceLatin1(bytes
   return bytes;
 }
 
-/** Writes a varint length, then the characters. This is no method, because `ByteWriter` must work without Node's API. */
-export function putLatin1(writer: ByteWriter, text: string): void {
+/** Writes a varint length and the characters. `ByteWriter` cannot do that, because it must not use Node's API. */
+export function appendLatin1(writer: ByteWriter, text: string): void {
   writer.varint(text.length);
   const at = writer.reserve(text.length);
   writeLatin1(writer.memory, at, text);
 }
 
-/** Reads what `putLatin1` wrote. */
+/** Reads what `appendLatin1` wrote. */
 export function readLatin1(reader: ByteReader): string {
   const length = reader.varint();
   reader.skip(length);

@@ -18,7 +18,7 @@ import { assert } from './assert.ts';
 import { ByteReader, ByteWriter } from './bytes.ts';
 import { KahunaError } from './errors.ts';
 import type { GroupId, LogIndex, NodeId, Slot, Term, Timestamp } from './ids.ts';
-import { putLatin1, readLatin1 } from './latin1.ts';
+import { appendLatin1, readLatin1 } from './latin1.ts';
 
 export interface Schema<T> {
   write(writer: ByteWriter, value: T): void;
@@ -201,7 +201,7 @@ export const buffer = copied(bytes);
 export const utf8 = text(bytes, 'utf8');
 /** As `utf8`, but refuses bytes that are not valid UTF-8. */
 export const validUtf8 = text(refine(bytes, isUtf8, 'it holds bytes that are no text'), 'utf8');
-export const latin1: Schema<string> = { write: putLatin1, read: readLatin1 };
+export const latin1: Schema<string> = { write: appendLatin1, read: readLatin1 };
 
 /** The number of the format in one byte, then the value. Other formats are refused. */
 export function versioned<T>(format: number, schema: Schema<T>): Schema<T> {

@@ -10,7 +10,7 @@
  */
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
-import { putLatin1, readLatin1 } from '../../base/latin1.ts';
+import { appendLatin1, readLatin1 } from '../../base/latin1.ts';
 import {
   type Announcement,
   type Broadcast,
@@ -29,8 +29,8 @@ export function writeAnnouncement(writer: ByteWriter, announcement: Broadcast): 
     writer.u8(EVENT);
     writer.u16(announcement.eventClass);
     writer.u8(announcement.database);
-    putLatin1(writer, announcement.name);
-    putLatin1(writer, announcement.key);
+    appendLatin1(writer, announcement.name);
+    appendLatin1(writer, announcement.key);
     return;
   }
   const { channel, payload, isSharded } = announcement;
@@ -51,9 +51,9 @@ export function readAnnouncement(reader: ByteReader, kind = reader.u8()): Broadc
 
 function writeScriptReads(writer: ByteWriter, { reader, keys }: ScriptReads): void {
   writer.u8(SCRIPT_READS);
-  putLatin1(writer, reader);
+  appendLatin1(writer, reader);
   writer.varint(keys?.length ?? 0);
-  for (const key of keys ?? []) putLatin1(writer, key);
+  for (const key of keys ?? []) appendLatin1(writer, key);
 }
 
 function readScriptReads(bytes: ByteReader): ScriptReads {

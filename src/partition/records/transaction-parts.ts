@@ -6,7 +6,7 @@
  * On disk and on the wire: append-only.
  */
 import type { NodeId, Timestamp } from '../../base/ids.ts';
-import { putLatin1, readLatin1 } from '../../base/latin1.ts';
+import { appendLatin1, readLatin1 } from '../../base/latin1.ts';
 import * as s from '../../base/schema.ts';
 import { BLOB, type ValueBlob } from '../../values/blob.ts';
 import { readPayload } from '../../values/codec.ts';
@@ -39,7 +39,7 @@ export interface KeyName {
 export const KEY_NAME: s.Schema<KeyName> = {
   write(writer, { namespace, key }) {
     writer.u8(namespace);
-    putLatin1(writer, key);
+    appendLatin1(writer, key);
   },
   read: (reader) => ({ namespace: NAMESPACE.read(reader), key: readLatin1(reader) }),
 };
@@ -111,12 +111,12 @@ const ELEMENT_CHANGES: s.Schema<ElementChanges> = {
   write(writer, elements) {
     writer.varint(elements.size);
     for (const [name, payload] of elements) {
-      putLatin1(writer, name);
+      appendLatin1(writer, name);
       if (payload === undefined) ELEMENT_KIND.write(writer, 'removed');
       else {
         const hasFieldTtl = fieldExpiryOf(payload) !== 0;
         ELEMENT_KIND.write(writer, hasFieldTtl ? 'setWithTtl' : 'set');
-        putLatin1(writer, hasFieldTtl ? storedPayload(payload) : payload);
+        appendLatin1(writer, hasFieldTtl ? storedPayload(payload) : payload);
       }
     }
   },

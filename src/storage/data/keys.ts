@@ -143,14 +143,12 @@ export function writeElementKey(
 
 /** Writes a self-delimiting string; returns where it ends. */
 function writeEscaped(target: Buffer, offset: number, text: string): number {
-  let at = offset;
-  if (isLongWithoutZeros(text)) at = writeLatin1(target, at, text);
-  else {
-    for (let i = 0; i < text.length; i++) {
-      const byte = text.charCodeAt(i);
-      target[at++] = byte;
-      if (byte === 0) target[at++] = ESCAPED_ZERO;
-    }
+  const plain = plainLength(text);
+  let at = plain === 0 ? offset : writeLatin1(target, offset, text.slice(0, plain));
+  for (let i = plain; i < text.length; i++) {
+    const byte = text.charCodeAt(i);
+    target[at++] = byte;
+    if (byte === 0) target[at++] = ESCAPED_ZERO;
   }
   target[at] = 0;
   target[at + 1] = TERMINATOR;
@@ -302,8 +300,12 @@ export function keyRange(slot: Slot, namespace: number, key: string): RecordRang
 
 /** Every record of the user keys that begin with `prefix`. */
 export function keyPrefixRange(slot: Slot, namespace: number, prefix: string): RecordRange {
-  // Without the end of the key and the kind.
-  return prefixRange(encodeRecordKey(slot, namespace, prefix).subarray(0, -3));
+  return prefixRange(encodeKeyPrefix(slot, namespace, prefix));
+}
+
+/** A record key without the end of its name and without its kind. */
+export function encodeKeyPrefix(slot: Slot, namespace: number, prefix: string): Uint8Array {
+  return encodeRecordKey(slot, namespace, prefix).subarray(0, -3);
 }
 
 /** The records of all slots and of the metadata group: everything except the node's own keys. */
@@ -374,15 +376,15 @@ function unescape(stored: Uint8Array, start: number, end: number): string {
   return bytes.toString('latin1', 0, length);
 }
 
-/** For a short text, one loop over its characters is faster than a search and a copy in the engine. */
-function isLongWithoutZeros(text: string): boolean {
-  return text.length > SHORT_TEXT && !text.includes('\0');
+/** The length up to the first zero, which is copied natively. It is 0 for a short text, for which a loop is faster. */
+function plainLength(text: string): number {
+  const zeroAt = text.length > SHORT_TEXT ? text.indexOf('\0') : 0;
+  return zeroAt === -1 ? text.length : zeroAt;
 }
 
 function countZeros(key: string): number {
-  if (isLongWithoutZeros(key)) return 0;
   let count = 0;
-  for (let at = 0; at < key.length; at++) if (key.charCodeAt(at) === 0) count++;
+  for (let at = plainLength(key); at < key.length; at++) if (key.charCodeAt(at) === 0) count++;
   return count;
 }
 

@@ -25,7 +25,7 @@ import {
   IdempotencyWindow,
 } from './idempotency.ts';
 import { Sequence, type SequenceFields } from './sequence.ts';
-import { putLatin1 } from '../../base/latin1.ts';
+import { appendLatin1 } from '../../base/latin1.ts';
 
 /** The optional fields that a key record has. */
 const HAS = { max: 1, original: 2, originalMax: 4, incarnation: 8 } as const;
@@ -164,7 +164,7 @@ function readPage(reader: ByteReader): AnswerPage {
 
 function writeAnswers(writer: ByteWriter, answers: readonly Answer[]): void {
   for (const answer of answers) {
-    putLatin1(writer, answer.id);
+    appendLatin1(writer, answer.id);
     const count = answer.count ?? 0n;
     writeInt64(writer, answer.increment === undefined ? count : -count);
     writeInt64(writer, answer.last);

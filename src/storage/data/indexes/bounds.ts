@@ -6,7 +6,7 @@
  *     slot       u16, big-endian
  */
 import type { KeyRange } from '../../../base/key-range.ts';
-import { decodeRecordKey, encodeRecordKey, keyPrefixRange, prefixRange } from '../keys.ts';
+import { decodeRecordKey, encodeKeyPrefix, prefixRange } from '../keys.ts';
 import type { RecordRange } from '../types.ts';
 
 export const POSITION_BYTES = 7;
@@ -22,13 +22,12 @@ export function boundAt(position: number): Uint8Array {
 
 /** In an index by key: the entries of the keys that begin with `prefix`. */
 export function boundsOfPrefix(namespace: number, prefix: string): RecordRange {
-  return prefixRange(keyPrefixRange(0, namespace, prefix).start.subarray(SLOT_BYTES));
+  return prefixRange(encodeKeyPrefix(0, namespace, prefix).subarray(SLOT_BYTES));
 }
 
 /** In an index by key: the entries of a range of keys. */
 export function boundsOfKeys(namespace: number, { start, end }: KeyRange): RecordRange {
-  // Without the slot, the end of the name and the kind.
-  const before = (name: string): Uint8Array => encodeRecordKey(0, namespace, name).subarray(SLOT_BYTES, -3);
+  const before = (name: string): Uint8Array => encodeKeyPrefix(0, namespace, name).subarray(SLOT_BYTES);
   return { start: before(start), end: end === null ? boundsOfPrefix(namespace, '').end : before(end) };
 }
 

@@ -127,7 +127,7 @@ export function firstSizeIn(packed: Uint8Array): number {
   return HEAD_BYTES + (length === LONG ? source.getInt32(WORD_BYTES + 2, true) : length);
 }
 
-/** The entries up to `size`, by default all. The caller has verified the checksum of `packed`. */
+/** Stops at `size`, which must be the end of an entry. The caller has verified the checksum of `packed`. */
 export function unpack(packed: Uint8Array, size = viewOf(packed).getUint32(0, true)): Uint8Array {
   const source = viewOf(packed);
   const entries = new Uint8Array(size);
