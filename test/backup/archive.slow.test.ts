@@ -336,7 +336,7 @@ describe('the archive of a running cluster', () => {
     await mustGiveBack(target, notes);
   });
 
-  it('forgets the subkeys that a key had before a flush, and keeps a key whose expiry only the timestamps have passed', async () => {
+  it('forgets the subkeys that a key had before a flush, and keeps a live key when timestamps run ahead', async () => {
     const world = await open();
     const { call, target } = world;
     await call('SET', 'k', 'x'.repeat(70_000));

@@ -145,7 +145,7 @@ export class Actor {
   noted(request: Request, { client, startMs, endMs, outcome }: Operation): void {
     this.stage.ended({ client, request, startMs }, outcome);
     if (outcome.kind === 'failed' && outcome.error === WRONG_PARTITION.text)
-      this.stage.violation(`${client} got an error that is meant for nodes: ${outcome.error}`);
+      this.stage.violation(`${client} got an internal error: ${outcome.error}`);
     if (outcome.kind === 'unknown' && client === this.clientName) this.reconnect();
   }
 

@@ -114,8 +114,9 @@ export class FeedWorkload implements Workload {
       const waitMs = actor.random.pick([1, 50, 200]);
       const { outcome } = await actor.call(...requestOf(watcher, count, waitMs));
       // A watcher that is killed loses its page, and resumes from its stored position.
-      if (actor.random.chance(0.1)) actor.reconnect();
-      else if (outcome.kind === 'ok') this.#take(watcher, outcome.reply);
+      const isKilled = actor.random.chance(0.1);
+      if (outcome.kind === 'ok') this.#take(isKilled ? { ...watcher, pages: [] } : watcher, outcome.reply);
+      if (isKilled) actor.reconnect();
       if (actor.random.chance(0.1)) await stage.sleep(actor.random.below(1_000));
     }
   }

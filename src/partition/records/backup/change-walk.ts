@@ -8,7 +8,8 @@
  * Idea. Every change of a subrecord also writes the key's record, so the walk reads only those, the newest version
  * first. Consecutive versions that keep their subrecords under the same id or key are a *run*. The subrecords are read
  * once for each run: their versions within it, and, if it begins in the interval, what they were at its beginning. A
- * run also ends where the key was flushed or had expired, because a backup of that time may not have the key.
+ * run also ends where the key was flushed or had expired, because a backup of that time may lack the key: those of
+ * 0.4.0 omit expired keys.
  *
  * Of the keys, and of the subrecords of a run that began earlier, the walk reads only those that have changed
  * (changed-records.ts).

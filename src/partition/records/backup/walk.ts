@@ -2,8 +2,8 @@
  * Reads one page of a backup: the keys of all namespaces as they were at a timestamp, with their values. Unlike a scan
  * (scanner.ts) it returns nothing twice, and a page may end within a collection or a long string.
  *
- * A key is included until its deletion is committed, and loading drops it if it has expired. The timestamp cannot decide
- * that, because it follows the fastest clock of the cluster.
+ * A key is included until its deletion is committed, and loading drops it if it has expired. The timestamp cannot
+ * decide that, because it follows the fastest clock of the cluster.
  */
 import { ByteWriter, equalBytes } from '../../../base/bytes.ts';
 import type { Timestamp } from '../../../base/ids.ts';
