@@ -132,7 +132,8 @@ describe('tokens and fences, under all commands that write', () => {
       const mayBlock = dataCommandsByName.get(request[0])?.flags.includes('blocking');
       const replies = await send(mayBlock ? [['MULTI'], request, ['EXEC']] : [request]);
       if (replies.flat().some((reply) => reply instanceof ErrorReply)) continue;
-      outcome.valid.push(request);
+      // KEEPALIVE is refused in transactions and scripts, and makes no difference to tokens.
+      outcome.valid.push(request.filter((word) => word !== 'KEEPALIVE'));
       if (request[0] === 'SWAPDB' && request[1] !== request[2]) outcome.isSwapped = !outcome.isSwapped;
       outcome.last = await observe(outcome.isSwapped);
       outcome.kept = new Set(outcome.last.map(({ id }) => id).filter((id) => outcome.kept.has(id)));
