@@ -97,7 +97,15 @@ function sets(valueBytes: number, keyCount: number): () => Buffer {
     assert.deepEqual(await writer.call(['SET', 'huge', 'x'.repeat(15 * MB)]), OK);
 
     const endure = async (name: string, seconds: number, load: Load): Promise<Flood> => {
-      await holder.call(['KAHUNA.LOCK', 'ACQUIRE', name, 'me', 'PX', '3000']);
+      const waitsMs: number[] = [];
+      const mustHold = async (step: string): Promise<void> => {
+        const sentMs = performance.now();
+        const reply = await holder.call(['KAHUNA.LOCK', step, name, 'me', 'PX', '3000']);
+        waitsMs.push(Math.round(performance.now() - sentMs));
+        const failure = `${name}: ${step} got ${JSON.stringify(reply)}, after waits of ${waitsMs.join(', ')} ms`;
+        assert.ok(reply !== null && !(reply instanceof ErrorReply), failure);
+      };
+      await mustHold('ACQUIRE');
       const flood = new Flood(ports, load);
       let peaksMb = nodes.map(anonymousMb);
       const sampler = setInterval(() => {
@@ -105,8 +113,7 @@ function sets(valueBytes: number, keyCount: number): () => Buffer {
       }, 20);
       try {
         for (const endMs = performance.now() + seconds * 1_000; performance.now() < endMs; await pause(250)) {
-          const reply = await holder.call(['KAHUNA.LOCK', 'EXTEND', name, 'me', 'PX', '3000']);
-          assert.ok(reply !== null && !(reply instanceof ErrorReply), `${name}: EXTEND got ${JSON.stringify(reply)}`);
+          await mustHold('EXTEND');
         }
       } finally {
         clearInterval(sampler);
