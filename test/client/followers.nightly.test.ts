@@ -43,14 +43,23 @@ describe('client: nodes and consumers are killed while partitions split', () => 
       for (const list of LISTS) await until(list, async () => (await redis.llen(list).catch(() => 0)) >= count);
     };
 
+    // Producers may be faster than consumers, so each wait for the whole backlog would be longer than the last.
+    const untilProgress = async () => {
+      for (const list of LISTS) {
+        const lengthOf = () => redis.llen(list).catch(() => null);
+        const before = await until(list, lengthOf);
+        await until(list, async () => (await lengthOf()) >= before + 20);
+      }
+    };
+
     for (const [i, node] of nodes.entries()) {
-      await untilConsumed(sentCounts.length + 20);
+      await untilProgress();
       await redis.call('KAHUNA.CLUSTER', 'SPLIT', i + 1);
       await node.kill();
       const killed = (i + 1) % LISTS.length;
       consumers[killed].kill('SIGKILL');
       consumers[killed] = start(killed);
-      await untilConsumed(sentCounts.length + 20);
+      await untilProgress();
       node.start();
       await node.untilReady();
     }
