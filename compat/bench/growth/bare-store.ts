@@ -1,4 +1,5 @@
 /** What the library alone achieves with the files of a stopped node. It changes them. */
+import { appendFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { slotOfKey } from '../../../src/base/slots.ts';
 import { defaultValues } from '../../../src/config/live.ts';
@@ -31,7 +32,8 @@ export function secondsToRead(dataFolder: string, count: number, drawKey: () => 
 
 /**
  * Writes all records to a new database, in order. It reads each chunk while it writes the one before. With `isShared`,
- * each chunk also writes a key at either end of the database, as a node's other replicas and its indexes do.
+ * each chunk also writes a key at either end of the database, as a node's other replicas and its indexes do, and is
+ * synced to a file, as it is when a snapshot is staged.
  */
 export function secondsToCopy(dataFolder: string, { isShared = false } = {}): Promise<number> {
   return timed(join(dataFolder, 'data'), (source) =>
@@ -41,7 +43,9 @@ export function secondsToCopy(dataFolder: string, { isShared = false } = {}): Pr
         const batch = target.batch();
         for (const [key, value] of entries) batch.put(key, value);
         if (isShared) for (const end of [0, 0xff]) batch.put(Buffer.of(end), Buffer.of());
-        [entries] = await Promise.all([iterator.nextv(CHUNK.count), batch.write()]);
+        const staging =
+          isShared && appendFile(join(dataFolder, 'staged'), Buffer.concat(entries.flat()), { flush: true });
+        [entries] = await Promise.all([iterator.nextv(CHUNK.count), batch.write(), staging]);
       }
     }),
   );

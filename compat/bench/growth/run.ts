@@ -58,7 +58,9 @@ async function workingDay(): Promise<void> {
   compareWithBare('cold reads', readRate, tenth / (await secondsToRead(nodeAt(1).dataFolder, tenth, anyKey)));
   const copyRate = keys / (await secondsToCopy(nodeAt(1).dataFolder));
   const sharedRate = keys / (await secondsToCopy(nodeAt(1).dataFolder, { isShared: true }));
-  console.log(`beside other writes, bare LevelDB copies at ${(sharedRate / copyRate).toFixed(2)} of its rate`);
+  console.log(
+    `with staging and other writes, bare LevelDB copies at ${(sharedRate / copyRate).toFixed(2)} of its rate`,
+  );
   nodeAt(1).wipe();
   const rebuildRate = await steps.run('a lost disk is rebuilt', () => restart(nodeAt(1)).then(() => keys));
   compareWithBare('the rebuild', rebuildRate, copyRate);
