@@ -37,6 +37,22 @@ export function sliceLatin1(bytes: Bytes, start: number, end: number): string {
   return String.fromCharCode(...codes);
 }
 
+/** A multiple of four, small enough for the CPU's cache. */
+export const PIECE_LENGTH = 64 * 1024;
+
+/** Hashes the text from `start` to `end` in pieces. For long texts, this is faster than a loop over characters. */
+export function hashPieces(
+  text: string,
+  start: number,
+  end: number,
+  add: (bytes: Uint8Array, hash: number) => number,
+): number {
+  let hash = 0;
+  for (let at = start; at < end; at += PIECE_LENGTH)
+    hash = add(Buffer.from(text.slice(at, Math.min(end, at + PIECE_LENGTH)), 'latin1'), hash);
+  return hash;
+}
+
 /** Bytes that know their text. */
 interface BytesWithText extends Uint8Array {
   [TEXT]?: string;

@@ -4,12 +4,18 @@
  */
 import { assert } from './assert.ts';
 import { SLOT_COUNT, type Slot } from './ids.ts';
+import { hashPieces, PIECE_LENGTH } from './latin1.ts';
 
-const TABLE = new Uint16Array(256);
+/** Four tables: the effect of a byte on the sum, if 0 to 3 others follow it. */
+const TABLE = new Uint16Array(4 * 256);
 for (let byte = 0; byte < 256; byte++) {
   let crc = byte << 8;
   for (let bit = 0; bit < 8; bit++) crc = crc & 0x8000 ? (crc << 1) ^ 0x1021 : crc << 1;
   TABLE[byte] = crc;
+}
+for (let at = 256; at < TABLE.length; at++) {
+  const before = TABLE[at - 256] ?? 0;
+  TABLE[at] = (before << 8) ^ (TABLE[before >> 8] ?? 0);
 }
 
 /**
@@ -43,11 +49,24 @@ function computeSlot(key: string): Slot {
       end = close;
     }
   }
-  let crc = 0;
-  for (let i = start; i < end; i++) {
+  const restAt = end - ((end - start) % PIECE_LENGTH);
+  let crc = hashPieces(key, start, restAt, addPiece);
+  for (let i = restAt; i < end; i++) {
     crc = ((crc << 8) & 0xffff) ^ (TABLE[((crc >> 8) ^ key.charCodeAt(i)) & 0xff] ?? 0);
   }
   return crc % SLOT_COUNT;
+}
+
+function addPiece(bytes: Uint8Array, before: number): number {
+  let crc = before;
+  for (let at = 0; at < bytes.length; at += 4) {
+    crc =
+      (TABLE[768 + ((crc >> 8) ^ (bytes[at] ?? 0))] ?? 0) ^
+      (TABLE[512 + ((crc & 0xff) ^ (bytes[at + 1] ?? 0))] ?? 0) ^
+      (TABLE[256 + (bytes[at + 2] ?? 0)] ?? 0) ^
+      (TABLE[bytes[at + 3] ?? 0] ?? 0);
+  }
+  return crc;
 }
 
 /** The slot of all keys that begin with this text; null if they can lie in any. */

@@ -26,3 +26,18 @@ describe('hash slots', () => {
     );
   });
 });
+
+describe('the slot of a long key', () => {
+  it('is the same as if it were computed bit by bit', () => {
+    for (const length of [65_535, 65_536, 65_537, 200_001]) {
+      const bytes = Buffer.from(Array.from({ length }, (_, i) => 128 + ((i * i) % 127)));
+      let crc = 0;
+      for (const byte of bytes) {
+        crc ^= byte << 8;
+        for (let bit = 0; bit < 8; bit++) crc = crc & 0x8000 ? (crc << 1) ^ 0x11021 : crc << 1;
+      }
+      const text = bytes.toString('latin1');
+      for (const key of [text, `a{${text}}b`]) assert.equal(slotOfKey(key), crc % 16_384);
+    }
+  });
+});

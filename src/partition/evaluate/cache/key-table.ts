@@ -10,10 +10,14 @@ import { assert } from '../../../base/assert.ts';
 import { hashOfName } from '../../../base/name-hash.ts';
 import { BucketRange, BUCKETS_MIN, WHOLE } from './bucket-range.ts';
 import type { ResidentKey } from './resident-key.ts';
+import { hashPieces } from '../../../base/latin1.ts';
+import { crc32 } from '../../../base/checksum.ts';
 
 const SEGMENT_BITS = 10;
 const SEGMENT_SIZE = 1 << SEGMENT_BITS;
 const SEGMENT_MASK = SEGMENT_SIZE - 1;
+/** The rest of a longer key gets a faster hash, without a seed. Few such keys fit into a cache, so few can collide. */
+const SEEDED_LENGTH_MAX = 16 * 1024 * 1024;
 
 type Segment = (ResidentKey | undefined)[];
 
@@ -99,7 +103,7 @@ export class KeyTable {
   }
 
   hashOf(key: string): number {
-    if (key !== this.#hashedKey) this.#hash = hashOfName(key, this.#seed);
+    if (key !== this.#hashedKey) this.#hash = hashOfKey(key, this.#seed);
     // Also for an equal text, because the same string is recognized without comparing characters.
     this.#hashedKey = key;
     return this.#hash;
@@ -152,4 +156,9 @@ export class KeyTable {
     if (index === this.#segments.length) this.#segments.push([]);
     (this.#segments[index] as Segment)[bucket & SEGMENT_MASK] = resident;
   }
+}
+
+function hashOfKey(key: string, seed: number): number {
+  if (key.length <= SEEDED_LENGTH_MAX) return hashOfName(key, seed);
+  return hashOfName(key.slice(0, SEEDED_LENGTH_MAX), seed ^ hashPieces(key, SEEDED_LENGTH_MAX, key.length, crc32));
 }
