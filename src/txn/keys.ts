@@ -47,6 +47,8 @@ export class KeySet {
   }
 }
 
+export const NO_KEYS: Pick<KeySet, 'has'> = new KeySet([]);
+
 /** The order in which every transaction locks the keys of a partition. */
 export function byKey(a: KeyName, b: KeyName): number {
   if (a.namespace !== b.namespace) return a.namespace - b.namespace;

@@ -18,6 +18,8 @@ export const COMMAND_FEATURES = [
   'registration',
   /** The idempotency ids of sequences are records like those of KAHUNA.ONCE. */
   'sequenceIds',
+  /** Cross-partition requests share the locks of the keys that they only fence. */
+  'sharedFences',
 ] as const;
 
 export type CommandFeature = (typeof COMMAND_FEATURES)[number];

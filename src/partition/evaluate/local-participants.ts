@@ -95,7 +95,10 @@ export class LocalParticipants {
   // Waiting for others: all of these throw Suspend
 
   pass(lock: KeyLock, isWrite: boolean): void {
-    if (!lock.admits(this.own, isWrite)) throw untilReleased(lock);
+    if (!lock.admits(this.own, isWrite)) {
+      lock.isDraining = true;
+      throw untilReleased(lock);
+    }
     if (!lock.mayTake(this.own) && this.#context.waits.isTaking) throw untilReleased(lock);
   }
 
@@ -138,6 +141,7 @@ export class LocalParticipants {
   obstacleOf(name: KeyName & { readonly mode: LockMode }): Suspend {
     const lock = this.locks.find(name.namespace, name.key);
     if (lock?.isHeld !== true) return untilReleased(ALL_PARTICIPANTS, isPartitionLock(name));
+    lock.isDraining = true;
     // A participant that shares the lock must continue while it is still held.
     const isHolder = this.own?.held.has(lock) === true;
     return untilReleased(isHolder ? name : { ...name, condition: this.#isFreeFor(name.mode) });
@@ -145,8 +149,11 @@ export class LocalParticipants {
 
   /** Once one waiter has taken a released key, this condition keeps the others from being evaluated in vain. */
   #isFreeFor(mode: LockMode): Condition {
-    const metAtMs: Condition['metAtMs'] = (_, { namespace, key }) =>
-      nowOrNever(this.locks.find(namespace, key)?.isFree(null, mode) ?? true);
+    const metAtMs: Condition['metAtMs'] = (_, { namespace, key }) => {
+      const lock = this.locks.find(namespace, key);
+      if (lock?.isFree(null, mode) === false) lock.isDraining = true;
+      return nowOrNever(lock?.isDraining !== true);
+    };
     return { name: `free to ${mode}`, takes: false, type: null, metAtMs };
   }
 

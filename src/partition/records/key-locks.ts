@@ -101,7 +101,9 @@ export class KeyLock implements KeyName {
   readers: Set<Participant> | null = null;
   /** The participant that holds the reservation; it may lock the key as well. */
   taker: Participant | null = null;
-  /** The writer may be renewing a lease of the key, whose clock shows this time (evaluate/lease-clocks.ts). */
+  /** A write waits for the key, or its lease is over. New readers then wait until the present holders have left. */
+  isDraining = false;
+  /** A holder may be renewing or fencing a lease of the key, whose clock shows this time (evaluate/lease-clocks.ts). */
   clockStoppedAtMs: number | null = null;
 
   constructor(namespace: Namespace, key: string) {
@@ -195,10 +197,12 @@ export class KeyLocks {
     return this.#byKey.get(namespace, key);
   }
 
-  /** The participants that wait for an exclusive lock. The holders of shared locks and reservations never wait. */
+  /** The participants that wait for a lock, each with the oldest holder. Other readers get their turn after it. */
   *waits(): Iterable<LockWait> {
     for (const { id, awaited, isInteractive } of this.#participants.values()) {
-      const holder = awaited === null ? null : (this.find(awaited.namespace, awaited.key)?.writer ?? null);
+      const lock = awaited === null ? undefined : this.find(awaited.namespace, awaited.key);
+      const [reader = null] = lock?.readers ?? [];
+      const holder = lock?.writer ?? reader;
       if (holder !== null && holder.id !== id) yield { waiter: id, isInteractive, holder: holder.id };
     }
   }

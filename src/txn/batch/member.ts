@@ -2,16 +2,16 @@
 import type { GroupId, Term } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
 import type { Announcement } from '../../commands/framework/publication.ts';
-import { callsOf } from '../../partition/evaluate/job.ts';
+import { callsOf, type JobCall } from '../../partition/evaluate/job.ts';
 import { LOCK_GRACE_TIMEOUTS } from '../../partition/limits.ts';
 import type { RequestId } from '../../partition/records/entry-format.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { LOCK_NAMESPACE, SEQUENCE_NAMESPACE } from '../../values/value.ts';
 import type { Attempt } from '../commit/attempt.ts';
-import { type Evaluated, isReadOnly } from '../evaluation/evaluate.ts';
+import { type Evaluated, isReadOnly, keysOfCall } from '../evaluation/evaluate.ts';
 import type { Request, TransactionHost } from '../host.ts';
-import { KeySet, keysByGroup } from '../keys.ts';
+import { keysByGroup, KeySet, NO_KEYS } from '../keys.ts';
 import { PREPARE_BUDGET_MS } from '../limits.ts';
 import type { Trace } from '../trace.ts';
 import type { Awaited } from '../waiting.ts';
@@ -54,6 +54,8 @@ export class Member {
   readonly request: Request;
   /** The keys that it names, and those that its evaluations have used. */
   readonly keys: KeySet;
+  /** Those of the keys that only its fences use, as far as is known. */
+  fencedKeys = NO_KEYS;
   readonly trace: Trace | undefined;
   /** Monotonic ms at which it began. Each attempt queues for locks as if it had come then. */
   sinceMs: number;
@@ -79,6 +81,18 @@ export class Member {
     this.trace = trace;
     this.sinceMs = clock.monotonicMs();
     this.scope = mayShareCommit(request) ? 'shared' : 'alone';
+    const calls = callsOf(request);
+    if (!calls.some(({ command }) => command.isFence)) return;
+    const fenced = calls.filter(({ command }) => command.isFence).flatMap(keysOfFence);
+    const used = new KeySet(calls.filter(({ command }) => !command.isFence).flatMap(keysOfCall));
+    this.keys.addAll(fenced);
+    this.fencedKeys = new KeySet(fenced.filter((name) => !used.has(name)));
+  }
+
+  /** The keys for which it competes with other requests. */
+  get exclusiveKeys(): readonly KeyName[] {
+    const { keys, fencedKeys } = this;
+    return fencedKeys === NO_KEYS ? keys.names : keys.names.filter((name) => !fencedKeys.has(name));
   }
 
   /** The running batch may be waiting for a reserved key, so the holder of the reservation cannot wait for that batch. */
@@ -119,17 +133,23 @@ export class Member {
   }
 }
 
+/** A fence reads the record of its lock, and may read the key of the same name. */
+function keysOfFence(call: JobCall): readonly KeyName[] {
+  return keysOfCall(call).flatMap((name) => [name, { namespace: call.database, key: name.key }]);
+}
+
 /**
  * Reads are left out, because by themselves they take no locks and never get UNCERTAIN. So are commands for locks and
- * sequences, whose watchers must see each change. Of the requests that block, only those that move an element qualify.
+ * sequences other than fences, because their watchers must see each change. Of the requests that block, only those that
+ * move an element qualify.
  */
 export function mayShareCommit(request: Evaluated): boolean {
   if (isReadOnly(request) || (request.call?.command.mayBlock === true && request.call.command.byKey === null))
     return false;
   let bytes = 0;
   for (const { command, argv } of callsOf(request)) {
-    if (command.allKeys !== null || command.namespace === LOCK_NAMESPACE || command.namespace === SEQUENCE_NAMESPACE)
-      return false;
+    const isWatched = command.namespace === LOCK_NAMESPACE || command.namespace === SEQUENCE_NAMESPACE;
+    if (command.allKeys !== null || (isWatched && !command.isFence)) return false;
     for (const word of argv) bytes += word.length;
   }
   return bytes <= MEMBER_BYTES_MAX;

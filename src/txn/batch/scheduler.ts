@@ -5,7 +5,7 @@
  * keys. So requests share commits. Each attempt of a request follows the first rule that applies:
  *   1. A request that cannot share a commit starts as a batch of one.
  *   2. A request for contended keys is forwarded to their coordinator (forwarding.ts).
- *   3. A request that names a key of a running batch waits in the queue of that batch.
+ *   3. A request that names a key of a running batch waits in the queue of that batch. Fences do not count.
  *   4. At a busy node, requests are forwarded or queued even without a common key (independent-requests.ts).
  *   5. Any other request starts as a batch of one, with a new queue.
  */
@@ -54,27 +54,27 @@ export class BatchScheduler {
   /** Applies the rules above. Returns the queue if the request has joined one. */
   #place(member: Member): BatchQueue | null {
     const { host } = this.#tools;
-    const { origin, keys } = member;
+    const { origin, exclusiveKeys: keys } = member;
     if (this.dismiss(member)) return null;
     if (!member.mayJoin) {
       if (origin === null) this.start([member], null);
       else member.caller?.resolve('alone');
       return null;
     }
-    const found = this.#queueOf(keys.names);
+    const found = this.#queueOf(keys);
     const sentTo = origin?.isIndependent === false ? origin.group : undefined;
     if (found !== undefined || member.conflicts > 0) {
-      this.#contended.note(keys.names, sentTo);
+      this.#contended.note(keys, sentTo);
       if (origin !== null) origin.hasMetOthers = true;
     }
-    const contendedIn = sentTo ?? this.#contended.anchorOf(keys.names);
+    const contendedIn = sentTo ?? this.#contended.anchorOf(keys);
     const independent = found === undefined && contendedIn === null ? this.#independent.admit(member) : null;
     const anchor = contendedIn ?? independent?.anchor;
     if (origin === null && anchor !== undefined && mayForward(host, member, anchor)) {
       this.#forward(member, anchor, independent !== null).catch((error: unknown) => member.caller?.reject(error));
       return null;
     }
-    const names = independent === null ? keys.names : [independent.name];
+    const names = independent === null ? keys : [independent.name];
     const queue = (independent === null ? found : this.#queueOf(names)) ?? this.#open(names, independent !== null);
     queue.waiting.push(member);
     return queue;
@@ -84,7 +84,7 @@ export class BatchScheduler {
   async #forward(member: Member, anchor: GroupId, isIndependent: boolean): Promise<void> {
     const { outcome, hasMetOthers = false } = await forward(this.#tools.host, member, anchor, isIndependent);
     if (isIndependent && !hasMetOthers) this.#independent.pause('forwarding');
-    if (!isIndependent && hasMetOthers) this.#contended.note(member.keys.names, anchor);
+    if (!isIndependent && hasMetOthers) this.#contended.note(member.exclusiveKeys, anchor);
     this.#settle([[member, outcome]]);
   }
 

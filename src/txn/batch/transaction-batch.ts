@@ -21,7 +21,7 @@ import { hasScript, isReadOnly } from '../evaluation/evaluate.ts';
 import { FetchedKeys } from '../evaluation/fetched-keys.ts';
 import { TransactionView } from '../evaluation/transaction-view.ts';
 import { Fetcher, type KeyAccess } from '../fetch/fetcher.ts';
-import { KeySet } from '../keys.ts';
+import { KeySet, NO_KEYS } from '../keys.ts';
 import {
   CONFLICT_PAUSE_MAX_MS,
   CONFLICT_PAUSE_STEP_MS,
@@ -37,15 +37,17 @@ import { forwardedOf } from './forwarding.ts';
 import { FOREIGN_LOCK_TIMEOUTS, INDEPENDENT_PREPARE_MS } from './limits.ts';
 import type { EvaluatedMember, Member, Outcome, Result } from './member.ts';
 import { MemberWrites } from './member-writes.ts';
+import type { KeyName } from '../../partition/records/transaction-parts.ts';
 
 type Outcomes = ReadonlyMap<Member, Outcome>;
 
 export class TransactionBatch {
-  /** The keys that its members are known to use. */
+  /** The keys that its members are known to use, other than by fences. */
   readonly keys = new KeySet([]);
   /** True after a conflict, an error or a wait that has ended the attempt for all members. */
   hasFailed = false;
   readonly #tools: TransactionTools;
+  readonly #allKeys: readonly KeyName[];
   readonly #members: readonly Member[];
   readonly #isIndependent: boolean;
   readonly #isContended: boolean;
@@ -65,11 +67,14 @@ export class TransactionBatch {
     this.#isIndependent = isIndependent;
     this.#isContended = members.length > 1 ? !isIndependent : first.origin?.isIndependent === false;
     this.#conflicts = Math.max(...members.map(({ conflicts }) => conflicts));
-    for (const { keys } of members) this.keys.addAll(keys.names);
+    for (const { exclusiveKeys } of members) this.keys.addAll(exclusiveKeys);
+    const fenced = members.flatMap(({ keys }) => keys.names.filter((name) => !this.keys.has(name)));
+    const sharedKeys = new KeySet(fenced);
+    this.#allKeys = [...sharedKeys.names, ...this.keys.names];
 
     const writes = new WriteSet();
     const locked = scope === 'all keys' ? new LockedKeyspace(host, writes) : null;
-    const view = new TransactionView(host, locked ?? new FetchedKeys(host, this.keys.names[0]), writes);
+    const view = new TransactionView(host, locked ?? new FetchedKeys(host, this.#allKeys[0]), writes);
     view.isShared = members.length > 1 || first.origin !== null;
     // A read takes no locks, unless its keys keep changing.
     const isEarly =
@@ -80,6 +85,8 @@ export class TransactionBatch {
     first.reservation = null;
     if (reservation !== null) twoPhase.renew(reservation);
     this.#attempt = reservation?.over(view) ?? twoPhase.begin(view, { sessionMark, sinceMs, deadlineMs, isConfirmed });
+    // The leaders of 0.4.0 would let readers starve a renewal.
+    if (host.hasFeature('sharedFences')) this.#attempt.sharedKeys = sharedKeys;
     this.#access =
       locked === null ? new Fetcher(tools, this.#attempt, request) : new GlobalLock(tools, this.#attempt, locked);
   }
@@ -93,9 +100,13 @@ export class TransactionBatch {
       this.#run().then(resolve, reject);
     });
     if (this.hasFailed) trace.lap('abort');
+    const { view, sharedKeys } = this.#attempt;
+    const writesShared = this.hasFailed && view.writes.keys().some((name) => sharedKeys.has(name));
     for (const [member, outcome] of outcomes) {
       member.trace?.addAttempt(trace, this.#members.length);
-      if (typeof outcome === 'string' && !this.#attempt.view.isShared) this.#prepareRetry(member);
+      // Two attempts that write a key of which they share the lock would fail each other again.
+      if (writesShared) member.fencedKeys = NO_KEYS;
+      if (typeof outcome === 'string' && !view.isShared) this.#prepareRetry(member);
     }
     return outcomes;
   }
@@ -104,9 +115,9 @@ export class TransactionBatch {
    * True if a request would have to wait for this batch at the leaders anyway. That is so if the batch has one of its keys,
    * or will get one without first waiting for a key that the request does not need.
    */
-  blocks({ keys }: Member): boolean {
+  blocks({ keys, exclusiveKeys }: Member): boolean {
     const { view, participants } = this.#attempt;
-    if (keys.names.some((name) => view.source.has(name))) return true;
+    if (exclusiveKeys.some((name) => view.source.has(name))) return true;
     const awaited = [...participants.values()].find(({ isWaiting }) => isWaiting)?.requested ?? [];
     return keys.names.some((name) => this.keys.has(name)) && awaited.every((name) => keys.has(name));
   }
@@ -132,7 +143,7 @@ export class TransactionBatch {
       if (this.#conflicts > 1) await sleep(host, host.random.u32() % (pauseMsMax + 1));
       const willRead =
         attempt.isConfirmed || this.#isContended || this.#members.some(({ request }) => hasScript(request));
-      await this.#access.open(this.keys.names, this.#conflicts > 0, willRead);
+      await this.#access.open(this.#allKeys, this.#conflicts > 0, willRead);
       const outcomes = new Map<Member, Outcome>(this.#members.map((member) => [member, 'later']));
       const hasOwnRevisions = outcomes.size > 1 && host.keepsHistory && host.hasFeature('revisionOrder');
       const memberWrites = hasOwnRevisions ? new MemberWrites(attempt.view.writes) : null;

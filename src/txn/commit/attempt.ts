@@ -8,6 +8,7 @@ import type { TransactionView } from '../evaluation/transaction-view.ts';
 import type { Mark } from '../host.ts';
 import type { Trace } from '../trace.ts';
 import type { Promised } from './closed-timestamps.ts';
+import { NO_KEYS } from '../keys.ts';
 
 /** The coordinator's state for one participant. */
 export interface ParticipantProgress {
@@ -61,6 +62,8 @@ export class Attempt {
   trace: Trace | null = null;
   /** The time by which its preparation has missed the commit timestamp that it had chosen, in ms. */
   lateMs = 0;
+  /** It is expected only to read these keys, so it shares their locks. */
+  sharedKeys = NO_KEYS;
   /** The partitions that it has asked to prepare. */
   preparing: readonly GroupId[] = [];
   #fate: 'open' | 'concluding' | 'abandoned' = 'open';

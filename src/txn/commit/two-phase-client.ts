@@ -8,7 +8,7 @@ import { encode } from '../../base/schema.ts';
 import { allWhenSettled } from '../../base/when-settled.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import { checkSpec, lockSpec, readSpec, releaseSpec, renewSpec } from '../../partition/evaluate/steps/participant.ts';
-import { CHECK_REQUEST, KEY_NAMES } from '../../partition/records/transaction-messages.ts';
+import { CHECK_REQUEST, KEY_NAMES, type LockMode } from '../../partition/records/transaction-messages.ts';
 import type { KeyCheck, KeyName, TransactionId } from '../../partition/records/transaction-parts.ts';
 import { fail } from '../../resp/errors.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
@@ -163,7 +163,10 @@ export class TwoPhaseClient {
   ): Promise<boolean> {
     const { id, isConfirmed } = attempt;
     const leaseMs = Math.max(1, Math.ceil(attempt.leaseUntilMs - this.#nowMs()));
-    const keys = names.map(({ namespace, key }) => ({ namespace, key, mode: 'write' as const }));
+    const keys = names.map(({ namespace, key }) => {
+      const mode: LockMode = attempt.sharedKeys.has({ namespace, key }) ? 'read' : 'write';
+      return { namespace, key, mode };
+    });
     const participant = attempt.participant(group);
     participant.isLocked = true;
     participant.requested = names;

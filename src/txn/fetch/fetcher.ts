@@ -95,7 +95,7 @@ export class Fetcher implements KeyAccess {
     const { twoPhase } = this.#tools;
     const attempt = this.#attempt;
     if (!(need instanceof Missing)) throw need;
-    if (this.#firstKeys !== null) return this.#lockOrRead(new KeySet([...this.#firstKeys, ...need.names]).names);
+    if (this.#firstKeys !== null) return this.#lockFirst(this.#firstKeys, need.names);
     if (await this.#predict(need, run)) return;
     if (need instanceof NotFetched) {
       await this.#fetch(need.names, [], attempt.deadlineMs);
@@ -124,6 +124,17 @@ export class Fetcher implements KeyAccess {
   /** The names of partition locks change with a split. */
   retryKeys(used: readonly KeyName[]): readonly KeyName[] {
     return used.filter(({ namespace }) => namespace !== TRANSACTION_NAMESPACE);
+  }
+
+  /** A fence in a local partition costs no round trip, and the request may only set its other keys. */
+  async #lockFirst(known: readonly KeyName[], needed: readonly KeyName[]): Promise<void> {
+    const { node, partitions } = this.#tools.host;
+    const isLocalFence = (name: KeyName): boolean =>
+      this.#attempt.sharedKeys.has(name) && partitions.leaderOf(partitions.groupOf(name.key)) === node;
+    if (needed.length === 0 || !needed.every(isLocalFence))
+      return this.#lockOrRead(new KeySet([...known, ...needed]).names);
+    await this.#lockOrRead(known.filter(isLocalFence));
+    this.#firstKeys = known.filter((name) => !isLocalFence(name));
   }
 
   async #lockOrRead(names: readonly KeyName[]): Promise<void> {

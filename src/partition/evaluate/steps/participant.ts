@@ -118,7 +118,7 @@ function* lock(view: EvaluationView, request: LockRequest, payload: Uint8Array):
       // Its coordinator was lost meanwhile: it must not lock any more.
       if (locks.participant(request.id) !== participant) return withoutObjects(view);
     }
-    const isFree = locks.isFree(participant, key, key.mode);
+    const isFree = locks.isFree(participant, key, key.mode) && !mustStayOut(view, key);
     // Preempt even if this attempt does not wait, because only such an attempt reaches all partitions at once. Its retry
     // may wait in an earlier partition for an older request, which waits here for an interactive transaction.
     if (!isFree && isPartitionLock(key)) participants.preemptOthers();
@@ -136,6 +136,14 @@ function* lock(view: EvaluationView, request: LockRequest, payload: Uint8Array):
   const fetched = yield* fetch(view, keys, request.isConfirmed);
   participant.awaited = null;
   return fetched;
+}
+
+/** Overlapping readers must not keep a write waiting, nor the clock of a lease stopped, for ever. */
+function mustStayOut(view: EvaluationView, { namespace, key }: KeyName): boolean {
+  const { locks, own } = view.participants;
+  const lock = locks.find(namespace, key);
+  if (lock === undefined || own?.held.has(lock) === true) return false;
+  return lock.isDraining || view.isOverdue(namespace, key);
 }
 
 /** Answers which transactions wait for which (txn/commit/deadlocks.ts). */
@@ -381,11 +389,11 @@ function* fetch(view: EvaluationView, keys: readonly KeyName[], isConfirmed: boo
   return encode(FETCHED, fetchedIn(view, true, objects));
 }
 
-/** A request that has locked the key for writing may be a renewal, which now waits for its commit. */
+/** A request that has locked the key may be a renewal or a fence, so the lease must last until its commit. */
 function stopClock(view: EvaluationView, { namespace, key }: KeyName): void {
   const resident = view.residents.get(namespace, key);
-  const { own } = view.participants;
-  if (own !== null && resident?.lock?.writer === own) resident.lock.clockStoppedAtMs = view.clockOf(resident);
+  if (resident === undefined || resident.lock === null) return;
+  if (view.participants.own?.held.has(resident.lock) === true) resident.lock.clockStoppedAtMs = view.clockOf(resident);
 }
 
 /**
