@@ -43,7 +43,7 @@ export class Coordinator {
   /** Answers as if the request were evaluated atomically at one instant between call and answer. */
   async run(request: Request, trace?: Trace): Promise<Reply> {
     try {
-      const member = new Member(request, declaredKeys(request), this.#tools.host.clock, trace);
+      const member = new Member(request, declaredKeys(request), this.#tools.host, trace);
       const reply = await (takesFromFirst(request) ? this.#takeFromFirst(member) : this.#run(member));
       this.#noteKeys(member);
       // A request that was served late must not cause the rest of its pipeline to time out.

@@ -3,6 +3,7 @@ import type { GroupId } from '../base/ids.ts';
 import { KeyMap } from '../partition/records/key-map.ts';
 import type { KeyName } from '../partition/records/transaction-parts.ts';
 import type { Partitions } from './host.ts';
+import type { Namespace } from '../values/value.ts';
 
 export function isSameName(a: KeyName, b: KeyName): boolean {
   return a.namespace === b.namespace && a.key === b.key;
@@ -48,6 +49,11 @@ export class KeySet {
 }
 
 export const NO_KEYS: Pick<KeySet, 'has'> = new KeySet([]);
+
+/** A fence reads the record of its lock, and may read the key of the same name. */
+export function readByFence(locks: readonly KeyName[], database: Namespace): readonly KeyName[] {
+  return locks.flatMap((lock) => [lock, { namespace: database, key: lock.key }]);
+}
 
 /** The order in which every transaction locks the keys of a partition. */
 export function byKey(a: KeyName, b: KeyName): number {

@@ -96,7 +96,7 @@ export class LocalParticipants {
 
   pass(lock: KeyLock, isWrite: boolean): void {
     if (!lock.admits(this.own, isWrite)) {
-      lock.isDraining = true;
+      lock.isClosedToReaders = true;
       throw untilReleased(lock);
     }
     if (!lock.mayTake(this.own) && this.#context.waits.isTaking) throw untilReleased(lock);
@@ -141,7 +141,7 @@ export class LocalParticipants {
   obstacleOf(name: KeyName & { readonly mode: LockMode }): Suspend {
     const lock = this.locks.find(name.namespace, name.key);
     if (lock?.isHeld !== true) return untilReleased(ALL_PARTICIPANTS, isPartitionLock(name));
-    lock.isDraining = true;
+    lock.isClosedToReaders = true;
     // A participant that shares the lock must continue while it is still held.
     const isHolder = this.own?.held.has(lock) === true;
     return untilReleased(isHolder ? name : { ...name, condition: this.#isFreeFor(name.mode) });
@@ -151,8 +151,9 @@ export class LocalParticipants {
   #isFreeFor(mode: LockMode): Condition {
     const metAtMs: Condition['metAtMs'] = (_, { namespace, key }) => {
       const lock = this.locks.find(namespace, key);
-      if (lock?.isFree(null, mode) === false) lock.isDraining = true;
-      return nowOrNever(lock?.isDraining !== true);
+      // Older readers may have taken the key since the waiter closed it.
+      if (lock?.isFree(null, mode) === false) lock.isClosedToReaders = true;
+      return nowOrNever(lock?.isClosedToReaders !== true);
     };
     return { name: `free to ${mode}`, takes: false, type: null, metAtMs };
   }

@@ -102,13 +102,19 @@ export class KeyLock implements KeyName {
   /** The participant that holds the reservation; it may lock the key as well. */
   taker: Participant | null = null;
   /** A write waits for the key, or its lease is over. New readers then wait until the present holders have left. */
-  isDraining = false;
+  isClosedToReaders = false;
   /** A holder may be renewing or fencing a lease of the key, whose clock shows this time (evaluate/lease-clocks.ts). */
   clockStoppedAtMs: number | null = null;
 
   constructor(namespace: Namespace, key: string) {
     this.namespace = namespace;
     this.key = key;
+  }
+
+  /** The writer, or else the reader that has held the key longest. */
+  get firstHolder(): Participant | null {
+    const [reader = null] = this.readers ?? [];
+    return this.writer ?? reader;
   }
 
   get isHeld(): boolean {
@@ -197,12 +203,10 @@ export class KeyLocks {
     return this.#byKey.get(namespace, key);
   }
 
-  /** The participants that wait for a lock, each with the oldest holder. Other readers get their turn after it. */
+  /** The participants that wait for a lock, each with its first holder. */
   *waits(): Iterable<LockWait> {
     for (const { id, awaited, isInteractive } of this.#participants.values()) {
-      const lock = awaited === null ? undefined : this.find(awaited.namespace, awaited.key);
-      const [reader = null] = lock?.readers ?? [];
-      const holder = lock?.writer ?? reader;
+      const holder = awaited === null ? null : (this.find(awaited.namespace, awaited.key)?.firstHolder ?? null);
       if (holder !== null && holder.id !== id) yield { waiter: id, isInteractive, holder: holder.id };
     }
   }

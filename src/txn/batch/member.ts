@@ -1,8 +1,7 @@
 /** A cross-partition request, with what its attempts have learned about it. */
 import type { GroupId, Term } from '../../base/ids.ts';
-import type { Clock } from '../../base/platform.ts';
 import type { Announcement } from '../../commands/framework/publication.ts';
-import { callsOf, type JobCall } from '../../partition/evaluate/job.ts';
+import { callsOf } from '../../partition/evaluate/job.ts';
 import { LOCK_GRACE_TIMEOUTS } from '../../partition/limits.ts';
 import type { RequestId } from '../../partition/records/entry-format.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
@@ -11,7 +10,7 @@ import { LOCK_NAMESPACE, SEQUENCE_NAMESPACE } from '../../values/value.ts';
 import type { Attempt } from '../commit/attempt.ts';
 import { type Evaluated, isReadOnly, keysOfCall } from '../evaluation/evaluate.ts';
 import type { Request, TransactionHost } from '../host.ts';
-import { keysByGroup, KeySet, NO_KEYS } from '../keys.ts';
+import { keysByGroup, KeySet, NO_KEYS, readByFence } from '../keys.ts';
 import { PREPARE_BUDGET_MS } from '../limits.ts';
 import type { Trace } from '../trace.ts';
 import type { Awaited } from '../waiting.ts';
@@ -75,15 +74,18 @@ export class Member {
   /** Is set while the scheduler has the request. */
   caller: { resolve(outcome: Outcome): void; reject(error: unknown): void } | null = null;
 
-  constructor(request: Request, keys: readonly KeyName[], clock: Clock, trace?: Trace) {
+  constructor(request: Request, keys: readonly KeyName[], host: TransactionHost, trace?: Trace) {
     this.request = request;
     this.keys = new KeySet(keys);
     this.trace = trace;
-    this.sinceMs = clock.monotonicMs();
+    this.sinceMs = host.clock.monotonicMs();
     this.scope = mayShareCommit(request) ? 'shared' : 'alone';
     const calls = callsOf(request);
-    if (!calls.some(({ command }) => command.isFence)) return;
-    const fenced = calls.filter(({ command }) => command.isFence).flatMap(keysOfFence);
+    // The leaders of 0.4.0 would let readers starve a renewal.
+    if (!calls.some(({ command }) => command.isFence) || !host.hasFeature('sharedFences')) return;
+    const fenced = calls
+      .filter(({ command }) => command.isFence)
+      .flatMap((call) => readByFence(keysOfCall(call), call.database));
     const used = new KeySet(calls.filter(({ command }) => !command.isFence).flatMap(keysOfCall));
     this.keys.addAll(fenced);
     this.fencedKeys = new KeySet(fenced.filter((name) => !used.has(name)));
@@ -133,11 +135,6 @@ export class Member {
   }
 }
 
-/** A fence reads the record of its lock, and may read the key of the same name. */
-function keysOfFence(call: JobCall): readonly KeyName[] {
-  return keysOfCall(call).flatMap((name) => [name, { namespace: call.database, key: name.key }]);
-}
-
 /**
  * Reads are left out, because by themselves they take no locks and never get UNCERTAIN. So are commands for locks and
  * sequences other than fences, because their watchers must see each change. Of the requests that block, only those that
@@ -148,8 +145,8 @@ export function mayShareCommit(request: Evaluated): boolean {
     return false;
   let bytes = 0;
   for (const { command, argv } of callsOf(request)) {
-    const isWatched = command.namespace === LOCK_NAMESPACE || command.namespace === SEQUENCE_NAMESPACE;
-    if (command.allKeys !== null || (isWatched && !command.isFence)) return false;
+    const isLockOrSequence = command.namespace === LOCK_NAMESPACE || command.namespace === SEQUENCE_NAMESPACE;
+    if (command.allKeys !== null || (isLockOrSequence && !command.isFence)) return false;
     for (const word of argv) bytes += word.length;
   }
   return bytes <= MEMBER_BYTES_MAX;

@@ -69,8 +69,8 @@ export class TransactionBatch {
     this.#conflicts = Math.max(...members.map(({ conflicts }) => conflicts));
     for (const { exclusiveKeys } of members) this.keys.addAll(exclusiveKeys);
     const fenced = members.flatMap(({ keys }) => keys.names.filter((name) => !this.keys.has(name)));
-    const sharedKeys = new KeySet(fenced);
-    this.#allKeys = [...sharedKeys.names, ...this.keys.names];
+    const readOnlyKeys = new KeySet(fenced);
+    this.#allKeys = [...readOnlyKeys.names, ...this.keys.names];
 
     const writes = new WriteSet();
     const locked = scope === 'all keys' ? new LockedKeyspace(host, writes) : null;
@@ -85,8 +85,7 @@ export class TransactionBatch {
     first.reservation = null;
     if (reservation !== null) twoPhase.renew(reservation);
     this.#attempt = reservation?.over(view) ?? twoPhase.begin(view, { sessionMark, sinceMs, deadlineMs, isConfirmed });
-    // The leaders of 0.4.0 would let readers starve a renewal.
-    if (host.hasFeature('sharedFences')) this.#attempt.sharedKeys = sharedKeys;
+    this.#attempt.readOnlyKeys = readOnlyKeys;
     this.#access =
       locked === null ? new Fetcher(tools, this.#attempt, request) : new GlobalLock(tools, this.#attempt, locked);
   }
@@ -100,8 +99,8 @@ export class TransactionBatch {
       this.#run().then(resolve, reject);
     });
     if (this.hasFailed) trace.lap('abort');
-    const { view, sharedKeys } = this.#attempt;
-    const writesShared = this.hasFailed && view.writes.keys().some((name) => sharedKeys.has(name));
+    const { view, readOnlyKeys } = this.#attempt;
+    const writesShared = this.hasFailed && view.writes.keys().some((name) => readOnlyKeys.has(name));
     for (const [member, outcome] of outcomes) {
       member.trace?.addAttempt(trace, this.#members.length);
       // Two attempts that write a key of which they share the lock would fail each other again.

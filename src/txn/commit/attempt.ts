@@ -63,7 +63,7 @@ export class Attempt {
   /** The time by which its preparation has missed the commit timestamp that it had chosen, in ms. */
   lateMs = 0;
   /** It is expected only to read these keys, so it shares their locks. */
-  sharedKeys = NO_KEYS;
+  readOnlyKeys = NO_KEYS;
   /** The partitions that it has asked to prepare. */
   preparing: readonly GroupId[] = [];
   #fate: 'open' | 'concluding' | 'abandoned' = 'open';

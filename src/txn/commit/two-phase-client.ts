@@ -164,7 +164,7 @@ export class TwoPhaseClient {
     const { id, isConfirmed } = attempt;
     const leaseMs = Math.max(1, Math.ceil(attempt.leaseUntilMs - this.#nowMs()));
     const keys = names.map(({ namespace, key }) => {
-      const mode: LockMode = attempt.sharedKeys.has({ namespace, key }) ? 'read' : 'write';
+      const mode: LockMode = attempt.readOnlyKeys.has({ namespace, key }) ? 'read' : 'write';
       return { namespace, key, mode };
     });
     const participant = attempt.participant(group);

@@ -95,7 +95,7 @@ export class Fetcher implements KeyAccess {
     const { twoPhase } = this.#tools;
     const attempt = this.#attempt;
     if (!(need instanceof Missing)) throw need;
-    if (this.#firstKeys !== null) return this.#lockFirst(this.#firstKeys, need.names);
+    if (this.#firstKeys !== null) return this.#lockFirst(this.#firstKeys, need);
     if (await this.#predict(need, run)) return;
     if (need instanceof NotFetched) {
       await this.#fetch(need.names, [], attempt.deadlineMs);
@@ -126,15 +126,16 @@ export class Fetcher implements KeyAccess {
     return used.filter(({ namespace }) => namespace !== TRANSACTION_NAMESPACE);
   }
 
-  /** A fence in a local partition costs no round trip, and the request may only set its other keys. */
-  async #lockFirst(known: readonly KeyName[], needed: readonly KeyName[]): Promise<void> {
+  /** Local fences are locked ahead of the first round, which a request can then skip if it only sets its other keys. */
+  async #lockFirst(known: readonly KeyName[], need: Missing): Promise<void> {
     const { node, partitions } = this.#tools.host;
     const isLocalFence = (name: KeyName): boolean =>
-      this.#attempt.sharedKeys.has(name) && partitions.leaderOf(partitions.groupOf(name.key)) === node;
-    if (needed.length === 0 || !needed.every(isLocalFence))
-      return this.#lockOrRead(new KeySet([...known, ...needed]).names);
-    await this.#lockOrRead(known.filter(isLocalFence));
-    this.#firstKeys = known.filter((name) => !isLocalFence(name));
+      this.#attempt.readOnlyKeys.has(name) && partitions.leaderOf(partitions.groupOf(name.key)) === node;
+    const [local, rest] = [known.filter(isLocalFence), known.filter((name) => !isLocalFence(name))];
+    if (!(need instanceof NotFetched) || local.length === 0 || !need.names.every(isLocalFence))
+      return this.#lockOrRead(new KeySet([...known, ...need.names]).names);
+    await this.#lockOrRead(local);
+    this.#firstKeys = rest;
   }
 
   async #lockOrRead(names: readonly KeyName[]): Promise<void> {

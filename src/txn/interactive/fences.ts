@@ -16,7 +16,7 @@ import { ErrorReply } from '../../resp/reply.ts';
 import { LOCK_NAMESPACE, type Namespace } from '../../values/value.ts';
 import { evaluateAtOnce } from '../evaluation/evaluate.ts';
 import type { TransactionView } from '../evaluation/transaction-view.ts';
-import { KeySet } from '../keys.ts';
+import { KeySet, readByFence } from '../keys.ts';
 
 const UNCHECKED = conflict('the holders of a fenced lock have changed; nothing was applied');
 
@@ -42,10 +42,7 @@ export class Fences {
     }
     const call = { command, argv: argv.map((word) => Buffer.from(word)), database };
     this.#calls.set(JSON.stringify([database, ...argv.slice(1).map((word) => word.toString('latin1'))]), call);
-    for (const name of names) {
-      this.#fenced.add(name);
-      this.#fenced.add({ namespace: database, key: name.key });
-    }
+    this.#fenced.addAll(readByFence(names, database));
   }
 
   /** The number of different fences. */

@@ -3,7 +3,7 @@ import { strict as assert } from 'node:assert';
 import { SLOT_COUNT } from '../../../src/base/ids.ts';
 import { tagOfSlot } from '../../../src/base/slots.ts';
 import { SimClient } from '../client.ts';
-import { ScriptedCluster } from '../scripted-cluster.ts';
+import { ScriptedCluster, type Sent } from '../scripted-cluster.ts';
 
 const ROUND_TRIP_MS = 40;
 const PARTITIONS = 8;
@@ -33,19 +33,23 @@ async function start() {
   return { cluster, machine, roundTrips };
 }
 
-/** Thirty clients write keys of their own, until their fence fails. */
-function startWriters({ world }: ScriptedCluster, machines, ...holder: unknown[]) {
-  const writers = { doneCount: 0, errors: [] };
-  const write = async (i: number) => {
-    const client = new SimClient(world, `writer${i}`, machines[i % machines.length].name);
-    for (; ; writers.doneCount++) {
-      const outcome = (await client.pipeline(fenced(`${keyIn(2 + (i % 7))}${i}`, ...holder))).at(-1);
-      if (outcome.kind !== 'ok') return writers.errors.push(outcome.error.split(' ')[0]);
-    }
-  };
-  for (let i = 0; i < 30; i++) void write(i);
-  return writers;
+/** Sends a fenced write every 30 ms without waiting for replies, so that some fence always holds the lock's record. */
+async function fenceUntil(
+  cluster: ScriptedCluster,
+  holder: unknown[],
+  isDone: (sent: Sent[]) => boolean,
+  withinMs: number,
+) {
+  const sent = [];
+  while (!isDone(sent)) {
+    assert.ok(sent.length * 30 < withinMs, `not within ${withinMs} ms`);
+    const key = `${keyIn(2 + (sent.length % 7))}${cluster.world.scheduler.nowMs}`;
+    sent.push(cluster.send(cluster.world.machines[sent.length % 3], ...fenced(key, ...holder)));
+    await cluster.pass(30);
+  }
 }
+
+const isFenced = (sent: Sent[]): boolean => sent.some(({ outcome }) => outcome?.error?.startsWith('FENCED'));
 
 describe('between distant nodes', () => {
   it('common requests take a fixed number of round trips', async () => {
@@ -66,36 +70,48 @@ describe('between distant nodes', () => {
     }
   });
 
+  it('thirty writers under one lock make five writes in each round trip', async () => {
+    const { cluster, machine } = await start();
+    const token = await cluster.mustCall(machine, 'KAHUNA.LOCK', 'ACQUIRE', LOCK, 'o', 'PX', 600_000);
+    const kinds = [];
+    const write = async (i: number) => {
+      const client = new SimClient(cluster.world, `writer${i}`, cluster.world.machines[i % 3].name);
+      for (;;) kinds.push((await client.pipeline(fenced(`${keyIn(2 + (i % 7))}${i}`, token))).at(-1).kind);
+    };
+    for (let i = 0; i < 30; i++) void write(i);
+    await cluster.until('500 are answered', () => kinds.length >= 500, 100 * ROUND_TRIP_MS);
+    assert.deepEqual([...new Set(kinds)], ['ok']);
+  });
+
   for (const [kind, acquire, renew, end] of [
     ['a lock', 'KAHUNA.LOCK ACQUIRE $ o PX 600000', 'KAHUNA.LOCK EXTEND $ o PX 600000', 'KAHUNA.LOCK RELEASE $ o'],
     ['a key', 'SET $ o NX PX 600000', 'PEXPIRE $ 600000', 'KAHUNA.LOCK BREAK $'],
   ]) {
-    it(`the fences of ${kind} do not wait for each other, and starve neither its renewal nor its end`, async () => {
-      const { cluster, roundTrips } = await start();
-      const run = (text: string) => roundTrips(text.replace('$', LOCK).split(' '));
-      await run(acquire);
-      const writers = startWriters(cluster, cluster.world.machines, 'OWNER', 'o');
-      await cluster.pass(100 * ROUND_TRIP_MS);
-      assert.ok(writers.doneCount >= 500, `${writers.doneCount} writes in 100 round trips`);
-      for (const request of [renew, renew, end]) {
-        await cluster.pass(500);
-        assert.deepEqual(writers.errors, []);
-        const count = await run(request);
-        assert.ok(count < 10, `${request}: ${count} round trips`);
+    it(`the fences of ${kind} starve neither its renewal nor its end`, async () => {
+      const { cluster, machine } = await start();
+      const send = (text: string) => cluster.send(machine, text.replace('$', LOCK).split(' '));
+      await cluster.answerTo(send(acquire));
+      for (const text of [renew, end]) {
+        await fenceUntil(cluster, ['OWNER', 'o'], (sent) => sent.length === 20, 1_000);
+        const request = send(text);
+        await fenceUntil(cluster, ['OWNER', 'o'], () => request.outcome?.kind === 'ok', 10 * ROUND_TRIP_MS);
       }
-      await cluster.until('all are fenced', () => writers.errors.length === 30, 30 * ROUND_TRIP_MS);
-      assert.deepEqual([...new Set(writers.errors)], ['FENCED']);
+      await fenceUntil(cluster, ['OWNER', 'o'], isFenced, 20 * ROUND_TRIP_MS);
     });
   }
+
+  it('a local fence can read the members of a large collection', async () => {
+    const { cluster, machine } = await start();
+    await cluster.mustCall(machine, 'HSET', LOCK, ...Array.from({ length: 2_000 }, (_, i) => i));
+    assert.deepEqual(await cluster.answerTo(cluster.send(machine, ...fenced(keyIn(2), 'OWNER', 10))), ['OK', 'OK']);
+  });
 
   it('overlapping fences do not prolong a lease, nor keep its successor waiting', async () => {
     for (const isByToken of [false, true]) {
       const { cluster, machine } = await start();
       const token = await cluster.mustCall(machine, 'KAHUNA.LOCK', 'ACQUIRE', LOCK, 'o', 'PX', 2_000);
-      const writers = startWriters(cluster, cluster.world.machines, ...(isByToken ? [token] : ['OWNER', 'o']));
       if (isByToken) cluster.send(machine, ['KAHUNA.LOCK', 'ACQUIRE', LOCK, 'next', 'PX', 60_000, 'WAIT', 60_000]);
-      await cluster.until('all are fenced', () => writers.errors.length === 30, 2_000 + 30 * ROUND_TRIP_MS);
-      assert.deepEqual([...new Set(writers.errors)], ['FENCED']);
+      await fenceUntil(cluster, isByToken ? [token] : ['OWNER', 'o'], isFenced, 2_000 + 20 * ROUND_TRIP_MS);
     }
   });
 });

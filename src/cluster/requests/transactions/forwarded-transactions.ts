@@ -61,7 +61,7 @@ export class ForwardedTransactions {
     const request = { call, transaction, protocol, isNoTouch, isCombined, deadlineMs, mark: leaders.newMark() };
     request.mark.client = job.client;
     const trace = new Trace(clock, 'coordinator');
-    const member = new Member(request, sent.keys, clock, trace);
+    const member = new Member(request, sent.keys, transactions.host, trace);
     member.sinceMs -= job.waitedMs;
     member.first = sent.first;
     const { group, term } = leader;

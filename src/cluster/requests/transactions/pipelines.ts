@@ -4,7 +4,7 @@
  * A session has one cross-partition request under way at most, so each request of a pipeline would pay for a two-phase
  * commit of its own. Consecutive ones that wait for their turn are therefore *combined* into one `EXEC`, whose reply is
  * divided among them. They get the replies of an order in which nothing came between them, because a command that fails
- * within `EXEC` does not affect the others. No blocked client is served between them, so the `EXEC` fails if one
+ * within `EXEC` affects none of the others, or all. No blocked client is served between them, so the `EXEC` fails if one
  * request takes an element that another has pushed to an absent key (txn/evaluation/filled-keys.ts).
  *
  * An error of the whole `EXEC` may be the fault of one request. Unless the outcome is unknown, nothing was applied, and

@@ -78,6 +78,7 @@ import {
 import type { LocalParticipants } from '../local-participants.ts';
 import { awaitSpec, findSpec } from './reservations.ts';
 import { globalLockSpecs } from '../partition-wide/global-lock-specs.ts';
+import { isSuspend } from '../evaluation-interrupts.ts';
 
 const REFUSED = encode(OUTCOME, { isDone: false, timestamp: 0 });
 
@@ -133,9 +134,16 @@ function* lock(view: EvaluationView, request: LockRequest, payload: Uint8Array):
   }
   // A release must also withdraw a request that waits for the disk.
   participant.awaited = keys[0] === undefined ? null : { ...keys[0], payload };
-  const fetched = yield* fetch(view, keys, request.isConfirmed);
-  participant.awaited = null;
-  return fetched;
+  try {
+    const fetched = yield* fetch(view, keys, request.isConfirmed);
+    participant.awaited = null;
+    return fetched;
+  } catch (thrown) {
+    // Deleting an expired key waits for its other readers, which may be waiting to do the same.
+    if (!isSuspend(thrown, 'release') || keys.every(({ mode }) => mode === 'write')) throw thrown;
+    participants.close(participant);
+    return withoutObjects(view);
+  }
 }
 
 /** Overlapping readers must not keep a write waiting, nor the clock of a lease stopped, for ever. */
@@ -143,7 +151,7 @@ function mustStayOut(view: EvaluationView, { namespace, key }: KeyName): boolean
   const { locks, own } = view.participants;
   const lock = locks.find(namespace, key);
   if (lock === undefined || own?.held.has(lock) === true) return false;
-  return lock.isDraining || view.isOverdue(namespace, key);
+  return lock.isClosedToReaders || !lock.mayTake(own) || view.isOverdue(namespace, key);
 }
 
 /** Answers which transactions wait for which (txn/commit/deadlocks.ts). */

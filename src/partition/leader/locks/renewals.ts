@@ -71,7 +71,7 @@ export class Renewals implements WaitObserver {
     const { leases, participants } = this.#view;
     for (const { namespace, key } of this.#renewedBy(job, 'any')) {
       // Nobody can take the lock while one transaction holds its key, so a renewal may be repeated for that long.
-      const holder = participants.locks.find(namespace, key)?.writer ?? participants.locks.exclusiveHolder;
+      const holder = participants.locks.find(namespace, key)?.firstHolder ?? participants.locks.exclusiveHolder;
       const sinceMs = holder === null ? Number.POSITIVE_INFINITY : holder.sinceMs || holder.preparedMs;
       leases.awaitRepetition(job, key, this.#time.now(), sinceMs);
     }

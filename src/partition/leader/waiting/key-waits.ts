@@ -200,15 +200,17 @@ export class KeyWaits implements JobHolder, KeyChecks {
   }
 
   mayServe(queue: KeyQueue, condition: Condition): boolean {
-    // If a transaction is in the way, its release of the key begins the next pass.
-    const lock = this.#lockOf(queue);
-    if (lock !== undefined && (condition.takes || !lock.admits(null, false))) {
-      if (lock.writer === null && lock.readers !== null) lock.isDraining ||= this.#parts.check(condition, queue) === 0;
-      return false;
-    }
     // Nobody passes the first waiter of a lock. Its departure begins the next pass.
     if (condition.acquisition !== undefined && this.lockOrder.nextOf(queue)?.condition?.name !== condition.name)
       return false;
+    // If a transaction is in the way, its release of the key begins the next pass.
+    const lock = this.#lockOf(queue);
+    if (lock !== undefined && (condition.takes || !lock.admits(null, false))) {
+      // Overlapping readers would never release it.
+      if (lock.writer === null && lock.readers !== null)
+        lock.isClosedToReaders ||= this.#parts.check(condition, queue) === 0;
+      return false;
+    }
     const metAtMs = this.#parts.check(condition, queue);
     if (metAtMs !== 0) this.#scheduleAt(queue, metAtMs);
     return metAtMs === 0;
