@@ -18,6 +18,7 @@ import {
   type StoreRange,
   type StoreSnapshot,
 } from '../data/key-value-store.ts';
+import { sliceLatin1 } from '../../base/latin1.ts';
 
 type Tree = BTreeEx<string, string>;
 
@@ -53,13 +54,13 @@ export class BTreeStore implements KeyValueStore {
   }
 
   batch(): StoreBatch {
-    const changes = new Map<string, string | undefined>();
+    const changes: (readonly [key: string, value: string | undefined])[] = [];
     return {
       put: (key, value) => {
-        changes.set(textOf(key), textOf(value));
+        changes.push([textOf(key), textOf(value)]);
       },
       delete: (key) => {
-        changes.set(textOf(key), undefined);
+        changes.push([textOf(key), undefined]);
       },
       write: (done) => {
         this.#timers.endOfTick(() => {
@@ -124,11 +125,14 @@ export class BTreeStore implements KeyValueStore {
     return Promise.resolve();
   }
 
-  /** Undefined deletes the key. */
+  /** Undefined deletes the key. Hot path (bench: compat/bench, ephemeral SET): an existing key is searched only once. */
   #change(key: string, value: string | undefined): void {
-    this.#usedBytes += entryBytes(key, value) - entryBytes(key, this.#tree.get(key));
-    if (value === undefined) this.#tree.delete(key);
-    else this.#tree.set(key, value);
+    const foundCount = this.#tree.editRange(key, key, true, (_, old) => {
+      this.#usedBytes -= entryBytes(key, old);
+      return value === undefined ? { delete: true } : { value };
+    });
+    if (foundCount === 0 && value !== undefined) this.#tree.set(key, value);
+    this.#usedBytes += entryBytes(key, value);
   }
 
   #sizeOf({ start, end }: StoreRange): number {
@@ -150,7 +154,7 @@ function entryBytes(key: string, value: string | undefined): number {
 }
 
 function textOf(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1');
+  return sliceLatin1(bytes, 0, bytes.length);
 }
 
 function bytesOf(text: string): Uint8Array {
