@@ -188,7 +188,7 @@ export const historyGone = (timestamp: number, oldest: number): ErrorReply =>
   );
 export const databaseSwapped = (database: number, at: number): ErrorReply =>
   error(`HISTORYGONE database ${database} was swapped with another one at ${at}; read it again, and resume from there`);
-export const NO_HISTORY = error('ERR no history is kept: set version-retention on all nodes');
+export const NO_HISTORY = error('ERR no history is kept: use CONFIG SET version-retention');
 export const futureTimestamp = (aheadMs: number): ErrorReply =>
   error(`ERR the timestamp is ${aheadMs} ms ahead of the cluster's time; KAHUNA.TIME returns the latest readable one`);
 export const TIMESTAMP_NOT_OVER = error(
