@@ -4,19 +4,30 @@ import { join } from 'node:path';
 import { ServerProcess, removeFolder, temporaryFolder } from './process.ts';
 import { freePorts } from './ports.ts';
 import { waitFor } from './wait.ts';
+import { FaultNetwork, pairsOf } from './fault-network.ts';
+import { seededRandom } from './random.ts';
 
 export interface EtcdCluster {
   readonly clientUrls: readonly string[];
   stop(): Promise<void>;
 }
 
-export async function startEtcd(binary: string, nodeCount = 3): Promise<EtcdCluster> {
+export async function startEtcd(binary: string, nodeCount = 3, roundTripMs = 0): Promise<EtcdCluster> {
   const folder = temporaryFolder('etcd');
   const ports = await freePorts(nodeCount * 2);
+  const peers = Array.from({ length: nodeCount }, (_, index) => ({
+    name: `e${index + 1}`,
+    port: ports[index * 2 + 1],
+  }));
+  const proxyPorts = roundTripMs === 0 ? null : await freePorts(pairsOf(peers).length);
+  const network = proxyPorts && (await FaultNetwork.open(peers, proxyPorts, seededRandom(1)));
+  if (network !== null) network.oneWayMs = roundTripMs / 2;
   const members = Array.from({ length: nodeCount }, (_, index) => ({
     name: `e${index + 1}`,
     clientUrl: `http://127.0.0.1:${ports[index * 2] ?? 0}`,
-    peerUrl: `http://127.0.0.1:${ports[index * 2 + 1] ?? 0}`,
+    listenUrl: `http://127.0.0.1:${peers[index].port}`,
+    // All members must know it by the same address, so they share one proxy.
+    peerUrl: `http://127.0.0.1:${network?.port(peers.at(index - 1).name, peers[index].name) ?? peers[index].port}`,
   }));
   const initialCluster = members.map((member) => `${member.name}=${member.peerUrl}`).join(',');
   const servers = members.map((member) =>
@@ -26,7 +37,7 @@ export async function startEtcd(binary: string, nodeCount = 3): Promise<EtcdClus
       args: [
         ...['--name', member.name, '--data-dir', join(folder, member.name), '--initial-cluster', initialCluster],
         ...['--initial-cluster-state', 'new', '--listen-client-urls', member.clientUrl],
-        ...['--advertise-client-urls', member.clientUrl, '--listen-peer-urls', member.peerUrl],
+        ...['--advertise-client-urls', member.clientUrl, '--listen-peer-urls', member.listenUrl],
         ...['--initial-advertise-peer-urls', member.peerUrl],
       ],
       logFile: join(folder, `${member.name}.log`),
@@ -43,6 +54,7 @@ export async function startEtcd(binary: string, nodeCount = 3): Promise<EtcdClus
     clientUrls: members.map((member) => member.clientUrl),
     async stop() {
       await Promise.all(servers.map((server) => server.kill()));
+      await network?.close();
       removeFolder(folder);
     },
   };

@@ -62,6 +62,8 @@ interface ProxiedNode {
 }
 
 export class FaultNetwork {
+  /** The delay of every direction that has no fault. */
+  oneWayMs = 0;
   readonly #random: SeededRandom;
   readonly #servers: Server[] = [];
   readonly #ports = new Map<string, number>();
@@ -113,7 +115,7 @@ export class FaultNetwork {
   }
 
   state(from: string, to: string): DirectionState {
-    return this.#states.get(keyOf(from, to)) ?? CLEAR;
+    return this.#states.get(keyOf(from, to)) ?? { ...CLEAR, delayMs: this.oneWayMs };
   }
 
   /** All directions work again. */
@@ -326,6 +328,8 @@ class Pipe {
       }
       const nowMs = performance.now();
       const dueMs = Math.max(piece.dueMs, state.bytesPerSecond > 0 ? this.#freeAtMs : 0);
+      // No timer is that short.
+      if (dueMs > nowMs && state.delayMs > 0 && state.delayMs < 1) return void setImmediate(() => this.pump());
       if (dueMs > nowMs) {
         this.#timer = setTimeout(() => this.pump(), Math.max(1, dueMs - nowMs));
         return;

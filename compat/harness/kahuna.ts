@@ -62,6 +62,8 @@ export interface KahunaOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** Nodes reach each other through a `FaultNetwork`, which uses this source of randomness. */
   readonly faultyNetwork?: SeededRandom;
+  /** The distance between the nodes in that network. */
+  readonly roundTripMs?: number;
   /** Each node gets an admin port, which `untilRestored` needs. */
   readonly hasAdminPorts?: boolean;
   /** Options of single nodes. */
@@ -86,6 +88,7 @@ export async function startKahuna(options: KahunaOptions): Promise<KahunaCluster
     names.map((name, index) => ({ name, port: clusterPort(index) })),
     options.faultyNetwork,
   );
+  if (network !== null) network.oneWayMs = (options.roundTripMs ?? 0) / 2;
   const nodes = names.map((name, index) => {
     const specials = options.ofNode?.(name, folder) ?? {};
     const dataFolder = specials.dataFolder ?? join(folder, name);

@@ -453,6 +453,8 @@ export interface TextCatalog {
 export interface Load {
   /** The time of a round trip between nodes and of a sync without any queue; 0 while it is unknown. */
   readonly baseLatencyMs: number;
+  /** The shortest recent round trip to each connected node that has been measured. */
+  readonly roundTripsMs: ReadonlyMap<NodeId, number>;
   /** All recent requests for single partitions, divided by those for the busiest one. It is at least 1. */
   readonly busyPartitionCount: number;
   /** Called a few times a second while clients send requests. `isBusy`: some of them wait. */

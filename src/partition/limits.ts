@@ -64,14 +64,6 @@ export const ENTRY_BYTES_MAX = ANSWER_BYTES_MAX;
 export const STAGED_BYTES_MAX = 64 * 1024 * 1024;
 export const STAGED_WITH_SHORT_BYTES_MAX = ENTRY_BYTES_MAX + 2 * STAGED_BYTES_MAX;
 /**
- * Maximum number of uncommitted batches; requests that arrive meanwhile join the next, so there are fewer and larger
- * entries under load. Beyond the first number, only large batches are proposed. (Measured on three nodes: 4 small ones
- * cost 50 clients a fifth of their SETs; 2 large ones cost 200 clients with pipelines of 16 a fifth of theirs.)
- */
-export const INFLIGHT_BATCHES_MAX = 2;
-export const INFLIGHT_LARGE_BATCHES_MAX = 4;
-export const LARGE_BATCH_BYTES = 16 * 1024;
-/**
  * Time after a flush for which a follower collects entries that its leader commits without it, in ms. It is below the
  * time for which the leader collects them (HELD_MS in transport/limits.ts), so that the two delays rarely add up.
  */

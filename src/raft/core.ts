@@ -493,5 +493,4 @@ function checkConfig(config: RaftConfig): void {
     idleHeartbeatTicks >= config.heartbeatTicks && idleHeartbeatTicks < config.electionTicks,
     `idleHeartbeatTicks ${idleHeartbeatTicks}`,
   );
-  assert(config.inflightMessagesMax >= 1, `inflightMessagesMax ${config.inflightMessagesMax}`);
 }

@@ -10,6 +10,7 @@
  */
 import type { LogIndex, NodeId } from '../base/ids.ts';
 import { violated } from './violation.ts';
+import { Queue } from '../base/queue.ts';
 
 export type ProgressState = 'probe' | 'replicate' | 'snapshot';
 
@@ -31,57 +32,58 @@ export interface FollowerProgress {
   readonly isFull: boolean;
   /** False while the member, having started with an empty disk, would not count as a voter (amnesia.ts). */
   readonly hasMemory: boolean;
+  /** At the last check, the member had all that was committed at the one before. */
+  readonly isKeepingUp: boolean;
 }
 
-/** Appends that were sent and not yet acknowledged: a ring of (last index, bytes), in ascending order of index. */
-export class Inflights {
-  count = 0;
-  bytes = 0;
-  private readonly messagesMax: number;
-  private readonly bytesMax: number;
-  private readonly indexes: number[] = [];
-  private readonly sizes: number[] = [];
-  private start = 0;
+/** A member gets this many entries while it becomes a voter or the leader. */
+const LAG_MAX = 100;
 
-  constructor(messagesMax: number, bytesMax: number) {
-    this.messagesMax = messagesMax;
+/** A distant member of a busy group always lacks the many entries of one round trip. */
+export function hasCaughtUp(member: Pick<FollowerProgress, 'match' | 'isKeepingUp'>, commitIndex: LogIndex): boolean {
+  return commitIndex - member.match <= LAG_MAX || member.isKeepingUp;
+}
+
+/** Appends that were sent and not yet acknowledged, in ascending order of index. */
+export class Inflights {
+  bytes = 0;
+  private readonly bytesMax: number;
+  private readonly appends = new Queue<{ readonly lastIndex: LogIndex; readonly bytes: number }>();
+
+  constructor(bytesMax: number) {
     this.bytesMax = bytesMax;
   }
 
-  /** True if no more may be sent. One message may pass the limit on bytes, so that progress is always possible. */
+  get count(): number {
+    return this.appends.length;
+  }
+
+  /** True if no more may be sent. One message may pass the limit, so that progress is always possible. */
   get isFull(): boolean {
-    return this.count >= this.messagesMax || (this.bytes >= this.bytesMax && this.count > 0);
+    return this.bytes >= this.bytesMax && this.count > 0;
   }
 
   add(lastIndex: LogIndex, bytes: number): void {
     if (this.isFull) violated(`no room for an append in flight: ${this.count} messages, ${this.bytes} bytes`);
-    let slot = this.start + this.count;
-    if (slot >= this.messagesMax) slot -= this.messagesMax;
-    this.indexes[slot] = lastIndex;
-    this.sizes[slot] = bytes;
-    this.count++;
+    this.appends.push({ lastIndex, bytes });
     this.bytes += bytes;
   }
 
   /** Frees the appends up to `index`, which have arrived. */
   freeTo(index: LogIndex): void {
-    while (this.count > 0 && (this.indexes[this.start] ?? 0) <= index) {
-      this.bytes -= this.sizes[this.start] ?? 0;
-      this.count--;
-      this.start++;
-      if (this.start >= this.messagesMax) this.start = 0;
+    for (let first = this.appends.first; first !== undefined && first.lastIndex <= index; first = this.appends.first) {
+      this.bytes -= first.bytes;
+      this.appends.shift();
     }
   }
 
   clear(): void {
-    this.count = 0;
+    this.appends.clear();
     this.bytes = 0;
-    this.start = 0;
   }
 }
 
 export interface InflightLimits {
-  readonly inflightMessagesMax: number;
   readonly inflightBytesMax: number;
 }
 
@@ -121,13 +123,15 @@ export class Progress implements FollowerProgress {
   isSuspect = false;
   /** An empty append must be sent to find out which entries arrived. */
   isResendDue = false;
+  isKeepingUp = false;
   readonly inflights: Inflights;
+  private commitAtCheck = Number.POSITIVE_INFINITY;
   private matchAtHeartbeat: LogIndex = 0;
 
   constructor(id: NodeId, next: LogIndex, limits: InflightLimits) {
     this.id = id;
     this.next = next;
-    this.inflights = new Inflights(limits.inflightMessagesMax, limits.inflightBytesMax);
+    this.inflights = new Inflights(limits.inflightBytesMax);
   }
 
   get wantedFrom(): LogIndex {
@@ -192,6 +196,7 @@ export class Progress implements FollowerProgress {
 
   private enter(state: ProgressState): void {
     this.state = state;
+    this.isKeepingUp = false;
     this.isProbeSent = false;
     this.isSuspect = false;
     this.isResendDue = false;
@@ -239,6 +244,11 @@ export class Progress implements FollowerProgress {
     this.next = next;
     this.isProbeSent = false;
     return true;
+  }
+
+  checkLag(commit: LogIndex): void {
+    this.isKeepingUp = this.match >= this.commitAtCheck;
+    this.commitAtCheck = commit;
   }
 
   /** A heartbeat tick: notes whether anything in flight has moved since the last one. */

@@ -257,6 +257,9 @@ export function addRead(s: RaftState, from: NodeId, context: number): void {
 /** A tick of the leader: CheckQuorum (thesis §6.2), the time limit of a transfer, heartbeats. */
 export function tickLeader(s: RaftState, isPatient: boolean): void {
   tickTransfer(s);
+  // A member that is a quarter of an election timeout behind can still take over before a transfer is given up.
+  if (s.ticks % Math.ceil(s.config.electionTicks / 4) === 0)
+    for (const peer of s.tracker.peers) peer.checkLag(s.log.commit);
   if (!isPatient || s.ticks % PATIENT_SLOWDOWN === 0) s.electionElapsed++;
   if (s.electionElapsed >= s.config.electionTicks) {
     s.electionElapsed = 0;

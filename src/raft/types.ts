@@ -171,8 +171,6 @@ export interface RaftConfig {
   readonly idleHeartbeatTicks?: number;
   /** Maximum size of the entries in one append message; a single larger entry is still sent. */
   readonly appendBytesMax: number;
-  /** Maximum number of append messages in flight to one follower. */
-  readonly inflightMessagesMax: number;
   /** Maximum size of the entries in flight to one follower. */
   readonly inflightBytesMax: number;
   /** Size of the leader's uncommitted entries beyond which `propose` refuses. */

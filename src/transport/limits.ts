@@ -38,7 +38,10 @@ export const PIECE_DELAY_LONG_MS = 150;
  * for ever.
  */
 export const TAKEN_BYTES_STEP = 128 * 1024;
-/** Least time between two frames of a link without an urgent message, in ms. Each frame wakes the receiver. */
+/**
+ * Least time between two frames of a link without an urgent message, in ms. No request waits for such a frame, and each
+ * wakes the receiver, which costs SET an eighth more CPU time (bench: compat/bench).
+ */
 export const HELD_MS = 7;
 /** Largest frame before the peer is authenticated. */
 export const HANDSHAKE_BYTES_MAX = 4 * 1024;

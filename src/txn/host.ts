@@ -61,6 +61,8 @@ export interface TransactionHost {
   /** True while this node keeps old versions, for `version-retention` or for a hold. */
   readonly keepsHistory: boolean;
   readonly order?: RevisionOrder | undefined;
+  /** The round trip to the nearest node, and that to the farthest one with a sync. Neither includes queues. */
+  readonly distances: { readonly nearestMs: number; readonly baseLatencyMs: number };
   readonly partitions: Partitions;
   readonly leaders: Leaders;
   readonly clients: Clients;

@@ -33,8 +33,8 @@ export const TRANSACTION_KEYS_MAX = 10_000;
 export const RESTARTS_BEFORE_SUSPENSION = 16;
 /** Restarts of an evaluation that cannot be suspended, in one attempt. Their cost is quadratic. */
 export const RESTARTS_MAX = 1_000;
-/** Time that a request which shows its revision first allows for its preparation, in ms. It grows after a miss. */
-export const PREPARE_BUDGET_MS = 4;
+/** Time that a request which shows its revision first allows for its preparation, besides a round trip, in ms. */
+export const PREPARE_MARGIN_MS = 4;
 /**
  * The time in which a request discovers keys does not count against its deadline, up to this age of the request, in
  * command timeouts.

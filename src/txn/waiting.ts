@@ -16,7 +16,7 @@ import type { GroupId } from '../base/ids.ts';
 import { encode } from '../base/schema.ts';
 import { keyIndices } from '../commands/framework/key-indices.ts';
 import type { JobCall } from '../partition/evaluate/job.ts';
-import { releaseSpec } from '../partition/evaluate/steps/participant.ts';
+import { releaseSpec } from '../partition/evaluate/steps/participant-reads.ts';
 import { awaitSpec, findSpec } from '../partition/evaluate/steps/reservations.ts';
 import { stepCall } from '../partition/evaluate/steps/transaction-steps.ts';
 import { KEY_NAMES, TRANSACTION_IDS } from '../partition/records/transaction-messages.ts';

@@ -208,6 +208,7 @@ describe('sub-commands of kahuna-cli', () => {
       postponedSplits: [],
       disk: { freeBytes: 5e10, totalBytes: 1e11, reserveBytes: 5e8, isLow: false },
     };
+    const timeout = texts({ ...secret, 'election-timeout': 1_000 });
     const split = { partition: 1, setting: 'split-size', bytes: 10, bytesMax: 100, prefixes: ['a:'] };
     const cases: readonly (readonly [Partial<NodeFacts>, string])[] = [
       [{}, ''],
@@ -229,6 +230,8 @@ describe('sub-commands of kahuna-cli', () => {
       [{ settings: texts({}) }, 'warning security'],
       [{ disk: { freeBytes: 5e9, totalBytes: 1e11, reserveBytes: 5e8, isLow: false } }, 'warning disks'],
       [{ disk: { freeBytes: 1e6, totalBytes: 1e11, reserveBytes: 5e8, isLow: true } }, 'fault disks'],
+      [{ fields: texts({ round_trip_ms: 'n2=1.0,n3=150.0' }), settings: timeout }, ''],
+      [{ fields: texts({ round_trip_ms: 'n2=1.0,n3=250.0' }), settings: timeout }, 'warning network'],
       [{ disk: null }, 'skipped disks'],
       [{ postponedSplits: [split] }, 'warning splits'],
       [{ postponedSplits: [{ ...split, bytesMax: 0 }] }, 'warning splits'],

@@ -91,6 +91,7 @@ class World {
       sessionIsIdle: (mark) => this.transactions.sessions.mayBegin(mark),
     });
     this.transactions = createTransactions({
+      distances: { nearestMs: 0, baseLatencyMs: 0 },
       node: 1,
       bootEpoch: 1,
       clock,

@@ -5,7 +5,7 @@
 import { strict as assert } from 'node:assert';
 import { atOnce } from '../../src/base/in-steps.ts';
 import { encode } from '../../src/base/schema.ts';
-import { readSpec } from '../../src/partition/evaluate/steps/participant.ts';
+import { readSpec } from '../../src/partition/evaluate/steps/participant-reads.ts';
 import { SLICE_MS } from '../../src/base/pause.ts';
 import { partitionLockKey } from '../../src/partition/records/open-transactions.ts';
 import { KEY_NAMES } from '../../src/partition/records/transaction-messages.ts';

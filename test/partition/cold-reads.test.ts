@@ -1,15 +1,8 @@
 /** A leader whose store is too large to be read on the server's thread. */
 import assert from 'node:assert/strict';
 import { encode } from '../../src/base/schema.ts';
-import {
-  commitSpec,
-  lockSpec,
-  prepareSpec,
-  readSpec,
-  releaseSpec,
-  resolveSpec,
-  statusSpec,
-} from '../../src/partition/evaluate/steps/participant.ts';
+import { commitSpec, prepareSpec, resolveSpec, statusSpec } from '../../src/partition/evaluate/steps/participant.ts';
+import { lockSpec, readSpec, releaseSpec } from '../../src/partition/evaluate/steps/participant-reads.ts';
 import { PREFETCHES_MAX } from '../../src/storage/data/indexes/types.ts';
 import { watchColdReads } from '../doubles/cold-reads.ts';
 import { drainPromises } from '../doubles/stepping.ts';

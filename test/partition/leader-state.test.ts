@@ -35,7 +35,7 @@ describe('leader state', () => {
     assert.deepEqual(leader.answers, ['set: +OK']);
   });
 
-  it('lets a small batch grow while a larger one is uncommitted', async () => {
+  it('lets a small batch grow while a larger one is overdue', async () => {
     const leader = await TestLeader.create();
     const mayCloseAfterWrite = (): boolean => {
       leader.submit('set', ['SET', 'k', 'v']);
@@ -46,8 +46,11 @@ describe('leader state', () => {
     leader.endTurn();
     assert.ok(leader.leaderState.answers.mayCloseBatch, 'an entry without requests may follow');
     assert.deepEqual(threeWrites(), [false, false, true]);
+    leader.baseLatencyMs = 40;
     leader.endTurn();
-    assert.deepEqual(threeWrites(), [false, false, false]);
+    assert.ok(mayCloseAfterWrite());
+    leader.nowMs += 40;
+    assert.ok(!mayCloseAfterWrite());
     leader.commit();
     assert.ok(leader.leaderState.answers.mayCloseBatch);
   });

@@ -77,6 +77,7 @@ export class TestLeader implements LeaderHost {
   readonly group = GROUP;
   readonly node = 1;
   commandTimeoutMs = 5_000;
+  baseLatencyMs = 0;
   readonly random: SeededRandom;
   readonly time: PartitionTime;
   readonly wallTime: WallTime;
@@ -365,7 +366,7 @@ export class TestLeader implements LeaderHost {
   /** Ends the tick; confirms leadership for the reads of the round that starts. */
   endTurn(): void {
     this.leaderState.closeBatch();
-    const context = this.leaderState.answers.reads.startRound(this.nowMs, false);
+    const context = this.leaderState.answers.reads.startRound(this.clock, false);
     if (context !== 0) this.leaderState.answers.reads.confirm(context);
     this.leaderState.answers.releaseReads();
   }

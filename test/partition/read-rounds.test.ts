@@ -5,6 +5,8 @@ import { strict as assert } from 'node:assert';
 import type { Job } from '../../src/partition/evaluate/job.ts';
 import { ReadRounds } from '../../src/partition/leader/read-rounds.ts';
 
+const at = (ms: number) => ({ monotonicMs: () => ms, wallMs: () => 1_000 + ms });
+
 function job(name: string, observedIndex = 0): Job {
   return { name, observedIndex, state: 'answered' } as unknown as Job;
 }
@@ -20,48 +22,43 @@ describe('read rounds', () => {
     const rounds = new ReadRounds();
     rounds.add(job('a'));
     rounds.add(job('b'));
-    const first = rounds.startRound(10, false);
+    const first = rounds.startRound(at(10), false);
     rounds.add(job('c'));
-    assert.equal(rounds.confirm(first), 10);
+    assert.equal(rounds.confirm(first).startedMs, 10);
     assert.deepEqual(released(rounds), ['a', 'b']);
-    assert.ok(rounds.hasWaiting);
   });
 
-  it('follow one another: reads that come meanwhile share the next one', () => {
+  it('overlap, and each confirms only its own reads, as of its own start', () => {
     const rounds = new ReadRounds();
     rounds.add(job('a'));
-    const first = rounds.startRound(10, false);
+    const first = rounds.startRound(at(10), false);
     rounds.add(job('b'));
-    rounds.add(job('c'));
-    assert.equal(rounds.startRound(11, false), 0);
-    rounds.confirm(first);
-    const second = rounds.startRound(12, false);
-    assert.notEqual(second, 0);
-    assert.deepEqual(released(rounds), ['a']);
-    rounds.confirm(second);
-    assert.deepEqual(released(rounds), ['b', 'c']);
+    const second = rounds.startRound(at(12), false);
+    assert.deepEqual([rounds.confirm(first).startedWallMs, released(rounds)], [1_010, ['a']]);
+    assert.deepEqual([rounds.confirm(second).startedWallMs, released(rounds)], [1_012, ['b']]);
   });
 
   it('do not start without a reader, unless a lease is to be renewed', () => {
     const rounds = new ReadRounds();
-    assert.equal(rounds.startRound(0, false), 0);
-    assert.notEqual(rounds.startRound(0, true), 0);
+    assert.equal(rounds.startRound(at(0), false), 0);
+    assert.notEqual(rounds.startRound(at(0), true), 0);
+    assert.equal(rounds.startRound(at(1), true), 0);
   });
 
   it('tell once when they started, and nothing of a confirmation that is not theirs', () => {
     const rounds = new ReadRounds();
     rounds.add(job('a'));
-    const context = rounds.startRound(10, false);
-    assert.equal(rounds.confirm(context - 1), -1);
-    assert.equal(rounds.confirm(context), 10);
-    assert.equal(rounds.confirm(context), -1);
+    const context = rounds.startRound(at(10), false);
+    assert.equal(rounds.confirm(context - 1), undefined);
+    assert.equal(rounds.confirm(context).startedMs, 10);
+    assert.equal(rounds.confirm(context), undefined);
   });
 
   it('keep a read back until the entries that it saw have committed', () => {
     const rounds = new ReadRounds();
     rounds.add(job('early', 3));
     rounds.add(job('late', 5));
-    rounds.confirm(rounds.startRound(0, false));
+    rounds.confirm(rounds.startRound(at(0), false));
     rounds.addConfirmed(job('leased', 4));
     assert.deepEqual(released(rounds, 4), ['early', 'leased']);
     assert.deepEqual(released(rounds, 5), ['late']);
@@ -77,7 +74,7 @@ describe('read rounds', () => {
   it('list the reads in every state, and give up all of them at the end', () => {
     const rounds = new ReadRounds();
     rounds.add(job('in a round'));
-    rounds.startRound(0, false);
+    rounds.startRound(at(0), false);
     rounds.add(job('waiting'));
     rounds.addConfirmed(job('observing', 9));
     const nameOf = (one: Job): string => (one as unknown as { name: string }).name;

@@ -7,7 +7,7 @@ import { killSpec } from '../../src/commands/scripts/kill-spec.ts';
 import { createScriptCommands } from '../../src/commands/scripts/scripts.ts';
 import { Suspend } from '../../src/partition/evaluate/evaluation-interrupts.ts';
 import { REPEAT_WITHIN_MS } from '../../src/partition/evaluate/lease-clocks.ts';
-import { lockSpec } from '../../src/partition/evaluate/steps/participant.ts';
+import { lockSpec } from '../../src/partition/evaluate/steps/participant-reads.ts';
 import { PendingAnswers } from '../../src/partition/leader/pending-answers.ts';
 import { globalLockKey } from '../../src/partition/records/open-transactions.ts';
 import { TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';

@@ -66,7 +66,7 @@ describe('raft quorum', () => {
       fc.property(voters, voters, matches, matches, (incoming, outgoing, match, rounds) => {
         fc.pre(incoming.length > 0);
         const conf: ConfState = { voters: incoming, votersOutgoing: outgoing, learners: [], learnersNext: [] };
-        const tracker = new Tracker(1, { inflightMessagesMax: 1, inflightBytesMax: 1 });
+        const tracker = new Tracker(1, { inflightBytesMax: 1 });
         tracker.reset({ ...conf, learners: [8] }, 31);
         for (let id = 1; id <= 8; id++) {
           const progress = tracker.get(id);

@@ -28,7 +28,6 @@ export const DEFAULT_CONFIG: ScenarioConfig = {
   electionTicks: 10,
   heartbeatTicks: 2,
   appendBytesMax: 1000,
-  inflightMessagesMax: 4,
   inflightBytesMax: 10_000,
   uncommittedBytesMax: 10_000,
 };

@@ -32,7 +32,6 @@ const SETTINGS = [
   'heartbeatTicks',
   'idleHeartbeatTicks',
   'appendBytesMax',
-  'inflightMessagesMax',
   'inflightBytesMax',
   'uncommittedBytesMax',
   'voteDelayTicks',

@@ -21,7 +21,6 @@ const config = {
   electionTicks: 10,
   heartbeatTicks: 1,
   appendBytesMax: 1 << 20,
-  inflightMessagesMax: 256,
   inflightBytesMax: 16 << 20,
   uncommittedBytesMax: 64 << 20,
   randomU32: () => 0,

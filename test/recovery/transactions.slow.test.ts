@@ -143,9 +143,12 @@ describe('a recovery with prepared transactions', () => {
   it('rolls back and reports a transaction whose decision may be lost', async () => {
     const old = await Disaster.start();
     old.scene.cluster.network.cut('n1', 'n3');
+    const { lastIndex } = old.scene.replicaAt('n2', 2).core;
     void old.send('MSET', `${A}key`, 1, `${B}key`, 1);
     await old.scene.cluster.time.until(() => preparedAt(old, 'n2', 2).length > 0);
-    await old.pass(2);
+    // No decision may follow the preparation to the survivor.
+    old.scene.isolate('n1');
+    await old.scene.cluster.time.until(() => old.scene.replicaAt('n3', 2).core.durableIndex > lastIndex);
     const { report, call } = await old.recover(['n3'], { skipsFloors: true });
     assert.deepEqual(await pairOf(call), [null, null]);
     const [{ partitions, keys }] = report.transactions.undecided.first;

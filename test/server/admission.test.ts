@@ -252,6 +252,18 @@ describe('admission control', () => {
     assert.equal((await serve(120, 60)).count, 120 * PER_MS);
   });
 
+  for (const [what, load, factor] of [
+    ['many busy partitions', { busyPartitionCount: 9 }, 4],
+    ['distant nodes', { baseLatencyMs: 30 }, 3],
+  ]) {
+    it(`admits a larger burst for ${what}`, async () => {
+      Object.assign(world.cluster.load, load);
+      await world.time.pass(1_000);
+      await flood(1, 1_000);
+      assert.equal(world.cluster.held.length, factor * LIMIT_MIN);
+    });
+  }
+
   it('answers the commands of the node itself at once', async () => {
     await flood(3 * LIMIT_MIN, 1);
     assert.equal(await (await world.connect()).send('PING'), '+PONG\r\n');

@@ -59,7 +59,10 @@ describe('the views of the console', () => {
     assert.deepEqual([level, headline], ['warning', 'Node n3 is down, but every partition has a leader']);
     assert.deepEqual(await findings('fault'), []);
     assert.equal((await findings('warning'))[0], 'nodes: n3 is not connected');
-    assert.deepEqual(await findings('ok'), ['majority: ', 'splits: ']);
+    assert.match(
+      (await findings('ok')).join(),
+      /^majority: ,(network: round trips from n\d: [\d.]+ ms to n[12],){2}splits: $/,
+    );
     assert.ok((await findings('skipped')).includes('clocks: n3 was not examined'));
     assert.deepEqual(await lost(), { text: 'not connected', tone: 'warning' });
     await cluster.stop('n2');

@@ -71,6 +71,9 @@ export interface WorldOptions {
   readonly scriptHost: ScriptHost;
   /** Receives every line at once. */
   readonly onTrace?: (line: string) => void;
+  /** These replace what the profile says. The latency is one way, between two hosts. */
+  readonly latencyMs?: (from: string, to: string) => number;
+  readonly settings?: (name: string) => Partial<Settings['values']>;
   /** Planted faults. */
   readonly isDiskLying?: boolean;
   readonly isStoreLying?: boolean;
@@ -150,8 +153,8 @@ export class World {
       timers: this.scheduler,
       random: this.random.fork('network'),
       cutChance: profile.cutChance,
-      latencyMs: () => {
-        const ms = (min + latency.float() * (max - min)) * this.slowness;
+      latencyMs: (from, to) => {
+        const ms = (options.latencyMs?.(from, to) ?? min + latency.float() * (max - min)) * this.slowness;
         return profile.lateChance > 0 && latency.chance(profile.lateChance) ? ms * 10 : ms;
       },
     });
@@ -535,6 +538,7 @@ export class World {
       ...balancerSettings(this, machine),
       ...evictionSettings(profile),
       ...lockCollectionSettings(profile),
+      ...this.options.settings?.(machine.name),
     };
   }
 

@@ -4,7 +4,7 @@ import { encode } from '../../src/base/schema.ts';
 import { defineCommand } from '../../src/commands/framework/define.ts';
 import { dataCommandsByName } from '../../src/commands/index.ts';
 import { createScriptCommands } from '../../src/commands/scripts/scripts.ts';
-import { lockSpec, releaseSpec } from '../../src/partition/evaluate/steps/participant.ts';
+import { lockSpec, releaseSpec } from '../../src/partition/evaluate/steps/participant-reads.ts';
 import { LOCK_REQUEST, TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';
 import { uncertain } from '../../src/resp/errors.ts';
 import { ErrorReply, type Reply } from '../../src/resp/reply.ts';

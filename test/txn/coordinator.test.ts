@@ -7,7 +7,7 @@ import { strict as assert } from 'node:assert';
 import { encode } from '../../src/base/schema.ts';
 import type { View } from '../../src/commands/framework/view.ts';
 import type { JobWatch } from '../../src/partition/evaluate/job.ts';
-import { lockSpec, releaseSpec } from '../../src/partition/evaluate/steps/participant.ts';
+import { lockSpec, releaseSpec } from '../../src/partition/evaluate/steps/participant-reads.ts';
 import { LOCK_REQUEST, TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';
 import { clusterDown, tryAgain, uncertain } from '../../src/resp/errors.ts';
 import type { Reply } from '../../src/resp/reply.ts';

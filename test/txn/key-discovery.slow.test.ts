@@ -8,7 +8,7 @@ import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import type { RunningScript } from '../../src/commands/framework/view.ts';
 import { dataCommandsByName } from '../../src/commands/index.ts';
 import { createScriptCommands } from '../../src/commands/scripts/scripts.ts';
-import { lockSpec, releaseSpec } from '../../src/partition/evaluate/steps/participant.ts';
+import { lockSpec, releaseSpec } from '../../src/partition/evaluate/steps/participant-reads.ts';
 import { LOCK_REQUEST, TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';
 import { ErrorReply, type Reply } from '../../src/resp/reply.ts';
 import type { ScriptHost } from '../../src/scripting/host.ts';

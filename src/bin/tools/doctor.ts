@@ -23,9 +23,8 @@ export function addDoctorCommand(program: Command, context: ToolContext): void {
 
 function asLines({ level, check, text, advice }: Finding): string {
   const head = `${level.padEnd(9)}${check.padEnd(12)}`;
-  return level === 'ok'
-    ? `${head.trimEnd()}\n`
-    : `${head}${cell(latin1(text))}\n${' '.repeat(head.length)}→ ${advice}\n`;
+  const first = text === '' ? `${head.trimEnd()}\n` : `${head}${cell(latin1(text))}\n`;
+  return level === 'ok' ? first : `${first}${' '.repeat(head.length)}→ ${advice}\n`;
 }
 
 async function examine(node: Caller): Promise<NodeFacts> {

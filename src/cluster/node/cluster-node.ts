@@ -3,7 +3,7 @@
  * gives the server `ClusterNode`, which presents them as cluster/api.ts describes.
  */
 import type { Replica } from '../../partition/replica/replica.ts';
-import { LoadProbes } from '../members/health/load-probes.ts';
+import type { LoadProbes } from '../members/health/load-probes.ts';
 import type { Slot, Timestamp } from '../../base/ids.ts';
 import type { Unblocking } from '../../partition/evaluate/job.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
@@ -76,7 +76,7 @@ export class ClusterNode implements Cluster {
     this.calls = components.calls;
     this.holds = components.holds;
     this.backups = new BackupRequests(components.calls, options.topology, options.pace);
-    this.load = new LoadProbes(components.messenger, components.engine.syncs, options.pace, components.routes.byGroup);
+    this.load = components.load;
     this.keyspaceStats = components.keyspaceStats;
     this.transactionStats = components.transactions.host.stats;
     this.scrub = components.scrub;

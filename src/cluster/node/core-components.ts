@@ -12,6 +12,7 @@ import type { LiveTopology } from '../topology.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 import { FinalizeConsent } from '../members/versions/finalize-consent.ts';
 import { ClusterOrder, type ClusterOrderHost } from '../order/cluster-order.ts';
+import { LoadProbes } from '../members/health/load-probes.ts';
 
 export interface CoreComponents {
   readonly engine: Engine;
@@ -21,6 +22,7 @@ export interface CoreComponents {
   readonly messenger: Messenger;
   readonly progress: WorkProgress;
   readonly order: ClusterOrder;
+  readonly load: LoadProbes;
 }
 
 interface CoreCallbacks extends Pick<Required<TransportEvents>, 'snapshotConnection' | 'joinConnection' | 'removed'> {
@@ -108,7 +110,8 @@ export function createCoreComponents(options: ClusterNodeOptions, callbacks: Cor
     askLeaders: callbacks.askLeaders,
   });
   const beginRound = (): void => order.beginRound();
-  return { engine, routes, version, transport, messenger, progress, order };
+  const load = new LoadProbes(messenger, engine.syncs, options.pace, routes.byGroup);
+  return { engine, routes, version, transport, messenger, progress, order, load };
 }
 
 export function peersOf(topology: LiveTopology): readonly Peer[] {

@@ -76,7 +76,6 @@ export interface OpenGroupOptions {
 }
 
 const APPEND_BYTES_MAX = 1024 * 1024;
-const INFLIGHT_MESSAGES_MAX = 64;
 const INFLIGHT_BYTES_MAX = 16 * 1024 * 1024;
 
 export function openGroup(options: OpenGroupOptions): StoredGroup {
@@ -222,7 +221,6 @@ function makeCore(
     heartbeatTicks: 1,
     idleHeartbeatTicks: idleHeartbeatTicksOf(options.electionTicks),
     appendBytesMax: APPEND_BYTES_MAX,
-    inflightMessagesMax: INFLIGHT_MESSAGES_MAX,
     inflightBytesMax: INFLIGHT_BYTES_MAX,
     // The partition limits uncommitted bytes before it evaluates.
     uncommittedBytesMax: Number.MAX_SAFE_INTEGER,

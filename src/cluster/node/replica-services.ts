@@ -34,6 +34,7 @@ export interface ReplicaServices {
   readonly transport: Transport;
   readonly version: ClusterVersion;
   readonly progress: WorkProgress;
+  readonly load: { readonly baseLatencyMs: number };
   readonly timeLag: TimeLag;
   readonly quarantine: Quarantine;
   readonly disks: DiskReports;
@@ -100,6 +101,7 @@ export function createReplicaHost(
     flushed: (done) => (isDurable ? engine.flushed(done) : done()),
     send: (group, message) => raftMessages.send(group, message),
     lastProgressMs: (group) => progress.lastProgressMs(group),
+    load: services.load,
     logBudget,
     noteProgress: (group) => progress.noteProgress(group),
     sendSnapshot: (replica, message) => services.snapshotSender.send(replica, message),

@@ -115,6 +115,7 @@ export function createRequestComponents(options: ClusterNodeOptions, inputs: Req
     commandTimeoutMs,
     budget: options.budget,
     order: inputs.order,
+    distances: inputs.load,
     keepsHistory: () => data.keepsHistory,
     topology,
     version,

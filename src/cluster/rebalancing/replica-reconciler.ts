@@ -16,7 +16,7 @@
 import { type GroupId, METADATA_GROUP, type NodeId, type Term } from '../../base/ids.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { isJoint } from '../../raft/membership.ts';
-import type { FollowerProgress } from '../../raft/progress.ts';
+import { type FollowerProgress, hasCaughtUp } from '../../raft/progress.ts';
 import type { ConfChange, ConfState } from '../../raft/types.ts';
 import type { Members } from '../members/members.ts';
 import { withoutLeaving } from '../metadata/member-list.ts';
@@ -25,14 +25,12 @@ import type { SharedText } from '../metadata/shared-text.ts';
 import type { LiveTopology, MemberList } from '../topology.ts';
 import { SingleBackgroundTask } from '../single-background-task.ts';
 
-/** A learner that lacks at most this many entries has caught up: it gets the rest while the change is committed. */
-const LAG_MAX = 100;
 /** Time between two checks while a group does not match the list, in ms. */
 const LOOK_MS = 50;
 /** Time between two attempts to hand over the leadership of a group, in ms: during one, no node serves. */
 const TRANSFER_AGAIN_MS = 3_000;
 
-type Follower = Pick<FollowerProgress, 'id' | 'match' | 'state' | 'isThere' | 'hasMemory'>;
+type Follower = Pick<FollowerProgress, 'id' | 'match' | 'state' | 'isThere' | 'hasMemory' | 'isKeepingUp'>;
 
 export interface GroupNow {
   /** The leader. */
@@ -64,10 +62,10 @@ export function nextStep(now: GroupNow, wanted: readonly NodeId[]): Step | null 
   const missing = wanted.find((id) => !voters.includes(id) && !learners.includes(id));
   if (missing !== undefined) return changing([{ kind: 'addLearner', node: missing }]);
   // A node that has reconnected stays in `probe` for as long as the group has no new entry.
-  const hasCaughtUp = ({ state, match }: Follower): boolean =>
-    state !== 'snapshot' && commitIndex - match <= (state === 'replicate' ? LAG_MAX : 0);
+  const isCurrent = (one: Follower): boolean =>
+    one.state === 'replicate' ? hasCaughtUp(one, commitIndex) : one.state === 'probe' && one.match >= commitIndex;
   const sound = followers.filter(({ id, isThere, hasMemory }) => wanted.includes(id) && isThere && hasMemory);
-  const ready = sound.filter((one) => learners.includes(one.id) && hasCaughtUp(one)).map(({ id }) => id);
+  const ready = sound.filter((one) => learners.includes(one.id) && isCurrent(one)).map(({ id }) => id);
   const added = ready.map((id) => ({ kind: 'addVoter', node: id }) as const);
   const removed = voters.filter((id) => !wanted.includes(id)).map((id) => ({ kind: 'remove', node: id }) as const);
   // A node that is down may never return.
@@ -76,7 +74,7 @@ export function nextStep(now: GroupNow, wanted: readonly NodeId[]): Step | null 
   const isComplete = wanted.every((id) => voters.includes(id) || ready.includes(id) || !isAwaited(id));
   if (removed.length === 0 || !isComplete || !voters.includes(node) || !wanted.includes(node)) {
     if (added.length > 0) return changing(added);
-    const successors = fittest(sound, now).filter((one) => voters.includes(one.id) && hasCaughtUp(one));
+    const successors = fittest(sound, now).filter((one) => voters.includes(one.id) && isCurrent(one));
     // One transfer is enough if it goes to the preferred leader.
     const [preferred = 0] = wanted;
     const best =

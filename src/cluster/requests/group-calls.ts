@@ -30,7 +30,7 @@ import type { LiveTopology } from '../topology.ts';
 import { decodedReply, UNREADABLE } from './decoded-reply.ts';
 import type { RouteTable } from './route-table.ts';
 import type { Router } from './router.ts';
-import { highestSpec } from '../../partition/evaluate/steps/participant.ts';
+import { highestSpec } from '../../partition/evaluate/steps/participant-reads.ts';
 
 export interface GroupCallsHost {
   readonly clock: Clock;

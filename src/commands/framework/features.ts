@@ -20,6 +20,10 @@ export const COMMAND_FEATURES = [
   'sequenceIds',
   /** Cross-partition requests share the locks of the keys that they only fence. */
   'sharedFences',
+  /** A cross-partition KAHUNA.ONCE need not read its record before the commit. */
+  'assumedRecords',
+  /** All nodes follow `leader-zones`, so none hands a leadership back. */
+  'leaderZones',
 ] as const;
 
 export type CommandFeature = (typeof COMMAND_FEATURES)[number];

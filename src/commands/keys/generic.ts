@@ -293,7 +293,7 @@ function readSwapped(args: Args, error: ErrorReply): number {
 const SHARED_INTEGERS = 10_000;
 
 interface ObjectForm extends Heading {
-  readonly of: (object: KeyObject, view: View) => Reply;
+  readonly of: (object: KeyObject, nowSeconds: number, view: View) => Reply;
 }
 
 function defineObject(form: ObjectForm): DataCommand {
@@ -305,8 +305,9 @@ function defineObject(form: ObjectForm): DataCommand {
     keyUses: [INSPECTS],
     args: [key()],
     run: (view, args): Reply => {
-      const object = view.peek(args.database, args.key());
-      return object === undefined ? null : form.of(object, view);
+      const name = args.key();
+      const object = view.peek(args.database, name);
+      return object === undefined ? null : form.of(object, Math.floor(view.nowOf(args.database, name) / 1000), view);
     },
   });
 }
@@ -327,13 +328,13 @@ const objectSubcommands = [
     name: 'OBJECT|FREQ',
     since: '4.0.0',
     summary: 'Returns a logarithmic counter of the recent accesses to the key.',
-    of: (object, view) => frequencyOf(object, Math.floor(view.nowMs / 1000), view.encodingLimits),
+    of: (object, nowSeconds, view) => frequencyOf(object, nowSeconds, view.encodingLimits),
   }),
   defineObject({
     name: 'OBJECT|IDLETIME',
     since: '2.2.3',
     summary: 'Returns the seconds since the key was last used.',
-    of: (object, view) => Math.max(0, Math.floor(view.nowMs / 1000) - object.accessedAtSeconds),
+    of: (object, nowSeconds) => Math.max(0, nowSeconds - object.accessedAtSeconds),
   }),
   defineObject({
     name: 'OBJECT|REFCOUNT',

@@ -14,6 +14,8 @@ import type { RedlockDetector } from './locks/redlock-detector.ts';
 export interface LeaderHost extends EvaluationHost {
   readonly node: NodeId;
   readonly commandTimeoutMs: number;
+  /** The time of a round trip to the farthest node and of a sync, without any queue. */
+  readonly baseLatencyMs: number;
   readonly time: PartitionTime;
   readonly wallTime: WallTime;
   readonly scanner: Scanner;

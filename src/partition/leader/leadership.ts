@@ -50,8 +50,6 @@ export class Leadership {
   #leader: NodeId = 0;
   #term: Term;
   readonly #lease = new Lease();
-  /** Wall clock at the start of the last round, ms. */
-  #roundWallMs = 0;
   #isTransferring = false;
   /** The partition was split or frozen: this replica takes no more requests in this term. */
   #hasWrittenLast = false;
@@ -258,20 +256,18 @@ export class Leadership {
   /** Starts a round that confirms leadership, if reads wait for one or a lease must be renewed. */
   startRound({ answers }: LeaderState, keepsLease = true): void {
     const { clock, core } = this.#replica;
-    const now = clock.monotonicMs();
     const isLease = this.#options.readConsistency === 'lease' && !this.#replica.isSoleMember;
-    const renew = isLease && keepsLease && this.#lease.untilMs - now < this.#options.leaseMs / 2;
-    const context = answers.reads.startRound(now, renew);
+    const renew = isLease && keepsLease && this.#lease.untilMs - clock.monotonicMs() < this.#options.leaseMs / 2;
+    const context = answers.reads.startRound(clock, renew);
     if (context === 0) return;
-    this.#roundWallMs = clock.wallMs();
     assert(core.readIndex(context), 'a serving leader confirms reads');
   }
 
   /** A majority has answered a round. */
   confirmed(context: number): void {
-    const startedMs = this.#leaderState?.answers.reads.confirm(context) ?? -1;
-    if (startedMs >= 0 && this.#options.readConsistency === 'lease' && this.#replica.core.isLeaseAllowed) {
-      this.#lease.renew(startedMs, this.#roundWallMs, this.#options.leaseMs);
+    const round = this.#leaderState?.answers.reads.confirm(context);
+    if (round !== undefined && this.#options.readConsistency === 'lease' && this.#replica.core.isLeaseAllowed) {
+      this.#lease.renew(round.startedMs, round.startedWallMs, this.#options.leaseMs);
     }
   }
 }

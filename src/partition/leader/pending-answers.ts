@@ -16,14 +16,7 @@ import { uncertain } from '../../resp/errors.ts';
 import { EncodedReply, type ErrorReply, OK, type Reply } from '../../resp/reply.ts';
 import type { Announced, Batch } from '../evaluate/batch.ts';
 import type { Job } from '../evaluate/job.ts';
-import {
-  DEFERRED_BATCH_MS,
-  INFLIGHT_BATCHES_MAX,
-  INFLIGHT_LARGE_BATCHES_MAX,
-  LARGE_BATCH_BYTES,
-  UNCOMMITTED_BYTES_MAX,
-  UNCOUNTED_ENTRY_BYTES,
-} from '../limits.ts';
+import { DEFERRED_BATCH_MS, UNCOMMITTED_BYTES_MAX, UNCOUNTED_ENTRY_BYTES } from '../limits.ts';
 import type { RequestId } from '../records/entry-format.ts';
 import { ReadRounds } from './read-rounds.ts';
 import { Repetitions } from './repetitions.ts';
@@ -41,6 +34,8 @@ interface InflightBatch {
   readonly jobs: readonly Job[];
   readonly announced: readonly Announced[];
   readonly bytes: number;
+  /** When it commits if it meets no queue, in monotonic ms. */
+  readonly dueMs: number;
 }
 
 export class PendingAnswers {
@@ -125,18 +120,16 @@ export class PendingAnswers {
   }
 
   /**
-   * False if the open batch should grow instead. Each entry costs every replica a sync and a message, so a small batch
-   * follows an uncommitted one only if it answers at least as many requests. A few clients then do not wait for each
-   * other, and many clients share few entries.
+   * False if the open batch should grow instead. It does not wait for the round trip of the last one. But if that takes
+   * longer than the distance explains, the followers have a queue, and a smaller batch would only cost them another sync.
    */
   get mayCloseBatch(): boolean {
-    if (this.#deferredCount > 0 && this.#deferredCount === this.#batch.jobs.length) return false;
-    const inflight = this.#inflight;
-    if (this.#batch.sizeBytes >= LARGE_BATCH_BYTES) return inflight.length < INFLIGHT_LARGE_BATCHES_MAX;
-    if (inflight.length >= INFLIGHT_BATCHES_MAX) return false;
     const jobCount = this.#batch.jobs.length;
     // Entries without requests, such as changes of the members, need a closed batch before them.
-    return jobCount === 0 || jobCount >= (inflight.at(-1)?.jobs.length ?? 0);
+    if (jobCount === 0) return true;
+    if (jobCount === this.#deferredCount) return false;
+    const last = this.#inflight.at(-1);
+    return last === undefined || jobCount >= last.jobs.length || this.#host.clock.monotonicMs() < last.dueMs;
   }
 
   /** Proposes the open batch and begins the next. Returns the data of the new entry. */
@@ -148,7 +141,8 @@ export class PendingAnswers {
     const index = this.#host.propose(data);
     if (index !== this.#batch.index)
       throw new AssertionFailure(`a batch meant for index ${this.#batch.index} became ${index}`);
-    this.#inflight.push({ index, term: this.#host.term, jobs, announced, bytes });
+    const dueMs = this.#host.clock.monotonicMs() + this.#host.baseLatencyMs;
+    this.#inflight.push({ index, term: this.#host.term, jobs, announced, bytes, dueMs });
     this.#inflightBytes += bytes;
     this.#deferredCount = 0;
     this.#batch.reset();

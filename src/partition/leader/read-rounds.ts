@@ -1,18 +1,18 @@
 /**
  * Answers that wait for a confirmation of leadership, and for the commit of the changes that they saw.
  *
- * All reads that arrive during a round share the next one, so a busy leader sends few rounds for many reads (thesis
- * §6.4). A read needs no round if a lease is valid after its evaluation (thesis §6.4.1), or if another voter sent it
- * with its support (raft/read-index.ts).
+ * All reads of a tick share one round (thesis §6.4), which does not wait for earlier rounds. A read needs no round if a
+ * lease is valid after its evaluation (thesis §6.4.1), or if another voter sent it with its support
+ * (raft/read-index.ts).
  */
 import type { LogIndex } from '../../base/ids.ts';
 import type { Job } from '../evaluate/job.ts';
-
-const ROUNDS_IN_FLIGHT_MAX = 1;
+import type { Clock } from '../../base/platform.ts';
 
 interface Round {
   readonly context: number;
   readonly startedMs: number;
+  readonly startedWallMs: number;
   readonly jobs: Job[];
 }
 
@@ -23,11 +23,6 @@ export class ReadRounds {
   #observing: Job[] = [];
   #lastContext = 0;
 
-  /** True if a read waits for a round that has not started. */
-  get hasWaiting(): boolean {
-    return this.#waiting.length > 0;
-  }
-
   add(job: Job): void {
     this.#waiting.push(job);
   }
@@ -37,25 +32,23 @@ export class ReadRounds {
     this.#observing.push(job);
   }
 
-  /** Context of a round to start now, or 0. `force` starts one even if no read waits (lease renewal). */
-  startRound(nowMs: number, force: boolean): number {
-    if (this.#waiting.length === 0 && !force) return 0;
-    if (this.#rounds.length >= ROUNDS_IN_FLIGHT_MAX) return 0;
-    this.#lastContext++;
-    this.#rounds.push({ context: this.#lastContext, startedMs: nowMs, jobs: this.#waiting });
+  /** Context of a round to start now, or 0. A lease needs one only if none is under way. */
+  startRound(clock: Pick<Clock, 'monotonicMs' | 'wallMs'>, isLeaseDue: boolean): number {
+    if (this.#waiting.length === 0 && (!isLeaseDue || this.#rounds.length > 0)) return 0;
+    const context = ++this.#lastContext;
+    this.#rounds.push({ context, startedMs: clock.monotonicMs(), startedWallMs: clock.wallMs(), jobs: this.#waiting });
     this.#waiting = [];
-    return this.#lastContext;
+    return context;
   }
 
-  /** The round and all before it are confirmed. Returns when the latest of them started, or -1 if it is unknown. */
-  confirm(context: number): number {
-    let startedMs = -1;
-    while (this.#rounds.length > 0 && (this.#rounds[0] as Round).context <= context) {
-      const round = this.#rounds.shift() as Round;
-      startedMs = round.startedMs;
+  /** The round and all before it are confirmed. Returns the latest of them, unless it is unknown. */
+  confirm(context: number): Round | undefined {
+    let latest: Round | undefined;
+    for (let round = this.#rounds[0]; round !== undefined && round.context <= context; round = this.#rounds[0]) {
+      latest = this.#rounds.shift();
       for (const job of round.jobs) this.#observing.push(job);
     }
-    return startedMs;
+    return latest;
   }
 
   /** Completes the jobs whose observed changes have committed, in the order of their confirmation. */

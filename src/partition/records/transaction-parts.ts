@@ -181,3 +181,10 @@ export const KEY_WRITE: s.Schema<KeyWrite> = {
     return { namespace, key, object, ...elements, ...staged, ...forgets, ...earlier };
   },
 };
+
+/**
+ * The version in the check of a key that the coordinator has not read, but takes for absent. Any absent key passes that
+ * check. The coordinator does not know the time of the key's partition either, so its write has a TTL instead of an
+ * expiry time.
+ */
+export const ASSUMED_ABSENT: Timestamp = Number.MAX_SAFE_INTEGER;

@@ -122,6 +122,10 @@ export class LeaderContext implements LeadingReplica {
     this.leadership = new Leadership(this, options);
   }
 
+  get baseLatencyMs(): number {
+    return this.#services.load?.baseLatencyMs ?? 0;
+  }
+
   get commandTimeoutMs(): number {
     return this.#commandTimeoutMs();
   }

@@ -67,6 +67,7 @@ export interface NodeServices {
   wakeAt(atMs: number): void;
   /** Monotonic ms at which long work of the group last made progress; -Infinity if none did. */
   lastProgressMs(group: GroupId): number;
+  readonly load?: { readonly baseLatencyMs: number };
   hasFeature(feature: CommandFeature): boolean;
   /** Long work of the group makes progress on this node. */
   noteProgress(group: GroupId): void;

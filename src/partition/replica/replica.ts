@@ -370,8 +370,6 @@ export class Replica {
     // A committed batch frees headroom for the open one.
     if (leaderState !== null && this.commits.handedIndex > handedIndex) this.#host.wake(this);
     leaderState?.answers.releaseReads();
-    // A finished round allows the next one.
-    if (ready.readStates.length > 0 && leaderState?.answers.reads.hasWaiting === true) this.#host.wake(this);
     if (ready.snapshot !== null) this.#host.installSnapshot(this);
   }
 

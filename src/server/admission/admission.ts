@@ -259,13 +259,12 @@ export class Admission implements TickMember {
   #beginPeriod(nowMs: number): void {
     const { cluster, live } = this.#host;
     cluster.load.report(this.#waiting.count > 0);
-    this.limit.setBusyPartitions(cluster.load.busyPartitionCount);
+    const { busyPartitionCount, baseLatencyMs } = cluster.load;
+    this.limit.setMinimum(busyPartitionCount, baseLatencyMs);
+    this.limit.setBaseLatency(baseLatencyMs, live.commandTimeoutMs / PERIOD_TARGETS);
     this.limit.lowerTo(2 * Math.max(this.#period.peakWeight, this.#lastPeriod.peakWeight));
     this.limit.isOverloaded = this.#waiting.olderThan(nowMs - OVERLOADED_TARGETS * this.limit.targetMs).length > 0;
-    if (Math.max(this.#period.peakWeight, this.#totalWeight) >= LIMIT_MIN) {
-      this.#hasLeaders = cluster.isReady;
-      this.limit.setBaseLatency(cluster.load.baseLatencyMs, live.commandTimeoutMs / PERIOD_TARGETS);
-    }
+    if (Math.max(this.#period.peakWeight, this.#totalWeight) >= LIMIT_MIN) this.#hasLeaders = cluster.isReady;
     this.#lastPeriod = this.#period;
     this.#period = new Period(nowMs);
   }

@@ -8,8 +8,8 @@
 
 /** A node always admits this much, so that requests which are slow by nature can still share a commit. */
 export const LIMIT_MIN = 128;
-/** All partitions share the CPUs, so the minimum grows with their number only up to this factor. */
-const BUSY_PARTITIONS_MAX = 4;
+/** Neither partitions nor distance add CPUs, so they raise the minimum only by up to this factor. */
+const MINIMUM_FACTOR_MAX = 4;
 const LIMIT_MAX = 16_384;
 const TARGET_MIN_MS = 20;
 /** While clients queue for long, a quiet client's latency matters more than the last tenth of the throughput. */
@@ -45,10 +45,12 @@ export class FlightLimit {
 
   /**
    * Only requests for the same partition share a commit. With one minimum for all partitions, each split would halve
-   * the batches of a busy cluster, and lower its throughput (bench: compat/bench/growth).
+   * the batches of a busy cluster, and lower its throughput (bench: compat/bench/growth). Between distant nodes, the
+   * same rate needs more requests in flight, and a burst should not wait for the limit to grow.
    */
-  setBusyPartitions(count: number): void {
-    this.#weightMin = LIMIT_MIN * Math.min(BUSY_PARTITIONS_MAX, count);
+  setMinimum(busyPartitionCount: number, baseMs: number): void {
+    const factor = Math.max(busyPartitionCount, baseMs / OVERLOADED_TARGET_MIN_MS);
+    this.#weightMin = LIMIT_MIN * Math.min(MINIMUM_FACTOR_MAX, factor);
   }
 
   /** Distant nodes and slow disks make requests slow without a queue, and fewer requests would not make them faster. */

@@ -17,6 +17,8 @@ const DATA_SHARE_MAX = 0.99;
 const USED_SHARE_MAX = 0.9;
 const REDLOCK_REPORTED_SECONDS = 3_600;
 const SPLITS_SHOWN_MAX = 8;
+/** An election takes three round trips until its winner serves, and must end well before the next one begins. */
+const ELECTION_ROUND_TRIPS = 5;
 
 const RECOVERY_ADVICE =
   'Bring the others back. If they are lost for good, stop all nodes and follow docs/operations/disaster-recovery.md: ' +
@@ -69,6 +71,7 @@ const CHECKS: Readonly<Record<string, readonly [run: Check, source: 'topology' |
   replicas: [replicas, 'each node'],
   versions: [versions, 'each node'],
   clocks: [clocks, 'each node'],
+  network: [network, 'each node'],
   settings: [settings, 'each node'],
   security: [security, 'each node'],
   capacity: [capacity, 'each node'],
@@ -245,6 +248,18 @@ function* clocks({ answers }: Cluster): Remarks {
         'Follow "Clocks differ" in docs/operations/troubleshooting.md.',
       ];
     }
+  }
+}
+
+function* network({ answers }: Cluster): Remarks {
+  for (const [name, { fields, settings }] of answers) {
+    const peers = [...(fields.get('round_trip_ms') ?? '').matchAll(/([\w.-]+)=([\d.]+)/g)];
+    if (peers.length === 0) continue;
+    const text = `round trips from ${name}: ${peers.map(([, peer = '', ms = '']) => `${ms} ms to ${peer}`).join(', ')}`;
+    const neededMs = Math.ceil(ELECTION_ROUND_TRIPS * Math.max(...peers.map(([, , ms]) => Number(ms))));
+    yield Number(settings.get('election-timeout')) < neededMs
+      ? ['warning', text, `These are too long for election-timeout. Set it to at least ${neededMs}ms on all nodes.`]
+      : ['ok', text, ''];
   }
 }
 

@@ -364,6 +364,10 @@ function kahuna(context: ServerContext): InfoFields {
   const scrub = view.scrub.report;
   const history = view.historyReport;
   const { ephemeral } = view;
+  const roundTrips = view.nodes().flatMap(({ id, name }) => {
+    const ms = view.load.roundTripsMs.get(id);
+    return ms === undefined ? [] : `${name}=${ms.toFixed(1)}`;
+  });
   return [
     ['kahuna_version', context.version],
     ['cluster_id', view.clusterId],
@@ -374,6 +378,7 @@ function kahuna(context: ServerContext): InfoFields {
     ['node_hex_id', view.self.hexId],
     ['node_health', view.health.state],
     ['log_sync_ms', view.health.syncMs],
+    ['round_trip_ms', roundTrips.join(',')],
     ['admission_waiting_clients', context.admission.waitingCount],
     ['admission_limit', Math.round(context.admission.limit.weight)],
     ['admission_target_ms', Math.round(context.admission.limit.targetMs)],

@@ -40,10 +40,11 @@ export class IndependentRequests {
 
   /** Notes a request, and returns the name of its queue and where to forward it. Null if it does not qualify. */
   admit({ request, keys, origin, isRetry }: Member): { name: KeyName; anchor: GroupId | undefined } | null {
-    const { node, partitions, clock, commandTimeoutMs } = this.#host;
+    const { node, partitions, clock, commandTimeoutMs, distances } = this.#host;
     const nowMs = clock.monotonicMs();
     const entry = origin?.id.node ?? node;
-    if (origin !== null || this.count > INDEPENDENT_RUNNING_MAX) this.#busyMs.set(entry, nowMs);
+    const runningMax = INDEPENDENT_RUNNING_MAX * Math.max(1, distances.nearestMs);
+    if (origin !== null || this.count > runningMax) this.#busyMs.set(entry, nowMs);
     if (nowMs - (this.#busyMs.get(entry) ?? Number.NEGATIVE_INFINITY) > BUSY_MS) return null;
     if (isRetry || nowMs < this.#pausedUntilMs.batches) return null;
     if (request.deadlineMs - nowMs < TIME_LEFT_TIMEOUTS_MIN * commandTimeoutMs) return null;

@@ -39,13 +39,16 @@ export const CONTENDED_MS = 500;
 export const CONTENDED_KEYS_MAX = 4_096;
 /** Longer keys are not noted, to bound the memory; in bytes. */
 export const CONTENDED_KEY_BYTES_MAX = 1_024;
-/** Requests that may be under way at a node before further ones share a commit even without common keys. */
+/**
+ * Requests that may be under way at a node before further ones share a commit even without common keys. It is
+ * multiplied by the ms of a round trip, because requests that wait for a distant node use no CPU time.
+ */
 export const INDEPENDENT_RUNNING_MAX = 4;
 /** A node then stays busy for this long, in ms. The members of a batch end together, which leaves it idle for a moment. */
 export const BUSY_MS = 250;
 /** A node with more requests than this forms batches that are large enough, and forwards none. */
 export const INDEPENDENT_FORWARDED_MAX = 32;
-/** Time within which their batch must be prepared, in ms. */
+/** Time within which their batch must be prepared, besides its round trips, in ms. */
 export const INDEPENDENT_PREPARE_MS = 250;
 /** Time for which they form no batches after one has failed, or are not forwarded after that was useless, in ms. */
 export const INDEPENDENT_PAUSE_MS = 1_000;

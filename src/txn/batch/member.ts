@@ -11,7 +11,7 @@ import type { Attempt } from '../commit/attempt.ts';
 import { type Evaluated, isReadOnly, keysOfCall } from '../evaluation/evaluate.ts';
 import type { Request, TransactionHost } from '../host.ts';
 import { keysByGroup, KeySet, NO_KEYS, readByFence } from '../keys.ts';
-import { PREPARE_BUDGET_MS } from '../limits.ts';
+import { PREPARE_MARGIN_MS } from '../limits.ts';
 import type { Trace } from '../trace.ts';
 import type { Awaited } from '../waiting.ts';
 import { MEMBER_BYTES_MAX, MEMBER_CONFLICTS_MAX, MEMBER_KEYS_MAX } from './limits.ts';
@@ -65,7 +65,9 @@ export class Member {
   conflicts = 0;
   isRetry = false;
   /** See TransactionView. */
-  prepareBudgetMs = PREPARE_BUDGET_MS;
+  prepareBudgetMs: number;
+  /** An attempt has exceeded that budget. */
+  wasLate = false;
   /** For a blocking request: the partition time of its first evaluation, and View.remembered. */
   first = { ms: 0, remembered: '' };
   /** What its last wait has brought (waiting.ts). */
@@ -79,6 +81,7 @@ export class Member {
     this.keys = new KeySet(keys);
     this.trace = trace;
     this.sinceMs = host.clock.monotonicMs();
+    this.prepareBudgetMs = PREPARE_MARGIN_MS + Math.round(host.distances.nearestMs);
     this.scope = mayShareCommit(request) ? 'shared' : 'alone';
     const calls = callsOf(request);
     // The leaders of 0.4.0 would let readers starve a renewal.
@@ -114,7 +117,8 @@ export class Member {
     // It has expired behind an earlier request of its pipeline.
     if (request.deadlineMs <= this.sinceMs) return;
     const latestMs = this.sinceMs + LOCK_GRACE_TIMEOUTS * commandTimeoutMs;
-    for (const group of keysByGroup(this.keys.names, partitions).keys()) {
+    const needsAll = this.scope === 'all keys' || callsOf(request).some(({ command }) => command.allKeys !== null);
+    for (const group of needsAll ? partitions.groups : keysByGroup(this.keys.names, partitions).keys()) {
       const progressMs = Math.min(latestMs, partitions.lastProgressMs(group));
       request.deadlineMs = Math.max(request.deadlineMs, progressMs + commandTimeoutMs);
     }

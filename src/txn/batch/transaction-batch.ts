@@ -22,13 +22,7 @@ import { FetchedKeys } from '../evaluation/fetched-keys.ts';
 import { TransactionView } from '../evaluation/transaction-view.ts';
 import { Fetcher, type KeyAccess } from '../fetch/fetcher.ts';
 import { KeySet, NO_KEYS } from '../keys.ts';
-import {
-  CONFLICT_PAUSE_MAX_MS,
-  CONFLICT_PAUSE_STEP_MS,
-  LOCK_FREE_READS_MS,
-  PREPARE_BUDGET_MS,
-  READ_ROUNDS_MAX,
-} from '../limits.ts';
+import { CONFLICT_PAUSE_MAX_MS, CONFLICT_PAUSE_STEP_MS, LOCK_FREE_READS_MS, READ_ROUNDS_MAX } from '../limits.ts';
 import { CONFLICT, isUncertain, replyOfError } from '../step-replies.ts';
 import { Trace } from '../trace.ts';
 import { evaluateBatch } from './batch-evaluation.ts';
@@ -125,7 +119,9 @@ export class TransactionBatch {
   #watch(resolve: (outcomes: Outcomes) => void): void {
     const { host, twoPhase } = this.#tools;
     const ms = Math.ceil(FOREIGN_LOCK_TIMEOUTS * host.commandTimeoutMs);
-    this.#timer = host.timers.after(this.#isIndependent ? Math.min(ms, INDEPENDENT_PREPARE_MS) : ms, () => {
+    // Locking takes one round trip, and preparing two.
+    const prepareMs = INDEPENDENT_PREPARE_MS + Math.ceil(3 * host.distances.baseLatencyMs);
+    this.#timer = host.timers.after(this.#isIndependent ? Math.min(ms, prepareMs) : ms, () => {
       const awaited = [...this.#attempt.participants.values()].flatMap(({ requested }) => requested);
       const isCommon = this.#members.every(({ keys }) => awaited.every((name) => keys.has(name)));
       if (isCommon && !this.#isIndependent) this.#watch(resolve);
@@ -200,12 +196,14 @@ export class TransactionBatch {
 
   /** Nothing was applied. */
   #failed(reply: ErrorReply): Outcomes {
-    const { isShared } = this.#attempt.view;
+    const { isShared, source } = this.#attempt.view;
     if (reply === CONFLICT || isWrongPartition(reply)) {
       // Few independent members have a part in the conflict, so the keys of the others must not count as contended.
       return this.#failAll(() => (this.#isIndependent ? 'later' : 'conflict'));
     }
     const isLate = ({ request }: Member): boolean => this.#tools.host.clock.monotonicMs() >= request.deadlineMs;
+    // A repetition must get its recorded reply, even if a new execution would fail.
+    if (source.hasAssumption && !this.#members.some(isLate)) return this.#failAll(() => 'conflict');
     // If the time of a member was up, the others stay together. Otherwise any of them may have caused the error.
     const others = this.#members.some(isLate) ? 'later' : 'alone';
     if (isShared) for (const member of this.#members) member.allowForProgress(this.#tools.host);
@@ -218,10 +216,10 @@ export class TransactionBatch {
     const { clock, commandTimeoutMs } = this.#tools.host;
     member.keys.addAll(this.#access.retryKeys([...view.source.reads(), ...view.writes.keys()]));
     // An attempt that had to fail, or has not queued for its keys, must leave time for a better one.
-    const wasTentative =
-      this.#conflicts === 0 || isConfirmed || (lateMs > 0 && member.prepareBudgetMs === PREPARE_BUDGET_MS);
+    const wasTentative = this.#conflicts === 0 || isConfirmed || (lateMs > 0 && !member.wasLate);
     if (wasTentative) member.request.deadlineMs = Math.max(member.request.deadlineMs, deadlineMs);
     if (lateMs === 0) return;
+    member.wasLate = true;
     // It cannot be late by more than its age, unless a clock is ahead. The next attempt starts from that clock anyway.
     const neededMs = member.prepareBudgetMs + Math.min(lateMs, clock.monotonicMs() - member.sinceMs);
     member.prepareBudgetMs = neededMs + Math.min(neededMs, commandTimeoutMs / 4);

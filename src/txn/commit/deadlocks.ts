@@ -11,7 +11,7 @@
  */
 import type { TimerHandle } from '../../base/platform.ts';
 import { slotOfKey } from '../../base/slots.ts';
-import { waitsSpec } from '../../partition/evaluate/steps/participant.ts';
+import { waitsSpec } from '../../partition/evaluate/steps/participant-reads.ts';
 import { transactionName } from '../../partition/records/key-locks.ts';
 import { LOCK_WAITS, type LockWait } from '../../partition/records/transaction-messages.ts';
 import { stepAlone, type TransactionHost } from '../host.ts';

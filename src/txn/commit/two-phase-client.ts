@@ -7,7 +7,13 @@ import type { TimerHandle } from '../../base/platform.ts';
 import { encode } from '../../base/schema.ts';
 import { allWhenSettled } from '../../base/when-settled.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
-import { checkSpec, lockSpec, readSpec, releaseSpec, renewSpec } from '../../partition/evaluate/steps/participant.ts';
+import {
+  checkSpec,
+  lockSpec,
+  readSpec,
+  releaseSpec,
+  renewSpec,
+} from '../../partition/evaluate/steps/participant-reads.ts';
 import { CHECK_REQUEST, KEY_NAMES, type LockMode } from '../../partition/records/transaction-messages.ts';
 import type { KeyCheck, KeyName, TransactionId } from '../../partition/records/transaction-parts.ts';
 import { fail } from '../../resp/errors.ts';

@@ -11,7 +11,7 @@
  * transaction could miss a key that the next read shows. The same holds for locks: by the latest of the times, a lock
  * could be taken while its lease lasts.
  */
-import { mustExist } from '../../base/assert.ts';
+import { assert, mustExist } from '../../base/assert.ts';
 import { nextTimestamp } from '../../base/hlc.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import type { Random } from '../../base/platform.ts';
@@ -25,6 +25,7 @@ import type { CollectionPart } from '../../partition/records/collection-parts.ts
 import { KeyMap } from '../../partition/records/key-map.ts';
 import type { Fetched } from '../../partition/records/transaction-messages.ts';
 import {
+  ASSUMED_ABSENT,
   changeOf,
   type FetchedObject,
   type KeyCheck,
@@ -95,6 +96,10 @@ export class FetchedKeys implements KnownKeys {
   mayLockGlobally = false;
   /** The greatest timestamp that a leader is known to have applied. */
   settled: Timestamp = 0;
+  /** A key is assumed absent, so the evaluation may be wrong until that has been checked. */
+  hasAssumption = false;
+  /** The fetch of some keys is put off. The time counts as missing until their partitions have reported theirs. */
+  hasPostponed = false;
   /** A collection was fetched without its elements. */
   hasHeads = false;
   /** The current command has an alternative to reading elements here, so a fully fetched collection counts as missing. */
@@ -157,6 +162,7 @@ export class FetchedKeys implements KnownKeys {
       this.#keys.set(namespace, key, state);
       this.#fetched.push(state);
     }
+    assert(state.checkedVersion !== ASSUMED_ABSENT, 'only its check decides about a key that is assumed absent');
     // Elements belong to one version of the key.
     if (changeOf(found) !== changeOf(state.found)) [state.parts, state.fullyLoaded] = [NO_PARTS, null];
     this.settled = Math.max(this.settled, settled);
@@ -166,6 +172,13 @@ export class FetchedKeys implements KnownKeys {
     state.wallAheadMs = wallMs - nowMs;
     state.checkedVersion = found.object === null ? Math.max(found.version, settled) : changeOf(found);
     if (isHead(found.object?.value)) this.hasHeads = true;
+  }
+
+  /** See ASSUMED_ABSENT. Call it before any key is fetched, while the time is still 0. */
+  assumeAbsent(name: KeyName): void {
+    this.add(name, { version: 0, object: null, namedAt: 0 });
+    this.#fetchedKey(name).checkedVersion = ASSUMED_ABSENT;
+    this.hasAssumption = true;
   }
 
   /** A leader sends a lease that is over by its time only if it has stopped the clock of that lock. */
@@ -378,6 +391,7 @@ export class FetchedKeys implements KnownKeys {
   }
 
   get nowMs(): number {
+    if (this.hasPostponed) this.miss([]);
     return this.#nowMs === 0 ? this.miss([this.#clockKey]) : this.#nowMs;
   }
 

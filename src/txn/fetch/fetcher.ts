@@ -5,13 +5,14 @@
  * waiters can form. Later rounds take no locks, because the commit compares versions anyway. If that fails, the next
  * attempt knows all keys, and queues for them in its first round.
  *
- * One optimization keeps the number of rounds small: a round fetches all that reconnaissance.ts predicts.
+ * To save rounds, each fetches all that reconnaissance.ts predicts. The first one leaves out other nodes if the request
+ * only sets their keys, or needs only the record of its KAHUNA.ONCE from them.
  */
 import type { GroupId } from '../../base/ids.ts';
 import { allWhenSettled } from '../../base/when-settled.ts';
 import type { NotResident } from '../../commands/framework/view.ts';
 import { DELETED } from '../../partition/evaluate/overlay/write-set.ts';
-import { partsSpec } from '../../partition/evaluate/steps/participant.ts';
+import { partsSpec } from '../../partition/evaluate/steps/participant-reads.ts';
 import { PARTS_ANSWER } from '../../partition/records/collection-parts.ts';
 import { isPartitionLock } from '../../partition/records/key-locks.ts';
 import type { PartitionWideChange } from '../../partition/records/open-transactions.ts';
@@ -22,7 +23,7 @@ import { TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import type { Attempt } from '../commit/attempt.ts';
 import type { Changes } from '../commit/committer.ts';
 import type { TransactionTools } from '../commit/two-phase-client.ts';
-import { isReadOnly } from '../evaluation/evaluate.ts';
+import { isReadOnly, keysOfCall } from '../evaluation/evaluate.ts';
 import { ElementsNotFetched, Missing, NotFetched, ScopeNeeded } from '../evaluation/needs.ts';
 import { writesOf } from '../evaluation/write-encoding.ts';
 import type { Request } from '../host.ts';
@@ -30,6 +31,7 @@ import { keysByGroup, KeySet } from '../keys.ts';
 import { answerOf, CONFLICT, fetchedOf } from '../step-replies.ts';
 import { Reconnaissance, type Run } from './reconnaissance.ts';
 import type { PredictedPart } from './wanted-parts.ts';
+import { guardSpec } from '../../commands/once/once.ts';
 
 /** Time for which an attempt waits for what it may not need, in command timeouts. */
 const PREDICTED_TIMEOUTS = 0.25;
@@ -59,15 +61,19 @@ export class Fetcher implements KeyAccess {
   readonly #tools: TransactionTools;
   readonly #attempt: Attempt;
   #reconnaissance: Reconnaissance | null = null;
-  /** The keys for the first round; null once it has begun. */
+  /** The keys that the first round has yet to lock; null while and after it does. */
   #firstKeys: readonly KeyName[] | null = null;
   #isOrdered = false;
+  /** The record of a lone KAHUNA.ONCE. */
+  readonly #record: KeyName | undefined;
 
   constructor(tools: TransactionTools, attempt: Attempt, first: Request) {
     this.#tools = tools;
     this.#attempt = attempt;
     const { source, writes } = attempt.view;
     source.mayLockGlobally = true;
+    const [call] = first.transaction?.calls ?? [];
+    if (call?.command === guardSpec && !attempt.view.isShared) [this.#record] = keysOfCall(call);
     if (first.call?.command.allKeys?.kind !== 'changed') return;
     // A flush or a swap by itself reads nothing, so it needs no global lock. It never shares a batch.
     const write = (change: PartitionWideChange): void => {
@@ -84,6 +90,20 @@ export class Fetcher implements KeyAccess {
     this.#firstKeys = keys;
     this.#isOrdered = isOrdered;
     if (keys.length > 0 && (isOrdered || willRead)) await this.#lockOrRead(keys);
+    else if (keys.length > 1) this.#assumeFirstExecution();
+  }
+
+  /** Repetitions are rare, so they may fail an attempt if that saves all other requests a round trip. */
+  #assumeFirstExecution(): void {
+    if (this.#record === undefined || this.#isLocal(this.#record) || !this.#tools.host.hasFeature('assumedRecords'))
+      return;
+    this.#attempt.view.source.assumeAbsent(this.#record);
+    this.#attempt.isOfOneSnapshot = false;
+  }
+
+  #isLocal({ key }: KeyName): boolean {
+    const { node, partitions } = this.#tools.host;
+    return partitions.leaderOf(partitions.groupOf(key)) === node;
   }
 
   renewLocks(): null {
@@ -128,20 +148,22 @@ export class Fetcher implements KeyAccess {
 
   /** Local fences are locked ahead of the first round, which a request can then skip if it only sets its other keys. */
   async #lockFirst(known: readonly KeyName[], need: Missing): Promise<void> {
-    const { node, partitions } = this.#tools.host;
-    const isLocalFence = (name: KeyName): boolean =>
-      this.#attempt.readOnlyKeys.has(name) && partitions.leaderOf(partitions.groupOf(name.key)) === node;
-    const [local, rest] = [known.filter(isLocalFence), known.filter((name) => !isLocalFence(name))];
+    const { readOnlyKeys, view } = this.#attempt;
+    const isLocalFence = (name: KeyName): boolean => readOnlyKeys.has(name) && this.#isLocal(name);
+    const missing = new KeySet([...known, ...need.names]).names.filter((name) => !view.source.has(name));
+    const local = missing.filter(isLocalFence);
     if (!(need instanceof NotFetched) || local.length === 0 || !need.names.every(isLocalFence))
-      return this.#lockOrRead(new KeySet([...known, ...need.names]).names);
+      return this.#lockOrRead(missing);
     await this.#lockOrRead(local);
-    this.#firstKeys = rest;
+    this.#firstKeys = missing.filter((name) => !isLocalFence(name));
+    view.source.hasPostponed = this.#firstKeys.length > 0;
   }
 
   async #lockOrRead(names: readonly KeyName[]): Promise<void> {
     const { twoPhase } = this.#tools;
     const waits = this.#isOrdered && this.#firstKeys !== null;
     this.#firstKeys = null;
+    this.#attempt.view.source.hasPostponed = false;
     if (!this.#attempt.isConfirmed) return twoPhase.mustLock(this.#attempt, names, waits);
     await twoPhase.read(this.#attempt, names);
     this.#attempt.trace?.lap('read');

@@ -117,7 +117,7 @@ const figureEight = (profile: Profile): Profile => ({
     electionTicks: 3,
     heartbeatTicks: 1,
     appendBytesMax: 1,
-    inflightMessagesMax: 1,
+    inflightBytesMax: 1,
     uncommittedBytesMax: 1e9,
   },
   lossChance: 0.1,

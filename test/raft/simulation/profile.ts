@@ -84,9 +84,7 @@ export function drawProfile(seed: number): Profile {
     raft: {
       electionTicks,
       heartbeatTicks: electionTicks > 3 ? random.pick([1, 2]) : 1,
-      appendBytesMax: random.pick([1, 60, 4096]),
-      inflightMessagesMax: random.pick([1, 2, 8, 64]),
-      inflightBytesMax: random.pick([1, 200, 65_536]),
+      ...drawWindow(random),
       uncommittedBytesMax: random.pick([200, 65_536]),
       ...(isLeased ? { voteDelayTicks: electionTicks } : {}),
       ...drawNotices(seed, electionTicks),
@@ -141,4 +139,12 @@ export function wiping(profile: Profile): Profile {
     faults: [...profile.faults.filter((fault) => fault !== 'membership'), 'wipe', 'wipe', 'wipe'],
     isNew: profile.seed % 2 === 0,
   };
+}
+
+/** The window holds up to about 64 full appends, all of which are sent again after a loss. A node's own holds 16. */
+function drawWindow(random): { appendBytesMax: number; inflightBytesMax: number } {
+  const appendBytesMax = random.pick([1, 60, 4096]);
+  const entryBytes = 20;
+  const bytes = random.pick([1, 2, 8, 64]) * Math.max(entryBytes, appendBytesMax);
+  return { appendBytesMax, inflightBytesMax: Math.min(bytes, random.pick([1, 200, 65_536])) };
 }

@@ -32,13 +32,15 @@ const BUSY_REQUESTS_MIN = 32;
 
 export class LoadProbes implements Load {
   busyPartitionCount = 1;
+  readonly roundTripsMs = new Map<NodeId, number>();
   readonly #routes: ReadonlyMap<GroupId, Route>;
   readonly #messenger: Messenger;
   readonly #syncs: Pick<SyncTimer, 'last'>;
   readonly #pace: BackgroundPace;
   readonly #calls: PeerCalls<WithId>;
   readonly #syncTimes: SyncTime[] = [];
-  readonly #roundTripsMs = new Map<NodeId, number[]>();
+  readonly #samplesMs = new Map<NodeId, number[]>();
+  #syncMs = 0;
   #probedMs = Number.NEGATIVE_INFINITY;
 
   constructor(
@@ -55,36 +57,56 @@ export class LoadProbes implements Load {
     messenger.on(LOAD_PROBE, (from, { id, isBusy }) => {
       if (isBusy) pace.noteBusy();
       messenger.send(from, LOAD_ECHO, { id });
+      // A leader needs current measurements even if all clients are at other nodes.
+      this.#measure(false);
     });
-    messenger.onLinkDown((node) => this.#roundTripsMs.delete(node));
+    messenger.onLinkUp((node) => this.#probe(node, false));
+    messenger.onLinkDown((node) => {
+      this.#samplesMs.delete(node);
+      this.roundTripsMs.delete(node);
+    });
+  }
+
+  get nearestMs(): number {
+    return this.roundTripsMs.size === 0 ? 0 : Math.min(...this.roundTripsMs.values());
   }
 
   /** Any node may lead, so the farthest one counts. */
   get baseLatencyMs(): number {
-    // Lower bounds include no queue, so a few of them prove that the disk has become slower.
-    const syncMs = Math.max(
-      minimumOf(this.#syncTimes.map(({ atMostMs }) => atMostMs)),
-      minimumOf(this.#syncTimes.slice(-SAMPLES_MIN).map(({ atLeastMs }) => atLeastMs)),
-    );
-    return syncMs + Math.max(0, ...[...this.#roundTripsMs.values()].map(minimumOf));
+    return this.#syncMs + Math.max(0, ...this.roundTripsMs.values());
   }
 
   report(isBusy: boolean): void {
-    const { clock } = this.#messenger.platform;
-    const sentMs = clock.monotonicMs();
     this.busyPartitionCount = takeBusyPartitionCount(this.#routes.values());
     if (isBusy) this.#pace.noteBusy();
-    else if (sentMs - this.#probedMs < PROBE_MS) return;
-    this.#probedMs = sentMs;
+    this.#measure(isBusy);
+  }
+
+  #measure(isBusy: boolean): void {
+    const nowMs = this.#messenger.platform.clock.monotonicMs();
+    if (!isBusy && nowMs - this.#probedMs < PROBE_MS) return;
+    this.#probedMs = nowMs;
     addSample(this.#syncTimes, this.#syncs.last);
-    const probe = { id: this.#calls.nextId(), isBusy };
-    for (const node of this.#messenger.connected) {
-      const samples = this.#roundTripsMs.get(node) ?? [];
-      this.#roundTripsMs.set(node, samples);
-      void this.#calls.call(node, LOAD_PROBE, probe, PROBE_MS).then((echo) => {
-        if (echo !== null) addSample(samples, clock.monotonicMs() - sentMs);
-      });
-    }
+    // Lower bounds include no queue, so a few of them prove that the disk has become slower.
+    this.#syncMs = Math.max(
+      minimumOf(this.#syncTimes.map(({ atMostMs }) => atMostMs)),
+      minimumOf(this.#syncTimes.slice(-SAMPLES_MIN).map(({ atLeastMs }) => atLeastMs)),
+    );
+    for (const node of this.#messenger.connected) this.#probe(node, isBusy);
+  }
+
+  /** A new link is probed until it has enough samples, so that the first clients are not taken for an overload. */
+  #probe(node: NodeId, isBusy: boolean): void {
+    const { clock } = this.#messenger.platform;
+    const sentMs = clock.monotonicMs();
+    const samples = this.#samplesMs.get(node) ?? [];
+    this.#samplesMs.set(node, samples);
+    void this.#calls.call(node, LOAD_PROBE, { id: this.#calls.nextId(), isBusy }, PROBE_MS).then((echo) => {
+      if (echo === null || this.#samplesMs.get(node) !== samples) return;
+      addSample(samples, clock.monotonicMs() - sentMs);
+      if (samples.length < SAMPLES_MIN) this.#probe(node, false);
+      else this.roundTripsMs.set(node, minimumOf(samples));
+    });
   }
 }
 

@@ -27,6 +27,7 @@ interface TransactionsOptions
     Routing {
   readonly budget: { readonly heldBytesMax: number };
   readonly order?: TransactionHost['order'];
+  readonly distances: TransactionHost['distances'];
   readonly keepsHistory: () => boolean;
   readonly topology: LiveTopology;
   readonly version: { has(feature: Feature): boolean };
@@ -94,6 +95,7 @@ function createHost(options: TransactionsOptions, leaders: Leaders, blocked: Blo
       return options.keepsHistory();
     },
     order: options.order,
+    distances: options.distances,
     hasFeature: (feature) => options.version.has(feature),
     partitions: partitionsOf(options),
     leaders,

@@ -266,7 +266,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
       lockMark: object.lockMark ?? NO_MARK,
       version,
       memoryBytes: residentBytes(name.key, value, expiresAtMs),
-      accessedAtSeconds: Math.floor(this.nowMs / 1_000),
+      accessedAtSeconds: Math.floor(this.nowOf(name.namespace, name.key) / 1_000),
       accessCount: 0,
     };
   }

@@ -10,7 +10,9 @@ export function showHealth(health) {
   last = { health, at: new Date() };
   const { node, level, headline, findings } = health;
   const ofLevel = (wanted) => findings.filter((finding) => finding.level === wanted);
-  const passed = ofLevel('ok').filter(({ check }) => !ofLevel('skipped').some((other) => other.check === check));
+  const passed = grouped(findings, ({ check }) => check)
+    .filter((same) => same.every((finding) => finding.level === 'ok'))
+    .map(([first]) => first);
   byId('node').textContent = node;
   show({ level, headline, isAnswered: true }, [
     listOf([...ofLevel('fault'), ...ofLevel('warning')]),
