@@ -181,6 +181,18 @@ export const CLUSTER_SETTINGS = {
     default: '',
     doc: 'Rack or data center of this node. The replicas of a partition are spread over as many zones as possible.',
   }),
+  'leader-zones': ownShared('cluster', {
+    kind: text({
+      description: 'zones, separated by commas',
+      pattern: /^([\w.-]{1,64}(,[\w.-]{1,64})*)?$/,
+      reason: 'argument must be names of zones, separated by commas',
+      max: 1_024,
+    }),
+    default: '',
+    doc:
+      'Zones in order of preference. Leaders and the Sentinel master move to the first one that has a healthy ' +
+      'replica. If empty, leaders are spread over all nodes.',
+  }),
   'balance-interval': ownShared('cluster', {
     kind: duration({ min: 0, max: DAY }),
     default: 10 * SECOND,

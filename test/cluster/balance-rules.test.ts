@@ -5,11 +5,12 @@ import { holdersOf, partitionsOf, wantedOf } from '../../src/cluster/metadata/pl
 import { nextImprovement, nextRepair, type Situation, withStep } from '../../src/cluster/rebalancing/balance-rules.ts';
 import { firstMembers } from '../../src/cluster/topology.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
+import { zoneRanks } from '../../src/cluster/leader-zones.ts';
 
 const SEEDS = Array.from({ length: 100 }, (_, i) => i + 1);
 const member = (i: number) => ({ name: `n${i}`, host: `n${i}`, port: 7101 });
 
-function drawn(seed: number, { zones = [''], bytesMax = 2 ** 31 } = {}): Situation {
+function drawn(seed: number, { zones = [''], leaderZones = '', bytesMax = 2 ** 31 } = {}): Situation {
   const random = new SeededRandom(seed);
   let list = firstMembers({ members: [1, 2, 3].map(member), partitions: 1 + random.below(30), replicationFactor: 3 });
   for (let left = 1 + random.below(6); left > 0; left--) list = withNode(list, member(list.nextId));
@@ -21,7 +22,8 @@ function drawn(seed: number, { zones = [''], bytesMax = 2 ** 31 } = {}): Situati
     requestSlot: 0,
   });
   const loads = new Map(partitionsOf(list).map((id) => [id, load()]));
-  return { list, loads, isUp: () => true, isLost: () => false, isResting: () => false, isLongBusy: () => true };
+  const rankOf = zoneRanks(leaderZones, list.nodes);
+  return { list, loads, rankOf, isUp: () => true, isLost: () => false, isResting: () => false, isLongBusy: () => true };
 }
 
 /** Takes steps until there is none; fails if a placement comes again. */
@@ -100,5 +102,19 @@ describe('the rules of the balancer', () => {
     });
     assert.ok(!rested(without(1), nextRepair).list.replicas.flat().includes(1));
     assert.equal(nextRepair(without(1, 2)), null);
+  });
+});
+
+describe('with leader-zones, the balancer', () => {
+  it('comes to rest with a replica of each partition in the best zone, and with as many zones as without', () => {
+    for (const seed of SEEDS) {
+      const { list, rankOf } = rested(drawn(seed, { zones: [...'abcde'], leaderZones: 'd,b' }));
+      const all = list.nodes.map(({ id }) => id);
+      const zoneCount = (ids) => new Set(list.nodes.filter(({ id }) => ids.includes(id)).map(({ zone }) => zone)).size;
+      for (const ids of list.replicas) {
+        assert.equal(Math.min(...ids.map(rankOf)), Math.min(...all.map(rankOf)), `seed ${seed}`);
+        assert.equal(zoneCount(ids), Math.min(3, zoneCount(all)), `seed ${seed}`);
+      }
+    }
   });
 });

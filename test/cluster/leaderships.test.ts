@@ -10,6 +10,7 @@ describe('leaderships', () => {
     let nowMs = 0;
     const handedTo: number[] = [];
     const replica = {
+      group: 1,
       isServing: true,
       commitIndex: 5,
       core: {
@@ -32,7 +33,8 @@ describe('leaderships', () => {
       flow: { isBehind: () => false },
       health: { isSick: () => false },
       platform: { clock: { monotonicMs: () => nowMs } },
-      topology: { partitions: [{ id: 1, replicas: [1, 2, 3] }], list: {} },
+      topology: { partitions: [{ id: 1, replicas: [1, 2, 3] }], list: { nodes: [] } },
+      leaderZones: () => '',
       discovery: { appointment: { epoch: 0, node: 0 } },
       replicas: new Map([[1, replica]]),
     } as unknown as LeadershipsHost);

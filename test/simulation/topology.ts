@@ -80,6 +80,7 @@ export function balancerSettings({ profile, isHealed }: World, machine: SimMachi
     'split-size': random.pick([0, 0, 4_000]),
     'split-load': random.pick([0, 20]),
     'merge-size': profile.faults.includes('merge') ? 100_000 : 0,
+    'leader-zones': random.pick(['', 'east', 'north,west']),
     zone: random.fork(machine.name).pick(['', 'east', 'west', 'north']),
   };
 }

@@ -1,18 +1,19 @@
 /**
  * Moves leaderships to the nodes that the topology prefers, to distribute the load, to the coordinator of their
  * transactions (colocation.ts) or to the master of Sentinel clients, and away from a node that shuts down.
+ * These preferences choose only among the nodes of the first healthy zone in `leader-zones`.
  *
  * One rule overrides all preferences: a node that is sick (node-health.ts) or below its disk reserve is *unfit*. It
  * gives its leaderships away if a majority is fit, and gets none until it is fit again. A node whose store is behind
  * (flow-control.ts) gets none either, but keeps those in which it serves.
  */
-import type { GroupId, NodeId, Term } from '../../base/ids.ts';
+import { type GroupId, METADATA_GROUP, type NodeId, type Term } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import { sleep } from '../../base/pause.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import * as s from '../../base/schema.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
-import type { FollowerProgress } from '../../raft/progress.ts';
+import { type FollowerProgress, hasCaughtUp } from '../../raft/progress.ts';
 import type { Discovery } from '../api.ts';
 import { defineMessage } from '../message-table.ts';
 import type { Messenger } from '../messenger.ts';
@@ -22,6 +23,8 @@ import type { DiskReports } from './health/disk-reports.ts';
 import type { FlowControl } from './health/flow-control.ts';
 import type { NodeHealth } from './health/node-health.ts';
 import type { Members } from './members.ts';
+import { firstByRank, type ZoneRank, zoneRanks } from '../leader-zones.ts';
+import { activeNodes } from '../metadata/placement.ts';
 
 /** The sender shuts down, and takes no leadership any more. */
 const SHUTTING_DOWN = defineMessage({ name: 'shuttingDown', kind: 60, since: 3, schema: s.constant(null) });
@@ -39,8 +42,6 @@ const PREFERRED_AGAIN_MS = 30_000;
 const UNFIT_AGAIN_MS = 5_000;
 /** The same after the first attempt for a pinned partition, whose operator may be waiting for the reply. */
 const PINNED_AGAIN_MS = 2_000;
-/** Entries by which the next leader may lag. */
-const LAG_MAX = 100;
 /** Time between two attempts of a node that shuts down, in ms. */
 const HAND_OVER_AGAIN_MS = 20;
 
@@ -48,6 +49,7 @@ export interface LeadershipsHost {
   readonly node: NodeId;
   readonly platform: { readonly clock: Clock; readonly timers: Timers };
   readonly topology: Pick<LiveTopology, 'partitions' | 'list'>;
+  readonly leaderZones: () => string;
   readonly messenger: Messenger;
   readonly members: Pick<Members, 'tell'>;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
@@ -63,6 +65,7 @@ export class Leaderships {
   readonly #host: LeadershipsHost;
   readonly #upSinceMs = new Map<NodeId, number>();
   #lastMoveMs = 0;
+  #rankOf: ZoneRank = () => 0;
   /** When leadership may be handed to the preferred node again, by group. */
   readonly #nextAttemptMs = new Map<GroupId, number>();
   /** When this node last tried to give a group away because it is unfit. */
@@ -101,11 +104,11 @@ export class Leaderships {
     const better = this.#successorsOf(replica).filter(
       ({ id }) => (isStalled || this.isFit(id)) && !health.sharesSickness(id),
     );
-    const [target] = better;
+    const target = better.find((follower) => !replica.isServing || hasCaughtUp(follower, replica.commitIndex));
     if (target === undefined || 2 * better.length <= core.confState.voters.length || core.isTransferring) return;
     if (replica.isServing) {
       const triedMs = this.#movedAwayMs.get(group) ?? Number.NEGATIVE_INFINITY;
-      if (this.#nowMs() - triedMs < UNFIT_AGAIN_MS || replica.commitIndex - target.match > LAG_MAX) return;
+      if (this.#nowMs() - triedMs < UNFIT_AGAIN_MS) return;
       this.#movedAwayMs.set(group, this.#nowMs());
       const whom = health.state === 'ok' ? 'a node with more free disk space' : 'a healthy node';
       log.info(`hands leadership to ${whom}`, { group, to: target.id });
@@ -143,7 +146,9 @@ export class Leaderships {
   }
 
   readonly #bestFirst = (a: FollowerProgress, b: FollowerProgress): number =>
-    Number(this.#canServeAtOnce(b.id)) - Number(this.#canServeAtOnce(a.id)) || b.match - a.match;
+    Number(this.#canServeAtOnce(b.id)) - Number(this.#canServeAtOnce(a.id)) ||
+    this.#rankOf(a.id) - this.#rankOf(b.id) ||
+    b.match - a.match;
 
   /** The preferred leaders may have changed: checks at once, even for groups where an attempt has failed. */
   preferenceChanged(): void {
@@ -156,29 +161,52 @@ export class Leaderships {
     const now = this.#nowMs();
     if (now - this.#lastMoveMs < MOVE_GAP_MS) return;
     this.#lastMoveMs = now;
-    for (const partition of this.#host.topology.partitions) {
-      const [preferred, whom] = this.#preferredFor(partition);
-      const replica = this.#host.replicas.get(partition.id);
-      if (replica?.isServing !== true || preferred === this.#host.node || !this.#canServeAtOnce(preferred)) continue;
+    const { node, leaderZones, topology, replicas } = this.#host;
+    this.#rankOf = zoneRanks(leaderZones(), topology.list.nodes);
+    const partitions = new Map(topology.partitions.map((partition) => [partition.id, partition]));
+    for (const [group, replica] of replicas) {
+      if (!replica.isServing || now < (this.#nextAttemptMs.get(group) ?? now)) continue;
       // Long requests that make progress would have to begin again.
       if ((replica.leadership.leaderState?.host.graceUntilMs ?? 0) > now) continue;
-      const upSince = this.#upSinceMs.get(preferred);
-      if (upSince === undefined || now - upSince < PREFERRED_AFTER_MS) continue;
-      if (now < (this.#nextAttemptMs.get(partition.id) ?? now)) continue;
-      const follower = this.#successorsOf(replica).find(({ id }) => id === preferred);
-      if (follower !== undefined && replica.commitIndex - follower.match <= LAG_MAX) {
-        const isAwaited = this.#isPinned(partition) && !this.#nextAttemptMs.has(partition.id);
-        this.#nextAttemptMs.set(partition.id, now + (isAwaited ? PINNED_AGAIN_MS : PREFERRED_AGAIN_MS));
-        // With an older list, the next leader would hand the partition back.
-        this.#host.members.tell(preferred);
-        this.#host.log.info(`hands leadership to ${whom}`, { group: partition.id, to: preferred });
-        replica.leadership.transfer(preferred);
-      }
+      const [to, whom] = this.#nextLeaderOf(replica, partitions.get(group));
+      if (to === node) continue;
+      const isAwaited = this.#isPinned(group) && !this.#nextAttemptMs.has(group);
+      this.#nextAttemptMs.set(group, now + (isAwaited ? PINNED_AGAIN_MS : PREFERRED_AGAIN_MS));
+      // With an older list, the next leader would hand the partition back.
+      this.#host.members.tell(to);
+      this.#host.log.info(`hands leadership to ${whom}`, { group, to });
+      replica.leadership.transfer(to);
     }
   }
 
-  #isPinned({ id }: TopologyPartition): boolean {
-    return this.#host.topology.list.pinned?.includes(id) === true;
+  /** The groups of the metadata and of the ephemeral keys are not partitions, and follow only the zones. */
+  #nextLeaderOf(replica: Replica, partition: TopologyPartition | undefined): readonly [node: NodeId, whom: string] {
+    const { node, topology } = this.#host;
+    const { group } = replica;
+    const { merging } = topology.list;
+    const [preferred, whom] = partition === undefined ? [node, ''] : this.#preferredFor(partition);
+    const canLead = (id: NodeId): boolean => id === node || this.#canTakeOver(replica, id);
+    // An operator or a merge has chosen the node.
+    if (this.#isPinned(group) || merging?.left === group || merging?.right === group)
+      return [canLead(preferred) ? preferred : node, whom];
+    // The ephemeral keys are on the nodes of the first partition.
+    const wanted =
+      group === METADATA_GROUP ? activeNodes(topology.list) : ((partition ?? topology.partitions[0])?.replicas ?? []);
+    const first = firstByRank([preferred, ...wanted], this.#rankOf);
+    const best = canLead(first) ? first : firstByRank([node, ...wanted.filter(canLead)], this.#rankOf);
+    return [best, best === preferred ? whom : 'a node in a preferred zone'];
+  }
+
+  #canTakeOver(replica: Replica, node: NodeId): boolean {
+    const upMs = this.#nowMs() - (this.#upSinceMs.get(node) ?? Number.POSITIVE_INFINITY);
+    if (upMs < PREFERRED_AFTER_MS || !this.#canServeAtOnce(node)) return false;
+    return this.#successorsOf(replica).some(
+      (follower) => follower.id === node && hasCaughtUp(follower, replica.commitIndex),
+    );
+  }
+
+  #isPinned(group: GroupId): boolean {
+    return this.#host.topology.list.pinned?.includes(group) === true;
   }
 
   #preferredFor(partition: TopologyPartition): readonly [node: NodeId, whom: string] {
@@ -186,7 +214,7 @@ export class Leaderships {
     const coordinator = colocation.leaderFor(partition);
     if (coordinator !== null) return [coordinator, 'the coordinator of its transactions'];
     // With several partitions, the master forwards most requests in any case, and an even load matters more.
-    const isFree = topology.partitions.length === 1 && !this.#isPinned(partition);
+    const isFree = topology.partitions.length === 1 && !this.#isPinned(partition.id);
     const master = discovery.appointment.node;
     if (isFree && partition.replicas.includes(master)) return [master, 'the Sentinel master'];
     return [partition.replicas[0] ?? 0, 'the preferred leader'];

@@ -85,6 +85,7 @@ export function createNodeComponents(options: ClusterNodeOptions, runDue: () => 
     clusterCreated: (wallMs) => {
       options.data.beginHistory(wallMs);
       void rebalancing.splitDefaults.clusterCreated();
+      rebalancing.balancer.clusterCreated();
     },
   });
 

@@ -85,8 +85,10 @@ export function createStatusComponents(options: ClusterNodeOptions, inputs: Stat
     leaderOf: (group) => routes.route(group).leader,
   });
   const discovery = new NodeDiscovery(messenger, node, (other) => transport.silenceMs(other));
-  const preferences = { topology, colocation, discovery, flow, members: inputs.members };
+  const leaderZones = (): string => (inputs.version.has('leaderZones') ? settings.values['leader-zones'] : '');
+  const preferences = { leaderZones, topology, colocation, discovery, flow, members: inputs.members };
   const leaderships = new Leaderships({ node, platform, log, messenger, replicas, disks, health, ...preferences });
+  settings.onChange('leader-zones', () => leaderships.preferenceChanged());
   const peers = new Peers({ messenger, node, bootEpoch });
   const longSteps = new LongStepWarnings({
     messenger,

@@ -18,9 +18,12 @@ import {
   partitionsOf,
   wantedOf,
   withMove,
+  withReplicas,
 } from '../metadata/placement.ts';
 import type { MemberList } from '../topology.ts';
 import type { Load } from './load-metrics.ts';
+import { firstByRank, type ZoneRank } from '../leader-zones.ts';
+import { mustExist } from '../../base/assert.ts';
 
 const MB = 1024 * 1024;
 /**
@@ -41,6 +44,7 @@ const BUSY_PARTITIONS_PER_NODE = 4;
 export interface Situation {
   readonly list: MemberList;
   readonly isUp: IsUp;
+  readonly rankOf: ZoneRank;
   /** The node has been down for longer than the grace period. */
   readonly isLost: (node: NodeId) => boolean;
   readonly loads: ReadonlyMap<GroupId, Load>;
@@ -104,24 +108,36 @@ export function actionOf(list: MemberList, step: BalanceStep): string {
   return `MOVE ${step.partition} FROM ${nameOf(list, step.from)} TO ${nameOf(list, step.to)}`;
 }
 
-function spreadZones(situation: Situation): BalanceStep | null {
-  const { list } = situation;
+/** The list after all steps of `spreadZones`. */
+export function withSpreadZones(situation: Situation): MemberList {
+  let { list } = situation;
   for (const partition of movable(situation)) {
+    const next = (): BalanceStep | null => spreadZones({ ...situation, list }, [partition]);
+    for (let step = next(); step?.kind === 'move'; step = next()) {
+      const wanted = wantedOf(list, partition);
+      list = { ...list, replicas: list.replicas.with(partition - 1, wanted.with(wanted.indexOf(step.from), step.to)) };
+    }
+  }
+  return withReplicas(situation.list, list.replicas);
+}
+
+/** The step that spreads a partition over more zones, or brings it into a preferred one; null if there is none. */
+function spreadZones(situation: Situation, partitions = movable(situation)): BalanceStep | null {
+  const { list, rankOf } = situation;
+  const bestRank = Math.min(...activeNodes(list).map(rankOf));
+  for (const partition of partitions) {
     const wanted = wantedOf(list, partition);
-    // The preferred leader comes last.
-    for (const from of wanted.filter((id) => neighboursOf(list, id, wanted) > 0).reverse()) {
-      const isBetter = (to: NodeId): boolean => crowding(list, { partition, from, to }) < 0;
-      const to = freeNodes(situation, partition).some(isBetter)
-        ? bestPlacement(situation, { partition, from })
-        : undefined;
-      if (to !== undefined)
-        return {
-          kind: 'move',
-          partition,
-          from,
-          to,
-          reason: `${nameOf(list, from)} shares its zone with another replica`,
-        };
+    const lacksBestZone = wanted.every((id) => rankOf(id) > bestRank);
+    // The replica that leads comes last.
+    for (const from of wanted.toSorted((a, b) => rankOf(a) - rankOf(b)).reverse()) {
+      const isCrowded = neighboursOf(list, from, wanted) > 0;
+      const isBetter = (to: NodeId): boolean => zoneCost(situation, { partition, from, to }) < 0;
+      if (!(isCrowded || lacksBestZone) || !freeNodes(situation, partition).some(isBetter)) continue;
+      const to = mustExist(bestPlacement(situation, { partition, from }), 'a better node is free');
+      const reason = isCrowded
+        ? `${nameOf(list, from)} shares its zone with another replica`
+        : `leader-zones prefers the zone of ${nameOf(list, to)}`;
+      return { kind: 'move', partition, from, to, reason };
     }
   }
   return null;
@@ -149,7 +165,9 @@ function mayShed(situation: Situation, partition: GroupId): boolean {
   const burden = requestsOf(situation);
   const [leader = 0] = burden.measure.bearersOf(partition);
   const gapMin = (GAP_WEIGHTS * burden.measure.amountOf(partition)) / 2;
-  return activeNodes(situation.list).some((node) => burden.amountAt(leader) - burden.amountAt(node) > gapMin);
+  const { list, rankOf } = situation;
+  const peers = activeNodes(list).filter((node) => rankOf(node) <= rankOf(leader));
+  return peers.some((node) => burden.amountAt(leader) - burden.amountAt(node) > gapMin);
 }
 
 function mergeTwo({ list, coldPair, isUp }: Situation): BalanceStep | null {
@@ -163,7 +181,7 @@ function spreadData(situation: Situation): BalanceStep | null {
   const burden = dataOf(situation);
   const move = bestMove(situation, burden, {
     targetsOf: (partition) => freeNodes(situation, partition),
-    isAllowed: (one) => crowding(list, one) <= 0,
+    isAllowed: (one) => zoneCost(situation, one) <= 0,
   });
   if (move === null) return null;
   const told = (node: NodeId): string =>
@@ -172,11 +190,11 @@ function spreadData(situation: Situation): BalanceStep | null {
 }
 
 function spreadLeaders(situation: Situation): BalanceStep | null {
-  const { list, isUp } = situation;
+  const { list, isUp, rankOf } = situation;
   const burden = requestsOf(situation);
   const move = bestMove(situation, burden, {
     targetsOf: (partition) => wantedOf(list, partition),
-    isAllowed: ({ to }) => isUp(to),
+    isAllowed: ({ from, to }) => isUp(to) && rankOf(to) === rankOf(from),
   });
   if (move === null) return null;
   const told = (node: NodeId): string =>
@@ -235,11 +253,11 @@ function dataOf({ list, loads }: Situation): Burden {
   });
 }
 
-function requestsOf({ list, loads }: Situation): Burden {
+function requestsOf({ list, loads, rankOf }: Situation): Burden {
   return new Burden(list, {
     least: LEADER_REQUESTS,
     amountOf: (partition) => loads.get(partition)?.requestsPerSecond ?? 0,
-    bearersOf: (partition) => wantedOf(list, partition).slice(0, 1),
+    bearersOf: (partition) => [firstByRank(wantedOf(list, partition), rankOf)],
   });
 }
 
@@ -269,14 +287,19 @@ function bestPlacement(situation: Situation, leaving: Omit<Move, 'to'>): NodeId 
   const free = freeNodes(situation, leaving.partition);
   if (free.length < 2) return free[0];
   const data = dataOf(situation);
-  const crowdingAt = (to: NodeId): number => crowding(situation.list, { ...leaving, to });
-  return free.toSorted((a, b) => crowdingAt(a) - crowdingAt(b) || data.weightAt(a) - data.weightAt(b))[0];
+  const costAt = (to: NodeId): number => zoneCost(situation, { ...leaving, to });
+  return free.toSorted((a, b) => costAt(a) - costAt(b) || data.weightAt(a) - data.weightAt(b))[0];
 }
 
-/** The number of same-zone replica pairs that the move adds. */
-function crowding(list: MemberList, { partition, from, to }: Move): number {
+/**
+ * The number of same-zone replica pairs that the move adds. A better or worse zone for the leader counts as half a pair,
+ * because surviving the loss of a zone matters more.
+ */
+function zoneCost({ list, rankOf }: Situation, { partition, from, to }: Move): number {
   const others = wantedOf(list, partition).filter((id) => id !== from);
-  return neighboursOf(list, to, others) - neighboursOf(list, from, others);
+  const rankWith = (node: NodeId): number => Math.min(rankOf(node), ...others.map(rankOf));
+  const pairs = neighboursOf(list, to, others) - neighboursOf(list, from, others);
+  return pairs + Math.sign(rankWith(to) - rankWith(from)) / 2;
 }
 
 function freeNodes({ list, isUp }: Situation, partition: GroupId): readonly NodeId[] {

@@ -11,12 +11,21 @@ import { withZone } from '../metadata/member-list.ts';
 import { activeNodes, isMoving, type IsUp, nameOf } from '../metadata/placement.ts';
 import type { BalancePlan } from '../rebalancing-api.ts';
 import type { LiveTopology, MemberList } from '../topology.ts';
-import { actionOf, type BalanceStep, nextImprovement, nextRepair, type Situation, withStep } from './balance-rules.ts';
+import {
+  actionOf,
+  type BalanceStep,
+  nextImprovement,
+  nextRepair,
+  type Situation,
+  withSpreadZones,
+  withStep,
+} from './balance-rules.ts';
 import { ColdPairs } from './cold-pairs.ts';
 import { SingleBackgroundTask } from '../single-background-task.ts';
 import type { Load, LoadMetrics } from './load-metrics.ts';
 import type { PostponedSplits } from './postponed-splits.ts';
 import type { Splits } from './splits.ts';
+import { zoneRanks } from '../leader-zones.ts';
 
 /** Steps that a plan shows, and repairs that one round begins. */
 const STEPS_MAX = 16;
@@ -51,6 +60,8 @@ export class Balancer {
   /** By partition, the consecutive rounds in which its leader has proposed a split because of its requests. */
   #busyRounds: ReadonlyMap<GroupId, number> = new Map();
   #roundMs: number;
+  /** This process has created the cluster, and has not stored its first zone yet. */
+  #isBootstrapping = false;
   readonly #coldPairs: ColdPairs;
   readonly #task = new SingleBackgroundTask();
 
@@ -66,8 +77,9 @@ export class Balancer {
     const nowMs = clock.monotonicMs();
     const away = topology.others.filter((node) => !isUp(node));
     this.#awaySinceMs = new Map(away.map((node) => [node, this.#awaySinceMs.get(node) ?? nowMs]));
+    if (topology.self.zone === settings.values.zone) this.#isBootstrapping = false;
     if (topology.self.zone !== settings.values.zone && routes.mayStoreList) {
-      this.#task.run(() => members.change((list) => withZone(list, topology.self.id, settings.values.zone)));
+      this.#task.run(() => members.change((list) => this.#withOwnZone(list)));
     } else if (topology.withOwnAddress() !== null) {
       this.#task.run(() => members.change(() => topology.withOwnAddress()));
     } else if (
@@ -77,6 +89,18 @@ export class Balancer {
       this.#roundMs = nowMs;
       this.#task.run(() => this.#round());
     }
+  }
+
+  clusterCreated(): void {
+    this.#isBootstrapping = true;
+  }
+
+  /** The last initial member to name its zone spreads all partitions at once, while they are cheap to move. */
+  #withOwnZone(before: MemberList): MemberList | null {
+    const { topology, settings } = this.#host;
+    const list = withZone(before, topology.self.id, settings.values.zone);
+    if (list === null || !this.#isBootstrapping || list.nodes.some(({ zone }) => zone === undefined)) return list;
+    return withSpreadZones({ ...this.#situation(list), isUp: () => true });
   }
 
   plan(): BalancePlan {
@@ -150,7 +174,8 @@ export class Balancer {
     const isResting = (partition: GroupId): boolean => (this.#steppedMs.get(partition) ?? restedMs) > restedMs;
     const isLongBusy = (partition: GroupId): boolean => (this.#busyRounds.get(partition) ?? 0) >= BUSY_ROUNDS;
     const isLost = (node: NodeId): boolean => this.#isLost(node);
-    return { list, loads, isUp, isLost, isResting, isLongBusy, coldPair: this.#coldPairs.due };
+    const rankOf = zoneRanks(settings.values['leader-zones'], list.nodes);
+    return { list, loads, isUp, rankOf, isLost, isResting, isLongBusy, coldPair: this.#coldPairs.due };
   }
 
   #isLost(node: NodeId): boolean {

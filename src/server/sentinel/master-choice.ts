@@ -1,12 +1,12 @@
 /**
  * Chooses the node that Sentinel clients are told to use. Any node serves any request, so the choice never affects
- * consistency. But clients abort and repeat their requests when it changes, so the master stays while it is healthy.
+ * consistency. But clients abort and repeat their requests when it changes, so a healthy master normally stays.
  *
  * The nodes pass on the newest *appointment* that they know (cluster/members/discovery.ts). Two nodes may make a new one:
  *
  * - The leader of the first partition that has a majority replaces a master that has failed, normally with itself. Raft
  *   has elected that node already, so Sentinel needs no election of its own.
- * - A master that shuts down or is drained appoints its successor (switchover.ts).
+ * - A master that shuts down, is drained or is in a less preferred zone appoints its successor (switchover.ts).
  *
  * Nothing is stored. Before the first appointment, the master is that leader.
  */

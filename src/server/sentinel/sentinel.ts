@@ -18,6 +18,7 @@ import { SwitchPublisher } from './switch-publisher.ts';
 import { switchOver } from './switchover.ts';
 import { chooseMaster, type MasterChoice, successorOf } from './master-choice.ts';
 import { SilenceWatch } from './silence-watch.ts';
+import { zoneRanks } from '../../cluster/leader-zones.ts';
 
 export interface SentinelHost
   extends Pick<
@@ -69,6 +70,7 @@ export class Sentinel {
     for (const name of ['port', 'tls-port', 'cluster-announce-port', 'cluster-announce-tls-port'] as const) {
       settings.onChange(name, () => this.#announce());
     }
+    settings.onChange('leader-zones', () => this.#updateSoon());
     this.#announce();
     this.#update();
   }
@@ -186,7 +188,7 @@ export class Sentinel {
       view = this.view();
     }
     if (this.#isInUse && this.#replaceMaster(view)) view = this.view();
-    if (cluster.self.state !== 'active') this.#beginSwitchover(SENTINEL_SWITCHOVER_MS);
+    if (this.#isMisplaced(view)) this.#beginSwitchover(SENTINEL_SWITCHOVER_MS, this.#isMisplaced);
     const nowMs = platform.clock.monotonicMs();
     const down = nodes.filter(({ id }) => !view.healthy.has(id));
     this.#downSinceMs = new Map(down.map(({ id }) => [id, this.#downSinceMs.get(id) ?? nowMs]));
@@ -197,6 +199,13 @@ export class Sentinel {
     }
     if (isSettled(view)) for (const end of [...this.#waiting]) end();
   }
+
+  /** True if this node is being drained, or the leader is in a more preferred zone. */
+  readonly #isMisplaced = ({ candidate, nodes }: SentinelView): boolean => {
+    const { self } = this.#host.cluster;
+    const rankOf = zoneRanks(this.#host.settings.values['leader-zones'], nodes);
+    return self.state !== 'active' || (candidate !== null && rankOf(candidate.id) < rankOf(self.id));
+  };
 
   /** The leader's part in master-choice.ts. Returns true if it has appointed a master. */
   #replaceMaster({ nodes, master, isAppointed, candidate, partition, downMs }: SentinelView): boolean {
@@ -218,12 +227,12 @@ export class Sentinel {
   }
 
   /** Does nothing unless this node is the master, and another one can be. */
-  #beginSwitchover(answerMs: number): void {
+  #beginSwitchover(answerMs: number, isDue: (view: SentinelView) => boolean = () => true): void {
     const { discovery, self } = this.#host.cluster;
     const successor = (): NodeId | undefined => {
       const view = this.view();
       const isMaster = this.#state === 'serving' && view.isAppointed && view.master?.isSelf === true;
-      return isMaster ? successorOf(self.id, view) : undefined;
+      return isMaster && isDue(view) ? successorOf(self.id, view) : undefined;
     };
     if (this.#switchover !== null || successor() === undefined) return;
     const appointSuccessor = (): void => {

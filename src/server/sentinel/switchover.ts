@@ -1,5 +1,5 @@
 /**
- * Moves the clients of a master that shuts down or is drained, so that none of their writes runs twice.
+ * Moves the clients of a master that hands over, so that none of their writes runs twice.
  *
  * When a client learns of another master, from any node, it may close its connections at once and send the unanswered
  * requests again. So no write may be under way at that moment:
