@@ -17,7 +17,7 @@ interface Step {
 }
 
 /** They are named, so that a slow machine runs the same ones. `npm run soak` runs the others too. */
-const CHAOS_SCENARIOS = 'partitions,pause,one-way,all-at-once,rolling,locks,lock-records,eviction';
+const CHAOS_SCENARIOS = 'partitions,pause,one-way,all-at-once,rolling,locks,lock-records,eviction,regions';
 
 /** A step that would draw a seed gets a fixed one, so that a failure does not vanish in the next run. */
 const STEPS: readonly Step[] = [

@@ -91,16 +91,8 @@ const NODE_ARGS = ['--no-turbo-inlining', '--max-optimized-bytecode-size=300'];
 const START_MAX_MS = 5_000;
 const START_LOOK_MS = 100;
 const STEADY_MS = 1_000;
-/**
- * Of each workload in a scenario: the clients of all of them would ask for more than two cores can do. A request across
- * partitions costs several times as much, and a hot key serves one at a time, so its queue would reach the timeout.
- */
-const LEFT_OUT_CHANCE = { onePartition: 0.5, severalPartitions: 0.7 };
-/**
- * Five nodes with several partitions get a third of a core each. One value of several megabytes then takes seconds, and
- * a global lock that waits for it stops all transactions for longer than their timeout. Three nodes run these workloads.
- */
-const LEFT_OUT_IF_CROWDED = ['swap', 'flush', 'census', 'members', 'large'];
+/** Of each workload in a scenario: the clients of all of them would ask for more than two cores can do. */
+const LEFT_OUT_CHANCE = 0.5;
 /** Approximate length of a fault: none begins when less time is left. */
 const FAULT_MS = 3_000;
 /** Longest time for the clients' pending requests and their last reads. */
@@ -129,9 +121,12 @@ export async function runScenario(setup: RunSetup): Promise<RunResult> {
       args,
       nodeArgs: NODE_ARGS,
       faultyNetwork: random.fork('network'),
+      roundTripMs: scenario.roundTripMs,
       hasAdminPorts: true,
-      ofNode: (name, folder) =>
-        clocks?.specialsOf(name, folder, 1 + (rates.float() * 2 - 1) * RATE_MAX) ?? disks.specialsOf(name, folder),
+      ofNode: (name, folder) => ({
+        ...(scenario.roundTripMs === undefined ? null : { args: ['--zone', name] }),
+        ...(clocks?.specialsOf(name, folder, 1 + (rates.float() * 2 - 1) * RATE_MAX) ?? disks.specialsOf(name, folder)),
+      }),
     });
   } catch (error) {
     disks.remove();
@@ -214,9 +209,7 @@ function createWorkloads({ scenario, random, partitions, disk }: Prepared, stage
   left.push('keepAlive', 'registration', 'sentinel');
   // With several partitions, there are always transactions on hot keys.
   const kept = [partitions > 1 ? 'jobs' : '', scenario.workload];
-  if (scenario.nodes > 3 && partitions > 1) left.push(...LEFT_OUT_IF_CROWDED);
-  const chance = partitions > 1 ? LEFT_OUT_CHANCE.severalPartitions : LEFT_OUT_CHANCE.onePartition;
-  for (const name of WORKLOADS) if (draw.float() < chance && !kept.includes(name)) left.push(name);
+  for (const name of WORKLOADS) if (draw.float() < LEFT_OUT_CHANCE && !kept.includes(name)) left.push(name);
   const shared = WORKLOADS.filter((name) => !left.includes(name)).map((name) => createWorkload(name, stage));
   return [...shared, new WatcherWorkload(stage), new SpreadBankWorkload(stage)];
 }

@@ -23,6 +23,8 @@ export interface Scenario {
   readonly leaderChangesMin: number;
   /** Nodes run under libfaketime. */
   readonly clocks?: ClockKind;
+  /** Each node is in a zone of its own name, this far from the others. */
+  readonly roundTripMs?: number;
   /** One node has its data on a disk of some megabytes. */
   readonly hasSmallDisk?: boolean;
   /** The nodes begin with the last release. The faults occur once, because an upgrade ends for good. */
@@ -90,6 +92,16 @@ export const SCENARIOS: readonly Scenario[] = [
     ],
   },
   { name: 'links', nodes: 3, faults: ['slow-links', 'resets', 'narrow-links'], leaderChangesMin: 0 },
+  {
+    name: 'regions',
+    nodes: 3,
+    faults: ['kill-leader', 'isolate-leader', 'pause-leader'],
+    hasAllFaults: true,
+    leaderChangesMin: 1,
+    workload: 'fence',
+    roundTripMs: 40,
+    args: ['--leader-zones', 'n2,n3'],
+  },
   { name: 'follower', nodes: 3, faults: ['kill-follower'], leaderChangesMin: 0 },
   {
     name: 'mixed',
