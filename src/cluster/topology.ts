@@ -376,3 +376,8 @@ function replicasFrom(ids: readonly NodeId[], start: number, count: number): rea
 function hexOf(text: string): string {
   return createHash('sha1').update(text).digest('hex');
 }
+
+/** The ephemeral class is placed on the nodes of the first partition, so it follows moves, drains and repairs. */
+export function ephemeralVoters({ partitions }: Pick<LiveTopology, 'partitions'>): readonly NodeId[] {
+  return partitions[0]?.replicas ?? [];
+}

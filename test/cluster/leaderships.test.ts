@@ -5,45 +5,76 @@ import { strict as assert } from 'node:assert';
 import { Leaderships, type LeadershipsHost } from '../../src/cluster/members/leaderships.ts';
 import { LinkDouble } from './link-double.ts';
 
+/** Node 2 leads. Node 1 is the preferred one, and has the log up to `match`. */
+function setUp(match: number, zones = '') {
+  let nowMs = 0;
+  const handedTo: number[] = [];
+  const replica = {
+    group: 1,
+    isServing: true,
+    role: 'leader',
+    commitIndex: 5_000,
+    core: {
+      followers: () =>
+        [
+          { id: 1, match },
+          { id: 3, match: 5_000 },
+        ].map((one) => ({ ...one, isThere: true, hasMemory: true })),
+      confState: { voters: [1, 2, 3] },
+    },
+    leadership: {
+      leaderState: { host: { graceUntilMs: 20_000 } },
+      transfer: (node: number) => {
+        handedTo.push(node);
+        replica.role = 'follower';
+      },
+    },
+  };
+  const { messenger } = new LinkDouble();
+  const leaderships = new Leaderships({
+    messenger,
+    node: 2,
+    members: { tell: () => undefined },
+    log: { info: () => undefined },
+    colocation: { leaderFor: () => null },
+    disks: { hasSpace: () => true },
+    flow: { isBehind: () => false },
+    health: { isSick: () => false },
+    platform: { clock: { monotonicMs: () => nowMs }, timers: { after: (_ms, end) => end() } },
+    topology: {
+      partitions: [{ id: 1, replicas: [1, 2, 3] }],
+      list: { nodes: [1, 2, 3].map((id) => ({ id, zone: `z${id}` })) },
+    },
+    leaderZones: () => zones,
+    discovery: { appointment: { epoch: 0, node: 0 } },
+    replicas: new Map([[1, replica]]),
+  } as unknown as LeadershipsHost);
+  messenger.linkUp(1);
+  messenger.linkUp(3);
+  const checkAt = (ms: number) => {
+    nowMs = ms;
+    leaderships.moveToPreferred();
+    return handedTo;
+  };
+  return { leaderships, handedTo, checkAt };
+}
+
 describe('leaderships', () => {
   it('go to the preferred node, but not while a long request makes progress', () => {
-    let nowMs = 0;
-    const handedTo: number[] = [];
-    const replica = {
-      group: 1,
-      isServing: true,
-      commitIndex: 5,
-      core: {
-        followers: () => [{ id: 1, match: 5, isThere: true, hasMemory: true }],
-        confState: { voters: [1, 2, 3] },
-      },
-      leadership: {
-        leaderState: { host: { graceUntilMs: 20_000 } },
-        transfer: (node: number): boolean => handedTo.push(node) > 0,
-      },
-    };
-    const { messenger } = new LinkDouble();
-    const leaderships = new Leaderships({
-      messenger,
-      node: 2,
-      members: { tell: () => undefined },
-      log: { info: () => undefined },
-      colocation: { leaderFor: () => null },
-      disks: { hasSpace: () => true },
-      flow: { isBehind: () => false },
-      health: { isSick: () => false },
-      platform: { clock: { monotonicMs: () => nowMs } },
-      topology: { partitions: [{ id: 1, replicas: [1, 2, 3] }], list: { nodes: [] } },
-      leaderZones: () => '',
-      discovery: { appointment: { epoch: 0, node: 0 } },
-      replicas: new Map([[1, replica]]),
-    } as unknown as LeadershipsHost);
-    messenger.linkUp(1);
-    nowMs = 10_000;
-    leaderships.moveToPreferred();
-    assert.deepEqual(handedTo, []);
-    nowMs = 20_000;
-    leaderships.moveToPreferred();
-    assert.deepEqual(handedTo, [1]);
+    const { checkAt } = setUp(5_000);
+    assert.deepEqual(checkAt(10_000), []);
+    assert.deepEqual(checkAt(20_000), [1]);
+  });
+
+  it('go to the preferred zone at a shutdown only if its node has caught up', async () => {
+    for (const [match, successor] of [
+      [4_999, 1],
+      [5, 3],
+    ]) {
+      const { leaderships, handedTo, checkAt } = setUp(match, 'z1');
+      checkAt(10_000);
+      await leaderships.handOver(1_000);
+      assert.deepEqual(handedTo, [successor]);
+    }
   });
 });

@@ -20,8 +20,9 @@ import { groupNowOf, takeStep } from '../rebalancing/replica-reconciler.ts';
 import { EphemeralReplica, type EphemeralReplicaHost } from './ephemeral-replica.ts';
 import { VoterProbe, type VoterProbeHost } from './voter-probe.ts';
 import { decodeGeneration, type Generation, holdersOf, TOKEN_BLOCK } from './generation.ts';
-import { GenerationChange, type GenerationChangeHost, wantedVoters } from './generation-change.ts';
+import { GenerationChange, type GenerationChangeHost } from './generation-change.ts';
 import { areSame, nextVoterStep } from './voter-steps.ts';
+import { ephemeralVoters } from '../topology.ts';
 
 const EPHEMERAL_OFF = new ErrorReply("ERR ephemeral keys and locks are switched off: 'ephemeral-memory' is 0");
 
@@ -151,7 +152,7 @@ export class EphemeralClass implements EphemeralView {
   #place(): void {
     const { node, text, topology } = this.#host;
     const generation = this.#generation;
-    const belongs = !generation.isEnded && [...holdersOf(generation), ...wantedVoters(topology)].includes(node);
+    const belongs = !generation.isEnded && [...holdersOf(generation), ...ephemeralVoters(topology)].includes(node);
     // A damaged replica is not rebuilt: an empty one takes its place.
     if (!belongs || generation.number !== this.#openedNumber || this.replica?.isQuarantined === true) this.#drop();
     if (!belongs || this.#here !== null || this.#isClosed) return;
@@ -186,14 +187,14 @@ export class EphemeralClass implements EphemeralView {
     const { voters, learners } = replica.core.confState;
     const generation = this.#generation;
     const isStored = generation.nextVoters === undefined && areSame(voters, generation.voters);
-    if (isStored && learners.length === 0 && areSame(voters, wantedVoters(this.#host.topology))) return false;
+    if (isStored && learners.length === 0 && areSame(voters, ephemeralVoters(this.#host.topology))) return false;
     if (!isStored || this.#stepOf(replica) !== null) this.#leading.run(() => this.#takeNextStep(replica));
     return true;
   }
 
   #stepOf(replica: Replica): ReturnType<typeof nextVoterStep> {
     if (!replica.isServing || replica.members.isChanging) return null;
-    const wanted = wantedVoters(this.#host.topology);
+    const wanted = ephemeralVoters(this.#host.topology);
     return nextVoterStep(this.#generation, groupNowOf(replica, wanted, this.#host), wanted);
   }
 

@@ -9,7 +9,7 @@ import type { Clock, Timers } from '../../base/platform.ts';
 import type { CurrentSettings } from '../../config/live.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import type { Route } from '../route.ts';
-import type { LiveTopology } from '../topology.ts';
+import { ephemeralVoters, type LiveTopology } from '../topology.ts';
 import type { VoterProbe } from './voter-probe.ts';
 import {
   blockEveryMajority,
@@ -41,11 +41,6 @@ export interface GenerationChangeHost {
   bootEpochOf(node: NodeId): number;
   /** Requests of this node wait in it while the class has no leader. */
   readonly route: Pick<Route, 'leader' | 'held'>;
-}
-
-/** The class is placed on the nodes of the first partition, so it follows moves, drains and repairs. */
-export function wantedVoters({ partitions }: LiveTopology): readonly NodeId[] {
-  return partitions[0]?.replicas ?? [];
 }
 
 export class GenerationChange {
@@ -106,7 +101,7 @@ export class GenerationChange {
       await sleep(this.#host, values['election-timeout']);
     const initialMembers = this.#initialMembers();
     if (this.#isClosed || initialMembers === null) return;
-    const voters = wantedVoters(host.topology);
+    const voters = ephemeralVoters(host.topology);
     const next = following(ended, { voters, founders: initialMembers, begunAtMs: host.clock.wallMs() });
     if (await host.text.replace(revision, JSON.stringify(next)))
       host.log.info('the ephemeral class begins, empty', { generation: next.number, voters });
@@ -115,7 +110,7 @@ export class GenerationChange {
   /** The wanted voters that are connected; null if they are not a majority. */
   #initialMembers(): Generation['founders'] | null {
     const host = this.#host;
-    const voters = wantedVoters(host.topology);
+    const voters = ephemeralVoters(host.topology);
     const isThere = (node: NodeId): boolean => host.isUp(node) && host.bootEpochOf(node) !== 0;
     return isMajority(voters, isThere) ? voters.filter(isThere).map((node) => [node, host.bootEpochOf(node)]) : null;
   }

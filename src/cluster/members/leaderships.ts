@@ -7,7 +7,7 @@
  * gives its leaderships away if a majority is fit, and gets none until it is fit again. A node whose store is behind
  * (flow-control.ts) gets none either, but keeps those in which it serves.
  */
-import { type GroupId, METADATA_GROUP, type NodeId, type Term } from '../../base/ids.ts';
+import { type GroupId, type LogIndex, METADATA_GROUP, type NodeId, type Term } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import { sleep } from '../../base/pause.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
@@ -17,7 +17,7 @@ import { type FollowerProgress, hasCaughtUp } from '../../raft/progress.ts';
 import type { Discovery } from '../api.ts';
 import { defineMessage } from '../message-table.ts';
 import type { Messenger } from '../messenger.ts';
-import type { LiveTopology, TopologyPartition } from '../topology.ts';
+import { ephemeralVoters, type LiveTopology, type TopologyPartition } from '../topology.ts';
 import type { Colocation } from './colocation.ts';
 import type { DiskReports } from './health/disk-reports.ts';
 import type { FlowControl } from './health/flow-control.ts';
@@ -137,18 +137,23 @@ export class Leaderships {
   }
 
   /** The voters that answer this leader, the best first. One that cannot receive has no `match`. */
-  #successorsOf({ core }: Replica): readonly FollowerProgress[] {
+  #successorsOf({ core, commitIndex }: Replica): readonly FollowerProgress[] {
     return core
       .followers()
       .filter(({ id, isThere, hasMemory, match }) => isThere && hasMemory && match > 0 && this.#upSinceMs.has(id))
       .filter(({ id }) => core.confState.voters.includes(id))
-      .sort(this.#bestFirst);
+      .sort(this.#bestFirst(commitIndex));
   }
 
-  readonly #bestFirst = (a: FollowerProgress, b: FollowerProgress): number =>
-    Number(this.#canServeAtOnce(b.id)) - Number(this.#canServeAtOnce(a.id)) ||
-    this.#rankOf(a.id) - this.#rankOf(b.id) ||
-    b.match - a.match;
+  /** No node serves until the successor has the whole log, so the zone decides only among those that have caught up. */
+  #bestFirst(commitIndex: LogIndex): (a: FollowerProgress, b: FollowerProgress) => number {
+    const rankOf = (follower: FollowerProgress): number =>
+      hasCaughtUp(follower, commitIndex) ? this.#rankOf(follower.id) : Number.MAX_SAFE_INTEGER;
+    return (a, b) =>
+      Number(this.#canServeAtOnce(b.id)) - Number(this.#canServeAtOnce(a.id)) ||
+      rankOf(a) - rankOf(b) ||
+      b.match - a.match;
+  }
 
   /** The preferred leaders may have changed: checks at once, even for groups where an attempt has failed. */
   preferenceChanged(): void {
@@ -189,9 +194,8 @@ export class Leaderships {
     // An operator or a merge has chosen the node.
     if (this.#isPinned(group) || merging?.left === group || merging?.right === group)
       return [canLead(preferred) ? preferred : node, whom];
-    // The ephemeral keys are on the nodes of the first partition.
     const wanted =
-      group === METADATA_GROUP ? activeNodes(topology.list) : ((partition ?? topology.partitions[0])?.replicas ?? []);
+      group === METADATA_GROUP ? activeNodes(topology.list) : (partition?.replicas ?? ephemeralVoters(topology));
     const first = firstByRank([preferred, ...wanted], this.#rankOf);
     const best = canLead(first) ? first : firstByRank([node, ...wanted.filter(canLead)], this.#rankOf);
     return [best, best === preferred ? whom : 'a node in a preferred zone'];
@@ -242,7 +246,7 @@ export class Leaderships {
         const target = replica.core
           .followers()
           .filter(({ id }) => this.#upSinceMs.has(id) && replica.core.confState.voters.includes(id))
-          .sort(this.#bestFirst)[0];
+          .sort(this.#bestFirst(replica.commitIndex))[0];
         if (target === undefined) continue;
         handedOverIn.set(replica.group, replica.term);
         replica.leadership.transfer(target.id);
