@@ -455,8 +455,8 @@ export interface Load {
   readonly baseLatencyMs: number;
   /** The shortest recent round trip to each connected node that has been measured. */
   readonly roundTripsMs: ReadonlyMap<NodeId, number>;
-  /** All recent requests for single partitions, divided by those for the busiest one. It is at least 1. */
-  readonly busyPartitionCount: number;
+  /** The batches that this node's requests fill at once: about one for each busy partition, and at least 1. */
+  readonly batchCount: number;
   /** Called a few times a second while clients send requests. `isBusy`: some of them wait. */
   report(isBusy: boolean): void;
 }

@@ -92,8 +92,10 @@ export class Route {
   splitAfter = 0;
   /** True if the held requests will be sent at the end of this tick. */
   isDrainDue = false;
-  /** The requests of clients since the last report of the load (members/health/load-probes.ts). */
+  /** The requests of this node's clients since the last report of the load (members/health/load-probes.ts). */
   submittedCount = 0;
+  /** The same for those that other nodes have sent here. */
+  receivedCount = 0;
   /** Requests that wait for a leader, in order of submission. */
   held: EntryJob[] = [];
   /** Requests that were sent to another node and are not answered, by their count. */

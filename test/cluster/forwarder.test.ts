@@ -74,6 +74,7 @@ class Bench {
     const remote = this.nodes.node(2);
     this.#remote = remote.transport;
     this.forwarder = new Forwarder({
+      routes: new Map(),
       messenger: remote.messenger,
       peers: { bootEpochOf: () => 7 },
       replicas: { get: () => replica as unknown as Replica },

@@ -238,7 +238,7 @@ export class MemoryCluster implements Cluster {
     return this.replicaStatus().reduce((sum, { residentBytes }) => sum + residentBytes, 0);
   }
 
-  readonly load = { baseLatencyMs: 0, roundTripsMs: new Map(), busyPartitionCount: 1, report: (): void => undefined };
+  readonly load = { baseLatencyMs: 0, roundTripsMs: new Map(), batchCount: 1, report: (): void => undefined };
 
   submit(work: Work): void {
     this.submitted++;

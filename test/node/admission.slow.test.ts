@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { LIMIT_MIN } from '../../src/server/admission/flight-limit.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
 
-/** The admission limit, as a multiple of that for one partition, while a pipeline writes to these hash tags in turn. */
+/** The admission limit, in batches, while a pipeline at the leader of LEFT writes to these hash tags in turn. */
 async function limitFor(tags: readonly string[]): Promise<number> {
   const scene = await Scene.start({ members: THREE, latencyMs: 1 });
   const { cluster } = scene;
@@ -19,11 +19,11 @@ async function limitFor(tags: readonly string[]): Promise<number> {
 }
 
 describe('the admission limit of a saturated cluster', () => {
-  it('leaves each busy partition a full batch', async () => {
-    assert.equal(await limitFor([LEFT, RIGHT]), 2);
+  it('leaves each busy partition a full batch, and two if the node leads it', async () => {
+    assert.equal(await limitFor([LEFT, RIGHT]), 2 + 1);
   });
 
   it('does not rise for a partition that gets few of the requests', async () => {
-    assert.equal(await limitFor([...Array(19).fill(LEFT), RIGHT]), 1);
+    assert.equal(await limitFor([...Array(19).fill(LEFT), RIGHT]), 2);
   });
 });

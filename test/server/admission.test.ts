@@ -253,7 +253,7 @@ describe('admission control', () => {
   });
 
   for (const [what, load, factor] of [
-    ['many busy partitions', { busyPartitionCount: 9 }, 4],
+    ['many busy partitions', { batchCount: 9 }, 4],
     ['distant nodes', { baseLatencyMs: 30 }, 3],
   ]) {
     it(`admits a larger burst for ${what}`, async () => {

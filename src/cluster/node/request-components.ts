@@ -136,7 +136,16 @@ export function createRequestComponents(options: ClusterNodeOptions, inputs: Req
   const dataCommands = options.dataCommands(metadata.scripts, metadata.functions);
   const commands = commandsByName([...dataCommands, ...INTERNAL_SPECS]);
   const forwarded = new ForwardedTransactions({ commands, metadata, transactions });
-  const forwarder = new Forwarder({ clock, messenger, peers, replicas, commands, metadata, transactions: forwarded });
+  const forwarder = new Forwarder({
+    routes: routes.byGroup,
+    clock,
+    messenger,
+    peers,
+    replicas,
+    commands,
+    metadata,
+    transactions: forwarded,
+  });
   const groupReads = new GroupReads({
     node,
     bootEpoch,

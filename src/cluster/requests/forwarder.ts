@@ -28,6 +28,7 @@ import {
   UNBLOCK_ANSWER,
   writeAnswer,
 } from './request-codec.ts';
+import type { Route } from '../route.ts';
 
 const NO_BYTES = new Uint8Array(0);
 const NOTHING: readonly Uint8Array[] = [];
@@ -52,6 +53,7 @@ export interface ForwarderHost {
   /** Boot epoch of a connected node, which is part of the ids of its requests. */
   readonly peers: { bootEpochOf(node: NodeId): number };
   readonly replicas: Pick<ReadonlyMap<GroupId, Replica>, 'get'>;
+  readonly routes: ReadonlyMap<GroupId, Pick<Route, 'receivedCount'>>;
   readonly commands: Pick<ReadonlyMap<string, DataCommand>, 'get'>;
   readonly clock: Clock;
   /** Fetches a script that this node lacks; false if it has the script. */
@@ -109,6 +111,8 @@ export class Forwarder implements JobOwner {
     job.unansweredFrom = request.unansweredFrom;
     job.followsRead = request.followsRead;
     if (request.isSupported) job.supporter = from;
+    const route = this.#host.routes.get(group);
+    if (route !== undefined) route.receivedCount++;
     this.#jobsOf(from).set(counter, job);
     this.#take(job);
   }

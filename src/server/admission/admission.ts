@@ -259,8 +259,8 @@ export class Admission implements TickMember {
   #beginPeriod(nowMs: number): void {
     const { cluster, live } = this.#host;
     cluster.load.report(this.#waiting.count > 0);
-    const { busyPartitionCount, baseLatencyMs } = cluster.load;
-    this.limit.setMinimum(busyPartitionCount, baseLatencyMs);
+    const { batchCount, baseLatencyMs } = cluster.load;
+    this.limit.setMinimum(batchCount, baseLatencyMs);
     this.limit.setBaseLatency(baseLatencyMs, live.commandTimeoutMs / PERIOD_TARGETS);
     this.limit.lowerTo(2 * Math.max(this.#period.peakWeight, this.#lastPeriod.peakWeight));
     this.limit.isOverloaded = this.#waiting.olderThan(nowMs - OVERLOADED_TARGETS * this.limit.targetMs).length > 0;

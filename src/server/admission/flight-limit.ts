@@ -48,8 +48,8 @@ export class FlightLimit {
    * the batches of a busy cluster, and lower its throughput (bench: compat/bench/growth). Between distant nodes, the
    * same rate needs more requests in flight, and a burst should not wait for the limit to grow.
    */
-  setMinimum(busyPartitionCount: number, baseMs: number): void {
-    const factor = Math.max(busyPartitionCount, baseMs / OVERLOADED_TARGET_MIN_MS);
+  setMinimum(batchCount: number, baseMs: number): void {
+    const factor = Math.max(batchCount, baseMs / OVERLOADED_TARGET_MIN_MS);
     this.#weightMin = LIMIT_MIN * Math.min(MINIMUM_FACTOR_MAX, factor);
   }
 

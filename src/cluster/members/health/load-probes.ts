@@ -31,7 +31,7 @@ const SAMPLES_MIN = 3;
 const BUSY_REQUESTS_MIN = 32;
 
 export class LoadProbes implements Load {
-  busyPartitionCount = 1;
+  batchCount = 1;
   readonly roundTripsMs = new Map<NodeId, number>();
   readonly #routes: ReadonlyMap<GroupId, Route>;
   readonly #messenger: Messenger;
@@ -77,7 +77,7 @@ export class LoadProbes implements Load {
   }
 
   report(isBusy: boolean): void {
-    this.busyPartitionCount = takeBusyPartitionCount(this.#routes.values());
+    this.batchCount = takeBatchCount(this.#routes.values(), this.#messenger.connected);
     if (isBusy) this.#pace.noteBusy();
     this.#measure(isBusy);
   }
@@ -110,13 +110,18 @@ export class LoadProbes implements Load {
   }
 }
 
-/** Resets the counts. */
-function takeBusyPartitionCount(routes: Iterable<Route>): number {
+/**
+ * See Load.batchCount. Resets the counts. A leader forms the next batch while it replicates one. If no other node sends
+ * it requests, as with cluster clients, its own must fill both (bench: compat/bench/capacity.ts).
+ */
+export function takeBatchCount(routes: Iterable<Route>, peers: readonly NodeId[]): number {
   let [total, most] = [0, 0];
   for (const route of routes) {
-    total += route.submittedCount;
+    const leadsOthers = peers.length > 0 && route.leader !== 0 && !peers.includes(route.leader);
+    total += route.submittedCount * (leadsOthers && route.receivedCount < BUSY_REQUESTS_MIN ? 2 : 1);
     most = Math.max(most, route.submittedCount);
     route.submittedCount = 0;
+    route.receivedCount = 0;
   }
   return Math.max(1, total / Math.max(most, BUSY_REQUESTS_MIN));
 }
