@@ -6,11 +6,10 @@
  * `locks` compares with three nodes of etcd, through its HTTP gateway. `clients` checks that distance is not taken for
  * overload or sickness. The proxies add to the delay, so the tables show the round trip that Kahuna measured.
  */
-import { Agent, request } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { Redis } from 'ioredis';
 import { provide } from '../harness/conda.ts';
-import { startEtcd } from '../harness/etcd.ts';
+import { EtcdGateway, startEtcd } from '../harness/etcd.ts';
 import { startKahuna } from '../harness/kahuna.ts';
 import { seededRandom } from '../harness/random.ts';
 import { median, table } from '../harness/report.ts';
@@ -57,10 +56,9 @@ function kahunaLock(clients: Redis[]): Acquire {
 
 /** The leases are granted beforehand, as in a session of etcd's client. */
 async function etcdLock(urls: readonly string[]): Promise<Acquire> {
-  const agent = new Agent({ keepAlive: true });
+  const gateway = new EtcdGateway();
   const post = async (url: string, path: string, body: object) => {
-    const sent = request(`${url}/v3/${path}`, { method: 'POST', agent }).end(JSON.stringify(body));
-    const reply = await json(await new Promise((resolve, reject) => sent.on('response', resolve).on('error', reject)));
+    const reply = await json(await gateway.post(url, path, body));
     if (reply.header === undefined || (path === 'kv/txn' && !reply.succeeded)) throw new Error(JSON.stringify(reply));
     return reply;
   };

@@ -7,12 +7,11 @@
  * `writes` alternates between this build and the last release, whose revisions have no order across partitions.
  * `watchers` also runs on three nodes of etcd, through its HTTP gateway.
  */
-import { Agent, request } from 'node:http';
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import { Redis } from 'ioredis';
 import { provide } from '../harness/conda.ts';
-import { startEtcd } from '../harness/etcd.ts';
+import { EtcdGateway, startEtcd } from '../harness/etcd.ts';
 import { type KahunaCluster, startKahuna } from '../harness/kahuna.ts';
 import { median, table } from '../harness/report.ts';
 import { requireTool } from '../harness/tools.ts';
@@ -82,21 +81,17 @@ function kahunaAt({ endpoints }: KahunaCluster): Watched {
 }
 
 function etcdAt(urls: readonly string[]): Watched {
-  const agent = new Agent({ keepAlive: true });
+  const gateway = new EtcdGateway();
   const streams = [];
-  const post = (node: number, path: string, body: object) =>
-    new Promise((resolve) =>
-      request(`${urls[node]}/v3/${path}`, { method: 'POST', agent }, resolve).end(JSON.stringify(body)),
-    );
   return {
     async watch(node, key, changed) {
-      const input = await post(node, 'watch', { create_request: { key: btoa(key) } });
+      const input = await gateway.post(urls[node], 'watch', { create_request: { key: btoa(key) } });
       streams.push(createInterface({ input }).on('line', (line) => line.includes('"events"') && changed()));
     },
-    write: async (node, key) => text(await post(node, 'kv/put', { key: btoa(key), value: btoa('v') })),
+    write: async (node, key) => text(await gateway.post(urls[node], 'kv/put', { key: btoa(key), value: btoa('v') })),
     close() {
       for (const stream of streams) stream.close();
-      agent.destroy();
+      gateway.destroy();
     },
   };
 }

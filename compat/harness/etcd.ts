@@ -1,4 +1,5 @@
 /** Three etcd nodes, the yardstick for a replicated log with fsync on every member. */
+import { Agent, type IncomingMessage, request } from 'node:http';
 import { join } from 'node:path';
 
 import { ServerProcess, removeFolder, temporaryFolder } from './process.ts';
@@ -10,6 +11,21 @@ import { seededRandom } from './random.ts';
 export interface EtcdCluster {
   readonly clientUrls: readonly string[];
   stop(): Promise<void>;
+}
+
+/** A client of etcd's HTTP gateway that keeps its connections. */
+export class EtcdGateway extends Agent {
+  constructor() {
+    super({ keepAlive: true });
+  }
+
+  post(url: string, path: string, body: object): Promise<IncomingMessage> {
+    return new Promise((resolve, reject) =>
+      request(`${url}/v3/${path}`, { method: 'POST', agent: this }, resolve)
+        .on('error', reject)
+        .end(JSON.stringify(body)),
+    );
+  }
 }
 
 export async function startEtcd(binary: string, nodeCount = 3, roundTripMs = 0): Promise<EtcdCluster> {

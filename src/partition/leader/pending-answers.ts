@@ -121,7 +121,7 @@ export class PendingAnswers {
 
   /**
    * False if the open batch should grow instead. It does not wait for the round trip of the last one. But if that takes
-   * longer than the distance explains, the followers have a queue, and a smaller batch would only cost them another sync.
+   * longer than the distance explains, the followers have a queue, and a smaller batch would only cost them a sync.
    */
   get mayCloseBatch(): boolean {
     const jobCount = this.#batch.jobs.length;
