@@ -11,7 +11,6 @@ import { readStartRequest, type StartRequest } from '../config/parse.ts';
 import { openAuditFile, reopenAuditFile } from '../node/logging/audit-file.ts';
 import { type RunningNode, startNode } from '../node/compose.ts';
 import { readConsoleFiles } from '../node/console-files.ts';
-import { optimizeEarly } from '../node/early-optimization.ts';
 import { boundBufferGarbage } from '../node/memory/buffer-garbage.ts';
 import { boundHeapGrowth } from '../node/memory/heap-growth.ts';
 import { watchMemory } from '../node/memory/memory-ceiling.ts';
@@ -19,7 +18,6 @@ import { storeDirectoryOf } from '../node/open-stores.ts';
 import { findOwnAddresses } from '../node/own-name.ts';
 import { openParentLink } from '../node/parent-link.ts';
 import { createLogger } from '../node/logging/pino-log.ts';
-import { makeGlobalsPlain } from '../node/plain-globals.ts';
 import { addressesOf } from '../node/platform/platform-network.ts';
 import { createNodePlatform } from '../node/platform/platform-node.ts';
 import { storeOpener } from '../node/platform/platform-store.ts';
@@ -35,7 +33,6 @@ import { withBoundedClock } from '../node/platform/bounded-clock.ts';
 
 /** `isEmbedded`: a test waits for the node, and may never run a script or take a lock, so it prepares for neither. */
 export async function runServer({ isEmbedded = false } = {}): Promise<void> {
-  makeGlobalsPlain();
   const request = orRefuse(readRequest);
   if (request.kind === 'help') {
     process.stdout.write(helpText());
@@ -161,7 +158,6 @@ async function serve(request: StartRequest & { readonly kind: 'start' }, isEmbed
         const hasLogin = ready.server.context.users.all().some(({ rules }) => rules.isOn && rules.passwords.length > 0);
         logger.info(consoleLine(settings.values, isNpmStart ? 'npm start --' : 'kahuna-server', hasLogin));
       }
-      optimizeEarly();
       if (isEmbedded || isClosing) return;
       void warmUp({ platform, version, facts }, ready.cluster.nodes().length === 1, logger);
     });

@@ -10,7 +10,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Level } from 'level';
 import { silentLogger } from '../../src/base/log.ts';
-import { REUSED_BYTES_MAX } from '../../src/node/leveldb/batch-pool.ts';
 import { createDatabase, openPinnedIterator } from '../../src/node/leveldb/database.ts';
 import { LARGE_CHUNK_COUNT } from '../../src/node/leveldb/views.ts';
 import { nodeDisk } from '../../src/node/platform/platform-disk.ts';
@@ -240,24 +239,10 @@ describe('LevelDB with google/leveldb#320', () => {
     assert.equal(count, 1);
   });
 
-  it('reuses a batch without repeating its operations, unless it was large', async () => {
+  it('refuses a write after it is closed', async () => {
     const { store, write } = await openAdapter();
-    const { batch_init: real } = binding;
-    closers.push(() => Object.assign(binding, { batch_init: real }));
-    let count = 0;
-    binding.batch_init = (context) => real(context, count++);
-    const [first, second] = [store.batch(), store.batch()];
-    first.put(KEY, OLD);
-    second.put(KEY, NEW);
-    await writeBatch(first);
-    await writeBatch(second);
-    const other = encodeRecordKey(4, 0, 'other');
-    for (let i = 0; i < 2; i++) await write(other, Buffer.alloc(REUSED_BYTES_MAX));
-    assert.deepEqual([count, Buffer.compare(store.getSync(KEY), NEW)], [2, 0]);
-    await write(other, NEW);
-    assert.equal(count, 3);
     await store.close();
-    await assert.rejects(write(other, NEW), /not open/);
+    await assert.rejects(async () => await write(KEY, NEW), /not open/);
   });
 
   it('leaves no large chunk to the finalizer of an iterator that is closed within its range', async () => {

@@ -6,18 +6,11 @@ import { kahunaServer } from '../../compat/harness/kahuna.ts';
 import { READY_AS_IN_REDIS } from '../../src/node/logging/ready-line.ts';
 import { useFolder } from '../embed/host.ts';
 
-/** The helper threads are limited only on a small machine. */
-const TWO_CORES = `data:text/javascript,
-  import os from 'node:os';
-  import { syncBuiltinESMExports } from 'node:module';
-  os.availableParallelism = () => 2;
-  syncBuiltinESMExports();`;
-
-describe('the V8 flags of the helper threads and the warm-up', () => {
+describe('the V8 flags of the heap and the warm-up', () => {
   const folder = useFolder();
 
   it('are known to this version of Node.js', async () => {
-    const args = ['--import', TWO_CORES, kahunaServer(), '--port', '0', '--bind', '127.0.0.1', '--dir', folder()];
+    const args = [kahunaServer(), '--port', '0', '--bind', '127.0.0.1', '--dir', folder()];
     const running = promisify(execFile)(process.execPath, args, { timeout: 60_000, killSignal: 'SIGKILL' });
     const { child } = running;
     let log = '';

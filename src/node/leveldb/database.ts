@@ -21,13 +21,7 @@ export type Database = Level<Uint8Array, Uint8Array> & {
   getProperty(name: string): string;
 };
 
-/** With the methods that classic-level implements for abstract-level. They take keys and values as they are. */
-export type ChainedBatch = ChainedBatchOf<Database, Uint8Array, Uint8Array> & {
-  _put(key: Uint8Array, value: Uint8Array): void;
-  _del(key: Uint8Array): void;
-  _write(options: object): Promise<void>;
-  _clear(): void;
-};
+export type ChainedBatch = ChainedBatchOf<Database, Uint8Array, Uint8Array>;
 
 export type DatabaseIterator = ReturnType<typeof openPinnedIterator>;
 

@@ -43,7 +43,6 @@ import type { Checkpoints } from '../../storage/data/wal/wal-holes.ts';
 import { checkWriteAhead } from '../../storage/data/wal/wal-scanner.ts';
 import { WHOLE_STORE } from '../../storage/space/compactor.ts';
 import { readDescriptorsMax, storeFilesWithin } from '../descriptors.ts';
-import { BatchPool } from '../leveldb/batch-pool.ts';
 import { lowerCompactionPriority, threadsBeforeFirstDatabase } from '../leveldb/compaction-priority.ts';
 import { type ChainedBatch, codeOf, createDatabase, type Database } from '../leveldb/database.ts';
 import { HeldFiles } from '../leveldb/held-files.ts';
@@ -145,7 +144,6 @@ type Written = (bytes: number, filter: KeyFilter | null) => void;
 
 class LevelStore implements KeyValueStore {
   readonly #database: Database;
-  readonly #batches: BatchPool;
   readonly #gate = new WriteGate();
   readonly #writeBehind: WriteBehind;
   readonly #options: PlatformStoreOptions;
@@ -159,7 +157,6 @@ class LevelStore implements KeyValueStore {
     this.#options = options;
     this.#writeBehind = new WriteBehind(() => syncOrStop(options));
     this.#database = database;
-    this.#batches = new BatchPool(database);
   }
 
   getSync(key: Uint8Array): Uint8Array | undefined {
@@ -201,7 +198,7 @@ class LevelStore implements KeyValueStore {
   }
 
   batch(): StoreBatch {
-    return new LevelBatch(this.#batches, this.#gate, this.#filter, this.#written);
+    return new LevelBatch(this.#database, this.#gate, this.#filter, this.#written);
   }
 
   readonly #written: Written = (bytes, filter) => {
@@ -280,7 +277,7 @@ class LevelStore implements KeyValueStore {
 
 /** Hot path (bench: compat/bench, pipelined SET). */
 class LevelBatch implements StoreBatch {
-  readonly #pool: BatchPool;
+  readonly #database: Database;
   readonly #gate: WriteGate;
   readonly #filter: KeyFilter | null;
   readonly #written: Written;
@@ -288,29 +285,29 @@ class LevelBatch implements StoreBatch {
   #bytes = 0;
   #isWritten = false;
 
-  constructor(pool: BatchPool, gate: WriteGate, filter: KeyFilter | null, written: Written) {
+  constructor(database: Database, gate: WriteGate, filter: KeyFilter | null, written: Written) {
     this.#filter = filter;
     this.#written = written;
-    this.#pool = pool;
+    this.#database = database;
     this.#gate = gate;
   }
 
   /** The library keeps each batch until it is closed, and callers may drop one that has stayed empty. */
   #batch(): ChainedBatch {
     assert(!this.#isWritten, 'a batch is used after its write');
-    return (this.#opened ??= this.#pool.take());
+    return (this.#opened ??= this.#database.batch());
   }
 
   put(key: Uint8Array, value: Uint8Array): void {
     this.#bytes += key.length + value.length;
     this.#filter?.add(key);
-    this.#batch()._put(key, value);
+    this.#batch().put(key, value);
   }
 
   delete(key: Uint8Array): void {
     this.#filter?.noteDeletion();
     this.#bytes += key.length;
-    this.#batch()._del(key);
+    this.#batch().del(key);
   }
 
   write(done: (error: Error | null) => void): void {
@@ -322,7 +319,7 @@ class LevelBatch implements StoreBatch {
     const batch = this.#batch();
     this.#isWritten = true;
     this.#gate.write(() => {
-      this.#pool.write(batch, this.#bytes).then(
+      batch.write().then(
         () => end(null),
         (error: unknown) => end(writeError(error)),
       );

@@ -3,7 +3,8 @@
  * follower evaluates no commands, so it would pay for that right after a failover, when most clients are waiting.
  *
  * So each process takes and releases locks on a temporary node, which runs the same code as the real one. They share
- * no data, log or statistics of commands.
+ * no data, log or statistics of commands. This halves the slowest lock of a new leader (bench:
+ * compat/bench/latency/new-leader.ts).
  */
 import { createHash } from 'node:crypto';
 import { setFlagsFromString } from 'node:v8';
