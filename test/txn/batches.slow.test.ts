@@ -8,12 +8,7 @@ import { lockSpec, releaseSpec } from '../../src/partition/evaluate/steps/partic
 import { LOCK_REQUEST, TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';
 import { uncertain } from '../../src/resp/errors.ts';
 import { ErrorReply, type Reply } from '../../src/resp/reply.ts';
-import {
-  COMMIT_DELAY_BLOCKING_FACTOR,
-  COMMIT_DELAY_MS_MAX,
-  MEMBERS_MAX,
-  QUEUE_WAIT_MS,
-} from '../../src/txn/batch/limits.ts';
+import { MEMBERS_MAX, QUEUE_WAIT_MS } from '../../src/txn/batch/limits.ts';
 import type { Request } from '../../src/txn/host.ts';
 import { createTestHost } from '../scripting/script-client.ts';
 import { addSpecs, Partitions, type SentStep, shown } from './partitions.ts';
@@ -102,7 +97,7 @@ describe('a batch of transactions', () => {
 
   it('waits for the next requests of both clients that have shared a commit', async () => {
     world.interfere = ({ line, run }) =>
-      line.includes('COMMIT') ? world.pass(COMMIT_DELAY_MS_MAX).then(run) : undefined;
+      line.includes('COMMIT') ? world.pass(QUEUE_WAIT_MS - 1).then(run) : undefined;
     await together(COUNTS, COUNTS, COUNTS);
     world.lines.length = 0;
     await together(COUNTS, COUNTS);
@@ -396,11 +391,11 @@ describe('a batch of transactions', () => {
       const move = (): Promise<Reply> => world.start(['BLMOVE', '1from', '2to', 'LEFT', 'RIGHT', '0']);
       await world.ask('RPUSH', '1from', ...elements(20));
       world.interfere = ({ line, run }) =>
-        line.includes('COMMIT') ? world.pass(COMMIT_DELAY_MS_MAX).then(run) : undefined;
+        line.includes('COMMIT') ? world.pass(QUEUE_WAIT_MS - 1).then(run) : undefined;
       await repliesOf(times(7, move));
       world.lines.length = 0;
       void times(5, move);
-      await world.pass(COMMIT_DELAY_BLOCKING_FACTOR * COMMIT_DELAY_MS_MAX - 1);
+      await world.pass(QUEUE_WAIT_MS - 1);
       await world.settle();
       assert.equal(count(/COMMIT/), 0);
       await world.pass(1);

@@ -2,12 +2,7 @@
 import { strict as assert } from 'node:assert';
 import type { Reply } from '../../src/resp/reply.ts';
 import { tryAgain } from '../../src/resp/errors.ts';
-import {
-  COMMIT_DELAY_MS_MAX,
-  INDEPENDENT_PREPARE_MS,
-  INDEPENDENT_RUNNING_MAX,
-  QUEUE_WAIT_MS,
-} from '../../src/txn/batch/limits.ts';
+import { INDEPENDENT_PREPARE_MS, INDEPENDENT_RUNNING_MAX, QUEUE_WAIT_MS } from '../../src/txn/batch/limits.ts';
 import { Partitions, shown } from './partitions.ts';
 
 /** The last of this many requests opens the common queue, in which the following ones wait. */
@@ -109,7 +104,7 @@ describe('independent requests', () => {
   ] as const)
     it(`delay the commit after a large batch of ${kind} until as many have arrived, but not for long`, async () => {
       world.interfere = ({ line, run }) =>
-        /COMMIT (read|write \S+ a)/.test(line) ? world.pass(COMMIT_DELAY_MS_MAX).then(run) : undefined;
+        /COMMIT (read|write \S+ a)/.test(line) ? world.pass(6).then(run) : undefined;
       const commitsOf = async (started: readonly Promise<Reply>[]): Promise<number> => {
         const before = count(/COMMIT/);
         await repliesSoFar(started);
@@ -118,7 +113,7 @@ describe('independent requests', () => {
       await commitsOf(times(kind === 'them' ? BUSY_COUNT + 6 : 1 + 6, start));
       assert.deepEqual([await commitsOf(times(5, start)), await commitsOf([start()])], [0, 1]);
       assert.equal(await commitsOf([start()]), 0);
-      const passing = world.pass(COMMIT_DELAY_MS_MAX);
+      const passing = world.pass(2 * 6);
       assert.equal(await commitsOf([passing.then(() => null)]), 1);
     });
 });

@@ -7,7 +7,7 @@
  */
 import type { TimerHandle, Timers } from '../../base/platform.ts';
 import type { Evaluated } from '../evaluation/evaluate.ts';
-import { COMMIT_DELAY_BLOCKING_FACTOR, COMMIT_DELAY_MS_MAX, MEMBERS_MAX } from './limits.ts';
+import { MEMBERS_MAX, QUEUE_WAIT_MS } from './limits.ts';
 
 export interface LastCommit {
   readonly answered: readonly Evaluated[];
@@ -30,8 +30,7 @@ export class CommitDelay {
   begin(timers: Pick<Timers, 'after'>, last: LastCommit, waitingCount: number, start: () => void): void {
     const { answered } = last;
     const untilCount = Math.min(MEMBERS_MAX, waitingCount + answered.length);
-    const factor = answered.some(({ call }) => call?.command.mayBlock === true) ? COMMIT_DELAY_BLOCKING_FACTOR : 1;
-    const ms = Math.floor(factor * Math.min(2 * last.ms, COMMIT_DELAY_MS_MAX));
+    const ms = Math.floor(Math.min(2 * last.ms, QUEUE_WAIT_MS));
     if (!expectsMore(answered) || untilCount <= waitingCount || ms === 0) start();
     else this.#active = { untilCount, start, timer: timers.after(ms, () => this.noteWaiting(untilCount)) };
   }

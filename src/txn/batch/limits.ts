@@ -1,4 +1,7 @@
-/** Limits of batches, with unit and reason. None of them fails a request: it waits for a later attempt. */
+/**
+ * Limits of batches, with unit and reason. None of them fails a request: it waits for a later attempt. Most bound the
+ * memory of a batch, or the delay that one member can cause the others. compat/bench/README.md shows what the rest gain.
+ */
 
 /** Requests in one batch. */
 export const MEMBERS_MAX = 128;
@@ -21,7 +24,7 @@ export const MEMBER_ROUNDS_MAX = 32;
 export const MEMBER_CONFLICTS_MAX = 4;
 /**
  * Time for which requests wait for the running attempt, in ms. After that they start a batch beside it, unless it
- * blocks them: it may be waiting for a key or a partition that they do not need.
+ * blocks them: it may be waiting for a key or a partition that they do not need. It also bounds the commit delay.
  */
 export const QUEUE_WAIT_MS = 50;
 /** Time for which a batch waits for keys that only some of its members need, in command timeouts. */
@@ -52,7 +55,3 @@ export const INDEPENDENT_FORWARDED_MAX = 32;
 export const INDEPENDENT_PREPARE_MS = 250;
 /** Time for which they form no batches after one has failed, or are not forwarded after that was useless, in ms. */
 export const INDEPENDENT_PAUSE_MS = 1_000;
-/** The longest delay of a batch (commit-delay.ts), in ms. */
-export const COMMIT_DELAY_MS_MAX = 12;
-/** The delay is this many times as long after blocking commands, whose clients first acknowledge their jobs. */
-export const COMMIT_DELAY_BLOCKING_FACTOR = 3;
