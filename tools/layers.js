@@ -20,7 +20,7 @@ export const LAYERS = {
   base: {
     imports: [],
     node: ['node:buffer', 'node:zlib'],
-    npm: [],
+    npm: ['hash-wasm'],
     advice: 'base/ holds what every layer may use and knows none of them: move the code up, or pass in what it needs.',
   },
   config: {

@@ -7,7 +7,6 @@ import { statSync } from 'node:fs';
 import { open, rename, rm } from 'node:fs/promises';
 import { messageOf } from '../base/errors.ts';
 import { atOnce } from '../base/in-steps.ts';
-import { Crc64 } from '../values/rdb/crc64.ts';
 import { FOOTER_BYTES, OPCODES, VERSION, VERSION_MAX, VERSION_OF_FIELD_TTL } from '../values/rdb/format.ts';
 import { versionOf } from '../values/rdb/reader.ts';
 import { hasExpiringFields, inFormsOf7_0, VERSION_7_0 } from '../values/rdb/rewrite.ts';
@@ -17,6 +16,7 @@ import type { ImportJob } from './loader.ts';
 import { choosePointInTime, withoutRepeats } from './point-in-time.ts';
 import { openSourceFile, readSourceFile } from './source-files.ts';
 import { counted, printable } from './words.ts';
+import { Crc64 } from '../base/hashes.ts';
 
 const VERSIONS = { '7.0': VERSION_7_0, '7.2': VERSION, '7.4': VERSION_OF_FIELD_TTL, '8.8': VERSION_MAX } as const;
 
@@ -67,13 +67,10 @@ async function writeWithChecksum<T>(path: string, fill: (write: Write) => Promis
     const sum = new Crc64();
     const result = await fill((parts) => {
       const bytes = Buffer.concat(parts);
-      sum.add(bytes, 0, bytes.length);
+      sum.add(bytes);
       return file.appendFile(bytes);
     });
-    const checksum = Buffer.alloc(8);
-    checksum.writeUInt32LE(sum.low, 0);
-    checksum.writeUInt32LE(sum.high, 4);
-    await file.appendFile(checksum);
+    await file.appendFile(sum.digest());
     await file.sync();
     return result;
   } finally {

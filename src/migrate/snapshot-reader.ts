@@ -1,6 +1,5 @@
 /** Reads an RDB file (values/rdb/format.ts) record by record. */
 import { atOnce } from '../base/in-steps.ts';
-import { Crc64 } from '../values/rdb/crc64.ts';
 import { DumpReader } from '../values/rdb/dump-reader.ts';
 import {
   FOOTER_BYTES,
@@ -19,6 +18,7 @@ import { DumpWriter } from '../values/rdb/writer.ts';
 import { asBuffer } from '../values/string.ts';
 import type { Input, Parsing } from './input.ts';
 import { type Layout, LAYOUTS, readLength, SKIPPED, skipParts, skipText } from './verify/value-extent.ts';
+import { Crc64 } from '../base/hashes.ts';
 
 export interface KeyRecord {
   readonly kind: 'key';
@@ -56,7 +56,7 @@ export async function* readSnapshot(input: Input): AsyncGenerator<SnapshotRecord
   const sum = new Crc64();
   let summedTo = input.position;
   const addToSum = (): void => {
-    sum.add(input.since(summedTo), 0, input.position - summedTo);
+    sum.add(input.since(summedTo));
     summedTo = input.position;
   };
   // The data of a module may be larger than memory.
@@ -79,7 +79,7 @@ export async function* readSnapshot(input: Input): AsyncGenerator<SnapshotRecord
   if (version < VERSION_OF_CHECKSUMS) return;
   const stored = await input.read(input.bytes(8));
   if (stored.readBigUInt64LE() === 0n) return;
-  if (stored.readUInt32LE(0) !== sum.low || stored.readUInt32LE(4) !== sum.high) {
+  if (!stored.equals(sum.digest())) {
     throw malformed('it is damaged: the checksum is wrong');
   }
 }

@@ -37,6 +37,7 @@ import { openDirectory, openStores, type StoreOptions } from './open-stores.ts';
 import type { OwnName } from './own-name.ts';
 import { type ScriptingOptions, startScripting } from './scripting.ts';
 import { findStartingVersion } from './starting-version.ts';
+import { loadHashes } from '../base/hashes.ts';
 
 export interface NodeOptions extends StoreOptions, ScriptingOptions {
   /** Absent = settings that need TLS are refused. */
@@ -93,6 +94,7 @@ async function buildNode(options: NodeOptions): Promise<RunningNode> {
   tls.load(values);
   // Links, joins and snapshots all use this network.
   let amongNodes = hasTlsBetweenNodes(values) ? { ...platform, network: tls.network('nodes') } : platform;
+  await loadHashes();
   const { lock, space } = await openDirectory(options, directory);
   const topology = await presentTopology(values, { platform: amongNodes, log, versions });
   const mayGrow = values['cluster-port'] !== 0;

@@ -17,6 +17,7 @@ import { Judge } from './judge.ts';
 import { targets } from './targets.ts';
 import { DEFAULTS, type FuzzTarget } from './target.ts';
 import { FuzzThread, type WorkOrder, type WorkResult } from './thread.ts';
+import { loadHashes } from '../../src/base/hashes.ts';
 
 const FAILURES = fileURLToPath(new URL('./failures', import.meta.url));
 /** An input that takes longer than this many of its own bounds counts as endless. */
@@ -97,4 +98,5 @@ async function main(): Promise<void> {
   await thread.close();
 }
 
+await loadHashes();
 await main();

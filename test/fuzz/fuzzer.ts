@@ -10,6 +10,7 @@ import type { Coverage } from './coverage.ts';
 import { Judge } from './judge.ts';
 import { Mutator } from './mutator.ts';
 import { DEFAULTS, type FuzzTarget } from './target.ts';
+import { loadHashes } from '../../src/base/hashes.ts';
 
 /** A batch takes about this long, in ms. */
 const BATCH_MS = 40;
@@ -43,6 +44,7 @@ export interface FuzzReport {
 }
 
 export async function fuzz(target: FuzzTarget, options: FuzzOptions): Promise<FuzzReport> {
+  await loadHashes();
   const judge = new Judge(target, await target.open());
   try {
     return await new Fuzzer(target, judge, options).run();

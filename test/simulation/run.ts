@@ -21,6 +21,7 @@ import { watchSleepers } from './quiescence.ts';
 import type { Workload } from './workload.ts';
 import { createWorkload } from './workloads/index.ts';
 import { World, type WorldOptions } from './world.ts';
+import { loadHashes } from '../../src/base/hashes.ts';
 
 export interface Report {
   readonly seed: number;
@@ -135,7 +136,9 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<R
  * One Lua engine for all nodes of a run. The next run needs a new one: where a script pauses depends on how many
  * instructions the engine has done.
  */
-export function newScriptHost(): Promise<ScriptHost> {
+export async function newScriptHost(): Promise<ScriptHost> {
+  // These, too, load in real time, which a simulated node cannot wait for.
+  await loadHashes();
   const clock = { monotonicMs: () => 0, wallMs: () => 0 };
   // Scripts here are short, and shall pause.
   return createScriptHost({ clock, redisVersion: '7.2.5', instructionsPerCheck: 5 });

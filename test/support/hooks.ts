@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import type { Context } from 'mocha';
 import { TEST_SEED } from './seed.ts';
 import { selectTests } from './selection.ts';
+import { loadHashes } from '../../src/base/hashes.ts';
 
 const speed = process.env['TEST_SPEED'] ?? 'any';
 
@@ -17,8 +18,10 @@ export const mochaHooks = {
     startMs = performance.now();
     const root = this.runnable().parent;
     if (root !== undefined && speed !== 'any') selectTests(root, speed);
-    // Mocha loads a file as CommonJS if it can, and otherwise as an ES module, which gets another copy of fast-check.
+    // Mocha loads a file as CommonJS if it can, and otherwise as an ES module, which gets another copy of each module.
     (await import('fast-check')).configureGlobal({ seed: TEST_SEED });
+    await loadHashes();
+    await (await import('../../src/base/hashes.ts')).loadHashes();
   },
   afterAll(this: Context): void {
     const tookMs = performance.now() - startMs;

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { atOnce } from '../../src/base/in-steps.ts';
 import { isMalformed } from '../../src/values/rdb/malformed.ts';
-import { Crc64 } from '../../src/values/rdb/crc64.ts';
 import { FOOTER_BYTES, FORMS } from '../../src/values/rdb/format.ts';
 import { intsetOf, readIntset } from '../../src/values/rdb/intset.ts';
 import { ListpackWriter, readListpack } from '../../src/values/rdb/listpack.ts';
@@ -12,6 +11,7 @@ import { footerProblemOf, readDump } from '../../src/values/rdb/reader.ts';
 import { DumpWriter } from '../../src/values/rdb/writer.ts';
 import { streamId } from '../../src/values/streams/stream-id.ts';
 import { HASH_OF_VALKEY_9, STREAM_OF_REDIS_8 } from '../migrate/newer-dumps.ts';
+import { Crc64 } from '../../src/base/hashes.ts';
 
 const EDGES = ['', '0', '127', '128', '-1', '4095', '4096', '-4096', '-4097', '32767', '32768', '-8388608', '8388608'];
 const LONG_EDGES = ['2147483647', '2147483648', '-9223372036854775808', '9223372036854775807', '9223372036854775808'];
@@ -104,14 +104,11 @@ describe('a dump', () => {
   });
 
   it('has the checksum of Redis (crc64.c)', () => {
-    const sum = new Crc64();
-    const bytes = Buffer.from('123456789');
-    sum.add(bytes, 0, 9);
-    assert.deepEqual([sum.high, sum.low], [0xe9c6d914, 0xc4b8d9ca]);
-    const inParts = new Crc64();
-    inParts.add(bytes, 0, 1);
-    inParts.add(bytes, 1, 9);
-    assert.deepEqual([inParts.high, inParts.low], [sum.high, sum.low]);
+    const [whole, inParts] = [new Crc64(), new Crc64()];
+    inParts.add(Buffer.from('1'));
+    whole.add(Buffer.from('123456789'));
+    inParts.add(Buffer.from('23456789'));
+    for (const sum of [whole, inParts]) assert.equal(Buffer.from(sum.digest()).readBigUInt64LE(), 0xe9c6d914c4b8d9can);
   });
 
   it('holds the texts that were written, as texts, in a listpack or in an intset', () => {

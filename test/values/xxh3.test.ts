@@ -1,7 +1,7 @@
 /** Vectors of the reference implementation (xxHash 0.8.1, xxh3_64bits, seed 0) over all of its length classes. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { xxh3, xxh3Hex } from '../../src/values/xxh3.ts';
+import { xxh3Hex } from '../../src/base/hashes.ts';
 
 const VECTORS = readFileSync(new URL('xxh3-vectors.txt', import.meta.url), 'latin1')
   .split('\n')
@@ -19,7 +19,7 @@ describe('XXH3', () => {
 
   it('does not depend on where the bytes lie', () => {
     const input = Buffer.from('a text of some length, moved by one byte in memory');
-    assert.equal(xxh3(Buffer.concat([Buffer.of(1), input]).subarray(1)), xxh3(input));
-    assert.equal(xxh3(new Uint8Array(input)), xxh3(input));
+    assert.equal(xxh3Hex(Buffer.concat([Buffer.of(1), input]).subarray(1)), xxh3Hex(input));
+    assert.equal(xxh3Hex(new Uint8Array(input)), xxh3Hex(input));
   });
 });

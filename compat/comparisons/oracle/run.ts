@@ -30,6 +30,7 @@ import { REGRESSIONS } from './regressions.ts';
 import { runScenes, SCENE_KINDS } from './scenes/run.ts';
 import { formatStream, type Stream } from './steps.ts';
 import { runTracking } from './tracking.ts';
+import { loadHashes } from '../../../src/base/hashes.ts';
 
 const OPTIONS = {
   runs: {
@@ -323,4 +324,5 @@ async function showsRulesAsWe({ endpoints: [endpoint] }: Deployment): Promise<bo
   return isLate;
 }
 
+await loadHashes();
 await main();

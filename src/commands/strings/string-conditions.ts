@@ -6,13 +6,13 @@ import { fail, wrongArity } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { equalsBytes, toBytes } from '../../values/string.ts';
 import type { StringValue } from '../../values/value.ts';
-import { xxh3Hex } from '../../values/xxh3.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import { after, key, oneOf, optional, text } from '../framework/grammar.ts';
 import { findString, isString, deleteKey } from '../framework/lookup.ts';
 import type { View } from '../framework/view.ts';
 import { BAD_CONDITION, BAD_DIGEST, CONDITION_NEEDS_STRING } from './errors.ts';
+import { xxh3Hex } from '../../base/hashes.ts';
 
 export type ConditionKind = 'IFEQ' | 'IFNE' | 'IFDEQ' | 'IFDNE';
 

@@ -54,6 +54,7 @@ import { inspect, repairOnce } from '../leveldb/repair.ts';
 import { LevelIterator, LevelSnapshot } from '../leveldb/views.ts';
 import { WriteBehind } from '../leveldb/write-behind.ts';
 import { WriteGate } from '../leveldb/write-gate.ts';
+import { loadHashes } from '../../base/hashes.ts';
 
 export interface PlatformStoreOptions {
   readonly directory: string;
@@ -106,6 +107,7 @@ export async function openPlatformStore(
 ): Promise<{ readonly store: KeyValueStore; readonly isTailTorn: boolean }> {
   const { directory, disk, process, log } = options;
   await disk.makeDirectory(directory);
+  await loadHashes();
   const { isTailTorn } = await checkWriteAhead(options);
   const inspection = await inspect(directory);
   const database = createDatabase(directory, {

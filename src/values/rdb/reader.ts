@@ -1,8 +1,6 @@
 /** Reads a dump (format.ts). Errors are 'BYTES_MALFORMED', also while elements are read. */
-import { getU32 } from '../../base/bytes.ts';
 import type { InSteps } from '../../base/in-steps.ts';
 import { latin1 } from '../string.ts';
-import { Crc64 } from './crc64.ts';
 import { checkScore, DumpReader, readScore } from './dump-reader.ts';
 import { FOOTER_BYTES, FORMS, hasForm, hasValkeyNumbers, NODE_LISTPACK, NODE_TEXT, VERSION_MAX } from './format.ts';
 import { readIntset } from './intset.ts';
@@ -12,6 +10,7 @@ import { malformed } from './malformed.ts';
 import { type DumpedStream, readStream } from './stream-form.ts';
 import { readZiplist } from './ziplist.ts';
 import { readZipmap } from './zipmap.ts';
+import { Crc64 } from '../../base/hashes.ts';
 
 type Pair = readonly [string, string];
 /** When a field expires, in ms since 1970; 0 or left out: never. */
@@ -40,9 +39,9 @@ export function* footerProblemOf(dump: Uint8Array): InSteps<'damaged' | 'newer' 
   const sum = new Crc64();
   for (let at = 0; at < end + 2; at += CHECKED_PER_STEP) {
     if (at > 0) yield;
-    sum.add(dump, at, Math.min(end + 2, at + CHECKED_PER_STEP));
+    sum.add(dump.subarray(at, Math.min(end + 2, at + CHECKED_PER_STEP)));
   }
-  if (sum.low !== getU32(dump, end + 2) || sum.high !== getU32(dump, end + 6)) return 'damaged';
+  if (Buffer.compare(sum.digest(), dump.subarray(end + 2)) !== 0) return 'damaged';
   return newerVersionOf(dump) === null ? null : 'newer';
 }
 

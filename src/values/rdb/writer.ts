@@ -5,9 +5,9 @@
 import { ByteWriter } from '../../base/bytes.ts';
 import type { InSteps } from '../../base/in-steps.ts';
 import { type Int64, parseInt64Text } from '../integer.ts';
-import { Crc64 } from './crc64.ts';
 import { fits, writeCharacters, writeInteger } from './elements.ts';
 import { FOOTER_BYTES, INT_16, INT_32, INT_8, LENGTH_32, LENGTH_64, VERSION } from './format.ts';
+import { Crc64 } from '../../base/hashes.ts';
 
 /** Longer texts are not checked for being numbers: `-2147483648`. */
 const NUMBER_TEXT_MAX = 11;
@@ -93,10 +93,9 @@ export class DumpWriter {
     const { length } = writer;
     for (let at = 0; at < length; at += SUMMED_PER_STEP) {
       if (at > 0) yield;
-      sum.add(writer.memory, at, Math.min(length, at + SUMMED_PER_STEP));
+      sum.add(writer.memory.subarray(at, Math.min(length, at + SUMMED_PER_STEP)));
     }
-    writer.u32(sum.low);
-    writer.u32(sum.high);
+    writer.bytes(sum.digest());
     return writer.finish();
   }
 

@@ -3,7 +3,7 @@
  * retry is recognized after an import or an export. The order of the fields does not matter.
  */
 import { ENTRIES_PER_STEP, type InSteps } from '../../base/in-steps.ts';
-import { xxh128 } from '../xxh3.ts';
+import { xxh128 } from '../../base/hashes.ts';
 
 const LENGTH_BYTES = 8;
 

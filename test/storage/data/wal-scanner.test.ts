@@ -9,11 +9,12 @@ import { join } from 'node:path';
 import { silentLogger } from '../../../src/base/log.ts';
 import { nodeDisk } from '../../../src/node/platform/platform-disk.ts';
 import { openPlatformStore } from '../../../src/node/platform/platform-store.ts';
-import { crc32c, unmaskCrc } from '../../../src/storage/data/crc32c.ts';
 import { writeBatch } from '../../../src/storage/data/key-value-store.ts';
 import { checkWriteAhead, scanWriteAheadFile } from '../../../src/storage/data/wal/wal-scanner.ts';
 import { MemoryProcess, ProcessEnded } from '../../doubles/memory-process.ts';
 import { SeededRandom } from '../../doubles/seeded-random.ts';
+import { crc32c } from '../../../src/base/hashes.ts';
+import { unmaskCrc } from '../../../src/storage/data/wal/wal-records.ts';
 
 const BLOCK_BYTES = 32_768;
 
@@ -196,7 +197,7 @@ describe('CRC-32C', () => {
         slow ^= byte;
         for (let bit = 0; bit < 8; bit++) slow = (slow & 1) === 1 ? (slow >>> 1) ^ 0x82f63b78 : slow >>> 1;
       }
-      assert.equal(crc32c(bytes, start, end), ~slow >>> 0);
+      assert.equal(crc32c(bytes.subarray(start, end)), ~slow >>> 0);
     }
   });
 });
@@ -280,7 +281,7 @@ function writeAhead(payloads: readonly Buffer[]): Buffer {
       const fragment = Buffer.concat([Buffer.alloc(7), piece]);
       fragment.writeUInt16LE(piece.length, 4);
       fragment[6] = type;
-      fragment.writeUInt32LE(maskCrc(crc32c(fragment, 6)), 0);
+      fragment.writeUInt32LE(maskCrc(crc32c(fragment.subarray(6))), 0);
       push(fragment);
       isFirst = false;
     } while (left.length > 0);

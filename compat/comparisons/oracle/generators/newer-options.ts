@@ -1,7 +1,6 @@
 /** Commands and options of Redis 8.8 and Valkey 9.1, apart from those for streams and for the expiry of fields. */
 import fc from 'fast-check';
 
-import { xxh3Hex } from '../../../../src/values/xxh3.ts';
 import {
   floatText,
   integerText,
@@ -18,11 +17,12 @@ import {
 } from './arguments.ts';
 import { sha1 } from './scripts.ts';
 import type { CommandGenerator, Topic } from './table.ts';
+import { xxh3Hex } from '../../../../src/base/hashes.ts';
 
 const VALUES = ['x', '12', '\xf0\x0f\xaa', '\x3c\xff\x55\x01\x02\x03\x04\x05\x06', ''];
 /** Few, so that conditions often hold. */
 const known = fc.constantFrom(...VALUES);
-const digest = fc.constantFrom(...VALUES.map((text) => xxh3Hex(Buffer.from(text, 'latin1'))));
+const digest = known.map((text) => xxh3Hex(Buffer.from(text, 'latin1')));
 const byValue = words(fc.constantFrom('IFEQ', 'IFNE'), known);
 const byDigest = words(fc.constantFrom('IFDEQ', 'IFDNE'), digest);
 const member = fc.constantFrom('a', 'b', 'c', 'NX', 'NOSCORES');

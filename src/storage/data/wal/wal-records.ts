@@ -1,6 +1,6 @@
 /** Reads records of LevelDB's write-ahead files; wal-scanner.ts shows the format. */
 import { getU32 } from '../../../base/bytes.ts';
-import { crc32c, unmaskCrc } from '../crc32c.ts';
+import { crc32c } from '../../../base/hashes.ts';
 
 export const BLOCK_BYTES = 32_768;
 /** Header of a fragment. */
@@ -17,7 +17,13 @@ export function payloadLength(bytes: Uint8Array, at: number): number | undefined
   const type = bytes[at + 6] ?? 0;
   const end = at + HEADER_BYTES + length;
   if (type < FRAGMENTS.whole || type > FRAGMENTS.last || end > blockEnd) return undefined;
-  return crc32c(bytes, at + 6, end) === unmaskCrc(getU32(bytes, at)) ? length : undefined;
+  return crc32c(bytes.subarray(at + 6, end)) === unmaskCrc(getU32(bytes, at)) ? length : undefined;
+}
+
+/** LevelDB rotates and offsets its checksums, so that data that contains checksums can have one itself. */
+export function unmaskCrc(masked: number): number {
+  const rotated = (masked - 0xa282ead8) >>> 0;
+  return ((rotated >>> 17) | (rotated << 15)) >>> 0;
 }
 
 /** Payload length in the header of the fragment at `at`, valid or not. */

@@ -15,7 +15,7 @@
  * A file (db/log_format.h) consists of blocks of 32 KiB. A record never crosses a block: a longer one is cut into
  * fragments, and fewer than seven bytes left in a block are zeros.
  *
- *     checksum u32   CRC-32C over type and payload, masked (crc32c.ts)
+ *     checksum u32   CRC-32C over type and payload, masked (wal-records.ts)
  *     length   u16   of the payload
  *     type     u8    1 whole, 2 first, 3 middle, 4 last fragment
  *     payload        joined: sequence number u64, number of operations u32, operations
