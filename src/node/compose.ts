@@ -2,7 +2,7 @@
  * Builds a node from its settings and a platform. This is the only place that connects the layers, for production and
  * for the simulator alike.
  */
-import { BackgroundPace } from '../base/background-pace.ts';
+import { Pacer } from '../base/pacer.ts';
 import { KahunaError, messageOf } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import { recordToken } from '../cluster/members/rejoining.ts';
@@ -111,7 +111,7 @@ async function buildNode(options: NodeOptions): Promise<RunningNode> {
   }
   const check = { platform: amongNodes, log, topology, secret: values['cluster-secret'], known: versions };
   const startingVersion = await findStartingVersion(check, topology.list, values);
-  const pace = new BackgroundPace(platform);
+  const pace = new Pacer(platform, 'whileBusy');
   const { raftLog, data } = await openStores({ ...options, pace }, check, startingVersion, space);
   const place = { disk: platform.disk, timers: platform.timers, directory, log };
   // Without its replicas, the node is new to its cluster, whatever else the directory holds.

@@ -1,5 +1,5 @@
 /** Opens what a node keeps in its data directory. */
-import type { BackgroundPace } from '../base/background-pace.ts';
+import type { Pacer } from '../base/pacer.ts';
 import { KahunaError, messageOf } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import type { Platform } from '../base/platform.ts';
@@ -75,7 +75,7 @@ export async function openDirectory(
 }
 
 export async function openStores(
-  options: StoreOptions & { readonly pace: BackgroundPace },
+  options: StoreOptions & { readonly pace: Pacer },
   check: BuildCheck,
   { known, current }: StartingVersion,
   space: DiskSpace,

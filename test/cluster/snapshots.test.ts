@@ -3,7 +3,7 @@
  * connection may break at any time, and may carry any bytes. The Raft core is a double that records the offered
  * snapshots.
  */
-import { BackgroundPace } from '../../src/base/background-pace.ts';
+import { Pacer } from '../../src/base/pacer.ts';
 import { strict as assert } from 'node:assert';
 import { ByteWriter } from '../../src/base/bytes.ts';
 import { type Logger, silentLogger } from '../../src/base/log.ts';
@@ -109,7 +109,7 @@ class Bench {
     const engine = { replicas, durable, addressee, storageOf: () => ({ ...durable, replicas }) } as unknown as Engine;
     this.snapshotSender = new SnapshotSender({
       peers: { isUp: () => true, lagOf: () => this.peerLag },
-      pace: new BackgroundPace(platform),
+      pace: new Pacer(platform, 'whileBusy'),
       platform,
       engine,
       dataDirectory: '/d',

@@ -1,7 +1,7 @@
 /**
  * The inputs from which a node of the cluster is built: platform, stores, topology and settings.
  */
-import type { BackgroundPace } from '../../base/background-pace.ts';
+import type { Pacer } from '../../base/pacer.ts';
 import type { Alarm } from '../../base/alarm.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Platform } from '../../base/platform.ts';
@@ -37,7 +37,7 @@ export interface ClusterNodeOptions {
   readonly raftLog: RaftLog;
   readonly data: DataStore;
   readonly space: DiskSpace;
-  readonly pace: BackgroundPace;
+  readonly pace: Pacer;
   readonly log: Logger;
   readonly listen: { readonly host: string; readonly port: number };
   readonly dataCommands: (scripts: ScriptCatalog, functions: FunctionSource) => readonly DataCommand[];

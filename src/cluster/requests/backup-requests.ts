@@ -1,5 +1,5 @@
 /** Reads and loads backups at the leaders. The metadata group counts as one more slot, behind all others. */
-import type { BackgroundPace } from '../../base/background-pace.ts';
+import type { Pacer } from '../../base/pacer.ts';
 import { KahunaError } from '../../base/errors.ts';
 import { timestampFromMs } from '../../base/hlc.ts';
 import { type GroupId, METADATA_GROUP, type Slot, type Timestamp } from '../../base/ids.ts';
@@ -21,11 +21,11 @@ import type { GroupCalls } from './group-calls.ts';
 export class BackupRequests implements Backups {
   readonly #calls: GroupCalls;
   readonly #topology: LiveTopology;
-  readonly #pace: BackgroundPace;
+  readonly #pace: Pacer;
   /** No timestamp up to this one lies in the future. */
   #reached: Timestamp = 0;
 
-  constructor(calls: GroupCalls, topology: LiveTopology, pace: BackgroundPace) {
+  constructor(calls: GroupCalls, topology: LiveTopology, pace: Pacer) {
     this.#pace = pace;
     this.#calls = calls;
     this.#topology = topology;

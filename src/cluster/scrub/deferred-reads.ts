@@ -5,7 +5,7 @@
  * every flushed table through all levels at once, on all replicas. Collected reads do so rarely, and usually on one
  * node at a time.
  */
-import type { BackgroundPace } from '../../base/background-pace.ts';
+import type { Pacer } from '../../base/pacer.ts';
 import type { Random, TimerHandle, Timers } from '../../base/platform.ts';
 import { Queue } from '../../base/queue.ts';
 
@@ -21,7 +21,7 @@ const CHECK_BYTES = 512;
 interface Host {
   readonly timers: Timers;
   readonly random: Random;
-  readonly pace: Pick<BackgroundPace, 'beginStep'>;
+  readonly pace: Pick<Pacer, 'beginStep'>;
 }
 
 interface Check {

@@ -12,7 +12,7 @@
  * A verdict is accepted only from the leader of the current term, for the comparison that this replica answered last,
  * and if its data was not replaced since.
  */
-import type { BackgroundPace } from '../../base/background-pace.ts';
+import type { Pacer } from '../../base/pacer.ts';
 import { compareBytes } from '../../base/bytes.ts';
 import { crc32 } from '../../base/checksum.ts';
 import type { GroupId, LogIndex, NodeId, Term } from '../../base/ids.ts';
@@ -45,7 +45,7 @@ type Told = (found: ScrubFinding['found'], cost: HashingCost) => void;
 export interface ScrubParticipantHost {
   readonly timers: Timers;
   readonly random: Random;
-  readonly pace: Pick<BackgroundPace, 'beginStep'>;
+  readonly pace: Pick<Pacer, 'beginStep'>;
   /** False while `scrub-rate` is 0. */
   readonly isEnabled: () => boolean;
   readonly log: Logger;

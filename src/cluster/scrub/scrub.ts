@@ -26,7 +26,7 @@
  * updated with each write (they make every write slower, to find faster what hardly ever happens); comparing as of a
  * past timestamp (each node collects versions at its own pace, and usually keeps none).
  */
-import type { BackgroundPace } from '../../base/background-pace.ts';
+import type { Pacer } from '../../base/pacer.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { Clock, Random, TimerHandle, Timers } from '../../base/platform.ts';
 import type { ScrubReport } from '../status.ts';
@@ -59,7 +59,7 @@ export interface ScrubHost extends ScrubRoundsHost {
   readonly node: NodeId;
   readonly platform: { readonly clock: Clock; readonly timers: Timers; readonly random: Random };
   readonly messenger: Messenger;
-  readonly pace: BackgroundPace;
+  readonly pace: Pacer;
 }
 
 interface Comparison extends Findings {

@@ -10,7 +10,7 @@
  * each while the next is sent (bench: compat/bench/growth). The others are postponed until the core asks again.
  * A snapshot that has failed before postpones no other, because the receiver may refuse it again and again.
  */
-import type { BackgroundPace } from '../../base/background-pace.ts';
+import type { Pacer } from '../../base/pacer.ts';
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import { sleep } from '../../base/pause.ts';
@@ -62,7 +62,7 @@ const LARGE_BYTES = 4 * BYTES_PER_MESSAGE;
 
 export interface SnapshotSenderOptions extends Pick<BacklogHost, 'flow' | 'disks' | 'peers'> {
   readonly platform: Platform;
-  readonly pace: BackgroundPace;
+  readonly pace: Pacer;
   readonly engine: Pick<Engine, 'storageOf'>;
   readonly dataDirectory: string;
   readonly log: Logger;

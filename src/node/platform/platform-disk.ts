@@ -8,7 +8,7 @@ import { assert } from '../../base/assert.ts';
 import type { Disk, WritableFile } from '../../base/platform.ts';
 import { lockDirectory } from '../directory-lock.ts';
 import { alignedZeros, DirectFile, PAGE_BYTES } from './direct-file.ts';
-import { FREED_STEP_BYTES, removePaced } from './paced-removal.ts';
+import { FREED_STEP_BYTES, removeGradually } from './gradual-removal.ts';
 import { SyncedFile } from './synced-file.ts';
 import { blockBytesOf } from './block-size.ts';
 
@@ -77,7 +77,7 @@ function fileBytes(path: string): number {
 async function remove(path: string, isPaced = false): Promise<void> {
   const [bytes, directory] = [isPaced ? fileBytes(path) : 0, dirname(path)];
   const shouldPace = bytes > FREED_STEP_BYTES && (space(directory)?.freeBytes ?? 0) > AMPLE_FREE_FACTOR * bytes;
-  await (shouldPace ? removePaced(path, () => syncPath(directory, false)) : rm(path, { force: true }));
+  await (shouldPace ? removeGradually(path, () => syncPath(directory, false)) : rm(path, { force: true }));
 }
 
 function space(directory: string): ReturnType<Disk['space']> {

@@ -4,7 +4,7 @@
  *
  * The groups of a class share its store, so they take their checkpoints together.
  */
-import type { BackgroundPace } from '../../base/background-pace.ts';
+import type { Pacer } from '../../base/pacer.ts';
 import type { GroupId, Term } from '../../base/ids.ts';
 import type { Platform } from '../../base/platform.ts';
 import type { DataStore } from '../../storage/data/types.ts';
@@ -23,7 +23,7 @@ export interface StorageClassOptions {
   readonly files: WholeFiles;
   /** Absent if nothing is stored on a disk. */
   readonly space?: DiskSpace;
-  readonly pace?: BackgroundPace;
+  readonly pace?: Pacer;
   /** Longest time between checkpoints while entries arrive, in ms. */
   readonly checkpointIntervalMs: number;
   readonly history: HistorySettings;

@@ -1,5 +1,5 @@
 /** Deletes the old versions of a store that are not kept any more (history-keeper.ts), in short rounds. */
-import type { BackgroundPace } from '../../base/background-pace.ts';
+import type { Pacer } from '../../base/pacer.ts';
 import type { GroupId, LogIndex } from '../../base/ids.ts';
 import type { Platform } from '../../base/platform.ts';
 import { StoredDamage } from '../../storage/data/damage.ts';
@@ -26,7 +26,7 @@ interface CollectorOptions {
   readonly platform: Pick<Platform, 'clock' | 'process'>;
   readonly data: DataStore;
   readonly space?: DiskSpace;
-  readonly pace?: BackgroundPace;
+  readonly pace?: Pacer;
   readonly wakeAt: (atMs: number) => void;
 }
 

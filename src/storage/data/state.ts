@@ -6,7 +6,7 @@
  * Any failure here ends the process, because the outcome of a failed write is unknown.
  */
 import { assert } from '../../base/assert.ts';
-import { DutyCycle } from '../../base/duty-cycle.ts';
+import { Pacer } from '../../base/pacer.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, Timestamp } from '../../base/ids.ts';
 import { whenSettled } from '../../base/when-settled.ts';
@@ -125,7 +125,7 @@ class KeyValueDataStore implements DataStore {
       log,
       writer: this.#writer,
       prefetcher: this.prefetcher,
-      duty: new DutyCycle(options.eventLoop),
+      cpuPace: options.eventLoop && new Pacer(options.eventLoop, 'always'),
       sync: () => this.#syncUnlessClosed(),
       isExact: () => !this.#groups.isReplaying,
     });

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { DutyCycle } from '../../../src/base/duty-cycle.ts';
+import { Pacer } from '../../../src/base/pacer.ts';
 import { EntryWriter } from '../../../src/storage/data/indexes/format.ts';
 import { VISITS_PER_STEP } from '../../../src/storage/data/indexes/merge.ts';
 import { StoredIndex } from '../../../src/storage/data/indexes/stored-index.ts';
@@ -14,18 +14,26 @@ const NAMES = { id: 0, isByKey: true, positionOf: () => 0 };
 const JOURNAL_BYTES = 64 * 1024;
 const RUN_ENTRIES = VISITS_PER_STEP / 4;
 
-/** A duty cycle that rests after each step, until `rest` has ended. */
-function restingFor(rest: () => unknown): DutyCycle {
-  return new DutyCycle({
-    clock: { monotonicMs: () => 0, isPauseDue: () => true },
-    timers: { after: (_ms, end) => Promise.resolve().then(rest).then(end) },
-  });
+/** A pacer that rests after each step, until `rest` has ended. */
+function restingFor(rest: () => unknown): Pacer {
+  return new Pacer(
+    {
+      clock: { monotonicMs: () => 0, isPauseDue: () => true },
+      timers: { after: (_ms, end) => Promise.resolve().then(rest).then(end) },
+    },
+    'always',
+  );
 }
 
-function createIndex(duty: DutyCycle) {
+function createIndex(cpuPace?: Pacer) {
   const store = new MemoryDevice({ random: new SeededRandom(1), schedule: queueMicrotask }).open();
   const storage = { store, prefetcher: new Prefetcher(store), writer: { writeAsync: writeBatch } };
-  const index = new StoredIndex(NAMES, { ...storage, duty, journalBytesMax: JOURNAL_BYTES, flushed: () => undefined });
+  const index = new StoredIndex(NAMES, {
+    ...storage,
+    cpuPace,
+    journalBytesMax: JOURNAL_BYTES,
+    flushed: () => undefined,
+  });
   let timestamp = 0;
   const add = (count: number): void => {
     const entries = new EntryWriter();
@@ -36,7 +44,7 @@ function createIndex(duty: DutyCycle) {
   const createUpkeep = (background) =>
     new Upkeep(index, {
       ...storage,
-      duty,
+      cpuPace,
       sync: () => Promise.resolve(),
       isClosed: () => false,
       isExact: () => false,
@@ -62,7 +70,7 @@ describe('an index that receives more entries in a rest than a step handles', ()
   });
 
   it('rests until it has 64 runs', async () => {
-    const { index, add, createUpkeep } = createIndex(new DutyCycle());
+    const { index, add, createUpkeep } = createIndex();
     let [leftCount, peakCount] = [100, 0];
     const addRuns = async (count: number): Promise<void> => {
       for (let i = 0; i < count && leftCount > 0; i++, leftCount--) {
@@ -72,7 +80,7 @@ describe('an index that receives more entries in a rest than a step handles', ()
       }
       peakCount = Math.max(peakCount, index.runs.length);
     };
-    const upkeep = createUpkeep({ duty: restingFor(() => addRuns(16)) });
+    const upkeep = createUpkeep({ cpuPace: restingFor(() => addRuns(16)) });
     await addRuns(16);
     await upkeep.round();
     assert.ok(peakCount >= 64 && peakCount < 64 + 16, `${peakCount} runs`);
@@ -86,7 +94,7 @@ describe('an index that receives more entries in a rest than a step handles', ()
 describe('a merge that becomes due while an index is written', () => {
   /** The number of rounds until the merge, with this random number and these further events. */
   async function roundsUntilMerge(random, { changeCount = 1, addedRuns = 1, isRead = false, hasSpace = true } = {}) {
-    const { index, add, createUpkeep } = createIndex(new DutyCycle());
+    const { index, add, createUpkeep } = createIndex();
     const addRuns = async (count) => {
       for (let i = 0; i < count; i++) {
         add(1);

@@ -3,7 +3,7 @@
  * measure the base latency: the time that a round trip and a sync take without any queue. It is the minimum of recent
  * samples, because some probe finds the queues empty even under load.
  */
-import type { BackgroundPace } from '../../../base/background-pace.ts';
+import type { Pacer } from '../../../base/pacer.ts';
 import type { GroupId, NodeId } from '../../../base/ids.ts';
 import * as s from '../../../base/schema.ts';
 import type { SyncTime, SyncTimer } from '../../../partition/replica/sync-timer.ts';
@@ -36,19 +36,14 @@ export class LoadProbes implements Load {
   readonly #routes: ReadonlyMap<GroupId, Route>;
   readonly #messenger: Messenger;
   readonly #syncs: Pick<SyncTimer, 'last'>;
-  readonly #pace: BackgroundPace;
+  readonly #pace: Pacer;
   readonly #calls: PeerCalls<WithId>;
   readonly #syncTimes: SyncTime[] = [];
   readonly #samplesMs = new Map<NodeId, number[]>();
   #syncMs = 0;
   #probedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(
-    messenger: Messenger,
-    syncs: Pick<SyncTimer, 'last'>,
-    pace: BackgroundPace,
-    routes: ReadonlyMap<GroupId, Route>,
-  ) {
+  constructor(messenger: Messenger, syncs: Pick<SyncTimer, 'last'>, pace: Pacer, routes: ReadonlyMap<GroupId, Route>) {
     this.#routes = routes;
     this.#messenger = messenger;
     this.#syncs = syncs;

@@ -12,7 +12,7 @@
  *    versions.
  * 4. Sweeps over single collections and long strings whose versions did not fit into the queue (range-sweeps.ts).
  * 5. The sweep over the whole store (sweep.ts), which runs only while the lists in memory may be incomplete, and
- *    only as often as the changes pay for (sweep-pace.ts).
+ *    only as often as the changes pay for.
  *
  * A tombstone hides the versions under it. If it were deleted while the deletion of one of those is not durable, a
  * power cut could restore that version, and a reader would see a deleted record. So a tombstone is collected in a
@@ -39,7 +39,6 @@ import { isEndOfRange, type KeyValueStore, readEntries, type StoreBatch } from '
 import { RangeSweeps } from './range-sweeps.ts';
 import { openVersion } from '../records.ts';
 import { type StepBudget, Sweep, type SweepFindings } from './sweep.ts';
-import { SweepPace } from './sweep-pace.ts';
 import { type TrimLimits, TRIM_LIMITS, Trims } from './trims.ts';
 import type { RecordChange } from '../types.ts';
 
@@ -49,6 +48,10 @@ const SUPERSEDED_COUNT_MAX = 65_536;
 const TOMBSTONE_COUNT_MAX = 16_384;
 /** Limit for the bytes of keys in either list. */
 const KEY_BYTES_MAX = 8 * 1024 * 1024;
+/** Each superseded version pays for this many steps of a sweep. */
+const SWEEP_STEPS_PER_CHANGE = 16;
+/** A sweep of this many steps is too short to be worth delaying. */
+const FREE_SWEEP_STEPS = 1_000;
 /** Limit of deletions in one batch. */
 const CHUNK_COUNT_MAX = 256;
 /** Concurrent reads of a chunk. Each costs about 0.1 ms of CPU time, during which requests and the log's writes wait. */
@@ -107,7 +110,8 @@ export class Garbage implements SupersededVersions {
   #budget: StepBudget = { left: 0 };
   #sweepUpTo: Timestamp = 0;
   #isFirstDrainingPassDue = true;
-  readonly #pace = new SweepPace();
+  /** The steps of the last sweep, and the versions that were superseded since it began. */
+  #lastSweep = { steps: 0, changes: 0 };
   readonly #trims: Trims;
   readonly #ranges: RangeSweeps;
   /**
@@ -135,7 +139,7 @@ export class Garbage implements SupersededVersions {
   /** Called by the history when a change replaces a version; copies the data that it keeps. */
   add(change: RecordChange, isExact: boolean): void {
     this.#trims.superseded(change.key, change.sealed === null);
-    this.#pace.superseded();
+    this.#lastSweep.changes++;
     const count = this.#superseded.length - this.#supersededHead;
     if (count >= this.#limits.supersededCountMax || this.#supersededBytes > KEY_BYTES_MAX) {
       this.#leaveToSweep(change.key, change.timestamp);
@@ -350,7 +354,7 @@ export class Garbage implements SupersededVersions {
       if (history.mode === 'draining') await writer.settled();
       this.#sweep = new Sweep(this.#store, { beganClean: this.#isClean() });
       this.#trims.sweepBegins();
-      this.#pace.sweepBegins();
+      this.#lastSweep = { steps: 0, changes: 0 };
       this.#sweepUpTo = this.#forgottenUpTo;
       this.#forgottenFrom = 0;
       this.#forgottenUpTo = 0;
@@ -360,8 +364,7 @@ export class Garbage implements SupersededVersions {
       const batch = this.#store.batch();
       const before = budget.left;
       const found = await sweep.next(history, batch, budget);
-      this.#trims.sweepTook(before - budget.left);
-      this.#pace.sweepTook(before - budget.left);
+      this.#lastSweep.steps += before - budget.left;
       this.#take(found, sweep);
       if (found.deletedCount > 0) await this.#writeDeletions(writer, batch);
       if (found.isEnd) {
@@ -378,9 +381,16 @@ export class Garbage implements SupersededVersions {
     this.#trims.areMarked(found.marked);
   }
 
+  /**
+   * The floor advances all the time, so one sweep would follow the other. The next waits until enough changes have paid
+   * for the last, or until all forgotten versions are garbage, which makes it the final one.
+   */
   #isPassDue(history: History): boolean {
     if (history.mode === 'draining') return this.#isFirstDrainingPassDue || this.#isClean();
-    return this.#trims.isSweepDue() || this.#pace.isDue(history.floor, this.#forgottenFrom, this.#forgottenUpTo);
+    const { steps, changes } = this.#lastSweep;
+    if (this.#trims.isSweepDue(steps)) return true;
+    if (this.#forgottenUpTo === 0 || history.floor < this.#forgottenFrom) return false;
+    return history.floor >= this.#forgottenUpTo || steps <= FREE_SWEEP_STEPS + SWEEP_STEPS_PER_CHANGE * changes;
   }
 
   #endPass(history: History, found: SweepFindings): void {

@@ -67,9 +67,8 @@ export class Trims {
   #marks: KeyStart[] = [];
   /** There may be a key with too many versions that is neither counted nor queued. */
   #isForgetful = false;
-  /** Changes, and steps of the sweep, since the last complete sweep began. */
+  /** Changes since the last complete sweep began. */
   #changeCount = 0;
-  #sweepSteps = 0;
   #changesAtLastCall = 0;
 
   constructor(store: KeyValueStore, limits: TrimLimits) {
@@ -127,20 +126,15 @@ export class Trims {
   }
 
   /** True if a complete sweep should look for keys with too many versions; called once per `collect`. */
-  isSweepDue(): boolean {
+  isSweepDue(lastSweepSteps: number): boolean {
     const isIdle = this.#changeCount === this.#changesAtLastCall;
     this.#changesAtLastCall = this.#changeCount;
-    return this.#isForgetful && (isIdle || this.#changeCount >= this.#sweepSteps);
+    return this.#isForgetful && (isIdle || this.#changeCount >= lastSweepSteps);
   }
 
   sweepBegins(): void {
     this.#isForgetful = false;
     this.#changeCount = 0;
-    this.#sweepSteps = 0;
-  }
-
-  sweepTook(steps: number): void {
-    this.#sweepSteps += steps;
   }
 
   async collect(history: History, budget: StepBudget, write: WriteDeletions): Promise<void> {

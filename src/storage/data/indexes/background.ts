@@ -1,5 +1,5 @@
 /** What the background work on indexes needs from the data store. */
-import type { DutyCycle } from '../../../base/duty-cycle.ts';
+import type { Pacer } from '../../../base/pacer.ts';
 import type { Random } from '../../../base/platform.ts';
 import type { BatchWriter } from '../batch-writer.ts';
 import type { KeyValueStore } from '../key-value-store.ts';
@@ -9,7 +9,7 @@ export interface Background {
   readonly store: KeyValueStore;
   readonly prefetcher: Prefetcher;
   readonly writer: BatchWriter;
-  readonly duty: DutyCycle;
+  readonly cpuPace: Pacer | undefined;
   /** See IndexOptions. */
   readonly random?: Random | undefined;
   /** True once the store is being closed. `sync` and `pause` then return without effect, and the work must end. */

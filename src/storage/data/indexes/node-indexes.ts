@@ -4,7 +4,7 @@
  *
  * An index holds nothing that the records do not. So a damaged one is built again, and no replica leaves service.
  */
-import type { BackgroundPace } from '../../../base/background-pace.ts';
+import type { Pacer } from '../../../base/pacer.ts';
 import { pooledCopy } from '../../../base/buffer-piece.ts';
 import { compareBytes } from '../../../base/bytes.ts';
 import { messageOf } from '../../../base/errors.ts';
@@ -39,7 +39,7 @@ const NO_BYTES = new Uint8Array(0);
 export interface IndexOptions {
   readonly definitions: readonly IndexDefinition[];
   readonly timers: Timers;
-  readonly pace?: BackgroundPace;
+  readonly pace?: Pacer;
   /** Lets replicas do their background work at different times. Without it, the work is done when it is due. */
   readonly random?: Random;
   /** The size at which the unsorted entries of an index are sorted. They are kept in memory until then. */
@@ -48,7 +48,7 @@ export interface IndexOptions {
   readonly hasSpace?: () => boolean;
 }
 
-type Parts = Pick<Background, 'store' | 'prefetcher' | 'writer' | 'duty' | 'sync' | 'isExact'> & {
+type Parts = Pick<Background, 'store' | 'prefetcher' | 'writer' | 'cpuPace' | 'sync' | 'isExact'> & {
   readonly log: Logger;
 };
 
@@ -111,8 +111,8 @@ export class NodeIndexes implements Indexes {
   }
 
   async #load(definition: IndexDefinition, journalBytesMax: number, isStale: boolean): Promise<StoredIndex> {
-    const { store, writer, duty, sync } = this.#background;
-    const storage = { store, writer, duty, journalBytesMax, flushed: () => this.#workSoon() };
+    const { store, writer, cpuPace, sync } = this.#background;
+    const storage = { store, writer, cpuPace, journalBytesMax, flushed: () => this.#workSoon() };
     const index = new StoredIndex(definition, storage);
     try {
       await index.load();

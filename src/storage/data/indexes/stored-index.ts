@@ -16,7 +16,7 @@
  * - An entry becomes visible only when its record is in the store, so an entry that looks obsolete is obsolete.
  * - The order of pieces and runs has no meaning, and an entry may be in several of them.
  */
-import type { DutyCycle } from '../../../base/duty-cycle.ts';
+import type { Pacer } from '../../../base/pacer.ts';
 import { atOnce, type InSteps } from '../../../base/in-steps.ts';
 import * as s from '../../../base/schema.ts';
 import { runAs } from '../../../base/stalls.ts';
@@ -73,7 +73,7 @@ interface Selection {
 export interface IndexStorage {
   readonly store: KeyValueStore;
   readonly writer: BatchWriter;
-  readonly duty: DutyCycle;
+  readonly cpuPace: Pacer | undefined;
   readonly journalBytesMax: number;
   /** A run was added. */
   readonly flushed: () => void;
@@ -185,14 +185,16 @@ export class StoredIndex {
 
   /** `fill` adds the present journal to the batch. Its result is called when that is written. */
   async #write(fill: (batch: StoreBatch) => InSteps<() => void>): Promise<void> {
-    const { store, writer, duty, journalBytesMax } = this.#storage;
+    const { store, writer, cpuPace, journalBytesMax } = this.#storage;
     const revision = this.#revision();
     const batch = store.batch();
     const steps = fill(batch);
     const takeStep = (): IteratorResult<undefined, () => void> => runAs('indexing', () => steps.next());
     let step = takeStep();
-    while (step.done !== true)
-      step = this.#journal.length < HURRIED_JOURNALS * journalBytesMax ? await duty.run(takeStep) : takeStep();
+    while (step.done !== true) {
+      const isPaced = cpuPace !== undefined && this.#journal.length < HURRIED_JOURNALS * journalBytesMax;
+      step = isPaced ? await cpuPace.run(takeStep) : takeStep();
+    }
     await writer.writeAsync(batch);
     this.#savedBytes = revision;
     this.#writing = null;

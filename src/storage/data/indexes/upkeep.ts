@@ -164,7 +164,8 @@ export class Upkeep {
 
   #inSlice<T>(step: () => T): Promise<T> {
     const named = (): T => runAs('indexing', step);
-    return this.#index.runs.length < HURRIED_RUNS ? this.#background.duty.run(named) : Promise.resolve(named());
+    const pace = this.#index.runs.length < HURRIED_RUNS ? this.#background.cpuPace : undefined;
+    return pace?.run(named) ?? Promise.resolve(named());
   }
 
   /** Call it after the runs to check have been chosen. */

@@ -1,15 +1,15 @@
-/** The paced removal of real files. A second descriptor shows what happens to a file that has no name any more. */
+/** The gradual removal of real files. A second descriptor shows what happens to a file that has no name any more. */
 import assert from 'node:assert/strict';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { waitFor } from '../../compat/harness/wait.ts';
-import { FREED_STEP_BYTES, removePaced } from '../../src/node/platform/paced-removal.ts';
+import { FREED_STEP_BYTES, removeGradually } from '../../src/node/platform/gradual-removal.ts';
 import { nodeDisk } from '../../src/node/platform/platform-disk.ts';
 
 const BYTES = 3 * FREED_STEP_BYTES;
 
-describe('a paced removal', () => {
+describe('a gradual removal', () => {
   let directory: string;
   let path: string;
   let descriptor: number;
@@ -29,7 +29,7 @@ describe('a paced removal', () => {
 
   it('shortens a file only after its removal is durable', async () => {
     const seen = [];
-    await removePaced(path, () => Promise.resolve(seen.push(fs.existsSync(path), size())));
+    await removeGradually(path, () => Promise.resolve(seen.push(fs.existsSync(path), size())));
     assert.deepEqual(seen, [false, BYTES]);
     await untilShortened();
   });

@@ -3,16 +3,26 @@
  * blocks to the disk, and the syncs of the Raft log would wait behind those of a whole segment.
  */
 import { type FileHandle, open, rm } from 'node:fs/promises';
-import { setTimeout } from 'node:timers/promises';
 import { rethrowIfBug } from '../../base/assert.ts';
+import { Pacer } from '../../base/pacer.ts';
+import type { TimerHandle } from '../../base/platform.ts';
 
 export const FREED_STEP_BYTES = 1024 * 1024;
-const PAUSE_MS = 20;
 /** The rest is freed at once after this time, so that a busy node does not keep ever more removed files. */
 const PACED_MS_MAX = 2_000;
+/** The pauses do not keep the process alive. */
+const EVENT_LOOP = {
+  clock: { monotonicMs: (): number => performance.now() },
+  timers: {
+    after(ms: number, callback: () => void): TimerHandle {
+      const timer = setTimeout(callback, ms).unref();
+      return { cancel: () => clearTimeout(timer) };
+    },
+  },
+};
 
 /** Resolves when the name is gone. `syncDirectory` makes that durable, so that no crash leaves a shortened file. */
-export async function removePaced(path: string, syncDirectory: () => Promise<void>): Promise<void> {
+export async function removeGradually(path: string, syncDirectory: () => Promise<void>): Promise<void> {
   const file = await open(path, 'r+');
   try {
     await rm(path);
@@ -31,9 +41,8 @@ async function shrink(file: FileHandle): Promise<void> {
   const { size, nlink } = await file.stat();
   // Another name of the file keeps its content.
   if (nlink > 0) return;
+  const pacer = new Pacer(EVENT_LOOP, 'always');
   const endMs = performance.now() + PACED_MS_MAX;
-  for (let left = size - FREED_STEP_BYTES; left > 0 && performance.now() < endMs; left -= FREED_STEP_BYTES) {
-    await file.truncate(left);
-    await setTimeout(PAUSE_MS, undefined, { ref: false });
-  }
+  for (let left = size - FREED_STEP_BYTES; left > 0 && performance.now() < endMs; left -= FREED_STEP_BYTES)
+    await pacer.run(() => file.truncate(left));
 }
