@@ -6,7 +6,7 @@ import { EXAMINED_KEYS_MAX } from '../../src/commands/locks/renewals.ts';
 import { killSpec } from '../../src/commands/scripts/kill-spec.ts';
 import { createScriptCommands } from '../../src/commands/scripts/scripts.ts';
 import { Suspend } from '../../src/partition/evaluate/evaluation-interrupts.ts';
-import { REPEAT_WITHIN_MS } from '../../src/partition/evaluate/lease-clocks.ts';
+import { REPEAT_WITHIN_MS } from '../../src/partition/evaluate/leases/refused-renewals.ts';
 import { lockSpec } from '../../src/partition/evaluate/steps/participant-reads.ts';
 import { PendingAnswers } from '../../src/partition/leader/pending-answers.ts';
 import { globalLockKey } from '../../src/partition/records/open-transactions.ts';

@@ -76,7 +76,7 @@ export interface Time {
   nowOf(namespace: Namespace, key: string): number;
   /**
    * The time by which the leases of this lock have ended, if it is before `nowOf` because a renewal may be waiting
-   * (partition/evaluate/lease-clocks.ts). Commands call `leaseTimeOf` (lookup.ts).
+   * (partition/evaluate/leases/lease-clocks.ts). Commands call `leaseTimeOf` (lookup.ts).
    */
   stoppedClockOf?(namespace: Namespace, key: string): number | undefined;
   /** Time since 1970 as clients know it, in ms. `nowMs` may differ from it by hours: it never steps. */

@@ -57,7 +57,7 @@ import { RequestAborted, untilChanged } from './evaluation-interrupts.ts';
 import { EventFilter } from './event-filter.ts';
 import { KeyChanges } from './key-changes.ts';
 import { KeyReads } from './key-reads.ts';
-import { LeaseClocks } from './lease-clocks.ts';
+import { LeaseClocks } from './leases/lease-clocks.ts';
 import { LiveKeys } from './live-keys.ts';
 import { Outbox } from './outbox.ts';
 import { PartitionKeyspace } from './partition-keyspace.ts';

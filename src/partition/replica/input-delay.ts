@@ -1,7 +1,7 @@
 /**
  * Notices that the node's thread was blocked, for example by a long step, a sync or SIGSTOP. Requests wait in the
  * sockets meanwhile, and nothing tells when they arrived. So they count as having arrived when the thread last ran,
- * until a Raft tick is on time again (evaluate/lease-clocks.ts).
+ * until a Raft tick is on time again (evaluate/leases/lease-clocks.ts).
  */
 import type { Clock } from '../../base/platform.ts';
 

@@ -1,6 +1,6 @@
 /** A renewal that reaches the leader while its lease runs keeps the lock, and the lease still ends without one. */
 import { strict as assert } from 'node:assert';
-import { LeaseClocks } from '../../../src/partition/evaluate/lease-clocks.ts';
+import { LeaseClocks } from '../../../src/partition/evaluate/leases/lease-clocks.ts';
 import { InputDelay } from '../../../src/partition/replica/input-delay.ts';
 import type { SimMachine } from '../../doubles/sim-platform.ts';
 import { SimClient } from '../client.ts';
