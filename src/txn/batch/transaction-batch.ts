@@ -12,7 +12,6 @@ import { callsOf } from '../../partition/evaluate/job.ts';
 import { WriteSet } from '../../partition/evaluate/overlay/write-set.ts';
 import { fail } from '../../resp/errors.ts';
 import { ErrorReply } from '../../resp/reply.ts';
-import { isWrongPartition } from '../../resp/wrong-partition.ts';
 import { GlobalLock } from '../all-keys/global-lock.ts';
 import { LockedKeyspace } from '../all-keys/locked-keyspace.ts';
 import type { Attempt } from '../commit/attempt.ts';
@@ -32,6 +31,7 @@ import { FOREIGN_LOCK_TIMEOUTS, INDEPENDENT_PREPARE_MS } from './limits.ts';
 import type { EvaluatedMember, Member, Outcome, Result } from './member.ts';
 import { MemberWrites } from './member-writes.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
+import { allowTimeForRetry, outcomesAfter } from './retries.ts';
 
 type Outcomes = ReadonlyMap<Member, Outcome>;
 
@@ -99,7 +99,10 @@ export class TransactionBatch {
       member.trace?.addAttempt(trace, this.#members.length);
       // Two attempts that write a key of which they share the lock would fail each other again.
       if (writesShared) member.fencedKeys = NO_KEYS;
-      if (typeof outcome === 'string' && !view.isShared) this.#prepareRetry(member);
+      if (typeof outcome !== 'string' || view.isShared) continue;
+      // The next attempt of a lone request queues for all keys that this one has used.
+      member.keys.addAll(this.#access.retryKeys([...view.source.reads(), ...view.writes.keys()]));
+      allowTimeForRetry(this.#tools.host, member, this.#attempt);
     }
     return outcomes;
   }
@@ -152,7 +155,8 @@ export class TransactionBatch {
       return outcomes;
     } catch (thrown) {
       twoPhase.release(attempt);
-      return this.#failed(replyOfError(thrown));
+      const [members, isIndependent] = [this.#members, this.#isIndependent];
+      return this.#failAll(outcomesAfter({ host, attempt, members, isIndependent, reply: replyOfError(thrown) }));
     } finally {
       this.#timer?.cancel();
       twoPhase.remoteRequester.free(attempt);
@@ -192,37 +196,6 @@ export class TransactionBatch {
     if ('reply' in result) host.keyspaceStats.count({ hits, misses });
     host.clients.publish(publications);
     return result;
-  }
-
-  /** Nothing was applied. */
-  #failed(reply: ErrorReply): Outcomes {
-    const { isShared, source } = this.#attempt.view;
-    if (reply === CONFLICT || isWrongPartition(reply)) {
-      // Few independent members have a part in the conflict, so the keys of the others must not count as contended.
-      return this.#failAll(() => (this.#isIndependent ? 'later' : 'conflict'));
-    }
-    const isLate = ({ request }: Member): boolean => this.#tools.host.clock.monotonicMs() >= request.deadlineMs;
-    // A repetition must get its recorded reply, even if a new execution would fail.
-    if (source.hasAssumption && !this.#members.some(isLate)) return this.#failAll(() => 'conflict');
-    // If the time of a member was up, the others stay together. Otherwise any of them may have caused the error.
-    const others = this.#members.some(isLate) ? 'later' : 'alone';
-    if (isShared) for (const member of this.#members) member.allowForProgress(this.#tools.host);
-    return this.#failAll((member) => (!isShared || (isLate(member) && member.origin === null) ? { reply } : others));
-  }
-
-  /** The next attempt of a lone request queues for all keys that this one has used, and allows for its duration. */
-  #prepareRetry(member: Member): void {
-    const { view, lateMs, deadlineMs, isConfirmed } = this.#attempt;
-    const { clock, commandTimeoutMs } = this.#tools.host;
-    member.keys.addAll(this.#access.retryKeys([...view.source.reads(), ...view.writes.keys()]));
-    // An attempt that had to fail, or has not queued for its keys, must leave time for a better one.
-    const wasTentative = this.#conflicts === 0 || isConfirmed || (lateMs > 0 && !member.wasLate);
-    if (wasTentative) member.request.deadlineMs = Math.max(member.request.deadlineMs, deadlineMs);
-    if (lateMs === 0) return;
-    member.wasLate = true;
-    // It cannot be late by more than its age, unless a clock is ahead. The next attempt starts from that clock anyway.
-    const neededMs = member.prepareBudgetMs + Math.min(lateMs, clock.monotonicMs() - member.sinceMs);
-    member.prepareBudgetMs = neededMs + Math.min(neededMs, commandTimeoutMs / 4);
   }
 
   #failAll(outcomeOf: (member: Member) => Outcome): Outcomes {
