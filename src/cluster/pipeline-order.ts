@@ -1,20 +1,21 @@
 /**
- * Decides whether a request may start while earlier ones of its session are under way. Requests with a common key go to
- * one leader, which keeps their order. Two things could still break it.
+ * Keeps the requests of a session in order, although several of them are under way at once.
  *
- * A script or `SORT` may use *undeclared* keys. If one is in another partition, the leader refuses the request, and the
- * entry node runs it as a transaction once the earlier ones are done. No later one may have run by then:
+ * Invariant: of two requests of a session that share a key, the earlier one is never evaluated after the later one has
+ * taken effect.
  *
- * - Later requests for other partitions wait at the entry node.
- * - Later requests for the same partition are sent, and that leader returns them (leader/stopped-pipelines.ts).
- * - If they must be repeated at another leader instead, the router returns them.
+ * At its entry node, a request is *waiting* in the session's queue (work.ts), *under way* to one leader, or running alone
+ * as a cross-partition transaction. requests/session-jobs.ts makes the transitions. A leader evaluates in order of
+ * arrival, which is enough except in three cases. In each, a request that is under way may be *returned* to the queue.
+ * It starts again under its old id once none is under way.
  *
- * A request that has changed nothing is evaluated again if its reply is lost, and must not see a later write. The leader
- * therefore logs such replies with that write (leader/unlogged-replies.ts), and each job tells it which are needed. No
- * request waits here for this reason, because a renewal keeps its lock only once it has reached the leader.
- *
- * A split may separate the keys of any request, so the router then returns all that are unanswered. Returned requests
- * wait in the session's mark until none is under way, and start again under their old ids.
+ * 1. A script or `SORT` uses an *undeclared* key of another partition, and must run as a transaction. Later requests for
+ *    other partitions have waited for that answer (`admits`). Those for the same partition are returned by the leader,
+ *    or by the router if the leader has changed.
+ * 2. A request has changed nothing and its reply is lost, so it would be evaluated again. The leader logs that reply with
+ *    the next write that concerns it (unanswered-reads.ts), or else returns that write (leader/unlogged-replies.ts). The
+ *    write does not wait here instead, because a renewal keeps its lock only once it has reached the leader.
+ * 3. A split separates the keys of a request. The router returns all requests that are unanswered.
  */
 import type { GroupId } from '../base/ids.ts';
 import type { JobCall } from '../partition/evaluate/job.ts';

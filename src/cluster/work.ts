@@ -86,25 +86,25 @@ export interface QueuedWork {
 }
 
 /**
- * Keeps the order of a session's requests, and the position of its last acknowledged write. Everything that changes
- * either calls this class.
- *
- * Requests in one partition share a session order, so they are evaluated there in order of submission. A request across
- * partitions begins when all earlier ones are done; later ones wait here meanwhile. So do those that
- * pipeline-order.ts does not admit yet.
+ * The queue of a session's requests that may not start yet (pipeline-order.ts has the rules), and the position of its last
+ * acknowledged write.
  */
 export class WriteMark {
   #group: GroupId = 0;
   #index: LogIndex = 0;
   #sessionOrder = 0;
   #underWay = 0;
-  /** In order; null unless new requests must wait. */
-  #waiting: QueuedWork[] | null = null;
+  /**
+   * `open`: new requests may start, and none waits. `held`: they wait until none is under way. `across`: they wait for a
+   * running cross-partition request, after which the state is `held` again. Only `release` leads back to `open`.
+   */
+  #state: 'open' | 'held' | 'across' = 'open';
+  /** In order. */
+  #waiting: QueuedWork[] = [];
   /** The indexes in `#waiting`, which `abandon` computes once for all requests. Null after they have changed. */
   #positions: Map<Work, number> | null = null;
   /** The lowest counter of a request that was dropped. No later one may start again. */
   #droppedFrom: number | null = null;
-  #isAcrossUnderWay = false;
   #pipeline: PipelineOrder | null = null;
   /** Monotonic ms; waiting requests do not time out before this. */
   #graceUntilMs = 0;
@@ -165,12 +165,12 @@ export class WriteMark {
 
   /** New requests must wait until none is under way. */
   hold(): void {
-    this.#waiting ??= [];
+    if (this.#state === 'open') this.#state = 'held';
   }
 
   /** True if a request from before the one with this counter has come back, and waits or was dropped. */
   hasWaitingBefore(counter: number): boolean {
-    return (this.#waiting?.[0]?.count ?? counter) < counter || this.#followsDropped(counter);
+    return (this.#waiting[0]?.count ?? counter) < counter || this.#followsDropped(counter);
   }
 
   #followsDropped(count: number): boolean {
@@ -184,12 +184,12 @@ export class WriteMark {
 
   /** True if a new request must wait (`waitBehind`). */
   get isHeld(): boolean {
-    return this.#waiting !== null;
+    return this.#state !== 'open';
   }
 
   /** True if a request waits and none is running. */
   get isNextDue(): boolean {
-    return this.#waiting !== null && !this.#isAcrossUnderWay && this.#underWay === 0;
+    return this.#state === 'held' && this.#underWay === 0;
   }
 
   /** Adds a request in one partition, or of unknown extent, behind all others. */
@@ -202,36 +202,33 @@ export class WriteMark {
   enqueue(queued: QueuedWork): void {
     if (this.#followsDropped(queued.count)) return;
     this.#positions = null;
-    this.#waiting ??= [];
+    this.hold();
     this.#waiting.splice(this.#waiting.findLastIndex(({ count }) => count <= queued.count) + 1, 0, queued);
   }
 
   /** Begins the next request if it is one across partitions; `endAcross` must follow. */
   beginAcross(): (QueuedWork & { readonly run: (trace: Trace) => Promise<Reply> }) | null {
-    const first = this.#waiting?.[0];
+    const first = this.#waiting[0];
     if (first === undefined || first.run === null) return null;
-    this.#waiting?.shift();
-    this.#positions = null;
-    this.#isAcrossUnderWay = true;
-    this.#putOff(first.work);
+    this.beginCombined(1);
     return { ...first, run: first.run };
   }
 
   /** The requests that wait, in order. */
   get waiting(): readonly QueuedWork[] {
-    return this.#waiting ?? [];
+    return this.#waiting;
   }
 
   /** Begins the next `count` requests as one across partitions; `endAcross` must follow. */
   beginCombined(count: number): void {
     this.#positions = null;
-    this.#isAcrossUnderWay = true;
-    for (const { work } of this.#waiting?.splice(0, count) ?? []) this.#putOff(work);
+    this.#state = 'across';
+    for (const { work } of this.#waiting.splice(0, count)) this.#putOff(work);
   }
 
   /** `graceUntilMs`: monotonic ms before which the requests behind it do not time out. */
   endAcross(graceUntilMs: number): void {
-    this.#isAcrossUnderWay = false;
+    this.#state = 'held';
     this.#graceUntilMs = graceUntilMs;
   }
 
@@ -241,8 +238,9 @@ export class WriteMark {
 
   /** Yields the waiting requests in order, for the caller to submit them again, until one makes the rest wait. */
   *release(): Iterable<QueuedWork> {
-    const waiting = this.#waiting ?? [];
-    this.#waiting = null;
+    const waiting = this.#waiting;
+    this.#state = 'open';
+    this.#waiting = [];
     this.#positions = null;
     // Those that must wait again do so in this order, whether or not they had a counter. Counters sort first.
     for (const [at, queued] of waiting.entries()) {
@@ -266,11 +264,11 @@ export class WriteMark {
    * for a request across partitions. It is then dropped with all later work.
    */
   abandon(work: Work, mustNotStart: boolean): void {
-    if (this.#waiting === null) return;
+    if (this.#state === 'open') return;
     this.#positions ??= new Map(this.#waiting.map((queued, at) => [queued.work, at]));
     const at = this.#positions.get(work) ?? this.#waiting.length;
     const queued = this.#waiting[at];
-    if (queued === undefined || !(mustNotStart || this.#isAcrossUnderWay || queued.run !== null)) return;
+    if (queued === undefined || !(mustNotStart || this.#state === 'across' || queued.run !== null)) return;
     this.#droppedFrom = Math.min(this.#droppedFrom ?? queued.count, queued.count);
     this.#waiting.splice(at);
   }

@@ -1,5 +1,5 @@
 import { strict as assert } from 'node:assert';
-import { StoppedPipelines } from '../../src/partition/leader/stopped-pipelines.ts';
+import { PipelineSet } from '../../src/partition/leader/pipeline-set.ts';
 import { UnloggedReplies } from '../../src/partition/leader/unlogged-replies.ts';
 import { MapReply } from '../../src/resp/reply.ts';
 
@@ -17,10 +17,10 @@ const FIRST = {
 const WAITING_SESSION = 2;
 
 describe('unlogged replies', () => {
-  let stopped: StoppedPipelines;
+  let stopped: PipelineSet;
   let replies: UnloggedReplies;
   beforeEach(() => {
-    stopped = new StoppedPipelines();
+    stopped = new PipelineSet();
     replies = new UnloggedReplies(stopped, ({ sessionOrder }) => sessionOrder === WAITING_SESSION);
   });
 

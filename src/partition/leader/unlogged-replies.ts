@@ -8,7 +8,7 @@
  * either the reply or no later write. Replies that the entry node already has are not logged (Job.unansweredFrom), and
  * those to reads are logged only with a write that may change one of their keys (Job.followsRead).
  *
- * Invariant: once an undelivered reply is forgotten, no write that would have to log it starts in its pipeline.
+ * Once an undelivered reply is forgotten, no write that would have to log it starts in its pipeline.
  *
  * Hot path (bench: compat/bench, GET and SET through a follower).
  */
@@ -17,7 +17,7 @@ import { encodeReply } from '../../resp/encode.ts';
 import type { Protocol, Reply } from '../../resp/reply.ts';
 import type { Job } from '../evaluate/job.ts';
 import type { PendingAnswers } from './pending-answers.ts';
-import { type PipelineId, StoppedPipelines } from './stopped-pipelines.ts';
+import { type PipelineId, PipelineSet } from './pipeline-set.ts';
 
 /** The limits apply to reads and to writes separately. */
 const PIPELINE_BYTES_MAX = 256 * 1024;
@@ -32,14 +32,14 @@ type Request = PipelineId & Pick<Job, 'counter' | 'protocol' | 'unansweredFrom' 
 type Answers = Pick<PendingAnswers, 'record'>;
 
 export class UnloggedReplies {
-  readonly #stopped: StoppedPipelines;
+  readonly #stopped: PipelineSet;
   /** The pipelines that lack the reply to a read. Each continues unless a write needs that reply before its delivery. */
-  readonly #incomplete = new StoppedPipelines();
+  readonly #incomplete = new PipelineSet();
   readonly #ofReads: ReplyStore;
   readonly #ofWrites: ReplyStore;
 
   /** `hasWaiting`: a request of the pipeline waits at this leader. It may have started, and then cannot be returned. */
-  constructor(stopped: StoppedPipelines, hasWaiting: (id: PipelineId) => boolean) {
+  constructor(stopped: PipelineSet, hasWaiting: (id: PipelineId) => boolean) {
     this.#stopped = stopped;
     this.#ofReads = new ReplyStore(this.#incomplete, hasWaiting);
     this.#ofWrites = new ReplyStore(stopped, hasWaiting);
@@ -82,14 +82,14 @@ interface Kept extends PipelineId {
 
 /** Replies in bounded memory. A pipeline whose reply it cannot keep is added to `overflowed`. */
 class ReplyStore {
-  readonly #overflowed: StoppedPipelines;
+  readonly #overflowed: PipelineSet;
   readonly #hasWaiting: (id: PipelineId) => boolean;
   readonly #bySession = new NumberMap<Kept>();
   #bytes = 0;
   /** Spreads the cost of a sweep that frees little. */
   #addsUntilSweep = 0;
 
-  constructor(overflowed: StoppedPipelines, hasWaiting: (id: PipelineId) => boolean) {
+  constructor(overflowed: PipelineSet, hasWaiting: (id: PipelineId) => boolean) {
     this.#overflowed = overflowed;
     this.#hasWaiting = hasWaiting;
   }

@@ -1,6 +1,6 @@
 /** Bugs in the order of pipelined requests. */
 import { PipelineOrder } from '../../../src/cluster/pipeline-order.ts';
-import { StoppedPipelines } from '../../../src/partition/leader/stopped-pipelines.ts';
+import { PipelineSet } from '../../../src/partition/leader/pipeline-set.ts';
 import { UnloggedReplies } from '../../../src/partition/leader/unlogged-replies.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';
@@ -16,7 +16,7 @@ export const PIPELINE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a leader goes on with a pipeline after a request that needs another partition',
-    plant: () => method(StoppedPipelines.prototype, 'add', () => () => undefined),
+    plant: () => method(PipelineSet.prototype, 'add', () => () => undefined),
     options: aimed({ ...pipelining, partitions: 4, faults: ['transfer'] }),
     caughtBy: 'pipeline',
   },

@@ -17,7 +17,7 @@ import type { LeaderHost } from '../leader-host.ts';
 import type { LeaderTime } from '../leader-time.ts';
 import { mayLoseReply, type PendingAnswers } from '../pending-answers.ts';
 import type { Scheduler } from '../scheduler.ts';
-import { StoppedPipelines } from '../stopped-pipelines.ts';
+import { PipelineSet } from '../pipeline-set.ts';
 import { UnloggedReplies } from '../unlogged-replies.ts';
 
 export const TOO_MANY_WAITING = 'too many requests are waiting';
@@ -60,7 +60,7 @@ interface WaitTableParts {
 }
 
 export class WaitTable {
-  readonly stoppedPipelines = new StoppedPipelines();
+  readonly stoppedPipelines = new PipelineSet();
   readonly unloggedReplies = new UnloggedReplies(
     this.stoppedPipelines,
     ({ sessionOrder, pipeline }) => this.#lastOfSession.get(sessionOrder)?.job.pipeline === pipeline,

@@ -1,11 +1,13 @@
 /**
- * The pipelines (Job.pipeline) of which this leader has refused a request because it needs another partition. The entry
- * node runs that request as a transaction, so the leader must return the later ones without evaluating them. It does
- * the same behind a reply that it cannot keep (unlogged-replies.ts).
+ * A set of pipelines (Job.pipeline) in bounded memory, which may contain more than were added. A leader has one for
+ * each state that a running pipeline can enter, and never leaves:
  *
- * A leader does not learn when a session ends. To bound the memory, the sessions of a node share a fixed number of
- * buckets, and a bucket stops all pipelines up to a number. If that stops the pipeline of another session, its entry
- * node merely sends the requests again, in order and under a greater number.
+ * - *Incomplete*: the reply to a read was not kept. The pipeline stops if a write needs it (unlogged-replies.ts).
+ * - *Stopped*: the leader returns all further requests without evaluating them (cluster/pipeline-order.ts).
+ *
+ * A leader does not learn when a session ends. So the sessions of a node share a fixed number of buckets, and a bucket
+ * contains all pipelines up to a number. If that stops the pipeline of another session, its entry node merely sends the
+ * requests again, in order and under a greater number.
  */
 import type { Job } from '../evaluate/job.ts';
 
@@ -13,7 +15,7 @@ const BUCKETS_PER_NODE = 1_024;
 
 export type PipelineId = Pick<Job, 'node' | 'epoch' | 'sessionOrder' | 'pipeline'>;
 
-export class StoppedPipelines {
+export class PipelineSet {
   readonly #buckets = new Map<
     number,
     { readonly epoch: number; readonly upTo: number; readonly lastForgotten: number }
