@@ -233,7 +233,7 @@ export default {
       name: 'no-cycle',
       severity: 'error',
       comment: 'These files import each other, perhaps only as types. Move what they share into a file below them.',
-      from: { path: '^src/' },
+      from: { path: '^(src|compat)/' },
       to: { circular: true },
     },
     {

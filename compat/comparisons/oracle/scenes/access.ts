@@ -1,7 +1,7 @@
 /** What users with generated rights may do: every command by ACL DRYRUN, and the harmless ones also in earnest. */
 import type { SeededRandom } from '../../../harness/random.ts';
-import { isPlainData, type Sample } from './samples.ts';
-import { CALL, type SceneKind, type Step, step, TAGS, times } from './scene.ts';
+import { isPlainData } from './samples.ts';
+import { CALL, type Sample, type SceneKind, step, type Step, TAGS, times } from './scene.ts';
 
 const KEY_RULES = [`~${TAGS[0]}*`, `%R~${TAGS[0]}*`, `%W~${TAGS[0]}*`, '~other', '%R~*', '~1'];
 const CHANNEL_RULES = ['&1', `&${TAGS[0]}*`, '&other', 'allchannels'];

@@ -12,8 +12,8 @@ import { BLOCKED } from './blocked.ts';
 import { BUSY } from './busy.ts';
 import { PAUSES } from './pauses.ts';
 import { REPLICAS } from './replicas.ts';
-import { type Sample, samplesOf } from './samples.ts';
-import type { SceneKind, Step } from './scene.ts';
+import { samplesOf } from './samples.ts';
+import { type Sample, type SceneKind, type Step } from './scene.ts';
 import { Stage } from './stage.ts';
 import { TRACKING } from './tracking.ts';
 

@@ -1,18 +1,7 @@
 /** One request for each command that Redis has, made from its own table, so that no command is forgotten. */
 import type { RespClient } from '../../../harness/client.ts';
 import { itemsOf, type RespValue, textOf } from '../../../harness/resp.ts';
-import { TAGS } from './scene.ts';
-
-export interface Sample {
-  /** As COMMAND has it: `object|encoding`. */
-  readonly name: string;
-  /** As short as the arity allows. Arguments other than keys are `1`, so many requests fail when they run. */
-  readonly argv: readonly string[];
-  /** A key that no other sample names. Null if the command has none at a fixed position. */
-  readonly key: string | null;
-  /** Its flags, and its ACL categories with their `@`. */
-  readonly traits: ReadonlySet<string>;
-}
+import { type Sample, TAGS } from './scene.ts';
 
 export async function samplesOf(redis: RespClient): Promise<readonly Sample[]> {
   const rows = itemsOf(await redis.must('COMMAND')).flatMap((row) => {

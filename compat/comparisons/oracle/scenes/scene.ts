@@ -1,6 +1,5 @@
 /** A scene is a generated sequence of requests by several connections, some of which wait while others go on. */
 import type { SeededRandom } from '../../../harness/random.ts';
-import type { Sample } from './samples.ts';
 
 /** The connections `a` and `b` are on the same node. In a cluster, `c` and `d` are on the other two. */
 export type Who = 'a' | 'b' | 'c' | 'd';
@@ -27,6 +26,17 @@ export interface Step {
   readonly until?: RegExp;
   /** Kahuna gets the request inside KAHUNA.ONCE, which must make no difference. */
   readonly isOnce?: true;
+}
+
+export interface Sample {
+  /** As COMMAND has it: `object|encoding`. */
+  readonly name: string;
+  /** As short as the arity allows. Arguments other than keys are `1`, so many requests fail when they run. */
+  readonly argv: readonly string[];
+  /** A key that no other sample names. Null if the command has none at a fixed position. */
+  readonly key: string | null;
+  /** Its flags, and its ACL categories with their `@`. */
+  readonly traits: ReadonlySet<string>;
 }
 
 export interface SceneKind {
