@@ -14,20 +14,7 @@ import { crc32, crc32Between, joinedCrc32 } from '../base/checksum.ts';
 import { KahunaError } from '../base/errors.ts';
 import type { Clock, Connection, Random, TimerHandle, Timers } from '../base/platform.ts';
 import { FRAME_HEADER_BYTES, FrameReader, LINK_KINDS, malformed, MESSAGE_HEADER_BYTES } from './frames.ts';
-import {
-  type Challenge,
-  decodeChallenge,
-  decodeHello,
-  encodeChallenge,
-  encodeHello,
-  type Hello,
-  type Identity,
-  isProofValid,
-  NONCE_BYTES,
-  proofOf,
-  type Purpose,
-  PURPOSES,
-} from './handshake.ts';
+import { type Hello, type Identity, NONCE_BYTES, type Purpose, PURPOSES } from './handshake.ts';
 import {
   CLOSE_GRACE_MS,
   FRAME_BYTES_FULL,
@@ -44,6 +31,7 @@ import { LinkWriter } from './link-writer.ts';
 import { Outgoing } from './outgoing.ts';
 import { type Piece, PieceReader } from './pieces.ts';
 import { HandshakeRefused, type Refusal, REFUSALS, refused, toldRefusal } from './refusals.ts';
+import { acceptSteps, dialSteps, type HandshakeSide, type HandshakeSteps } from './handshake-steps.ts';
 
 export interface ChannelEvents {
   /** Bytes have arrived, perhaps of an incomplete message. */
@@ -104,8 +92,6 @@ export class Channel {
   #onHandshake: ((kind: number, payload: Buffer) => void) | null = null;
   #fail: ((error: Error) => void) | null = null;
   #isClosed = false;
-  /** The other end has proved that it knows the secret. */
-  #isProved = false;
   /** Set while the reason of a refusal is being sent. */
   #closeTimer: TimerHandle | null = null;
   /** The reason why the channel was closed, if known. */
@@ -294,12 +280,10 @@ export class Channel {
    */
   async preview<T>(look: (kind: number, payload: Buffer) => T | null): Promise<T> {
     if (this.#isClosed) throw this.#closedBy ?? refused('the other side closed the connection');
-    const result = this.#handshake<T>((resolve) => (kind, payload) => {
+    const result = this.#receiveUntil((kind, payload) => {
+      if (kind === LINK_KINDS.refusal) throw toldRefusal(payload, true);
       this.#early.push({ kind, payload: Buffer.from(payload) });
-      const found = look(kind, payload);
-      if (found === null) return;
-      this.#onHandshake = null;
-      resolve(found);
+      return look(kind, payload);
     });
     this.#takeEarly();
     return result;
@@ -317,65 +301,35 @@ export class Channel {
   // Handshake
 
   /** Called by the side that connected. Rejects if the other side is not the expected node. */
-  async dial(purpose: Purpose, expected: { readonly node: number }): Promise<Identity> {
-    const { identity, secret } = this.#options;
-    const hello: Hello = { ...identity, purpose, nonce: this.#options.random.bytes(NONCE_BYTES) };
-    return this.#handshake<Identity>((resolve) => {
-      let challenge: Challenge | null = null;
-      this.#sendNow(LINK_KINDS.hello, encodeHello(hello));
-      return (kind, payload) => {
-        if (challenge === null) {
-          if (kind !== LINK_KINDS.challenge) throw malformed(`kind ${kind} instead of a challenge`);
-          challenge = decodeChallenge(payload);
-          const { nonce } = challenge;
-          this.#checkIdentity(challenge, expected.node, purpose);
-          const parts = { hello, acceptor: challenge, nonce };
-          if (!isProofValid(proofOf(secret, 'acceptor', parts), challenge.proof)) {
-            throw refused('its proof is wrong', REFUSALS.secret);
-          }
-          this.#isProved = true;
-          this.#sendNow(LINK_KINDS.proof, proofOf(secret, 'dialler', parts));
-        } else {
-          if (kind !== LINK_KINDS.welcome) throw malformed(`kind ${kind} instead of a welcome`);
-          this.#established(challenge, purpose);
-          resolve(challenge);
-        }
-      };
-    });
+  dial(purpose: Purpose, expected: { readonly node: number }): Promise<Identity> {
+    return this.#handshake((side) => dialSteps(side, purpose, expected.node));
   }
 
   /**
    * Called by the side that was connected to. `admit` may throw a refusal, even though the other node has proved its
    * identity.
    */
-  async accept(admit: (hello: Hello) => void = () => undefined): Promise<Hello> {
-    const { identity, secret } = this.#options;
-    const nonce = this.#options.random.bytes(NONCE_BYTES);
-    return this.#handshake<Hello>((resolve) => {
-      let hello: Hello | null = null;
-      return (kind, payload) => {
-        if (hello === null) {
-          if (kind !== LINK_KINDS.hello) throw malformed(`kind ${kind} instead of a hello`);
-          hello = decodeHello(payload);
-          this.declaredNode = hello.node;
-          this.#checkIdentity(hello, 0, hello.purpose);
-          const proof = proofOf(secret, 'acceptor', { hello, acceptor: identity, nonce });
-          this.#sendNow(LINK_KINDS.challenge, encodeChallenge({ ...identity, nonce, proof }));
-        } else {
-          if (kind !== LINK_KINDS.proof) throw malformed(`kind ${kind} instead of a proof`);
-          if (!isProofValid(proofOf(secret, 'dialler', { hello, acceptor: identity, nonce }), payload)) {
-            throw refused('its proof is wrong', REFUSALS.secret);
-          }
-          admit(hello);
-          this.#sendNow(LINK_KINDS.welcome, new Uint8Array(0));
-          this.#established(hello, hello.purpose);
-          resolve(hello);
-        }
-      };
-    });
+  accept(admit: (hello: Hello) => void = () => undefined): Promise<Hello> {
+    return this.#handshake((side) => acceptSteps(side, ({ node }) => (this.declaredNode = node), admit));
   }
 
-  #handshake<T>(start: (resolve: (value: T) => void) => (kind: number, payload: Buffer) => void): Promise<T> {
+  #handshake<T extends Identity & Pick<Hello, 'purpose'>>(
+    start: (side: HandshakeSide) => HandshakeSteps<T>,
+  ): Promise<T> {
+    const { identity, secret, random } = this.#options;
+    const steps = start({ identity, secret, nonce: random.bytes(NONCE_BYTES), send: this.#sendNow.bind(this) });
+    const peer = this.#receiveUntil((kind, payload) => {
+      const step = steps.next({ kind, payload });
+      if (step.done !== true) return null;
+      this.#established(step.value, step.value.purpose);
+      return step.value;
+    });
+    steps.next();
+    return peer;
+  }
+
+  /** Passes messages to `take` until it returns a result. */
+  #receiveUntil<T>(take: (kind: number, payload: Buffer) => T | null): Promise<T> {
     return new Promise<T>((resolve, reject) => {
       const timer: TimerHandle = this.#options.timers.after(HANDSHAKE_TIMEOUT_MS, () => {
         this.#fail?.(refused(`no answer within ${HANDSHAKE_TIMEOUT_MS} ms`));
@@ -386,30 +340,20 @@ export class Channel {
         this.close();
         reject(error);
       };
-      this.#onHandshake = start((value) => {
+      this.#onHandshake = (kind, payload) => {
+        const result = take(kind, payload);
+        if (result === null) return;
+        this.#onHandshake = null;
         this.#fail = null;
         timer.cancel();
-        resolve(value);
-      });
+        resolve(result);
+      };
     });
-  }
-
-  #checkIdentity(other: Identity, expectedNode: number, purpose: Purpose): void {
-    const { identity } = this.#options;
-    if (purpose === PURPOSES.join) return;
-    if (other.clusterId !== identity.clusterId) {
-      throw refused('its cluster id differs', REFUSALS.cluster);
-    }
-    if (other.node === identity.node) throw refused('it has the same number', REFUSALS.sameNode);
-    if (expectedNode !== 0 && other.node !== expectedNode) {
-      throw refused(`node ${other.node} answered`, REFUSALS.wrongNode);
-    }
   }
 
   #established(peer: Identity, purpose: Purpose): void {
     this.peer = peer;
     this.purpose = purpose;
-    this.#onHandshake = null;
     if (purpose === PURPOSES.link) {
       this.#reader.bytesMax = LINK_FRAME_BYTES_MAX;
       this.#outgoing = new Outgoing(this.#options.clock);
@@ -440,10 +384,8 @@ export class Channel {
 
   readonly #take = (kind: number, payload: Buffer): void => {
     if (this.#isClosed) return;
-    if (this.#onHandshake !== null) {
-      if (kind === LINK_KINDS.refusal) throw toldRefusal(payload, this.#isProved);
-      this.#onHandshake(kind, payload);
-    } else if (this.#events === null || this.#isHeld) this.#early.push({ kind, payload: Buffer.from(payload) });
+    if (this.#onHandshake !== null) this.#onHandshake(kind, payload);
+    else if (this.#events === null || this.#isHeld) this.#early.push({ kind, payload: Buffer.from(payload) });
     else if (kind === LINK_KINDS.version) this.#adoptVersion(new ByteReader(payload).u32());
     else if (kind === LINK_KINDS.piece || kind === LINK_KINDS.taken) this.#takeOfPieces(this.#events, kind, payload);
     else this.#events.message(kind, payload, false);

@@ -10,10 +10,10 @@ import { messageOf } from '../base/errors.ts';
 import type { ByteWriter } from '../base/bytes.ts';
 import type { NodeId } from '../base/ids.ts';
 import type { Logger } from '../base/log.ts';
-import type { Clock, Connection, Listener, Network, Random, TimerHandle, Timers } from '../base/platform.ts';
-import { Channel, type ChannelEvents, type ChannelVersion } from './channel.ts';
+import type { Connection, Listener, TimerHandle } from '../base/platform.ts';
+import type { Channel, ChannelEvents } from './channel.ts';
 import { KEEP_ALIVE_KIND } from './frames.ts';
-import { type Hello, type Identity, PURPOSES, type Purpose } from './handshake.ts';
+import { type Hello, PURPOSES, type Purpose } from './handshake.ts';
 import {
   BACKLOG_BYTES_MAX,
   HELD_MS,
@@ -25,15 +25,7 @@ import {
   UNREACHABLE_MS,
 } from './limits.ts';
 import { HandshakeRefused, RareWarnings, REFUSALS, refused } from './refusals.ts';
-
-export interface Peer {
-  readonly node: NodeId;
-  readonly name: string;
-  readonly host: string;
-  readonly port: number;
-  /** The node may have moved there. Trying it is safe, because the handshake proves which node has answered. */
-  readonly otherAddress?: { readonly host: string; readonly port: number } | undefined;
-}
+import { Connector, type ConnectorOptions, type Peer } from './connector.ts';
 
 export interface TransportEvents {
   /** The payload is valid during the call only, unless `isOwned`: then it belongs to the receiver. */
@@ -50,27 +42,13 @@ export interface TransportEvents {
   joinConnection?(channel: Channel): void;
 }
 
-export interface LinkVersion extends ChannelVersion {
-  /** Runs between the handshake of a link and its use. Rejects if the builds of the two nodes do not fit. */
-  greet(channel: Channel, node: NodeId): Promise<void>;
-}
-
-export interface TransportOptions {
-  readonly platform: {
-    readonly clock: Clock;
-    readonly timers: Timers;
-    readonly random: Random;
-    readonly network: Network;
-  };
-  readonly identity: Identity;
-  readonly secret: string;
+export interface TransportOptions extends ConnectorOptions {
   readonly listen: { readonly host: string; readonly port: number };
   readonly peers: readonly Peer[];
   /** The node was a member, but has been removed. */
   readonly isRemoved?: (node: NodeId) => boolean;
   /** Opens the port even if there are no peers yet. */
   readonly isOpen?: boolean;
-  readonly version?: LinkVersion;
   readonly log: Logger;
   readonly events: TransportEvents;
 }
@@ -93,7 +71,7 @@ interface Link {
 export class Transport {
   readonly #options: TransportOptions;
   readonly #links = new Map<NodeId, Link>();
-  readonly #handshaking = new Set<Channel>();
+  readonly #connector: Connector;
   #listener: Listener | null = null;
   #keepAlive: TimerHandle | null = null;
   /** Set while messages wait for later ones. */
@@ -103,6 +81,7 @@ export class Transport {
 
   constructor(options: TransportOptions) {
     this.#options = options;
+    this.#connector = new Connector(options);
     this.#warnings = new RareWarnings(options.log, options.platform.clock);
     this.setPeers(options.peers);
   }
@@ -244,8 +223,7 @@ export class Transport {
   async openSnapshotConnection(to: NodeId, purpose: Purpose = PURPOSES.snapshot): Promise<Channel> {
     const link = this.#links.get(to);
     if (link === undefined) throw new Error(`node ${to} is no peer of this node`);
-    const { channel } = await this.#dial(link.peer, purpose);
-    return channel;
+    return await this.#connector.dial(link.peer, purpose);
   }
 
   async close(): Promise<void> {
@@ -256,7 +234,7 @@ export class Transport {
       link.timer?.cancel();
       link.channel?.close();
     }
-    for (const channel of this.#handshaking) channel.close();
+    this.#connector.close();
     await this.#listener?.close();
   }
 
@@ -279,8 +257,8 @@ export class Transport {
       this.#inquireLater(link);
       return;
     }
-    this.#dial(link.peer, PURPOSES.link).then(
-      ({ channel }) => {
+    this.#connector.dial(link.peer, PURPOSES.link).then(
+      (channel) => {
         link.reconnectMs = RECONNECT_MIN_MS;
         this.#up(link, channel);
       },
@@ -333,9 +311,10 @@ export class Transport {
     link.timer?.cancel();
     link.timer = this.#options.platform.timers.after(INQUIRY_MS, () => {
       if (this.#isClosed || link.channel !== null) return;
-      this.#dial(link.peer, PURPOSES.inquiry)
+      this.#connector
+        .dial(link.peer, PURPOSES.inquiry)
         .then(
-          ({ channel }) => {
+          (channel) => {
             channel.close();
           },
           (error: unknown) => {
@@ -358,73 +337,29 @@ export class Transport {
     link.reconnectMs = Math.min(RECONNECT_MAX_MS, link.reconnectMs * 2);
   }
 
-  async #dial(peer: Peer, purpose: Purpose): Promise<{ readonly channel: Channel }> {
-    const { otherAddress } = peer;
-    try {
-      return await this.#dialAt(peer, purpose);
-    } catch (error) {
-      if (otherAddress === undefined || this.#isClosed) throw error;
-      // If both fail, a refusal tells more than a missing answer.
-      return this.#dialAt({ ...peer, ...otherAddress }, purpose).catch((second: unknown) => {
-        throw second instanceof HandshakeRefused ? second : error;
-      });
-    }
-  }
-
-  async #dialAt(peer: Peer, purpose: Purpose): Promise<{ readonly channel: Channel }> {
-    const { network } = this.#options.platform;
-    const connection = await network.connect({ host: peer.host, port: peer.port, timeoutMs: 2_000 });
-    const channel = this.#channel(connection);
-    this.#handshaking.add(channel);
-    try {
-      await channel.dial(purpose, { node: peer.node });
-      if (purpose === PURPOSES.link) await this.#options.version?.greet(channel, peer.node);
-    } finally {
-      this.#handshaking.delete(channel);
-    }
-    return { channel };
-  }
-
   #accept(connection: Connection): void {
-    if (this.#isClosed) {
-      connection.destroy();
-      return;
+    this.#connector.accept(connection, {
+      admit: (hello) => this.#mustBeOnly(hello),
+      isMember: (node) => this.#links.has(node),
+      accepted: (channel, hello) => this.#accepted(channel, hello),
+      refused: (node, error) => this.#refusedHere(node, connection.remoteAddress, error),
+    });
+  }
+
+  #accepted(channel: Channel, hello: Hello): void {
+    const link = this.#links.get(hello.node);
+    if (hello.purpose === PURPOSES.join && this.#options.events.joinConnection !== undefined) {
+      this.#options.events.joinConnection(channel);
+    } else if (this.#isClosed || link === undefined) {
+      this.#options.log.warn('a node that is no member tried to connect', { node: hello.node });
+      channel.close();
+    } else if (hello.purpose === PURPOSES.inquiry) {
+      channel.close();
+    } else if (hello.purpose === PURPOSES.snapshot || hello.purpose === PURPOSES.ephemeralSnapshot) {
+      this.#options.events.snapshotConnection(hello.node, channel);
+    } else {
+      this.#up(link, channel);
     }
-    const channel = this.#channel(connection);
-    this.#handshaking.add(channel);
-    channel
-      .accept((hello) => {
-        this.#mustBeOnly(hello);
-      })
-      .then(async (hello) => {
-        if (hello.purpose === PURPOSES.link && this.#links.has(hello.node))
-          await this.#options.version?.greet(channel, hello.node);
-        return hello;
-      })
-      .then(
-        (hello) => {
-          const link = this.#links.get(hello.node);
-          if (hello.purpose === PURPOSES.join && this.#options.events.joinConnection !== undefined) {
-            this.#options.events.joinConnection(channel);
-          } else if (this.#isClosed || link === undefined) {
-            this.#options.log.warn('a node that is no member tried to connect', { node: hello.node });
-            channel.close();
-          } else if (hello.purpose === PURPOSES.inquiry) {
-            channel.close();
-          } else if (hello.purpose === PURPOSES.snapshot || hello.purpose === PURPOSES.ephemeralSnapshot) {
-            this.#options.events.snapshotConnection(hello.node, channel);
-          } else {
-            this.#up(link, channel);
-          }
-        },
-        (error: unknown) => {
-          // A starting member reads the greeting and hangs up.
-          const hasHungUp =
-            channel.peer !== null && !(error instanceof HandshakeRefused && error.refusal !== REFUSALS.other);
-          if (!hasHungUp) this.#refusedHere(channel.declaredNode, connection.remoteAddress, error);
-        },
-      )
-      .finally(() => this.#handshaking.delete(channel));
   }
 
   /**
@@ -447,19 +382,6 @@ export class Transport {
     }
     const fields = { remoteAddress, error: messageOf(error) };
     this.#warnings.warn(`stranger ${refusal}`, 'a connection to the cluster port was refused', fields);
-  }
-
-  #channel(connection: Connection): Channel {
-    const { platform, identity, secret, version } = this.#options;
-    return new Channel({
-      connection,
-      identity,
-      secret,
-      version,
-      clock: platform.clock,
-      timers: platform.timers,
-      random: platform.random,
-    });
   }
 
   #up(link: Link, channel: Channel): void {

@@ -2,7 +2,7 @@
 import { METADATA_GROUP } from '../../base/ids.ts';
 import { Engine } from '../../partition/replica/engine.ts';
 import { StorageClass } from '../../partition/replica/storage-class.ts';
-import { type Peer, Transport, type TransportEvents } from '../../transport/transport.ts';
+import { Transport, type TransportEvents } from '../../transport/transport.ts';
 import { ClusterVersion } from '../members/versions/cluster-version.ts';
 import type { Members } from '../members/members.ts';
 import { WorkProgress } from '../members/work-progress.ts';
@@ -13,6 +13,7 @@ import type { ClusterNodeOptions } from './node-options.ts';
 import { FinalizeConsent } from '../members/versions/finalize-consent.ts';
 import { ClusterOrder, type ClusterOrderHost } from '../order/cluster-order.ts';
 import { LoadProbes } from '../members/health/load-probes.ts';
+import type { Peer } from '../../transport/connector.ts';
 
 export interface CoreComponents {
   readonly engine: Engine;

@@ -15,8 +15,9 @@ import type { ScriptCaller } from '../framework/script-caller.ts';
 import { FUNCTION_KEY_COUNT } from './errors.ts';
 import { clientOf, PLAIN_CLIENT, readerIn, type ScriptClient } from './read-keys.ts';
 import { decodeSender } from './sender.ts';
-import { keyCountOf, type ScriptRunners, WORST_READ, WORST_WRITE } from './script-runner.ts';
+import type { ScriptRunners } from './script-runner.ts';
 import type { View } from '../framework/view.ts';
+import { keyCountOf, WORST_READ, WORST_WRITE } from './script-request.ts';
 
 /** The functions as this node knows them. */
 export interface FunctionSource {

@@ -13,15 +13,7 @@
  */
 import { mustExist } from '../../base/assert.ts';
 import type { Clock } from '../../base/platform.ts';
-import {
-  CROSS_CLASS,
-  DB_OUT_OF_RANGE,
-  fail,
-  KEY_COUNT_TOO_BIG,
-  NOT_AN_INTEGER,
-  tryAgain,
-  wrongArity,
-} from '../../resp/errors.ts';
+import { CROSS_CLASS, DB_OUT_OF_RANGE, NOT_AN_INTEGER, tryAgain, wrongArity } from '../../resp/errors.ts';
 import { ErrorReply, OK, PONG, type Reply, ReplyError } from '../../resp/reply.ts';
 import { PAUSED, type PausedScript, type ScriptHost } from '../../scripting/host.ts';
 import type { Library } from '../../scripting/library.ts';
@@ -47,18 +39,18 @@ import { AbsentKeys, runNotingAbsence } from '../locks/absent-keys.ts';
 import {
   BUSY_FUNCTION,
   BUSY_SCRIPT,
-  KEY_COUNT_NEGATIVE,
   SCRIPT_NOT_ALLOWED,
   SCRIPT_READ_ONLY,
   SCRIPT_UNKNOWN_COMMAND,
   SCRIPT_WRONG_ARITY,
   UNKILLABLE,
 } from './errors.ts';
-import { ReadKeys, type ScriptClient } from './read-keys.ts';
+import { ReadKeys } from './read-keys.ts';
 import { type CommandCounter, CommandLookup, type NodeCommand, type ScriptEntry } from './script-lookup.ts';
 import { writtenName } from './sender.ts';
 import { type Steps, Unfinished } from '../framework/steps.ts';
 import { NotResident, type RunningScript, type ScriptKind, type View } from '../framework/view.ts';
+import { FIRST_KEY, type Script } from './script-request.ts';
 
 /** Names are full and in upper case. */
 export interface ScriptCallCounter {
@@ -94,12 +86,6 @@ export interface ScriptRunnerOptions {
   readonly log?: ScriptLog;
 }
 
-/** Redis's remarks on the keys of scripts and functions. */
-export const WORST_WRITE = 'We cannot tell how the keys will be used so we assume the worst, RW and UPDATE';
-export const WORST_READ = 'We cannot tell how the keys will be used so we assume the worst, RO and ACCESS';
-
-/** The index of the first key in a request. */
-const FIRST_KEY = 3;
 /** Lines that one run may log; more are dropped. */
 const LOG_LINES_MAX = 100;
 /** Paused scripts of a node beyond which no further one is suspended: each holds an engine of several megabytes. */
@@ -132,20 +118,6 @@ export class ScriptRunners {
       if (!runner.isPaused) this.#free = runner;
     }
   }
-}
-
-/** A request to run a script or a function. */
-export interface Script {
-  /** SHA1 of the script, or name of the function. */
-  readonly name: string;
-  /** Empty for a function. */
-  readonly body: Buffer;
-  /** The library of the function; null for a script. */
-  readonly library: Library | null;
-  readonly argv: readonly Buffer[];
-  readonly keyCount: number;
-  readonly readOnly: boolean;
-  readonly client: ScriptClient;
 }
 
 class ScriptRunner implements ScriptRun, Steps, RunningScript {
@@ -501,14 +473,6 @@ function refusalOf(
   const denied = caller === null ? null : caller.refusal(entry.name, argv);
   if (denied !== null) return denied;
   return readOnly && (entry.isWrite || entry.spec?.mayReplicate === true) ? SCRIPT_READ_ONLY : null;
-}
-
-/** `numkeys` of a request. Throws ReplyError, `notANumber` if it is not a number. */
-export function keyCountOf(argv: readonly Buffer[], notANumber: ErrorReply): number {
-  const count = parseInt64(argv[2] ?? NO_BYTES) ?? fail(notANumber);
-  if (count > argv.length - FIRST_KEY) fail(KEY_COUNT_TOO_BIG);
-  if (count < 0) fail(KEY_COUNT_NEGATIVE);
-  return Number(count);
 }
 
 const NO_BYTES = Buffer.alloc(0);

@@ -17,8 +17,9 @@ import { integer, key, many, optional, text } from '../framework/grammar.ts';
 import { READS_AND_UPDATES } from '../framework/key-uses.ts';
 import type { ScriptCaller } from '../framework/script-caller.ts';
 import { clientOf, PLAIN_CLIENT, readerIn } from './read-keys.ts';
-import { keyCountOf, type ScriptRunnerOptions, ScriptRunners, WORST_READ, WORST_WRITE } from './script-runner.ts';
+import { type ScriptRunnerOptions, ScriptRunners } from './script-runner.ts';
 import type { View } from '../framework/view.ts';
+import { keyCountOf, WORST_READ, WORST_WRITE } from './script-request.ts';
 
 export interface ScriptCommandOptions extends ScriptRunnerOptions {
   /** The body that SCRIPT LOAD or EVAL has stored under a SHA1 in lower-case hexadecimal. */

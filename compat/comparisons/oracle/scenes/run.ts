@@ -13,7 +13,7 @@ import { BUSY } from './busy.ts';
 import { PAUSES } from './pauses.ts';
 import { REPLICAS } from './replicas.ts';
 import { samplesOf } from './samples.ts';
-import { type Sample, type SceneKind, type Step } from './scene.ts';
+import type { Sample, SceneKind, Step } from './scene.ts';
 import { Stage } from './stage.ts';
 import { TRACKING } from './tracking.ts';
 

@@ -25,7 +25,7 @@ import { ReplyError } from '../../../resp/reply.ts';
 import type { DataStore } from '../../../storage/data/types.ts';
 import type { Channel } from '../../../transport/channel.ts';
 import { REFUSALS, refused } from '../../../transport/refusals.ts';
-import type { LinkVersion, Transport } from '../../../transport/transport.ts';
+import type { Transport } from '../../../transport/transport.ts';
 import { versionsByKind } from '../../message-table.ts';
 import type { LiveTopology, MemberList } from '../../topology.ts';
 import { type Feature, type KnownVersions, newestOf, versionNumbered } from '../../versions.ts';
@@ -34,6 +34,7 @@ import { storeVersion } from './version-file.ts';
 import type { FinalizeConsent } from './finalize-consent.ts';
 import { fail, genericError } from '../../../resp/errors.ts';
 import { sleep } from '../../../base/pause.ts';
+import type { LinkVersion } from '../../../transport/connector.ts';
 
 /** Pause before the file is written again, in ms. */
 const STORE_AGAIN_MS = 1_000;
