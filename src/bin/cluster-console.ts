@@ -41,7 +41,8 @@ async function isFree(port: number): Promise<boolean> {
 
 /**
  * Returns a sentence that says how to log in. The console refuses users without a password, so a cluster that needs none
- * gets a read-only user for it. Giving `default` a password instead would lock out the clients.
+ * gets a read-only user for it. Giving `default` a password instead would lock out the clients. Anybody may read
+ * the settings of such a cluster, so this user may too, which completes the health checks.
  */
 export async function provideLogin({ host, port, url }: NodeAddress): Promise<string> {
   const ownLogin = 'Log in to the console as any user that has a password.';
@@ -51,7 +52,7 @@ export async function provideLogin({ host, port, url }: NodeAddress): Promise<st
   try {
     const client = await CommandClient.connect({ host, port, connectTimeoutMs: LOGIN_MS_MAX, signal });
     const reply = await client
-      .call(['ACL', 'SETUSER', USER, 'reset', 'on', `>${password}`, ...VIEWER_RULES])
+      .call(['ACL', 'SETUSER', USER, 'reset', 'on', `>${password}`, ...VIEWER_RULES, '+config|get'])
       .finally(() => client.close());
     return reply instanceof ErrorReply ? ownLogin : `Log in to the console as ${USER} with the password ${password}`;
   } catch (error) {

@@ -183,8 +183,8 @@ export const conflict = (reason: string): ErrorReply => error(`CONFLICT ${reason
 /** `oldest` is the oldest timestamp that can be read. */
 export const historyGone = (timestamp: number, oldest: number): ErrorReply =>
   error(
-    `HISTORYGONE ${timestamp} is before the oldest retained timestamp, ${oldest}; keep more with version-retention on all ` +
-      'nodes, or take a KAHUNA.HOLD beforehand',
+    `HISTORYGONE ${timestamp} is before the oldest retained timestamp, ${oldest}; keep more with CONFIG SET ` +
+      'version-retention, or take a KAHUNA.HOLD beforehand',
   );
 export const databaseSwapped = (database: number, at: number): ErrorReply =>
   error(`HISTORYGONE database ${database} was swapped with another one at ${at}; read it again, and resume from there`);

@@ -228,6 +228,12 @@ describe('sub-commands of kahuna-cli', () => {
       [{ settings: texts({ ...secret, 'protected-mode': 'no', bind: '*' }) }, 'warning security'],
       [{ settings: texts({ ...secret, 'protected-mode': 'no', bind: '127.0.0.1' }) }, ''],
       [{ settings: texts({}) }, 'warning security'],
+      [{ settings: texts({ 'cluster-host': '', 'initial-cluster': 'a=127.0.0.1:1,b=127.0.0.1:2' }) }, ''],
+      [
+        { settings: texts({ 'cluster-host': '', 'initial-cluster': 'a=127.0.0.1:1,b=10.0.0.1:2' }) },
+        'warning security',
+      ],
+      [{ settings: texts({ 'cluster-host': '0.0.0.0', 'initial-cluster': 'a=127.0.0.1:1' }) }, 'warning security'],
       [{ disk: { freeBytes: 5e9, totalBytes: 1e11, reserveBytes: 5e8, isLow: false } }, 'warning disks'],
       [{ disk: { freeBytes: 1e6, totalBytes: 1e11, reserveBytes: 5e8, isLow: true } }, 'fault disks'],
       [{ fields: texts({ round_trip_ms: 'n2=1.0,n3=150.0' }), settings: timeout }, ''],

@@ -65,6 +65,11 @@ describe('the views of the console', () => {
     );
     assert.ok((await findings('skipped')).includes('clocks: n3 was not examined'));
     assert.deepEqual(await lost(), { text: 'not connected', tone: 'warning' });
+    const unheard = async () =>
+      Number(/^last heard (\d+) s ago$/.exec((await view('overview')).map.nodes[2].detail)[1]);
+    const before = await unheard();
+    await cluster.world.time.pass(20_000);
+    assert.equal(await unheard(), before + 20);
     await cluster.stop('n2');
     assert.deepEqual(await lost(), { text: 'not connected', tone: 'bad' });
     const { health } = await view('health');
@@ -97,6 +102,7 @@ describe('the views of the console', () => {
     await run('KAHUNA.LOCK ACQUIRE printer w PX 600000');
     await cluster.world.time.pass(2_000);
     assert.deepEqual(await totals(), ['3 of 3', '2 of 2', '1,001']);
+    assert.equal((await view('overview')).totals.find(({ label }) => label === 'Locks granted').text, '1');
     await run('FLUSHDB');
     await cluster.stop('n3');
     assert.deepEqual(await totals(), ['2 of 3', '2 of 2', '1,000']);

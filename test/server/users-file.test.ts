@@ -85,8 +85,8 @@ describe('a file of users', () => {
     const refusal = (text: RegExp) => (error: unknown) =>
       error instanceof KahunaError && error.code === 'USERS' && text.test(error.message);
     await assert.rejects(
-      open('user a what'),
-      refusal(/^\/etc\/users\.acl:1: Syntax error\. WARNING: ACL errors detected/),
+      open('user a on (~a +get) what'),
+      refusal(/^\/etc\/users\.acl:1 has a mistake in rule 3 .*acl:1: Syntax error\. WARNING: ACL errors detected/),
     );
     const missing = createWorld({ values: { aclfile: '/etc/other.acl' } });
     await assert.rejects(missing, refusal(/^Error loading ACLs, opening file '\/etc\/other\.acl': No such file/));

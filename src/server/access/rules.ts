@@ -113,23 +113,25 @@ export function changedRules(rules: UserRules, words: readonly string[], context
 
 /**
  * The rules of a new user from one line of a file (acl.c ACLLoadFromFile). The problems name no word that may hold a
- * password; after the first one of a line, only unknown commands are also reported.
+ * password; after the first one of a line, only unknown commands are also reported. `firstWrong` counts from 1.
  */
 export function rulesOfWords(
   words: readonly string[],
   context: RuleContext,
-): { readonly rules: UserRules; readonly problems: readonly string[] } {
+): { readonly rules: UserRules; readonly problems: readonly string[]; readonly firstWrong: number | null } {
   let rules = newRules(context);
   const problems: string[] = [];
   let isBroken = false;
+  let firstWrong: number | null = null;
   try {
-    for (const word of joinParentheses(words)) {
+    for (const [i, word] of joinParentheses(words).entries()) {
       try {
         rules = applyRule(rules, word, context);
       } catch (error) {
         if (!(error instanceof RuleError)) throw error;
         if (error.message === UNKNOWN_NAME) problems.push(`Error in applying operation '${word}': ${UNKNOWN_NAME}`);
         else if (!isBroken) problems.push(error.message);
+        firstWrong ??= i + 1;
         isBroken ||= error.message !== UNKNOWN_NAME;
       }
     }
@@ -137,7 +139,7 @@ export function rulesOfWords(
     if (!(error instanceof RuleError)) throw error;
     problems.push('Unmatched parenthesis in selector definition');
   }
-  return { rules, problems };
+  return { rules, problems, firstWrong };
 }
 
 /** A selector may be spread over several arguments. */

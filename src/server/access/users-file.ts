@@ -35,7 +35,7 @@ interface FileUsers {
   readonly digests: Section;
 }
 
-/** The reply has the words of Redis, which do not name mistakes in the layout of a line. The log gets those. */
+/** The reply has the words of Redis, which name neither a wrong rule nor a wrong layout. The log gets those. */
 class InvalidUsers extends ReplyError {
   readonly causes: readonly string[];
 
@@ -297,7 +297,9 @@ function readUsers(lines: readonly string[], path: string, context: RuleContext)
     } else if (users.has(name)) {
       problems.push(`WARNING: Duplicate user '${name}' found on line ${i + 1}.`);
     } else {
-      const { rules, problems: wrong } = rulesOfWords(withoutPadding(words), context);
+      const { rules, problems: wrong, firstWrong } = rulesOfWords(withoutPadding(words), context);
+      if (firstWrong !== null)
+        causes.push(`${location} has a mistake in rule ${firstWrong} after the name of the user`);
       users.set(name, rules);
       digests.set(name, digestOf(trimmed));
       problems.push(...wrong.map((reason) => `${location}: ${reason}.`));

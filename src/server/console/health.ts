@@ -6,7 +6,7 @@ import type { ConsoleView, Health, ViewSources } from './view.ts';
 
 /** These checks reveal settings. */
 const SETTING_CHECKS = ['settings', 'security'];
-const NO_REPORTS: Reports = { answers: new Map(), silent: [] };
+const NO_REPORTS: Reports = { answers: new Map(), silent: [], unheardMs: new Map() };
 
 /** Without the right to run INFO, there are none. */
 export function reportsFor({ client, reports }: ViewSources): Promise<Reports> {

@@ -5,7 +5,7 @@
 import { isAvailable, namesUp, type Row } from '../health/checks.ts';
 import { partOf } from '../health/node-facts.ts';
 import type { Reports } from '../health/node-reports.ts';
-import { itemsOf, shown, shownSize, textOf } from './cells.ts';
+import { itemsOf, shown, shownAge, shownSize, textOf } from './cells.ts';
 import type { Cell, MapReplica, PartitionMap } from './view.ts';
 
 export function partitionMap(nodes: readonly Row[], partitions: readonly Row[], reports: Reports): PartitionMap {
@@ -20,10 +20,13 @@ export function partitionMap(nodes: readonly Row[], partitions: readonly Row[], 
     });
     const zone = node.get('zone') === null ? [] : [`zone ${shown(node.get('zone'))}`];
     const disk = report?.disk ? [`${shownSize(report.disk.freeBytes)} free`] : [];
+    const unheardMs = reports.unheardMs.get(textOf(node.get('name'))) ?? Number.POSITIVE_INFINITY;
+    const lastHeard =
+      report === undefined && Number.isFinite(unheardMs) ? [`last heard ${shownAge(unheardMs)} ago`] : [];
     return {
       name: shown(node.get('name')),
       health: nodeHealth(node, reports, isClusterAvailable),
-      detail: [...zone, ...disk].join(', '),
+      detail: [...zone, ...disk, ...lastHeard].join(', '),
       replicas,
     };
   });

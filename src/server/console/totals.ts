@@ -16,6 +16,7 @@ export function totalsOf(nodes: readonly Row[], partitions: readonly Row[], repo
     { label: 'Keys', text: shownCount(sum(partitions.map((one) => keyCount(one, reports)))) },
     { label: 'Size', text: shownSize(sum(partitions.map((one) => numberOf(textOf(one.get('bytes')))))) },
     { label: 'Requests/s', text: shownCount(sum(partitions.map((one) => requestRate(one, reports)))) },
+    { label: 'Locks granted', text: shownCount(ofNodes('locks_granted')) },
     { label: 'Clients', text: shownCount(ofNodes('connected_clients')) },
     { label: 'Memory', text: shownSize(ofNodes('used_memory_rss')) },
   ];

@@ -30,7 +30,13 @@ const SICKNESS_ADVICE = 'see "Sick nodes" in docs/operations/overload.md.';
 const COMMON_SETTINGS = [...CLUSTER_SETTING_NAMES, 'read-consistency', 'election-timeout'] as const;
 
 /** The checks also ask whether `cluster-secret` is set. */
-export const CHECKED_SETTINGS = [...COMMON_SETTINGS, 'bind', 'protected-mode'] as const;
+export const CHECKED_SETTINGS = [
+  ...COMMON_SETTINGS,
+  'bind',
+  'protected-mode',
+  'cluster-host',
+  'initial-cluster',
+] as const;
 
 /** One item of the reply to KAHUNA.CLUSTER NODES or PARTITIONS. */
 export type Row = ReadonlyMap<string, Reply>;
@@ -277,18 +283,25 @@ function* settings(cluster: Cluster): Remarks {
   if (unscrubbed !== '') yield ['warning', `replicas are not compared by ${unscrubbed}`, 'Set scrub-rate above 0.'];
 }
 
+function isLoopback(address: string): boolean {
+  return /^-?(127\.[\d.]+|::1|localhost)$/.test(address);
+}
+
+/** True if only its own machine can reach its cluster port, as with kahuna-cluster. */
+function isLocalMember({ settings }: NodeFacts): boolean {
+  const hosts = (settings.get('initial-cluster') ?? '').split(',').map((member) => member.replace(/^.*=|:\d+$/g, ''));
+  return settings.get('cluster-host') === '' && hosts.every(isLoopback);
+}
+
 function* security(cluster: Cluster): Remarks {
   const open = namesWhere(cluster, (node) => {
-    const isLoopback = node.settings
-      .get('bind')
-      ?.split(' ')
-      .every((address) => /^-?(127\.|::1$|localhost$)/.test(address));
-    return node.needsNoPassword && node.settings.get('protected-mode') === 'no' && !isLoopback;
+    const isLocal = node.settings.get('bind')?.split(' ').every(isLoopback);
+    return node.needsNoPassword && node.settings.get('protected-mode') === 'no' && !isLocal;
   });
   if (open !== '') yield ['warning', `other machines need no password for ${open}`, 'Set requirepass.'];
   const trusting = namesWhere(
     cluster,
-    (node) => !node.settings.get('cluster-secret') && !node.settings.get('cluster-secret-file'),
+    (node) => !node.settings.get('cluster-secret') && !node.settings.get('cluster-secret-file') && !isLocalMember(node),
   );
   if (trusting !== '' && cluster.nodes.length > 1) {
     yield ['warning', `there is no cluster secret on ${trusting}`, 'Set cluster-secret-file on all nodes.'];

@@ -27,10 +27,13 @@ export interface Reports {
   readonly answers: ReadonlyMap<string, ReportedNode>;
   /** Connected nodes that did not answer in time. */
   readonly silent: readonly string[];
+  /** By name, the time since this node has last heard from each node; Infinity if never since its own start. */
+  readonly unheardMs: ReadonlyMap<string, number>;
 }
 
 export function ownReport(server: ServerComponents): NodeReport {
   const { values } = server.settings;
+  const { locks } = server.cluster.keyspaceStats;
   const fields: InfoFields = [
     ...checkedFields(server),
     ...CHECKED_SETTINGS.map((name) => [SETTING + name, textOf(values, name)] as const),
@@ -38,6 +41,7 @@ export function ownReport(server: ServerComponents): NodeReport {
     ...server.cluster.replicaStatus().map(({ group, keyCount }) => [`keys${group}`, keyCount] as const),
     [`${SETTING}cluster-secret`, values['cluster-secret'] === '' ? '' : 'set'],
     ['needs_no_password', Number(server.users.default.isForAll)],
+    ['locks_granted', locks.lock.acquisitions + locks.key.acquisitions],
     ['admin_port', values['admin-port']],
     ['admin_tls', Number(values['admin-tls'])],
     ['backup_read_ms', server.backupJobs.readWallMs],
@@ -72,11 +76,13 @@ export class ReportCollector {
   }
 
   async #collect(): Promise<Reports> {
-    const connected = this.#server.cluster.nodes().filter(({ isSelf, isConnected }) => isSelf || isConnected);
+    const { cluster } = this.#server;
+    const connected = cluster.nodes().filter(({ isSelf, isConnected }) => isSelf || isConnected);
     const results = await Promise.all(connected.map(async (node) => [node.name, await this.#ask(node)] as const));
     return {
       answers: new Map(results.flatMap(([name, facts]) => (facts === null ? [] : [[name, facts]]))),
       silent: results.flatMap(([name, facts]) => (facts === null ? [name] : [])),
+      unheardMs: new Map(cluster.nodes().map(({ id, name }) => [name, cluster.discovery.silenceMs(id)])),
     };
   }
 

@@ -22,6 +22,8 @@ const WORDS = new Map([
   ['never', Infinity],
 ]);
 const AMOUNT = new RegExp(`^(-?\\d+(?:\\.\\d+)?(?:e[+-]\\d+)?)(?: (${Object.keys(UNITS).join('|')})(?: ago)?)?$`);
+/** It is a whole word of bounded length, so that a long value can still wrap. */
+const NUMBER = /(?<![\w.,])(\d[\d.,]{0,24})(?![\w.,])/;
 const NAMES = new Intl.Collator('en', { numeric: true });
 
 /** By the title of a table: the name of the sorted column, and 1 or -1. The order outlasts refreshes and pages. */
@@ -76,7 +78,7 @@ function tableOf({ title, columns, rows, links = [] }) {
     );
   const rowOf = (row) =>
     rows[row].map((cell, i) =>
-      element('td', [i === 0 && links[row] ? linkOf(textOf(cell), links[row]) : textOf(cell)], {
+      element('td', i === 0 && links[row] ? [linkOf(textOf(cell), links[row])] : partsOf(textOf(cell)), {
         class: cell.tone ?? '',
         'data-column': columns[i],
       }),
@@ -84,6 +86,11 @@ function tableOf({ title, columns, rows, links = [] }) {
   const body = sortedRows(rows, columns.indexOf(order?.column), order?.sign).map((row) => element('tr', rowOf(row)));
   const head = element('thead', [element('tr', columns.map(headOf))]);
   return element('table', [head, element('tbody', body)], { 'aria-label': title });
+}
+
+/** A cell may wrap anywhere, except within a token, a port or another number. */
+function partsOf(text) {
+  return text.split(NUMBER).map((part, i) => (i % 2 === 0 ? part : element('span', [part], { class: 'number' })));
 }
 
 function linkOf(text, link) {
