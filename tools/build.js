@@ -4,17 +4,11 @@ import { once } from 'node:events';
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { bundle } from './bundle.js';
+import { bundle, COMMON_JS } from './bundle.js';
 
 /** The package entries `kahuna` and `kahuna/client`, by their folders. */
 const LIBRARIES = ['embed', 'client'];
 const LIBRARIES_PROJECT = 'tools/tsconfig.libraries.json';
-/** Lets CommonJS use `import.meta.url`. */
-const COMMON_JS = {
-  format: 'cjs',
-  define: { 'import.meta.url': 'importMetaUrl' },
-  banner: { js: `'use strict';\nconst importMetaUrl = require('node:url').pathToFileURL(__filename).href;` },
-};
 
 function buildPrograms() {
   const groups = [['kahuna-server'], ['kahuna-cluster'], ['kahuna-cli', 'backup-thread'], ['reader-thread']];
@@ -23,9 +17,9 @@ function buildPrograms() {
   );
 }
 
-/** Node.js loads one file of CommonJS faster than several ES modules, and tests start this program many times. */
-function buildEmbeddedServer() {
-  return bundle({ entryPoints: ['src/bin/embedded-main.ts'], outfile: 'dist/bin/embedded-main.cjs', ...COMMON_JS });
+/** Node.js loads one file of CommonJS faster than several ES modules. */
+function buildServer() {
+  return bundle({ entryPoints: ['src/bin/server-program.ts'], outfile: 'dist/bin/server-program.cjs', ...COMMON_JS });
 }
 
 /** Each library is also built as CommonJS, for hosts that cannot `require` an ES module, such as Jest. */
@@ -57,4 +51,4 @@ function filesIn(folder, ending) {
 }
 
 cpSync('src/server/console/page', 'dist/server/console/page', { recursive: true });
-await Promise.all([compileLibraries(), ...bundleLibraries(), ...buildPrograms(), buildEmbeddedServer()]);
+await Promise.all([compileLibraries(), ...bundleLibraries(), ...buildPrograms(), buildServer()]);

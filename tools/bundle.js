@@ -10,6 +10,13 @@ import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 
+/** Lets CommonJS use `import.meta.url`. */
+export const COMMON_JS = {
+  format: 'cjs',
+  define: { 'import.meta.url': 'importMetaUrl' },
+  banner: { js: `'use strict';\nconst importMetaUrl = require('node:url').pathToFileURL(__filename).href;` },
+};
+
 /** Takes options of esbuild, which must name the entries and the output. */
 export async function bundle(options) {
   const { outputFiles, metafile } = await build({

@@ -7,7 +7,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Plugin } from 'esbuild';
 
-import { bundle } from '../../tools/bundle.js';
+import { bundle, COMMON_JS } from '../../tools/bundle.js';
 import { type KahunaCluster, PROJECT_FOLDER, startKahuna } from '../harness/kahuna.ts';
 import { readOptions } from '../harness/options.ts';
 import { median, table } from '../harness/report.ts';
@@ -37,13 +37,14 @@ const WITHOUT_SHORTCUT: Plugin = {
 };
 
 /** The bundle lies in the project, where it finds its packages. */
-const bundleOf = (name: string): string => join(PROJECT_FOLDER, `dist/bin/kahuna-server-${name}.js`);
+const bundleOf = (name: string): string => join(PROJECT_FOLDER, `dist/bin/kahuna-server-${name}.cjs`);
 
 async function start(name: string, plugins: Plugin[]): Promise<KahunaCluster> {
   await bundle({
-    entryPoints: [join(PROJECT_FOLDER, 'src/bin/kahuna-server.ts')],
+    entryPoints: [join(PROJECT_FOLDER, 'src/bin/server-program.ts')],
     outfile: bundleOf(name),
     plugins,
+    ...COMMON_JS,
   });
   process.env['COMPAT_SERVER'] = bundleOf(name);
   return startKahuna({ nodes: 1 }).finally(() => rmSync(bundleOf(name)));
