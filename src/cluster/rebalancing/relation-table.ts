@@ -2,7 +2,8 @@
  * The rules by which the cluster remembers the keys that requests use together, as pure functions.
  *
  * Problem. An application that is idle for a night or a weekend must not find its keys separated, but one MSET of an
- * import must not prevent splits for days.
+ * import must not prevent splits for days. A count of recent requests cannot tell these apart, and BullMQ keeps only a
+ * fifth of its rate after such a split (bench: compat/bench, the workloads with and without a hash tag).
  *
  * Idea. A *relation* is a span of slots with a key prefix, and the times of its first and last use. It is *active*, and
  * prevents splits within its span, for a multiple of the time between these two. An inactive relation stays in the
