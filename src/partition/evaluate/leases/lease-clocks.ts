@@ -98,17 +98,20 @@ export class LeaseClocks {
 
   /** Restarts the clocks whose stops have ended. Hot path: it runs before each evaluation. */
   advance(nowMs: number): void {
-    this.#arrivals.advance(nowMs, true);
+    this.#advance(nowMs, true);
     if (this.#ended.length !== 0) this.#removeEnded();
-    if (this.#refused.isEmpty) return;
-    // A waiting repetition must inherit the time of its refusal before that expires.
-    this.#index();
-    this.#refused.expire(this.#arrivals.shownMs);
+    if (!this.#refused.isEmpty) this.#refused.expire(this.#arrivals.shownMs);
   }
 
   /** An evaluation begins, for which every clock that is behind stays where it is. */
   advanceWithStops(nowMs: number): void {
-    this.#arrivals.advance(nowMs, false);
+    this.#advance(nowMs, false);
+  }
+
+  #advance(nowMs: number, mayCatchUp: boolean): void {
+    // A waiting repetition must inherit the time of its refusal before that expires.
+    if (!this.#refused.isEmpty) this.#index();
+    this.#arrivals.advance(nowMs, mayCatchUp);
   }
 
   #removeEnded(): void {
@@ -141,7 +144,9 @@ export class LeaseClocks {
   #add(stop: Stop, name: string): void {
     const stops = this.#byName.get(name) ?? new Deadlines<Stop>();
     this.#byName.set(name, stops);
-    stops.set(stop, this.#refused.backdate(name, stop.arrivedMs));
+    // If the name becomes known late, the clock may have passed a refusal that was in force when the write arrived.
+    const inheritedMs = this.#refused.backdate(name, Math.max(stop.arrivedMs, this.#arrivals.shownMs));
+    stops.set(stop, Math.min(stops.get(stop), stop.arrivedMs, inheritedMs));
     stop.names.push(name);
   }
 
