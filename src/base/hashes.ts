@@ -1,6 +1,7 @@
 /**
- * The hash functions that the formats of Redis and LevelDB prescribe. Their library compiles WebAssembly asynchronously,
- * but commands are synchronous, so a program calls `loadHashes` when it starts.
+ * The hash functions that the formats of Redis and LevelDB prescribe. Their library compiles WebAssembly
+ * asynchronously, but commands are synchronous, so `loadHashes` runs before a node starts, a store opens or a migration
+ * begins.
  */
 import { createCRC32, createCRC64, createXXHash3, createXXHash128, type IHasher } from 'hash-wasm';
 import { mustExist } from './assert.ts';
@@ -24,7 +25,7 @@ export async function loadHashes(): Promise<void> {
 }
 
 function begin(name: keyof Hashers): IHasher {
-  return mustExist(loaded, 'a program loads the hash functions when it starts')[name].init();
+  return mustExist(loaded, 'the hash functions are loaded before their use')[name].init();
 }
 
 /** The checksum of records in LevelDB's files. */

@@ -11,7 +11,6 @@ import { OUTCOME, type Output } from './cli-outcome.ts';
 import { converse } from './cli-prompt.ts';
 import { CommandRunner } from './cli-runner.ts';
 import { readTlsOptions } from './cli-tls.ts';
-import { loadHashes } from '../base/hashes.ts';
 
 const LINUX_ARGUMENTS = '/proc/self/cmdline';
 /** Byte-order marks, with which editors on Windows begin a file. */
@@ -137,5 +136,4 @@ async function readInput(): Promise<string> {
 
 // It is not an error if the reader stops early (kahuna-cli keys '*' | head).
 process.stdout.on('error', () => process.exit(0));
-await loadHashes();
 process.exitCode = await main();

@@ -80,6 +80,8 @@ async function run(command: Command, server: RedisOptions, work: Work): Promise<
   const { Connection } = await import('../../migrate/connection.ts');
   const { Progress } = await import('../../migrate/progress.ts');
   const { mustSeeAllOfKahuna } = await import('../../migrate/server-check.ts');
+  const { loadHashes } = await import('../../base/hashes.ts');
+  await loadHashes();
   const output = command.configureOutput();
   const progress = new Progress((text) => output.writeErr?.(text), process.stderr.isTTY);
   const kahuna = new Connection('Kahuna', server, (line) => progress.say(line));
