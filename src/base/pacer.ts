@@ -55,12 +55,14 @@ export class Pacer {
   async run<T>(step: () => T | Promise<T>): Promise<T> {
     const { clock } = this.#eventLoop;
     const endStep = this.beginStep();
-    const result = await step();
+    const started = step();
+    // An `await` would add the time of other microtasks to a synchronous step.
+    const result = started instanceof Promise ? await started : started;
     const pauseMs = endStep();
     if (pauseMs === 0) return result;
     const dueMs = clock.monotonicMs() + pauseMs;
     await sleep(this.#eventLoop, pauseMs);
-    this.#owedMs = Math.max(PAUSE_MS_MIN - PAUSE_FACTOR * SLICE_MS, dueMs - clock.monotonicMs());
+    this.#owedMs = Math.max(PAUSE_MS_MIN - PAUSE_FACTOR * SLICE_MS, this.#owedMs + dueMs - clock.monotonicMs());
     return result;
   }
 }
