@@ -1,5 +1,5 @@
 /**
- * Bundles programs into dist/bin: `node tools/bundle.js ENTRY…`. The entries of one call share their common code.
+ * Bundles programs. The entries of one call share their common code.
  *
  * esbuild declares all top-level constants and classes with `var`. V8 then loads and checks them at each use, where it
  * would compile a `const` into the code. That costs a pipelined request about 7 % of its time, so the declarations are
@@ -7,7 +7,6 @@
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 
 /** Lets CommonJS use `import.meta.url`. */
@@ -50,7 +49,3 @@ function withConstants(text, variables) {
 function stemOf(name) {
   return name.replace(/\d+$/, '');
 }
-
-// Tests import this file, and Mocha cannot `require` a module with a top-level `await`.
-if (process.argv[1] === fileURLToPath(import.meta.url))
-  void bundle({ entryPoints: process.argv.slice(2), outdir: 'dist/bin', splitting: true });

@@ -36,7 +36,7 @@ const WITHOUT_SHORTCUT: Plugin = {
   },
 };
 
-/** The bundle lies in the project, where it finds its packages. */
+/** The bundle lies in the project, where it finds its packages. Both builds run as embedded servers do. */
 const bundleOf = (name: string): string => join(PROJECT_FOLDER, `dist/bin/kahuna-server-${name}.cjs`);
 
 async function start(name: string, plugins: Plugin[]): Promise<KahunaCluster> {

@@ -4,17 +4,18 @@
  * Invariant: of two requests of a session that share a key, the earlier one is never evaluated after the later one has
  * taken effect.
  *
- * At its entry node, a request is *waiting* in the session's queue (work.ts), *under way* to one leader, or running alone
- * as a cross-partition transaction. requests/session-jobs.ts makes the transitions. A leader evaluates in order of
- * arrival, which is enough except in three cases. In each, a request that is under way may be *returned* to the queue.
- * It starts again under its old id once none is under way.
+ * At its entry node, a request is *waiting* in the session's queue (work.ts), *under way* to one leader, or running
+ * alone as a cross-partition transaction. requests/session-jobs.ts makes the transitions. A leader evaluates in order
+ * of arrival, which is enough except in three cases. In each, a request that is under way may be *returned* to the
+ * queue. It starts again under its old id once none is under way.
  *
- * 1. A script or `SORT` uses an *undeclared* key of another partition, and must run as a transaction. Later requests for
- *    other partitions have waited for that answer (`admits`). Those for the same partition are returned by the leader,
- *    or by the router if the leader has changed.
- * 2. A request has changed nothing and its reply is lost, so it would be evaluated again. The leader logs that reply with
- *    the next write that concerns it (unanswered-reads.ts), or else returns that write (leader/unlogged-replies.ts). The
- *    write does not wait here instead, because a renewal keeps its lock only once it has reached the leader.
+ * 1. A script or `SORT` uses an *undeclared* key of another partition, and must run as a transaction. Later requests
+ *    for other partitions have waited for that answer (`admits`). Those for the same partition are returned by the
+ *    leader, or by the router if the leader has changed.
+ * 2. A request has changed nothing and its reply is lost, so it would be evaluated again. The leader logs that reply
+ *    with the next write that concerns it (unanswered-reads.ts), or else returns that write
+ *    (partition/leader/unlogged-replies.ts). The write does not wait here instead, because a renewal keeps its lock
+ *    only once it has reached the leader.
  * 3. A split separates the keys of a request. The router returns all requests that are unanswered.
  */
 import type { GroupId } from '../base/ids.ts';

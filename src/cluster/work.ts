@@ -86,8 +86,8 @@ export interface QueuedWork {
 }
 
 /**
- * The queue of a session's requests that may not start yet (pipeline-order.ts has the rules), and the position of its last
- * acknowledged write.
+ * The queue of a session's requests that may not start yet (pipeline-order.ts has the rules), and the position of its
+ * last acknowledged write.
  */
 export class WriteMark {
   #group: GroupId = 0;
@@ -95,8 +95,8 @@ export class WriteMark {
   #sessionOrder = 0;
   #underWay = 0;
   /**
-   * `open`: new requests may start, and none waits. `held`: they wait until none is under way. `across`: they wait for a
-   * running cross-partition request, after which the state is `held` again. Only `release` leads back to `open`.
+   * `open`: new requests may start, and none waits. `held`: they wait until none is under way. `across`: they wait for
+   * a running cross-partition request, after which the state is `held` again. Only `release` leads back to `open`.
    */
   #state: 'open' | 'held' | 'across' = 'open';
   /** In order. */

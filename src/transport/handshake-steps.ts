@@ -22,8 +22,8 @@ export interface HandshakeSide {
   send(kind: number, payload: Uint8Array): void;
 }
 
-/** Receives a message at each `yield`, and returns the other side with the purpose. Throws if that is refused. */
-export type HandshakeSteps<Peer> = Generator<undefined, Peer, { readonly kind: number; readonly payload: Buffer }>;
+/** Receives a message at each `yield`. Throws if the other side is refused. */
+export type HandshakeSteps<Result> = Generator<undefined, Result, { readonly kind: number; readonly payload: Buffer }>;
 
 export function* dialSteps(
   side: HandshakeSide,

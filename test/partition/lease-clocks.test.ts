@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { LeaseClocks } from '../../src/partition/evaluate/leases/lease-clocks.ts';
 import { REPEAT_WITHIN_MS } from '../../src/partition/evaluate/leases/refused-renewals.ts';
+import { dataCommandsByName } from '../../src/commands/index.ts';
 
 const STEP = fc.record({
   event: fc.constantFrom('wait', 'narrow', 'refuse', 'end'),
@@ -43,5 +44,15 @@ function check(steps): void {
 describe('the clock of a lock', () => {
   it('never goes back, and catches up once no write waits', () => {
     fc.assert(fc.property(fc.array(STEP, { maxLength: 40, size: 'max' }), check), { numRuns: 2_000 });
+  });
+
+  it('stays at a refused renewal for as long as its repetition waits', () => {
+    const clocks = new LeaseClocks(() => 0);
+    const argv = ['PEXPIRE', 'lock', '100'].map((word) => Buffer.from(word));
+    const job = { call: { command: dataCommandsByName.get('PEXPIRE'), argv }, transaction: null };
+    clocks.awaitRepetition(job, 'lock', 10, Infinity);
+    clocks.stop(job, 20, false);
+    clocks.advance(2 * REPEAT_WITHIN_MS);
+    assert.equal(clocks.read('lock', 2 * REPEAT_WITHIN_MS), 10);
   });
 });

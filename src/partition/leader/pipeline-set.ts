@@ -1,6 +1,6 @@
 /**
  * A set of pipelines (Job.pipeline) in bounded memory, which may contain more than were added. A leader has one for
- * each state that a running pipeline can enter, and never leaves:
+ * each state that a running pipeline can enter. A pipeline never leaves either state.
  *
  * - *Incomplete*: the reply to a read was not kept. The pipeline stops if a write needs it (unlogged-replies.ts).
  * - *Stopped*: the leader returns all further requests without evaluating them (cluster/pipeline-order.ts).

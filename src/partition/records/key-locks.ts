@@ -103,7 +103,10 @@ export class KeyLock implements KeyName {
   taker: Participant | null = null;
   /** A write waits for the key, or its lease is over. New readers then wait until the present holders have left. */
   isClosedToReaders = false;
-  /** A holder may be renewing or fencing a lease of the key, whose clock shows this time (evaluate/leases/lease-clocks.ts). */
+  /**
+   * A holder may be renewing or fencing a lease of the key, whose clock shows this time
+   * (evaluate/leases/lease-clocks.ts).
+   */
   clockStoppedAtMs: number | null = null;
 
   constructor(namespace: Namespace, key: string) {

@@ -8,6 +8,7 @@ import type { Reply } from '../../resp/reply.ts';
 import { itemsOf, shown, shownSize } from '../console/cells.ts';
 import { describeLagging } from './lagging-replicas.ts';
 import type { NodeFacts } from './node-facts.ts';
+import { isLoopback } from '../addresses.ts';
 
 const CLOCKS_APART_MAX_MS = 500;
 /** From here on the server's log warns too. */
@@ -283,19 +284,18 @@ function* settings(cluster: Cluster): Remarks {
   if (unscrubbed !== '') yield ['warning', `replicas are not compared by ${unscrubbed}`, 'Set scrub-rate above 0.'];
 }
 
-function isLoopback(address: string): boolean {
-  return /^-?(127\.[\d.]+|::1|localhost)$/.test(address);
-}
-
 /** True if only its own machine can reach its cluster port, as with kahuna-cluster. */
 function isLocalMember({ settings }: NodeFacts): boolean {
-  const hosts = (settings.get('initial-cluster') ?? '').split(',').map((member) => member.replace(/^.*=|:\d+$/g, ''));
+  const hosts = (settings.get('initial-cluster') ?? '').split(',').map((member) => member.replace(/^.*=/, ''));
   return settings.get('cluster-host') === '' && hosts.every(isLoopback);
 }
 
 function* security(cluster: Cluster): Remarks {
   const open = namesWhere(cluster, (node) => {
-    const isLocal = node.settings.get('bind')?.split(' ').every(isLoopback);
+    const isLocal = node.settings
+      .get('bind')
+      ?.split(' ')
+      .every((address) => isLoopback(address.replace(/^-/, '')));
     return node.needsNoPassword && node.settings.get('protected-mode') === 'no' && !isLocal;
   });
   if (open !== '') yield ['warning', `other machines need no password for ${open}`, 'Set requirepass.'];

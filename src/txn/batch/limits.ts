@@ -1,6 +1,7 @@
 /**
  * Limits of batches, with unit and reason. None of them fails a request: it waits for a later attempt. Most bound the
- * memory of a batch, or the delay that one member can cause the others. compat/bench/README.md shows what the rest gain.
+ * memory of a batch, or the delay that one member can cause the others. compat/bench/README.md shows the throughput
+ * that the other limits gain.
  */
 
 /** Requests in one batch. */

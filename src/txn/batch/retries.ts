@@ -59,10 +59,10 @@ function isLate({ clock }: TransactionHost, { request }: Member): boolean {
 /** Gives a lone request the time for its next attempt. */
 export function allowTimeForRetry({ clock, commandTimeoutMs }: TransactionHost, member: Member, failed: Attempt): void {
   const { lateMs, deadlineMs, isConfirmed } = failed;
-  const hasQueuedForKeys = member.conflicts > 0 && !isConfirmed;
+  const wasTentative = member.conflicts === 0 || isConfirmed;
   const isFirstOverrun = lateMs > 0 && !member.wasLate;
-  // An attempt that had little chance must leave time for a better one.
-  if (!hasQueuedForKeys || isFirstOverrun) member.request.deadlineMs = Math.max(member.request.deadlineMs, deadlineMs);
+  // An attempt that has not queued for its locks, or had too short a budget, must leave time for a better one.
+  if (wasTentative || isFirstOverrun) member.request.deadlineMs = Math.max(member.request.deadlineMs, deadlineMs);
   if (lateMs === 0) return;
   member.wasLate = true;
   // It cannot be late by more than its age, unless a clock is ahead. The next attempt starts from that clock anyway.

@@ -1,7 +1,7 @@
 /**
- * The earliest partition time at which a request may have arrived that the leader has not read yet. Requests wait in the
- * sockets while the thread is blocked, and this clock lags until they have been read. It never goes back, and it stands
- * still during an evaluation.
+ * The earliest partition time at which a request may have arrived that the leader has not read yet. Requests wait in
+ * the sockets while the thread is blocked, and this clock lags until they have been read. It never goes back, and it
+ * stands still during an evaluation.
  */
 export class ArrivalClock {
   /** The time that it showed to the last evaluation. */

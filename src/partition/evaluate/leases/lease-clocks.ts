@@ -8,9 +8,9 @@
  * three states: unread in a socket (arrival-clock.ts), waiting at the leader (a *stop*, in this file), or refused and
  * about to be sent again (refused-renewals.ts). A new lease counts from the partition's time, as always.
  *
- * Invariant. The clock of a lock never goes back, and moves only between evaluations. So the end of a lease is one event
- * in the serial order, and a lease that one request has seen ended is not renewed by another. This holds because a write
- * enters each state with a time that is no earlier than the clock.
+ * Invariant. The clock of a lock never goes back, and moves only between evaluations. So the end of a lease is one
+ * event in the serial order, and a lease that one request has seen ended is not renewed by another. This holds because
+ * a write enters each state with a time that is no earlier than the clock.
  *
  * Rivals cannot keep the lease of a dead holder alive, because each holds the clock only at its own arrival, or at that
  * of a write that was refused shortly before.

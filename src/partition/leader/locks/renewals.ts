@@ -1,5 +1,6 @@
 /**
- * Decides which waiting requests stop the clocks of locks (evaluate/leases/lease-clocks.ts): all writes that can set a time.
+ * Decides which waiting requests stop the clocks of locks (evaluate/leases/lease-clocks.ts): all writes that can set a
+ * time.
  *
  * A request that is refused waits no longer, so its lease would end after all. A renewal (commands/locks/renewals.ts)
  * is therefore not refused with BUSY, and the clock of one that gets TRYAGAIN, or is returned to its entry node, waits for
