@@ -238,6 +238,8 @@ describe('sub-commands of kahuna-cli', () => {
       [{ disk: { freeBytes: 1e6, totalBytes: 1e11, reserveBytes: 5e8, isLow: true } }, 'fault disks'],
       [{ fields: texts({ round_trip_ms: 'n2=1.0,n3=150.0' }), settings: timeout }, ''],
       [{ fields: texts({ round_trip_ms: 'n2=1.0,n3=250.0' }), settings: timeout }, 'warning network'],
+      [{ settings: texts({ ...secret, 'leader-zones': 'b,a' }) }, ''],
+      [{ settings: texts({ ...secret, 'leader-zones': 'b,x' }) }, 'warning settings'],
       [{ disk: null }, 'skipped disks'],
       [{ postponedSplits: [split] }, 'warning splits'],
       [{ postponedSplits: [{ ...split, bytesMax: 0 }] }, 'warning splits'],
@@ -248,7 +250,7 @@ describe('sub-commands of kahuna-cli', () => {
     const names = ['a', 'b', 'c'];
     for (const [ailment, expected] of cases) {
       const findings = diagnose({
-        nodes: names.map((name) => rowOf({ name, connected: 1 })),
+        nodes: names.map((name) => rowOf({ name, zone: name, connected: 1 })),
         partitions: [rowOf({ id: 1, leader: 'a', replicas: names })],
         answers: new Map(names.map((name) => [name, name === 'c' ? { ...healthy, ...ailment } : healthy])),
         failures: new Map(),

@@ -28,7 +28,7 @@ const RECOVERY_ADVICE =
 const SICKNESS_ADVICE = 'see "Sick nodes" in docs/operations/overload.md.';
 
 /** If these differ, the cluster's behaviour depends on which node leads. */
-const COMMON_SETTINGS = [...CLUSTER_SETTING_NAMES, 'read-consistency', 'election-timeout'] as const;
+const COMMON_SETTINGS = [...CLUSTER_SETTING_NAMES, 'read-consistency', 'election-timeout', 'command-timeout'] as const;
 
 /** The checks also ask whether `cluster-secret` is set. */
 export const CHECKED_SETTINGS = [
@@ -280,6 +280,12 @@ function* settings(cluster: Cluster): Remarks {
   if (namesWhere(cluster, ({ balancer }) => balancer.startsWith('paused')) !== '') {
     yield ['warning', 'the balancer is paused, so lost replicas are not replaced', 'kahuna-cli balancer resume'];
   }
+  const zones = cluster.nodes.map((node) => node.get('zone'));
+  const preferred = [...cluster.answers.values()].flatMap(
+    (node) => node.settings.get('leader-zones')?.split(',') ?? [],
+  );
+  for (const zone of new Set(preferred.filter((one) => one !== '' && !zones.includes(one))))
+    yield ['warning', `leader-zones names ${zone}, but no node is in that zone`, 'kahuna-cli nodes shows the zones.'];
   const unscrubbed = namesWhere(cluster, (node) => node.settings.get('scrub-rate') === '0');
   if (unscrubbed !== '') yield ['warning', `replicas are not compared by ${unscrubbed}`, 'Set scrub-rate above 0.'];
 }
