@@ -22,6 +22,7 @@ import { MemoryDevice } from '../doubles/memory-store.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { tellingLogger } from '../doubles/telling-logger.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
+import { loadHashes } from '../../src/base/hashes.ts';
 
 export const CLIENT_PORT = 6379;
 export const CLUSTER_PORT = 7101;
@@ -32,7 +33,10 @@ let sharedHost: Promise<ScriptHost> | undefined;
 
 /** Lua takes real time to load; it keeps nothing between two scripts. */
 function scriptHost(): Promise<ScriptHost> {
-  sharedHost ??= createScriptHost({ clock: { monotonicMs: () => 0, wallMs: () => 0 }, redisVersion: '7.2.5' });
+  // Both load in real time, which a simulated node cannot wait for.
+  sharedHost ??= loadHashes().then(() =>
+    createScriptHost({ clock: { monotonicMs: () => 0, wallMs: () => 0 }, redisVersion: '7.2.5' }),
+  );
   return sharedHost;
 }
 
