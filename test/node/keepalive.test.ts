@@ -281,7 +281,8 @@ describe('a lease with KEEPALIVE', () => {
     await startAlone();
     assert.deepEqual([await ask(KEEP), await ask(KEEP), await ask(`KAHUNA.LOCK EXTEND ${R} a PX ${PX}`)], [1, 1, 1]);
     for (const verb of ['EXTEND', 'ACQUIRE']) {
-      assert.match(String(await ask(`KAHUNA.LOCK ${verb} ${R} a PX 1`)), /with another PX/);
+      for (const ms of [1, 2 * PX])
+        assert.match(String(await ask(`KAHUNA.LOCK ${verb} ${R} a PX ${ms}`)), /with another PX/);
     }
     assert.equal(server().keptLeaseTotal.count, 1);
   });

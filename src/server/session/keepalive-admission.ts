@@ -66,7 +66,8 @@ export function admitLeaseRequest(
     for (const name of names) keptLeases?.forget(name);
     return null;
   }
-  // A shorter lease would end while the node still trusts it.
+  // A shorter lease would end while the node still trusts it. A renewal, even one that is already under way, would cut
+  // a longer one short.
   if (names.some((name) => (keptLeases?.ttlOf(name) ?? ttl.ms) !== ttl.ms)) return OTHER_KEPT_TTL;
   return isKept ? (limitRefusal(session, request, ttl.ms) ?? renewalRefusal(session, table, request, ttl.ms)) : null;
 }
