@@ -15,7 +15,13 @@ const SPAN_MS = 3_600_000;
 /** A sample that is later than this follows a gap. */
 const GAP_MS = 3 * INTERVAL_MS;
 /** The charts leave these out, so that they do not show the console's own refreshes. */
-const OWN_COMMANDS = new Set(['hello', 'info', 'kahuna.cluster|nodes', 'kahuna.cluster|partitions']);
+const OWN_COMMANDS = new Set([
+  'hello',
+  'info',
+  'kahuna.cluster|nodes',
+  'kahuna.cluster|partitions',
+  'kahuna.lock|list',
+]);
 
 /** Totals since the start of the node. */
 export interface Counters {
