@@ -5,6 +5,7 @@ import { DEFAULT_OPTIONS } from '../../src/bin/cli-options.ts';
 import { readTimestamp } from '../../src/bin/tools/arguments.ts';
 import { completeLine } from '../../src/bin/tools/completion.ts';
 import { ToolContext, type ToolHost } from '../../src/bin/tools/context.ts';
+import { reportOf } from '../../src/bin/tools/doctor.ts';
 import { createProgram } from '../../src/bin/tools/program.ts';
 import { SubCommands } from '../../src/bin/tools/sub-commands.ts';
 import { cell, mapOf, rowOf, table } from '../../src/bin/tools/tables.ts';
@@ -197,6 +198,20 @@ describe('sub-commands of kahuna-cli', () => {
     assert.deepEqual(commands, [rowOf({ command: 'get', 'calls/s': 200, 'microseconds/call': 7 })]);
   });
 
+  it('doctor says once that a node was not examined', () => {
+    const facts = { fields: texts({}), settings: texts({}), clockAheadMs: {}, balancer: '', postponedSplits: [] };
+    const findings = diagnose({
+      nodes: [rowOf({ name: 'a', connected: 1 }), rowOf({ name: 'b', connected: 0 })],
+      partitions: [],
+      answers: new Map([['a', { ...facts, disk: null }]]),
+      failures: new Map(),
+    });
+    const skipped = reportOf(findings)
+      .match(/^skipped.*/gm)
+      .join('\n');
+    assert.match(skipped, /^skipped +disks +a did not .*\nskipped +\d+ checks +b was not examined: replicas, .*locks$/);
+  });
+
   it('doctor finds each ailment of one node, and nothing else', () => {
     const secret = { 'cluster-secret': '***' };
     const healthy: NodeFacts = {
@@ -228,6 +243,7 @@ describe('sub-commands of kahuna-cli', () => {
       [{ settings: texts({ ...secret, 'protected-mode': 'no', bind: '*' }) }, 'warning security'],
       [{ settings: texts({ ...secret, 'protected-mode': 'no', bind: '127.0.0.1' }) }, ''],
       [{ settings: texts({}) }, 'warning security'],
+      [{ settings: texts({ 'cluster-host': '', 'initial-cluster': '' }) }, 'warning security'],
       [{ settings: texts({ 'cluster-host': '', 'initial-cluster': 'a=127.0.0.1:1,b=127.0.0.1:2' }) }, ''],
       [
         { settings: texts({ 'cluster-host': '', 'initial-cluster': 'a=127.0.0.1:1,b=10.0.0.1:2' }) },

@@ -15,10 +15,21 @@ export function addDoctorCommand(program: Command, context: ToolContext): void {
     .action(async (flags: SurveyFlags & { strict?: true }) => {
       const findings = diagnose({ ...(await survey(context, flags, examine)), isLocal: flags.local === true });
       const rows = findings.map((finding) => mapOf(rowOf({ ...finding, text: latin1(finding.text) })));
-      context.show(rows, () => findings.map(asLines).join(''));
+      context.show(rows, () => reportOf(findings));
       const { length } = findings.filter(({ level }) => level === 'fault' || (flags.strict && level === 'warning'));
       if (length > 0) throw new Error(`${length} ${length === 1 ? 'finding needs' : 'findings need'} attention`);
     });
+}
+
+/** Checks that were skipped for the same reason share one entry. */
+export function reportOf(findings: readonly Finding[]): string {
+  const entries = findings.map((finding) => {
+    const same = findings.filter(({ level, text }) => level === 'skipped' && text === finding.text);
+    if (same.length < 2) return asLines(finding);
+    const text = `${finding.text}: ${same.map(({ check }) => check).join(', ')}`;
+    return finding === same.at(-1) ? asLines({ ...finding, check: `${same.length} checks`, text }) : '';
+  });
+  return entries.join('');
 }
 
 function asLines({ level, check, text, advice }: Finding): string {
