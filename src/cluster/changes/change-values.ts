@@ -1,11 +1,12 @@
 /** Reads the values that changes wrote, for KAHUNA.WATCH. */
 import type { GroupId, Timestamp } from '../../base/ids.ts';
 import type { KeyRevision, Revisions, RevisionValues } from '../../partition/records/past/past-changes-codec.ts';
+import { withTopologyRetry } from '../../txn/topology-retry.ts';
 import { VALUE_TYPES } from '../../values/value.ts';
 import type { KeyChange } from '../api.ts';
 import type { LiveTopology } from '../topology.ts';
 import { valueTypeOf } from '../../partition/records/changes/committed-changes.ts';
-import { ErrorReply, ReplyError } from '../../resp/reply.ts';
+import { ErrorReply } from '../../resp/reply.ts';
 import { fail } from '../../resp/errors.ts';
 
 /** Bytes after which no further values are read; those of one transaction stay together. */
@@ -55,14 +56,8 @@ async function valuesOf(host: ChangeValuesHost, changes: readonly KeyChange[]): 
   for (let bytes = 0; values.length < changes.length; ) {
     const [last, next] = [changes[values.length - 1], changes[values.length]];
     if (bytes > VALUE_BYTES_MAX && next?.timestamp !== last?.timestamp) break;
-    const { groups } = host.topology;
-    const found = await someValues(host, changes.slice(values.length, values.length + NAMES_MAX)).catch(
-      (error: unknown) => {
-        if (!(error instanceof ReplyError) || groups === host.topology.groups) throw error;
-        // A split or merge may have moved the keys, so they are read again.
-        return [];
-      },
-    );
+    const wanted = changes.slice(values.length, values.length + NAMES_MAX);
+    const found = await withTopologyRetry(host.topology, () => someValues(host, wanted));
     for (const value of found) {
       values.push(value);
       bytes += value?.length ?? 0;

@@ -29,7 +29,7 @@ import {
   type RangePart,
 } from '../../partition/records/key-ranges/range-codec.ts';
 import { fail, genericError, tryAgain } from '../../resp/errors.ts';
-import { ReplyError } from '../../resp/reply.ts';
+import { withTopologyRetry } from '../../txn/topology-retry.ts';
 import { VALUE_TYPES } from '../../values/value.ts';
 import type { RangePage, RangeRequest } from '../api.ts';
 import type { LiveTopology } from '../topology.ts';
@@ -67,20 +67,15 @@ export class KeyRanges {
   }
 
   /** Rejects with ReplyError. */
-  async read(request: RangeRequest): Promise<RangePage> {
+  read(request: RangeRequest): Promise<RangePage> {
     const { clock, commandTimeoutMs, topology } = this.#host;
     const deadlineMs = clock.monotonicMs() + commandTimeoutMs();
-    for (;;) {
-      const { groups } = topology;
-      try {
-        if (request.at === 0) return await this.#readPresent(groups, request);
-        return await this.#readPage(groups, { ...request, pin: null });
-      } catch (error) {
-        if (!(error instanceof ReplyError) || (error.reply !== DISTURBED && groups === topology.groups)) throw error;
-        if (clock.monotonicMs() >= deadlineMs) fail(DISTURBED);
-      }
-      await sleep(this.#host, AGAIN_MS);
-    }
+    const read = (groups: readonly GroupId[]): Promise<RangePage> =>
+      request.at === 0 ? this.#readPresent(groups, request) : this.#readPage(groups, { ...request, pin: null });
+    return withTopologyRetry(topology, read, {
+      alsoAfter: DISTURBED,
+      beforeRetry: () => (clock.monotonicMs() < deadlineMs ? sleep(this.#host, AGAIN_MS) : fail(DISTURBED)),
+    });
   }
 
   async #readPresent(groups: readonly GroupId[], request: RangeRequest): Promise<RangePage> {

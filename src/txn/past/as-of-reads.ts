@@ -15,7 +15,7 @@ import { FOUND_KEYS, OBJECTS_AT } from '../../partition/records/past/as-of-codec
 import { cursorAtSlot, slotOfCursor } from '../../partition/records/scanner.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
 import { fail, tryAgain } from '../../resp/errors.ts';
-import { type Reply, ReplyError } from '../../resp/reply.ts';
+import type { Reply } from '../../resp/reply.ts';
 import { declaredKeys, hasScript } from '../evaluation/evaluate.ts';
 import { Evaluator } from '../evaluation/evaluator.ts';
 import { NotFetched, NotListed } from '../evaluation/needs.ts';
@@ -23,6 +23,7 @@ import { Reconnaissance } from '../fetch/reconnaissance.ts';
 import type { Request, StepOptions, TransactionHost } from '../host.ts';
 import { keysByGroup } from '../keys.ts';
 import { answerOf, UNREADABLE_ANSWER, replyOfError } from '../step-replies.ts';
+import { withTopologyRetry } from '../topology-retry.ts';
 import { type PageRequest, PastKeys } from './past-keys.ts';
 
 const LATE = tryAgain('the read at a point in time did not finish before the deadline');
@@ -85,22 +86,14 @@ export class AsOfReads {
     keys: readonly KeyName[],
     options: StepOptions,
   ): Promise<void> {
-    const present = this.#host.partitions.groups;
-    const groups = keysByGroup(keys, this.#host.partitions);
-    const fetched = Promise.all(
-      [...groups].map(async ([group, names]) => {
-        const request = { at: target.timestamp, keys: names };
-        const reply = await this.#host.leaders.step(group, keysAtSpec, request, options);
-        const objects = answerOf(OBJECTS_AT, reply);
-        if (objects.length !== names.length) fail(UNREADABLE_ANSWER);
-        for (const [i, name] of names.entries()) target.add(name, objects[i] ?? null);
-      }),
-    );
-    await fetched.catch((thrown: unknown) => {
-      // A partition was split, and its keys are in another partition now.
-      if (!(thrown instanceof ReplyError) || present === this.#host.partitions.groups) throw thrown;
-      return this.fetch(target, keys, options);
-    });
+    const { partitions, leaders } = this.#host;
+    const fetchFrom = async ([group, names]: readonly [GroupId, readonly KeyName[]]): Promise<void> => {
+      const reply = await leaders.step(group, keysAtSpec, { at: target.timestamp, keys: names }, options);
+      const objects = answerOf(OBJECTS_AT, reply);
+      if (objects.length !== names.length) fail(UNREADABLE_ANSWER);
+      for (const [i, name] of names.entries()) target.add(name, objects[i] ?? null);
+    };
+    await withTopologyRetry(partitions, () => Promise.all([...keysByGroup(keys, partitions)].map(fetchFrom)));
   }
 
   /** As many keys as requested. If all are requested, the partitions are read in parallel. */
