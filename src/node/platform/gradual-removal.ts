@@ -5,21 +5,11 @@
 import { type FileHandle, open, rm } from 'node:fs/promises';
 import { rethrowIfBug } from '../../base/assert.ts';
 import { Pacer } from '../../base/pacer.ts';
-import type { TimerHandle } from '../../base/platform.ts';
+import { nodeClock, NodeTimers } from './platform-time.ts';
 
 export const FREED_STEP_BYTES = 1024 * 1024;
 /** The rest is freed at once after this time, so that a busy node does not keep ever more removed files. */
 const PACED_MS_MAX = 2_000;
-/** The pauses do not keep the process alive. */
-const EVENT_LOOP = {
-  clock: { monotonicMs: (): number => performance.now() },
-  timers: {
-    after(ms: number, callback: () => void): TimerHandle {
-      const timer = setTimeout(callback, ms).unref();
-      return { cancel: () => clearTimeout(timer) };
-    },
-  },
-};
 
 /** Resolves when the name is gone. `syncDirectory` makes that durable, so that no crash leaves a shortened file. */
 export async function removeGradually(path: string, syncDirectory: () => Promise<void>): Promise<void> {
@@ -41,8 +31,8 @@ async function shrink(file: FileHandle): Promise<void> {
   const { size, nlink } = await file.stat();
   // Another name of the file keeps its content.
   if (nlink > 0) return;
-  const pacer = new Pacer(EVENT_LOOP, 'always');
-  const endMs = performance.now() + PACED_MS_MAX;
-  for (let left = size - FREED_STEP_BYTES; left > 0 && performance.now() < endMs; left -= FREED_STEP_BYTES)
+  const pacer = new Pacer({ clock: nodeClock, timers: new NodeTimers() }, 'always');
+  const endMs = nodeClock.monotonicMs() + PACED_MS_MAX;
+  for (let left = size - FREED_STEP_BYTES; left > 0 && nodeClock.monotonicMs() < endMs; left -= FREED_STEP_BYTES)
     await pacer.run(() => file.truncate(left));
 }

@@ -1,68 +1,18 @@
-/** The real clock, timers, randomness and process, for production. */
+/** The platform for production, with the real randomness and process. */
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { rethrowIfBug } from '../../base/assert.ts';
 import type { Logger } from '../../base/log.ts';
 import {
-  type Clock,
   FATAL_EXIT_CODES,
   type FatalReason,
   type Platform,
   type ProcessControl,
   type Random,
-  type TimerHandle,
-  type Timers,
 } from '../../base/platform.ts';
 import { nodeDisk } from './platform-disk.ts';
 import { nodeNetwork } from './platform-network.ts';
-
-/** A network disk takes about 1 ms to read a page, which the system counts as eight blocks. */
-const BLOCK_READ_MS = 1 / 8;
-
-const clock: Clock = {
-  monotonicMs: () => performance.now(),
-  wallMs: () => Date.now(),
-  workMs: () => {
-    const { userCPUTime, systemCPUTime, fsRead } = process.resourceUsage();
-    return (userCPUTime + systemCPUTime) / 1_000 + fsRead * BLOCK_READ_MS;
-  },
-};
-
-class NodeTimers implements Timers {
-  #due: (() => void)[] = [];
-  /** The callbacks of the tick whose end has begun. */
-  #running: (() => void)[] | null = null;
-
-  after(delayMs: number, callback: () => void): TimerHandle {
-    // Node.js changes delays above 31 bits to 1 ms; no timer here needs weeks.
-    const timeout = setTimeout(callback, Math.min(delayMs, 2 ** 31 - 1));
-    return {
-      cancel: () => {
-        clearTimeout(timeout);
-      },
-    };
-  }
-
-  endOfTick(callback: () => void, mayJoin = false): void {
-    if (mayJoin && this.#running !== null) {
-      this.#running.push(callback);
-      return;
-    }
-    this.#due.push(callback);
-    if (this.#due.length === 1) setImmediate(this.#run);
-  }
-
-  readonly #run = (): void => {
-    const due = this.#due;
-    this.#due = [];
-    this.#running = due;
-    try {
-      for (const callback of due) callback();
-    } finally {
-      this.#running = null;
-    }
-  };
-}
+import { nodeClock, NodeTimers } from './platform-time.ts';
 
 const POOL_BYTES = 4096;
 
@@ -121,7 +71,7 @@ class NodeProcess implements ProcessControl {
 
 export function createNodePlatform(log: Logger): Platform {
   return {
-    clock,
+    clock: nodeClock,
     timers: new NodeTimers(),
     random: new SystemRandom(),
     process: new NodeProcess(log),
