@@ -8,11 +8,15 @@ export function zoneRanks(
   leaderZones: string,
   nodes: readonly { readonly id: NodeId; readonly zone?: string | undefined }[],
 ): ZoneRank {
-  const zones = leaderZones === '' ? [] : leaderZones.split(',');
+  const zones = zonesIn(leaderZones);
   const ranks = new Map(
     nodes.flatMap(({ id, zone = '' }) => (zones.includes(zone) ? [[id, zones.indexOf(zone)]] : [])),
   );
   return (node) => ranks.get(node) ?? zones.length;
+}
+
+export function zonesIn(leaderZones: string): readonly string[] {
+  return leaderZones === '' ? [] : leaderZones.split(',');
 }
 
 /** The first of the nodes that have the best rank; 0 if there are none. */

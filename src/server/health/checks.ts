@@ -2,7 +2,9 @@
  * The checks of `kahuna-cli doctor` and of the console: pure functions from the facts of a cluster to findings with
  * advice.
  */
+import { zonesIn } from '../../cluster/leader-zones.ts';
 import { isSplitImminent } from '../../cluster/rebalancing-api.ts';
+import { memberList } from '../../config/kinds.ts';
 import { CLUSTER_SETTING_NAMES } from '../../config/live.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { itemsOf, shown, shownSize } from '../console/cells.ts';
@@ -281,10 +283,8 @@ function* settings(cluster: Cluster): Remarks {
     yield ['warning', 'the balancer is paused, so lost replicas are not replaced', 'kahuna-cli balancer resume'];
   }
   const zones = cluster.nodes.map((node) => node.get('zone'));
-  const preferred = [...cluster.answers.values()].flatMap(
-    (node) => node.settings.get('leader-zones')?.split(',') ?? [],
-  );
-  for (const zone of new Set(preferred.filter((one) => one !== '' && !zones.includes(one))))
+  const preferred = [...cluster.answers.values()].flatMap((node) => zonesIn(node.settings.get('leader-zones') ?? ''));
+  for (const zone of new Set(preferred.filter((one) => !zones.includes(one))))
     yield ['warning', `leader-zones names ${zone}, but no node is in that zone`, 'kahuna-cli nodes shows the zones.'];
   const unscrubbed = namesWhere(cluster, (node) => node.settings.get('scrub-rate') === '0');
   if (unscrubbed !== '') yield ['warning', `replicas are not compared by ${unscrubbed}`, 'Set scrub-rate above 0.'];
@@ -292,8 +292,8 @@ function* settings(cluster: Cluster): Remarks {
 
 /** True if only its own machine can reach its cluster port, as with kahuna-cluster. */
 function isLocalMember({ settings }: NodeFacts): boolean {
-  const hosts = (settings.get('initial-cluster') ?? '').split(',').map((member) => member.replace(/^.*=/, ''));
-  return settings.get('cluster-host') === '' && hosts.every(isLoopback);
+  const members = memberList.read(settings.get('initial-cluster') ?? '', []);
+  return settings.get('cluster-host') === '' && members.length > 0 && members.every(({ host }) => isLoopback(host));
 }
 
 function* security(cluster: Cluster): Remarks {
