@@ -32,7 +32,7 @@ import { interruptibly, onSignal } from './server-thread.ts';
 import { withBoundedClock } from '../node/platform/bounded-clock.ts';
 
 /** `isEmbedded`: a test waits for the node, and may never run a script or take a lock, so it prepares for neither. */
-export async function runServer({ isEmbedded = false } = {}): Promise<void> {
+export async function runServer({ isEmbedded }: { readonly isEmbedded: boolean }): Promise<void> {
   const request = orRefuse(readRequest);
   if (request.kind === 'help') {
     process.stdout.write(helpText());
