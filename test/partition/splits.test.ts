@@ -9,10 +9,11 @@ import { countKeys } from '../../src/partition/records/key-count.ts';
 import { emptyPartitionState } from '../../src/partition/records/partition-state.ts';
 import { REVISIONS } from '../../src/partition/records/past/past-changes-codec.ts';
 import { afterSplit, splitOff } from '../../src/partition/records/splits.ts';
+import { INTENT } from '../../src/partition/records/transaction-messages.ts';
 import { WRONG_PARTITION } from '../../src/resp/errors.ts';
 import { DATABASE_COUNT, NAMESPACE_COUNT } from '../../src/values/value.ts';
 import { TestLeader } from './leader.ts';
-import { World } from './transaction-world.ts';
+import { A, put, World } from './transaction-world.ts';
 
 const MEMBERS = { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [] };
 const MIDDLE = 8_192;
@@ -112,6 +113,18 @@ describe('a request for a key that has left', () => {
     leader.submit('long', ['SET', GONE, 'x'.repeat(PREPARED_BYTES_MIN + 1)]);
     await leader.settle();
     assert.deepEqual(leader.answers, [`long: -${WRONG_PARTITION.text}`]);
+  });
+
+  it('is refused also if a transaction prepares to write it without reading it', async () => {
+    const world = await split();
+    const { leader } = world;
+    Object.defineProperty(leader, 'appliedState', { get: () => ({ ...leader.applier.state, slots: leader.slots }) });
+    const prepare = (key: string) =>
+      world.send('%TXPREPARE', encode(INTENT, world.intent(A, { writes: [put(key, 'v')] })))();
+    assert.deepEqual(await prepare(GONE), WRONG_PARTITION);
+    assert.equal(leader.leaderState.locks.preparedCount, 0);
+    await prepare('k2');
+    assert.equal(leader.leaderState.locks.preparedCount, 1);
   });
 
   it('is refused also if it reads the past', async () => {

@@ -657,3 +657,15 @@ describe('a coordinator', () => {
     );
   });
 });
+
+describe('a coordinator that has locked only a local fence', () => {
+  it('counts a TTL from the time of the partition of the key, which may be ahead', async () => {
+    const world = await Partitions.create();
+    world.leaderOf = (group) => (group === 1 ? world.node : OTHER.node);
+    await world.settled(world.submit(1, ['KAHUNA.LOCK|ACQUIRE', 'ACQUIRE', '1r', 'a', 'PX', '60000']));
+    world.leader(2).pass(400);
+    // Unlike SET with PX, PSETEX does not read its key.
+    assert.equal(await world.run(['KAHUNA.FENCE', '1r', '1'], ['PSETEX', '2k', '1000', 'v']), '*2 +OK +OK');
+    assert.equal(await world.ask('PTTL', '2k'), ':1000');
+  });
+});
