@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { bundle, COMMON_JS } from './bundle.js';
+import { bundle, bundleServer, COMMON_JS } from './bundle.js';
 
 /** The package entries `kahuna` and `kahuna/client`, by their folders. */
 const LIBRARIES = ['embed', 'client'];
@@ -15,11 +15,6 @@ function buildPrograms() {
   return groups.map((names) =>
     bundle({ entryPoints: names.map((name) => `src/bin/${name}.ts`), outdir: 'dist/bin', splitting: true }),
   );
-}
-
-/** Node.js loads one file of CommonJS faster than several ES modules. */
-function buildServer() {
-  return bundle({ entryPoints: ['src/bin/server-program.ts'], outfile: 'dist/bin/server-program.cjs', ...COMMON_JS });
 }
 
 /** Each library is also built as CommonJS, for hosts that cannot `require` an ES module, such as Jest. */
@@ -51,4 +46,4 @@ function filesIn(folder, ending) {
 }
 
 cpSync('src/server/console/page', 'dist/server/console/page', { recursive: true });
-await Promise.all([compileLibraries(), ...bundleLibraries(), ...buildPrograms(), buildServer()]);
+await Promise.all([compileLibraries(), ...bundleLibraries(), ...buildPrograms(), bundleServer('.', 'dist/bin')]);

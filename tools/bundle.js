@@ -5,8 +5,9 @@
  * would compile a `const` into the code. That costs a pipelined request about 7 % of its time, so the declarations are
  * changed back.
  */
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { compileFunction } from 'node:vm';
 import { build } from 'esbuild';
 
 /** Lets CommonJS use `import.meta.url`. */
@@ -34,6 +35,19 @@ export async function bundle(options) {
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, withConstants(text, variables), { mode: text.startsWith('#!') ? 0o755 : 0o644 });
   }
+}
+
+/** Node.js loads one file of CommonJS faster than several ES modules. src/bin/server-loader.ts reads the cache. */
+export async function bundleServer(root, outdir) {
+  // V8 would accept the cache of an earlier bundle that has the same length.
+  mkdirSync(outdir, { recursive: true });
+  for (const name of readdirSync(outdir)) if (name.endsWith('.cache')) rmSync(join(outdir, name));
+  const entryPoints = ['loader', 'program'].map((name) => join(root, `src/bin/server-${name}.ts`));
+  await bundle({ entryPoints, outdir, outExtension: { '.js': '.cjs' }, ...COMMON_JS });
+  const filename = join(outdir, 'server-program.cjs');
+  const options = { filename, produceCachedData: true };
+  const { cachedData } = compileFunction(readFileSync(filename, 'utf8'), ['require', '__filename'], options);
+  writeFileSync(`${filename}.${process.version}-${process.platform}-${process.arch}.cache`, cachedData);
 }
 
 /** The names that a source file declares with `let` at its top level. The linter allows one name in a declaration. */

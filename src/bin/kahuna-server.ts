@@ -4,4 +4,4 @@ import { runServerThread } from './server-thread.ts';
 import { mustBeSupported } from './supported.ts';
 
 mustBeSupported('kahuna-server');
-runServerThread(new URL('server-program.cjs', import.meta.url));
+runServerThread(new URL('server-loader.cjs', import.meta.url));

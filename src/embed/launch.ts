@@ -8,7 +8,7 @@ import type { Settings } from './types.ts';
 
 export const PROGRAM: readonly string[] = [
   // This path leads to the program from both src/embed/ and dist/embed/.
-  join(dirname(fileURLToPath(import.meta.url)), '../../dist/bin/server-program.cjs'),
+  join(dirname(fileURLToPath(import.meta.url)), '../../dist/bin/server-loader.cjs'),
 ];
 
 const DEFAULTS: Settings = {

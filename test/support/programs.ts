@@ -2,7 +2,7 @@
 import { copyFileSync, cpSync, mkdirSync, mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { bundle, COMMON_JS } from '../../tools/bundle.js';
+import { bundle, bundleServer } from '../../tools/bundle.js';
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
 const CACHE = join(ROOT, 'node_modules/.cache');
@@ -18,7 +18,6 @@ export async function bundlePrograms(): Promise<string> {
     splitting: true,
     outdir: join(folder, 'dist/bin'),
   });
-  const outfile = join(folder, 'dist/bin/server-program.cjs');
-  await bundle({ entryPoints: [join(ROOT, 'src/bin/server-program.ts')], outfile, ...COMMON_JS });
+  await bundleServer(ROOT, join(folder, 'dist/bin'));
   return folder;
 }
