@@ -50,9 +50,11 @@ import {
   type SnapshotPurpose,
 } from './snapshot-format.ts';
 import { SnapshotStage } from './snapshot-stage.ts';
+import { SCRATCH_BYTES_KEPT } from '../../transport/limits.ts';
 
 const RECORDS_PER_MESSAGE = 2_000;
-const BYTES_PER_MESSAGE = 1024 * 1024;
+/** With the last record, a message usually fits the memory that both ends of the connection reuse. */
+const BYTES_PER_MESSAGE = SCRATCH_BYTES_KEPT - 64 * 1024;
 /** Unsent bytes at which the sender waits for the connection. */
 const UNSENT_BYTES_MAX = 4 * 1024 * 1024;
 /** Maximum number of concurrent streams; each takes memory, and keeps old files of LevelDB. */

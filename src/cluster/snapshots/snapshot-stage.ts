@@ -117,7 +117,7 @@ export class SnapshotStage {
 }
 
 function withChecksum(payload: Uint8Array): Uint8Array {
-  const content = new Uint8Array(CHECKSUM_BYTES + payload.length);
+  const content = Buffer.allocUnsafe(CHECKSUM_BYTES + payload.length);
   putU32(content, 0, crc32(payload));
   content.set(payload, CHECKSUM_BYTES);
   return content;

@@ -17,6 +17,7 @@ import { sealRecord } from '../../storage/data/records.ts';
 import type { LogCheckpoint } from '../../storage/log/types.ts';
 import { bytesOf, SNAPSHOT_PURPOSES } from './snapshot-format.ts';
 import type { SnapshotStage, StagedSnapshot } from './snapshot-stage.ts';
+import type { RawRecord } from '../../storage/data/types.ts';
 
 export interface InstallTarget extends Pick<Replica, 'group' | 'slots'> {
   readonly storage: StorageClass;
@@ -38,12 +39,16 @@ export async function installStaged(target: InstallTarget, staged: StagedSnapsho
   // The snapshot contains versions that a hold protects: the hold must be in effect here before they arrive.
   await history.holds(group, decodePartitionState(state).holds.floor);
   const install = await data.beginInstall(group, [partitionRange(slots)], { historyFloor });
-  for (let chunk = 0; chunk < staged.end.chunkCount; chunk++) {
+  // LevelDB's tables reach from the newest records to the node's own keys, which sort last. Ascending records would all
+  // fall within such a table, and each would be compacted with it (bench: compat/bench/growth).
+  const lastOf = async (count: number): Promise<readonly RawRecord[]> => (count === 0 ? [] : staged.read(count - 1));
+  let records = await lastOf(staged.end.chunkCount);
+  for (let left = staged.end.chunkCount; left > 0; left--) {
     // The same as a crash here: the next start finishes the installation, or asks for another copy.
     if (isClosed()) throw new Error('the node is being closed');
-    const records = await staged.read(chunk);
-    await target.beforeChunk(bytesOf(records), staged.end.chunkCount - chunk);
-    await install.write(records);
+    await target.beforeChunk(bytesOf(records), left);
+    const writing = install.write(records);
+    [records] = await Promise.all([lastOf(left - 1), writing]).finally(() => writing);
   }
   await install.finish({ index, term, state });
   const answers = encode(CARRIED_ANSWERS, decode(CARRIED_ANSWERS, staged.header.answers));

@@ -40,6 +40,7 @@ import { writeLatin1 } from '../../base/latin1.ts';
 import { bareId, namesSlot, slotOfId } from '../../base/subrecord-ids.ts';
 import { StoredDamage } from './damage.ts';
 import type { RecordRange } from './types.ts';
+import { compareBytes } from '../../base/bytes.ts';
 
 /** The kinds of records. On disk: append-only; a new kind also needs its length in SUB_KEY_BYTES. */
 export const RECORD_KINDS = {
@@ -335,7 +336,7 @@ export function prefixRange(prefix: Uint8Array): RecordRange {
 }
 
 export function isWithin(key: Uint8Array, range: RecordRange): boolean {
-  return Buffer.compare(key, range.start) >= 0 && Buffer.compare(key, range.end) < 0;
+  return compareBytes(key, range.start) >= 0 && compareBytes(key, range.end) < 0;
 }
 
 /** If the ranges do not overlap, its start is not before its end. */

@@ -21,7 +21,7 @@
  */
 import { assert } from '../../base/assert.ts';
 import { type ByteWriter, getU32, putU32, putU64 } from '../../base/bytes.ts';
-import { crc32 } from '../../base/checksum.ts';
+import { crc32, crc32Between } from '../../base/checksum.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import { StoredDamage } from './damage.ts';
 import type { OpenedRecord } from './types.ts';
@@ -40,7 +40,7 @@ export function sealRecord(key: Uint8Array, timestamp: Timestamp, payload: Uint8
   const sealed = Buffer.allocUnsafe(SEAL_BYTES + payload.length);
   sealed.set(payload, SEAL_BYTES);
   putU64(sealed, 4, timestamp);
-  putU32(sealed, 0, crc32(sealed.subarray(4), crc32(key)));
+  putU32(sealed, 0, checksumOf(key, sealed));
   return sealed;
 }
 
@@ -53,7 +53,7 @@ export function markHistoryStart(sealed: Uint8Array, sealAt: number): void {
 export function sealHistoryStart(key: Uint8Array, timestamp: Timestamp, payload: Uint8Array): Uint8Array {
   const sealed = sealRecord(key, timestamp, payload);
   markHistoryStart(sealed, 0);
-  putU32(sealed, 0, crc32(sealed.subarray(4), crc32(key)));
+  putU32(sealed, 0, checksumOf(key, sealed));
   return sealed;
 }
 
@@ -75,7 +75,7 @@ export function isExpiryOnly(sealed: Uint8Array): boolean {
 export function sealTombstone(key: Uint8Array, timestamp: Timestamp): Uint8Array {
   const sealed = sealRecord(key, timestamp, EMPTY);
   sealed[FLAGS_AT] = TOMBSTONE;
-  putU32(sealed, 0, crc32(sealed.subarray(4), crc32(key)));
+  putU32(sealed, 0, checksumOf(key, sealed));
   return sealed;
 }
 
@@ -113,8 +113,7 @@ export function openRecord(key: Uint8Array, sealed: Uint8Array): OpenedRecord {
 /** As `openRecord`, for a stored version; undefined if the version is a deletion. */
 export function openVersion(key: Uint8Array, sealed: Uint8Array): OpenedRecord | undefined {
   if (sealed.length < SEAL_BYTES) throw damagedRecord(key, `only ${sealed.length} bytes are left of it`);
-  if (crc32(sealed.subarray(4), crc32(key)) !== getU32(sealed, 0))
-    throw damagedRecord(key, 'its checksum does not fit');
+  if (checksumOf(key, sealed) !== getU32(sealed, 0)) throw damagedRecord(key, 'its checksum does not fit');
   const flags = sealed[FLAGS_AT];
   if (flags === TOMBSTONE && sealed.length === SEAL_BYTES) return undefined;
   if (flags !== 0 && flags !== STARTS_HISTORY && flags !== EXPIRY_ONLY)
@@ -126,6 +125,10 @@ export function openVersion(key: Uint8Array, sealed: Uint8Array): OpenedRecord |
 export function sealedTimestamp(sealed: Uint8Array): Timestamp {
   assert(sealed.length >= SEAL_BYTES, 'too short for a sealed record');
   return getU32(sealed, 4) + (getU32(sealed, 8) & 0x00ff_ffff) * TWO_32;
+}
+
+function checksumOf(key: Uint8Array, sealed: Uint8Array): number {
+  return crc32Between(sealed, 4, sealed.length, crc32(key));
 }
 
 function damagedRecord(key: Uint8Array, why: string): StoredDamage {

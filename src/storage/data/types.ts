@@ -321,7 +321,7 @@ export interface InstallSource {
 
 /** One call at a time; await each before the next. */
 export interface SnapshotInstall {
-  /** Checks each record's seal; rejects with 'DATA_DAMAGED'. */
+  /** Takes chunks in any order. Checks each record's seal; rejects with 'DATA_DAMAGED'. */
   write(records: readonly RawRecord[]): Promise<void>;
   /** Makes the records durable, then marks the group as valid, durably too. Reset the log after that. */
   finish(applied: AppliedState): Promise<void>;
