@@ -6,8 +6,8 @@
  * changed back.
  */
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { compileFunction } from 'node:vm';
+import { createRequire } from 'node:module';
+import { dirname, join, resolve } from 'node:path';
 import { build } from 'esbuild';
 
 /** Lets CommonJS use `import.meta.url`. */
@@ -37,17 +37,15 @@ export async function bundle(options) {
   }
 }
 
-/** Node.js loads one file of CommonJS faster than several ES modules. src/bin/server-loader.ts reads the cache. */
+/** Node.js loads one file of CommonJS faster than several ES modules. */
 export async function bundleServer(root, outdir) {
-  // V8 would accept the cache of an earlier bundle that has the same length.
-  mkdirSync(outdir, { recursive: true });
+  const entryPoints = ['bin/server-loader', 'bin/server-program', 'node/code-cache'].map((name) =>
+    join(root, `src/${name}.ts`),
+  );
+  await bundle({ entryPoints, outdir, entryNames: '[name]', outExtension: { '.js': '.cjs' }, ...COMMON_JS });
   for (const name of readdirSync(outdir)) if (name.endsWith('.cache')) rmSync(join(outdir, name));
-  const entryPoints = ['loader', 'program'].map((name) => join(root, `src/bin/server-${name}.ts`));
-  await bundle({ entryPoints, outdir, outExtension: { '.js': '.cjs' }, ...COMMON_JS });
-  const filename = join(outdir, 'server-program.cjs');
-  const options = { filename, produceCachedData: true };
-  const { cachedData } = compileFunction(readFileSync(filename, 'utf8'), ['require', '__filename'], options);
-  writeFileSync(`${filename}.${process.version}-${process.platform}-${process.arch}.cache`, cachedData);
+  const { saveCodeCache } = createRequire(import.meta.url)(resolve(outdir, 'code-cache.cjs'));
+  saveCodeCache(resolve(outdir, 'server-program.cjs'));
 }
 
 /** The names that a source file declares with `let` at its top level. The linter allows one name in a declaration. */
