@@ -1,4 +1,5 @@
 /** Buffers over a part of other memory. A hot path: one for each argument of a request (bench: compat/bench). */
+import { Buffer } from 'node:buffer';
 
 /**
  * The class of all buffers, which `subarray` ultimately instantiates. Using it directly skips the argument handling of

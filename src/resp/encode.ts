@@ -8,6 +8,7 @@
  * Invariants: a simple string and an error are one line, whatever the source of the text (CR and LF become spaces;
  * compare Redis's CVE of 2025 on injected replies); lengths are counted in bytes; characters are bytes (latin1).
  */
+import { Buffer } from 'node:buffer';
 import { AssertionFailure, unreachable } from '../base/assert.ts';
 import { pooledPart } from '../base/buffer-piece.ts';
 import { writeLatin1 } from '../base/latin1.ts';

@@ -1,4 +1,5 @@
 /** The real clock and timers. */
+import { performance } from 'node:perf_hooks';
 import type { Clock, TimerHandle, Timers } from '../../base/platform.ts';
 
 /** A network disk takes about 1 ms to read a page, which the system counts as eight blocks. */

@@ -5,6 +5,7 @@
  * Hot path (bench: compat/bench, SET): changes are written once, in their stored form, into memory that the next batch
  * uses again. Closing the batch copies them into the entry. A failed evaluation removes its changes by truncation.
  */
+import { Buffer } from 'node:buffer';
 import { copyRange } from '../../base/buffer-piece.ts';
 import { putU32, putU64 } from '../../base/bytes.ts';
 import type { LogIndex, Timestamp } from '../../base/ids.ts';
