@@ -31,8 +31,8 @@ export class EntryJob extends Job {
   /** The other node to which it was sent last, and the term of that leader: only this node's answer counts. */
   sentTo: NodeId = 0;
   sentTerm: Term = 0;
-  /** The part of its deadline that is due to CONFIG SET on this node, in ms. Leaders keep no answer for that long. */
-  addedMs = 0;
+  /** The `command-timeout` from which its deadline was computed. */
+  timeoutMs = 0;
   /** How often it was sent to another node. */
   sendCount = 0;
   /** True if its partition was split or merged after it was routed. */
@@ -65,10 +65,10 @@ export class EntryJob extends Job {
     this.route = route;
   }
 
-  /** Monotonic ms from which it is not sent again. */
-  get repeatUntilMs(): number {
+  /** Monotonic ms from which it is not sent again. `windowMs`: see requests/retry-window.ts. */
+  repeatUntilMs(windowMs: number): number {
     if (this.sendCount >= SENDS_MAX && !this.mayBlock) return Number.NEGATIVE_INFINITY;
-    return this.mayBeLogged ? this.deadlineMs - this.addedMs : this.deadlineMs;
+    return this.mayBeLogged ? this.deadlineMs - Math.max(0, this.timeoutMs - windowMs) : this.deadlineMs;
   }
 
   /** True if the log may have the reply to an earlier attempt, in which case it must not be evaluated again. */

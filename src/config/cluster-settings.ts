@@ -254,9 +254,8 @@ export const CLUSTER_SETTINGS = {
     kind: duration({ min: 100, max: 10 * MINUTE }),
     default: 5 * SECOND,
     doc:
-      'Maximum time for which the cluster retries a command before the client receives an error. Start all nodes ' +
-      'with the same value. After `CONFIG SET` has raised it, a write whose leader was lost is still retried only for ' +
-      'the time with which the node was started.',
+      'Maximum time for which the cluster retries a command before the client receives an error. A write whose ' +
+      'leader was lost is retried only for the shortest value with which any node was started.',
   }),
   'election-timeout': own('cluster', {
     kind: duration({ min: 50, max: MINUTE }),

@@ -23,6 +23,7 @@ export function routerOf(topology: LiveTopology, host: Partial<RouterHost> & Pic
     node: 1,
     bootEpoch: 1,
     commandTimeoutMs: () => 5_000,
+    retryWindow: { ms: 5_000 },
     replicas: new Map(),
     peers: {
       sendRequest: () => assert.fail('nothing is sent'),

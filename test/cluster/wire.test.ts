@@ -428,6 +428,7 @@ function sentinelExamples(): void {
   exampleOf('sentinelStatus', { isAccepting: true, isInUse: true, ...ports });
   exampleOf('loadProbe', { id: 7, isBusy: true });
   exampleOf('loadEcho', { id: 7 });
+  exampleOf('retryWindow', 5_000);
   exampleOf('nodeHealth', {
     health: 'stalled-disk',
     isAsking: true,

@@ -6,9 +6,10 @@ import { LeaderContext } from '../../src/partition/replica/leader-context.ts';
 import { type ErrorReply, OK } from '../../src/resp/reply.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
 
-const COUNTER = `${LEFT}counter`;
+/** Its partition stays with n2, which is the preferred leader. */
+const COUNTER = `${RIGHT}counter`;
 
-describe('CONFIG SET command-timeout', () => {
+describe('a change of command-timeout', () => {
   let scene: Scene;
 
   beforeEach(async () => {
@@ -49,33 +50,57 @@ describe('CONFIG SET command-timeout', () => {
     assert.deepEqual(times(), [1_000, 10_000]);
   });
 
-  it('does not make a node repeat a write whose answer the other nodes have dropped', async () => {
-    const { cluster, client } = scene;
-    const other = await cluster.client('n2');
-    assert.deepEqual(await scene.ask('CONFIG SET command-timeout 60s'), OK);
+  async function restartWith(name, timeoutMs) {
+    await scene.stop(name);
+    scene.nodes.set(name, await scene.cluster.start(name, {}, { 'command-timeout': timeoutMs }));
+    await scene.cluster.ready(...scene.nodes.values());
+  }
+
+  /** The reply to a write at n1, which loses the leader's answer and is cut off for 30 seconds. */
+  async function replyAfterOutage() {
+    const { cluster } = scene;
+    await scene.lead('n2', 1, 2);
+    const [client, other] = [await cluster.client('n1'), await cluster.client('n2')];
+    await scene.ask(`GET ${COUNTER}`, client);
     client.send('INCR', COUNTER);
     // The request has arrived, and its answer has not left.
     await cluster.time.pass(3);
     scene.isolate('n1');
     for (let second = 0; second < 30; second++) {
       await cluster.time.pass(1_000);
-      await scene.ask(`SET ${LEFT}other 1`, other);
+      await scene.ask(`SET ${RIGHT}other 1`, other);
     }
     await scene.heal();
     await cluster.time.pass(2_000);
     assert.equal(await scene.ask(`GET ${COUNTER}`, other), '1');
-    assert.match((client.take()[0] as ErrorReply).text, /^UNCERTAIN /);
+    return client.take()[0];
+  }
+
+  it('does not make a node repeat a write whose answer the other nodes have dropped', async () => {
+    assert.deepEqual(await scene.ask('CONFIG SET command-timeout 60s'), OK);
+    assert.match((await replyAfterOutage()).text, /^UNCERTAIN /);
+  });
+
+  it('does not make it repeat such a write if only that node was restarted with a longer timeout', async () => {
+    await restartWith('n1', 60_000);
+    assert.match((await replyAfterOutage()).text, /^UNCERTAIN /);
+  });
+
+  it('lets it repeat the write once all nodes have run with the longer timeout for that long', async () => {
+    for (const name of ['n1', 'n2', 'n3']) await restartWith(name, 60_000);
+    assert.match((await replyAfterOutage()).text, /^UNCERTAIN /);
+    await scene.cluster.time.pass(30_000);
+    await scene.ask(`SET ${COUNTER} 0`, await scene.cluster.client('n2'));
+    assert.equal(await replyAfterOutage(), 1);
   });
 
   it('does not make a node repeat such a write after a late notice of the loss', async () => {
     const { cluster, client } = scene;
-    // This partition stays with its leader, which is the preferred one.
-    const counter = `${RIGHT}counter`;
     const other = await cluster.client('n2');
     assert.deepEqual(await scene.ask('CONFIG SET command-timeout 60s'), OK);
     // The node takes its link for intact, and so never holds the request for long.
     const answered = mock.method(Router.prototype, 'answered', () => undefined);
-    client.send('INCR', counter);
+    client.send('INCR', COUNTER);
     await cluster.time.pass(100);
     answered.mock.restore();
     for (let second = 0; second < 30; second++) {
@@ -84,7 +109,7 @@ describe('CONFIG SET command-timeout', () => {
     }
     await scene.lead('n3', 2);
     await cluster.time.pass(2_000);
-    assert.equal(await scene.ask(`GET ${counter}`, other), '1');
+    assert.equal(await scene.ask(`GET ${COUNTER}`, other), '1');
     assert.match((client.take()[0] as ErrorReply).text, /^UNCERTAIN /);
   });
 });

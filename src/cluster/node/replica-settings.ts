@@ -24,7 +24,7 @@ export function replicaSettings(
     // The other nodes count whole ticks, the first of which may be short.
     leaseMs: ((electionTicksOf(values) - 1) * values['heartbeat-interval'] * LEASE_PER_MILLE) / 1_000,
     commandTimeoutMs,
-    // CONFIG SET changes the timeout of one node only, so writes are repeated for the starting one (requests/router.ts).
+    // Other nodes rely on this time (requests/retry-window.ts), so CONFIG SET does not change it.
     requestWindowMs: hasRetries ? startingTimeoutMs + REQUEST_WINDOW_SLACK_MS : 0,
     logMemoryBytes: values['log-memory-size'],
   };

@@ -32,6 +32,7 @@ import { Router } from '../requests/router.ts';
 import { classOf, type SessionRequests } from '../requests/session-requests.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 import type { CoreComponents } from './core-components.ts';
+import { RetryWindow } from '../requests/retry-window.ts';
 
 export interface RequestComponents {
   readonly keyspaceStats: KeyspaceStats;
@@ -89,6 +90,7 @@ export function createRequestComponents(options: ClusterNodeOptions, inputs: Req
     commandTimeoutMs,
     replicas,
     peers: remoteLeaders,
+    retryWindow: new RetryWindow(messenger, clock, commandTimeoutMs()),
     namesClient: (job) => job.mayTakeLock(settings.values['lock-keys'] !== ''),
     alarm,
     pubsub,

@@ -10,9 +10,6 @@
  *
  * Leaders keep answers for longer than any deadline. But if this machine was suspended, deadlines come too late here,
  * and leaders may have dropped the answers. So writes from before the suspension are not repeated.
- *
- * CONFIG SET raises the command timeout of this node only, and other nodes do not keep answers for longer because of it.
- * So a write that may have been applied is repeated only within the timeout with which the nodes were started.
  */
 import type { Alarm } from '../../base/alarm.ts';
 import { assert } from '../../base/assert.ts';
@@ -31,6 +28,7 @@ import { BlockingJobs, type BlockingHost, type WaitSender } from './blocking-job
 import { mustStartAgain, SessionJobs, type SessionJobsHost } from './session-jobs.ts';
 import type { DecodedAnswer } from './request-codec.ts';
 import type { RouteTable } from './route-table.ts';
+import type { RetryWindow } from './retry-window.ts';
 
 /** Writes the messages to leaders on other nodes. */
 export interface RequestSender extends WaitSender {
@@ -41,6 +39,7 @@ export interface RequestSender extends WaitSender {
 export interface RouterHost extends SessionJobsHost, BlockingHost {
   readonly timers: Pick<Timers, 'endOfTick'>;
   readonly peers: RequestSender;
+  readonly retryWindow: Pick<RetryWindow, 'ms'>;
   /** `released` publishes the messages that an answer carries, and returns the answer itself. */
   readonly pubsub: { released(reply: Reply): Reply };
   /**
@@ -199,7 +198,7 @@ export class Router implements JobOwner {
       const now = this.#host.clock.monotonicMs();
       // The log keeps answers only until the deadline. A request that may have been applied is refused by the next
       // `runDue`.
-      if (job.repeatUntilMs <= now) return false;
+      if (job.repeatUntilMs(this.#host.retryWindow.ms) <= now) return false;
       if (job.takenMs >= 0) job.waitedMs = now - job.takenMs;
     }
     if (route.leader === this.#host.node) {
@@ -370,8 +369,9 @@ export class Router implements JobOwner {
 
   #refuseHeld(route: Route, now: number): void {
     const timeoutMs = this.#host.commandTimeoutMs();
+    const windowMs = this.#host.retryWindow.ms;
     const late = (job: EntryJob): boolean =>
-      job.repeatUntilMs <= now || now - job.heldSinceMs > timeoutMs || this.#abandoned.has(job.work);
+      job.repeatUntilMs(windowMs) <= now || now - job.heldSinceMs > timeoutMs || this.#abandoned.has(job.work);
     if (!route.held.some(late)) return;
     const refused = route.held.filter(late);
     route.held = route.held.filter((job) => !late(job));

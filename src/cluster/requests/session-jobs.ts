@@ -34,8 +34,6 @@ export class SessionJobs {
   readonly #routes: RouteTable;
   readonly #host: SessionJobsHost;
   readonly #owner: JobOwner;
-  /** The command timeout at the start of this node. */
-  readonly #startingTimeoutMs: number;
   /** The jobs of work that waits in its session's mark again. */
   readonly #returned = new WeakMap<Work, EntryJob>();
   #lastPipeline = 0;
@@ -46,7 +44,6 @@ export class SessionJobs {
     this.#routes = routes;
     this.#host = host;
     this.#owner = owner;
-    this.#startingTimeoutMs = host.commandTimeoutMs();
   }
 
   get lastCounter(): number {
@@ -107,7 +104,7 @@ export class SessionJobs {
     const { node, bootEpoch } = this.#host;
     const job = new EntryJob(work, route, { owner: this.#owner, node, epoch: bootEpoch, counter: this.nextCounter() });
     if (this.#host.namesClient?.(job) === true) job.client = mark.client;
-    job.addedMs = Math.max(0, this.#host.commandTimeoutMs() - this.#startingTimeoutMs);
+    job.timeoutMs = this.#host.commandTimeoutMs();
     if (job.mayBlock || work.sinceMs !== undefined) {
       const nowMs = this.#host.clock.monotonicMs();
       job.takenMs = work.sinceMs ?? nowMs;

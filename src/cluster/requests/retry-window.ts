@@ -1,0 +1,53 @@
+/**
+ * The time for which this node may repeat a request that may have been applied.
+ *
+ * A replica remembers answers for the `command-timeout` with which its node was started, and would apply a later
+ * repetition again. Any replica may lead next, or send the next leader a snapshot. So nodes announce that time on each
+ * new link, and the shortest one counts.
+ */
+import type { NodeId } from '../../base/ids.ts';
+import type { Clock } from '../../base/platform.ts';
+import * as s from '../../base/schema.ts';
+import { defineMessage } from '../message-table.ts';
+import type { Messenger } from '../messenger.ts';
+
+const RETRY_WINDOW = defineMessage({ name: 'retryWindow', kind: 176, since: 'advisory', schema: s.u32 });
+
+interface Announcement {
+  readonly node: NodeId;
+  readonly ms: number;
+  /** Monotonic ms. A node's longer window does not bring back the answers that it has forgotten before. */
+  endsAtMs: number;
+}
+
+export class RetryWindow {
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  readonly #ownMs: number;
+  /** Those that are shorter than this node's own window. */
+  #shorter: Announcement[] = [];
+
+  constructor(
+    messenger: Pick<Messenger, 'on' | 'onLinkUp' | 'send'>,
+    clock: Pick<Clock, 'monotonicMs'>,
+    ownMs: number,
+  ) {
+    this.#clock = clock;
+    this.#ownMs = ownMs;
+    messenger.onLinkUp((node) => messenger.send(node, RETRY_WINDOW, ownMs));
+    messenger.on(RETRY_WINDOW, (node, ms) => {
+      const endsAtMs = clock.monotonicMs() + ownMs;
+      this.#shorter = this.#valid();
+      for (const earlier of this.#shorter)
+        if (earlier.node === node) earlier.endsAtMs = Math.min(earlier.endsAtMs, endsAtMs);
+      if (ms < ownMs) this.#shorter.push({ node, ms, endsAtMs: Number.POSITIVE_INFINITY });
+    });
+  }
+
+  get ms(): number {
+    return Math.min(this.#ownMs, ...this.#valid().map(({ ms }) => ms));
+  }
+
+  #valid(): Announcement[] {
+    return this.#shorter.filter(({ endsAtMs }) => endsAtMs > this.#clock.monotonicMs());
+  }
+}
