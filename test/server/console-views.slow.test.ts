@@ -102,42 +102,12 @@ describe('the views of the console', () => {
     await run('KAHUNA.LOCK ACQUIRE printer w PX 600000');
     await cluster.world.time.pass(2_000);
     assert.deepEqual(await totals(), ['3 of 3', '2 of 2', '1,001']);
+    assert.equal((await view('overview')).totals.find(({ label }) => label === 'Locks granted').text, '1');
     await run('FLUSHDB');
     await cluster.stop('n3');
     assert.deepEqual(await totals(), ['2 of 3', '2 of 2', '1,000']);
     await cluster.stop('n2');
     assert.deepEqual(await totals(), ['1 of 3', '0 of 2', '–']);
-  });
-
-  describe('the count of locks', () => {
-    const held = async () => (await view('overview')).totals.find(({ label }) => label === 'Locks held').text;
-
-    it('includes neither released nor expired locks, and needs the right to list them', async () => {
-      await start(THREE);
-      assert.equal(await held(), '0');
-      await run('KAHUNA.LOCK MACQUIRE 4 a b c d w PX 600000');
-      await run('KAHUNA.LOCK ACQUIRE brief w PX 1000');
-      await run('KAHUNA.LOCK RELEASE a w');
-      await cluster.world.time.pass(2_000);
-      assert.equal(await held(), '3');
-      await run('ACL SETUSER ada -kahuna.lock|list');
-      assert.equal(await held(), '–');
-    });
-
-    it('is capped', async () => {
-      await start(THREE);
-      for (let batch = 0; batch < 5; batch++) {
-        const names = Array.from({ length: 1_000 }, (_, i) => `r${batch}.${i}`);
-        await run(`KAHUNA.LOCK MACQUIRE 1000 ${names.join(' ')} w PX 600000`);
-      }
-      assert.match(await held(), /^[34],\d{3}\+$/);
-    });
-
-    it('does not wait for a leader that gives no answer', async () => {
-      await start(THREE);
-      cluster.server.cluster.submit = () => undefined;
-      assert.equal(await held(), '–');
-    });
   });
 
   it('examines the other nodes, and reveals settings only to those who may read them', async () => {

@@ -15,13 +15,7 @@ const SPAN_MS = 3_600_000;
 /** A sample that is later than this follows a gap. */
 const GAP_MS = 3 * INTERVAL_MS;
 /** The charts leave these out, so that they do not show the console's own refreshes. */
-const OWN_COMMANDS = new Set([
-  'hello',
-  'info',
-  'kahuna.cluster|nodes',
-  'kahuna.cluster|partitions',
-  'kahuna.lock|list',
-]);
+const OWN_COMMANDS = new Set(['hello', 'info', 'kahuna.cluster|nodes', 'kahuna.cluster|partitions']);
 
 /** Totals since the start of the node. */
 export interface Counters {

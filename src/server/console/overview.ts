@@ -1,6 +1,6 @@
 /**
  * The first view: the totals, the map of partitions, the history of this node, and the tables of nodes and partitions.
- * Only the count of locks needs a majority. The history is included if the request has the parameter `after`.
+ * None of its sources needs a majority. The history is included if the request has the parameter `after`.
  */
 import { ErrorReply } from '../../resp/reply.ts';
 import { isAvailable, namesUp, type Row, withServingLeaders } from '../health/checks.ts';
@@ -33,7 +33,7 @@ export async function overview(sources: ViewSources): Promise<ConsoleView> {
       { ...partitionTable(partitions, nodes, reports), note: errorIn([partitionList]) ?? '' },
     ],
     ...(nodes.length > 0 && partitions.length > 0
-      ? { totals: await totalsOf(sources, nodes, partitions, reports), map: partitionMap(nodes, partitions, reports) }
+      ? { totals: totalsOf(nodes, partitions, reports), map: partitionMap(nodes, partitions, reports) }
       : {}),
     ...(info instanceof ErrorReply ? {} : loadOf(sources, latencyRefusal === null)),
   };

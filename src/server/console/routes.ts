@@ -123,7 +123,6 @@ export class WebConsole {
       client,
       query: request.query,
       clock: server.platform.clock,
-      timers: server.platform.timers,
       reports: this.#reports,
       history: this.#history,
       backupTargets: [...server.settings.values['backup-place'].keys()],

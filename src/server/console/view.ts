@@ -1,5 +1,5 @@
 /** The server's answers to the page, as JSON. All texts are ready to be shown. */
-import type { Clock, Timers } from '../../base/platform.ts';
+import type { Clock } from '../../base/platform.ts';
 import type { Finding } from '../health/checks.ts';
 import type { ReportCollector } from '../health/node-reports.ts';
 import type { ConsoleClient } from './console-client.ts';
@@ -75,7 +75,6 @@ export interface ViewSources {
   readonly client: ConsoleClient;
   readonly query: URLSearchParams;
   readonly clock: Clock;
-  readonly timers: Timers;
   /** They reveal what INFO does, and some settings. */
   readonly reports: Pick<ReportCollector, 'collect'>;
   /** It reveals what INFO and LATENCY HISTOGRAM do. */

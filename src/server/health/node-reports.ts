@@ -33,6 +33,7 @@ export interface Reports {
 
 export function ownReport(server: ServerComponents): NodeReport {
   const { values } = server.settings;
+  const { locks } = server.cluster.keyspaceStats;
   const fields: InfoFields = [
     ...checkedFields(server),
     ...CHECKED_SETTINGS.map((name) => [SETTING + name, textOf(values, name)] as const),
@@ -40,6 +41,7 @@ export function ownReport(server: ServerComponents): NodeReport {
     ...server.cluster.replicaStatus().map(({ group, keyCount }) => [`keys${group}`, keyCount] as const),
     [`${SETTING}cluster-secret`, values['cluster-secret'] === '' ? '' : 'set'],
     ['needs_no_password', Number(server.users.default.isForAll)],
+    ['locks_granted', locks.lock.acquisitions + locks.key.acquisitions],
     ['admin_port', values['admin-port']],
     ['admin_tls', Number(values['admin-tls'])],
     ['backup_read_ms', server.backupJobs.readWallMs],
