@@ -43,7 +43,7 @@ export async function bundleServer(root, outdir) {
     join(root, `src/${name}.ts`),
   );
   await bundle({ entryPoints, outdir, entryNames: '[name]', outExtension: { '.js': '.cjs' }, ...COMMON_JS });
-  for (const name of readdirSync(outdir)) if (name.endsWith('.cache')) rmSync(join(outdir, name));
+  for (const name of readdirSync(outdir)) if (name.endsWith('.cache')) rmSync(join(outdir, name), { force: true });
   const { saveCodeCache } = createRequire(import.meta.url)(resolve(outdir, 'code-cache.cjs'));
   saveCodeCache(resolve(outdir, 'server-program.cjs'));
 }

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runWithCodeCache, saveCodeCache } from '../../src/node/code-cache.ts';
@@ -8,7 +8,10 @@ describe('the code cache', () => {
   const { execPath } = process;
   let folder = '';
   const pathOf = (name) => join(folder, name);
-  const cacheOf = (name) => pathOf(readdirSync(folder).find((one) => one.startsWith(`${name}.`)));
+  const cachesOf = (name) =>
+    readdirSync(folder)
+      .filter((one) => one.startsWith(`${name}.`))
+      .map(pathOf);
 
   // Program `a` gets the cache of program `b`, so its result tells whether the cache was used.
   beforeEach(() => {
@@ -17,7 +20,7 @@ describe('the code cache', () => {
       writeFileSync(pathOf(name), `return '${name}';`);
       saveCodeCache(pathOf(name));
     }
-    renameSync(cacheOf('b'), cacheOf('a'));
+    for (const cache of cachesOf('a')) copyFileSync(cachesOf('b')[0], cache);
   });
 
   afterEach(() => {
