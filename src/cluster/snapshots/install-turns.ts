@@ -1,7 +1,7 @@
 /**
  * Lets one installation at a time write to the store, at the rate that the store can take.
  *
- * Installations that restore a majority go first, and the others follow by slot, so that their records do not alternate.
+ * Installations that restore a majority go first. The others follow by slot, so that they do not interleave.
  */
 import type { GroupId, Slot } from '../../base/ids.ts';
 import type { TokenBucket } from '../token-bucket.ts';

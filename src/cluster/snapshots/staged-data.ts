@@ -39,16 +39,17 @@ export async function installStaged(target: InstallTarget, staged: StagedSnapsho
   // The snapshot contains versions that a hold protects: the hold must be in effect here before they arrive.
   await history.holds(group, decodePartitionState(state).holds.floor);
   const install = await data.beginInstall(group, [partitionRange(slots)], { historyFloor });
-  // LevelDB's tables reach from the newest records to the node's own keys, which sort last. Ascending records would all
-  // fall within such a table, and each would be compacted with it (bench: compat/bench/growth).
-  const lastOf = async (count: number): Promise<readonly RawRecord[]> => (count === 0 ? [] : staged.read(count - 1));
-  let records = await lastOf(staged.end.chunkCount);
+  // The chunks are written from last to first. LevelDB's newest table reaches up to the node's own keys, so ascending
+  // records would all fall within it, and be compacted with it (bench: compat/bench/growth).
+  const chunkBefore = async (end: number): Promise<readonly RawRecord[]> => (end === 0 ? [] : staged.read(end - 1));
+  let records = await chunkBefore(staged.end.chunkCount);
   for (let left = staged.end.chunkCount; left > 0; left--) {
     // The same as a crash here: the next start finishes the installation, or asks for another copy.
     if (isClosed()) throw new Error('the node is being closed');
     await target.beforeChunk(bytesOf(records), left);
     const writing = install.write(records);
-    [records] = await Promise.all([lastOf(left - 1), writing]).finally(() => writing);
+    // The store must not be closed during the write, even if the read of the next chunk fails.
+    [records] = await Promise.all([chunkBefore(left - 1), writing]).finally(() => writing);
   }
   await install.finish({ index, term, state });
   const answers = encode(CARRIED_ANSWERS, decode(CARRIED_ANSWERS, staged.header.answers));
