@@ -217,7 +217,7 @@ describe('sub-commands of kahuna-cli on a cluster', () => {
       (await json('doctor', 1)).some(({ text }: Finding) => text === 'n2 is not connected'),
     );
     const report = await run('doctor', 1);
-    assert.match(report, /^skipped +\d+ checks +n2 was not examined: replicas, /m);
+    assert.match(report, /^skipped +\d+ checks +n2 was not examined \(replicas, /m);
     assert.doesNotMatch(report, /^ok +(replicas|versions|clocks|settings|security|capacity|disks|locks)/m);
     await run('slowlog', 1);
     assert.match(err, /^n2 is missing/);

@@ -209,7 +209,10 @@ describe('sub-commands of kahuna-cli', () => {
     const skipped = reportOf(findings)
       .match(/^skipped.*/gm)
       .join('\n');
-    assert.match(skipped, /^skipped +disks +a did not .*\nskipped +\d+ checks +b was not examined: replicas, .*locks$/);
+    assert.match(
+      skipped,
+      /^skipped +disks +a did not .*\nskipped +\d+ checks +b was not examined \(replicas, .*locks\)$/,
+    );
   });
 
   it('doctor finds each ailment of one node, and nothing else', () => {

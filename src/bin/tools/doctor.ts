@@ -26,7 +26,7 @@ export function reportOf(findings: readonly Finding[]): string {
   const entries = findings.map((finding) => {
     const same = findings.filter(({ level, text }) => level === 'skipped' && text === finding.text);
     if (same.length < 2) return asLines(finding);
-    const text = `${finding.text}: ${same.map(({ check }) => check).join(', ')}`;
+    const text = `${finding.text} (${same.map(({ check }) => check).join(', ')})`;
     return finding === same.at(-1) ? asLines({ ...finding, check: `${same.length} checks`, text }) : '';
   });
   return entries.join('');
