@@ -40,7 +40,7 @@ describe('a change of command-timeout', () => {
   it('reaches the leaders, which keep answers for as long as at their start', async () => {
     const client = await scene.cluster.client('n2');
     const propose = mock.method(LeaderContext.prototype, 'propose');
-    await scene.ask(`INCR ${COUNTER}`);
+    await scene.ask(`INCR ${LEFT}counter`);
     const leader = propose.mock.calls.map((call) => call.this as LeaderContext).find(({ group }) => group === 1);
     const { window } = scene.replicaAt('n2', 1);
     const times = (): number[] => [leader.commandTimeoutMs, window.requestWindowMs];
@@ -53,7 +53,9 @@ describe('a change of command-timeout', () => {
   async function restartWith(name, timeoutMs) {
     await scene.stop(name);
     scene.nodes.set(name, await scene.cluster.start(name, {}, { 'command-timeout': timeoutMs }));
-    await scene.cluster.ready(...scene.nodes.values());
+    await scene.heal();
+    // The leaders return to their preferred nodes.
+    await scene.cluster.time.pass(10_000);
   }
 
   /** The reply to a write at n1, which loses the leader's answer and is cut off for 30 seconds. */
