@@ -7,38 +7,30 @@
  */
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { cachedDataVersionTag } from 'node:v8';
-import { compileFunction } from 'node:vm';
-import { mustExist } from '../base/assert.ts';
+import { Script } from 'node:vm';
 import { countBuffersWithHeap } from './memory/buffer-garbage.ts';
 
-const PARAMETERS = ['require', '__filename'];
-
 /** The build calls it (tools/bundle.js). */
-export function saveCodeCache(filename: string): void {
-  save(filename);
+export function saveCodeCaches(filename: string): void {
+  saveCodeCache(filename);
   // A cache fits only the flags of V8 with which it was made, and a large machine may get others.
   countBuffersWithHeap(Number.POSITIVE_INFINITY);
-  save(filename);
+  saveCodeCache(filename);
 }
 
-function save(filename: string): void {
-  const source = readFileSync(filename);
-  const path = cachePathOf(filename, source);
-  if (existsSync(path)) return;
-  const { cachedData } = compileFunction(source.toString(), PARAMETERS, { filename, produceCachedData: true });
+export function saveCodeCache(filename: string): void {
   const temporary = `${filename}.${process.pid}.tmp`;
-  writeFileSync(temporary, mustExist(cachedData, 'V8 has made a cache'), { flush: true });
-  renameSync(temporary, path);
+  writeFileSync(temporary, compileBundle(filename).createCachedData(), { flush: true });
+  renameSync(temporary, cachePathOf(filename, readFileSync(filename)));
 }
 
-/** Runs a bundle of CommonJS, with its cache if there is one. */
-export function runWithCodeCache(filename: string): unknown {
+/** The script evaluates to a function that takes `require` and `__filename`, and runs a bundle of CommonJS. */
+export function compileBundle(filename: string): Script {
   const source = readFileSync(filename);
   const path = cachePathOf(filename, source);
   const options = existsSync(path) ? { filename, cachedData: readFileSync(path) } : { filename };
-  return compileFunction(source.toString(), PARAMETERS, options).call(undefined, createRequire(filename), filename);
+  return new Script(`(function (require, __filename) {${source.toString()}\n})`, options);
 }
 
 function cachePathOf(filename: string, source: Buffer): string {
