@@ -1,10 +1,11 @@
 /**
  * Measures three nodes with a delay between them. Clients are next to the leader.
  *
- *     npx tsx compat/bench/distance.ts [locks] [clients]
+ *     npx tsx compat/bench/distance.ts [locks] [clients] [writers]
  *
  * `locks` compares with three nodes of etcd, through its HTTP gateway. `clients` checks that distance is not taken for
- * overload or sickness. The proxies add to the delay, so the tables show the round trip that Kahuna measured.
+ * overload or sickness. `writers` counts the writes to eight partitions under one lock.
+ * The proxies add to the delay, so the tables show the round trip that Kahuna measured.
  */
 import { json } from 'node:stream/consumers';
 import { Redis } from 'ioredis';
@@ -27,9 +28,9 @@ const LOCKS_MS = 8_000;
 /** Waits for the lock on behalf of one of two owners. */
 type Acquire = (owner: number) => Promise<{ write(): Promise<unknown>; release(): Promise<unknown> }>;
 
-function withKahuna<T>(roundTripMs: number, work: (clients: Redis[]) => Promise<T>): Promise<T> {
+function withKahuna<T>(roundTripMs: number, work: (clients: Redis[]) => Promise<T>, partitions = 1): Promise<T> {
   const network = roundTripMs === 0 ? null : { faultyNetwork: seededRandom(1), roundTripMs };
-  return withServers(startKahuna({ nodes: 3, ...network }), async (cluster) => {
+  return withServers(startKahuna({ nodes: 3, partitions, ...network }), async (cluster) => {
     await pause(SETTLE_MS);
     const { port } = (await cluster.untilLeader('lock')).endpoint;
     const clients = [new Redis(port), new Redis(port)];
@@ -130,6 +131,25 @@ async function compareRates([near]: Redis[]): Promise<void> {
   console.log(table(['round trip, ms', 'SET/s', 'of the lower bound', 'goal'], rows));
 }
 
+async function countFencedWrites([client]: Redis[]): Promise<void> {
+  const token = await client.call('KAHUNA.LOCK', 'ACQUIRE', 'leader', 'owner', 'PX', 600_000);
+  const rows = [];
+  for (const length of [10, 30, 100]) {
+    const untilMs = performance.now() + LOCKS_MS;
+    let count = 0;
+    const write = async (_: unknown, i: number): Promise<void> => {
+      const writer = client.duplicate();
+      for (; performance.now() < untilMs; count++)
+        await writer.multi().call('KAHUNA.FENCE', 'leader', token).set(`row:${i}`, count).exec();
+      writer.disconnect();
+    };
+    const ms = await durationMs(() => Promise.all(Array.from({ length }, write)));
+    rows.push([String(length), ((1_000 * count) / ms).toFixed(0)]);
+  }
+  console.log(table(['writers', 'fenced writes/s'], rows));
+}
+
 const isChosen = (part: string): boolean => process.argv.length === 2 || process.argv.includes(part);
 if (isChosen('locks')) await compareLocks();
 if (isChosen('clients')) await withKahuna(0, compareRates);
+if (isChosen('writers')) await withKahuna(40, countFencedWrites, 8);

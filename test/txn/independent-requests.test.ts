@@ -45,6 +45,25 @@ describe('independent requests', () => {
     assert.equal(await world.run(['MGET', `1a${next}`, `2b${next}`]), '*2 $1 x $1 y');
   });
 
+  it('share commits between distant nodes too, but do not wait for the round trips of earlier ones', async () => {
+    world.distances.nearestMs = 40;
+    world.interfere = () => new Promise<Reply>(() => undefined);
+    await repliesSoFar(times(30, set));
+    assert.equal(count(/PREPARE/), 17);
+    await world.pass(10);
+    assert.equal(count(/PREPARE/), 18);
+  });
+
+  it('are decided in a partition that this node leads', async () => {
+    const anchors = [];
+    world.interfere = ({ group, line }) => void (line.includes('COMMIT') && anchors.push(group));
+    for (const local of [1, 2]) {
+      world.leaderOf = (group) => (group === local ? world.node : 9);
+      await repliesSoFar([set()]);
+    }
+    assert.deepEqual(anchors, [1, 2]);
+  });
+
   it('lock all their keys in one round if one needs a value', async () => {
     makeBusy();
     assert.deepEqual(await repliesSoFar([set(), increment(), increment()]), ['+OK', '*2 :1 :1', '*2 :1 :1']);

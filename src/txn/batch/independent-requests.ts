@@ -15,7 +15,9 @@ import {
   BUSY_MS,
   INDEPENDENT_FORWARDED_MAX,
   INDEPENDENT_PAUSE_MS,
+  INDEPENDENT_ROUND_TRIP_MS,
   INDEPENDENT_RUNNING_MAX,
+  QUEUE_WAIT_MS,
   TIME_LEFT_TIMEOUTS_MIN,
 } from './limits.ts';
 import type { Member } from './member.ts';
@@ -34,6 +36,11 @@ export class IndependentRequests {
     this.#host = host;
   }
 
+  /** How long requests wait for a running batch. They do not wait for its round trips to distant nodes. */
+  get waitMs(): number {
+    return this.#host.distances.nearestMs > INDEPENDENT_ROUND_TRIP_MS ? INDEPENDENT_ROUND_TRIP_MS : QUEUE_WAIT_MS;
+  }
+
   pause(what: 'batches' | 'forwarding'): void {
     this.#pausedUntilMs[what] = this.#host.clock.monotonicMs() + INDEPENDENT_PAUSE_MS;
   }
@@ -43,7 +50,7 @@ export class IndependentRequests {
     const { node, partitions, clock, commandTimeoutMs, distances } = this.#host;
     const nowMs = clock.monotonicMs();
     const entry = origin?.id.node ?? node;
-    const runningMax = INDEPENDENT_RUNNING_MAX * Math.max(1, distances.nearestMs);
+    const runningMax = INDEPENDENT_RUNNING_MAX * Math.max(1, distances.nearestMs / INDEPENDENT_ROUND_TRIP_MS);
     if (origin !== null || this.count > runningMax) this.#busyMs.set(entry, nowMs);
     if (nowMs - (this.#busyMs.get(entry) ?? Number.NEGATIVE_INFINITY) > BUSY_MS) return null;
     if (isRetry || nowMs < this.#pausedUntilMs.batches) return null;

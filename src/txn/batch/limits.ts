@@ -43,11 +43,14 @@ export const CONTENDED_MS = 500;
 export const CONTENDED_KEYS_MAX = 4_096;
 /** Longer keys are not noted, to bound the memory; in bytes. */
 export const CONTENDED_KEY_BYTES_MAX = 1_024;
-/**
- * Requests that may be under way at a node before further ones share a commit even without common keys. It is
- * multiplied by the ms of a round trip, because requests that wait for a distant node use no CPU time.
- */
+/** Requests that may be under way at a node before further ones share a commit even without common keys. */
 export const INDEPENDENT_RUNNING_MAX = 4;
+/**
+ * With longer round trips, that number grows in proportion, because requests that wait for a distant node use no CPU
+ * time. So sharing begins at about 100 commits a second. A batch then collects requests only for this time, in ms (bench:
+ * compat/bench/distance.ts, writers).
+ */
+export const INDEPENDENT_ROUND_TRIP_MS = 10;
 /** A node then stays busy for this long, in ms. The members of a batch end together, which leaves it idle for a moment. */
 export const BUSY_MS = 250;
 /** A node with more requests than this forms batches that are large enough, and forwards none. */

@@ -29,12 +29,14 @@ export class BatchQueue {
   /** True if its requests need not have a key in common. It then keeps its first keys, which are only its name. */
   readonly isIndependent: boolean;
   readonly #owner: QueueOwner;
+  readonly #waitMs: number;
   /** The latest batch, for whose end the queue waits, and all that run. */
   #awaited: TransactionBatch | null = null;
   #running: TransactionBatch[] = [];
   #timer: TimerHandle | null = null;
 
-  constructor(owner: QueueOwner, isIndependent: boolean) {
+  constructor(owner: QueueOwner, isIndependent: boolean, waitMs = QUEUE_WAIT_MS) {
+    this.#waitMs = waitMs;
     this.#owner = owner;
     this.isIndependent = isIndependent;
   }
@@ -43,7 +45,7 @@ export class BatchQueue {
   advance(): void {
     if (this.#delay.isActive) this.#delay.noteWaiting(this.waiting.length);
     else if (this.#awaited === null) this.#startBatches();
-    else if (this.waiting.length > 0) this.#timer ??= this.#owner.timers.after(QUEUE_WAIT_MS, this.#startBatches);
+    else if (this.waiting.length > 0) this.#timer ??= this.#owner.timers.after(this.#waitMs, this.#startBatches);
   }
 
   ended(batch: TransactionBatch, last: LastCommit): void {

@@ -137,7 +137,7 @@ export class BatchScheduler {
   }
 
   #open(keys: readonly KeyName[], isIndependent: boolean): BatchQueue {
-    const queue = new BatchQueue(this, isIndependent);
+    const queue = isIndependent ? new BatchQueue(this, true, this.#independent.waitMs) : new BatchQueue(this, false);
     this.register(queue, keys);
     return queue;
   }

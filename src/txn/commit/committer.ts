@@ -85,7 +85,7 @@ export class Committer {
     }
     const checksIn = keysByGroup(reads, this.#host.partitions);
     const writesIn = keysByGroup(writes, this.#host.partitions);
-    const anchor = forwarded?.group ?? this.#host.partitions.groupOf(decisive(writes).key);
+    const anchor = forwarded?.group ?? this.#host.partitions.groupOf(decisive(writes, this.#host).key);
     const others = [...new Set([...checksIn.keys(), ...writesIn.keys()])].filter((group) => group !== anchor);
     const decideByMs = this.#decideBy(attempt, anchor);
     const intentOf = (group: GroupId): Intent => {
@@ -217,13 +217,14 @@ function hasOtherTerm({ participants }: Attempt, forwarded: Forwarded | undefine
 
 /**
  * The anchor usually stores its writes once; the other participants store them in their prepare record as well. So the
- * partition with the longest write should be the anchor.
+ * partition with the longest write should be the anchor. Among short writes, a local leader saves the round trip to it.
  */
-function decisive(writes: readonly KeyWrite[]): KeyWrite {
+function decisive(writes: readonly KeyWrite[], { node, partitions }: TransactionHost): KeyWrite {
   // The elements of a staged value are already in its partition.
   const stagedValue = writes.find(({ isStaged }) => isStaged);
   if (stagedValue !== undefined) return stagedValue;
-  let chosen = mustExist(writes[0], 'a commit writes something');
+  const local = writes.find(({ key }) => partitions.leaderOf(partitions.groupOf(key)) === node);
+  let chosen = mustExist(local ?? writes[0], 'a commit writes something');
   let most = LONG_WRITE_BYTES;
   for (const write of writes) {
     const bytes = sizeOf(write);
