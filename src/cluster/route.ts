@@ -68,7 +68,10 @@ export class EntryJob extends Job {
   /** Monotonic ms from which it is not sent again. `windowMs`: see requests/retry-window.ts. */
   repeatUntilMs(windowMs: number): number {
     if (this.sendCount >= SENDS_MAX && !this.mayBlock) return Number.NEGATIVE_INFINITY;
-    return this.mayBeLogged ? this.deadlineMs - Math.max(0, this.timeoutMs - windowMs) : this.deadlineMs;
+    if (!this.mayBeLogged) return this.deadlineMs;
+    const untilMs = this.deadlineMs - Math.max(0, this.timeoutMs - windowMs);
+    // The deadline of a blocking request includes its wait, which may have no end.
+    return this.heldSinceMs === 0 ? untilMs : Math.min(untilMs, this.heldSinceMs + windowMs);
   }
 
   /** True if the log may have the reply to an earlier attempt, in which case it must not be evaluated again. */

@@ -1,6 +1,6 @@
 /**
- * Keeps what V8 has compiled of the server's bundle. Parsing it would take over a tenth of the startup (bench: compat/bench,
- * startup).
+ * Keeps what V8 has compiled of the server's bundle. Parsing it would take over a tenth of the startup (bench:
+ * compat/bench, startup).
  *
  * V8 accepts a cache from another build of Node.js, and may then crash. It also accepts one of any source that has the
  * same length. So the cache's name identifies the very executable and the source, and the package contains no cache.

@@ -59,12 +59,12 @@ describe('a change of command-timeout', () => {
   }
 
   /** The reply to a write at n1, which loses the leader's answer and is cut off for 30 seconds. */
-  async function replyAfterOutage() {
+  async function replyAfterOutage(write = `INCR ${COUNTER}`, count = `GET ${COUNTER}`) {
     const { cluster } = scene;
     await scene.lead('n2', 1, 2);
     const [client, other] = [await cluster.client('n1'), await cluster.client('n2')];
     await scene.ask(`GET ${COUNTER}`, client);
-    client.send('INCR', COUNTER);
+    client.send(...write.split(' '));
     // The request has arrived, and its answer has not left.
     await cluster.time.pass(3);
     scene.isolate('n1');
@@ -74,7 +74,7 @@ describe('a change of command-timeout', () => {
     }
     await scene.heal();
     await cluster.time.pass(2_000);
-    assert.equal(await scene.ask(`GET ${COUNTER}`, other), '1');
+    assert.equal(Number(await scene.ask(count, other)), 1);
     return client.take()[0];
   }
 
@@ -86,6 +86,12 @@ describe('a change of command-timeout', () => {
   it('does not make it repeat such a write if only that node was restarted with a longer timeout', async () => {
     await restartWith('n1', 60_000);
     assert.match((await replyAfterOutage()).text, /^UNCERTAIN /);
+  });
+
+  it('does not make it repeat a blocking write that has no deadline', async () => {
+    await scene.ask(`RPUSH ${RIGHT}jobs a b`);
+    await restartWith('n1', 60_000);
+    assert.match((await replyAfterOutage(`BLPOP ${RIGHT}jobs 0`, `LLEN ${RIGHT}jobs`)).text, /^UNCERTAIN /);
   });
 
   it('lets it repeat the write once all nodes have run with the longer timeout for that long', async () => {

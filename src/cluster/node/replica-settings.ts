@@ -7,7 +7,7 @@ import { electionTicksOf } from './raft-ticks.ts';
  * Length of a lease as a fraction of the shortest election timeout, in thousandths; the rest allows for clock drift.
  */
 const LEASE_PER_MILLE = 900;
-/** Answers to requests are kept longer than any deadline by this time, in ms. */
+/** Answers to requests are kept longer than the retry window by this time, in ms. */
 const REQUEST_WINDOW_SLACK_MS = 5_000;
 
 export function replicaSettings(

@@ -90,7 +90,7 @@ export function createRequestComponents(options: ClusterNodeOptions, inputs: Req
     commandTimeoutMs,
     replicas,
     peers: remoteLeaders,
-    retryWindow: new RetryWindow(messenger, clock, commandTimeoutMs()),
+    retryWindow: new RetryWindow(messenger, clock, topology, commandTimeoutMs()),
     namesClient: (job) => job.mayTakeLock(settings.values['lock-keys'] !== ''),
     alarm,
     pubsub,

@@ -3,7 +3,7 @@
  *
  * A replica remembers answers for the `command-timeout` with which its node was started, and would apply a later
  * repetition again. Any replica may lead next, or send the next leader a snapshot. So nodes announce that time on each
- * new link, and the shortest one counts.
+ * new link, and the shortest one counts. Release 0.4.0 ignores the message, so it needs equal timeouts.
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
@@ -22,6 +22,7 @@ interface Announcement {
 
 export class RetryWindow {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
+  readonly #topology: { isRemoved(node: NodeId): boolean };
   readonly #ownMs: number;
   /** Those that are shorter than this node's own window. */
   #shorter: Announcement[] = [];
@@ -29,25 +30,32 @@ export class RetryWindow {
   constructor(
     messenger: Pick<Messenger, 'on' | 'onLinkUp' | 'send'>,
     clock: Pick<Clock, 'monotonicMs'>,
+    topology: { isRemoved(node: NodeId): boolean },
     ownMs: number,
   ) {
     this.#clock = clock;
+    this.#topology = topology;
     this.#ownMs = ownMs;
     messenger.onLinkUp((node) => messenger.send(node, RETRY_WINDOW, ownMs));
     messenger.on(RETRY_WINDOW, (node, ms) => {
-      const endsAtMs = clock.monotonicMs() + ownMs;
-      this.#shorter = this.#valid();
-      for (const earlier of this.#shorter)
-        if (earlier.node === node) earlier.endsAtMs = Math.min(earlier.endsAtMs, endsAtMs);
+      this.#expire(node);
       if (ms < ownMs) this.#shorter.push({ node, ms, endsAtMs: Number.POSITIVE_INFINITY });
     });
   }
 
   get ms(): number {
-    return Math.min(this.#ownMs, ...this.#valid().map(({ ms }) => ms));
+    if (this.#shorter.length === 0) return this.#ownMs;
+    this.#expire(null);
+    return Math.min(this.#ownMs, ...this.#shorter.map(({ ms }) => ms));
   }
 
-  #valid(): Announcement[] {
-    return this.#shorter.filter(({ endsAtMs }) => endsAtMs > this.#clock.monotonicMs());
+  /** An announcement ends one window after its node has made another, or was found to be removed. */
+  #expire(announcer: NodeId | null): void {
+    const nowMs = this.#clock.monotonicMs();
+    this.#shorter = this.#shorter.filter(({ endsAtMs }) => endsAtMs > nowMs);
+    for (const one of this.#shorter) {
+      if (one.node === announcer || this.#topology.isRemoved(one.node))
+        one.endsAtMs = Math.min(one.endsAtMs, nowMs + this.#ownMs);
+    }
   }
 }
