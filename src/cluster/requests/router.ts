@@ -8,7 +8,7 @@
  * A request that may have been applied is repeated under its old id, so it is applied only once (request-ledger.ts).
  * The error of a refused request says whether it may have been applied.
  *
- * Leaders keep answers for longer than any deadline. But if this machine was suspended, deadlines come too late here,
+ * Leaders keep answers for the retry window. But if this machine was suspended, that window ends too late here,
  * and leaders may have dropped the answers. So writes from before the suspension are not repeated.
  */
 import type { Alarm } from '../../base/alarm.ts';
