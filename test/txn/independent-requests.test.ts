@@ -54,12 +54,12 @@ describe('independent requests', () => {
     assert.equal(count(/PREPARE/), 18);
   });
 
-  it('are decided in a partition that this node leads', async () => {
+  it('are decided in a partition that this node leads, if several others are remote', async () => {
     const anchors = [];
     world.interfere = ({ group, line }) => void (line.includes('COMMIT') && anchors.push(group));
     for (const local of [1, 2]) {
       world.leaderOf = (group) => (group === local ? world.node : 9);
-      await repliesSoFar([set()]);
+      await repliesSoFar([world.start(['MSET', '1a', 'x', '2b', 'y', '3c', 'z'])]);
     }
     assert.deepEqual(anchors, [1, 2]);
   });

@@ -3,7 +3,8 @@
  *
  * They do so only at a busy node, and only if their partitions are on the same nodes. So none of them is left in doubt by
  * an anchor that has lost its majority while its own partitions have theirs. A batch costs a log entry in each of its
- * partitions, so several nodes that would each form small batches forward their requests to one of them.
+ * partitions, so several nodes that would each form small batches forward their requests to one of them,
+ * unless they are distant.
  */
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import { callsOf } from '../../partition/evaluate/job.ts';
@@ -38,7 +39,12 @@ export class IndependentRequests {
 
   /** How long requests wait for a running batch. They do not wait for its round trips to distant nodes. */
   get waitMs(): number {
-    return this.#host.distances.nearestMs > INDEPENDENT_ROUND_TRIP_MS ? INDEPENDENT_ROUND_TRIP_MS : QUEUE_WAIT_MS;
+    return this.#isDistant() ? INDEPENDENT_ROUND_TRIP_MS : QUEUE_WAIT_MS;
+  }
+
+  /** A commit takes at least three round trips. */
+  #isDistant(): boolean {
+    return 3 * this.#host.distances.nearestMs > INDEPENDENT_ROUND_TRIP_MS;
   }
 
   pause(what: 'batches' | 'forwarding'): void {
@@ -64,8 +70,8 @@ export class IndependentRequests {
     const isOther = ([id, ms]: [NodeId, number]): boolean => id !== entry && nowMs - ms < 2 * INDEPENDENT_PAUSE_MS;
     if (origin !== null) origin.hasMetOthers = [...this.#busyMs].some(isOther);
     if (this.count > INDEPENDENT_FORWARDED_MAX) this.pause('forwarding');
-    const isPaused = nowMs < this.#pausedUntilMs.forwarding;
-    const anchor = isPaused ? undefined : partitions.groups.find((group) => this.#nodesOf(group) === nodes);
+    const staysHere = this.#isDistant() || nowMs < this.#pausedUntilMs.forwarding;
+    const anchor = staysHere ? undefined : partitions.groups.find((group) => this.#nodesOf(group) === nodes);
     // No key of a client is in this namespace.
     return { name: { namespace: TRANSACTION_NAMESPACE, key: nodes }, anchor };
   }

@@ -46,12 +46,12 @@ export const CONTENDED_KEY_BYTES_MAX = 1_024;
 /** Requests that may be under way at a node before further ones share a commit even without common keys. */
 export const INDEPENDENT_RUNNING_MAX = 4;
 /**
- * With longer round trips, that number grows in proportion, because requests that wait for a distant node use no CPU
- * time. So sharing begins at about 100 commits a second. A batch then collects requests only for this time, in ms (bench:
- * compat/bench/distance.ts, writers).
+ * With round trips above this time, in ms, that number grows in proportion, because requests that wait for a distant
+ * node use no CPU time. So sharing begins at about 100 commits a second. Between distant nodes, the next batch starts
+ * after the same time, which keeps that rate (bench: compat/bench/distance.ts, writers).
  */
 export const INDEPENDENT_ROUND_TRIP_MS = 10;
-/** A node then stays busy for this long, in ms. The members of a batch end together, which leaves it idle for a moment. */
+/** A node with more requests stays busy for this long, in ms, because it is idle for a moment after each batch. */
 export const BUSY_MS = 250;
 /** A node with more requests than this forms batches that are large enough, and forwards none. */
 export const INDEPENDENT_FORWARDED_MAX = 32;

@@ -85,8 +85,9 @@ export class Committer {
     }
     const checksIn = keysByGroup(reads, this.#host.partitions);
     const writesIn = keysByGroup(writes, this.#host.partitions);
-    const anchor = forwarded?.group ?? this.#host.partitions.groupOf(decisive(writes, this.#host).key);
-    const others = [...new Set([...checksIn.keys(), ...writesIn.keys()])].filter((group) => group !== anchor);
+    const groups = [...new Set([...checksIn.keys(), ...writesIn.keys()])];
+    const anchor = forwarded?.group ?? this.#anchorOf(writes, groups);
+    const others = groups.filter((group) => group !== anchor);
     const decideByMs = this.#decideBy(attempt, anchor);
     const intentOf = (group: GroupId): Intent => {
       const checks = checksIn.get(group) ?? [];
@@ -140,6 +141,14 @@ export class Committer {
     const deferrable = isFollowed ? { isDeferrable: true as const } : null;
     this.#decisions.commit({ id, timestamp: decided.timestamp, ...deferrable }, anchor, others);
     return decided.timestamp;
+  }
+
+  /** A local anchor saves a round trip if a remote partition has to prepare anyway. */
+  #anchorOf(writes: readonly KeyWrite[], groups: readonly GroupId[]): GroupId {
+    const { node, partitions } = this.#host;
+    const remote = groups.filter((group) => partitions.leaderOf(group) !== node);
+    const local = remote.length > 1 ? writes.find(({ key }) => !remote.includes(partitions.groupOf(key))) : undefined;
+    return partitions.groupOf(decisive(writes, mustExist(local ?? writes[0], 'a commit writes something')).key);
   }
 
   async #prepare(attempt: Attempt, group: GroupId, intent: Intent): Promise<Outcome | ErrorReply> {
@@ -217,14 +226,13 @@ function hasOtherTerm({ participants }: Attempt, forwarded: Forwarded | undefine
 
 /**
  * The anchor usually stores its writes once; the other participants store them in their prepare record as well. So the
- * partition with the longest write should be the anchor. Among short writes, a local leader saves the round trip to it.
+ * partition with the longest write should be the anchor.
  */
-function decisive(writes: readonly KeyWrite[], { node, partitions }: TransactionHost): KeyWrite {
+function decisive(writes: readonly KeyWrite[], preferred: KeyWrite): KeyWrite {
   // The elements of a staged value are already in its partition.
   const stagedValue = writes.find(({ isStaged }) => isStaged);
   if (stagedValue !== undefined) return stagedValue;
-  const local = writes.find(({ key }) => partitions.leaderOf(partitions.groupOf(key)) === node);
-  let chosen = mustExist(local ?? writes[0], 'a commit writes something');
+  let chosen = preferred;
   let most = LONG_WRITE_BYTES;
   for (const write of writes) {
     const bytes = sizeOf(write);
