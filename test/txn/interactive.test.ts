@@ -13,6 +13,7 @@ import { READ_BYTES_MAX } from '../../src/txn/limits.ts';
 import { AsOfReads } from '../../src/txn/past/as-of-reads.ts';
 import { stringFromBytes } from '../../src/values/string.ts';
 import { ALL_SLOTS_AT_FIRST, callOf, Partitions } from './partitions.ts';
+import { tryAgain, uncertain } from '../../src/resp/errors.ts';
 
 const OPTIONS: TransactionOptions = {
   mode: 'optimistic',
@@ -143,6 +144,23 @@ describe('an optimistic transaction', () => {
     await run('GET', '1a');
     assert.deepEqual([world.keyspaceStats.hits - hits, world.keyspaceStats.misses - misses], [2, 2]);
   });
+
+  for (const [step, error, expected] of [
+    ['PREPARE', tryAgain('too late'), /^-CONFLICT .* passed its deadline/],
+    ['COMMIT', uncertain('too late'), /^-UNCERTAIN /],
+  ]) {
+    it(`names its deadline if that passes during the ${step} step, unless it may have committed`, async () => {
+      const world = await heardOf();
+      const transaction = open(world, { timeoutMs: 50 });
+      await commandsOf(world, transaction)('MSET', '1a', 'x', '2b', 'y');
+      world.interfere = ({ line }) =>
+        line.includes(step) ? new Promise((resolve) => world.timers.after(60, () => resolve(error))) : undefined;
+      const committing = transaction.commit();
+      await world.settle();
+      await world.pass(60);
+      assert.match(await world.settled(committing), expected);
+    });
+  }
 
   it('refuses every command after its deadline, and says how to free the connection', async () => {
     const world = await heardOf();

@@ -50,7 +50,7 @@ import type { Mark, TransactionHost } from '../host.ts';
 import { isSameName, keysByGroup, KeySet } from '../keys.ts';
 import { TRANSACTION_KEYS_MAX, WRITTEN_BYTES_MAX } from '../limits.ts';
 import type { AsOfReads } from '../past/as-of-reads.ts';
-import { CONFLICT, isUncertain, replyOfError } from '../step-replies.ts';
+import { CONFLICT, isTransient, isUncertain, replyOfError } from '../step-replies.ts';
 import { Trace } from '../trace.ts';
 import { Fences } from './fences.ts';
 
@@ -295,7 +295,11 @@ export class InteractiveTransaction {
     this.trace = new Trace(this.#host.clock);
     try {
       const reply = await this.#commit();
-      if (reply instanceof ErrorReply && !isUncertain(reply)) this.trace.lap('abort');
+      if (reply instanceof ErrorReply && !isUncertain(reply)) {
+        this.trace.lap('abort');
+        // A step that had no time left would blame the cluster.
+        if (isTransient(reply) && this.#host.clock.monotonicMs() >= this.#deadlineMs) return EXPIRED;
+      }
       if (reply === CHANGED) return await this.#fencedOr(CHANGED);
       if (reply === OVERTAKEN) return await this.#fencedOr(OVERTAKEN);
       if (!(reply instanceof ErrorReply)) this.#host.clients.publish(this.#view.outbox.publications);
