@@ -74,6 +74,14 @@ export class EntryJob extends Job {
     return this.heldSinceMs === 0 ? untilMs : Math.min(untilMs, this.heldSinceMs + windowMs);
   }
 
+  /**
+   * A leader lets a request wait while its partition makes progress, so the request may go on to the next leader, too.
+   * One whose reply may be logged keeps its deadline, because replicas keep replies only that long.
+   */
+  allowForProgress(progressMs: number): void {
+    if (!this.mayBeLogged) this.deadlineMs = Math.max(this.deadlineMs, progressMs + this.timeoutMs);
+  }
+
   /** True if the log may have the reply to an earlier attempt, in which case it must not be evaluated again. */
   get mayBeLogged(): boolean {
     return this.isRetry && (this.mayWrite || this.counter < this.work.mark.pipeline.readsLoggedBefore);

@@ -443,6 +443,20 @@ describe('router', () => {
     assert.deepEqual(world.replies, ['long: UNCERTAIN']);
   });
 
+  it('repeats a read at the next leader after its deadline, as long as its partition makes progress', () => {
+    const world = new World();
+    world.router.leaderServes(GROUP, 2, 1);
+    world.submit('GET');
+    world.graceUntilMs = 3 * TIMEOUT_MS;
+    world.pass(2 * TIMEOUT_MS);
+    world.router.nodeLost(2);
+    world.pass(TIMEOUT_MS / 2);
+    world.router.leaderServes(GROUP, 3, 2);
+    assert.deepEqual([world.taken(), world.replies], [['1→2', '1→3 again'], []]);
+    world.pass(TIMEOUT_MS / 2);
+    assert.deepEqual(world.replies, ['GET: TRYAGAIN']);
+  });
+
   it('sends on when a node that could not be reached can be', () => {
     const world = new World();
     world.reachable.clear();

@@ -243,9 +243,11 @@ export class Router implements JobOwner {
   #drain(route: Route): void {
     const waiting = route.held;
     route.held = [];
+    const progressMs = this.#host.progress.lastProgressTo(route);
     for (let i = 0; i < waiting.length; i++) {
       const job = waiting[i] as EntryJob;
       if (job.isCancelled) continue;
+      job.allowForProgress(progressMs);
       const mayLeave = this.#mayLeaveHold(job);
       if (mayLeave && mustStartAgain(job)) this.#returnToSession(job);
       else if (!mayLeave || route.held.length > 0 || !this.#send(job))

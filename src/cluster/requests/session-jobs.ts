@@ -117,7 +117,7 @@ export class SessionJobs {
   #resumedJob(route: Route, work: Work): EntryJob | undefined {
     const job = this.returnedJob(work);
     if (job === undefined) return undefined;
-    if (!job.mayBeLogged) job.deadlineMs = work.deadlineMs;
+    if (!job.mayBeLogged) job.deadlineMs = Math.max(job.deadlineMs, work.deadlineMs);
     this.#returned.delete(work);
     job.route = route;
     job.isRouteOutdated = false;
