@@ -271,6 +271,23 @@ describe('a command about all keys', () => {
     }
   });
 
+  it('does not fail a transaction that began before it, until half of its time is over', async () => {
+    const world = await World.create();
+    await world.prepare(A, { writes: [put('a', '1')] });
+    const size = world.plain('DBSIZE');
+    assert.equal(await size(), WAITING);
+    world.leader.pass(10);
+    const isPrepared = async (id: TransactionId, waitedMs: number) => {
+      const intent = encode(INTENT, world.intent(id, { writes: [put(`b${waitedMs}`, '1')] }));
+      return outcomeOf(await world.send('%TXPREPARE', intent, { waitedMs })()).isDone;
+    };
+    assert.deepEqual([await isPrepared(C, 5), await isPrepared(B, 15)], [false, true]);
+    world.leader.pass(3_000);
+    assert.equal(await isPrepared(C, 4_000), false);
+    for (const id of [A, B]) await world.resolve(id, world.laterTimestamp);
+    assert.equal(await size(), '2');
+  });
+
   it('a flush takes the keys of participants that are not prepared, which then are refused', async () => {
     const world = await World.create();
     await world.ask('SET', 'k', 'v');

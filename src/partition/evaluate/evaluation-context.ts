@@ -113,7 +113,7 @@ export interface EvaluationContext {
     waiterCount(namespace: Namespace, key: string): number;
     hasEarlierWaiter(key: string, lock: Lock | undefined, requester: string): boolean;
     firstWaiters(namespace: Namespace, key: string, countMax: number): readonly KeyWaiter[];
-    /** True if a request that arrived before the present one waits until no participant is prepared. */
+    /** True if a request that goes before the present one waits until no participant is prepared. */
     isAllAwaited(): boolean;
     /** True if the present request takes something that others may wait for. */
     readonly isTaking: boolean;

@@ -130,8 +130,8 @@ export class LocalParticipants {
   }
 
   /**
-   * A new participant must not overtake requests that wait until none is prepared. Returns how to wait for them, or
-   * null.
+   * A new participant must not overtake earlier requests that wait until none is prepared. Returns how to wait for
+   * them, or null.
    */
   obstacleOfNew(): Suspend | null {
     return this.isClosed || this.#context.waits.isAllAwaited() ? untilReleased(ALL_PARTICIPANTS) : null;
@@ -178,7 +178,7 @@ export class LocalParticipants {
 
   /**
    * An unprepared participant holds its locks for `leaseMs` from now on. A participant that already holds some gets no
-   * more time once it was preempted, or while a request waits for all participants.
+   * more time once it was preempted, or while an earlier request waits for all participants.
    */
   lease(participant: Participant, leaseMs: number): void {
     const untilMs = this.#clock.nowMs + leaseMs;

@@ -206,10 +206,10 @@ export class Committer {
     group: GroupId,
     step: Step<T>,
     request: NoInfer<T>,
-    { deadlineMs }: Attempt,
+    { deadlineMs, sinceMs }: Attempt,
     mark: Mark,
   ): Promise<Outcome | ErrorReply> {
-    return outcomeOf(await this.#host.leaders.step(group, step, request, { deadlineMs, mark }));
+    return outcomeOf(await this.#host.leaders.step(group, step, request, { deadlineMs, mark, sinceMs }));
   }
 }
 

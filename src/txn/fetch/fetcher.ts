@@ -188,14 +188,14 @@ export class Fetcher implements KeyAccess {
   async #fetch(keys: readonly KeyName[], parts: readonly PredictedPart[], deadlineMs: number): Promise<void> {
     const { clock, leaders, partitions } = this.#tools.host;
     const attempt = this.#attempt;
-    const { id, isConfirmed, view } = attempt;
+    const { id, isConfirmed, view, sinceMs } = attempt;
     const keysIn = keysByGroup(keys, partitions);
     const partsIn = keysByGroup(parts, partitions);
     const fetchFrom = async (group: GroupId): Promise<void> => {
       const names = keysIn.get(group) ?? [];
       const wanted = (partsIn.get(group) ?? []).map((part) => ({ ...part, check: view.source.checkOf(part) }));
       const request = { id, isConfirmed, keys: names, parts: wanted };
-      const reply = await leaders.step(group, partsSpec, request, { deadlineMs, mark: leaders.newMark() });
+      const reply = await leaders.step(group, partsSpec, request, { deadlineMs, mark: leaders.newMark(), sinceMs });
       const answer = answerOf(PARTS_ANSWER, reply);
       const fetched = fetchedOf(answer.fetched, names.length, true);
       if (!fetched.hasObjects || !attempt.take(group, names, fetched, clock.monotonicMs())) fail(CONFLICT);

@@ -102,7 +102,8 @@ export class KeyWaits implements JobHolder, KeyChecks {
   }
 
   isAllAwaited(): boolean {
-    return this.parked.isAllAwaitedBefore(this.#job);
+    const { clock, commandTimeoutMs } = this.#host;
+    return this.parked.isAllAwaitedBefore(this.#job, clock.monotonicMs() + commandTimeoutMs / 2);
   }
 
   get isTaking(): boolean {

@@ -200,11 +200,16 @@ export class Parked {
     this.#onLeave(queue, waiter);
   }
 
-  /** True if a job before `job` (any job, if `job` is not waiting) waits until no transaction is prepared. */
-  isAllAwaitedBefore(job: Job | null): boolean {
+  /**
+   * True if a job before `job` waits until no transaction is prepared. The step of an older transaction goes first even
+   * if it has only just arrived, so that a series of scans cannot fail all attempts of a slow transaction. It does
+   * not overtake a job whose deadline lies before `soonMs`.
+   */
+  isAllAwaitedBefore(job: Job | null, soonMs: number): boolean {
     for (const waiter of this.queueOf(ALL_PARTICIPANTS)?.waiters ?? []) {
       if (waiter.job === job) return false;
-      if (waiter.job.waitsForAll) return true;
+      if (waiter.job.waitsForAll)
+        return job === null || waiter.sinceMs <= job.firstRunMs || waiter.job.deadlineMs < soonMs;
     }
     return false;
   }
