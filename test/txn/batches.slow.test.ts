@@ -12,6 +12,7 @@ import { MEMBERS_MAX, QUEUE_WAIT_MS } from '../../src/txn/batch/limits.ts';
 import type { Request } from '../../src/txn/host.ts';
 import { createTestHost } from '../scripting/script-client.ts';
 import { addSpecs, Partitions, type SentStep, shown } from './partitions.ts';
+import { CONFLICT } from '../../src/txn/step-replies.ts';
 
 type Calls = readonly (readonly string[])[];
 
@@ -194,6 +195,18 @@ describe('a batch of transactions', () => {
     assert.ok(world.nowMs < world.commandTimeoutMs / 2);
     await otherReleases(1);
     assert.equal(await world.settled(stuck), '*2 :1 :3');
+  });
+
+  it('stays together while it gets its locks slowly, one partition after the other', async () => {
+    const delayMs = 0.2 * world.commandTimeoutMs;
+    const first = world.start(...COUNTS);
+    const started = ['3c', '3d'].map((key) => world.start(...COUNTS, ['INCR', key]));
+    world.interfere = ({ line, run }) => {
+      if (line.startsWith('3 LOCK ')) return CONFLICT;
+      return line.includes('LOCK-WAIT') ? new Promise((resolve) => world.after(delayMs, resolve)).then(run) : undefined;
+    };
+    assert.deepEqual(await repliesOf([first, ...started]), ['*2 :1 :1', '*3 :2 :2 :1', '*3 :3 :3 :1']);
+    assert.deepEqual([count(/LOCK-WAIT/), count(/COMMIT/)], [3, 2]);
   });
 
   it('has time for another attempt after a first one that was long but made progress', async () => {

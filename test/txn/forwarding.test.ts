@@ -40,6 +40,7 @@ class EntryNode {
   readonly repeats: (() => void)[] = [];
   /** The commands of the node that requests are forwarded to. */
   readonly remoteCommands = new Map<string, DataCommand>(dataCommandsByName);
+  unansweredCount = 0;
   readonly #world: Partitions;
   readonly #coordinator: Coordinator;
   readonly #forwarded: ForwardedTransactions;
@@ -71,10 +72,12 @@ class EntryNode {
     const leader = this.#world.leader(group);
     const call = { command: step, argv: [Buffer.from('%'), encode(step.request, request)], database: 0 };
     const counter = this.repeats.length + 1;
+    this.unansweredCount++;
     return new Promise((resolve) => {
       let latest: Job | null = null;
       const complete = (job: Job, reply: Reply, index: number): void => {
         if (job !== latest) return;
+        this.unansweredCount--;
         if (index > 0) mark.wrote(group, index);
         resolve(decodeReplies(encodeReply(reply, 3))[0] ?? null);
       };
@@ -162,6 +165,42 @@ describe('forwarding of contending requests', () => {
       };
       assert.deepEqual([await repliesOf([entry.start(COUNTS)]), await world.ask('GET', '3b')], [counted(3), '$1 3']);
     });
+
+  it('returns a request that waits for locks while its entry node could still ask another leader', async () => {
+    const waiting: (() => void)[] = [];
+    world.interfere = ({ run }) => new Promise((resolve) => waiting.push(() => resolve(run())));
+    // The first is in a batch, and the second in the queue behind it.
+    const started = [entry.start(COUNTS), entry.start(COUNTS)];
+    assert.equal(entry.unansweredCount, 2);
+    for (let ms = 0; ms < 0.7 * world.commandTimeoutMs; ms += 50) await world.pass(50);
+    assert.equal(entry.unansweredCount, 0);
+    world.interfere = () => undefined;
+    for (const run of waiting) run();
+    assert.deepEqual([(await repliesOf(started)).toSorted(), await world.ask('GET', '3b')], [counted(3, 4), '$1 4']);
+  });
+
+  it('commits the rest of a batch without a member that has returned', async () => {
+    const started = [world.start(...COUNTS), world.start(...COUNTS), entry.start(COUNTS)];
+    const waiting: (() => void)[] = [];
+    world.interfere = ({ line, run }) =>
+      line.includes('LOCK') && count(/COMMIT/) > 0
+        ? new Promise((resolve) => waiting.push(() => resolve(run())))
+        : undefined;
+    await world.settle();
+    for (let ms = 0; ms < 0.7 * world.commandTimeoutMs; ms += 50) await world.pass(50);
+    assert.equal(entry.unansweredCount, 0);
+    world.interfere = () => undefined;
+    for (const run of waiting) run();
+    assert.deepEqual([await repliesOf(started), await world.ask('GET', '3b')], [counted(3, 4, 5), '$1 5']);
+  });
+
+  it('keeps a request that is already evaluated, however long its commit takes', async () => {
+    world.interfere = ({ line, run }) =>
+      line.includes('COMMIT')
+        ? new Promise((resolve) => world.after(0.8 * world.commandTimeoutMs, resolve)).then(run)
+        : undefined;
+    assert.deepEqual([await repliesOf([entry.start(COUNTS)]), count(/COMMIT/)], [counted(3), 1]);
+  });
 
   it('lets a blocked request wait at its entry node', async () => {
     await world.run(['DEL', '2a', '3b']);
@@ -255,6 +294,12 @@ describe('forwarding of independent requests', () => {
     await world.pass(INDEPENDENT_PAUSE_MS);
     await mustApplyOnce(ofEntry(0));
     assert.equal(world.stats.forwarded, 2);
+  });
+
+  it('does not happen between distant nodes', async () => {
+    world.distances = { nearestMs: 5, baseLatencyMs: 5 };
+    await mustApplyOnce([...ofLeader(3), ...ofEntry(3)]);
+    assert.equal(world.stats.forwarded, 0);
   });
 
   it('pauses if no other node is busy', async () => {

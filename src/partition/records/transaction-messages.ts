@@ -270,7 +270,7 @@ export const FORWARD_ANSWER = s.union('outcome', {
   waits: [1, { keys: KEY_CHECKS, type: AWAITED_TYPE, consumerGroup: s.latin1, first: FIRST_EVALUATION }],
   /** The request needs a commit of its own. */
   alone: [2, {}],
-  /** The leader that had taken the request was lost, or the link to it. */
+  /** The leader that had taken the request was lost, or the link to it, or the request has waited there too long. */
   lost: [3, {}],
 });
 export type ForwardAnswer = s.Infer<typeof FORWARD_ANSWER>;

@@ -10,7 +10,7 @@
  *   answer, there will never be one. The same leader looks only when its own attempt has ended
  *   (cluster/requests/transactions/forwarded-transactions.ts).
  *
- * A request that must wait for a key, runs long, or needs a commit of its own, returns to its entry node.
+ * A request that blocks, waits or runs for long, or needs a commit of its own, returns to its entry node.
  */
 import type { GroupId } from '../../base/ids.ts';
 import { encode } from '../../base/schema.ts';
@@ -56,7 +56,8 @@ export async function forward(
   isIndependent: boolean,
 ): Promise<{ readonly outcome: Outcome; readonly hasMetOthers?: boolean }> {
   const { request, sinceMs, trace } = member;
-  const deadlineMs = Math.min(request.deadlineMs, host.clock.monotonicMs() + host.commandTimeoutMs);
+  // The step gets a whole timeout, because its outcome stays unknown if it cannot be repeated after a failover.
+  const deadlineMs = host.clock.monotonicMs() + host.commandTimeoutMs;
   const mark = host.leaders.newMark();
   mark.client = request.mark.client;
   const options = { deadlineMs, mark, sinceMs };

@@ -28,7 +28,10 @@ export const MEMBER_CONFLICTS_MAX = 4;
  * blocks them: it may be waiting for a key or a partition that they do not need. It also bounds the commit delay.
  */
 export const QUEUE_WAIT_MS = 50;
-/** Time for which a batch waits for keys that only some of its members need, in command timeouts. */
+/**
+ * Time for which a batch waits in one partition for keys that only some of its members need, in command timeouts. A
+ * forwarded member may return to its node this much too late.
+ */
 export const FOREIGN_LOCK_TIMEOUTS = 0.25;
 /**
  * Time that a request must have left to be forwarded, or to share a commit with requests for other keys, in command

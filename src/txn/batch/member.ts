@@ -31,8 +31,8 @@ export interface Origin {
   /** The partition to which it was sent, and the term in which this node led it then. */
   readonly group: GroupId;
   readonly term: Term;
-  /** False once that term is over. */
-  readonly isCurrent: () => boolean;
+  /** True once that term is over, or the request has waited here for too long. */
+  readonly mustReturn: () => boolean;
   /** See FORWARD_REQUEST and FORWARD_ANSWER. */
   readonly isIndependent: boolean;
   hasMetOthers: boolean;
@@ -122,6 +122,13 @@ export class Member {
       const progressMs = Math.min(latestMs, partitions.lastProgressMs(group));
       request.deadlineMs = Math.max(request.deadlineMs, progressMs + commandTimeoutMs);
     }
+  }
+
+  /** True if it was forwarded, and has now gone back to its entry node. No attempt may commit it afterwards. */
+  returnIfDue(): boolean {
+    if (this.origin?.mustReturn() !== true) return false;
+    this.caller?.resolve('conflict');
+    return true;
   }
 
   wake(reservation: Attempt | null, turns: readonly string[]): void {

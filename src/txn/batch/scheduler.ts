@@ -121,11 +121,10 @@ export class BatchScheduler {
   }
 
   dismiss(member: Member): boolean {
-    const { request, origin, caller } = member;
+    if (member.origin !== null) return member.returnIfDue();
     member.allowForProgress(this.#tools.host);
-    if (this.#nowMs() >= request.deadlineMs) caller?.resolve(origin === null ? { reply: CONFLICT } : 'conflict');
-    else if (origin?.isCurrent() === false) caller?.resolve('conflict');
-    else return false;
+    if (this.#nowMs() < member.request.deadlineMs) return false;
+    member.caller?.resolve({ reply: CONFLICT });
     return true;
   }
 

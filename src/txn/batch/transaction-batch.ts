@@ -42,7 +42,9 @@ export class TransactionBatch {
   hasFailed = false;
   readonly #tools: TransactionTools;
   readonly #allKeys: readonly KeyName[];
-  readonly #members: readonly Member[];
+  /** Forwarded members may leave while it waits for its first locks, because nothing of them is evaluated yet. */
+  #members: readonly Member[];
+  #phase: 'locking' | 'running' = 'locking';
   readonly #isIndependent: boolean;
   readonly #isContended: boolean;
   readonly #conflicts: number;
@@ -89,7 +91,7 @@ export class TransactionBatch {
     const trace = new Trace(this.#tools.host.clock);
     this.#attempt.trace = trace;
     const outcomes = await new Promise<Outcomes>((resolve, reject) => {
-      if (this.#members.length > 1) this.#watch(resolve);
+      if (this.#attempt.view.isShared) this.#watch(resolve);
       this.#run().then(resolve, reject);
     });
     if (this.hasFailed) trace.lap('abort');
@@ -119,15 +121,20 @@ export class TransactionBatch {
   }
 
   /** Lets the members continue alone if some of them are held up by a key or a partition that only others need. */
-  #watch(resolve: (outcomes: Outcomes) => void): void {
+  #watch(resolve: (outcomes: Outcomes) => void, waitedMs = 0): void {
     const { host, twoPhase } = this.#tools;
     const ms = Math.ceil(FOREIGN_LOCK_TIMEOUTS * host.commandTimeoutMs);
     // Locking takes one round trip, and preparing two.
     const prepareMs = INDEPENDENT_PREPARE_MS + Math.ceil(3 * host.distances.baseLatencyMs);
-    this.#timer = host.timers.after(this.#isIndependent ? Math.min(ms, prepareMs) : ms, () => {
+    this.#timer = host.timers.after(this.#isIndependent ? Math.min(ms, prepareMs) : ms - waitedMs, () => {
+      if (this.#phase === 'locking') this.#members = this.#members.filter((member) => !member.returnIfDue());
       const awaited = [...this.#attempt.participants.values()].flatMap(({ requested }) => requested);
       const isCommon = this.#members.every(({ keys }) => awaited.every((name) => keys.has(name)));
-      if (isCommon && !this.#isIndependent) this.#watch(resolve);
+      // An attempt that has moved on to another partition is slow, but not held up.
+      const lastWaitMs = Math.ceil(host.clock.monotonicMs() - this.#attempt.lockRequestedAtMs);
+      const hasMoved = lastWaitMs < ms;
+      const mayGoOn = !this.#isIndependent && this.#members.length > 0 && (isCommon || hasMoved);
+      if (mayGoOn) this.#watch(resolve, hasMoved ? lastWaitMs : 0);
       else if (twoPhase.abandon(this.#attempt)) resolve(this.#failAll(() => 'alone'));
     });
   }
@@ -142,6 +149,8 @@ export class TransactionBatch {
       const willRead =
         attempt.isConfirmed || this.#isContended || this.#members.some(({ request }) => hasScript(request));
       await this.#access.open(this.#allKeys, this.#conflicts > 0, willRead);
+      if (attempt.isAbandoned) fail(CONFLICT);
+      this.#phase = 'running';
       const outcomes = new Map<Member, Outcome>(this.#members.map((member) => [member, 'later']));
       const hasOwnRevisions = outcomes.size > 1 && host.keepsHistory && host.hasFeature('revisionOrder');
       const memberWrites = hasOwnRevisions ? new MemberWrites(attempt.view.writes) : null;

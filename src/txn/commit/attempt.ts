@@ -62,6 +62,8 @@ export class Attempt {
   trace: Trace | null = null;
   /** The time by which its preparation has missed the commit timestamp that it had chosen, in ms. */
   lateMs = 0;
+  /** Monotonic ms at which it last asked for locks. */
+  lockRequestedAtMs = Number.NEGATIVE_INFINITY;
   /** It is expected only to read these keys, so it shares their locks. */
   readOnlyKeys = NO_KEYS;
   /** The partitions that it has asked to prepare. */

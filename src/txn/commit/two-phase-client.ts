@@ -28,6 +28,7 @@ import { ClosedTimestamps } from './closed-timestamps.ts';
 import { Committer } from './committer.ts';
 import { DeadlockDetector } from './deadlocks.ts';
 import { Decisions } from './decisions.ts';
+import { LOCK_GRACE_TIMEOUTS } from '../../partition/limits.ts';
 
 export interface TransactionTools {
   readonly host: TransactionHost;
@@ -143,23 +144,21 @@ export class TwoPhaseClient {
    */
   async lockInOrder(attempt: Attempt, keys: readonly KeyName[]): Promise<boolean> {
     const groups = this.#sharesOf(keys).toSorted(([a], [b]) => a - b);
+    const { partitions, commandTimeoutMs } = this.#host;
+    const latestMs = attempt.deadlineMs + LOCK_GRACE_TIMEOUTS * commandTimeoutMs;
     try {
       for (const [group, names] of groups) {
         if (!(await this.#lock(attempt, group, { names: [...names].sort(byKey), waits: true }))) return false;
-        if (!attempt.isConfirmed && group !== groups.at(-1)?.[0]) this.#extendAfterWait(attempt, group);
+        if (attempt.isConfirmed || this.#nowMs() >= latestMs) continue;
+        // The next partition must not refuse it as late. Those behind it get more time only if it can end soon.
+        if (groups.every(([one]) => partitions.leaderOf(one) !== 0)) this.prolong(attempt);
+        else this.renew(attempt);
       }
       return true;
     } catch (thrown) {
       this.release(attempt);
       throw thrown;
     }
-  }
-
-  /** The leader may have let the attempt wait beyond its deadline, so the next partition must not refuse it as late. */
-  #extendAfterWait(attempt: Attempt, group: GroupId): void {
-    const { partitions, commandTimeoutMs } = this.#host;
-    attempt.deadlineMs = Math.max(attempt.deadlineMs, partitions.lastProgressMs(group) + commandTimeoutMs);
-    attempt.leaseUntilMs = Math.max(attempt.leaseUntilMs, attempt.deadlineMs + commandTimeoutMs);
   }
 
   async #lock(
@@ -177,6 +176,7 @@ export class TwoPhaseClient {
     participant.isLocked = true;
     participant.requested = names;
     participant.isWaiting = waits;
+    attempt.lockRequestedAtMs = this.#nowMs();
     const request = { id, waits, isConfirmed, leaseMs, keys };
     // The attempt's mark orders its steps: a release arrives after the lock request.
     const { deadlineMs, mark, sinceMs } = attempt;

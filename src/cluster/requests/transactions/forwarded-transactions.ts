@@ -65,11 +65,13 @@ export class ForwardedTransactions {
     member.sinceMs -= job.waitedMs;
     member.first = sent.first;
     const { group, term } = leader;
+    // If this node fails, the entry node needs the other half of the time to learn the outcome from the next leader.
+    const returnAtMs = (clock.monotonicMs() + deadlineMs) / 2;
     member.origin = {
       id: job,
       group,
       term,
-      isCurrent: () => leader.term === term && leader.isServing,
+      mustReturn: () => leader.term !== term || !leader.isServing || clock.monotonicMs() >= returnAtMs,
       isIndependent: sent.isIndependent,
       hasMetOthers: false,
     };
