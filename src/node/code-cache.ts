@@ -15,8 +15,9 @@ import { countBuffersWithHeap } from './memory/buffer-garbage.ts';
 export function saveCodeCaches(filename: string): void {
   saveCodeCache(filename);
   // A cache fits only the flags of V8 with which it was made, and a large machine may get others.
+  const tag = cachedDataVersionTag();
   countBuffersWithHeap(Number.POSITIVE_INFINITY);
-  saveCodeCache(filename);
+  if (cachedDataVersionTag() !== tag) saveCodeCache(filename);
 }
 
 export function saveCodeCache(filename: string): void {
