@@ -72,6 +72,8 @@ export function renderRedisTable(table: CommandTable): readonly string[] {
   return [
     '## All commands of Redis 7.2',
     '',
+    'A supported command can still [differ in details](differences.md).',
+    '',
     '| Command | Supported |',
     '|---|---|',
     ...names.map((name) => `| \`${name.toUpperCase().replace('|', ' ')}\` | ${answerFor(name, table)} |`),
