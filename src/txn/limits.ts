@@ -27,6 +27,8 @@ export const GLOBAL_LOCK_TIMEOUTS_MAX = 4;
  * row, and must not time out meanwhile.
  */
 export const DEADLOCK_CHECK_TIMEOUTS = 0.05;
+/** Least time that an attempt which has got its locks in one partition has for the next one, in command timeouts. */
+export const LOCK_STEP_TIMEOUTS = 0.25;
 /** Keys that an interactive transaction may read or write. */
 export const TRANSACTION_KEYS_MAX = 10_000;
 /** Restarts of an evaluation after which a script that lacks a key is suspended instead (evaluator.ts). */

@@ -29,6 +29,7 @@ import { Committer } from './committer.ts';
 import { DeadlockDetector } from './deadlocks.ts';
 import { Decisions } from './decisions.ts';
 import { LOCK_GRACE_TIMEOUTS } from '../../partition/limits.ts';
+import { LOCK_STEP_TIMEOUTS } from '../limits.ts';
 
 export interface TransactionTools {
   readonly host: TransactionHost;
@@ -144,21 +145,33 @@ export class TwoPhaseClient {
    */
   async lockInOrder(attempt: Attempt, keys: readonly KeyName[]): Promise<boolean> {
     const groups = this.#sharesOf(keys).toSorted(([a], [b]) => a - b);
-    const { partitions, commandTimeoutMs } = this.#host;
-    const latestMs = attempt.deadlineMs + LOCK_GRACE_TIMEOUTS * commandTimeoutMs;
+    const latestMs = attempt.deadlineMs + LOCK_GRACE_TIMEOUTS * this.#host.commandTimeoutMs;
+    let firstLockedAtMs: number | undefined;
     try {
       for (const [group, names] of groups) {
         if (!(await this.#lock(attempt, group, { names: [...names].sort(byKey), waits: true }))) return false;
-        if (attempt.isConfirmed || this.#nowMs() >= latestMs) continue;
-        // The next partition must not refuse it as late. Those behind it get more time only if it can end soon.
-        if (groups.every(([one]) => partitions.leaderOf(one) !== 0)) this.prolong(attempt);
-        else this.renew(attempt);
+        firstLockedAtMs ??= this.#nowMs();
+        if (!attempt.isConfirmed && group !== groups.at(-1)?.[0] && this.#nowMs() < latestMs)
+          this.#extendAfterWait(attempt, group, firstLockedAtMs);
       }
       return true;
     } catch (thrown) {
       this.release(attempt);
       throw thrown;
     }
+  }
+
+  /**
+   * The next partition must not refuse the attempt as late. Its first locks do not show that their queue moves, because
+   * their last holder may have timed out. Further locks that it gets after holding those for a while do.
+   */
+  #extendAfterWait(attempt: Attempt, group: GroupId, firstLockedAtMs: number): void {
+    const { partitions, commandTimeoutMs } = this.#host;
+    const stepMs = LOCK_STEP_TIMEOUTS * commandTimeoutMs;
+    if (this.#nowMs() - firstLockedAtMs > stepMs) this.prolong(attempt);
+    const graceUntilMs = partitions.lastProgressMs(group) + commandTimeoutMs;
+    attempt.deadlineMs = Math.max(attempt.deadlineMs, graceUntilMs, this.#nowMs() + stepMs);
+    attempt.leaseUntilMs = Math.max(attempt.leaseUntilMs, attempt.deadlineMs + commandTimeoutMs);
   }
 
   async #lock(
