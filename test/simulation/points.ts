@@ -1,7 +1,7 @@
 /**
  * Named points in the code at which a run can strike: short windows between two steps that belong together. A point is
  * a call of a method of the real code. It is watched from outside, like planted bugs, so the code contains nothing for
- * it. A new point is a new entry; points.slow.test.ts checks that runs pass it, and that a strike there has an effect.
+ * it. A new point is a new entry; points.nightly.test.ts checks that runs pass it, and that a fault there takes effect.
  *
  * A strike comes before the method has done anything, or right after its promise was fulfilled: at a point of the
  * program, not of the event loop. A process killed there does nothing more; data that it had already sent, or passed to

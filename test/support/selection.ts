@@ -1,7 +1,7 @@
 /**
- * Divides the tests into fast ones (`npm test`), slow ones (`npm run test:slow`) and those whose result depends on the
- * machine (`npm run test:nightly`). A test is slow if its file is named `*.slow.test.ts`, or if its title or that of a
- * `describe` around it contains `@slow`. The word `nightly` marks a test in the same way, and takes precedence.
+ * Divides the tests into fast ones (`npm test`), slow ones (`npm run test:slow`) and those that are longest or depend
+ * on the machine (`npm run test:nightly`). A test is slow if its file is named `*.slow.test.ts`, or if its title or that
+ * of a `describe` around it contains `@slow`. The word `nightly` marks a test in the same way, and takes precedence.
  */
 import type { Suite, Test } from 'mocha';
 
