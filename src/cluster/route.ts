@@ -79,7 +79,7 @@ export class EntryJob extends Job {
    * One whose reply may be logged keeps its deadline, because replicas keep replies only that long.
    */
   allowForProgress(progressMs: number): void {
-    if (!this.mayBeLogged) this.deadlineMs = Math.max(this.deadlineMs, progressMs + this.timeoutMs);
+    if (this.isRetry && !this.mayBeLogged) this.deadlineMs = Math.max(this.deadlineMs, progressMs + this.timeoutMs);
   }
 
   /** True if the log may have the reply to an earlier attempt, in which case it must not be evaluated again. */

@@ -213,5 +213,5 @@ export const PRIORITY_LEASE_MS = 200;
  * in ms.
  */
 export const ABORT_KEPT_MS = 60_000;
-/** Command timeouts that a request waits for locked keys beyond its deadline, while it or other work advances. */
+/** Command timeouts by which progress extends a wait for locks. The leader and the coordinator each grant this. */
 export const LOCK_GRACE_TIMEOUTS = 4;

@@ -27,4 +27,10 @@ describe('the error of an attempt', () => {
       assert.deepEqual(members.map(outcomesAfter({ host, attempt, members, isIndependent: false, reply })), expected);
     });
   }
+
+  it('keeps members together after the deadline of one that has left', () => {
+    const members = [member(20), member(20)];
+    const attempt = { deadlineMs: 5, view: { isShared: true, source: {} } };
+    assert.deepEqual(members.map(outcomesAfter({ host, attempt, members, reply })), ['later', 'later']);
+  });
 });

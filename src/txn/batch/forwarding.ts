@@ -10,7 +10,7 @@
  *   answer, there will never be one. The same leader looks only when its own attempt has ended
  *   (cluster/requests/transactions/forwarded-transactions.ts).
  *
- * A request that blocks, waits or runs for long, or needs a commit of its own, returns to its entry node.
+ * A request returns to its entry node if it blocks, queues too long, runs too long, or needs a commit of its own.
  */
 import type { GroupId } from '../../base/ids.ts';
 import { encode } from '../../base/schema.ts';

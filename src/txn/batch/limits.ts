@@ -29,8 +29,8 @@ export const MEMBER_CONFLICTS_MAX = 4;
  */
 export const QUEUE_WAIT_MS = 50;
 /**
- * Time for which a batch waits in one partition for keys that only some of its members need, in command timeouts. A
- * forwarded member may return to its node this much too late.
+ * Time for which a batch waits in one partition for keys that only some of its members need, in command timeouts. It also
+ * checks this often whether forwarded members must return.
  */
 export const FOREIGN_LOCK_TIMEOUTS = 0.25;
 /**

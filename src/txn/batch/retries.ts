@@ -49,6 +49,8 @@ export function outcomesAfter(failure: Failure): (member: Member) => Outcome {
 function causeOf({ host, attempt, members, isIndependent, reply }: Failure): keyof typeof RETRY_AFTER {
   if (reply === CONFLICT || isWrongPartition(reply)) return isIndependent ? 'conflictOfIndependent' : 'conflict';
   if (members.some((member) => isLate(host, member))) return 'timeout';
+  // The deadline may be that of a member that has left.
+  if (attempt.view.isShared && host.clock.monotonicMs() >= attempt.deadlineMs) return 'timeout';
   return attempt.view.source.hasAssumption ? 'errorWithAssumption' : 'error';
 }
 

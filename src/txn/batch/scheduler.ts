@@ -109,7 +109,7 @@ export class BatchScheduler {
       .run()
       .then((outcomes) => {
         const isComplete = [...outcomes.values()].every((outcome) => typeof outcome !== 'string');
-        if (isComplete) answered = members.map(({ request }) => request);
+        if (isComplete) answered = [...outcomes.keys()].map(({ request }) => request);
         if (isIndependent && batch.hasFailed) this.#independent.pause('batches');
         this.#settle(outcomes);
       })

@@ -42,7 +42,7 @@ export class TransactionBatch {
   hasFailed = false;
   readonly #tools: TransactionTools;
   readonly #allKeys: readonly KeyName[];
-  /** Forwarded members may leave while it waits for its first locks, because nothing of them is evaluated yet. */
+  /** Forwarded members may leave while the batch waits for its first locks, because none is evaluated yet. */
   #members: readonly Member[];
   #phase: 'locking' | 'running' = 'locking';
   readonly #isIndependent: boolean;
@@ -120,7 +120,10 @@ export class TransactionBatch {
     return keys.names.some((name) => this.keys.has(name)) && awaited.every((name) => keys.has(name));
   }
 
-  /** Lets the members continue alone if some of them are held up by a key or a partition that only others need. */
+  /**
+   * Returns forwarded members that are due. Lets the rest continue alone if some of them are held up by a key or a
+   * partition that only others need.
+   */
   #watch(resolve: (outcomes: Outcomes) => void, waitedMs = 0): void {
     const { host, twoPhase } = this.#tools;
     const ms = Math.ceil(FOREIGN_LOCK_TIMEOUTS * host.commandTimeoutMs);

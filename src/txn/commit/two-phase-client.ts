@@ -162,8 +162,8 @@ export class TwoPhaseClient {
   }
 
   /**
-   * The next partition must not refuse the attempt as late. Its first locks do not show that their queue moves, because
-   * their last holder may have timed out. Further locks that it gets after holding those for a while do.
+   * The next partition must not refuse the attempt as late. The requests behind it get more time only if it advances
+   * while it holds locks. Getting the first locks is no progress, because their last holder may have timed out.
    */
   #extendAfterWait(attempt: Attempt, group: GroupId, firstLockedAtMs: number): void {
     const { partitions, commandTimeoutMs } = this.#host;
@@ -212,13 +212,13 @@ export class TwoPhaseClient {
   prolong(attempt: Attempt): void {
     const { commandTimeoutMs } = this.#host;
     if (attempt.deadlineMs - this.#nowMs() > commandTimeoutMs / 2) return;
-    const { id, mark } = attempt;
+    const { id, mark, sinceMs } = attempt;
     this.renew(attempt);
     const renewal = { id, leaseMs: 2 * commandTimeoutMs };
     for (const [group, participant] of attempt.participants) {
       // If this step is lost and the lock expires, the prepare step detects that.
       if (participant.isLocked)
-        void this.#host.leaders.step(group, renewSpec, renewal, { deadlineMs: this.#laterMs(), mark });
+        void this.#host.leaders.step(group, renewSpec, renewal, { deadlineMs: this.#laterMs(), mark, sinceMs });
     }
   }
 

@@ -203,7 +203,7 @@ export class Parked {
   /**
    * True if a job before `job` waits until no transaction is prepared. The step of an older transaction goes first even
    * if it has only just arrived, so that a series of scans cannot fail all attempts of a slow transaction. It does
-   * not overtake a job whose deadline lies before `soonMs`.
+   * not if the deadline of the first such job lies before `soonMs`.
    */
   isAllAwaitedBefore(job: Job | null, soonMs: number): boolean {
     for (const waiter of this.queueOf(ALL_PARTICIPANTS)?.waiters ?? []) {
