@@ -349,6 +349,12 @@ describe('a renewal in a cluster', () => {
     assert.equal(await scene.ask(`SET ${left} rival NX PX 1000`), null);
   });
 
+  it('keeps a key as a cross-partition script', async () => {
+    await scene.ask(`SET ${left} me NX PX 1000`);
+    const script = "return{redis.call('PEXPIRE',KEYS[1],1000),redis.call('INCR',KEYS[2])}";
+    assert.equal(await behind(`DEL ${left}`, 3_000, [`EVAL ${script} 2 ${left} ${right}`]), '1,1');
+  });
+
   it('keeps the tokens of locks in several partitions', async () => {
     const request = `KAHUNA.LOCK MACQUIRE 2 ${left} ${right} me PX 1000`;
     await scene.ask(request);

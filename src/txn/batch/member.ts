@@ -124,6 +124,14 @@ export class Member {
     }
   }
 
+  /** True if it may renew or fence a lease. The lock requests of its attempt keep that lease alive while it waits. */
+  get mayNeedLease(): boolean {
+    return callsOf(this.request).some(
+      ({ command, argv }) =>
+        command.isFence || (!command.isReadonly && !command.mayBlock && argv.length >= command.tellsTimeFrom),
+    );
+  }
+
   /** True if it was forwarded, and has now gone back to its entry node. No attempt may commit it afterwards. */
   returnIfDue(): boolean {
     if (this.origin?.mustReturn() !== true) return false;

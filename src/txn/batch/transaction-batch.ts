@@ -130,7 +130,8 @@ export class TransactionBatch {
     // Locking takes one round trip, and preparing two.
     const prepareMs = INDEPENDENT_PREPARE_MS + Math.ceil(3 * host.distances.baseLatencyMs);
     this.#timer = host.timers.after(this.#isIndependent ? Math.min(ms, prepareMs) : ms - waitedMs, () => {
-      if (this.#phase === 'locking') this.#members = this.#members.filter((member) => !member.returnIfDue());
+      if (this.#phase === 'locking')
+        this.#members = this.#members.filter((member) => member.mayNeedLease || !member.returnIfDue());
       const awaited = [...this.#attempt.participants.values()].flatMap(({ requested }) => requested);
       const isCommon = this.#members.every(({ keys }) => awaited.every((name) => keys.has(name)));
       // An attempt that has moved on to another partition is slow, but not held up.
