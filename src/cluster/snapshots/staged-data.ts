@@ -39,17 +39,18 @@ export async function installStaged(target: InstallTarget, staged: StagedSnapsho
   // The snapshot contains versions that a hold protects: the hold must be in effect here before they arrive.
   await history.holds(group, decodePartitionState(state).holds.floor);
   const install = await data.beginInstall(group, [partitionRange(slots)], { historyFloor });
-  // The chunks are written from last to first. LevelDB's newest table reaches up to the node's own keys, so ascending
-  // records would all fall within it, and be compacted with it (bench: compat/bench/growth).
-  const chunkBefore = async (end: number): Promise<readonly RawRecord[]> => (end === 0 ? [] : staged.read(end - 1));
-  let records = await chunkBefore(staged.end.chunkCount);
-  for (let left = staged.end.chunkCount; left > 0; left--) {
+  // The order matters. LevelDB compacts the tables of a level in ascending order, so it stays with ascending records.
+  // Otherwise it starts over all the time, and rewrites each partition that has had a write (bench: compat/bench/growth).
+  const { chunkCount } = staged.end;
+  const read = async (chunk: number): Promise<readonly RawRecord[]> => (chunk < chunkCount ? staged.read(chunk) : []);
+  let records = await read(0);
+  for (let chunk = 0; chunk < chunkCount; chunk++) {
     // The same as a crash here: the next start finishes the installation, or asks for another copy.
     if (isClosed()) throw new Error('the node is being closed');
-    await target.beforeChunk(bytesOf(records), left);
+    await target.beforeChunk(bytesOf(records), chunkCount - chunk);
     const writing = install.write(records);
     // The store must not be closed during the write, even if the read of the next chunk fails.
-    [records] = await Promise.all([chunkBefore(left - 1), writing]).finally(() => writing);
+    [records] = await Promise.all([read(chunk + 1), writing]).finally(() => writing);
   }
   await install.finish({ index, term, state });
   const answers = encode(CARRIED_ANSWERS, decode(CARRIED_ANSWERS, staged.header.answers));
