@@ -7,18 +7,24 @@ import { PREFETCHES_MAX } from '../../src/storage/data/indexes/types.ts';
 import { watchColdReads } from '../doubles/cold-reads.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 import { TestLeader } from './leader.ts';
+import { PORTION_COUNT } from '../../src/partition/evaluate/stored/cold-reads.ts';
+import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/framework/encoding-limits.ts';
 
 const FIELDS = Array.from({ length: 200 }, (_, i) => `f${i}`);
+/** More than the prefetcher remembers. */
+const MANY = Array.from({ length: 5 * PORTION_COUNT }, (_, i) => `k${i}`);
+/** Even small collections store their order. */
+const LOW_LIMITS = { ...DEFAULT_ENCODING_LIMITS, 'zset-max-listpack-entries': 1, 'stream-node-max-entries': 2 };
 
 describe('a cold key', () => {
   let leader: TestLeader;
   /** Each ends a prefetch. */
   let reads: (() => void)[];
   let cold;
+  let disk;
+  let store;
 
   beforeEach(async () => {
-    let disk;
-    let store;
     reads = [];
     leader = await TestLeader.create(1, (device) => {
       disk = device;
@@ -27,14 +33,22 @@ describe('a cold key', () => {
     });
     await leader.ask('MSET', 'a', '1', 'b', '2', 'c', '3', 'paged', 'x'.repeat(50_000), 'long', 'x'.repeat(500_000));
     await leader.ask('HSET', 'hash', ...FIELDS.flatMap((field) => [field, field]));
+    leader.encodingLimits = () => LOW_LIMITS;
     await leader.ask('SET', 'expiring', 'v', 'PX', '60000');
     // These keys fill the journals of both indexes, which become runs.
     for (const field of FIELDS) leader.submit('', ['SET', field.padEnd(100, '.'), 'v', 'PX', '9000000']);
+    await makeCold();
+  });
+
+  /** Runs the commands, and then empties all caches. */
+  async function makeCold(...commands: string[][]): Promise<void> {
+    disk.hasSlowReads = false;
+    for (const argv of commands) await leader.ask(...argv);
     await endReads();
     await leader.data.sync();
     leader.begin();
     cold = watchColdReads(disk, store, () => new Promise((resolve) => reads.push(resolve)));
-  });
+  }
 
   async function endReads(): Promise<string[]> {
     await leader.settle();
@@ -87,6 +101,8 @@ describe('a cold key', () => {
     [['GETRANGE', 'long', '40000', '40001'], /xx$/],
     [['BITCOUNT', 'long'], /:2000000$/],
     [['KEYS', 'pa*'], /paged/],
+    [['EXISTS', ...MANY, 'a'], /:1$/],
+    [['HDEL', 'hash', ...MANY.slice(0, PORTION_COUNT), 'f1'], /:1$/],
   ]) {
     it(`does not block in ${argv.slice(0, 2).join(' ')}`, async () => {
       leader.submit('it', argv);
@@ -94,6 +110,58 @@ describe('a cold key', () => {
       assert.equal(cold.blockingCount, 0);
     });
   }
+
+  const sortedSet = [['ZADD', 'z', ...MANY.slice(0, 5_000).flatMap((name, i) => [String(i), name])]];
+  const stream = [
+    ...FIELDS.map((_, i) => ['XADD', 's', `${i + 1}-0`, 'f', 'v']),
+    ['XGROUP', 'CREATE', 's', 'g', '0'],
+    ['XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', 's', '>'],
+  ];
+  for (const [commands, request, reply] of [
+    [sortedSet, 'ZRANK z k2500', /:2500$/],
+    [sortedSet, 'ZINCRBY z 4900 k1', /4901$/],
+    [stream, 'XACK s g 7-0', /:1$/],
+    [stream, 'XPENDING s g', /:200 /],
+  ]) {
+    it(`does not block in the counts of a stored order: ${request}`, async () => {
+      await makeCold(...commands);
+      leader.submit('it', request.split(' '));
+      assert.match((await endReads()).join(), reply);
+      assert.equal(cold.blockingCount, 0);
+    });
+  }
+
+  it('does not block when its expired fields are counted', async () => {
+    const later = FIELDS.map((field) => ['SET', field.padEnd(100, '-'), 'v', 'PX', '9000000']);
+    await makeCold(['HPEXPIRE', 'hash', '1000', 'FIELDS', '20', ...FIELDS.slice(0, 20)], ...later);
+    leader.nowMs += 2_000;
+    leader.submit('it', ['HLEN', 'hash']);
+    assert.deepEqual([await endReads(), cold.blockingCount], [['it: :180'], 0]);
+  });
+
+  it('does not block in a later slice of its request', async () => {
+    leader.submit('first', ['GET', 'a']);
+    await endReads();
+    leader.pauses = () => true;
+    leader.submit('it', ['EXISTS', ...'a'.repeat(200), 'b']);
+    assert.deepEqual([await endReads(), cold.blockingCount], [['it: :201'], 0]);
+  });
+
+  it('is read without a prefetch if its request would otherwise time out', async () => {
+    store.prefetch = async () => (leader.nowMs += (2 * leader.commandTimeoutMs) / MANY.length);
+    let answeredMs;
+    leader.onAnswer = () => (answeredMs = leader.nowMs);
+    const { deadlineMs } = leader.submit('it', ['EXISTS', ...MANY, 'a']);
+    assert.deepEqual([await endReads(), answeredMs < deadlineMs], [['it: :1'], true]);
+  });
+
+  it('does not block a step with very many keys', async () => {
+    submitStep(
+      readSpec,
+      MANY.map((key) => ({ namespace: 0, key })),
+    );
+    assert.deepEqual([(await endReads()).length, cold.blockingCount], [1, 0]);
+  });
 
   it('does not block a request that has not declared it', async () => {
     leader.submitOwn('script', (view) => view.find(0, 'a').value + view.find(0, 'b').value);
@@ -113,6 +181,15 @@ describe('a cold key', () => {
     const commit = { timestampMin: 0, participants: [], settled: [], intent };
 
     it('does not block the anchor', async () => {
+      submitStep(commitSpec, commit);
+      await endReads();
+      assert.deepEqual([await leader.ask('MGET', 'a', 'b'), cold.blockingCount], ['*2 $1 x $1 x', 0]);
+    });
+
+    it('does not block where the transaction has locked another key', async () => {
+      const keys = [{ namespace: 0, key: 'c', mode: 'write' }];
+      submitStep(lockSpec, { id, keys, waits: true, isConfirmed: false, leaseMs: 1_000 });
+      await endReads();
       submitStep(commitSpec, commit);
       await endReads();
       assert.deepEqual([await leader.ask('MGET', 'a', 'b'), cold.blockingCount], ['*2 $1 x $1 x', 0]);

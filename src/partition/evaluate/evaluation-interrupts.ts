@@ -35,7 +35,7 @@ export interface ReleaseNeed {
 /** Data must be read from the store. */
 export type DataNeed =
   /** Records that must be prefetched (stored/cold-reads.ts). */
-  | { readonly kind: 'cold'; readonly read: () => Promise<unknown> }
+  | { readonly kind: 'cold'; readonly read: (job: Job) => Promise<unknown> }
   /** A long value that is no string. */
   | { readonly kind: 'key'; readonly name: KeyName }
   /** Pages of a long string. */

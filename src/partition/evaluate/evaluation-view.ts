@@ -484,7 +484,7 @@ export class EvaluationView implements View {
 
   setElement(namespace: Namespace, key: string, name: string, payload: string | undefined): LargeCollection {
     const resident = this.#toChange(namespace, key);
-    const collection = this.#elements.toChange(resident, name);
+    const collection = this.#elements.toChange(resident, name, payload);
     this.changes.setElement(resident, collection, [name, payload]);
     return collection;
   }

@@ -100,7 +100,7 @@ export class DiskReads implements JobHolder {
   #read(job: Job, need: DataNeed): Promise<unknown> {
     switch (need.kind) {
       case 'cold':
-        return need.read();
+        return need.read(job);
       case 'key':
         return this.#loadKey(need.name, job);
       case 'pages':

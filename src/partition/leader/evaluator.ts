@@ -15,7 +15,7 @@ import type { LogIndex } from '../../base/ids.ts';
 import { Args } from '../../commands/framework/args.ts';
 import { mustAdmit } from '../../commands/framework/capacity.ts';
 import { KEY_EVENTS } from '../../commands/framework/key-events.ts';
-import { type Steps, Unfinished } from '../../commands/framework/steps.ts';
+import { type Steps, takeSteps, Unfinished } from '../../commands/framework/steps.ts';
 import type { Condition } from '../../commands/framework/view.ts';
 import { DATA_TOO_LARGE } from '../../resp/data-size-errors.ts';
 import { encodeReply } from '../../resp/encode.ts';
@@ -155,6 +155,19 @@ export class Evaluator {
       return runTransaction(this.view, this.#args, mustExist(job.transaction, 'a job holds a call or a transaction'));
     } finally {
       cold.request = null;
+    }
+  }
+
+  /** Runs the next slice of an open evaluation, and throws whatever it throws. */
+  runSlice({ job, steps }: OpenEvaluation): Reply {
+    const { view } = this;
+    view.beginSlice();
+    // A long script would lose more by starting again than by waiting for the disk.
+    if (view.script === null) view.stored.cold.request = job;
+    try {
+      return takeSteps(view, steps);
+    } finally {
+      view.stored.cold.request = null;
     }
   }
 

@@ -11,7 +11,7 @@
 import { AssertionFailure, assert } from '../../base/assert.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
-import { type Steps, takeSteps, Unfinished } from '../../commands/framework/steps.ts';
+import { type Steps, Unfinished } from '../../commands/framework/steps.ts';
 import { NotResident, type ScriptKind } from '../../commands/framework/view.ts';
 import { killSpec } from '../../commands/scripts/kill-spec.ts';
 import { INTERNAL_ERROR, PIPELINE_STOPPED, UNBLOCKED, WRONG_PARTITION, WRONG_TYPE } from '../../resp/errors.ts';
@@ -366,10 +366,9 @@ export class RequestRunner {
       this.interrupt();
       return;
     }
-    view.beginSlice();
     let answer: Reply;
     try {
-      answer = evaluator.answerOf(job, takeSteps(view, steps));
+      answer = evaluator.answerOf(job, evaluator.runSlice({ job, steps }));
     } catch (thrown) {
       if (thrown instanceof Unfinished) {
         if (view.script?.isSlow === true) this.#refuseQueued(view.script.busyReply);

@@ -71,7 +71,7 @@ export class RecordReader {
     if (decoded.pageCount > SYNCHRONOUS_PAGES_MAX)
       return { timestamp, expiresAtMs, lockMark, value: null, unread: decoded.header?.unread?.() };
     const { firstPage, pageCount } = decoded;
-    before?.(Array.from({ length: pageCount }, (_, i) => pageKeyUnder(recordKey, pagesIdOf(decoded), firstPage + i)));
+    before?.(pageKeys(recordKey, decoded, firstPage, pageCount));
     const pages = this.#readPages(recordKey, decoded, firstPage, pageCount);
     return { timestamp, expiresAtMs, lockMark, value: assembleValue(decoded, pages) };
   }
@@ -96,9 +96,11 @@ export class RecordReader {
     while (assembly.pageCount < decoded.pageCount) {
       // Lets other work of the node run between the steps; the key may change meanwhile.
       if (assembly.pageCount > 0) await this.nextTick();
-      if (isOver() || this.#get(recordKey)?.timestamp !== timestamp) return undefined;
       const count = Math.min(PAGES_PER_STEP, decoded.pageCount - assembly.pageCount);
       const first = decoded.firstPage + assembly.pageCount;
+      const prefetching = this.prefetcher.fetch(pageKeys(recordKey, decoded, first, count));
+      if (prefetching !== null) await prefetching;
+      if (isOver() || this.#get(recordKey)?.timestamp !== timestamp) return undefined;
       for (const page of this.#readPages(recordKey, decoded, first, count)) assembly.add(page);
     }
     return { timestamp, expiresAtMs, lockMark, value: assembly.value() };
@@ -185,4 +187,8 @@ export class RecordReader {
       throw new ReplicaDamaged();
     }
   }
+}
+
+function pageKeys(recordKey: Uint8Array, decoded: DecodedKey, first: number, count: number): readonly Uint8Array[] {
+  return Array.from({ length: count }, (_, i) => pageKeyUnder(recordKey, pagesIdOf(decoded), first + i));
 }

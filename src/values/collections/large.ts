@@ -56,6 +56,8 @@ export interface StoredCounts {
   readonly hasLargeBlock: boolean;
   /** An order key was added or removed. `payload` is that of its element. */
   changed(orderKey: string, payload: string, change: 1 | -1): void;
+  /** Reads the records that such a change needs. */
+  load(orderKey: string, payload: string): void;
   /** The records that have changed since the last call. */
   takeChanges(): readonly CountRecord[];
 }

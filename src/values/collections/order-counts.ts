@@ -106,6 +106,10 @@ export class OrderCounts implements StoredCounts {
     }
   }
 
+  load(orderKey: string): void {
+    this.blockAt(orderKey);
+  }
+
   #note(number: number, change: number): void {
     // Without `takeChanges`, as at an earlier version of the cluster, the journal must not grow for ever.
     if (this.#journal.length <= JOURNAL_BYTES.max) this.#journal += varint(number) + String.fromCharCode(change);

@@ -36,6 +36,10 @@ export function groupElementCount({ count, state }: { readonly count: number; re
   return count - (Number.parseInt(state.slice(2 * ID_BYTES), 10) || 0);
 }
 
+function countedPrefixesOf(orderKey: string, payload: string): readonly string[] {
+  return [groupPrefixOf(orderKey, payload), orderKey.slice(0, -ID_BYTES)];
+}
+
 export class PendingCounts implements StoredCounts {
   read: StoredCounts['read'];
   readonly hasLargeBlock = false;
@@ -53,10 +57,14 @@ export class PendingCounts implements StoredCounts {
   }
 
   changed(orderKey: string, payload: string, change: 1 | -1): void {
-    for (const prefix of [groupPrefixOf(orderKey, payload), orderKey.slice(0, -ID_BYTES)]) {
+    for (const prefix of countedPrefixesOf(orderKey, payload)) {
       this.#counts.set(prefix, this.countOf(prefix) + change);
       this.#changed.add(prefix);
     }
+  }
+
+  load(orderKey: string, payload: string): void {
+    for (const prefix of countedPrefixesOf(orderKey, payload)) this.#counts.set(prefix, this.countOf(prefix));
   }
 
   takeChanges(): readonly CountRecord[] {

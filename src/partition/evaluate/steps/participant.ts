@@ -242,8 +242,8 @@ function* admit(view: EvaluationView, intent: Intent, bytes: number): InSteps<Pa
   const { locks } = participants;
   const participant = locks.participant(intent.id);
   const { checks, writes, term } = intent;
-  // MSET and optimistic transactions have taken no locks, which would have loaded their keys.
-  if (participant === undefined) for (const names of [writes, checks]) view.stored.cold.expect(names);
+  // Only the keys that the transaction has locked are loaded.
+  view.stored.cold.expect([...writes, ...checks]);
   participants.own = participant ?? null;
   const holdsGlobalLock = participant !== undefined && participant === locks.globalLockHolder;
   const isUnchanged = (check: KeyCheck): boolean =>

@@ -5,9 +5,9 @@
  * probably read next: its other keys, the elements that its arguments name, and the keys of the rest of its pipeline.
  */
 import { slotOfKey } from '../../../base/slots.ts';
-import { keyNamesIfValid } from '../../../commands/framework/key-indices.ts';
+import { keyIndicesIfValid, keyNamespace } from '../../../commands/framework/key-indices.ts';
 import { encodeElementKey, encodeRecordKey } from '../../../storage/data/keys.ts';
-import type { Prefetcher } from '../../../storage/data/prefetcher.ts';
+import type { EvaluationHost } from '../evaluation-context.ts';
 import type { LargeCollection } from '../../../values/collections/large.ts';
 import { latin1 } from '../../../values/string.ts';
 import { DATABASE_COUNT } from '../../../values/value.ts';
@@ -16,104 +16,160 @@ import type { KeyName } from '../../records/transaction-parts.ts';
 import { Suspend } from '../evaluation-interrupts.ts';
 import { callsOf, type Job, type JobCall } from '../job.ts';
 import type { ChangedState } from '../key-changes.ts';
+import type { Prefetcher } from '../../../storage/data/prefetcher.ts';
+import type { Slot } from '../../../base/ids.ts';
 
 /** Pipelines are read ahead only while fewer reads are in flight. */
 const READS_MAX = 1_024;
-/** A request with more arguments runs in slices, and reads within them. */
-const ARGUMENTS_MAX = 4_096;
+/** The records of a request are prefetched in portions of this many, which the prefetcher can remember. */
+export const PORTION_COUNT = 4_096;
 /** A longer argument is probably a value. */
 const ELEMENT_NAME_BYTES_MAX = 256;
 /** A script that walks through cold keys would start again for each. After this many rounds, its reads block. */
 const ROUNDS_MAX = 8;
+/** The share of its remaining time that a job may prefetch. A transaction locks, prepares and commits by one deadline. */
+const TIME_SHARE = 1 / 4;
+
+type Request = Job | JobCall;
+/** Null stands for a name that needs no read. It counts towards a portion, because it has taken time. */
+type RecordKeys = Iterable<Uint8Array | null>;
+
+interface ElementOwner {
+  readonly slot: Slot;
+  readonly collection: LargeCollection;
+}
 
 export class ColdReads {
   /** The request that is being evaluated; null if the evaluation cannot start again. */
-  request: Job | JobCall | null = null;
-  readonly #rounds = new WeakMap<Job | JobCall, number>();
+  request: Request | null = null;
+  readonly #rounds = new WeakMap<Request, number>();
+  readonly #host: Pick<EvaluationHost, 'reader' | 'clock'>;
   readonly #prefetcher: Prefetcher;
   readonly #parts: Pick<ChangedState, 'residents' | 'namespaces'>;
 
-  constructor(prefetcher: Prefetcher, parts: Pick<ChangedState, 'residents' | 'namespaces'>) {
-    this.#prefetcher = prefetcher;
+  constructor(host: Pick<EvaluationHost, 'reader' | 'clock'>, parts: Pick<ChangedState, 'residents' | 'namespaces'>) {
+    this.#host = host;
+    this.#prefetcher = host.reader.prefetcher;
     this.#parts = parts;
   }
 
-  /** For reads of the key's records, or of elements of its collection. The result throws Suspend if one is cold. */
-  guardOf(key: string, collection?: LargeCollection): BeforeRead | undefined {
-    return this.#prefetcher.isActive && !isWritingStep(this.request) ? this.#guardOf(key, collection) : undefined;
-  }
-
-  #guardOf(key: string, collection?: LargeCollection): BeforeRead | undefined {
-    const { request } = this;
-    if (!this.#prefetcher.isActive || request === null || !mayWait(request)) return undefined;
+  /** The result throws Suspend if a record is cold. `owner` is given if the records are elements. */
+  guard(owner?: ElementOwner): BeforeRead | undefined {
+    const request = this.#suspendable();
+    if (request === null || isWritingStep(request)) return undefined;
     return (recordKeys) => {
-      if (!recordKeys.some((recordKey) => this.#prefetcher.isCold(recordKey))) return;
-      const round = this.#rounds.get(request) ?? 0;
-      if (round === ROUNDS_MAX || !isShort(request)) return;
-      const read = (): Promise<unknown> => {
-        this.#rounds.set(request, round + 1);
-        const next = collection === undefined ? this.#keysOf(request) : elementsOf(request, key, collection);
-        return this.#prefetcher.fetch([...recordKeys, ...next]) ?? Promise.resolve();
-      };
-      throw new Suspend({ kind: 'cold', read });
+      if (!recordKeys.some(this.#isCold)) return;
+      const next = owner === undefined ? this.#keysOf(request) : elementsOf(request, owner);
+      throw this.#until((job) => this.#prefetch(job, recordKeys, next));
     };
   }
 
-  /** For the steps of transactions, whose arguments do not show their keys. Throws Suspend if one is cold. */
+  /** For the steps of transactions, whose arguments do not show their keys. Throws Suspend if one may be cold. */
   expect(names: readonly KeyName[]): void {
-    if (names[0] !== undefined) this.#guardOf(names[0].key)?.(this.#recordKeysOf(names.slice(0, ARGUMENTS_MAX)));
+    if (this.#suspendable() === null) return;
+    if (names.length > PORTION_COUNT || [...this.#recordKeysOf(names)].some(this.#isCold))
+      throw this.#until((job) => this.#prefetch(job, this.#recordKeysOf(names)));
+  }
+
+  /** Throws Suspend if the request can wait for this prefetch. The caller bounds the number of such rounds. */
+  waitFor(prefetching: Promise<unknown>): void {
+    const request = this.#suspendable();
+    if (request !== null && !isWritingStep(request)) throw new Suspend({ kind: 'cold', read: () => prefetching });
   }
 
   /** The job waits behind an earlier request of its session. */
   readAhead(job: Job): void {
     const prefetcher = this.#prefetcher;
-    if (prefetcher.isActive && prefetcher.inFlightCount < READS_MAX && isShort(job))
-      void prefetcher.fetch(this.#keysOf(job));
+    if (!prefetcher.isActive || prefetcher.inFlightCount >= READS_MAX) return;
+    const [first = []] = portionsOf([this.#keysOf(job)]);
+    void prefetcher.fetch(first);
   }
 
-  #keysOf(request: Job | JobCall): readonly Uint8Array[] {
-    const names = callsIn(request)
-      .filter(({ database }) => database < DATABASE_COUNT)
-      .flatMap(({ command, argv, database }) =>
-        keyNamesIfValid(command, argv, this.#parts.namespaces.namespaceOf(database)),
-      );
-    return this.#recordKeysOf(names);
+  #suspendable(): Request | null {
+    const { request } = this;
+    if (!this.#prefetcher.isActive || request === null || !mayWait(request)) return null;
+    return (this.#rounds.get(request) ?? 0) < ROUNDS_MAX ? request : null;
   }
 
-  /** It leaves out the keys for which memory has the answer. */
-  #recordKeysOf(names: readonly KeyName[]): readonly Uint8Array[] {
+  readonly #isCold = (recordKey: Uint8Array | null): boolean =>
+    recordKey !== null && this.#prefetcher.isCold(recordKey);
+
+  #until(prefetch: (job: Job) => Promise<unknown>): Suspend {
+    const read = (job: Job): Promise<unknown> => {
+      this.#rounds.set(job, (this.#rounds.get(job) ?? 0) + 1);
+      return prefetch(job);
+    };
+    return new Suspend({ kind: 'cold', read });
+  }
+
+  async #prefetch(job: Job, ...lists: readonly RecordKeys[]): Promise<void> {
+    const { clock, reader } = this.#host;
+    const endMs = clock.monotonicMs() + TIME_SHARE * (job.deadlineMs - clock.monotonicMs());
+    let count = 0;
+    for (const portion of portionsOf(lists)) {
+      if (count++ > 0) {
+        // The prefetcher may forget the first portions, so the next evaluation must not ask for them again.
+        this.#rounds.set(job, ROUNDS_MAX);
+        await reader.nextTick();
+        if (clock.monotonicMs() >= endMs) return;
+      }
+      await this.#prefetcher.fetch(portion);
+    }
+  }
+
+  *#keysOf(request: Request): RecordKeys {
+    for (const { command, argv, database } of callsIn(request)) {
+      if (database >= DATABASE_COUNT) continue;
+      const namespace = keyNamespace(command, this.#parts.namespaces.namespaceOf(database));
+      for (const at of keyIndicesIfValid(command, argv))
+        yield this.#recordKeyOf({ namespace, key: argv[at]?.toString('latin1') ?? '' });
+    }
+  }
+
+  *#recordKeysOf(names: readonly KeyName[]): RecordKeys {
+    for (const name of names) yield this.#recordKeyOf(name);
+  }
+
+  /** Null if memory has the answer. */
+  #recordKeyOf({ namespace, key }: KeyName): Uint8Array | null {
     const { residents } = this.#parts;
-    return names
-      .filter(
-        ({ namespace, key }) => !residents.isFullyLoaded(namespace) && residents.peek(namespace, key) === undefined,
-      )
-      .map(({ namespace, key }) => encodeRecordKey(slotOfKey(key), namespace, key));
+    const isKnown = residents.isFullyLoaded(namespace) || residents.peek(namespace, key) !== undefined;
+    return isKnown ? null : encodeRecordKey(slotOfKey(key), namespace, key);
   }
 }
 
+function* portionsOf(lists: readonly RecordKeys[]): Iterable<readonly Uint8Array[]> {
+  const portion: Uint8Array[] = [];
+  let count = 0;
+  for (const list of lists) {
+    for (const recordKey of list) {
+      if (recordKey !== null) portion.push(recordKey);
+      if (++count % PORTION_COUNT === 0) yield portion.splice(0);
+    }
+  }
+  yield portion;
+}
+
 /** A woken request would lose its turn. */
-function mayWait(request: Job | JobCall): boolean {
+function mayWait(request: Request): boolean {
   return !('call' in request) || (request.waits === 0 && (request.isStep || request.origin !== 'node'));
 }
 
 /** Such a step waits only in `expect`, before it has changed the state of its participant. */
-function isWritingStep(request: Job | JobCall | null): boolean {
-  return request !== null && 'call' in request && request.isStep && request.mayWrite;
+function isWritingStep(request: Request): boolean {
+  return 'call' in request && request.isStep && request.mayWrite;
 }
 
-function callsIn(request: Job | JobCall): readonly JobCall[] {
+function callsIn(request: Request): readonly JobCall[] {
   return 'call' in request ? callsOf(request) : [request];
 }
 
-function isShort(request: Job | JobCall): boolean {
-  const calls = callsIn(request);
-  return calls.length <= ARGUMENTS_MAX && calls.reduce((sum, { argv }) => sum + argv.length, 0) <= ARGUMENTS_MAX;
-}
-
 /** The store's filter answers for most arguments that name no element. */
-function elementsOf(request: Job | JobCall, key: string, collection: LargeCollection): readonly Uint8Array[] {
-  return callsIn(request)
-    .flatMap(({ argv }) => argv.slice(2))
-    .filter(({ length }) => length <= ELEMENT_NAME_BYTES_MAX)
-    .map((name) => encodeElementKey(slotOfKey(key), collection.id, collection.storedName(latin1(name))));
+function* elementsOf(request: Request, { slot, collection }: ElementOwner): RecordKeys {
+  for (const { argv } of callsIn(request)) {
+    for (const name of argv.slice(2)) {
+      const isName = name.length <= ELEMENT_NAME_BYTES_MAX;
+      yield isName ? encodeElementKey(slot, collection.id, collection.storedName(latin1(name))) : null;
+    }
+  }
 }

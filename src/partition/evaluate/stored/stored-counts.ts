@@ -9,14 +9,20 @@ import type { Batch } from '../batch.ts';
 import type { EvaluationHost } from '../evaluation-context.ts';
 import { deleteElementRecord, type MovedMember, putElementRecord } from '../record-writer.ts';
 import type { ResidentKey } from '../cache/resident-key.ts';
+import type { BeforeRead } from '../../records/record-reader.ts';
 
 type CountsHost = Pick<EvaluationHost, 'reader' | 'slotOf'>;
 
 /** The counts of the stored order of the key's collection. They must be opened before a change that they follow. */
-export function openCounts(host: CountsHost, { key }: ResidentKey, collection: LargeCollection): StoredCounts {
+export function openCounts(
+  host: CountsHost,
+  { key }: ResidentKey,
+  collection: LargeCollection,
+  before?: BeforeRead,
+): StoredCounts {
   const { id, isComplete } = mustExist(collection.storedOrder, 'the order is stored');
   const read = (name: string): string | undefined =>
-    host.reader.readElement(host.slotOf(key), id, COUNTS_PREFIX + name);
+    host.reader.readElement(host.slotOf(key), id, COUNTS_PREFIX + name, before);
   collection.counts ??=
     collection.type === 'stream' ? new PendingCounts(read) : new OrderCounts(read, isComplete ? collection.count : 0);
   collection.counts.read = read;

@@ -7,12 +7,12 @@
  */
 import { assert } from '../../../base/assert.ts';
 import type { WantedElements } from '../../../commands/framework/view.ts';
-import { LargeCollection } from '../../../values/collections/large.ts';
+import { LargeCollection, type StoredCounts } from '../../../values/collections/large.ts';
 import type { WantedRange } from '../../../values/collections/name-ranges.ts';
 import { BLOCK_MEMBERS_MAX } from '../../../values/collections/order-counts.ts';
 import { hasSample } from '../../../values/collections/samples.ts';
 import { scoreIndexOf } from '../../../values/collections/score-index.ts';
-import { mayOrderPart, partialOrderOf } from '../../../values/collections/stored-order.ts';
+import { mayOrderPart, orderKeyIn, partialOrderOf } from '../../../values/collections/stored-order.ts';
 import type { EvaluationContext, EvaluationHost } from '../evaluation-context.ts';
 import { Suspend } from '../evaluation-interrupts.ts';
 import type { ResidentTable } from '../cache/resident.ts';
@@ -50,15 +50,16 @@ export class StoredElements {
     const known = collection.find(name);
     if (known !== null) return known;
     keepInOrder(collection);
-    const [slot, guard] = [this.#host.slotOf(resident.key), this.#cold.guardOf(resident.key, collection)];
+    const slot = this.#host.slotOf(resident.key);
+    const guard = this.#cold.guard({ slot, collection });
     const payload = this.#host.reader.readElement(slot, collection.id, collection.storedName(name), guard);
     if (payload !== undefined) collection.admit(name, payload);
     this.#residents.charge(resident);
     return payload;
   }
 
-  /** The collection, ready for a change of this element. */
-  toChange(resident: ResidentKey, name: string): LargeCollection {
+  /** The collection, ready for a change of this element to `payload`. */
+  toChange(resident: ResidentKey, name: string, payload: string | undefined): LargeCollection {
     const collection = largeOf(resident);
     keepInOrder(collection);
     const isStuck = collection.isForgetful && !collection.forgetAbsent(resident.changedIndex, this.#host.appliedIndex);
@@ -68,8 +69,22 @@ export class StoredElements {
       this.#host.prioritizeUpTo(resident.changedIndex);
     }
     if (isStuck && !collection.mayRememberMore) throw this.#untilLoaded(resident, null);
-    if (this.get(resident, name) === undefined) collection.admitAbsence(name);
+    const before = this.get(resident, name);
+    // The change itself cannot be suspended half-way.
+    if (collection.isOrdered(name) && this.#host.reader.prefetcher.isActive) {
+      const counts = this.#openCounts(resident, collection);
+      for (const counted of [before, payload]) {
+        const orderKey = orderKeyIn(collection.type, name, counted);
+        if (orderKey !== undefined) counts.load(orderKey, counted ?? '');
+      }
+    }
+    if (before === undefined) collection.admitAbsence(name);
     return collection;
+  }
+
+  /** Their reads throw Suspend if they are cold. The counts outlive the request, so each read asks for its guard. */
+  #openCounts(resident: ResidentKey, collection: LargeCollection): StoredCounts {
+    return openCounts(this.#host, resident, collection, (recordKeys) => this.#cold.guard()?.(recordKeys));
   }
 
   /**
@@ -88,7 +103,7 @@ export class StoredElements {
         this.#undoLog.isNew(resident, collection);
       if (isReady && collection.storedOrder === null) this.#context.orders.review(resident);
     } else if (wanted === 'counts') {
-      if (!isReady) openCounts(this.#host, resident, collection);
+      if (!isReady) this.#openCounts(resident, collection);
       isReady = true;
     } else if (wanted !== undefined && 'members' in wanted) isReady ||= this.#holdsMembers(resident, wanted.members);
     else if (wanted !== undefined && 'drawCount' in wanted) {

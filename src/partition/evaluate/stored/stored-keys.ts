@@ -46,7 +46,7 @@ export class StoredKeys {
     this.#residents = residents;
     this.#namespaces = namespaces;
     this.#clock = clock;
-    this.cold = new ColdReads(this.#reader.prefetcher, { residents, namespaces });
+    this.cold = new ColdReads(context.host, { residents, namespaces });
   }
 
   begin(): void {
@@ -80,7 +80,7 @@ export class StoredKeys {
 
   /** Asking LevelDB for an absent key takes longer than the rest of a pipelined SET, so it is avoided if possible. */
   #read(namespace: Namespace, key: string): LoadedKey | undefined {
-    if (!this.#residents.isFullyLoaded(namespace)) return this.#reader.readKey(namespace, key, this.cold.guardOf(key));
+    if (!this.#residents.isFullyLoaded(namespace)) return this.#reader.readKey(namespace, key, this.cold.guard());
     // Throws if another partition has the key.
     this.#context.host.slotOf(key);
     return undefined;

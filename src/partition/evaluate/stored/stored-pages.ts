@@ -37,7 +37,7 @@ export class StoredPages {
       // The pages are loaded after the evaluation is undone, when a string that it has moved is at its old key.
       throw new Suspend({ kind: 'pages', name: this.#undoLog.firstOwnerOf(value.id) ?? resident, bytes });
     }
-    this.#cold.guardOf(resident.key)?.(this.#reader.pageKeysOf(resident, value, missing));
+    this.#cold.guard()?.(this.#reader.pageKeysOf(resident, value, missing));
     this.#reader.readPages(resident, value, missing, new PageDecoder(value.byteLength, false));
     this.#residents.charge(resident);
   }

@@ -188,13 +188,20 @@ export class Expiries {
 
   /**
    * The stored names of the fields of a large hash that may have expired outside of memory; null if that is not known.
+   * Throws Suspend if they are cold.
    */
   expiredFields({ slot, id }: { readonly slot: Slot; readonly id: string }, nowMs: number): readonly string[] | null {
     if (this.#stored.nextMs > nowMs) return [];
     const range = elementRange(slot, id);
+    const { cold } = this.#evaluator.view.stored;
+    if (this.#stored.allDue(nowMs) === null && this.#stored.prefetching !== null)
+      cold.waitFor(this.#stored.prefetching);
     // Without an answer, the command would have to load the whole hash.
     const due = this.#stored.allDue(nowMs, { mayBlock: true });
-    return due?.filter(({ key }) => isWithin(key, range)).map(({ key }) => elementNameOf(key)) ?? null;
+    if (due === null) return null;
+    const keys = due.map(({ key }) => key).filter((key) => isWithin(key, range));
+    cold.guard()?.(keys);
+    return keys.map(elementNameOf);
   }
 
   /**

@@ -32,7 +32,8 @@ export class StoredExpiries {
   /** Null: before all entries of that time. */
   #cursor: Uint8Array | null = null;
   /** The prefetch in flight, and how many the next page has had. */
-  #prefetching: Promise<unknown> | null = null;
+  /** The index cannot be read before this has resolved. */
+  prefetching: Promise<unknown> | null = null;
   #prefetchCount = 0;
 
   constructor(host: Pick<LeaderHost, 'data' | 'slots'>) {
@@ -111,10 +112,10 @@ export class StoredExpiries {
   }
 
   #awaitsPrefetch(query: IndexQuery): boolean {
-    if (this.#prefetching === null && this.#prefetchCount++ < PREFETCHES_MAX) {
-      this.#prefetching = this.#host.data.indexes.prefetch(EXPIRY_INDEX, query);
-      void this.#prefetching?.then(() => (this.#prefetching = null));
+    if (this.prefetching === null && this.#prefetchCount++ < PREFETCHES_MAX) {
+      this.prefetching = this.#host.data.indexes.prefetch(EXPIRY_INDEX, query);
+      void this.prefetching?.then(() => (this.prefetching = null));
     }
-    return this.#prefetching !== null;
+    return this.prefetching !== null;
   }
 }
