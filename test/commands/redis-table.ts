@@ -53,9 +53,9 @@ const DIFFERS: Readonly<Record<string, string>> = {
   spublish: 'counts the subscribers of all nodes',
   wait: 'counts replicas that have the writes on disk',
   watch: 'also detects changes to the consumer groups of a stream',
-  xadd: '`~` trims in multiples of `stream-node-max-entries` (100)',
+  xadd: '`~` can trim [entries of early releases](../operations/upgrades.md) differently',
   'xinfo|consumers': 'the idle time may be up to 1 s too high',
-  xtrim: '`~` trims in multiples of `stream-node-max-entries` (100)',
+  xtrim: '`~` can trim [entries of early releases](../operations/upgrades.md) differently',
 };
 
 /** Why Kahuna does not have the others. */

@@ -46,6 +46,16 @@ describe('the clock of a lock', () => {
     fc.assert(fc.property(fc.array(STEP, { maxLength: 40, size: 'max' }), check), { numRuns: 2_000 });
   });
 
+  it('does not go back when a transaction has stopped that of the same name in another namespace', () => {
+    const clocks = new LeaseClocks(() => 0);
+    clocks.advance(500);
+    clocks.awaitAttempt({ namespace: 0, key: 'lock' }, 100, 500);
+    assert.deepEqual(
+      [0, 1].map((namespace) => clocks.readKey({ namespace, key: 'lock' }, 500)),
+      [100, 500],
+    );
+  });
+
   it('stays at a refused renewal for as long as its repetition waits', () => {
     const clocks = new LeaseClocks(() => 0);
     const argv = ['PEXPIRE', 'lock', '100'].map((word) => Buffer.from(word));

@@ -17,6 +17,7 @@ import { createTestHost } from '../scripting/script-client.ts';
 import { all, getter, method } from '../simulation/planted/patch.ts';
 import { specOf } from './leader.ts';
 import { A, B, shown, WAITING, World } from './transaction-world.ts';
+import { BATCH_BYTES_MAX } from '../../src/txn/batch/limits.ts';
 
 const words = (line: string): string[] => line.split(' ');
 const ownerScript = (key: string): string =>
@@ -353,6 +354,48 @@ describe('a renewal in a cluster', () => {
     await scene.ask(`SET ${left} me NX PX 1000`);
     const script = "return{redis.call('PEXPIRE',KEYS[1],1000),redis.call('INCR',KEYS[2])}";
     assert.equal(await behind(`DEL ${left}`, 3_000, [`EVAL ${script} 2 ${left} ${right}`]), '1,1');
+  });
+
+  describe('in a batch', () => {
+    const script = "return{redis.call('PEXPIRE',KEYS[1],60000),redis.call('INCR',KEYS[2])}";
+    const renewal = `EVAL ${script} 2 ${left} ${right}`;
+
+    /** The requests queue behind another one, and then wait together for a held key. Resolves with the last reply. */
+    async function inBatch(held: string, forMs: number, requests: readonly string[]): Promise<string> {
+      const { time } = scene.cluster;
+      const all = [`EVAL ${script} 2 ${LEFT}first ${right}`, ...requests];
+      const clients = [];
+      while (clients.length < all.length) clients.push(await scene.cluster.client('n3'));
+      await scene.ask(`SET ${left} me NX PX 1000`);
+      await scene.ask('KAHUNA.TX BEGIN PESSIMISTIC');
+      await scene.ask(`DEL ${held}`);
+      for (const [i, request] of all.entries()) clients[i].send(...words(request));
+      await time.pass(forMs);
+      await scene.ask('KAHUNA.TX ROLLBACK');
+      await time.until(() => clients.at(-1).replies.length === 1);
+      return shown(clients.at(-1).replies[0]);
+    }
+
+    const other = `EVAL ${script} 3 ${LEFT}other ${right} ${RIGHT}other`;
+    for (const [what, held] of [
+      ['the lock', left],
+      ["another member's key", `${RIGHT}other`],
+    ]) {
+      it(`keeps its lock if the batch is dissolved while it waits for ${what}`, async () => {
+        assert.match(await inBatch(held, 4_000, [other, renewal]), /^1,/);
+      });
+    }
+
+    it('keeps its lock if it is left for the next batch', async () => {
+      const large = `EVAL redis.call('SETRANGE',KEYS[1],${BATCH_BYTES_MAX},'x') 2 ${LEFT}large ${right}`;
+      assert.match(await inBatch(left, 1_100, [large, renewal]), /^1,/);
+    });
+
+    it('lets the lease end if the request proves to be no renewal', async () => {
+      await inBatch(left, 1_500, [other, `EVAL return(1) 2 ${left} ${right}`]);
+      await scene.cluster.time.pass(REPEAT_WITHIN_MS);
+      assert.equal(await scene.ask(`EXISTS ${left}`), 0);
+    });
   });
 
   it('keeps the tokens of locks in several partitions', async () => {

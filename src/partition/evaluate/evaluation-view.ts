@@ -299,7 +299,9 @@ export class EvaluationView implements View {
     const isLock =
       value instanceof Lock ||
       (namespace < DATABASE_COUNT && isLockKey(lockKeysOf(this.encodingLimits), key, resident));
-    return isLock ? Math.min(this.leases.read(key, this.nowMs), lock?.clockStoppedAtMs ?? this.nowMs) : this.nowMs;
+    return isLock
+      ? Math.min(this.leases.readKey(resident, this.nowMs), lock?.clockStoppedAtMs ?? this.nowMs)
+      : this.nowMs;
   }
 
   /** True if a lease of the key runs only because its clock is stopped. */

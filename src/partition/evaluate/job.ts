@@ -190,7 +190,7 @@ export class Job implements RequestId {
   /** Unless `lock-keys` is set, a lock has a lease, so the frequent writes that set no time cannot take one. */
   mayTakeLock(hasLockKeys: boolean): boolean {
     const { call } = this;
-    return (call === null || hasLockKeys || call.argv.length >= call.command.tellsTimeFrom) && this.mayWrite;
+    return (call === null || hasLockKeys || tellsTime(call)) && this.mayWrite;
   }
 
   /** False only if none of its commands can change anything; a script may write. */
@@ -204,4 +204,9 @@ function bytesOf(argv: readonly Uint8Array[]): number {
   let bytes = 0;
   for (const argument of argv) bytes += argument.length;
   return bytes;
+}
+
+/** True if the call may set or reveal a time. */
+export function tellsTime({ command, argv }: JobCall): boolean {
+  return argv.length >= command.tellsTimeFrom;
 }

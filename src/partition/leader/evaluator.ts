@@ -28,7 +28,7 @@ import type { EvaluationView } from '../evaluate/evaluation-view.ts';
 import type { ExpiredKey } from '../evaluate/live-keys.ts';
 import type { ReadResults } from '../evaluate/read-results.ts';
 import type { EventDemand } from '../evaluate/event-demand.ts';
-import type { Job, JobCall } from '../evaluate/job.ts';
+import { type Job, type JobCall, tellsTime } from '../evaluate/job.ts';
 import { runTransaction } from '../evaluate/multi-exec.ts';
 import { callSpec } from '../evaluate/steps/transaction-calls.ts';
 import { ANSWER_BYTES_PER_MS, BATCH_BYTES_MAX, LONG_ANSWER_BYTES } from '../limits.ts';
@@ -354,10 +354,6 @@ export class Evaluator {
     const { index } = this.batch;
     scans.batchClosed(index, answers.closeBatch());
   }
-}
-
-function tellsTime({ command, argv }: JobCall): boolean {
-  return argv.length >= command.tellsTimeFrom;
 }
 
 /**

@@ -1,7 +1,7 @@
 /** A cross-partition request, with what its attempts have learned about it. */
 import type { GroupId, Term } from '../../base/ids.ts';
 import type { Announcement } from '../../commands/framework/publication.ts';
-import { callsOf } from '../../partition/evaluate/job.ts';
+import { callsOf, tellsTime } from '../../partition/evaluate/job.ts';
 import { LOCK_GRACE_TIMEOUTS } from '../../partition/limits.ts';
 import type { RequestId } from '../../partition/records/entry-format.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
@@ -127,8 +127,7 @@ export class Member {
   /** True if it may renew or fence a lease. The lock requests of its attempt keep that lease alive while it waits. */
   get mayNeedLease(): boolean {
     return callsOf(this.request).some(
-      ({ command, argv }) =>
-        command.isFence || (!command.isReadonly && !command.mayBlock && argv.length >= command.tellsTimeFrom),
+      (call) => call.command.isFence || (!call.command.isReadonly && !call.command.mayBlock && tellsTime(call)),
     );
   }
 

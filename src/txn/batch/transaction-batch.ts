@@ -139,7 +139,7 @@ export class TransactionBatch {
       const hasMoved = lastWaitMs < ms;
       const mayGoOn = !this.#isIndependent && this.#members.length > 0 && (isCommon || hasMoved);
       if (mayGoOn) this.#watch(resolve, hasMoved ? lastWaitMs : 0);
-      else if (twoPhase.abandon(this.#attempt)) resolve(this.#failAll(() => 'alone'));
+      else if (twoPhase.abandon(this.#attempt, leasesOf(this.#members))) resolve(this.#failAll(() => 'alone'));
     });
   }
 
@@ -159,6 +159,8 @@ export class TransactionBatch {
       const hasOwnRevisions = outcomes.size > 1 && host.keepsHistory && host.hasFeature('revisionOrder');
       const memberWrites = hasOwnRevisions ? new MemberWrites(attempt.view.writes) : null;
       const evaluated = await evaluateBatch({ host, attempt, access: this.#access, memberWrites }, outcomes);
+      const done = new Set(evaluated.map(({ member }) => member));
+      twoPhase.announceRetry(attempt, leasesOf(this.#members.filter((member) => !done.has(member))));
       const uncertain = await this.#commit(evaluated, memberWrites);
       for (const one of evaluated) {
         if (uncertain === null) outcomes.set(one.member, this.#announce(one));
@@ -215,6 +217,11 @@ export class TransactionBatch {
     this.hasFailed = true;
     return new Map(this.#members.map((member) => [member, outcomeOf(member)]));
   }
+}
+
+/** The keys whose leases the members may renew or fence. */
+function leasesOf(members: readonly Member[]): readonly KeyName[] {
+  return new KeySet(members.flatMap((member) => (member.mayNeedLease ? member.keys.names : []))).names;
 }
 
 /** A combined pipeline counts as the requests that its client has sent. */

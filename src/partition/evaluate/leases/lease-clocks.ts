@@ -24,6 +24,7 @@ import { EXAMINED_KEYS_MAX, leaseWrites } from '../../../commands/locks/renewals
 import { callsOf, type Job } from '../job.ts';
 import { ArrivalClock } from './arrival-clock.ts';
 import { RefusedRenewals } from './refused-renewals.ts';
+import type { KeyName } from '../../records/transaction-parts.ts';
 
 /** Stands for every lock. No lock has this name. */
 const ANY_NAME = '';
@@ -55,6 +56,12 @@ export class LeaseClocks {
     this.#index();
     const own = this.#byName.get(name)?.nextMs ?? nowMs;
     return Math.min(this.readForArrival(name, nowMs), own, this.#byName.get(ANY_NAME)?.nextMs ?? nowMs);
+  }
+
+  /** As `read`, for the lock in one namespace. */
+  readKey(name: KeyName, nowMs: number): number {
+    const clockMs = this.read(name.key, nowMs);
+    return this.#refused.isEmpty ? clockMs : Math.min(clockMs, this.readForArrival(qualified(name), nowMs));
   }
 
   /** The time at which a new write would stop that clock. */
@@ -94,6 +101,16 @@ export class LeaseClocks {
     const arrivedMs = this.#stops.get(job)?.arrivedMs ?? this.#arrivals.read(nowMs);
     const heldMs = Math.max(this.read(name, nowMs), Math.min(arrivedMs, blockedSinceMs));
     this.#refused.add(name, heldMs, nowMs, this.#arrivals.shownMs);
+  }
+
+  /**
+   * A transaction will lock the key again. Its lock has stopped only the clock of this key, at `heldMs`, so the clock of
+   * the name may be further on, and must not go back.
+   */
+  awaitAttempt(name: KeyName, heldMs: number, nowMs: number): void {
+    const { shownMs } = this.#arrivals;
+    this.#refused.add(name.key, Math.max(this.read(name.key, nowMs), heldMs), nowMs, shownMs);
+    this.#refused.add(qualified(name), heldMs, nowMs, shownMs);
   }
 
   /** Restarts the clocks whose stops have ended. Hot path: it runs before each evaluation. */
@@ -155,6 +172,11 @@ export class LeaseClocks {
     stops?.delete(stop);
     if (stops?.nextMs === Number.POSITIVE_INFINITY) this.#byName.delete(name);
   }
+}
+
+/** No key has such a name, because its first character is not a byte. */
+function qualified({ namespace, key }: KeyName): string {
+  return String.fromCharCode(0x100 + namespace) + key;
 }
 
 function* namedKeys(job: Job): Generator<string, void, undefined> {

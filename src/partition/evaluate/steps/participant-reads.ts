@@ -172,6 +172,18 @@ export const releaseSpec = spec('%TXRELEASE', 'readonly', TRANSACTION_IDS, (view
   return 1;
 });
 
+/** An attempt is about to release these keys, and another will lock them. Their stopped clocks wait for that one. */
+export const retrySpec = spec('%TXRETRY', 'readonly', KEY_NAMES, (view, keys) => {
+  for (const { namespace, key } of located(view, keys)) {
+    const resident = view.residents.get(namespace, key);
+    if (resident === undefined) continue;
+    const heldMs = Math.max(view.clockOf(resident), view.firstRunMs);
+    if (heldMs < view.nowMs) view.leases.awaitAttempt(resident, heldMs, view.nowMs);
+  }
+  view.isUnconfirmed = true;
+  return 1;
+});
+
 /** Answers with the objects; large collections are sent without their elements (transaction-calls.ts). */
 function* fetch(view: EvaluationView, keys: readonly KeyName[], isConfirmed: boolean): InSteps<Buffer> {
   view.stored.cold.expect(keys);

@@ -72,6 +72,7 @@ import {
   readSpec,
   releaseSpec,
   renewSpec,
+  retrySpec,
   waitsSpec,
 } from './participant-reads.ts';
 
@@ -210,6 +211,7 @@ export const participantSpecs: readonly DataCommand[] = [
   partsSpec,
   waitsSpec,
   highestSpec,
+  retrySpec,
 ];
 
 // ---------------------------------------------------------------------------------------------------------------

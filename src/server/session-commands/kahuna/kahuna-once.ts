@@ -24,7 +24,7 @@ const once = sessionCommand({
   name: 'KAHUNA.ONCE',
   group: 'kahuna',
   since: '0.3.0',
-  summary: 'Runs a write, or the enclosing MULTI, once for an id. A repetition gets the recorded reply.',
+  summary: 'Runs a write, or the enclosing MULTI, once for an id. A retry returns the recorded reply.',
   complexity: 'That of the command, and O(N) where N is the size of its arguments and its reply',
   flags: ['write', 'denyoom', 'noscript', 'no_mandatory_keys'],
   args: [
