@@ -251,6 +251,21 @@ export function describeDataStore(name: string, createHarness: () => DataStoreHa
       assert.equal(data.recovered.get(1)?.installedIndex, 99);
     });
 
+    it('installs a record and its versions from chunks in descending order', async () => {
+      data.setHistory(HISTORY);
+      await apply(data, 1, [put('a', 'old', 60)], 1);
+      await apply(data, 1, [put('a', 'new', 70, 60), put('b', 'other', 70)], 2);
+      const iterator = data.iterate(RANGE);
+      const records = await iterator.next(100, 1e6).finally(() => iterator.close());
+      const install = await data.beginInstall(1, [RANGE], { historyFloor: 50 });
+      for (const record of records.toReversed()) await install.write([record]);
+      await install.finish(applied(99));
+      const snapshot = data.snapshot();
+      const past = text(await readAt(snapshot, key('a'), 65));
+      snapshot.release();
+      assert.deepEqual([past, text(data.get(key('a'))), text(data.get(key('b')))], ['old', 'new', 'other']);
+    });
+
     it('serves nothing of an install that was given up', async () => {
       await apply(data, 1, [put('a', 'old', 10)], 1);
       const install = await data.beginInstall(1, [RANGE]);

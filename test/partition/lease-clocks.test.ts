@@ -56,6 +56,18 @@ describe('the clock of a lock', () => {
     );
   });
 
+  it('stays stopped for as long as the announced retry of a transaction waits', () => {
+    const [clocks, name] = [new LeaseClocks(() => 0), { namespace: 0, key: 'lock' }];
+    const [job, laterMs] = [{ call: null, transaction: { calls: [] } }, 2 * REPEAT_WITHIN_MS];
+    clocks.awaitAttempt(name, 100, 500);
+    clocks.stop(job, 600, true);
+    clocks.advance(laterMs);
+    assert.equal(clocks.readKey(name, laterMs), 100);
+    clocks.end(job);
+    clocks.advance(laterMs);
+    assert.equal(clocks.readKey(name, laterMs), laterMs);
+  });
+
   it('stays at a refused renewal for as long as its repetition waits', () => {
     const clocks = new LeaseClocks(() => 0);
     const argv = ['PEXPIRE', 'lock', '100'].map((word) => Buffer.from(word));

@@ -10,7 +10,7 @@ import { REPEAT_WITHIN_MS } from '../../src/partition/evaluate/leases/refused-re
 import { lockSpec } from '../../src/partition/evaluate/steps/participant-reads.ts';
 import { PendingAnswers } from '../../src/partition/leader/pending-answers.ts';
 import { globalLockKey } from '../../src/partition/records/open-transactions.ts';
-import { TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';
+import { KEY_NAMES, TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';
 import { LOCK_NAMESPACE, TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 import { LEFT, RIGHT, Scene, THREE } from '../node/scene.ts';
 import { createTestHost } from '../scripting/script-client.ts';
@@ -300,6 +300,18 @@ describe('a renewal that waits at the leader', () => {
     const renewal = sendWithRead(['EVAL', ownerScript("'l'"), '0', 'me'], 'cold');
     pass(3_000);
     assert.deepEqual([await send(setNx('rival'))(), await renewal()], ['null', '1']);
+  });
+
+  it('keeps the lock for a retry whose announcement has waited behind a script', async () => {
+    await send(setNx('me'))();
+    await world.lock(A, ['l'], { leaseMs: 60_000 })();
+    const end = runScript();
+    pass(900);
+    world.send('%TXRETRY', encode(KEY_NAMES, [{ namespace: 0, key: 'l' }]));
+    pass(3_000);
+    end();
+    await world.release(A);
+    assert.equal(await send(LOCKS.PEXPIRE.renew)(), '1');
   });
 
   it('lets a waiter have the lock once the request has proved to be no renewal', async () => {

@@ -39,8 +39,8 @@ export async function installStaged(target: InstallTarget, staged: StagedSnapsho
   // The snapshot contains versions that a hold protects: the hold must be in effect here before they arrive.
   await history.holds(group, decodePartitionState(state).holds.floor);
   const install = await data.beginInstall(group, [partitionRange(slots)], { historyFloor });
-  // The order matters. LevelDB compacts the tables of a level in ascending order, so it stays with ascending records.
-  // Otherwise it starts over all the time, and rewrites each partition that has had a write (bench: compat/bench/growth).
+  // LevelDB picks the tables to compact round-robin by key. Ascending records keep it from wrapping around, which would
+  // rewrite every other partition that has had a write (bench: compat/bench/growth).
   const { chunkCount } = staged.end;
   const read = async (chunk: number): Promise<readonly RawRecord[]> => (chunk < chunkCount ? staged.read(chunk) : []);
   let records = await read(0);

@@ -163,7 +163,8 @@ export class Evaluator {
     const { view } = this;
     view.beginSlice();
     // A long script would lose more by starting again than by waiting for the disk.
-    if (view.script === null) view.stored.cold.request = job;
+    if (view.script !== null) view.stored.cold.endRounds(job);
+    view.stored.cold.request = job;
     try {
       return takeSteps(view, steps);
     } finally {

@@ -116,7 +116,10 @@ export class JobScans {
   }
 
   #mayBeOverdue({ namespace, key }: KeyName, expiresAtMs: number): boolean {
-    return expiresAtMs > this.#view.leases.read(key, this.#view.nowMs) || this.#view.isOverdue(namespace, key);
+    return (
+      expiresAtMs > this.#view.leases.readKey({ namespace, key }, this.#view.nowMs) ||
+      this.#view.isOverdue(namespace, key)
+    );
   }
 
   #uncorrected(request: ScanRequest): Page {

@@ -139,7 +139,7 @@ export class TransactionBatch {
       const hasMoved = lastWaitMs < ms;
       const mayGoOn = !this.#isIndependent && this.#members.length > 0 && (isCommon || hasMoved);
       if (mayGoOn) this.#watch(resolve, hasMoved ? lastWaitMs : 0);
-      else if (twoPhase.abandon(this.#attempt, leasesOf(this.#members))) resolve(this.#failAll(() => 'alone'));
+      else if (twoPhase.abandon(this.#attempt, leaseKeysOf(this.#members))) resolve(this.#failAll(() => 'alone'));
     });
   }
 
@@ -160,7 +160,7 @@ export class TransactionBatch {
       const memberWrites = hasOwnRevisions ? new MemberWrites(attempt.view.writes) : null;
       const evaluated = await evaluateBatch({ host, attempt, access: this.#access, memberWrites }, outcomes);
       const done = new Set(evaluated.map(({ member }) => member));
-      twoPhase.announceRetry(attempt, leasesOf(this.#members.filter((member) => !done.has(member))));
+      twoPhase.announceRetry(attempt, leaseKeysOf(this.#members.filter((member) => !done.has(member))));
       const uncertain = await this.#commit(evaluated, memberWrites);
       for (const one of evaluated) {
         if (uncertain === null) outcomes.set(one.member, this.#announce(one));
@@ -220,7 +220,7 @@ export class TransactionBatch {
 }
 
 /** The keys whose leases the members may renew or fence. */
-function leasesOf(members: readonly Member[]): readonly KeyName[] {
+function leaseKeysOf(members: readonly Member[]): readonly KeyName[] {
   return new KeySet(members.flatMap((member) => (member.mayNeedLease ? member.keys.names : []))).names;
 }
 

@@ -17,6 +17,9 @@
  *
  * Names are compared without their namespace, because a script may use a name in any of them. They are indexed only
  * when a clock is read, so a queue of ordinary writes costs little.
+ *
+ * A transaction that has locked a key stops the clock in that namespace only (records/key-locks.ts). If it announces a
+ * retry, that clock stays stopped until every write that may be the retry has been evaluated.
  */
 import { Deadlines } from '../../../base/deadlines.ts';
 import { TransientMap } from '../../../base/maps/transient-map.ts';
@@ -44,6 +47,8 @@ export class LeaseClocks {
   readonly #byName = new TransientMap<string, Deadlines<Stop>>();
   #ended: Stop[] = [];
   readonly #refused = new RefusedRenewals();
+  /** By qualified name. */
+  readonly #retries = new RefusedRenewals();
   readonly #arrivals: ArrivalClock;
 
   constructor(inputDelayMs: () => number) {
@@ -61,7 +66,7 @@ export class LeaseClocks {
   /** As `read`, for the lock in one namespace. */
   readKey(name: KeyName, nowMs: number): number {
     const clockMs = this.read(name.key, nowMs);
-    return this.#refused.isEmpty ? clockMs : Math.min(clockMs, this.readForArrival(qualified(name), nowMs));
+    return this.#retries.isEmpty ? clockMs : this.#retries.backdate(qualified(name), clockMs);
   }
 
   /** The time at which a new write would stop that clock. */
@@ -103,21 +108,23 @@ export class LeaseClocks {
     this.#refused.add(name, heldMs, nowMs, this.#arrivals.shownMs);
   }
 
-  /**
-   * A transaction will lock the key again. Its lock has stopped only the clock of this key, at `heldMs`, so the clock of
-   * the name may be further on, and must not go back.
-   */
+  /** A transaction will lock the key again. Until then, the key's clock stops at `heldMs`. */
   awaitAttempt(name: KeyName, heldMs: number, nowMs: number): void {
-    const { shownMs } = this.#arrivals;
-    this.#refused.add(name.key, Math.max(this.read(name.key, nowMs), heldMs), nowMs, shownMs);
-    this.#refused.add(qualified(name), heldMs, nowMs, shownMs);
+    this.#retries.add(qualified(name), heldMs, nowMs, this.read(name.key, nowMs));
   }
 
   /** Restarts the clocks whose stops have ended. Hot path: it runs before each evaluation. */
   advance(nowMs: number): void {
     this.#advance(nowMs, true);
     if (this.#ended.length !== 0) this.#removeEnded();
-    if (!this.#refused.isEmpty) this.#refused.expire(this.#arrivals.shownMs);
+    if (!this.#refused.isEmpty) this.#refused.expire(this.#shownMs);
+    if (!this.#retries.isEmpty) this.#expireRetries(nowMs);
+  }
+
+  readonly #shownMs = (): number => this.#arrivals.shownMs;
+
+  #expireRetries(nowMs: number): void {
+    this.#retries.expire((name) => this.read(name.slice(1), nowMs));
   }
 
   /** An evaluation begins, for which every clock that is behind stays where it is. */
@@ -174,9 +181,8 @@ export class LeaseClocks {
   }
 }
 
-/** No key has such a name, because its first character is not a byte. */
 function qualified({ namespace, key }: KeyName): string {
-  return String.fromCharCode(0x100 + namespace) + key;
+  return String.fromCharCode(namespace) + key;
 }
 
 function* namedKeys(job: Job): Generator<string, void, undefined> {

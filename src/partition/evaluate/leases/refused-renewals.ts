@@ -27,9 +27,10 @@ export class RefusedRenewals {
     this.#byName.set(name, [...kept, { heldMs, untilMs }]);
   }
 
-  expire(readUpToMs: number): void {
+  /** No write for a name that arrived before `doneUpToMs` still needs its refusals. */
+  expire(doneUpToMs: (name: string) => number): void {
     for (const [name, refusals] of this.#byName) {
-      if (refusals.some(({ untilMs }) => untilMs > readUpToMs)) return;
+      if (refusals.some(({ untilMs }) => untilMs > doneUpToMs(name))) return;
       this.#byName.delete(name);
     }
   }

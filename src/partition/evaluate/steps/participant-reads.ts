@@ -174,11 +174,12 @@ export const releaseSpec = spec('%TXRELEASE', 'readonly', TRANSACTION_IDS, (view
 
 /** An attempt is about to release these keys, and another will lock them. Their stopped clocks wait for that one. */
 export const retrySpec = spec('%TXRETRY', 'readonly', KEY_NAMES, (view, keys) => {
-  for (const { namespace, key } of located(view, keys)) {
-    const resident = view.residents.get(namespace, key);
-    if (resident === undefined) continue;
-    const heldMs = Math.max(view.clockOf(resident), view.firstRunMs);
-    if (heldMs < view.nowMs) view.leases.awaitAttempt(resident, heldMs, view.nowMs);
+  for (const name of located(view, keys)) {
+    const resident = view.residents.get(name.namespace, name.key);
+    const clockMs = resident === undefined ? view.leases.readKey(name, view.nowMs) : view.clockOf(resident);
+    // A rival must not pass on an earlier time than that of its own request.
+    const heldMs = Math.max(clockMs, view.firstRunMs);
+    if (heldMs < view.nowMs) view.leases.awaitAttempt(name, heldMs, view.nowMs);
   }
   view.isUnconfirmed = true;
   return 1;

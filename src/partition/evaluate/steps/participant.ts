@@ -244,7 +244,7 @@ function* admit(view: EvaluationView, intent: Intent, bytes: number): InSteps<Pa
   const { locks } = participants;
   const participant = locks.participant(intent.id);
   const { checks, writes, term } = intent;
-  // Only the keys that the transaction has locked are loaded.
+  // The keys that the transaction has not locked may be cold.
   view.stored.cold.expect([...writes, ...checks]);
   participants.own = participant ?? null;
   const holdsGlobalLock = participant !== undefined && participant === locks.globalLockHolder;

@@ -67,14 +67,20 @@ export class ColdReads {
   /** For the steps of transactions, whose arguments do not show their keys. Throws Suspend if one may be cold. */
   expect(names: readonly KeyName[]): void {
     if (this.#suspendable() === null) return;
-    if (names.length > PORTION_COUNT || [...this.#recordKeysOf(names)].some(this.#isCold))
-      throw this.#until((job) => this.#prefetch(job, this.#recordKeysOf(names)));
+    const unknown = names.filter((name) => !this.#isKnown(name));
+    if (unknown.length > PORTION_COUNT || unknown.map(recordKeyOf).some(this.#isCold))
+      throw this.#until((job) => this.#prefetch(job, recordKeysOf(unknown)));
   }
 
-  /** Throws Suspend if the request can wait for this prefetch. The caller bounds the number of such rounds. */
-  waitFor(prefetching: Promise<unknown>): void {
+  /** Throws Suspend if the request can wait for this prefetch. */
+  waitFor(prefetch: () => Promise<unknown>): void {
     const request = this.#suspendable();
-    if (request !== null && !isWritingStep(request)) throw new Suspend({ kind: 'cold', read: () => prefetching });
+    if (request !== null && !isWritingStep(request)) throw this.#until(prefetch);
+  }
+
+  /** From now on, the cold reads of the job block. */
+  endRounds(job: Job): void {
+    this.#rounds.set(job, ROUNDS_MAX);
   }
 
   /** The job waits behind an earlier request of its session. */
@@ -91,8 +97,7 @@ export class ColdReads {
     return (this.#rounds.get(request) ?? 0) < ROUNDS_MAX ? request : null;
   }
 
-  readonly #isCold = (recordKey: Uint8Array | null): boolean =>
-    recordKey !== null && this.#prefetcher.isCold(recordKey);
+  readonly #isCold = (recordKey: Uint8Array): boolean => this.#prefetcher.isCold(recordKey);
 
   #until(prefetch: (job: Job) => Promise<unknown>): Suspend {
     const read = (job: Job): Promise<unknown> => {
@@ -105,14 +110,15 @@ export class ColdReads {
   async #prefetch(job: Job, ...lists: readonly RecordKeys[]): Promise<void> {
     const { clock, reader } = this.#host;
     const endMs = clock.monotonicMs() + TIME_SHARE * (job.deadlineMs - clock.monotonicMs());
-    let count = 0;
+    let [portionCount, recordCount] = [0, 0];
     for (const portion of portionsOf(lists)) {
-      if (count++ > 0) {
-        // The prefetcher may forget the first portions, so the next evaluation must not ask for them again.
-        this.#rounds.set(job, ROUNDS_MAX);
+      if (portionCount++ > 0) {
         await reader.nextTick();
-        if (clock.monotonicMs() >= endMs) return;
+        if (clock.monotonicMs() >= endMs) return this.endRounds(job);
       }
+      recordCount += portion.length;
+      // The prefetcher may forget the first records, so the next evaluation must not ask for them again.
+      if (recordCount > PORTION_COUNT) this.endRounds(job);
       await this.#prefetcher.fetch(portion);
     }
   }
@@ -121,21 +127,26 @@ export class ColdReads {
     for (const { command, argv, database } of callsIn(request)) {
       if (database >= DATABASE_COUNT) continue;
       const namespace = keyNamespace(command, this.#parts.namespaces.namespaceOf(database));
-      for (const at of keyIndicesIfValid(command, argv))
-        yield this.#recordKeyOf({ namespace, key: argv[at]?.toString('latin1') ?? '' });
+      for (const at of keyIndicesIfValid(command, argv)) {
+        const name = { namespace, key: argv[at]?.toString('latin1') ?? '' };
+        yield this.#isKnown(name) ? null : recordKeyOf(name);
+      }
     }
   }
 
-  *#recordKeysOf(names: readonly KeyName[]): RecordKeys {
-    for (const name of names) yield this.#recordKeyOf(name);
-  }
-
-  /** Null if memory has the answer. */
-  #recordKeyOf({ namespace, key }: KeyName): Uint8Array | null {
+  /** True if memory has the answer. */
+  #isKnown({ namespace, key }: KeyName): boolean {
     const { residents } = this.#parts;
-    const isKnown = residents.isFullyLoaded(namespace) || residents.peek(namespace, key) !== undefined;
-    return isKnown ? null : encodeRecordKey(slotOfKey(key), namespace, key);
+    return residents.isFullyLoaded(namespace) || residents.peek(namespace, key) !== undefined;
   }
+}
+
+function recordKeyOf({ namespace, key }: KeyName): Uint8Array {
+  return encodeRecordKey(slotOfKey(key), namespace, key);
+}
+
+function* recordKeysOf(names: readonly KeyName[]): RecordKeys {
+  for (const name of names) yield recordKeyOf(name);
 }
 
 function* portionsOf(lists: readonly RecordKeys[]): Iterable<readonly Uint8Array[]> {

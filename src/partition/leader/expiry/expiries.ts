@@ -23,6 +23,7 @@ import { ExpiryHeap } from './expiry-heap.ts';
 import type { LeaderHost } from '../leader-host.ts';
 import type { LeaderTime } from '../leader-time.ts';
 import { StoredExpiries } from './stored-expiries.ts';
+import { PREFETCHES_MAX } from '../../../storage/data/indexes/types.ts';
 
 /** Pause before elements of a key are looked at again, in ms. */
 const BACKED_UP_PAUSE_MS = 100;
@@ -194,14 +195,21 @@ export class Expiries {
     if (this.#stored.nextMs > nowMs) return [];
     const range = elementRange(slot, id);
     const { cold } = this.#evaluator.view.stored;
-    if (this.#stored.allDue(nowMs) === null && this.#stored.prefetching !== null)
-      cold.waitFor(this.#stored.prefetching);
+    if (this.#stored.prefetchDue(nowMs) !== null) cold.waitFor(() => this.#prefetchDue(nowMs));
     // Without an answer, the command would have to load the whole hash.
     const due = this.#stored.allDue(nowMs, { mayBlock: true });
     if (due === null) return null;
     const keys = due.map(({ key }) => key).filter((key) => isWithin(key, range));
     cold.guard()?.(keys);
     return keys.map(elementNameOf);
+  }
+
+  async #prefetchDue(nowMs: number): Promise<void> {
+    for (let count = 0; count < PREFETCHES_MAX && !this.#evaluator.isOver; count++) {
+      const prefetching = this.#stored.prefetchDue(nowMs);
+      if (prefetching === null) return;
+      await prefetching;
+    }
   }
 
   /**

@@ -32,8 +32,7 @@ export class StoredExpiries {
   /** Null: before all entries of that time. */
   #cursor: Uint8Array | null = null;
   /** The prefetch in flight, and how many the next page has had. */
-  /** The index cannot be read before this has resolved. */
-  prefetching: Promise<unknown> | null = null;
+  #prefetching: Promise<unknown> | null = null;
   #prefetchCount = 0;
 
   constructor(host: Pick<LeaderHost, 'data' | 'slots'>) {
@@ -64,6 +63,11 @@ export class StoredExpiries {
     if (this.#cursorMs <= nowMs) return null;
     const end = this.#queue.findIndex(({ position }) => position > nowMs);
     return end === -1 ? this.#queue : this.#queue.slice(0, end);
+  }
+
+  /** Reads on towards the entries that are due. Returns the prefetch that it must wait for, if any. */
+  prefetchDue(nowMs: number): Promise<unknown> | null {
+    return this.allDue(nowMs) === null ? this.#prefetching : null;
   }
 
   /**
@@ -112,10 +116,10 @@ export class StoredExpiries {
   }
 
   #awaitsPrefetch(query: IndexQuery): boolean {
-    if (this.prefetching === null && this.#prefetchCount++ < PREFETCHES_MAX) {
-      this.prefetching = this.#host.data.indexes.prefetch(EXPIRY_INDEX, query);
-      void this.prefetching?.then(() => (this.prefetching = null));
+    if (this.#prefetching === null && this.#prefetchCount++ < PREFETCHES_MAX) {
+      this.#prefetching = this.#host.data.indexes.prefetch(EXPIRY_INDEX, query);
+      void this.#prefetching?.then(() => (this.#prefetching = null));
     }
-    return this.prefetching !== null;
+    return this.#prefetching !== null;
   }
 }

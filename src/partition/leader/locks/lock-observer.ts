@@ -101,7 +101,7 @@ export class LockObserver {
       if (after.grants.of(grant.owner)?.token === grant.token) continue;
       const counts = locks[kindOf(grant)];
       counts.held.add(Math.max(0, Math.min(nowMs, grant.expiresAtMs) - msOfTimestamp(grant.acquiredAt)));
-      if (grant.expiresAtMs > this.#view.leases.read(key, nowMs)) continue;
+      if (grant.expiresAtMs > this.#view.leases.readKey({ namespace: LOCK_NAMESPACE, key }, nowMs)) continue;
       counts.expirations++;
       if (this.#isEventWanted()) events.push(this.#eventOf(key));
     }
@@ -118,7 +118,7 @@ export class LockObserver {
     if (hasNewToken && resident.value !== undefined) counts.acquisitions++;
     if (before.value === undefined || !isListedKey(lockKeys, resident.key, before)) return;
     const hasExpired =
-      hasFieldExpired(before.expiresAtMs, nowMs) && before.expiresAtMs <= this.#view.leases.read(resident.key, nowMs);
+      hasFieldExpired(before.expiresAtMs, nowMs) && before.expiresAtMs <= this.#view.leases.readKey(resident, nowMs);
     if (hasExpired) counts.expirations++;
     if (earlier === NO_LOCK || !(hasExpired || resident.value === undefined)) return;
     const endMs = hasExpired ? before.expiresAtMs : nowMs;

@@ -20,7 +20,7 @@ import { type Need, WrongPartition } from '../../evaluate/evaluation-interrupts.
 import type { EvaluationView } from '../../evaluate/evaluation-view.ts';
 import { callsOf, type Job, type JobCall } from '../../evaluate/job.ts';
 import { commitSpec, prepareSpec } from '../../evaluate/steps/participant.ts';
-import { lockSpec } from '../../evaluate/steps/participant-reads.ts';
+import { lockSpec, retrySpec } from '../../evaluate/steps/participant-reads.ts';
 import { mustBeReadable, type Step } from '../../evaluate/steps/transaction-steps.ts';
 import { ALL_PARTICIPANTS } from '../../records/key-locks.ts';
 import type { KeyName } from '../../records/transaction-parts.ts';
@@ -46,6 +46,8 @@ export class Renewals implements WaitObserver {
   }
 
   entered(job: Job): void {
+    // Its request must not seem younger for the time that it waits here.
+    if (job.call?.command === retrySpec) job.firstRunMs ||= this.#time.now() - Math.floor(job.waitedMs);
     const isLockStep = job.call?.command === lockSpec;
     if (!(isLockStep || mayRenew(job))) return;
     this.#view.leases.stop(job, this.#time.now(), isLockStep || callsOf(job).some(isScript));
@@ -54,7 +56,7 @@ export class Renewals implements WaitObserver {
   /** An evaluation of the job has ended with this need. */
   awaits(job: Job, need: Need): void {
     const { leases } = this.#view;
-    // A script may renew any lock after this short wait.
+    // A script may renew any lock after this wait.
     if (need.kind === 'cold') return;
     // A blocked request may be waiting for this very lease to expire, so it must not keep the clock stopped.
     if (need.kind === 'change') leases.end(job);
@@ -111,7 +113,10 @@ export class Renewals implements WaitObserver {
         const endMs = found === undefined ? 0 : this.#leaseEndMs({ namespace, key, owner }, found);
         if (endMs === 0) readsLeft -= Number(resident === undefined);
         else if (
-          endMs > (scope === 'residentInTime' ? view.leases.readForArrival(key, nowMs) : view.leases.read(key, nowMs))
+          endMs >
+          (scope === 'residentInTime'
+            ? view.leases.readForArrival(key, nowMs)
+            : view.leases.readKey({ namespace, key }, nowMs))
         )
           yield { namespace, key };
       }
