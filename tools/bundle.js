@@ -44,8 +44,8 @@ export async function bundleServer(root, outdir) {
   );
   await bundle({ entryPoints, outdir, entryNames: '[name]', outExtension: { '.js': '.cjs' }, ...COMMON_JS });
   for (const name of readdirSync(outdir)) if (name.endsWith('.cache')) rmSync(join(outdir, name), { force: true });
-  const { saveCodeCaches } = createRequire(import.meta.url)(resolve(outdir, 'code-cache.cjs'));
-  saveCodeCaches(resolve(outdir, 'server-program.cjs'));
+  const { saveCodeCache } = createRequire(import.meta.url)(resolve(outdir, 'code-cache.cjs'));
+  saveCodeCache(resolve(outdir, 'server-program.cjs'));
 }
 
 /** The names that a source file declares with `let` at its top level. The linter allows one name in a declaration. */

@@ -10,7 +10,6 @@
  */
 import { parentPort, Worker } from 'node:worker_threads';
 import { FATAL_EXIT_CODES } from '../base/platform.ts';
-import { countBuffersWithHeap } from '../node/memory/buffer-garbage.ts';
 import { machineMemoryBytes } from '../node/memory/machine-memory.ts';
 
 const SIGNALS = ['SIGHUP', 'SIGINT', 'SIGTERM'] as const;
@@ -41,7 +40,6 @@ export function runServerThread(entry: URL): void {
     });
   }
   const machineBytes = machineMemoryBytes();
-  countBuffersWithHeap(machineBytes);
   // This also opens process.stdout, which makes a pipe non-blocking, as node/logging/log-output.ts needs it.
   const thread = new Worker(entry, {
     argv: process.argv.slice(2),

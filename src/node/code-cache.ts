@@ -9,17 +9,8 @@ import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { cachedDataVersionTag } from 'node:v8';
 import { Script } from 'node:vm';
-import { countBuffersWithHeap } from './memory/buffer-garbage.ts';
 
 /** The build calls it (tools/bundle.js). */
-export function saveCodeCaches(filename: string): void {
-  saveCodeCache(filename);
-  // A cache fits only the flags of V8 with which it was made, and a large machine may get others.
-  const tag = cachedDataVersionTag();
-  countBuffersWithHeap(Number.POSITIVE_INFINITY);
-  if (cachedDataVersionTag() !== tag) saveCodeCache(filename);
-}
-
 export function saveCodeCache(filename: string): void {
   const temporary = `${filename}.${process.pid}.tmp`;
   writeFileSync(temporary, compileBundle(filename).createCachedData(), { flush: true });

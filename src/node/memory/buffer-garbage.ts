@@ -1,6 +1,6 @@
 /**
- * Decides when dead buffers are collected: early while the process is close to the memory of its machine or container,
- * and late on a large machine, because each full collection delays requests.
+ * Collects dead buffers early while the process is close to the memory of its machine or container (bench:
+ * compat/bench/runtime-flags.ts).
  *
  * V8 begins to mark only after 32 to 64 MB of new buffers, and long requests can bring in more before it has finished.
  * The allocator then keeps most of that peak. A full collection at once is cheap while the heap itself is small.
@@ -20,18 +20,6 @@ const HEAP_BYTES_MAX = 128 * MB;
 const LOOK_MS = { tight: 20, ample: 100 };
 /** A collection is followed by a pause of this many times its length. */
 const REST = 2;
-
-/**
- * Node.js 26 starts a full collection after about 32 MB of new buffers, such as log entries. This lets them use the
- * allowance of the heap instead (heap-growth.ts). Call it before the server's thread is created.
- */
-export function countBuffersWithHeap(machineBytes: number): void {
-  // Other versions have other flags.
-  if (!process.versions.node.startsWith('26.') || machineBytes <= MACHINE_BYTES_MAX) return;
-  setFlagsFromString('--external-memory-accounted-in-global-limit');
-  // The cache consists of buffers too, and the default would allow garbage of 30% of its size.
-  setFlagsFromString('--external-memory-max-growing-factor=1.1');
-}
 
 /** Runs until the process ends, without keeping it alive. */
 export function boundBufferGarbage(machineBytes: number): void {
