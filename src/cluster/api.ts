@@ -457,6 +457,8 @@ export interface Load {
   readonly roundTripsMs: ReadonlyMap<NodeId, number>;
   /** The batches that this node's requests fill at once: about one for each busy partition, and at least 1. */
   readonly batchCount: number;
+  /** Monotonic ms at which long work of any partition last made progress (members/work-progress.ts). */
+  readonly progressMs: number;
   /** Called a few times a second while clients send requests. `isBusy`: some of them wait. */
   report(isBusy: boolean): void;
 }

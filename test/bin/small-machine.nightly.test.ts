@@ -133,6 +133,7 @@ function sets(valueBytes: number, keyCount: number): () => Buffer {
       await endure('values of 100 kB', 15, { connections: 16, depth: 1_000, next: sets(100_000, 1_000) }),
     );
     assertOnlySlowed(await endure('many connections', 13, { connections: 300, depth: 8, next: sets(8_000, 10_000) }));
+    assertOnlySlowed(await endure('values of 4 MB', 13, { connections: 12, depth: 1, next: sets(4 * MB, 8) }));
     await endure('values of 12 MB', 13, { connections: 9, depth: 4, next: sets(12 * MB, 8) });
     for (const [key, connections] of [
       ['big', 90],

@@ -238,7 +238,13 @@ export class MemoryCluster implements Cluster {
     return this.replicaStatus().reduce((sum, { residentBytes }) => sum + residentBytes, 0);
   }
 
-  readonly load = { baseLatencyMs: 0, roundTripsMs: new Map(), batchCount: 1, report: (): void => undefined };
+  readonly load = {
+    baseLatencyMs: 0,
+    roundTripsMs: new Map(),
+    batchCount: 1,
+    progressMs: -Infinity,
+    report: (): void => undefined,
+  };
 
   submit(work: Work): void {
     this.submitted++;

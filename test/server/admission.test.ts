@@ -117,6 +117,28 @@ describe('admission control', () => {
     assert.equal(world.cluster.submitted, 2);
   });
 
+  for (const [what, bytes, earlierCount] of [
+    ['memory', 1_100_000, 1],
+    ['its turn', 1, 4 * LIMIT_MIN],
+  ]) {
+    it(`lets a request wait for ${what} while a leader reports progress`, async () => {
+      world.settings.set([
+        ['maxmemory-clients', '8mb'],
+        ['command-timeout', '100'],
+      ]);
+      const set = encode(['SET', 'k', 'v'.repeat(bytes)]);
+      for (let i = 0; i < earlierCount; i++) await (await world.connect()).raw(set);
+      const client = await world.connect();
+      await client.raw(set);
+      for (let i = 0; i < 10; i++) {
+        world.cluster.load.progressMs = world.time.monotonicMs();
+        await world.time.pass(50);
+      }
+      await serve(100);
+      assert.equal(client.take(), '+OK\r\n');
+    });
+  }
+
   it('refuses a large transaction that has waited for memory for the command timeout', async () => {
     world.settings.set([['maxmemory-clients', '8mb']]);
     const set = encode(['SET', 'k', 'v'.repeat(1_100_000)]);

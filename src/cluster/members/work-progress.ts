@@ -39,6 +39,8 @@ interface Seen {
 }
 
 export class WorkProgress {
+  /** Monotonic ms of the last progress in any group. */
+  latestMs = Number.NEGATIVE_INFINITY;
   readonly #options: WorkProgressOptions;
   readonly #seen = new Map<GroupId, Seen>();
   #checkedMs = Number.NEGATIVE_INFINITY;
@@ -84,6 +86,7 @@ export class WorkProgress {
   }
 
   #note(group: GroupId, now: number): Seen {
+    this.latestMs = now;
     const present = this.#seen.get(group);
     if (present !== undefined) {
       present.progressMs = now;

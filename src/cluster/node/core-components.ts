@@ -111,7 +111,7 @@ export function createCoreComponents(options: ClusterNodeOptions, callbacks: Cor
     askLeaders: callbacks.askLeaders,
   });
   const beginRound = (): void => order.beginRound();
-  const load = new LoadProbes(messenger, engine.syncs, options.pace, routes.byGroup);
+  const load = new LoadProbes({ messenger, syncs: engine.syncs, pace: options.pace, routes: routes.byGroup, progress });
   return { engine, routes, version, transport, messenger, progress, order, load };
 }
 

@@ -213,6 +213,7 @@ export class Admission implements TickMember {
     const { platform, live } = this.#host;
     const nowMs = platform.clock.monotonicMs();
     if (nowMs >= this.#periodEndMs()) this.#beginPeriod(nowMs);
+    this.#waiting.noteProgress(this.#host.cluster.load.progressMs);
     for (const client of this.#waiting.stalledBefore(nowMs - live.commandTimeoutMs)) this.#giveTurn(client, true);
     // Reads that are answered at once take no room, so the room alone would not end this tick.
     for (let left = this.limit.weight; left > 0 && platform.clock.monotonicMs() - nowMs < TURNS_SLICE_MS; ) {

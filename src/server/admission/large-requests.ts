@@ -9,6 +9,7 @@
 import { Alarm } from '../../base/alarm.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import { WaitingClients } from './waiting-clients.ts';
+import type { Cluster } from '../../cluster/api.ts';
 
 export const LARGE_BYTES = 1024 * 1024;
 /** Of the memory for clients. A leader then has room for the requests of several nodes. */
@@ -23,6 +24,7 @@ interface Client {
 
 interface Host {
   readonly platform: { readonly clock: Clock; readonly timers: Timers };
+  readonly cluster: Pick<Cluster, 'load'>;
   readonly live: { readonly commandTimeoutMs: number; readonly clientBytesMax: number };
 }
 
@@ -89,6 +91,7 @@ export class LargeRequests {
       if (client === undefined) return;
       this.#giveTurn(client);
     }
+    this.#waiting.noteProgress(this.#host.cluster.load.progressMs);
     for (const client of this.#waiting.stalledBefore(nowMs - timeoutMs)) this.#giveTurn(client);
     this.#wakeLater();
   }

@@ -25,9 +25,9 @@ export class WaitingClients<Client extends { readonly user: object }> {
     return this.#waits.size;
   }
 
-  /** The cluster has served a request, so the clients that wait will get their turns. */
-  noteProgress(nowMs: number): void {
-    this.#progressMs = nowMs;
+  /** The cluster has served a request or advanced long work, so the clients that wait will get their turns. */
+  noteProgress(atMs: number): void {
+    this.#progressMs = Math.max(this.#progressMs, atMs);
   }
 
   /** The monotonic ms since which some client has waited without any progress; Infinity if none waits. */

@@ -30,6 +30,14 @@ const SAMPLES_MIN = 3;
 /** Fewer requests between two reports, such as renewals beside a flood of transactions, make no partition busy. */
 const BUSY_REQUESTS_MIN = 32;
 
+interface LoadProbesParts {
+  readonly messenger: Messenger;
+  readonly syncs: Pick<SyncTimer, 'last'>;
+  readonly pace: Pacer;
+  readonly routes: ReadonlyMap<GroupId, Route>;
+  readonly progress: { readonly latestMs: number };
+}
+
 export class LoadProbes implements Load {
   batchCount = 1;
   readonly roundTripsMs = new Map<NodeId, number>();
@@ -37,13 +45,15 @@ export class LoadProbes implements Load {
   readonly #messenger: Messenger;
   readonly #syncs: Pick<SyncTimer, 'last'>;
   readonly #pace: Pacer;
+  readonly #progress: LoadProbesParts['progress'];
   readonly #calls: PeerCalls<WithId>;
   readonly #syncTimes: SyncTime[] = [];
   readonly #samplesMs = new Map<NodeId, number[]>();
   #syncMs = 0;
   #probedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(messenger: Messenger, syncs: Pick<SyncTimer, 'last'>, pace: Pacer, routes: ReadonlyMap<GroupId, Route>) {
+  constructor({ messenger, syncs, pace, routes, progress }: LoadProbesParts) {
+    this.#progress = progress;
     this.#routes = routes;
     this.#messenger = messenger;
     this.#syncs = syncs;
@@ -60,6 +70,10 @@ export class LoadProbes implements Load {
       this.#samplesMs.delete(node);
       this.roundTripsMs.delete(node);
     });
+  }
+
+  get progressMs(): number {
+    return this.#progress.latestMs;
   }
 
   get nearestMs(): number {
